@@ -36,7 +36,7 @@ export interface LostJob extends Lost {
 }
 
 export interface Losses {
-  /** Answers, times of last runs, and states of jobs. `claim`: a rerun that has taken the key. */
+  /** Answers, times of last runs, states of jobs, checkpoints. `claim`: a rerun has the key. */
   readonly records: Map<string, Lost & { claim: KeyValue | null }>;
   /** By the key of their id. */
   readonly jobs: Map<string, LostJob>;
@@ -65,7 +65,7 @@ export async function findLosses(search: LossSearch): Promise<Losses> {
     for await (const event of changesOf(store, { range, after, until, prevKv: true })) {
       await reader.read(event);
     }
-    reader.endRevision();
+    reader.end();
   }
   // A job brings its own id back.
   for (const id of losses.jobs.keys()) losses.records.delete(bytesKey(utf8Bytes(id)));
@@ -115,8 +115,9 @@ class LossReader {
   readonly #chosen: KeyRange;
   readonly #expiring: ExpiringKeys;
   readonly #keys = new Map<string, Keys>();
+  /** Deleted checkpoints of unfinished jobs: by the key of the id, then by their own. */
+  readonly #checkpoints = new Map<string, Map<string, Lost & { isChosen: boolean }>>();
   #revision = 0;
-  /** In this revision: deleted jobs, ids of moved or completed jobs, queues that freed a group. */
   #step = newStep();
 
   constructor(losses: Losses, { store, deletedUntil }: LossSearch, chosen: KeyRange) {
@@ -127,20 +128,40 @@ class LossReader {
   }
 
   async read({ type, kv, prevKv }: ChangeEvent): Promise<void> {
-    if (kv.modRevision !== this.#revision) this.endRevision();
+    if (kv.modRevision !== this.#revision) this.#endRevision();
     this.#revision = kv.modRevision;
+    this.#step.changes++;
     if (recipeOfName(kv.key) === null) return;
     const record = this.#losses.records.get(bytesKey(kv.key));
     if (record !== undefined) record.claim = type === 'put' ? kv : null;
     if (type === 'put') return this.#put(kv);
     if (prevKv === null) throw compacted();
     const isChosen = this.#revision <= this.#deletedUntil && isInside(kv.key, this.#chosen);
-    if (isChosen) await this.#deleted(prevKv);
+    await this.#deleted(prevKv, isChosen);
   }
 
-  endRevision(): void {
-    const { deleted, finished, freed } = this.#step;
-    const { jobs, queues } = this.#losses;
+  /** Call after the last event. */
+  end(): void {
+    this.#endRevision();
+    const { jobs, records } = this.#losses;
+    for (const [id, checkpoints] of this.#checkpoints) {
+      // Workers delete the checkpoints of a lost job later, and those return with it.
+      for (const [name, { isChosen, ...lost }] of checkpoints) {
+        if (isChosen || jobs.has(id)) records.set(name, { ...lost, claim: null });
+      }
+    }
+  }
+
+  #endRevision(): void {
+    const { deleted, finished, ended, freed, pauses, changes } = this.#step;
+    const { jobs, queues, records } = this.#losses;
+    for (const id of ended) {
+      this.#checkpoints.delete(id);
+      records.delete(bytesKey(utf8Bytes(id)));
+    }
+    // `resume` deletes this key alone.
+    if (changes > 1)
+      for (const lost of pauses) records.set(bytesKey(lost.key), { ...lost, claim: null });
     for (const [id, job] of deleted) {
       if (finished.has(id)) continue;
       jobs.set(id, job);
@@ -160,16 +181,26 @@ class LossReader {
     const recipe = recipeOf(kv);
     if (recipe === null) return;
     this.#losses.records.delete(bytesKey(kv.key));
-    if (recipe.type !== 'job' && !(recipe.type === 'id' && isDone(kv.value))) return;
+    if (!('root' in recipe)) return;
+    const { type } = recipe;
+    const isEnd = type === 'cancelled' || (type === 'id' && isDone(kv.value));
+    if (!isEnd && type !== 'job' && type !== 'checkpoint') return;
     const [keys, row] = [this.#keysOf(recipe), rowOf(kv)];
-    const id = recipe.type === 'job' ? keys.id(jobOf(keys, row).id) : row.key;
+    if (type === 'checkpoint') {
+      this.#checkpoints.get(keys.id(keys.ownerOf(row.key)))?.delete(bytesKey(kv.key));
+      return;
+    }
+    const id = keys.id(isEnd ? row.key.slice(`${keys.root}${type}/`.length) : jobOf(keys, row).id);
+    if (isEnd) this.#step.ended.push(id);
     this.#step.finished.add(id);
     this.#losses.jobs.delete(id);
   }
 
-  async #deleted(was: KeyValue): Promise<void> {
+  async #deleted(was: KeyValue, isChosen: boolean): Promise<void> {
     const recipe = recipeOf(was);
-    if (recipe === null || recipe.type === 'worker') return;
+    // A returning mark of a cancel would look like the cancel of a newer job with that id.
+    if (recipe === null || recipe.type === 'worker' || recipe.type === 'cancelled') return;
+    if (!isChosen && recipe.type !== 'checkpoint') return;
     const lost: Lost = {
       key: new Uint8Array(was.key),
       revision: this.#revision - 1,
@@ -177,7 +208,14 @@ class LossReader {
       ...(was.lease !== undefined && { lease: was.lease }),
     };
     if (recipe.type === 'busy') this.#step.freed.push(this.#keysOf(recipe));
-    else if (recipe.type === 'job') {
+    else if (recipe.type === 'control') {
+      if (was.lease === undefined) this.#step.pauses.push(lost);
+    } else if (recipe.type === 'checkpoint') {
+      const keys = this.#keysOf(recipe);
+      const id = keys.id(keys.ownerOf(rowOf(was).key));
+      const known = this.#checkpoints.get(id) ?? new Map();
+      this.#checkpoints.set(id, known.set(bytesKey(was.key), { ...lost, isChosen }));
+    } else if (recipe.type === 'job') {
       const [keys, row] = [this.#keysOf(recipe), rowOf(was)];
       const order = row.key.startsWith(keys.failed) ? failureOf(keys, row).order : orderOf(row.key);
       this.#step.deleted.set(keys.id(jobOf(keys, row).id), { ...lost, keys, order });
@@ -187,8 +225,21 @@ class LossReader {
   }
 }
 
-function newStep(): { deleted: Map<string, LostJob>; finished: Set<string>; freed: Keys[] } {
-  return { deleted: new Map(), finished: new Set(), freed: [] };
+/** The events of one revision. Jobs are named by the key of their id. */
+interface Step {
+  changes: number;
+  readonly deleted: Map<string, LostJob>;
+  /** Jobs that have moved or ended. */
+  readonly finished: Set<string>;
+  /** Jobs that are done or cancelled. */
+  readonly ended: string[];
+  /** Queues that freed a group. */
+  readonly freed: Keys[];
+  readonly pauses: Lost[];
+}
+
+function newStep(): Step {
+  return { changes: 0, deleted: new Map(), finished: new Set(), ended: [], freed: [], pauses: [] };
 }
 
 function compacted(): KvError {

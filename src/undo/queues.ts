@@ -1,8 +1,16 @@
 import { KvError, prefixRange, singleKey, type Txn } from '../api/index.ts';
-import type { Step, TxnRequest } from '../client/index.ts';
+import type { TxnRequest } from '../client/index.ts';
 import { txnOf } from '../client/internal.ts';
 import { utf8Bytes } from '../lib/index.ts';
-import { encode, failureOf, jobOf, type Keys, orderOf } from '../recipes/queue/index.ts';
+import {
+  emptyGroup,
+  type Group,
+  jobOf,
+  type Keys,
+  markOf,
+  repairOf,
+  statusFor,
+} from '../recipes/queue/index.ts';
 import { UNDO_LIMITS } from './limits.ts';
 import { type Losses, lostValue, rowOf } from './lost.ts';
 import { recipeOf } from './recipe-keys.ts';
@@ -33,11 +41,10 @@ export async function* returningJobs(
     const { keys, order } = lost;
     const old = { key: lost.key, value: await lostValue(store, lost) };
     const row = rowOf(old);
-    const { group, attempts } = jobOf(keys, row);
-    const id = { put, value: encode({ state: 'pending', attempts }) };
+    const { group } = jobOf(keys, row);
+    const id = { put, value: statusFor(keys, row) };
     if (row.key.startsWith(keys.failed)) {
-      const value = encode({ state: 'failed', attempts, error: failureOf(keys, row).error });
-      yield { ...old, id: { put, value }, busy: null };
+      yield { ...old, id, busy: null };
     } else if (group !== null) {
       yield { ...old, key: utf8Bytes(keys.line(group) + order), id, busy: keys.busy(group) };
     } else {
@@ -65,21 +72,6 @@ export function additionOf(jobs: readonly ReturningJob[], plannedRevision: numbe
   };
 }
 
-interface Found {
-  readonly key: string;
-  readonly modRevision: number;
-}
-
-interface Group {
-  readonly line: string;
-  /** Its revision is 0 if it is missing. */
-  busy: Found;
-  /** The oldest job in the line. */
-  first: Found | null;
-  /** Jobs that are ready, taken, or wait for their next attempt. A sound group has one. */
-  readonly active: Found[];
-}
-
 /** The next repair of each unsound group, by the key of its mark. */
 export async function groupRepairs(
   store: UndoStore,
@@ -96,13 +88,7 @@ export async function groupRepairs(
       if (!keysOnly && name === null) continue;
       const [stored] = row.key.slice(prefix.length).split('/');
       const key = name === null ? marks + stored : keys.busy(name);
-      const line = `${keys.lines}${key.slice(marks.length)}/`;
-      const group = groups.get(key) ?? {
-        line,
-        busy: { key, modRevision: 0 },
-        first: null,
-        active: [],
-      };
+      const group = groups.get(key) ?? emptyGroup(keys, key);
       groups.set(key, group);
       const found = { key: row.key, modRevision: kv.modRevision };
       if (prefix === marks) group.busy = found;
@@ -136,25 +122,4 @@ export async function orderGroups(
     while (repairs.length > 0) await Promise.all(repairs.splice(-batchKeysMax).map(repair));
   }
   throw new KvError('CONFLICT', `${keys.what}: its groups change too fast: stop its workers`);
-}
-
-function repairOf(keys: Keys, { line, busy, first, active }: Group): TxnRequest | null {
-  const move = ({ key }: Found, to: string): Step => ({ move: key, to: to + orderOf(key) });
-  const mark = markOf(busy.key);
-  if (busy.modRevision === 0) return { success: [mark] };
-  const [oldest, ...others] = active.sort((a, b) => (orderOf(a.key) < orderOf(b.key) ? -1 : 1));
-  if (oldest === undefined) {
-    return first === null
-      ? { compares: [busy, { key: { prefix: line }, version: 0 }], success: [{ delete: busy.key }] }
-      : { compares: [busy, first], success: [mark, move(first, keys.ready)] };
-  }
-  // Moving a taken job breaks its fence, so that run commits nothing.
-  if (others.length > 0) return { success: others.map((job) => move(job, line)) };
-  const isAhead = first !== null && orderOf(first.key) < orderOf(oldest.key);
-  if (!isAhead || oldest.key.startsWith(keys.taken)) return null;
-  return { compares: [oldest, first], success: [move(oldest, line), move(first, keys.ready)] };
-}
-
-function markOf(busy: string): Step {
-  return { put: busy, value: encode({}) };
 }

@@ -5,24 +5,33 @@ import { utf8String } from '../lib/index.ts';
  * applications may use such names too. docs/reference/RECIPES.md has the formats.
  */
 
+/** The folders of a queue that hold no jobs. */
+const BESIDE_JOBS = ['busy', 'cancelled', 'checkpoint', 'control', 'id', 'worker'] as const;
+
 /** A key that records work. Its old value would repeat that work, or break a queue. */
 export type RecipeKey =
   | { readonly type: 'answer' | 'lastRun' }
   | {
-      readonly type: 'job' | 'id' | 'busy' | 'worker';
+      readonly type: 'job' | (typeof BESIDE_JOBS)[number];
       /** The prefix of all keys of its queue. */
       readonly root: string;
       readonly namespace: string;
       readonly name: string;
     };
 
-const OF_QUEUE = /^((.*?)queue\/([^/]+)\/)(busy|failed|id|later|line|ready|taken|worker)\//s;
+const OF_QUEUE = new RegExp(
+  `^((.*?)queue/([^/]+)/)(${BESIDE_JOBS.join('|')}|failed|later|line|ready|taken)/`,
+  's',
+);
 const VALUES: Readonly<Record<RecipeKey['type'], RegExp>> = {
   answer: /^\{"state":"done","(answer|fingerprint)":/,
   lastRun: /^\d{4}-\d\d-\d\dT[\d:.]{12}Z$/,
   job: /^\{"v":\d+,"id":/,
   id: /^\{"v":\d+,"state":/,
   busy: /^\{"v":\d+\}$/,
+  cancelled: /^\{"v":\d+,"cancelledFrom":/,
+  checkpoint: /^\{"v":\d+,"atMs":/,
+  control: /^\{"v":\d+,"(pausedMs|takes)":/,
   worker: /^\{"v":\d+,"holder":/,
 };
 const HEAD_BYTES = 40;
@@ -32,7 +41,7 @@ export function recipeOfName(key: Uint8Array): RecipeKey | null {
   const text = utf8String(key) ?? '';
   const [, root, namespace = '', stored = '', part] = OF_QUEUE.exec(text) ?? [];
   if (root !== undefined) {
-    const type = part === 'id' || part === 'busy' || part === 'worker' ? part : 'job';
+    const type = BESIDE_JOBS.find((each) => each === part) ?? 'job';
     return { type, root, namespace, name: stored.replace(/%25|%2F/g, decodeURIComponent) };
   }
   if (/once(-http)?\//.test(text)) return { type: 'answer' };

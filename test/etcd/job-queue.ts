@@ -1,6 +1,7 @@
 import { afterAll, beforeAll, test } from 'vitest';
 import { Clerk } from '../../src/client/index.ts';
 import { installProgram, TEST_MS } from '../examples/application.ts';
+import { controlSuite } from '../recipes/queue-control-suite.ts';
 import { faultWorkers, ROUNDS } from '../recipes/queue-faults.ts';
 import { queueSuite } from '../recipes/queue-suite.ts';
 import { RealEtcd } from './real-etcd.ts';
@@ -19,7 +20,7 @@ afterAll(async () => {
   await etcd.stop();
 });
 
-queueSuite(() => clerk.within(`test-${++count}/`));
+for (const suite of [queueSuite, controlSuite]) suite(() => clerk.within(`test-${++count}/`));
 
 test('jobs commit once and in order under kill -9 and SIGSTOP', {
   timeout: ROUNDS * TEST_MS,

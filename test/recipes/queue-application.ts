@@ -20,16 +20,29 @@ async function producer({ clerk, signal, state, name }: ProcessContext<State>): 
     let job = state.tried.find(({ id, endedAt }) => id.startsWith(name) && endedAt === null);
     if (job === undefined) {
       const group = [null, 'a', 'b', 'c'][Math.floor(Math.random() * 4)] ?? null;
-      const data = { hasChild: Math.random() < 0.2, failsOnce: Math.random() < 0.2 };
+      const data = {
+        hasChild: Math.random() < 0.2,
+        failsOnce: Math.random() < 0.2,
+        hasSteps: Math.random() < 0.4,
+      };
       job = { id: `${name}-${state.ticks}`, group, data, beganAt: state.ticks++, endedAt: null };
       state.tried.push(job);
     }
     const { id, group, data } = job;
-    const options = group === null ? { id, delayMs: Math.random() < 0.5 ? 0 : 700 } : { id, group };
+    const timing = {
+      delayMs: Math.random() < 0.5 ? 0 : 700,
+      ...(Math.random() < 0.5 && { priority: 1 }),
+    };
+    const options = group === null ? { id, ...timing } : { id, group };
     if (Math.random() < 0.7) await jobs.add(data, options);
     else await clerk.atomically((tx) => jobs.add(data, { ...options, tx }));
     job.endedAt = state.ticks++;
-    await sleep(Math.random() * 1_500);
+    await sleep(Math.random() * 750);
+    if (Math.random() < 0.3) {
+      job.cancel = 'sent';
+      job.cancel = await jobs.cancel(id);
+    } else if (Math.random() < 0.2) await jobs.reschedule(id, Math.random() * 400 - 200);
+    await sleep(Math.random() * 750);
   }
 }
 
@@ -72,18 +85,33 @@ function work(
   const jobs = queue<Wish>(clerk, 'q');
   const options = { concurrency: 3, attempts: 1_000, backoffMs: 100, backoffMsMax: 1_000 };
   return jobs.work(
-    async ({ id, group, data, attempt }, { tx, progress }) => {
+    async ({ id, group, data, run }, { tx, progress, checkpoint, sleep: rest }) => {
       if (!isFenced) tx.require = () => {};
       // Most faults strike during a call, so this one draws them into the handler.
       void progress('running');
+      for (const name of data.hasSteps ? ['a', 'b'] : []) {
+        await checkpoint(name, async ({ tx: own }) => {
+          if (!isFenced) own.require = () => {};
+          await sleep(Math.random() * 200);
+          own.append(`steps/${id}`, name);
+        });
+        if (name === 'a') await rest('between', 300);
+      }
       if (data.hasChild) {
         await jobs.add({}, { tx, id: `${id}.child`, ...(group !== null && { group }) });
       }
       await sleep((0.5 + Math.random() / 2) * HANDLER_MS_MAX);
       tx.append(`log/${group ?? id}`, `${id} `);
-      if (data.failsOnce && attempt === 1) throw new Error('planned');
+      if (data.failsOnce && run <= (data.hasSteps ? 2 : 1)) throw new Error('planned');
     },
-    { ...options, leaseTtlMs, graceMs: 200, onError: () => {}, signal },
+    {
+      ...options,
+      ...(Math.random() < 0.2 && { rate: { jobs: 5, perMs: 500 } }),
+      leaseTtlMs,
+      graceMs: 200,
+      onError: () => {},
+      signal,
+    },
   );
 }
 

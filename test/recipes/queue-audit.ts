@@ -6,6 +6,8 @@ import type { Clerk } from '../../src/client/index.ts';
 export interface Wish {
   readonly hasChild?: boolean;
   readonly failsOnce?: boolean;
+  /** Its checkpoints append `a` and `b` to `steps/ID`. */
+  readonly hasSteps?: boolean;
 }
 
 /** A job that a producer tried to add. Times are ticks of one counter. */
@@ -16,6 +18,31 @@ export interface Tried {
   readonly beganAt: number;
   /** Null until an add was acknowledged. */
   endedAt: number | null;
+  /** `sent` while the answer to its cancel is unknown. */
+  cancel?: 'sent' | boolean;
+}
+
+/** Checks cancels and checkpoints, and returns the jobs that were not cancelled. */
+async function uncancelled(
+  clerk: Clerk,
+  tried: readonly Tried[],
+  log: readonly string[],
+): Promise<Tried[]> {
+  const byId = async (prefix: string) => {
+    const { entries } = await clerk.within(prefix).range({ prefix: '' });
+    return new Map(entries.map((entry) => [entry.key, entry]));
+  };
+  const [marks, allSteps] = [await byId('queue/q/cancelled/'), await byId('steps/')];
+  for (const { id, data, cancel = false } of tried) {
+    const [mark, steps] = [marks.get(id), allSteps.get(id)];
+    assert.match(steps?.value ?? 'a', /^ab?$/, `a checkpoint of ${id} committed twice`);
+    if (data.hasSteps && log.includes(id)) assert.equal(steps?.value, 'ab', `${id} skipped a step`);
+    if (cancel !== 'sent') assert.equal(marks.has(id), cancel, `the cancel of ${id} has lied`);
+    if (mark === undefined) continue;
+    const isLate = log.includes(id) || (steps?.modRevision ?? 0) > mark.modRevision;
+    assert.ok(!isLate, `${id} committed after its cancel`);
+  }
+  return tried.filter(({ id }) => !marks.has(id));
 }
 
 /** Returns the number of commits. */
@@ -24,7 +51,8 @@ export async function audit(clerk: Clerk, tried: readonly Tried[]): Promise<numb
   const log = logs.entries.flatMap(({ value }) => value.trim().split(' '));
   const repeated = log.filter((id, at) => log.indexOf(id) !== at);
   assert.deepEqual(repeated, [], `jobs committed twice: ${repeated}`);
-  const due = tried.filter(({ id, endedAt }) => endedAt !== null || log.includes(id));
+  const kept = await uncancelled(clerk, tried, log);
+  const due = kept.filter(({ id, endedAt }) => endedAt !== null || log.includes(id));
   const ids = due.flatMap(({ id, data }) => (data.hasChild ? [id, `${id}.child`] : [id]));
   assert.deepEqual(log.toSorted(), ids.sort(), 'jobs were lost or invented');
   for (const first of due) {
@@ -36,7 +64,7 @@ export async function audit(clerk: Clerk, tried: readonly Tried[]): Promise<numb
   }
   const { entries } = await clerk.range({ prefix: 'queue/' });
   const isKeptResult = ({ key, lease }: (typeof entries)[number]): boolean =>
-    key.startsWith('queue/q/id/') && lease !== undefined;
+    /^queue\/q\/(id|cancelled|control)\//.test(key) && lease !== undefined;
   assert.deepEqual(
     entries.filter((entry) => !isKeptResult(entry)).map(({ key }) => key),
     [],

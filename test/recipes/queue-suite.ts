@@ -5,7 +5,7 @@ import { type JobHandler, type Queue, queue, type WorkOptions } from '../../src/
 import { expire, untilAborted, untilKeys } from './store.ts';
 
 export const PATIENCE = { timeout: 30_000, interval: 5 };
-const NONE = { ready: 0, waiting: 0, delayed: 0, running: 0, failed: 0, workers: 0 };
+export const NONE = { ready: 0, waiting: 0, delayed: 0, running: 0, failed: 0, workers: 0 };
 
 /** Starts a worker that ends with the test. The result stops it earlier. */
 export function start<Data, Result>(
@@ -24,7 +24,7 @@ export function start<Data, Result>(
   return end;
 }
 
-function gate() {
+export function gate() {
   let open = (): void => {};
   const passed = new Promise<void>((resolve) => {
     open = resolve;
@@ -33,9 +33,11 @@ function gate() {
 }
 
 /** All keys of the queues, but for the ids of jobs. */
-async function leftovers(clerk: Clerk): Promise<string[]> {
+export async function leftovers(clerk: Clerk): Promise<string[]> {
   const { entries } = await clerk.range({ prefix: 'queue/' }, { keysOnly: true });
-  return entries.map(({ key }) => key).filter((key) => !/^queue\/[^/]+\/id\//.test(key));
+  return entries
+    .map(({ key }) => key)
+    .filter((key) => !/^queue\/[^/]+\/(id|cancelled)\//.test(key));
 }
 
 /** The queue's behaviour on any store. `fresh` makes a clerk in an empty namespace. */
@@ -229,7 +231,7 @@ export function queueSuite(fresh: () => Clerk): void {
     await stop();
     expect(await clerk.getMany(['returns', 'throws'])).toEqual(['new', 'new']);
     for (const id of ['returns', 'throws']) {
-      expect(await jobs.status(id)).toEqual({ state: 'done', attempts: 2 });
+      expect(await jobs.status(id)).toEqual({ state: 'done', attempts: 1, runs: 2 });
     }
     expect(told.mock.calls.filter(([error]) => error.message === 'late')).toEqual([]);
   });
@@ -261,7 +263,7 @@ export function queueSuite(fresh: () => Clerk): void {
     await stopped;
     expect(signals.map(({ aborted }) => aborted)).toEqual([false, true]);
     expect(await jobs.status('ends')).toMatchObject({ state: 'done' });
-    expect(await jobs.status('hangs')).toEqual({ state: 'pending', attempts: 0 });
+    expect(await jobs.status('hangs')).toEqual({ state: 'pending', attempts: 0, runs: 1 });
     expect(await jobs.counts()).toEqual({ ...NONE, ready: 2 });
   });
 

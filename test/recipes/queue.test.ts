@@ -3,13 +3,17 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { Clerk, changeAccess } from '../../src/client/index.ts';
 import { queue } from '../../src/recipes/index.ts';
 import { type ServerOptions, startServer } from '../../src/server/index.ts';
-import { PATIENCE, queueSuite, start } from './queue-suite.ts';
+import { controlSuite } from './queue-control-suite.ts';
+import { NONE, PATIENCE, queueSuite, start } from './queue-suite.ts';
 import { untilKeys, useStore } from './store.ts';
 
 const fresh = useStore();
 const FORMAT_1 = '../../src/recipes/queue/golden/format-1.json';
+/** The same version with the optional fields and keys that came after release 0.2.0. */
+const EXTENDED = '../../src/recipes/queue/golden/format-1-extended.json';
 
 queueSuite(fresh);
+controlSuite(fresh);
 
 async function ownServer(options: Partial<ServerOptions> = {}) {
   const urls = ['http://127.0.0.1:0'];
@@ -39,7 +43,7 @@ test('an idle worker writes nothing, and a long job outlives an idle session', a
   };
   const handler = vi.fn(idle);
   start(queue(clerk, 'q'), handler, { concurrency: 5 });
-  await expect.poll(() => watch.mock.calls.length, PATIENCE).toBe(3);
+  await expect.poll(() => watch.mock.calls.length, PATIENCE).toBe(4);
   const counts = () => [...calls, watch].map(({ mock }) => mock.calls.length);
   const before = counts();
   await idle();
@@ -109,11 +113,26 @@ test('a worker rejects when its clerk is closed', async () => {
   await rejected;
 });
 
-test('keys in format 1 run to their end', async () => {
+async function storedQueue(file: string) {
   const clerk = fresh();
-  const stored = JSON.parse(readFileSync(new URL(FORMAT_1, import.meta.url), 'utf8'));
+  const stored = JSON.parse(readFileSync(new URL(file, import.meta.url), 'utf8'));
   for (const [key, value] of Object.entries(stored)) await clerk.put(key, value, { as: 'json' });
-  const jobs = queue<string>(clerk, 'a/b');
+  return queue<string>(clerk, 'a/b');
+}
+
+test.each([FORMAT_1, EXTENDED])('the jobs of %s can be found and cancelled', async (file) => {
+  const jobs = await storedQueue(file);
+  const states = { lined: 'waiting', taken: 'running', later: 'delayed', ready: 'ready' };
+  for (const [id, state] of Object.entries(states)) {
+    expect(await jobs.inspect(id)).toMatchObject({ state, data: `of ${id}` });
+    expect(await jobs.cancel(id)).toBe(true);
+  }
+  expect(await jobs.counts()).toEqual({ ...NONE, failed: 1 });
+});
+
+test.each([FORMAT_1, EXTENDED])('the jobs of %s run to their end', async (file) => {
+  const jobs = await storedQueue(file);
+  await jobs.resume();
   expect(await jobs.counts()).toMatchObject({ ready: 1, waiting: 1, delayed: 1, running: 1 });
   expect(await jobs.failed()).toMatchObject([{ id: 'failed', error: 'no luck' }]);
   expect(await jobs.retry('failed')).toBe(true);
@@ -128,26 +147,29 @@ test('this build writes format 1', async () => {
   const jobs = queue<string>(clerk, 'a/b');
   for (const id of ['done', 'failed']) await jobs.add(`of ${id}`, { id });
   for (const id of ['taken', 'lined']) await jobs.add(`of ${id}`, { id, group: 'g/h' });
-  await jobs.add('of later', { id: 'later', delayMs: 3_600_000 });
+  await jobs.add('of later', { id: 'later', delayMs: 3_600_000, priority: 7 });
   await jobs.add('of ready', { id: 'ready' });
   start(
     jobs,
-    async ({ id, data }, { progress }) => {
-      if (id === 'failed') throw new Error('no luck');
+    async ({ id, data }, { progress, checkpoint }) => {
+      await checkpoint('first', () => 1);
+      if (id === 'failed') throw Object.assign(new Error('no luck'), { stack: 'its stack' });
       if (id === 'taken') await progress(0.5).then(() => new Promise(() => {}));
       return data;
     },
     { attempts: 1 },
   );
   await expect.poll(() => jobs.status('taken'), PATIENCE).toMatchObject({ progress: 0.5 });
+  await jobs.pause();
+  await jobs.cancel((await jobs.add('', { id: 'cancelled' })).id);
   const { entries } = await clerk.range({ prefix: '' }, { as: 'json' });
   // The worker's key is on a lease, so the fixture shows the queue after that worker's death.
   const lasting = entries.filter(({ key }) => !key.includes('/worker/'));
   const text = JSON.stringify(Object.fromEntries(lasting.map((e) => [e.key, e.value])), null, 2)
     .replace(/\d{16}-[0-9a-f]{15}-/g, '0000000000000001-0123456789abcde-')
     .replace(/taken\/[0-9a-f]{15}/, 'taken/fedcba987654321')
-    .replace(/\d{13}(?=,|\/)(?<=[ /]0{0,2}\d{13})/g, '1700000000000');
-  await expect(`${text}\n`).toMatchFileSnapshot(FORMAT_1);
+    .replace(/\d{13}(?=[,/\n])(?<=[ /]0{0,2}\d{13})/g, '1700000000000');
+  await expect(`${text}\n`).toMatchFileSnapshot(EXTENDED);
 });
 
 test.each([
@@ -156,6 +178,8 @@ test.each([
   ['later/x', '{}', 'holds other data; delete it'],
 ])('a worker names the unreadable key %s = %s, and leaves it', async (key, value, said) => {
   const clerk = fresh();
+  const warned = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+  onTestFinished(() => warned.mockRestore());
   await clerk.put(`queue/q/${key}`, value);
   await expect(queue(clerk, 'q').work(() => {})).rejects.toThrow(`"queue/q/${key}" ${said}`);
   expect((await clerk.range({ prefix: '' })).entries).toMatchObject([{ key: `queue/q/${key}` }]);
@@ -170,6 +194,13 @@ test.each<[string, unknown[], string]>([
   ['add', [{ ids: new Set([1]) }], 'it holds an instance of Set'],
   ['add', [Promise.resolve()], 'got a promise'],
   ['add', ['x'.repeat(2 ** 18)], 'has 262,146 bytes as JSON; at most 262,144 fit'],
+  ['add', [1, { priority: 1, group: 'g' }], 'give group or priority, not both'],
+  ['add', [1, { priority: 0 }], 'priority: expected an integer from 1 to 9,999,999'],
+  ['add', [1, { delayMs: Number.NaN }], 'delayMs: expected a number of milliseconds'],
+  ['reschedule', ['x', new Date()], 'delayMs: expected a number of milliseconds'],
+  ['list', ['active'], 'one of ready, waiting, delayed, running, failed, done'],
+  ['work', [() => {}, { rate: { max: 1 } }], 'rate: expected jobs and perMs'],
+  ['work', [() => {}, { rate: { jobs: 0, perMs: 1 } }], 'rate: jobs: expected an integer from 1'],
   ['work', [], 'handler: expected a function'],
   ['work', [() => {}, { concurrency: 0 }], 'from 1 to 10,000, got 0'],
   ['work', [() => {}, { timeoutMs: 2 ** 31 }], 'timeoutMs: expected an integer'],

@@ -34,11 +34,23 @@ export async function auditShop(shop: Shop, clerk: Clerk): Promise<void> {
     [...new Set(tokens)].sort((a, b) => a - b),
     'a former holder has written',
   );
+  const ticksIn = (folder: string, id: string): number[] =>
+    [...keys.keys()]
+      .filter((key) => key.startsWith(`${ROOT}${folder}/${id}/`))
+      .map((key) => Number(key.split('/').at(-1)));
   const charged = shop.orders.map((order) => {
-    const charges = [...keys.keys()].filter((key) => key.startsWith(`${ROOT}charges/${order.id}/`));
+    const [charges, reserved] = [ticksIn('charges', order.id), ticksIn('reserved', order.id)];
     assert(charges.length === 1, `order ${order.id} was charged ${charges.length} times`);
-    return { ...order, tick: Number(charges[0]?.split('/').at(-1)) };
+    assert(reserved.length === 1, `order ${order.id} was reserved ${reserved.length} times`);
+    return { ...order, tick: Number(charges[0]) };
   });
+  for (const [id, cancelledAt] of shop.cancelled) {
+    const late = [
+      ...ticksIn('charges', id),
+      ...ticksIn('reserved', id).filter((tick) => tick > cancelledAt),
+    ];
+    assert(late.length === 0, `order ${id} was charged or reserved after its cancel`);
+  }
   for (const [at, later] of charged.entries()) {
     for (const earlier of charged.slice(0, at)) {
       if (earlier.customer !== later.customer || earlier.tick < later.tick) continue;

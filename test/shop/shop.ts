@@ -75,6 +75,8 @@ export class Shop {
   readonly model = new Model();
   readonly orders: Order[] = [];
   readonly mistakes: Mistake[] = [];
+  /** The tick of each acknowledged cancel, by order. */
+  readonly cancelled = new Map<string, number>();
   /** Keys of the acknowledged logins that outlast the run. */
   readonly logins: string[] = [];
   /** The operator's commands and their results, for a failure's message. */

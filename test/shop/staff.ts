@@ -101,7 +101,10 @@ export const cashier: Role = async ({ shop, clerk, signal }) => {
   };
   await paymentsOf(clerk)
     .work(
-      async ({ data }, { tx }) => {
+      async ({ data }, { tx, checkpoint }) => {
+        await checkpoint('reserve', (own) =>
+          own.tx.put(`reserved/${data.order}/${shop.tick()}`, ''),
+        );
         // As slow as a customer, so that a mistake meets waiting jobs.
         if (shop.takesOrders) await shop.pause(4);
         tx.put(`charges/${data.order}/${shop.tick()}`, '');
@@ -109,6 +112,19 @@ export const cashier: Role = async ({ shop, clerk, signal }) => {
       { ...options, leaseTtlMs: LEASE_MS, onError: passing, signal: stop.signal },
     )
     .finally(() => clearInterval(look));
+};
+
+/** Orders, sometimes in a customer's group, and soon cancels. */
+export const waverer: Role = async ({ shop, clerk, name }) => {
+  if (!shop.takesOrders || shop.isRush) return;
+  const [payments, id] = [paymentsOf(clerk), `whim-${shop.tick()}`];
+  await payments.add(
+    { order: id, note: '' },
+    { id, ...(shop.site.random.below(2) === 0 && { group: name }) },
+  );
+  await shop.pause(2);
+  if (await payments.cancel(id)) shop.cancelled.set(id, shop.tick());
+  await shop.pause(8);
 };
 
 export const doorman: Role = async ({ shop, clerk }) => {
@@ -146,5 +162,5 @@ export const observer: Role = ({ shop, clerk, signal }) => shop.model.follow(cle
 /** The roles of each process. `remote` reaches the cluster through one address. */
 export const STAFF = {
   near: [customer, cashier, stocktaker, ticker],
-  remote: [customer, cashier, stocktaker, doorman],
+  remote: [customer, cashier, stocktaker, doorman, waverer],
 } as const;

@@ -14,6 +14,7 @@ import { sleep, type World } from '../kill/world.ts';
 import { runRealShop } from '../shop/real.ts';
 import { ExpiringLoad } from './expiring-load.ts';
 import { type BuildName, type Builds, MixedBuild } from './mixed-build.ts';
+import { shareQueue } from './queue.ts';
 import { buildReleased, copyPresent } from './released-build.ts';
 import { changeMixedReplicas, upgradeReplicas } from './replicas.ts';
 import { StateComparison } from './state-comparison.ts';
@@ -58,6 +59,11 @@ if (RELEASE.level === 2) {
 if (RELEASE.level > 2) {
   const title = `the shop keeps its promises through an upgrade from release ${RELEASE.commit}`;
   test(title, { timeout: 400_000 }, () => runRealShop(builds));
+  test(
+    `workers and producers share a queue with those of release ${RELEASE.commit}`,
+    { timeout: 120_000 },
+    () => shareQueue(builds.released),
+  );
 }
 
 interface Plan {

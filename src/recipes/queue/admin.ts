@@ -1,107 +1,96 @@
-import { keyAfter, prefixRange } from '../../api/index.ts';
-import type { CallOptions, Entry, Span, Step, TxnRequest } from '../../client/index.ts';
-import { utf8Bytes } from '../../lib/index.ts';
-import { enter } from './steps.ts';
-import { encode, failureOf, type Keys, nameOf, QUEUES, type StoredFailure } from './stored.ts';
+import { KvError } from '../../api/index.ts';
+import type { CallOptions, Step } from '../../client/index.ts';
+import { hasCode } from '../failures.ts';
+import { QUEUE_LIMITS } from './limits.ts';
+import { type Found, findJob, type QueueStore, stateOf } from './lookup.ts';
+import { advance, dueAfter, enter, fenceOf, requeue } from './steps.ts';
+import {
+  encode,
+  failureOf,
+  type Keys,
+  orderOf,
+  pendingStatus,
+  runsOf,
+  type StoredFailure,
+} from './stored.ts';
 
-/* Counts and failed jobs. The recipe, the command and the dashboard share this code. */
+/* Changes by an operator. The recipe, the command and the dashboard share this code. */
 
-const SLASH = 0x2f;
-
-/** The part of a clerk that these functions need. The dashboard has no clerk. */
-export interface QueueStore {
-  range(
-    span: Span,
-    options: CallOptions & { readonly countOnly?: boolean; readonly revision?: number },
-  ): Promise<{ revision: number; count: number; entries: readonly Entry[] }>;
-  scan(
-    span: { readonly prefix: string; readonly from: string },
-    options: CallOptions & { readonly limit: number },
-  ): AsyncIterable<Entry>;
-  txn(request: TxnRequest, options: CallOptions): Promise<{ readonly succeeded: boolean }>;
-}
-
-/** Numbers of jobs and workers at one revision. */
-export interface QueueCounts {
-  /** Jobs that wait for a free worker. */
-  readonly ready: number;
-  /** Jobs that wait for an earlier job of their group. */
-  readonly waiting: number;
-  /** Jobs that wait for their time, or for their next attempt. */
-  readonly delayed: number;
-  readonly running: number;
-  readonly failed: number;
-  readonly workers: number;
-}
-
-/** A job that has used all its attempts. */
-export interface FailedJob<Data = unknown> {
-  readonly id: string;
-  readonly group: string | null;
-  readonly data: Data;
-  readonly attempts: number;
-  /** The message of the last error. */
-  readonly error: string;
-  readonly addedAt: Date;
-  readonly failedAt: Date;
-}
-
-/** Options of `failed`. */
-export interface FailedOptions extends CallOptions {
-  /** Default: 100. */
-  readonly limit?: number;
-  /** The id of the previous page's last job. */
-  readonly after?: string;
-}
-
-/**
- * The names of all queues that have a key. `firstKey` finds the first key of a prefix from a key
- * on. Applications may keep other keys below the same prefix.
- */
-export async function* queueNames(
-  firstKey: (prefix: string, from: Uint8Array) => Promise<Uint8Array | null>,
-): AsyncGenerator<string> {
-  for (let from: Uint8Array | null = utf8Bytes(QUEUES); from !== null; ) {
-    const key: Uint8Array | null = await firstKey(QUEUES, from);
-    if (key === null) return;
-    const name = nameOf(key);
-    if (name !== null) yield name;
-    const end: number = key.indexOf(SLASH, QUEUES.length) + 1;
-    from = end === 0 ? keyAfter(key) : prefixRange(key.subarray(0, end)).to;
-  }
-}
-
-export async function countJobs(
+/** See `Queue.cancel`. Deleting the job's key breaks the fence of its worker. */
+export function cancelJob(
   store: QueueStore,
   keys: Keys,
+  id: string,
   calls: CallOptions,
-): Promise<QueueCounts> {
-  const options = { ...calls, countOnly: true };
-  const { revision, count: ready } = await store.range({ prefix: keys.ready }, options);
-  const count = async (prefix: string): Promise<number> =>
-    (await store.range({ prefix }, { ...options, revision })).count;
-  const [waiting, delayed, running, failed, workers] = await Promise.all([
-    count(keys.lines),
-    count(keys.later),
-    count(keys.taken),
-    count(keys.failed),
-    count(keys.workers),
-  ]);
-  return { ready, waiting, delayed, running, failed, workers };
+): Promise<boolean> {
+  return changePending(store, keys, id, calls, (place) => {
+    const value = encode({ cancelledFrom: place?.entry.key.slice(keys.root.length) ?? null });
+    const steps: Step[] = [
+      ...forget(keys, id),
+      { put: keys.cancelled + id, value, ttlMs: place?.job.keepMs ?? QUEUE_LIMITS.keepMs },
+    ];
+    if (place === null) return steps;
+    const [{ key }, { group }] = [place.entry, place.job];
+    steps.push({ delete: key });
+    if (group === null || stateOf(keys, key) === 'waiting') return steps;
+    return [...steps, advance(keys, group, { stem: orderOf(key), inGroup: null })];
+  });
 }
 
-/** In the order of their ids. */
-export async function* failedJobs(
+/** See `Queue.reschedule`. */
+export function rescheduleJob(
   store: QueueStore,
   keys: Keys,
-  { after, ...options }: FailedOptions & { readonly limit: number },
-): AsyncGenerator<FailedJob> {
-  const from = after === undefined ? keys.failed : `${keys.failed}${after}\0`;
-  for await (const entry of store.scan({ prefix: keys.failed, from }, options)) {
-    const { id, group, data, attempts, error, addedMs, failedMs } = failureOf(keys, entry);
-    const [addedAt, failedAt] = [new Date(addedMs), new Date(failedMs)];
-    yield { id, group, data, attempts, error, addedAt, failedAt };
+  id: string,
+  delayMs: number,
+  calls: CallOptions,
+): Promise<boolean> {
+  const dueMs = dueAfter(delayMs);
+  return changePending(store, keys, id, calls, (place) => {
+    if (place === null) return null;
+    const { entry, job } = place;
+    if (!['ready', 'delayed'].includes(stateOf(keys, entry.key))) return null;
+    const steps = requeue(keys, entry.key, { ...job, dueMs });
+    if (job.sleep === undefined) return steps;
+    const put = keys.checkpointsOf(id, orderOf(entry.key)) + job.sleep;
+    return [...steps, { put, value: encode({ atMs: Date.now(), dueMs }) }];
+  });
+}
+
+/** False if the job is not pending, or if there are no steps for it. */
+async function changePending(
+  store: QueueStore,
+  keys: Keys,
+  id: string,
+  calls: CallOptions,
+  stepsFor: (place: Found['place']) => Step[] | null,
+): Promise<boolean> {
+  const { chasesMax } = QUEUE_LIMITS;
+  for (let chases = 0; chases < chasesMax; chases++) {
+    const found = await findJob(store, keys, id, calls).catch((error: unknown) => {
+      if (!hasCode(error, 'COMPACTED')) throw error;
+    });
+    if (found === undefined) continue;
+    if (found?.status.state !== 'pending') return false;
+    const success = stepsFor(found.place);
+    if (success === null) return false;
+    const compares = [fenceOf(found.place ?? { entry: found.claim })];
+    if ((await store.txn({ compares, success }, calls)).succeeded) return true;
   }
+  const said = `job ${JSON.stringify(id)} moved on in each of ${chasesMax} tries`;
+  throw new KvError('CONFLICT', `${keys.what}: ${said}: pause the queue first`);
+}
+
+/** Stops or resumes the taking of jobs. False if the queue was in that state already. */
+export async function setPaused(
+  store: QueueStore,
+  { paused: key }: Keys,
+  isPaused: boolean,
+  calls: CallOptions,
+): Promise<boolean> {
+  const compares = [{ key, is: isPaused ? 'equal' : 'greater', version: 0 } as const];
+  const step = isPaused ? { put: key, value: encode({ pausedMs: Date.now() }) } : { delete: key };
+  return (await store.txn({ compares, success: [step] }, calls)).succeeded;
 }
 
 /** Gives a failed job new attempts and its old place. False if no such job has failed. */
@@ -111,10 +100,15 @@ export function retryJob(
   id: string,
   calls: CallOptions,
 ): Promise<boolean> {
-  return removeFailed(store, keys, id, calls, ({ order, failedMs: _, error: __, ...job }) => [
-    { put: keys.id(id), value: encode({ state: 'pending', attempts: 0 }) },
-    enter(keys, job.group, [{ order, value: encode({ ...job, attempts: 0 }) }]),
-  ]);
+  return removeFailed(store, keys, id, calls, (failure) => {
+    const { order, group, addedMs, keepMs, data, deaths } = failure;
+    const counts = { attempts: 0, runs: runsOf(failure), deaths };
+    const job = { id, group, ...counts, addedMs, keepMs, dueMs: Date.now(), data };
+    return [
+      { put: keys.id(id), value: pendingStatus(job, order) },
+      enter(keys, group, [{ order, value: encode(job) }]),
+    ];
+  });
 }
 
 /** Deletes a failed job and frees its id. False if no such job has failed. */
@@ -124,7 +118,40 @@ export function discardJob(
   id: string,
   calls: CallOptions,
 ): Promise<boolean> {
-  return removeFailed(store, keys, id, calls, () => [{ delete: keys.id(id) }]);
+  return removeFailed(store, keys, id, calls, () => forget(keys, id));
+}
+
+/** Retries each failed job once, and returns their number. */
+export function retryAllJobs(store: QueueStore, keys: Keys, calls: CallOptions): Promise<number> {
+  return changeAllFailed(store, keys, calls, retryJob);
+}
+
+/** Returns the number of discarded jobs. */
+export function discardAllJobs(store: QueueStore, keys: Keys, calls: CallOptions): Promise<number> {
+  return changeAllFailed(store, keys, calls, discardJob);
+}
+
+async function changeAllFailed(
+  store: QueueStore,
+  keys: Keys,
+  calls: CallOptions,
+  change: typeof retryJob,
+): Promise<number> {
+  const options = { ...calls, keysOnly: true, limit: QUEUE_LIMITS.movedJobsMax };
+  for (let [count, from] = [0, keys.failed]; ; ) {
+    const ids: string[] = [];
+    for await (const { key } of store.scan({ prefix: keys.failed, from }, options)) {
+      ids.push(key.slice(keys.failed.length));
+      from = `${key}\0`;
+    }
+    const changed = await Promise.all(ids.map((id) => change(store, keys, id, calls)));
+    count += changed.filter(Boolean).length;
+    if (ids.length < options.limit) return count;
+  }
+}
+
+function forget(keys: Keys, id: string): Step[] {
+  return [{ delete: keys.id(id) }, { delete: { prefix: keys.checkpointsOf(id, null) } }];
 }
 
 async function removeFailed(

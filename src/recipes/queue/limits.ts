@@ -7,6 +7,11 @@ export const QUEUE_LIMITS = {
   progressBytesMax: 4 * 1024,
   /** A stored error message is cut to this length. */
   errorCharactersMax: 1_000,
+  stackCharactersMax: 4_000,
+  /** Checkpoints and sleeps of one job, and their bytes together. Each run reads them all. */
+  checkpointsMax: 1_000,
+  checkpointBytesMax: 4 * 1024 * 1024,
+  priorityMax: 9_999_999,
   /** Default number of attempts. */
   attempts: 5,
   /** Default pause after the first failed attempt, and default bound of its doubling. */
@@ -21,7 +26,47 @@ export const QUEUE_LIMITS = {
   movedJobsMax: 60,
   /** Pause before a worker that lost its lease registers again. */
   restartPauseMs: 100,
-  /** Default and largest number of failed jobs in one answer. */
+  /** Steps and value characters of a command that several jobs share. etcd takes 125 steps. */
+  sharedStepsMax: 120,
+  sharedCharactersMax: 128 * 1024,
+  /** Ids of one queue for which a transaction has conditions of their own. */
+  checkedIdsMax: 20,
+  /** A job runs alone after it has lost so many workers. A single loss is usually a deployment. */
+  suspectDeaths: 2,
+  /** A suspect waits this long for other handlers, and they for it. They may need each other. */
+  aloneMsMax: 5 * 60_000,
+  /** Runs in a row that an error of the store may end without costing an attempt. */
+  excusesMax: 10,
+  /** The store is to blame for a handler's timeout if a read then takes this long. */
+  outageMsMin: 2_000,
+  /** After an outage, workers leave each other this long to give their jobs back. */
+  truceMs: 3_000,
+  /** Handlers may hold the event loop this long before the next one has to wait a turn. */
+  sliceMs: 20,
+  /** A job that was woken early waits this long in its worker, whose clock may be behind. */
+  clockSkewMs: 5_000,
+  /** A rate's key has at most about so many entries. */
+  rateEntries: 20,
+  /** A take is late after this time, or after a tenth of the rate's period if that is longer. */
+  lateTakeMsMin: 250,
+  /** Pause between two searches for damage. It grows with the keys and bytes that were read. */
+  healPauseMs: 30_000,
+  healBytesPerMs: 1_000,
+  /** A worker searches a queue with at most so many keys before it takes a job. */
+  healFirstKeysMax: 300,
+  /** Counters of one search, and the ids and groups that it mends. */
+  healSlots: { min: 2 ** 16, max: 2 ** 22 },
+  healedNamesMax: 10_000,
+  /** Tries to change a job that workers keep moving. */
+  chasesMax: 100,
+  /** Default and largest number of jobs in one answer. */
   listedJobs: 100,
   listedJobsMax: 10_000,
+  /** A page of `list` ends after so many characters. */
+  listedCharactersMax: 8 * 1024 * 1024,
+  /** Ids that a page of done jobs reads for each wanted job. */
+  idsPerDoneJob: 10,
+  /** The search for the longest wait reads so many jobs, of so many priorities. */
+  sampledJobs: 5,
+  sampledPriorities: 10,
 } as const;

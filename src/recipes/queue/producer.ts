@@ -1,9 +1,12 @@
 import { KvError } from '../../api/index.ts';
 import type { CallOptions, Clerk, Step, Transaction, ValueAs } from '../../client/index.ts';
 import { equalBytes, utf8String } from '../../lib/index.ts';
+import { hasCode } from '../failures.ts';
 import { QUEUE_LIMITS } from './limits.ts';
-import { advance, enter, type Placed, type Several } from './steps.ts';
-import { asStored, encode, Keys, refuseLoss, type StoredJob } from './stored.ts';
+import { packed, type Share } from './sharing.ts';
+import { dueAfter } from './steps.ts';
+import { encode, jsonOf, Keys, pendingStatus, rankOf, refuseLoss, withField } from './stored.ts';
+import { type NewJob, place, TxAdds, unlessTaken } from './tx-adds.ts';
 
 /** Options of `add`. */
 export interface AddOptions extends CallOptions {
@@ -13,6 +16,8 @@ export interface AddOptions extends CallOptions {
   readonly group?: string;
   /** The job starts no earlier than this. It cannot have a group. */
   readonly delayMs?: number;
+  /** Jobs with 1 start first, and jobs without a priority last. It cannot have a group. */
+  readonly priority?: number;
   /** The id and the result stay so long after the job is done. Default: that of the queue. */
   readonly keepMs?: number;
   /** The job is added if and when this transaction commits. */
@@ -26,19 +31,25 @@ export interface AddOutcome {
   readonly added: boolean;
 }
 
-/** The jobs that one transaction adds to one queue. */
-interface Batch {
-  readonly ids: Set<string>;
-  readonly groups: Map<string, Several>;
-  reading: Promise<{ readonly order: string }> | null;
-  /** Null until a job is added. */
-  stem: string | null;
+/** An `add` outside a transaction. */
+interface Request {
+  readonly fresh: NewJob;
+  /** The last part of its order. */
+  readonly count: string;
+  readonly resolve: (added: boolean | Promise<boolean>) => void;
+  readonly reject: (error: unknown) => void;
 }
 
-const TEXT = { as: 'text' } as const;
-const NEW = encode({ state: 'pending', attempts: 0 });
-/** By transaction and queue, because several objects may stand for the same queue. */
-const batches = new WeakMap<object, Map<string, Batch>>();
+interface Part extends Share {
+  readonly request: Request;
+  readonly steps: readonly Step[];
+}
+
+/** Adds of one turn of the event loop that have the same signal and timeout. */
+interface Turn {
+  readonly calls: CallOptions;
+  readonly requests: [Request, ...Request[]];
+}
 
 /**
  * Adds jobs. A job's order is the revision of a read before its add, then the producer and a
@@ -50,6 +61,7 @@ export class Producer {
   readonly #keys: Keys;
   readonly #keepMs: number;
   readonly #id = randomName();
+  #turn: Turn | null = null;
   #ids = 0;
   #orders = 0;
   /** The highest revision of the reads in flight, once they have all ended. Null if none is. */
@@ -63,62 +75,146 @@ export class Producer {
   }
 
   async add(data: unknown, options: AddOptions): Promise<AddOutcome> {
-    const { id: given, group = null, delayMs = 0, keepMs = this.#keepMs, tx, ...calls } = options;
+    const {
+      id: given,
+      group = null,
+      delayMs = 0,
+      priority,
+      keepMs = this.#keepMs,
+      tx,
+      ...calls
+    } = options;
     const what = `${this.#keys.what}: add`;
-    if (group !== null && delayMs > 0) {
-      const said = 'give group or delayMs, not both, because a delay would break the order';
+    if (group !== null && (delayMs > 0 || priority !== undefined)) {
+      const [option, noun] = delayMs > 0 ? ['delayMs', 'delay'] : ['priority', 'priority'];
+      const said = `give group or ${option}, not both, because a ${noun} would break the order`;
       throw new KvError('INVALID_ARGUMENT', `${what}: ${said}`);
     }
     const id = given ?? `${this.#id}-${digits(++this.#ids, 1)}`;
-    const copy = asStored(`${what}: data`, data, QUEUE_LIMITS.valueBytesMax, refuseLoss);
-    const job = { id, group, attempts: 0, addedMs: Date.now(), keepMs, data: copy };
-    const adding =
-      tx === undefined ? this.#addNow(job, delayMs, calls) : this.#addIn(tx, job, delayMs, calls);
-    return { id, added: await adding };
+    const json = jsonOf(`${what}: data`, data, QUEUE_LIMITS.valueBytesMax, refuseLoss);
+    const dueMs = delayMs > 0 ? dueAfter(delayMs) : undefined;
+    const job = { id, group, attempts: 0, addedMs: Date.now(), keepMs, dueMs, data: undefined };
+    const value = withField(encode(job), 'data', json);
+    const fresh = { job, value, rank: rankOf(priority), mayExist: given !== undefined };
+    if (tx !== undefined) return await this.#addIn(tx, fresh, calls);
+    return { id, added: await this.#addSoon(fresh, calls) };
   }
 
-  async #addNow(job: StoredJob, delayMs: number, calls: CallOptions): Promise<boolean> {
-    const key = this.#keys.id(job.id);
-    const { order, exists } = await this.#read(key, calls);
-    if (exists) return false;
-    const step = place(this.#keys, job, delayMs, [{ order, value: encode(job) }]);
-    const request = { compares: [{ key, version: 0 }], success: [{ put: key, value: NEW }, step] };
-    return (await this.#clerk.txn(request, calls)).succeeded;
+  #addSoon(fresh: NewJob, calls: CallOptions): Promise<boolean> {
+    return new Promise((resolve, reject) => {
+      const request = { fresh, count: this.#count(), resolve, reject };
+      const turn = this.#turn;
+      if (
+        turn !== null &&
+        turn.calls.signal === calls.signal &&
+        turn.calls.timeoutMs === calls.timeoutMs
+      ) {
+        turn.requests.push(request);
+        return;
+      }
+      this.#endTurn();
+      this.#turn = { calls, requests: [request] };
+      process.nextTick(() => this.#endTurn());
+    });
   }
 
-  async #addIn(
-    tx: Transaction<ValueAs>,
-    job: StoredJob,
-    delayMs: number,
-    calls: CallOptions,
-  ): Promise<boolean> {
-    const { id, group } = job;
-    const keys = this.#keysIn(tx);
-    const batch = batchOf(tx, keys);
-    if (batch.ids.has(id)) return false;
-    const index = digits(batch.ids.add(id).size, 4);
-    // This read fixes the transaction's revision. The order is read later, so the job follows
-    // those of all transactions whose writes this one sees.
-    if ((await tx.get(keys.id(id), TEXT)) !== null) return false;
-    batch.reading ??= this.#read(this.#keys.id(id), calls);
-    const { order: stem } = await batch.reading;
-    const jobs: [Placed, ...Placed[]] = [{ order: `${stem}-${index}`, value: encode(job) }];
-    if (group !== null) {
-      for (const earlier of batch.groups.get(group) ?? []) jobs.push(earlier);
-      jobs.sort((a, b) => (a.order < b.order ? -1 : 1));
-      batch.groups.set(group, jobs);
+  /** The shared read begins only now, so it follows the start of each add. */
+  #endTurn(): void {
+    const turn = this.#turn;
+    if (turn === null) return;
+    this.#turn = null;
+    this.#sendTurn(turn).catch((error: unknown) => {
+      for (const { reject } of turn.requests) reject(error);
+    });
+  }
+
+  async #sendTurn({ requests, calls }: Turn): Promise<void> {
+    const keys = this.#keys;
+    const { stem, exists } = await this.#read(requests[0].fresh.job.id, calls);
+    if (exists) requests[0].resolve(false);
+    const parts = requests.slice(exists ? 1 : 0).map((request): Part => {
+      const { job, value, rank } = request.fresh;
+      const order = `${rank}${stem}${request.count}`;
+      const claim = { put: keys.id(job.id), value: pendingStatus(job, order) };
+      const steps = [claim, place(keys, job, [{ order, value }])];
+      return { request, steps, characters: value.length + 3 * claim.put.length };
+    });
+    const ids = new Set<string>();
+    // A refused command is repeated in parts. That must not let later jobs of a group overtake.
+    const mayShare = ({ request }: Part): boolean => {
+      const { job, mayExist } = request.fresh;
+      return job.group === null && (!mayExist || ids.size < ids.add(job.id).size);
+    };
+    for (const command of packed(parts, mayShare)) void this.#send(command, calls);
+  }
+
+  /** Settles the request of each part. */
+  async #send(parts: readonly Part[], calls: CallOptions): Promise<void> {
+    const success: Step[] = [];
+    const lastSteps = parts.map(({ request: { fresh }, steps }) => {
+      if (fresh.mayExist) return success.push(unlessTaken(this.#keys.id(fresh.job.id), steps)) - 1;
+      success.push(...steps);
+      return null;
+    });
+    try {
+      const { results } = await this.#clerk.txn({ success }, calls);
+      for (const [at, step] of lastSteps.entries()) {
+        const result = step === null ? null : results[step];
+        parts[at]?.request.resolve(result?.type !== 'txn' || !result.succeeded);
+      }
+    } catch (error) {
+      const isRefused = hasCode(
+        error,
+        'NO_SPACE',
+        'TOO_LARGE',
+        'INVALID_ARGUMENT',
+        'PERMISSION_DENIED',
+      );
+      for (const part of parts) {
+        const { fresh, resolve, reject } = part.request;
+        if (isRefused && parts.length > 1) void this.#send([part], calls);
+        else if (isRefused && fresh.mayExist) {
+          // A duplicate needs no space.
+          resolve(
+            this.#exists(fresh.job.id, calls).then((exists) => !exists && Promise.reject(error)),
+          );
+        } else reject(error);
+      }
     }
-    batch.stem = stem;
-    tx.put(keys.id(id), NEW, TEXT);
-    const name = group === null ? keys.id(id) : keys.busy(group);
-    tx.step(place(keys, job, delayMs, jobs), { ...TEXT, name });
-    return true;
   }
 
-  /** Resolves in the order of the calls, with ascending orders, although reads may overtake. */
-  async #read(key: string, calls: CallOptions): Promise<{ order: string; exists: boolean }> {
-    const count = digits(++this.#orders, 8);
-    const read = this.#clerk.range(key, { ...calls, countOnly: true });
+  async #addIn(tx: Transaction<ValueAs>, fresh: NewJob, calls: CallOptions): Promise<AddOutcome> {
+    const { id } = fresh.job;
+    const adds = TxAdds.of(tx, this.#keysIn(tx));
+    if (adds.ids.has(id)) return { id, added: false };
+    const index = digits(adds.ids.add(id).size, 4);
+    const isFirst = adds.reading === null;
+    // The order is read after the transaction's revision is fixed. So the job follows those of all
+    // transactions whose writes this one sees.
+    adds.reading ??= adds.fixRevision().then(async () => {
+      this.#endTurn();
+      const count = this.#count();
+      const { stem, exists } = await this.#read(id, calls);
+      return { order: stem + count, exists };
+    });
+    const lookup = !isFirst && fresh.mayExist && (adds.ownLookup(id) ?? this.#exists(id, calls));
+    const [first, isTaken] = await Promise.all([adds.reading, lookup]);
+    const added = !(isFirst ? first.exists : isTaken);
+    if (added) adds.put(fresh, { stem: first.order, index });
+    return fresh.mayExist ? adds.outcome(id, added) : { id, added };
+  }
+
+  async #exists(id: string, calls: CallOptions): Promise<boolean> {
+    return (await this.#clerk.range(this.#keys.id(id), { ...calls, countOnly: true })).count > 0;
+  }
+
+  #count(): string {
+    return digits(++this.#orders, 8);
+  }
+
+  /** Resolves in the order of the calls, with ascending stems, although reads may overtake. */
+  async #read(id: string, calls: CallOptions): Promise<{ stem: string; exists: boolean }> {
+    const read = this.#clerk.range(this.#keys.id(id), { ...calls, countOnly: true });
     const highest: Promise<number> = Promise.allSettled([this.#reading, read]).then(
       ([earlier, own]) => {
         if (this.#reading === highest) this.#reading = null;
@@ -128,8 +224,7 @@ export class Producer {
     );
     this.#reading = highest;
     const [revision, found] = await Promise.all([highest, read]);
-    const order = `${String(revision).padStart(16, '0')}-${this.#id}-${count}`;
-    return { order, exists: found.count > 0 };
+    return { stem: `${String(revision).padStart(16, '0')}-${this.#id}-`, exists: found.count > 0 };
   }
 
   /** The transaction may belong to a wider namespace than the queue. */
@@ -144,30 +239,10 @@ export class Producer {
   }
 }
 
-/** Lets a group go on when `tx` commits. This replaces the step of its adds to that group. */
-export function advanceIn(tx: Transaction, keys: Keys, group: string): void {
-  const batch = batches.get(tx)?.get(keys.root);
-  const added =
-    batch?.stem == null ? null : { stem: batch.stem, inGroup: batch.groups.get(group) ?? null };
-  tx.step(advance(keys, group, added), { name: keys.busy(group) });
-}
-
 /** 60 random bits, as 15 hexadecimal digits. */
 export function randomName(): string {
   const uuid = crypto.randomUUID();
   return `${uuid.slice(0, 3)}${uuid.slice(-12)}`;
-}
-
-function place(keys: Keys, job: StoredJob, delayMs: number, jobs: Several): Step {
-  if (delayMs === 0) return enter(keys, job.group, jobs);
-  return { put: `${keys.dueAt(job.addedMs + delayMs)}${jobs[0].order}`, value: jobs[0].value };
-}
-
-function batchOf(tx: object, { root }: Keys): Batch {
-  const ofTx = batches.get(tx) ?? new Map<string, Batch>();
-  const batch = ofTx.get(root) ?? { ids: new Set(), groups: new Map(), reading: null, stem: null };
-  batches.set(tx, ofTx.set(root, batch));
-  return batch;
 }
 
 function digits(count: number, length: number): string {

@@ -1,32 +1,40 @@
 import type { CallOptions, Clerk } from '../../client/index.ts';
 import { simulator } from '../../io/index.ts';
+import { check, checkClerk, checkOptions, FUNCTION, KEEP, NAME, SIGNAL } from '../arguments.ts';
 import {
-  check,
-  checkClerk,
-  checkOptions,
-  FUNCTION,
-  integer,
-  KEEP,
-  NAME,
-  type Rule,
-  type Rules,
-  SIGNAL,
-  withMethod,
-} from '../arguments.ts';
-import { HOLD_RULES } from '../holding.ts';
-import { RECIPE_LIMITS } from '../limits.ts';
-import {
-  countJobs,
+  cancelJob,
   discardJob,
+  rescheduleJob,
+  retryAllJobs,
+  retryJob,
+  setPaused,
+} from './admin.ts';
+import { countJobs, type QueueCounts, type QueueSummary, summarize } from './counts.ts';
+import { QUEUE_LIMITS } from './limits.ts';
+import {
   type FailedJob,
   type FailedOptions,
   failedJobs,
-  type QueueCounts,
-  retryJob,
-} from './admin.ts';
-import { QUEUE_LIMITS } from './limits.ts';
+  inspectJob,
+  type JobDetails,
+  type JobPage,
+  type ListOptions,
+  listJobs,
+} from './listing.ts';
+import type { JobState } from './lookup.ts';
 import { type AddOptions, type AddOutcome, Producer } from './producer.ts';
 import { awaitResult } from './results.ts';
+import {
+  ADD_RULES,
+  CALL_RULES,
+  DELAY,
+  FAILED_RULES,
+  LIST_RULES,
+  RATE_RULES,
+  STATE,
+  WITH_PREFIX,
+  WORK_RULES,
+} from './rules.ts';
 import type { JobHandler, WorkOptions } from './shift.ts';
 import { type JobStatus, Keys, statusOf } from './stored.ts';
 import { work } from './worker.ts';
@@ -48,50 +56,35 @@ export interface Queue<Data = unknown, Result = unknown> {
   work(handler: JobHandler<Data, Result>, options?: WorkOptions<Data>): Promise<void>;
   /**
    * Waits until a job is done, and returns its handler's result.
-   * @throws an Error with the `code` JOB_FAILED or JOB_UNKNOWN; the reason of an aborted signal.
+   * @throws an Error with the `code` JOB_FAILED, JOB_CANCELLED or JOB_UNKNOWN; the signal's reason.
    */
   result(id: string, options?: Pick<CallOptions, 'signal'>): Promise<Result>;
-  /** The state of a job now. Null if it was never added, or if its `keepMs` has passed. */
+  /** The state of a job now. Null if it was never added, was cancelled, or is past its `keepMs`. */
   status(id: string, options?: CallOptions): Promise<JobStatus<Result> | null>;
   counts(options?: CallOptions): Promise<QueueCounts>;
+  /** The counts, the pause, and the longest wait for a worker. */
+  summary(options?: CallOptions): Promise<QueueSummary>;
+  /** One page of the jobs in a state. Ready and delayed jobs come in the order of their start. */
+  list(state: JobState, options?: ListOptions): Promise<JobPage<Data>>;
+  /** A job with its data, last error and checkpoints; null if there is no such job. */
+  inspect(id: string, options?: CallOptions): Promise<JobDetails<Data> | null>;
+  /** Removes a pending job and frees its id. After true, nothing more of the job commits. */
+  cancel(id: string, options?: CallOptions): Promise<boolean>;
+  /** Lets a ready, delayed or sleeping job start `delayMs` from now. False for any other. */
+  reschedule(id: string, delayMs: number, options?: CallOptions): Promise<boolean>;
+  /** Workers take no more jobs until `resume`. False if the queue was paused already. */
+  pause(options?: CallOptions): Promise<boolean>;
+  /** False if the queue was not paused. */
+  resume(options?: CallOptions): Promise<boolean>;
   /** Failed jobs, in the order of their ids. They stay until `retry` or `discard`. */
   failed(options?: FailedOptions): Promise<FailedJob<Data>[]>;
   /** Gives a failed job new attempts. False if no such job has failed. */
   retry(id: string, options?: CallOptions): Promise<boolean>;
+  /** Retries all failed jobs, and returns their number. */
+  retryAll(options?: CallOptions): Promise<number>;
   /** Deletes a failed job and frees its id. False if no such job has failed. */
   discard(id: string, options?: CallOptions): Promise<boolean>;
 }
-
-const { timerMsMax, keepMsMax } = RECIPE_LIMITS;
-const WITH_PREFIX: Rule = {
-  expected: 'a clerk of quorate 0.2.0 or newer',
-  accepts: (clerk) => 'prefix' in Object(clerk),
-};
-const CALL_RULES: Rules<CallOptions> = { signal: SIGNAL, timeoutMs: integer(1, timerMsMax) };
-const ADD_RULES: Rules<AddOptions> = {
-  ...CALL_RULES,
-  id: NAME,
-  group: NAME,
-  delayMs: integer(0, keepMsMax),
-  keepMs: KEEP,
-  tx: withMethod('step', 'the tx of a handler, a recipe or clerk.atomically'),
-};
-const WORK_RULES: Rules<WorkOptions> = {
-  ...HOLD_RULES,
-  concurrency: integer(1, QUEUE_LIMITS.concurrencyMax),
-  attempts: integer(1),
-  backoffMs: integer(0, keepMsMax),
-  backoffMsMax: integer(0, keepMsMax),
-  retryIf: FUNCTION,
-  timeoutMs: integer(1, timerMsMax),
-  onError: FUNCTION,
-  graceMs: integer(0, timerMsMax),
-};
-const FAILED_RULES: Rules<FailedOptions> = {
-  ...CALL_RULES,
-  limit: integer(1, QUEUE_LIMITS.listedJobsMax),
-  after: NAME,
-};
 
 /** The queue of that name. It needs no setup and no closing; its keys are below `queue/NAME/`. */
 export function queue<Data = unknown, Result = unknown>(
@@ -105,10 +98,6 @@ export function queue<Data = unknown, Result = unknown>(
   checkOptions('queue', options, { keepMs: KEEP });
   const keys = new Keys(name);
   const producer = new Producer(clerk, name, options.keepMs ?? QUEUE_LIMITS.keepMs);
-  const checkCall = (method: string, id: string, calls: CallOptions): void => {
-    check(`${keys.what}: ${method}: id`, id, NAME);
-    checkOptions(`${keys.what}: ${method}`, calls, CALL_RULES);
-  };
   const untyped: Queue = {
     async add(data, given = {}) {
       checkOptions(`${keys.what}: add`, given, ADD_RULES);
@@ -117,6 +106,8 @@ export function queue<Data = unknown, Result = unknown>(
     async work(handler, given = {}) {
       check(`${keys.what}: work: handler`, handler, FUNCTION);
       checkOptions(`${keys.what}: work`, given, WORK_RULES);
+      if (given.rate !== undefined)
+        checkOptions(`${keys.what}: work: rate`, given.rate, RATE_RULES);
       const watched = simulator.watched(keys.what, handler);
       await work({ clerk, keys, handler: watched, options: { ...given } });
     },
@@ -128,14 +119,52 @@ export function queue<Data = unknown, Result = unknown>(
         throw error;
       });
     },
+    ...operatorsMethods(clerk, keys),
+  };
+  return untyped as Queue<Data, Result>;
+}
+
+function operatorsMethods(clerk: Clerk, keys: Keys): Omit<Queue, 'add' | 'work' | 'result'> {
+  const onQueue =
+    <T>(method: string, call: (clerk: Clerk, keys: Keys, calls: CallOptions) => Promise<T>) =>
+    async (calls: CallOptions = {}): Promise<T> => {
+      checkOptions(`${keys.what}: ${method}`, calls, CALL_RULES);
+      return await call(clerk, keys, calls);
+    };
+  const checkCall = (method: string, id: string, calls: CallOptions): void => {
+    check(`${keys.what}: ${method}: id`, id, NAME);
+    checkOptions(`${keys.what}: ${method}`, calls, CALL_RULES);
+  };
+  const onJob =
+    <T>(method: string, call: (...given: Parameters<typeof retryJob>) => Promise<T>) =>
+    async (id: string, calls: CallOptions = {}): Promise<T> => {
+      checkCall(method, id, calls);
+      return await call(clerk, keys, id, calls);
+    };
+  return {
+    counts: onQueue('counts', countJobs),
+    summary: onQueue('summary', summarize),
+    retryAll: onQueue('retryAll', retryAllJobs),
+    pause: onQueue('pause', (store, own, calls) => setPaused(store, own, true, calls)),
+    resume: onQueue('resume', (store, own, calls) => setPaused(store, own, false, calls)),
+    inspect: onJob('inspect', inspectJob),
+    cancel: onJob('cancel', cancelJob),
+    retry: onJob('retry', retryJob),
+    discard: onJob('discard', discardJob),
     async status(id, calls = {}) {
       checkCall('status', id, calls);
       const entry = await clerk.getEntry(keys.id(id), calls);
       return entry === null ? null : statusOf(keys, entry);
     },
-    async counts(calls = {}) {
-      checkOptions(`${keys.what}: counts`, calls, CALL_RULES);
-      return await countJobs(clerk, keys, calls);
+    async reschedule(id, delayMs, calls = {}) {
+      checkCall('reschedule', id, calls);
+      check(`${keys.what}: reschedule: delayMs`, delayMs, DELAY);
+      return await rescheduleJob(clerk, keys, id, delayMs, calls);
+    },
+    async list(state, given = {}) {
+      check(`${keys.what}: list: state`, state, STATE);
+      checkOptions(`${keys.what}: list`, given, LIST_RULES);
+      return await listJobs(clerk, keys, state, given);
     },
     async failed(given = {}) {
       checkOptions(`${keys.what}: failed`, given, FAILED_RULES);
@@ -144,14 +173,5 @@ export function queue<Data = unknown, Result = unknown>(
       for await (const job of failedJobs(clerk, keys, { ...given, limit })) jobs.push(job);
       return jobs;
     },
-    async retry(id, calls = {}) {
-      checkCall('retry', id, calls);
-      return await retryJob(clerk, keys, id, calls);
-    },
-    async discard(id, calls = {}) {
-      checkCall('discard', id, calls);
-      return await discardJob(clerk, keys, id, calls);
-    },
   };
-  return untyped as Queue<Data, Result>;
 }

@@ -3,6 +3,12 @@ import { patiently } from '../holding.ts';
 import { untilChange } from './changes.ts';
 import { type Keys, statusOf } from './stored.ts';
 
+/** The rejection of `result`, and the reason of the handler's signal. */
+export function cancelledError(keys: Keys, id: string): Error {
+  const said = `${keys.what}: job ${JSON.stringify(id)} was cancelled`;
+  return Object.assign(new Error(said), { code: 'JOB_CANCELLED' });
+}
+
 /** See `Queue.result`. */
 export async function awaitResult(
   clerk: Clerk,
@@ -13,10 +19,15 @@ export async function awaitResult(
   const span = keys.id(id);
   const what = `${keys.what}: job ${JSON.stringify(id)}`;
   const hasEnded = (entry: Entry): boolean => statusOf(keys, entry).state !== 'pending';
+  const refuseCancelled = async (after: number): Promise<void> => {
+    const mark = await clerk.getEntry(keys.cancelled + id, patiently(signal));
+    if (mark !== null && mark.modRevision > after) throw cancelledError(keys, id);
+  };
   for (;;) {
     const { entries, revision: after } = await clerk.range(span, patiently(signal));
     let [entry] = entries;
     if (entry === undefined) {
+      await refuseCancelled(0);
       const said = `${what} is unknown: it was never added, or its keepMs has passed`;
       throw Object.assign(new Error(said), { code: 'JOB_UNKNOWN' });
     }
@@ -36,5 +47,7 @@ export async function awaitResult(
       const said = `${what} failed in attempt ${status.attempts}: ${status.error}`;
       throw Object.assign(new Error(said), { code: 'JOB_FAILED' });
     }
+    // A new job may already have the id of the cancelled one.
+    await refuseCancelled(after);
   }
 }

@@ -1,118 +1,264 @@
-import { inspect } from 'node:util';
-import { KvError } from '../../api/index.ts';
-import type { Condition, Entry, Step, Transaction } from '../../client/index.ts';
-import { onAbort } from '../../io/index.ts';
-import { grouped } from '../arguments.ts';
+import type { Step, Transaction } from '../../client/index.ts';
+import { check, grouped } from '../arguments.ts';
 import { hasCode, warn } from '../failures.ts';
 import { lostError, patiently } from '../holding.ts';
+import { Checkpoints } from './checkpoints.ts';
+import type { Completion, Completions } from './completions.ts';
+import { HandlerTx } from './handler-tx.ts';
 import { QUEUE_LIMITS } from './limits.ts';
-import { advanceIn } from './producer.ts';
-import { type Job, type Shift, write } from './shift.ts';
-import { advance } from './steps.ts';
-import { asStored, encode, orderOf, type StoredJob } from './stored.ts';
+import type { Pacer } from './pacer.ts';
+import { cancelledError } from './results.ts';
+import { DELAY } from './rules.ts';
+import {
+  afterRuns,
+  isOfStore,
+  mayRetry,
+  Postponement,
+  putBack,
+  recordError,
+  shownJob,
+} from './setbacks.ts';
+import type { JobRun, Shift } from './shift.ts';
+import { advance, dueAfter, fenceOf } from './steps.ts';
+import {
+  countsOf,
+  encode,
+  jsonOf,
+  type Located,
+  orderOf,
+  pendingStatus,
+  runsOf,
+  withField,
+} from './stored.ts';
+import { TxAdds } from './tx-adds.ts';
 
-/* One attempt of one job. Each of its writes checks that the job's `taken` key is unchanged. */
-
-interface Taken {
-  readonly entry: Entry;
-  readonly job: StoredJob;
+/** The parts of a worker that its runs share. */
+export interface Workshop {
+  readonly shift: Shift;
+  readonly pacer: Pacer;
+  readonly completions: Completions;
+  /** The handler of this run will not be called again. */
+  readonly onFree: (run: Run) => void;
 }
 
-/**
- * Runs the handler, and commits its writes or records its failure.
- * @throws if the shift cannot go on.
- */
-export async function runJob(shift: Shift, taken: Taken): Promise<void> {
-  const { clerk, keys, signal } = shift;
-  let runs = 0;
-  let stage = 'running' as 'running' | 'returned' | 'committing';
-  try {
-    await clerk.atomically(async (tx) => {
-      stage = 'running';
-      // After a conflict, the fence may be the cause.
-      if (runs++ > 0 && (await tx.get(taken.entry.key)) === null) throw lostError(keys.what);
-      const returned = await callHandler(shift, taken, tx);
-      stage = 'returned';
-      const result = asStored(`${keys.what}: the result`, returned, QUEUE_LIMITS.valueBytesMax);
-      stage = 'committing';
-      complete(shift, taken, tx, result);
-    }, patiently(signal));
-  } catch (error) {
-    signal.throwIfAborted();
-    if (stage === 'committing' && hasCode(error, 'SESSION_EXPIRED', 'SESSION_UNKNOWN')) {
-      return await runJob(shift, taken);
+/** A taken job, until it is done or back in the queue. Each write checks its fence. */
+export class Run {
+  readonly taken: Located;
+  readonly #workshop: Workshop;
+  /** Calls of the handler. A conflict causes another one. */
+  #calls = 0;
+  #stage: 'handler' | 'late' | 'result' | 'commit' | 'lastCommit' = 'handler';
+  #hasProgress = false;
+  #hasCheckpoints: boolean;
+  /** Set once the job is no longer this run's. */
+  #end: { readonly reason: unknown } | null = null;
+  /** Ends the handler's call, while there is one. */
+  #interrupt: ((reason: unknown) => void) | null = null;
+
+  constructor(workshop: Workshop, taken: Located) {
+    this.#workshop = workshop;
+    this.taken = taken;
+    this.#hasCheckpoints = runsOf(taken.job) > 0;
+  }
+
+  /** The job with the calls of this run counted. */
+  get counted(): Located {
+    return {
+      entry: this.taken.entry,
+      job: afterRuns(this.taken.job, this.#calls, this.#hasProgress),
+    };
+  }
+
+  /** True while the handler runs or may run again. */
+  get needsHandler(): boolean {
+    return this.#stage !== 'lastCommit';
+  }
+
+  /** Aborts the handler's signal. The run then records nothing. */
+  abort(reason: unknown): void {
+    this.#end ??= { reason };
+    this.#interrupt?.(reason);
+  }
+
+  /** Aborts a run whose key is gone, and tells its handler why. */
+  async lose(): Promise<void> {
+    const { clerk, keys, signal } = this.#workshop.shift;
+    const { job, entry } = this.taken;
+    const mark = await clerk.getEntry(keys.cancelled + job.id, patiently(signal));
+    const isCancelled = mark !== null && mark.modRevision > entry.modRevision;
+    this.abort(isCancelled ? cancelledError(keys, job.id) : lostError(keys.what));
+  }
+
+  /**
+   * Runs the handler, and commits its writes or records its failure.
+   * @throws if the shift cannot go on.
+   */
+  async execute(): Promise<void> {
+    const { shift, completions } = this.#workshop;
+    try {
+      const shared = await shift.clerk.atomically(
+        (tx) => this.#attempt(tx),
+        patiently(shift.signal),
+      );
+      if (shared !== null) await completions.add(shared);
+    } catch (error) {
+      shift.signal.throwIfAborted();
+      // If the commit is in doubt, the fence lets either it or this failure count.
+      if (this.#end === null) await this.#setBack(error);
     }
-    // Another run would repeat the handler's effects, and return the same kind of result.
-    const isFinal = stage === 'returned' || !(await mayRetry(shift, taken, error));
-    // If the commit is in doubt, the fence lets either it or this failure count.
-    await failAttempt(shift, taken, error, isFinal);
   }
-}
 
-/** A `retryIf` that throws for one job must not stop every worker that takes it. */
-async function mayRetry(
-  { keys, options }: Shift,
-  { job }: Taken,
-  error: unknown,
-): Promise<boolean> {
-  try {
-    return (await options.retryIf?.(error, shownJob(job))) !== false;
-  } catch (thrown) {
-    warn(
-      `${keys.what}: retryIf threw for job ${JSON.stringify(job.id)}, which counts as true`,
-      thrown,
+  /** Returns the completion, unless `inner` commits it. */
+  async #attempt(inner: Transaction): Promise<Completion | null> {
+    const { keys } = this.#workshop.shift;
+    if (this.#calls > 0) await this.#checkFence();
+    if (this.#end !== null) throw this.#end.reason;
+    // Another job has this one's place in `concurrency`.
+    if (!this.needsHandler) throw new Postponement(Date.now());
+    this.#calls++;
+    this.#stage = 'handler';
+    const { returned, tx } = await this.#callHandler(inner);
+    this.#stage = 'result';
+    const result = jsonOf(`${keys.what}: the result`, returned, QUEUE_LIMITS.valueBytesMax);
+    tx.isOpen = false;
+    this.#stage = 'commit';
+    const { entry, job } = this.taken;
+    const counts = countsOf({ attempts: job.attempts + 1, runs: runsOf(job) + this.#calls });
+    const value = withField(
+      encode({ state: 'done', ...counts, result: undefined }),
+      'result',
+      result,
     );
-    return true;
+    const put = keys.id(job.id);
+    const steps: Step[] = [{ delete: entry.key }, { put, value, ttlMs: job.keepMs }];
+    if (this.#hasCheckpoints)
+      steps.push({ delete: { prefix: keys.checkpointsOf(job.id, orderOf(entry.key)) } });
+    const fence = fenceOf(this.taken);
+    if (tx.isUsed) {
+      inner.require(fence);
+      for (const step of steps) inner.step(step);
+      if (job.group !== null) TxAdds.of(tx.shown, keys).advance(job.group);
+    } else if (job.group !== null) steps.push(advance(keys, job.group, null));
+    if (!tx.mayConflict) {
+      this.#stage = 'lastCommit';
+      this.#workshop.onFree(this);
+    }
+    const characters = value.length + put.length + 2 * entry.key.length;
+    return tx.isUsed ? null : { fence, steps, characters, hasGroup: job.group !== null };
   }
-}
 
-function complete({ keys }: Shift, taken: Taken, tx: Transaction, result: unknown): void {
-  const { id, group, attempts, keepMs } = taken.job;
-  tx.require(fenceOf(taken));
-  tx.delete(taken.entry.key);
-  tx.put(keys.id(id), encode({ state: 'done', attempts: attempts + 1, result }), { ttlMs: keepMs });
-  if (group !== null) advanceIn(tx, keys, group);
-}
-
-/** Rejects as soon as the handler's signal aborts, so that a hanging handler blocks nothing. */
-async function callHandler(shift: Shift, taken: Taken, tx: Transaction): Promise<unknown> {
-  const { timeoutMs } = shift.options;
-  shift.signal.throwIfAborted();
-  const stop = new AbortController();
-  let forget = (): void => {};
-  let timer: NodeJS.Timeout | undefined;
-  try {
-    return await new Promise((resolve, reject) => {
-      const abort = (reason: unknown): void => {
-        reject(reason);
-        stop.abort(reason);
-      };
-      forget = onAbort(shift.signal, () => abort(shift.signal.reason));
-      if (timeoutMs !== undefined) timer = setTimeout(() => abort(lateError(timeoutMs)), timeoutMs);
-      const run = {
-        tx,
-        // Node creates a signal on first use, which costs more than a short job.
-        get signal() {
-          return stop.signal;
-        },
-        fencingToken: taken.entry.modRevision,
-        progress: reporter(shift, taken),
-      };
-      Promise.resolve(shift.handler(shownJob(taken.job), run)).then(resolve, reject);
+  /** After a conflict, the fence may be the cause. */
+  async #checkFence(): Promise<void> {
+    const { shift, pacer } = this.#workshop;
+    const { key, modRevision } = this.taken.entry;
+    const { entries } = await shift.clerk.range(key, {
+      ...patiently(shift.signal),
+      keysOnly: true,
     });
-  } finally {
-    forget();
-    clearTimeout(timer);
+    if (entries[0]?.modRevision !== modRevision) await this.lose();
+    await pacer.turn();
+  }
+
+  /** Rejects as soon as the handler's signal aborts, so that a hanging handler blocks nothing. */
+  async #callHandler(inner: Transaction): Promise<{ returned: unknown; tx: HandlerTx }> {
+    const { shift, pacer } = this.#workshop;
+    const { timeoutMs } = shift.options;
+    const { taken } = this;
+    const stop = new AbortController();
+    const checkpoints = new Checkpoints({
+      shift,
+      pacer,
+      taken,
+      stop,
+      checkFence: () => this.#checkFence(),
+      suspend: (until) => this.#interrupt?.(until),
+    });
+    const tx = new HandlerTx(inner, (read, isOwn) => checkpoints.aroundRead(read, isOwn));
+    let timer: NodeJS.Timeout | undefined;
+    try {
+      const returned = await new Promise((resolve, reject) => {
+        this.#interrupt = (reason) => {
+          reject(reason);
+          stop.abort(reason);
+        };
+        if (timeoutMs !== undefined) timer = setTimeout(() => this.#timeOut(timeoutMs), timeoutMs);
+        const run = toolsOf({ shift, taken, tx, stop, checkpoints });
+        const job = shownJob(taken.job, this.#calls);
+        checkpoints.after(() => shift.handler(job, run)).then(resolve, reject);
+      });
+      return { returned, tx };
+    } finally {
+      this.#interrupt = null;
+      clearTimeout(timer);
+      checkpoints.close();
+      this.#hasProgress ||= checkpoints.hasProgress;
+      this.#hasCheckpoints ||= checkpoints.isUsed;
+    }
+  }
+
+  #timeOut(timeoutMs: number): void {
+    const said = `the handler took longer than its timeoutMs of ${grouped(timeoutMs)}`;
+    this.#stage = 'late';
+    this.#interrupt?.(new DOMException(said, 'TimeoutError'));
+  }
+
+  async #setBack(error: unknown): Promise<void> {
+    const { shift } = this.#workshop;
+    if (!(error instanceof Postponement)) {
+      return await recordError(shift, this.counted, error, await this.#blameFor(error));
+    }
+    const { entry, job } = this.counted;
+    const { dueMs, sleep } = error;
+    await putBack(shift, { entry, job: { ...job, dueMs, sleep, deaths: undefined } });
+  }
+
+  async #blameFor(error: unknown): Promise<'job' | 'final' | 'store'> {
+    const { shift } = this.#workshop;
+    // Another run would repeat the handler's effects, and meet the same refusal.
+    if (this.#stage === 'result' || hasCode(error, 'INVALID_ARGUMENT', 'TOO_LARGE')) return 'final';
+    if (this.#stage === 'late' && (await isStoreSilent(shift))) return 'store';
+    if (this.#stage !== 'handler' && isOfStore(error)) return 'store';
+    if (!(await mayRetry(shift, shownJob(this.taken.job, this.#calls), error))) return 'final';
+    return isOfStore(error) ? 'store' : 'job';
   }
 }
 
-function lateError(timeoutMs: number): Error {
-  const said = `the handler took longer than its timeoutMs of ${grouped(timeoutMs)}`;
-  return new DOMException(said, 'TimeoutError');
+async function isStoreSilent({ clerk, keys, signal }: Shift): Promise<boolean> {
+  const askedMs = performance.now();
+  await clerk.get(keys.paused, patiently(signal));
+  return performance.now() - askedMs >= QUEUE_LIMITS.outageMsMin;
+}
+
+/** The handler's second argument. */
+function toolsOf(call: {
+  shift: Shift;
+  taken: Located;
+  tx: HandlerTx;
+  stop: AbortController;
+  checkpoints: Checkpoints;
+}): JobRun {
+  const { shift, taken, tx, stop, checkpoints } = call;
+  return {
+    // Both are made on first use, because they cost more than a short job.
+    get tx() {
+      return tx.shown;
+    },
+    get signal() {
+      return stop.signal;
+    },
+    fencingToken: taken.entry.modRevision,
+    progress: reporter(shift, taken),
+    checkpoint: (name, work) => checkpoints.checkpoint(name, work),
+    sleep: (name, ms) => checkpoints.sleep(name, ms),
+    retryAfter(ms) {
+      check(`${shift.keys.what}: retryAfter`, ms, DELAY);
+      return new Postponement(dueAfter(ms));
+    },
+  };
 }
 
 /** One write is in flight at a time. The newest report replaces those that wait. */
-function reporter(shift: Shift, taken: Taken): (value: unknown) => Promise<void> {
+function reporter(shift: Shift, taken: Located): (value: unknown) => Promise<void> {
   const { clerk, keys, signal } = shift;
   let newest: string | null = null;
   let sending: Promise<void> | null = null;
@@ -129,82 +275,9 @@ function reporter(shift: Shift, taken: Taken): (value: unknown) => Promise<void>
     sending = null;
   };
   return (value) => {
-    const progress = asStored(`${keys.what}: progress`, value, QUEUE_LIMITS.progressBytesMax);
-    newest = encode({ state: 'pending', attempts: taken.job.attempts, progress });
+    const progress = jsonOf(`${keys.what}: progress`, value, QUEUE_LIMITS.progressBytesMax);
+    newest = withField(pendingStatus(taken.job, orderOf(taken.entry.key)), 'progress', progress);
     sending ??= send();
     return sending;
   };
-}
-
-/** Counts an attempt, and delays the job or fails it. Does nothing if the job has moved on. */
-export async function failAttempt(
-  shift: Shift,
-  taken: Taken,
-  cause: unknown,
-  isFinal: boolean,
-): Promise<void> {
-  const { keys, options } = shift;
-  const job = { ...taken.job, attempts: taken.job.attempts + 1 };
-  const { id, group, attempts } = job;
-  const order = orderOf(taken.entry.key);
-  const error = textOf(cause);
-  const attemptsMax = options.attempts ?? QUEUE_LIMITS.attempts;
-  const hasFailed = isFinal || attempts >= attemptsMax;
-  const success: Step[] = [
-    { delete: taken.entry.key },
-    {
-      put: keys.id(id),
-      value: encode({ state: hasFailed ? 'failed' : 'pending', attempts, error }),
-    },
-  ];
-  if (hasFailed) {
-    const value = encode({ ...job, order, failedMs: Date.now(), error });
-    success.push({ put: `${keys.failed}${id}`, value });
-    if (group !== null) success.push(advance(keys, group, null));
-  } else {
-    const due = keys.dueAt(Date.now() + pauseMsAfter(attempts, options));
-    success.push({ put: `${due}${order}`, value: encode(job) });
-  }
-  if (!(await write(shift, { compares: [fenceOf(taken)], success })).succeeded) return;
-  const what = `${keys.what}: job ${JSON.stringify(id)}, attempt ${attempts} of ${attemptsMax}`;
-  if (options.onError === undefined) warn(what, error);
-  else await options.onError(cause, shownJob(taken.job));
-}
-
-/** The error of an attempt whose worker is gone. */
-export function deathError(): KvError {
-  return new KvError('LEASE_LOST', 'its worker died, or was silent for longer than leaseTtlMs');
-}
-
-function pauseMsAfter(attempts: number, options: Shift['options']): number {
-  const { backoffMs = QUEUE_LIMITS.backoffMs } = options;
-  const { backoffMsMax = Math.max(backoffMs, QUEUE_LIMITS.backoffMsMax) } = options;
-  const pauseMs = Math.min(backoffMs * 2 ** Math.min(attempts - 1, 64), backoffMsMax);
-  return Math.round(pauseMs * (1 + QUEUE_LIMITS.jitterShare * Math.random()));
-}
-
-function fenceOf({ entry }: Taken): Condition {
-  return { key: entry.key, modRevision: entry.modRevision };
-}
-
-/** Each run gets its own copy of the data, because a handler may change it. */
-function shownJob({ id, group, data, attempts, addedMs }: StoredJob): Job {
-  const copy = typeof data === 'object' ? JSON.parse(JSON.stringify(data)) : data;
-  return { id, group, data: copy, attempt: attempts + 1, addedAt: new Date(addedMs) };
-}
-
-/** Includes the cause, without which `fetch` only says "fetch failed". */
-function textOf(error: unknown): string {
-  const { cause } = Object(error);
-  const own = wordsOf(error);
-  const more = cause === undefined ? '' : wordsOf(cause);
-  const text = own.includes(more) ? own : `${own}: ${more}`;
-  return text.slice(0, QUEUE_LIMITS.errorCharactersMax);
-}
-
-/** A handler can throw anything, also a value that `String` refuses. */
-function wordsOf(error: unknown): string {
-  const { message } = Object(error);
-  const said = typeof message === 'string' && message !== '' ? message : error;
-  return typeof said === 'string' ? said : inspect(said);
 }

@@ -1,7 +1,8 @@
 import type { Clerk, Transaction, TxnOutcome, TxnRequest } from '../../client/index.ts';
 import { hasCode, whenThereIsRoom } from '../failures.ts';
 import { patiently } from '../holding.ts';
-import type { Keys } from './stored.ts';
+import { QUEUE_LIMITS } from './limits.ts';
+import { type Keys, orderOf } from './stored.ts';
 
 /** A job as its handler sees it. */
 export interface Job<Data = unknown> {
@@ -10,19 +11,40 @@ export interface Job<Data = unknown> {
   readonly data: Data;
   /** Counts from 1. */
   readonly attempt: number;
+  /** Counts all calls of the handler from 1, also those that cost no attempt. */
+  readonly run: number;
   readonly addedAt: Date;
+}
+
+/** The argument of a checkpoint's function. */
+export interface CheckpointRun {
+  /** Commits once, together with the checkpoint's value. */
+  readonly tx: Transaction;
+  /** An idempotency key for external services. It is the same in each run of this checkpoint. */
+  readonly key: string;
+  /** The handler's signal. */
+  readonly signal: AbortSignal;
 }
 
 /** The second argument of a handler. */
 export interface JobRun {
   /** Commits once, together with the job's completion. */
   readonly tx: Transaction;
-  /** Aborted after `timeoutMs`, at the end of `graceMs`, or if the worker loses its lease. */
+  /** Aborted by `cancel`, after `timeoutMs` or `graceMs`, or if the worker loses its lease. */
   readonly signal: AbortSignal;
   /** Larger for each later attempt, and for each later job of the group. */
   readonly fencingToken: number;
   /** Stores a JSON value for `status(id)`. It need not be awaited. */
   readonly progress: (value: unknown) => Promise<void>;
+  /** Runs `work` and stores its value as JSON. Later runs of the job get that value instead. */
+  readonly checkpoint: <T>(
+    name: string,
+    work: (run: CheckpointRun) => T | Promise<T>,
+  ) => Promise<T>;
+  /** Frees the worker. After this time the handler runs again, and then this call returns. */
+  readonly sleep: (name: string, ms: number) => Promise<void>;
+  /** Throw the result to run again after this time. That costs no attempt. */
+  readonly retryAfter: (ms: number) => Error;
 }
 
 /** Does a job, and returns its result. It may run more than once. */
@@ -35,7 +57,9 @@ export type JobHandler<Data = unknown, Result = unknown> = (
 export interface WorkOptions<Data = unknown> {
   /** Handlers that run at a time. Default: 1. */
   readonly concurrency?: number;
-  /** A job fails after so many attempts. A worker's death counts as one. Default: 5. */
+  /** All workers with this option together start at most `jobs` in any `perMs`. */
+  readonly rate?: { readonly jobs: number; readonly perMs: number };
+  /** A job fails after so many attempts without a new checkpoint. Default: 5. */
   readonly attempts?: number;
   /** Pause after the first failed attempt. It doubles with each further one. Default: 1,000. */
   readonly backoffMs?: number;
@@ -45,7 +69,7 @@ export interface WorkOptions<Data = unknown> {
   readonly retryIf?: (error: unknown, job: Job<Data>) => boolean | Promise<boolean>;
   /** An attempt fails if its handler takes longer. Default: no limit. */
   readonly timeoutMs?: number;
-  /** Gets the error of each failed attempt. Default: a process warning. */
+  /** Gets the error of each failed run. Default: a process warning. */
   readonly onError?: (error: unknown, job: Job<Data>) => unknown;
   /** Stops the worker. It takes no more jobs, and lets the running ones end. */
   readonly signal?: AbortSignal;
@@ -65,6 +89,14 @@ export interface Shift {
   readonly worker: string;
   /** Aborted when the shift must end at once. The reason says why. */
   readonly signal: AbortSignal;
+}
+
+/** Moves jobs to `ready/` unchanged. It skips those that have moved on. */
+export async function makeReady(shift: Shift, jobs: readonly { key: string }[]): Promise<void> {
+  const moves = jobs.map(({ key }) => ({ move: key, to: shift.keys.ready + orderOf(key) }));
+  // On etcd, the move of a single key takes three conditions.
+  const count = QUEUE_LIMITS.movedJobsMax / 2;
+  while (moves.length > 0) await write(shift, { success: moves.splice(0, count) });
 }
 
 /** Writes through an outage, a full store or the expiry of an idle session. */

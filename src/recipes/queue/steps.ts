@@ -1,10 +1,39 @@
-import type { Span, Step } from '../../client/index.ts';
-import { encode, type Keys } from './stored.ts';
+import type { Condition, Span, Step } from '../../client/index.ts';
+import {
+  encode,
+  type Keys,
+  type Located,
+  orderOf,
+  pendingStatus,
+  type StoredJob,
+} from './stored.ts';
 
 /*
- * The steps that keep a group in order. The cluster chooses their branches, so producers and
- * workers never conflict.
+ * The steps that move jobs and keep a group in order. The cluster chooses their branches, so
+ * producers and workers never conflict.
  */
+
+/** True while the job has not moved. Each write for a job has this condition. */
+export function fenceOf({ entry }: Pick<Located, 'entry'>): Condition {
+  return { key: entry.key, modRevision: entry.modRevision };
+}
+
+/** Stores a changed job as delayed, or as ready if it is due. Its group stays busy. */
+export function requeue(keys: Keys, from: string, job: StoredJob): Step[] {
+  const { id, dueMs = 0 } = job;
+  const order = orderOf(from);
+  const to = (dueMs > Date.now() ? keys.dueAt(dueMs) : keys.ready) + order;
+  return [
+    ...(to === from ? [] : [{ delete: from }]),
+    { put: to, value: encode({ ...job, aloneIn: undefined }) },
+    { put: keys.id(id), value: pendingStatus(job, order) },
+  ];
+}
+
+/** The wall time after a caller's delay, which may be negative or fractional. */
+export function dueAfter(delayMs: number): number {
+  return Date.now() + Math.max(0, Math.ceil(delayMs));
+}
 
 /** A job's value with its place in the queue. */
 export interface Placed {
@@ -28,19 +57,20 @@ export function enter(keys: Keys, group: string | null, jobs: Several): Step {
   };
 }
 
-/** The jobs that the same command adds to the queue. */
-export interface Added {
-  /** Their orders are `STEM-INDEX`, and no other order begins with this stem. */
+/** The jobs whose keys the same command writes. */
+export interface Touched {
+  /** Their orders are `STEM` or `STEM-INDEX`, and no other order begins with this stem. */
   readonly stem: string;
-  /** Those of the group that goes on. */
+  /** The new ones in the group that goes on. */
   readonly inGroup: Several | null;
 }
 
 /**
  * Lets the next job of a group run, or frees the group. A command may write each key only once,
- * and a `move` counts for its whole span. So the spans leave out the orders of added jobs.
+ * and a `move` counts for its whole span. So the spans leave out the orders of touched jobs, and
+ * all orders with a priority.
  */
-export function advance(keys: Keys, group: string, added: Added | null): Step {
+export function advance(keys: Keys, group: string, touched: Touched | null): Step {
   const line = keys.line(group);
   const next = (span: Span, orElse: readonly Step[], also: readonly Step[] = []): Step => ({
     txn: {
@@ -50,9 +80,9 @@ export function advance(keys: Keys, group: string, added: Added | null): Step {
     },
   });
   const free = [{ delete: keys.busy(group) }];
-  if (added === null) return next({ prefix: line }, free);
-  const { stem, inGroup } = added;
-  const before = { prefix: line, to: `${line}${stem}-` };
+  if (touched === null) return next({ prefix: line }, free);
+  const { stem, inGroup } = touched;
+  const before = { prefix: line, from: `${line}0`, to: `${line}${stem}` };
   if (inGroup === null)
     return next(before, [next({ prefix: line, from: `${line}${stem}.` }, free)]);
   const lined = inGroup.map((job) => put(line, job));

@@ -14,11 +14,14 @@ import { messageOf } from '../failures.ts';
  *                                  └──────── retry ─────── failed/ID
  *
  * `busy/GROUP` exists while a job of that group is ready, taken or waits for its next attempt.
+ * Release 0.2.0 keeps fields that it does not know, and ignores keys that it does not know. So
+ * optional fields need no new version, but its workers may leave them outdated.
  */
 
 const VERSION = 1;
 const DUE_DIGITS = 15;
-const KEY_OF_QUEUE = /^queue\/([^/]+)\/(?:busy|failed|id|later|line|ready|taken|worker)\//;
+const PRIORITY_DIGITS = 7;
+const KEY_OF_QUEUE = /^queue\/([^/]+)\/(?:busy|control|failed|id|later|line|ready|taken|worker)\//;
 const FOREIGN = 'holds other data; delete it';
 
 /** All queues are below this prefix. */
@@ -33,6 +36,42 @@ export interface StoredJob {
   readonly addedMs: number;
   readonly keepMs: number;
   readonly data: unknown;
+  /** Ended calls of the handler. Read it with `runsOf`. */
+  readonly runs?: number | undefined;
+  /** The job could not run before this wall time. */
+  readonly dueMs?: number | undefined;
+  /** The last failure. */
+  readonly error?: string | undefined;
+  readonly stack?: string | undefined;
+  /** Runs in a row that ended with the loss of their worker. */
+  readonly deaths?: number | undefined;
+  /** Runs in a row that an error of the store ended. */
+  readonly excuses?: number | undefined;
+  /** This worker runs no other job meanwhile. */
+  readonly aloneIn?: string | undefined;
+  /** The name of the sleep that ends at `dueMs`. */
+  readonly sleep?: string | undefined;
+}
+
+/** A job under its present key. */
+export interface Located {
+  readonly entry: Pick<Entry, 'key' | 'modRevision'>;
+  readonly job: StoredJob;
+}
+
+/** A finished checkpoint, or a sleep that has begun. */
+export interface StoredCheckpoint {
+  readonly atMs: number;
+  readonly value?: unknown;
+  /** The end of a sleep. */
+  readonly dueMs?: number;
+}
+
+/** The fields of a pending job's status that lead to its key. Release 0.2.0 writes none. */
+export interface Whereabouts {
+  readonly order?: string;
+  readonly group?: string | undefined;
+  readonly dueMs?: number | undefined;
 }
 
 export interface StoredFailure extends StoredJob {
@@ -43,7 +82,10 @@ export interface StoredFailure extends StoredJob {
 }
 
 /** The state of a job. `attempts` counts those that have ended, and `error` is the last failure. */
-export type JobStatus<Result = unknown> =
+export type JobStatus<Result = unknown> = {
+  /** Ended calls of the handler, if there were more than `attempts`. */
+  readonly runs?: number;
+} & (
   | {
       /** The job waits or runs. */
       readonly state: 'pending';
@@ -53,9 +95,10 @@ export type JobStatus<Result = unknown> =
       readonly progress?: unknown;
     }
   | { readonly state: 'done'; readonly attempts: number; readonly result: Result }
-  | { readonly state: 'failed'; readonly attempts: number; readonly error: string };
+  | { readonly state: 'failed'; readonly attempts: number; readonly error: string }
+);
 
-/** The keys of one queue. Fields are prefixes. */
+/** The keys of one queue. Fields are prefixes, except `paused` and `rate`. */
 export class Keys {
   /** Names the queue in errors. */
   readonly what: string;
@@ -66,6 +109,10 @@ export class Keys {
   readonly taken: string;
   readonly workers: string;
   readonly failed: string;
+  readonly cancelled: string;
+  readonly checkpoints: string;
+  readonly paused: string;
+  readonly rate: string;
 
   /** `namespace` is put before all keys. */
   constructor(name: string, namespace = '') {
@@ -77,6 +124,21 @@ export class Keys {
     this.taken = `${this.root}taken/`;
     this.workers = `${this.root}worker/`;
     this.failed = `${this.root}failed/`;
+    this.cancelled = `${this.root}cancelled/`;
+    this.checkpoints = `${this.root}checkpoint/`;
+    this.paused = `${this.root}control/paused`;
+    this.rate = `${this.root}control/rate`;
+  }
+
+  /** The order keeps a job from inheriting the checkpoints of an earlier one with its id. */
+  checkpointsOf(id: string, order: string | null): string {
+    return `${this.checkpoints}${segment(id)}/${order === null ? '' : `${order}/`}`;
+  }
+
+  /** The id of the job that has this checkpoint. */
+  ownerOf(checkpoint: string): string {
+    const [stored = ''] = checkpoint.slice(this.checkpoints.length).split('/');
+    return stored.replace(/%25|%2F/g, decodeURIComponent);
   }
 
   id(id: string): string {
@@ -120,11 +182,69 @@ export function orderOf(key: string): string {
   return key.slice(key.lastIndexOf('/') + 1);
 }
 
+/** The start of the orders with this priority. It sorts before all orders without one. */
+export function rankOf(priority: number | undefined): string {
+  return priority === undefined ? '' : `+${String(priority).padStart(PRIORITY_DIGITS, '0')}-`;
+}
+
+export function priorityOf(order: string): number | null {
+  return order.startsWith('+') ? Number.parseInt(order, 10) : null;
+}
+
+/** The jobs that were taken up to a wall time. */
+export type Take = readonly [wallMs: number, jobs: number];
+
+type Mark =
+  | { readonly holder?: string }
+  | { readonly pausedMs: number }
+  | { readonly cancelledFrom: string | null }
+  | { readonly takes: readonly Take[] };
+
 /** The value of any key of a queue. */
 export function encode(
-  fields: StoredJob | StoredFailure | JobStatus | { readonly holder?: string },
+  fields: StoredJob | StoredFailure | StoredCheckpoint | (JobStatus & Whereabouts) | Mark,
 ): string {
   return JSON.stringify({ v: VERSION, ...fields });
+}
+
+/** Adds a last field to an encoded value, so that a caller's value is serialised only once. */
+export function withField(encoded: string, name: string, json: string | undefined): string {
+  return json === undefined ? encoded : `${encoded.slice(0, -1)},"${name}":${json}}`;
+}
+
+type Counted = Pick<StoredJob, 'attempts' | 'runs'>;
+
+export function runsOf({ attempts, runs = 0 }: Counted): number {
+  return Math.max(attempts, runs);
+}
+
+/** The counts of a status. */
+export function countsOf({ attempts, runs = 0 }: Counted): Pick<JobStatus, 'attempts' | 'runs'> {
+  return runs > attempts ? { attempts, runs } : { attempts };
+}
+
+/** The value of `id/ID` for a job that waits or runs. */
+export function pendingStatus(job: StoredJob, order: string): string {
+  const { group, dueMs, error } = job;
+  const last = error === undefined ? null : { error };
+  return encode({
+    state: 'pending',
+    ...countsOf(job),
+    ...last,
+    order,
+    group: group ?? undefined,
+    dueMs,
+  });
+}
+
+export function failedStatus(job: StoredFailure): string {
+  return encode({ state: 'failed', ...countsOf(job), error: job.error });
+}
+
+/** The value of `id/ID` that fits a job's key. @throws KvError as `jobOf`. */
+export function statusFor(keys: Keys, row: Row): string {
+  if (row.key.startsWith(keys.failed)) return failedStatus(failureOf(keys, row));
+  return pendingStatus(jobOf(keys, row), orderOf(row.key));
 }
 
 type Row = Pick<Entry, 'key' | 'value'>;
@@ -144,8 +264,30 @@ export function failureOf(keys: Keys, row: Row): StoredFailure {
 }
 
 /** @throws KvError as `jobOf`. */
-export function statusOf(keys: Keys, row: Row): JobStatus {
+export function storedStatusOf(keys: Keys, row: Row): JobStatus & Whereabouts {
   return decode<JobStatus>(keys, row, ({ state }) => ['pending', 'done', 'failed'].includes(state));
+}
+
+/** The status as callers see it. @throws KvError as `jobOf`. */
+export function statusOf(keys: Keys, row: Row): JobStatus {
+  const { order: _order, group: _group, dueMs: _dueMs, ...status } = storedStatusOf(keys, row);
+  return status;
+}
+
+/** @throws KvError as `jobOf`. */
+export function checkpointOf(keys: Keys, row: Row): StoredCheckpoint {
+  return decode<StoredCheckpoint>(keys, row, ({ atMs }) => Number.isFinite(atMs));
+}
+
+/** @throws KvError as `jobOf`. */
+export function takesOf(keys: Keys, row: Row): readonly Take[] {
+  const isTake = ([wallMs, jobs]: Take): boolean => Number.isFinite(wallMs) && jobs > 0;
+  return decode<{ takes: Take[] }>(keys, row, ({ takes }) => takes.every(isTake)).takes;
+}
+
+/** @throws KvError as `jobOf`. */
+export function holderOf(keys: Keys, row: Row): string {
+  return decode<{ holder: string }>(keys, row, ({ holder }) => typeof holder === 'string').holder;
 }
 
 function isJob({ id, group, attempts, keepMs }: StoredJob): boolean {
@@ -172,15 +314,15 @@ function unreadable({ what }: Keys, key: string, said: string, cause?: unknown):
 }
 
 /**
- * A copy of a caller's value, as readers will get it.
+ * A caller's value as JSON; undefined stays undefined.
  * @throws KvError INVALID_ARGUMENT if JSON cannot hold it; TOO_LARGE.
  */
-export function asStored(
+export function jsonOf(
   what: string,
   value: unknown,
   bytesMax: number,
   replacer?: typeof refuseLoss,
-): unknown {
+): string | undefined {
   if (value === undefined) return undefined;
   // A forgotten await would store "{}".
   const accepts = (given: unknown): boolean =>
@@ -193,7 +335,7 @@ export function asStored(
     throw new KvError('INVALID_ARGUMENT', `${what} is not JSON: ${messageOf(cause)}`, { cause });
   }
   const bytes = Buffer.byteLength(text);
-  if (bytes <= bytesMax) return JSON.parse(text);
+  if (bytes <= bytesMax) return text;
   const said = `${what} has ${grouped(bytes)} bytes as JSON; at most ${grouped(bytesMax)} fit`;
   throw new KvError('TOO_LARGE', `${said}: store it elsewhere, and pass its name`);
 }

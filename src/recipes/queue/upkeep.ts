@@ -4,9 +4,9 @@ import { lostError, patiently } from '../holding.ts';
 import { RECIPE_LIMITS } from '../limits.ts';
 import { leavesKey, untilChange } from './changes.ts';
 import { QUEUE_LIMITS } from './limits.ts';
-import { deathError, failAttempt } from './run.ts';
-import { type Shift, write } from './shift.ts';
-import { jobOf, orderOf } from './stored.ts';
+import { recordDeath } from './setbacks.ts';
+import { makeReady, type Shift } from './shift.ts';
+import { jobOf } from './stored.ts';
 
 /* Every worker does both chores until its shift ends. Repeating a chore changes nothing. */
 
@@ -16,12 +16,10 @@ export async function promoteDueJobs(shift: Shift): Promise<never> {
   const options = { ...patiently(signal), keysOnly: true };
   for (;;) {
     const due = { prefix: keys.later, to: keys.dueAt(Date.now() + 1) };
-    // On etcd, the move of a single key takes three conditions.
-    const limit = QUEUE_LIMITS.movedJobsMax / 2;
+    const limit = QUEUE_LIMITS.movedJobsMax;
     const { entries, revision } = await clerk.range(due, { ...options, limit });
     if (entries.length > 0) {
-      const success = entries.map(({ key }) => ({ move: key, to: `${keys.ready}${orderOf(key)}` }));
-      await write(shift, { success });
+      await makeReady(shift, entries);
       continue;
     }
     let first: string | null = null;
@@ -51,13 +49,14 @@ async function untilDue(shift: Shift, first: string | null, after: number): Prom
   }
 }
 
-async function untilWallTime(wallMs: number, signal: AbortSignal): Promise<void> {
+/** @throws AbortError */
+export async function untilWallTime(wallMs: number, signal: AbortSignal): Promise<void> {
   for (let restMs = wallMs - Date.now(); restMs > 0; restMs = wallMs - Date.now()) {
     await sleep(Math.min(restMs, RECIPE_LIMITS.clockCheckMs), null, { signal });
   }
 }
 
-/** Ends the attempts of workers whose keys are gone. @throws KvError if its own key is gone. */
+/** Ends the runs of workers whose keys are gone. @throws KvError if its own key is gone. */
 export async function recoverJobs(shift: Shift): Promise<never> {
   const { clerk, keys, signal } = shift;
   const options = { ...patiently(signal), keysOnly: true };
@@ -97,6 +96,6 @@ async function firstWorker({ clerk, keys, signal }: Shift, from: string): Promis
 async function recoverFrom(shift: Shift, worker: string): Promise<void> {
   const { clerk, keys, signal } = shift;
   for await (const entry of clerk.scan({ prefix: keys.takenBy(worker) }, patiently(signal))) {
-    await failAttempt(shift, { entry, job: jobOf(keys, entry) }, deathError(), false);
+    await recordDeath(shift, { entry, job: jobOf(keys, entry) }, worker);
   }
 }

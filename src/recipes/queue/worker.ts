@@ -1,16 +1,22 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { API_LIMITS, ERRORS, KvError } from '../../api/index.ts';
-import type { Entry, Lease } from '../../client/index.ts';
+import { ERRORS, KvError } from '../../api/index.ts';
+import type { Entry, Lease, WatchEvent } from '../../client/index.ts';
 import { onAbort, processName } from '../../io/index.ts';
 import { hasCode, isInterruption, whenThereIsRoom } from '../failures.ts';
-import { lostError, patiently, release } from '../holding.ts';
+import { patiently, release } from '../holding.ts';
 import { RECIPE_LIMITS } from '../limits.ts';
-import { leavesKey, untilChange } from './changes.ts';
+import { untilChange } from './changes.ts';
+import { Completions } from './completions.ts';
+import { Healer } from './healing.ts';
+import { Intake } from './intake.ts';
 import { QUEUE_LIMITS } from './limits.ts';
+import { Pacer } from './pacer.ts';
 import { randomName } from './producer.ts';
-import { runJob } from './run.ts';
-import { type Shift, write } from './shift.ts';
-import { encode, jobOf, orderOf } from './stored.ts';
+import { Run, type Workshop } from './run.ts';
+import { isOfStore, putBack } from './setbacks.ts';
+import { makeReady, type Shift, write } from './shift.ts';
+import { isSuspect, runAlone } from './solitude.ts';
+import { encode, jobOf, type Located, orderOf } from './stored.ts';
 import { promoteDueJobs, recoverJobs } from './upkeep.ts';
 
 type Worker = Omit<Shift, 'worker' | 'signal'>;
@@ -20,13 +26,16 @@ export async function work(worker: Worker): Promise<void> {
   const { clerk, keys, options } = worker;
   const { signal, leaseTtlMs: ttlMs = RECIPE_LIMITS.leaseTtlMs } = options;
   const isStopped = (): boolean => signal?.aborted === true;
+  let crew: Crew | null = null;
   while (!isStopped()) {
     let lease: Lease | null = null;
     try {
       lease = await whenThereIsRoom(keys.what, signal, () =>
         clerk.lease({ ttlMs, ...patiently(signal) }),
       );
-      return await new Crew(worker, lease).work();
+      const followsOutage: boolean = crew?.metOutage === true;
+      crew = new Crew(worker, lease);
+      return await crew.work(followsOutage);
     } catch (error) {
       if (isStopped() && (lease === null || hasCode(error, 'CLOSED'))) return;
       if (!isPassing(error)) throw error;
@@ -51,111 +60,221 @@ function isPassing(error: unknown): boolean {
  * The handlers of one shift.
  *
  *   taking ──the caller's signal──▶ draining ──all done, or graceMs──▶ gives back the rest
- *      └────────────────┴── the lease is lost, or an error ──▶ others recover its jobs
+ *      ├────────────────┼── the store was unavailable ──▶ gives back all, once it can
+ *      └────────────────┴── the lease is lost otherwise ──▶ others recover its jobs
  */
 class Crew {
+  /** True if the store, and not this process, has ended the shift. */
+  metOutage = false;
   readonly #shift: Shift;
   readonly #lease: Lease;
+  readonly #workshop: Workshop;
+  readonly #intake: Intake;
   /** Ends the taking of jobs. */
   readonly #draining = new AbortController();
   /** Ends everything. */
   readonly #ending = new AbortController();
-  readonly #running = new Set<Promise<void>>();
+  /** A run that the end of the shift interrupts stays here. */
+  readonly #runs = new Map<Run, Promise<void>>();
+  /** The runs that count for `concurrency`. The others only wait for their commit. */
+  readonly #busy = new Set<Run>();
+  /** This worker's taken keys at the last look. */
+  #held = { revision: 0, keys: new Set<string>() };
   #failure: { readonly error: unknown } | null = null;
-  #onRoom = (): void => {};
+  #wake = (): void => {};
 
   constructor(worker: Worker, lease: Lease) {
-    this.#shift = { ...worker, worker: randomName(), signal: this.#ending.signal };
+    const shift = { ...worker, worker: randomName(), signal: this.#ending.signal };
+    const keepAlive = () =>
+      this.#guard(shift.clerk.leases.keepAlive(lease.id, patiently(shift.signal)));
+    this.#shift = shift;
     this.#lease = lease;
+    this.#workshop = {
+      shift,
+      pacer: new Pacer(lease.ttlMs, keepAlive),
+      completions: new Completions(shift),
+      onFree: (run) => this.#free(run),
+    };
+    this.#intake = new Intake(shift, {
+      draining: this.#draining.signal,
+      onJobs: () => this.#wake(),
+      onError: (error) => this.#fail(error),
+    });
   }
 
-  async work(): Promise<void> {
-    const { keys, options, worker } = this.#shift;
-    const { signal: lost, id: lease } = this.#lease;
+  async work(followsOutage: boolean): Promise<void> {
+    const { options } = this.#shift;
+    const { signal: lost } = this.#lease;
     let timer: NodeJS.Timeout | undefined;
     const drain = (): void => {
       this.#draining.abort();
+      this.#wake();
       timer = setTimeout(() => this.#end(), options.graceMs ?? QUEUE_LIMITS.graceMs);
     };
-    lost.throwIfAborted();
-    if (options.signal?.aborted === true) return;
     const forgets = [onAbort(lost, () => this.#fail(lost.reason)), onAbort(options.signal, drain)];
-    const value = encode({ holder: processName() });
-    const registering = write(this.#shift, {
-      success: [{ put: keys.workers + worker, value, lease }],
-    });
-    await this.#guard(registering);
-    const chores = [promoteDueJobs, recoverJobs].map((chore) => this.#guard(chore(this.#shift)));
-    await this.#guard(this.#takeJobs());
-    await Promise.all(this.#running);
-    this.#end();
-    await Promise.all(chores);
-    clearTimeout(timer);
-    for (const forget of forgets) forget();
+    try {
+      lost.throwIfAborted();
+      if (options.signal?.aborted === true) return;
+      await this.#guard(this.#serve(followsOutage));
+    } finally {
+      clearTimeout(timer);
+      this.#workshop.pacer.close();
+      for (const forget of forgets) forget();
+    }
     if (this.#failure === null) return await this.#giveBack();
     // The jobs are not to blame for an error of the worker, such as a value that it cannot read.
     const { error } = this.#failure;
-    if (hasCode(error, 'INVALID_ARGUMENT') || !(error instanceof KvError)) await this.#giveBack();
+    if (this.metOutage || hasCode(error, 'INVALID_ARGUMENT') || !(error instanceof KvError))
+      await this.#giveBack();
     throw error;
   }
 
+  async #serve(followsOutage: boolean): Promise<void> {
+    const shift = this.#shift;
+    const { keys, worker, signal } = shift;
+    const value = encode({ holder: processName() });
+    const success = [{ put: keys.workers + worker, value, lease: this.#lease.id }];
+    const { revision } = await write(shift, { success });
+    const healer = new Healer(shift);
+    await healer.healIfSmall();
+    const truce = followsOutage ? sleep(QUEUE_LIMITS.truceMs, null, { signal }) : Promise.resolve();
+    const chores = [
+      promoteDueJobs(shift),
+      truce.then(() => recoverJobs(shift)),
+      healer.keepHealing(() => this.#abortLostRuns()),
+      this.#followCancels(revision),
+    ].map((chore) => this.#guard(chore));
+    await this.#guard(this.#takeJobs());
+    await Promise.all(this.#runs.values());
+    this.#end();
+    await Promise.all(chores);
+  }
+
   async #takeJobs(): Promise<void> {
-    const { clerk, keys, options } = this.#shift;
+    const shift = this.#shift;
+    const { concurrency = 1 } = shift.options;
     const { signal } = this.#draining;
+    let suspect: Located | undefined;
     while (!signal.aborted) {
-      const room = (options.concurrency ?? 1) - this.#running.size;
-      if (room === 0) {
+      // The second bound stops a worker whose commits wait, as in a full store.
+      const room = Math.min(concurrency - this.#busy.size, 2 * concurrency - this.#runs.size);
+      if (room <= 0 || !this.#intake.mayHaveJobs) {
         await new Promise<void>((resolve) => {
-          this.#onRoom = resolve;
+          this.#wake = resolve;
         });
         // Jobs that end in the same turn share the next command.
-        await new Promise((resolve) => process.nextTick(resolve));
+        await new Promise((resolve) => setImmediate(resolve));
         continue;
       }
-      const limit = Math.min(room, QUEUE_LIMITS.movedJobsMax);
-      const { entries, revision: after } = await this.#take(limit);
+      // The take follows the completions in the same message, so both share a sync.
+      this.#workshop.completions.flush();
+      // Suspects come in rows.
+      const entries = await this.#intake.take(suspect === undefined ? room : 1);
       if (signal.aborted) return;
-      for (const entry of entries) this.#start(entry);
-      if (entries.length === limit || mayBeCut(entries)) continue;
-      // An empty move would cost a sync on every member.
-      await untilChange(clerk, { span: { prefix: keys.ready }, after, signal }, leavesKey).catch(
-        (error: unknown) => {
-          if (!signal.aborted) throw error;
-        },
+      const jobs = entries.map((entry) => this.#jobAt(entry));
+      suspect = jobs.find(isSuspect);
+      if (suspect === undefined) {
+        for (const taken of jobs) void this.#start(taken);
+        continue;
+      }
+      await makeReady(
+        shift,
+        entries.filter((entry) => entry !== suspect?.entry),
       );
+      const others = Promise.all(this.#runs.values());
+      await runAlone(shift, suspect, {
+        others,
+        draining: signal,
+        start: (taken) => this.#start(taken),
+      });
     }
   }
 
-  async #take(limit: number): Promise<{ entries: readonly Entry[]; revision: number }> {
-    const { keys, worker } = this.#shift;
-    const { results, revision } = await write(this.#shift, {
-      compares: [{ key: keys.workers + worker, is: 'greater', version: 0 }],
-      success: [{ move: { prefix: keys.ready }, to: keys.takenBy(worker), limit }],
-    });
-    if (results[0]?.type !== 'move') throw lostError(keys.what);
-    return { entries: results[0].entries, revision };
-  }
-
-  #start(entry: Entry): void {
+  #jobAt(entry: Entry): Located {
     const { keys } = this.#shift;
     // An unreadable job goes back, so the error names the key that it will have again.
-    const job = jobOf(keys, { key: keys.ready + orderOf(entry.key), value: entry.value });
-    const running = this.#guard(runJob(this.#shift, { entry, job })).then(() => {
-      this.#running.delete(running);
-      this.#onRoom();
-    });
-    this.#running.add(running);
+    return {
+      entry,
+      job: jobOf(keys, { key: keys.ready + orderOf(entry.key), value: entry.value }),
+    };
+  }
+
+  #start(taken: Located): Promise<void> {
+    const run = new Run(this.#workshop, taken);
+    const running = this.#execute(run);
+    this.#runs.set(run, running);
+    this.#busy.add(run);
+    return running;
+  }
+
+  /** Never rejects. */
+  async #execute(run: Run): Promise<void> {
+    try {
+      await this.#workshop.pacer.turn();
+      if (!this.#draining.signal.aborted && !this.#isLost(run)) await run.execute();
+      this.#runs.delete(run);
+      this.#free(run);
+    } catch (error) {
+      this.#fail(error);
+    }
+  }
+
+  #free(run: Run): void {
+    // The commit may make the group's next job ready. A watch would tell that a round trip later.
+    if (this.#busy.delete(run) && run.taken.job.group !== null) this.#intake.expectJobs();
+    this.#wake();
+  }
+
+  async #followCancels(registered: number): Promise<never> {
+    const { clerk, keys, worker, signal } = this.#shift;
+    const span = { prefix: keys.cancelled };
+    const isOwn = (event: WatchEvent): boolean =>
+      event.type === 'put' && event.entry.value.includes(worker);
+    for (let after = registered; ; after = await this.#abortLostRuns()) {
+      await untilChange(clerk, { span, after, signal }, (events) => events.some(isOwn));
+    }
+  }
+
+  /** Returns the revision of its look. */
+  async #abortLostRuns(): Promise<number> {
+    const { clerk, keys, worker, signal } = this.#shift;
+    const options = { ...patiently(signal), keysOnly: true };
+    const { entries, revision } = await clerk.range({ prefix: keys.takenBy(worker) }, options);
+    if (revision > this.#held.revision)
+      this.#held = { revision, keys: new Set(entries.map(({ key }) => key)) };
+    await Promise.all([...this.#busy].filter((run) => this.#isLost(run)).map((run) => run.lose()));
+    return revision;
+  }
+
+  #isLost({ taken: { entry } }: Run): boolean {
+    return entry.modRevision <= this.#held.revision && !this.#held.keys.has(entry.key);
   }
 
   /** Returns unfinished jobs without counting an attempt. If this fails, others recover them. */
   async #giveBack(): Promise<void> {
-    const { clerk, keys, worker } = this.#shift;
-    const span = { prefix: keys.takenBy(worker) };
-    const options = { limit: QUEUE_LIMITS.movedJobsMax, timeoutMs: this.#lease.ttlMs };
+    const { keys, worker, options } = this.#shift;
+    const late = new AbortController();
+    const shift = { ...this.#shift, signal: late.signal };
+    const waits = this.metOutage && options.signal?.aborted !== true;
+    const timer = waits ? undefined : setTimeout(() => late.abort(), this.#lease.ttlMs);
+    const forget = onAbort(waits ? options.signal : null, () => late.abort());
+    const rest = {
+      move: { prefix: keys.takenBy(worker) },
+      to: keys.ready,
+      limit: QUEUE_LIMITS.movedJobsMax,
+    };
     try {
-      while ((await clerk.move(span, keys.ready, options)).entries.length > 0);
+      await Promise.all(Array.from(this.#runs.keys(), ({ counted }) => putBack(shift, counted)));
+      for (;;) {
+        const [moved] = (await write(shift, { success: [rest] })).results;
+        if (moved?.type !== 'move' || moved.entries.length === 0) return;
+      }
     } catch (error) {
-      if (!(error instanceof KvError)) throw error;
+      if (!(error instanceof KvError || late.signal.aborted)) throw error;
+    } finally {
+      clearTimeout(timer);
+      forget();
+      late.abort();
     }
   }
 
@@ -167,6 +286,8 @@ class Crew {
   #fail(error: unknown): void {
     // Later errors are only the echo of the end.
     if (this.#ending.signal.aborted) return;
+    const cause = hasCode(error, 'LEASE_LOST') ? error.cause : error;
+    this.metOutage = isOfStore(cause) && !this.#workshop.pacer.hasStalled();
     this.#failure = { error };
     this.#end(error);
   }
@@ -174,11 +295,7 @@ class Crew {
   #end(reason: unknown = new DOMException('the worker has stopped', 'AbortError')): void {
     this.#draining.abort();
     this.#ending.abort(reason);
+    for (const run of this.#runs.keys()) run.abort(reason);
+    this.#wake();
   }
-}
-
-/** A move also ends at a number of bytes, although more jobs are ready. */
-function mayBeCut(entries: readonly Entry[]): boolean {
-  const bytes = entries.reduce((sum, { key, value }) => sum + Buffer.byteLength(key + value), 0);
-  return bytes >= API_LIMITS.pageBytes / 2;
 }

@@ -13,6 +13,8 @@ import { weightOf } from './history-gauge.ts';
 
 /** Stored keys that the check of one command may read. Further ones count as missing. */
 const LOOKS_MAX = 256;
+/** A checkpoint, a suspect's mark, the rate or the pause of a queue. */
+const STEERS_JOBS = /queue\/[^/]+\/(checkpoint\/|taken\/[0-9a-f]{15}\/|control\/(rate|paused)$)/;
 
 /**
  * True if the command helps a full store to empty itself: it shrinks or moves live data, or it is a
@@ -26,10 +28,13 @@ export function helpsToEmpty(command: Command, rows: StateView): boolean {
   return isOfWorker(operation) || growthOf(operation, { rows, looks: LOOKS_MAX }) <= 0;
 }
 
-/** A worker registers, or ends an attempt. The job's own writes are part of that step. */
+/** A worker registers, or gets on with a job. The job's own writes are part of that step. */
 function isOfWorker(step: TxnOperation): boolean {
   if (step.type === 'txn') return stepsOf(step).some(isOfWorker);
-  if (step.type === 'put') return step.lease !== undefined && isKeyOfWorker(step.key);
+  if (step.type === 'put') {
+    if (STEERS_JOBS.test(utf8String(step.key) ?? '')) return true;
+    return step.lease !== undefined && isKeyOfWorker(step.key);
+  }
   return step.type === 'delete' && isKeyOfWorker(step.range.from);
 }
 

@@ -1,0 +1,64 @@
+import type { Condition, Step } from '../../client/index.ts';
+import { patiently } from '../holding.ts';
+import { packed, type Share } from './sharing.ts';
+import { type Shift, write } from './shift.ts';
+
+/** The end of a job whose handler left `tx` alone. */
+export interface Completion extends Share {
+  readonly fence: Condition;
+  readonly steps: readonly Step[];
+  /** The step that lets a group go on counts as a write of all ready keys. */
+  readonly hasGroup: boolean;
+}
+
+interface Waiting extends Completion {
+  readonly resolve: (written: Promise<unknown> | null) => void;
+}
+
+/** Jobs share a command if they end in one turn, or while the last command is in flight. */
+export class Completions {
+  readonly #shift: Shift;
+  #waiting: Waiting[] = [];
+  #inFlight = 0;
+
+  constructor(shift: Shift) {
+    this.#shift = shift;
+  }
+
+  /** Also resolves if the fence is broken. @throws KvError if this completion is refused. */
+  add({ fence, steps, characters, hasGroup }: Completion): Promise<unknown> {
+    return new Promise((resolve) => {
+      if (this.#waiting.push({ fence, steps, characters, hasGroup, resolve }) === 1)
+        this.#flushSoon();
+    });
+  }
+
+  /** Sends all completions now, so that they precede the clerk's next write. */
+  flush(): void {
+    const commands = packed(this.#waiting, ({ hasGroup }) => !hasGroup);
+    this.#waiting = [];
+    for (const shares of commands) void this.#send(shares);
+  }
+
+  #flushSoon(): void {
+    if (this.#inFlight > 0 || this.#waiting.length === 0) return;
+    setImmediate(() => this.#inFlight === 0 && this.flush());
+  }
+
+  /** After any failure each job tries alone. Its fence makes that safe, also after a doubt. */
+  async #send(shares: readonly Waiting[]): Promise<void> {
+    const shift = this.#shift;
+    const compares = shares.map(({ fence }) => fence);
+    const success = shares.flatMap(({ steps }) => steps);
+    this.#inFlight++;
+    const isSettled = await shift.clerk.txn({ compares, success }, patiently(shift.signal)).then(
+      ({ succeeded }) => succeeded || shares.length === 1,
+      () => false,
+    );
+    this.#inFlight--;
+    for (const { fence, steps, resolve } of shares) {
+      resolve(isSettled ? null : write(shift, { compares: [fence], success: steps }));
+    }
+    this.#flushSoon();
+  }
+}

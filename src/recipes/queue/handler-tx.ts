@@ -1,0 +1,55 @@
+import type { Transaction } from '../../client/index.ts';
+
+/** Runs a read of the transaction. `isOwn`: the queue makes it, and ignores its result. */
+export type AroundRead = <T>(read: () => Promise<T>, isOwn: boolean) => Promise<T>;
+
+const byTx = new WeakMap<object, HandlerTx>();
+
+/** The transaction of a handler or a checkpoint, with the use that was made of it. */
+export class HandlerTx {
+  /** If false, the job's completion can share a command. */
+  isUsed = false;
+  /** If false, only the fence can fail the commit, so the handler will not run again. */
+  mayConflict = false;
+  /** False once the result is stored. */
+  isOpen = true;
+  readonly #inner: Transaction;
+  readonly #around: AroundRead;
+  #shown: Transaction | null = null;
+
+  constructor(inner: Transaction, around: AroundRead) {
+    this.#inner = inner;
+    this.#around = around;
+  }
+
+  /** Null for a transaction that belongs to no job. */
+  static of(tx: object): HandlerTx | null {
+    return byTx.get(tx) ?? null;
+  }
+
+  /** The `tx` that the application gets. */
+  get shown(): Transaction {
+    if (this.#shown === null) {
+      this.#shown = new Proxy(this.#inner, { get: (_, name) => this.#member(name) });
+      byTx.set(this.#shown, this);
+    }
+    return this.#shown;
+  }
+
+  /** Reads a key that nobody writes. */
+  fixRevision(key: string): Promise<unknown> {
+    return this.#around(() => this.#inner.get(key), true);
+  }
+
+  #member(name: string | symbol): unknown {
+    const member: unknown = Reflect.get(this.#inner, name);
+    if (typeof member !== 'function') return member;
+    return (...given: unknown[]): unknown => {
+      const isRead = name === 'get' || name === 'range';
+      this.isUsed = true;
+      this.mayConflict ||= isRead || name === 'require';
+      const call = () => member.apply(this.#inner, given);
+      return isRead ? this.#around(call, false) : call();
+    };
+  }
+}

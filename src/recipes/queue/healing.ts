@@ -1,0 +1,211 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { crc32 } from 'node:zlib';
+import type { Entry, TxnRequest } from '../../client/index.ts';
+import { hasCode, warn } from '../failures.ts';
+import { patiently } from '../holding.ts';
+import { untilChange } from './changes.ts';
+import { emptyGroup, repairOf } from './groups.ts';
+import { QUEUE_LIMITS } from './limits.ts';
+import type { Shift } from './shift.ts';
+import { jobOf, type Keys, statusFor, statusOf } from './stored.ts';
+
+/*
+ * Repairs a queue after somebody has deleted keys by hand. Ids and groups obey the same rule: a
+ * claim has exactly one holder, and dependents need a holder.
+ *
+ *   claim                    holder                                  dependents
+ *   id/ID, without a lease   the job's key                           its checkpoints
+ *   busy/GROUP               its job in ready/, later/ or taken/     its line
+ *
+ * A queue may be larger than a worker's memory. So a first pass only counts by the hash of the
+ * claim, and a second one collects the keys of uneven counts.
+ */
+
+type Role = 'claim' | 'holder' | 'dependent';
+type Version = Pick<Entry, 'key' | 'modRevision'>;
+type Visit = (claim: string, role: Role, entry: Entry) => void;
+
+interface Family {
+  claim: Version | null;
+  readonly holders: Version[];
+  firstDependent: Version | null;
+}
+
+const SEEN: Readonly<Record<Role, number>> = { claim: 0, holder: 1, dependent: 2 };
+const WEIGHT: Readonly<Record<Role, number>> = { claim: 1, holder: -1, dependent: 0 };
+/** A group can need its mark, then its order, then a last look. */
+const ROUNDS_MAX = 3;
+
+/** The searches of one worker. */
+export class Healer {
+  readonly #shift: Shift;
+  /** The revision of the last search; 0 before the first. */
+  #searched = 0;
+  #isSound = false;
+  /** The pause that the reads of the last search have earned. */
+  #restMs = 0;
+
+  constructor(shift: Shift) {
+    this.#shift = shift;
+  }
+
+  /** A large queue would delay the worker's start. */
+  healIfSmall(): Promise<void> {
+    return this.#heal(QUEUE_LIMITS.healFirstKeysMax);
+  }
+
+  /** Only the queue's first worker searches, and only after a change. All call `onRound`. */
+  async keepHealing(onRound: () => Promise<unknown>): Promise<never> {
+    const { clerk, keys, worker, signal } = this.#shift;
+    const { healPauseMs } = QUEUE_LIMITS;
+    for (let after = this.#isSound ? this.#searched : null; ; ) {
+      await sleep(healPauseMs, null, { signal });
+      if (after !== null)
+        await untilChange(clerk, { span: { prefix: keys.root }, after, signal }, () => true);
+      const options = { ...patiently(signal), keysOnly: true, limit: 1 };
+      const { entries, revision } = await clerk.range({ prefix: keys.workers }, options);
+      await onRound();
+      const isInCharge = entries[0]?.key === keys.workers + worker;
+      this.#isSound = false;
+      this.#restMs -= healPauseMs;
+      if (isInCharge && this.#restMs <= 0) await this.#heal(Number.MAX_SAFE_INTEGER);
+      after = !isInCharge || this.#isSound ? revision : null;
+    }
+  }
+
+  async #heal(keysMax: number): Promise<void> {
+    const { clerk, keys, signal } = this.#shift;
+    const span = { prefix: keys.root, to: keys.workers };
+    const settled = this.#searched;
+    this.#restMs = 0;
+    try {
+      for (let [round, repairs] = [0, 1]; round < ROUNDS_MAX && repairs > 0; round++) {
+        const { count, revision } = await clerk.range(span, {
+          ...patiently(signal),
+          countOnly: true,
+        });
+        if (count > keysMax) return;
+        this.#searched = revision;
+        const families = count === 0 ? [] : [...(await this.#search(count))];
+        this.#isSound = families.length === 0;
+        repairs = 0;
+        for (const [claim, family] of families) {
+          const isGroup = claim.startsWith(keys.busy(''));
+          const repair = isGroup
+            ? groupRepair(keys, claim, family)
+            : await this.#idRepair(claim, family, settled);
+          if (repair !== null && (await clerk.txn(repair, patiently(signal))).succeeded) repairs++;
+        }
+        if (repairs > 0 && round === 0)
+          warn(keys.what, `some of its keys were deleted; repaired ids and groups: ${repairs}`);
+      }
+    } catch (error) {
+      // The next search tries again. An unreadable job stops the worker that takes it.
+      if (hasCode(error, 'INVALID_ARGUMENT', 'WRONG_FORMAT'))
+        warn('a search for deleted keys failed', error);
+      else if (!hasCode(error, 'COMPACTED', 'NO_SPACE', 'SESSION_EXPIRED', 'SESSION_UNKNOWN'))
+        throw error;
+    }
+  }
+
+  /** The families that may break the rule, by the key of their claim. */
+  async #search(keyCount: number): Promise<Map<string, Family>> {
+    const { healSlots, healedNamesMax } = QUEUE_LIMITS;
+    // The size varies, so that names which hide each other part in the next search.
+    const size = Math.min(healSlots.min + 4 * keyCount, healSlots.max) + (this.#searched % 1_000);
+    const [balances, seen] = [new Int16Array(size), new Uint8Array(size)];
+    const isUneven = (slot: number): boolean =>
+      balances[slot] !== 0 || seen[slot] === SEEN.dependent;
+    let uneven = 0;
+    await this.#walk((claim, role) => {
+      const slot = crc32(claim) % size;
+      if (isUneven(slot)) uneven--;
+      balances[slot] = (balances[slot] ?? 0) + WEIGHT[role];
+      seen[slot] = (seen[slot] ?? 0) | SEEN[role];
+      if (isUneven(slot)) uneven++;
+    });
+    const families = new Map<string, Family>();
+    if (uneven === 0) return families;
+    await this.#walk((claim, role, { key, modRevision }) => {
+      if (!isUneven(crc32(claim) % size)) return;
+      if (families.size === healedNamesMax && !families.has(claim)) return;
+      const family = families.get(claim) ?? { claim: null, holders: [], firstDependent: null };
+      families.set(claim, family);
+      if (role === 'claim') family.claim = { key, modRevision };
+      else if (role === 'holder') family.holders.push({ key, modRevision });
+      else family.firstDependent ??= { key, modRevision };
+    });
+    return families;
+  }
+
+  /** Only pending jobs need their values. Their folders are the last ones before `worker/`. */
+  async #walk(visit: Visit): Promise<void> {
+    const { clerk, keys, signal } = this.#shift;
+    for (const keysOnly of [true, false]) {
+      const span = keysOnly
+        ? { from: keys.root, to: keys.later }
+        : { from: keys.later, to: keys.workers };
+      for await (const entry of clerk.scan(span, {
+        ...patiently(signal),
+        revision: this.#searched,
+        keysOnly,
+      })) {
+        this.#restMs += 1 + entry.value.length / QUEUE_LIMITS.healBytesPerMs;
+        classify(keys, entry, visit);
+      }
+    }
+  }
+
+  /** Checkpoints newer than `settled` stay, because `undo` restores them before their job. */
+  async #idRepair(
+    key: string,
+    { claim, holders: [holder] }: Family,
+    settled: number,
+  ): Promise<TxnRequest | null> {
+    const { clerk, keys, signal } = this.#shift;
+    if (claim !== null && holder !== undefined) return null;
+    const status = await clerk.getEntry(key, patiently(signal));
+    if (holder !== undefined) {
+      const job = status === null ? await clerk.getEntry(holder.key, patiently(signal)) : null;
+      return (
+        job && {
+          compares: [holder, { key, version: 0 }],
+          success: [{ put: key, value: statusFor(keys, job) }],
+        }
+      );
+    }
+    if (status !== null && statusOf(keys, status).state !== 'done') {
+      return claim && { compares: [claim], success: [{ delete: key }] };
+    }
+    const span = { prefix: keys.checkpointsOf(key.slice(keys.id('').length), null) };
+    const compares = [
+      { key, modRevision: status?.modRevision ?? 0 },
+      { key: span, is: 'greater', version: 0 },
+      { key: span, is: 'less', modRevision: settled + 1 },
+    ] as const;
+    return settled === 0 ? null : { compares, success: [{ delete: span }] };
+  }
+}
+
+function classify(keys: Keys, entry: Entry, visit: Visit): void {
+  const { key, lease } = entry;
+  const folder = key.slice(keys.root.length, key.indexOf('/', keys.root.length) + 1);
+  if (folder === 'busy/' || (folder === 'id/' && lease === undefined)) visit(key, 'claim', entry);
+  else if (folder === 'checkpoint/') visit(keys.id(keys.ownerOf(key)), 'dependent', entry);
+  else if (folder === 'failed/') visit(keys.id(key.slice(keys.failed.length)), 'holder', entry);
+  else if (['later/', 'line/', 'ready/', 'taken/'].includes(folder)) {
+    const { id, group } = jobOf(keys, entry);
+    visit(keys.id(id), 'holder', entry);
+    if (group !== null) visit(keys.busy(group), folder === 'line/' ? 'dependent' : 'holder', entry);
+  }
+}
+
+function groupRepair(
+  keys: Keys,
+  key: string,
+  { claim, holders, firstDependent }: Family,
+): TxnRequest | null {
+  if (claim !== null && holders.length === 1) return null;
+  const { line, busy } = emptyGroup(keys, key);
+  return repairOf(keys, { line, busy: claim ?? busy, first: firstDependent, active: holders });
+}

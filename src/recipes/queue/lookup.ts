@@ -1,0 +1,107 @@
+import type { CallOptions, Entry, Span, TxnRequest } from '../../client/index.ts';
+import {
+  type JobStatus,
+  jobOf,
+  type Keys,
+  orderOf,
+  type StoredJob,
+  storedStatusOf,
+  type Whereabouts,
+} from './stored.ts';
+
+/* Finds a job by its id. */
+
+interface ReadOptions extends CallOptions {
+  readonly revision?: number;
+  readonly keysOnly?: boolean;
+}
+
+/** The part of a clerk that an operator's calls need. The dashboard has no clerk. */
+export interface QueueStore {
+  range(
+    span: Span,
+    options: CallOptions & { readonly countOnly?: boolean; readonly revision?: number },
+  ): Promise<{ revision: number; count: number; entries: readonly Entry[] }>;
+  scan(
+    span: { readonly prefix: string; readonly from: string },
+    options: ReadOptions & { readonly limit: number },
+  ): AsyncIterable<Entry>;
+  txn(request: TxnRequest, options: CallOptions): Promise<{ readonly succeeded: boolean }>;
+}
+
+export const JOB_STATES = ['ready', 'waiting', 'delayed', 'running', 'failed', 'done'] as const;
+
+/** The states of `counts`, and `done`. */
+export type JobState = (typeof JOB_STATES)[number];
+
+/** A taken id at one revision. */
+export interface Found {
+  readonly revision: number;
+  /** The key `id/ID`. */
+  readonly claim: Entry;
+  readonly status: JobStatus;
+  /** Null if the job is done, or if somebody has deleted its key. */
+  readonly place: { readonly entry: Entry; readonly job: StoredJob } | null;
+}
+
+/** Done jobs share their prefix with the ids of all others. */
+export function prefixOf(keys: Keys, state: JobState): string {
+  const { ready, lines: waiting, later: delayed, taken: running, failed } = keys;
+  return { ready, waiting, delayed, running, failed, done: keys.id('') }[state];
+}
+
+/** The state of the job that has this key. */
+export function stateOf(keys: Keys, key: string): JobState {
+  return JOB_STATES.find((state) => key.startsWith(prefixOf(keys, state))) ?? 'done';
+}
+
+/** Reads a whole prefix in pages. */
+export function everyKey(
+  store: QueueStore,
+  prefix: string,
+  options: ReadOptions,
+): AsyncIterable<Entry> {
+  return store.scan({ prefix, from: prefix }, { ...options, limit: Number.MAX_SAFE_INTEGER });
+}
+
+/** Null if the id is free. */
+export async function findJob(
+  store: QueueStore,
+  keys: Keys,
+  id: string,
+  calls: CallOptions,
+): Promise<Found | null> {
+  const { entries, revision } = await store.range(keys.id(id), calls);
+  const [claim] = entries;
+  if (claim === undefined) return null;
+  const status = storedStatusOf(keys, claim);
+  for await (const entry of candidates(store, keys, { ...status, id }, { ...calls, revision })) {
+    const job = jobOf(keys, entry);
+    if (job.id === id) return { revision, claim, status, place: { entry, job } };
+  }
+  return { revision, claim, status, place: null };
+}
+
+/** The keys that may hold a job, the likely ones first. */
+async function* candidates(
+  store: QueueStore,
+  keys: Keys,
+  { id, state, order, group, dueMs }: JobStatus & Whereabouts & { readonly id: string },
+  options: ReadOptions,
+): AsyncGenerator<Entry> {
+  const read = async (key: string) => (await store.range(key, options)).entries;
+  if (state === 'failed') yield* await read(keys.failed + id);
+  if (state !== 'pending') return;
+  if (order !== undefined) {
+    if (dueMs !== undefined) yield* await read(keys.dueAt(dueMs) + order);
+    if (group !== undefined) yield* await read(keys.line(group) + order);
+    yield* await read(keys.ready + order);
+    for await (const { key } of everyKey(store, keys.taken, { ...options, keysOnly: true })) {
+      if (orderOf(key) === order) yield* await read(key);
+    }
+  }
+  // Release 0.2.0 has written the status, or the job's key was deleted.
+  for (const prefix of [keys.taken, keys.later, keys.ready, keys.lines]) {
+    yield* everyKey(store, prefix, options);
+  }
+}

@@ -1,0 +1,77 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { QUEUE_LIMITS } from './limits.ts';
+
+/** A stall is long if it takes this share of the lease. */
+const LONG_SHARE = 1 / 10;
+const BEATS_PER_LEASE = 4;
+
+/**
+ * Keeps a worker's event loop turning. Handlers that start together, or get their answers together,
+ * would hold it for the sum of their times. No keep-alive and no commit would pass meanwhile.
+ */
+export class Pacer {
+  readonly #leaseTtlMs: number;
+  readonly #roundTrip: () => Promise<unknown>;
+  readonly #pulse: NodeJS.Timeout;
+  /** Null while nobody waits for a turn or has one. */
+  #line: (() => void)[] | null = null;
+  #beatMs = performance.now();
+  #stalledMs: number | null = null;
+
+  /** `roundTrip` waits for an answer of the store, and never rejects. */
+  constructor(leaseTtlMs: number, roundTrip: () => Promise<unknown>) {
+    this.#leaseTtlMs = leaseTtlMs;
+    this.#roundTrip = roundTrip;
+    this.#pulse = setInterval(() => this.#beat(), Math.ceil(leaseTtlMs / BEATS_PER_LEASE));
+  }
+
+  /** Resolves when the caller may run a handler's code. */
+  turn(): Promise<void> {
+    return new Promise((resolve) => {
+      if (this.#line === null) {
+        this.#line = [];
+        void this.#serve(this.#line);
+      }
+      this.#line.push(resolve);
+    });
+  }
+
+  /** True if this process stood still recently, so that it may have lost its lease by itself. */
+  hasStalled(): boolean {
+    this.#beat();
+    return this.#stalledMs !== null && this.#beatMs - this.#stalledMs < this.#leaseTtlMs;
+  }
+
+  close(): void {
+    clearInterval(this.#pulse);
+  }
+
+  #beat(): void {
+    const nowMs = performance.now();
+    const longMs = this.#leaseTtlMs * (1 / BEATS_PER_LEASE + LONG_SHARE);
+    if (nowMs - this.#beatMs > longMs) this.#stalledMs = nowMs;
+    this.#beatMs = nowMs;
+  }
+
+  async #serve(line: (() => void)[]): Promise<void> {
+    let sinceMs = performance.now();
+    await afterPromises();
+    while (line.length > 0) {
+      line.shift()?.();
+      await afterPromises();
+      const heldMs = performance.now() - sinceMs;
+      if (heldMs > QUEUE_LIMITS.sliceMs) {
+        await sleep(1);
+        // A keep-alive takes several turns of the loop, and more after a lost connection.
+        if (heldMs > (this.#leaseTtlMs * LONG_SHARE) / 4) await this.#roundTrip();
+        sinceMs = performance.now();
+      }
+    }
+    this.#line = null;
+  }
+}
+
+/** Lets all code run that waits for no timer and no I/O. */
+function afterPromises(): Promise<void> {
+  return new Promise((resolve) => process.nextTick(resolve));
+}

@@ -1,0 +1,75 @@
+import type { Condition, Step } from '../../client/index.ts';
+import { patiently } from '../holding.ts';
+import { RECIPE_LIMITS } from '../limits.ts';
+import { QUEUE_LIMITS } from './limits.ts';
+import { type Shift, type WorkOptions, write } from './shift.ts';
+import { encode, type Take, takesOf } from './stored.ts';
+import { untilWallTime } from './upkeep.ts';
+
+/* One key lists the takes of the last period. Each take compares it and writes it. */
+
+type Rate = NonNullable<WorkOptions['rate']>;
+
+/** The right to take some jobs, unless another worker is faster. */
+export class Allowance {
+  /** The most jobs that the rate allows now; at least 1. */
+  readonly jobs: number;
+  readonly condition: Condition;
+  readonly #shift: Shift;
+  readonly #rate: Rate;
+  readonly #recent: readonly Take[];
+  #stampedMs = 0;
+
+  constructor(shift: Shift, rate: Rate, recent: readonly Take[], modRevision: number) {
+    this.#shift = shift;
+    this.#rate = rate;
+    this.#recent = recent;
+    this.jobs = recent.reduce((left, [, jobs]) => left - jobs, rate.jobs);
+    this.condition = { key: shift.keys.rate, modRevision };
+  }
+
+  /** Waits until the rate allows a job. @throws if the signal aborts. */
+  static async next(shift: Shift, rate: Rate, signal: AbortSignal): Promise<Allowance> {
+    const { clerk, keys } = shift;
+    for (;;) {
+      const entry = await clerk.getEntry(keys.rate, patiently(signal));
+      const nowMs = Date.now();
+      const takes = entry === null ? [] : takesOf(keys, entry);
+      const recent = takes.filter(([wallMs]) => wallMs + rate.perMs > nowMs);
+      const allowance = new Allowance(shift, rate, recent, entry?.modRevision ?? 0);
+      if (allowance.jobs > 0) return allowance;
+      // The entry of a clock that is far ahead ends with the key's time to live.
+      await untilWallTime(
+        Math.min(nowMs, ...recent.map(([wallMs]) => wallMs)) + rate.perMs,
+        signal,
+      );
+    }
+  }
+
+  /** The step that records a take now. Close takes share an entry, which has the later time. */
+  record(jobs: number): Step {
+    const { perMs } = this.#rate;
+    const nowMs = Date.now();
+    const slotOf = (wallMs: number): number =>
+      Math.floor((wallMs * QUEUE_LIMITS.rateEntries) / perMs);
+    const close = this.#recent.find(([wallMs]) => slotOf(wallMs) === slotOf(nowMs));
+    const [closeMs, closeJobs] = close ?? [nowMs, 0];
+    const own: Take = [Math.max(closeMs, nowMs), closeJobs + jobs];
+    const value = encode({ takes: [...this.#recent.filter((take) => take !== close), own] });
+    this.#stampedMs = nowMs;
+    return { put: this.#shift.keys.rate, value, ttlMs: perMs + RECIPE_LIMITS.ttlMsMin };
+  }
+
+  /**
+   * A take that an outage has delayed bears an old time, so the next jobs would follow at once.
+   * This corrects the time. False if another worker has relied on it: the jobs must then go back.
+   */
+  async confirm({ jobs, revision }: { jobs: number; revision: number }): Promise<boolean> {
+    const lateMs = Math.max(QUEUE_LIMITS.lateTakeMsMin, this.#rate.perMs / 10);
+    if (jobs === 0 || Date.now() - this.#stampedMs < lateMs) return true;
+    const compares = [
+      { key: this.#shift.keys.rate, is: 'less', modRevision: revision + 1 } as const,
+    ];
+    return (await write(this.#shift, { compares, success: [this.record(jobs)] })).succeeded;
+  }
+}

@@ -1,0 +1,69 @@
+import type { CallOptions } from '../../client/index.ts';
+import {
+  FUNCTION,
+  grouped,
+  integer,
+  KEEP,
+  NAME,
+  type Rule,
+  type Rules,
+  SIGNAL,
+  STRING,
+  withMethod,
+} from '../arguments.ts';
+import { HOLD_RULES } from '../holding.ts';
+import { RECIPE_LIMITS } from '../limits.ts';
+import { QUEUE_LIMITS } from './limits.ts';
+import type { FailedOptions, ListOptions } from './listing.ts';
+import { JOB_STATES } from './lookup.ts';
+import type { WorkOptions } from './shift.ts';
+
+/* The arguments that the queue accepts. */
+
+const { timerMsMax, keepMsMax } = RECIPE_LIMITS;
+export const WITH_PREFIX: Rule = {
+  expected: 'a clerk of quorate 0.2.0 or newer',
+  accepts: (clerk) => 'prefix' in Object(clerk),
+};
+/** People pass `due - Date.now()`, which may be negative or fractional. */
+export const DELAY: Rule = {
+  expected: `a number of milliseconds up to ${grouped(keepMsMax)}`,
+  accepts: (ms) => Number.isFinite(ms) && Number(ms) <= keepMsMax,
+};
+export const STATE: Rule = {
+  expected: `one of ${JOB_STATES.join(', ')}`,
+  accepts: (given) => JOB_STATES.some((state) => state === given),
+};
+export const RATE_RULES = { jobs: integer(1), perMs: integer(1, keepMsMax) };
+const RATE: Rule = {
+  expected: 'jobs and perMs, as in { jobs: 10, perMs: 1000 }',
+  accepts: (rate) => Object(rate).jobs !== undefined && Object(rate).perMs !== undefined,
+};
+export const CALL_RULES: Rules<CallOptions> = { signal: SIGNAL, timeoutMs: integer(1, timerMsMax) };
+export const ADD_RULES = {
+  ...CALL_RULES,
+  id: NAME,
+  group: NAME,
+  delayMs: DELAY,
+  priority: integer(1, QUEUE_LIMITS.priorityMax),
+  keepMs: KEEP,
+  tx: withMethod('step', 'the tx of a handler, a recipe or clerk.atomically'),
+};
+export const WORK_RULES: Rules<WorkOptions> = {
+  ...HOLD_RULES,
+  concurrency: integer(1, QUEUE_LIMITS.concurrencyMax),
+  rate: RATE,
+  attempts: integer(1),
+  backoffMs: integer(0, keepMsMax),
+  backoffMsMax: integer(0, keepMsMax),
+  retryIf: FUNCTION,
+  timeoutMs: integer(1, timerMsMax),
+  onError: FUNCTION,
+  graceMs: integer(0, timerMsMax),
+};
+export const FAILED_RULES: Rules<FailedOptions> = {
+  ...CALL_RULES,
+  limit: integer(1, QUEUE_LIMITS.listedJobsMax),
+  after: NAME,
+};
+export const LIST_RULES: Rules<ListOptions> = { ...FAILED_RULES, after: STRING };

@@ -1,0 +1,151 @@
+import type { Step, Transaction, ValueAs } from '../../client/index.ts';
+import { HandlerTx } from './handler-tx.ts';
+import { QUEUE_LIMITS } from './limits.ts';
+import { advance, enter, type Placed, type Several } from './steps.ts';
+import { type Keys, pendingStatus, type StoredJob } from './stored.ts';
+
+/** A job that has no order yet. */
+export interface NewJob {
+  /** It lacks the data, which only `value` has. */
+  readonly job: StoredJob;
+  readonly value: string;
+  /** See `rankOf`. */
+  readonly rank: string;
+  /** False for a generated id, which is always free. */
+  readonly mayExist: boolean;
+}
+
+const TEXT = { as: 'text' } as const;
+/** By transaction and queue, because several objects may stand for the same queue. */
+const byTx = new WeakMap<object, Map<string, TxAdds>>();
+
+/**
+ * The jobs that one transaction adds to one queue. The commit checks only whether their ids are
+ * taken, so that a change of a status is no conflict.
+ */
+export class TxAdds {
+  readonly ids = new Set<string>();
+  /** The read that gives all these jobs their place. */
+  reading: Promise<{ readonly order: string; readonly exists: boolean }> | null = null;
+  readonly #tx: Transaction<ValueAs>;
+  readonly #keys: Keys;
+  readonly #groups = new Map<string, Several>();
+  /** By group: call it before the step that checks an id is replaced. */
+  readonly #beforeReplacing = new Map<string, () => void>();
+  readonly #required = new Set<string>();
+  /** Null until a job is added. */
+  #stem: string | null = null;
+
+  constructor(tx: Transaction<ValueAs>, keys: Keys) {
+    this.#tx = tx;
+    this.#keys = keys;
+  }
+
+  static of(tx: Transaction<ValueAs>, keys: Keys): TxAdds {
+    const ofTx = byTx.get(tx) ?? new Map<string, TxAdds>();
+    const adds = ofTx.get(keys.root) ?? new TxAdds(tx, keys);
+    byTx.set(tx, ofTx.set(keys.root, adds));
+    return adds;
+  }
+
+  /** Makes the transaction choose its revision, if it has not read yet. */
+  fixRevision(): Promise<unknown> {
+    const unused = this.#keys.id('');
+    return HandlerTx.of(this.#tx)?.fixRevision(unused) ?? this.#tx.get(unused, TEXT);
+  }
+
+  /**
+   * Null if the caller must look the id up. A transaction may meet more ids than a command has
+   * conditions, so it reads the further ones itself, and joins their conditions.
+   */
+  ownLookup(id: string): Promise<boolean> | null {
+    if (this.ids.size <= QUEUE_LIMITS.checkedIdsMax) return null;
+    this.#required.add(id);
+    return this.#tx.get(this.#keys.id(id), TEXT).then((status) => status !== null);
+  }
+
+  /** Adds the steps for a job whose id was free. */
+  put(
+    { job, value, rank, mayExist }: NewJob,
+    { stem, index }: { stem: string; index: string },
+  ): void {
+    const [tx, keys, { id, group }] = [this.#tx, this.#keys, job];
+    const order = `${rank}${stem}-${index}`;
+    const jobs: [Placed, ...Placed[]] = [{ order, value }];
+    if (group !== null) {
+      for (const earlier of this.#replace(group) ?? []) jobs.push(earlier);
+      this.#groups.set(
+        group,
+        jobs.sort((a, b) => (a.order < b.order ? -1 : 1)),
+      );
+    }
+    this.#stem = stem;
+    const [key, status, step] = [keys.id(id), pendingStatus(job, order), place(keys, job, jobs)];
+    const options = { ...TEXT, name: group === null ? key : keys.busy(group) };
+    const isOfJob = mayExist && HandlerTx.of(tx) !== null;
+    const claim = (): void => {
+      if (isOfJob) this.#require(id, true);
+      tx.put(key, status, TEXT);
+    };
+    if (isOfJob && jobs.length === 1) {
+      tx.step(unlessTaken(key, [{ put: key, value: status }, step]), options);
+      if (group !== null) this.#beforeReplacing.set(group, claim);
+    } else {
+      claim();
+      tx.step(step, options);
+    }
+  }
+
+  /**
+   * The commit holds only if `added` is still true of the id. A handler that never looks at `added`
+   * cannot depend on it. So it need not run again if a rival adds the same id first.
+   */
+  outcome(id: string, added: boolean): { readonly id: string; readonly added: boolean } {
+    const handler = HandlerTx.of(this.#tx);
+    if (handler === null) {
+      this.#require(id, added);
+      return { id, added };
+    }
+    const look = (): boolean => {
+      if (handler.isOpen) this.#require(id, added);
+      return added;
+    };
+    return {
+      id,
+      get added() {
+        return look();
+      },
+    };
+  }
+
+  /** Lets a group go on at the commit. This replaces the step of the adds to that group. */
+  advance(group: string): void {
+    const stem = this.#stem;
+    const touched = stem === null ? null : { stem, inGroup: this.#replace(group) };
+    this.#tx.step(advance(this.#keys, group, touched), { ...TEXT, name: this.#keys.busy(group) });
+  }
+
+  /** Returns the jobs that the new step of the group must add. */
+  #replace(group: string): Several | null {
+    this.#beforeReplacing.get(group)?.();
+    this.#beforeReplacing.delete(group);
+    return this.#groups.get(group) ?? null;
+  }
+
+  #require(id: string, isFree: boolean): void {
+    if (this.#required.has(id)) return;
+    this.#required.add(id);
+    this.#tx.require({ key: this.#keys.id(id), is: isFree ? 'equal' : 'greater', version: 0 });
+  }
+}
+
+/** The step that stores new jobs. Several must have the same group. */
+export function place(keys: Keys, { group, dueMs }: StoredJob, jobs: Several): Step {
+  if (dueMs === undefined) return enter(keys, group, jobs);
+  return { put: `${keys.dueAt(dueMs)}${jobs[0].order}`, value: jobs[0].value };
+}
+
+/** The steps are in `failure`, because that branch has a limit of its own. */
+export function unlessTaken(key: string, failure: readonly Step[]): Step {
+  return { txn: { compares: [{ key, is: 'greater', version: 0 }], failure } };
+}
