@@ -49,6 +49,19 @@ test('any number of deletions hold their past for an hour, and not much longer',
   }
 });
 
+test('a deletion in the failure branch of a nested transaction holds nothing', () => {
+  const { kv, oldest } = atLevel(4);
+  const range = span('a', null);
+  const isEmpty = { range, relation: 'equal', operand: { target: 'version', value: 0 } } as const;
+  const tidy = txn([isEmpty], [], [del(range)]);
+  const holds = [txn([], [tidy]), tidy].map((operation) => {
+    for (const key of 'abc') kv.put(key, '');
+    kv.run(operation);
+    return oldest() !== null;
+  });
+  expect(holds).toEqual([false, true]);
+});
+
 test('a grant beyond the limit of holds leaves no lease', () => {
   const { kv, hold } = atLevel(4);
   for (let id = 1n; id <= HOLD_LIMITS.leasesMax; id++) hold(id, 1);

@@ -93,8 +93,13 @@ export class Holds {
   }
 }
 
+/** A program tidies up without a hold in the `failure` branch of a nested transaction. */
 function deletesRange(result: Answer): boolean {
-  if (result.type === 'txn') return result.results.some(deletesRange);
+  if (result.type === 'txn') {
+    return result.results.some(
+      (step) => (step.type !== 'txn' || step.succeeded) && deletesRange(step),
+    );
+  }
   return result.type === 'delete' && result.deleted >= HOLD_LIMITS.deletedKeysMin;
 }
 

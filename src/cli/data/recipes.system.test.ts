@@ -58,6 +58,44 @@ test('after an undo of any deletion in a queue, each job commits once, in order'
   });
 });
 
+test('undo and import bring back checkpoints and a pause, but no cancelled job', async () => {
+  const { clerk, quorate } = await openCluster();
+  const jobs = queue(clerk, 'pay');
+  for (const id of ['cancelled', 'a/b']) await jobs.add(1, { id });
+  const stop = new AbortController();
+  await jobs.work(
+    async ({ id }, { checkpoint, sleep }) => {
+      await checkpoint('charge', () => id);
+      if (id === 'a/b') stop.abort();
+      await sleep('night', 3_600_000);
+    },
+    { signal: stop.signal },
+  );
+  await jobs.pause();
+  const { revision } = await clerk.put('k', '');
+  await jobs.cancel('cancelled');
+  await clerk.delete({ prefix: 'queue/pay/cancelled/' });
+  const stored = async (from: Clerk) =>
+    (await from.range({ prefix: 'queue/' })).entries.map(({ key, value }) => [key, value]);
+  const before = await stored(clerk);
+  expect(before).toHaveLength(5);
+  for (const [deleted, undone] of [
+    [[''], ''],
+    [['checkpoint/'], 'checkpoint/'],
+    // A worker heals the queue before the undo.
+    [['later/', 'id/', 'checkpoint/'], 'later/'],
+  ] as const) {
+    for (const part of deleted) await clerk.delete({ prefix: `queue/pay/${part}` });
+    await quorate(`undo queue/pay/${undone} --prefix --rev ${revision} --yes`);
+    expect(await stored(clerk)).toEqual(before);
+  }
+  const { out } = await quorate('export queue/ --format jsonl');
+  await quorate('import - skipped/queue/ --format jsonl --recipes skip', out);
+  await quorate('import - copy/queue/ --format jsonl', out);
+  expect(await stored(clerk.within('skipped/'))).toEqual([]);
+  expect(await stored(clerk.within('copy/'))).toEqual(before);
+});
+
 test('answers of `once` return, also newer ones, and a schedule does not go back', async () => {
   const { clerk, quorate } = await openCluster();
   let charges = 0;

@@ -3,7 +3,7 @@ import type { CallOptions, Step } from '../../client/index.ts';
 import { hasCode } from '../failures.ts';
 import { QUEUE_LIMITS } from './limits.ts';
 import { type Found, findJob, type QueueStore, stateOf } from './lookup.ts';
-import { advance, dueAfter, enter, fenceOf, requeue } from './steps.ts';
+import { advance, dueAfter, enter, fenceOf, requeue, tidy } from './steps.ts';
 import {
   encode,
   failureOf,
@@ -151,7 +151,7 @@ async function changeAllFailed(
 }
 
 function forget(keys: Keys, id: string): Step[] {
-  return [{ delete: keys.id(id) }, { delete: { prefix: keys.checkpointsOf(id, null) } }];
+  return [{ delete: keys.id(id) }, tidy(keys.checkpointsOf(id, null))];
 }
 
 async function removeFailed(

@@ -19,7 +19,7 @@ import {
   shownJob,
 } from './setbacks.ts';
 import type { JobRun, Shift } from './shift.ts';
-import { advance, dueAfter, fenceOf } from './steps.ts';
+import { advance, dueAfter, fenceOf, tidy } from './steps.ts';
 import {
   countsOf,
   encode,
@@ -131,8 +131,7 @@ export class Run {
     );
     const put = keys.id(job.id);
     const steps: Step[] = [{ delete: entry.key }, { put, value, ttlMs: job.keepMs }];
-    if (this.#hasCheckpoints)
-      steps.push({ delete: { prefix: keys.checkpointsOf(job.id, orderOf(entry.key)) } });
+    if (this.#hasCheckpoints) steps.push(tidy(keys.checkpointsOf(job.id, orderOf(entry.key))));
     const fence = fenceOf(this.taken);
     if (tx.isUsed) {
       inner.require(fence);

@@ -30,6 +30,13 @@ export function requeue(keys: Keys, from: string, job: StoredJob): Step[] {
   ];
 }
 
+/** Deletes a prefix. A plain deletion would hold the history for an hour (decision 0024). */
+export function tidy(prefix: string): Step {
+  return {
+    txn: { compares: [{ key: { prefix }, version: 0 }], failure: [{ delete: { prefix } }] },
+  };
+}
+
 /** The wall time after a caller's delay, which may be negative or fractional. */
 export function dueAfter(delayMs: number): number {
   return Date.now() + Math.max(0, Math.ceil(delayMs));
