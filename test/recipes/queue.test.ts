@@ -167,7 +167,7 @@ test('this build writes format 1', async () => {
   const lasting = entries.filter(({ key }) => !key.includes('/worker/'));
   const text = JSON.stringify(Object.fromEntries(lasting.map((e) => [e.key, e.value])), null, 2)
     .replace(/\d{16}-[0-9a-f]{15}-/g, '0000000000000001-0123456789abcde-')
-    .replace(/taken\/[0-9a-f]{15}/, 'taken/fedcba987654321')
+    .replace(/taken\/[0-9a-f]{15}(?=\/)/, 'taken/fedcba987654321')
     .replace(/\d{13}(?=[,/\n])(?<=[ /]0{0,2}\d{13})/g, '1700000000000');
   await expect(`${text}\n`).toMatchFileSnapshot(EXTENDED);
 });
