@@ -25,6 +25,8 @@ export interface EntriesChunk {
   readonly mark: Mark | null;
   /** The member has discarded the next entry, so the stream ends. */
   readonly isCut: boolean;
+  /** In a stream's first chunk: the time of the cluster's receipt. Otherwise 0. */
+  readonly receiptMs: number;
 }
 
 const MARK = new MessageType('Mark', {
@@ -43,6 +45,7 @@ export const ENTRIES_CHUNK = new MessageType('EntriesChunk', {
   lastIndex: uint(3),
   mark: inner<Mark>(4, MARK),
   isCut: flag(5),
+  receiptMs: uint(6),
 });
 export const RECEIPT_REQUEST = new MessageType('BackupReceiptRequest', { wallMs: uint(1) });
 

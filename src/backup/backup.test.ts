@@ -113,6 +113,7 @@ test('a differing overlap, a differing hash and a newer format are refused', asy
         lastIndex: index + 1,
         mark: null,
         isCut: false,
+        receiptMs: 0,
       };
       return life.putSegment({ first: index, last: index + 1, end: null }, [chunk]);
     },
@@ -124,6 +125,7 @@ test('a differing overlap, a differing hash and a newer format are refused', asy
         lastIndex: end.index,
         mark,
         isCut: false,
+        receiptMs: 0,
       };
       return life.putSegment({ first: end.index + 1, last: end.index, end }, [chunk]);
     },

@@ -35,6 +35,8 @@ export const RUN_LIMITS = {
   abandonedMs: 24 * HOUR_MS,
   /** A receipt follows the first upload after this time. */
   receiptMs: 25_000,
+  /** A cluster whose receipt is further behind the archive may run from older disks. */
+  receiptLagMs: 60_000,
   /** Pauses after failures double, up to their bound. */
   retryMs: 100,
   retryMsMax: 5_000,

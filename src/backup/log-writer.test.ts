@@ -21,7 +21,7 @@ async function uploads(seconds: number, chunkAt: (second: number) => Partial<Ent
   const mark = { index: 0, term: 1, revision: 1, stateHash: '', wallMs: 1 };
   const idle = { life: life.id, entries: Uint8Array.of(), lastIndex: 0, mark, isCut: false };
   async function* stream(): AsyncGenerator<EntriesChunk> {
-    for (; second < seconds; second++) yield { ...idle, ...chunkAt(second) };
+    for (; second < seconds; second++) yield { ...idle, receiptMs: 0, ...chunkAt(second) };
     throw new Error('lost');
   }
   await expect(writer.copy(stream, { once: false })).rejects.toThrow('lost');

@@ -11,6 +11,8 @@ interface LogWriterParts {
   readonly limits: RunLimits;
   readonly clock: Pick<Clock, 'nowMs'>;
   readonly onStored: (bytes: number, end: Point | null) => void;
+  /** Sees each chunk of this life before it is stored or refused. */
+  readonly onChunk?: (chunk: EntriesChunk) => void;
 }
 
 /** Stores entries as segments. It reads nothing during an upload, so it holds only one. */
@@ -41,10 +43,11 @@ export class LogWriter {
     try {
       for await (const chunk of open(this.index + 1)) {
         if (chunk.life !== this.#parts.life.id) return 'otherLife';
+        this.#parts.onChunk?.(chunk);
         if (chunk.lastIndex < this.index) throw wentBack(chunk.lastIndex);
         if (chunk.isCut) return 'cut';
         if (chunk.lastIndex - this.index > SEGMENT_ENTRIES_MAX) await this.#flush();
-        this.#held.push(chunk);
+        this.#held.push({ ...chunk, receiptMs: 0 });
         this.#heldBytes += chunk.entries.length;
         if (once && chunk.mark !== null) return 'done';
         if (this.#isDue(chunk)) await this.#store();

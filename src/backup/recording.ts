@@ -1,3 +1,4 @@
+import type { EntriesChunk } from '../api/index.ts';
 import { type Log, onAbort, sleep } from '../io/index.ts';
 import { asError, deferred } from '../lib/index.ts';
 import { writeBase } from './base-writer.ts';
@@ -14,6 +15,7 @@ import { momentOf } from './status.ts';
 
 const CHECK = 'check of the archive';
 const LOST = 'objects of the archive are missing or damaged';
+const FORKED = 'the cluster does not confirm the end of the archive, and may run from older disks';
 
 /** The things that outlast a recording. */
 export interface Run {
@@ -37,6 +39,8 @@ export interface Resumption {
   readonly index: number;
   /** Stored size of the log after the base. */
   readonly bytes: number;
+  /** The time of the newest stored mark. */
+  readonly endMs?: number;
 }
 
 /**
@@ -55,6 +59,8 @@ export class Recording {
   #base: WholeBase | null;
   /** A base from which the newest state may not be restorable. */
   #distrusted: WholeBase | null;
+  /** A base whose log may belong to another history than the cluster's. */
+  #forked: WholeBase | null = null;
   #logBytes: number;
   /** The newest stored mark. */
   #point: Point | null = null;
@@ -62,7 +68,7 @@ export class Recording {
   #moved = deferred<void>();
   #hasLogEnded = false;
 
-  constructor(run: Run, life: Life, { base, index, bytes }: Resumption) {
+  constructor(run: Run, life: Life, { base, index, bytes, endMs = 0 }: Resumption) {
     this.#run = run;
     this.#life = life;
     this.#base = base;
@@ -73,6 +79,7 @@ export class Recording {
       life,
       limits: run.limits,
       clock: this.#run.io.clock,
+      onChunk: (chunk) => this.#lookForFork(chunk, this.#point?.wallMs ?? endMs),
       onStored: (more, end) => {
         this.#logBytes += more;
         this.#point = end ?? this.#point;
@@ -117,9 +124,25 @@ export class Recording {
   async #finish(): Promise<StreamEnd> {
     const end = await this.#copy(this.#run.deadline, { once: true });
     if (end !== 'done') return end;
+    if (this.#forked !== null && this.#forked === this.#base)
+      throw new BackupError('DAMAGED', FORKED);
     const life = new Life(this.#life.archive, this.#life.id);
     if (await reaches(life, await life.newestUsable(await life.bases()), this.index)) return end;
     throw new BackupError('DAMAGED', LOST);
+  }
+
+  /**
+   * A cluster that was set back keeps its life, and writes other entries at the stored indexes.
+   * These may be encrypted, so only its shorter log or its older receipt can tell.
+   */
+  #lookForFork({ lastIndex, receiptMs }: EntriesChunk, endMs: number): void {
+    const base = this.#base;
+    if (base === null || base === this.#forked) return;
+    const lagMs = receiptMs === 0 ? 0 : endMs - Math.max(receiptMs, base.wallMs);
+    if (lastIndex >= this.index && lagMs <= this.#run.limits.receiptLagMs) return;
+    this.#run.log.warn(`${FORKED}: a new base follows`);
+    this.#forked = base;
+    this.#distrusted = base;
   }
 
   /** Null if the recording was stopped. A cut counts only when all members were tried. */

@@ -166,8 +166,9 @@ export class Backup implements Run {
       const advice = 'name its recipients, or add --new-base to go on without encryption';
       throw new BackupError('INVALID_ARGUMENT', `the archive is encrypted: ${advice}`);
     }
-    const { index, bytes } = await new Chain(life, base).takeAll();
-    if (this.#cut?.life !== life.id || index > this.#cut.index) return { base, index, bytes };
+    const { index, bytes, point } = await new Chain(life, base).takeAll();
+    if (this.#cut?.life !== life.id || index > this.#cut.index)
+      return { base, index, bytes, endMs: point.wallMs };
     this.log.warn(
       `no member has entry ${index + 1} any more: the archive gets a gap and a new base`,
     );

@@ -3,6 +3,7 @@ import {
   ENTRIES_CHUNK,
   ENTRIES_REQUEST,
   encodeReceipt,
+  NOTHING_ARCHIVED_MS,
   RECEIPT_REQUEST,
   RECEIPTS_LEVEL,
 } from '../../api/index.ts';
@@ -67,6 +68,7 @@ class EntryStream implements StreamEvents {
   #markDueMs: number | null;
   /** The last message left entries behind. Otherwise new ones wait for the next tick. */
   #hasBacklog = false;
+  #isFirst = true;
   #isScheduled = false;
   #isOver = false;
 
@@ -117,7 +119,9 @@ class EntryStream implements StreamEvents {
     const chunk = this.#cursor.next();
     this.#hasBacklog = this.#cursor.isBehind;
     if (chunk === null) return;
-    this.#stream.send(ENTRIES_CHUNK.encode(chunk));
+    const receiptMs = this.#isFirst ? receiptMsOf(this.#scope) : 0;
+    this.#isFirst = false;
+    this.#stream.send(ENTRIES_CHUNK.encode({ ...chunk, receiptMs }));
     if (chunk.isCut) this.#end(null);
     else if (this.#hasBacklog) this.#pump();
   }
@@ -129,4 +133,10 @@ class EntryStream implements StreamEvents {
     this.#scope.backups.streams.delete(this);
     this.#stream.end(error);
   }
+}
+
+function receiptMsOf({ clock, backups: { source } }: BackupScope): number {
+  if ((source.status().level ?? 1) < RECEIPTS_LEVEL) return 0;
+  const ageMs = source.state.backupAgeMs ?? Infinity;
+  return Math.max(Math.ceil(clock.wallMs() - ageMs), NOTHING_ARCHIVED_MS);
 }

@@ -65,6 +65,7 @@ export class EntryCursor {
       lastIndex: this.#index,
       mark: this.#index === to ? (this.#marks.shift() ?? null) : null,
       isCut: index < to && entries.length === 0,
+      receiptMs: 0,
     };
   }
 
