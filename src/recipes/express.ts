@@ -8,6 +8,14 @@ import { checkHttpArguments, type HttpOnceOptions, type HttpRequest } from './ht
 import type { Handled } from './http-response.ts';
 import { ResponseBuffer, send } from './response-buffer.ts';
 
+declare global {
+  // biome-ignore lint/style/noNamespace: Express declares its request in this one
+  namespace Express {
+    /** The types of express-session, Passport and others add their fields to this interface. */
+    interface Request {}
+  }
+}
+
 /** Middleware for Express. Its type leaves the types of a route's parameters and body open. */
 export type ExpressOnce = (
   request: IncomingMessage,
@@ -23,7 +31,7 @@ const what = 'expressOnce';
  * middleware, and later handlers get their transaction from `onceOf(request)`.
  * @throws KvError INVALID_ARGUMENT
  */
-export function expressOnce<R extends HttpRequest = HttpRequest>(
+export function expressOnce<R extends HttpRequest = HttpRequest & Express.Request>(
   clerk: Clerk,
   options: HttpOnceOptions<R>,
   ...wrapped: [] | [handler: HttpHandler<R>]

@@ -25,7 +25,8 @@ export interface HttpRequest {
   readonly body?: unknown;
 }
 
-type UserId = string | number | bigint;
+/** A missing id fails the request. The type allows it, because a session's fields are optional. */
+type UserId = string | number | bigint | null | undefined;
 
 /** Options of `expressOnce` and `fastifyOnce`. */
 export interface HttpOnceOptions<R> {

@@ -10,7 +10,7 @@
  *   semaphore                  work in a few processes at a time  semaphore.ts
  *   queue                      jobs whose writes commit once      queue/
  *   rateLimiter                a store for rate-limiter-flexible  rate-limiter.ts rate-windows.ts
- *   sessionStore               a store for express-session        session-store.ts
+ *   sessionStore               a store for express-session        session-*.ts
  *   fencedFile                 a file that refuses old holders    fenced-file.ts
  *
  * A process may work while it holds a key on a lease. It can pause for longer than the lease lives,

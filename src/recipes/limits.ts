@@ -29,6 +29,14 @@ export const RECIPE_LIMITS = {
   bodyBytesMax: 512 * 1024,
   /** Default time that an HTTP handler may take. */
   handlerTimeoutMs: 60_000,
+  /** A renewal adds this share of a session's life, so that few requests have to write. */
+  sessionSpareShare: 0.01,
+  /** A key outlives its session, so that a running request can tell an expiry from a logout. */
+  sessionGraceMsMax: 60_000,
+  /** Attempts to save a session. Each lost one means that another request has saved. */
+  sessionAttemptsMax: 200,
+  /** express-session computes `originalMaxAge` from two readings of the clock, so it drifts. */
+  cookieDriftMs: 100,
   /** Attempts to remove the directory of a former holder that still creates files in it. */
   removalsMax: 20,
 } as const;

@@ -1,10 +1,16 @@
 import { promisify } from 'node:util';
-import session, { type SessionData, type SessionOptions } from 'express-session';
+import session, { type Session, type SessionData, type SessionOptions } from 'express-session';
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import type { Clerk } from '../../src/client/index.ts';
-import { sessionStore } from '../../src/recipes/index.ts';
+import { expressOnce, sessionStore } from '../../src/recipes/index.ts';
 import { EXPRESSES, serve } from './http-servers.ts';
 import { useStore } from './store.ts';
+
+declare module 'express-session' {
+  interface SessionData {
+    userId?: string;
+  }
+}
 
 const HOUR_MS = 3_600_000;
 const newClerk = useStore();
@@ -43,6 +49,27 @@ describe.each(EXPRESSES)('%s', (_name, express) => {
     await second.visit(cookie, '/logout');
     expect(await first.visit(cookie)).toBe('nobody');
     expect((await clerk.range({ prefix: '' })).count).toBe(0);
+  });
+
+  test('expressOnce takes its scope from the session, and fails without a login', async () => {
+    const clerk = newClerk();
+    const settings = { secret: 'test', resave: false, saveUninitialized: false };
+    const app = express().use(express.json());
+    app.use(session({ store: sessionStore(clerk, session), ...settings }));
+    app.post('/ann', (request, _response, next) => {
+      request.session.userId = 'ann';
+      next();
+    });
+    app.use(
+      expressOnce(
+        clerk,
+        { scope: (request) => request.session.userId, onError() {} },
+        (request) => new Response(request.session.userId),
+      ),
+    );
+    const post = await serve(app);
+    expect(String((await post('key', {}, '/ann')).body)).toBe('ann');
+    expect((await post('key', {}, '/')).status).toBe(500);
   });
 
   test.each([
@@ -101,4 +128,89 @@ test('failures reach the callback', async () => {
   await clerk.put('session/id', 'other');
   await expect(call('get', 'id')).rejects.toThrow('holds other data');
   await expect(call('set', 'id', { big: 1n })).rejects.toThrow('BigInt');
+});
+
+/** A session of 100 hours. Each request runs on a server of its own, a moment after the last. */
+async function loggedIn(fields: object = {}) {
+  waitHours(0);
+  const clerk = newClerk();
+  const call = open(clerk);
+  const cookie = Object.assign(new session.Cookie(), { maxAge: 100 * HOUR_MS });
+  await call('set', 'id', { cookie, ...fields });
+  async function begin(hours = 0.001) {
+    waitHours(hours);
+    const store = sessionStore(clerk, session);
+    const copy: Session = Object(await promisify(store.load.bind(store))('id'));
+    const end = (method: 'set' | 'touch', changes: object = {}): Promise<void> => {
+      Object.assign(copy, changes).touch();
+      return promisify(store[method].bind(store))('id', copy);
+    };
+    return { copy, end };
+  }
+  return { clerk, call, begin };
+}
+
+test.each([null, sessionOf('bob')])('a slow request does not undo a logout: %j', async (next) => {
+  const { call, begin } = await loggedIn({ user: 'ann' });
+  const slow = await begin();
+  await slow.end('set', { step: 1 });
+  await call('destroy', 'id');
+  if (next !== null) await call('set', 'id', next);
+  for (const step of [2, 3]) await slow.end('set', { step });
+  expect(await call('get', 'id')).toEqual(next);
+});
+
+const ANN = { user: { id: 'ann' } };
+describe.each(['first', 'last'])('an earlier request that ends %s', (place) => {
+  test.each([
+    ['keeps other fields', { seen: 1 }, { cart: [1] }, { ...ANN, seen: 1, cart: [1] }],
+    ['loses the same field', { theme: 'a' }, { theme: 'b' }, { ...ANN, theme: 'b' }],
+    ['mixes no users', { user: { id: 'ann', admin: 1 } }, { user: { id: 2 } }, { user: { id: 2 } }],
+    ['keeps a removal', { seen: 1 }, { user: undefined }, { seen: 1 }],
+    ['revives no user', { user: { id: 'ann', seen: 1 } }, { user: null }, { user: null }],
+    ['logs out for good', { user: undefined }, { user: { id: 'ann', seen: 1 } }, {}],
+  ])('%s', async (_title, early, late, wanted) => {
+    const { call, begin } = await loggedIn(ANN);
+    const [first, second] = [await begin(), await begin()];
+    const ends = [() => first.end('set', early), () => second.end('set', late)];
+    for (const end of place === 'first' ? ends : ends.reverse()) await end();
+    expect(await call('get', 'id')).toEqual({ ...wanted, cookie: expect.anything() });
+  });
+});
+
+test('saves that overlap all count, also those of one request', async () => {
+  const { call, begin } = await loggedIn();
+  const requests = await Promise.all([0, 1, 2, 3].map(() => begin()));
+  await Promise.all(requests.flatMap(({ end }, at) => [1, 2].map((n) => end('set', { [at]: n }))));
+  expect(await call('get', 'id')).toMatchObject({ 0: 2, 1: 2, 2: 2, 3: 2 });
+});
+
+test.each([1, 1_000])('a slow request keeps a new life of %i hours', async (hours) => {
+  const { call, begin } = await loggedIn();
+  const [slow, later] = [await begin(), await begin()];
+  later.copy.cookie.maxAge = hours * HOUR_MS;
+  await later.end('touch');
+  await slow.end('set', { seen: 1 });
+  waitHours(hours * 0.99);
+  expect(await call('get', 'id')).toMatchObject({ cookie: { originalMaxAge: hours * HOUR_MS } });
+  waitHours(hours * 0.03);
+  expect(await call('get', 'id')).toBeNull();
+});
+
+test.each(['touch', 'set'] as const)('a %s without changes rarely writes', async (method) => {
+  const { clerk, call, begin } = await loggedIn(ANN);
+  for (let view = 0; view < 20; view++) await (await begin(0.1)).end(method);
+  expect((await clerk.getEntry('session/id'))?.version).toBe(3);
+  waitHours(99.999);
+  expect(await call('get', 'id')).toMatchObject(ANN);
+  waitHours(1.002);
+  expect(await call('get', 'id')).toBeNull();
+});
+
+test('a request that began in time renews a session that ended meanwhile', async () => {
+  const { call, begin } = await loggedIn(ANN);
+  const { end } = await begin(99.999);
+  waitHours(0.002);
+  await end('touch');
+  expect(await call('get', 'id')).toMatchObject(ANN);
 });

@@ -1,0 +1,160 @@
+import { KvError } from '../api/index.ts';
+import type { Clerk } from '../client/index.ts';
+import { RECIPE_LIMITS } from './limits.ts';
+import { type Edit, merged, type Session, type Stored } from './session-merge.ts';
+
+export const PREFIX = 'session/';
+
+/** A session as the application holds it. */
+export interface Copy {
+  readonly cookie?: object;
+}
+
+interface Row {
+  readonly modRevision: number;
+  readonly value: string;
+}
+
+/** The origin of one request's copy of a session. */
+interface Origin {
+  readonly key: string;
+  readonly startMs: number;
+  /** The key as this request last saw it, and its copy at that time. Null before the first save. */
+  seen: { readonly row: Row; readonly session: Session } | null;
+  /** Resolves when the request's saves have ended. Null if none runs. */
+  saving: Promise<void> | null;
+}
+
+/** Remembers what each request has loaded, so that a save writes only that request's changes. */
+export class SessionCopies {
+  readonly #clerk: Clerk;
+  readonly #idleMs: number;
+  /** By copy, and by its cookie: `{ ...session }` and express-session's own copy share that. */
+  readonly #origins = new WeakMap<object, Origin>();
+
+  constructor(clerk: Clerk, idleMs: number) {
+    this.#clerk = clerk;
+    this.#idleMs = idleMs;
+  }
+
+  /** Null if the session is missing or has expired. */
+  async load(key: string): Promise<Session | null> {
+    const startMs = Date.now();
+    const row = await this.#clerk.getEntry(key);
+    const copy = row && liveSessionOf(row.value);
+    if (row === null || copy === null) return null;
+    const seen = { row, session: storedOf(row.value).session };
+    this.#remember(copy, { key, startMs, seen, saving: null });
+    return copy;
+  }
+
+  /** Gives `copy` the origin of `loaded`. */
+  follow(loaded: Copy, copy: Copy): void {
+    const origin = this.#origins.get(loaded);
+    if (origin !== undefined) this.#remember(copy, origin);
+  }
+
+  /** A session that was not loaded from this key replaces the stored one. */
+  async save(key: string, copy: Copy): Promise<void> {
+    const session = snapshotOf(copy);
+    const fresh: Origin = { key, startMs: Date.now(), seen: null, saving: null };
+    const origin = this.#originOf(key, copy) ?? fresh;
+    // A request may save its new session twice. A plain object may be a template for many.
+    if ('save' in copy) this.#remember(copy, origin);
+    await inTurn(origin, async () => {
+      if (origin.seen !== null) return await this.#change(origin, () => session);
+      const { value, ttlMs } = encode({ endMs: this.#endOf(session), session });
+      const { revision } = await this.#clerk.put(key, value, { ttlMs });
+      origin.seen = { row: { modRevision: revision, value }, session };
+    });
+  }
+
+  /** Takes only the cookie. */
+  async renew(key: string, copy: Copy): Promise<void> {
+    const cookie = snapshotOf(copy.cookie ? { cookie: copy.cookie } : {});
+    const origin = this.#originOf(key, copy) ?? this.#originOf(key, (await this.load(key)) ?? {});
+    if (origin === null) return;
+    await inTurn(origin, () => this.#change(origin, (before) => ({ ...before, ...cookie })));
+  }
+
+  async #change(origin: Origin, change: (before: Session) => Session): Promise<void> {
+    const { key, startMs, seen } = origin;
+    if (seen === null) return;
+    const { sessionAttemptsMax, sessionSpareShare } = RECIPE_LIMITS;
+    const after = change(seen.session);
+    const endMs = this.#endOf(after);
+    const spareMs = Math.floor(Math.max(0, endMs - Date.now()) * sessionSpareShare);
+    const edit: Edit = { before: seen.session, after, startMs, endMs, spareMs };
+    let { row } = seen;
+    for (let attempt = 0; attempt < sessionAttemptsMax; attempt++) {
+      const stored = merged(storedOf(row.value), edit);
+      if (stored === null) return;
+      const put = { put: key, ...encode(stored) };
+      const compares = [{ key, modRevision: row.modRevision }];
+      const { succeeded, revision } = await this.#clerk.txn({ compares, success: [put] });
+      if (succeeded) {
+        origin.seen = { row: { modRevision: revision, value: put.value }, session: after };
+        return;
+      }
+      const found = await this.#clerk.getEntry(key);
+      // A destroyed session stays destroyed, and a new one with its id is not this request's.
+      if (found === null || found.createRevision > row.modRevision) return;
+      row = found;
+    }
+    const said = `other requests changed the session in each of ${sessionAttemptsMax} attempts`;
+    throw new KvError('CONFLICT', `sessionStore: ${said}; send fewer at a time`);
+  }
+
+  #endOf({ cookie }: Session): number {
+    return cookie?.expires ? new Date(cookie.expires).getTime() : Date.now() + this.#idleMs;
+  }
+
+  #remember(copy: Copy, origin: Origin): void {
+    this.#origins.set(copy, origin);
+    if (copy.cookie instanceof Object) this.#origins.set(copy.cookie, origin);
+  }
+
+  #originOf(key: string, copy: Copy): Origin | null {
+    const origin = this.#origins.get(copy) ?? this.#origins.get(copy.cookie ?? copy);
+    return origin?.key === key ? origin : null;
+  }
+}
+
+/** A lone save starts at once, so that it stays ahead of the request's `destroy`. */
+function inTurn(origin: Origin, save: () => Promise<void>): Promise<void> {
+  const result = origin.saving?.then(save) ?? save();
+  const saving = Promise.allSettled([result]).then(() => {
+    if (origin.saving === saving) origin.saving = null;
+  });
+  origin.saving = saving;
+  return result;
+}
+
+function snapshotOf(copy: Copy): Session {
+  return JSON.parse(JSON.stringify(copy));
+}
+
+function encode(stored: Stored): { value: string; ttlMs: number } {
+  const { sessionGraceMsMax, keepMsMax } = RECIPE_LIMITS;
+  const lifeMs = Math.max(stored.endMs - Date.now(), 1);
+  const ttlMs = Math.min(lifeMs + Math.min(lifeMs, sessionGraceMsMax), keepMsMax);
+  return { value: JSON.stringify(stored), ttlMs };
+}
+
+/** Null if the session has expired. @throws KvError INVALID_ARGUMENT for other data. */
+export function liveSessionOf(text: string): Session | null {
+  const { endMs, session } = storedOf(text);
+  return endMs > Date.now() ? session : null;
+}
+
+function storedOf(text: string): Stored {
+  let cause: unknown;
+  try {
+    const stored: Stored = JSON.parse(text);
+    if (typeof stored.endMs === 'number' && stored.session instanceof Object) return stored;
+  } catch (error) {
+    cause = error;
+  }
+  const said = `a key below "${PREFIX}" holds other data; give the store its own clerk.within()`;
+  throw new KvError('INVALID_ARGUMENT', `sessionStore: ${said}`, { cause });
+}
