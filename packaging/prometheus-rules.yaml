@@ -208,3 +208,45 @@ groups:
             At the limit new connections are refused. Raise it (`LimitNOFILE=` of systemd, `ulimit -n`)
             and start the member again, or close idle clients.
           runbook: Sizing
+
+      - alert: QuorateJobsFailed
+        expr: |
+          max by (job, prefix, queue) (
+            quorate_queue_jobs{state="failed"}
+              and on (job, instance) quorate_server_has_leader == 1
+          ) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $value }} jobs have failed in {{ $labels.prefix }}{{ or $labels.queue "a queue" }}'
+          description: >-
+            Read their errors with `quorate queue failed NAME`. Then retry or discard them.
+          runbook: Job queues
+
+      - alert: QuorateQueueWithoutWorker
+        expr: |
+          max by (job, prefix, queue) (
+            quorate_queue_jobs_without_worker
+              and on (job, instance) quorate_server_has_leader == 1
+          ) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $value }} jobs have no worker in {{ $labels.prefix }}{{ or $labels.queue "a queue" }}'
+          description: >-
+            `quorate queue list` names the queue. Start its workers, or check the name that they use.
+          runbook: Job queues
+
+      - alert: QuorateQueueSlow
+        expr: |
+          max by (job, prefix, queue) (
+            quorate_queue_oldest_waiting_seconds
+              and on (job, instance) quorate_server_has_leader == 1
+          ) > 900
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: 'A job has waited for {{ $value | humanizeDuration }} in {{ $labels.prefix }}{{ or $labels.queue "a queue" }}'
+          description: >-
+            Add workers, or look for handlers that hang with `quorate queue jobs NAME running`.
+          runbook: Job queues

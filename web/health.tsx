@@ -7,10 +7,15 @@ import { time } from './words.ts';
 const SIGNS = { well: '✓', warning: '!', critical: '✕', unknown: '…' } as const;
 
 /** The most serious finding, with its next step. Screen readers announce its changes. */
-export function Health({ known }: { known: Known }): VNode {
+export function Health(props: { known: Known; warnings: Cluster['findings'] }): VNode {
+  const { known, warnings } = props;
   const { cluster, link } = known;
-  const health = link === 'lost' ? 'critical' : (cluster?.health ?? 'unknown');
-  const [first = { text: 'Asking the members…', next: null }, ...more] = cluster?.findings ?? [];
+  const ofCluster = link === 'lost' ? 'critical' : (cluster?.health ?? 'unknown');
+  const health = ofCluster === 'well' && warnings.length > 0 ? 'warning' : ofCluster;
+  const own = cluster?.findings ?? [];
+  // The view's warnings replace the finding that all is well.
+  const all = health === ofCluster ? [...own, ...warnings] : [...warnings, ...own.slice(1)];
+  const [first = { text: 'Asking the members…', next: null }, ...more] = all;
   return (
     <div class={`health ${health}`}>
       <span class="sign" aria-hidden="true">

@@ -4,7 +4,7 @@
  */
 import { render, type VNode } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import type { View } from '../src/dashboard/protocol.ts';
+import type { Cluster, View } from '../src/dashboard/protocol.ts';
 import { Activity } from './activity.tsx';
 import { hasToken, logIn, logOut } from './api.ts';
 import { Demo } from './demo.tsx';
@@ -35,7 +35,7 @@ interface Place extends Filter {
   readonly chosen: Chosen;
 }
 
-/** The address is `#TAB`, `#keys:BASE64` or `#keys:BASE64:folder`. */
+/** The address is `#TAB`, `#keys:BASE64` or `#keys:BASE64:folder`. See also `QueuePlace`. */
 function placeInAddress(): Place {
   const [tab = '', key = '', kind] = location.hash.slice(1).split(':');
   const isKey = /^[A-Za-z\d+/]+={0,2}$/.test(key) && key.length % 4 === 0;
@@ -55,6 +55,7 @@ function viewOf({ tab: type, key, pages, chosen }: Place): View {
 function App(): VNode {
   const [place, setPlace] = useState(placeInAddress);
   const [switches, setSwitches] = useState({ showsValues: false, isEditing: false });
+  const [ofQueues, setOfQueues] = useState<Cluster['findings']>([]);
   const known = useStream(viewOf(place));
   const { cluster, viewer } = known;
   const { tab } = place;
@@ -78,7 +79,7 @@ function App(): VNode {
     if (cluster === undefined) return null;
     if (tab === 'members') return <Members cluster={cluster} known={known} />;
     if (tab === 'keys') return <Keys chosen={place.chosen} now={known.key} />;
-    if (tab === 'queues') return <Queues />;
+    if (tab === 'queues') return <Queues onFindings={setOfQueues} />;
     if (tab === 'activity') return <Activity cluster={cluster} activity={known.activity} />;
     const onFilter = (filter: Filter): void => setPlace({ ...place, ...filter });
     return <Live key={tab} tab={tab} known={known} filter={place} onFilter={onFilter} />;
@@ -102,7 +103,7 @@ function App(): VNode {
         </div>
       </header>
       <main class={known.link} data-demo={known.isDemo}>
-        <Health known={known} />
+        <Health known={known} warnings={tab === 'queues' ? ofQueues : []} />
         {known.isDemo && cluster && <Demo cluster={cluster} />}
         <Visit.Provider value={{ nowMs: cluster?.atMs ?? 0, isRoot: viewer?.isRoot === true }}>
           {content()}

@@ -27,6 +27,26 @@ export interface Calls {
   Undo(request: UndoWish & { revision: number; plannedRevision: number }): Done;
   /** `key` is the namespace of the queues. */
   Queues(request: { key: Base64 }): Queues;
+  Jobs(request: {
+    key: Base64;
+    name: string;
+    state: 'ready' | 'waiting' | 'delayed' | 'running' | 'failed' | 'done';
+    after: string | null;
+    hasValues: boolean;
+  }): Jobs;
+  Job(request: { key: Base64; name: string; id: string }): { readonly job: JobDetail | null };
+  ChangeJob(request: {
+    type: 'retry' | 'discard' | 'cancel' | 'promote';
+    key: Base64;
+    name: string;
+    id: string;
+  }): Done;
+  ChangeQueue(request: {
+    type: 'pause' | 'resume' | 'retryAll' | 'discardAll';
+    key: Base64;
+    name: string;
+  }): Done;
+  /** The page of version 0.2 calls this method and the next. */
   FailedJobs(request: { key: Base64; name: string; after: string | null }): {
     readonly rows: readonly FailedRow[];
     readonly hasMore: boolean;
@@ -41,9 +61,52 @@ export interface Queues {
   readonly hasMore: boolean;
 }
 
-export type QueueRow = { readonly name: string } & Readonly<
-  Record<'ready' | 'waiting' | 'delayed' | 'running' | 'failed' | 'workers', number>
->;
+export type JobState = Parameters<Calls['Jobs']>[0]['state'];
+
+/** A name and its `QueueReport`. */
+export interface QueueRow extends Readonly<Record<Exclude<JobState, 'done'>, number>> {
+  readonly name: string;
+  readonly workers: number;
+  readonly isPaused: boolean;
+  readonly oldestMs: number | null;
+  readonly unattended: number;
+  readonly troubles: readonly ('no worker' | 'slow' | 'failed jobs' | 'unreadable key')[];
+}
+
+export interface Jobs extends Rows<JobRow> {
+  readonly queue: QueueRow;
+  readonly mayWrite: boolean;
+}
+
+/** Times count from 1970. A text that was cut ends with `…`. */
+export interface JobRow {
+  readonly id: string;
+  readonly state: JobState;
+  readonly group: string | null;
+  readonly priority: number | null;
+  readonly attempts: number;
+  readonly runs: number;
+  readonly addedMs: number | null;
+  readonly dueMs: number | null;
+  readonly failedMs: number | null;
+  readonly sleep: string | null;
+  readonly error: string | null;
+  /** JSON of the data, or of a done job's result. Null if it is missing or was not asked for. */
+  readonly value: string | null;
+}
+
+export interface JobDetail extends JobRow {
+  readonly stack: string | null;
+  readonly worker: string | null;
+  readonly progress: string | null;
+  readonly checkpoints: readonly {
+    readonly name: string;
+    readonly atMs: number;
+    /** Null unless it is a sleep. */
+    readonly dueMs: number | null;
+    readonly value: string | null;
+  }[];
+}
 
 export interface FailedRow {
   readonly id: string;

@@ -6,7 +6,7 @@ import { API_LIMITS } from '../../src/api/index.ts';
 import { Clerk } from '../../src/client/index.ts';
 import { deferred } from '../../src/lib/index.ts';
 import { queue, semaphore } from '../../src/recipes/index.ts';
-import { failJobs } from '../../src/recipes/testing/failed-jobs.ts';
+import { failAfterCheckpoint, failJobs } from '../../src/recipes/testing/failed-jobs.ts';
 import type { Server } from '../../src/server/index.ts';
 import { launch, sees, Visitor } from './visitor.ts';
 
@@ -182,19 +182,44 @@ test('on a phone, the button of a watched change stays in its cell', async () =>
   expect(inner?.width).toBeLessThanOrEqual(outer?.width ?? 0);
 });
 
-test('the queues show their counts, and a failed job is retried', async () => {
+test('the queues name their troubles, and a failed job shows why it failed', async () => {
   const payments = queue(clerk, 'payments');
-  await failJobs(payments, ['order-7', 'order-9'], 'card declined <b>');
-  for (const cents of [1, 2, 3]) await payments.add({ cents }, { group: 'ann' });
+  const markup = 'no address <img src=x onerror=alert(1)>';
+  await failAfterCheckpoint(payments, 'order:5/&#', markup);
+  await failJobs(payments, ['order-7', 'order-8', 'order-9'], 'card declined <b>');
+  for (const cents of [1, 2, 3]) await payments.add({ cents }, { id: `p${cents}`, group: 'ann' });
   await queue(clerk, 'mail').add({}, { delayMs: 3_600_000 });
+  await visitor.page.setViewportSize({ width: 1200, height: 640 });
   await visitor.follow('Queues');
-  await sees(visitor.labelled('Queues'), /mail 0 0 1 0 0 0 payments 1 2 0 0 Show 2 0/);
-  await visitor.press('Show failed jobs of payments');
-  await sees(visitor.labelled('Failed jobs'), /order-7 – card declined <b> .* ago 1/);
+  await sees(visitor.health, '1 job has no worker. 4 jobs have failed.');
+  await sees(visitor.labelled('Queues'), /payments no worker failed jobs 1 2 0 0 4 0 .* mail well/);
+  await visitor.inspect('queues', 'light');
+  await visitor.labelled('4 failed in payments').press('Enter');
   await visitor.page.getByLabel('Enable editing').check();
-  await visitor.inspect('queues', 'light', 'dark', 'narrow');
-  await visitor.press('Retry order-7');
-  await visitor.apply('back in its queue');
-  await sees(visitor.labelled('Queues'), /payments 2 2 0 0 Show 1 0/);
-  expect(await payments.failed()).toMatchObject([{ id: 'order-9' }]);
+  await visitor.page.getByLabel('Show values').check();
+  await sees(visitor.labelled('Jobs'), 'order-7 – {"of":"order-7"} card declined <b>');
+  await visitor.inspect('jobs', 'light', 'narrow');
+  await visitor.page.getByRole('link', { name: 'order:5/&#' }).press('Enter');
+  await sees(visitor.labelled('Checkpoints'), `charge {"receipt":"${markup}"}`);
+  await sees(visitor.main, /TypeError: no address <img .*printLabel.*"cents": 500/);
+  await visitor.inspect('job', 'dark');
+});
+
+test('jobs are discarded, retried and cancelled, and their queue is paused', async () => {
+  const change = async (button: string, result: string): Promise<void> => {
+    await visitor.press(button);
+    await visitor.apply(result);
+  };
+  await change('Discard order:5/&#', 'discarded');
+  await sees(visitor.main, 'No job has this id');
+  await visitor.page.goBack();
+  await change('Retry order-7', 'back in its queue');
+  await change('Retry all', '2 jobs are back');
+  await visitor.labelled('Job id').fill('p3');
+  await visitor.labelled('Job id').press('Enter');
+  await change('Cancel p3', 'cancelled');
+  await change('Pause', 'paused');
+  await sees(visitor.labelled('States'), 'Ready 4 Waiting 1 Delayed Running Failed Done');
+  await expect.poll(() => visitor.health.innerText()).not.toContain('job');
+  expect(await queue(clerk, 'payments').summary()).toMatchObject({ isPaused: true });
 });

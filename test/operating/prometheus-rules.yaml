@@ -166,3 +166,35 @@ tests:
       - { series: 'process_max_fds{job="q",instance="s"}', values: '10x30' }
     promql_expr_test:
       - { expr: ALERTS, eval_time: 20m, exp_samples: [] }
+
+  - name: each trouble of a queue alerts once, unless it is brief or a cut-off member reports it
+    interval: 1m
+    input_series:
+      - { series: 'quorate_server_has_leader{job="q",instance="a"}', values: '1x30' }
+      - { series: 'quorate_server_has_leader{job="q",instance="b"}', values: '1x30' }
+      - { series: 'quorate_server_has_leader{job="q",instance="c"}', values: '0x30' }
+      - { series: 'quorate_queue_jobs{job="q",instance="a",queue="mail",state="failed"}', values: '2x15 0x15' }
+      - { series: 'quorate_queue_jobs{job="q",instance="b",queue="mail",state="failed"}', values: '2x15 0x15' }
+      - { series: 'quorate_queue_jobs{job="q",instance="c",queue="mail",state="failed"}', values: '2x30' }
+      - { series: 'quorate_queue_jobs{job="q",instance="a",queue="busy",state="ready"}', values: '9000x30' }
+      - { series: 'quorate_queue_oldest_waiting_seconds{job="q",instance="a",queue="busy"}', values: '60x30' }
+      - { series: 'quorate_queue_oldest_waiting_seconds{job="q",instance="a",queue="slow"}', values: '900+60x15 0x15' }
+      - { series: 'quorate_queue_jobs_without_worker{job="q",instance="a",queue="deployed"}', values: '0x7 5x3 0x20' }
+      - { series: 'quorate_queue_jobs_without_worker{job="q",instance="a"}', values: '3x15 0x15' }
+    promql_expr_test:
+      - expr: count by (alertname, queue) (ALERTS{alertstate="firing",alertname=~".*(Queue|Jobs).*"})
+        eval_time: 10m
+        exp_samples:
+          - { labels: '{alertname="QuorateJobsFailed", queue="mail"}', value: 1 }
+          - { labels: '{alertname="QuorateQueueSlow", queue="slow"}', value: 1 }
+          - { labels: '{alertname="QuorateQueueWithoutWorker"}', value: 1 }
+      - { expr: 'ALERTS{alertname=~".*(Queue|Jobs).*"}', eval_time: 20m, exp_samples: [] }
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: QuorateQueueWithoutWorker
+        exp_alerts:
+          - exp_labels: { job: q, severity: warning }
+            exp_annotations:
+              summary: 3 jobs have no worker in a queue
+              description: '`quorate queue list` names the queue. Start its workers, or check the name that they use.'
+              runbook: Job queues

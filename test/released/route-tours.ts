@@ -118,6 +118,7 @@ async function dashboard(call: Call, server: Server, has: Has): Promise<void> {
   await call('AddMember', added, refusal('the members have changed'));
   if (has('Undo')) await foldersAndUndo(call, server);
   if (has('Queues')) await queues(call, server);
+  if (has('Jobs')) await jobsByState(call);
 }
 
 async function foldersAndUndo(call: Call, server: Server): Promise<void> {
@@ -149,6 +150,18 @@ async function queues(call: Call, server: Server): Promise<void> {
   await call('FailedJobs', { key: '', name: 'mail' }, { rows: [{ id: 'a' }] });
   await call('RetryJob', { key: '', name: 'mail', id: 'a' }, { text: expect.any(String) });
   await call('Queues', { key: '' }, { rows: [{ name: 'mail', ready: 1, failed: 0 }] });
+}
+
+async function jobsByState(call: Call): Promise<void> {
+  const mail = { key: '', name: 'mail' };
+  await call('ChangeQueue', { ...mail, type: 'pause' }, { text: expect.any(String) });
+  await call(
+    'Jobs',
+    { ...mail, state: 'ready' },
+    { queue: { isPaused: true }, rows: [{ id: 'a' }] },
+  );
+  await call('Job', { ...mail, id: 'a' }, { job: { state: 'ready', value: '{}' } });
+  await call('ChangeJob', { ...mail, id: 'a', type: 'promote' }, { text: expect.any(String) });
 }
 
 async function members(call: Call): Promise<void> {

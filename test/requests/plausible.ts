@@ -147,7 +147,15 @@ for (const method of ['list', 'folders', 'keys', 'count', 'deletions']) {
   SOURCES.set(`page.${method}.key`, oneOf('', PREFIX));
   SOURCES.set(`page.${method}.from`, key);
 }
-for (const method of ['queues', 'failedjobs', 'retryjob']) {
+for (const method of [
+  'queues',
+  'failedjobs',
+  'retryjob',
+  'jobs',
+  'job',
+  'changejob',
+  'changequeue',
+]) {
   SOURCES.set(`page.${method}.key`, oneOf(PREFIX, PREFIX, ''));
   SOURCES.set(`page.${method}.name`, oneOf(QUEUE));
   SOURCES.set(`page.${method}.id`, oneOf(...FAILED_JOBS));

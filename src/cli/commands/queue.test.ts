@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { queue } from '../../recipes/index.ts';
-import { failJobs } from '../../recipes/testing/failed-jobs.ts';
+import { failAfterCheckpoint, failJobs } from '../../recipes/testing/failed-jobs.ts';
 import { openCluster } from '../data/testing/cluster.ts';
 
 test('list counts each queue, and passes over other keys below queue/', async () => {
@@ -13,9 +13,9 @@ test('list counts each queue, and passes over other keys below queue/', async ()
   for (const name of ['a', 'a/b', 'a/b']) await queue(clerk, name).add(1, { group: 'g' });
   await queue(clerk.within('shop/'), 'mail').add(1, { delayMs: 60_000 });
   expect((await quorate('queue')).out.split('\n')).toEqual([
-    'queue  ready  waiting  delayed  running  failed  workers',
-    'a/b    1      1        0        0        0       0',
-    'a      1      0        0        0        0       0',
+    'queue  ready  waiting  delayed  running  failed  workers  oldest  condition',
+    expect.stringMatching(/^a\/b +1 +1 +0 +0 +0 +0 +\d+s +no worker$/),
+    expect.stringMatching(/^a +1 +0 +0 +0 +0 +0 +\d+s +no worker$/),
     '',
   ]);
   const { out } = await quorate('queue list mail --namespace shop/ -w json');
@@ -41,4 +41,44 @@ test('failed jobs are listed, retried and discarded, also more than a page', asy
   });
   expect((await quorate('queue retry q --all')).out).toBe('103 jobs retried\n');
   expect(await jobs.counts()).toMatchObject({ ready: 104, failed: 0 });
+  const ready = JSON.parse((await quorate('queue jobs q ready --limit 103 -w json')).out);
+  expect(ready).toMatchObject({ jobs: { length: 103 }, more: true });
+});
+
+test('a job is shown with data, checkpoints and stack, and none acts on the terminal', async () => {
+  const { clerk, quorate } = await openCluster();
+  await failAfterCheckpoint(queue(clerk, 'q'), 'a', 'no\x1b[2J\x9b\r\u202e luck');
+  const { out } = await quorate('queue show q a');
+  expect(out).toMatch(/state +failed.*"cents":500.*checkpoint .* charge .*stack .*printLabel/s);
+  for (const command of ['show q a', 'show q a -w json', 'jobs q failed']) {
+    const printed = (await quorate(`queue ${command}`)).out;
+    expect(printed).toMatch(/^[ -~\n]*luck[ -~\n]*$/);
+  }
+  expect(await quorate('queue show q b')).toMatchObject({ code: 1, out: '' });
+});
+
+test('jobs are promoted and cancelled, and a queue is paused', async () => {
+  const { clerk, quorate } = await openCluster();
+  const jobs = queue(clerk, 'q');
+  for (const id of ['a', 'b']) await jobs.add(1, { id, delayMs: 3_600_000 });
+  expect((await quorate('queue')).out).toMatch(/- +well\n/);
+  expect((await quorate('queue promote q a')).out).toBe('1 job promoted\n');
+  expect(await quorate('queue cancel q b c')).toMatchObject({ code: 1, out: '1 job cancelled\n' });
+  expect(await jobs.inspect('b')).toBeNull();
+  expect((await quorate('queue pause q')).out).toBe('q is paused\n');
+  expect((await quorate('queue')).out).toMatch(/s +paused\n/);
+  expect((await quorate('queue resume q')).out).toBe('q runs again\n');
+  expect((await quorate('queue')).out).toMatch(/s +no worker\n/);
+});
+
+test('a misspelt name gets a hint, and pauses nothing', async () => {
+  const { clerk, quorate } = await openCluster();
+  await queue(clerk, 'payments').add(1);
+  const err = expect.stringContaining("did you mean 'payments'?");
+  for (const command of ['list', 'failed', 'retry --all', 'resume']) {
+    expect(await quorate(`queue ${command} paymnets`)).toMatchObject({ code: 0, err });
+  }
+  expect(await quorate('queue pause paymnets')).toMatchObject({ code: 1, err });
+  expect((await quorate('queue pause paymnets --force')).out).toBe('paymnets is paused\n');
+  expect((await quorate('queue jobs payments active')).err).toContain("did you mean 'running'?");
 });

@@ -1,12 +1,19 @@
 import { Command } from 'commander';
 import { KvError } from '../../api/index.ts';
 import type { Clerk } from '../../client/index.ts';
+import { suggest } from '../../lib/index.ts';
 import {
+  discardAllJobs,
   type FailedJob,
+  JOB_STATES,
+  Keys,
+  type ListedJob,
   type Queue,
-  type QueueCounts,
+  type QueueReport,
   queue,
   queueNames,
+  reportOn,
+  retryAllJobs,
 } from '../../recipes/queue/index.ts';
 import {
   type CallOptions,
@@ -17,8 +24,10 @@ import {
   quoted,
   read,
 } from '../client-command.ts';
-import { brief, counted, shown } from '../data/shown.ts';
+import { jobsText, jobText, queuesText, snakeCased, table, word } from '../data/job-text.ts';
+import { brief, counted } from '../data/shown.ts';
 import { CliError, EXIT, oneLine, usageError } from '../exit.ts';
+import { didYouMean } from '../hints.ts';
 import type { Host } from '../host.ts';
 
 const HELP = `
@@ -27,28 +36,41 @@ Delayed jobs wait for their time, or for their next attempt.
 
 Examples:
   quorate queue list
-  quorate queue failed payments
+  quorate queue jobs payments failed
+  quorate queue show payments order-7
   quorate queue retry payments order-7
   quorate queue retry payments --all --namespace shop/`;
 
-const COUNTS = ['ready', 'waiting', 'delayed', 'running', 'failed', 'workers'] as const;
-/** Failed jobs that are read at a time, and listed by default. */
+/** Jobs that are read at a time, and listed by default. */
 const PAGE_JOBS = 100;
+/** Names that are compared with a misspelt one. */
+const HINT_SEEKS_MAX = 1_000;
+const BULLMQ_STATES = [
+  ['active', 'running'],
+  ['completed', 'done'],
+] as const;
 
 interface Flags extends ClientFlags {
   readonly namespace?: string;
   readonly limit?: string;
   readonly all?: true;
+  readonly force?: true;
 }
 
-/** `quorate queue list|failed|retry|discard`. */
+/** `quorate queue` and its subcommands. */
 export function makeCommand(host: Host): Command {
   return new Command('queue')
-    .description('Shows job queues, and retries their failed jobs.')
+    .description('Shows job queues, and retries, cancels or pauses their jobs.')
     .addCommand(listCommand(host), { isDefault: true })
+    .addCommand(jobsCommand(host))
+    .addCommand(showCommand(host))
     .addCommand(failedCommand(host))
-    .addCommand(settleCommand(host, 'retry', 'Gives failed jobs new attempts.'))
-    .addCommand(settleCommand(host, 'discard', 'Deletes failed jobs, and frees their ids.'))
+    .addCommand(changeCommand(host, 'retry'))
+    .addCommand(changeCommand(host, 'discard'))
+    .addCommand(changeCommand(host, 'cancel'))
+    .addCommand(changeCommand(host, 'promote'))
+    .addCommand(pauseCommand(host))
+    .addCommand(resumeCommand(host))
     .addHelpText('after', HELP);
 }
 
@@ -65,26 +87,112 @@ function inNamespace<T>(
   return read(flags, host, (clerk, calls) => run(clerk.within(flags.namespace ?? ''), calls));
 }
 
+/** An idle queue has no keys, so a name without keys gets a note and no error. */
+function inQueue<T>(
+  { name, flags, host }: { name: string; flags: Flags; host: Host },
+  run: (jobs: Queue, calls: CallOptions, clerk: Clerk) => Promise<T>,
+): Promise<T> {
+  return inNamespace(flags, host, async (clerk, calls) => {
+    const jobs = queue(clerk, name);
+    noteDoubt(host, await doubtAbout(clerk, name, calls));
+    return await run(jobs, calls, clerk);
+  });
+}
+
+function noteDoubt(host: Host, doubt: string | null): void {
+  if (doubt !== null) host.err(`quorate: ${doubt}`);
+}
+
+/** Null if the queue has a key, or if the user may not know that. */
+async function doubtAbout(clerk: Clerk, name: string, calls: CallOptions): Promise<string | null> {
+  const said = `the queue ${word(name)} has no jobs and no workers`;
+  const first = firstKeyOf(clerk, calls);
+  const { root } = new Keys(name);
+  const names: string[] = [];
+  let [isEmpty, seeks] = [false, 0];
+  try {
+    isEmpty = (await first(root, Buffer.from(root))) === null;
+    if (!isEmpty) return null;
+    const some: typeof first = async (...at) => (++seeks > HINT_SEEKS_MAX ? null : first(...at));
+    for await (const other of queueNames(some)) names.push(other);
+  } catch (error) {
+    if (!(error instanceof KvError) || error.code !== 'PERMISSION_DENIED') throw error;
+    if (!isEmpty) return null;
+  }
+  const meant = suggest(name, names);
+  return said + (meant === null ? '; check its name and --namespace' : didYouMean(word(meant)));
+}
+
+function firstKeyOf(clerk: Clerk, calls: CallOptions): Parameters<typeof queueNames>[0] {
+  return async (prefix, from) => {
+    const options = { ...calls, as: 'bytes', keysOnly: true, limit: 1 } as const;
+    for await (const { key } of clerk.scan({ prefix, from }, options)) return key;
+    return null;
+  };
+}
+
 function listCommand(host: Host): Command {
-  return queueCommand('list', 'Counts the jobs and workers of each queue.')
+  return queueCommand('list', 'Counts the jobs and workers of each queue, and names its troubles.')
     .argument('[names...]', 'only these queues, which needs no right to the others')
     .action(async (names: string[], flags: Flags) => {
       const queues = await inNamespace(flags, host, async (clerk, calls) => {
-        const rows: ({ name: string } & QueueCounts)[] = [];
-        const firstKey = async (prefix: string, from: Uint8Array): Promise<Uint8Array | null> => {
-          const options = { ...calls, as: 'bytes', keysOnly: true, limit: 1 } as const;
-          for await (const { key } of clerk.scan({ prefix, from }, options)) return key;
-          return null;
-        };
-        for await (const name of names.length > 0 ? names : queueNames(firstKey)) {
-          rows.push({ name, ...(await queue(clerk, name).counts(calls)) });
+        const rows: ({ name: string } & QueueReport)[] = [];
+        for (const name of names) {
+          // This refuses a name that no queue can have.
+          queue(clerk, name);
+          noteDoubt(host, await doubtAbout(clerk, name, calls));
+        }
+        for await (const name of names.length > 0 ? names : queueNames(firstKeyOf(clerk, calls))) {
+          rows.push({ name, ...(await reportOn(clerk, new Keys(name), calls)) });
         }
         return rows;
       });
-      const cells = queues.map((row) => [word(row.name), ...COUNTS.map((name) => `${row[name]}`)]);
       const none = 'No queues. For those in a namespace, give --namespace PREFIX.\n';
-      const text = queues.length === 0 ? none : table([['queue', ...COUNTS], ...cells]);
-      await print(flags, host, { text, value: { queues } });
+      const text = queues.length === 0 ? none : queuesText(queues);
+      await print(flags, host, { text, value: { queues: queues.map(snakeCased) } });
+    });
+}
+
+function jobsCommand(host: Host): Command {
+  return queueCommand('jobs', 'Lists the jobs in one state.')
+    .argument('<name>', 'the queue')
+    .argument('<state>', JOB_STATES.join(', '))
+    .option('--limit <N>', `list at most so many (default: ${PAGE_JOBS})`)
+    .action(async (name: string, given: string, flags: Flags) => {
+      const limit = positiveFlag('--limit', flags.limit) ?? PAGE_JOBS;
+      const state = JOB_STATES.find((each) => each === given);
+      if (state === undefined) {
+        const hint = didYouMean(suggest(given, JOB_STATES, BULLMQ_STATES));
+        throw usageError(`the state must be one of ${JOB_STATES.join(', ')}${hint}`);
+      }
+      const jobs: ListedJob[] = [];
+      await inQueue({ name, flags, host }, async (source, calls) => {
+        for (let from = {}; jobs.length <= limit; ) {
+          const page = await source.list(state, { ...calls, ...from, limit: PAGE_JOBS });
+          jobs.push(...page.jobs);
+          if (page.next === null) return;
+          from = { after: page.next };
+        }
+      });
+      const more = jobs.splice(limit).length > 0;
+      const rows = jobs.length === 0 ? `No ${state} jobs in ${word(name)}.\n` : jobsText(jobs);
+      const text = more ? `${rows}There are more: raise --limit.\n` : rows;
+      await print(flags, host, { text, value: { jobs: jobs.map(snakeCased), more } });
+    });
+}
+
+function showCommand(host: Host): Command {
+  return queueCommand('show', 'Shows a job with its data, checkpoints and stack.')
+    .argument('<name>', 'the queue')
+    .argument('<id>', 'the job')
+    .action(async (name: string, id: string, flags: Flags) => {
+      const job = await inQueue({ name, flags, host }, (jobs, calls) => jobs.inspect(id, calls));
+      if (job === null) {
+        const said = `${word(name)} has no job ${word(id)}; it may be removed or long done`;
+        throw new CliError(EXIT.failed, said);
+      }
+      const value = snakeCased({ ...job, checkpoints: job.checkpoints.map(snakeCased) });
+      await print(flags, host, { text: jobText(job), value });
     });
 }
 
@@ -95,8 +203,8 @@ function failedCommand(host: Host): Command {
     .action(async (name: string, flags: Flags) => {
       const limit = positiveFlag('--limit', flags.limit) ?? PAGE_JOBS;
       const jobs: FailedJob[] = [];
-      const more = await inNamespace(flags, host, async (clerk, calls) => {
-        for await (const job of allFailed(queue(clerk, name), calls)) {
+      const more = await inQueue({ name, flags, host }, async (source, calls) => {
+        for await (const job of allFailed(source, calls)) {
           if (jobs.length === limit) return true;
           jobs.push(job);
         }
@@ -109,35 +217,99 @@ function failedCommand(host: Host): Command {
       const rows = table([['id', 'failed at', 'attempts', 'error'], ...cells]);
       const rest = more ? 'More jobs have failed: raise --limit.\n' : '';
       const text = jobs.length === 0 ? `No failed jobs in ${word(name)}.\n` : `${rows}${rest}`;
-      await print(flags, host, { text, value: { jobs: jobs.map(jobJson), more } });
+      await print(flags, host, { text, value: { jobs: jobs.map(snakeCased), more } });
     });
 }
 
-function settleCommand(host: Host, verb: 'retry' | 'discard', description: string): Command {
-  return queueCommand(verb, description)
+interface JobChange {
+  readonly description: string;
+  readonly done: string;
+  /** It applies only to such jobs. */
+  readonly needs: string;
+  readonly one: (jobs: Queue, id: string, calls: CallOptions) => Promise<boolean>;
+  readonly all?: typeof retryAllJobs;
+}
+
+const CHANGES = {
+  retry: {
+    description: 'Gives failed jobs new attempts.',
+    done: 'retried',
+    needs: 'failed',
+    one: (jobs, id, calls) => jobs.retry(id, calls),
+    all: retryAllJobs,
+  },
+  discard: {
+    description: 'Deletes failed jobs, and frees their ids.',
+    done: 'discarded',
+    needs: 'failed',
+    one: (jobs, id, calls) => jobs.discard(id, calls),
+    all: discardAllJobs,
+  },
+  cancel: {
+    description: 'Deletes jobs that wait or run. They commit nothing more.',
+    done: 'cancelled',
+    needs: 'pending',
+    one: (jobs, id, calls) => jobs.cancel(id, calls),
+  },
+  promote: {
+    description: 'Makes delayed jobs due now.',
+    done: 'promoted',
+    needs: 'delayed',
+    one: (jobs, id, calls) => jobs.reschedule(id, 0, calls),
+  },
+} satisfies Record<string, JobChange>;
+
+function changeCommand(host: Host, verb: keyof typeof CHANGES): Command {
+  const { description, done, needs, one, all }: JobChange = CHANGES[verb];
+  const command = queueCommand(verb, description)
     .argument('<name>', 'the queue')
-    .argument('[ids...]', 'the jobs')
-    .option('--all', 'every failed job of the queue')
-    .action(async (name: string, ids: string[], flags: Flags) => {
-      if ((flags.all === true) === ids.length > 0) throw usageError('give either ids or --all');
-      const missing: string[] = [];
-      let count = 0;
-      await inNamespace(flags, host, async (clerk, calls) => {
+    .argument(all ? '[ids...]' : '<ids...>', 'the jobs');
+  if (all) command.option('--all', 'every failed job of the queue');
+  return command.action(async (name: string, ids: string[], flags: Flags) => {
+    if ((flags.all === true) === ids.length > 0) throw usageError('give either ids or --all');
+    const missing: string[] = [];
+    const count = await inQueue({ name, flags, host }, async (jobs, calls, clerk) => {
+      if (all && flags.all) return await all(clerk, new Keys(name), calls).catch(inDoubt);
+      const chosen = new Set(ids);
+      for (const id of chosen) {
+        if (!(await one(jobs, id, calls).catch(inDoubt))) missing.push(word(id));
+      }
+      return chosen.size - missing.length;
+    });
+    const text = `${counted(count, 'job')} ${done}\n`;
+    await print(flags, host, { text, value: { [done]: count } });
+    if (missing.length === 0) return;
+    const advice = `see quorate queue show ${quoted(name)} ID`;
+    throw new CliError(EXIT.failed, `not among the ${needs} jobs: ${missing.join(' ')}; ${advice}`);
+  });
+}
+
+function pauseCommand(host: Host): Command {
+  return queueCommand('pause', 'Stops workers from taking jobs. Running jobs finish.')
+    .argument('<name>', 'the queue')
+    .option('--force', 'also if the queue has no jobs and no workers')
+    .action(async (name: string, flags: Flags) => {
+      const changed = await inNamespace(flags, host, async (clerk, calls) => {
         const jobs = queue(clerk, name);
-        const chosen = flags.all ? allFailed(jobs, calls) : [...new Set(ids)].map((id) => ({ id }));
-        for await (const { id } of chosen) {
-          if (await jobs[verb](id, calls).catch(inDoubt)) count++;
-          else if (!flags.all) missing.push(quoted(id));
-        }
+        // A misspelt name would leave the real queue running.
+        const doubt = flags.force ? null : await doubtAbout(clerk, name, calls);
+        if (doubt !== null) throw new CliError(EXIT.failed, `${doubt}; --force pauses it anyway`);
+        return await jobs.pause(calls).catch(inDoubt);
       });
-      const done = verb === 'retry' ? 'retried' : 'discarded';
-      await print(flags, host, {
-        text: `${counted(count, 'job')} ${done}\n`,
-        value: { [done]: count },
-      });
-      if (missing.length === 0) return;
-      const advice = `see quorate queue failed ${quoted(name)}`;
-      throw new CliError(EXIT.failed, `not among the failed jobs: ${missing.join(' ')}; ${advice}`);
+      const text = `${word(name)} ${changed ? 'is paused' : 'was paused already'}\n`;
+      await print(flags, host, { text, value: { is_paused: true, changed } });
+    });
+}
+
+function resumeCommand(host: Host): Command {
+  return queueCommand('resume', 'Ends a pause.')
+    .argument('<name>', 'the queue')
+    .action(async (name: string, flags: Flags) => {
+      const changed = await inQueue({ name, flags, host }, (jobs, calls) =>
+        jobs.resume(calls).catch(inDoubt),
+      );
+      const text = `${word(name)} ${changed ? 'runs again' : 'was not paused'}\n`;
+      await print(flags, host, { text, value: { is_paused: false, changed } });
     });
 }
 
@@ -154,22 +326,6 @@ async function* allFailed(jobs: Queue, calls: CallOptions): AsyncGenerator<Faile
 
 function inDoubt(cause: unknown): never {
   if (!(cause instanceof KvError) || cause.outcome !== 'unknown') throw cause;
-  const said = `${oneLine(cause.message)}; look at the failed jobs, and repeat it for the rest`;
+  const said = `${oneLine(cause.message)}; look at the queue, and repeat it for the rest`;
   throw new CliError(EXIT.unknown, said, { cause });
-}
-
-function jobJson({ addedAt, failedAt, ...job }: FailedJob): object {
-  return { ...job, added_at: addedAt, failed_at: failedAt };
-}
-
-function word(text: string): string {
-  return shown(Buffer.from(text));
-}
-
-function table(rows: readonly (readonly string[])[]): string {
-  const widthOf = (at: number): number =>
-    rows.reduce((most, row) => Math.max(most, row[at]?.length ?? 0), 0);
-  const widths = rows[0]?.map((_, at) => widthOf(at)) ?? [];
-  const lines = rows.map((row) => row.map((cell, at) => cell.padEnd(widths[at] ?? 0)).join('  '));
-  return lines.map((line) => `${line.trimEnd()}\n`).join('');
 }

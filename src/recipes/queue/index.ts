@@ -15,6 +15,7 @@
  *   healing.ts groups.ts        repairs after keys were deleted by hand
  *   results.ts changes.ts       waiting by watches
  *   admin.ts counts.ts listing.ts lookup.ts   an operator's calls, also for command and dashboard
+ *   troubles.ts                 judges a queue for them and for the metrics
  */
 export {
   cancelJob,
@@ -43,3 +44,4 @@ export type { AddOptions, AddOutcome } from './producer.ts';
 export { type Queue, type QueueOptions, queue } from './queue.ts';
 export type { CheckpointRun, Job, JobHandler, JobRun, WorkOptions } from './shift.ts';
 export { failureOf, type JobStatus, jobOf, Keys, orderOf, statusFor } from './stored.ts';
+export { type QueueReport, reportOn } from './troubles.ts';

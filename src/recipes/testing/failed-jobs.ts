@@ -17,3 +17,16 @@ export async function failJobs(
     onError: () => ++failures === ids.length && stop.abort(),
   });
 }
+
+/** Adds a job to an empty queue. It passes the checkpoint `charge`, and fails in `printLabel`. */
+export async function failAfterCheckpoint(jobs: Queue, id: string, text: string): Promise<void> {
+  await jobs.add({ note: text, cents: 500 }, { id, group: 'ann' });
+  const stop = new AbortController();
+  await jobs.work(
+    async function printLabel(_job, { checkpoint }) {
+      await checkpoint('charge', () => ({ receipt: text }));
+      throw new TypeError(text);
+    },
+    { attempts: 1, leaseTtlMs: 60_000, signal: stop.signal, onError: () => stop.abort() },
+  );
+}

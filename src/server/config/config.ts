@@ -46,6 +46,8 @@ export interface ServerConfig {
   readonly corsOrigins: readonly string[];
   /** `*`: all. */
   readonly hostWhitelist: readonly string[];
+  readonly queueNamespaces: readonly string[];
+  readonly publicQueueNames: boolean;
   /** As given; null: advertise the door's real address. See `dialableUrls`. */
   readonly advertiseClientUrls: readonly string[] | null;
   /** At least one. */
@@ -121,6 +123,8 @@ export function resolveConfig(
     listenMetrics: places('--listen-metrics-urls', filled.listenMetricsUrls, localhost),
     corsOrigins: filled.corsOrigins,
     hostWhitelist: filled.hostWhitelist,
+    queueNamespaces: filled.queueNamespaces,
+    publicQueueNames: filled.publicQueueNames,
     advertiseClientUrls: options.advertiseClientUrls ?? null,
     listenPeers,
     namedPeerUrls: namedPeerUrls(options, name),

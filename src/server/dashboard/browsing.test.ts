@@ -234,3 +234,51 @@ test('a user sees and retries the failed jobs of her own queues only', async () 
   expect((await call('Queues', own)).rows).toMatchObject([{ ready: 1, failed: 51 }]);
   expect(member.errors).toEqual([]);
 });
+
+test('a user reads and changes jobs only as far as her roles allow', async () => {
+  const { clerk, call, member, headers } = await visit();
+  for (const namespace of ['ann/', 'read/', 'hidden/']) {
+    const jobs = queue(clerk.within(namespace), 'q');
+    await failJobs(jobs, ['a', 'b', 'c'], 'no luck');
+    await jobs.add('x'.repeat(1_000), { id: 'late', delayMs: 3_600_000 });
+  }
+  const perm = { permType: 'READ', key: b64('read/'), range_end: b64('read0') };
+  await member.json('auth/role/add', { name: 'ann' });
+  await member.json('auth/role/grant', { name: 'ann', perm });
+  headers['authorization'] = await member.enableLogins();
+  const at = (key: string, more = {}) => ({
+    key: b64(key),
+    name: 'q',
+    state: 'delayed',
+    id: 'late',
+    ...more,
+  });
+  for (const name of ['Jobs', 'Job'] as const) {
+    await expect(call(name, at('hidden/'))).rejects.toThrow('403');
+  }
+  expect(await call('Jobs', at('read/'))).toMatchObject({
+    rows: [{ value: null }],
+    mayWrite: false,
+  });
+  const { rows } = await call('Jobs', at('read/', { hasValues: true }));
+  expect(rows[0]?.value).toMatch(/^"x{159}…$/);
+  expect((await call('Job', at('read/'))).job?.value).toHaveLength(1_002);
+  for (const [name, change, said] of [
+    ['ChangeJob', { type: 'promote' }, 'due now'],
+    ['ChangeJob', { type: 'cancel' }, 'cancelled'],
+    ['ChangeJob', { type: 'discard', id: 'a' }, 'discarded'],
+    ['ChangeQueue', { type: 'retryAll' }, '2 jobs are back'],
+    ['ChangeQueue', { type: 'discardAll' }, '0 jobs are discarded'],
+    ['ChangeQueue', { type: 'pause' }, 'paused'],
+  ] as const) {
+    for (const other of ['read/', 'hidden/']) {
+      await expect(call(name, at(other, change))).rejects.toThrow('403');
+    }
+    expect((await call(name, at('ann/', change))).text).toContain(said);
+    expect(member.audited.at(-1)?.target).toContain(change.type);
+  }
+  await expect(call('ChangeJob', at('ann/', { type: 'cancel' }))).rejects.toThrow('409');
+  const { queue: own } = await call('Jobs', at('ann/'));
+  expect(own).toMatchObject({ ready: 2, delayed: 0, failed: 0, isPaused: true, troubles: [] });
+  expect(member.errors).toEqual([]);
+});

@@ -44,7 +44,10 @@ export const DASHBOARD_LIMITS = {
   /** Existing keys, and deleted ones, in the folder of an undo. */
   undoneMax: 100_000,
   /** Folders below `queue/` that a list of queues examines. */
-  queueSeeksMax: 1_000,
+  queueSeeksMax: 2_000,
+  /** Characters of a job's data or error in a list, and on the job's own page. */
+  jobExcerptCharacters: 160,
+  jobValueCharactersMax: 50_000,
   /** Keys of one lock that are put in order. */
   queuedMax: 10_000,
   /** A longer value does not count as the name of a holder. */

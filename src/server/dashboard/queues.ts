@@ -1,134 +1,178 @@
+import { KvError, prefixRange } from '../../api/index.ts';
+import type {
+  Done,
+  FailedRow,
+  JobDetail,
+  JobRow,
+  Jobs,
+  QueueRow,
+  Queues,
+} from '../../dashboard/index.ts';
+import { GrpcError } from '../../grpc/index.ts';
+import { concatBytes, utf8Bytes } from '../../lib/index.ts';
 import {
-  type Answer,
-  decodeAnswer,
-  encodeCommand,
-  KvError,
-  prefixRange,
-  type Query,
-  type RangeResult,
-  type Reply,
-  rangeWithin,
-  validateOperation,
-  validateQuery,
-  within,
-} from '../../api/index.ts';
-import type { RangeOptions, Span } from '../../client/index.ts';
-import { rangeOf, rangeOutcomeOf, txnOf } from '../../client/internal.ts';
-import type { Done, FailedRow, Queues } from '../../dashboard/index.ts';
-import { errorOf } from '../../etcd/index.ts';
-import { assert, concatBytes, utf8Bytes } from '../../lib/index.ts';
-import {
-  countJobs,
+  cancelJob,
+  discardAllJobs,
+  discardJob,
   failedJobs,
+  inspectJob,
+  JOB_STATES,
   Keys,
+  type ListedJob,
+  listJobs,
   type QueueStore,
-  queueNames,
+  reportOn,
+  rescheduleJob,
+  retryAllJobs,
   retryJob,
+  setPaused,
 } from '../../recipes/queue/index.ts';
+import { findQueues, queueStoreOf } from '../member/queue-store.ts';
 import { KeyCursor } from './cursor.ts';
-import { type Asked, errorOfEdit, outdated } from './edits.ts';
+import { type Asked, catchUp, errorOfEdit, outdated } from './edits.ts';
 import { DASHBOARD_LIMITS } from './limits.ts';
 import { Reader } from './reader.ts';
 import { base64 } from './request.ts';
 
 /* The page's door to the recipe `queue`. The request's `key` is the namespace. */
 
-const { rowsMax, queueSeeksMax } = DASHBOARD_LIMITS;
+const { rowsMax, queueSeeksMax, jobExcerptCharacters, jobValueCharactersMax } = DASHBOARD_LIMITS;
 
 /** Lists the queues that the user may read whole. */
 export async function listQueues(asked: Asked): Promise<Queues> {
   const reader = new Reader(asked.seen, asked.sources);
   const namespace = asked.request.prefix('key');
-  const full = (key: string | Uint8Array): Uint8Array =>
-    concatBytes([namespace, typeof key === 'string' ? utf8Bytes(key) : key]);
-  let seeks = 0;
-  const names = queueNames(async (prefix, from) => {
-    if (++seeks > queueSeeksMax) return null;
-    const range = { from: full(from), to: prefixRange(full(prefix)).to };
-    const found = await asked.paced(new KeyCursor(reader, range, false).take());
-    return found?.key.subarray(namespace.length) ?? null;
-  });
-  const rows: Queues['rows'][number][] = [];
-  for await (const name of names) {
+  const { names, hasMore } = await findQueues({ namespace, seeksMax: queueSeeksMax }, (range) =>
+    asked.paced(new KeyCursor(reader, range, false).take()),
+  );
+  const store = storeOf(asked);
+  const rows: QueueRow[] = [];
+  for (const name of names) {
     const keys = new Keys(name);
-    if (!reader.mayReadAll(prefixRange(full(keys.root)))) continue;
-    if (rows.length === rowsMax) return { rows, hasMore: true };
-    rows.push({ name, ...(await countJobs(storeOf(asked), keys, {}).catch(explain)) });
+    if (!reader.mayReadAll(prefixRange(fullKey(asked, keys.root)))) continue;
+    rows.push({ name, ...(await reportOn(store, keys, {}).catch(explain)) });
   }
-  return { rows, hasMore: seeks > queueSeeksMax };
+  return { rows, hasMore };
 }
 
-/** The page gets no data of jobs, only their keys. */
-export async function listFailedJobs(
-  asked: Asked,
-): Promise<{ rows: FailedRow[]; hasMore: boolean }> {
-  const { request } = asked;
-  const keys = new Keys(request.text('name'));
-  const options = {
-    limit: rowsMax + 1,
-    ...(request.has('after') && { after: request.text('after') }),
-  };
-  const rows: FailedRow[] = [];
-  try {
-    for await (const job of failedJobs(storeOf(asked), keys, options)) {
+/** One page of the jobs in one state. */
+export function listJobsOfState(asked: Asked): Promise<Jobs> {
+  const { request, seen, sources } = asked;
+  const [state, hasValues] = [request.choice('state', JOB_STATES), request.flag('hasValues')];
+  return inQueue(asked, async (store, keys) => {
+    const queue = { name: request.text('name'), ...(await reportOn(store, keys, {})) };
+    const { jobs, next } = await listJobs(store, keys, state, pageOf(asked, rowsMax));
+    const rows = jobs.map((job) => rowOf(job, jobExcerptCharacters, hasValues));
+    const mayWrite = new Reader(seen, sources).mayWrite(fullKey(asked, keys.root));
+    return { queue, rows, next, mayWrite };
+  });
+}
+
+export function showJob(asked: Asked): Promise<{ job: JobDetail | null }> {
+  return inQueue(asked, async (store, keys) => {
+    const job = await inspectJob(store, keys, asked.request.text('id'), {});
+    if (job === null) return { job };
+    const share = Math.max(jobExcerptCharacters, jobValueCharactersMax / job.checkpoints.length);
+    const checkpoints = job.checkpoints.map(({ name, at, value, dueAt }) => ({
+      name,
+      atMs: at.getTime(),
+      dueMs: dueAt?.getTime() ?? null,
+      value: clipped(JSON.stringify(value), share),
+    }));
+    const progress = clipped(JSON.stringify(job.progress), jobValueCharactersMax);
+    const more = { stack: job.stack, worker: job.worker, progress, checkpoints };
+    return { job: { ...rowOf(job, jobValueCharactersMax, true), ...more } };
+  });
+}
+
+/** The page of version 0.2 asks for it. */
+export function listFailedJobs(asked: Asked): Promise<{ rows: FailedRow[]; hasMore: boolean }> {
+  return inQueue(asked, async (store, keys) => {
+    const rows: FailedRow[] = [];
+    for await (const job of failedJobs(store, keys, pageOf(asked, rowsMax + 1))) {
       const { id, group, attempts, error, failedAt } = job;
-      const key = base64(concatBytes([request.prefix('key'), utf8Bytes(keys.failed + id)]));
+      const key = base64(fullKey(asked, keys.failed + id));
       rows.push({ id, key, group, attempts, error, atMs: failedAt.getTime() });
     }
-  } catch (error) {
-    explain(error);
-  }
-  return { rows: rows.slice(0, rowsMax), hasMore: rows.length > rowsMax };
+    return { rows: rows.slice(0, rowsMax), hasMore: rows.length > rowsMax };
+  });
 }
 
-export async function retryFailedJob(asked: Asked): Promise<Done> {
-  const [keys, id] = [new Keys(asked.request.text('name')), asked.request.text('id')];
-  if (await retryJob(storeOf(asked), keys, id, {}).catch(explain)) {
-    return { text: 'The job is back in its queue.' };
-  }
-  throw outdated('the job is no longer among the failed ones');
+const promoteJob: typeof retryJob = (store, keys, id, calls) =>
+  rescheduleJob(store, keys, id, 0, calls);
+
+const JOB_CHANGES = {
+  retry: { run: retryJob, needs: 'among the failed ones', text: 'The job is back in its queue.' },
+  discard: { run: discardJob, needs: 'among the failed ones', text: 'The job is discarded.' },
+  cancel: { run: cancelJob, needs: 'pending', text: 'The job is cancelled.' },
+  promote: { run: promoteJob, needs: 'delayed', text: 'The job is due now.' },
+};
+
+export function changeJob(
+  asked: Asked,
+  type = asked.request.choice('type', ['retry', 'discard', 'cancel', 'promote']),
+): Promise<Done> {
+  const [{ run, needs, text }, id] = [JOB_CHANGES[type], asked.request.text('id')];
+  return inQueue(asked, async (store, keys) => {
+    await catchUp(asked.sources);
+    if (await run(store, keys, id, {})) return { text };
+    throw outdated(`the job is no longer ${needs}`);
+  });
 }
 
-/** Reads come from this member's copy, so they need no leader. The user's rights apply. */
-function storeOf({ seen: { service }, request }: Asked): QueueStore {
-  const namespace = request.prefix('key');
-  const read = async (span: Span, options: RangeOptions, page: boolean): Promise<RangeResult> => {
-    const range = rangeWithin(rangeOf(span, options), namespace);
-    const query: Query = { serializable: true, query: range, ...(page && { page }) };
-    const refusal = validateQuery(query);
-    if (refusal !== null) throw errorOf(refusal);
-    const answer = await ask((reply) => service.read(query, reply));
-    assert(answer.type === 'range', 'a range got another answer');
-    const kvs = answer.kvs.map((kv) => ({ ...kv, key: kv.key.subarray(namespace.length) }));
-    return { ...answer, kvs };
-  };
+export function changeQueue(asked: Asked): Promise<Done> {
+  const type = asked.request.choice('type', ['pause', 'resume', 'retryAll', 'discardAll']);
+  return inQueue(asked, async (store, keys) => {
+    await catchUp(asked.sources);
+    if (type === 'pause' || type === 'resume') {
+      await setPaused(store, keys, type === 'pause', {});
+      return { text: type === 'pause' ? 'The queue is paused.' : 'The queue runs again.' };
+    }
+    const count = await (type === 'retryAll' ? retryAllJobs : discardAllJobs)(store, keys, {});
+    const jobs = count === 1 ? '1 job is' : `${count} jobs are`;
+    return { text: `${jobs} ${type === 'retryAll' ? 'back in the queue' : 'discarded'}.` };
+  });
+}
+
+function rowOf(job: ListedJob, charactersMax: number, hasValue: boolean): JobRow {
+  const { id, state, group, priority, attempts, runs, sleep } = job;
+  const value = state === 'done' ? job.result : job.data;
   return {
-    range: async (span, options) => rangeOutcomeOf(await read(span, options, false), 'text'),
-    async *scan({ prefix, from: first }, { limit }) {
-      for (let [from, left] = [first, limit]; left > 0; ) {
-        const page = await read({ prefix, from }, { limit: left }, true);
-        const { entries, more } = rangeOutcomeOf(page, 'text');
-        yield* entries;
-        if (!more) return;
-        [from, left] = [`${entries.at(-1)?.key}\0`, left - entries.length];
-      }
-    },
-    async txn(wanted) {
-      const operation = within(txnOf(wanted, 'text'), namespace);
-      const refusal = validateOperation(operation);
-      if (refusal !== null) throw errorOf(refusal);
-      const command = encodeCommand({ type: 'operation', session: null, operation });
-      const answer = await ask((reply) => service.execute(command, reply));
-      assert(answer.type === 'txn', 'a transaction got another answer');
-      return answer;
-    },
+    ...{ id, state, group, priority, attempts, runs, sleep },
+    addedMs: job.addedAt?.getTime() ?? null,
+    dueMs: job.dueAt?.getTime() ?? null,
+    failedMs: job.failedAt?.getTime() ?? null,
+    error: clipped(job.error, charactersMax),
+    value: hasValue ? clipped(JSON.stringify(value), charactersMax) : null,
   };
 }
 
-async function ask(send: (reply: Reply) => void): Promise<Answer> {
-  const answer = decodeAnswer(await new Promise<Uint8Array>(send));
-  if (answer.type === 'error') throw errorOfEdit(answer);
-  return answer;
+function clipped(text: string | null | undefined, charactersMax: number): string | null {
+  if (typeof text !== 'string') return null;
+  return text.length > charactersMax ? `${text.slice(0, charactersMax)}…` : text;
+}
+
+function pageOf({ request }: Asked, limit: number): { limit: number; after?: string } {
+  return { limit, ...(request.has('after') && { after: request.text('after') }) };
+}
+
+function fullKey({ request }: Asked, key: string): Uint8Array {
+  return concatBytes([request.prefix('key'), utf8Bytes(key)]);
+}
+
+function inQueue<T>(asked: Asked, run: (store: QueueStore, keys: Keys) => Promise<T>): Promise<T> {
+  const name = asked.request.text('name');
+  if (name === '') throw new GrpcError('INVALID_ARGUMENT', 'name must not be empty');
+  return run(storeOf(asked), new Keys(name)).catch(explain);
+}
+
+function storeOf({ seen: { service }, request, sources, paced }: Asked): QueueStore {
+  return queueStoreOf({
+    service,
+    namespace: request.prefix('key'),
+    random: sources.io.random,
+    paced,
+  });
 }
 
 function explain(error: unknown): never {

@@ -14,7 +14,14 @@ import type { Pages } from './handlers.ts';
 import { historyOf, pieceOf } from './keys.ts';
 import { DASHBOARD_LIMITS } from './limits.ts';
 import type { Sources, Visit } from './open.ts';
-import { listFailedJobs, listQueues, retryFailedJob } from './queues.ts';
+import {
+  changeJob,
+  changeQueue,
+  listFailedJobs,
+  listJobsOfState,
+  listQueues,
+  showJob,
+} from './queues.ts';
 import { Reader } from './reader.ts';
 import { jsonLine, type Request } from './request.ts';
 import { Scans } from './scans.ts';
@@ -40,8 +47,12 @@ const CALLS: { [Name in keyof Calls]: (asked: Asked) => Promise<ReturnType<Calls
   PlanUndo: previewUndo,
   Undo: undo,
   Queues: listQueues,
+  Jobs: listJobsOfState,
+  Job: showJob,
+  ChangeJob: changeJob,
+  ChangeQueue: changeQueue,
   FailedJobs: listFailedJobs,
-  RetryJob: retryFailedJob,
+  RetryJob: (asked) => changeJob(asked, 'retry'),
   MoveLeader: moveLeader,
   AddMember: addMember,
 };

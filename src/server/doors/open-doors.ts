@@ -32,6 +32,7 @@ import { HealthChecks } from '../metrics/conditions.ts';
 import type { DiskTimes } from '../metrics/disk.ts';
 import { createMetrics, type HealthTally, type MetricSources } from '../metrics/metrics.ts';
 import type { WatchedPeers } from '../metrics/peers.ts';
+import { queueMetrics } from '../metrics/queues.ts';
 import { formatUrl } from '../settings/url.ts';
 import type { TimesScope } from '../times/open.ts';
 import { allowOrigins, forHost } from './browsers.ts';
@@ -156,12 +157,14 @@ function pagesOf(
 ): HttpHandlerOptions {
   const health: HealthTally = { successes: 0, failures: 0 };
   const checks = new HealthChecks();
+  const ofMember = createMetrics({ ...metricSources(parts, calls), ...live, health, checks });
+  const ofQueues = queueMetrics(parts, parts.defects.report);
   return {
     ...probeSources(parts.member, parts.access, calls),
     health,
     onChecked: checks.record,
     version: VERSION,
-    metrics: createMetrics({ ...metricSources(parts, calls), ...live, health, checks }),
+    metrics: async () => (await Promise.all([ofMember(), ofQueues()])).join('\n'),
     onDefect: parts.defects.report,
   };
 }

@@ -113,6 +113,10 @@ export interface ServerOptions {
   readonly hostWhitelist?: readonly string[];
   /** Serves the dashboard at `/` of the client ports, and records for it [--dashboard, true]. */
   readonly dashboard?: boolean;
+  /** Prefixes of `clerk.within` whose job queues get metrics too [--queue-namespaces, none]. */
+  readonly queueNamespaces?: readonly string[];
+  /** Names queues in /metrics even with access control [--public-queue-names, false]. */
+  readonly publicQueueNames?: boolean;
   /** Where other members are served [--listen-peer-urls, http://localhost:2380]. */
   readonly listenPeerUrls?: readonly string[];
   /** How other members reach this one [--initial-advertise-peer-urls, the listen URLs]. */

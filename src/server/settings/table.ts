@@ -59,6 +59,14 @@ export const SETTINGS = {
     help: 'serve the dashboard at / of the client ports',
     default: true,
   }),
+  'queue-namespaces': kind.list('queueNamespaces', {
+    help: 'prefixes whose job queues /metrics also reports',
+    default: [],
+  }),
+  'public-queue-names': kind.boolean('publicQueueNames', {
+    help: 'name queues in /metrics even with access control',
+    default: false,
+  }),
   'listen-peer-urls': kind.urls('listenPeerUrls', {
     help: 'where other members are served',
     default: ['http://localhost:2380'],

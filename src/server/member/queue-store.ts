@@ -1,0 +1,118 @@
+import {
+  type Answer,
+  decodeAnswer,
+  encodeCommand,
+  hasTtl,
+  type KeyRange,
+  KvError,
+  type KvService,
+  type Operation,
+  prefixRange,
+  type Query,
+  type RangeResult,
+  rangeWithin,
+  type TxnOperation,
+  validateOperation,
+  validateQuery,
+  within,
+} from '../../api/index.ts';
+import type { RangeOptions, Span } from '../../client/index.ts';
+import { randomLeaseId, rangeOf, rangeOutcomeOf, txnOf } from '../../client/internal.ts';
+import type { Random, Work } from '../../io/index.ts';
+import { assert, concatBytes, deferred, utf8Bytes } from '../../lib/index.ts';
+import { type QueueStore, queueNames } from '../../recipes/queue/index.ts';
+
+/* Lets the dashboard and the metrics use the recipe `queue` inside a member, without a clerk. */
+
+const PAGE_KEYS_MAX = 256;
+
+interface StoreParts {
+  /** Its user's rights apply. */
+  readonly service: Pick<KvService, 'read' | 'execute'>;
+  readonly namespace: Uint8Array;
+  readonly random: Random;
+  readonly paced: (work: Work<void>) => Promise<void>;
+}
+
+/** Reads come from this member's copy, so they need no leader. Methods throw KvError. */
+export function queueStoreOf(parts: StoreParts): QueueStore {
+  return {
+    range: async (span, options) => rangeOutcomeOf(await read(parts, span, options), 'text'),
+    async *scan({ prefix, from: first }, options) {
+      for (let [from, left] = [first, options.limit]; left > 0; ) {
+        const limit = Math.min(left, PAGE_KEYS_MAX);
+        const page = await read(parts, { prefix, from }, { ...options, limit });
+        const { entries, more } = rangeOutcomeOf(page, 'text');
+        yield* entries;
+        if (!more) return;
+        [from, left] = [`${entries.at(-1)?.key}\0`, left - entries.length];
+      }
+    },
+    async txn(wanted) {
+      const txn = txnOf(wanted, 'text');
+      const success = await Promise.all(txn.success.map((step) => withLease(parts, step)));
+      const answer = await execute(parts, within({ ...txn, success }, parts.namespace));
+      assert(answer.type === 'txn', 'a transaction got another answer');
+      return answer;
+    },
+  };
+}
+
+/** The queues of a namespace, as far as `seeksMax` calls of `firstKey` find them. */
+export async function findQueues(
+  { namespace, seeksMax }: { readonly namespace: Uint8Array; readonly seeksMax: number },
+  firstKey: (range: KeyRange) => Promise<{ readonly key: Uint8Array } | null>,
+): Promise<{ names: string[]; hasMore: boolean }> {
+  let seeks = 0;
+  const names: string[] = [];
+  const found = queueNames(async (prefix, from) => {
+    if (++seeks > seeksMax) return null;
+    const { to } = prefixRange(concatBytes([namespace, utf8Bytes(prefix)]));
+    const first = await firstKey({ from: concatBytes([namespace, from]), to });
+    return first?.key.subarray(namespace.length) ?? null;
+  });
+  for await (const name of found) names.push(name);
+  return { names, hasMore: seeks > seeksMax };
+}
+
+/** Makes a short call a step of the pacer, which then counts its time. */
+// biome-ignore lint/correctness/useYield: one step has no pause
+export function* asStep<Result>(call: () => Result): Work<Result> {
+  return call();
+}
+
+/** With a limit it reads one page, which does not count the rest of the span. */
+async function read(parts: StoreParts, span: Span, options: RangeOptions): Promise<RangeResult> {
+  const { service, namespace, paced } = parts;
+  const range = rangeWithin(rangeOf(span, options), namespace);
+  const page = options.limit !== undefined;
+  const query: Query = { serializable: true, query: range, ...(page && { page }) };
+  const refusal = validateQuery(query);
+  if (refusal !== null) throw new KvError(refusal.code, refusal.message);
+  const reply = deferred<Uint8Array>();
+  await paced(asStep(() => void service.read(query, reply.resolve)));
+  const answer = answerOf(await reply.promise);
+  assert(answer.type === 'range', 'a range got another answer');
+  const kvs = answer.kvs.map((kv) => ({ ...kv, key: kv.key.subarray(namespace.length) }));
+  return { ...answer, kvs };
+}
+
+async function withLease(parts: StoreParts, step: TxnOperation): Promise<TxnOperation> {
+  if (!hasTtl(step)) return step;
+  const lease = randomLeaseId(parts.random);
+  await execute(parts, { type: 'leaseGrant', lease, ttlMs: step.ttlMs });
+  return { ...step, lease };
+}
+
+async function execute({ service }: StoreParts, operation: Operation): Promise<Answer> {
+  const refusal = validateOperation(operation);
+  if (refusal !== null) throw new KvError(refusal.code, refusal.message);
+  const command = encodeCommand({ type: 'operation', session: null, operation });
+  return answerOf(await new Promise<Uint8Array>((reply) => service.execute(command, reply)));
+}
+
+function answerOf(bytes: Uint8Array): Answer {
+  const answer = decodeAnswer(bytes);
+  if (answer.type === 'error') throw new KvError(answer.code, answer.message);
+  return answer;
+}

@@ -1,0 +1,62 @@
+import { expect, test, vi } from 'vitest';
+import { Metrics } from '../../doctor/index.ts';
+import { sleep } from '../../io/index.ts';
+import { ManualClock } from '../../io/testing/manual-clock.ts';
+import { queue } from '../../recipes/index.ts';
+import { failJobs } from '../../recipes/testing/failed-jobs.ts';
+import { testMember } from '../calls/testing/member.ts';
+import { rationed, textOf } from './queues.ts';
+
+const PATIENT = { timeout: 20_000 };
+
+test.each([
+  { hasLogins: false, publicQueueNames: false, isNamed: true },
+  { hasLogins: true, publicQueueNames: false, isNamed: false },
+  { hasLogins: true, publicQueueNames: true, isNamed: true },
+])('troubles are reported, and names only if they are public: %j', async (given) => {
+  const { hasLogins, publicQueueNames, isNamed } = given;
+  const member = await testMember({ queueNamespaces: ['shop/'], publicQueueNames });
+  const clerk = await member.clerk();
+  const mail = queue(clerk.within('shop/'), 'secret"\n');
+  await failJobs(mail, ['a', 'b'], 'no luck');
+  await mail.add(1);
+  await queue(clerk, 'resting').add(1);
+  await queue(clerk, 'resting').pause();
+  await clerk.put('queue/broken/later/other', '');
+  if (hasLogins) await member.enableLogins();
+  const page = await vi.waitUntil(async () => {
+    const text = await (await fetch(`${member.url}/metrics`)).text();
+    return text.includes('\nquorate_queue_census_complete 1') ? text : '';
+  }, PATIENT);
+  const labels = isNamed ? { prefix: 'shop/', queue: String.raw`secret\"\n` } : { queue: '' };
+  const value = (name: string, more = {}) =>
+    new Metrics(page).value(`quorate_queue_${name}`, { ...labels, ...more });
+  expect([value('jobs', { state: 'failed' }), value('jobs_without_worker')]).toEqual([2, 1]);
+  expect(value('oldest_waiting_seconds')).toBeGreaterThan(0);
+  expect(page.includes('secret')).toBe(isNamed);
+  expect(member.errors).toEqual([]);
+});
+
+test('queues beyond the named ones are added up, and a paused one has no wait', async () => {
+  const counts = { ready: 1, waiting: 0, delayed: 0, running: 0, failed: 1, workers: 1 };
+  const queues = Array.from({ length: 1_000 }, (_, at) => ({
+    ...{ ...counts, prefix: '', name: `q${at}`, unattended: 0, troubles: [] },
+    ...{ isPaused: at === 999, oldestMs: at * 1_000 },
+  }));
+  const metrics = new Metrics(await textOf({ queues, isWhole: true }, 2));
+  const waits = metrics.all('quorate_queue_oldest_waiting_seconds');
+  expect(waits.map(({ value }) => value)).toEqual([0, 1, 998]);
+  expect(metrics.value('quorate_queue_jobs', { queue: '', state: 'failed' })).toBe(998);
+});
+
+test('scrapes neither wait for a long census nor repeat it before it has rested', async () => {
+  const clock = new ManualClock();
+  let taken = 0;
+  const latest = rationed(clock, () => sleep(clock, 1_000).then(() => ++taken));
+  const seen = new Set<number | null>();
+  for (let scrape = 0; scrape < 80; scrape++) {
+    const [result] = await Promise.all([latest(), clock.advanceAsync(500)]);
+    seen.add(result);
+  }
+  expect([...seen]).toEqual([null, 1, 2]);
+});

@@ -1,0 +1,98 @@
+import { Gauge, Registry } from 'prom-client';
+import { prefixRange } from '../../api/index.ts';
+import type { Clock, Io } from '../../io/index.ts';
+import { utf8Bytes } from '../../lib/index.ts';
+import type { ServerConfig } from '../config/config.ts';
+import type { Member } from '../member/member.ts';
+import type { Census } from './queue-census.ts';
+
+/** Further queues share the empty name, which bounds the number of series. */
+const NAMED_QUEUES_MAX = 200;
+/** A scrape waits this long for a new census. Then it gets the previous one. */
+const WAIT_MS = 250;
+/** The pause after a census is a multiple of its duration, so scrapes cannot keep a member busy. */
+const REST_FACTOR = 20;
+const REST_MS_MAX = 120_000;
+const STATES = ['ready', 'waiting', 'delayed', 'running', 'failed'] as const;
+
+interface QueueSources {
+  readonly member: Member;
+  readonly config: Pick<ServerConfig, 'queueNamespaces' | 'publicQueueNames'>;
+  readonly io: Pick<Io, 'clock' | 'random'>;
+}
+
+/** The job queues' part of `/metrics`. Nothing is read unless somebody scrapes. */
+export function queueMetrics(
+  { member, config, io }: QueueSources,
+  onDefect: (error: unknown) => void,
+): () => Promise<string> {
+  const hasKeys = (prefix: string): boolean =>
+    member.state.rows()?.keys(prefixRange(utf8Bytes(`${prefix}queue/`)), 1).length === 1;
+  const used = (): string[] => [...new Set(['', ...config.queueNamespaces])].filter(hasKeys);
+  const latest = rationed(io.clock, async () => {
+    try {
+      const { takeCensus } = await import('./queue-census.ts');
+      return await takeCensus(member, used(), io.random);
+    } catch (error) {
+      onDefect(error);
+      return null;
+    }
+  });
+  return async () => {
+    const census = used().length === 0 ? { queues: [], isWhole: true } : await latest();
+    // A scrape needs no login, and a queue's name is part of a key.
+    const hasNames = config.publicQueueNames || member.state.rows()?.auth().enabled === false;
+    return await textOf(census ?? { queues: [], isWhole: false }, hasNames ? NAMED_QUEUES_MAX : 0);
+  };
+}
+
+/** Returns the latest result of `take`, and starts it anew if it has rested. It must not reject. */
+export function rationed<T>(clock: Clock, take: () => Promise<T>): () => Promise<T | null> {
+  let latest: T | null = null;
+  /** Null while `take` runs. */
+  let restsUntilMs: number | null = clock.nowMs();
+  return async () => {
+    const startMs = clock.nowMs();
+    if (restsUntilMs === null || startMs < restsUntilMs) return latest;
+    restsUntilMs = null;
+    await new Promise<void>((resolve) => {
+      const timer = clock.setTimer(WAIT_MS, resolve);
+      void take().then((result) => {
+        const endMs = clock.nowMs();
+        latest = result;
+        restsUntilMs = endMs + Math.min(REST_FACTOR * (endMs - startMs), REST_MS_MAX);
+        timer.cancel();
+        resolve();
+      });
+    });
+    return latest;
+  };
+}
+
+/** Queues after the first `namedMax` are added up, so their alerts still fire. */
+export function textOf({ queues, isWhole }: Census, namedMax: number): Promise<string> {
+  const registry = new Registry();
+  const gauge = (name: string, help: string, labelNames = ['prefix', 'queue']): Gauge =>
+    new Gauge({ name: `quorate_queue_${name}`, help, labelNames, registers: [registry] });
+  const jobs = gauge('jobs', 'Jobs by state.', ['prefix', 'queue', 'state']);
+  const workers = gauge('workers', 'Living workers.');
+  const paused = gauge('paused', 'Paused queues.');
+  const unattended = gauge('jobs_without_worker', 'Jobs that could run, but have no worker.');
+  const oldest = gauge('oldest_waiting_seconds', 'Wait of the oldest job that could run.');
+  gauge('census_complete', '1 if these metrics cover all queues.', []).set(Number(isWhole));
+  const series = [
+    ...queues.slice(0, namedMax).map((one) => ({ prefix: one.prefix, queue: one.name, of: [one] })),
+    { prefix: '', queue: '', of: queues.slice(namedMax) },
+  ];
+  for (const { of, ...labels } of series) {
+    const sum = (field: (typeof STATES)[number] | 'workers' | 'isPaused' | 'unattended'): number =>
+      of.reduce((total, each) => total + Number(each[field]), 0);
+    for (const state of STATES) jobs.set({ ...labels, state }, sum(state));
+    workers.set(labels, sum('workers'));
+    paused.set(labels, sum('isPaused'));
+    unattended.set(labels, sum('unattended'));
+    const waitsMs = of.map(({ isPaused, oldestMs }) => (isPaused ? 0 : (oldestMs ?? 0)));
+    oldest.set(labels, waitsMs.reduce((a, b) => Math.max(a, b), 0) / 1000);
+  }
+  return registry.metrics();
+}
