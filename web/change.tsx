@@ -12,6 +12,8 @@ export interface Preview {
 /** A change that the visitor has begun. It keeps the revision or term of that moment. */
 export interface Change {
   readonly title: string;
+  /** The button that leaves without the change. Default: Cancel. */
+  readonly refusal?: string;
   /** Without fields, the dialog starts at the preview. */
   readonly fields?: VNode;
   readonly preview: (field: (name: string) => string) => Preview | Promise<Preview>;
@@ -65,7 +67,7 @@ export function ChangeDialog(props: {
         )}
         <div class="tools">
           <Button onClick={() => dialog.current?.close()}>
-            {wasSent.current ? 'Close' : 'Cancel'}
+            {wasSent.current ? 'Close' : (props.change.refusal ?? 'Cancel')}
           </Button>
           {fields && preview && !done && (
             <Button onClick={() => run(async () => setPreview(null))}>Back</Button>

@@ -42,7 +42,11 @@ export function JobButtons({ place: { key, name }, begin, job }: Editor & { job:
     const preview = () => ({ shown, apply: () => call('ChangeJob', { type, key, name, id }) });
     const title = type === 'promote' ? 'Run a job now' : `${verb} a job`;
     return (
-      <Button key={type} label={`${verb} ${id}`} onClick={() => begin({ title, preview })}>
+      <Button
+        key={type}
+        label={`${verb} ${id}`}
+        onClick={() => begin({ title, preview, refusal: 'Leave it' })}
+      >
         {verb}
       </Button>
     );

@@ -2,12 +2,12 @@ import type { ComponentChildren, VNode } from 'preact';
 import type { JobDetail, JobRow } from '../src/dashboard/protocol.ts';
 import { call } from './api.ts';
 import { Alert, Card, type Column, Table } from './parts.tsx';
-import { At, type QueuePlace, STATES, Text, usePolled } from './queue-parts.tsx';
+import { At, type QueuePlace, Short, STATES, Text, usePolled } from './queue-parts.tsx';
 import { Value } from './value.tsx';
 import { count } from './words.ts';
 
 const CHECKPOINTS: readonly Column<JobDetail['checkpoints'][number]>[] = [
-  ['Name', ({ name }) => <Text of={name} />],
+  ['Name', ({ name }) => <Short of={name} />],
   [
     'Result',
     ({ value, dueMs }) =>

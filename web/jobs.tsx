@@ -13,6 +13,7 @@ import {
   Condition,
   type OnFindings,
   type QueuePlace,
+  Short,
   STATES,
   Text,
   useFindings,
@@ -123,16 +124,16 @@ function Head(props: {
 /** Omits the columns that no row fills. */
 function columnsOf(place: QueuePlace, rows: readonly JobRow[]): Column<JobRow>[] {
   const link = ({ id }: JobRow): VNode => (
-    <a class="job" href={addressOf({ ...place, id })}>
+    <a class="short" href={addressOf({ ...place, id })}>
       <Text of={id} />
     </a>
   );
   const all: readonly (readonly [keyof JobRow, ...Column<JobRow>])[] = [
     ['id', 'Job', link],
-    ['group', 'Group', ({ group }) => <Text of={group} />],
+    ['group', 'Group', ({ group }) => <Short of={group} />],
     ['value', place.state === 'done' ? 'Result' : 'Data', ({ value }) => <Text of={value} />],
     ['error', 'Last error', ({ error }) => <Text of={error} />],
-    ['sleep', 'Sleep', ({ sleep }) => <Text of={sleep} />],
+    ['sleep', 'Sleep', ({ sleep }) => <Short of={sleep} />],
     ['priority', 'Priority', ({ priority }) => count(priority), 'figure'],
     ['addedMs', 'Added', ({ addedMs }) => <At ms={addedMs} />, 'figure'],
     ['dueMs', 'Due', ({ dueMs }) => <At ms={dueMs} />, 'figure'],

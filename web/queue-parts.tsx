@@ -85,6 +85,15 @@ export function Text({ of, hasLines = false }: { of: string | null; hasLines?: b
   return <Literal bytes={new TextEncoder().encode(of ?? '–')} hasLines={hasLines} />;
 }
 
+/** A name in a table. Long texts in other columns do not squeeze it. */
+export function Short({ of }: { of: string | null }): VNode {
+  return (
+    <span class="short">
+      <Text of={of} />
+    </span>
+  );
+}
+
 /** The page learns the member's time only now and then, so a new job may seem to lie ahead. */
 const AHEAD_MS = 5_000;
 

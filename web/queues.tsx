@@ -29,17 +29,32 @@ export function Queues({ onFindings }: { onFindings: OnFindings }): VNode {
 function Overview(props: { namespace: Base64; onFindings: OnFindings }): VNode {
   const key = props.namespace;
   const [showsAll, showAll] = useState(false);
+  const [part, setPart] = useState('');
   const { value, error } = usePolled(key, () => call('Queues', { key }));
   useFindings(value?.rows, props.onFindings);
-  const rows = value && [
-    ...value.rows.filter(({ troubles }) => troubles.length > 0),
-    ...value.rows.filter(({ troubles }) => troubles.length === 0),
-  ];
+  const rows =
+    value &&
+    [
+      ...value.rows.filter(({ troubles }) => troubles.length > 0),
+      ...value.rows.filter(({ troubles }) => troubles.length === 0),
+    ].filter(({ name }) => name.toLowerCase().includes(part.toLowerCase()));
   const onPrefix = (prefix: Base64): void => location.replace(addressOf({ key: prefix }));
   return (
     <Card
       title={key === '' ? 'Job queues' : ['Job queues in ', <Name key="name" of={key} />]}
-      tools={<Search label="Namespace" onPrefix={onPrefix} />}
+      tools={
+        <div class="tools">
+          <div class="search">
+            <input
+              type="search"
+              aria-label="Part of a name"
+              placeholder="Part of a name"
+              onInput={(event) => setPart(event.currentTarget.value)}
+            />
+          </div>
+          <Search label="Namespace" onPrefix={onPrefix} />
+        </div>
+      }
     >
       <Alert text={error} />
       <Table

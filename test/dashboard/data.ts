@@ -182,6 +182,9 @@ test('on a phone, the button of a watched change stays in its cell', async () =>
   expect(inner?.width).toBeLessThanOrEqual(outer?.width ?? 0);
 });
 
+/** Also the folded ones, because a busy machine can cause a more serious finding. */
+const findings = () => visitor.page.locator('.health').textContent();
+
 test('the queues name their troubles, and a failed job shows why it failed', async () => {
   const payments = queue(clerk, 'payments');
   const markup = 'no address <img src=x onerror=alert(1)>';
@@ -191,9 +194,11 @@ test('the queues name their troubles, and a failed job shows why it failed', asy
   await queue(clerk, 'mail').add({}, { delayMs: 3_600_000 });
   await visitor.page.setViewportSize({ width: 1200, height: 640 });
   await visitor.follow('Queues');
-  await sees(visitor.health, '1 job has no worker. 4 jobs have failed.');
+  await expect.poll(findings).toContain('1 job has no worker. 4 jobs have failed.');
   await sees(visitor.labelled('Queues'), /payments no worker failed jobs 1 2 0 0 4 0 .* mail well/);
   await visitor.inspect('queues', 'light');
+  await visitor.labelled('Part of a name').fill('MENT');
+  await sees(visitor.labelled('Queues'), /payments(?!.*mail)/);
   await visitor.labelled('4 failed in payments').press('Enter');
   await visitor.page.getByLabel('Enable editing').check();
   await visitor.page.getByLabel('Show values').check();
@@ -220,6 +225,6 @@ test('jobs are discarded, retried and cancelled, and their queue is paused', asy
   await change('Cancel p3', 'cancelled');
   await change('Pause', 'paused');
   await sees(visitor.labelled('States'), 'Ready 4 Waiting 1 Delayed Running Failed Done');
-  await expect.poll(() => visitor.health.innerText()).not.toContain('job');
+  await expect.poll(findings).not.toContain('job');
   expect(await queue(clerk, 'payments').summary()).toMatchObject({ isPaused: true });
 });

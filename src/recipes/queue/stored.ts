@@ -21,7 +21,8 @@ import { messageOf } from '../failures.ts';
 const VERSION = 1;
 const DUE_DIGITS = 15;
 const PRIORITY_DIGITS = 7;
-const KEY_OF_QUEUE = /^queue\/([^/]+)\/(?:busy|control|failed|id|later|line|ready|taken|worker)\//;
+const KEY_OF_QUEUE =
+  /^queue\/([^/]+)\/(?:busy|cancelled|checkpoint|control|failed|id|later|line|ready|taken|worker)\//;
 const FOREIGN = 'holds other data; delete it';
 
 /** All queues are below this prefix. */
