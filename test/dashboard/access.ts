@@ -10,6 +10,7 @@ import { afterAll, beforeAll, expect, inject, test, vi } from 'vitest';
 import { findFreePorts } from '../../src/cli/cluster/index.ts';
 import { Clerk } from '../../src/client/index.ts';
 import { Authority, type Issued } from '../../src/io/testing/authority.ts';
+import { queue } from '../../src/recipes/index.ts';
 import type { AuditEntry, Server } from '../../src/server/index.ts';
 import { base64, launch, sees, Visitor } from './visitor.ts';
 
@@ -107,6 +108,8 @@ beforeAll(async () => {
   }
   const perm = { permType: 'READWRITE', key: base64('shop/'), range_end: base64('shop0') };
   await manage('role/grant', { name: 'ann', perm });
+  const ofQueue = { ...perm, key: base64('queue/shop/'), range_end: base64('queue/shop0') };
+  await manage('role/grant', { name: 'ann', perm: ofQueue });
   await manage('enable', {});
   const endpoints = servers.flatMap(({ clientUrls }) => clientUrls);
   for (const [user, session] of [
@@ -122,6 +125,7 @@ beforeAll(async () => {
     clerks.push(clerk);
     const { lease } = await clerk.lock(`${session}/lock`, { ttlMs: 600_000 });
     await clerk.put(`shop/of-${user}`, '', { lease: lease.id });
+    await queue(clerk, session).add({}, { id: 'a' });
     secretRevision = (await clerk.put(`${session}/key`, session)).revision;
   }
   visitor = await Visitor.open(browser, servers[1]?.clientUrls[0] ?? '');
@@ -156,6 +160,7 @@ test.each([
   ['Keys', 'shop/'],
   ['Leases', 'shop/of-root'],
   ['Locks', 'shop/lock'],
+  ['Queues', 'shop no worker 1'],
   ['Sessions', /shop \d+ ann/],
   ['Watch', /shop\/key .*shop\/key/],
   ['Activity', /Calls per second shop\//],
@@ -168,6 +173,17 @@ test.each([
     })
     .toMatch(own);
   expect(await visitor.main.innerText()).not.toContain('secret');
+});
+
+test('a user cancels a job of her own queue, and of no other', async () => {
+  const other = { type: 'cancel', key: '', name: 'secret', id: 'a' };
+  expect(await post(ann, 'dashboard/api/ChangeJob', other)).toMatch(/^403/);
+  await visitor.follow('Queues');
+  await visitor.labelled('1 ready in shop').press('Enter');
+  await visitor.page.getByLabel('Enable editing').check();
+  await visitor.press('Cancel a');
+  await visitor.apply('cancelled');
+  await sees(visitor.main, 'No ready jobs');
 });
 
 test('a client certificate is a login, and every method checks the rights', async () => {

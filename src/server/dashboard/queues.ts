@@ -1,13 +1,5 @@
-import { KvError, prefixRange } from '../../api/index.ts';
-import type {
-  Done,
-  FailedRow,
-  JobDetail,
-  JobRow,
-  Jobs,
-  QueueRow,
-  Queues,
-} from '../../dashboard/index.ts';
+import { KvError } from '../../api/index.ts';
+import type { Done, FailedRow, JobDetail, JobRow, Jobs, Queues } from '../../dashboard/index.ts';
 import { GrpcError } from '../../grpc/index.ts';
 import { concatBytes, utf8Bytes } from '../../lib/index.ts';
 import {
@@ -27,8 +19,8 @@ import {
   retryJob,
   setPaused,
 } from '../../recipes/queue/index.ts';
-import { findQueues, queueStoreOf } from '../member/queue-store.ts';
-import { KeyCursor } from './cursor.ts';
+import { queueStoreOf, type StoreParts } from '../member/queue-store.ts';
+import { surveyQueues } from '../member/queue-survey.ts';
 import { type Asked, catchUp, errorOfEdit, outdated } from './edits.ts';
 import { DASHBOARD_LIMITS } from './limits.ts';
 import { Reader } from './reader.ts';
@@ -41,18 +33,13 @@ const { rowsMax, queueSeeksMax, jobExcerptCharacters, jobValueCharactersMax } = 
 /** Lists the queues that the user may read whole. */
 export async function listQueues(asked: Asked): Promise<Queues> {
   const reader = new Reader(asked.seen, asked.sources);
-  const namespace = asked.request.prefix('key');
-  const { names, hasMore } = await findQueues({ namespace, seeksMax: queueSeeksMax }, (range) =>
-    asked.paced(new KeyCursor(reader, range, false).take()),
-  );
-  const store = storeOf(asked);
-  const rows: QueueRow[] = [];
-  for (const name of names) {
-    const keys = new Keys(name);
-    if (!reader.mayReadAll(prefixRange(fullKey(asked, keys.root)))) continue;
-    rows.push({ name, ...(await reportOn(store, keys, {}).catch(explain)) });
-  }
-  return { rows, hasMore };
+  return await surveyQueues({
+    ...partsOf(asked),
+    rows: () => reader.rows,
+    readable: (range) => reader.readable(range),
+    mayReadAll: (range) => reader.mayReadAll(range),
+    seeksMax: queueSeeksMax,
+  }).catch(explain);
 }
 
 /** One page of the jobs in one state. */
@@ -163,16 +150,11 @@ function fullKey({ request }: Asked, key: string): Uint8Array {
 function inQueue<T>(asked: Asked, run: (store: QueueStore, keys: Keys) => Promise<T>): Promise<T> {
   const name = asked.request.text('name');
   if (name === '') throw new GrpcError('INVALID_ARGUMENT', 'name must not be empty');
-  return run(storeOf(asked), new Keys(name)).catch(explain);
+  return run(queueStoreOf(partsOf(asked)), new Keys(name)).catch(explain);
 }
 
-function storeOf({ seen: { service }, request, sources, paced }: Asked): QueueStore {
-  return queueStoreOf({
-    service,
-    namespace: request.prefix('key'),
-    random: sources.io.random,
-    paced,
-  });
+function partsOf({ seen: { service }, request, sources, paced }: Asked): StoreParts {
+  return { service, namespace: request.prefix('key'), random: sources.io.random, paced };
 }
 
 function explain(error: unknown): never {

@@ -3,11 +3,9 @@ import {
   decodeAnswer,
   encodeCommand,
   hasTtl,
-  type KeyRange,
   KvError,
   type KvService,
   type Operation,
-  prefixRange,
   type Query,
   type RangeResult,
   rangeWithin,
@@ -19,14 +17,14 @@ import {
 import type { RangeOptions, Span } from '../../client/index.ts';
 import { randomLeaseId, rangeOf, rangeOutcomeOf, txnOf } from '../../client/internal.ts';
 import type { Random, Work } from '../../io/index.ts';
-import { assert, concatBytes, deferred, utf8Bytes } from '../../lib/index.ts';
-import { type QueueStore, queueNames } from '../../recipes/queue/index.ts';
+import { assert, deferred } from '../../lib/index.ts';
+import type { QueueStore } from '../../recipes/queue/index.ts';
 
 /* Lets the dashboard and the metrics use the recipe `queue` inside a member, without a clerk. */
 
 const PAGE_KEYS_MAX = 256;
 
-interface StoreParts {
+export interface StoreParts {
   /** Its user's rights apply. */
   readonly service: Pick<KvService, 'read' | 'execute'>;
   readonly namespace: Uint8Array;
@@ -56,23 +54,6 @@ export function queueStoreOf(parts: StoreParts): QueueStore {
       return answer;
     },
   };
-}
-
-/** The queues of a namespace, as far as `seeksMax` calls of `firstKey` find them. */
-export async function findQueues(
-  { namespace, seeksMax }: { readonly namespace: Uint8Array; readonly seeksMax: number },
-  firstKey: (range: KeyRange) => Promise<{ readonly key: Uint8Array } | null>,
-): Promise<{ names: string[]; hasMore: boolean }> {
-  let seeks = 0;
-  const names: string[] = [];
-  const found = queueNames(async (prefix, from) => {
-    if (++seeks > seeksMax) return null;
-    const { to } = prefixRange(concatBytes([namespace, utf8Bytes(prefix)]));
-    const first = await firstKey({ from: concatBytes([namespace, from]), to });
-    return first?.key.subarray(namespace.length) ?? null;
-  });
-  for await (const name of found) names.push(name);
-  return { names, hasMore: seeks > seeksMax };
 }
 
 /** Makes a short call a step of the pacer, which then counts its time. */

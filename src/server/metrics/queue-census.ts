@@ -1,15 +1,14 @@
 import { KvError, type KvService } from '../../api/index.ts';
 import type { Random, Work } from '../../io/index.ts';
 import { utf8Bytes } from '../../lib/index.ts';
-import { Keys, type QueueReport, reportOn } from '../../recipes/queue/index.ts';
 import type { Member } from '../member/member.ts';
-import { asStep, findQueues, queueStoreOf } from '../member/queue-store.ts';
+import { type NamedReport, surveyQueues } from '../member/queue-survey.ts';
 
 /** Folders below `queue/` that are examined in one namespace. */
 const SEEKS_MAX = 10_000;
 
 export interface Census {
-  readonly queues: readonly (QueueReport & { readonly prefix: string; readonly name: string })[];
+  readonly queues: readonly (NamedReport & { readonly prefix: string })[];
   /** False if some queues were not examined. */
   readonly isWhole: boolean;
 }
@@ -30,21 +29,24 @@ export async function takeCensus(
   const queues: Census['queues'][number][] = [];
   let isWhole = true;
   for (const prefix of prefixes) {
-    const namespace = utf8Bytes(prefix);
-    const store = queueStoreOf({ service, namespace, random, paced });
-    const { names, hasMore } = await findQueues({ namespace, seeksMax: SEEKS_MAX }, (range) =>
-      paced(asStep(() => member.state.rows()?.keys(range, 1)[0] ?? null)),
-    );
-    isWhole &&= !hasMore;
-    for (const name of names) {
-      try {
-        queues.push({ prefix, name, ...(await reportOn(store, new Keys(name), {})) });
-      } catch (error) {
-        // The member is stopping or overloaded, or a compaction has overtaken the count.
-        if (!(error instanceof KvError)) throw error;
-        isWhole = false;
-      }
+    try {
+      const { rows, hasMore } = await surveyQueues({
+        ...{ service, random, paced, namespace: utf8Bytes(prefix), seeksMax: SEEKS_MAX },
+        rows: () => member.state.rows() ?? stopped(),
+        readable: (range) => [range],
+        mayReadAll: () => true,
+      });
+      for (const row of rows) queues.push({ prefix, ...row });
+      isWhole &&= !hasMore;
+    } catch (error) {
+      // The member is stopping or overloaded.
+      if (!(error instanceof KvError)) throw error;
+      isWhole = false;
     }
   }
   return { queues, isWhole };
+}
+
+function stopped(): never {
+  throw new KvError('STOPPING', 'the member is stopping');
 }
