@@ -26,7 +26,7 @@ export {
   retryJob,
   setPaused,
 } from './admin.ts';
-export { countJobs, type QueueCounts, type QueueSummary, queueNames, summarize } from './counts.ts';
+export { type QueueCounts, type QueueSummary, queueNames } from './counts.ts';
 export { emptyGroup, type Group, markOf, repairOf } from './groups.ts';
 export {
   type FailedJob,

@@ -21,8 +21,8 @@ import { messageOf } from '../failures.ts';
 const VERSION = 1;
 const DUE_DIGITS = 15;
 const PRIORITY_DIGITS = 7;
-const KEY_OF_QUEUE =
-  /^queue\/([^/]+)\/(?:busy|cancelled|checkpoint|control|failed|id|later|line|ready|taken|worker)\//;
+const FOLDERS = 'busy|cancelled|checkpoint|control|failed|id|later|line|ready|taken|worker';
+const KEY_OF_QUEUE = new RegExp(`^queue/([^/]+)/(?:${FOLDERS})/`);
 const FOREIGN = 'holds other data; delete it';
 
 /** All queues are below this prefix. */
