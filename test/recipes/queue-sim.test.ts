@@ -1,25 +1,36 @@
-import { expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { seedsOr } from '../../src/io/testing/variables.ts';
+import { Run } from '../../src/recipes/queue/run.ts';
 import { simulate } from '../../src/sim/app/index.ts';
 import { application } from './queue-application.ts';
 
 /** `SEED=1-1000` makes a campaign. */
 const seeds = seedsOr(2);
+const FOUND = /committed (twice|after its cancel)/;
 
-test('each acknowledged job commits once, groups keep their order, and no key leaks', {
-  timeout: 60_000 * seeds.length,
+beforeEach(() => void vi.spyOn(process, 'emitWarning').mockImplementation(() => {}));
+afterEach(() => void vi.restoreAllMocks());
+
+test('jobs and checkpoints commit once, in order and never after a cancel, and no key leaks', {
+  timeout: 120_000 * seeds.length,
 }, async () => {
   expect((await simulate({ ...application(true), seeds })).faults).toBeGreaterThan(0);
+  // A repair would hide a step that breaks the queue.
+  expect(String(vi.mocked(process.emitWarning).mock.calls)).not.toContain('repaired');
 });
 
-test('without its fence, a job commits twice', { timeout: 600_000 }, async () => {
+test('without its fence, a job commits twice or after its cancel', {
+  timeout: 600_000,
+}, async () => {
+  // The workers hear of no cancel, as in a pause.
+  vi.spyOn(Run.prototype, 'lose').mockResolvedValue();
   const { check, ...unfenced } = application(false);
   let verdict: unknown = null;
-  // About one seed in thirteen finds it.
-  for (let first = 1; first < 300 && verdict === null; first += 5) {
+  // Most seeds find it.
+  for (let seed = 1_001; seed < 1_050 && !FOUND.test(String(verdict)); seed++) {
     await simulate({
       ...unfenced,
-      seeds: Array.from({ length: 5 }, (_, at) => first + at),
+      seeds: [seed],
       // A failed check would have its faults shortened, which takes a minute.
       async check(context) {
         try {
@@ -30,5 +41,5 @@ test('without its fence, a job commits twice', { timeout: 600_000 }, async () =>
       },
     });
   }
-  expect(String(verdict)).toContain('committed twice');
+  expect(String(verdict)).toMatch(FOUND);
 });
