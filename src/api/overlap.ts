@@ -56,16 +56,18 @@ function* collide(writes: Write[]): Work<boolean> {
   const [deletes, others] = [new Furthest(), new Furthest()];
   let count = 0;
   const shouldPause = (): boolean => ++count % WRITES_PER_STEP === 0;
-  for (const write of yield* sortInSteps(
-    writes,
-    (a, b) => compareBytes(a.from, b.from),
-    shouldPause,
-  )) {
+  const isShort = writes.length <= WRITES_PER_STEP;
+  const sorted = isShort ? writes.sort(byStart) : yield* sortInSteps(writes, byStart, shouldPause);
+  for (const write of sorted) {
     if (others.reaches(write) || (!write.isDelete && deletes.reaches(write))) return true;
     (write.isDelete ? deletes : others).add(write);
     if (shouldPause()) yield;
   }
   return false;
+}
+
+function byStart(a: Write, b: Write): number {
+  return compareBytes(a.from, b.from);
 }
 
 /** The write that ends last, and the one that ends last among those of all other steps. */

@@ -8,6 +8,7 @@ import {
   type Query,
   type Refusal,
   type RequestLimits,
+  sizeOf,
   validateOperation,
   validateQuery,
 } from '../api/index.ts';
@@ -370,10 +371,17 @@ export class ClerkCore {
   }
 }
 
+/** An estimate of the tags and numbers in a compare or a step. */
+const PART_BYTES = 32;
+
 /** Key and value bytes of an operation, for the bounds. */
 function operationBytes(operation: Operation): number {
   if (operation.type === 'put' || operation.type === 'append') {
     return operation.key.length + operation.value.length;
+  }
+  if (operation.type === 'txn') {
+    const { bytes, compares, success, failure } = sizeOf(operation);
+    return bytes + PART_BYTES * (1 + compares + success + failure);
   }
   return encodeCommand({ type: 'operation', session: null, operation }).length;
 }

@@ -21,7 +21,7 @@ import type { OptionNames } from '../io/index.ts';
 import { compareBytes, equalBytes, isBytes } from '../lib/index.ts';
 import { expected, expectObject, flagOf } from './arguments.ts';
 import { RISKY, refuseUnknown, screenOf } from './option-names.ts';
-import { type Bytes, bytesOf, type ValueAs, valueBytes } from './text.ts';
+import { type Bytes, briefBytesOf, bytesOf, type ValueAs, valueBytes } from './text.ts';
 
 /**
  * One key, all keys with a prefix (the empty one: every key), or `from` ≤ key < `to`. Bounds beside
@@ -204,7 +204,7 @@ export function putOf(
 ): Put {
   const put = {
     type: 'put',
-    key: bytesOf(key, 'key'),
+    key: briefBytesOf(key, 'key'),
     value: valueBytes(value, as),
     prevKv: flagOf(options.prevKv, 'prevKv'),
   } as const;

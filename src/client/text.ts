@@ -1,6 +1,6 @@
 import { type KeyValue, KvError } from '../api/index.ts';
 import { warnOnce } from '../io/index.ts';
-import { briefCopy, contentLossOf, isBytes } from '../lib/index.ts';
+import { briefBytes, briefCopy, contentLossOf, HEAP_BYTES_MAX, isBytes } from '../lib/index.ts';
 import { expected } from './arguments.ts';
 import { keyText } from './clarify.ts';
 
@@ -40,8 +40,8 @@ export type Out<A extends ValueAs> = A extends 'bytes' ? Uint8Array : string;
 
 const LONE_SURROGATE = /\p{Surrogate}/u;
 const ASCII = /^[ -~]*$/;
-/** V8 keeps arrays up to this size on its heap, where they are cheap. TextEncoder's are not. */
-const SHORT_BYTES_MAX = 64;
+/** Longer text gains little from the pool. */
+const POOLED_CHARACTERS_MAX = 1_024;
 const encoder = new TextEncoder();
 /** Strict, and without dropping a leading byte order mark: text comes back as it went in. */
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
@@ -52,7 +52,7 @@ const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
  */
 export function bytesOf(value: unknown, what: string): Uint8Array {
   if (typeof value === 'string') {
-    if (value.length <= SHORT_BYTES_MAX && ASCII.test(value)) return asciiBytes(value);
+    if (value.length <= HEAP_BYTES_MAX && ASCII.test(value)) return asciiBytes(value);
     // Every lone surrogate encodes as U+FFFD, so different keys would collide.
     if (LONE_SURROGATE.test(value)) {
       throw new KvError('INVALID_ARGUMENT', `${what}: text with half a surrogate pair`);
@@ -62,6 +62,15 @@ export function bytesOf(value: unknown, what: string): Uint8Array {
   // A plain Uint8Array, also for a Buffer, whose slice would share its memory.
   if (isBytes(value)) return new Uint8Array(value);
   throw expected(what, 'a string or a Uint8Array', value);
+}
+
+/** Like `bytesOf`, for bytes that only live until their call ends; see `briefBytes`. */
+export function briefBytesOf(value: unknown, what: string): Uint8Array {
+  if (typeof value !== 'string' || value.length <= HEAP_BYTES_MAX) return bytesOf(value, what);
+  if (value.length > POOLED_CHARACTERS_MAX || !ASCII.test(value)) return bytesOf(value, what);
+  const bytes = briefBytes(value.length);
+  encoder.encodeInto(value, bytes);
+  return bytes;
 }
 
 function asciiBytes(text: string): Uint8Array {
@@ -100,7 +109,7 @@ export function expectFormat(as: unknown): void {
 /** @throws KvError INVALID_ARGUMENT for a value that the format cannot hold. */
 export function valueBytes(value: unknown, as: ValueAs, what = 'value'): Uint8Array {
   if (as !== 'json') {
-    if (typeof value === 'string') return bytesOf(value, what);
+    if (typeof value === 'string') return briefBytesOf(value, what);
     if (isBytes(value)) return briefCopy(value);
     throw expected(what, "a string or a Uint8Array (or pass { as: 'json' })", value);
   }
@@ -113,7 +122,7 @@ export function valueBytes(value: unknown, as: ValueAs, what = 'value'): Uint8Ar
     throw new KvError('INVALID_ARGUMENT', said, { cause });
   }
   if (json === undefined) throw expected(what, 'a value that JSON can hold', value);
-  return encoder.encode(json);
+  return briefBytesOf(json, what);
 }
 
 /** The warning names no field, because names may be data. */

@@ -1,4 +1,4 @@
-import { isInside } from '../api/index.ts';
+import { isInside, isSingleKey } from '../api/index.ts';
 import { compareBytes, type RangeSpan, type StoreEntry } from '../lib/index.ts';
 import { HISTORY_STEP_BYTES } from './limits.ts';
 import { changeIdOf, changeKey, readChange, readChangeId } from './rows.ts';
@@ -23,6 +23,11 @@ export function* deletionsSince(
   span: RangeSpan,
   revision: number,
 ): Generator<StoreEntry> {
+  if (isSingleKey(span)) {
+    const value = rows.get('deleted', span.from);
+    if (value !== null) yield { key: span.from, value };
+    return;
+  }
   const found: StoreEntry[] = [];
   const search = searchHistory(rows, { span, revision }, found);
   let steps = -HEAD_START_ROWS;

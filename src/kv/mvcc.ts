@@ -224,7 +224,8 @@ export class Mvcc {
 
   /** The first keys of a range, without scanning the rest. See `Query.page`. */
   *page(range: Range): Work<RangeResult> {
-    if (range.countOnly || !isInKeyOrder(range)) return yield* this.range(range);
+    const isOne = range.revision === null && isSingleKey(range.range);
+    if (isOne || range.countOnly || !isInKeyOrder(range)) return yield* this.range(range);
     this.tally.ranges++;
     const kvs: KeyValue[] = [];
     let bytes = 0;
@@ -433,6 +434,7 @@ export class Mvcc {
 
   /** @throws KvError TOO_LARGE before anything has changed. */
   *delete({ range, prevKv }: Delete): Work<DeleteResult> {
+    if (!prevKv && isSingleKey(range)) return this.deleteKey(range.from);
     this.tally.deletes++;
     const prevKvs: KeyValue[] = [];
     for (const { key, row } of prevKv ? this.keys(range) : []) {
@@ -449,6 +451,15 @@ export class Mvcc {
       if (passed !== null) this.#tables.noteRemovals('keys', passed);
     }
     return { type: 'delete', revision: this.visibleRevision, deleted, prevKvs };
+  }
+
+  /** A lookup costs much less than a cursor. */
+  deleteKey(key: Uint8Array): DeleteResult {
+    this.tally.deletes++;
+    const old = this.#tables.get('keys', key);
+    if (old !== null) this.#versions.delete(this.#nextChange(), key, old.slice());
+    const deleted = old === null ? 0 : 1;
+    return { type: 'delete', revision: this.visibleRevision, deleted, prevKvs: [] };
   }
 
   /** Deletes the lease's keys and returns their number. */

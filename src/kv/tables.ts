@@ -1,5 +1,6 @@
 import {
   assert,
+  briefKey,
   isShared,
   type KeySpan,
   type OrderedStore,
@@ -133,7 +134,7 @@ export class Tables {
 
   /** `was`: the old row; null for an insert. */
   put(table: TableName, key: Uint8Array, row: Uint8Array, was: Uint8Array | null): void {
-    this.#journal?.push({ table, key: key.slice(), was: was?.slice() ?? null });
+    this.#journal?.push({ table, key: briefKey(key), was: was?.slice() ?? null });
     this.effort.addRow(key.length + row.length);
     if (table === 'history') this.#historyBytes += row.length;
     if (was === null && table === 'keys') this.#keyChanged(key, row, 1);
@@ -144,7 +145,7 @@ export class Tables {
   }
 
   remove(table: TableName, key: Uint8Array, was: Uint8Array): void {
-    this.#journal?.push({ table, key: key.slice(), was: was.slice() });
+    this.#journal?.push({ table, key: briefKey(key), was: was.slice() });
     this.effort.addRow(key.length + was.length);
     if (table === 'keys') this.#keyChanged(key, was, -1);
     if (isShared(was)) this.#hashLater(table, key, was, -1);

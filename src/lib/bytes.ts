@@ -68,6 +68,14 @@ export function briefCopy(source: Uint8Array): Uint8Array {
   return copy;
 }
 
+/** V8 keeps arrays up to this size on its heap, where they are cheaper than in the pool. */
+export const HEAP_BYTES_MAX = 64;
+
+/** Like `briefCopy`, for keys and small rows. */
+export function briefKey(source: Uint8Array): Uint8Array {
+  return source.length > HEAP_BYTES_MAX ? briefCopy(source) : source.slice();
+}
+
 /** Two arrays joined, for short-lived use; see `briefBytes`. */
 export function briefConcat(head: Uint8Array, rest: Uint8Array): Uint8Array {
   const bytes = briefBytes(head.length + rest.length);

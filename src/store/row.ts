@@ -1,5 +1,5 @@
 import { checksumOf } from '../io/index.ts';
-import { assert, copyBytes, EMPTY_BYTES } from '../lib/index.ts';
+import { assert, briefBytes, copyBytes, EMPTY_BYTES, HEAP_BYTES_MAX } from '../lib/index.ts';
 import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from './limits.ts';
 import type { RawChange, RawSpan } from './raw-store.ts';
 import type { RangeSpan } from './types.ts';
@@ -22,6 +22,15 @@ const SLAB_BYTES = 256 * 1024;
 export function assertFits(key: Uint8Array, value: Uint8Array): void {
   if (key.length > KEY_BYTES_MAX) assert(false, 'key is too long', { bytes: key.length });
   if (value.length > VALUE_BYTES_MAX) assert(false, 'value is too large', { bytes: value.length });
+}
+
+/** Like `rawKey`, for a lookup. */
+export function briefRawKey(table: number, key: Uint8Array): Uint8Array {
+  if (key.length < HEAP_BYTES_MAX) return rawKey(table, key);
+  const raw = briefBytes(1 + key.length);
+  raw[0] = table;
+  raw.set(key, 1);
+  return raw;
 }
 
 /** The raw key of a slot. */

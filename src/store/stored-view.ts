@@ -6,7 +6,7 @@ import { SHORT_KEY_BYTES_MAX } from './limits.ts';
 import { countOfTree, isLong, rangeOfTree, slotOf } from './long-keys.ts';
 import { groupOf, groupStart, type Packing, rowInBlock, type Stored, unpacked } from './packing.ts';
 import type { RawImage, RawSpan, RawView } from './raw-store.ts';
-import { checkedValue, rawKey, rawSpan, uncheckedValue } from './row.ts';
+import { briefRawKey, checkedValue, rawKey, rawSpan, uncheckedValue } from './row.ts';
 import type {
   EngineImage,
   EngineView,
@@ -83,6 +83,8 @@ export class StoredView implements EngineView {
   #hasAnnex: boolean | null = null;
   /** The large value read last. Its readers share it, and it takes no memory after them. */
   #lastLarge: { readonly name: string; readonly buffer: WeakRef<ArrayBufferLike> } | null = null;
+  /** The block read last. Rows that were written together are often read together. */
+  #lastBlock: { table: number; group: Uint8Array; block: Uint8Array | null } | null = null;
 
   readonly slots: Slots = {
     get: ({ table, key }, isBrief) => this.#getSlot(table, key, isBrief),
@@ -115,7 +117,7 @@ export class StoredView implements EngineView {
     const { number, packing } = known;
     if (packing === null) return this.#get(number, key);
     if (key.length <= packing.prefixBytes) return null;
-    const block = this.#get(number, groupOf(packing, key));
+    const block = this.#blockOf(number, groupOf(packing, key));
     const row = block === null ? null : rowInBlock(packing, block, key);
     return row ?? this.#get(number, key);
   }
@@ -198,6 +200,13 @@ export class StoredView implements EngineView {
     return isLong(key) ? this.slots.get(slotOf(table, key)) : this.#getSlot(table, key);
   }
 
+  #blockOf(table: number, group: Uint8Array): Uint8Array | null {
+    if (this.#lastBlock?.table !== table || compareBytes(this.#lastBlock.group, group) !== 0) {
+      this.#lastBlock = { table, group, block: this.#get(table, group) };
+    }
+    return this.#lastBlock.block;
+  }
+
   /** Rows and blocks. */
   #range(table: number, span: RangeSpan): Iterable<StoreEntry> {
     if (this.#isFlat(span)) return this.#rangeOfSlots(table, span);
@@ -210,7 +219,7 @@ export class StoredView implements EngineView {
   }
 
   #getSlot(table: number, key: Uint8Array, isBrief = false): Uint8Array | null {
-    const raw = rawKey(table, key);
+    const raw = briefRawKey(table, key);
     const stored = this.#getRaw(raw, isBrief);
     if (stored === null) return null;
     if (stored.length === STUB.length) return this.#largeValue({ table, key });

@@ -1,6 +1,9 @@
 import { isInside, type KeyRange } from '../api/index.ts';
 import { bytesKey } from '../lib/index.ts';
 
+/** Trying so many ranges is cheaper than turning a key into text. */
+const FEW_RANGES = 8;
+
 /** The items that have the same range. */
 export interface RangeGroup<Item> {
   readonly range: KeyRange;
@@ -46,8 +49,13 @@ export class RangeIndex<Item extends { readonly range: KeyRange }> {
   }
 
   groupsOf(key: Uint8Array): RangeGroup<Item>[] {
-    const text = bytesKey(key);
     const groups: RangeGroup<Item>[] = [];
+    if (this.#byRange.size <= FEW_RANGES) {
+      for (const group of this.#byRange.values())
+        if (isInside(key, group.range)) groups.push(group);
+      return groups;
+    }
+    const text = bytesKey(key);
     for (const length of this.#lengths.keys()) {
       if (length > text.length) continue;
       for (const group of this.#byStem.get(text.slice(0, length)) ?? []) {

@@ -11,9 +11,8 @@ import {
   type MoveResult,
   movedKey,
   type Put,
-  singleKey,
 } from '../../api/index.ts';
-import { unreachable, type Work } from '../../lib/index.ts';
+import { briefCopy, briefKey, unreachable, type Work } from '../../lib/index.ts';
 import type { Mvcc } from '../mvcc.ts';
 import type { RowMeter } from './row-meter.ts';
 
@@ -54,14 +53,15 @@ function* executeMove(mvcc: Mvcc, move: Move, meter: RowMeter | null): Work<Move
     meter?.add(2);
     const target = movedKey(move, key, limits);
     if (mvcc.find(target) !== null) continue;
-    const value = mvcc.valueOf(row).slice();
-    chosen.push({ from: key.slice(), put: putOf(target, value, move.lease ?? row.lease) });
+    const value = briefCopy(mvcc.valueOf(row));
+    chosen.push({ from: briefKey(key), put: putOf(target, value, move.lease ?? row.lease) });
     bytes += target.length + value.length;
     if (chosen.length === move.limit || bytes >= API_LIMITS.pageBytes) break;
   }
   const kvs: KeyValue[] = [];
   for (const { from, put } of chosen) {
-    yield* mvcc.delete({ type: 'delete', range: singleKey(from), prevKv: false });
+    if (mvcc.shouldPause()) yield;
+    mvcc.deleteKey(from);
     const { revision } = mvcc.put(put);
     const { key, value, lease } = put;
     const kv = { key, value, createRevision: revision, modRevision: revision, version: 1 };
