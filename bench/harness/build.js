@@ -1,4 +1,5 @@
 /** Imports this build's entry files, with the types of their sources. */
+import { pathToFileURL } from 'node:url';
 
 /** @param {string} folder */
 const load = (folder) => import(new URL(`../../dist/${folder}/index.js`, import.meta.url).href);
@@ -11,9 +12,9 @@ export const { fetchMembers, fetchSnapshot, Login, limitUser } = await load('cli
 /** @type {typeof import('../../src/lib/index.ts')} */
 export const { bool, bytes, int, list, MessageType, message, string } = await load('lib');
 
-/** @returns {Promise<typeof import('../../src/recipes/index.ts')>} */
-export function loadRecipes() {
-  return load('recipes');
+/** @param {string} dist @returns {Promise<typeof import('../../src/recipes/index.ts')>} */
+export function loadRecipes(dist) {
+  return import(pathToFileURL(`${dist}/recipes/index.js`).href);
 }
 
 /** Loads the parts that write a member's files. Only a few benchmarks need them, and LMDB. */
