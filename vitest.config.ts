@@ -14,7 +14,7 @@ const COMPUTED = [
 
 /** `quorate/sim` hooks into the timers and promises of its process, which slows later tests. */
 const APP = ['src/sim/app/*.test.ts', 'test/released/program.test.ts'];
-const WIDE_APP = ['test/{sim/**/*,shop/*,recipes/queue-sim,recipes/queue-virtual}.test.ts'];
+const WIDE_APP = ['test/{sim/**/*,shop/*,recipes/queue-sim,recipes/*-virtual}.test.ts'];
 
 /** Long simulations and searches. */
 const WIDE_COMPUTED = [

@@ -2,8 +2,10 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { singleKey } from '../api/index.ts';
 import { Prng, utf8Bytes } from '../lib/index.ts';
-import type { Transaction } from './atomically.ts';
+import type { AtomicOptions, Transaction } from './atomically.ts';
+import { type Clerk, coreOf } from './clerk.ts';
 import { MachineWorld } from './testing/machine-world.ts';
+import { later } from './testing/world.ts';
 
 const JSONS = { as: 'json' } as const;
 
@@ -182,6 +184,61 @@ test('endless conflicts end with CONFLICT', async () => {
   };
   const error = await world.refusal(clerk.update('k', change, { retryForMs: 200 }));
   expect([error.code, error.outcome]).toEqual(['CONFLICT', 'notApplied']);
+});
+
+/** Transactions that add one to `k`, and work for a time in between. */
+function rivalsIn(world: MachineWorld) {
+  const runs: number[] = [];
+  const bump = (clerk: Clerk, msOf: (run: number) => number, options: AtomicOptions = {}) => {
+    const at = runs.push(0) - 1;
+    return later(
+      clerk.atomically(async (tx) => {
+        const [count] = await Promise.all([tx.get('k'), tx.get(`own/${at}`)]);
+        const run = Number(runs[at]) + 1;
+        runs[at] = run;
+        await new Promise<void>((resolve) => world.clock.setTimer(msOf(run), resolve));
+        for (const key of ['k', `own/${at}`]) tx.put(key, `${Number(count) + 1}`);
+      }, options),
+    );
+  };
+  return { runs, bump };
+}
+
+test('losers and newcomers take turns, however long their line is', async () => {
+  const world = new MachineWorld();
+  const [clerk, { runs, bump }] = [await world.clerk(), rivalsIn(world)];
+  const caller = async (): Promise<void> => {
+    for (const ms of [5_000, 4_000]) await bump(clerk.within('n/'), () => ms);
+  };
+  await world.run(Promise.all(Array.from({ length: 8 }, caller)), 100_000);
+  expect([await world.run(clerk.get('n/k')), Math.max(...runs)]).toEqual(['16', 2]);
+  expect(coreOf(clerk).rivals.size).toBe(0);
+});
+
+test('a turn that hangs holds up no signal, limit, reader or quick rival, and ends', async () => {
+  const world = new MachineWorld();
+  const [clerk, { bump }, stop] = [await world.clerk(), rivalsIn(world), new AbortController()];
+  void bump(clerk, () => 900);
+  void bump(clerk, (run) => (run === 1 ? 950 : 1e9));
+  const aborted = bump(clerk, () => 1_000, { signal: stop.signal });
+  const limited = bump(clerk, () => 1_000, { retryForMs: 1_200 });
+  const patient = bump(clerk, () => 1_000);
+  await world.clock.advanceAsync(1_100);
+  stop.abort();
+  expect((await world.refusal(aborted, 50)).code).toBe('CANCELLED_NOT_APPLIED');
+  expect((await world.refusal(limited, 200)).code).toBe('CONFLICT');
+  await world.run(
+    bump(clerk, () => 1),
+    100,
+  );
+  expect(
+    await world.run(
+      clerk.atomically((tx) => tx.get('k')),
+      100,
+    ),
+  ).toBe('2');
+  await world.run(patient, 5_000);
+  expect(await world.run(clerk.get('k'))).toBe('3');
 });
 
 test('a step joins the commit without a read, and one of the same name replaces it', async () => {

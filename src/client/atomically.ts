@@ -2,12 +2,10 @@ import { KvError, validateOperation } from '../api/index.ts';
 import type { OptionNames } from '../io/index.ts';
 import { assert } from '../lib/index.ts';
 import { expected, expectFunction, expectObject } from './arguments.ts';
-import { Attempt } from './attempt.ts';
+import type { Attempt } from './attempt.ts';
 import { type Core, refuse } from './core.ts';
-import { CLERK_LIMITS } from './limits.ts';
 import { refuseOf } from './option-names.ts';
 import { CALL_NAMES, type CallOptions } from './options.ts';
-import { pause } from './pause.ts';
 import {
   type Condition,
   comparesOf,
@@ -18,14 +16,13 @@ import {
   INCREMENT_NAMES,
   type IncrementFields,
   incrementOf,
-  integer,
   putOf,
   rangeOf,
   type Span,
   type Step,
   stepOf,
 } from './request.ts';
-import { expectType } from './result.ts';
+import { Retries } from './retries.ts';
 import {
   type As,
   type Bytes,
@@ -43,7 +40,10 @@ import {
 
 /** Options of `clerk.atomically`. `timeoutMs` applies to each request. */
 export interface AtomicOptions extends CallOptions {
-  /** No new attempt begins after this many milliseconds; 0: try once. Default: 30,000. */
+  /**
+   * No new attempt begins after this many milliseconds; 0: try once. Default: 30,000 from the first
+   * conflict, without the wait for this clerk's other transactions.
+   */
   readonly retryForMs?: number;
 }
 
@@ -107,7 +107,8 @@ export async function atomically<T, D extends ValueAs>(
 ): Promise<T> {
   refuseOf('atomically', options, ATOMIC_NAMES);
   expectFunction(work, 'atomically');
-  const { result } = await untilCommitted(core, 'atomically', options, async (attempt) => {
+  const retries = new Retries(core, 'atomically', options);
+  const { result } = await retries.untilCommitted(async (attempt) => {
     let isOver = false;
     const open = (): Attempt => {
       if (!isOver) return attempt;
@@ -189,7 +190,8 @@ export async function update<A extends ValueAs>(
   refuseOf('update', options, UPDATE_NAMES);
   expectFunction(change, 'update');
   const read = rangeOf(bytesOf(key, 'key'), {});
-  const { result, revision } = await untilCommitted(core, 'update', options, async (attempt) => {
+  const retries = new Retries(core, 'update', options);
+  const { result, revision } = await retries.untilCommitted(async (attempt) => {
     const [row] = await attempt.read(read);
     const value = await change(row === undefined ? null : valueFrom(row, formatOf(core, options)));
     if (value === undefined) {
@@ -204,65 +206,4 @@ export async function update<A extends ValueAs>(
   });
   assert(revision !== null, 'an update without a revision');
   return { revision, value: result };
-}
-
-interface Committed<T> {
-  readonly result: T;
-  /** Null if nothing was read or written. */
-  readonly revision: number | null;
-}
-
-/** Retries with random, growing pauses, so that rivals take turns. */
-async function untilCommitted<T>(
-  core: Core,
-  what: string,
-  options: AtomicOptions,
-  run: (attempt: Attempt) => Promise<T>,
-): Promise<Committed<T>> {
-  const retryForMs = integer(options.retryForMs ?? CLERK_LIMITS.retryForMs, 'retryForMs', 0);
-  const untilMs = core.clock.nowMs() + retryForMs;
-  for (let attempts = 1; ; attempts++) {
-    const committed = await tryOnce(core, what, options, run);
-    if (committed !== null) return committed;
-    const restMs = Math.floor(untilMs - core.clock.nowMs());
-    if (restMs <= 0) {
-      const said = `others changed its keys in each attempt (${attempts} in ${retryForMs} ms)`;
-      throw new KvError('CONFLICT', `${what}: ${said}: read fewer keys, or raise retryForMs`);
-    }
-    const longestMs = Math.min(2 ** attempts, CLERK_LIMITS.conflictPauseMsMax, restMs);
-    await pause(core, 1 + (core.random.uint32() % longestMs), options.signal);
-  }
-}
-
-/** Null after a conflict. */
-async function tryOnce<T>(
-  core: Core,
-  what: string,
-  options: CallOptions,
-  run: (attempt: Attempt) => Promise<T>,
-): Promise<Committed<T> | null> {
-  const attempt = new Attempt(core, what, options);
-  const cluster = core.replacement;
-  const isOutdated = (): boolean => {
-    const error = attempt.failure?.error;
-    return core.replacement !== cluster || (error instanceof KvError && error.code === 'COMPACTED');
-  };
-  let result: T;
-  try {
-    result = await run(attempt);
-  } catch (error) {
-    if (isOutdated()) return null;
-    throw error;
-  }
-  if (isOutdated()) return null;
-  if (attempt.failure !== null) throw attempt.failure.error;
-  if (attempt.isSettled) return { result, revision: attempt.revision };
-  for (let moves = 0; moves <= CLERK_LIMITS.revisionMovesMax; moves++) {
-    const txn = attempt.toTxn();
-    const { answer } = await core.write(what, txn, options);
-    const { succeeded, revision } = expectType(answer, 'txn', { what, repeatedSeq: null });
-    if (succeeded) return { result, revision };
-    if (isOutdated() || !(await attempt.outlivesCompaction(txn)) || isOutdated()) break;
-  }
-  return null;
 }

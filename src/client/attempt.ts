@@ -154,6 +154,16 @@ export class Attempt {
     return this.writes === 0 && this.#required.length === 0;
   }
 
+  /** Names the keys and spans that it has both read and written, with their namespace. */
+  updatedKeys(): string[] {
+    const isWritten = ({ range }: Seen): boolean =>
+      [this.#puts, this.#changes, this.#deletedKeys].some(
+        (writes) => inside<Pick<Row, 'key'>>(writes, range).length > 0,
+      ) || this.#deletedSpans.some((span) => overlaps(span, range));
+    const updated = this.#seen.filter(isWritten).slice(0, API_LIMITS.txnOperationsMax);
+    return updated.map(({ range }) => bytesKey(concatBytes([this.#core.prefix, range.from])));
+  }
+
   /** The command that commits this attempt. */
   toTxn(): Txn {
     const puts = [...this.#puts.values()].sort((a, b) => compareBytes(a.key, b.key));

@@ -20,6 +20,7 @@ import type { ChannelFactory, PendingStatus } from './connection/channel.ts';
 import { type Endpoint, parseEndpoint } from './connection/endpoint.ts';
 import { Link } from './connection/link.ts';
 import { Roster } from './connection/roster.ts';
+import type { Rivals } from './coordination/rivals.ts';
 import { Suspensions } from './coordination/suspensions.ts';
 import { Waiters } from './coordination/waiters.ts';
 import { type ClerkEvents, ObservedChannels } from './events.ts';
@@ -60,6 +61,7 @@ export class ClerkCore {
   readonly #expiries: Expiries;
   readonly suspensions: Suspensions;
   readonly waiters = new Waiters();
+  readonly rivals: Rivals = new Map();
   readonly #options: CheckedOptions;
   readonly #clock: Clock;
   readonly #random: Random;

@@ -52,6 +52,13 @@ export const CLERK_LIMITS = {
   /** How long an optimistic transaction is retried by default, and its longest pause. */
   retryForMs: 30_000,
   conflictPauseMsMax: 1_000,
+  /** A slow transaction may pause longer: for so many times its own duration. */
+  conflictPauseRunsMax: 16,
+  /** A turn lasts twice as long as the transaction's last run, and this much longer. */
+  turnSlackMs: 1_000,
+  /** A transaction waits for no rival that is so many times slower. Quicker runs count as equal. */
+  rivalSlownessMax: 5,
+  quickRunMs: 30,
   /** Compactions that one read or commit of a transaction outlives. */
   revisionMovesMax: 5,
   /** A key outlives its `ttlMs` by at most `ttlMs` divided by this. */

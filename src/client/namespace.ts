@@ -28,6 +28,7 @@ export function namespaced(core: Core, prefix: Uint8Array, as: ValueAs): Core {
     events,
     suspensions,
     waiters: core.waiters.within(prefix),
+    rivals: core.rivals,
     get session() {
       return core.session;
     },

@@ -1,7 +1,8 @@
 import { KvError } from '../api/index.ts';
 import type { CallOptions, Clerk, Entry, Transaction } from '../client/index.ts';
-import { messageOf } from './failures.ts';
-import { type Hold, release } from './holding.ts';
+import { ClaimLease } from './claim-lease.ts';
+import { hasCode, messageOf } from './failures.ts';
+import type { Hold } from './holding.ts';
 
 /*
  * One key records a task:
@@ -35,23 +36,46 @@ export type Claim =
   | { readonly state: 'done'; readonly answer: unknown }
   | { readonly state: 'mismatch' };
 
-/** Claims a task unless its key exists. The caller must release the lease of a hold. */
+/** Claims a task unless its key exists. The caller must pass a hold to `holding`. */
 export async function claim(clerk: Clerk, task: Task, calls: CallOptions): Promise<Claim> {
-  const { what, key, fingerprint } = task;
-  const read = await clerk.range(key, calls);
+  const read = await clerk.range(task.key, calls);
   if (read.entries[0] !== undefined) return claimOf(task, read.entries[0], read.revision);
-  const lease = await clerk.lease({ ttlMs: task.leaseTtlMs, ...calls });
-  const running: Stored = { state: 'running', owner: lease.id.toString(16), fingerprint };
-  const value = JSON.stringify(running);
-  let hold: Hold | null = null;
+  const young = ClaimLease.young(clerk, task.leaseTtlMs);
   try {
-    const put = await clerk.putIfAbsent(key, value, { lease: lease.id, ...calls });
-    if (put.current !== null) return claimOf(task, put.current, put.revision);
-    hold = { what, key, value, lease, fencingToken: put.revision };
-    return { state: 'claimed', hold };
-  } finally {
-    if (hold === null) await release(lease);
+    if (young !== null) return await claimOn(young, clerk, task, calls);
+  } catch (error) {
+    // Somebody has revoked the lease, or it has a key that this user may no longer write.
+    if (!hasCode(error, 'LEASE_NOT_FOUND', 'PERMISSION_DENIED')) throw error;
   }
+  return await claimOn(await ClaimLease.grant(clerk, task.leaseTtlMs, calls), clerk, task, calls);
+}
+
+async function claimOn(
+  shared: ClaimLease,
+  clerk: Clerk,
+  task: Task,
+  calls: CallOptions,
+): Promise<Claim> {
+  const [{ what, key, fingerprint }, { lease }] = [task, shared];
+  const running: Stored = { state: 'running', owner: shared.enter(), fingerprint };
+  const value = JSON.stringify(running);
+  const end = (isGone: boolean): Promise<void> => shared.leave(isGone ? null : { key, value });
+  const sentMs = performance.now();
+  const put = await clerk
+    .putIfAbsent(key, value, { lease: lease.id, ...calls })
+    .catch(async (error: unknown) => {
+      await end(error instanceof KvError && error.outcome === 'notApplied');
+      throw error;
+    });
+  if (put.current !== null) {
+    await end(true);
+    return claimOf(task, put.current, put.revision);
+  }
+  const isFresh = performance.now() - sentMs < lease.ttlMs / 2;
+  return {
+    state: 'claimed',
+    hold: { what, key, value, lease, fencingToken: put.revision, isFresh, end },
+  };
 }
 
 /**

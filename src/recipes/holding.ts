@@ -42,6 +42,8 @@ export interface Held extends Fenced {
 export interface Run extends Fenced {
   /** Commits together with the record that the work is done. */
   readonly tx: Transaction;
+  /** Counts this caller's runs of the work from 1. A conflict or a lost lease causes another. */
+  readonly run: number;
 }
 
 /** A key that gives the right to work. No other holder ever has both this key and this value. */
@@ -54,6 +56,10 @@ export interface Hold {
   /** The key's create revision. */
   readonly fencingToken: number;
   readonly lease: Lease;
+  /** True if the key was put just now, so that a transaction can begin without reading it. */
+  readonly isFresh?: boolean;
+  /** Replaces the revoke of a shared lease. `hasCommitted`: the work returned after a commit. */
+  readonly end?: (hasCommitted: boolean) => Promise<void>;
 }
 
 /** Options of a call that waits through an outage, until the signal. */
@@ -67,7 +73,7 @@ export function patiently(signal: AbortSignal | undefined): CallOptions {
  */
 export async function holding<T>(
   clerk: Clerk,
-  { what, key, value, fencingToken, lease }: Hold,
+  { what, key, value, fencingToken, lease, isFresh = false, end }: Hold,
   callerSignal: AbortSignal | undefined,
   work: (held: Held) => T | Promise<T>,
 ): Promise<T> {
@@ -82,29 +88,38 @@ export async function holding<T>(
     const isInDoubt = hasCode(error, 'CANCELLED_UNKNOWN') && error.cause === signal.reason;
     throw signal.aborted && !isInDoubt ? signal.reason : error;
   };
+  let [runs, commits, hasReturned] = [0, 0, false];
   const atomically: Held['atomically'] = (body) =>
     clerk
       .atomically(async (tx) => {
-        // This read is the fence: the transaction commits only if the key is unchanged.
-        const found = await tx.get(key);
-        if (found === null || (value !== null && found !== value)) stop.abort(lostError(what));
+        if (runs++ === 0 && isFresh && value !== null) tx.require({ key, value });
+        else {
+          // This read is the fence: the transaction commits only if the key is unchanged.
+          const found = await tx.get(key);
+          if (found === null || (value !== null && found !== value)) stop.abort(lostError(what));
+        }
         signal.throwIfAborted();
         return await body(tx);
       }, patiently(signal))
-      .catch(explain);
+      .then((result) => {
+        commits++;
+        return result;
+      }, explain);
   const forgets = sources.map((source) => onAbort(source, forward));
   try {
     forward();
     signal.throwIfAborted();
     const condition = { key, createRevision: fencingToken };
-    return await work({ signal, fencingToken, condition, atomically });
+    const result = await work({ signal, fencingToken, condition, atomically });
+    hasReturned = true;
+    return result;
   } catch (error) {
     // One pause can end several leases. The fence tells whether this hold is among them.
     if (isLeaseEnd(error) && !signal.aborted) await atomically(() => {});
     return explain(error);
   } finally {
     for (const forget of forgets) forget();
-    await release(lease);
+    await (end?.(hasReturned && commits > 0) ?? release(lease));
   }
 }
 

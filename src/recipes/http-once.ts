@@ -144,7 +144,7 @@ async function handleAndCommit<R extends HttpRequest>(
       if (!isRepeatable && runOf(request) !== null) {
         throw new KvError('CONFLICT', `${task.what}: a read key changed`);
       }
-      const run: Run = { tx, signal, fencingToken };
+      const run: Run = { tx, signal, fencingToken, run: (runOf(request)?.run ?? 0) + 1 };
       Object.defineProperty(request, RUN, { value: run, configurable: true });
       handled = deferred();
       handle(run).then(handled.resolve, handled.reject);

@@ -2,7 +2,7 @@
  * Coordination patterns on a `Clerk`. They use only its public methods, so they also work in a
  * namespace and on etcd.
  *
- *   once                       one answer for each key            once.ts claim.ts
+ *   once                       one answer for each key            once.ts claim*.ts
  *   expressOnce, fastifyOnce   the same for HTTP requests         express.ts fastify.ts http-*.ts
  *     without a handler        a framework's response is held     response-buffer.ts
  *   whileLeader, withLock      work in one process at a time      exclusive.ts

@@ -13,6 +13,11 @@ export const RECIPE_LIMITS = {
   nameBytesMax: 1_024,
   /** Attempts of a `once` call or a due time. Work that always loses its lease must end. */
   attemptsMax: 5,
+  /** A lease takes new claims for this share of its time to live, and at most so long. */
+  claimLeaseShare: 1 / 20,
+  claimLeaseOpenMsMax: 500,
+  /** A schedule warns if its last run is further in the future. */
+  futureRunMsMax: 60_000,
   /** A semaphore's waiter watches this many keys one by one. For more, it watches the queue. */
   watchedKeysMax: 16,
   /** Oldest keys of a semaphore's queue that a waiter searches for one without a lease. */

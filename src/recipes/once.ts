@@ -43,11 +43,12 @@ export async function once<T>(
     leaseTtlMs: options.leaseTtlMs ?? RECIPE_LIMITS.leaseTtlMs,
     keepMs: options.keepMs ?? RECIPE_LIMITS.keepMs,
   };
+  let runs = 0;
   for (let attempts = 1; ; attempts++) {
     let workSignal: AbortSignal | null = null;
-    const attempt = (run: Run): T | Promise<T> => {
+    const attempt = (run: Omit<Run, 'run'>): T | Promise<T> => {
       workSignal = run.signal;
-      return simulator.watched('once', work)(run);
+      return simulator.watched('once', work)({ ...run, run: ++runs });
     };
     try {
       return (await answerOf(clerk, task, attempt, signal)) as T;
@@ -64,7 +65,7 @@ export async function once<T>(
 async function answerOf(
   clerk: Clerk,
   task: Task,
-  work: (run: Run) => unknown,
+  work: (run: Omit<Run, 'run'>) => unknown,
   callerSignal: AbortSignal | undefined,
 ): Promise<unknown> {
   for (;;) {

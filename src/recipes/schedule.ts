@@ -44,8 +44,8 @@ interface Job {
   readonly work: (run: ScheduledRun) => unknown;
   readonly onError: NonNullable<ScheduleOptions['onError']>;
   readonly catchUp: NonNullable<ScheduleOptions['catchUp']>;
-  /** The due time that this process began last, and how often it began it. */
-  begun: { readonly dueMs: number; readonly count: number } | null;
+  /** The due time that this process began last, how often it began it, and the work's runs. */
+  begun: { readonly dueMs: number; readonly count: number; runs: number } | null;
 }
 
 /** The state that a leader finds. */
@@ -113,6 +113,11 @@ export async function schedule(
 async function takeOver(held: Held, job: Job): Promise<Date> {
   const now = new Date();
   const { last, former } = await record(held, (tx) => readOrStart(tx, job, now));
+  if (last.getTime() > Date.now() + RECIPE_LIMITS.futureRunMsMax) {
+    const said = `the key ${JSON.stringify(job.lastKey)} is in the future`;
+    const advice = 'check the clocks, then delete it and restart this process';
+    warn('schedule', `${said}, so nothing runs before ${last.toISOString()}; ${advice}`);
+  }
   if (former === null) return last;
   let first = former.nextRun(last);
   while (first !== null && first <= now) {
@@ -160,9 +165,9 @@ async function runOverdue(
   const dueAt = job.catchUp === 'all' ? overdue.first : latestDue(times, overdue);
   const finish = (tx: Transaction): void => tx.put(job.lastKey, dueAt.toISOString());
   try {
-    countAttempt(job, dueAt.getTime());
+    const begun = countAttempt(job, dueAt.getTime());
     await atomically(async (tx) => {
-      await work({ tx, signal, fencingToken, dueAt: new Date(dueAt) });
+      await work({ tx, signal, fencingToken, run: ++begun.runs, dueAt: new Date(dueAt) });
       finish(tx);
     });
   } catch (error) {
@@ -181,13 +186,14 @@ function record<T>(held: Held, body: (tx: Transaction) => T | Promise<T>): Promi
 }
 
 /** Work that blocks the event loop loses the leadership in every attempt. */
-function countAttempt(job: Job, dueMs: number): void {
-  const count = job.begun?.dueMs === dueMs ? job.begun.count : 0;
+function countAttempt(job: Job, dueMs: number): NonNullable<Job['begun']> {
+  const { count, runs } = job.begun?.dueMs === dueMs ? job.begun : { count: 0, runs: 0 };
   if (count === RECIPE_LIMITS.attemptsMax) {
     const said = `the run was interrupted ${count} times, and is skipped; raise leaseTtlMs`;
     throw new KvError('LEASE_LOST', `schedule: ${said}`);
   }
-  job.begun = { dueMs, count: count + 1 };
+  job.begun = { dueMs, count: count + 1, runs };
+  return job.begun;
 }
 
 async function sleepUntil(time: Date, signal: AbortSignal): Promise<void> {

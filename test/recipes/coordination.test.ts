@@ -159,8 +159,9 @@ describe('schedule', () => {
     const clerk = await overdue();
     const years: number[] = [];
     const onError = vi.fn();
-    const work = async ({ tx, dueAt }: ScheduledRun) => {
+    const work = async ({ tx, dueAt, run }: ScheduledRun) => {
       const year = dueAt.getUTCFullYear();
+      expect(run).toBe(years.includes(year) ? 2 : 1);
       tx.put('log', `${(await tx.get('log')) ?? ''}${year};`);
       if (years.push(year) === 1) await expire(clerk, 'schedule/s/leader/');
       if (year === 2002) throw new Error('bug');
@@ -218,6 +219,14 @@ describe('schedule', () => {
     expect(times).toEqual(['2001-01-01T03']);
     await clerk.put('schedule/s/pattern', 'daily');
     await expect(schedule(clerk, 's', '@daily', () => {})).rejects.toThrow('holds no pattern');
+  });
+
+  test('a last run in the future causes a warning', async () => {
+    const clerk = newClerk();
+    using warned = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+    await clerk.put('schedule/s/last', new Date('2300-01-01').toISOString());
+    await schedule(clerk, 's', THREE_YEARS, () => {});
+    expect(String(warned.mock.calls)).toContain('nothing runs before 2300-01-01');
   });
 
   test('a new schedule makes no past run, and a signal ends its wait', async () => {

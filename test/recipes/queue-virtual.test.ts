@@ -112,6 +112,29 @@ test('a cancel aborts the handler of another clerk within a second', () =>
     await stop();
   }));
 
+test.each([1, 4])('jobs that share a key run about twice, and say so (%i workers)', (length) =>
+  withVirtualCluster(async ({ clerk }) => {
+    const jobs = queue(clerk, 'q');
+    const ids = await addJobs(jobs, 40);
+    let runs = 0;
+    const handler: JobHandler = async (_, { tx }) => {
+      runs++;
+      const used = Number(await tx.get('used'));
+      await wait(200 + 100 * Math.random());
+      tx.put('used', `${used + 1}`);
+    };
+    const workers = await Promise.all(Array.from({ length }, elsewhere));
+    const stops = workers.map((each) =>
+      work(each, handler, { concurrency: 20 / length, attempts: 1 }),
+    );
+    for (const id of ids) await jobs.result(id);
+    for (const stop of stops) await stop();
+    const counted = (await jobs.list('done')).jobs.reduce((sum, job) => sum + job.runs, 0);
+    expect([await clerk.get('used'), counted]).toEqual(['40', runs]);
+    expect(runs).toBeLessThan(length === 1 ? 80 : 140);
+  }),
+);
+
 test('five workers keep one rate, and use it', () =>
   withVirtualCluster(async ({ clerk, clock }) => {
     const jobs = queue(clerk, 'q');

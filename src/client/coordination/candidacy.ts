@@ -105,12 +105,19 @@ export class Candidacy {
     const entrance = { clerk, name, key, lease, ownsLease: options.lease === undefined };
     const either = eitherOf(lease.signal, signal);
     const patience = { ...PATIENT, signal: either.signal };
+    const sentMs = core.clock.nowMs();
     let isTaken = false;
     try {
-      const createRevision = await enter(entrance, value, patience);
-      isTaken = createRevision === null;
-      if (createRevision === null) throw takenError(entrance);
+      const place = await core.waiters.entering(name, (mayBeEmpty) =>
+        enter(entrance, { value, mayBeEmpty }, patience),
+      );
+      isTaken = place === null;
+      if (place === null) throw takenError(entrance);
+      const { createRevision, isFirst } = place;
       const candidacy = new this(entrance, createRevision);
+      // After a late answer, the read tells whether the key is still there.
+      const isRecent = core.clock.nowMs() - sentMs < lease.ttlMs / CLERK_LIMITS.keepAlivesPerLife;
+      if (isFirst && isRecent && !either.signal.aborted) return candidacy;
       const ask = (): Promise<void> => candidacy.#awaitTurn(patience);
       await core.waiters.inTurn({ name, createRevision }, either.signal, ask);
       return candidacy;
@@ -261,13 +268,20 @@ function refuseBlocker(name: string, entries: readonly Entry<'bytes'>[]): void {
   if (blocker !== undefined) throw blockedError(name, blocker.key);
 }
 
-/** Puts the key; returns its create revision, or null when the lease has a place already. */
-async function enter(entrance: Entrance, value: Bytes, patience: Patience): Promise<number | null> {
-  const { clerk, key, lease } = entrance;
+/** Puts the key; null when the lease has a place already. */
+async function enter(
+  { clerk, name, key, lease }: Entrance,
+  { value, mayBeEmpty }: { readonly value: Bytes; readonly mayBeEmpty: boolean },
+  patience: Patience,
+): Promise<{ createRevision: number; isFirst: boolean } | null> {
   const compares = [{ key, createRevision: 0 }];
-  const success = [{ put: key, value, lease: lease.id }];
-  const { succeeded, revision } = await clerk.txn({ compares, success }, patience);
-  return succeeded ? revision : null;
+  const put = { put: key, value, lease: lease.id };
+  // This saves a free lock its read. On etcd, the condition reads the whole queue.
+  const wasEmpty = { txn: { compares: [{ key: { prefix: `${name}/` }, createRevision: 0 }] } };
+  const success = mayBeEmpty ? [wasEmpty, put] : [put];
+  const { succeeded, revision, results } = await clerk.txn({ compares, success }, patience);
+  const isFirst = results[0]?.type === 'txn' && results[0].succeeded;
+  return succeeded ? { createRevision: revision, isFirst } : null;
 }
 
 function takenError({ name, lease }: Entrance): KvError {

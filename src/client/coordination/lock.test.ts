@@ -1,4 +1,4 @@
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import type { Clerk } from '../clerk.ts';
 import { MachineWorld, putOf } from '../testing/machine-world.ts';
 import { later } from '../testing/world.ts';
@@ -30,6 +30,14 @@ describe('a lock', () => {
     const tokens = await world.run(Promise.all(work), 600_000);
     expect(await world.run((clerks[0] as Clerk).get('counter'))).toBe('30');
     expect(new Set(tokens.flat()).size).toBe(30);
+  });
+
+  test('that is free takes no read', async () => {
+    const world = new MachineWorld();
+    const clerk = await world.clerk();
+    const range = vi.spyOn(clerk, 'range');
+    await world.run(clerk.lock('l'));
+    expect(range).not.toHaveBeenCalled();
   });
 
   test('stays so while leaders die and connections break', async () => {

@@ -42,11 +42,11 @@ export async function putBack(shift: Shift, taken: Located): Promise<void> {
   await write(shift, { compares: [fenceOf(taken)], success });
 }
 
-/** True for the errors that an outage or a full store causes in any handler. */
+/** True for the errors that an outage, a full store or rivals cause in any handler. */
 export function isOfStore(error: unknown): boolean {
   return (
     hasCode(error, 'DEADLINE_NOT_APPLIED', 'DEADLINE_UNKNOWN', 'UNREACHABLE', 'NO_SPACE') ||
-    hasCode(error, 'SESSION_EXPIRED', 'SESSION_UNKNOWN', 'SESSION_LOST_UNKNOWN')
+    hasCode(error, 'SESSION_EXPIRED', 'SESSION_UNKNOWN', 'SESSION_LOST_UNKNOWN', 'CONFLICT')
   );
 }
 

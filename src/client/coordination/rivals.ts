@@ -1,0 +1,105 @@
+import { onAbort, type Timer } from '../../io/index.ts';
+import { type Deferred, deferred } from '../../lib/index.ts';
+import type { Core } from '../core.ts';
+import { CLERK_LIMITS } from '../limits.ts';
+
+/*
+ * Transactions of one clerk that read and write the same key take turns, once one of them has lost.
+ * Turns only save work: each commit still checks its reads. A transaction joins the lines of all
+ * its keys at once, so no two wait for each other.
+ */
+
+/** The last turn for each key that has a line. Keys include their namespace. */
+export type Rivals = Map<string, Turn>;
+
+/** A transaction's keys that it has both read and written, and a revision. */
+interface Use {
+  readonly keys: readonly string[];
+  readonly revision: number;
+}
+
+/** A place in the lines of some keys. */
+export class Turn {
+  readonly #core: Core;
+  readonly #keys: readonly string[];
+  /** The time that its function took before it joined. */
+  readonly #runMs: number;
+  /** The commits of its direct predecessors, once all have ended. */
+  readonly #ahead: Promise<(Use | null)[]>;
+  readonly #ended: Deferred<Use | null> = deferred();
+  #timer: Timer | null = null;
+  #isOver = false;
+
+  constructor(core: Core, keys: readonly string[], runMs: number) {
+    this.#core = core;
+    this.#keys = keys;
+    this.#runMs = runMs;
+    this.#ahead = Promise.all(lastTurns(core, keys).map((turn) => turn.#ended.promise));
+    for (const key of keys) core.rivals.set(key, this);
+  }
+
+  /** Null if the lines are much slower than this transaction, which then need not wait for them. */
+  static join(core: Core, keys: readonly string[], runMs: number): Turn | null {
+    const slowMs = CLERK_LIMITS.rivalSlownessMax * Math.max(runMs, CLERK_LIMITS.quickRunMs);
+    const isSlow = lastTurns(core, keys).some((turn) => turn.#runMs > slowMs);
+    return keys.length === 0 || isSlow ? null : new Turn(core, keys, runMs);
+  }
+
+  get isOver(): boolean {
+    return this.#isOver;
+  }
+
+  /**
+   * Waits for the turn, the time limit, the signal or the clerk's end. Returns true if a
+   * predecessor has changed one of the keys after `readRevision`.
+   */
+  async wait(
+    readRevision: number,
+    limitMs: number | null,
+    signal: AbortSignal | undefined,
+  ): Promise<boolean> {
+    const core = this.#core;
+    if (signal?.aborted === true || core.isClosed) return false;
+    const left = deferred<[]>();
+    const leave = (): void => left.resolve([]);
+    const timer =
+      limitMs === null
+        ? null
+        : core.clock.setTimer(Math.min(limitMs, CLERK_LIMITS.timeoutMsMax), leave);
+    const forgets = [onAbort(signal, leave), core.onClose(leave)];
+    const commits = await Promise.race([this.#ahead, left.promise]);
+    timer?.cancel();
+    for (const forget of forgets) forget();
+    return commits.some(
+      (use) =>
+        use !== null &&
+        use.revision > readRevision &&
+        use.keys.some((key) => this.#keys.includes(key)),
+    );
+  }
+
+  /** The turn ends by itself, because its function may hang, or wait for a successor. */
+  expect(busyMs: number): void {
+    this.#timer?.cancel();
+    const limitMs = Math.min(
+      Math.ceil(busyMs) + CLERK_LIMITS.turnSlackMs,
+      CLERK_LIMITS.timeoutMsMax,
+    );
+    if (!this.#isOver) this.#timer = this.#core.clock.setTimer(limitMs, () => this.end(null));
+  }
+
+  /** Safe to call twice. After an early end, successors still wait for the predecessors. */
+  end(commit: Use | null): void {
+    this.#isOver = true;
+    this.#timer?.cancel();
+    void this.#ahead.then(() => {
+      const { rivals } = this.#core;
+      for (const key of this.#keys) if (rivals.get(key) === this) rivals.delete(key);
+      this.#ended.resolve(commit);
+    });
+  }
+}
+
+function lastTurns({ rivals }: Core, keys: readonly string[]): Turn[] {
+  return keys.flatMap((key) => rivals.get(key) ?? []);
+}

@@ -1,0 +1,139 @@
+import { KvError } from '../api/index.ts';
+import { Attempt } from './attempt.ts';
+import { Turn } from './coordination/rivals.ts';
+import type { Core } from './core.ts';
+import { CLERK_LIMITS } from './limits.ts';
+import type { CallOptions } from './options.ts';
+import { pause } from './pause.ts';
+import { integer } from './request.ts';
+import { expectType } from './result.ts';
+
+interface Committed<T> {
+  readonly result: T;
+  /** Null if nothing was read or written. */
+  readonly revision: number | null;
+}
+
+/**
+ * The attempts of one optimistic transaction. Rivals in this clerk take turns, so each runs about
+ * twice. Rivals elsewhere part by random pauses, which grow with the time that the function takes.
+ */
+export class Retries {
+  readonly #core: Core;
+  readonly #what: string;
+  readonly #options: CallOptions;
+  readonly #retryForMs: number;
+  /** A caller's own limit counts all time. The default spares the first run and the lines. */
+  readonly #isStrict: boolean;
+  #untilMs: number;
+  /** The time that the function took last. */
+  #runMs = 0;
+  #turn: Turn | null = null;
+
+  constructor(core: Core, what: string, options: CallOptions & { readonly retryForMs?: number }) {
+    this.#core = core;
+    this.#what = what;
+    this.#options = options;
+    this.#retryForMs = integer(options.retryForMs ?? CLERK_LIMITS.retryForMs, 'retryForMs', 0);
+    this.#isStrict = options.retryForMs !== undefined;
+    this.#untilMs = core.clock.nowMs() + this.#retryForMs;
+  }
+
+  /** @throws the error of `run`; KvError CONFLICT, or as a write. */
+  async untilCommitted<T>(run: (attempt: Attempt) => Promise<T>): Promise<Committed<T>> {
+    try {
+      for (let attempts = 1; ; attempts++) {
+        const attempt = new Attempt(this.#core, this.#what, this.#options);
+        const committed = await this.#tryOnce(attempt, run);
+        if (committed !== null) return committed;
+        await this.#afterConflict(attempt, attempts);
+      }
+    } finally {
+      this.#turn?.end(null);
+    }
+  }
+
+  get #restMs(): number {
+    return Math.floor(this.#untilMs - this.#core.clock.nowMs());
+  }
+
+  async #afterConflict(attempt: Attempt, attempts: number): Promise<void> {
+    const core = this.#core;
+    if (attempts === 1 && !this.#isStrict) this.#untilMs = core.clock.nowMs() + this.#retryForMs;
+    if (this.#turn?.isOver !== false) await this.#awaitTurn(attempt);
+    const restMs = this.#restMs;
+    if (restMs <= 0) {
+      const tries = `${attempts} in ${this.#retryForMs} ms`;
+      const said = `others changed its keys in each attempt (${tries})`;
+      throw new KvError('CONFLICT', `${this.#what}: ${said}: read fewer keys, or raise retryForMs`);
+    }
+    const { conflictPauseMsMax, conflictPauseRunsMax } = CLERK_LIMITS;
+    const hasTurn = this.#turn !== null;
+    if (attempts === 1 && hasTurn) return;
+    const byRunsMs = hasTurn ? this.#runMs * Math.min(2 ** attempts, conflictPauseRunsMax) : 0;
+    const wantedMs = Math.max(
+      Math.min(2 ** attempts, conflictPauseMsMax),
+      Math.min(byRunsMs, restMs / 4),
+    );
+    const pauseMs = 1 + (core.random.uint32() % Math.min(Math.ceil(wantedMs), restMs));
+    this.#turn?.expect(pauseMs + 2 * this.#runMs);
+    await pause(core, pauseMs, this.#options.signal);
+  }
+
+  /** Returns true if the attempt has lost meanwhile. */
+  async #awaitTurn(attempt: Attempt): Promise<boolean> {
+    const limitMs = this.#isStrict ? this.#restMs : null;
+    if (limitMs !== null && limitMs <= 0) return false;
+    this.#turn = Turn.join(this.#core, attempt.updatedKeys(), this.#runMs);
+    if (this.#turn === null) return false;
+    const sinceMs = this.#core.clock.nowMs();
+    const hasLost = await this.#turn.wait(attempt.revision ?? 0, limitMs, this.#options.signal);
+    if (!this.#isStrict) this.#untilMs += this.#core.clock.nowMs() - sinceMs;
+    this.#turn.expect(2 * this.#runMs);
+    return hasLost;
+  }
+
+  /** Null after a conflict. */
+  async #tryOnce<T>(
+    attempt: Attempt,
+    run: (attempt: Attempt) => Promise<T>,
+  ): Promise<Committed<T> | null> {
+    const [core, what] = [this.#core, this.#what];
+    const { replacement: cluster, rivals } = core;
+    const isOutdated = (): boolean => {
+      const error = attempt.failure?.error;
+      return (
+        core.replacement !== cluster || (error instanceof KvError && error.code === 'COMPACTED')
+      );
+    };
+    const sinceMs = core.clock.nowMs();
+    let result: T;
+    try {
+      result = await run(attempt);
+    } catch (error) {
+      if (isOutdated()) return null;
+      throw error;
+    }
+    if (isOutdated()) return null;
+    if (attempt.failure !== null) throw attempt.failure.error;
+    if (attempt.isSettled) return { result, revision: attempt.revision };
+    this.#runMs = core.clock.nowMs() - sinceMs;
+    // A newcomer that committed now would make the rival whose turn it is lose again.
+    const mustWait =
+      this.#turn === null &&
+      rivals.size > 0 &&
+      attempt.updatedKeys().some((key) => rivals.has(key));
+    if (mustWait && ((await this.#awaitTurn(attempt)) || isOutdated())) return null;
+    for (let moves = 0; moves <= CLERK_LIMITS.revisionMovesMax; moves++) {
+      const txn = attempt.toTxn();
+      const { answer } = await core.write(what, txn, this.#options);
+      const { succeeded, revision } = expectType(answer, 'txn', { what, repeatedSeq: null });
+      if (succeeded) {
+        this.#turn?.end({ keys: attempt.updatedKeys(), revision });
+        return { result, revision };
+      }
+      if (isOutdated() || !(await attempt.outlivesCompaction(txn)) || isOutdated()) break;
+    }
+    return null;
+  }
+}
