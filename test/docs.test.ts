@@ -75,6 +75,6 @@ test("the README's figures are those of PERFORMANCE.md", () => {
   const speed = /^## Speed$(.*?)^## /ms.exec(proseOf('README.md'))?.[1] ?? '';
   const pairs = speed.match(/(?<=\|) \d[^|]*\| \d[^|]*\|$/gm) ?? [];
   expect(pairs.length).toBeGreaterThan(2);
-  const performance = proseOf('docs/manual/PERFORMANCE.md');
+  const performance = proseOf('docs/reference/PERFORMANCE.md');
   expect(pairs.filter((pair) => !performance.includes(pair))).toEqual([]);
 });

@@ -2,7 +2,7 @@ import { inspect } from 'node:util';
 import { isNativeError } from 'node:util/types';
 import { errorFields, recognizeCopies } from '../lib/index.ts';
 
-/** Why a call failed; docs/manual/EMBEDDING.md has the table. */
+/** Why a call failed; docs/reference/EMBEDDING.md has the table. */
 export type ReplicaErrorCode =
   | 'INVALID_ARGUMENT'
   | 'INVALID_COMMAND'

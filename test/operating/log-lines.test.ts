@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { PAGE } from './page.ts';
+import { readPage } from './page.ts';
 
 const SRC = new URL('../../src', import.meta.url).pathname;
 
@@ -18,8 +18,8 @@ function source(): string {
     .replaceAll("\\'", "'");
 }
 
-test('each log line of docs/manual/OPERATING.md stands in the source', () => {
-  const part = /^## Log lines$(.*)/ms.exec(PAGE)?.[1] ?? '';
+test('each log line of docs/reference/MONITORING.md stands in the source', () => {
+  const part = /^## Log lines$(.*)/ms.exec(readPage('reference/MONITORING.md'))?.[1] ?? '';
   const lines = [...part.matchAll(/^\| (`.*?) \|/gm)].flatMap(([, cell = '']) =>
     [...cell.matchAll(/`([^`]+)`/g)].map(([, line = '']) => line),
   );

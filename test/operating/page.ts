@@ -7,11 +7,11 @@ export interface Section {
   readonly blocks: readonly string[];
 }
 
-function readPage(path: string): string {
+export function readPage(path: string): string {
   return readFileSync(new URL(`../../docs/${path}`, import.meta.url), 'utf8');
 }
 
-export const PAGE = readPage('manual/OPERATING.md');
+const PAGE = readPage('manual/OPERATING.md');
 const TEXTS = [PAGE, readPage('manual/BACKUP.md')].flatMap((page) => page.split(/^## /m));
 
 export const SECTIONS: readonly Section[] = TEXTS.map((text) => ({
