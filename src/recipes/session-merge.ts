@@ -50,7 +50,8 @@ export function merged(stored: Stored, edit: Edit): Stored | null {
     if (isDeepStrictEqual(old, theirs)) return true;
     // A logout may only remove the user. An edit inside that object must not bring it back.
     if (isObject(old) && isObject(mine) !== isObject(theirs)) return isObject(theirs);
-    return isLater(name);
+    if (logsOut(old, mine, theirs)) return true;
+    return isLater(name) && !logsOut(old, theirs, mine);
   });
   let { endMs } = stored;
   const isOvertaken = isOtherCookie(edit, stored.session);
@@ -64,6 +65,12 @@ export function merged(stored: Stored, edit: Edit): Stored | null {
   if (taken.length === 0 && endMs === stored.endMs) return null;
   for (const name of taken) take(name);
   return { endMs, session: Object.fromEntries(fields), changedMs: Object.fromEntries(changedMs) };
+}
+
+/** Passport logs out by removing `user` from its object. True if `other` only kept that user. */
+function logsOut(old: unknown, one: unknown, other: unknown): boolean {
+  const [was, left, kept] = [old, one, other].map((field) => Object(field).user ?? null);
+  return was !== null && left === null && isDeepStrictEqual(was, kept);
 }
 
 /** Fields are taken whole, because a mix of two objects could give one user another's rights. */
