@@ -101,6 +101,7 @@ export type ProblemKind =
   | 'clock-drift'
   | 'disk-slow'
   | 'calls'
+  | 'jobs'
   | 'disk-full'
   | 'disk-filling'
   | 'quota'

@@ -20,6 +20,7 @@ import { CLUSTER_RULES, versions } from './cluster-rules.ts';
 import { farApart } from './distance.ts';
 import type { Examination, Problem, Rule } from './examination.ts';
 import { secondCluster } from './founding.ts';
+import { troubledJobs } from './job-rules.ts';
 import { lives } from './lives.ts';
 import { MACHINE_RULES } from './machine-rules.ts';
 import { withUnready } from './readiness.ts';
@@ -40,7 +41,7 @@ export function problemsOf(examination: Examination): readonly Problem[] {
   return withUnready(examination, withAddresses(examination, found));
 }
 
-const NOTICE_RULES: readonly Rule[] = [versions, farApart, secondCluster];
+const NOTICE_RULES: readonly Rule[] = [versions, farApart, secondCluster, troubledJobs];
 
 /** Advice that a healthy cluster can get too. A notice changes no exit code. */
 export function noticesOf(examination: Examination): readonly Problem[] {

@@ -441,3 +441,10 @@ test('a learner with the last copy of the older cluster is recovered, and never 
   const learner = { ...present('d', { status: { leader: null } }), role: 'learner' } as const;
   expect(problem(anew, learner).next).toMatch(/stop a, move .* stop d, run 'quorate recover/);
 });
+
+test('failed jobs and jobs without a worker are a notice', () => {
+  const metrics =
+    'quorate_queue_jobs{state="failed"} 2\nquorate_queue_jobs{state="ready"} 7\n' +
+    'quorate_queue_jobs_without_worker 3\n';
+  expect(notice(present('a', { metrics }), b, c).text).toContain('2 failed jobs, and 3 without');
+});
