@@ -3,6 +3,7 @@ import { recipeOfName, riskOf } from '../../undo/index.ts';
 import { argumentBytes, keyBytes } from '../bytes-input.ts';
 import { type WriteFlags, write, writeCommand } from '../client-command.ts';
 import { confirm } from '../confirm.ts';
+import { undoCommand } from '../data/undo-command.ts';
 import { CliError, EXIT, usageError } from '../exit.ts';
 import type { Host } from '../host.ts';
 import { formatResult } from '../output.ts';
@@ -47,9 +48,9 @@ export function makeCommand(host: Host): Command {
         const outcome = await clerk.delete(span, { ...options, as: 'bytes' });
         if ((prefix || rangeEnd !== undefined) && outcome.deleted > 0) {
           const before = outcome.revision - 1;
-          host.err(
-            `revision before: ${before} (quorate undo --rev ${before} brings the keys back)`,
-          );
+          const words = rangeEnd === undefined ? [key] : [key, rangeEnd];
+          const undo = undoCommand(words, [...(prefix ? ['--prefix'] : []), '--rev', `${before}`]);
+          host.err(`revision before: ${before} (${undo} brings the keys back)`);
         }
         const recipe = outcome.deleted > 0 ? recipeOfName(argumentBytes('key', key)) : null;
         if (recipe !== null) {

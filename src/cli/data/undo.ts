@@ -18,7 +18,7 @@ import {
 import { membersOptions } from '../admin/member-call.ts';
 import { type ReplayFlags, withReplay } from '../backup/archive-flags.ts';
 import { argumentBytes, keyBytes } from '../bytes-input.ts';
-import { clientCommand, quoted, read } from '../client-command.ts';
+import { clientCommand, read } from '../client-command.ts';
 import { confirm } from '../confirm.ts';
 import { CliError, EXIT, reasonOf, usageError } from '../exit.ts';
 import type { Host } from '../host.ts';
@@ -27,6 +27,7 @@ import { type PastFlags, pastRevision, withPast } from './past.ts';
 import { type RecipeFlags, recipesOption } from './recipe-rows.ts';
 import { Report, unfinishedCode } from './report.ts';
 import { briefKey, counted } from './shown.ts';
+import { undoCommand } from './undo-command.ts';
 
 const EXAMPLES = `
 Prints its plan and asks. Then it writes the old values as new revisions. It leaves out locks,
@@ -227,9 +228,10 @@ function reversal({ words }: Target, plan: UndoPlan, revision: number, flags: Un
     ...(flags.recipes === undefined ? [] : ['--recipes', flags.recipes]),
     ...(flags.endpoints === undefined ? [] : ['--endpoints', flags.endpoints]),
   ];
-  const hasDash = words.some((word) => word.startsWith('-'));
-  const all = hasDash ? [...options, '--', ...words] : [...words, ...options];
-  return `To reverse this: quorate undo ${all.map(quoted).join(' ')}`;
+  const line = `To reverse this: ${undoCommand(words, options)}`;
+  return plan.losses.jobs.size === 0
+    ? line
+    : `To stop a restored job, use quorate queue cancel.\n${line}`;
 }
 
 function failureOf({ written, left, failure }: UndoOutcome, origin: Origin): CliError | null {
