@@ -1,5 +1,5 @@
 import fc from 'fast-check';
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { singleKey } from '../api/index.ts';
 import { Prng, utf8Bytes } from '../lib/index.ts';
 import type { AtomicOptions, Transaction } from './atomically.ts';
@@ -213,6 +213,21 @@ test('losers and newcomers take turns, however long their line is', async () => 
   await world.run(Promise.all(Array.from({ length: 8 }, caller)), 100_000);
   expect([await world.run(clerk.get('n/k')), Math.max(...runs)]).toEqual(['16', 2]);
   expect(coreOf(clerk).rivals.size).toBe(0);
+});
+
+test("a loser gets the winner's value without a read, and still checks it", async () => {
+  const world = new MachineWorld();
+  const clerk = await world.clerk();
+  const ask = vi.spyOn(coreOf(clerk), 'ask');
+  const change = (count: string | null): string => {
+    if (count === '5') world.put('n/k', '105');
+    return `${Number(count) + 1}`;
+  };
+  const update = (_: unknown, at: number) =>
+    at % 2 === 0 ? clerk.update('n/k', change) : clerk.within('n/').update('k', change);
+  await world.run(Promise.all(Array.from({ length: 10 }, update)));
+  expect(ask).toHaveBeenCalledTimes(12);
+  expect(await world.run(clerk.get('n/k'))).toBe('110');
 });
 
 test('a turn that hangs holds up no signal, limit, reader or quick rival, and ends', async () => {

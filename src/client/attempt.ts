@@ -19,6 +19,7 @@ import {
 } from '../api/index.ts';
 import { bytesKey, compareBytes, concatBytes, EMPTY_BYTES } from '../lib/index.ts';
 import { keyText } from './clarify.ts';
+import type { Commit } from './coordination/rivals.ts';
 import type { Core } from './core.ts';
 import { CLERK_LIMITS } from './limits.ts';
 import type { CallOptions } from './options.ts';
@@ -26,6 +27,8 @@ import { pagesOf } from './scan.ts';
 
 /** A stored key, or one that this attempt has put. */
 export type Row = Pick<KeyValue, 'key' | 'value'>;
+
+type StoredRow = Row & Pick<KeyValue, 'modRevision'>;
 
 /** A range that was read, and the number of its stored keys. */
 interface Seen {
@@ -50,6 +53,7 @@ export class Attempt {
   /** The first read chooses the revision; the others wait for it. */
   #firstRead: Promise<unknown> | null = null;
   #revision: number | null = null;
+  #winner: Commit | null = null;
   #failure: { readonly error: unknown } | null = null;
   readonly #seen: Seen[] = [];
   /** Set while it moves to a newer revision. It stays set if that is impossible. */
@@ -154,14 +158,46 @@ export class Attempt {
     return this.writes === 0 && this.#required.length === 0;
   }
 
-  /** Names the keys and spans that it has both read and written, with their namespace. */
-  updatedKeys(): string[] {
+  /** See `Commit`. A span counts as its first key. */
+  updates(): Commit['updates'] {
     const isWritten = ({ range }: Seen): boolean =>
       [this.#puts, this.#changes, this.#deletedKeys].some(
         (writes) => inside<Pick<Row, 'key'>>(writes, range).length > 0,
       ) || this.#deletedSpans.some((span) => overlaps(span, range));
     const updated = this.#seen.filter(isWritten).slice(0, API_LIMITS.txnOperationsMax);
-    return updated.map(({ range }) => bytesKey(concatBytes([this.#core.prefix, range.from])));
+    return new Map(
+      updated.map(({ range: { from } }) => [
+        this.#nameOf(from),
+        this.#puts.get(bytesKey(from))?.value ?? null,
+      ]),
+    );
+  }
+
+  /**
+   * Calls `run`. If it begins with a read of a key that `winner` has put, that takes no request.
+   * The winner must have committed during the caller's call. A later read could miss a write that
+   * `run` has waited for.
+   */
+  after<T>(winner: Commit | null, run: (attempt: Attempt) => T): T {
+    this.#winner = winner;
+    try {
+      return run(this);
+    } finally {
+      this.#winner = null;
+    }
+  }
+
+  #nameOf(key: Uint8Array): string {
+    return bytesKey(concatBytes([this.#core.prefix, key]));
+  }
+
+  #pageOfWinner({ range }: Range): { revision: number; kvs: StoredRow[] }[] | null {
+    if (this.#winner === null || !isSingleKey(range)) return null;
+    const { revision, updates } = this.#winner;
+    const value = updates.get(this.#nameOf(range.from));
+    return value == null
+      ? null
+      : [{ revision, kvs: [{ key: range.from, value, modRevision: revision }] }];
   }
 
   /** The command that commits this attempt. */
@@ -201,7 +237,7 @@ export class Attempt {
     }
   }
 
-  async #readMoving(asked: Range, hidden: KeySet): Promise<KeyValue[]> {
+  async #readMoving(asked: Range, hidden: KeySet): Promise<Row[]> {
     for (let moves = 0; ; moves++) {
       const revision = this.#revision;
       try {
@@ -258,7 +294,7 @@ export class Attempt {
     return pagesOf(this.#core, this.#what, query, this.#options);
   }
 
-  async #readStored(asked: Range, hidden: KeySet): Promise<KeyValue[]> {
+  async #readStored(asked: Range, hidden: KeySet): Promise<Row[]> {
     // A hidden key takes one place of the limit. A hidden span may take any number.
     const { limit } = asked;
     const isBounded = limit !== null && hidden.spans.length === 0;
@@ -267,10 +303,12 @@ export class Attempt {
       revision: this.#revision,
       limit: isBounded ? Math.min(limit + hidden.keys.size, Number.MAX_SAFE_INTEGER) : null,
     };
-    const found: KeyValue[] = [];
+    const found: Row[] = [];
     let { range } = asked;
     let [revision, modRevision, count] = [whole.revision, 0, 0];
-    for await (const page of pagesOf(this.#core, this.#what, whole, this.#options)) {
+    const pages =
+      this.#pageOfWinner(asked) ?? pagesOf(this.#core, this.#what, whole, this.#options);
+    for await (const page of pages) {
       revision = page.revision;
       for (const kv of page.kvs) {
         [modRevision, count] = [kv.modRevision, count + 1];

@@ -1,6 +1,6 @@
 import { KvError } from '../api/index.ts';
 import { Attempt } from './attempt.ts';
-import { Turn } from './coordination/rivals.ts';
+import { type Commit, Turn } from './coordination/rivals.ts';
 import type { Core } from './core.ts';
 import { CLERK_LIMITS } from './limits.ts';
 import type { CallOptions } from './options.ts';
@@ -29,6 +29,8 @@ export class Retries {
   /** The time that the function took last. */
   #runMs = 0;
   #turn: Turn | null = null;
+  /** The commit that has just beaten the last attempt. */
+  #winner: Commit | null = null;
 
   constructor(core: Core, what: string, options: CallOptions & { readonly retryForMs?: number }) {
     this.#core = core;
@@ -77,6 +79,7 @@ export class Retries {
     );
     const pauseMs = 1 + (core.random.uint32() % Math.min(Math.ceil(wantedMs), restMs));
     this.#turn?.expect(pauseMs + 2 * this.#runMs);
+    this.#winner = null;
     await pause(core, pauseMs, this.#options.signal);
   }
 
@@ -84,13 +87,16 @@ export class Retries {
   async #awaitTurn(attempt: Attempt): Promise<boolean> {
     const limitMs = this.#isStrict ? this.#restMs : null;
     if (limitMs !== null && limitMs <= 0) return false;
-    this.#turn = Turn.join(this.#core, attempt.updatedKeys(), this.#runMs);
+    const keys = [...attempt.updates().keys()];
+    this.#turn = Turn.join(this.#core, keys, this.#runMs);
     if (this.#turn === null) return false;
     const sinceMs = this.#core.clock.nowMs();
-    const hasLost = await this.#turn.wait(attempt.revision ?? 0, limitMs, this.#options.signal);
+    const winner = await this.#turn.wait(attempt.revision ?? 0, limitMs, this.#options.signal);
     if (!this.#isStrict) this.#untilMs += this.#core.clock.nowMs() - sinceMs;
     this.#turn.expect(2 * this.#runMs);
-    return hasLost;
+    // With several keys, the winner need not be the last predecessor.
+    this.#winner = keys.length === 1 ? winner : null;
+    return winner !== null;
   }
 
   /** Null after a conflict. */
@@ -109,7 +115,7 @@ export class Retries {
     const sinceMs = core.clock.nowMs();
     let result: T;
     try {
-      result = await run(attempt);
+      result = await attempt.after(this.#winner, run);
     } catch (error) {
       if (isOutdated()) return null;
       throw error;
@@ -122,14 +128,14 @@ export class Retries {
     const mustWait =
       this.#turn === null &&
       rivals.size > 0 &&
-      attempt.updatedKeys().some((key) => rivals.has(key));
+      [...attempt.updates().keys()].some((key) => rivals.has(key));
     if (mustWait && ((await this.#awaitTurn(attempt)) || isOutdated())) return null;
     for (let moves = 0; moves <= CLERK_LIMITS.revisionMovesMax; moves++) {
       const txn = attempt.toTxn();
       const { answer } = await core.write(what, txn, this.#options);
       const { succeeded, revision } = expectType(answer, 'txn', { what, repeatedSeq: null });
       if (succeeded) {
-        this.#turn?.end({ keys: attempt.updatedKeys(), revision });
+        this.#turn?.end({ updates: attempt.updates(), revision });
         return { result, revision };
       }
       if (isOutdated() || !(await attempt.outlivesCompaction(txn)) || isOutdated()) break;

@@ -12,10 +12,11 @@ import { CLERK_LIMITS } from '../limits.ts';
 /** The last turn for each key that has a line. Keys include their namespace. */
 export type Rivals = Map<string, Turn>;
 
-/** A transaction's keys that it has both read and written, and a revision. */
-interface Use {
-  readonly keys: readonly string[];
+/** The commit that has ended a turn. */
+export interface Commit {
   readonly revision: number;
+  /** The keys that it has both read and written. A value is null unless it was put. */
+  readonly updates: ReadonlyMap<string, Uint8Array | null>;
 }
 
 /** A place in the lines of some keys. */
@@ -25,8 +26,8 @@ export class Turn {
   /** The time that its function took before it joined. */
   readonly #runMs: number;
   /** The commits of its direct predecessors, once all have ended. */
-  readonly #ahead: Promise<(Use | null)[]>;
-  readonly #ended: Deferred<Use | null> = deferred();
+  readonly #ahead: Promise<(Commit | null)[]>;
+  readonly #ended: Deferred<Commit | null> = deferred();
   #timer: Timer | null = null;
   #isOver = false;
 
@@ -50,16 +51,16 @@ export class Turn {
   }
 
   /**
-   * Waits for the turn, the time limit, the signal or the clerk's end. Returns true if a
-   * predecessor has changed one of the keys after `readRevision`.
+   * Waits for the turn, the time limit, the signal or the clerk's end. Returns a predecessor's
+   * commit that has changed one of the keys after `readRevision`; null for none.
    */
   async wait(
     readRevision: number,
     limitMs: number | null,
     signal: AbortSignal | undefined,
-  ): Promise<boolean> {
+  ): Promise<Commit | null> {
     const core = this.#core;
-    if (signal?.aborted === true || core.isClosed) return false;
+    if (signal?.aborted === true || core.isClosed) return null;
     const left = deferred<[]>();
     const leave = (): void => left.resolve([]);
     const timer =
@@ -70,12 +71,11 @@ export class Turn {
     const commits = await Promise.race([this.#ahead, left.promise]);
     timer?.cancel();
     for (const forget of forgets) forget();
-    return commits.some(
-      (use) =>
-        use !== null &&
-        use.revision > readRevision &&
-        use.keys.some((key) => this.#keys.includes(key)),
-    );
+    const hasWon = (commit: Commit | null): boolean =>
+      commit !== null &&
+      commit.revision > readRevision &&
+      this.#keys.some((key) => commit.updates.has(key));
+    return commits.find(hasWon) ?? null;
   }
 
   /** The turn ends by itself, because its function may hang, or wait for a successor. */
@@ -89,7 +89,7 @@ export class Turn {
   }
 
   /** Safe to call twice. After an early end, successors still wait for the predecessors. */
-  end(commit: Use | null): void {
+  end(commit: Commit | null): void {
     this.#isOver = true;
     this.#timer?.cancel();
     void this.#ahead.then(() => {
