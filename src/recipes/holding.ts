@@ -124,9 +124,9 @@ export async function holding<T>(
 }
 
 /** Revokes a lease. A refusal must not hide the work's result: the lease then expires by itself. */
-export async function release(lease: Lease): Promise<void> {
+export async function release(lease: Lease, calls: CallOptions = {}): Promise<void> {
   try {
-    await lease.revoke();
+    await lease.revoke(calls);
   } catch (error) {
     if (!(error instanceof KvError)) throw error;
   }

@@ -72,7 +72,16 @@ export function controlSuite(fresh: () => Clerk): void {
   test.each<[string, JobHandler]>([
     ['used the name already', (_, { sleep }) => sleep('a', 0).then(() => sleep('a', 0))],
     ['would miss', (_, { tx, checkpoint }) => tx.get('k').then(() => checkpoint('a', () => 1))],
-    ['would miss', (_, { tx, checkpoint }) => checkpoint('a', () => tx.get('k'))],
+    ['an outer tx', (_, { tx, checkpoint }) => checkpoint('a', () => tx.get('k'))],
+    [
+      'an outer tx',
+      (_, { tx, checkpoint }) =>
+        checkpoint('a', (own) => own.tx.get('k').then(() => tx.put('k', ''))),
+    ],
+    [
+      'an outer tx',
+      (_, { checkpoint }) => checkpoint('a', ({ tx }) => checkpoint('b', () => tx.put('k', ''))),
+    ],
     ['is not JSON', (_, { checkpoint }) => checkpoint('a', () => 1n)],
     ['at most 128', (_, { tx }) => upTo(200).map((n) => tx.put(`${n}`, ''))],
     ['at most 128', (_, { tx }) => upTo(128).map((n) => tx.put(`${n}`, ''))],
@@ -135,6 +144,15 @@ export function controlSuite(fresh: () => Clerk): void {
     ]);
     expect([await clerk.get('log'), await jobs.cancel('last')]).toEqual(['last ready ', false]);
     expect([onError.mock.calls, await leftovers(clerk)]).toEqual([[], []]);
+  });
+
+  test('a new job does not overtake a line whose mark was deleted', async () => {
+    const clerk = fresh();
+    const jobs = queue(clerk, 'q');
+    for (const n of upTo(2)) await jobs.add(n, { group: 'g' });
+    await clerk.delete('queue/q/busy/g');
+    await jobs.add(2, { group: 'g' });
+    expect(await jobs.counts()).toEqual({ ...NONE, ready: 1, waiting: 2 });
   });
 
   test('priorities start first, also from the completion of a job in a group', async () => {

@@ -1,6 +1,6 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import { beforeAll, expect, test, vi } from 'vitest';
-import { Clerk, KvError } from '../../src/client/index.ts';
+import { type CallOptions, Clerk, KvError } from '../../src/client/index.ts';
 import { type JobHandler, type Queue, queue, type WorkOptions } from '../../src/recipes/index.ts';
 import { failJobs } from '../../src/recipes/testing/failed-jobs.ts';
 import { withVirtualCluster } from '../../src/sim/app/index.ts';
@@ -99,6 +99,72 @@ test('sleeps and retryAfter take their time, and cost no attempt', () =>
     const stop = work(jobs, handler, { attempts: 1 });
     expect(await jobs.result((await jobs.add(1)).id)).toEqual([4, 17]);
     await stop();
+  }));
+
+test.each<[string, string[], JobHandler]>([
+  [
+    'a race of checkpoints',
+    ['fast', 'fast'],
+    (_, { checkpoint }) =>
+      Promise.race([
+        checkpoint('a', () => wait(900, 'slow')),
+        checkpoint('b', () => wait(100, 'fast')),
+      ]),
+  ],
+  [
+    'a sleep that wins',
+    ['late', 'late'],
+    (_, { checkpoint, sleep }) =>
+      Promise.race([checkpoint('a', () => wait(900, 'done')), sleep('b', 100).then(() => 'late')]),
+  ],
+  [
+    'a sleep that loses',
+    ['done', 'done'],
+    (_, { checkpoint, sleep }) =>
+      Promise.race([sleep('a', 60_000), checkpoint('b', () => wait(100, 'done'))]),
+  ],
+  [
+    'a caught error',
+    ['402 declined', '402 declined'],
+    ({ run }, { checkpoint }) =>
+      checkpoint(
+        'card',
+        () => run > 1 || Promise.reject(Object.assign(new Error('declined'), { status: 402 })),
+      ).catch(({ status, message }) => `${status} ${message}`),
+  ],
+  [
+    'an error that is thrown after all',
+    ['paid', 'paid'],
+    ({ run }, { checkpoint }) =>
+      checkpoint('card', () => (run > 1 ? 'paid' : Promise.reject(new Error('down')))).finally(() =>
+        checkpoint('log', () => {}),
+      ),
+  ],
+])('a later run takes the same branch after %s', (_, branches, choose) =>
+  withVirtualCluster(async ({ clerk }) => {
+    const [jobs, seen] = [queue(clerk, 'q'), vi.fn()];
+    const stop = work(jobs, async (job, run) => {
+      seen(await choose(job, run));
+      await run.sleep('then', 3_000);
+      run.tx.put('end', `${await run.tx.get('end')}`);
+    });
+    await jobs.result((await jobs.add(1)).id);
+    await stop();
+    expect([seen.mock.calls.flat(), await leftovers(clerk)]).toEqual([branches, []]);
+  }),
+);
+
+test('an outage delays a stop by half the lease', () =>
+  withVirtualCluster(async ({ clerk }) => {
+    const stop = work(queue(clerk, 'q'), () => {});
+    await wait(100);
+    const hang = async (_: unknown, { signal }: CallOptions = {}): Promise<never> => {
+      await (signal === undefined ? wait(5_000) : untilAborted(signal));
+      throw new KvError('CANCELLED_UNKNOWN', 'no answer');
+    };
+    vi.spyOn(clerk, 'txn').mockImplementation(hang);
+    vi.spyOn(clerk.leases, 'revoke').mockImplementation(hang);
+    expect(await Promise.race([stop(), wait(5_500, 'still waits')])).toBeUndefined();
   }));
 
 test('a cancel aborts the handler of another clerk within a second', () =>

@@ -69,7 +69,7 @@ test('undo and import bring back checkpoints and a pause, but no cancelled job',
       if (id === 'a/b') stop.abort();
       await sleep('night', 3_600_000);
     },
-    { signal: stop.signal },
+    { signal: stop.signal, leaseTtlMs: 60_000 },
   );
   await jobs.pause();
   const { revision } = await clerk.put('k', '');

@@ -21,9 +21,16 @@ const MISSING: KeyValue = {
 
 /** Evaluates the conditions of a transaction. If one fails, the others need no guards. */
 export async function judge(view: View, compares: readonly Compare[]): Promise<Verdict> {
-  const verdicts = await Promise.all(compares.map((compare) => judgeOne(view, compare)));
-  const failed = verdicts.find(({ holds }) => !holds);
-  return failed ?? { holds: true, guards: verdicts.flatMap(({ guards }) => guards) };
+  const verdicts: Verdict[] = [];
+  // Single keys come first, because a span is read whole.
+  for (const isKey of [true, false]) {
+    const some = compares.filter(({ range }) => isSingleKey(range) === isKey);
+    for (const verdict of await Promise.all(some.map((compare) => judgeOne(view, compare)))) {
+      if (!verdict.holds) return verdict;
+      verdicts.push(verdict);
+    }
+  }
+  return { holds: true, guards: verdicts.flatMap(({ guards }) => guards) };
 }
 
 /** A condition that no present key of the range was put after the revision. */

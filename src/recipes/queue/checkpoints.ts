@@ -1,26 +1,19 @@
+import { AsyncLocalStorage } from 'node:async_hooks';
 import { KvError } from '../../api/index.ts';
-import { check, FUNCTION, grouped, NAME } from '../arguments.ts';
+import type { Transaction } from '../../client/index.ts';
+import { check, FUNCTION, NAME } from '../arguments.ts';
 import { patiently } from '../holding.ts';
 import { HandlerTx } from './handler-tx.ts';
+import { type Call, Ledger } from './ledger.ts';
 import { QUEUE_LIMITS } from './limits.ts';
-import type { Pacer } from './pacer.ts';
 import { DELAY } from './rules.ts';
 import { Postponement } from './setbacks.ts';
-import type { CheckpointRun, Shift } from './shift.ts';
+import type { CheckpointRun } from './shift.ts';
 import { dueAfter, fenceOf } from './steps.ts';
-import { checkpointOf, encode, jsonOf, type Located, orderOf, withField } from './stored.ts';
+import { checkpointOf, encode, jsonOf, orderOf, withField } from './stored.ts';
 
-interface Call {
-  readonly shift: Shift;
-  readonly pacer: Pacer;
-  readonly taken: Located;
-  /** It has the handler's signal. */
-  readonly stop: AbortController;
-  /** Aborts that signal if the job is lost. */
-  readonly checkFence: () => Promise<void>;
-  /** Ends the call. */
-  readonly suspend: (until: Postponement) => void;
-}
+/** The innermost checkpoint of the running code. It costs nothing before the first checkpoint. */
+const inside = new AsyncLocalStorage<{ owner: Checkpoints; tx: HandlerTx; what: string }>();
 
 interface Sleep {
   readonly name: string;
@@ -36,15 +29,15 @@ export class Checkpoints {
   hasProgress = false;
   readonly #call: Call;
   #names: Set<string> | null = null;
-  /** The stored values by key, with those that this call is storing. */
-  #stored: Promise<Map<string, string>> | null = null;
-  #bytes = 0;
+  #ledger: Ledger | null = null;
+  /** Checkpoints, and the calls of the store that the handler may wait for. */
   #running = 0;
   #onIdle: (() => void) | null = null;
   #sleeps: Sleep[] = [];
   #timer: NodeJS.Timeout | undefined;
   /** The handler's `tx` reads one revision. It is `stale` if a checkpoint may commit after that. */
   #view: 'none' | 'fixed' | 'read' | 'stale' = 'none';
+  #hasReturned = false;
   #isClosed = false;
 
   constructor(call: Call) {
@@ -59,7 +52,12 @@ export class Checkpoints {
   async after(handler: () => unknown): Promise<unknown> {
     try {
       return await handler();
+    } catch (error) {
+      this.#hasReturned = true;
+      await this.#ledger?.forgetErrors(error);
+      throw error;
     } finally {
+      this.#hasReturned = true;
       if (this.#running > 0) {
         await new Promise<void>((resolve) => {
           this.#onIdle = resolve;
@@ -74,13 +72,13 @@ export class Checkpoints {
     clearTimeout(this.#timer);
   }
 
-  /** See `AroundRead`; for the handler's own `tx`. */
-  async aroundRead<T>(read: () => Promise<T>, isOwn: boolean): Promise<T> {
-    if (this.#running > 0) this.#view = 'stale';
-    if (this.#view === 'stale' && !isOwn) throw this.#staleError('tx');
-    if (!isOwn) this.#view = 'read';
-    else if (this.#view === 'none') this.#view = 'fixed';
-    return await this.#paced(read());
+  /** Wraps the transaction that completes the job. */
+  handlerTx(inner: Transaction): HandlerTx {
+    return new HandlerTx(
+      inner,
+      (read, isOwn) => this.#aroundRead(read, isOwn),
+      (tx) => this.#checkUse(tx),
+    );
   }
 
   /** See `JobRun.checkpoint`. */
@@ -89,23 +87,53 @@ export class Checkpoints {
     check(`${this.#call.shift.keys.what}: ${what}`, work, FUNCTION);
     if (this.#view === 'read') throw this.#staleError(what);
     if (this.#view === 'fixed') this.#view = 'stale';
-    const { value } = await this.#once(name, async (run) => {
-      const label = `${this.#call.shift.keys.what}: the value of ${what}`;
-      const json = jsonOf(label, await work(run), QUEUE_LIMITS.valueBytesMax);
-      return withField(encode({ atMs: Date.now() }), 'value', json);
+    return await this.#withLedger(async (ledger) => {
+      const value = ledger.get(name)?.value ?? (await this.#commit(ledger, { name, what }, work));
+      await ledger.deliver(name);
+      return JSON.parse(value).value;
     });
-    return JSON.parse(value).value;
   }
 
   /** See `JobRun.sleep`. */
   async sleep(name: string, ms: number): Promise<void> {
     const { keys } = this.#call.shift;
     check(`${keys.what}: ${this.#claim('sleep', name)}`, ms, DELAY);
-    const row = await this.#once(name, async () =>
-      encode({ atMs: Date.now(), dueMs: dueAfter(ms) }),
-    );
-    const { dueMs = 0 } = checkpointOf(keys, row);
-    if (dueMs <= Date.now()) return;
+    const stored = await this.#withLedger(async (ledger) => {
+      const row = ledger.get(name);
+      const found =
+        row === null
+          ? { atMs: Date.now(), dueMs: dueAfter(ms), isOver: false }
+          : checkpointOf(keys, row);
+      if (found.isOver === true) await ledger.deliver(name);
+      if (row !== null) return found;
+      await this.#surely(this.#goOn(ledger).then(() => ledger.put(name, encode(found))));
+      this.hasProgress = true;
+      return found;
+    });
+    if (stored.isOver === true) return;
+    await this.#untilDue(name, stored.dueMs ?? 0);
+    // This write gives the sleep's end its place among the checkpoints, as in a race with one.
+    await this.#withLedger(async (ledger) => {
+      await this.#surely(ledger.put(name, encode({ ...stored, isOver: true })));
+      await ledger.deliver(name);
+    });
+  }
+
+  async #aroundRead<T>(read: () => Promise<T>, isOwn: boolean): Promise<T> {
+    if (this.#view === 'stale' && !isOwn) throw this.#staleError('tx');
+    if (!isOwn) this.#view = 'read';
+    else if (this.#view === 'none') this.#view = 'fixed';
+    return await this.#busy(this.#paced(read()));
+  }
+
+  /** A later run skips a finished checkpoint, and with it the writes to any other transaction. */
+  #checkUse(tx: HandlerTx): void {
+    const current = inside.getStore();
+    if (current?.owner !== this || current.tx === tx) return;
+    throw this.#invalid(`${current.what} uses an outer tx: take its own, as in ({ tx }) => …`);
+  }
+
+  async #untilDue(name: string, dueMs: number): Promise<void> {
     // A worker whose clock is ahead would wake the job again at once.
     const staysMs = this.#call.taken.job.sleep === name ? QUEUE_LIMITS.clockSkewMs : 0;
     await new Promise<void>((wake) => {
@@ -129,69 +157,85 @@ export class Checkpoints {
     return what;
   }
 
-  /** The stored row of this name. If there is none, `make` gives its value. */
-  async #once(
-    name: string,
-    make: (run: CheckpointRun) => Promise<string>,
-  ): Promise<{ key: string; value: string }> {
-    const { shift, taken, stop, checkFence } = this.#call;
-    const { signal } = stop;
-    const order = orderOf(taken.entry.key);
-    const prefix = shift.keys.checkpointsOf(taken.job.id, order);
-    const key = prefix + name;
+  #withLedger<T>(use: (ledger: Ledger) => Promise<T>): Promise<T> {
+    this.#ledger ??= new Ledger(this.#call);
+    const ledger = this.#ledger;
+    return this.#busy(this.#surely(ledger.loaded).then(() => use(ledger)));
+  }
+
+  async #busy<T>(task: Promise<T>): Promise<T> {
     this.#running++;
     try {
-      this.#stored ??= this.#paced(this.#load(prefix));
-      const stored = await this.#stored;
-      const known = stored.get(key);
-      if (known !== undefined) return { key, value: known };
-      this.#reserve(stored, key, '');
-      let runs = 0;
-      const committing = shift.clerk.atomically(async (inner) => {
-        if (runs++ > 0) await checkFence();
-        signal.throwIfAborted();
-        const tx = new HandlerTx(inner, (read) => this.#paced(read()));
-        const value = await make({ tx: tx.shown, key: `${order}:${name}`, signal });
-        tx.isOpen = false;
-        this.#reserve(stored, key, value);
-        inner.require(fenceOf(taken));
-        inner.put(key, value);
-        return value;
-      }, patiently(signal));
-      const value = await this.#paced(committing);
-      this.hasProgress = true;
-      return { key, value };
-    } catch (error) {
-      throw signal.aborted ? signal.reason : error;
+      return await task;
     } finally {
       if (--this.#running === 0) this.#onIdle?.();
       this.#lookAfter(0);
     }
   }
 
-  /** A lost job may have lost its checkpoints too, and must not repeat their effects. */
-  async #load(prefix: string): Promise<Map<string, string>> {
-    const { shift, stop, checkFence } = this.#call;
-    const stored = new Map<string, string>();
-    for await (const entry of shift.clerk.scan({ prefix }, patiently(stop.signal))) {
-      checkpointOf(shift.keys, entry);
-      this.#reserve(stored, entry.key, entry.value);
-    }
-    await checkFence();
-    return stored;
+  /** A failure of the store ends the run. A `catch` would take it for a failure of the work. */
+  #surely<T>(task: Promise<T>): Promise<T> {
+    return task.catch((error: unknown) => this.#end(error));
   }
 
-  /** @throws KvError TOO_LARGE if the job has no room for this value. */
-  #reserve(stored: Map<string, string>, key: string, value: string): void {
-    const { checkpointsMax, checkpointBytesMax } = QUEUE_LIMITS;
-    this.#bytes += Buffer.byteLength(value) - Buffer.byteLength(stored.get(key) ?? '');
-    if (stored.set(key, value).size <= checkpointsMax && this.#bytes <= checkpointBytesMax) return;
-    const [count, bytes] = [checkpointsMax, checkpointBytesMax].map(grouped);
-    const most = `${count} checkpoints and sleeps, of ${bytes} bytes together`;
-    throw new KvError(
-      'TOO_LARGE',
-      `${this.#call.shift.keys.what}: a job has at most ${most}: split the job`,
-    );
+  #end(error: unknown): never {
+    const { stop, interrupt } = this.#call;
+    stop.signal.throwIfAborted();
+    if (!this.#isClosed) interrupt(error);
+    throw error;
+  }
+
+  async #goOn(ledger: Ledger): Promise<void> {
+    if (!this.#hasReturned) await ledger.keepErrors();
+  }
+
+  /** Runs a new checkpoint, and returns its stored row. */
+  async #commit(
+    ledger: Ledger,
+    { name, what }: { name: string; what: string },
+    work: (run: CheckpointRun) => unknown,
+  ): Promise<string> {
+    const { shift, taken, stop, checkFence } = this.#call;
+    const { signal } = stop;
+    let [runs, isInWork] = [0, false];
+    const attempt = async (inner: Transaction): Promise<string> => {
+      if (runs++ > 0) await checkFence();
+      signal.throwIfAborted();
+      const tx = new HandlerTx(
+        inner,
+        (read) => this.#paced(read()),
+        (own) => this.#checkUse(own),
+      );
+      const run = { tx: tx.shown, key: `${orderOf(taken.entry.key)}:${name}`, signal };
+      isInWork = true;
+      const returned = await inside.run({ owner: this, tx, what }, work, run);
+      isInWork = false;
+      const json = jsonOf(
+        `${shift.keys.what}: the value of ${what}`,
+        returned,
+        QUEUE_LIMITS.valueBytesMax,
+      );
+      tx.isOpen = false;
+      const { key, value } = ledger.reserve(
+        name,
+        withField(encode({ atMs: Date.now() }), 'value', json),
+      );
+      inner.require(fenceOf(taken));
+      inner.put(key, value);
+      return value;
+    };
+    try {
+      ledger.reserve(name, '');
+      await this.#goOn(ledger);
+      const value = await shift.clerk.atomically(attempt, patiently(signal));
+      this.hasProgress = true;
+      return value;
+    } catch (error) {
+      if (!isInWork || signal.aborted) this.#end(error);
+      await ledger.deliver(name);
+      ledger.noteError(name, error);
+      throw error;
+    }
   }
 
   #lookAfter(delayMs: number): void {
@@ -208,9 +252,9 @@ export class Checkpoints {
     if (first.dueMs <= nowMs) {
       this.#sleeps.shift()?.wake();
       this.#lookAfter(0);
-    } else if (this.#running > 0 || nowMs < first.staysUntilMs)
+    } else if (this.#running > 0 || this.#hasReturned || nowMs < first.staysUntilMs)
       this.#lookAfter(first.dueMs - nowMs);
-    else this.#call.suspend(new Postponement(first.dueMs, first.name));
+    else this.#call.interrupt(new Postponement(first.dueMs, first.name));
   }
 
   async #paced<T>(answer: Promise<T>): Promise<T> {

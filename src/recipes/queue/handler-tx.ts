@@ -15,9 +15,12 @@ export class HandlerTx {
   isOpen = true;
   readonly #inner: Transaction;
   readonly #around: AroundRead;
+  readonly #check: (tx: HandlerTx) => void;
   #shown: Transaction | null = null;
 
-  constructor(inner: Transaction, around: AroundRead) {
+  /** `check` may refuse each use. */
+  constructor(inner: Transaction, around: AroundRead, check: (tx: HandlerTx) => void) {
+    this.#check = check;
     this.#inner = inner;
     this.#around = around;
   }
@@ -45,6 +48,7 @@ export class HandlerTx {
     const member: unknown = Reflect.get(this.#inner, name);
     if (typeof member !== 'function') return member;
     return (...given: unknown[]): unknown => {
+      this.#check(this);
       const isRead = name === 'get' || name === 'range';
       this.isUsed = true;
       this.mayConflict ||= isRead || name === 'require';

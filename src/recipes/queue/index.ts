@@ -8,7 +8,7 @@
  *     intake.ts rate.ts         takes jobs, unless the queue is empty, paused or at its rate
  *     pacer.ts solitude.ts      protect jobs from handlers that block, or kill their worker
  *   run.ts handler-tx.ts        one taken job: the handler and the fenced commit
- *     checkpoints.ts            `checkpoint` and `sleep`
+ *     checkpoints.ts ledger.ts  `checkpoint` and `sleep`
  *     setbacks.ts               runs that end otherwise, and whether they cost an attempt
  *   sharing.ts completions.ts   jobs of one turn share a command
  *   upkeep.ts                   delayed jobs, and the jobs of dead workers

@@ -7,6 +7,7 @@ export const QUEUE_LIMITS = {
   progressBytesMax: 4 * 1024,
   /** A stored error message is cut to this length. */
   errorCharactersMax: 1_000,
+  errorFieldsMax: 20,
   stackCharactersMax: 4_000,
   /** Checkpoints and sleeps of one job, and their bytes together. Each run reads them all. */
   checkpointsMax: 1_000,

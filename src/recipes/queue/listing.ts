@@ -70,6 +70,7 @@ export interface JobDetails<Data = unknown> extends ListedJob<Data> {
   readonly checkpoints: readonly {
     readonly name: string;
     readonly at: Date;
+    /** `{ caught }` after an error that the handler has caught. */
     readonly value: unknown;
     /** Null unless it is a sleep. */
     readonly dueAt: Date | null;
@@ -153,7 +154,7 @@ export async function inspectJob(
   for await (const each of everyKey(store, prefix, options)) stored.push(each);
   stored.sort((a, b) => a.createRevision - b.createRevision);
   const checkpoints = stored.map((each) => {
-    const { atMs, value, dueMs } = checkpointOf(keys, each);
+    const { atMs, caught, value = caught && { caught }, dueMs } = checkpointOf(keys, each);
     const dueAt = dueMs === undefined ? null : new Date(dueMs);
     return { name: each.key.slice(prefix.length), at: new Date(atMs), value, dueAt };
   });

@@ -4,7 +4,7 @@ import { hasCode, warn } from '../failures.ts';
 import { lostError, patiently } from '../holding.ts';
 import { Checkpoints } from './checkpoints.ts';
 import type { Completion, Completions } from './completions.ts';
-import { HandlerTx } from './handler-tx.ts';
+import type { HandlerTx } from './handler-tx.ts';
 import { QUEUE_LIMITS } from './limits.ts';
 import type { Pacer } from './pacer.ts';
 import { cancelledError } from './results.ts';
@@ -170,9 +170,9 @@ export class Run {
       taken,
       stop,
       checkFence: () => this.#checkFence(),
-      suspend: (until) => this.#interrupt?.(until),
+      interrupt: (reason) => this.#interrupt?.(reason),
     });
-    const tx = new HandlerTx(inner, (read, isOwn) => checkpoints.aroundRead(read, isOwn));
+    const tx = checkpoints.handlerTx(inner);
     let timer: NodeJS.Timeout | undefined;
     try {
       const returned = await new Promise((resolve, reject) => {

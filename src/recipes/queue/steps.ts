@@ -57,7 +57,11 @@ export function enter(keys: Keys, group: string | null, jobs: Several): Step {
   const [busy, line] = [keys.busy(group), keys.line(group)];
   return {
     txn: {
-      compares: [{ key: busy, version: 0 }],
+      // The line also shows a busy group, if somebody has deleted its mark.
+      compares: [
+        { key: busy, version: 0 },
+        { key: { prefix: line }, version: 0 },
+      ],
       success: [{ put: busy, value: encode({}) }, ...firstReady(keys, line, jobs)],
       failure: jobs.map((job) => put(line, job)),
     },

@@ -66,6 +66,10 @@ export interface StoredCheckpoint {
   readonly value?: unknown;
   /** The end of a sleep. */
   readonly dueMs?: number;
+  /** The handler has seen that end. */
+  readonly isOver?: boolean;
+  /** The fields of an error after which the handler went on. */
+  readonly caught?: Record<string, unknown>;
 }
 
 /** The fields of a pending job's status that lead to its key. Release 0.2.0 writes none. */

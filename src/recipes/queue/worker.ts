@@ -256,7 +256,7 @@ class Crew {
     const late = new AbortController();
     const shift = { ...this.#shift, signal: late.signal };
     const waits = this.metOutage && options.signal?.aborted !== true;
-    const timer = waits ? undefined : setTimeout(() => late.abort(), this.#lease.ttlMs);
+    const timer = waits ? undefined : setTimeout(() => late.abort(), this.#lease.ttlMs / 2);
     const forget = onAbort(waits ? options.signal : null, () => late.abort());
     const rest = {
       move: { prefix: keys.takenBy(worker) },
@@ -272,6 +272,8 @@ class Crew {
     } catch (error) {
       if (!(error instanceof KvError || late.signal.aborted)) throw error;
     } finally {
+      // The same limit holds for the revoke, so that an outage delays a stop only once.
+      await release(this.#lease, patiently(late.signal));
       clearTimeout(timer);
       forget();
       late.abort();
