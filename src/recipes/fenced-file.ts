@@ -1,7 +1,8 @@
 import { randomUUID } from 'node:crypto';
-import { mkdir, open, readdir, readFile, rename, rm, stat } from 'node:fs/promises';
+import { mkdir, open, readdir, readFile, rename, rm, stat, statfs } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { KvError } from '../api/index.ts';
+import { warnOnce } from '../io/index.ts';
 import { isBytes } from '../lib/index.ts';
 import { check, integer, type Rule } from './arguments.ts';
 import { RECIPE_LIMITS } from './limits.ts';
@@ -52,6 +53,7 @@ export async function fencedFile(path: string, fencingToken: number): Promise<Fe
   };
   // Each holder creates its directory before it lists them, so one of two always sees the other.
   await mkdir(own, { recursive: true });
+  await warnIfRemote(fence);
   const names = await readdir(fence);
   refuseIfReplaced(names);
   const removal = { recursive: true, force: true, maxRetries: RECIPE_LIMITS.removalsMax };
@@ -112,4 +114,13 @@ async function syncDirectory(path: string): Promise<void> {
 function nullIfMissing(error: NodeJS.ErrnoException): null {
   if (error.code === 'ENOENT') return null;
   throw error;
+}
+
+/** Linux's numbers for NFS and three versions of SMB. */
+const REMOTE_TYPES = [0x6969, 0x517b, 0xff534d42, 0xfe534d42];
+
+async function warnIfRemote(fence: string): Promise<void> {
+  if (!REMOTE_TYPES.includes((await statfs(fence)).type >>> 0)) return;
+  const risk = 'a former holder on another machine can still write; use a local disk';
+  warnOnce('QUORATE_REMOTE_FENCE', `${JSON.stringify(fence)} is on a network share, so ${risk}`);
 }
