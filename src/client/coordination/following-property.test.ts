@@ -100,6 +100,8 @@ async function contend(clerk: Clerk, done: Guarded[], lost: { count: number }): 
       await using lock = await clerk.lock('l', { ttlMs: 2_000 });
       const { entries } = await clerk.range('counter');
       const before = Number(entries[0]?.value ?? 0);
+      // Further calls give the faults time to end the lease.
+      for (const key of ['a', 'b', 'c']) await clerk.get(key);
       const { succeeded, revision } = await clerk.txn({
         compares: [lock.condition],
         success: [{ put: 'counter', value: String(before + 1) }],
