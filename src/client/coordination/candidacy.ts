@@ -6,10 +6,11 @@ import type { Core } from '../core.ts';
 import { eitherOf } from '../either-signal.ts';
 import { CLERK_LIMITS } from '../limits.ts';
 import type { CallOptions } from '../options.ts';
-import type { Condition } from '../request.ts';
+import type { Condition, TxnRequest } from '../request.ts';
 import type { Entry } from '../result.ts';
 import type { Bytes } from '../text.ts';
 import type { Lease } from './lease.ts';
+import { besideOthers, forgetPlace, notePlace } from './places.ts';
 
 /*
  * The queue behind locks and elections. It uses etcd's keys, so etcd's clients and ours share one
@@ -70,7 +71,7 @@ export class Candidacy {
   readonly fencingToken: number;
   readonly lease: Lease;
   readonly #clerk: Clerk;
-  readonly #ownsLease: boolean;
+  readonly #entrance: Entrance;
   #leaving: Promise<void> | null = null;
 
   /** Use `clerk.lock` and `clerk.elect`. */
@@ -80,7 +81,7 @@ export class Candidacy {
     this.key = entrance.key;
     this.fencingToken = createRevision;
     this.lease = entrance.lease;
-    this.#ownsLease = entrance.ownsLease;
+    this.#entrance = entrance;
   }
 
   /**
@@ -156,7 +157,7 @@ export class Candidacy {
     const compares = [{ key: queue, createRevision: 0 }];
     const success = [{ put: key, value, lease: lease.id }];
     try {
-      const { succeeded, revision } = await clerk.txn({ compares, success }, calls);
+      const { succeeded, revision } = await putKey(entrance, { compares, success }, calls);
       if (succeeded) return new this(entrance, revision);
     } catch (error) {
       await withdraw(entrance, error instanceof KvError && error.outcome === 'notApplied');
@@ -238,7 +239,8 @@ export class Candidacy {
   }
 
   async #leave(): Promise<void> {
-    if (this.#ownsLease) return await this.lease.revoke();
+    forgetPlace(this.#entrance);
+    if (this.#entrance.ownsLease) return await this.lease.revoke();
     await this.#clerk.txn({ compares: [this.condition], success: [{ delete: this.key }] });
   }
 
@@ -270,18 +272,30 @@ function refuseBlocker(name: string, entries: readonly Entry<'bytes'>[]): void {
 
 /** Puts the key; null when the lease has a place already. */
 async function enter(
-  { clerk, name, key, lease }: Entrance,
+  entrance: Entrance,
   { value, mayBeEmpty }: { readonly value: Bytes; readonly mayBeEmpty: boolean },
   patience: Patience,
 ): Promise<{ createRevision: number; isFirst: boolean } | null> {
+  const { name, key, lease } = entrance;
   const compares = [{ key, createRevision: 0 }];
   const put = { put: key, value, lease: lease.id };
   // This saves a free lock its read. On etcd, the condition reads the whole queue.
   const wasEmpty = { txn: { compares: [{ key: { prefix: `${name}/` }, createRevision: 0 }] } };
   const success = mayBeEmpty ? [wasEmpty, put] : [put];
-  const { succeeded, revision, results } = await clerk.txn({ compares, success }, patience);
+  const { succeeded, revision, results } = await putKey(entrance, { compares, success }, patience);
   const isFirst = results[0]?.type === 'txn' && results[0].succeeded;
   return succeeded ? { createRevision: revision, isFirst } : null;
+}
+
+function putKey(entrance: Entrance, request: TxnRequest, calls: CallOptions) {
+  const answer = entrance.clerk.txn(request, calls);
+  if (!entrance.ownsLease) {
+    notePlace(
+      entrance,
+      answer.then(({ succeeded, revision }) => (succeeded ? revision : null)),
+    );
+  }
+  return answer;
 }
 
 function takenError({ name, lease }: Entrance): KvError {
@@ -303,9 +317,12 @@ function lossOrError(error: unknown): unknown {
 /** Removes the key if it may have been put. If that fails too, the key expires with its lease. */
 async function withdraw(entrance: Entrance, wasNotPut: boolean): Promise<void> {
   const { clerk, key, lease, ownsLease } = entrance;
+  const remove = (theirs: number): Promise<unknown> =>
+    clerk.txn({ compares: [{ key, createRevision: theirs }], failure: [{ delete: key }] });
+  forgetPlace(entrance);
   try {
     if (ownsLease) await lease.revoke();
-    else if (!wasNotPut) await clerk.delete(key);
+    else if (!wasNotPut) await besideOthers(entrance, remove);
   } catch (error) {
     if (!(error instanceof KvError)) throw error;
   }

@@ -218,6 +218,31 @@ describe('a lock', () => {
     expect(await world.run(clerk.getEntry(other.key))).toBeNull();
   });
 
+  test.each([
+    ['after the holder, before it is sent', true, true],
+    ['after the holder, in flight', true, false],
+    ['before the holder', false, true],
+  ])('survives a call with its lease that is aborted %s', async (_, isLater, isEarly) => {
+    const world = new MachineWorld();
+    const clerk = await world.clerk();
+    const lease = await world.run(clerk.lease({ ttlMs: TTL_MS }));
+    const first = isLater ? await world.run(clerk.lock('l', { lease })) : null;
+    const stop = new AbortController();
+    if (isEarly) stop.abort();
+    world.cluster.fate = () => {
+      stop.abort();
+      return 'serve';
+    };
+    const aborted = later(clerk.lock('l', { lease, signal: stop.signal }));
+    const lock = first ?? (await world.run(clerk.lock('l', { lease })));
+    expect((await world.refusal(aborted)).code).toBe(
+      isEarly ? 'CANCELLED_NOT_APPLIED' : 'CANCELLED_UNKNOWN',
+    );
+    expect(await world.run(clerk.getEntry(lock.key))).toMatchObject({
+      createRevision: lock.fencingToken,
+    });
+  });
+
   test('that was lost does not take the place of who came after when it is released', async () => {
     const world = new MachineWorld();
     const [first, second] = (await clerksOf(world, 2)) as [Clerk, Clerk];
