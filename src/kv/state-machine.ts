@@ -57,6 +57,7 @@ import {
 } from './position.ts';
 import { keepReceipt } from './receipt.ts';
 import { decodedCall, decodedCommand, errorOf, NOT_A_COMMAND, refuse } from './refusals.ts';
+import { hashText } from './row-hash.ts';
 import { answerRow } from './sessions/kept-answers.ts';
 import { Sessions } from './sessions/sessions.ts';
 import { StagedCommands } from './staged.ts';
@@ -97,6 +98,8 @@ export class KvStateMachine {
   readonly #time: StateTime;
   #cluster: ClusterState;
   #isApplying = false;
+  /** The hash in the position row. A status needs it also after the store has closed. */
+  #savedHash: Uint8Array;
 
   /**
    * `firstLevel` is the feature level of a new state; default: the newest. A member starts at 1,
@@ -114,6 +117,7 @@ export class KvStateMachine {
     this.#cluster =
       index > 0 ? cluster : { ...cluster, level: Math.max(cluster.level, firstLevel) };
     tables.restoreHash(hash);
+    this.#savedHash = tables.saveHash();
     const counters = readCounters(tables.get('counters', COUNTERS_KEY));
     const { revision, compactRevision, logTimeMs, termStart } = counters;
     this.#pauses = pauses;
@@ -250,7 +254,7 @@ export class KvStateMachine {
 
   /** Hash of the whole replicated state after the last batch, 32 hexadecimal digits. */
   stateHash(): string {
-    return this.#isApplying ? this.position.stateHash : this.#tables.hash;
+    return this.#isApplying ? hashText(this.#savedHash) : this.#tables.hash;
   }
 
   /** The same from a full scan. */
@@ -463,7 +467,8 @@ export class KvStateMachine {
 
   #savePosition({ index, term, conf }: CommandBatch): void {
     this.#row.clear();
-    writePositionRow(this.#row, { index, term, hash: this.#tables.saveHash(), level: this.level });
+    this.#savedHash = this.#tables.saveHash();
+    writePositionRow(this.#row, { index, term, hash: this.#savedHash, level: this.level });
     this.#store.put(POSITION_TABLE, POSITION_KEYS.applied, this.#row.view());
     if (conf !== null) this.#store.put(POSITION_TABLE, POSITION_KEYS.conf, conf);
   }

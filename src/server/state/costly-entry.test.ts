@@ -42,3 +42,11 @@ test('no part of an entry that was given up becomes durable', async () => {
   expect(await flushed).toBeInstanceOf(Error);
   expect(state.durable.index).toBe(0);
 });
+
+test('a state that was closed inside an entry still tells its hash', async () => {
+  const { state, work } = await flushInsideEntry();
+  const { stateHash } = state.machine.position;
+  work.return([]);
+  await state.close();
+  expect(state.machine.stateHash()).toBe(stateHash);
+});
