@@ -16,7 +16,8 @@ beforeEach(() => {
   // Workers warn of the full store.
   vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
 });
-afterEach(() => void vi.restoreAllMocks());
+// Recorded calls would keep each seed's world in memory.
+afterEach(() => void vi.clearAllMocks().restoreAllMocks());
 
 test.each(seeds)('the shop keeps its promises with seed %i', async (seed) => {
   const { shop } = await simulateShop(seed);
