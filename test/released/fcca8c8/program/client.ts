@@ -64,7 +64,9 @@ async function write(clerk: Clerk): Promise<void> {
 
   const options: SetOptions<'text'> = { as: 'text', ...EXPIRING };
   const first: SetOutcome = await clerk.putIfAbsent('set', 'a', options);
-  deepEqual([first.succeeded, first.current, first.seq], [true, null, sum.seq + 1]);
+  deepEqual([first.succeeded, first.current], [true, null]);
+  // About once a second, a write with this `ttlMs` needs a new lease, whose grant takes a seq.
+  ok([1, 2].includes(first.seq - sum.seq));
   const second = await clerk.compareAndSet('set', 'other', 'b', options);
   deepEqual(
     [second.succeeded, second.current?.value, second.revision],
