@@ -306,6 +306,17 @@ test.for([null, { mode: 'periodic', retentionMs: 1_000 }] as const)(
   },
 );
 
+test('the size less the held history is what counts, also before a flush', async () => {
+  keepHolds(null);
+  deleteMost();
+  await live(50);
+  execute(commandOf(put('new', 'x'.repeat(100_000))));
+  await pass(50);
+  const { storedBytes, heldBytes } = housekeeping.usage;
+  expect(state.unflushedBytes).toBeGreaterThan(100_000);
+  expect(storedBytes - heldBytes).toBeLessThan(150_000);
+});
+
 test('a deletion holds its past for an hour, and no write waits at its end', async () => {
   keepHolds(null);
   const before = deleteMost();

@@ -73,11 +73,9 @@ export class Usage {
       : Math.max(this.#ownBytes(), storedBytes / ALLOWANCE);
   }
 
-  /** Flushed bytes that are known not to count. */
+  /** The part of `storedBytes` that is known not to count. */
   get heldBytes(): number {
-    return this.#scale === null
-      ? 0
-      : Math.max(0, Math.round(this.#flushedBytes - this.#ownBytes()));
+    return this.#scale === null ? 0 : Math.round(this.storedBytes - this.#ownBytes());
   }
 
   /** True if held history is about to stop writes. */
