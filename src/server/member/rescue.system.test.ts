@@ -149,7 +149,10 @@ test('members that have all lost their files found no empty cluster', async () =
   const names = ['m1', 'm2', 'm3'];
   await members.agreed();
   for (const name of names) remove(members.directory(name));
-  const [file = ''] = await Promise.all(names.map((name) => savedBy(members, name)));
+  const files = await Promise.all(names.map((name) => savedBy(members, name)));
+  // As the members advise. Two may have applied another entry after the first had ended.
+  const lastNumber = (path: string): number => Number(path.split('-').at(-1));
+  const [file = ''] = files.toSorted((a, b) => lastNumber(b) - lastNumber(a));
   members.lines.length = 0;
   const starts = Promise.allSettled(names.map((name) => members.start(name)));
   for (const name of names) await members.says(name, /founds no new cluster.*waiting: /s);
