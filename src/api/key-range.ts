@@ -77,7 +77,7 @@ function prefixEnd(prefix: Uint8Array): Uint8Array | null {
     const last = prefix[length - 1] as number;
     if (last === 0xff) continue;
     // Avoid `slice`, because on a Buffer it shares memory.
-    const end = new Uint8Array(prefix.subarray(0, length));
+    const end = new Uint8Array(length === prefix.length ? prefix : prefix.subarray(0, length));
     end[length - 1] = last + 1;
     return end;
   }

@@ -1,6 +1,6 @@
 import { onAbort } from '../io/index.ts';
 
-/** A signal that follows others until it is released. */
+/** A signal that follows others, at least until it is released. */
 export interface EitherSignal {
   readonly signal: AbortSignal;
   release(): void;
@@ -9,6 +9,8 @@ export interface EitherSignal {
 /** Aborts when the first of the signals does, with the same reason. */
 export function eitherOf(...signals: readonly (AbortSignal | undefined)[]): EitherSignal {
   const given = signals.filter((signal) => signal !== undefined);
+  const [first] = given;
+  if (first !== undefined && given.length === 1) return { signal: first, release() {} };
   const either = new AbortController();
   const abort = (): void => either.abort(given.find(({ aborted }) => aborted)?.reason);
   const forgets = given.map((signal) => onAbort(signal, abort));

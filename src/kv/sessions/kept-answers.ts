@@ -13,7 +13,7 @@ import {
   stepsOf,
   type Txn,
 } from '../../api/index.ts';
-import { ByteReader, ByteWriter } from '../../lib/index.ts';
+import { ByteReader, ByteWriter, briefConcat } from '../../lib/index.ts';
 import { isAllowed, isKeyAllowed, type Rights } from '../access/permissions.ts';
 
 /*
@@ -31,6 +31,10 @@ export const OWNERS_LEVEL = 3;
 /** No protobuf message begins with this byte: a field has a number above 0. */
 const HAS_RANGES = 0;
 
+/** One writer serves all rows, because a new one is costly. It is replaced above this size. */
+const WRITER_BYTES_MAX = 64 * 1024;
+let writer = new ByteWriter();
+
 /** A row of `answers`. Its bytes are views of the row. */
 export interface KeptAnswer {
   readonly answer: Uint8Array;
@@ -40,17 +44,19 @@ export interface KeptAnswer {
 /** The row for the encoded answer to an operation that was not refused. */
 export function answerRow(operation: Operation, answer: Uint8Array, level: number): Uint8Array {
   if (operation.type !== 'txn' || level < OWNERS_LEVEL) return answer;
-  const ranges = rangesReadBy(operation);
+  const ranges: KeyRange[] = [];
+  addRangesReadBy(operation, ranges);
   if (ranges.length === 0) return answer;
-  const writer = new ByteWriter();
+  writer.clear();
   writer.u8(HAS_RANGES);
   writer.varint(ranges.length);
   for (const range of ranges) {
     writer.bytes(range.from);
     writer.bytes(rangeEndOf(range));
   }
-  writer.raw(answer);
-  return writer.view();
+  const row = briefConcat(writer.view(), answer);
+  if (writer.length > WRITER_BYTES_MAX) writer = new ByteWriter();
+  return row;
 }
 
 export function readAnswerRow(row: Uint8Array): KeptAnswer {
@@ -72,15 +78,17 @@ export function mayRead(rights: Rights | null, { answer, ranges }: KeptAnswer): 
 }
 
 /** Covers both branches, as the check before the transaction does. */
-function rangesReadBy(txn: Txn): KeyRange[] {
-  const ofSteps = stepsOf(txn).flatMap((step) => {
-    if (step.type === 'txn') return rangesReadBy(step);
-    const read = stepRowOf(step)
-      .keys(step)
-      .filter(({ isRead }) => isRead);
-    return read.map((use) => (use.effect === 'sets' ? singleKey(use.key) : use.range));
-  });
-  return [...txn.compares.map(({ range }) => range), ...ofSteps];
+function addRangesReadBy(txn: Txn, ranges: KeyRange[]): void {
+  for (const { range } of txn.compares) ranges.push(range);
+  for (const step of stepsOf(txn)) {
+    if (step.type === 'txn') {
+      addRangesReadBy(step, ranges);
+      continue;
+    }
+    for (const use of stepRowOf(step).keys(step)) {
+      if (use.isRead) ranges.push(use.effect === 'sets' ? singleKey(use.key) : use.range);
+    }
+  }
 }
 
 function valuesIn(answer: Answer): readonly KeyValue[] {
