@@ -1,4 +1,4 @@
-import { compareBytes, concatBytes, utf8Bytes, utf8String } from '../lib/index.ts';
+import { briefConcat, compareBytes, utf8Bytes, utf8String } from '../lib/index.ts';
 import type { KeyValue, RevisionBounds } from './command.ts';
 import { KvError } from './errors.ts';
 import { type KeyRange, overlaps, prefixRange, withPrefix } from './key-range.ts';
@@ -90,7 +90,7 @@ export function movedKey(
   key: Uint8Array,
   { keyBytesMax }: KeyLimit = API_LIMITS,
 ): Uint8Array {
-  const moved = concatBytes([to, key.subarray(stripBytes)]);
+  const moved = briefConcat(to, key.subarray(stripBytes));
   if (moved.length > 0 && moved.length <= keyBytesMax) return moved;
   const said = `a moved key would have ${moved.length} bytes; a key has 1 to ${keyBytesMax}`;
   throw new KvError('INVALID_ARGUMENT', said);

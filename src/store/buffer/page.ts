@@ -62,8 +62,8 @@ export class Page {
     let high = this.#size;
     let lowCommon = 0;
     let highCommon = 0;
-    while (low < high) {
-      const middle = (low + high) >>> 1;
+    // The last entry comes first. Ascending keys would otherwise never get an upper bound.
+    for (let middle = high - 1; low < high; middle = (low + high) >>> 1) {
       const start = bounds[2 * middle] as number;
       const length = (bounds[2 * middle + 1] as number) - start;
       const shorter = Math.min(length, key.length);
