@@ -82,7 +82,7 @@ export default defineConfig({
     // Limits for hanging tests. They are far above the usual times, because machines differ much.
     testTimeout: 120_000,
     hookTimeout: 60_000,
-    expect: { poll: { timeout: 10_000 } },
+    expect: { poll: { timeout: 45_000 } },
     // Two cores: one file at a time per core; real processes of one file must not starve another.
     maxWorkers: 2,
     // Files share a process and its modules: starting anew would take half of their time.

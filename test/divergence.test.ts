@@ -91,7 +91,7 @@ describe('a member with another state than a majority', () => {
     expect(error?.message).toMatch(/state at entry \d+ differs from that of 2 others/);
     for (const name of ['m1', 'm2']) {
       const hasAlarm = (): boolean => said(name, 'alarm: another member has a different state');
-      await expect.poll(hasAlarm, { message: name, timeout: 5_000 }).toBe(true);
+      await expect.poll(hasAlarm, { message: name }).toBe(true);
       expect(await alarmsOf(name)).toEqual(['CORRUPT']);
     }
     await members.stop('m3');

@@ -169,7 +169,7 @@ test('the remaining time of a lease falls, even while nothing else happens', asy
   const { ID } = await ok(caller().call(call.GRANT, { TTL: 100 }));
   const left = async () => (await ok(caller().call(call.TIME_TO_LIVE, { ID }))).TTL;
   const first = await left();
-  await expect.poll(left, { timeout: 5_000 }).toBeLessThan(first);
+  await expect.poll(left).toBeLessThan(first);
 });
 
 test('a short or negative time to live is raised to two seconds', async () => {

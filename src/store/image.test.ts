@@ -1,5 +1,5 @@
 import { open, readdir, readlink, stat } from 'node:fs/promises';
-import { describe, expect, test, vi } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import { memoryDisk, silentLog } from '../io/index.ts';
 import { SEED } from '../io/testing/variables.ts';
 import { concatBytes, Prng } from '../lib/index.ts';
@@ -179,7 +179,7 @@ describe('an image', () => {
       await image.read(0, new Uint8Array(4096));
       expect(await openFilesAt(image.path)).toBeGreaterThan(0);
       await engine.close();
-      await vi.waitFor(async () => expect(await openFilesAt(image.path)).toBe(0));
+      await expect.poll(() => openFilesAt(image.path)).toBe(0);
     }),
   );
 });

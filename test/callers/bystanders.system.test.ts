@@ -28,7 +28,8 @@ function stallRevocations() {
 }
 
 test('every member renews leases during a costly command, but not one that it ends', async () => {
-  const members = await Members.inMemory(3);
+  // The doomed renewal must not time out, because that would end its stream.
+  const members = await Members.inMemory(3, { ...PATIENT, electionTimeoutMs: 2_000 });
   onTestFinished(() => members.close());
   const urls = members.urls('m1', 'm2', 'm3');
   await using bulk = await Clerk.connect({ ...PATIENT, endpoints: urls });
@@ -38,7 +39,7 @@ test('every member renews leases during a costly command, but not one that it en
   const revoked = bulk.leases.revoke(doomed.id);
   await stall.begun();
   const refused = bulk.leases.keepAlive(doomed.id).catch((error: unknown) => error);
-  for (const url of urls) {
+  const renewAt = async (url: string): Promise<void> => {
     await using clerk = await Clerk.connect({ ...PATIENT, endpoints: url, discover: false });
     expect(await clerk.leases.keepAlive(kept.id)).toBe(LONG.ttlMs);
     const body = [doomed, kept].map(({ id }) => `{"ID":"${BigInt.asIntN(64, id)}"}`).join('');
@@ -47,7 +48,8 @@ test('every member renews leases during a costly command, but not one that it en
     ).body?.getReader();
     expect(new TextDecoder().decode((await reader?.read())?.value)).toContain('"TTL":"600"');
     await reader?.cancel();
-  }
+  };
+  await Promise.all(urls.map(renewAt));
   stall.finish();
   await revoked;
   expect(await refused).toMatchObject({ code: 'LEASE_NOT_FOUND' });

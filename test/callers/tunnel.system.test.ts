@@ -21,7 +21,7 @@ test('a follower serves a clerk that reaches no other member', async () => {
     electionTimeoutMs: 2_000,
   });
   onTestFinished(() => members.close());
-  await Promise.all([...members.servers.values()].map(({ ready }) => ready));
+  await members.haveVoters('m1', 'm2', 'm3');
   const name = members.server('m1').status().role === 'leader' ? 'm2' : 'm1';
   const endpoints = members.clientUrl(name);
   await using clerk = await Clerk.connect({ endpoints, requestTimeoutMs: 60_000 });

@@ -254,13 +254,11 @@ test('make-mirror', async () => {
         const { stdout } = await destination.ctl().run(['get', '--print-value-only', key]);
         expect(stdout.trim()).toBe(value);
       };
-      await expect
-        .poll(() => copied('mirrored/before', title), { timeout: 10_000 })
-        .toBeUndefined();
+      await expect.poll(() => copied('mirrored/before', title)).toBeUndefined();
       await ctl.run(['put', 'mirrored/after', title]);
-      await expect.poll(() => copied('mirrored/after', title), { timeout: 10_000 }).toBeUndefined();
+      await expect.poll(() => copied('mirrored/after', title)).toBeUndefined();
       await ctl.run(['del', '--prefix', 'mirrored/']);
-      await expect.poll(() => copied('mirrored/after', ''), { timeout: 10_000 }).toBeUndefined();
+      await expect.poll(() => copied('mirrored/after', '')).toBeUndefined();
       const { code } = await mirror.interrupt();
       ctl.said.push(`mirrored (${code})`);
     });

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { afterAll, beforeAll, expect, inject, test } from 'vitest';
+import { afterAll, beforeAll, expect, inject, test, vi } from 'vitest';
 import { ProcessCluster } from '../../src/cli/cluster/index.ts';
 import { FULL } from '../../src/io/testing/variables.ts';
 import { Members } from '../../src/server/testing/members.ts';
@@ -125,8 +125,7 @@ async function processes(members: number): Promise<Restartable> {
       await cluster.member(name).ready();
     },
     async killLeader() {
-      const leader = await cluster.leader();
-      if (leader === null) throw new Error('nobody leads');
+      const leader = await vi.waitUntil(() => cluster.leader(), 60_000);
       await cluster.kill(leader);
       await cluster.restart(leader);
     },

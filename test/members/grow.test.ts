@@ -47,7 +47,9 @@ test('a new member joins, gets the state and then its vote; another one leaves',
 
 // gRPC retries a refused call only once, and at another member only after a GOAWAY.
 test('a removed member sends its clients away before it waits for its disk', async () => {
-  members = await Members.start(3, { strictReconfigCheck: false });
+  // If m2 leads, it has one election timeout to hand over.
+  members = await Members.start(3, { strictReconfigCheck: false, electionTimeoutMs: 2_000 });
+  await members.haveVoters('m1', 'm2', 'm3');
   const { memberId, clientUrls } = members.server('m2');
   const session = connect(String(clientUrls[0]));
   await once(session, 'remoteSettings');

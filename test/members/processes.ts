@@ -31,9 +31,9 @@ export class Processes {
     );
     await Promise.all(places.map((place) => this.start(place)));
     const hasLife = async ({ process: member }: Place): Promise<true | null> =>
-      (await member.status()).life ? true : null;
+      (await member.status(60_000)).life ? true : null;
     // Before that, members cannot be changed.
-    for (const place of places) await eventually('a life', 15_000, () => hasLife(place));
+    for (const place of places) await eventually('a life', 60_000, () => hasLife(place));
   }
 
   /** Starts a new member that asks the running ones to be added. */

@@ -94,6 +94,7 @@ async function healthyMembers(): Promise<readonly string[]> {
   const find = async (): Promise<readonly string[] | null> => {
     const [, result] = await machines.run(`${AS_ROOT}quorate doctor -w json`);
     last = result?.output ?? '';
+    if (last === '') return null;
     const { problems, members } = JSON.parse(last) as Report;
     const isWell = problems.every(({ kind }) => kind.startsWith('disk-'));
     return isWell ? members.map(({ name }) => name).toSorted() : null;
@@ -101,6 +102,11 @@ async function healthyMembers(): Promise<readonly string[]> {
   return await eventually('all is well', 30_000, find).catch((cause: unknown) => {
     throw new Error(`not healthy: ${last}`, { cause });
   });
+}
+
+async function keptAtFirst(): Promise<string | undefined> {
+  const line = 'quorate get kept --consistency s --endpoints https://10.0.0.1:2379';
+  return (await machines.run(AS_ROOT + line)).at(-1)?.output;
 }
 
 test('each section with commands has its place in a life', () => {
@@ -123,6 +129,8 @@ onLinux.each(LIVES.map((life) => [life.map(({ heading }) => heading).join(', '),
   async (_, life) => {
     for (const result of await machines.deploy()) expectSuccess(result);
     await runAll([`${AS_ROOT}quorate put kept forever`]);
+    // The survivor of a lost majority may lack an acknowledged write.
+    await expect.poll(keptAtFirst).toBe('forever\n');
     for (const { heading, block, before, members = '123' } of life) {
       await before?.();
       await runAll(blocksOf(heading).filter((_, at) => at === (block ?? at)));

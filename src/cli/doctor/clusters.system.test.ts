@@ -11,8 +11,6 @@ import { TestHost } from '../testing/host.ts';
 
 /* Tests `doctor`, `status` and the probes on clusters that were recovered, restored or grown. */
 
-const SOON = { timeout: 10_000 };
-
 let cluster: Members;
 
 beforeEach(async () => {
@@ -20,7 +18,7 @@ beforeEach(async () => {
   await cluster.startAll();
   await cluster.append('before');
   const haveLife = () => [...cluster.servers.values()].every((server) => server.status().life);
-  await expect.poll(haveLife, SOON).toBe(true);
+  await expect.poll(haveLife).toBe(true);
 });
 
 afterEach(async () => {
@@ -47,8 +45,8 @@ test('doctor and status name the split if old members return after a recovery', 
   await Promise.all(['b', 'c'].map((name) => cluster.start(name)));
   for (const names of [['a'], ['b', 'c']]) await cluster.use((clerk) => clerk.put('k', ''), names);
   const split = { kind: 'two-lives', text: expect.stringContaining('Two clusters take writes') };
-  expect(await problems(['a', 'b', 'c'])).toMatchObject([split]);
-  expect(await problems(['b', 'c', 'a'])).toMatchObject([split]);
+  await expect.poll(() => problems(['a', 'b', 'c'])).toMatchObject([split]);
+  await expect.poll(() => problems(['b', 'c', 'a'])).toMatchObject([split]);
   const [host, [a, b, c]] = [new TestHost(), ['a', 'b', 'c'].map(urlOf)];
   expect(await run(['status', '--endpoints', `${b},${a},${c}`], host)).toBe(1);
   expect(host.errors.join()).toContain(`2 different clusters (${b}, ${c}; ${a})`);
@@ -70,14 +68,14 @@ async function restoreC(initialCluster: Members['founders']): Promise<void> {
 test('doctor names the split if a restore has changed the id of the cluster', async () => {
   await restoreC(cluster.founders.filter(({ name }) => name === 'c'));
   const split = { kind: 'two-lives', text: expect.stringContaining('Two clusters take writes') };
-  await expect.poll(() => problems(['a', 'b', 'c']), SOON).toMatchObject([split]);
-  expect(await problems(['c', 'b', 'a'])).toMatchObject([split]);
+  await expect.poll(() => problems(['a', 'b', 'c'])).toMatchObject([split]);
+  await expect.poll(() => problems(['c', 'b', 'a'])).toMatchObject([split]);
 });
 
 test('doctor does not blame the network for a member that was restored alone', async () => {
   await restoreC(cluster.founders);
   const text = expect.stringMatching(/(?=.* a and b \(\w{8}\))(?=.* c \(new\)).* others\.$/);
-  await expect.poll(() => problems(['a', 'b', 'c']), SOON).toMatchObject([{ text }]);
+  await expect.poll(() => problems(['a', 'b', 'c'])).toMatchObject([{ text }]);
 });
 
 test('doctor asks for a login, and probes need none', async () => {
@@ -96,13 +94,13 @@ test('doctor advises a recovery although no password can be checked', async () =
   for (const name of ['b', 'c']) await cluster.stop(name);
   const advised = [{ kind: 'no-leader', next: expect.stringContaining("'quorate recover") }];
   const flags = ['--user', 'root:secret', '--timeout', '1s'];
-  await expect.poll(() => problems(['a'], ...flags), SOON).toMatchObject(advised);
+  await expect.poll(() => problems(['a'], ...flags)).toMatchObject(advised);
 });
 
 test('status asks the members that were not named, if it is told to', async () => {
   const names = async (...flags: string[]): Promise<string[]> =>
     (await says(['status', ...flags], ['b'])).match(/(?<=name=)\w+/g)?.toSorted() ?? [];
-  await expect.poll(() => names('--cluster'), SOON).toEqual(['a', 'b', 'c']);
+  await expect.poll(() => names('--cluster')).toEqual(['a', 'b', 'c']);
   expect(await names()).toEqual(['b']);
 });
 
@@ -110,7 +108,7 @@ test('a learner is not ready', async () => {
   const peerUrl = `http://127.0.0.1:${await findFreePorts(1)}`;
   const body = JSON.stringify({ peerURLs: [peerUrl], isLearner: true });
   const add = () => fetch(`${urlOf('a')}/v3/cluster/member/add`, { method: 'POST', body });
-  await expect.poll(async () => (await add()).status, SOON).toBe(200);
+  await expect.poll(async () => (await add()).status).toBe(200);
   await using learner = await startServer({
     name: 'd',
     dataDir: cluster.directory('d'),
@@ -120,5 +118,5 @@ test('a learner is not ready', async () => {
     initialClusterState: 'existing',
   });
   const ready = async (): Promise<string> => (await fetch(`${learner.clientUrls}/readyz`)).text();
-  await expect.poll(ready, SOON).toContain('[+]linearizable_read ok\n[-]non_learner failed');
+  await expect.poll(ready).toContain('[+]linearizable_read ok\n[-]non_learner failed');
 });

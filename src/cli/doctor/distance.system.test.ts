@@ -5,7 +5,7 @@ import { run } from '../program.ts';
 import { TestHost } from '../testing/host.ts';
 
 const NAMES = ['a', 'b', 'c'];
-const SOON = { timeout: 20_000, interval: 200 };
+const SOON = { interval: 200 };
 
 test('members 150 ms apart are ready by default, and doctor advises a timeout', async () => {
   const members = await Members.open({ names: NAMES, options: { dataDir: { memory: true } } });
@@ -32,9 +32,9 @@ test('members 150 ms apart are ready by default, and doctor advises a timeout', 
   await expect.poll(doctor, SOON).toMatch(advice);
 
   await members.stop('c');
-  // A read now gets less time than its two round trips take.
-  await members.start('c', { peerDial, requestTimeoutMs: 400 });
+  // A read now gets less time than one round trip takes, so it also fails if c leads.
+  await members.start('c', { peerDial, requestTimeoutMs: 250 });
   await expect
     .poll(doctor, SOON)
     .toMatch(/^1 Member c runs, but is not ready.* no leader confirmed/);
-}, 60_000);
+});

@@ -1,4 +1,4 @@
-import { mkdtempSync, realpathSync, rmSync } from 'node:fs';
+import { mkdtempSync, realpathSync, renameSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { onTestFinished } from 'vitest';
@@ -61,6 +61,10 @@ export async function cluster(names: readonly string[], shared: Changes = {}) {
     await Promise.all(ended.map((each) => each.status === 'fulfilled' && each.value.close()));
     rmSync(root, { recursive: true });
   });
-  const wipe = (name: string): void => rmSync(dirOf(name), { recursive: true });
+  // A running member could create a file in the middle of the removal.
+  const wipe = (name: string): void => {
+    renameSync(dirOf(name), dirOf('wiped'));
+    rmSync(dirOf('wiped'), { recursive: true });
+  };
   return { root, members, lines, dirOf, start, track, wipe };
 }

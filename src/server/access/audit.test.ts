@@ -86,9 +86,7 @@ describe.skipIf(!existsSync('/dev/full'))('while the disk is full', () => {
     for (let i = 0; i < 2_000; i++) audit.record(login(name));
     await expect.poll(() => troubles).toEqual([expect.stringMatching(/^the audit log cannot be/)]);
     rmSync(file);
-    await expect
-      .poll(() => existsSync(file) && users().length > 900, { timeout: 5_000 })
-      .toBe(true);
+    await expect.poll(() => existsSync(file) && users().length > 900).toBe(true);
     await expect.poll(() => troubles.at(-1)).toBe('the audit log is written again');
     audit.record(login('after'));
     await expect.poll(() => users().at(-1)).toBe('after');

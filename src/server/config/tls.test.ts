@@ -301,7 +301,7 @@ describe('the client port with TLS', () => {
     expect(after).not.toBe(before);
     expect(await shown()).toBe(before);
     clock.leap(TLS_LIMITS.reloadIntervalMs);
-    await expect.poll(shown, { timeout: 5_000 }).toBe(after);
+    await expect.poll(shown).toBe(after);
   });
 
   test.each<[string, () => ClientTlsOptions, RegExp]>([

@@ -306,9 +306,9 @@ describe('of the links to other members', () => {
     expect(ofB.get(RECEIVED)).toBeLessThanOrEqual(Number(sentLater));
     const [Local, Remote] = [a, b].map(({ memberId }) => memberId.toString(16));
     const link = `etcd_network_active_peers{Local="${Local}",Remote="${Remote}"}`;
-    await vi.waitFor(async () => expect((await scrape(a)).get(link)).toBe(1));
+    await expect.poll(async () => (await scrape(a)).get(link)).toBe(1);
     await b.close();
-    await vi.waitFor(async () => expect((await scrape(a)).get(link)).toBe(0));
+    await expect.poll(async () => (await scrape(a)).get(link)).toBe(0);
   });
 
   test('lost messages are counted for each member by its id', async () => {
@@ -328,6 +328,6 @@ describe('of the links to other members', () => {
       expect(failures).toHaveLength(1);
       expect(failures[0]?.[0]).not.toContain(server.memberId.toString(16));
       expect(failures[0]?.[1]).toBeGreaterThan(0);
-    });
+    }, 45_000);
   });
 });

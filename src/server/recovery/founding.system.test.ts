@@ -85,7 +85,7 @@ test('doctor advises never to a sole founder, which then waits for its cluster',
   await put('a');
   await start(['b', 'c'], { join: machines.urls('a') });
   await machines.haveVoters(...ALL);
-  expect(await doctor()).toContain('Set --founding never for the next start of a.');
+  await expect.poll(doctor).toContain('Set --founding never for the next start of a.');
   await machines.stop('b', 'c');
   await machines.loseDisk('a');
   const started = machines.start('a', { founding: 'never' });
@@ -113,8 +113,11 @@ test('a third voter decides nothing until both founders know of it', async () =>
 });
 
 test('a removal next to the two founders is complete when it is answered', async () => {
-  await start(['a', 'b'], { initialCluster: machines.listed('a', 'b') });
-  await machines.start('c', { join: machines.urls('a') });
+  // A leader that is removed has one election timeout to hand over.
+  const steady = { electionTimeoutMs: 2_000 };
+  await start(['a', 'b'], { ...steady, initialCluster: machines.listed('a', 'b') });
+  await machines.haveVoters('a', 'b');
+  await machines.start('c', { ...steady, join: machines.urls('a') });
   await machines.haveVoters(...ALL);
   const asking = { endpoints: machines.urls('a') };
   for (const name of ['c', 'b']) {
@@ -148,7 +151,7 @@ test('a member that was restored alone is refused, and its file restores it well
   await start(ALL, { ...manual(), founding: 'majority' });
   await machines.haveVoters(...ALL);
   expect(await valueAt('c')).toBe('precious');
-  expect(await doctor()).toContain('Set --founding all for the next start of');
+  await expect.poll(doctor).toContain('Set --founding all for the next start of');
 });
 
 test('a restore takes the peer URL of a sole member from its file, and no empty file', async () => {
@@ -164,14 +167,15 @@ test('a restore takes the peer URL of a sole member from its file, and no empty 
 
 test('founders that are all empty begin nothing beside a learner with the data', async () => {
   await start(ALL, manual());
+  await machines.haveVoters(...ALL);
   await machines.start('d', { join: machines.urls(...ALL), joinAsLearner: true });
   await put('a');
   await expect.poll(() => statusOf('d')?.revision).toBe(2);
   await machines.loseDisk(...ALL);
   for (const name of ALL) void machines.start(name, manual());
   for (const name of ALL) await machines.says(name, /joining: asking/);
-  const advice = await quorate('doctor', '--endpoints', machines.clientUrl('d'));
-  expect(advice).toContain("stop d, run 'quorate recover");
+  const advice = () => quorate('doctor', '--endpoints', machines.clientUrl('d'));
+  await expect.poll(advice).toContain("stop d, run 'quorate recover");
 });
 
 test('a misspelled rule is refused, because it would mean a majority', async () => {

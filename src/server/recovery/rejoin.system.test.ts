@@ -98,7 +98,7 @@ describe('a member of three comes back from what it lost (docs/internals/decisio
     await cluster.append('2');
     await cluster.agreed();
     expect(await cluster.read()).toBe('12');
-  }, 30_000);
+  });
 
   test('two of three wiped wait instead of leading without the data', async () => {
     await make(3);
@@ -119,7 +119,7 @@ describe('a member of three comes back from what it lost (docs/internals/decisio
     expect(c()).toMatchObject({ revision: 2 });
     stop.abort(new Error('enough'));
     expect((await outcomes).map(({ status }) => status)).toEqual(['rejected', 'rejected']);
-  }, 30_000);
+  });
 });
 
 test('two of three members of a new cluster form it', async () => {
@@ -129,7 +129,7 @@ test('two of three members of a new cluster form it', async () => {
   await cluster.start('c');
   await cluster.agreed();
   expect(await cluster.read()).toBe('1');
-}, 30_000);
+});
 
 test('a sole member refuses a damaged log, naming its place, and cuts it when told', async () => {
   await make(1);
@@ -147,4 +147,4 @@ test('a sole member refuses a damaged log, naming its place, and cuts it when to
   expect(await readdir(join(cluster.directory('a'), 'wal'))).toContainEqual(
     expect.stringMatching(/\.damaged$/),
   );
-}, 30_000);
+});

@@ -11,7 +11,8 @@ type Options = Partial<ServerOptions>;
 
 /** Short timeouts, so that elections take little of a test's time. */
 const FAST = { heartbeatIntervalMs: 20, electionTimeoutMs: 200 };
-const WITHIN = { timeout: 20_000 };
+/** Only a hang reaches this limit. */
+const WITHIN = { timeout: 60_000 };
 
 /** Members in this process, on real directories, sockets and clocks. */
 export class Members {
@@ -51,8 +52,8 @@ export class Members {
   }
 
   /** Starts members without disks and with the default timing. Resolves when all are ready. */
-  static async inMemory(count: number): Promise<Members> {
-    const options = { dataDir: { memory: true } } as const;
+  static async inMemory(count: number, more: Options = {}): Promise<Members> {
+    const options = { dataDir: { memory: true }, ...more } as const;
     const members = await Members.open({ names: numbered(count), options });
     await Promise.all((await members.startAll()).map(({ ready }) => ready));
     return members;
@@ -113,6 +114,9 @@ export class Members {
 
   /** Takes members down, one after the other. Also ends a start that still waits. */
   async stop(...names: string[]): Promise<void> {
+    // A start that waits could go on once another member is down.
+    const waiting = names.filter((name) => !this.servers.has(name));
+    for (const name of waiting) this.#starting.get(name)?.stop.abort();
     for (const name of names) {
       this.#starting.get(name)?.stop.abort();
       await this.#starting.get(name)?.ended;
@@ -135,7 +139,7 @@ export class Members {
   /** A clerk that knows these members. Default: all that run. The caller closes it. */
   clerk(names: readonly string[] = [...this.servers.keys()]): Promise<Clerk> {
     const urlsOf = (name: string) => this.servers.get(name)?.clientUrls ?? this.urls(name);
-    return Clerk.connect({ endpoints: names.flatMap(urlsOf) });
+    return Clerk.connect({ endpoints: names.flatMap(urlsOf), requestTimeoutMs: WITHIN.timeout });
   }
 
   /** Runs `work` with a clerk of its own. */

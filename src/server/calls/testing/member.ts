@@ -73,7 +73,7 @@ function clientsOf(url: string) {
     etcd: (): Caller => closed(new Caller(host)),
     grpc: (): TestClient => closed(new TestClient(Number(port))),
     clerk: async (more: Partial<ClerkOptions> = {}): Promise<Clerk> =>
-      closed(await Clerk.connect({ endpoints: url, ...more })),
+      closed(await Clerk.connect({ endpoints: url, requestTimeoutMs: 60_000, ...more })),
     async webSocket(path: string, headers: Record<string, string> = {}): Promise<SocketClient> {
       const client = await SocketClient.open(`${url}/v3/${path}`, headers);
       if (typeof client === 'number') throw new Error(`refused with ${client}`);
