@@ -17,7 +17,7 @@ declare -A conda=(
   [kubernetes]='kube-apiserver:kubernetes-server=1.34 helm:kubernetes-helm'
 )
 
-declare -A nodes=([install]='20.19 22 24 26' [nodes]='24 26' [computed]=24 [sim]=24 [system]=24)
+declare -A nodes=([install]='20.19 22 24 26' [nodes]='24 26' [computed]=24 [sim]=24)
 declare -A real_etcd=([etcd]=yes)
 
 mkdir "$report/bin"

@@ -1,30 +1,28 @@
-import { execFile, spawn } from 'node:child_process';
-import {
-  copyFileSync,
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  symlinkSync,
-  writeFileSync,
-} from 'node:fs';
-import { tmpdir } from 'node:os';
-import { basename, delimiter, dirname, join } from 'node:path';
-import { fileURLToPath, pathToFileURL } from 'node:url';
-import { promisify } from 'node:util';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { copyFileSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { basename, dirname, join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { beforeAll, describe, expect, test } from 'vitest';
 import { FULL } from '../../src/io/testing/variables.ts';
-import { blocksOf, readmeQueue, readmeSimulation } from '../examples/pages.ts';
+import { blocksOf, readmeSimulation } from '../examples/pages.ts';
 import { programsOf, RELEASES } from '../released/releases.ts';
+import {
+  COMMAND_MS_MAX,
+  expectToWork,
+  install,
+  NODE_VERSIONS,
+  type Place,
+  placeFor,
+  ROOT,
+  run,
+  useDirectory,
+  withoutNpm,
+} from './places.ts';
 
 /*
  * The package as users get it: installed into an empty folder, where npm resolves every range anew
  * and knows nothing of our lock file and `overrides`.
  */
 
-const ROOT = fileURLToPath(new URL('../..', import.meta.url));
-const PROGRAM = fileURLToPath(new URL('program.mjs', import.meta.url));
 const REQUIRE = fileURLToPath(new URL('require.cjs', import.meta.url));
 
 const ENTRIES = Object.keys(JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')).exports)
@@ -52,53 +50,32 @@ const TYPED_MODULE = `
   // @ts-expect-error
   await replica.execute('one');`;
 
-/** The oldest Node that package.json allows, and the current lines. */
-const NODE_VERSIONS = ['20.19', '22', '24', '26'];
-
-/** An installation from git compiles the package, perhaps on a busy machine. */
-const COMMAND_MS_MAX = 400_000;
-const SERVING_MS_MAX = 60_000;
-
-/** Where a command runs, and with which variables. */
-interface Place {
-  readonly cwd: string;
-  readonly env: Readonly<Record<string, string | undefined>>;
-}
-
-let directory: string;
-
-beforeAll(() => {
-  directory = mkdtempSync(join(tmpdir(), 'quorate-install-'));
-});
-
-afterAll(() => rmSync(directory, { recursive: true, force: true }));
+const directory = useDirectory();
+/** An installation from the oldest Node. Its packages also serve the folders below it. */
+const shared = join(directory, 'shared');
 
 describe('the packed package, installed on', () => {
   let tarball: string;
 
   beforeAll(async () => {
     // `npm run release` names the file that it has packed.
-    tarball = process.env['QUORATE_TEST_PACKAGE'] ?? '';
-    if (tarball !== '') return;
-    const pack = ['pack', '--pack-destination', directory, '--json'];
-    if (process.env['QUORATE_TEST_BUILT'] !== undefined) pack.push('--ignore-scripts');
-    const packed = await run('npm', pack, { cwd: ROOT, env: withoutNpm() });
-    tarball = join(directory, String(/"filename": "([^"]+)"/.exec(packed)?.[1]));
+    tarball = process.env['QUORATE_TEST_PACKAGE'] || (await pack());
+    const [oldest = ''] = NODE_VERSIONS;
+    await install(tarball, { ...(await placeFor(oldest, shared)), cwd: shared });
   });
 
   test.concurrent.each(NODE_VERSIONS)('Node %s, works there', async (version) => {
-    const place = await placeFor(version, 'packed');
-    await install(tarball, place);
+    // npm chooses packages by their engines, so the oldest and the newest Node differ the most.
+    const installsAnew = FULL || version === NODE_VERSIONS.at(-1);
+    const place = await placeFor(version, installsAnew ? join(directory, 'own') : shared);
+    if (installsAnew) await install(tarball, place);
     await expectToWork(place);
   });
 
   test('Node 20 and 24, simulates alike under node:test and vitest', async () => {
     const hashes: string[] = [];
     for (const version of ['20.19', '24']) {
-      const place = await placeFor(version, 'simulated');
-      // The packages of the folder above serve both.
-      if (hashes.length === 0) await install(tarball, { ...place, cwd: dirname(place.cwd) });
-      hashes.push(...(await simulatedHashes(place)));
+      hashes.push(...(await simulatedHashes(await placeFor(version, shared))));
     }
     expect(hashes).toEqual(Array(4).fill(expect.stringMatching(/^[\da-f]{8}$/)));
     expect(new Set(hashes).size).toBe(1);
@@ -115,12 +92,10 @@ describe('the packed package, installed on', () => {
   });
 
   describe('any Node,', () => {
-    let place: Place;
+    const place = { cwd: shared, env: withoutNpm() };
 
-    beforeAll(async () => {
-      place = { cwd: join(directory, 'typed'), env: withoutNpm() };
-      mkdirSync(place.cwd);
-      await install(tarball, place);
+    // The earlier tests must not see these packages.
+    beforeAll(() => {
       for (const name of ['etcd3', '@types']) {
         symlinkSync(join(ROOT, 'node_modules', name), join(place.cwd, 'node_modules', name));
       }
@@ -185,22 +160,13 @@ describe('the packed package, installed on', () => {
   });
 });
 
-describe('the repository, installed by its git URL on the oldest Node', () => {
-  beforeAll(async () => {
-    const [oldest = ''] = NODE_VERSIONS;
-    const { env } = await placeFor(oldest, 'cloned');
-    const url = `git+${pathToFileURL(ROOT).href.replace(/\/$/, '')}`;
-    await install(url, { cwd: join(directory, 'cloned'), env });
-  });
-
-  // The same code has already run on each Node, from the packed file.
-  test.each(FULL ? NODE_VERSIONS : NODE_VERSIONS.slice(0, 1))(
-    'works on Node %s',
-    async (version) => {
-      await expectToWork(await placeFor(version, 'cloned'));
-    },
-  );
-});
+/** Packs this checkout, and returns the file. */
+async function pack(): Promise<string> {
+  const words = ['pack', '--pack-destination', directory, '--json'];
+  if (process.env['QUORATE_TEST_BUILT'] !== undefined) words.push('--ignore-scripts');
+  const packed = await run('npm', words, { cwd: ROOT, env: withoutNpm() });
+  return join(directory, String(/"filename": "([^"]+)"/.exec(packed)?.[1]));
+}
 
 /** Writes the programs, given by file name, and returns the compiler's complaints. */
 async function typeErrors(
@@ -221,32 +187,6 @@ function entryPoint(_: string, folder: string): string {
   return folder === 'client' ? "'quorate'" : `'quorate/${folder}'`;
 }
 
-/** An empty folder in `directory/name`, with that version of Node first in the PATH. */
-async function placeFor(version: string, name: string): Promise<Place> {
-  const cwd = join(directory, name, version);
-  mkdirSync(cwd, { recursive: true });
-  const outside = { cwd: directory, env: withoutNpm() };
-  const find = ['--yes', '-p', `node@${version}`, 'node', '-p', 'process.execPath'];
-  const node = (await run('npx', find, outside)).trim();
-  const env = { ...outside.env, PATH: `${dirname(node)}${delimiter}${process.env['PATH']}` };
-  expect(await run('node', ['--version'], { cwd, env })).toContain(`v${version}.`);
-  return { cwd, env };
-}
-
-async function install(what: string, place: Place): Promise<void> {
-  writeFileSync(join(place.cwd, 'package.json'), '{ "private": true }');
-  await run('npm', ['install', what], place);
-  const native = nativePackages(place.cwd);
-  expect(Object.keys(native)).not.toEqual([]);
-  expect(native).toEqual(lockedVersions(Object.keys(native)));
-}
-
-async function expectToWork(place: Place): Promise<void> {
-  copyFileSync(PROGRAM, join(place.cwd, 'program.mjs'));
-  expect(await run('node', ['program.mjs'], place)).toBe('done\n');
-  expect(await runLocalCluster(place)).toContain('stopped; the data stays in');
-}
-
 /** Runs the README's simulated test under both runners, and returns their trace hashes. */
 async function simulatedHashes(place: Place): Promise<string[]> {
   const printing = `
@@ -262,70 +202,4 @@ async function simulatedHashes(place: Place): Promise<string[]> {
     await run('node', [vitest, 'run', `--testTimeout=${COMMAND_MS_MAX}`, '--silent=false'], place),
   ];
   return outputs.map((output) => /trace (\w+)/.exec(output)?.[1] ?? output);
-}
-
-/** Runs `npx quorate local`, uses it as its first lines say, stops it, and returns its output. */
-async function runLocalCluster(place: Place): Promise<string> {
-  const command = ['quorate', 'local', '--base-port', '0'];
-  // A process group of its own: a terminal's Ctrl-C reaches npx and all that it started.
-  const child = spawn('npx', command, { ...place, detached: true, stdio: 'pipe' });
-  const ended = new Promise<void>((resolve) => child.once('close', () => resolve()));
-  const stop = (signal: NodeJS.Signals): void => {
-    if (child.pid !== undefined && child.exitCode === null) process.kill(-child.pid, signal);
-  };
-  const timer = setTimeout(() => stop('SIGKILL'), SERVING_MS_MAX);
-  let output = '';
-  try {
-    const endpoint = await new Promise<string>((resolve, reject) => {
-      const take = (part: Buffer): void => {
-        output += String(part);
-        const found = /quorate get greeting --endpoints (\S+)\n/.exec(output)?.[1];
-        if (found !== undefined) resolve(found);
-      };
-      child.stdout.on('data', take);
-      child.stderr.on('data', take);
-      child.once('close', () => reject(new Error(`npx quorate local ended: ${output}`)));
-    });
-    const at = ['--endpoints', endpoint];
-    await run('npx', ['quorate', 'put', 'greeting', 'hello', ...at], place);
-    expect(await run('npx', ['quorate', 'get', 'greeting', ...at], place)).toBe('hello\n');
-    writeFileSync(join(place.cwd, 'queue.mjs'), readmeQueue(endpoint));
-    expect(await run('node', ['queue.mjs'], place)).toBe('500\n');
-  } finally {
-    stop('SIGINT');
-    await ended;
-    clearTimeout(timer);
-  }
-  return output;
-}
-
-/** Versions of the packages with compiled code in them, by their paths in `folder`. */
-function nativePackages(folder: string): Record<string, string> {
-  const versions: Record<string, string> = {};
-  for (const file of readdirSync(folder, { recursive: true, encoding: 'utf8' })) {
-    const path = /^(.*node_modules\/(?:@[^/]+\/)?[^/]+)\/.*\.node$/.exec(file)?.[1];
-    if (path === undefined) continue;
-    versions[path] = JSON.parse(readFileSync(join(folder, path, 'package.json'), 'utf8')).version;
-  }
-  return versions;
-}
-
-/** The versions that our own tests run with. */
-function lockedVersions(paths: readonly string[]): Record<string, string | undefined> {
-  const { packages } = JSON.parse(readFileSync(join(ROOT, 'package-lock.json'), 'utf8'));
-  return Object.fromEntries(paths.map((path) => [path, packages[path]?.version]));
-}
-
-/** Runs a command to its end and returns what it printed. @throws Error with its output */
-async function run(command: string, args: readonly string[], place: Place): Promise<string> {
-  const options = { ...place, timeout: COMMAND_MS_MAX, maxBuffer: 64 * 1024 * 1024 };
-  const { stdout } = await promisify(execFile)(command, args, options);
-  return stdout;
-}
-
-/** This process's environment without what the npm that started it has set. */
-function withoutNpm(): Place['env'] {
-  return Object.fromEntries(
-    Object.entries(process.env).filter(([name]) => !/^npm_|^INIT_CWD$|^NODE_ENV$/.test(name)),
-  );
 }

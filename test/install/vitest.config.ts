@@ -6,7 +6,7 @@ import { SEEDED } from '../seeded.ts';
 export default defineConfig({
   resolve: SEEDED,
   test: {
-    include: ['test/install/{install,readme,completion}.ts'],
+    include: ['test/install/{install,readme,git-url,completion}.ts'],
     maxWorkers: 2,
     maxConcurrency: 2,
     // An installation compiles the package, in one of the cases.

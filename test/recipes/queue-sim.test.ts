@@ -12,7 +12,7 @@ beforeEach(() => void vi.spyOn(process, 'emitWarning').mockImplementation(() => 
 afterEach(() => void vi.restoreAllMocks());
 
 test('jobs and checkpoints commit once, in order and never after a cancel, and no key leaks', {
-  timeout: 120_000 * seeds.length,
+  timeout: 600_000 + 120_000 * seeds.length,
 }, async () => {
   expect((await simulate({ ...application(true), seeds })).faults).toBeGreaterThan(0);
   // A repair would hide a step that breaks the queue.

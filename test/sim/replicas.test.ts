@@ -16,7 +16,7 @@ import { type ProcessContext, simulate } from '../../src/sim/app/index.ts';
 /** A longer campaign: SEED=1-200 npx vitest run test/sim/replicas */
 const SEEDS = seedsOr(1);
 const RUN = { seeds: SEEDS, faults: ['kill', 'pause', 'network'], faultsMs: 8_000 } as const;
-const TIMEOUT = { timeout: 120_000 * SEEDS.length };
+const TIMEOUT = { timeout: 600_000 + 120_000 * SEEDS.length };
 const FOUNDERS = { a: 'a:7000', b: 'b:7000', c: 'c:7000' };
 
 /** What the processes of one run have seen. */

@@ -1,5 +1,4 @@
-import { dirname, join } from 'node:path';
-import { pathToFileURL } from 'node:url';
+import { createRequire } from 'node:module';
 import { expect } from 'vitest';
 import type { StartReplicaOptions, startReplica } from '../../src/embed/index.ts';
 import { cluster, itemsOf, List } from '../../src/embed/testing/cluster.ts';
@@ -72,8 +71,9 @@ export async function changeMixedReplicas(releasedMain: string): Promise<void> {
 
 /** The founders are a, b and c. */
 async function mixedGroup(releasedMain: string) {
-  const entry = pathToFileURL(join(dirname(releasedMain), '..', 'embed', 'index.js'));
-  const released: { startReplica: typeof startReplica } = await import(entry.href);
+  // With `import`, vitest would transform the whole release.
+  const load = createRequire(releasedMain);
+  const released: { startReplica: typeof startReplica } = load('../embed/index.js');
   const group = await cluster(['a', 'b', 'c', 'd', 'e'], { snapshotCount: 4 });
   const { d: _d, e: _e, ...members } = group.members;
   const startNew = (name: string) => group.start(name, { members });

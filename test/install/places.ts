@@ -1,0 +1,125 @@
+import { execFile, spawn } from 'node:child_process';
+import { randomUUID } from 'node:crypto';
+import { copyFileSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { delimiter, dirname, join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
+import { afterAll, beforeAll, expect } from 'vitest';
+import { readmeQueue } from '../examples/pages.ts';
+
+export const ROOT = fileURLToPath(new URL('../..', import.meta.url));
+const PROGRAM = fileURLToPath(new URL('program.mjs', import.meta.url));
+
+/** The oldest Node that package.json allows, and the current lines. */
+export const NODE_VERSIONS = ['20.19', '22', '24', '26'];
+
+/** An installation from git compiles the package, perhaps on a busy machine. */
+export const COMMAND_MS_MAX = 400_000;
+const SERVING_MS_MAX = 60_000;
+
+/** Where a command runs, and with which variables. */
+export interface Place {
+  readonly cwd: string;
+  readonly env: Readonly<Record<string, string | undefined>>;
+}
+
+/** A folder that is removed after the tests of the calling file. */
+export function useDirectory(): string {
+  const directory = join(tmpdir(), `quorate-install-${randomUUID()}`);
+  beforeAll(() => mkdirSync(directory));
+  afterAll(() => rmSync(directory, { recursive: true, force: true }));
+  return directory;
+}
+
+/** An empty folder in `parent`, with that version of Node first in the PATH. */
+export async function placeFor(version: string, parent: string): Promise<Place> {
+  const cwd = join(parent, version);
+  mkdirSync(cwd, { recursive: true });
+  const outside = { cwd: dirname(parent), env: withoutNpm() };
+  const find = ['--yes', '-p', `node@${version}`, 'node', '-p', 'process.execPath'];
+  const node = (await run('npx', find, outside)).trim();
+  const env = { ...outside.env, PATH: `${dirname(node)}${delimiter}${process.env['PATH']}` };
+  expect(await run('node', ['--version'], { cwd, env })).toContain(`v${version}.`);
+  return { cwd, env };
+}
+
+export async function install(what: string, place: Place): Promise<void> {
+  writeFileSync(join(place.cwd, 'package.json'), '{ "private": true }');
+  await run('npm', ['install', what], place);
+  const native = nativePackages(place.cwd);
+  expect(Object.keys(native)).not.toEqual([]);
+  expect(native).toEqual(lockedVersions(Object.keys(native)));
+}
+
+export async function expectToWork(place: Place): Promise<void> {
+  copyFileSync(PROGRAM, join(place.cwd, 'program.mjs'));
+  expect(await run('node', ['program.mjs'], place)).toBe('done\n');
+  expect(await runLocalCluster(place)).toContain('stopped; the data stays in');
+}
+
+/** Runs `npx quorate local`, uses it as its first lines say, stops it, and returns its output. */
+async function runLocalCluster(place: Place): Promise<string> {
+  const command = ['quorate', 'local', '--base-port', '0'];
+  // A process group of its own: a terminal's Ctrl-C reaches npx and all that it started.
+  const child = spawn('npx', command, { ...place, detached: true, stdio: 'pipe' });
+  const ended = new Promise<void>((resolve) => child.once('close', () => resolve()));
+  const stop = (signal: NodeJS.Signals): void => {
+    if (child.pid !== undefined && child.exitCode === null) process.kill(-child.pid, signal);
+  };
+  const timer = setTimeout(() => stop('SIGKILL'), SERVING_MS_MAX);
+  let output = '';
+  try {
+    const endpoint = await new Promise<string>((resolve, reject) => {
+      const take = (part: Buffer): void => {
+        output += String(part);
+        const found = /quorate get greeting --endpoints (\S+)\n/.exec(output)?.[1];
+        if (found !== undefined) resolve(found);
+      };
+      child.stdout.on('data', take);
+      child.stderr.on('data', take);
+      child.once('close', () => reject(new Error(`npx quorate local ended: ${output}`)));
+    });
+    const at = ['--endpoints', endpoint];
+    await run('npx', ['quorate', 'put', 'greeting', 'hello', ...at], place);
+    expect(await run('npx', ['quorate', 'get', 'greeting', ...at], place)).toBe('hello\n');
+    writeFileSync(join(place.cwd, 'queue.mjs'), readmeQueue(endpoint));
+    expect(await run('node', ['queue.mjs'], place)).toBe('500\n');
+  } finally {
+    stop('SIGINT');
+    await ended;
+    clearTimeout(timer);
+  }
+  return output;
+}
+
+/** Versions of the packages with compiled code in them, by their paths in `folder`. */
+function nativePackages(folder: string): Record<string, string> {
+  const versions: Record<string, string> = {};
+  for (const file of readdirSync(folder, { recursive: true, encoding: 'utf8' })) {
+    const path = /^(.*node_modules\/(?:@[^/]+\/)?[^/]+)\/.*\.node$/.exec(file)?.[1];
+    if (path === undefined) continue;
+    versions[path] = JSON.parse(readFileSync(join(folder, path, 'package.json'), 'utf8')).version;
+  }
+  return versions;
+}
+
+/** The versions that our own tests run with. */
+function lockedVersions(paths: readonly string[]): Record<string, string | undefined> {
+  const { packages } = JSON.parse(readFileSync(join(ROOT, 'package-lock.json'), 'utf8'));
+  return Object.fromEntries(paths.map((path) => [path, packages[path]?.version]));
+}
+
+/** Runs a command to its end and returns what it printed. @throws Error with its output */
+export async function run(command: string, args: readonly string[], place: Place): Promise<string> {
+  const options = { ...place, timeout: COMMAND_MS_MAX, maxBuffer: 64 * 1024 * 1024 };
+  const { stdout } = await promisify(execFile)(command, args, options);
+  return stdout;
+}
+
+/** This process's environment without what the npm that started it has set. */
+export function withoutNpm(): Place['env'] {
+  return Object.fromEntries(
+    Object.entries(process.env).filter(([name]) => !/^npm_|^INIT_CWD$|^NODE_ENV$/.test(name)),
+  );
+}
