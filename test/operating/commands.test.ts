@@ -105,7 +105,7 @@ async function healthyMembers(): Promise<readonly string[]> {
 }
 
 async function keptAtFirst(): Promise<string | undefined> {
-  const line = 'quorate get kept --consistency s --endpoints https://10.0.0.1:2379';
+  const line = 'quorate range kept --consistency s --endpoints https://10.0.0.1:2379';
   return (await machines.run(AS_ROOT + line)).at(-1)?.output;
 }
 
@@ -130,7 +130,7 @@ onLinux.each(LIVES.map((life) => [life.map(({ heading }) => heading).join(', '),
     for (const result of await machines.deploy()) expectSuccess(result);
     await runAll([`${AS_ROOT}quorate put kept forever`]);
     // The survivor of a lost majority may lack an acknowledged write.
-    await expect.poll(keptAtFirst).toBe('forever\n');
+    await expect.poll(keptAtFirst).toBe('kept\nforever\n');
     for (const { heading, block, before, members = '123' } of life) {
       await before?.();
       await runAll(blocksOf(heading).filter((_, at) => at === (block ?? at)));
