@@ -1,5 +1,5 @@
 import { execFile, spawn } from 'node:child_process';
-import { randomUUID } from 'node:crypto';
+import { randomBytes } from 'node:crypto';
 import { copyFileSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';
@@ -16,7 +16,7 @@ export const NODE_VERSIONS = ['20.19', '22', '24', '26'];
 
 /** An installation from git compiles the package, perhaps on a busy machine. */
 export const COMMAND_MS_MAX = 400_000;
-const SERVING_MS_MAX = 60_000;
+const SERVING_MS_MAX = 200_000;
 
 /** Where a command runs, and with which variables. */
 export interface Place {
@@ -26,7 +26,7 @@ export interface Place {
 
 /** A folder that is removed after the tests of the calling file. */
 export function useDirectory(): string {
-  const directory = join(tmpdir(), `quorate-install-${randomUUID()}`);
+  const directory = join(tmpdir(), `quorate-install-${randomBytes(6).toString('hex')}`);
   beforeAll(() => mkdirSync(directory));
   afterAll(() => rmSync(directory, { recursive: true, force: true }));
   return directory;

@@ -7,7 +7,7 @@ export default defineConfig({
   resolve: SEEDED,
   test: {
     include: ['test/install/{install,readme,git-url,completion}.ts'],
-    maxWorkers: 2,
+    maxWorkers: 3,
     maxConcurrency: 2,
     // An installation compiles the package, in one of the cases.
     testTimeout: 500_000,
