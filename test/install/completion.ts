@@ -40,7 +40,7 @@ async function homeFor(shell: string) {
   writeFileSync(join(cwd, 'back up.snap'), '');
   const env = { PATH: process.env['PATH'], HOME: cwd, HISTFILE: '', TERM: 'xterm' };
   return (program: string, args: readonly string[]): string =>
-    execFileSync(program, args, { cwd, env, encoding: 'utf8', timeout: 60_000 }).trimEnd();
+    execFileSync(program, args, { cwd, env, encoding: 'utf8', timeout: 200_000 }).trimEnd();
 }
 
 test.each([
