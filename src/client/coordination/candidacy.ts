@@ -9,7 +9,7 @@ import type { CallOptions } from '../options.ts';
 import type { Condition, TxnRequest } from '../request.ts';
 import type { Entry } from '../result.ts';
 import type { Bytes } from '../text.ts';
-import type { Lease } from './lease.ts';
+import { type Lease, revocationOf } from './lease.ts';
 import { besideOthers, forgetPlace, notePlace } from './places.ts';
 
 /*
@@ -61,6 +61,8 @@ interface Patience {
 const OLDEST = { limit: 100, sortBy: 'createRevision', keysOnly: true, as: 'bytes' } as const;
 /** These calls need no deadline, because the signal and the lease bound them. */
 const PATIENT = { timeoutMs: CLERK_LIMITS.timeoutMsMax };
+/** A patient removal fails only if it is refused, or if its session ends. */
+const LATE_REMOVALS_MAX = 3;
 
 /** The front place in a queue. Base class of `Lock` and `Leadership`. */
 export class Candidacy {
@@ -104,7 +106,8 @@ export class Candidacy {
     const lease = options.lease ?? (await clerk.lease({ ttlMs, ...PATIENT, ...calls }));
     const key = `${name}/${lease.id.toString(16)}`;
     const entrance = { clerk, name, key, lease, ownsLease: options.lease === undefined };
-    const either = eitherOf(lease.signal, signal);
+    const revoked = entrance.ownsLease ? undefined : revocationOf(lease);
+    const either = eitherOf(lease.signal, revoked, signal);
     const patience = { ...PATIENT, signal: either.signal };
     const sentMs = core.clock.nowMs();
     let isTaken = false;
@@ -123,8 +126,9 @@ export class Candidacy {
       await core.waiters.inTurn({ name, createRevision }, either.signal, ask);
       return candidacy;
     } catch (error) {
+      const cause = revoked?.aborted && !signal?.aborted ? revoked.reason : lossOrError(error);
       await withdraw(entrance, isTaken);
-      throw lease.signal.aborted ? lease.signal.reason : lossOrError(error);
+      throw lease.signal.aborted ? lease.signal.reason : cause;
     } finally {
       either.release();
     }
@@ -183,7 +187,10 @@ export class Candidacy {
 
   /** Releases the place. Safe to call twice. @throws KvError if the release is not confirmed. */
   protected leave(): Promise<void> {
-    this.#leaving ??= this.#leave();
+    this.#leaving ??= this.#leave().catch((error: unknown) => {
+      this.#leaving = null;
+      throw error;
+    });
     return this.#leaving;
   }
 
@@ -241,7 +248,8 @@ export class Candidacy {
   async #leave(): Promise<void> {
     forgetPlace(this.#entrance);
     if (this.#entrance.ownsLease) return await this.lease.revoke();
-    await this.#clerk.txn({ compares: [this.condition], success: [{ delete: this.key }] });
+    const request = { compares: [this.condition], success: [{ delete: this.key }] };
+    await insist(this.lease, (calls) => this.#clerk.txn(request, calls));
   }
 
   #lost(): KvError {
@@ -314,16 +322,44 @@ function lossOrError(error: unknown): unknown {
   return new KvError('LEASE_LOST', error.message, { cause: error });
 }
 
-/** Removes the key if it may have been put. If that fails too, the key expires with its lease. */
+/** Removes the key if it may have been put. The caller reports its own error, not this one's. */
 async function withdraw(entrance: Entrance, wasNotPut: boolean): Promise<void> {
   const { clerk, key, lease, ownsLease } = entrance;
-  const remove = (theirs: number): Promise<unknown> =>
-    clerk.txn({ compares: [{ key, createRevision: theirs }], failure: [{ delete: key }] });
+  const remove: Removal = (calls) =>
+    besideOthers(entrance, (theirs) =>
+      clerk.txn({ compares: [{ key, createRevision: theirs }], failure: [{ delete: key }] }, calls),
+    );
   forgetPlace(entrance);
+  if (ownsLease) await succeeds(lease.revoke());
+  else if (!wasNotPut) await succeeds(insist(lease, remove));
+}
+
+type Removal = (calls: CallOptions) => Promise<unknown>;
+
+/**
+ * Reports a failed removal, but goes on with it. A caller's lease can outlive an outage, and its
+ * key would block the queue.
+ */
+async function insist(lease: Lease, remove: Removal): Promise<void> {
   try {
-    if (ownsLease) await lease.revoke();
-    else if (!wasNotPut) await besideOthers(entrance, remove);
+    await remove({});
   } catch (error) {
-    if (!(error instanceof KvError)) throw error;
+    if (error instanceof KvError) void removeLate(lease, remove);
+    throw error;
   }
+}
+
+async function removeLate(lease: Lease, remove: Removal): Promise<void> {
+  const { signal, release } = eitherOf(lease.signal, revocationOf(lease));
+  for (let tries = 0; tries < LATE_REMOVALS_MAX && !signal.aborted; tries++) {
+    if (await succeeds(remove({ ...PATIENT, signal }))) break;
+  }
+  release();
+}
+
+function succeeds(call: Promise<unknown>): Promise<boolean> {
+  return call.then(
+    () => true,
+    (error: unknown) => (error instanceof KvError ? false : Promise.reject(error)),
+  );
 }

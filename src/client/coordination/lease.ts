@@ -134,6 +134,15 @@ export class Leases {
  */
 type State = 'alive' | 'lost' | 'over';
 
+const revocations = new WeakMap<Lease, AbortController>();
+
+/** Aborts at a later `revoke`, which leaves the lease's own signal alone. */
+export function revocationOf(lease: Lease): AbortSignal {
+  const revocation = revocations.get(lease) ?? new AbortController();
+  revocations.set(lease, revocation);
+  return revocation.signal;
+}
+
 /**
  * A lease that the clerk keeps alive. If that fails, `signal` is aborted. Treat the lease as
  * expired from then on, even if the cluster has not ended it yet.
@@ -197,10 +206,13 @@ export class Lease {
 
   /**
    * Ends the lease and deletes its keys. Safe to call twice, or after expiry.
-   * @throws KvError if no member is reachable. The lease then expires by itself.
+   * @throws KvError if no member is reachable. Call it again, or let the lease expire.
    */
   revoke(options: CallOptions = {}): Promise<void> {
-    this.#revoking ??= this.#revoke(options);
+    this.#revoking ??= this.#revoke(options).catch((error: unknown) => {
+      this.#revoking = null;
+      throw error;
+    });
     return this.#revoking;
   }
 
@@ -219,6 +231,7 @@ export class Lease {
 
   async #revoke(options: CallOptions): Promise<void> {
     this.#stop('over');
+    revocations.get(this)?.abort(new KvError('LEASE_LOST', `${this.#name}: was revoked`));
     try {
       await this.#leases.revoke(this.id, options);
     } catch (error) {

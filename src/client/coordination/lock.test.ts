@@ -243,6 +243,52 @@ describe('a lock', () => {
     });
   });
 
+  test('that is given up in an outage is freed afterwards, although its lease lives', async () => {
+    const world = new MachineWorld();
+    const [holder, clerk] = (await clerksOf(world, 2)) as [Clerk, Clerk];
+    const held = await world.run(holder.lock('l', { ttlMs: 600_000 }));
+    const lease = await world.run(clerk.lease({ ttlMs: 600_000 }));
+    const shared = await world.run(clerk.lock('m', { lease }));
+    const own = await world.run(clerk.lock('n', { ttlMs: 600_000 }));
+    const stop = new AbortController();
+    const waiting = later(clerk.lock('l', { lease, signal: stop.signal }));
+    await world.clock.advanceAsync(100);
+    const { leader } = world.cluster;
+    world.cluster.leader = null;
+    stop.abort();
+    for (const call of [waiting, later(shared.release()), later(own.release())]) {
+      await world.refusal(call);
+    }
+    const again = later(clerk.lock('l', { lease }));
+    world.cluster.leader = leader;
+    await world.run(own.release());
+    await world.run(held.release());
+    const { key } = await world.run(again);
+    expect((await world.run(holder.range({ prefix: '' }))).entries).toMatchObject([{ key }]);
+    await world.run(shared.release());
+  });
+
+  test('that could not be released does not hold up the closing of its clerk', async () => {
+    const world = new MachineWorld();
+    const clerk = await world.clerk();
+    const lease = await world.run(clerk.lease({ ttlMs: 600_000 }));
+    const lock = await world.run(clerk.lock('l', { lease }));
+    world.cluster.leader = null;
+    await world.refusal(lock.release());
+    await expect(world.run(clerk.close(), 10_000)).resolves.toBeUndefined();
+  });
+
+  test('is awaited no longer when the caller revokes the lease', async () => {
+    const world = new MachineWorld();
+    const clerk = await world.clerk();
+    await world.run(clerk.lock('l'));
+    const lease = await world.run(clerk.lease({ ttlMs: TTL_MS }));
+    const waiting = later(clerk.lock('l', { lease }));
+    await world.clock.advanceAsync(100);
+    await world.run(lease.revoke());
+    expect((await world.refusal(waiting, 100)).code).toBe('LEASE_LOST');
+  });
+
   test('that was lost does not take the place of who came after when it is released', async () => {
     const world = new MachineWorld();
     const [first, second] = (await clerksOf(world, 2)) as [Clerk, Clerk];

@@ -20,7 +20,8 @@ export interface LockOptions extends CandidacyOptions {
 export class Lock extends Candidacy {
   /**
    * Releases the lock to the next waiter. Safe to call twice, or after losing the lock.
-   * @throws KvError if the release is not confirmed. The lock then ends with its lease.
+   * @throws KvError if the release is not confirmed. Its own lease then expires. On a lease of the
+   *   caller's, the clerk keeps trying.
    */
   release(): Promise<void> {
     return this.leave();
