@@ -19,7 +19,8 @@ export const ADVICE = {
   moveFirst: 'correct the URL, or restart {name} at the new address first',
   listAddresses: 'restart each member with the peer URLs of today in --initial-cluster',
   recover: "stop {name}, run 'quorate recover --data-dir {directory}' there, and start it again",
-  saveLife: "save the data of {names} with 'quorate snapshot save FILE --local'",
+  saveLife:
+    "save the data of {names} with 'quorate snapshot save FILE --local --endpoints OWN_URL'",
   dropLife: 'stop {names}, move their data directories away, and start them with --join {url}',
   leaveOutFlag: 'start this member without {flag}',
   restoreBackup: "restore a backup with 'quorate snapshot restore FILE'",

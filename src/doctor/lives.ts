@@ -45,7 +45,7 @@ function choicesOf(groups: readonly Group[], leading: readonly Group[]): string 
   const kept = [leading, older, groups].find((choices) => choices.length > 0) ?? [];
   const choices = kept.map((group) => {
     const others = groups.filter((each) => each !== group).flat();
-    const drop = dropping(others, joinUrlOf(group));
+    const drop = dropping(others, group);
     return `To keep the life of ${namesOf(group)}, ${drop}.${reviving(group)}`;
   });
   const caution = 'First run doctor with all machines in --endpoints, so that it misses no member.';
@@ -60,7 +60,7 @@ function suspended(present: readonly Present[]): readonly Problem[] {
   const isNew = ({ status }: Present): boolean =>
     members.some((member) => member.status.life === status.life);
   const older = present.filter((member) => !isNew(member));
-  const drop = dropping(present.filter(isNew), joinUrlOf(older));
+  const drop = dropping(present.filter(isNew), older);
   return [
     {
       kind: 'two-lives',
@@ -98,7 +98,12 @@ function reviving(group: Group): string {
   return ` If none of its voters has data, first ${recover}.`;
 }
 
-function dropping(members: Group, url: string): string {
+function dropping(members: Group, kept: Group): string {
+  // A balancer's address leads to both lives.
+  const shared = new Set(members.map(({ endpoint }) => endpoint));
+  const url = joinUrlOf(
+    kept.map((one) => (shared.has(one.endpoint) ? { ...one, endpoint: '' } : one)),
+  );
   const names = namesOf(members);
   return `${advise('saveLife', { names })}, then ${advise('dropLife', { names, url })}`;
 }

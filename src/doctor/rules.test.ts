@@ -442,6 +442,16 @@ test('a learner with the last copy of the older cluster is recovered, and never 
   expect(problem(anew, learner).next).toMatch(/stop a, move .* stop d, run 'quorate recover/);
 });
 
+test('two lives behind a balancer are not told to join its address', () => {
+  const behind = (name: string): Present => ({
+    ...present(name, { status: { life: name.repeat(32) } }),
+    endpoint: 'https://balancer:2379',
+    metrics: null,
+  });
+  const found = judge(examination([behind('a'), behind('b')]));
+  expect(found.find(({ kind }) => kind === 'two-lives')?.next).toMatch(/--join (?!.*balancer)/);
+});
+
 test('failed jobs and jobs without a worker are a notice', () => {
   const metrics =
     'quorate_queue_jobs{state="failed"} 2\nquorate_queue_jobs{state="ready"} 7\n' +

@@ -131,6 +131,13 @@ async function settingsOf(flags: Texts, { environment }: Host): Promise<Resolved
   if (settings.name === undefined && settings['data-dir'] === undefined) {
     throw usageError(`--config-file: ${file.path} has no name and no data-dir: add one of them`);
   }
+  const joins = settings.join !== undefined || settings.founding === 'never';
+  if (joins && settings['initial-cluster'] === undefined) {
+    throw usageError(
+      `--config-file: ${file.path} lists no members, so this one would become a cluster of its ` +
+        'own: give every restore the same --initial-cluster and --initial-cluster-token',
+    );
+  }
   // As in `serve`, a sole member is known by the URLs at which it listens.
   const own = settings['initial-cluster'] === undefined ? settings['listen-peer-urls'] : undefined;
   return { ...read, settings: { ...(own && { 'initial-advertise-peer-urls': own }), ...settings } };

@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import type { MemberRecord } from '../../api/index.ts';
 import { silentLog, systemClock } from '../../io/index.ts';
 import { OlderLife, type OlderLifeParts } from './older-life.ts';
@@ -11,7 +11,10 @@ function recordOf(memberId: bigint): MemberRecord {
 }
 
 /** Whether member 1 of the founders 1 and 2 is suspended by a caller that it has greeted before. */
-function isSuspendedBy(from: bigint, { isCatchingUp = false, isRebuilt = false } = {}): boolean {
+function isSuspendedBy(
+  from: bigint,
+  { isCatchingUp = false, isRebuilt = false, isRestored = false, log = silentLog } = {},
+): boolean {
   const machine = {
     level: isRebuilt ? 3 : 1,
     life: isCatchingUp || isRebuilt ? null : lifeOf('new'),
@@ -19,15 +22,16 @@ function isSuspendedBy(from: bigint, { isCatchingUp = false, isRebuilt = false }
     ...{ revision: 5, leases: 0, auth: { state: { enabled: false, revision: 1 } } },
   } as OlderLifeParts['state']['machine'];
   const olderLife = new OlderLife({
-    ...{ clock: systemClock, log: silentLog, clusterId: 7n, memberId: 1n, state: { machine } },
+    ...{ clock: systemClock, log, clusterId: 7n, memberId: 1n, state: { machine } },
     members: () => [recordOf(1n), recordOf(2n)],
     hasJoined: isCatchingUp,
-    hasGreeted: () => true,
+    hasGreeted: () => !isRestored,
     isIdle: () => true,
     askCaller: async () => null,
     onEmpty: (error) => expect.unreachable(error.message),
   });
-  const lineage = { levelMax: 3, level: 3, life: lifeOf('old'), isEmpty: false };
+  const life = { ...lifeOf('old'), previous: isRestored ? 'provisional' : null };
+  const lineage = { levelMax: 3, level: 3, life, isEmpty: false };
   olderLife.hear({ clusterId: 7n, from, to: 1n, info: { name: 'old', clientUrls: [] }, lineage });
   olderLife.look();
   return olderLife.isSuspended;
@@ -47,4 +51,11 @@ test('a member that has joined a cluster and is catching up is never suspended',
 
 test('a member whose state is rebuilt from the log is not suspended by its own cluster', () => {
   expect(isSuspendedBy(3n, { isRebuilt: true })).toBe(false);
+});
+
+test('a disk from before a restore does not advise emptying members that it has not met', () => {
+  const error = vi.fn();
+  expect(isSuspendedBy(3n, { isRestored: true, log: { ...silentLog, error } })).toBe(true);
+  const advice = expect.stringContaining('stop m1, move');
+  expect(error).toHaveBeenCalledWith(expect.stringContaining('holds a restored'), { advice });
 });

@@ -67,7 +67,7 @@ export interface OlderLifeParts {
 }
 
 interface Claim {
-  readonly caller: Pick<Caller, 'from' | 'info'>;
+  readonly caller: Pick<Caller, 'from' | 'info'> & Partial<Pick<Caller, 'lineage'>>;
   readonly membership: Membership | null;
   readonly atMs: number;
 }
@@ -184,23 +184,26 @@ export class OlderLife {
     return isUnwritten && this.#parts.members().length === 1;
   }
 
-  #report({ info }: Claim['caller'], nowMs: number): void {
+  #report({ info, lineage }: Claim['caller'], nowMs: number): void {
     if (this.#reportedMs !== null && nowMs - this.#reportedMs < REPORT_EVERY_MS) return;
     this.#reportedMs = nowMs;
-    const names = this.#parts
-      .members()
+    const { members, memberId: own, log } = this.#parts;
+    // This disk may be from before the restore, and its other members may belong to the caller now.
+    const isRestored = (lineage?.life?.previous ?? null) !== null;
+    const names = members()
       .filter(({ name }) => name !== info.name)
+      .filter(({ memberId }) => !isRestored || memberId === own || this.#isFellow(memberId))
       .map(({ name }) => name)
       .join(', ');
     const url = info.clientUrls[0] ?? 'URL';
-    this.#parts.log.error(
-      `alarm: this member began a new cluster, but '${info.name}' holds an older one. ` +
-        'This member serves no client while that one runs',
-      {
-        advice:
-          `if the older cluster is the right one, ${advise('saveLife', { names })}, then ` +
-          `${advise('dropLife', { names, url })}. Otherwise stop its members`,
-      },
-    );
+    const finding = isRestored
+      ? `'${info.name}' holds a restored or recovered cluster, and this member another`
+      : `this member began a new cluster, but '${info.name}' holds an older one`;
+    log.error(`alarm: ${finding}. This member serves no client while that one runs`, {
+      advice:
+        `if the ${isRestored ? 'restored' : 'older'} cluster is the right one, ` +
+        `${advise('saveLife', { names })}, then ` +
+        `${advise('dropLife', { names, url })}. Otherwise stop its members`,
+    });
   }
 }

@@ -154,13 +154,17 @@ test('a member that was restored alone is refused, and its file restores it well
   await expect.poll(doctor).toContain('Set --founding all for the next start of');
 });
 
-test('a restore takes the peer URL of a sole member from its file, and no empty file', async () => {
+test('a restore takes the file of a sole member, unless it is empty or joins', async () => {
   const [snapshot, file] = [dirOf('snapshot'), dirOf('quorate.yaml')];
   const { memberId } = await machines.start('a');
   await quorate('snapshot', 'save', snapshot, '--endpoints', machines.clientUrl('a'));
   const restore = ['snapshot', 'restore', snapshot, '--config-file', file];
   await writeFile(file, `data-dir: ${dirOf('b')}\nlisten-peer-urls: ${machines.peerUrl('a')}`);
   expect(await quorate(...restore)).toContain(memberId.toString(16));
+  await writeFile(file, `data-dir: ${dirOf('c')}\njoin: ${machines.clientUrl('a')}`);
+  const host = new TestHost();
+  expect(await run(restore, host)).toBe(EXIT.usage);
+  expect(host.errors.join()).toContain('a cluster of its own');
   await writeFile(file, '');
   expect(await run(restore, new TestHost())).toBe(EXIT.usage);
 });
