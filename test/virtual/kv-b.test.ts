@@ -10,15 +10,16 @@ import { FULL, onSeeds } from './seeds.ts';
  * The course lab's key/value part B, snapshots, on virtual time. The lab's log bound is 1000 bytes,
  * and servers may reach eight times that. Ours is 1000 bytes or twelve entries, and we allow twice
  * that. On disk, an entry costs up to three 4096-byte blocks: itself, its commit and an idle mark.
- * Segments are removed whole.
+ * Header, preamble and seal take three blocks of each segment, and segments are removed whole.
  */
 const COMPACTION = { bytesMax: 1_000, entriesMax: 12 };
 const BLOCK_BYTES = 4_096;
 const SEGMENT_BYTES = 8 * BLOCK_BYTES;
+const SEGMENTS_MAX = Math.ceil((2 * COMPACTION.entriesMax * 3) / (8 - 3)) + 2;
 const LOGS: KvLabOptions = {
   compaction: COMPACTION,
   segmentBytes: SEGMENT_BYTES,
-  logBytesMax: 2 * COMPACTION.entriesMax * 3 * BLOCK_BYTES + 2 * SEGMENT_BYTES,
+  logBytesMax: SEGMENTS_MAX * SEGMENT_BYTES,
 };
 
 /** A snapshot also holds the cluster's life and three member records, which the lab lacks. */
