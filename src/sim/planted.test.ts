@@ -23,6 +23,7 @@ const NAMES = [
   'the vote is not persisted',
   'votes go to candidates whose log is behind',
   'an entry is skipped when it is applied',
+  'reads come from a cache that no write clears',
   'the condition version takes a missing key for version 1',
   'a client that was replaced is not fenced',
   'answers are dropped before the client has them',

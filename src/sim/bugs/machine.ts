@@ -198,16 +198,18 @@ function caching(): () => void {
   const caches = new WeakMap<KvStateMachine, Map<string, { answer: Uint8Array; left: number }>>();
   return replacing(
     KvStateMachine.prototype,
-    'query',
+    'queryBriefly',
     (original) =>
-      function (this: KvStateMachine, query: Query) {
+      function (this: KvStateMachine, query: Query, nowMs?: number) {
         const cache = caches.get(this) ?? new Map<string, { answer: Uint8Array; left: number }>();
         caches.set(this, cache);
-        const key = JSON.stringify(query);
+        const key = JSON.stringify(query, (_, value) =>
+          typeof value === 'bigint' ? `${value}` : value,
+        );
         const cached = cache.get(key);
         if (cached !== undefined && cached.left-- > 0) return cached.answer;
-        const answer = original.call(this, query);
-        cache.set(key, { answer, left: 3 });
+        const answer = original.call(this, query, nowMs);
+        if (answer !== null) cache.set(key, { answer, left: 3 });
         return answer;
       },
   );
