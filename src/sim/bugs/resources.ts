@@ -24,6 +24,12 @@ export const RESOURCE_BUGS: readonly Bug[] = [
         find: 'if (state.tick - role.heartbeatTick >= state.settings.heartbeatTicks)',
         put: 'if (true)',
       },
+      // An idle leader would skip the ticks between two heartbeats.
+      {
+        file: 'raft/leader.js',
+        find: 'const toHeartbeat = role.heartbeatTick + heartbeatTicks - state.tick;',
+        put: 'const toHeartbeat = 1;',
+      },
     ],
   },
   {
