@@ -123,10 +123,14 @@ export async function holding<T>(
   }
 }
 
+/** A second attempt would let an outage delay a recipe's end twice. */
+const revokes = new WeakMap<Lease, Promise<void>>();
+
 /** Revokes a lease. A refusal must not hide the work's result: the lease then expires by itself. */
 export async function release(lease: Lease, calls: CallOptions = {}): Promise<void> {
+  if (!revokes.has(lease)) revokes.set(lease, lease.revoke(calls));
   try {
-    await lease.revoke(calls);
+    await revokes.get(lease);
   } catch (error) {
     if (!(error instanceof KvError)) throw error;
   }
