@@ -17,8 +17,12 @@ leaders get logins in alternating rounds, one at a time.`,
   async run({ rounds, logins }) {
     const [sides, clusters] = [installedStores(), new Map()];
     for (const store of sides) {
-      clusters.set(store, await startCluster({ store, size: sized({ full: 3, short: 1 }) }));
-      await enableLogin(clusters.get(store), ['ann']);
+      const cluster = await startCluster({ store, size: sized({ full: 3, short: 1 }) });
+      const { url } = await leaderOf(cluster);
+      await enableLogin(cluster, ['ann']);
+      // etcd 3.5.30 tells its status only to root.
+      cluster.token = await logIn(url, 'root');
+      clusters.set(store, cluster);
     }
     const figures = await alternate({ rounds, sides, warmsUp: true }, async (store) => {
       const { url } = await leaderOf(clusters.get(store));
