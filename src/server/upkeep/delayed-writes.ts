@@ -76,7 +76,11 @@ export class DelayedWrites {
   /** True if the encoded command must be given to `add`. */
   mustWait(command: Uint8Array): boolean {
     const { isFreeing, isSpared, revision } = this.#parts;
-    if (this.#isClosed || (this.#waiting.length === 0 && !isFreeing(revision()))) return false;
+    if (this.#isClosed || (this.#waiting.length === 0 && !isFreeing(revision()))) {
+      // A retry can get its answer without waiting again.
+      if (this.#awaitedRevision !== null && needsQuota(command)) this.#awaitedRevision = null;
+      return false;
+    }
     if (needsQuota(command) && !isSpared(command)) return true;
     const sessionId = sessionOf(command);
     return sessionId !== null && this.#lastOf.has(sessionId);
