@@ -68,9 +68,9 @@ export function checkOptions<T extends object>(what: string, options: T, rules: 
   check(`${what}: options`, options, OBJECT);
   const [unknown] = unknownOptions(options, rules);
   if (unknown !== undefined) throw new KvError('INVALID_ARGUMENT', `${what}: ${unknown}`);
-  for (const name in rules) {
+  for (const [name, rule] of Object.entries<Rule>(rules)) {
     const value: unknown = Reflect.get(options, name);
-    if (value !== undefined) check(`${what}: ${name}`, value, rules[name]);
+    if (value !== undefined) check(`${what}: ${name}`, value, rule);
   }
 }
 
