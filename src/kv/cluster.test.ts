@@ -22,8 +22,8 @@ function command(life: string, { level = 2, isProvisional = false } = {}): Uint8
   return encodeClusterCommand({ level, life, isProvisional });
 }
 
-/** A command or a row as a build of level 5 may write it: the rest is unknown here. */
-const LEVEL_5 = Uint8Array.of(0, 5, 0xff, 0xff);
+/** A command or a row as a newer build may write it: the rest is unknown here. */
+const NEXT_LEVEL = Uint8Array.of(0, LEVEL_MAX + 1, 0xff, 0xff);
 
 function apply(kv: Harness, ...commands: Uint8Array[]) {
   return kv.applyBytes(...commands).map(decodeAnswer);
@@ -93,10 +93,10 @@ describe('the cluster command', () => {
     const kv = new Harness();
     kv.put('a', '1');
     const hash = kv.machine.stateHash();
-    const run = (): unknown => kv.applyBytes(command(A), LEVEL_5);
+    const run = (): unknown => kv.applyBytes(command(A), NEXT_LEVEL);
     expect(run).toThrow(ClusterLevelError);
     expect(run).toThrow(
-      'the cluster is at feature level 5, this build knows up to 4: start a newer build',
+      'the cluster is at feature level 6, this build knows up to 5: start a newer build',
     );
     expect(kv.machine).toMatchObject({ level: 1, life: null });
     expect(kv.machine.recomputeStateHash()).toBe(hash);
@@ -122,7 +122,7 @@ describe('the cluster command', () => {
 describe('rows', () => {
   test('a state of a higher level is refused, whatever else it holds', () => {
     const store = memoryStore();
-    store.put('counters', Uint8Array.of(1), LEVEL_5.subarray(1));
+    store.put('counters', Uint8Array.of(1), NEXT_LEVEL.subarray(1));
     store.put('position', Uint8Array.of(0), Uint8Array.of(3));
     expect(() => new KvStateMachine({ store })).toThrow(ClusterLevelError);
     expect(() => positionOf(lookup(store))).toThrow(ClusterLevelError);

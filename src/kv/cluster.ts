@@ -7,7 +7,7 @@ import { CLUSTER_KEY, type Tables } from './tables.ts';
  */
 
 /** Highest feature level that this build knows. Level 1 is the build without levels. */
-export const LEVEL_MAX = 4;
+export const LEVEL_MAX = 5;
 
 const FIRST_LEVEL = 1;
 const LIFE_BYTES = 16;

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { ManualClock } from '../../io/testing/manual-clock.ts';
-import { type ClusterState, encodeClusterCommand } from '../../kv/index.ts';
+import { type ClusterState, encodeClusterCommand, LEVEL_MAX } from '../../kv/index.ts';
 import { hex } from '../../lib/index.ts';
 import { FIRST_LINEAGE, type Lineage } from '../../transport/index.ts';
 import { seededRandom } from '../../transport/testing/index.ts';
@@ -74,8 +74,8 @@ class Scene {
 
 let scene: Scene;
 
-const RAISE = hex(encodeClusterCommand({ level: 4, life: null, isProvisional: false }));
-const GIVE_LIFE = '000400';
+const RAISE = hex(encodeClusterCommand({ level: LEVEL_MAX, life: null, isProvisional: false }));
+const GIVE_LIFE = '000500';
 
 test('the level rises when all members know it; the life comes when all have it', () => {
   scene = new Scene();
@@ -83,15 +83,15 @@ test('the level rises when all members know it; the life comes when all have it'
   expect(scene.next()).toEqual([]);
   scene.meet(3n, BLANK);
   expect(scene.next()).toEqual([RAISE]);
-  scene.apply({ level: 4, life: null });
+  scene.apply({ level: LEVEL_MAX, life: null });
   const voters = [1n, 2n, 3n];
-  expect(scene.told).toEqual([{ ...lineageOf({ level: 4, life: null }, false), voters }]);
-  scene.meet(2n, { level: 4, life: null });
+  expect(scene.told).toEqual([{ ...lineageOf({ level: LEVEL_MAX, life: null }, false), voters }]);
+  scene.meet(2n, { level: LEVEL_MAX, life: null });
   expect(scene.next()).toEqual([]);
-  scene.meet(3n, { level: 4, life: null });
+  scene.meet(3n, { level: LEVEL_MAX, life: null });
   expect(scene.next()).toEqual([GIVE_LIFE]);
   expect(scene.proposed[0]).toHaveLength(6 + 32);
-  scene.apply({ level: 4, life: LIFE });
+  scene.apply({ level: LEVEL_MAX, life: LIFE });
   expect(scene.told.at(-1)?.life).toEqual(LIFE);
   expect([scene.next(), scene.founding.awaited]).toEqual([[], []]);
 });
@@ -99,9 +99,9 @@ test('the level rises when all members know it; the life comes when all have it'
 test('the life waits until the level is durable on the leader too', () => {
   scene = new Scene();
   const flushes = scene.holdFlushes();
-  scene.apply({ level: 4, life: null });
-  scene.meet(2n, { level: 4, life: null });
-  scene.meet(3n, { level: 4, life: null });
+  scene.apply({ level: LEVEL_MAX, life: null });
+  scene.meet(2n, { level: LEVEL_MAX, life: null });
+  scene.meet(3n, { level: LEVEL_MAX, life: null });
   expect(scene.next()).toEqual([]);
   for (const done of flushes) done(null);
   expect(scene.next()).toEqual([GIVE_LIFE]);
@@ -110,8 +110,8 @@ test('the life waits until the level is durable on the leader too', () => {
 test('a member that replays both steps never reports the first, which admits every life', () => {
   scene = new Scene();
   const flushes = scene.holdFlushes();
-  scene.apply({ level: 4, life: null });
-  scene.apply({ level: 4, life: LIFE });
+  scene.apply({ level: LEVEL_MAX, life: null });
+  scene.apply({ level: LEVEL_MAX, life: LIFE });
   for (const done of flushes) done(null);
   expect(scene.told.map(({ life }) => life)).toEqual([LIFE]);
 });
