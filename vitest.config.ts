@@ -1,88 +1,83 @@
+import { fileURLToPath } from 'node:url';
 import { defineConfig } from 'vitest/config';
-import { SEEDED } from './test/seeded.ts';
+import { parseCLI } from 'vitest/node';
 
 /*
- * `npm test` runs the projects `computed`, `real` and `app`. The wide projects run when they, their
- * files or their folders are named, or if QUORATE_TEST_SCALE is set.
+ * A file's name gives its tier. `npm test` runs the quick tier, and a filter searches all three.
+ * QUORATE_TEST_TIERS, such as `slow,tools`, overrides both.
  */
+const TIERS = {
+  quick: '**/!(*.slow|*.tools).test.ts',
+  slow: '**/*.slow.test.ts',
+  tools: '**/*.tools.test.ts',
+};
 
-/** These wait for no real clock or socket, so CI may run them at a low priority. */
-const COMPUTED = [
-  'src/{api,bbolt,checker,kv,lib,raft,sim,store,wal}/**/*.test.ts',
-  'test/{crash,virtual}/*.test.ts',
-];
-
-/** `quorate/sim` hooks into the timers and promises of its process, which slows later tests. */
-const APP = ['src/sim/app/*.test.ts', 'test/released/program.test.ts'];
-const WIDE_APP = ['test/{sim/**/*,shop/*,recipes/queue-sim,recipes/*-virtual}.test.ts'];
-
-/** Long simulations and searches. */
-const WIDE_COMPUTED = [
-  'test/{crash,founding}/*.test.ts',
-  'test/virtual/{kv-b,kv-memory,kv-scripted,raft-c-persistence,raft-d-snapshots}.test.ts',
-  'src/sim/{campaign,lost-*,members,planted,rejoin,shorten,simulate,watches}.test.ts',
-  'src/sim/{access/access,page/page}.test.ts',
-  'src/{api/fuzz,checker/oracle,grpc/fuzz,kv/access/quotas,kv/reopened,raft/testing/fuzz}.test.ts',
-  'src/store/{durable-store,first-state,movable-store,oversized,packing,snapshot}.test.ts',
-  'src/cli/commands/sim.test.ts',
-  'src/wal/{compaction,damage}.test.ts',
-];
-
-/** Many real processes, or long waits. */
-const WIDE = [
-  'test/{access,conformance,examples,lab,members,recipes}/*.test.ts',
-  'test/{divergence,expiry,login,quota,raised-limits,replica,replica-members,tls,tokens}.test.ts',
-  'test/operating/{access,commands,prometheus}.test.ts',
-  'test/etcd/etcd3.test.ts',
-  'test/{in-an-application,loaded-modules,released/data,released/interface}.test.ts',
-  'src/server/snapshots/{export,import}.test.ts',
-  'src/server/calls/{backup-service,bounds,newer-clients}.test.ts',
-  'src/server/{access/limits,dashboard/browsing,upkeep/small-quota}.test.ts',
-  'src/{embed/start,etcd/reads,etcd3/exactly-once,store/image}.test.ts',
-  'src/cli/{backup/backup,data/transfer,serve/kubeadm,serve/log-sink}.test.ts',
-  'src/cli/{serve/heap-growth,commands/init}.test.ts',
-  '{src,test}/**/*.system.test.ts',
-];
-
-/** Campaigns on real processes. CI gives each its own length, and runs it apart from the others. */
-const WIDE_CAMPAIGNS = [
-  'test/{disk-faults,operator}/*.test.ts',
-  'test/{kill/lossy*,kill/power-cut,access/random,members/move,requests/fuzz}.test.ts',
-];
-
-/** These inspect the timers, handles or children of their process, so they cannot share it. */
-const WIDE_ISOLATED = [
-  'src/{sim/app/simulate,transport/transport.system}.test.ts',
-  'test/access/canary.test.ts',
-];
-
-const isNamed = process.argv
-  .slice(2)
-  .some((word) => /^(\.\/|--project=)?(src|test|wide)\b/.test(word));
-const isWide = Boolean(process.env['QUORATE_TEST_SCALE']) || isNamed;
-
-/** A file belongs to the first project that includes it. */
+/* A file's folder gives its project, which decides only how it runs. The first match counts. */
 const PROJECTS = [
-  { name: 'wide-campaigns', include: WIDE_CAMPAIGNS, isolate: true },
-  { name: 'wide-app', include: WIDE_APP, isolate: true },
-  { name: 'wide-isolated', include: WIDE_ISOLATED, isolate: true },
-  { name: 'wide', include: WIDE },
-  { name: 'wide-computed', include: WIDE_COMPUTED },
-  { name: 'app', include: APP },
-  { name: 'computed', include: COMPUTED },
+  {
+    // Many processes for a long time. CI gives each folder a stage of its own.
+    name: 'suites',
+    include: [
+      'test/{access,backup,dashboard,disk-faults,etcd,install}/*.{slow,tools}.test.ts',
+      'test/{kill,kubernetes,operator,requests,upgrade}/*.{slow,tools}.test.ts',
+    ],
+    isolate: true,
+    testTimeout: 500_000,
+    hookTimeout: 500_000,
+  },
+  {
+    // These inspect the timers or handles of their process, so they cannot share it.
+    name: 'isolated',
+    include: ['src/{sim/app/simulate,transport/transport}.slow.test.ts'],
+    isolate: true,
+  },
+  {
+    // `quorate/sim` hooks into the timers and promises of its process, which slows other tests.
+    name: 'app',
+    include: [
+      '{src/sim/app,test/sim,test/shop}/**/*.test.ts',
+      '{src,test}/**/*-{virtual,sim}{,.slow}.test.ts',
+      'test/released/program.test.ts',
+    ],
+  },
+  {
+    // These wait for no real clock or socket, so CI may run them at a low priority.
+    name: 'computed',
+    include: [
+      'src/{api,bbolt,checker,kv,lib,raft,sim,wal}/**/*.test.ts',
+      'src/store/**/!(lmdb*|image*|large-commit*).test.ts',
+      'test/{crash,founding,virtual}/*.test.ts',
+    ],
+  },
   { name: 'real', include: ['{src,test}/**/*.test.ts'] },
 ];
 
+function omittedTiers(): string[] {
+  const names = Object.keys(TIERS);
+  const { filter, options } = parseCLI(['vitest', ...process.argv.slice(2)], {
+    allowUnknownOptions: true,
+  });
+  const isFiltered = filter.length > 0 || options.testNamePattern !== undefined;
+  const given = process.env['QUORATE_TEST_TIERS'];
+  const chosen = given ? given.split(/[ ,]+/) : isFiltered ? names : ['quick'];
+  if (chosen.some((name) => !names.includes(name))) {
+    throw new Error(`QUORATE_TEST_TIERS: expected some of ${names.join()}, got '${given}'`);
+  }
+  return Object.entries(TIERS).flatMap(([name, files]) => (chosen.includes(name) ? [] : files));
+}
+
+const SEEDED_FAST_CHECK = fileURLToPath(new URL('test/fast-check.ts', import.meta.url));
+
 export default defineConfig({
-  resolve: SEEDED,
+  resolve: { alias: [{ find: /^fast-check$/, replacement: SEEDED_FAST_CHECK }] },
   test: {
     // Compiles src once: whole-process tests start the compiled command.
     globalSetup: ['test/global-setup.ts'],
     setupFiles: ['test/equal-bytes.ts'],
     // Limits for hanging tests. They are far above the usual times, because machines differ much.
-    testTimeout: 120_000,
-    hookTimeout: 60_000,
-    expect: { poll: { timeout: 45_000 } },
+    testTimeout: 300_000,
+    hookTimeout: 300_000,
+    expect: { poll: { timeout: 60_000 } },
     // Two cores: one file at a time per core; real processes of one file must not starve another.
     maxWorkers: 2,
     // Files share a process and its modules: starting anew would take half of their time.
@@ -91,7 +86,10 @@ export default defineConfig({
     experimental: { fsModuleCache: true },
     projects: PROJECTS.map((project, at) => ({
       extends: true as const,
-      test: { ...project, exclude: PROJECTS.slice(0, at).flatMap(({ include }) => include) },
-    })).filter(({ test }) => isWide || !test.name.startsWith('wide')),
+      test: {
+        ...project,
+        exclude: [...omittedTiers(), ...PROJECTS.slice(0, at).flatMap(({ include }) => include)],
+      },
+    })),
   },
 });

@@ -63,7 +63,9 @@ async function release(clone) {
   run(clone, 'npm ci');
   const recorded = await record(clone, { commit, version });
   run(clone, 'npm pack --ignore-scripts --loglevel=warn');
-  run(clone, 'npm run test:install -- -t packed', { QUORATE_TEST_PACKAGE: join(clone, tarball) });
+  run(clone, 'npm test -- test/install/install -t packed', {
+    QUORATE_TEST_PACKAGE: join(clone, tarball),
+  });
   if (flag === '--dry-run') return console.log(`\n${commit} can be released as ${version}.`);
 
   for (const path of [...recorded, tarball]) {
@@ -102,7 +104,12 @@ async function record(clone, { commit, version }) {
   writeFileSync(list, JSON.stringify(releases));
   run(clone, `npx biome format --write ${RELEASES_FILE}`);
   run(clone, `npx vitest run test/released -t ${commit}`);
-  return [folder, archive, RELEASES_FILE];
+
+  const previous = releases.at(-2).commit;
+  const upgrade = `test/upgrade/from-${commit}.tools.test.ts`;
+  const model = readFileSync(join(clone, upgrade.replace(commit, previous)), 'utf8');
+  writeFileSync(join(clone, upgrade), model.replace(previous, commit));
+  return [folder, archive, upgrade, RELEASES_FILE];
 }
 
 /** @param {string} cwd @param {string} command @param {Record<string, string>} [variables] */

@@ -17,7 +17,7 @@ test('the examples for the clerk give the results that stand beside them', async
     listenClientUrls: urls,
     listenPeerUrls: urls,
   });
-  // test/login.test.ts runs the login.
+  // test/login.slow.test.ts runs the login.
   const { story } = clerkExamples();
   const code = story
     .replaceAll(/^import (.*) from 'quorate';$/gm, 'const $1 = quorate;')

@@ -1,8 +1,10 @@
+import { execFileSync } from 'node:child_process';
 import { copyFileSync, cpSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
 import type { TestProject } from 'vitest/node';
 
-const ROOT = new URL('..', import.meta.url).pathname;
+const ROOT = fileURLToPath(new URL('..', import.meta.url));
 
 /**
  * Compiles `src` once before all tests. Real processes then run the current code on every supported
@@ -12,11 +14,12 @@ const ROOT = new URL('..', import.meta.url).pathname;
 export async function setup(project: TestProject): Promise<void> {
   const cache = join(ROOT, 'node_modules', '.cache', 'quorate-test');
   project.provide('quorateMain', join(cache, 'dist', 'cli', 'main.js'));
-  if (process.env['QUORATE_TEST_BUILT'] !== undefined) return;
+  if (!project.isRootProject() || process.env['QUORATE_TEST_BUILT'] !== undefined) return;
   const { compile } = await import('./compile.ts');
   mkdirSync(cache, { recursive: true });
   copyFileSync(join(ROOT, 'package.json'), join(cache, 'package.json'));
   compile({ root: ROOT, outDir: join(cache, 'dist') });
+  execFileSync(process.execPath, [join(ROOT, 'scripts', 'build-page.js'), join(cache, 'dist')]);
   cpSync(join(ROOT, 'proto'), join(cache, 'proto'), { recursive: true });
 }
 

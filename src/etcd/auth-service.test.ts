@@ -14,7 +14,7 @@ import type { EtcdScope } from './scope.ts';
 import { Caller, type Outcome } from './testing/caller.ts';
 import * as call from './testing/exchanges.ts';
 
-/* One member in this process, with its data on a disk. test/etcd/auth.ts compares with an etcd. */
+/* One member in this process, with its data on a disk. test/etcd/auth compares with an etcd. */
 
 const CANARY = 'c4n4ry-w0rd';
 

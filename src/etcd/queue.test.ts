@@ -5,7 +5,7 @@ import { type Server, startServer } from '../server/index.ts';
 import { Caller } from './testing/caller.ts';
 import * as call from './testing/exchanges.ts';
 
-/* Locks and elections at three members. test/etcd/queues.ts compares them with etcd's. */
+/* Locks and elections at three members. test/etcd/queues compares them with etcd's. */
 
 const FAST = { heartbeatIntervalMs: 50, electionTimeoutMs: 300 };
 

@@ -3,13 +3,14 @@ import axe from 'axe-core';
 import { type Browser, chromium, type Locator, type Page } from 'playwright-core';
 import { expect } from 'vitest';
 
+export const CHROMIUM: string = process.env['CHROMIUM'] ?? '/usr/bin/chromium';
 const SHOTS = process.env['QUORATE_SHOTS'] ?? 'node_modules/.cache/dashboard-shots';
 const WIDE = { width: 1200, height: 640 };
 
 /** Names below `.test` lead to this machine, and no other name is resolved. */
 export function launch(): Promise<Browser> {
   return chromium.launch({
-    executablePath: process.env['CHROMIUM'] ?? '/usr/bin/chromium',
+    executablePath: CHROMIUM,
     args: [
       '--host-resolver-rules=MAP *.test 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE 127.0.0.1',
       ...['--no-proxy-server', '--disable-gpu'],

@@ -1,5 +1,5 @@
 /**
- * Real processes on real disks, killed and cut off from power under load (`npm run test:kill`).
+ * Real processes on real disks, killed and cut off from power under load (`npm test -- test/kill`).
  *
  *   campaign.ts      strikes, recoveries, and the verdict: kill.test.ts, power-cut.test.ts
  *   world.ts         three members and some clerks, all of them processes

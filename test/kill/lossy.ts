@@ -2,32 +2,8 @@ import { execFileSync } from 'node:child_process';
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { FULL } from '../../src/io/testing/variables.ts';
 
 const SOURCE = fileURLToPath(new URL('./lossy.c', import.meta.url));
-
-/** The reason why lossy.c cannot be built here, or null if it can. */
-export function lossyObstacle(): string | null {
-  if (process.platform !== 'linux') return `LD_PRELOAD as lossy.c wants it is not on this platform`;
-  try {
-    execFileSync('cc', ['--version'], { stdio: 'ignore' });
-    return null;
-  } catch (cause) {
-    const reason = cause instanceof Error ? cause.message : String(cause);
-    return `no C compiler "cc" (on Debian: apt-get install gcc libc6-dev): ${reason}`;
-  }
-}
-
-/**
- * Whether to run the tests that need lossy.c. If it cannot be built, a full run still runs them and
- * fails with the reason. A short run reports the reason and skips them.
- */
-export function runsLossy(): boolean {
-  const obstacle = lossyObstacle();
-  if (obstacle === null || FULL) return true;
-  process.stderr.write(`without power cuts and disk faults: ${obstacle}\n`);
-  return false;
-}
 
 /** Compiles lossy.c into `directory`. @returns path of the library */
 export function compileLossy(directory: string): string {

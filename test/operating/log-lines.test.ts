@@ -1,9 +1,10 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
 import { readPage } from './page.ts';
 
-const SRC = new URL('../../src', import.meta.url).pathname;
+const SRC = fileURLToPath(new URL('../../src', import.meta.url));
 
 /** The strings of the production code, concatenated, with `…` for interpolated values. */
 function source(): string {

@@ -19,7 +19,7 @@ export const SECTIONS: readonly Section[] = TEXTS.map((text) => ({
   blocks: [...text.matchAll(/^```sh\n(.*?)^```$/gms)].map(([, block = '']) => block),
 }));
 
-/** These sections need a bucket, so test/backup/manual.ts runs them. */
+/** These sections need a bucket, so test/backup/manual.tools.test.ts runs them. */
 export const WITH_BUCKET = {
   run: 'Back up continuously',
   check: 'Check the archive',

@@ -75,7 +75,7 @@ export class Campaign {
       await target.keeper.expectValue(`round ${round}`);
       await target.keeper.write('restarted');
     } catch (cause) {
-      const replay = `SEED=${this.#seed} ROUND=${round} npx vitest run test/requests/fuzz.test.ts`;
+      const replay = `SEED=${this.#seed} ROUND=${round} npx vitest run test/requests/fuzz.slow.test.ts`;
       const text = `batch ${batch} failed: ${replay}\n${(cause as Error).message}`;
       throw new Error(`${text}\nThe member logged:\n${target.complaints}`, { cause });
     } finally {

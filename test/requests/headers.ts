@@ -6,7 +6,7 @@ import type { Context } from './plausible.ts';
 
 export type Headers = Record<string, string>;
 
-/** Node's clients refuse control characters in headers. src/grpc/fuzz.test.ts sends those. */
+/** Node's clients refuse control characters in headers. src/grpc/fuzz.slow.test.ts sends those. */
 const ODD_VALUES = [
   ...['', '0', '-1', '1.5', '1e3', 'NaN', 'true', 'null', '__proto__', 'a b', '%', '\xff\xfe'],
   ...['/', '1/', '1/1/1', `1/1/${'f'.repeat(32)}`, '9007199254740991/9007199254740991'],

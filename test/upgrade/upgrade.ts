@@ -11,6 +11,7 @@ import { Prng } from '../../src/lib/index.ts';
 import { VERSION } from '../../src/server/base/version.ts';
 import { runCampaign } from '../kill/campaign.ts';
 import { sleep, type World } from '../kill/world.ts';
+import { RELEASES } from '../released/releases.ts';
 import { runRealShop } from '../shop/real.ts';
 import { ExpiringLoad } from './expiring-load.ts';
 import { type BuildName, type Builds, MixedBuild } from './mixed-build.ts';
@@ -24,8 +25,6 @@ import { StateComparison } from './state-comparison.ts';
  * one cluster give equal answers to equal entries, and nothing is lost or run twice.
  */
 
-const RELEASE = inject('release');
-
 /** How long a mix of builds is under load, seconds. */
 const SECONDS_PER_MIX = Number(process.env['SECONDS_PER_MIX'] ?? (FULL ? 60 : 4));
 /** Load on the present build alone, after the level rose. */
@@ -35,37 +34,6 @@ const LOAD_MS_MAX = 250;
 const DOWN_MS_MAX = 200;
 const MEMBERS = ['m1', 'm2', 'm3'];
 
-let directory: string;
-let builds: Builds;
-
-beforeAll(async () => {
-  directory = mkdtempSync(join(tmpdir(), 'quorate-upgrade-'));
-  const present = copyPresent(inject('quorateMain'), directory);
-  builds = { present, released: await buildReleased(RELEASE.commit, directory) };
-});
-
-afterAll(() => rmSync(directory, { recursive: true, force: true }));
-
-// The first release had no `startReplica`, and the second could not change its members.
-if (RELEASE.level === 2) {
-  const title = `replicas change their members only when none runs release ${RELEASE.commit}`;
-  test(title, { timeout: 120_000 }, () => upgradeReplicas(builds.released));
-} else if (RELEASE.level > 2) {
-  const title = `replicas change their members beside those of release ${RELEASE.commit}`;
-  test(title, { timeout: 120_000 }, () => changeMixedReplicas(builds.released));
-}
-
-// Earlier releases cannot be backed up continuously.
-if (RELEASE.level > 2) {
-  const title = `the shop keeps its promises through an upgrade from release ${RELEASE.commit}`;
-  test(title, { timeout: 400_000 }, () => runRealShop(builds));
-  test(
-    `workers and producers share a queue with those of release ${RELEASE.commit}`,
-    { timeout: 120_000 },
-    () => shareQueue(builds.released),
-  );
-}
-
 interface Plan {
   /** Builds of m1, m2, m3 at the first start. */
   readonly first: readonly BuildName[];
@@ -73,108 +41,147 @@ interface Plan {
   readonly phases: readonly { readonly old: readonly string[]; readonly seconds: number }[];
 }
 
-describe(`a cluster of release ${RELEASE.commit} and this build`, () => {
-  test.each<[string, Plan]>([
-    [
-      'that begins with one old member',
-      {
-        first: ['released', 'present', 'present'],
-        phases: [
-          { old: ['m1'], seconds: SECONDS_PER_MIX },
-          { old: [], seconds: SECONDS_AFTER },
-        ],
-      },
-    ],
-    [
-      'that is upgraded member by member, for long with two old ones',
-      {
-        first: ['released', 'released', 'released'],
-        phases: [
-          { old: ['m2', 'm3'], seconds: SECONDS_PER_MIX },
-          { old: ['m3'], seconds: SECONDS_AFTER },
-          { old: [], seconds: SECONDS_AFTER },
-        ],
-      },
-    ],
-  ])(
-    '%s differs in nothing, and loses and repeats nothing',
-    {
-      timeout: 300_000 + 4_000 * SECONDS_PER_MIX,
-    },
-    async (name, { first, phases }) => {
-      const mixed = new MixedBuild(join(directory, name), builds);
-      for (const [at, member] of MEMBERS.entries()) mixed.use(member, first[at] ?? 'present');
-      const report = await runCampaign({
-        seed: SEED,
-        main: mixed.main,
-        clerks: 4,
-        holders: 0,
-        cycles: 1,
-        tell,
-        strike: async (world) => {
-          await underLoad(world, async (load) => {
-            for (const { old, seconds } of phases) {
-              await replaceOthers(world, mixed, old);
-              const level = old.length === 0 ? LEVEL_MAX : RELEASE.level;
-              await reachLevel(world, level);
-              if (level >= 2) load.endMany();
-              await torment(world, seconds);
-              if (old.length > 0) world.failures.push(...(await earlyRises(world)));
-            }
-          });
-        },
-      });
-      tell(`${report.acknowledged} answered; ${report.summary}`);
-      expect(report.failures).toEqual([]);
-      expect(report.acknowledged).toBeGreaterThan(10 * SECONDS_PER_MIX);
-    },
-  );
-});
-
-describe(`beside two members of release ${RELEASE.commit},`, { timeout: 120_000 }, () => {
-  let cluster: ProcessCluster;
+/** Defines the tests. Each release has a file that calls this, so that they run side by side. */
+export function testUpgradeFrom(commit: string): void {
+  const release = RELEASES.find((each) => each.commit === commit);
+  if (release === undefined) throw new Error(`releases.json does not list ${commit}`);
+  // Only a full run gives the longest tests to the older releases too.
+  const isThorough = FULL || release === RELEASES.at(-1);
+  let directory: string;
+  let builds: Builds;
 
   beforeAll(async () => {
-    const folder = join(directory, 'versions');
-    const mixed = new MixedBuild(folder, builds);
-    for (const member of MEMBERS) mixed.use(member, member === 'm1' ? 'present' : 'released');
-    const command = [process.execPath, mixed.main, 'serve'];
-    cluster = await ProcessCluster.start({ command, directory: folder });
-    return () => cluster.close();
+    directory = mkdtempSync(join(tmpdir(), 'quorate-upgrade-'));
+    const present = copyPresent(inject('quorateMain'), directory);
+    builds = { present, released: await buildReleased(commit, directory) };
   });
 
-  test.each(['present', 'released'] as const)(
-    '`quorate status` of the %s build tells the builds apart',
-    async (build) => {
-      const status = [builds[build], 'status', '--endpoints', cluster.endpoints.join()];
-      const { stdout } = await promisify(execFile)(process.execPath, status);
-      const lines = [...stdout.matchAll(/ name=(\S+) .* version=(\S+)/g)];
-      expect(VERSION).not.toBe(RELEASE.version);
-      expect(lines.map(([, name, version]) => [name, version])).toEqual([
-        ['m1', VERSION],
-        ['m2', RELEASE.version],
-        ['m3', RELEASE.version],
-      ]);
-    },
-  );
+  afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
-  test('the dashboard shows their figures, and names the mix of versions', async () => {
-    const { body } = await fetch(`${cluster.endpoints[0]}/dashboard/api/Follow`, {
-      method: 'POST',
-      headers: { 'content-type': 'application/json' },
-      body: '{"type":"cluster"}',
+  // The first release had no `startReplica`, and the second could not change its members.
+  if (release.level === 2) {
+    const title = `replicas change their members only when none runs release ${commit}`;
+    test(title, { timeout: 120_000 }, () => upgradeReplicas(builds.released));
+  } else if (release.level > 2) {
+    const title = `replicas change their members beside those of release ${commit}`;
+    test(title, { timeout: 120_000 }, () => changeMixedReplicas(builds.released));
+  }
+
+  // Earlier releases cannot be backed up continuously.
+  if (release.level > 2) {
+    const title = `the shop keeps its promises through an upgrade from release ${commit}`;
+    if (isThorough) test(title, { timeout: 400_000 }, () => runRealShop(builds));
+    test(
+      `workers and producers share a queue with those of release ${commit}`,
+      { timeout: 120_000 },
+      () => shareQueue(builds.released),
+    );
+  }
+
+  describe(`a cluster of release ${commit} and this build`, () => {
+    const plans: [string, Plan][] = [
+      [
+        'that begins with one old member',
+        {
+          first: ['released', 'present', 'present'],
+          phases: [
+            { old: ['m1'], seconds: SECONDS_PER_MIX },
+            { old: [], seconds: SECONDS_AFTER },
+          ],
+        },
+      ],
+      [
+        'that is upgraded member by member, for long with two old ones',
+        {
+          first: ['released', 'released', 'released'],
+          phases: [
+            { old: ['m2', 'm3'], seconds: SECONDS_PER_MIX },
+            { old: ['m3'], seconds: SECONDS_AFTER },
+            { old: [], seconds: SECONDS_AFTER },
+          ],
+        },
+      ],
+    ];
+    test.each(isThorough ? plans : plans.slice(1))(
+      '%s differs in nothing, and loses and repeats nothing',
+      {
+        timeout: 300_000 + 4_000 * SECONDS_PER_MIX,
+      },
+      async (name, { first, phases }) => {
+        const mixed = new MixedBuild(join(directory, name), builds);
+        for (const [at, member] of MEMBERS.entries()) mixed.use(member, first[at] ?? 'present');
+        const report = await runCampaign({
+          seed: SEED,
+          main: mixed.main,
+          clerks: 4,
+          holders: 0,
+          cycles: 1,
+          tell,
+          strike: async (world) => {
+            await underLoad(world, async (load) => {
+              for (const { old, seconds } of phases) {
+                await replaceOthers(world, mixed, old);
+                const level = old.length === 0 ? LEVEL_MAX : release.level;
+                await reachLevel(world, level);
+                if (level >= 2) load.endMany();
+                await torment(world, seconds);
+                if (old.length > 0) world.failures.push(...(await earlyRises(world, level)));
+              }
+            });
+          },
+        });
+        tell(`${report.acknowledged} answered; ${report.summary}`);
+        expect(report.failures).toEqual([]);
+        expect(report.acknowledged).toBeGreaterThan(10 * SECONDS_PER_MIX);
+      },
+    );
+  });
+
+  describe(`beside two members of release ${commit},`, { timeout: 120_000 }, () => {
+    let cluster: ProcessCluster;
+
+    beforeAll(async () => {
+      const folder = join(directory, 'versions');
+      const mixed = new MixedBuild(folder, builds);
+      for (const member of MEMBERS) mixed.use(member, member === 'm1' ? 'present' : 'released');
+      const command = [process.execPath, mixed.main, 'serve'];
+      cluster = await ProcessCluster.start({ command, directory: folder });
+      return () => cluster.close();
     });
-    const version = RELEASE.level === 1 ? `${RELEASE.version}, first release` : RELEASE.version;
-    const figures = `"version":"${version}"[^}]*"memoryBytes":\\d.*`;
-    const wanted = new RegExp(`(${figures}){2}Members run different versions`);
-    let lines = '';
-    for await (const part of body ?? []) {
-      lines += Buffer.from(part).toString();
-      if (wanted.test(lines)) break;
-    }
-    expect(lines).toMatch(wanted);
+
+    test.each(['present', 'released'] as const)(
+      '`quorate status` of the %s build tells the builds apart',
+      async (build) => {
+        const status = [builds[build], 'status', '--endpoints', cluster.endpoints.join()];
+        const { stdout } = await promisify(execFile)(process.execPath, status);
+        const lines = [...stdout.matchAll(/ name=(\S+) .* version=(\S+)/g)];
+        expect(VERSION).not.toBe(release.version);
+        expect(lines.map(([, name, version]) => [name, version])).toEqual([
+          ['m1', VERSION],
+          ['m2', release.version],
+          ['m3', release.version],
+        ]);
+      },
+    );
+
+    test('the dashboard shows their figures, and names the mix of versions', async () => {
+      const { body } = await fetch(`${cluster.endpoints[0]}/dashboard/api/Follow`, {
+        method: 'POST',
+        headers: { 'content-type': 'application/json' },
+        body: '{"type":"cluster"}',
+      });
+      const version = release.level === 1 ? `${release.version}, first release` : release.version;
+      const figures = `"version":"${version}"[^}]*"memoryBytes":\\d.*`;
+      const wanted = new RegExp(`(${figures}){2}Members run different versions`);
+      let lines = '';
+      for await (const part of body ?? []) {
+        lines += Buffer.from(part).toString();
+        if (wanted.test(lines)) break;
+      }
+      expect(lines).toMatch(wanted);
+    });
   });
-});
+}
 
 /** Runs while leases and sessions expire and all states are compared. */
 async function underLoad(world: World, run: (load: ExpiringLoad) => Promise<void>): Promise<void> {
@@ -192,7 +199,7 @@ async function underLoad(world: World, run: (load: ExpiringLoad) => Promise<void
 }
 
 function tell(line: string): void {
-  process.stderr.write(`upgrade from ${RELEASE.commit}: ${line}\n`);
+  process.stderr.write(`upgrade: ${line}\n`);
 }
 
 /** Upgrades the members not listed in `old` to the current build, one by one. */
@@ -236,10 +243,10 @@ async function chooseVictims({ prng, cluster }: World): Promise<string[]> {
 }
 
 /** An old member holds the level at the highest that it knows. The first release reports none. */
-async function earlyRises({ cluster }: World): Promise<string[]> {
+async function earlyRises({ cluster }: World, levelMax: number): Promise<string[]> {
   const statuses = [...(await cluster.statuses())];
   return statuses
-    .filter(([, { level = 1 }]) => level > RELEASE.level)
+    .filter(([, { level = 1 }]) => level > levelMax)
     .map(([member, { level }]) => `${member} is at level ${level} beside an old member`);
 }
 

@@ -1,0 +1,208 @@
+import { copyFileSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { basename, dirname, join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { beforeAll, describe, expect, test } from 'vitest';
+import { requireTools } from '../../src/io/testing/tools.ts';
+import { FULL } from '../../src/io/testing/variables.ts';
+import { blocksOf, readmeSimulation } from '../examples/pages.ts';
+import { programsOf, RELEASES } from '../released/releases.ts';
+import {
+  COMMAND_MS_MAX,
+  expectToWork,
+  install,
+  NODE_VERSIONS,
+  type Place,
+  placeFor,
+  ROOT,
+  run,
+  useDirectory,
+  withoutNpm,
+} from './places.ts';
+
+requireTools('npm');
+
+/*
+ * The package as users get it: installed into an empty folder, where npm resolves every range anew
+ * and knows nothing of our lock file and `overrides`.
+ */
+
+const REQUIRE = fileURLToPath(new URL('require.cjs', import.meta.url));
+
+const ENTRIES = Object.keys(JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')).exports)
+  .filter((path) => path !== './package.json')
+  .map((path) => `quorate${path.slice(1)}`);
+
+/** Both module systems see the same classes, and a machine's types reach its replica. */
+const TYPED_MODULE = `
+  import { Clerk } from 'quorate';
+  import { startReplica } from 'quorate/replica';
+  import { clerk } from './common.cjs';
+  export const same: Clerk = clerk;
+  const machine = {
+    count: 0,
+    apply(by: number) { return (this.count += by); },
+    save() { return this.count; },
+    restore(count: number) { this.count = count; },
+  };
+  const replica = await startReplica({
+    dataDir: 'a',
+    members: { a: '127.0.0.1:0' },
+    machine,
+  });
+  export const counts: number[] = [await replica.execute(1), await replica.read((m) => m.count)];
+  // @ts-expect-error
+  await replica.execute('one');`;
+
+const directory = useDirectory();
+/** An installation from the oldest Node. Its packages also serve the folders below it. */
+const shared = join(directory, 'shared');
+
+describe('the packed package, installed on', () => {
+  let tarball: string;
+
+  beforeAll(async () => {
+    // `npm run release` names the file that it has packed.
+    tarball = process.env['QUORATE_TEST_PACKAGE'] || (await pack());
+    const [oldest = ''] = NODE_VERSIONS;
+    await install(tarball, { ...(await placeFor(oldest, shared)), cwd: shared });
+  });
+
+  test.concurrent.each(NODE_VERSIONS)('Node %s, works there', async (version) => {
+    // npm chooses packages by their engines, so the oldest and the newest Node differ the most.
+    const installsAnew = FULL || version === NODE_VERSIONS.at(-1);
+    const place = await placeFor(version, installsAnew ? join(directory, 'own') : shared);
+    if (installsAnew) await install(tarball, place);
+    await expectToWork(place);
+  });
+
+  test('Node 20 and 24, simulates alike under node:test and vitest', async () => {
+    const hashes: string[] = [];
+    for (const version of ['20.19', '24']) {
+      hashes.push(...(await simulatedHashes(await placeFor(version, shared))));
+    }
+    expect(hashes).toEqual(Array(4).fill(expect.stringMatching(/^[\da-f]{8}$/)));
+    expect(new Set(hashes).size).toBe(1);
+  });
+
+  test('a server, has the command and the unit where START.md expects them', async () => {
+    const prefix = join(directory, 'global');
+    const place = { cwd: dirname(tarball), env: { ...withoutNpm(), npm_config_prefix: prefix } };
+    const page = blocksOf('docs/manual/START.md', 'sh').join('');
+    await run('sh', ['-c', /^npm install --global .*/m.exec(page)?.[0] ?? 'false'], place);
+    expect(await run(join(prefix, 'bin', 'quorate'), ['--help'], place)).toContain('snapshot');
+    const unit = /^cp (".*")/m.exec(page)?.[1];
+    expect(await run('sh', ['-c', `cat ${unit}`], place)).toContain('[Service]');
+  });
+
+  describe('any Node,', () => {
+    const place = { cwd: shared, env: withoutNpm() };
+
+    // The earlier tests must not see these packages.
+    beforeAll(() => {
+      for (const name of ['etcd3', '@types']) {
+        symlinkSync(join(ROOT, 'node_modules', name), join(place.cwd, 'node_modules', name));
+      }
+    });
+
+    test('has types that fit programs written for each release', async () => {
+      const programs = RELEASES.flatMap(({ commit }) =>
+        programsOf(commit).map((file) => {
+          const text = readFileSync(file, 'utf8');
+          const name = `${commit}-${basename(file.pathname)}`;
+          return [name, text.replace(/'[./]+src\/(\w+)(?:\/app)?\/index.ts'/g, entryPoint)];
+        }),
+      );
+      expect(await typeErrors(Object.fromEntries(programs), '--module nodenext', place)).toBe('');
+    });
+
+    test.each([
+      '--module node16',
+      // One check of the declarations' own text is enough, and it takes the most time.
+      '--module nodenext --skipLibCheck',
+      '--module preserve --moduleResolution bundler --skipLibCheck',
+    ])('has types of every entry for ES modules and CommonJS with %s', async (flags) => {
+      const uses = ENTRIES.map(
+        (entry, i) => `import * as entry${i} from '${entry}';
+          export const name${i}: keyof typeof entry${i} = Object.keys(entry${i})[0] as any;
+          // @ts-expect-error
+          entry${i}.missing;`,
+      ).join('\n');
+      const programs = {
+        'common.cts': `${uses}\nexport declare const clerk: import('quorate').Clerk;`,
+        'module.mts': `${uses}\n${TYPED_MODULE}`,
+      };
+      expect(await typeErrors(programs, flags, place)).toBe('');
+    });
+
+    test('lets CommonJS require every entry, and loads LMDB only when a member starts', async () => {
+      copyFileSync(REQUIRE, join(place.cwd, 'require.cjs'));
+      const others = ENTRIES.filter((entry) => entry !== 'quorate/server');
+      expect(await run('node', ['require.cjs', ...others], place)).toBe('');
+      expect(await run('node', ['require.cjs', 'quorate/server'], place)).not.toContain('lmdb');
+      expect(await run('node', ['require.cjs', 'lmdb'], place)).toContain('lmdb');
+    });
+
+    test('runs the parts of the command that load on first use', async () => {
+      const quorate = (...words: string[]) => run('npx', ['quorate', ...words], place);
+      expect(await quorate('--help')).toContain('snapshot');
+      await quorate('init', 'secure');
+      expect(readdirSync(join(place.cwd, 'secure'))).not.toEqual([]);
+      // One bug is planted in the bundle's own process, and one in a copy of the modules.
+      for (const bug of ['never heard', 'the step append detaches']) {
+        expect(await quorate('sim', '--planted', bug, '--jobs=1')).toContain('1 of 1 bugs found');
+      }
+    });
+
+    test('has no source maps and no links to them, because it has no sources', () => {
+      const dist = join(place.cwd, 'node_modules', 'quorate', 'dist');
+      const files = readdirSync(dist, { recursive: true, encoding: 'utf8' });
+      const hasLink = (file: string): boolean =>
+        /\.m?[jt]s$/.test(file) && readFileSync(join(dist, file)).includes('sourceMappingURL');
+      expect(files.filter((file) => file.endsWith('.map') || hasLink(file))).toEqual([]);
+    });
+  });
+});
+
+/** Packs this checkout, and returns the file. */
+async function pack(): Promise<string> {
+  const words = ['pack', '--pack-destination', directory, '--json'];
+  if (process.env['QUORATE_TEST_BUILT'] !== undefined) words.push('--ignore-scripts');
+  const packed = await run('npm', words, { cwd: ROOT, env: withoutNpm() });
+  return join(directory, String(/"filename": "([^"]+)"/.exec(packed)?.[1]));
+}
+
+/** Writes the programs, given by file name, and returns the compiler's complaints. */
+async function typeErrors(
+  programs: Readonly<Record<string, string>>,
+  flags: string,
+  place: Place,
+): Promise<string> {
+  for (const [name, text] of Object.entries(programs)) writeFileSync(join(place.cwd, name), text);
+  const tsc = join(ROOT, 'node_modules', 'typescript', 'bin', 'tsc');
+  const all = `--noEmit --strict --target es2023 --types node ${flags}`.split(' ');
+  const ended = run('node', [tsc, ...all, ...Object.keys(programs)], place);
+  return await ended.catch((error: Error & { stdout: string }) => error.stdout || error.message);
+}
+
+/** Turns the source's index into the name by which a user imports it. */
+function entryPoint(_: string, folder: string): string {
+  if (folder === 'embed') return "'quorate/replica'";
+  return folder === 'client' ? "'quorate'" : `'quorate/${folder}'`;
+}
+
+/** Runs the README's simulated test under both runners, and returns their trace hashes. */
+async function simulatedHashes(place: Place): Promise<string[]> {
+  const printing = `
+    async function traced(options) {
+      console.log('trace', (await simulate(options)).traceHash);
+    }`;
+  const program = readmeSimulation().replace('await simulate(', 'await traced(') + printing;
+  writeFileSync(join(place.cwd, 'node.mjs'), program);
+  writeFileSync(join(place.cwd, 'sim.test.mjs'), program.replace("'node:test'", "'vitest'"));
+  const vitest = join(ROOT, 'node_modules', 'vitest', 'vitest.mjs');
+  const outputs = [
+    await run('node', ['--test', 'node.mjs'], place),
+    await run('node', [vitest, 'run', `--testTimeout=${COMMAND_MS_MAX}`, '--silent=false'], place),
+  ];
+  return outputs.map((output) => /trace (\w+)/.exec(output)?.[1] ?? output);
+}
