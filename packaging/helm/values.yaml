@@ -1,7 +1,7 @@
 # See docs/manual/KUBERNETES.md.
 
 # Build it with packaging/Dockerfile.
-image: quorate:0.3.0
+image: quorate:0.4.0
 imagePullSecrets: []
 # 0, or from `founders` to 9.
 replicas: 3
