@@ -28,6 +28,8 @@ import { pagesOf } from './scan.ts';
 /** A stored key, or one that this attempt has put. */
 export type Row = Pick<KeyValue, 'key' | 'value'>;
 
+type Reader = Pick<Core, 'ask' | 'prefix' | 'replacement'>;
+
 type StoredRow = Row & Pick<KeyValue, 'modRevision'>;
 
 /** A range that was read, and the number of its stored keys. */
@@ -47,7 +49,7 @@ type Change = Increment | Append;
  * compacted, it moves on to a newer one at which all its reads are the same.
  */
 export class Attempt {
-  readonly #core: Core;
+  readonly #core: Reader;
   readonly #what: string;
   readonly #options: CallOptions;
   /** The first read chooses the revision; the others wait for it. */
@@ -71,7 +73,7 @@ export class Attempt {
   readonly #steps = new Map<string | symbol, TxnOperation>();
   readonly #required: Compare[] = [];
 
-  constructor(core: Core, what: string, options: CallOptions) {
+  constructor(core: Reader, what: string, options: CallOptions) {
     this.#core = core;
     this.#what = what;
     this.#options = options;

@@ -37,6 +37,7 @@ import type { OpenedSession } from './session/opening.ts';
 import { Reads } from './session/reads.ts';
 import { givenUpError } from './session/refusals.ts';
 import { ClientSession } from './session/session.ts';
+import { Stalls } from './session/stalls.ts';
 import type { Written } from './session/write-queue.ts';
 import { measured } from './telemetry.ts';
 import type { ValueAs } from './text.ts';
@@ -62,6 +63,9 @@ export class ClerkCore {
   readonly suspensions: Suspensions;
   readonly waiters = new Waiters();
   readonly rivals: Rivals = new Map();
+  readonly stalls: Stalls;
+  /** The time limit of requests that name none. */
+  readonly requestTimeoutMs: number;
   readonly #options: CheckedOptions;
   readonly #clock: Clock;
   readonly #random: Random;
@@ -89,6 +93,8 @@ export class ClerkCore {
     this.events = channels.listeners;
     this.#expiries = new Expiries(this, options.requestTimeoutMs);
     this.suspensions = new Suspensions(clock);
+    this.stalls = new Stalls(clock);
+    this.requestTimeoutMs = options.requestTimeoutMs;
     this.#options = options;
     this.#clock = clock;
     this.#random = random;

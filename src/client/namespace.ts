@@ -29,6 +29,8 @@ export function namespaced(core: Core, prefix: Uint8Array, as: ValueAs): Core {
     suspensions,
     waiters: core.waiters.within(prefix),
     rivals: core.rivals,
+    stalls: core.stalls,
+    requestTimeoutMs: core.requestTimeoutMs,
     get session() {
       return core.session;
     },

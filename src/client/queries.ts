@@ -1,5 +1,6 @@
 import { decodeAnswer, type KeyValue, KvError, type Range, type Txn } from '../api/index.ts';
 import type { OptionNames } from '../io/index.ts';
+import { sharedTimeLimit } from '../lib/index.ts';
 import { expected, flagOf } from './arguments.ts';
 import { Leases } from './coordination/lease.ts';
 import type { Core } from './core.ts';
@@ -70,12 +71,13 @@ export async function getMany<A extends ValueAs>(
   let revision = options.revision ?? null;
   let keysMax: number = CLERK_LIMITS.getManyKeysMax;
   let cluster = core.replacement;
+  const rest = sharedTimeLimit(options, core.clock);
   while (values.length < ranges.length) {
     const next = ranges.slice(values.length, values.length + keysMax);
     const read = await readTogether(
       core,
       next.map((each) => ({ ...each, revision })),
-      options,
+      rest(),
     );
     if (read === null) {
       keysMax = Math.ceil(next.length / 4);
@@ -116,13 +118,14 @@ export async function ttl(core: Core, key: Bytes, options: CallOptions): Promise
   refuseOf('ttl', options, CALL_NAMES);
   const query = rangeOf(bytesOf(key, 'key'), { keysOnly: true });
   let ended: bigint | null = null;
+  const rest = sharedTimeLimit(options, core.clock);
   for (;;) {
-    const answer = await core.ask('ttl', { serializable: false, query }, options);
+    const answer = await core.ask('ttl', { serializable: false, query }, rest());
     const [kv] = expectType(answer, 'range', wanted('ttl', {})).kvs;
     if (kv === undefined) return null;
     if (kv.lease === undefined) return Number.POSITIVE_INFINITY;
     if (kv.lease === ended) return 0;
-    const status = await new Leases(core).timeToLive(kv.lease, options);
+    const status = await new Leases(core).timeToLive(kv.lease, rest());
     if (status !== null) return status.remainingMs;
     // The key has ended with its lease, or has got another one meanwhile.
     ended = kv.lease;

@@ -7,6 +7,7 @@ import type { CallOptions } from './options.ts';
 import { pause } from './pause.ts';
 import { integer } from './request.ts';
 import { expectType } from './result.ts';
+import { TurnRequests } from './session/turn-requests.ts';
 
 interface Committed<T> {
   readonly result: T;
@@ -20,6 +21,7 @@ interface Committed<T> {
  */
 export class Retries {
   readonly #core: Core;
+  readonly #requests: TurnRequests;
   readonly #what: string;
   readonly #options: CallOptions;
   readonly #retryForMs: number;
@@ -34,6 +36,7 @@ export class Retries {
 
   constructor(core: Core, what: string, options: CallOptions & { readonly retryForMs?: number }) {
     this.#core = core;
+    this.#requests = new TurnRequests(core);
     this.#what = what;
     this.#options = options;
     this.#retryForMs = integer(options.retryForMs ?? CLERK_LIMITS.retryForMs, 'retryForMs', 0);
@@ -45,7 +48,7 @@ export class Retries {
   async untilCommitted<T>(run: (attempt: Attempt) => Promise<T>): Promise<Committed<T>> {
     try {
       for (let attempts = 1; ; attempts++) {
-        const attempt = new Attempt(this.#core, this.#what, this.#options);
+        const attempt = new Attempt(this.#requests, this.#what, this.#options);
         const committed = await this.#tryOnce(attempt, run);
         if (committed !== null) return committed;
         await this.#afterConflict(attempt, attempts);
@@ -91,7 +94,8 @@ export class Retries {
     this.#turn = Turn.join(this.#core, keys, this.#runMs);
     if (this.#turn === null) return false;
     const sinceMs = this.#core.clock.nowMs();
-    const winner = await this.#turn.wait(attempt.revision ?? 0, limitMs, this.#options.signal);
+    const turn = this.#turn.wait(attempt.revision ?? 0, limitMs, this.#options.signal);
+    const winner = await this.#requests.awaitTurn(this.#what, turn, this.#options);
     if (!this.#isStrict) this.#untilMs += this.#core.clock.nowMs() - sinceMs;
     this.#turn.expect(2 * this.#runMs);
     // With several keys, the winner need not be the last predecessor.
@@ -132,7 +136,7 @@ export class Retries {
     if (mustWait && ((await this.#awaitTurn(attempt)) || isOutdated())) return null;
     for (let moves = 0; moves <= CLERK_LIMITS.revisionMovesMax; moves++) {
       const txn = attempt.toTxn();
-      const { answer } = await core.write(what, txn, this.#options);
+      const { answer } = await this.#requests.write(what, txn, this.#options);
       const { succeeded, revision } = expectType(answer, 'txn', { what, repeatedSeq: null });
       if (succeeded) {
         this.#turn?.end({ updates: attempt.updates(), revision });

@@ -41,7 +41,7 @@ export async function* scan<A extends ValueAs>(
  * @throws KvError as a read; COMPACTED or CLUSTER_REPLACED if that revision is lost meanwhile.
  */
 export async function* pagesOf(
-  core: Core,
+  core: Pick<Core, 'ask' | 'replacement'>,
   what: string,
   whole: Range,
   options: CallOptions,
@@ -73,7 +73,7 @@ export async function* pagesOf(
 
 /** Null if the caller must ask for fewer keys. The first release does not shorten large pages. */
 async function pageOf(
-  core: Core,
+  core: Pick<Core, 'ask'>,
   what: string,
   query: Range,
   options: CallOptions,

@@ -42,6 +42,7 @@ export { ProtoWriter } from './proto-writer.ts';
 export { ByteReader, DecodeError } from './reader.ts';
 export { misspelled, suggest } from './suggest.ts';
 export { asError, codeOf, nullOn } from './thrown.ts';
+export { sharedTimeLimit } from './time-limit.ts';
 export { utf8Bytes, utf8String } from './utf8.ts';
 export { withoutLogin } from './without-login.ts';
 export { atOnce, concatInSteps, sortInSteps, type Work } from './work.ts';

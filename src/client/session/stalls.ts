@@ -1,0 +1,65 @@
+import { KvError } from '../../api/index.ts';
+import type { Clock } from '../../io/index.ts';
+
+/** Measures how long some requests have been without an answer. Idle time does not count. */
+class Stall {
+  /** Number of answers so far. */
+  answers = 0;
+  readonly #clock: Clock;
+  #pending = 0;
+  /** Time with pending requests between the last answer and `#countedAtMs`. */
+  #countedMs = 0;
+  #countedAtMs = 0;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  get ms(): number {
+    return this.#countedMs + (this.#pending > 0 ? this.#clock.nowMs() - this.#countedAtMs : 0);
+  }
+
+  async during<T>(request: Promise<T>): Promise<T> {
+    this.#count(1);
+    let isAnswered = true;
+    try {
+      return await request;
+    } catch (error) {
+      isAnswered = !(error instanceof KvError && /^(DEADLINE|CANCELLED)_/.test(error.code));
+      throw error;
+    } finally {
+      this.#count(-1);
+      if (isAnswered) this.#countedMs = 0;
+      if (isAnswered) this.answers++;
+    }
+  }
+
+  #count(change: number): void {
+    this.#countedMs = this.ms;
+    this.#countedAtMs = this.#clock.nowMs();
+    this.#pending += change;
+  }
+}
+
+/**
+ * The requests of a clerk's transactions that have a turn. While they get no answer, the time also
+ * counts against the transactions behind them, which would have waited just as long alone.
+ */
+export class Stalls {
+  readonly reads: Stall;
+  readonly writes: Stall;
+
+  constructor(clock: Clock) {
+    this.reads = new Stall(clock);
+    this.writes = new Stall(clock);
+  }
+
+  /** The result gives the length of the present stall in milliseconds, without its part so far. */
+  fromNow(): () => number {
+    const lengths = [this.reads, this.writes].map((stall) => {
+      const { ms, answers } = stall;
+      return () => stall.ms - (stall.answers === answers ? ms : 0);
+    });
+    return () => Math.max(...lengths.map((length) => length()));
+  }
+}
