@@ -179,8 +179,6 @@ export interface PlanChanges {
   readonly only?: readonly string[];
   /** Networks and disks without faults of their own. */
   readonly quiet?: boolean;
-  /** Two more clerks put values of several sectors without a pause, so that writes can tear. */
-  readonly hasBulkWriters?: boolean;
   /** The number of clerks that send random transactions. */
   readonly stepClerks?: number;
   /** The number of watching applications. */
@@ -238,7 +236,6 @@ export function drawPlan(seed: number, changes: PlanChanges = {}): Plan {
   const clerks = [
     ...drawClerks(new Stream(seed, 'plan clerks')),
     ...drawStepClerks(new Stream(seed, 'plan step clerks'), changes.stepClerks),
-    ...(changes.hasBulkWriters === true ? ['b1', 'b2'].map(bulkWriter) : []),
   ];
   return {
     seed,
@@ -371,11 +368,6 @@ function drawClerks(stream: Stream): ClerkPlan[] {
     timeoutMs: stream.pick([1_500, 5_000, 20_000]),
     valueBytes: stream.pick([8, 8, 8, 2_000, 20_000]),
   }));
-}
-
-function bulkWriter(name: string): ClerkPlan {
-  const pace = { concurrency: 1, thinkMs: 5, timeoutMs: 20_000 };
-  return { name, session: null, sessionTtlMs: null, work: 'registers', valueBytes: 2_000, ...pace };
 }
 
 function drawStepClerks(stream: Stream, wanted?: number): ClerkPlan[] {

@@ -142,7 +142,7 @@ export const INSIDE_BUGS: readonly Bug[] = [
         put: 'if (batch.length > 0) {',
       },
     ],
-    run: { faults: ['crashAtStep'], hasBulkWriters: true, quiet: true, watchers: 0, holders: 0 },
+    run: { faults: ['crashAtStep'], quiet: true, watchers: 0, holders: 0 },
   },
   {
     name: 'a bad checksum is taken for a torn tail',

@@ -153,6 +153,10 @@ class Injector {
     switch (kind) {
       case 'crashAtStep': {
         const steps = stream.below(20);
+        if (stream.chance(0.5)) {
+          member.device.tearNextLongWrite();
+          return { what: `${name} loses power in its next long write`, lastsMs: 0 };
+        }
         member.device.failAfter('crash', steps);
         return { what: `${name} loses power ${steps} disk steps later`, lastsMs: 0 };
       }
@@ -325,7 +329,8 @@ class Injector {
 
   /** Stalls an installation while a new leader sends another snapshot. */
   #overtake(device: Device, stream: Stream): void {
-    device.stall(stream.between(5_000, 15_000));
+    // The receiver must store the new term before it can ask the new leader for anything.
+    device.stall(stream.between(5_000, 15_000), { sparesAppends: true });
     const leader = this.#stage.members.find((member) => member.isLeader);
     leader?.crash({ type: 'kill' });
     leader?.restartAfter(stream.between(100, 3_000));

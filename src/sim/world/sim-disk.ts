@@ -41,6 +41,10 @@ export class Device {
   #waiting: { readonly process: Process; readonly run: () => void }[] = [];
   /** Counts down with each write or sync; at 0 the fault happens. */
   #fault: { readonly kind: DiskFault; steps: number } | null = null;
+  /** The power fails before the next write of several sectors is synced. */
+  #tearsLongWrite = false;
+  /** The current stall lets appends to the log pass. */
+  #sparesAppends = false;
   /** Nothing can be written any more. */
   #full = false;
 
@@ -87,10 +91,15 @@ export class Device {
   }
 
   /** Completes no operation for this long. */
-  stall(durationMs: number): void {
+  stall(durationMs: number, { sparesAppends = false } = {}): void {
+    this.#sparesAppends = sparesAppends;
     this.#stalledUntilUs = this.#world.nowUs + Math.ceil(durationMs * 1000);
     this.#longestStallMs = Math.max(this.#longestStallMs, durationMs);
     this.#world.after(durationMs, '', () => this.#goOn());
+  }
+
+  holdsUp(isAppend: boolean): boolean {
+    return this.stalled && !(isAppend && this.#sparesAppends);
   }
 
   /** Runs something when the disk answers again. */
@@ -102,8 +111,21 @@ export class Device {
     this.#fault = { kind, steps };
   }
 
+  /** Few writes can tear, so a power cut at a random step seldom meets one. */
+  tearNextLongWrite(): void {
+    this.#tearsLongWrite = true;
+  }
+
+  /** These bytes are in the page cache, and their sync comes next. */
+  written(bytes: Uint8Array): void {
+    if (!this.#tearsLongWrite || bytes.subarray(SECTOR_BYTES).every((byte) => byte === 0)) return;
+    this.#tearsLongWrite = false;
+    this.failAfter('crash', 0);
+  }
+
   /** Ends every fault that a repair can end. */
   heal(): void {
+    this.#tearsLongWrite = false;
     this.#fault = null;
     this.#full = false;
     this.#stalledUntilUs = 0;
@@ -285,11 +307,11 @@ class Calls {
   }
 
   /** Calls back when the disk has done its work, unless the process is dead by then. */
-  later(run: () => void): void {
+  later(run: () => void, isAppend = false): void {
     if (!this.alive) return;
     const delayUs = this.#device.latencyUs();
     const finish = (): void => {
-      if (this.#device.stalled) return this.#device.whenNotStalled(this.#process, finish);
+      if (this.#device.holdsUp(isAppend)) return this.#device.whenNotStalled(this.#process, finish);
       this.#world.movePromises();
       run();
     };
@@ -303,6 +325,12 @@ class Calls {
     if (fault !== 'crash') return new DiskError(fault, path);
     this.#watcher.onCrashAtStep();
     return null;
+  }
+
+  /** Calls back when the sync of these bytes is due. */
+  afterAppend(bytes: Uint8Array, run: () => void): void {
+    this.#device.written(bytes);
+    this.later(run, true);
   }
 
   durable(path: string, bytes: Uint8Array): void {
@@ -376,7 +404,7 @@ class SimFile implements DiskFile {
     if (error !== null) return calls.later(() => done(error));
     // Its promise is settled already: the image does its work at the call.
     void this.#file.write(offset, [bytes]);
-    calls.later(() => {
+    calls.afterAppend(bytes, () => {
       this.#sync().then(
         () => {
           if (!calls.alive) return;
