@@ -1,67 +1,32 @@
-import { once } from 'node:events';
-import net from 'node:net';
-import { afterEach, describe, expect, it } from 'vitest';
-import { systemClock } from '../../io/index.ts';
+import { describe, expect, it, vi } from 'vitest';
 import { ManualClock } from '../../io/testing/manual-clock.ts';
 import { Silence } from '../connection/silence.ts';
 import { setDeadline } from './deadline.ts';
 
-const closers: (() => void)[] = [];
-afterEach(() => {
-  for (const close of closers.splice(0)) close();
-});
-
-/** Two ends of a connection over the loopback. */
-async function connection(): Promise<[net.Socket, net.Socket]> {
-  const server = net.createServer().listen(0, '127.0.0.1');
-  await once(server, 'listening');
-  const near = net.connect((server.address() as net.AddressInfo).port, '127.0.0.1');
-  const [[far]] = (await Promise.all([once(server, 'connection'), once(near, 'connect')])) as [
-    [net.Socket],
-    unknown,
-  ];
-  closers.push(
-    () => near.destroy(),
-    () => far.destroy(),
-    () => server.close(),
-  );
-  return [near, far];
-}
-
-function compute(ms: number): void {
-  const endMs = performance.now() + ms;
-  while (performance.now() < endMs);
-}
-
 describe('a deadline', () => {
-  it('comes after all that had arrived, also when the process computed for too long', async () => {
-    const [near, far] = await connection();
-    const bytes = 3 * 1024 * 1024;
-    let got = 0;
-    near.on('data', (data) => {
-      got += data.length;
-    });
-    far.write(Buffer.alloc(bytes));
-    const gotByThen = new Promise<number>((resolve) => {
-      setDeadline(systemClock, 5, () => resolve(got));
-    });
-    // Bytes in the operating system's buffers count as arrived.
-    const arrived = bytes - far.writableLength;
-    compute(40);
-    expect(await gotByThen).toBeGreaterThanOrEqual(Math.min(arrived, 1024 * 1024));
+  /** Input that takes several turns of the event loop to read, as a large answer does. */
+  function readInTurns(clock: ManualClock, turns: number, onRead: () => void): void {
+    clock.defer(turns > 1 ? () => readInTurns(clock, turns - 1, onRead) : onRead);
+  }
+
+  it('comes after all that had arrived, also when the process computed for too long', () => {
+    const clock = new ManualClock();
+    const events: string[] = [];
+    setDeadline(clock, 5, (lateMs) => events.push(`${lateMs} ms late`));
+    clock.sleep(40);
+    readInTurns(clock, 6, () => events.push('read'));
+    clock.advance(0);
+    expect(events).toEqual(['read', '35 ms late']);
   });
 
-  it('does not come when what had arrived calls it off', async () => {
-    const [near, far] = await connection();
-    let came = false;
-    const deadline = setDeadline(systemClock, 1, () => {
-      came = true;
-    });
-    near.on('data', () => deadline.cancel());
-    far.write('x');
-    compute(5);
-    await new Promise((resolve) => setTimeout(resolve, 10));
-    expect(came).toBe(false);
+  it('does not come when what had arrived calls it off', () => {
+    const clock = new ManualClock();
+    const onDeadline = vi.fn();
+    const deadline = setDeadline(clock, 1, onDeadline);
+    clock.sleep(5);
+    readInTurns(clock, 1, () => deadline.cancel());
+    clock.advance(10);
+    expect(onDeadline).not.toHaveBeenCalled();
   });
 });
 
