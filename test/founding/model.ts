@@ -2,13 +2,14 @@ import type { KnownMembers, MemberRecord } from '../../src/api/index.ts';
 import { type ConfState, type MemberId, membersOf, votersOf } from '../../src/raft/index.ts';
 import { isSameVoters } from '../../src/server/membership/ask-terms.ts';
 import type { Membership } from '../../src/server/membership/membership.ts';
-import { decide, prefersNewId } from '../../src/server/membership/place.ts';
+import { decide } from '../../src/server/membership/place.ts';
+import { stepSeek } from '../../src/server/membership/seek-step.ts';
 import * as twoFounders from '../../src/server/membership/two-founders.ts';
 import { emptyStartOf, floorOf } from '../../src/server/recovery/floor.ts';
 import type { FoundingRule } from '../../src/server/settings/options.ts';
 
 /** The production rules that the search runs. A test replaces one to see what it prevents. */
-export const RULES = { decide, prefersNewId, emptyStartOf, floorOf, isSameVoters, ...twoFounders };
+export const RULES = { decide, stepSeek, emptyStartOf, floorOf, isSameVoters, ...twoFounders };
 export type Rules = typeof RULES;
 
 /** A cluster at the start of a history, and the settings of all its machines. */
@@ -20,8 +21,14 @@ export interface Setup {
   readonly rule: FoundingRule;
   /** The machines have `--join`. */
   readonly mayJoin: boolean;
+  /** The machines run `startReplica`. */
+  readonly isReplica?: true;
   readonly rules: Rules;
+  /** Collects the plans and the transitions of the production step that the search has met. */
+  readonly reached: Set<string>;
 }
+
+export const CLUSTER_ID = 7n;
 
 /** The end of a log. */
 export interface Entry {
@@ -97,7 +104,7 @@ export function listAt({ conf, path }: Entry, { founders }: Setup): KnownMembers
     const clientUrls = path === '' ? [] : [`http://${name}:1`];
     return { memberId, name, role, clientUrls, peerUrls: [`http://${name}:2`], replaces: null };
   });
-  return { clusterId: 7n, firstVoters: idsUpTo(founders), members };
+  return { clusterId: CLUSTER_ID, firstVoters: idsUpTo(founders), members };
 }
 
 export function withMachine(world: World, at: number, change: Partial<Machine>): World {
@@ -109,17 +116,41 @@ export function dataIn({ machines }: World, group: Group): Data[] {
   return group.map((at) => machines[at]?.data ?? null).filter((data) => data !== null);
 }
 
-export function noteKey(noted: Membership | null | undefined): string {
-  return String(noted?.members.map(({ memberId, role }) => `${memberId}${role}`));
+/** Worlds share most of their parts, so each part is described once, and then has a number. */
+function numbered<T extends object>(describe: (part: T) => string): (part?: T | null) => number {
+  const byPart = new WeakMap<T, number>();
+  const byText = new Map<string, number>();
+  return (part) => {
+    if (!part) return 0;
+    let number = byPart.get(part);
+    if (number === undefined) {
+      const text = describe(part);
+      number = byText.get(text) ?? byText.size + 1;
+      byText.set(text, number);
+      byPart.set(part, number);
+    }
+    return number;
+  };
 }
 
-function dataKey(data: Data | null): string | null {
-  return data && `${data.id} ${data.term} ${data.last.path} ${data.applied.path} ${data.floorTerm}`;
-}
+export const confKey = numbered<ConfState>(
+  ({ voters, outgoingVoters, learners }) => `${voters} ${outgoingVoters} ${learners}`,
+);
+
+export const noteKey = numbered<Membership>(({ members }) =>
+  members.map(({ memberId, role }) => `${memberId}${role}`).join(),
+);
+
+const dataKey = numbered<Data>(
+  ({ id, term, last, applied, floorTerm }) =>
+    `${id} ${term} ${last.path} ${applied.path} ${floorTerm}`,
+);
 
 /** Equal for worlds with the same future. */
 export function keyOf({ machines, committed }: World): string {
-  const ofMachine = ({ data, hidden, noted, wasEmpty }: Machine) =>
-    `${dataKey(data)}|${dataKey(hidden)}|${noteKey(noted)}|${wasEmpty}`;
-  return `${committed.path};${machines.map(ofMachine).join(';')}`;
+  let key = committed.path;
+  for (const { data, hidden, noted, wasEmpty } of machines) {
+    key += `${wasEmpty ? '!' : ';'}${dataKey(data)} ${dataKey(hidden)} ${noteKey(noted)}`;
+  }
+  return key;
 }

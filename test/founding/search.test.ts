@@ -1,5 +1,8 @@
 import { expect, test } from 'vitest';
+import { FULL, sized } from '../../src/io/testing/variables.ts';
 import { votersOf } from '../../src/raft/index.ts';
+import type { Plan } from '../../src/server/membership/place.ts';
+import type { SeekEvent, SeekStep } from '../../src/server/membership/seek-step.ts';
 import { FOUNDING_RULES } from '../../src/server/settings/options.ts';
 import { RULES, type Rules, type Setup } from './model.ts';
 import { LOST_WRITE, SECOND_CLUSTER, search } from './search.ts';
@@ -9,38 +12,87 @@ import { LOST_WRITE, SECOND_CLUSTER, search } from './search.ts';
  * takes place in any group of machines, which covers starts, stops and partitions.
  */
 
-/** Steps for three machines. Four machines get one less. Each step costs about ten times more. */
-const DEPTH = Number(process.env['DEPTH'] ?? 3);
+/** The search and its controls take this many steps. Each step costs about ten times more. */
+const DEPTH = Number(process.env['DEPTH'] ?? 4);
 
-const SHAPES = [3, 4].flatMap((machines) =>
-  [1, 2, 3, 4]
-    .slice(0, machines)
-    .flatMap((voters, at, all) =>
-      all.slice(0, at + 1).map((founders) => ({ founders, voters, machines })),
-    ),
-);
-
-test.for(SHAPES)(
-  'no history breaks a promise: $founders founders, $voters voters, $machines machines',
-  { timeout: 60 * 10 ** DEPTH },
-  (shape) => {
-    for (const rule of FOUNDING_RULES) {
-      for (const mayJoin of [false, true]) {
-        const setup = { ...shape, rule, mayJoin, rules: RULES };
-        const { worlds, violation } = search(setup, DEPTH + 3 - shape.machines);
-        expect(violation, `founding ${rule}, join ${mayJoin}`).toBeNull();
-        expect(worlds).toBeGreaterThan(20);
-      }
-    }
-  },
-);
+type Shape = Omit<Setup, 'rules' | 'reached'>;
 
 const THREE = { founders: 3, voters: 3, machines: 3, rule: 'all', mayJoin: false } as const;
 const TWO = { founders: 2, voters: 2, rule: 'majority' } as const;
+const REPLICA = { isReplica: true, mayJoin: true } as const;
 
-function without(rules: Partial<Rules>, setup: Partial<Setup>): readonly string[] | null {
-  return search({ ...THREE, ...setup, rules: { ...RULES, ...rules } }, 5).violation;
+/** The shapes in which the controls below need all steps, and one of each other kind. */
+const SAMPLE: readonly Shape[] = [{ mayJoin: true }, { founders: 1 }, TWO, REPLICA].map(
+  (shape) => ({ ...THREE, ...shape }),
+);
+
+function* shapesOf(machines: number): Generator<Shape> {
+  for (let voters = 1; voters <= machines; voters++) {
+    for (let founders = 1; founders <= voters; founders++) {
+      for (const rule of FOUNDING_RULES) {
+        const shape = { founders, voters, machines, rule };
+        for (const mayJoin of [false, true]) yield { ...shape, mayJoin };
+        // `startReplica` refuses two founders.
+        if (founders !== 2) yield { ...shape, ...REPLICA };
+      }
+    }
+  }
 }
+
+function expectSafe(shape: Shape, depth: number, reached = new Set<string>()): void {
+  const { worlds, violation } = search({ ...shape, rules: RULES, reached }, depth);
+  expect(violation).toBeNull();
+  expect(worlds).toBeGreaterThan(20);
+}
+
+const PATIENT = { timeout: 60 * 10 ** DEPTH };
+
+for (const shape of sized({ quick: SAMPLE, wide: [...shapesOf(3)] })) {
+  test(`no history breaks a promise: ${JSON.stringify(shape)}`, PATIENT, () =>
+    expectSafe(shape, DEPTH),
+  );
+}
+
+// A fourth machine costs more than a step.
+for (const shape of FULL ? shapesOf(4) : []) {
+  test(`nor does a shorter one: ${JSON.stringify(shape)}`, PATIENT, () =>
+    expectSafe(shape, DEPTH - 1),
+  );
+}
+
+test('the search reaches every plan, and every transition of the production step', () => {
+  const plans: Record<Plan['type'], true> = {
+    found: true,
+    join: true,
+    refuse: true,
+    return: true,
+    wait: true,
+  };
+  const verdicts: Record<SeekEvent['type'], SeekStep['verdict'][]> = {
+    asked: ['proceed'],
+    called: ['proceed'],
+    joinFailed: ['giveUp', 'retryJoin', 'useOldId'],
+    joining: ['proceed'],
+    looked: ['proceed'],
+    noted: ['proceed'],
+    returning: ['proceed', 'needsNewId'],
+    turnedAway: ['proceed'],
+  };
+  const reached = new Set<string>();
+  for (const shape of SAMPLE) expectSafe(shape, 2, reached);
+  const all = Object.entries({ ...verdicts, plan: Object.keys(plans) });
+  expect(reached).toEqual(
+    new Set(all.flatMap(([type, ends]) => ends.map((end) => `${type}: ${end}`))),
+  );
+});
+
+function without(rules: Partial<Rules>, shape: Partial<Shape>): readonly string[] | null {
+  const setup = { ...THREE, ...shape, rules: { ...RULES, ...rules }, reached: new Set<string>() };
+  return search(setup, DEPTH).violation;
+}
+
+const keepingOldId: Rules['stepSeek'] = (state, event) =>
+  event.type === 'returning' ? { state, verdict: 'proceed' } : RULES.stepSeek(state, event);
 
 function simpleFor(action: 'addVoter' | 'remove'): Partial<Rules> {
   return {
@@ -82,7 +134,7 @@ test.each<[string, string, Partial<Rules>, Partial<Setup>]>([
   ['a blank founder checks the voters', LOST_WRITE, { blankVerdict: () => 'take' }, TWO],
   ['a founder learns its floor', LOST_WRITE, { emptyStartOf: () => ({ floorTerm: 0 }) }, {}],
   ['a listed member learns its floor', LOST_WRITE, { floorOf: () => 0 }, { founders: 1 }],
-  ['a late member asks for a new id', LOST_WRITE, { prefersNewId: () => false }, { mayJoin: true }],
+  ['a late member asks for a new id', LOST_WRITE, { stepSeek: keepingOldId }, { mayJoin: true }],
   [
     'never means never',
     SECOND_CLUSTER,

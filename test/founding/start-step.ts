@@ -1,9 +1,10 @@
-import type { KnownMembers } from '../../src/api/index.ts';
 import type { MemberId } from '../../src/raft/index.ts';
 import type { Answer, Answers } from '../../src/server/membership/ask-terms.ts';
 import type { Membership } from '../../src/server/membership/membership.ts';
 import type { Plan, Seeker } from '../../src/server/membership/place.ts';
+import { type Course, coursesOf } from './courses.ts';
 import {
+  confKey,
   type Data,
   dataIn,
   type Entry,
@@ -18,57 +19,51 @@ import {
 } from './model.ts';
 import { change, mayChange, type Scene, simple } from './raft-steps.ts';
 
-/* The start of an empty machine: `seek` and `openMember` without their I/O. */
+/* The start of an empty machine: the production step chooses, and this file plays the network. */
 
 /** Every outcome. Any list may arrive first, or none before the member asks for terms. */
 export function* startEmpty(at: number, scene: Scene): Generator<[Plan['type'], World]> {
   const { world, group } = scene;
   const states = dataIn(world, group).flatMap(({ applied }) => (applied.path ? applied : []));
-  for (const course of new Set([null, ...states].map((state) => courseOf(at, state, scene)))) {
-    const { type, place, noted } = course;
-    if (course.triesJoin) for (const next of join(at, scene)) yield ['join', next];
+  const courses = new Set([null, ...states].flatMap((state) => cachedCourses(at, state, scene)));
+  for (const { type, place, noted, mayReturn } of courses) {
+    if (type === 'join') for (const next of join(at, scene)) yield ['join', next];
     const data = place && open(place, type === 'found', scene);
-    const waits = data === null || (data.floorTerm !== null && course.prefersNewId);
+    const waits = data === null || (data.floorTerm !== null && !mayReturn);
     if (!waits) yield [type, withMachine(world, at, { data, noted: null })];
     // A larger group leads to no other wait, because a note needs only one list.
     else if (group.length <= 2) yield ['wait', withMachine(world, at, { noted })];
   }
 }
 
-type Course = ReturnType<typeof decideCourse>;
-
 /** Decisions parse URLs, which would take most of the search's time. */
-const courses = new WeakMap<Setup, Map<string, Course>>();
+const caches = new WeakMap<Setup, Map<string, Course[]>>();
 
-function courseOf(at: number, state: Entry | null, scene: Scene): Course {
+function cachedCourses(at: number, state: Entry | null, scene: Scene): Course[] {
   const { setup, world } = scene;
-  const cache = courses.get(setup) ?? new Map<string, Course>();
-  const { voters, outgoingVoters, learners } = state?.conf ?? {};
-  const key = `${at} ${voters} ${outgoingVoters} ${learners} ${noteKey(world.machines[at]?.noted)}`;
-  const course =
-    cache.get(key) ?? decideCourse(seekerOf(at, scene), state && listAt(state, setup), setup);
-  courses.set(setup, cache.set(key, course));
-  return course;
-}
-
-/** Whether the member asks for a new id, and its plan if it gets none. */
-function decideCourse(seeker: Seeker, known: KnownMembers | null, { rules }: Setup) {
-  const triesJoin = rules.decide(seeker, { known }).type === 'join';
-  const heard = { known, isDenied: triesJoin };
-  const plan = rules.decide(seeker, heard);
-  const { type } = plan;
-  const noted = ('membership' in plan ? plan.membership : null) ?? seeker.noted;
-  const place = type === 'found' ? seeker.founding : type === 'return' ? noted : null;
-  return { type, place, noted, triesJoin, prefersNewId: rules.prefersNewId(seeker) };
+  const cache = caches.get(setup) ?? new Map<string, Course[]>();
+  const isRecorded = setup.machines > setup.founders || state?.path.includes('+') === true;
+  const key = `${at} ${state && confKey(state.conf)} ${isRecorded} ${noteKey(world.machines[at]?.noted)}`;
+  let courses = cache.get(key);
+  if (courses === undefined) {
+    courses = coursesOf(
+      seekerOf(at, scene),
+      state && { ...listAt(state, setup), isRecorded },
+      setup,
+    );
+    caches.set(setup, cache.set(key, courses));
+  }
+  return courses;
 }
 
 function seekerOf(at: number, { setup, world }: Scene): Seeker {
-  const { rule, mayJoin, founders } = setup;
+  const { rule, mayJoin, founders, isReplica } = setup;
   const name = nameOf(at);
   const first = { ...listAt(emptyLog(setup), setup), memberId: BigInt(at + 1), token: null };
   const founding = at < founders ? first : null;
   const noted = world.machines[at]?.noted ?? null;
-  return { name, peerUrls: [`http://${name}:2`], founding, noted, rule, mayJoin, isPatient: true };
+  const own = { name, peerUrls: [`http://${name}:2`], founding, noted, rule, mayJoin };
+  return { ...own, isPatient: !isReplica, ...(isReplica && { isReplica }) };
 }
 
 function* join(at: number, scene: Scene): Generator<World> {

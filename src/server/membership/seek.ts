@@ -5,8 +5,15 @@ import { ConfigError } from '../settings/options.ts';
 import { OtherVotersError } from './ask-terms.ts';
 import { type JoinAnswer, JoinError } from './join.ts';
 import type { Membership } from './membership.ts';
-import { decide, type Heard, ownList, type Plan, prefersNewId, type Seeker } from './place.ts';
+import { decide, ownList, type Plan, type Seeker } from './place.ts';
 import { MemberRemovedError } from './removed.ts';
+import {
+  firstSeekState,
+  type SeekEvent,
+  type SeekState,
+  type SeekStep,
+  stepSeek,
+} from './seek-step.ts';
 
 /*
  * A member with an empty directory looks for its cluster before it founds one.
@@ -20,8 +27,6 @@ import { MemberRemovedError } from './removed.ts';
 const LOOK_EVERY_MS = 1_000;
 /** Time between two equal lines about a wait, milliseconds. */
 const REPORT_EVERY_MS = 30_000;
-/** Attempts to join that a leader change may end. */
-const JOINS_MAX = 10;
 const NEEDS_NEW_ID =
   'this member needs a new id from the leader. If its old directory is gone for good, ' +
   '--founding majority lets it take the old id';
@@ -71,39 +76,43 @@ class OutdatedPlan extends Error {}
 class Search<T> {
   readonly #parts: SeekParts<T>;
   readonly #callers = new Map<string, Caller>();
-  #seeker: Seeker;
-  #heard: Heard = { known: null };
-  #joins = 0;
+  #state: SeekState;
   #returns = 0;
   #reported: { readonly line: string; readonly atMs: number } | null = null;
 
   constructor(parts: SeekParts<T>) {
     this.#parts = parts;
-    this.#seeker = parts.seeker;
+    this.#state = firstSeekState(parts.seeker);
   }
 
   async run(): Promise<T> {
     for (let round = 0; ; round++) {
       if (round > 1) await this.#pause(this.#parts.lookEveryMs ?? LOOK_EVERY_MS);
-      this.#learn({ known: await this.#find(round === 0) });
-      const plan = decide(this.#seeker, this.#heard);
+      this.#step({ type: 'looked', known: await this.#find(round === 0) });
+      const plan = this.#plan();
       const membership = await this.#prepare(plan);
       const opened = membership === null ? null : await this.#open(membership, plan);
       if (opened !== null) return opened.result;
     }
   }
 
-  #learn(news: Partial<Heard>): void {
-    this.#heard = { ...this.#heard, ...news };
+  #step(event: SeekEvent): SeekStep['verdict'] {
+    const { state, verdict } = stepSeek(this.#state, event);
+    this.#state = state;
+    return verdict;
+  }
+
+  #plan(known = this.#state.heard.known): Plan {
+    return decide(this.#state.seeker, { ...this.#state.heard, known });
   }
 
   async #find(isFirst: boolean): Promise<KnownMembers | null> {
     const known = await this.#look();
     const { overhear } = this.#parts;
-    const { founding, mayJoin, rule } = this.#seeker;
+    const { founding, mayJoin, rule } = this.#state.seeker;
     // Three founders that all answer each other begin at once, except with the manual's settings.
     const isHasty = (founding?.members.length ?? 0) > 2 && (rule === 'majority' || !mayJoin);
-    const asks = isHasty && isFirst && decide(this.#seeker, this.#heard).type === 'found';
+    const asks = isHasty && isFirst && this.#plan().type === 'found';
     if (known !== null || asks || overhear === null) return known;
     const stop = await overhear((caller) => this.#hear(caller));
     try {
@@ -116,17 +125,14 @@ class Search<T> {
 
   #hear(caller: Caller): void {
     const { clusterId, from } = caller;
-    const { founding } = this.#seeker;
     if (this.#callers.size < CALLERS_MAX) this.#callers.set(`${clusterId} ${from}`, caller);
-    const isFounder = founding?.members.some(({ memberId }) => memberId === from) === true;
-    const isOwn = founding === null || clusterId === founding.clusterId;
-    if (isOwn && !isFounder) this.#learn({ isExpected: true });
+    this.#step({ type: 'called', clusterId, from });
   }
 
   /** The members of this member's cluster; null if none of them answers. */
   async #look(): Promise<KnownMembers | null> {
     const { askJoin, askPeer = async () => null, askCaller, signal } = this.#parts;
-    const seeker = this.#seeker;
+    const { seeker } = this.#state;
     const peerUrls = [seeker.noted, seeker.founding].flatMap((listed) =>
       (listed?.members ?? []).flatMap((each) => (each.name === seeker.name ? [] : each.peerUrls)),
     );
@@ -135,7 +141,7 @@ class Search<T> {
       ...[...new Set(peerUrls)].map(askPeer),
     ];
     const joined = seeker.mayJoin ? await askJoin() : null;
-    this.#learn({ isLocked: joined === 'locked' });
+    this.#step({ type: 'asked', isLocked: joined === 'locked' });
     if (joined !== null && joined !== 'locked') return joined;
     const lists = (await Promise.all(asked)).filter((known) => known !== null);
     signal?.throwIfAborted();
@@ -146,9 +152,9 @@ class Search<T> {
   async #prepare(plan: Plan): Promise<Membership | null> {
     switch (plan.type) {
       case 'found':
-        return this.#seeker.founding;
+        return this.#state.seeker.founding;
       case 'refuse':
-        throw MemberRemovedError.ofEmpty(this.#seeker.name, plan.joinUrl);
+        throw MemberRemovedError.ofEmpty(this.#state.seeker.name, plan.joinUrl);
       case 'wait':
         this.#report(plan.line);
         if (plan.membership !== null) await this.#note(plan.membership);
@@ -158,31 +164,24 @@ class Search<T> {
         this.#report('this directory is empty, and a cluster lists this member');
         return await this.#note(plan.membership);
       case 'join':
-        return await this.#join(this.#heard.known, plan.self);
+        return await this.#join(this.#state.heard.known, plan.self);
     }
   }
 
   async #join(known: KnownMembers | null, self: MemberRecord | null): Promise<Membership | null> {
     const { join, log } = this.#parts;
     if (known !== null && self !== null) await this.#refuseTwin({ ...known, ...self });
-    if (known !== null) this.#learn({ isExpected: true });
+    this.#step({ type: 'joining' });
     try {
       const joined = await join(known, self);
       return joined && (await this.#note(joined));
     } catch (error) {
       if (!(error instanceof JoinError)) throw error;
-      if (self?.role !== 'voter') {
-        // An earlier attempt may be committed at any time. Then the next one finds its record.
-        const mayPass = error.isPassing || this.#joins > 0;
-        if (known === null || !mayPass || ++this.#joins >= JOINS_MAX) throw error;
-        log.warn('joining: trying again', { reason: error.message });
-        return null;
-      }
-      // The old id needs neither a login nor a leader.
-      log.info('joining: no new id was given, so this member asks for the terms', {
-        reason: error.message,
-      });
-      this.#learn({ isDenied: true });
+      const { isPassing, message: reason } = error;
+      const verdict = this.#step({ type: 'joinFailed', self, isPassing });
+      if (verdict === 'giveUp') throw error;
+      if (verdict === 'retryJoin') log.warn('joining: trying again', { reason });
+      else log.info('joining: no new id was given, so this member asks for the terms', { reason });
       return null;
     }
   }
@@ -193,7 +192,7 @@ class Search<T> {
     for (const url of self?.peerUrls ?? []) {
       if ((await this.#parts.askPeer?.(url))?.clusterId !== own.clusterId) continue;
       throw new ConfigError(
-        `--name: member '${this.#seeker.name}' runs already, at ${url}: give this one another ` +
+        `--name: member '${this.#state.seeker.name}' runs already, at ${url}: give this one another ` +
           '--name and peer URL',
       );
     }
@@ -201,7 +200,7 @@ class Search<T> {
 
   async #note(membership: Membership): Promise<Membership> {
     await this.#parts.note?.(membership);
-    this.#seeker = { ...this.#seeker, noted: membership };
+    this.#step({ type: 'noted', membership });
     return membership;
   }
 
@@ -219,9 +218,8 @@ class Search<T> {
           if (isRefused) watch.look();
         },
         beforeReturn: () => {
-          if (!prefersNewId(this.#seeker)) return;
+          if (this.#step({ type: 'returning' }) === 'proceed') return;
           if (this.#returns++ > 1) this.#report(NEEDS_NEW_ID);
-          this.#learn({ isDenied: false, hasHistory: true });
           throw new OutdatedPlan();
         },
       });
@@ -229,7 +227,7 @@ class Search<T> {
     } catch (error) {
       if (error instanceof OutdatedPlan) return null;
       if (!(error instanceof OtherVotersError || error instanceof MemberRemovedError)) throw error;
-      this.#learn({ isExpected: true });
+      this.#step({ type: 'turnedAway' });
       return null;
     } finally {
       watch.stop();
@@ -243,7 +241,7 @@ class Search<T> {
     let timer: Timer | null = null;
     const judge = (known: KnownMembers | null): void => {
       isLooking = false;
-      const next = known === null ? plan : decide(this.#seeker, { ...this.#heard, known });
+      const next = known === null ? plan : this.#plan(known);
       if (keyOf(next) !== keyOf(plan)) outdated.abort(new OutdatedPlan());
     };
     const look = (): void => {
