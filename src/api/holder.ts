@@ -1,6 +1,8 @@
+import { utf8String } from '../lib/index.ts';
+
 /*
- * The value of a key in the queue of a lock or a semaphore. It only informs people. No client reads
- * the value of another one, so clients that leave it empty share the same queue.
+ * The value of a key in the queue of a lock or a semaphore. It informs people, and saves waiters
+ * some requests. Clients that leave it empty share the same queue.
  */
 
 /** A caller that holds or waits. */
@@ -15,7 +17,13 @@ const HOLDER_CHARACTERS_MAX = 200;
 /** Empty if there is nothing to tell. A long name is cut. */
 export function encodeHolder({ holder, permits }: HolderNote): string {
   if (holder === '' && permits === undefined) return '';
-  return JSON.stringify({ holder: holder.slice(0, HOLDER_CHARACTERS_MAX), permits });
+  const wakes = permits !== undefined && permits > 1 ? true : undefined;
+  return JSON.stringify({ holder: holder.slice(0, HOLDER_CHARACTERS_MAX), permits, wakes });
+}
+
+/** True if that caller has so many permits too, and puts its key again when it gets one. */
+export function wakesSuccessor(value: Uint8Array, permits: number): boolean {
+  return utf8String(value)?.endsWith(`,"permits":${permits},"wakes":true}`) === true;
 }
 
 /** Null for any other value, such as that of a candidate in an election. */

@@ -63,7 +63,7 @@ export {
   type Outcome,
   type Retry,
 } from './errors.ts';
-export { decodeHolder, encodeHolder } from './holder.ts';
+export { decodeHolder, encodeHolder, wakesSuccessor } from './holder.ts';
 export { HOLDS_LEVEL, storedBytesOf } from './holds.ts';
 export * from './key-history.ts';
 export {

@@ -14,7 +14,6 @@ import { TLS_NAMES } from './connection/client-tls.ts';
 import { dialer } from './connection/dial.ts';
 import { grpcChannels } from './connection/grpc-channel.ts';
 import { loginOf } from './connection/login.ts';
-import type { Candidate } from './coordination/candidacy.ts';
 import {
   campaign,
   type ElectOptions,
@@ -25,8 +24,10 @@ import {
   observeLeaders,
 } from './coordination/election.ts';
 import { type FollowOptions, LiveMap } from './coordination/follow.ts';
+import type { Holder } from './coordination/holder.ts';
 import { type GrantOptions, holdLease, type Lease, Leases } from './coordination/lease.ts';
 import { acquireLock, type Lock, type LockOptions, takeLock } from './coordination/lock.ts';
+import { newWaiters } from './coordination/waiters.ts';
 import { openWatch, WATCH_NAMES, type Watch, type WatchOptions } from './coordination/watch.ts';
 import { ClerkCore, type ClerkIo, type Core } from './core.ts';
 import type { ClerkEvents } from './events.ts';
@@ -71,6 +72,29 @@ import type { PrevOptions, WriteOptions } from './writes.ts';
 import * as writes from './writes.ts';
 
 const cores = new WeakMap<object, Core>();
+
+const holders = new WeakMap<object, Holder>();
+
+/** A clerk as locks and recipes use it. Their keys hold text, whatever its format is. */
+export function holderOf<D extends ValueAs>(given: Clerk<D>): Holder {
+  const known = holders.get(given);
+  if (known !== undefined) return known;
+  const own = cores.get(given);
+  const isText = own === undefined || own.as === 'text';
+  const clerk = isText
+    ? (given as unknown as Clerk)
+    : new Clerk(namespaced(own, EMPTY_BYTES, 'text'));
+  // A clerk of another copy of the package hides its core. Its calls tell when it is closed.
+  const core = own ?? {
+    clock: systemClock,
+    waiters: newWaiters(),
+    isClosed: false,
+    onClose: () => () => {},
+  };
+  const holder = { clerk, core };
+  holders.set(given, holder);
+  return holder;
+}
 
 /** The layer below a clerk, for `undo`. */
 export function coreOf(clerk: Clerk): Core {
@@ -354,20 +378,20 @@ export class Clerk<D extends ValueAs = 'text'> {
   }
 
   /**
-   * Waits for a lock, and holds it until `release` or the loss of its lease; see `Lock`. Waiters,
+   * Waits for a lock, and holds it until `release` or its loss; see `Lock`. Waiters,
    * including etcd's clients, are served in order. As in etcd, lock `a` also waits for holders of
    * `a/b`.
-   * @throws KvError LEASE_LOST if the lease ends; CANCELLED_* if the signal aborts.
+   * @throws KvError LEASE_LOST if `options.lease` ends; CANCELLED_* if the signal aborts.
    */
   async lock(name: string, options: LockOptions = {}): Promise<Lock> {
     screenOf('lock', options, { ...ENTER_NAMES, holder: true }, RISKY.expiry);
-    return await acquireLock(this.#candidate, name, options);
+    return await acquireLock(holderOf(this), name, options);
   }
 
   /** Takes a lock if nobody holds it or waits for it; null otherwise. */
   async tryLock(name: string, options: LockOptions & CallOptions = {}): Promise<Lock | null> {
     refuseOf('tryLock', options, { ...ENTER_NAMES, ...CALL_NAMES, holder: true });
-    return await takeLock(this.#candidate, name, options);
+    return await takeLock(holderOf(this), name, options);
   }
 
   /**
@@ -376,7 +400,7 @@ export class Clerk<D extends ValueAs = 'text'> {
    */
   async elect(name: string, value: Bytes, options: ElectOptions = {}): Promise<Leadership> {
     screenOf('elect', options, ENTER_NAMES, RISKY.expiry);
-    return await campaign(this.#candidate, { name, value }, options);
+    return await campaign(holderOf(this), { name, value }, options);
   }
 
   /** Yields an election's leader and its value, now and on each change. Stop with `break`. */
@@ -385,7 +409,7 @@ export class Clerk<D extends ValueAs = 'text'> {
     options: ObserveOptions<A> = {},
   ): AsyncGenerator<Entry<A>, void, undefined> {
     screenOf('observe', options, OBSERVE_NAMES);
-    return observeLeaders(this.#candidate, name, options);
+    return observeLeaders(holderOf(this), name, options);
   }
 
   /** The status of the member at `endpoint`, or of the connected one. */
@@ -405,13 +429,6 @@ export class Clerk<D extends ValueAs = 'text'> {
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
-  }
-
-  /** Queues hold text, whatever the format of this clerk is. */
-  get #candidate(): Candidate {
-    const core =
-      this.#core.as === 'text' ? this.#core : namespaced(this.#core, EMPTY_BYTES, 'text');
-    return { clerk: new Clerk(core), core };
   }
 }
 

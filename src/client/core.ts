@@ -22,7 +22,7 @@ import { Link } from './connection/link.ts';
 import { Roster } from './connection/roster.ts';
 import type { Rivals } from './coordination/rivals.ts';
 import { Suspensions } from './coordination/suspensions.ts';
-import { Waiters } from './coordination/waiters.ts';
+import { newWaiters } from './coordination/waiters.ts';
 import { type ClerkEvents, ObservedChannels } from './events.ts';
 import { answerTo, forCaller } from './for-caller.ts';
 import { withJson } from './json-ids.ts';
@@ -33,6 +33,7 @@ import { integer } from './request.ts';
 import type { Resolution } from './result.ts';
 import { Call, type Patience } from './session/call.ts';
 import { Expiries } from './session/expiries.ts';
+import { SessionKeeper } from './session/keeper.ts';
 import type { OpenedSession } from './session/opening.ts';
 import { Reads } from './session/reads.ts';
 import { givenUpError } from './session/refusals.ts';
@@ -61,7 +62,8 @@ export class ClerkCore {
   readonly events: Listeners<ClerkEvents>;
   readonly #expiries: Expiries;
   readonly suspensions: Suspensions;
-  readonly waiters = new Waiters();
+  readonly waiters = newWaiters();
+  readonly sessionKeeper: SessionKeeper;
   readonly rivals: Rivals = new Map();
   readonly stalls: Stalls;
   /** The time limit of requests that name none. */
@@ -95,6 +97,7 @@ export class ClerkCore {
     this.suspensions = new Suspensions(clock);
     this.stalls = new Stalls(clock);
     this.requestTimeoutMs = options.requestTimeoutMs;
+    this.sessionKeeper = new SessionKeeper(clock, options.session, (ms) => this.#touchSession(ms));
     this.#options = options;
     this.#clock = clock;
     this.#random = random;
@@ -192,6 +195,17 @@ export class ClerkCore {
     const answer = this.#keepAlives.ask({ what, body, local: false, executed: null }, patience);
     this.#link.wake();
     return await answerTo(answer, (message) => clarify(message, operation));
+  }
+
+  /** Asks for the last answer again. That counts as activity, and uses up no seq of the caller. */
+  async #touchSession(timeoutMs: number): Promise<void> {
+    const [what, seq] = ['session keep-alive', this.#session.answeredSeq];
+    if (seq === 0) return;
+    const body = { type: 'command', command: this.#session.encodeRepetition(seq) } as const;
+    const question = { what, body, local: false, executed: null };
+    const answer = this.#reads.ask(question, this.#patience(what, { timeoutMs }));
+    this.#link.wake();
+    await answer;
   }
 
   get clock(): Clock {
@@ -297,7 +311,7 @@ export class ClerkCore {
     if (this.#session.opened === null) await this.#open(patience);
     this.#checkUsable(what, patience.signal);
     const { opened } = this.#session;
-    if (opened === null || !this.#session.hasAnswered(seq)) {
+    if (opened === null || seq > this.#session.answeredSeq) {
       return await this.#enqueue({ what, operation, wantedSeq: seq }, patience);
     }
     const command = this.#session.encodeRepetition(seq);

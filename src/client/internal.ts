@@ -1,10 +1,17 @@
-/** Parts that only `backup`, `sim`, `doctor`, `undo` and the dashboard use. They are not public. */
+/** Parts that only other folders of this package use. They are not public. */
 export { fetchEntries, sendReceipt } from './admin/backup.ts';
 export { expected, expectFunction, expectObject } from './arguments.ts';
-export { coreOf } from './clerk.ts';
+export { coreOf, holderOf } from './clerk.ts';
 export { loadTls } from './connection/client-tls.ts';
 export { reachOf } from './connection/unary.ts';
+export { patiently, untilChange } from './coordination/holder.ts';
+export { acquire, type Entrant } from './coordination/key-queue.ts';
+export { LeasedKey } from './coordination/leased-key.ts';
+export { Renewal } from './coordination/renewal.ts';
+export { warnOfSelfWait } from './coordination/waiters.ts';
 export { ClerkCore } from './core.ts';
+export { eitherOf } from './either-signal.ts';
+export { asRefusal, hasCode, mayEnterAgain, traitsOf } from './error-traits.ts';
 export { refuseUnknown } from './option-names.ts';
 export { rangeOf, txnOf } from './request.ts';
 export { rangeOutcomeOf } from './result.ts';

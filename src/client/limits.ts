@@ -32,6 +32,18 @@ export const CLERK_LIMITS = {
   watchWaitMs: 5_000,
   /** Keep-alives per time to live. A held lease survives the loss of all but one. */
   keepAlivesPerLife: 3,
+  /** A refused keep-alive is repeated after the time to live divided by this. */
+  keepAliveRetriesPerLife: 20,
+  /** The cluster keeps a session at least this long. */
+  sessionTtlMsMin: 1_000,
+  /** First and longest pause before a refused removal of a released key is repeated. */
+  removalPauseMs: 50,
+  removalPauseMsMax: 2_000,
+  /** A waiter warns after this time if its own clerk is the holder. */
+  selfWaitMs: 60_000,
+  /** A waiter reads so many keys before its own, and searches so many of the oldest ones once. */
+  nearKeysMax: 8,
+  searchedKeysMax: 100,
   /** While it holds leases, a clerk looks this often whether its machine was suspended. */
   suspensionCheckMs: 250,
   /** After a suspension, the cluster has this long to confirm a lease that may have expired. */

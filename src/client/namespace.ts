@@ -13,6 +13,7 @@ import {
 } from '../api/index.ts';
 import { concatBytes } from '../lib/index.ts';
 import { clarify } from './clarify.ts';
+import { waitersWithin } from './coordination/waiters.ts';
 import { type Core, refuse } from './core.ts';
 import type { ValueAs } from './text.ts';
 
@@ -27,7 +28,8 @@ export function namespaced(core: Core, prefix: Uint8Array, as: ValueAs): Core {
     random,
     events,
     suspensions,
-    waiters: core.waiters.within(prefix),
+    waiters: waitersWithin(core.waiters, prefix),
+    sessionKeeper: core.sessionKeeper,
     rivals: core.rivals,
     stalls: core.stalls,
     requestTimeoutMs: core.requestTimeoutMs,

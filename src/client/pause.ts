@@ -2,7 +2,11 @@ import { onAbort } from '../io/index.ts';
 import type { Core } from './core.ts';
 
 /** Waits on the clerk's clock. Resolves early if the signal aborts or the clerk closes. */
-export function pause(core: Core, delayMs: number, signal: AbortSignal | undefined): Promise<void> {
+export function pause(
+  core: Pick<Core, 'clock' | 'onClose'>,
+  delayMs: number,
+  signal: AbortSignal | undefined,
+): Promise<void> {
   return new Promise((resolve) => {
     const end = (): void => {
       timer.cancel();

@@ -24,6 +24,7 @@ const TEXT_FORMAT: Rule = {
 };
 export const SIGNAL = withMethod('throwIfAborted', 'an AbortSignal');
 export const LEASE_TTL = integer(RECIPE_LIMITS.ttlMsMin, RECIPE_LIMITS.timerMsMax);
+export const TIMEOUT = integer(1, RECIPE_LIMITS.timerMsMax);
 export const KEEP = integer(RECIPE_LIMITS.ttlMsMin, RECIPE_LIMITS.keepMsMax);
 export const NAME: Rule = {
   expected: `a string of 1 to ${grouped(RECIPE_LIMITS.nameBytesMax)} bytes`,

@@ -1,85 +1,66 @@
-import { KvError } from '../api/index.ts';
 import type { CallOptions, Clerk, Lease } from '../client/index.ts';
-import { patiently, release } from './holding.ts';
+import { asRefusal } from '../client/internal.ts';
+import { onAbort } from '../io/index.ts';
 import { RECIPE_LIMITS } from './limits.ts';
 
-/** The lease that takes new claims, by clerk and time to live. */
-const open = new WeakMap<Clerk, Map<number, ClaimLease>>();
+/** The leases that take new claims, by clerk, and by time to live and timeout. */
+const open = new WeakMap<Clerk, Map<string, ClaimLease>>();
 
 /**
  * A lease for the claims that begin at about the same time. That saves each a grant and a revoke.
  * Only a young lease takes claims, so each gets nearly its whole time to live, and a loss hits few.
  */
 export class ClaimLease {
-  readonly lease: Lease;
-  readonly #clerk: Clerk;
-  readonly #openUntilMs: number;
-  readonly #timer: NodeJS.Timeout;
-  #isOpen = true;
-  /** Claims that have begun, and those of them that have not ended. */
-  #claims = 0;
-  #users = 0;
+  /** Numbers its claims. */
+  claims = 0;
+  /** Takes no more claims. */
+  readonly close: () => void;
+  readonly #granting: Promise<Lease>;
+  /** Null while the grant is in flight. A timer alone would be late after a pause. */
+  #openUntilMs: number | null = null;
+  /** Its claims, and one more while it is open. */
+  #users = 1;
 
-  constructor(clerk: Clerk, lease: Lease, askedMs: number) {
-    const { claimLeaseShare, claimLeaseOpenMsMax } = RECIPE_LIMITS;
-    const openMs = Math.min(Math.floor(lease.ttlMs * claimLeaseShare), claimLeaseOpenMsMax);
-    this.lease = lease;
-    this.#clerk = clerk;
-    this.#openUntilMs = askedMs + openMs;
-    this.#timer = setTimeout(() => void this.#close(), openMs).unref();
+  private constructor(granting: Promise<Lease>, leases: Map<string, ClaimLease>, name: string) {
+    leases.get(name)?.close();
+    leases.set(name, this);
+    this.#granting = granting;
+    this.close = () => {
+      if (leases.get(name) === this && leases.delete(name)) this.leave();
+    };
+    granting.then(({ ttlMs, signal }) => {
+      const { claimLeaseShare, claimLeaseOpenMsMax } = RECIPE_LIMITS;
+      const openMs = Math.min(Math.floor(ttlMs * claimLeaseShare), claimLeaseOpenMsMax);
+      this.#openUntilMs = performance.now() + openMs;
+      setTimeout(this.close, openMs).unref();
+      onAbort(signal, this.close);
+    }, this.close);
   }
 
-  /** A lease that takes claims now, if the clerk has one. Call `enter` at once. */
-  static young(clerk: Clerk, ttlMs: number): ClaimLease | null {
-    const found = open.get(clerk)?.get(ttlMs);
-    if (found === undefined || !found.#isOpen || found.lease.signal.aborted) return null;
-    return performance.now() < found.#openUntilMs ? found : null;
+  /** The clerk's young lease, or a new one. Call `enter` at once. */
+  static of(clerk: Clerk, ttlMs: number, { signal: _, ...calls }: CallOptions): ClaimLease {
+    const [leases, name] = [open.get(clerk) ?? new Map(), `${ttlMs} ${calls.timeoutMs}`];
+    open.set(clerk, leases);
+    const [found, nowMs]: [ClaimLease | undefined, number] = [leases.get(name), performance.now()];
+    if (found !== undefined && nowMs <= (found.#openUntilMs ?? nowMs)) return found;
+    return new ClaimLease(clerk.lease({ ttlMs, ...calls }), leases, name);
   }
 
-  /** @throws KvError as `clerk.lease`. */
-  static async grant(clerk: Clerk, ttlMs: number, calls: CallOptions): Promise<ClaimLease> {
-    const askedMs = performance.now();
-    const granted = new ClaimLease(clerk, await clerk.lease({ ttlMs, ...calls }), askedMs);
-    open.set(clerk, (open.get(clerk) ?? new Map()).set(ttlMs, granted));
-    return granted;
-  }
-
-  /** Returns a name that no other claim has. The caller must `leave`. */
-  enter(): string {
+  /** The caller must `leave`, unless this rejects. Its signal does not end the others' grant. */
+  enter(signal: AbortSignal | undefined): Promise<Lease> {
     this.#users++;
-    return `${this.lease.id.toString(16)}-${++this.#claims}`;
-  }
-
-  /** `left` is the claim, if it may still be stored. It must not live as long as its neighbours. */
-  async leave(left: { readonly key: string; readonly value: string } | null): Promise<void> {
-    if (left === null) return await this.#exit();
-    if (this.#users === 1) {
-      this.#users--;
-      return await this.#close();
-    }
-    const remove = (calls: CallOptions): Promise<boolean> =>
-      this.#clerk.txn({ compares: [left], success: [{ delete: left.key }] }, calls).then(
-        () => true,
-        (error: unknown) => (error instanceof KvError ? false : Promise.reject(error)),
-      );
-    const { signal } = this.lease;
-    if (await remove({ signal })) return await this.#exit();
-    // The caller does not wait through an outage. After a refusal, only the lease's end helps.
-    void remove(patiently(signal)).then(async (isRemoved) => {
-      if (!isRemoved) await Promise.all([this.#close(), release(this.lease)]);
-      await this.#exit();
+    return new Promise<Lease>((resolve, reject) => {
+      signal?.throwIfAborted();
+      const forget = onAbort(signal, () => reject(signal?.reason));
+      void this.#granting.then(resolve, reject).then(forget);
+    }).catch((error: unknown) => {
+      this.leave();
+      throw error;
     });
   }
 
-  async #exit(): Promise<void> {
-    if (--this.#users === 0 && !this.#isOpen) await release(this.lease);
-  }
-
-  async #close(): Promise<void> {
-    this.#isOpen = false;
-    clearTimeout(this.#timer);
-    const leases = open.get(this.#clerk) ?? new Map();
-    for (const [ttlMs, each] of leases) if (each === this) leases.delete(ttlMs);
-    if (this.#users === 0) await release(this.lease);
+  /** If the revoke fails, the empty lease expires. */
+  leave(): void {
+    if (--this.#users === 0) this.#granting.then((lease) => lease.revoke()).catch(asRefusal);
   }
 }

@@ -1,8 +1,8 @@
 import { KvError } from '../api/index.ts';
 import type { CallOptions, Clerk, Entry, Transaction } from '../client/index.ts';
+import { holderOf, LeasedKey, mayEnterAgain } from '../client/internal.ts';
 import { ClaimLease } from './claim-lease.ts';
 import { hasCode, messageOf } from './failures.ts';
-import type { Hold } from './holding.ts';
 
 /*
  * One key records a task:
@@ -31,51 +31,47 @@ type Stored = Pick<Task, 'fingerprint'> &
 
 /** `running`: another caller held the claim at that revision. `mismatch`: the inputs differ. */
 export type Claim =
-  | { readonly state: 'claimed'; readonly hold: Hold }
+  | { readonly state: 'claimed'; readonly key: LeasedKey }
   | { readonly state: 'running'; readonly revision: number }
   | { readonly state: 'done'; readonly answer: unknown }
   | { readonly state: 'mismatch' };
 
-/** Claims a task unless its key exists. The caller must pass a hold to `holding`. */
+/** Claims a task unless its key exists. The caller must pass the key to `holding`. */
 export async function claim(clerk: Clerk, task: Task, calls: CallOptions): Promise<Claim> {
   const read = await clerk.range(task.key, calls);
   if (read.entries[0] !== undefined) return claimOf(task, read.entries[0], read.revision);
-  const young = ClaimLease.young(clerk, task.leaseTtlMs);
   try {
-    if (young !== null) return await claimOn(young, clerk, task, calls);
+    return await putClaim(clerk, task, calls);
   } catch (error) {
-    // Somebody has revoked the lease, or it has a key that this user may no longer write.
-    if (!hasCode(error, 'LEASE_NOT_FOUND', 'PERMISSION_DENIED')) throw error;
+    // The shared lease has ended, or it has a key that this user may no longer write.
+    if (!mayEnterAgain(error) && !hasCode(error, 'PERMISSION_DENIED')) throw error;
+    return await putClaim(clerk, task, calls);
   }
-  return await claimOn(await ClaimLease.grant(clerk, task.leaseTtlMs, calls), clerk, task, calls);
 }
 
-async function claimOn(
-  shared: ClaimLease,
-  clerk: Clerk,
-  task: Task,
-  calls: CallOptions,
-): Promise<Claim> {
-  const [{ what, key, fingerprint }, { lease }] = [task, shared];
-  const running: Stored = { state: 'running', owner: shared.enter(), fingerprint };
-  const value = JSON.stringify(running);
-  const end = (isGone: boolean): Promise<void> => shared.leave(isGone ? null : { key, value });
-  const sentMs = performance.now();
-  const put = await clerk
-    .putIfAbsent(key, value, { lease: lease.id, ...calls })
-    .catch(async (error: unknown) => {
-      await end(error instanceof KvError && error.outcome === 'notApplied');
-      throw error;
-    });
-  if (put.current !== null) {
-    await end(true);
-    return claimOf(task, put.current, put.revision);
+async function putClaim(clerk: Clerk, task: Task, calls: CallOptions): Promise<Claim> {
+  const shared = ClaimLease.of(clerk, task.leaseTtlMs, calls);
+  const lease = await shared.enter(calls.signal);
+  const owner = `${lease.id.toString(16)}-${++shared.claims}`;
+  const running: Stored = { state: 'running', owner, fingerprint: task.fingerprint };
+  const [uniqueValue, onGone] = [JSON.stringify(running), () => shared.leave()];
+  const options = { key: task.key, lease, ownsLease: false, uniqueValue, onGone };
+  const [key, sentMs] = [new LeasedKey(holderOf(clerk), options), performance.now()];
+  try {
+    const put = () => clerk.putIfAbsent(task.key, uniqueValue, { lease: lease.id, ...calls });
+    const { current, revision } = await key.put(put, calls);
+    if (current !== null) {
+      await key.abandon();
+      return claimOf(task, current, revision);
+    }
+    const isLate = performance.now() - sentMs > lease.ttlMs / 2;
+    if (isLate && (await clerk.get(task.key, calls)) !== uniqueValue) key.lose();
+    return { state: 'claimed', key: key.hold() };
+  } catch (error) {
+    shared.close();
+    await key.abandon();
+    throw error;
   }
-  const isFresh = performance.now() - sentMs < lease.ttlMs / 2;
-  return {
-    state: 'claimed',
-    hold: { what, key, value, lease, fencingToken: put.revision, isFresh, end },
-  };
 }
 
 /**

@@ -1,8 +1,18 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Clerk, LockOptions } from '../client/index.ts';
+import { encodeHolder, KvError } from '../api/index.ts';
+import type { Clerk } from '../client/index.ts';
+import {
+  acquire,
+  type Entrant,
+  eitherOf,
+  hasCode,
+  holderOf,
+  type LeasedKey,
+  traitsOf,
+} from '../client/internal.ts';
 import { processName, simulator } from '../io/index.ts';
-import { check, checkClerk, checkOptions, FUNCTION, NAME, STRING } from './arguments.ts';
-import { isInterruption, whenThereIsRoom } from './failures.ts';
+import { check, checkClerk, checkOptions, FUNCTION, grouped, NAME, STRING } from './arguments.ts';
+import { warn, whenThereIsRoom } from './failures.ts';
 import {
   type Held,
   HOLD_RULES,
@@ -22,7 +32,7 @@ export interface WhileLeaderOptions extends HoldOptions {
 /**
  * Waits for `clerk.lock(name)`, runs `work` one time and releases the lock.
  * @throws the work's error; KvError LEASE_LOST if the work failed after the lock was lost; the
- *   reason of an aborted signal.
+ *   reason of an aborted signal; KvError DEADLINE_NOT_APPLIED after `waitMs`.
  */
 export async function withLock<T>(
   clerk: Clerk,
@@ -34,15 +44,39 @@ export async function withLock<T>(
   check('withLock: name', name, NAME);
   check('withLock: work', work, FUNCTION);
   checkOptions('withLock', options, HOLDER_RULES);
-  try {
-    const named = { ...queueOptions(options), holder: options.holder ?? processName() };
-    const { key, lease, fencingToken } = await clerk.lock(name, named);
-    const hold = { what: `lock ${JSON.stringify(name)}`, key, value: null, lease, fencingToken };
-    return await holding(clerk, hold, options.signal, work);
-  } catch (error) {
-    options.signal?.throwIfAborted();
-    throw error;
-  }
+  return await holdOnce(clerk, { what: `lock ${JSON.stringify(name)}`, name }, work, options);
+}
+
+/** `withLock` and `semaphore`, for arguments that are already checked. */
+export async function holdOnce<T>(
+  clerk: Clerk,
+  { what, name }: { readonly what: string; readonly name: string },
+  work: (held: Held) => T | Promise<T>,
+  options: HolderOptions & { readonly permits?: number },
+): Promise<T> {
+  const { permits = 1, holder = processName(), waitMs, onLost } = options;
+  const late = waitMs === undefined ? null : new AbortController();
+  const giveUp = (afterMs: number): void => {
+    const said = `${what}: not acquired within its waitMs of ${grouped(afterMs)}`;
+    late?.abort(new KvError('DEADLINE_NOT_APPLIED', `${said}, so the work did not run`));
+  };
+  const timer = waitMs === undefined ? undefined : setTimeout(giveUp, waitMs, waitMs);
+  const either = late && eitherOf(options.signal, late.signal);
+  const signal = either?.signal ?? options.signal;
+  const value = encodeHolder({ ...options, holder });
+  const ttlMs = options.leaseTtlMs ?? RECIPE_LIMITS.leaseTtlMs;
+  const leaving = late === null ? {} : { timeoutMs: RECIPE_LIMITS.leaveMs };
+  const key = await acquire(holderOf(clerk), { what, name, value, permits, ttlMs, signal, leaving })
+    .catch((error: unknown) => Promise.reject(signal?.aborted ? signal.reason : error))
+    .finally(() => {
+      clearTimeout(timer);
+      either?.release();
+    });
+  const result = await holding(clerk, key, options.signal, work);
+  // A rejection would hide the result of finished work, and its caller might repeat that.
+  if (key.loss !== null && onLost !== undefined) await onLost(key.loss);
+  else if (key.loss !== null) warn(`${what} was lost before its release`, key.loss);
+  return result;
 }
 
 /**
@@ -71,31 +105,31 @@ export async function lead(
   work: (held: Held) => unknown,
   options: WhileLeaderOptions,
 ): Promise<void> {
-  const { signal, value = processName() } = options;
+  const { signal, value = processName(), leaseTtlMs: ttlMs = RECIPE_LIMITS.leaseTtlMs } = options;
   const what = `leader of ${JSON.stringify(name)}`;
-  for (;;) {
-    let workSignal: AbortSignal | null = null;
+  const entrant: Entrant = { what: null, name, value, permits: 1, ttlMs, signal };
+  const term = async (held: Held): Promise<void> => {
     try {
-      const { key, lease, fencingToken } = await whenThereIsRoom(what, signal, () =>
-        clerk.elect(name, value, queueOptions(options)),
-      );
-      const hold = { what, key, value, lease, fencingToken };
-      return await holding(clerk, hold, signal, async (held) => {
-        workSignal = held.signal;
-        await work(held);
-        held.signal.throwIfAborted();
-      });
+      await work(held);
+    } catch (error) {
+      const { name: kind, cause } = Object(error);
+      const isEcho = kind === 'AbortError' || [error, cause].includes(signal?.reason);
+      if (signal?.aborted && !isEcho) warn(`${what} failed while it stopped`, error);
+      throw error;
+    }
+    held.signal.throwIfAborted();
+  };
+  for (let key: LeasedKey | null = null; ; key = null) {
+    try {
+      key = await whenThereIsRoom(what, signal, () => acquire(holderOf(clerk), entrant));
+      return await holding(clerk, key, signal, term);
     } catch (error) {
       if (signal?.aborted === true) return;
-      if (!isInterruption(error, workSignal)) throw error;
+      const { blame, retry } = traitsOf(error);
+      const isLost = blame === 'lease' && key?.lost.aborted === true;
+      if (!isLost && (blame !== 'store' || retry === 'never')) throw error;
+      if (!isLost || hasCode(error, 'CLUSTER_REPLACED')) warn(`${what} campaigns again`, error);
+      await sleep(isLost ? RECIPE_LIMITS.campaignPauseMs : RECIPE_LIMITS.spacePauseMs);
     }
-    await sleep(RECIPE_LIMITS.campaignPauseMs);
   }
-}
-
-function queueOptions({ leaseTtlMs, signal }: HoldOptions): LockOptions {
-  return {
-    ttlMs: leaseTtlMs ?? RECIPE_LIMITS.leaseTtlMs,
-    ...(signal !== undefined && { signal }),
-  };
 }

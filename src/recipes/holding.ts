@@ -1,15 +1,15 @@
 import { KvError } from '../api/index.ts';
-import type { CallOptions, Clerk, Condition, Lease, Transaction } from '../client/index.ts';
-import { onAbort } from '../io/index.ts';
-import { LEASE_TTL, type Rules, SIGNAL, STRING } from './arguments.ts';
-import { hasCode, isLeaseEnd } from './failures.ts';
-import { RECIPE_LIMITS } from './limits.ts';
+import type { Clerk, Condition, Transaction } from '../client/index.ts';
+import { eitherOf, hasCode, type LeasedKey, patiently, traitsOf } from '../client/internal.ts';
+import { FUNCTION, LEASE_TTL, type Rules, SIGNAL, STRING, TIMEOUT } from './arguments.ts';
+
+export { patiently };
 
 /** Options of every recipe that holds a key on a lease. */
 export interface HoldOptions {
   /** Another process takes over if this one is silent for so long. From 2,000; default 10,000. */
   readonly leaseTtlMs?: number;
-  /** Ends the waiting, and aborts the signal of running work. */
+  /** Ends the waiting, and aborts the signal of running work, which can still commit. */
   readonly signal?: AbortSignal;
 }
 
@@ -19,12 +19,21 @@ export const HOLD_RULES: Rules<HoldOptions> = { leaseTtlMs: LEASE_TTL, signal: S
 export interface HolderOptions extends HoldOptions {
   /** The dashboard shows this name while the caller waits or holds. Default: `HOST:PID`. */
   readonly holder?: string;
+  /** Rejects with DEADLINE_NOT_APPLIED if the work has not begun by then. Default: no limit. */
+  readonly waitMs?: number;
+  /** Called if the work returns after a loss. If it throws, the call rejects. Default: a warning. */
+  readonly onLost?: (error: KvError) => unknown;
 }
 
-export const HOLDER_RULES: Rules<HolderOptions> = { ...HOLD_RULES, holder: STRING };
+export const HOLDER_RULES: Rules<HolderOptions> = {
+  ...HOLD_RULES,
+  holder: STRING,
+  waitMs: TIMEOUT,
+  onLost: FUNCTION,
+};
 
 interface Fenced {
-  /** Aborted if the work must stop: its lease is lost, or the caller's signal is aborted. */
+  /** Aborted if the work must stop: its key is lost, or the caller's signal is aborted. */
   readonly signal: AbortSignal;
   /** Larger for each later holder. An external resource should refuse a smaller one. */
   readonly fencingToken: number;
@@ -46,94 +55,55 @@ export interface Run extends Fenced {
   readonly run: number;
 }
 
-/** A key that gives the right to work. No other holder ever has both this key and this value. */
-export interface Hold {
-  /** Names the recipe and its object in errors. */
-  readonly what: string;
-  readonly key: string;
-  /** Null if the key alone is unique, because it names the lease. */
-  readonly value: string | null;
-  /** The key's create revision. */
-  readonly fencingToken: number;
-  readonly lease: Lease;
-  /** True if the key was put just now, so that a transaction can begin without reading it. */
-  readonly isFresh?: boolean;
-  /** Replaces the revoke of a shared lease. `hasCommitted`: the work returned after a commit. */
-  readonly end?: (hasCommitted: boolean) => Promise<void>;
-}
-
-/** Options of a call that waits through an outage, until the signal. */
-export function patiently(signal: AbortSignal | undefined): CallOptions {
-  return { timeoutMs: RECIPE_LIMITS.timerMsMax, ...(signal !== undefined && { signal }) };
-}
-
 /**
- * Runs work with fenced transactions, then revokes the lease.
+ * Runs work with fenced transactions, and then releases the key. `stop` only aborts the work's
+ * signal. Its transactions go on until the key is lost.
  * @throws the work's error; the reason of the abort instead, if its signal was aborted.
  */
 export async function holding<T>(
   clerk: Clerk,
-  { what, key, value, fencingToken, lease, isFresh = false, end }: Hold,
-  callerSignal: AbortSignal | undefined,
+  key: LeasedKey,
+  stop: AbortSignal | undefined,
   work: (held: Held) => T | Promise<T>,
 ): Promise<T> {
-  const stop = new AbortController();
-  const { signal } = stop;
-  const sources = callerSignal === undefined ? [lease.signal] : [callerSignal, lease.signal];
-  const forward = (): void => {
-    for (const source of sources) if (source.aborted) stop.abort(source.reason);
-  };
-  const explain = (error: unknown): never => {
-    // LEASE_LOST says "not applied", which is not certain of a commit in flight.
-    const isInDoubt = hasCode(error, 'CANCELLED_UNKNOWN') && error.cause === signal.reason;
-    throw signal.aborted && !isInDoubt ? signal.reason : error;
-  };
-  let [runs, commits, hasReturned] = [0, 0, false];
+  const { signal, release } = eitherOf(stop, key.lost);
+  // A claim was put just now, so its first transaction need not read it.
+  let isFresh = key.uniqueValue !== null;
+  const fenced = <R>(body: (tx: Transaction) => R | Promise<R>): Promise<R> =>
+    clerk.atomically(async (tx) => {
+      if (isFresh) tx.require(key.fence);
+      else {
+        // This read is the fence: the transaction commits only if the key is unchanged.
+        const found = await tx.get(key.key);
+        if (found === null || found !== (key.uniqueValue ?? found)) throw key.lose();
+      }
+      isFresh = false;
+      key.lost.throwIfAborted();
+      return await body(tx);
+    }, patiently(key.lost));
   const atomically: Held['atomically'] = (body) =>
-    clerk
-      .atomically(async (tx) => {
-        if (runs++ === 0 && isFresh && value !== null) tx.require({ key, value });
-        else {
-          // This read is the fence: the transaction commits only if the key is unchanged.
-          const found = await tx.get(key);
-          if (found === null || (value !== null && found !== value)) stop.abort(lostError(what));
-        }
-        signal.throwIfAborted();
-        return await body(tx);
-      }, patiently(signal))
-      .then((result) => {
-        commits++;
-        return result;
-      }, explain);
-  const forgets = sources.map((source) => onAbort(source, forward));
+    fenced(body)
+      .catch((error) =>
+        traitsOf(error).retry === 'request' ? fenced(body) : Promise.reject(error),
+      )
+      .catch((error) => Promise.reject(explained(error, key.lost)));
   try {
-    forward();
     signal.throwIfAborted();
-    const condition = { key, createRevision: fencingToken };
-    const result = await work({ signal, fencingToken, condition, atomically });
-    hasReturned = true;
-    return result;
+    return await work({ signal, fencingToken: key.token, condition: key.fence, atomically });
   } catch (error) {
-    // One pause can end several leases. The fence tells whether this hold is among them.
-    if (isLeaseEnd(error) && !signal.aborted) await atomically(() => {});
-    return explain(error);
+    // One pause can end several leases. The fence tells whether this key is among them.
+    if (traitsOf(error).blame === 'lease' && !signal.aborted) await atomically(() => {});
+    throw explained(error, signal);
   } finally {
-    for (const forget of forgets) forget();
-    await (end?.(hasReturned && commits > 0) ?? release(lease));
+    release();
+    await key.abandon();
   }
 }
 
-/** A second attempt would let an outage delay a recipe's end twice. */
-const revokes = new WeakMap<Lease, Promise<void>>();
-
-/** Revokes a lease. A refusal must not hide the work's result: the lease then expires by itself. */
-export async function release(lease: Lease, calls: CallOptions = {}): Promise<void> {
-  if (!revokes.has(lease)) revokes.set(lease, lease.revoke(calls));
-  try {
-    await revokes.get(lease);
-  } catch (error) {
-    if (!(error instanceof KvError)) throw error;
-  }
+/** LEASE_LOST says "not applied", which is not certain of a commit in flight. */
+function explained(error: unknown, signal: AbortSignal): unknown {
+  const isInDoubt = hasCode(error, 'CANCELLED_UNKNOWN') && error.cause === signal.reason;
+  return signal.aborted && !isInDoubt ? signal.reason : error;
 }
 
 /** The error of a holder whose key is gone. */

@@ -1,10 +1,11 @@
 import { KvError } from '../api/index.ts';
 import type { Clerk } from '../client/index.ts';
+import { type LeasedKey, traitsOf } from '../client/internal.ts';
 import { assert, type Deferred, deferred, unreachable } from '../lib/index.ts';
 import { check, grouped, type Rule } from './arguments.ts';
 import { claim, putAnswer, type Task } from './claim.ts';
 import { hasCode, warn } from './failures.ts';
-import { type Held, type Hold, holding, type Run } from './holding.ts';
+import { type Held, holding, type Run } from './holding.ts';
 import { type HttpOnceOptions, type HttpRequest, isRead, taskOf } from './http-request.ts';
 import {
   type Handled,
@@ -81,7 +82,7 @@ export async function respondOnce<R extends HttpRequest>(
     const found = await claim(clerk, task, {});
     switch (found.state) {
       case 'claimed':
-        return await handleInTime(clerk, found.hold, task, exchange);
+        return await handleInTime(clerk, found.key, task, exchange);
       case 'done':
         return complete(replayOf(found.answer as StoredResponse));
       case 'running':
@@ -107,7 +108,8 @@ export async function respondOnce<R extends HttpRequest>(
 function failureOf(error: unknown): HttpResponse {
   const isPermanent =
     !(error instanceof KvError) ||
-    hasCode(error, 'TOO_LARGE', 'INVALID_ARGUMENT', 'PERMISSION_DENIED');
+    traitsOf(error).blame === 'input' ||
+    error.code === 'PERMISSION_DENIED';
   if (isPermanent) return problem(500, 'The response could not be stored.');
   return problem(503, 'The outcome is unknown. Retry with the same Idempotency-Key.');
 }
@@ -115,18 +117,19 @@ function failureOf(error: unknown): HttpResponse {
 /** Without the time limit, a handler that never responds would hold its key forever. */
 async function handleInTime<R extends HttpRequest>(
   clerk: Clerk,
-  hold: Hold,
+  key: LeasedKey,
   task: Task,
   exchange: Exchange<R>,
 ): Promise<HttpResponse> {
   const { timeoutMs = RECIPE_LIMITS.handlerTimeoutMs } = exchange.options;
-  const late = new AbortController();
   const timer = setTimeout(() => {
     const said = `no response was stored within ${grouped(timeoutMs)} ms; raise timeoutMs`;
-    late.abort(new KvError('DEADLINE_UNKNOWN', `${task.what}: ${said}`));
+    key.lose(new KvError('DEADLINE_UNKNOWN', `${task.what}: ${said}`));
   }, timeoutMs);
   try {
-    return await holding(clerk, hold, late.signal, (held) => handleAndCommit(held, task, exchange));
+    return await holding(clerk, key, undefined, (held) =>
+      handleAndCommit(held, key, task, exchange),
+    );
   } finally {
     clearTimeout(timer);
   }
@@ -134,13 +137,14 @@ async function handleInTime<R extends HttpRequest>(
 
 async function handleAndCommit<R extends HttpRequest>(
   { atomically, signal, fencingToken }: Held,
+  key: LeasedKey,
   task: Task,
   { request, earlier, handle, isRepeatable }: Exchange<R>,
 ): Promise<HttpResponse> {
   let handled: Deferred<Handled> | undefined;
   signal.addEventListener('abort', () => handled?.reject(signal.reason));
   try {
-    return await atomically(async (tx) => {
+    const committed = await atomically(async (tx) => {
       if (!isRepeatable && runOf(request) !== null) {
         throw new KvError('CONFLICT', `${task.what}: a read key changed`);
       }
@@ -153,6 +157,8 @@ async function handleAndCommit<R extends HttpRequest>(
       putAnswer(tx, task, storedOf(response, earlier));
       return response;
     });
+    key.replaced();
+    return committed;
   } catch (error) {
     if (error !== ROLLBACK) throw error;
   }
@@ -163,6 +169,7 @@ async function handleAndCommit<R extends HttpRequest>(
   const { status } = response;
   if (status >= 400 && status < 500 && !TEMPORARY_STATUSES.includes(status)) {
     await atomically((tx) => putAnswer(tx, task, stored));
+    key.replaced();
   }
   return response;
 }

@@ -11,17 +11,22 @@ export const RECIPE_LIMITS = {
   keepMsMax: 36_500 * 24 * 60 * 60_000,
   /** Bytes of a name or key. The rest of a store key is left for prefixes. */
   nameBytesMax: 1_024,
-  /** Attempts of a `once` call or a due time. Work that always loses its lease must end. */
-  attemptsMax: 5,
+  /** Faults that end a `once` call or a due time. An outage is a loss by the store, or NO_SPACE. */
+  faultsMax: { loss: 5, error: 10, outage: 100 },
+  /** The pause after an error of the store doubles between these bounds. */
+  retryPauseMs: 100,
+  retryPauseMsMax: 60_000,
+  /** A run without a time limit is reported after this time. */
+  stallMs: 15 * 60_000,
+  /** The store is to blame for a run's timeout if a read then takes this long. */
+  outageMsMin: 2_000,
+  /** After `waitMs`, a caller waits this long for the removal of its key. */
+  leaveMs: 500,
   /** A lease takes new claims for this share of its time to live, and at most so long. */
   claimLeaseShare: 1 / 20,
   claimLeaseOpenMsMax: 500,
   /** A schedule warns if its last run is further in the future. */
   futureRunMsMax: 60_000,
-  /** A semaphore's waiter watches this many keys one by one. For more, it watches the queue. */
-  watchedKeysMax: 16,
-  /** Oldest keys of a semaphore's queue that a waiter searches for one without a lease. */
-  searchedKeysMax: 100,
   /** Pause before a former leader campaigns again. */
   campaignPauseMs: 100,
   /** Pause before an unattended recipe repeats a write that got NO_SPACE. */

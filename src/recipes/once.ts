@@ -1,13 +1,36 @@
 import { createHash } from 'node:crypto';
 import { KvError } from '../api/index.ts';
 import type { Clerk } from '../client/index.ts';
-import { simulator } from '../io/index.ts';
-import { unreachable } from '../lib/index.ts';
-import { check, checkClerk, checkOptions, FUNCTION, KEEP, NAME, STRING } from './arguments.ts';
+import {
+  holderOf,
+  type LeasedKey,
+  mayEnterAgain,
+  traitsOf,
+  untilChange,
+  warnOfSelfWait,
+} from '../client/internal.ts';
+import { simulator, type Timer } from '../io/index.ts';
+import {
+  check,
+  checkClerk,
+  checkOptions,
+  FUNCTION,
+  KEEP,
+  NAME,
+  STRING,
+  TIMEOUT,
+} from './arguments.ts';
 import { claim, putAnswer, type Task } from './claim.ts';
-import { hasCode, isInterruption } from './failures.ts';
-import { HOLD_RULES, type HoldOptions, holding, patiently, type Run } from './holding.ts';
+import {
+  type Held,
+  HOLD_RULES,
+  type HoldOptions,
+  holding,
+  patiently,
+  type Run,
+} from './holding.ts';
 import { RECIPE_LIMITS } from './limits.ts';
+import { Attempts, runInTime } from './runner.ts';
 
 /** Options of `once`. */
 export interface OnceOptions extends HoldOptions {
@@ -15,6 +38,8 @@ export interface OnceOptions extends HoldOptions {
   readonly keepMs?: number;
   /** The work's input as text. A call with the same key and another fingerprint is refused. */
   readonly fingerprint?: string;
+  /** A slower run stores nothing, and the call rejects with a TimeoutError. Default: no limit. */
+  readonly timeoutMs?: number;
 }
 
 /**
@@ -33,8 +58,13 @@ export async function once<T>(
   checkClerk('once', clerk);
   check('once: key', key, NAME);
   check('once: work', work, FUNCTION);
-  checkOptions('once', options, { ...HOLD_RULES, keepMs: KEEP, fingerprint: STRING });
-  const { fingerprint, signal } = options;
+  checkOptions('once', options, {
+    ...HOLD_RULES,
+    keepMs: KEEP,
+    fingerprint: STRING,
+    timeoutMs: TIMEOUT,
+  });
+  const { fingerprint, signal, timeoutMs } = options;
   const task: Task = {
     what: `once ${JSON.stringify(key)}`,
     key: `once/${key}`,
@@ -43,67 +73,60 @@ export async function once<T>(
     leaseTtlMs: options.leaseTtlMs ?? RECIPE_LIMITS.leaseTtlMs,
     keepMs: options.keepMs ?? RECIPE_LIMITS.keepMs,
   };
-  let runs = 0;
-  for (let attempts = 1; ; attempts++) {
-    let workSignal: AbortSignal | null = null;
-    const attempt = (run: Omit<Run, 'run'>): T | Promise<T> => {
-      workSignal = run.signal;
-      return simulator.watched('once', work)({ ...run, run: ++runs });
-    };
-    try {
-      return (await answerOf(clerk, task, attempt, signal)) as T;
-    } catch (cause) {
-      signal?.throwIfAborted();
-      if (!isInterruption(cause, workSignal)) throw cause;
-      if (attempts < RECIPE_LIMITS.attemptsMax) continue;
-      const said = `${task.what}: interrupted ${attempts} times; raise leaseTtlMs and call again`;
-      throw new KvError(cause.outcome === 'unknown' ? cause.code : 'LEASE_LOST', said, { cause });
+  const [attempts, limit] = [new Attempts(), { what: task.what, timeoutMs }];
+  const commit = ({ atomically, signal: held, fencingToken }: Held): Promise<unknown> =>
+    atomically(async (tx) => {
+      const run = (signal: AbortSignal): T | Promise<T> =>
+        simulator.watched('once', work)({ tx, signal, fencingToken, run: ++attempts.runs });
+      return putAnswer(tx, task, await runInTime(limit, held, run));
+    });
+  try {
+    for (;;) {
+      const found = await claimOrAnswer(clerk, task, signal);
+      if ('answer' in found) return found.answer as T;
+      try {
+        return (await holding(clerk, found.key, signal, async (held) => {
+          const answer = await commit(held);
+          found.key.replaced();
+          return answer;
+        })) as T;
+      } catch (error) {
+        const { blame, retry } = traitsOf(error);
+        const isLost = blame === 'lease' && found.key.lost.aborted;
+        // Unlike a schedule, this recipe has a caller, who learns of a full store or of conflicts.
+        if (!isLost && (blame !== 'store' || retry === 'space' || retry === 'never')) throw error;
+        const final = attempts.count(task.what, error);
+        if (final !== null) throw final;
+        if (!isLost) await attempts.pause(signal);
+      }
     }
+  } catch (error) {
+    signal?.throwIfAborted();
+    throw error;
   }
 }
 
-async function answerOf(
+/** Waits while another caller has the claim. */
+async function claimOrAnswer(
   clerk: Clerk,
   task: Task,
-  work: (run: Omit<Run, 'run'>) => unknown,
-  callerSignal: AbortSignal | undefined,
-): Promise<unknown> {
-  for (;;) {
-    const found = await claim(clerk, task, patiently(callerSignal));
-    switch (found.state) {
-      case 'done':
-        return found.answer;
-      case 'claimed':
-        return await holding(
-          clerk,
-          found.hold,
-          callerSignal,
-          ({ atomically, signal, fencingToken }) =>
-            atomically(async (tx) => putAnswer(tx, task, await work({ tx, signal, fencingToken }))),
-        );
-      case 'running':
-        await awaitChange(clerk, task.key, found.revision + 1, callerSignal);
-        break;
-      case 'mismatch': {
+  signal: AbortSignal | undefined,
+): Promise<{ readonly key: LeasedKey } | { readonly answer: unknown }> {
+  const { core } = holderOf(clerk);
+  for (let stall: Timer | null = null; ; ) {
+    try {
+      const found = await claim(clerk, task, patiently(signal));
+      if (found.state === 'done' || found.state === 'claimed') return found;
+      if (found.state === 'mismatch') {
         const said = 'the key was used with another fingerprint; give new input a new key';
         throw new KvError('INVALID_ARGUMENT', `${task.what}: ${said}`);
       }
-      default:
-        unreachable(found);
+      stall = warnOfSelfWait(core, task.what, (held) => held === core.waiters.scope + task.key);
+      await untilChange(clerk, { span: task.key, after: found.revision, signal }, () => true);
+    } catch (error) {
+      if (signal?.aborted === true || !mayEnterAgain(error)) throw error;
+    } finally {
+      stall?.cancel();
     }
-  }
-}
-
-/** Also returns after a compaction, because the change may be in the compacted history. */
-async function awaitChange(
-  clerk: Clerk,
-  key: string,
-  fromRevision: number,
-  signal: AbortSignal | undefined,
-): Promise<void> {
-  try {
-    for await (const _ of await clerk.watch(key, { fromRevision, ...patiently(signal) })) return;
-  } catch (error) {
-    if (!hasCode(error, 'COMPACTED')) throw error;
   }
 }

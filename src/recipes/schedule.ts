@@ -2,6 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Cron } from 'croner';
 import { KvError } from '../api/index.ts';
 import type { Clerk, Transaction } from '../client/index.ts';
+import { traitsOf } from '../client/internal.ts';
 import { simulator } from '../io/index.ts';
 import {
   check,
@@ -12,12 +13,14 @@ import {
   type Rules,
   STRING,
   segment,
+  TIMEOUT,
 } from './arguments.ts';
 import { latestDue, parseCron } from './due-times.ts';
 import { lead } from './exclusive.ts';
-import { isInterruption, warn, whenThereIsRoom } from './failures.ts';
+import { warn, whenThereIsRoom } from './failures.ts';
 import { type Held, HOLD_RULES, type HoldOptions, type Run } from './holding.ts';
 import { RECIPE_LIMITS } from './limits.ts';
+import { Attempts, isStoreSilent, runInTime } from './runner.ts';
 
 /** Options of `schedule`. */
 export interface ScheduleOptions extends HoldOptions {
@@ -25,6 +28,8 @@ export interface ScheduleOptions extends HoldOptions {
   readonly timezone?: string;
   /** If several runs are overdue: make only the `latest` (default), or `all` in order. */
   readonly catchUp?: 'latest' | 'all';
+  /** A slower run fails with a TimeoutError, and the schedule goes on. Default: no limit. */
+  readonly timeoutMs?: number;
   /** Gets the error of a failed run, which is not repeated. Default: a process warning. */
   readonly onError?: (error: unknown, dueAt: Date) => unknown;
 }
@@ -36,6 +41,8 @@ export interface ScheduledRun extends Run {
 }
 
 interface Job {
+  readonly what: string;
+  readonly timeoutMs: number | undefined;
   /** Holds the due time of the last finished run as ISO text, or the pattern's start if later. */
   readonly lastKey: string;
   /** Holds the pattern in force, as JSON. Release 0.1.0 did not store it. */
@@ -44,8 +51,8 @@ interface Job {
   readonly work: (run: ScheduledRun) => unknown;
   readonly onError: NonNullable<ScheduleOptions['onError']>;
   readonly catchUp: NonNullable<ScheduleOptions['catchUp']>;
-  /** The due time that this process began last, how often it began it, and the work's runs. */
-  begun: { readonly dueMs: number; readonly count: number; runs: number } | null;
+  /** The due time that this process began last. `final` is set if it must not run again. */
+  begun: { readonly dueMs: number; readonly attempts: Attempts; final: KvError | null } | null;
 }
 
 /** The state that a leader finds. */
@@ -62,6 +69,7 @@ const RULES: Rules<ScheduleOptions> = {
     expected: '"latest" or "all"',
     accepts: (value) => value === 'latest' || value === 'all',
   },
+  timeoutMs: TIMEOUT,
   onError: FUNCTION,
 };
 
@@ -85,13 +93,16 @@ export async function schedule(
   const { timezone = 'UTC', catchUp = 'latest' } = options;
   const times = parseCron(cron, timezone);
   const prefix = `schedule/${segment(name)}/`;
+  const what = `schedule ${JSON.stringify(name)}`;
   const report: Job['onError'] = (error, dueAt) =>
-    warn(`schedule ${JSON.stringify(name)}: the run of ${dueAt.toISOString()} failed`, error);
+    warn(`${what}: the run of ${dueAt.toISOString()} failed`, error);
   const job: Job = {
+    what,
+    timeoutMs: options.timeoutMs,
     lastKey: `${prefix}last`,
     patternKey: `${prefix}pattern`,
     pattern: JSON.stringify({ cron, timezone }),
-    work: simulator.watched(`schedule ${JSON.stringify(name)}`, work),
+    work: simulator.watched(what, work),
     onError: options.onError ?? report,
     catchUp,
     begun: null,
@@ -153,7 +164,7 @@ function foreignKey(key: string, expected: string, options: ErrorOptions = {}): 
   return new KvError('INVALID_ARGUMENT', `schedule: ${said}; ${advice}`, options);
 }
 
-/** Makes one of the runs from `first` to `now`, and returns its due time. */
+/** Makes one of the runs from `first` to `now`, and returns the due time of the last finished run. */
 async function runOverdue(
   held: Held,
   job: Job,
@@ -161,23 +172,53 @@ async function runOverdue(
   overdue: { first: Date; now: Date },
 ): Promise<Date> {
   const { atomically, signal, fencingToken } = held;
-  const { work, onError } = job;
+  const { what, work, onError } = job;
   const dueAt = job.catchUp === 'all' ? overdue.first : latestDue(times, overdue);
+  const dueMs = dueAt.getTime();
+  if (job.begun?.dueMs !== dueMs) job.begun = { dueMs, attempts: new Attempts(), final: null };
+  const { begun } = job;
+  const { attempts } = begun;
   const finish = (tx: Transaction): void => tx.put(job.lastKey, dueAt.toISOString());
-  try {
-    const begun = countAttempt(job, dueAt.getTime());
-    await atomically(async (tx) => {
-      await work({ tx, signal, fencingToken, run: ++begun.runs, dueAt: new Date(dueAt) });
-      finish(tx);
-    });
-  } catch (error) {
-    // The next leader repeats an interrupted run. The fence throws if the leadership is lost.
-    if (signal.aborted || isInterruption(error, signal)) throw error;
-    await atomically(() => {});
+  const fail = async (error: unknown): Promise<Date> => {
     await onError(error, new Date(dueAt));
     await record(held, finish);
+    return dueAt;
+  };
+  if (begun.final !== null) return await fail(begun.final);
+  let failure: unknown;
+  try {
+    await atomically(async (tx) => {
+      const run = { tx, fencingToken, run: ++attempts.runs, dueAt: new Date(dueAt) };
+      await runInTime(job, signal, (own) => work({ ...run, signal: own }));
+      finish(tx);
+    });
+    return dueAt;
+  } catch (error) {
+    failure = error;
   }
-  return dueAt;
+  try {
+    // The next leader repeats an interrupted run. The fence throws if the leadership is lost.
+    if (signal.aborted) throw failure;
+    const isSilent = await isStoreSilent(() => atomically(() => {}));
+    if (isSilent && Object(failure).name === 'TimeoutError') {
+      failure = new KvError('DEADLINE_UNKNOWN', 'the run timed out in an outage', {
+        cause: failure,
+      });
+    }
+  } catch (error) {
+    begun.final = attempts.count(what, error);
+    throw error;
+  }
+  if (traitsOf(failure).blame !== 'store') return await fail(failure);
+  begun.final = attempts.count(what, failure);
+  warn(`${what}: the run of ${dueAt.toISOString()} stays due`, failure);
+  await attempts.pause(signal);
+  // This write waits until the store takes writes again, and tells whether the run has committed.
+  return await record(held, async (tx) => {
+    const last = (await tx.get(job.lastKey)) ?? new Date(dueMs - 1).toISOString();
+    tx.put(job.lastKey, last);
+    return new Date(last);
+  });
 }
 
 /** A transaction on the schedule's own keys. */
@@ -185,19 +226,9 @@ function record<T>(held: Held, body: (tx: Transaction) => T | Promise<T>): Promi
   return whenThereIsRoom('schedule', held.signal, () => held.atomically(body));
 }
 
-/** Work that blocks the event loop loses the leadership in every attempt. */
-function countAttempt(job: Job, dueMs: number): NonNullable<Job['begun']> {
-  const { count, runs } = job.begun?.dueMs === dueMs ? job.begun : { count: 0, runs: 0 };
-  if (count === RECIPE_LIMITS.attemptsMax) {
-    const said = `the run was interrupted ${count} times, and is skipped; raise leaseTtlMs`;
-    throw new KvError('LEASE_LOST', `schedule: ${said}`);
-  }
-  job.begun = { dueMs, count: count + 1, runs };
-  return job.begun;
-}
-
 async function sleepUntil(time: Date, signal: AbortSignal): Promise<void> {
   for (;;) {
+    signal.throwIfAborted();
     const restMs = time.getTime() - Date.now();
     if (restMs <= 0) return;
     await sleep(Math.min(restMs, RECIPE_LIMITS.clockCheckMs), undefined, { signal });

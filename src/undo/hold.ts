@@ -1,5 +1,4 @@
-import { KvError, type Operation } from '../api/index.ts';
-import { randomLeaseId } from '../client/internal.ts';
+import { asRefusal, Renewal, randomLeaseId } from '../client/internal.ts';
 import { UNDO_LIMITS } from './limits.ts';
 import { type UndoStore, unless } from './store.ts';
 
@@ -20,16 +19,12 @@ export async function whileHeld<T>(
   const grant = store.run({ type: 'leaseGrant', lease, ttlMs: holdMs, heldRevision });
   const refusals = ['NO_SPACE', 'CORRUPT', 'LEASES_FULL', 'SESSIONS_FULL'] as const;
   if ((await unless(refusals, grant)) === null) return await work({ linger() {} });
+  const { clock } = store;
+  const keepAlive = (timeoutMs: number) =>
+    store.run({ type: 'leaseKeepAlive', lease }, { timeoutMs });
   // If the lease is lost and that matters, a read of the work reports COMPACTED.
-  const send = (operation: Operation, timeoutMs: number): Promise<unknown> =>
-    store.run(operation, { timeoutMs }).catch((error: unknown) => {
-      if (!(error instanceof KvError)) throw error;
-    });
-  const renew = (): void => {
-    timer = store.clock.setTimer(holdMs / 10, renew);
-    void send({ type: 'leaseKeepAlive', lease }, holdMs / 10);
-  };
-  let timer = store.clock.setTimer(holdMs / 10, renew);
+  const renewed = { clock, ttlMs: holdMs, everyMs: holdMs / 10, keepAlive, onLost() {} };
+  const renewal = new Renewal(renewed, clock.nowMs());
   let lingers = false;
   try {
     return await work({
@@ -38,7 +33,8 @@ export async function whileHeld<T>(
       },
     });
   } finally {
-    timer.cancel();
-    if (!lingers) await send({ type: 'leaseRevoke', lease }, releaseMs);
+    renewal.stop();
+    if (!lingers)
+      await store.run({ type: 'leaseRevoke', lease }, { timeoutMs: releaseMs }).catch(asRefusal);
   }
 }

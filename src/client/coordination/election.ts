@@ -1,13 +1,14 @@
 import { KvError } from '../../api/index.ts';
 import type { OptionNames } from '../../io/index.ts';
 import { expectSignal } from '../arguments.ts';
-import type { Clerk } from '../clerk.ts';
 import { eitherOf } from '../either-signal.ts';
 import { Leavable } from '../leavable.ts';
 import { CLERK_LIMITS } from '../limits.ts';
 import type { Entry } from '../result.ts';
 import type { As, Bytes, ValueAs } from '../text.ts';
-import { Candidacy, type CandidacyOptions, type Candidate, checkQueueName } from './candidacy.ts';
+import { Candidacy, type CandidacyOptions, checkQueueName, entrantOf } from './candidacy.ts';
+import type { Holder } from './holder.ts';
+import { acquire } from './key-queue.ts';
 
 /** Options of `clerk.elect`. */
 export type ElectOptions = CandidacyOptions;
@@ -35,20 +36,21 @@ export class Leadership extends Candidacy {
 
   /**
    * Lets the next candidate lead. Safe to call twice, or after losing the leadership.
-   * @throws KvError if this is not confirmed. The leadership then ends with its lease.
+   * @throws KvError if this is not confirmed. The clerk then keeps trying.
    */
   resign(): Promise<void> {
     return this.leave();
   }
 }
 
-/** Campaigns until it leads. @throws KvError as `Candidacy.reach`. */
+/** Campaigns until it leads. @throws KvError as `acquire`. */
 export async function campaign(
-  candidate: Candidate,
+  holder: Holder,
   { name, value }: { readonly name: string; readonly value: Bytes },
   options: ElectOptions,
 ): Promise<Leadership> {
-  return await Leadership.reach(candidate, { name, value }, options);
+  const held = await acquire(holder, entrantOf('election', name, value, options));
+  return new Leadership(holder, name, held);
 }
 
 /**
@@ -56,7 +58,7 @@ export async function campaign(
  * two reads. Yields nothing while there is no leader. Ends when the clerk is closed.
  */
 export function observeLeaders<A extends ValueAs>(
-  { clerk, core }: Candidate,
+  { clerk, core }: Holder,
   name: string,
   { signal, as }: ObserveOptions<A>,
 ): AsyncGenerator<Entry<A>, void, undefined> {
@@ -76,7 +78,7 @@ export function observeLeaders<A extends ValueAs>(
 }
 
 async function* follow<A extends ValueAs>(
-  clerk: Clerk,
+  clerk: Holder['clerk'],
   name: string,
   options: ObserveOptions<A>,
 ): AsyncGenerator<Entry<A>, void, undefined> {

@@ -1,7 +1,8 @@
 import { KvError } from '../../api/index.ts';
-import type { OptionNames, Timer } from '../../io/index.ts';
+import { type OptionNames, onAbort } from '../../io/index.ts';
 import { expectObject, flagOf } from '../arguments.ts';
 import type { Core } from '../core.ts';
+import { asRefusal } from '../error-traits.ts';
 import { withJson } from '../json-ids.ts';
 import { CLERK_LIMITS } from '../limits.ts';
 import { RISKY, screenOf } from '../option-names.ts';
@@ -10,6 +11,7 @@ import { integer, leaseId } from '../request.ts';
 import { expectType } from '../result.ts';
 import { randomLeaseId } from '../session/expiries.ts';
 import { type As, type Out, outOf } from '../text.ts';
+import { Renewal } from './renewal.ts';
 
 /** Options for granting a lease. */
 export interface GrantOptions extends CallOptions {
@@ -127,23 +129,6 @@ export class Leases {
 }
 
 /**
- *   alive ──keep-alive, every third of its life──▶ alive
- *     ├── it is not answered within the life that is left, or says that there is no such lease,
- *     │   or the clerk is closed ──▶ lost
- *     └── revoke ──▶ over
- */
-type State = 'alive' | 'lost' | 'over';
-
-const revocations = new WeakMap<Lease, AbortController>();
-
-/** Aborts at a later `revoke`, which leaves the lease's own signal alone. */
-export function revocationOf(lease: Lease): AbortSignal {
-  const revocation = revocations.get(lease) ?? new AbortController();
-  revocations.set(lease, revocation);
-  return revocation.signal;
-}
-
-/**
  * A lease that the clerk keeps alive. If that fails, `signal` is aborted. Treat the lease as
  * expired from then on, even if the cluster has not ended it yet.
  *
@@ -156,18 +141,11 @@ export class Lease {
   readonly id: bigint;
   /** Time to live, milliseconds. */
   readonly ttlMs: number;
-  readonly #core: Core;
   readonly #leases: Leases;
   readonly #lost = new AbortController();
-  readonly #forgetClosing: () => void;
-  readonly #forgetReplacement: () => void;
-  readonly #forgetSuspensions: () => void;
-  /** Counts the keep-alives. Only the answer to the latest one is used. */
-  #renewals = 0;
-  /** Earliest possible expiry, in milliseconds on the local clock. */
-  #aliveUntilMs: number;
-  #timer: Timer;
-  #state: State = 'alive';
+  /** These end its renewal and its subscriptions. Empty after a loss or a revoke. */
+  readonly #stops: (() => void)[];
+  readonly #listeners = new Set<(reason: KvError) => void>();
   #revoking: Promise<void> | null = null;
 
   /** Use `clerk.lease`. `sentMs`: when the grant was sent. */
@@ -176,19 +154,46 @@ export class Lease {
     leases: Leases,
     granted: { readonly id: bigint; readonly ttlMs: number; readonly sentMs: number },
   ) {
-    this.id = granted.id;
-    this.ttlMs = granted.ttlMs;
-    this.#core = core;
+    const { id, ttlMs, sentMs } = granted;
+    this.id = id;
+    this.ttlMs = ttlMs;
     this.#leases = leases;
-    this.#aliveUntilMs = granted.sentMs + granted.ttlMs;
-    this.#timer = this.#renewLater(granted.sentMs);
-    this.#forgetSuspensions = core.suspensions.on((sleptMs) => this.#wake(sleptMs));
-    this.#forgetClosing = core.onClose(() => {
-      this.#lose(new KvError('CLOSED', `${this.#name}: the clerk that kept it alive was closed`));
-    });
-    this.#forgetReplacement = core.onReplaced((cause) => {
-      this.#lose(new KvError('CLUSTER_REPLACED', `${this.#name}: ${cause.message}`, { cause }));
-    });
+    const keepAlive = (timeoutMs: number) => leases.keepAlive(id, { timeoutMs });
+    const onLost = (cause: KvError): void => this.#stop(this.#lossBy(cause));
+    const everyMs = ttlMs / CLERK_LIMITS.keepAlivesPerLife;
+    const renewal = new Renewal({ clock: core.clock, ttlMs, everyMs, keepAlive, onLost }, sentMs);
+    this.#stops = [
+      () => renewal.stop(),
+      core.sessionKeeper.keep(),
+      core.suspensions.on((sleptMs) => renewal.wake(sleptMs)),
+      core.onClose(() => {
+        this.#stop(new KvError('CLOSED', `${this.#name}: the clerk that kept it alive was closed`));
+      }),
+      core.onReplaced((cause) => {
+        this.#stop(new KvError('CLUSTER_REPLACED', `${this.#name}: ${cause.message}`, { cause }));
+      }),
+    ];
+  }
+
+  /** Calls `run` at a loss or a revoke, also a past one. Another copy's lease tells only a loss. */
+  static onEnd(lease: Lease, run: (reason: KvError) => void): () => void {
+    if (!Lease.#isOwn(lease)) {
+      if (lease.signal.aborted) run(lease.signal.reason);
+      return onAbort(lease.signal, () => run(lease.signal.reason));
+    }
+    if (lease.#stops.length === 0) run(lease.#endReason);
+    lease.#listeners.add(run);
+    return () => void lease.#listeners.delete(run);
+  }
+
+  /** Ends the keep-alives, and sends nothing. In another copy, a cancelled revoke does that. */
+  static stop(lease: Lease, loss: KvError | null): void {
+    if (Lease.#isOwn(lease)) lease.#stop(loss);
+    else lease.revoke({ signal: AbortSignal.abort() }).catch(asRefusal);
+  }
+
+  static #isOwn(lease: object): boolean {
+    return #stops in lease;
   }
 
   /**
@@ -230,8 +235,7 @@ export class Lease {
   }
 
   async #revoke(options: CallOptions): Promise<void> {
-    this.#stop('over');
-    revocations.get(this)?.abort(new KvError('LEASE_LOST', `${this.#name}: was revoked`));
+    this.#stop(null);
     try {
       await this.#leases.revoke(this.id, options);
     } catch (error) {
@@ -239,46 +243,8 @@ export class Lease {
     }
   }
 
-  /** `sentMs`: when the last grant or keep-alive was sent. */
-  #renewLater(sentMs: number): Timer {
-    const dueMs = sentMs + this.ttlMs / CLERK_LIMITS.keepAlivesPerLife;
-    const delayMs = Math.max(0, Math.floor(dueMs - this.#core.clock.nowMs()));
-    return this.#core.clock.setTimer(delayMs, () => this.#renewNow());
-  }
-
-  /** The lease is not given up unasked, because the wall clock may only have been set forward. */
-  #wake(sleptMs: number): void {
-    const askedUntilMs = this.#core.clock.nowMs() + CLERK_LIMITS.wakingMs;
-    const untilMs = Math.max(this.#aliveUntilMs - sleptMs, askedUntilMs);
-    this.#aliveUntilMs = Math.min(this.#aliveUntilMs, untilMs);
-    this.#timer.cancel();
-    this.#renewNow();
-  }
-
-  #renewNow(): void {
-    const renewal = ++this.#renewals;
-    this.#renew(renewal).catch((error: unknown) => {
-      if (!(error instanceof KvError)) throw error;
-      if (renewal === this.#renewals) this.#lose(this.#lossBy(error));
-    });
-  }
-
-  /** The clerk retries while the lease has time left. */
-  async #renew(renewal: number): Promise<void> {
-    const sentMs = this.#core.clock.nowMs();
-    const ttlMs = await this.#leases.keepAlive(this.id, { timeoutMs: this.#restMs(sentMs) });
-    if (this.#state !== 'alive' || renewal !== this.#renewals) return;
-    this.#aliveUntilMs = sentMs + ttlMs;
-    // The process may have paused since then, for longer than the time to live.
-    this.#restMs(this.#core.clock.nowMs());
-    this.#timer = this.#renewLater(sentMs);
-  }
-
-  /** Remaining time in whole milliseconds. @throws KvError if none is left. */
-  #restMs(nowMs: number): number {
-    const restMs = Math.floor(this.#aliveUntilMs - nowMs);
-    if (restMs >= 1) return restMs;
-    throw new KvError('DEADLINE_NOT_APPLIED', 'this process was paused for too long');
+  get #endReason(): KvError {
+    return this.signal.reason ?? new KvError('LEASE_LOST', `${this.#name}: was revoked`);
   }
 
   #lossBy(cause: KvError): KvError {
@@ -289,18 +255,11 @@ export class Lease {
     return new KvError('LEASE_LOST', `${this.#name}: ${why}: ${cause.message}`, { cause });
   }
 
-  #lose(reason: KvError): void {
-    if (this.#state !== 'alive') return;
-    this.#stop('lost');
-    this.#lost.abort(reason);
-  }
-
-  #stop(state: Exclude<State, 'alive'>): void {
-    this.#state = state;
-    this.#timer.cancel();
-    this.#forgetClosing();
-    this.#forgetReplacement();
-    this.#forgetSuspensions();
+  #stop(loss: KvError | null): void {
+    if (this.#stops.length === 0) return;
+    for (const stop of this.#stops.splice(0)) stop();
+    if (loss !== null) this.#lost.abort(loss);
+    for (const run of this.#listeners) run(this.#endReason);
   }
 }
 

@@ -1,7 +1,9 @@
 import { encodeHolder } from '../../api/index.ts';
 import { expected } from '../arguments.ts';
 import type { CallOptions } from '../options.ts';
-import { Candidacy, type CandidacyOptions, type Candidate } from './candidacy.ts';
+import { Candidacy, type CandidacyOptions, entrantOf } from './candidacy.ts';
+import type { Holder } from './holder.ts';
+import { acquire, acquireIfFree } from './key-queue.ts';
 
 /** Options of `clerk.lock`. */
 export interface LockOptions extends CandidacyOptions {
@@ -20,30 +22,28 @@ export interface LockOptions extends CandidacyOptions {
 export class Lock extends Candidacy {
   /**
    * Releases the lock to the next waiter. Safe to call twice, or after losing the lock.
-   * @throws KvError if the release is not confirmed. Its own lease then expires. On a lease of the
-   *   caller's, the clerk keeps trying.
+   * @throws KvError if the release is not confirmed. The clerk then keeps trying.
    */
   release(): Promise<void> {
     return this.leave();
   }
 }
 
-/** Waits for a lock. @throws KvError as `Candidacy.reach`. */
-export async function acquireLock(
-  candidate: Candidate,
-  name: string,
-  options: LockOptions,
-): Promise<Lock> {
-  return await Lock.reach(candidate, { name, value: noteOf(options.holder) }, options);
+/** Waits for a lock. @throws KvError as `acquire`. */
+export async function acquireLock(from: Holder, name: string, options: LockOptions): Promise<Lock> {
+  const entrant = entrantOf('lock', name, noteOf(options.holder), options);
+  return new Lock(from, name, await acquire(from, entrant));
 }
 
-/** Takes a free lock. @throws KvError as `Candidacy.take`. */
+/** Takes a free lock. @throws KvError as `acquire`, and as a write. */
 export async function takeLock(
-  candidate: Candidate,
+  from: Holder,
   name: string,
-  { holder, ...options }: LockOptions & CallOptions,
+  options: LockOptions & CallOptions,
 ): Promise<Lock | null> {
-  return await Lock.take(candidate.clerk, name, options, noteOf(holder));
+  const { holder, ttlMs: _ttlMs, lease: _lease, ...calls } = options;
+  const held = await acquireIfFree(from, entrantOf('lock', name, noteOf(holder), options), calls);
+  return held && new Lock(from, name, held);
 }
 
 /** The default must stay empty, because `withLock` of version 0.1 expects that of any clerk. */

@@ -1,6 +1,5 @@
-import { onAbort, type Timer } from '../../io/index.ts';
+import { type Clock, onAbort, type Timer } from '../../io/index.ts';
 import { type Deferred, deferred } from '../../lib/index.ts';
-import type { Core } from '../core.ts';
 import { CLERK_LIMITS } from '../limits.ts';
 
 /*
@@ -11,6 +10,14 @@ import { CLERK_LIMITS } from '../limits.ts';
 
 /** The last turn for each key that has a line. Keys include their namespace. */
 export type Rivals = Map<string, Turn>;
+
+/** The parts of a clerk's core that turns need. */
+interface Core {
+  readonly clock: Clock;
+  readonly rivals: Rivals;
+  readonly isClosed: boolean;
+  onClose(run: () => void): () => void;
+}
 
 /** The commit that has ended a turn. */
 export interface Commit {

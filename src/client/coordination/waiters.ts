@@ -1,50 +1,36 @@
-import { Turns } from '../../io/index.ts';
-import { bytesKey, concatBytes, EMPTY_BYTES } from '../../lib/index.ts';
-import { bytesOf } from '../text.ts';
+import { type Clock, type Timer, Turns, warnOnce } from '../../io/index.ts';
+import { bytesKey } from '../../lib/index.ts';
+import { CLERK_LIMITS } from '../limits.ts';
 
-/**
- * A clerk's waiters for locks and elections. Only the clerk's first waiter in each queue asks the
- * cluster. This saves watches, and etcd and older members read the whole queue for each question.
- */
-export class Waiters {
-  readonly #turns: Turns;
-  readonly #prefix: Uint8Array;
-  /** The queues that `entering` runs for. */
-  readonly #entered: Set<string>;
+/** The waits and holds of a clerk. Its namespaces share them, so each name begins with a scope. */
+export interface Waiters {
+  readonly scope: string;
+  /** Only the clerk's first waiter in each queue asks the cluster. */
+  readonly turns: Turns;
+  /** The queues into which a put is in flight. */
+  readonly entering: Set<string>;
+  /** The held keys, each with the start of its hold. */
+  readonly held: Map<{ readonly fullKey: string }, number>;
+}
 
-  constructor(turns = new Turns(), prefix: Uint8Array = EMPTY_BYTES, entered = new Set<string>()) {
-    this.#entered = entered;
-    this.#turns = turns;
-    this.#prefix = prefix;
-  }
+export function newWaiters(): Waiters {
+  return { scope: '', turns: new Turns(), entering: new Set(), held: new Map() };
+}
 
-  /** The same waiters, as a namespace names them. */
-  within(prefix: Uint8Array): Waiters {
-    return new Waiters(this.#turns, concatBytes([this.#prefix, prefix]), this.#entered);
-  }
+export function waitersWithin(waiters: Waiters, prefix: Uint8Array): Waiters {
+  return { ...waiters, scope: waiters.scope + bytesKey(prefix) };
+}
 
-  /** Runs `enter`. The queue cannot be empty if an earlier call of this clerk is entering it. */
-  async entering<T>(name: string, enter: (mayBeEmpty: boolean) => Promise<T>): Promise<T> {
-    const queue = this.#queueOf(name);
-    if (this.#entered.has(queue)) return await enter(false);
-    this.#entered.add(queue);
-    try {
-      return await enter(true);
-    } finally {
-      this.#entered.delete(queue);
-    }
-  }
-
-  /** Runs `ask` once no earlier waiter of this clerk is left, or the signal has aborted. */
-  inTurn(
-    { name, createRevision }: { readonly name: string; readonly createRevision: number },
-    signal: AbortSignal,
-    ask: () => Promise<void>,
-  ): Promise<void> {
-    return this.#turns.inTurn({ queue: this.#queueOf(name), rank: createRevision }, signal, ask);
-  }
-
-  #queueOf(name: string): string {
-    return bytesKey(concatBytes([this.#prefix, bytesOf(`${name}/`, 'name')]));
-  }
+/** Warns if the same clerk holds an awaited key throughout a long wait. Cancel it afterwards. */
+export function warnOfSelfWait(
+  { clock, waiters }: { readonly clock: Clock; readonly waiters: Waiters },
+  what: string,
+  isAwaited: (fullKey: string) => boolean,
+): Timer {
+  const [beganMs, { selfWaitMs }] = [clock.nowMs(), CLERK_LIMITS];
+  return clock.setTimer(selfWaitMs, () => {
+    if (![...waiters.held].some(([key, ms]) => ms <= beganMs && isAwaited(key.fullKey))) return;
+    const said = `${what}: has waited ${selfWaitMs / 1_000} s for a holder in the same clerk`;
+    warnOnce('QUORATE_STALL', `${said}; if that holder awaits this call, both wait for ever`);
+  });
 }

@@ -126,14 +126,14 @@ export class ClientSession implements Source {
     return call.promise;
   }
 
-  /** The command of this seq was executed, and its answer came to this clerk or an earlier one. */
-  hasAnswered(seq: number): boolean {
-    return this.#state.type === 'open' && seq <= this.#state.live.window.answeredSeq;
+  /** The commands up to this seq were executed, and answered to this clerk or an earlier one. */
+  get answeredSeq(): number {
+    return this.#state.type === 'open' ? this.#state.live.window.answeredSeq : 0;
   }
 
   /** Fetches the stored answer of an executed seq. It is a skip, which even a full member takes. */
   encodeRepetition(seq: number): Uint8Array {
-    assert(this.#state.type === 'open' && this.hasAnswered(seq), 'not executed yet', { seq });
+    assert(this.#state.type === 'open' && seq <= this.answeredSeq, 'not executed yet', { seq });
     return encodeInSession(this.#state.live, seq, ackedSeqFor(seq, true, seq - 1), SKIP);
   }
 

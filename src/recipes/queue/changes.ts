@@ -1,24 +1,6 @@
-import type { Clerk, Span, WatchEvent } from '../../client/index.ts';
-import { hasCode } from '../failures.ts';
-import { patiently } from '../holding.ts';
+import type { WatchEvent } from '../../client/index.ts';
 
-/**
- * Waits for wanted changes of a span after a revision. It also returns after a compaction, because
- * such a change may be in the compacted history.
- * @throws KvError if the signal aborts or the clerk is closed.
- */
-export async function untilChange(
-  clerk: Clerk,
-  { span, after, signal }: { span: Span; after: number; signal: AbortSignal | undefined },
-  isWanted: (events: readonly WatchEvent[]) => boolean,
-): Promise<void> {
-  try {
-    const watch = await clerk.watch(span, { fromRevision: after + 1, ...patiently(signal) });
-    for await (const { events } of watch) if (isWanted(events)) return;
-  } catch (error) {
-    if (!hasCode(error, 'COMPACTED')) throw error;
-  }
-}
+export { untilChange } from '../../client/internal.ts';
 
 /** True if a key was put, and not deleted again. */
 export function leavesKey(events: readonly WatchEvent[]): boolean {

@@ -1,4 +1,5 @@
 import type { Step, TxnRequest } from '../../client/index.ts';
+import { QUEUE_LIMITS } from './limits.ts';
 import { encode, type Keys, orderOf } from './stored.ts';
 
 /* Repairs a group beside running producers and workers. Workers and `undo` share this code. */
@@ -37,7 +38,8 @@ export function repairOf(keys: Keys, { line, busy, first, active }: Group): TxnR
       : { compares: [busy, first], success: [mark, move(first, keys.ready)] };
   }
   // Moving a taken job breaks its fence, so that run commits nothing.
-  if (others.length > 0) return { success: others.map((job) => move(job, line)) };
+  if (others.length > 0)
+    return { success: others.slice(0, QUEUE_LIMITS.largeJobsMax).map((job) => move(job, line)) };
   const isAhead = first !== null && orderOf(first.key) < orderOf(oldest.key);
   if (!isAhead || oldest.key.startsWith(keys.taken)) return null;
   return { compares: [oldest, first], success: [move(oldest, line), move(first, keys.ready)] };

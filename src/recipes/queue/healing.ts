@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { crc32 } from 'node:zlib';
 import type { Entry, TxnRequest } from '../../client/index.ts';
+import { traitsOf } from '../../client/internal.ts';
 import { hasCode, warn } from '../failures.ts';
 import { patiently } from '../holding.ts';
 import { untilChange } from './changes.ts';
@@ -101,10 +102,9 @@ export class Healer {
       }
     } catch (error) {
       // The next search tries again. An unreadable job stops the worker that takes it.
-      if (hasCode(error, 'INVALID_ARGUMENT', 'WRONG_FORMAT'))
+      if (traitsOf(error).blame === 'input' || hasCode(error, 'WRONG_FORMAT'))
         warn('a search for deleted keys failed', error);
-      else if (!hasCode(error, 'COMPACTED', 'NO_SPACE', 'SESSION_EXPIRED', 'SESSION_UNKNOWN'))
-        throw error;
+      else if (signal.aborted || traitsOf(error).retry === 'never') throw error;
     }
   }
 

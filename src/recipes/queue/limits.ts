@@ -25,6 +25,8 @@ export const QUEUE_LIMITS = {
   concurrencyMax: 10_000,
   /** Jobs that one command moves. A clerk on etcd moves at most 62 keys. */
   movedJobsMax: 60,
+  /** So many jobs of any size fit into one command on etcd, where a move sends its value. */
+  largeJobsMax: 5,
   /** Pause before a worker that lost its lease registers again. */
   restartPauseMs: 100,
   /** Steps and value characters of a command that several jobs share. etcd takes 125 steps. */
@@ -38,8 +40,6 @@ export const QUEUE_LIMITS = {
   aloneMsMax: 5 * 60_000,
   /** Runs in a row that an error of the store may end without costing an attempt. */
   excusesMax: 10,
-  /** The store is to blame for a handler's timeout if a read then takes this long. */
-  outageMsMin: 2_000,
   /** After an outage, workers leave each other this long to give their jobs back. */
   truceMs: 3_000,
   /** Handlers may hold the event loop this long before the next one has to wait a turn. */

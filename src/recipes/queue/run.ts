@@ -1,7 +1,9 @@
 import type { Step, Transaction } from '../../client/index.ts';
-import { check, grouped } from '../arguments.ts';
-import { hasCode, warn } from '../failures.ts';
+import { traitsOf } from '../../client/internal.ts';
+import { check } from '../arguments.ts';
+import { warn } from '../failures.ts';
 import { lostError, patiently } from '../holding.ts';
+import { isStoreSilent, startRunTimer } from '../runner.ts';
 import { Checkpoints } from './checkpoints.ts';
 import type { Completion, Completions } from './completions.ts';
 import type { HandlerTx } from './handler-tx.ts';
@@ -9,15 +11,7 @@ import { QUEUE_LIMITS } from './limits.ts';
 import type { Pacer } from './pacer.ts';
 import { cancelledError } from './results.ts';
 import { DELAY } from './rules.ts';
-import {
-  afterRuns,
-  isOfStore,
-  mayRetry,
-  Postponement,
-  putBack,
-  recordError,
-  shownJob,
-} from './setbacks.ts';
+import { afterRuns, mayRetry, Postponement, putBack, recordError, shownJob } from './setbacks.ts';
 import type { JobRun, Shift } from './shift.ts';
 import { advance, dueAfter, fenceOf, tidy } from './steps.ts';
 import {
@@ -180,7 +174,11 @@ export class Run {
           reject(reason);
           stop.abort(reason);
         };
-        if (timeoutMs !== undefined) timer = setTimeout(() => this.#timeOut(timeoutMs), timeoutMs);
+        const what = `${shift.keys.what}: job "${taken.job.id}"`;
+        timer = startRunTimer({ what, timeoutMs }, (reason) => {
+          this.#stage = 'late';
+          this.#interrupt?.(reason);
+        });
         const run = toolsOf({ shift, taken, tx, stop, checkpoints });
         const job = shownJob(taken.job, this.#calls);
         checkpoints.after(() => shift.handler(job, run)).then(resolve, reject);
@@ -195,12 +193,6 @@ export class Run {
     }
   }
 
-  #timeOut(timeoutMs: number): void {
-    const said = `the handler took longer than its timeoutMs of ${grouped(timeoutMs)}`;
-    this.#stage = 'late';
-    this.#interrupt?.(new DOMException(said, 'TimeoutError'));
-  }
-
   async #setBack(error: unknown): Promise<void> {
     const { shift } = this.#workshop;
     if (!(error instanceof Postponement)) {
@@ -213,19 +205,15 @@ export class Run {
 
   async #blameFor(error: unknown): Promise<'job' | 'final' | 'store'> {
     const { shift } = this.#workshop;
+    const { blame } = traitsOf(error);
+    const read = () => shift.clerk.get(shift.keys.paused, patiently(shift.signal));
     // Another run would repeat the handler's effects, and meet the same refusal.
-    if (this.#stage === 'result' || hasCode(error, 'INVALID_ARGUMENT', 'TOO_LARGE')) return 'final';
-    if (this.#stage === 'late' && (await isStoreSilent(shift))) return 'store';
-    if (this.#stage !== 'handler' && isOfStore(error)) return 'store';
+    if (this.#stage === 'result' || blame === 'input') return 'final';
+    if (this.#stage === 'late' && (await isStoreSilent(read))) return 'store';
+    if (this.#stage !== 'handler' && blame === 'store') return 'store';
     if (!(await mayRetry(shift, shownJob(this.taken.job, this.#calls), error))) return 'final';
-    return isOfStore(error) ? 'store' : 'job';
+    return blame === 'store' ? 'store' : 'job';
   }
-}
-
-async function isStoreSilent({ clerk, keys, signal }: Shift): Promise<boolean> {
-  const askedMs = performance.now();
-  await clerk.get(keys.paused, patiently(signal));
-  return performance.now() - askedMs >= QUEUE_LIMITS.outageMsMin;
 }
 
 /** The handler's second argument. */

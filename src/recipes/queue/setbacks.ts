@@ -1,7 +1,7 @@
 import { inspect } from 'node:util';
 import { KvError } from '../../api/index.ts';
 import type { Step } from '../../client/index.ts';
-import { hasCode, warn } from '../failures.ts';
+import { warn } from '../failures.ts';
 import { patiently } from '../holding.ts';
 import { QUEUE_LIMITS } from './limits.ts';
 import { type Job, type Shift, write } from './shift.ts';
@@ -40,14 +40,6 @@ export function afterRuns(job: StoredJob, runs: number, hasProgress: boolean): S
 export async function putBack(shift: Shift, taken: Located): Promise<void> {
   const success = requeue(shift.keys, taken.entry.key, taken.job);
   await write(shift, { compares: [fenceOf(taken)], success });
-}
-
-/** True for the errors that an outage, a full store or rivals cause in any handler. */
-export function isOfStore(error: unknown): boolean {
-  return (
-    hasCode(error, 'DEADLINE_NOT_APPLIED', 'DEADLINE_UNKNOWN', 'UNREACHABLE', 'NO_SPACE') ||
-    hasCode(error, 'SESSION_EXPIRED', 'SESSION_UNKNOWN', 'SESSION_LOST_UNKNOWN', 'CONFLICT')
-  );
 }
 
 /** Records an error in a living worker. `blame` is `final` if another attempt cannot help. */

@@ -1,4 +1,5 @@
 import type { Clerk, Transaction, TxnOutcome, TxnRequest } from '../../client/index.ts';
+import { traitsOf } from '../../client/internal.ts';
 import { hasCode, whenThereIsRoom } from '../failures.ts';
 import { patiently } from '../holding.ts';
 import { QUEUE_LIMITS } from './limits.ts';
@@ -95,8 +96,17 @@ export interface Shift {
 export async function makeReady(shift: Shift, jobs: readonly { key: string }[]): Promise<void> {
   const moves = jobs.map(({ key }) => ({ move: key, to: shift.keys.ready + orderOf(key) }));
   // On etcd, the move of a single key takes three conditions.
-  const count = QUEUE_LIMITS.movedJobsMax / 2;
-  while (moves.length > 0) await write(shift, { success: moves.splice(0, count) });
+  let count = QUEUE_LIMITS.movedJobsMax / 2;
+  while (moves.length > 0) {
+    try {
+      await write(shift, { success: moves.slice(0, count) });
+      moves.splice(0, count);
+    } catch (error) {
+      // Only the store knows the sizes of the jobs, and its own limit.
+      if (!hasCode(error, 'TOO_LARGE') || count === 1) throw error;
+      count = Math.min(Math.ceil(count / 2), QUEUE_LIMITS.largeJobsMax);
+    }
+  }
 }
 
 /** Writes through an outage, a full store or the expiry of an idle session. */
@@ -108,7 +118,7 @@ export async function write(
     try {
       return await whenThereIsRoom(keys.what, signal, () => clerk.txn(request, patiently(signal)));
     } catch (error) {
-      if (!hasCode(error, 'SESSION_EXPIRED', 'SESSION_UNKNOWN')) throw error;
+      if (traitsOf(error).retry !== 'request') throw error;
     }
   }
 }

@@ -1,10 +1,12 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { ERRORS, KvError } from '../../api/index.ts';
-import type { Entry, Lease, WatchEvent } from '../../client/index.ts';
+import { KvError } from '../../api/index.ts';
+import type { Entry, WatchEvent } from '../../client/index.ts';
+import { holderOf, LeasedKey, traitsOf } from '../../client/internal.ts';
 import { onAbort, processName } from '../../io/index.ts';
-import { hasCode, isInterruption, whenThereIsRoom } from '../failures.ts';
-import { patiently, release } from '../holding.ts';
+import { hasCode, warn, whenThereIsRoom } from '../failures.ts';
+import { patiently } from '../holding.ts';
 import { RECIPE_LIMITS } from '../limits.ts';
+import { isOfStore } from '../runner.ts';
 import { untilChange } from './changes.ts';
 import { Completions } from './completions.ts';
 import { Healer } from './healing.ts';
@@ -13,7 +15,7 @@ import { QUEUE_LIMITS } from './limits.ts';
 import { Pacer } from './pacer.ts';
 import { randomName } from './producer.ts';
 import { Run, type Workshop } from './run.ts';
-import { isOfStore, putBack } from './setbacks.ts';
+import { putBack } from './setbacks.ts';
 import { makeReady, type Shift, write } from './shift.ts';
 import { isSuspect, runAlone } from './solitude.ts';
 import { encode, jobOf, type Located, orderOf } from './stored.ts';
@@ -28,32 +30,24 @@ export async function work(worker: Worker): Promise<void> {
   const isStopped = (): boolean => signal?.aborted === true;
   let crew: Crew | null = null;
   while (!isStopped()) {
-    let lease: Lease | null = null;
+    let key: LeasedKey | null = null;
     try {
-      lease = await whenThereIsRoom(keys.what, signal, () =>
+      const lease = await whenThereIsRoom(keys.what, signal, () =>
         clerk.lease({ ttlMs, ...patiently(signal) }),
       );
       const followsOutage: boolean = crew?.metOutage === true;
-      crew = new Crew(worker, lease);
+      const name = randomName();
+      key = new LeasedKey(holderOf(clerk), { key: keys.workers + name, lease, ownsLease: true });
+      crew = new Crew({ ...worker, worker: name }, key);
       return await crew.work(followsOutage);
     } catch (error) {
-      if (isStopped() && (lease === null || hasCode(error, 'CLOSED'))) return;
-      if (!isPassing(error)) throw error;
-    } finally {
-      if (lease !== null) await release(lease);
+      if (isStopped() && (key === null || hasCode(error, 'CLOSED'))) return;
+      // The worker does not know which jobs it holds now. A new shift settles that.
+      if (traitsOf(error).retry === 'never') throw error;
+      if (hasCode(error, 'CLUSTER_REPLACED')) warn(`${keys.what}: its worker starts again`, error);
     }
     await sleep(QUEUE_LIMITS.restartPauseMs);
   }
-}
-
-/** After these errors the worker does not know which jobs it holds. A new shift settles that. */
-function isPassing(error: unknown): boolean {
-  if (!(error instanceof KvError)) return false;
-  const { code } = error;
-  if (code === 'CLOSED' || code === 'CLUSTER_REPLACED') return false;
-  const { outcome, retry } = ERRORS[code];
-  const isTemporary = outcome !== 'notApplied' || retry !== 'never' || code === 'COMPACTED';
-  return isTemporary || isInterruption(error, null);
 }
 
 /**
@@ -67,7 +61,8 @@ class Crew {
   /** True if the store, and not this process, has ended the shift. */
   metOutage = false;
   readonly #shift: Shift;
-  readonly #lease: Lease;
+  /** `recoverJobs` watches this key, so it needs no checks of its own. */
+  readonly #key: LeasedKey;
   readonly #workshop: Workshop;
   readonly #intake: Intake;
   /** Ends the taking of jobs. */
@@ -83,12 +78,13 @@ class Crew {
   #failure: { readonly error: unknown } | null = null;
   #wake = (): void => {};
 
-  constructor(worker: Worker, lease: Lease) {
-    const shift = { ...worker, worker: randomName(), signal: this.#ending.signal };
+  constructor(worker: Omit<Shift, 'signal'>, key: LeasedKey) {
+    const { lease } = key;
+    const shift = { ...worker, signal: this.#ending.signal };
     const keepAlive = () =>
       this.#guard(shift.clerk.leases.keepAlive(lease.id, patiently(shift.signal)));
     this.#shift = shift;
-    this.#lease = lease;
+    this.#key = key;
     this.#workshop = {
       shift,
       pacer: new Pacer(lease.ttlMs, keepAlive),
@@ -104,7 +100,7 @@ class Crew {
 
   async work(followsOutage: boolean): Promise<void> {
     const { options } = this.#shift;
-    const { signal: lost } = this.#lease;
+    const { lost } = this.#key;
     let timer: NodeJS.Timeout | undefined;
     const drain = (): void => {
       this.#draining.abort();
@@ -113,8 +109,7 @@ class Crew {
     };
     const forgets = [onAbort(lost, () => this.#fail(lost.reason)), onAbort(options.signal, drain)];
     try {
-      lost.throwIfAborted();
-      if (options.signal?.aborted === true) return;
+      if (options.signal?.aborted === true) return await this.#key.abandon();
       await this.#guard(this.#serve(followsOutage));
     } finally {
       clearTimeout(timer);
@@ -124,17 +119,19 @@ class Crew {
     if (this.#failure === null) return await this.#giveBack();
     // The jobs are not to blame for an error of the worker, such as a value that it cannot read.
     const { error } = this.#failure;
-    if (this.metOutage || hasCode(error, 'INVALID_ARGUMENT') || !(error instanceof KvError))
+    if (this.metOutage || traitsOf(error).blame === 'input' || !(error instanceof KvError))
       await this.#giveBack();
+    else await this.#key.abandon();
     throw error;
   }
 
   async #serve(followsOutage: boolean): Promise<void> {
     const shift = this.#shift;
-    const { keys, worker, signal } = shift;
+    const [{ signal }, key] = [shift, this.#key];
+    key.lost.throwIfAborted();
     const value = encode({ holder: processName() });
-    const success = [{ put: keys.workers + worker, value, lease: this.#lease.id }];
-    const { revision } = await write(shift, { success });
+    const success = [{ put: key.key, value, lease: key.lease.id }];
+    await key.put(() => write(shift, { success }), patiently(signal));
     const healer = new Healer(shift);
     await healer.healIfSmall();
     const truce = followsOutage ? sleep(QUEUE_LIMITS.truceMs, null, { signal }) : Promise.resolve();
@@ -142,7 +139,7 @@ class Crew {
       promoteDueJobs(shift),
       truce.then(() => recoverJobs(shift)),
       healer.keepHealing(() => this.#abortLostRuns()),
-      this.#followCancels(revision),
+      this.#followCancels(key.token),
     ].map((chore) => this.#guard(chore));
     await this.#guard(this.#takeJobs());
     await Promise.all(this.#runs.values());
@@ -256,7 +253,7 @@ class Crew {
     const late = new AbortController();
     const shift = { ...this.#shift, signal: late.signal };
     const waits = this.metOutage && options.signal?.aborted !== true;
-    const timer = waits ? undefined : setTimeout(() => late.abort(), this.#lease.ttlMs / 2);
+    const timer = waits ? undefined : setTimeout(() => late.abort(), this.#key.lease.ttlMs / 2);
     const forget = onAbort(waits ? options.signal : null, () => late.abort());
     const rest = {
       move: { prefix: keys.takenBy(worker) },
@@ -273,7 +270,7 @@ class Crew {
       if (!(error instanceof KvError || late.signal.aborted)) throw error;
     } finally {
       // The same limit holds for the revoke, so that an outage delays a stop only once.
-      await release(this.#lease, patiently(late.signal));
+      await this.#key.abandon(patiently(late.signal));
       clearTimeout(timer);
       forget();
       late.abort();
@@ -288,8 +285,7 @@ class Crew {
   #fail(error: unknown): void {
     // Later errors are only the echo of the end.
     if (this.#ending.signal.aborted) return;
-    const cause = hasCode(error, 'LEASE_LOST') ? error.cause : error;
-    this.metOutage = isOfStore(cause) && !this.#workshop.pacer.hasStalled();
+    this.metOutage = isOfStore(error) && !this.#workshop.pacer.hasStalled();
     this.#failure = { error };
     this.#end(error);
   }

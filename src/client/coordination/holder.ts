@@ -1,0 +1,50 @@
+import type { Core } from '../core.ts';
+import { hasCode } from '../error-traits.ts';
+import { CLERK_LIMITS } from '../limits.ts';
+import type { CallOptions } from '../options.ts';
+import type { RangeOptions, Span, TxnRequest } from '../request.ts';
+import type { RangeOutcome, TxnOutcome } from '../result.ts';
+import type { Format, ValueAs } from '../text.ts';
+import type { GrantOptions, Lease, Leases } from './lease.ts';
+import type { Watch, WatchEvent, WatchOptions } from './watch.ts';
+
+/** The parts of a clerk that hold keys. A recipe's clerk may come from another release. */
+export interface Holder {
+  readonly core: Pick<Core, 'clock' | 'waiters' | 'isClosed' | 'onClose'>;
+  readonly clerk: {
+    readonly leases: Leases;
+    lease(options: GrantOptions): Promise<Lease>;
+    txn(request: TxnRequest, options?: CallOptions): Promise<TxnOutcome>;
+    watch<A extends ValueAs = 'text'>(span: Span, options: WatchOptions<A>): Promise<Watch<A>>;
+    range<A extends ValueAs = 'text'>(
+      span: Span,
+      options: CallOptions & RangeOptions & Format<A>,
+    ): Promise<RangeOutcome<A>>;
+  };
+}
+
+/** Options of a call that waits through an outage, until the signal. */
+export function patiently(signal: AbortSignal | undefined): CallOptions {
+  const timeoutMs = CLERK_LIMITS.timeoutMsMax;
+  return signal === undefined ? { timeoutMs } : { timeoutMs, signal };
+}
+
+interface Awaited<A extends ValueAs> extends Pick<WatchOptions<A>, 'as' | 'progress'> {
+  readonly span: Span;
+  readonly after: number;
+  readonly signal: AbortSignal | undefined;
+}
+
+/** Waits for wanted changes after a revision, or for a compaction, which may hide them. */
+export async function untilChange<A extends ValueAs = 'text'>(
+  clerk: Holder['clerk'],
+  { span, after, signal, ...more }: Awaited<A>,
+  isWanted: (events: readonly WatchEvent<A>[]) => boolean,
+): Promise<void> {
+  const options = { fromRevision: after + 1, ...more, ...patiently(signal) };
+  try {
+    for await (const { events } of await clerk.watch(span, options)) if (isWanted(events)) return;
+  } catch (error) {
+    if (!hasCode(error, 'COMPACTED')) throw error;
+  }
+}

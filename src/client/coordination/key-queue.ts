@@ -1,0 +1,208 @@
+import { KvError, wakesSuccessor } from '../../api/index.ts';
+import { keyText } from '../clarify.ts';
+import { eitherOf } from '../either-signal.ts';
+import { hasCode, mayEnterAgain } from '../error-traits.ts';
+import { CLERK_LIMITS } from '../limits.ts';
+import type { CallOptions } from '../options.ts';
+import type { RangeOptions } from '../request.ts';
+import type { RangeOutcome } from '../result.ts';
+import type { Bytes } from '../text.ts';
+import { type Holder, patiently, untilChange } from './holder.ts';
+import type { Lease } from './lease.ts';
+import { LeasedKey } from './leased-key.ts';
+import { warnOfSelfWait } from './waiters.ts';
+
+/*
+ * The queue behind locks, elections and semaphores, with etcd's keys. A caller puts NAME/LEASE
+ * (hexadecimal), and holds once fewer than `permits` older keys exist.
+ *
+ * A waiter watches only the key before its own, so a release wakes one waiter. With several
+ * permits, the first waiter watches all holders. It then puts its key again, to wake the next one.
+ */
+
+/** A caller of a queue. */
+export interface Entrant {
+  readonly name: string;
+  readonly value: Bytes;
+  readonly permits: number;
+  /** Names it in the warning that it may wait for itself. Null if long waits are normal. */
+  readonly what: string | null;
+  readonly ttlMs?: number | undefined;
+  readonly lease?: Lease | undefined;
+  readonly signal?: AbortSignal | undefined;
+  /** Limits the wait for the removal of its key, after it has given up. */
+  readonly leaving?: CallOptions;
+}
+
+const OLDEST = { limit: CLERK_LIMITS.searchedKeysMax };
+
+/**
+ * Waits until the caller holds. If it loses its place before that, it enters again.
+ * @throws KvError LEASE_LOST if the caller's lease ends; CANCELLED_* if the signal aborts;
+ *   INVALID_ARGUMENT if the queue already has this lease, or has a key without a lease.
+ */
+export async function acquire(holder: Holder, entrant: Entrant): Promise<LeasedKey> {
+  const { lease, signal } = entrant;
+  for (;;) {
+    let key: LeasedKey | null = null;
+    try {
+      key = await newKey(holder, entrant, patiently(signal));
+      if (!(await enter(holder, entrant, key))) await awaitTurn(holder, entrant, key);
+      return key.hold();
+    } catch (error) {
+      const cause = signal?.aborted === true ? error : (key?.loss ?? error);
+      await key?.abandon(entrant.leaving);
+      const isLeaseOver = key?.token === 0 && hasCode(cause, 'LEASE_LOST', 'CLUSTER_REPLACED');
+      if (!mayEnterAgain(cause) || (lease !== undefined && isLeaseOver)) throw cause;
+    }
+  }
+}
+
+/** Holds if the queue is empty, and returns null otherwise. It delays nobody. */
+export async function acquireIfFree(
+  holder: Holder,
+  entrant: Entrant,
+  calls: CallOptions,
+): Promise<LeasedKey | null> {
+  const { name, value } = entrant;
+  if ((await read(holder, name, { ...OLDEST, ...calls })).entries.length > 0) return null;
+  const key = await newKey(holder, entrant, calls);
+  const compares = [{ key: { prefix: `${name}/` }, createRevision: 0 }];
+  const success = [{ put: key.key, value, lease: key.lease.id }];
+  let held: LeasedKey | null = null;
+  try {
+    await key.put(() => holder.clerk.txn({ compares, success }, calls), calls);
+    if (key.token !== 0) held = key.hold();
+    return held;
+  } finally {
+    if (held === null) await key.abandon();
+  }
+}
+
+async function newKey(holder: Holder, entrant: Entrant, calls: CallOptions): Promise<LeasedKey> {
+  const { name, ttlMs = CLERK_LIMITS.leaseTtlMs } = entrant;
+  const lease = entrant.lease ?? (await holder.clerk.lease({ ttlMs, ...calls }));
+  const ownsLease = lease !== entrant.lease;
+  return new LeasedKey(holder, { key: `${name}/${lease.id.toString(16)}`, lease, ownsLease });
+}
+
+/** Puts the key. Returns true if the queue was empty just now, which saves a read. */
+async function enter({ clerk, core }: Holder, entrant: Entrant, key: LeasedKey): Promise<boolean> {
+  const [{ name, value, lease, signal }, { entering, scope }] = [entrant, core.waiters];
+  const put = { put: key.key, value, lease: key.lease.id };
+  // On etcd, this condition reads the whole queue. So only the first call of a burst has it.
+  const isEmpty = { txn: { compares: [{ key: { prefix: `${name}/` }, createRevision: 0 }] } };
+  const isFirst = !entering.has(scope + name);
+  const txn = { compares: lease ? [key.fence] : [], success: isFirst ? [isEmpty, put] : [put] };
+  const either = lease === undefined ? null : eitherOf(signal, key.lost);
+  const [calls, sentMs] = [patiently(either?.signal ?? signal), core.clock.nowMs()];
+  entering.add(scope + name);
+  try {
+    const { succeeded, results } = await key.put(() => clerk.txn(txn, calls), calls);
+    const isRecent = core.clock.nowMs() - sentMs < key.lease.ttlMs / CLERK_LIMITS.keepAlivesPerLife;
+    const wasEmpty = results[0]?.type === 'txn' && results[0].succeeded;
+    if (succeeded) return wasEmpty && isRecent && signal?.aborted !== true;
+  } finally {
+    if (isFirst) entering.delete(scope + name);
+    either?.release();
+  }
+  const said = `${name}: lease ${key.lease.id.toString(16)} is in this queue already`;
+  throw new KvError('INVALID_ARGUMENT', said);
+}
+
+async function awaitTurn(holder: Holder, entrant: Entrant, key: LeasedKey): Promise<void> {
+  const [{ clerk, core }, { name, value, permits, what }] = [holder, entrant];
+  const { signal, release } = eitherOf(entrant.signal, key.lost);
+  const [calls, queue] = [patiently(signal), `${core.waiters.scope}${name}/`];
+  const stall = what === null ? null : warnOfSelfWait(core, what, (held) => held.startsWith(queue));
+  let hasSuccessor = false;
+  const look = async (): Promise<Place | null> => {
+    const place = await placeOf(holder, entrant, key, calls);
+    hasSuccessor ||= place.near.count > place.ahead + 1;
+    return place.ahead < permits ? null : place;
+  };
+  const wait = async (): Promise<void> => {
+    let place = await look();
+    // An etcd client in between would hang behind a key without a lease.
+    if (place?.near.more)
+      await read(holder, name, { ...OLDEST, maxCreateRevision: key.token, ...calls });
+    for (; place !== null; place = await look()) await untilMove(holder, entrant, place, signal);
+  };
+  try {
+    if (permits === 1 || (await look()) !== null)
+      await core.waiters.turns.inTurn({ queue: queue + permits, rank: key.token }, signal, wait);
+    if (permits === 1 || !hasSuccessor) return;
+    const success = [{ put: key.key, value, lease: key.lease.id }];
+    if (!(await clerk.txn({ compares: [key.fence], success }, calls)).succeeded) throw key.lose();
+  } catch (error) {
+    // The successor also looks by itself, so a full store only delays it.
+    if (!hasCode(error, 'NO_SPACE')) throw error;
+  } finally {
+    stall?.cancel();
+    release();
+  }
+}
+
+interface Place {
+  /** The waiter's key and its nearest predecessors. */
+  readonly near: RangeOutcome<'bytes'>;
+  /** The number of older keys. It is exact up to `permits`. */
+  readonly ahead: number;
+}
+
+/** With many permits, it counts the keys on the shorter side. @throws KvError LEASE_LOST */
+async function placeOf(
+  holder: Holder,
+  { name, permits }: Entrant,
+  key: LeasedKey,
+  calls: CallOptions,
+): Promise<Place> {
+  const fromOwn = async (options: RangeOptions): Promise<RangeOutcome<'bytes'>> => {
+    const found = await read(holder, name, { ...options, ...calls });
+    if (found.entries[0]?.createRevision !== key.token) throw key.lose();
+    return found;
+  };
+  const older = { descending: true, maxCreateRevision: key.token };
+  const limit = Math.min(permits + 2, CLERK_LIMITS.nearKeysMax);
+  const near = await fromOwn({ ...older, limit, keysOnly: permits === 1 });
+  if (!near.more || limit === permits + 2) return { near, ahead: near.entries.length - 1 };
+  if (near.count > 2 * permits)
+    return { near, ahead: (await fromOwn({ ...older, limit: permits + 2 })).entries.length - 1 };
+  const { count, entries } = await fromOwn({ minCreateRevision: key.token });
+  return { near: { ...near, count }, ahead: count - entries.length };
+}
+
+/** Waits until the waiter may have moved up. */
+function untilMove(
+  { clerk }: Holder,
+  { name, permits }: Entrant,
+  { near, ahead }: Place,
+  signal: AbortSignal,
+): Promise<void> {
+  const [watched, before] = [
+    { after: near.revision, signal, as: 'bytes' } as const,
+    near.entries[1],
+  ];
+  if (before !== undefined && ahead > permits && wakesSuccessor(before.value, permits)) {
+    // A predecessor that has died wakes nobody, so each report of progress causes a look too.
+    return untilChange(clerk, { ...watched, span: before.key, progress: true }, () => true);
+  }
+  const span = permits === 1 && before !== undefined ? before.key : { prefix: `${name}/` };
+  return untilChange(clerk, { ...watched, span }, (events) =>
+    events.some((event) => event.type === 'delete' || event.entry.lease === undefined),
+  );
+}
+
+/** A key without a lease is taken as a mistake: `put backup/last` blocks the lock `backup`. */
+async function read(
+  { clerk }: Holder,
+  name: string,
+  options: RangeOptions & CallOptions,
+): Promise<RangeOutcome<'bytes'>> {
+  const sorted = { sortBy: 'createRevision', keysOnly: true, as: 'bytes', ...options } as const;
+  const found = await clerk.range({ prefix: `${name}/` }, sorted);
+  const blocker = found.entries.find((entry) => entry.lease === undefined);
+  if (blocker === undefined) return found;
+  const said = `the key ${keyText(blocker.key)} has no lease, so it would block this name for ever`;
+  throw new KvError('INVALID_ARGUMENT', `${name}: ${said}: delete it, or take another name`);
+}
