@@ -95,6 +95,16 @@ test('no import cycles between files', () => {
   expect(findCycle(graph)).toBeNull();
 });
 
+test('no import cycle passes through client/coordination, even for types', () => {
+  const graph = new Map(production.map((file) => [file.path, imports(file)]));
+  const inCycles = [...graph.keys()].filter((path) => {
+    const reached = new Set(path.startsWith('client/coordination/') ? graph.get(path) : []);
+    for (const each of reached) for (const next of graph.get(each) ?? []) reached.add(next);
+    return reached.has(path);
+  });
+  expect(inCycles).toEqual([]);
+});
+
 test('every folder is entered through an index.ts whose header tells its story', () => {
   const folders = new Set(production.map((file) => file.folder));
   folders.delete('cli');

@@ -21,7 +21,7 @@ export interface HolderOptions extends HoldOptions {
   readonly holder?: string;
   /** Rejects with DEADLINE_NOT_APPLIED if the work has not begun by then. Default: no limit. */
   readonly waitMs?: number;
-  /** Called if the work returns after a loss. If it throws, the call rejects. Default: a warning. */
+  /** Called if the work returns after a loss. Its error rejects the call. Default: a warning. */
   readonly onLost?: (error: KvError) => unknown;
 }
 

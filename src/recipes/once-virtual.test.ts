@@ -42,6 +42,6 @@ test.each([0, 1, 2])(
       });
       await expect(once(clerk, 'k', () => {})).rejects.toBe(doubt);
       await wait(100);
-      expect([await clerk.get('once/k'), await neighbour]).toEqual([null, failures < 2 ? 1 : 2]);
+      expect([await clerk.get('once/k'), await neighbour]).toEqual([null, 1]);
     }),
 );

@@ -3,7 +3,6 @@ import { KvError } from '../api/index.ts';
 import type { Clerk } from '../client/index.ts';
 import {
   holderOf,
-  type LeasedKey,
   mayEnterAgain,
   traitsOf,
   untilChange,
@@ -20,7 +19,7 @@ import {
   STRING,
   TIMEOUT,
 } from './arguments.ts';
-import { claim, putAnswer, type Task } from './claim.ts';
+import { type Claim, claim, putAnswer, type Task } from './claim.ts';
 import {
   type Held,
   HOLD_RULES,
@@ -83,7 +82,7 @@ export async function once<T>(
   try {
     for (;;) {
       const found = await claimOrAnswer(clerk, task, signal);
-      if ('answer' in found) return found.answer as T;
+      if (found.state === 'done') return found.answer as T;
       try {
         return (await holding(clerk, found.key, signal, async (held) => {
           const answer = await commit(held);
@@ -111,7 +110,7 @@ async function claimOrAnswer(
   clerk: Clerk,
   task: Task,
   signal: AbortSignal | undefined,
-): Promise<{ readonly key: LeasedKey } | { readonly answer: unknown }> {
+): Promise<Extract<Claim, { state: 'claimed' | 'done' }>> {
   const { core } = holderOf(clerk);
   for (let stall: Timer | null = null; ; ) {
     try {

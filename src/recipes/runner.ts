@@ -53,7 +53,7 @@ export async function runInTime<T>(
   }
 }
 
-/** Call it after a timeout. True if a read is so slow that the run probably waited for the store. */
+/** True if a read after a timeout is so slow that the run probably waited for the store. */
 export async function isStoreSilent(read: () => Promise<unknown>): Promise<boolean> {
   const askedMs = performance.now();
   await read();

@@ -164,7 +164,7 @@ function foreignKey(key: string, expected: string, options: ErrorOptions = {}): 
   return new KvError('INVALID_ARGUMENT', `schedule: ${said}; ${advice}`, options);
 }
 
-/** Makes one of the runs from `first` to `now`, and returns the due time of the last finished run. */
+/** Makes one of the runs from `first` to `now`, and returns the last finished due time. */
 async function runOverdue(
   held: Held,
   job: Job,

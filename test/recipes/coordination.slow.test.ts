@@ -246,13 +246,14 @@ describe('semaphore', () => {
     const clerk = newClerk();
     const gates = Array.from({ length: 5 }, () => deferred<void>());
     const started: number[] = [];
+    const onLost = vi.fn();
     const calls: Promise<void>[] = [];
     for (const [at, gate] of gates.entries()) {
       const work = () => {
         started.push(at);
         return gate.promise;
       };
-      calls.push(semaphore(clerk, 's', work, { permits: 2 }));
+      calls.push(semaphore(clerk, 's', work, { permits: 2, onLost }));
       await untilKeys(clerk, 'semaphore/', at + 1);
     }
     const admitted = () => expect.poll(() => started.toSorted(), { timeout: 20_000, interval: 5 });
@@ -264,6 +265,7 @@ describe('semaphore', () => {
     for (const gate of gates) gate.resolve();
     await Promise.all(calls);
     expect((await clerk.range({ prefix: '' })).count).toBe(0);
+    expect(onLost.mock.calls).toMatchObject([[LOST]]);
   });
 
   test.each([2, 20])('with %i permits, a waiter reads only its predecessors', async (permits) => {
@@ -284,17 +286,16 @@ describe('semaphore', () => {
     expect(rows / calls.length).toBeLessThan(6 * (permits + 1));
   });
 
-  test('a waiter that is aborted or loses its key never works', async () => {
+  test('a waiter that is aborted or too late never works', async () => {
     const clerk = newClerk();
     const work = vi.fn();
     const hold = async () => {
       const late = semaphore(clerk, 's', work, { permits: 1, signal: AbortSignal.timeout(30) });
       await expect(late).rejects.toMatchObject({ name: 'TimeoutError' });
       expect((await clerk.range({ prefix: '' })).count).toBe(1);
-      await Promise.all([
-        expect(semaphore(clerk, 's', work, { permits: 1 })).rejects.toMatchObject(LOST),
-        untilKeys(clerk, '', 2).then(() => clerk.delete({ prefix: '' })),
-      ]);
+      const limited = semaphore(clerk, 's', work, { permits: 1, waitMs: 30 });
+      await expect(limited).rejects.toMatchObject({ code: 'DEADLINE_NOT_APPLIED' });
+      await untilKeys(clerk, '', 1);
     };
     await semaphore(clerk, 's', hold, { permits: 1 });
     expect(work).not.toHaveBeenCalled();

@@ -38,7 +38,8 @@ test('a schedule and a campaign go on when space comes back', async () => {
   await expect.poll(() => clerk.get('n'), PATIENCE).not.toBe(runs);
   stop.abort();
   await Promise.all([running, leading]);
-  expect(errors).toMatchObject([{ code: 'NO_SPACE' }]);
+  expect(errors).toEqual([]);
+  expect(warnings()).toContain('stays due');
 });
 
 test('one signal serves many callers of a semaphore', async () => {

@@ -139,11 +139,12 @@ describe('a lock', () => {
     expect(await world.run(next.txn(current))).toMatchObject({ succeeded: true });
   });
 
-  test('is not got after its lease was lost in the queue: LEASE_LOST', async () => {
+  test('is not got after the caller’s lease was lost in the queue: LEASE_LOST', async () => {
     const world = new MachineWorld();
     const [holder, next] = (await clerksOf(world, 2)) as [Clerk, Clerk];
     await world.run(holder.lock('l'));
-    const waiting = later(next.lock('l', { ttlMs: TTL_MS }));
+    const lease = await world.run(next.lease({ ttlMs: TTL_MS }));
+    const waiting = later(next.lock('l', { lease }));
     await world.clock.advanceAsync(1_000);
     world.cluster.leader = null;
     expect((await world.refusal(waiting)).code).toBe('LEASE_LOST');
@@ -157,7 +158,7 @@ describe('a lock', () => {
     expect((await world.refusal(clerk.lock('l', { lease }))).code).toBe('LEASE_LOST');
   });
 
-  test('is not got when its key was deleted by hand: LEASE_LOST', async () => {
+  test('is got with a new key when the waiter’s key was deleted by hand', async () => {
     const world = new MachineWorld();
     const [holder, next] = (await clerksOf(world, 2)) as [Clerk, Clerk];
     const held = await world.run(holder.lock('l'));
@@ -166,7 +167,7 @@ describe('a lock', () => {
     const all = await world.run(holder.range({ prefix: 'l/' }, { sortBy: 'createRevision' }));
     await world.run(holder.delete(all.entries[1]?.key ?? ''));
     await world.run(held.release());
-    expect((await world.refusal(waiting)).code).toBe('LEASE_LOST');
+    expect((await world.run(waiting)).fencingToken).toBeGreaterThan(all.revision);
   });
 
   test.each([0, 1, 2, 3, 4, 5, 500])('called off after %i ms leaves nothing', async (delayMs) => {
@@ -267,6 +268,30 @@ describe('a lock', () => {
     expect((await world.run(holder.range({ prefix: '' }))).entries).toMatchObject([{ key }]);
     await world.run(shared.release());
   });
+
+  test.each(['drop', 'mute'] as const)(
+    'survives the cleanup of another clerk with its lease, whose put had the fate %s',
+    async (fate) => {
+      const world = new MachineWorld();
+      const [cutOff, clerk] = (await clerksOf(world, 2)) as [Clerk, Clerk];
+      const lease = await world.run(clerk.lease({ ttlMs: 600_000 }));
+      await world.run(cutOff.put('opens', 'its session'));
+      const stop = new AbortController();
+      world.cluster.fate = (arrival) => {
+        if (Object(arrival).command?.session?.sessionId !== cutOff.session?.id) return 'serve';
+        const isPut = !stop.signal.aborted;
+        stop.abort();
+        return isPut ? fate : 'drop';
+      };
+      await world.refusal(cutOff.lock('l', { lease, signal: stop.signal }));
+      const lock = await world.run(clerk.lock('l', { lease }));
+      world.cluster.fate = () => 'serve';
+      await world.clock.advanceAsync(20_000);
+      expect((await world.run(clerk.txn({ compares: [lock.condition] }))).succeeded).toBe(true);
+      await world.run(lease.revoke());
+      expect(lock.signal.reason).toMatchObject({ code: 'LEASE_LOST' });
+    },
+  );
 
   test('that could not be released does not hold up the closing of its clerk', async () => {
     const world = new MachineWorld();

@@ -11,7 +11,7 @@ import {
   type RequestLimits,
   type Withdraw,
 } from '../../api/index.ts';
-import type { ManualClock } from '../../io/testing/manual-clock.ts';
+import type { Clock } from '../../io/index.ts';
 import type { ChannelFactory, ChannelHandlers, ClerkChannel } from '../connection/channel.ts';
 import { type Endpoint, endpointText } from '../connection/endpoint.ts';
 import { FakeStore, refusal } from './fake-store.ts';
@@ -78,11 +78,11 @@ export class FakeCluster {
   withdrawals = 0;
   /** Commands in the order in which they reached any member. */
   readonly arrivals: Arrival[] = [];
-  readonly #clock: ManualClock;
+  readonly #clock: Clock;
   readonly #open = new Set<FakeChannel>();
   readonly #backend: Backend;
 
-  constructor(clock: ManualClock, size = 3, backend: Backend | null = null) {
+  constructor(clock: Clock, size = 3, backend: Backend | null = null) {
     this.#clock = clock;
     this.#backend = backend ?? {
       execute: (c) => this.store.execute(c),
@@ -245,18 +245,13 @@ class FakeChannel implements ClerkChannel {
   readonly member: FakeMember;
   /** Cancel functions of waiting queries, by request id. */
   readonly waiting = new Map<number, Withdraw>();
-  readonly #clock: ManualClock;
+  readonly #clock: Clock;
   readonly #cluster: FakeCluster;
   readonly #handlers: ChannelHandlers;
   #isOpen = true;
   #isLeft = false;
 
-  constructor(
-    clock: ManualClock,
-    cluster: FakeCluster,
-    member: FakeMember,
-    handlers: ChannelHandlers,
-  ) {
+  constructor(clock: Clock, cluster: FakeCluster, member: FakeMember, handlers: ChannelHandlers) {
     this.#clock = clock;
     this.#cluster = cluster;
     this.member = member;

@@ -1,0 +1,84 @@
+import { afterAll, beforeAll, expect, test, vi } from 'vitest';
+import { dialer } from '../../src/client/connection/dial.ts';
+import { Clerk } from '../../src/client/index.ts';
+import { etcdChannels } from '../../src/client/on-etcd/index.ts';
+import { systemClock, systemRandom } from '../../src/io/index.ts';
+import { requireTools } from '../../src/io/testing/tools.ts';
+import { queue, semaphore } from '../../src/recipes/index.ts';
+import { CELLS, runCell } from '../holding/table.ts';
+import { RealEtcd } from './real-etcd.ts';
+
+requireTools('etcd', 'etcdctl');
+
+const SAMPLE = [
+  'lock, a deleted key, working',
+  'elect, an outage beyond the lease, waiting',
+  "lock on a caller's lease, a missing right, releasing",
+  'withLock, a deleted key, releasing',
+  'semaphore, a revoked lease, waiting',
+  'whileLeader, a stop, working',
+  'once, lost answers, committing',
+  'http, a deleted key, committing',
+  'schedule, a full quota, committing',
+  'worker, a revoked lease, working',
+];
+
+let etcd: RealEtcd;
+const connect = () =>
+  Clerk.connect({ endpoints: etcd.address, store: 'etcd', requestTimeoutMs: 60_000 });
+
+beforeAll(async () => {
+  vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+  etcd = await RealEtcd.start(null, { logger: 'zap' });
+});
+
+afterAll(async () => {
+  vi.restoreAllMocks();
+  await etcd.stop();
+});
+
+test('a sample of recipe, fault and moment keeps the rules on etcd', async () => {
+  const system = { clock: systemClock, random: systemRandom };
+  const io = {
+    ...system,
+    channels: etcdChannels({ ...system, dial: dialer(undefined), login: null }),
+  };
+  const ground = {
+    io,
+    endpoints: [etcd.address],
+    ttlMs: 8_000,
+    isVirtual: false,
+    warnings: () => '',
+  };
+  const ends = CELLS.filter(({ title }) => SAMPLE.includes(title)).map((cell) =>
+    runCell(cell, ground).then(
+      () => cell.title,
+      (error: unknown) => `${cell.title}: ${error}`,
+    ),
+  );
+  expect(await Promise.all(ends)).toEqual(SAMPLE);
+});
+
+test.each([14, 25])('%i callers use all of ten permits, and no more', async (length) => {
+  await using clerk = await connect();
+  const ends: (() => void)[] = [];
+  const work = () => new Promise<void>((end) => ends.push(end));
+  const options = { permits: 10, leaseTtlMs: 600_000 };
+  const calls = Array.from({ length }, () => semaphore(clerk, 's', work, options));
+  for (let left = length; left > 0; left--) {
+    await expect.poll(() => ends.length, { interval: 5 }).toBe(Math.min(left, 10));
+    ends.shift()?.();
+  }
+  await Promise.all(calls);
+});
+
+test('delayed jobs that exceed a request together all run', async () => {
+  await using clerk = await connect();
+  const [jobs, stop] = [queue(clerk, 'large'), new AbortController()];
+  for (let n = 0; n < 8; n++) await jobs.add('x'.repeat(250_000), { delayMs: 3_600_000 });
+  const now = Date.now;
+  using _later = vi.spyOn(Date, 'now').mockImplementation(() => now() + 3_600_000);
+  let runs = 0;
+  await jobs.work(() => ++runs === 8 && stop.abort(), { signal: stop.signal });
+  expect(await jobs.counts()).toMatchObject({ delayed: 0, ready: 0, failed: 0 });
+});
