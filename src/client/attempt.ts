@@ -13,6 +13,7 @@ import {
   overlaps,
   type Put,
   type Range,
+  singleKey,
   stepsOf,
   type Txn,
   type TxnOperation,
@@ -158,6 +159,12 @@ export class Attempt {
   /** False if only the cluster can tell whether this attempt holds. */
   get isSettled(): boolean {
     return this.writes === 0 && this.#required.length === 0;
+  }
+
+  /** The keys that it writes, without those of the caller's own steps. */
+  written(): KeyRange[] {
+    const writes = [...this.#puts.values(), ...this.#changes.values()];
+    return [...writes.map(({ key }) => singleKey(key)), ...this.#deleted];
   }
 
   /** See `Commit`. A span counts as its first key. */

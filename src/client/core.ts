@@ -20,6 +20,7 @@ import type { ChannelFactory, PendingStatus } from './connection/channel.ts';
 import { type Endpoint, parseEndpoint } from './connection/endpoint.ts';
 import { Link } from './connection/link.ts';
 import { Roster } from './connection/roster.ts';
+import { Reservations } from './coordination/reservations.ts';
 import type { Rivals } from './coordination/rivals.ts';
 import { Suspensions } from './coordination/suspensions.ts';
 import { newWaiters } from './coordination/waiters.ts';
@@ -65,6 +66,7 @@ export class ClerkCore {
   readonly waiters = newWaiters();
   readonly sessionKeeper: SessionKeeper;
   readonly rivals: Rivals = new Map();
+  readonly reservations = new Reservations();
   readonly stalls: Stalls;
   /** The time limit of requests that name none. */
   readonly requestTimeoutMs: number;

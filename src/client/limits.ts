@@ -71,6 +71,10 @@ export const CLERK_LIMITS = {
   /** A transaction waits for no rival that is so many times slower. Quicker runs count as equal. */
   rivalSlownessMax: 5,
   quickRunMs: 30,
+  /** A transaction reserves its reads after so many lost runs. */
+  lossesToReserve: { slow: 2, quick: 5 },
+  /** Reservations of one clerk at a time. Each commit is compared with all of them. */
+  reservationsMax: 64,
   /** Compactions that one read or commit of a transaction outlives. */
   revisionMovesMax: 5,
   /** A key outlives its `ttlMs` by at most `ttlMs` divided by this. */

@@ -31,6 +31,7 @@ export function namespaced(core: Core, prefix: Uint8Array, as: ValueAs): Core {
     waiters: waitersWithin(core.waiters, prefix),
     sessionKeeper: core.sessionKeeper,
     rivals: core.rivals,
+    reservations: core.reservations,
     stalls: core.stalls,
     requestTimeoutMs: core.requestTimeoutMs,
     get session() {

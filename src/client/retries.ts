@@ -1,7 +1,9 @@
-import { KvError } from '../api/index.ts';
+import { type KeyRange, KvError, rangeWithin } from '../api/index.ts';
 import { Attempt } from './attempt.ts';
+import type { Reservation } from './coordination/reservations.ts';
 import { type Commit, Turn } from './coordination/rivals.ts';
 import type { Core } from './core.ts';
+import { eitherOf } from './either-signal.ts';
 import { CLERK_LIMITS } from './limits.ts';
 import type { CallOptions } from './options.ts';
 import { pause } from './pause.ts';
@@ -31,6 +33,7 @@ export class Retries {
   /** The time that the function took last. */
   #runMs = 0;
   #turn: Turn | null = null;
+  #reservation: Reservation | null = null;
   /** The commit that has just beaten the last attempt. */
   #winner: Commit | null = null;
 
@@ -51,9 +54,12 @@ export class Retries {
         const attempt = new Attempt(this.#requests, this.#what, this.#options);
         const committed = await this.#tryOnce(attempt, run);
         if (committed !== null) return committed;
+        this.#reservation?.end();
         await this.#afterConflict(attempt, attempts);
+        await this.#maybeReserve(attempt, attempts);
       }
     } finally {
+      this.#reservation?.end();
       this.#turn?.end(null);
     }
   }
@@ -86,6 +92,31 @@ export class Retries {
     await pause(core, pauseMs, this.#options.signal);
   }
 
+  async #maybeReserve(lost: Attempt, losses: number): Promise<void> {
+    const [{ reservations, clock }, { lossesToReserve, quickRunMs }] = [this.#core, CLERK_LIMITS];
+    if (losses < lossesToReserve[this.#runMs > quickRunMs ? 'slow' : 'quick']) return;
+    const ranges = this.#inNamespace(lost.toTxn().compares.map(({ range }) => range));
+    this.#reservation = reservations.add(clock, ranges, this.#runMs);
+    if (this.#reservation === null) return;
+    await this.#awaitRivals([Promise.race([reservations.lastCommit, this.#reservation.ended])]);
+  }
+
+  #inNamespace(ranges: readonly KeyRange[]): KeyRange[] {
+    return ranges.map((range) => rangeWithin({ range }, this.#core.prefix).range);
+  }
+
+  /** Waits as for a turn. The rivals' own callers get their errors. */
+  async #awaitRivals(ends: readonly Promise<unknown>[]): Promise<void> {
+    const [core, over, { timeoutMsMax }] = [this.#core, new AbortController(), CLERK_LIMITS];
+    void Promise.allSettled(ends).then(() => over.abort());
+    const limitMs = this.#isStrict ? Math.min(this.#restMs, timeoutMsMax) : timeoutMsMax;
+    if (limitMs <= 0 || core.isClosed) return;
+    const [either, sinceMs] = [eitherOf(over.signal, this.#options.signal), core.clock.nowMs()];
+    const waited = pause(core, limitMs, either.signal).then(either.release);
+    await this.#requests.awaitTurn(this.#what, waited, this.#options);
+    if (!this.#isStrict) this.#untilMs += core.clock.nowMs() - sinceMs;
+  }
+
   /** Returns true if the attempt has lost meanwhile. */
   async #awaitTurn(attempt: Attempt): Promise<boolean> {
     const limitMs = this.#isStrict ? this.#restMs : null;
@@ -109,7 +140,7 @@ export class Retries {
     run: (attempt: Attempt) => Promise<T>,
   ): Promise<Committed<T> | null> {
     const [core, what] = [this.#core, this.#what];
-    const { replacement: cluster, rivals } = core;
+    const { replacement: cluster, rivals, reservations } = core;
     const isOutdated = (): boolean => {
       const error = attempt.failure?.error;
       return (
@@ -131,12 +162,20 @@ export class Retries {
     // A newcomer that committed now would make the rival whose turn it is lose again.
     const mustWait =
       this.#turn === null &&
+      this.#reservation === null &&
       rivals.size > 0 &&
       [...attempt.updates().keys()].some((key) => rivals.has(key));
     if (mustWait && ((await this.#awaitTurn(attempt)) || isOutdated())) return null;
+    const ends = reservations.brokenBy(this.#reservation, () =>
+      this.#inNamespace(attempt.written()),
+    );
+    if (ends.length > 0) await this.#awaitRivals(ends);
+    if (isOutdated()) return null;
     for (let moves = 0; moves <= CLERK_LIMITS.revisionMovesMax; moves++) {
       const txn = attempt.toTxn();
-      const { answer } = await this.#requests.write(what, txn, this.#options);
+      const commit = this.#requests.write(what, txn, this.#options);
+      reservations.lastCommit = commit;
+      const { answer } = await commit;
       const { succeeded, revision } = expectType(answer, 'txn', { what, repeatedSeq: null });
       if (succeeded) {
         this.#turn?.end({ updates: attempt.updates(), revision });

@@ -1,4 +1,5 @@
 import { KvError, wakesSuccessor } from '../../api/index.ts';
+import { sharedTimeLimit } from '../../lib/index.ts';
 import { keyText } from '../clarify.ts';
 import { eitherOf } from '../either-signal.ts';
 import { hasCode, mayEnterAgain } from '../error-traits.ts';
@@ -62,20 +63,21 @@ export async function acquire(holder: Holder, entrant: Entrant): Promise<LeasedK
 export async function acquireIfFree(
   holder: Holder,
   entrant: Entrant,
-  calls: CallOptions,
+  options: CallOptions,
 ): Promise<LeasedKey | null> {
-  const { name, value } = entrant;
-  if ((await read(holder, name, { ...OLDEST, ...calls })).entries.length > 0) return null;
-  const key = await newKey(holder, entrant, calls);
+  const [{ name, value }, calls] = [entrant, sharedTimeLimit(options, holder.core.clock)];
+  if ((await read(holder, name, { ...OLDEST, ...calls() })).entries.length > 0) return null;
+  const key = await newKey(holder, entrant, calls());
   const compares = [{ key: { prefix: `${name}/` }, createRevision: 0 }];
   const success = [{ put: key.key, value, lease: key.lease.id }];
   let held: LeasedKey | null = null;
   try {
-    await key.put(() => holder.clerk.txn({ compares, success }, calls), calls);
+    await key.put(() => holder.clerk.txn({ compares, success }, calls()), calls());
     if (key.token !== 0) held = key.hold();
     return held;
   } finally {
-    if (held === null) await key.abandon();
+    const { signal: _, ...rest } = calls();
+    if (held === null) await key.abandon(rest);
   }
 }
 

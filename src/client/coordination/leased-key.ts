@@ -1,5 +1,6 @@
 import { KvError } from '../../api/index.ts';
 import type { Timer } from '../../io/index.ts';
+import { sharedTimeLimit } from '../../lib/index.ts';
 import { asRefusal, hasCode, traitsOf } from '../error-traits.ts';
 import { CLERK_LIMITS } from '../limits.ts';
 import type { CallOptions } from '../options.ts';
@@ -172,19 +173,20 @@ export class LeasedKey {
   }
 
   /** Deletes the key, unless another call has it. False if that is not known yet. */
-  async #delete(calls: CallOptions): Promise<boolean> {
-    const [{ clerk }, { key }] = [this.#holder, this];
+  async #delete(options: CallOptions): Promise<boolean> {
+    const [{ clerk, core }, { key }] = [this.#holder, this];
+    const calls = sharedTimeLimit(options, core.clock);
     let { fence } = this;
     if (this.token === 0 && this.uniqueValue === null) {
       // Unlike a read, a transaction runs after the put that is in doubt.
-      const { results } = await clerk.txn({ success: [{ range: key, keysOnly: true }] }, calls);
+      const { results } = await clerk.txn({ success: [{ range: key, keysOnly: true }] }, calls());
       const entry = results[0]?.type === 'range' ? results[0].entries[0] : undefined;
       const others = this.#namesakes().filter((each) => each.#state === 'wanted' && each.#mayExist);
       if (!entry || others.some(({ token }) => token === entry.createRevision)) return true;
       if (others.some(({ token }) => token === 0)) return false;
       fence = { key, createRevision: entry.createRevision };
     }
-    await clerk.txn({ compares: [fence], success: [{ delete: key }] }, calls);
+    await clerk.txn({ compares: [fence], success: [{ delete: key }] }, calls());
     return true;
   }
 

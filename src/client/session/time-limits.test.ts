@@ -15,7 +15,7 @@ type Method = Extract<keyof Clerk, string> | `leases.${keyof Leases}`;
 /** These make no request, or wait until their signal aborts. */
 const UNLIMITED = [
   ...(['session', 'format', 'prefix', 'leases', 'within', 'on', 'off', 'close'] as const),
-  ...(['lock', 'tryLock', 'elect', 'observe'] as const),
+  ...(['lock', 'elect', 'observe'] as const),
 ];
 
 const CALLS: Record<Exclude<Method, (typeof UNLIMITED)[number]>, Run> = {
@@ -43,6 +43,7 @@ const CALLS: Record<Exclude<Method, (typeof UNLIMITED)[number]>, Run> = {
   resolve: (clerk, limit) => clerk.resolve(2, limit),
   watch: (clerk, limit) => clerk.watch('k', limit),
   lease: (clerk, limit) => clerk.lease({ ...limit, ttlMs: 90_000 }),
+  tryLock: (clerk, limit) => clerk.tryLock('l', limit),
   status: (clerk, limit) => clerk.status(null, limit),
   'leases.grant': (clerk, limit) => clerk.leases.grant({ ...limit, ttlMs: 90_000 }),
   'leases.keepAlive': (clerk, limit) => clerk.leases.keepAlive(7n, limit),

@@ -1,0 +1,52 @@
+import { type KeyRange, overlaps } from '../../api/index.ts';
+import type { Clock } from '../../io/index.ts';
+import { deferred } from '../../lib/index.ts';
+import { CLERK_LIMITS } from '../limits.ts';
+
+/** The keys that one run of a transaction expects to read. They include their namespace. */
+export interface Reservation {
+  readonly ranges: readonly KeyRange[];
+  readonly ended: Promise<void>;
+  /** Safe to call twice. */
+  readonly end: () => void;
+}
+
+/**
+ * Quick transactions pass the turns of slow ones, and a key that is only read has no turns. So a
+ * transaction that keeps losing reserves its reads for one run. The clerk's other transactions
+ * delay their commits to those keys. They wait only for older reservations, so never in a circle.
+ */
+export class Reservations {
+  /** A reserved run begins after this commit, because its reads could overtake it. */
+  lastCommit: Promise<unknown> | null = null;
+  /** The oldest comes first. */
+  readonly #all = new Set<Reservation>();
+
+  /** It ends by itself, because the run may hang or await a rival. Null if there are too many. */
+  add(clock: Clock, ranges: readonly KeyRange[], runMs: number): Reservation | null {
+    const { reservationsMax, turnSlackMs, timeoutMsMax } = CLERK_LIMITS;
+    if (this.#all.size >= reservationsMax) return null;
+    const { promise: ended, resolve } = deferred<void>();
+    const end = (): void => {
+      timer.cancel();
+      this.#all.delete(reservation);
+      resolve();
+    };
+    const timer = clock.setTimer(Math.min(Math.ceil(2 * runMs) + turnSlackMs, timeoutMsMax), end);
+    const reservation = { ranges, ended, end };
+    this.#all.add(reservation);
+    return reservation;
+  }
+
+  /** The ends of the reservations before `own` that a commit would break. */
+  brokenBy(own: Reservation | null, written: () => readonly KeyRange[]): Promise<void>[] {
+    const ends: Promise<void>[] = [];
+    const writes = this.#all.size === 0 ? [] : written();
+    for (const other of this.#all) {
+      if (other === own) break;
+      if (other.ranges.some((read) => writes.some((write) => overlaps(read, write))))
+        ends.push(other.ended);
+    }
+    return ends;
+  }
+}
