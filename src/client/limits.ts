@@ -32,8 +32,8 @@ export const CLERK_LIMITS = {
   watchWaitMs: 5_000,
   /** Keep-alives per time to live. A held lease survives the loss of all but one. */
   keepAlivesPerLife: 3,
-  /** A refused keep-alive is repeated after the time to live divided by this. */
-  keepAliveRetriesPerLife: 20,
+  /** A refused keep-alive is repeated so many times as often as the others. */
+  keepAliveRetries: 7,
   /** The cluster keeps a session at least this long. */
   sessionTtlMsMin: 1_000,
   /** First and longest pause before a refused removal of a released key is repeated. */

@@ -122,7 +122,9 @@ export async function lead(
   for (let key: LeasedKey | null = null; ; key = null) {
     try {
       key = await whenThereIsRoom(what, signal, () => acquire(holderOf(clerk), entrant));
-      return await holding(clerk, key, signal, term);
+      await holding(clerk, key, signal, term);
+      if (key.loss !== null) warn(`${what} was lost before its release`, key.loss);
+      return;
     } catch (error) {
       if (signal?.aborted === true) return;
       const { blame, retry } = traitsOf(error);

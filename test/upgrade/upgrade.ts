@@ -14,6 +14,7 @@ import { sleep, type World } from '../kill/world.ts';
 import { RELEASES } from '../released/releases.ts';
 import { runRealShop } from '../shop/real.ts';
 import { ExpiringLoad } from './expiring-load.ts';
+import { shareLocks } from './locks.ts';
 import { type BuildName, type Builds, MixedBuild } from './mixed-build.ts';
 import { shareQueue } from './queue.ts';
 import { buildReleased, copyPresent } from './released-build.ts';
@@ -76,6 +77,7 @@ export function testUpgradeFrom(commit: string): void {
       { timeout: 120_000 },
       () => shareQueue(builds.released),
     );
+    test(`recipes share their locks with release ${commit}`, () => shareLocks(builds.released));
   }
 
   describe(`a cluster of release ${commit} and this build`, () => {

@@ -1,7 +1,7 @@
-import { KvError } from '../../api/index.ts';
 import type { OptionNames } from '../../io/index.ts';
 import { expectSignal } from '../arguments.ts';
 import { eitherOf } from '../either-signal.ts';
+import { hasCode } from '../error-traits.ts';
 import { Leavable } from '../leavable.ts';
 import { CLERK_LIMITS } from '../limits.ts';
 import type { Entry } from '../result.ts';
@@ -107,7 +107,7 @@ async function* follow<A extends ValueAs>(
       }
     } catch (error) {
       // If the events were compacted, read the current state again.
-      if (!(error instanceof KvError && error.code === 'COMPACTED')) throw error;
+      if (!hasCode(error, 'COMPACTED')) throw error;
     }
   }
 }

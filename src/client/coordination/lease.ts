@@ -160,7 +160,7 @@ export class Lease {
     this.#leases = leases;
     const keepAlive = (timeoutMs: number) => leases.keepAlive(id, { timeoutMs });
     const onLost = (cause: KvError): void => this.#stop(this.#lossBy(cause));
-    const everyMs = ttlMs / CLERK_LIMITS.keepAlivesPerLife;
+    const everyMs = Math.min(ttlMs / CLERK_LIMITS.keepAlivesPerLife, CLERK_LIMITS.timeoutMsMax);
     const renewal = new Renewal({ clock: core.clock, ttlMs, everyMs, keepAlive, onLost }, sentMs);
     this.#stops = [
       () => renewal.stop(),

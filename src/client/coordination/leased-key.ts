@@ -142,15 +142,18 @@ export class LeasedKey {
   }
 
   #checkLater(wasRefused: boolean): void {
-    const delayMs = Math.floor(this.lease.ttlMs / CLERK_LIMITS.keepAlivesPerLife);
+    const { keepAlivesPerLife, timeoutMsMax } = CLERK_LIMITS;
+    const delayMs = Math.min(Math.floor(this.lease.ttlMs / keepAlivesPerLife), timeoutMsMax);
     this.#timer = this.#holder.core.clock.setTimer(delayMs, () => void this.#check(wasRefused));
   }
 
   /** An outage is left to the lease. A holder that may not read its key must assume the worst. */
   async #check(wasRefused: boolean): Promise<void> {
-    const options = { ...patiently(this.lost), keysOnly: true };
+    const reading = new AbortController();
+    this.#timer = { cancel: () => reading.abort() };
+    const options = { ...patiently(reading.signal), keysOnly: true };
     const found = await this.#holder.clerk.range(this.key, options).catch(asRefusal);
-    if (this.#state !== 'wanted' || this.loss !== null) return;
+    if (reading.signal.aborted) return;
     if (found instanceof KvError) {
       const isRefused = traitsOf(found).retry === 'never';
       if (!isRefused || !wasRefused) return this.#checkLater(isRefused);

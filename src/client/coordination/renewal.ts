@@ -54,7 +54,7 @@ export class Renewal {
     if (restMs < 1) return onLost(pausedError());
     const error = await keepAlive(restMs).then(() => null, asRefusal);
     if (round !== this.#round) return;
-    const [nowMs, pauseMs] = [clock.nowMs(), ttlMs / CLERK_LIMITS.keepAliveRetriesPerLife];
+    const [nowMs, pauseMs] = [clock.nowMs(), everyMs / CLERK_LIMITS.keepAliveRetries];
     if (error === null) this.#aliveUntilMs = sentMs + ttlMs;
     else if (error.code === 'LEASE_NOT_FOUND') return onLost(error);
     else if (nowMs + 2 * pauseMs > this.#aliveUntilMs) {
