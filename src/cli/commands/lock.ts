@@ -1,7 +1,6 @@
-import { spawn } from 'node:child_process';
-import { constants } from 'node:os';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from 'commander';
-import type { Lock } from '../../client/index.ts';
+import { KvError, type Lock } from '../../client/index.ts';
 import { processName } from '../../io/index.ts';
 import { argumentBytes } from '../bytes-input.ts';
 import { type ClientFlags, clientCommand, findCluster, last } from '../client-command.ts';
@@ -9,20 +8,28 @@ import { CliError, EXIT, type ExitCode, oneLine, reasonOf, usageError } from '..
 import type { Host } from '../host.ts';
 import { bytesJson, id, type OutputFormat } from '../output.ts';
 import { ttlMsOf } from './lease.ts';
+import { ProcessGroup } from './process-group.ts';
 
 const EXAMPLES = `
 Waits for the lock, first come, first served, together with etcdctl lock. Without a command prints
 the key that holds it, and holds it until Ctrl-C. With one runs it under the lock and ends with its
 exit code; the command finds the key in QUORATE_LOCK_KEY and the fencing token, which rises with
 every holder, in QUORATE_LOCK_TOKEN. Give the token to what you protect: a stopped holder may go on
-after its lease has ended. When the lock is lost, the command gets SIGTERM, and the exit code is 1.
+after its lease has ended.
+
+All processes of the command end before the lock is released; start a daemon with setsid. When the
+lock is lost, they get SIGTERM and then SIGKILL, and the exit code is 1.
 
 Examples:
   quorate lock backup
   quorate lock backup --ttl 30 -- rsync -a data/ store:/backup/`;
 
+/** Time between two looks at processes that are about to end. */
+const POLL_MS = 25;
+
 interface LockFlags extends ClientFlags {
   readonly ttl: string;
+  readonly killAfter: string;
 }
 
 /** `quorate lock NAME [COMMAND…]`. */
@@ -31,6 +38,7 @@ export function makeCommand(host: Host, finish: (code: ExitCode) => void): Comma
     .argument('<name>')
     .argument('[command...]', 'the command to run under the lock, after --')
     .option('--ttl <TTL>', 'how long the lock outlives its holder: seconds, or 1500ms, 1m', '10')
+    .option('--kill-after <TIME>', 'how long the command may take to end after a lost lock', '3s')
     .addHelpText('after', EXAMPLES)
     .action(async (name: string, command: string[], flags: LockFlags) => {
       finish(await hold(name, command, flags, host));
@@ -46,12 +54,13 @@ async function hold(
   if (name === '') throw usageError('the name is empty; give it at least one byte');
   argumentBytes('name', name);
   const ttlMs = ttlMsOf('--ttl', flags.ttl);
+  const graceMs = ttlMsOf('--kill-after', flags.killAfter);
   const { signal } = host;
   return await last(flags, host, async (clerk, options) => {
     await findCluster(clerk, options);
     const lock = await clerk.lock(name, { ttlMs, signal, holder: processName() });
     try {
-      if (command.length > 0) return await runUnder(lock, command, host);
+      if (command.length > 0) return await runUnder(lock, command, { host, graceMs, ttlMs });
       await host.out(
         `${flags.writeOut !== 'simple' ? lockJson(lock, flags.writeOut) : lock.key}\n`,
       );
@@ -59,7 +68,10 @@ async function hold(
       if (lock.signal.aborted) throw lossOf(lock);
       return EXIT.interrupted;
     } finally {
-      await lock.release();
+      await lock.release().catch((error: unknown) => {
+        if (!(error instanceof KvError)) throw error;
+        host.err(`warning: the lock was not released, and ends with its lease: ${reasonOf(error)}`);
+      });
     }
   });
 }
@@ -70,37 +82,70 @@ function lockJson(lock: Lock, format: OutputFormat): string {
   return JSON.stringify({ ...coded, fencing_token: fencingToken, lease: id(lease.id) });
 }
 
-/** Runs the command to its end. Signals it if this process is stopped or loses the lock. */
-async function runUnder(lock: Lock, command: readonly string[], host: Host): Promise<ExitCode> {
-  const [program = '', ...args] = command;
+interface RunOptions {
+  readonly host: Host;
+  readonly ttlMs: number;
+  /** The time that processes get to end, before the next harsher step. */
+  readonly graceMs: number;
+}
+
+/** Runs the command until all its processes have ended. */
+async function runUnder(
+  lock: Lock,
+  command: readonly string[],
+  options: RunOptions,
+): Promise<ExitCode> {
+  const { host, graceMs, ttlMs } = options;
   const { key, fencingToken } = lock;
   const token = String(fencingToken);
   const ours = { QUORATE_LOCK_KEY: key, QUORATE_LOCK_TOKEN: token };
-  const etcds = { ETCD_LOCK_KEY: key, ETCD_LOCK_REV: token };
-  const child = spawn(program, args, {
-    stdio: 'inherit',
-    env: { ...host.environment, ...ours, ...etcds },
-  });
-  const stop = (): void => void child.kill('SIGTERM');
-  for (const signal of [lock.signal, host.signal]) signal.addEventListener('abort', stop);
-  try {
-    const code = await new Promise<ExitCode>((resolve, reject) => {
-      child.once('error', (cause) => {
-        const said = `cannot run '${oneLine(program)}': ${reasonOf(cause)}`;
-        reject(new CliError(EXIT.usage, said, { cause }));
-      });
-      child.once('exit', (exitCode, signal) => resolve(exitCode ?? exitCodeOf(signal)));
-    });
-    if (lock.signal.aborted) throw lossOf(lock);
-    return code;
-  } finally {
-    for (const signal of [lock.signal, host.signal]) signal.removeEventListener('abort', stop);
-  }
+  const env = { ...host.environment, ...ours, ETCD_LOCK_KEY: key, ETCD_LOCK_REV: token };
+  const hangUp = new AbortController();
+  const onHangUp = (): void => hangUp.abort('SIGHUP');
+  process.on('SIGHUP', onHangUp);
+  const stop = AbortSignal.any([host.signal, hangUp.signal]);
+  // If this process dies, its lease has at least two thirds of its time left.
+  const orphanGraceMs = Math.min(graceMs, ttlMs / 3);
+  const group = new ProcessGroup(command, { env, marker: 'QUORATE_LOCK_KEY', orphanGraceMs });
+  const outcome = group.exited.then(
+    (code) => (lock.signal.aborted ? lossOf(lock) : code),
+    (cause: unknown) => {
+      const said = `cannot run '${oneLine(command[0] ?? '')}': ${reasonOf(cause)}`;
+      return new CliError(EXIT.usage, said, { cause });
+    },
+  );
+  await Promise.race([outcome, firstOf([lock.signal, stop])]);
+  await endAll(group, { ...options, stop, lost: lock.signal });
+  group.close();
+  process.off('SIGHUP', onHangUp);
+  const code = await outcome;
+  if (code instanceof CliError) throw code;
+  return code;
 }
 
-/** The shell's exit code for a process killed by a signal. */
-function exitCodeOf(signal: NodeJS.Signals | null): ExitCode {
-  return 128 + (signal === null ? 0 : constants.signals[signal]);
+async function endAll(
+  group: ProcessGroup,
+  { host, graceMs, stop, lost }: RunOptions & Record<'stop' | 'lost', AbortSignal>,
+): Promise<void> {
+  const endsWithin = async (ms: number, signal?: AbortSignal): Promise<boolean> => {
+    const endMs = performance.now() + ms;
+    while (group.isRunning && performance.now() < endMs && !signal?.aborted) await sleep(POLL_MS);
+    return !group.isRunning;
+  };
+  // The command may be handling Ctrl-C, or a pipe's reader may be writing its last lines.
+  const isEnding = !stop.aborted || (stop.reason === 'SIGINT' && group.sharesTerminal);
+  if (await endsWithin(isEnding ? graceMs : 0, lost)) return;
+  if (!stop.aborted && !lost.aborted) {
+    host.err('warning: ending the processes that the command has left; start a daemon with setsid');
+  }
+  group.kill('SIGTERM');
+  if (await endsWithin(graceMs)) return;
+  if (stop.aborted && !lost.aborted) {
+    host.err('the lock is held until the command has ended; a second Ctrl-C or SIGTERM kills it');
+    if (await endsWithin(Infinity, lost)) return;
+  }
+  do group.kill('SIGKILL');
+  while (!(await endsWithin(POLL_MS)));
 }
 
 function lossOf(lock: Lock): CliError {

@@ -1,0 +1,87 @@
+import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import { describe, expect, inject, onTestFinished, test } from 'vitest';
+import { requireTools } from '../../io/testing/tools.ts';
+import { testMember } from '../../server/calls/testing/member.ts';
+
+requireTools('script', 'setsid', 'ps');
+
+/** A grandchild that prints its own id and that of `quorate lock`, after running `first`. */
+function worker(first = ':'): string {
+  return `sh -c '${first}; echo pids $$ $0.; exec sleep 100' $PPID`;
+}
+
+async function lock(script: string, { onTerminal }: { readonly onTerminal: boolean }) {
+  const member = await testMember();
+  const line =
+    'exec "$NODE" "$MAIN" lock l --ttl 6 --kill-after 300ms --timeout 5s -- sh -c "$RUN"';
+  const programs = { SHELL: '/bin/sh', NODE: process.execPath, MAIN: inject('quorateMain') };
+  const env = { ...process.env, ...programs, RUN: script, QUORATE_ENDPOINTS: member.url };
+  const child: ChildProcess = onTerminal
+    ? spawn('script', ['-qec', line, '/dev/null'], { env })
+    : spawn('sh', ['-c', line], { env, detached: true });
+  onTestFinished(() => void child.kill('SIGKILL'));
+  const exited = once(child, 'exit').then(([code]) => code);
+  let output = '';
+  for (const stream of [child.stdout, child.stderr]) stream?.on('data', (text) => (output += text));
+  await expect.poll(() => output).toMatch(/pids \d+ \d+\./);
+  const [pid = NaN, holder = NaN] = /pids (\d+) (\d+)/.exec(output)?.slice(1).map(Number) ?? [];
+  const isWorking = () => /^[^Z]/.test(`${spawnSync('ps', ['-o', 'stat=', `${pid}`]).stdout}`);
+  expect(isWorking()).toBe(true);
+  onTestFinished(() => void (isWorking() && process.kill(pid, 'SIGKILL')));
+  const type = (text: string) => child.stdin?.write(text);
+  return { member, exited, holder, isWorking, type, output: () => output };
+}
+
+describe.each([{ onTerminal: false }, { onTerminal: true }])('terminal: $onTerminal,', (where) => {
+  test.each(['SIGTERM', 'SIGHUP'])('%s ends all processes before the next holder', async (name) => {
+    const run = await lock(`${worker('trap "" HUP')}; :`, where);
+    const next = (await run.member.clerk()).lock('l');
+    process.kill(run.holder, name);
+    await next;
+    expect([run.isWorking(), await run.exited]).toEqual([false, 143]);
+  });
+
+  test('a lost lock ends even a process that ignores SIGTERM', async () => {
+    const run = await lock(`${worker('trap "" TERM HUP')}; :`, where);
+    const { leases } = await run.member.clerk();
+    for (const id of await leases.list()) await leases.revoke(id);
+    expect([await run.exited, run.isWorking()]).toEqual([1, false]);
+  });
+
+  test('a background process ends with the command, whose exit code stays', async () => {
+    const run = await lock(`(${worker('trap "" HUP')} &); read code; exit $code`, where);
+    run.type('7\n');
+    expect([await run.exited, run.isWorking()]).toEqual([7, false]);
+  });
+
+  test('a daemon in its own session outlives the command', async () => {
+    const run = await lock(`setsid ${worker()} & read code`, where);
+    run.type('\n');
+    expect([await run.exited, run.isWorking()]).toEqual([0, true]);
+  });
+
+  test('the command does not outlive kill -9 of the holder', async () => {
+    const run = await lock(`exec ${worker('trap "" TERM HUP')}`, where);
+    process.kill(run.holder, 'SIGKILL');
+    await expect.poll(run.isWorking).toBe(false);
+  });
+});
+
+test('the command can prompt on the terminal, and handles Ctrl-C', async () => {
+  const prompt = 'read word </dev/tty; echo "got $word"';
+  const script = `trap "exit 5" INT; ${worker('trap "" HUP')} & ${prompt}; wait`;
+  const run = await lock(script, { onTerminal: true });
+  run.type('secret\n');
+  await expect.poll(run.output).toContain('got secret');
+  run.type('\x03');
+  expect([await run.exited, run.isWorking()]).toEqual([5, false]);
+});
+
+test("a release that fails does not hide the command's success", async () => {
+  const run = await lock('echo pids $$ $PPID.; read line', { onTerminal: false });
+  await run.member.server.close();
+  run.type('\n');
+  expect(await run.exited).toBe(0);
+  await expect.poll(run.output).toContain('warning: the lock was not released');
+});

@@ -1,0 +1,144 @@
+import { type ChildProcess, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { closeSync, existsSync, openSync, readdirSync, readFileSync } from 'node:fs';
+import { constants } from 'node:os';
+import type { ExitCode } from '../exit.ts';
+
+/*
+ * A command with all the processes that it starts, except daemons that begin a session of their
+ * own. Node can give a child a process group only together with a new session, which has no
+ * terminal for `sudo` or `ssh` to prompt on. So on a terminal the command stays in our session,
+ * and its processes are known by their parents or by a variable that they inherit.
+ */
+
+/** Ends the targets of the last line when its input closes, as after `kill -9` of this process. */
+const WATCHDOG = `while read -r line; do targets=$line; done
+[ -n "$targets" ] || exit
+kill -s TERM -- $targets; sleep "$1"; kill -s KILL -- $targets`;
+
+/** Time between two updates of the watchdog's targets. */
+const TRACK_EVERY_MS = 500;
+
+interface GroupOptions {
+  readonly env: Readonly<Record<string, string | undefined>>;
+  /** A variable in `env` whose value no other command has. */
+  readonly marker: string;
+  /** Time between the watchdog's SIGTERM and SIGKILL. */
+  readonly orphanGraceMs: number;
+}
+
+interface ProcessRow {
+  readonly pid: number;
+  readonly parent: number;
+  readonly group: number;
+  readonly session: number;
+}
+
+export class ProcessGroup {
+  /** The command's own exit code, as a shell reports it. Rejects if it cannot be started. */
+  readonly exited: Promise<ExitCode>;
+  /** The command gets Ctrl-C from the terminal, like this process. */
+  readonly sharesTerminal = process.platform === 'win32' || hasTerminal();
+  readonly #child: ChildProcess;
+  readonly #marker: string;
+  readonly #watchdog: ChildProcess;
+  readonly #tracker: NodeJS.Timeout;
+  #known: ReadonlySet<number | undefined>;
+
+  constructor([program = '', ...args]: readonly string[], options: GroupOptions) {
+    const { env, marker, orphanGraceMs } = options;
+    this.#marker = `${marker}=${env[marker]}\0`;
+    this.#watchdog = spawn('/bin/sh', ['-c', WATCHDOG, 'watchdog', `${orphanGraceMs / 1_000}`], {
+      stdio: ['pipe', 'ignore', 'ignore'],
+      detached: true,
+    });
+    // Without a shell there is no watchdog. Everything else still works.
+    for (const source of [this.#watchdog, this.#watchdog.stdin]) source?.on('error', () => {});
+    this.#child = spawn(program, args, { stdio: 'inherit', env, detached: !this.sharesTerminal });
+    this.#known = new Set([this.#child.pid]);
+    this.exited = once(this.#child, 'exit').then(
+      ([code, signal]) => code ?? 128 + constants.signals[signal as NodeJS.Signals],
+    );
+    const track = (): void => void this.#watchdog.stdin?.write(`${this.#targets().join(' ')}\n`);
+    track();
+    this.#tracker = setInterval(track, TRACK_EVERY_MS);
+  }
+
+  get isRunning(): boolean {
+    return this.#targets().length > 0;
+  }
+
+  kill(signal: NodeJS.Signals): void {
+    for (const target of this.#targets()) send(target, signal);
+  }
+
+  /** Ends the watchdog, and leaves the command alone. */
+  close(): void {
+    clearInterval(this.#tracker);
+    this.#watchdog.kill('SIGKILL');
+  }
+
+  /** Arguments for `kill` that reach the running processes. A negative one names a group. */
+  #targets(): number[] {
+    const { pid } = this.#child;
+    if (pid === undefined) return [];
+    if (!existsSync('/proc/self/stat')) {
+      return [this.sharesTerminal ? pid : -pid].filter((target) => send(target, 0));
+    }
+    const all = runningProcesses();
+    const session = this.sharesTerminal ? all.find((row) => row.pid === process.pid)?.session : pid;
+    const rows = all.filter((row) => row.session === session);
+    if (!this.sharesTerminal) return [...new Set(rows.map(({ group }) => -group))];
+    const isOurs = (each: number) =>
+      this.#known.has(each) || readOf(each, 'environ').includes(this.#marker);
+    const ours = new Set(rows.map((row) => row.pid).filter(isOurs));
+    for (const each of ours) for (const row of rows) if (row.parent === each) ours.add(row.pid);
+    this.#known = ours;
+    return [...ours];
+  }
+}
+
+/** Zombies do not count, because a container may have nobody who reaps them. */
+function runningProcesses(): ProcessRow[] {
+  const pids = readdirSync('/proc').map(Number).filter(Number.isInteger);
+  return pids.flatMap((pid) => {
+    const stat = readOf(pid, 'stat');
+    const [state, parent, group, session] = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
+    if (stat === '' || state === 'Z') return [];
+    return { pid, parent: Number(parent), group: Number(group), session: Number(session) };
+  });
+}
+
+/** Empty if the process has ended, or belongs to another user. */
+function readOf(pid: number, file: 'stat' | 'environ'): string {
+  try {
+    return readFileSync(`/proc/${pid}/${file}`, 'utf8');
+  } catch (error) {
+    if (isOutOfReach(error)) return '';
+    throw error;
+  }
+}
+
+function send(target: number, signal: NodeJS.Signals | 0): boolean {
+  try {
+    return process.kill(target, signal);
+  } catch (error) {
+    if (isOutOfReach(error)) return false;
+    throw error;
+  }
+}
+
+function hasTerminal(): boolean {
+  try {
+    closeSync(openSync('/dev/tty', 'r'));
+    return true;
+  } catch (error) {
+    if (isOutOfReach(error)) return false;
+    throw error;
+  }
+}
+
+function isOutOfReach(error: unknown): boolean {
+  const { code = '' } = error as NodeJS.ErrnoException;
+  return ['ENOENT', 'ENXIO', 'EIO', 'ESRCH', 'EACCES', 'EPERM'].includes(code);
+}
