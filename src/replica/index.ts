@@ -36,7 +36,7 @@ export { LogTime } from './log-time.ts';
 export type { ReplicaOptions, ReplicaTiming } from './options.ts';
 export type { ProposeOutcome, ReadOutcome, Refusal } from './outcome.ts';
 export type { ProposeDone } from './parked.ts';
-export type { ReadDone } from './reads.ts';
+export type { ReadDone, ReadIndexes } from './reads.ts';
 export { Replica } from './replica.ts';
 export {
   type SavedMachineOptions,

@@ -3,6 +3,7 @@ import type { ConfState, MemberId, Message, RaftLimits } from '../raft/index.ts'
 import type { SnapshotMessage } from '../transport/index.ts';
 import type { Wal } from '../wal/index.ts';
 import type { CompactionLimits, ReplicaLimits, SnapshotLimits } from './limits.ts';
+import type { ReadIndexes } from './reads.ts';
 import type { StateMachine } from './state-machine.ts';
 import type { ReplicaStatus } from './status.ts';
 
@@ -35,7 +36,7 @@ export interface ReplicaOptions {
    */
   readonly onConfiguration?: (confState: ConfState) => void;
   /** Called at each tick while committed entries wait behind a costly one. */
-  readonly onBehind?: () => void;
+  readonly onBehind?: (reads: ReadIndexes) => void;
   /**
    * Called once for a bug, damaged data or a dead disk. The replica has stopped, and the process
    * should stop too.

@@ -6,6 +6,8 @@ import type { ReadOutcome, Refusal } from './outcome.ts';
 /** Receives a read's outcome, exactly once. */
 export type ReadDone = (outcome: ReadOutcome) => void;
 
+export type ReadIndexes = Pick<PendingReads, 'readIndexOf'>;
+
 /** Reads that one round confirms together. */
 interface Round {
   readonly startedMs: number;
@@ -77,6 +79,11 @@ export class PendingReads {
       const isCostly = waiters === costly;
       this.#confirmed.push({ isCostly, startedMs, readIndex, waiters: waiters.reverse() });
     }
+  }
+
+  /** The index that a confirmed read waits for; null for any other read. */
+  readIndexOf(done: ReadDone): number | null {
+    return this.#confirmed.findLast(({ waiters }) => waiters.includes(done))?.readIndex ?? null;
   }
 
   /** Serves one read whose read index has been applied. False if there is none. */

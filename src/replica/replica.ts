@@ -452,7 +452,7 @@ export class Replica {
     this.#reads.refuseOlderThan(deadlineMs, this.#applied);
     this.#diskWatch.tick(this.#parked.backlog(this.#awake.nowMs()));
     this.#keeper.tick();
-    if (this.#applier.behindMs >= this.#limits.behindMs) this.#options.onBehind?.();
+    if (this.#applier.behindMs >= this.#limits.behindMs) this.#options.onBehind?.(this.#reads);
     this.#turn();
   }
 

@@ -1,4 +1,7 @@
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:http2';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { Clerk } from '../../src/client/index.ts';
 import { silentLog } from '../../src/io/index.ts';
@@ -76,6 +79,44 @@ test('during a costly command, a user renews only the leases of its own keys', a
   stall.finish();
   await revoked;
   expect(await refused).toMatchObject({ code: 'PERMISSION_DENIED' });
+});
+
+function fileWith(text: string): string {
+  const folder = mkdtempSync(join(tmpdir(), 'quorate-tokens-'));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  writeFileSync(join(folder, 'key'), text);
+  return join(folder, 'key');
+}
+
+test.each([
+  ['simple', () => 'simple'],
+  ['signed', () => `jwt,sign-method=HS256,priv-key=${fileWith('secret'.repeat(8))}`],
+])('a keep-alive that needs a new %s token passes a costly command', async (_, tokens) => {
+  const options = { ...PATIENT, electionTimeoutMs: 2_000, bcryptCost: 4, authToken: tokens() };
+  const members = await Members.inMemory(3, {
+    ...options,
+    initialRootPasswordFile: fileWith('secret'),
+  });
+  onTestFinished(() => members.close());
+  const endpoints = members.urls('m1', 'm2', 'm3');
+  const root = { ...PATIENT, endpoints, auth: { user: 'root', password: 'secret' } };
+  await using bulk = await Clerk.connect(root);
+  const [kept, doomed] = [await bulk.leases.grant(LONG), await bulk.leases.grant(LONG)];
+  const stall = stallRevocations();
+  const revoked = bulk.leases.revoke(doomed.id);
+  await stall.begun();
+  const renew = async (url: string, password: string) => {
+    const auth = { user: 'root', password };
+    await using clerk = await Clerk.connect({ ...PATIENT, auth, endpoints: url, discover: false });
+    return await clerk.leases.keepAlive(kept.id);
+  };
+  for (const url of endpoints) {
+    expect(await renew(url, 'secret')).toBe(LONG.ttlMs);
+    await expect(renew(url, 'wrong')).rejects.toMatchObject({ code: 'LOGIN_REQUIRED' });
+  }
+  stall.finish();
+  await revoked;
+  await members.agreed();
 });
 
 test('a transaction that reads too many rows is refused, and names the flag', async () => {

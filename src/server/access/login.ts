@@ -4,6 +4,7 @@ import { GrpcError } from '../../grpc/index.ts';
 import type { Clock, Log, Random } from '../../io/index.ts';
 import { KV_LIMITS } from '../../kv/index.ts';
 import type { TokenSettings } from '../config/token-settings.ts';
+import type { EarlyLogins } from '../state/login-forecast.ts';
 import { costOf, decoyHash } from './bcrypt.ts';
 import { CertifiedUsers } from './certified-users.ts';
 import { Confirmations } from './confirmations.ts';
@@ -36,6 +37,7 @@ export interface LoginParts {
   /** Runs an encoded `AuthCommand` as the cluster itself; the encoded reply. */
   readonly execute: (command: Uint8Array) => Promise<Uint8Array>;
   readonly passwords: Pick<PasswordHasher, 'verify'>;
+  readonly early?: EarlyLogins;
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Log;

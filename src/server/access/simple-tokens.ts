@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto';
 import type { Caller } from '../../api/index.ts';
 import { etcdError } from '../../etcd/index.ts';
+import { deferred } from '../../lib/index.ts';
 import { notEnabled, runAuthCommand, tokenInvalid } from './login-errors.ts';
 import { LOGIN_LIMITS } from './login-limits.ts';
 import { RecentMap } from './recent-map.ts';
@@ -43,12 +44,15 @@ export class SimpleTokens implements Tokens {
   }
 
   async issue({ user: name, revision }: Caller): Promise<string | null> {
-    const { random, execute } = this.#parts;
+    const { random, execute, early } = this.#parts;
     const token = Buffer.from(random.bytes(TOKEN_BYTES)).toString('base64url');
     const tokenHash = hashOf(token);
     const ttlMs = this.#ttlMs;
     const command = { type: 'login', name, tokenHash, revision, ttlMs } as const;
-    const refusal = await runAuthCommand(execute, command);
+    const committed = deferred<null>();
+    const stopWaiting = early?.whenIssued(tokenHash, () => committed.resolve(null));
+    const applied = runAuthCommand(execute, command);
+    const refusal = await Promise.race([applied, committed.promise]).finally(stopWaiting);
     switch (refusal) {
       case null:
         return token;
@@ -103,7 +107,7 @@ export class SimpleTokens implements Tokens {
     const access = view();
     const owner = access.tokenOwner(known.hash);
     known.caller = owner?.caller ?? null;
-    if (owner === null) return null;
+    if (owner === null) return this.#parts.early?.ownerOf(known.hash) ?? null;
     const { restMs, ttlMs } = owner;
     known.revision = access.state.revision;
     known.lookMs = nowMs + restMs - ttlMs * RENEW_BELOW;

@@ -1,5 +1,6 @@
 import { decodeAnswer, encodeCall, KvError } from '../../api/index.ts';
 import type { Io } from '../../io/index.ts';
+import { deferred } from '../../lib/index.ts';
 import type { Closers } from '../base/closers.ts';
 import type { ServerConfig } from '../config/config.ts';
 import type { SecuredPorts } from '../config/secured-ports.ts';
@@ -48,7 +49,7 @@ export function startAccess(parts: AccessParts): Access {
 }
 
 export interface OpenLoginParts {
-  readonly member: Pick<Member, 'access' | 'requests'>;
+  readonly member: Pick<Member, 'access' | 'requests' | 'bystanders'>;
   readonly passwords: Pick<PasswordHasher, 'verify'>;
   readonly io: Io;
   readonly tokens: TokenSettings;
@@ -57,19 +58,23 @@ export interface OpenLoginParts {
 /** The login of a member: it asks and changes the state as the cluster itself. */
 export function openLogin({ member, io, tokens, passwords }: OpenLoginParts): Login {
   const { service } = member.requests;
+  const early = member.bystanders.logins;
   return new Login({
+    early,
     ...io,
     tokens,
     view: () => member.access,
     passwords,
-    confirm: () =>
-      new Promise<void>((resolve, reject) => {
-        service.read(CONFIRMATION, (bytes) => {
-          const answer = decodeAnswer(bytes);
-          if (answer.type !== 'error') return resolve();
-          reject(new KvError(answer.code, answer.message));
-        });
-      }),
+    confirm: () => {
+      const { promise, resolve, reject } = deferred<void>();
+      const stopWaiting = early.whenCurrent(resolve);
+      service.read(CONFIRMATION, (bytes) => {
+        const answer = decodeAnswer(bytes);
+        if (answer.type !== 'error') return resolve();
+        reject(new KvError(answer.code, answer.message));
+      });
+      return promise.finally(stopWaiting);
+    },
     execute: (command) =>
       new Promise((resolve) => {
         service.execute(encodeCall({ caller: null, command }), resolve);

@@ -1,5 +1,6 @@
 import type { AccessView, Caller } from '../../api/index.ts';
 import type { Clock, Log, Random } from '../../io/index.ts';
+import type { EarlyLogins } from '../state/login-forecast.ts';
 import type { Confirmations } from './confirmations.ts';
 
 /** Issues one kind of token and finds its owner. */
@@ -23,6 +24,7 @@ export interface TokenParts {
   readonly confirmations: Confirmations;
   /** Runs an encoded `AuthCommand` as the cluster itself. Returns the encoded reply. */
   readonly execute: (command: Uint8Array) => Promise<Uint8Array>;
+  readonly early?: EarlyLogins;
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Log;

@@ -75,7 +75,7 @@ export class Member {
   readonly #replica: Replica;
   readonly #state: MemberState;
   readonly #duties: Duties;
-  readonly #bystanders: Bystanders;
+  readonly bystanders: Bystanders;
   readonly #roster: Roster;
   readonly #changes: MemberChanges;
   readonly #snapshots: MemberSnapshots;
@@ -118,11 +118,11 @@ export class Member {
       stateMachine: state,
       pacer,
       onChange: (status) => this.#reportChange(status),
-      onBehind: () => this.#bystanders.look(),
+      onBehind: (reads) => this.bystanders.look(reads),
       onConfiguration: () => this.#duties.founding.tellPeers(),
       onFailure,
     });
-    this.#bystanders = new Bystanders(this.#replica, state, io.clock);
+    this.bystanders = new Bystanders(this.#replica, state, io.clock);
     this.held = new HeldCommands(this.#replica, io.clock);
     this.#roster = this.#openRoster();
     this.#duties = this.#openDuties();
@@ -249,7 +249,7 @@ export class Member {
     return {
       replica: this.#replica,
       held: this.held,
-      bystanders: this.#bystanders,
+      bystanders: this.bystanders,
       delayed: () => this.#duties.housekeeping.delayed,
       machine: () => this.#state.machine,
       longReads: this.#state.longReads,

@@ -1,7 +1,8 @@
 import { type Caller, decodeCallHead, encodeAnswer, isCall, type Reply } from '../../api/index.ts';
 import type { Clock } from '../../io/index.ts';
 import { AUTH_LEVEL, clusterKeepAlive, LeaseForecast, renewedBy } from '../../kv/index.ts';
-import { decodeBatch, type Replica } from '../../replica/index.ts';
+import { decodeBatch, type ReadIndexes, type Replica } from '../../replica/index.ts';
+import { LoginForecast } from './login-forecast.ts';
 import type { MemberState } from './state.ts';
 
 /** Time between signs of life. A clerk leaves after a silent second. */
@@ -9,7 +10,7 @@ const BEAT_MS = 250;
 /** Bytes of entries that one look reads ahead. */
 const LOOK_BYTES_MAX = 1024 * 1024;
 
-type Log = Pick<Replica, 'status' | 'entries' | 'propose'>;
+type Log = Pick<Replica, 'status' | 'entries' | 'propose' | 'readBarrier'>;
 
 /** A client's keep-alive in this leader's log. */
 interface KeepAlive {
@@ -28,6 +29,8 @@ interface KeepAlive {
  * takes effect on all members, even if this one fails.
  */
 export class Bystanders {
+  /** A keep-alive may need a new token first. */
+  readonly logins: LoginForecast;
   readonly #replica: Log;
   readonly #state: Pick<MemberState, 'machine'>;
   readonly #clock: Pick<Clock, 'nowMs'>;
@@ -42,6 +45,7 @@ export class Bystanders {
     this.#replica = replica;
     this.#state = state;
     this.#clock = clock;
+    this.logins = new LoginForecast(replica, () => state.machine.auth.state.revision);
   }
 
   /** Calls `listener`, which must not throw, when a sign of life is due. The result ends that. */
@@ -64,12 +68,15 @@ export class Bystanders {
   }
 
   /** Call it often while committed entries wait. */
-  look(): void {
+  look(reads: ReadIndexes): void {
     const { role, leader, term, lastIndex } = this.#replica.status();
     if (leader !== null) this.#beat();
     const { machine } = this.#state;
-    if (role !== 'leader' || this.#waiting.size === 0 || machine.level < AUTH_LEVEL) return;
+    const renews = role === 'leader' && this.#waiting.size > 0;
+    if (!(renews || this.logins.isAwaited) || machine.level < AUTH_LEVEL) return;
     const isComplete = this.#readAhead();
+    this.logins.answer(reads);
+    if (!renews) return;
     for (const waiting of [...this.#waiting]) {
       const { lease, sender, copiedAfter } = waiting;
       if (copiedAfter?.term === term) {
@@ -108,6 +115,7 @@ export class Bystanders {
     const { applied, commitIndex } = this.#replica.status();
     if (this.#readIndex <= applied) {
       this.#forecast = new LeaseForecast();
+      this.logins.reset(applied);
       this.#readIndex = applied;
     }
     if (this.#readIndex === commitIndex) return true;
@@ -116,8 +124,9 @@ export class Bystanders {
     const span = { from: this.#readIndex + 1, to: commitIndex, bytesMax: LOOK_BYTES_MAX };
     for (const entry of this.#replica.entries(span)) {
       const { index } = entry;
-      if (entry.kind === 'command')
-        this.#forecast.read({ index, ...decodeBatch(entry.data) }, state);
+      const batch = entry.kind === 'command' ? decodeBatch(entry.data) : null;
+      if (batch !== null) this.#forecast.read({ index, ...batch }, state);
+      this.logins.read(index, batch?.commands ?? []);
       this.#readIndex = index;
     }
     return this.#readIndex === commitIndex;
