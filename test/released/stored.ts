@@ -6,7 +6,12 @@ import { gunzipSync } from 'node:zlib';
 import { expect } from 'vitest';
 import { findFreePorts } from '../../src/cli/cluster/index.ts';
 import { Clerk, type Entry, Login } from '../../src/client/index.ts';
-import { type InitialMember, type Server, startServer } from '../../src/server/index.ts';
+import {
+  type InitialMember,
+  type Server,
+  type ServerOptions,
+  startServer,
+} from '../../src/server/index.ts';
 import { golden } from './releases.ts';
 
 export const ANY = ['http://127.0.0.1:0'];
@@ -100,7 +105,11 @@ export function unpackSnapshot(commit: string, name: string, directory: string):
 }
 
 /** Starts the members whose data are in `directory`, on free ports. */
-export async function startCluster(cluster: StoredCluster, directory: string): Promise<Server[]> {
+export async function startCluster(
+  cluster: Pick<StoredCluster, 'members' | 'initialCluster'>,
+  directory: string,
+  options?: ServerOptions,
+): Promise<Server[]> {
   const { members, initialCluster } = cluster;
   const urls = (await findFreePorts(members.length)).map((port) => `http://127.0.0.1:${port}`);
   const peerDial = Object.fromEntries(members.map((name, at) => [name, urls[at] ?? '']));
@@ -112,6 +121,7 @@ export async function startCluster(cluster: StoredCluster, directory: string): P
       listenPeerUrls: [urls[at] ?? ''],
       listenClientUrls: ANY,
       peerDial,
+      ...options,
     }),
   );
   return await Promise.all(started);

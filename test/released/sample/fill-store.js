@@ -24,7 +24,8 @@ const add = (id, options) => jobs.add({ to: id }, { id, ...options });
 let onHeld = () => {};
 void jobs.work(
   async ({ id }, { tx }) => {
-    if (id === 'failed') throw new Error('no such mailbox');
+    // A real stack would store the paths of the recording machine.
+    if (id === 'failed') throw Object.assign(new Error('no such mailbox'), { stack: 'at send' });
     if (id !== 'finished') await new Promise(() => onHeld());
     tx.put(`sent/${id}`, '1');
     return { receipt: 1 };

@@ -6,7 +6,12 @@ import { openBackup, verifyBackup } from '../../../src/backup/index.ts';
 import { run } from '../../../src/cli/program.ts';
 import { TestHost } from '../../../src/cli/testing/host.ts';
 import { fetchRevisionTimes } from '../../../src/client/index.ts';
-import { restoreMember, type Server, startServer } from '../../../src/server/index.ts';
+import {
+  restoreMember,
+  type Server,
+  type ServerOptions,
+  startServer,
+} from '../../../src/server/index.ts';
 import { ANY, type Stored, unpack, unpackSnapshot } from '../stored.ts';
 import { expectSample } from './contents.ts';
 import { expectReplicas } from './replicas.ts';
@@ -35,23 +40,11 @@ export function storedSample(url: string): Stored {
       expect(marks[0]?.seenMs).toBeLessThan(startMs);
       await expectSample(server, { hasHistory: true });
     },
-    'are complete in a snapshot': (directory) =>
-      expectRestored(unpackSnapshot(commit, 'solo.snap', directory), directory),
-    async 'are complete in a backup'(directory) {
-      unpack(commit, 'archive.tar.gz', directory);
-      const archive = join(directory, 'archive');
-      expect(await verifyBackup({ archive })).toMatchObject([{ problems: [] }]);
-      const state = await openBackup({ archive });
-      await writeFile(`${archive}.snap`, state.snapshot()).finally(() => state.close());
-      await expectRestored(`${archive}.snap`, directory);
-    },
-    async 'are complete in an export'(directory) {
-      await using server = await start(directory);
-      const file = unpackSnapshot(commit, 'all.jsonl', directory);
-      const host = new TestHost({ environment: { QUORATE_ENDPOINTS: server.clientUrls.join() } });
-      expect(await run(['import', file], host), host.errors.join()).toBe(0);
-      await expectSample(server, { hasHistory: false });
-    },
+    ...copyTests(commit, {
+      title: 'are complete',
+      files: { snapshot: 'solo.snap', backup: 'archive.tar.gz', export: 'all.jsonl' },
+      check: expectSample,
+    }),
     async 'are complete in the directories of replicas'(directory) {
       unpack(commit, 'replica.tar.gz', directory);
       await expectReplicas(join(directory, 'replica'));
@@ -60,13 +53,51 @@ export function storedSample(url: string): Stored {
   return { clusters: [], snapshots: {}, etcdFiles: {}, others };
 }
 
-async function expectRestored(file: string, directory: string): Promise<void> {
-  await restoreMember({ file, member: { ...SOLO, dataDir: join(directory, 'solo') } });
-  await using server = await start(directory);
-  await expectSample(server, { hasHistory: true });
+interface Copies {
+  readonly title: string;
+  readonly files: Readonly<Record<'snapshot' | 'backup' | 'export', string>>;
+  readonly options?: ServerOptions;
+  readonly check: (server: Server, copy: { readonly hasHistory: boolean }) => Promise<void>;
 }
 
-function start(directory: string): Promise<Server> {
+/** Tests that start a member from each copy of a store, and check it. */
+export function copyTests(
+  commit: string,
+  { title, files, options, check }: Copies,
+): Stored['others'] {
+  const expectRestored = async (file: string, directory: string): Promise<void> => {
+    await restoreMember({ file, member: { ...SOLO, dataDir: join(directory, 'solo') } });
+    await using server = await start(directory, options);
+    await check(server, { hasHistory: true });
+  };
+  return {
+    [`${title} in a snapshot`]: (directory) =>
+      expectRestored(unpackSnapshot(commit, files.snapshot, directory), directory),
+    async [`${title} in a backup`](directory) {
+      unpack(commit, files.backup, directory);
+      const archive = join(directory, 'archive');
+      expect(await verifyBackup({ archive })).toMatchObject([{ problems: [] }]);
+      const state = await openBackup({ archive });
+      await writeFile(`${archive}.snap`, state.snapshot()).finally(() => state.close());
+      await expectRestored(`${archive}.snap`, directory);
+    },
+    async [`${title} in an export`](directory) {
+      await using server = await start(directory, options);
+      const file = unpackSnapshot(commit, files.export, directory);
+      const host = new TestHost({ environment: { QUORATE_ENDPOINTS: server.clientUrls.join() } });
+      expect(await run(['import', file], host), host.errors.join()).toBe(0);
+      await check(server, { hasHistory: false });
+    },
+  };
+}
+
+function start(directory: string, options?: ServerOptions): Promise<Server> {
   const dataDir = join(directory, 'solo');
-  return startServer({ name: SOLO.name, dataDir, listenPeerUrls: ANY, listenClientUrls: ANY });
+  return startServer({
+    ...options,
+    name: SOLO.name,
+    dataDir,
+    listenPeerUrls: ANY,
+    listenClientUrls: ANY,
+  });
 }

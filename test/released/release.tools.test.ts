@@ -3,6 +3,9 @@ import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:f
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
+import { requireTools } from '../../src/io/testing/tools.ts';
+
+requireTools('git');
 
 const FILES = [
   ...['scripts', 'packaging', 'package.json', 'package-lock.json', 'CHANGELOG.md', 'README.md'],
