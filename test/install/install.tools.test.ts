@@ -153,6 +153,15 @@ describe('the packed package, installed on', () => {
       }
     });
 
+    test('has only declarations that the compiler reaches from an entry', async () => {
+      const programs = { 'all.mts': ENTRIES.map((entry) => `import '${entry}';`).join('\n') };
+      const reached = await typeErrors(programs, '--module nodenext --listFilesOnly', place);
+      const dist = join(place.cwd, 'node_modules', 'quorate', 'dist');
+      const files = readdirSync(dist, { recursive: true, encoding: 'utf8' });
+      const isUnused = (file: string) => file.includes('.d.') && !reached.includes(`dist/${file}`);
+      expect(files.filter(isUnused)).toEqual([]);
+    });
+
     test('has no source maps and no links to them, because it has no sources', () => {
       const dist = join(place.cwd, 'node_modules', 'quorate', 'dist');
       const files = readdirSync(dist, { recursive: true, encoding: 'utf8' });
