@@ -5,7 +5,8 @@ declare -A debian=(
   [install]='zsh fish iproute2'
   [etcd]='golang-go golang-etcd-server-dev gcc libc6-dev'
   [faults]='gcc libc6-dev strace'
-  [system]='haproxy'
+  [system]='haproxy procps'
+  [exhaustive]='haproxy gcc libc6-dev strace'
   [dashboard]='chromium fonts-dejavu-core'
 )
 if [ -n "${CHROMIUM:-}" ]; then debian[dashboard]='fonts-dejavu-core'; fi
@@ -17,8 +18,9 @@ declare -A conda=(
   [kubernetes]='kube-apiserver:kubernetes-server=1.34 helm:kubernetes-helm'
 )
 
-declare -A nodes=([install]='20.19 22 24 26' [nodes]='24 26' [computed]=24 [sim]=24)
-declare -A real_etcd=([etcd]=yes)
+declare -A nodes=([install]='20.19 22 24 26' [nodes]='24 26' [computed]=24 [sim]=24
+  [planted]=24 [exhaustive]=24)
+declare -A real_etcd=([etcd]=yes [system]=yes)
 
 mkdir "$report/bin"
 export PATH="$report/bin:$PATH"

@@ -3,6 +3,9 @@
 report=$(mktemp -d)
 trap 'rm -rf "$report"' EXIT
 touch "$report/failures"
+# `as_newcomer` writes its results here too.
+chmod 711 "$report"
+mkdir -m 1777 "$report/json"
 
 step() { printf '\n=== %s (%ss)\n' "$*" "$SECONDS"; }
 
@@ -28,7 +31,7 @@ count() {
 
 # vitest NAME COMMAND…: counts the tests of one run of vitest.
 vitest() {
-  local name=$1 start=$SECONDS json="$report/run-$lane.json" code=0 numbers
+  local name=$1 start=$SECONDS json="$report/json/run-$lane.json" code=0 numbers
   shift
   step "$name"
   "$@" --reporter=default --reporter=json --outputFile.json="$json" || { code=$?; failure "$name"; }
@@ -76,6 +79,25 @@ on_node() {
   node=$(cd "$report" && npx --yes -p "node@$1" node -p process.execPath) || return
   PATH="$(dirname "$node"):$PATH" "${@:2}"
 }
+
+# as_newcomer COMMAND…: runs it in a copy without .git, whose path has spaces and non-ASCII letters,
+# in another time zone and locale, and not as root.
+as_newcomer() (
+  home=$report/home
+  copy="$home/My Projects/Größe 日本"
+  trap 'rm -rf "$home"' EXIT
+  mkdir -p "$copy" "$home/bin"
+  tar -c --exclude=./.git . | tar -x -C "$copy"
+  if [ "$EUID" = 0 ]; then
+    # Node may be installed where only root can read.
+    cp "$(node -p process.execPath)" "$home/bin/node"
+    cp -r "$(dirname "$(realpath "$(command -v npm)")")/.." "$home/npm"
+    ln -s ../npm/bin/npm-cli.js "$home/bin/npm"
+    chown -R nobody "$home"
+    set -- setpriv --reuid=nobody --regid="$(id -g nobody)" --clear-groups "$@"
+  fi
+  cd "$copy" && env -i HOME="$home" PATH="$home/bin:$PATH" TZ=Asia/Kathmandu LANG=tr_TR.UTF-8 "$@"
+)
 
 finish() {
   step 'done'

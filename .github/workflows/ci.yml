@@ -22,7 +22,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
       - id: list
-        run: echo "stages=$(.ci/run --list | jq -Rnc '[inputs]')" >>"$GITHUB_OUTPUT"
+        run: echo "stages=$(.ci/run ${{ inputs.full && 'full' || '' }} --list | jq -Rnc '[inputs]')" >>"$GITHUB_OUTPUT"
 
   stage:
     needs: list
