@@ -20,10 +20,12 @@ const PROJECTS = [
     include: [
       'test/{access,backup,dashboard,disk-faults,etcd,install}/*.{slow,tools}.test.ts',
       'test/{kill,kubernetes,operator,requests,upgrade}/*.{slow,tools}.test.ts',
+      'test/members/move.slow.test.ts',
     ],
     isolate: true,
     testTimeout: 500_000,
     hookTimeout: 500_000,
+    maxConcurrency: 2,
   },
   {
     // These inspect the timers or handles of their process, so they cannot share it.
@@ -46,6 +48,7 @@ const PROJECTS = [
     include: [
       'src/{api,bbolt,checker,kv,lib,raft,sim,wal}/**/*.test.ts',
       'src/store/**/!(lmdb*|image*|large-commit*).test.ts',
+      'src/{grpc/fuzz,cli/commands/sim}.slow.test.ts',
       'test/{crash,founding,virtual}/*.test.ts',
     ],
   },

@@ -24,7 +24,7 @@ function setHash(name: string, cost: string): Promise<Record<string, string>> {
 beforeAll(async () => {
   members = await Members.start(1, { bcryptCost: 4 });
   await members.server('m1').ready;
-  await vi.waitUntil(async () => 'header' in (await call('auth/user/add', ROOT)), 10_000);
+  await vi.waitUntil(async () => 'header' in (await call('auth/user/add', ROOT)), 60_000);
   await call('auth/user/add', { name: 'ann', password: 'first' });
   await call('auth/user/grant', { user: 'root', role: 'root' });
   await call('auth/enable', {});

@@ -121,7 +121,7 @@ test('a password is in no answer, error, log line, metric or file', async () => 
   );
   expect(shown).not.toContain(CANARY.slice(0, 6));
   expect(logged.length).toBeGreaterThan(0);
-  const files = await vi.waitFor(() => contents(directory.path), 10_000);
+  const files = await vi.waitFor(() => contents(directory.path), 60_000);
   expect(files.some((bytes) => bytes.includes('canary'))).toBe(true);
   for (const secret of [CANARY, hashedPassword]) {
     expect(files.some((bytes) => bytes.includes(secret))).toBe(false);

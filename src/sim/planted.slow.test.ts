@@ -1,10 +1,11 @@
 import { readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, inject, test } from 'vitest';
+import { sized } from '../io/testing/variables.ts';
 import { BUGS, type Bug, type Caught, hunt, patched, runHere } from './index.ts';
 
 /** `QUORATE_TEST_SCALE=wide`: more healthy seeds, and a bug that takes several. */
-const FULL = process.env['QUORATE_TEST_SCALE'] !== undefined;
+const IS_WIDE = sized({ quick: false, wide: true });
 /**
  * A hunt stops at the first seed that finds its bug, usually seed 1. Any change to random draws can
  * move that seed, so we allow more. Bugs that need many seeds are left to `npm run sim --
@@ -12,13 +13,13 @@ const FULL = process.env['QUORATE_TEST_SCALE'] !== undefined;
  */
 const SEEDS_MAX = 25;
 /** Seeds that must break nothing without a bug; campaigns run many more. */
-const HEALTHY_SEEDS = FULL ? 5 : 2;
+const HEALTHY_SEEDS = IS_WIDE ? 5 : 2;
 /** Quickly found bugs of every kind: disks, votes, messages, the state machine, clients. */
 const NAMES = [
   'a failed sync is tried again, and the second one believed',
   'the name of a new segment is not synced',
   'answers of an earlier term count',
-  ...(FULL ? ['a vote that comes twice counts twice'] : []),
+  ...(IS_WIDE ? ['a vote that comes twice counts twice'] : []),
   'an entry is damaged on its way',
   'the vote is not persisted',
   'votes go to candidates whose log is behind',

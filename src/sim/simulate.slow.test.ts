@@ -1,10 +1,11 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { sized } from '../io/testing/variables.ts';
 import { drawPlan, FAULT_KINDS, runCampaign, runHere, simulate } from './index.ts';
 import { Process } from './world/process.ts';
 
 /** `QUORATE_TEST_SCALE=wide`: each class of faults in runs of its own. */
-const FULL = process.env['QUORATE_TEST_SCALE'] !== undefined;
-const CLASSES_A_RUN = FULL ? 1 : 5;
+const IS_WIDE = sized({ quick: false, wide: true });
+const CLASSES_A_RUN = IS_WIDE ? 1 : 5;
 
 const SHORT = { safetyMs: 8_000 };
 
@@ -40,7 +41,7 @@ describe('a class of faults really happens, and nothing breaks', () => {
   test.each(GROUPS.map((kinds) => [kinds.join(', '), kinds] as const))('%s', async (_, faults) => {
     const missing = new Set<string>(faults);
     for (let seed = 1; missing.size > 0 && seed <= 10; seed++) {
-      const options = { safetyMs: FULL ? 5_000 : 12_000, members: 3, faults, quiet: true };
+      const options = { safetyMs: IS_WIDE ? 5_000 : 12_000, members: 3, faults, quiet: true };
       const { failure, counters } = await simulate(seed, options);
       expect(failure, `seed ${seed} with ${JSON.stringify(options)}`).toBeNull();
       for (const kind of faults) if (counters.get(`fault: ${kind}`) > 0) missing.delete(kind);

@@ -1,13 +1,12 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { quorate } from '../../src/cli/testing/process.ts';
 import { requireTools } from '../../src/io/testing/tools.ts';
+import { FULL } from '../../src/io/testing/variables.ts';
 import { conformance } from '../conformance/suite.ts';
 import { connect, PATIENCE_MS, until, upTo } from '../conformance/world.ts';
 import { startBalanced } from './haproxy.ts';
 
 requireTools('haproxy');
-
-const IS_FULL = process.env['QUORATE_TEST_SCALE'] === 'full';
 
 async function expectAllMembersSeen(url: string): Promise<void> {
   const run = async (...args: string[]) =>
@@ -23,7 +22,7 @@ async function expectAllMembersSeen(url: string): Promise<void> {
 }
 
 describe.each(['TCP', 'gRPC'] as const)('behind HAProxy in %s mode', (mode) => {
-  if (IS_FULL) conformance('a clerk', () => startBalanced(mode));
+  if (FULL) conformance('a clerk', () => startBalanced(mode));
 
   test('a rolling restart and a killed leader fail no call and lose no lock', async () => {
     const store = await startBalanced(mode);

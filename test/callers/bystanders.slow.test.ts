@@ -89,8 +89,8 @@ function fileWith(text: string): string {
 }
 
 test.each([
-  ['simple', () => 'simple'],
-  ['signed', () => `jwt,sign-method=HS256,priv-key=${fileWith('secret'.repeat(8))}`],
+  ['simple', () => 'simple' as const],
+  ['signed', () => ({ signMethod: 'HS256', privateKeyFile: fileWith('secret'.repeat(8)) })],
 ])('a keep-alive that needs a new %s token passes a costly command', async (_, tokens) => {
   const options = { ...PATIENT, electionTimeoutMs: 2_000, bcryptCost: 4, authToken: tokens() };
   const members = await Members.inMemory(3, {

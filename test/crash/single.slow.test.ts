@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { type Command, decodeAnswer, encodeCommand, type Query } from '../../src/api/index.ts';
-import { FULL, SEED } from '../../src/io/testing/variables.ts';
+import { FULL, SEED, sized } from '../../src/io/testing/variables.ts';
 import {
   append,
   closeSession,
@@ -113,7 +113,7 @@ describe('a member on its own that crashes at any step', () => {
 
       const subject: Subject<Told> = { live, restart: start, recover };
       // Consecutive steps are similar, and follower.test.ts always tries all of them.
-      const stepsApart = process.env['QUORATE_TEST_SCALE'] === undefined ? 3 : 1;
+      const stepsApart = sized({ quick: 3, wide: 1 });
       const thoroughness = { full: FULL, stepsApart, random: new Prng(SEED) };
       const result = await campaign(subject, thoroughness);
       expect(result.steps).toBeGreaterThan(150);

@@ -79,7 +79,7 @@ test('the search reaches every plan, and every transition of the production step
     turnedAway: ['proceed'],
   };
   const reached = new Set<string>();
-  for (const shape of SAMPLE) expectSafe(shape, 2, reached);
+  for (const shape of SAMPLE) expectSafe(shape, 3, reached);
   const all = Object.entries({ ...verdicts, plan: Object.keys(plans) });
   expect(reached).toEqual(
     new Set(all.flatMap(([type, ends]) => ends.map((end) => `${type}: ${end}`))),

@@ -5,6 +5,7 @@ import { connect } from 'node:tls';
 import { expect, test } from 'vitest';
 import { Clerk } from '../../src/client/index.ts';
 import { requireTools } from '../../src/io/testing/tools.ts';
+import { FULL } from '../../src/io/testing/variables.ts';
 import { render, template, type Values } from './helm.ts';
 import { PATIENCE, Release } from './release.ts';
 
@@ -12,7 +13,6 @@ requireTools('kube-apiserver', 'helm');
 
 /* The Helm chart, with processes in place of pods. faults.ts shows it to a real API server. */
 
-const IS_FULL = process.env['QUORATE_TEST_SCALE'] === 'full';
 const FOUNDERS = ['db-0', 'db-1', 'db-2'];
 
 test.each<[string, Values, string]>([
@@ -82,12 +82,12 @@ async function underWrites(release: Release, work: () => Promise<void>, from = 0
 
 test('a cluster grows, shrinks, and grows again on the old volumes', async () => {
   const release = await Release.prepare();
-  const [few, many] = IS_FULL ? [3, 5] : [1, 2];
+  const [few, many] = FULL ? [3, 5] : [1, 2];
   // Otherwise a member has to be connected for 5 s before it counts.
   await release.apply({
     founders: few,
     replicas: few,
-    'args[0]': `--strict-reconfig-check=${IS_FULL}`,
+    'args[0]': `--strict-reconfig-check=${FULL}`,
   });
   await underWrites(release, async () => {
     await release.apply({ replicas: many });
@@ -104,7 +104,7 @@ test('a cluster grows, shrinks, and grows again on the old volumes', async () =>
   });
 });
 
-if (IS_FULL) {
+if (FULL) {
   test('a cluster survives kills, a lost volume, zero replicas and new certificates', async () => {
     const release = await Release.prepare();
     await release.apply({});

@@ -2,6 +2,7 @@ import { existsSync, rmSync } from 'node:fs';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { eventually, quorate } from '../../src/cli/testing/process.ts';
 import { changeMembers } from '../../src/client/index.ts';
+import { FULL } from '../../src/io/testing/variables.ts';
 import { type ServerOptions, startServer } from '../../src/server/index.ts';
 import { Processes } from './processes.ts';
 
@@ -11,7 +12,6 @@ beforeEach(() => {
 });
 afterEach(() => cluster.close());
 
-const IS_FULL = process.env['QUORATE_TEST_SCALE'] === 'full';
 const within = { timeout: 15_000 };
 const REMOVED = /^warn 'c' was removed from the cluster and cannot come back with its data/;
 
@@ -44,7 +44,7 @@ test('serve --join adds a member, tells how far it is, and goes on at the next s
 test('a new member that is killed on its way in goes on at the next start', async () => {
   await cluster.found('a');
   const flags = ['--join', cluster.place('a').clientUrl];
-  const moments = ['joining: added', 'serving', ...(IS_FULL ? ['log created', 'all earlier'] : [])];
+  const moments = ['joining: added', 'serving', ...(FULL ? ['log created', 'all earlier'] : [])];
   for (const [at, moment] of moments.entries()) {
     const place = await cluster.make(`n${at}`, flags);
     const started = place.process.start().catch(() => {});

@@ -1,4 +1,5 @@
 import { readFileSync } from 'node:fs';
+import { fileURLToPath } from 'node:url';
 import { describe, expect, test } from 'vitest';
 import { checkOptions } from '../../server/internal.ts';
 import { type ReadSettings, readSettings } from '../serve-settings.ts';
@@ -19,7 +20,7 @@ function read(text: string, flags = {}, environment = {}): ReadSettings {
 
 describe('etcd’s sample of a configuration file', () => {
   test('starts a member as it is', async () => {
-    const file = await readConfigFile(SAMPLE.pathname);
+    const file = await readConfigFile(fileURLToPath(SAMPLE));
     const { settings, problems } = readSettings({ flags: {}, environment: {}, file });
     expect([problems, file.warnings]).toEqual([[], []]);
     expect(await checkOptions(serverOptions(settings))).toEqual([]);
@@ -159,7 +160,7 @@ describe('a configuration file that cannot be used gives a line that says where'
 });
 
 describe('a configuration file is named by', () => {
-  const path = SAMPLE.pathname;
+  const path = fileURLToPath(SAMPLE);
   const gather = async (texts: Record<string, string>, environment: Record<string, string>) => {
     const host = { environment, signal: new AbortController().signal };
     const { settings } = await gatherSettings({ texts, problems: [] }, host);

@@ -16,12 +16,13 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { sized } from '../../io/testing/variables.ts';
 import { findFreePorts } from '../cluster/index.ts';
 import { EXIT } from '../exit.ts';
 import { eventually, type Finished, quorate, quorateCommand } from '../testing/process.ts';
 
 /** `QUORATE_TEST_SCALE=wide`: every kind of wrong URL; otherwise one for each way to find it. */
-const FULL = process.env['QUORATE_TEST_SCALE'] !== undefined;
+const IS_WIDE = sized({ quick: false, wide: true });
 
 /** The system picks these ports, so no test can reach another process. */
 const LOOPBACK = [
@@ -202,7 +203,7 @@ describe('an impossible start ends with one line: what, where, what to do', () =
     ['--advertise-client-urls', 'http://127.0.0.1:1/path'],
     ['--initial-cluster', 'default=ftp://127.0.0.1:1'],
   ] as const;
-  test.each(FULL ? wrongUrls : wrongUrls.slice(0, 1))(
+  test.each(IS_WIDE ? wrongUrls : wrongUrls.slice(0, 1))(
     'a malformed URL, %s %s: exit code 2',
     async (flag, url) => {
       const result = await refused([flag, url]);
@@ -211,7 +212,7 @@ describe('an impossible start ends with one line: what, where, what to do', () =
     },
   );
 
-  test.each(['http://127.0.0.1:99999', ...(FULL ? ['ftp://127.0.0.1:1'] : [])])(
+  test.each(['http://127.0.0.1:99999', ...(IS_WIDE ? ['ftp://127.0.0.1:1'] : [])])(
     'a malformed URL, --listen-peer-urls %s: exit code 2',
     async (url) => {
       const result = await refused(['--listen-peer-urls', url]);

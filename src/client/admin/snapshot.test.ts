@@ -170,16 +170,19 @@ describe('a snapshot that is fetched', () => {
   });
 
   it('may be slower than that, as long as bytes come', async () => {
+    const clock = new ManualClock();
     await serve(async (stream) => {
       const whole = Buffer.concat([message(HEAD), chunk(1), message(tailOf(1))]);
       for (let at = 0; at < whole.length; at += 40_000) {
-        stream.write(whole.subarray(at, at + 40_000));
-        await new Promise((resolve) => setTimeout(resolve, 50));
+        await new Promise((resolve) => stream.write(whole.subarray(at, at + 40_000), resolve));
+        // The client answers a ping after it has read the bytes before it.
+        await new Promise((resolve) => stream.session?.ping(resolve));
+        await clock.advanceAsync(50);
       }
       stream.end();
     });
     // No message is complete for twice that time.
-    expect(await restOf(fetching({ timeoutMs: 150 }))).toHaveLength(3);
+    expect(await restOf(fetching({ clock, timeoutMs: 150 }))).toHaveLength(3);
   });
 
   it('ends when the signal says so: before, and while it waits', async () => {

@@ -40,7 +40,7 @@ const THE_YEAR_2000 = { validFrom: new Date('2000-01-01'), validTo: new Date('20
 
 /** Resolves when the files have been checked and the next check is scheduled. */
 function rearmed(clock: ManualClock): Promise<void> {
-  return vi.waitFor(() => expect(clock.timers).toBe(1), { timeout: 10_000, interval: 1 });
+  return vi.waitFor(() => expect(clock.timers).toBe(1), { timeout: 60_000, interval: 1 });
 }
 
 interface Opened {

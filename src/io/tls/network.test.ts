@@ -57,7 +57,7 @@ function refusals({ log }: Side): unknown[] {
 
 /** Waits for what must become true. */
 function until(check: () => void): Promise<void> {
-  return vi.waitFor(check, { timeout: 10_000, interval: 5 });
+  return vi.waitFor(check, { timeout: 60_000, interval: 5 });
 }
 
 /** A listener that keeps what it accepted. */

@@ -41,7 +41,7 @@ async function begin(passwordHash = HASH): Promise<void> {
   const { requests, state } = member;
   const root = new FirstRoot({ clock: systemClock, log: silentLog, requests, state, passwordHash });
   roots.push(root);
-  await expect.poll(() => root.isSettled, { timeout: 10_000 }).toBe(true);
+  await expect.poll(() => root.isSettled).toBe(true);
 }
 
 /** Sends a command until the cluster can execute it. */
@@ -50,7 +50,7 @@ async function change(command: AuthCommand, caller?: Caller): Promise<void> {
   const bytes = caller === undefined ? bare : encodeCall({ caller, command: bare });
   const send = () =>
     new Promise<Uint8Array>((reply) => member.requests.service.execute(bytes, reply));
-  await expect.poll(async () => decodeAuthReply(await send()), { timeout: 10_000 }).not.toBe(null);
+  await expect.poll(async () => decodeAuthReply(await send())).not.toBe(null);
 }
 
 test('a new cluster gets a user root with that password, and clients have to log in', async () => {

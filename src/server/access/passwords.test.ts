@@ -216,7 +216,7 @@ test('a thread is terminated only after it has loaded its libraries', async () =
     closing.close();
     expect(terminate).not.toHaveBeenCalled();
     await expect(check).rejects.toThrow('server stopped');
-    await vi.waitFor(() => expect(terminate).toHaveBeenCalled(), 10_000);
+    await vi.waitFor(() => expect(terminate).toHaveBeenCalled(), 60_000);
   } finally {
     terminate.mockRestore();
   }

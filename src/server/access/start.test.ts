@@ -24,7 +24,7 @@ async function warningOf(rootHash: string | null): Promise<string> {
   closers.add(() => member.close());
   const secured = { client: null, peer: null };
   startAccess({ config, secured, member, io, closers, rootHash });
-  await expect.poll(() => warnings.length, { timeout: 10_000 }).toBe(1);
+  await expect.poll(() => warnings.length).toBe(1);
   return warnings[0] ?? '';
 }
 

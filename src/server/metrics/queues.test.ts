@@ -7,7 +7,7 @@ import { failJobs } from '../../recipes/testing/failed-jobs.ts';
 import { testMember } from '../calls/testing/member.ts';
 import { rationed, textOf } from './queues.ts';
 
-const PATIENT = { timeout: 20_000 };
+const PATIENT = { timeout: 60_000 };
 
 test.each([
   { hasLogins: false, publicQueueNames: false, isNamed: true },

@@ -21,7 +21,9 @@ async function alone(members: number) {
     name: `m${i + 1}`,
     peerUrls: [`http://127.0.0.1:${i + 1}`],
   }));
-  const timing = { heartbeatIntervalMs: 10, electionTimeoutMs: 50, requestTimeoutMs: 300 };
+  // Only a member without a majority is meant to time out.
+  const requestTimeoutMs = members === 1 ? 60_000 : 300;
+  const timing = { heartbeatIntervalMs: 10, electionTimeoutMs: 50, requestTimeoutMs };
   const config = resolveConfig({ name: 'm1', initialCluster, ...timing });
   const engines = memoryEngines();
   const failures: Error[] = [];

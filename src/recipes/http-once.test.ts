@@ -1,0 +1,29 @@
+import express from 'express';
+import { fastify } from 'fastify';
+import { expect, test } from 'vitest';
+import { serve } from '../../test/recipes/http-servers.ts';
+import { useStore } from '../../test/recipes/store.ts';
+import type { Clerk } from '../client/index.ts';
+import { expressOnce, fastifyOnce, type HttpHandler } from './index.ts';
+
+const newClerk = useStore();
+const options = { scope: () => 'ann' };
+
+const order: HttpHandler = async (_, { tx }) => {
+  const number = Number(await tx.get('orders')) + 1;
+  tx.put('orders', `${number}`);
+  return new Response(`order ${number}`, { status: 201 });
+};
+
+test.each([
+  ['Express', (clerk: Clerk) => express().use(express.json(), expressOnce(clerk, options, order))],
+  ['Fastify', (clerk: Clerk) => fastify().post('/', fastifyOnce(clerk, options, order))],
+])('%s repeats the response to a repeated key, and commits once', async (_, appOf) => {
+  const clerk = newClerk();
+  const post = await serve(appOf(clerk));
+  const answers = [await post('a'), await post('b'), await post('a')];
+  expect(answers.map(({ status, body }) => `${status} ${body}`)).toEqual(
+    [1, 2, 1].map((number) => `201 order ${number}`),
+  );
+  expect(await clerk.get('orders')).toBe('2');
+});
