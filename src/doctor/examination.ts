@@ -93,6 +93,7 @@ export type ProblemKind =
   | 'not-ready'
   | 'far-apart'
   | 'address-changed'
+  | 'duplicate-member'
   | 'member-behind'
   | 'states-differ'
   | 'versions'

@@ -6,6 +6,7 @@
  *   cluster-rules.ts   rules about the whole cluster
  *   lives.ts           finds a cluster that has split
  *   addresses.ts       finds members that run at another address than recorded
+ *   duplicates.ts      finds second processes with a member's id
  *   readiness.ts       finds voters that answer, but cannot serve
  *   distance.ts        advises timeouts for members that are far apart
  *   founding.ts        finds settings that could found a second cluster
@@ -18,6 +19,7 @@
 import { withAddresses } from './addresses.ts';
 import { CLUSTER_RULES, versions } from './cluster-rules.ts';
 import { farApart } from './distance.ts';
+import { duplicateMembers } from './duplicates.ts';
 import type { Examination, Problem, Rule } from './examination.ts';
 import { secondCluster } from './founding.ts';
 import { troubledJobs } from './job-rules.ts';
@@ -36,7 +38,7 @@ export function problemsOf(examination: Examination): readonly Problem[] {
   const split = lives(examination);
   // The rules about one cluster would blame the network for a split.
   const rules = split.length > 0 ? MACHINE_RULES : [...CLUSTER_RULES, ...MACHINE_RULES];
-  const found = rules.flatMap((rule) => rule(examination));
+  const found = [...rules, duplicateMembers].flatMap((rule) => rule(examination));
   if (split.length > 0) return [...split, ...found];
   return withUnready(examination, withAddresses(examination, found));
 }

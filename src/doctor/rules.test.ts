@@ -114,6 +114,15 @@ test('a suspended member that takes no login is a second life', () => {
   ]);
 });
 
+test('a second process of a member is reported once, with both addresses', () => {
+  const metrics = 'quorate_peer_duplicate{Remote="c",address="real:2380",refused="copy:2380"} 1\n';
+  const found = problem(present('a', { metrics }), present('b', { metrics }), present('c'));
+  expect(found).toMatchObject({
+    kind: 'duplicate-member',
+    text: 'Two processes have run as member c: one at real:2380, and one at copy:2380.',
+  });
+});
+
 describe('a member at another peer address than recorded', () => {
   const runsAt = (name: string): string =>
     `quorate_peer_url_unrecorded{url="http://new-${name}:2380"} 1\n`;

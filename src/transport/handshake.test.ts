@@ -144,7 +144,10 @@ test('handshake frames come back as they were sent', () => {
 });
 
 test('fields that a later version appends are skipped', () => {
-  const hello = { ...HELLO, info: { ...HELLO.info, peerUrls: ['http://a:2380'] } };
+  const hello = {
+    ...HELLO,
+    info: { ...HELLO.info, listenPort: 2380, peerUrls: ['http://a:2380'] },
+  };
   expect(decode(Uint8Array.of(...encode(hello), 1, 2, 3))).toEqual(hello);
 });
 

@@ -48,6 +48,8 @@ const REJECT_CODE = {
   wrongCertificate: 6,
   /** Only for callers that sent a lineage, because older builds do not know this code. */
   wrongLife: 7,
+  /** Only for callers that sent their port, for the same reason. */
+  duplicateMember: 8,
 } as const;
 
 export type RejectCode = keyof typeof REJECT_CODE;
@@ -145,6 +147,13 @@ export function answerHello(hello: Hello, self: Speaker, standing: Standing): We
   return welcomeOf(self, hello.from, version);
 }
 
+/** The answer to a second process of the member that runs at `address`. */
+export function rejectDuplicate({ info }: Hello, address: string): Reject {
+  const code = info.listenPort === undefined ? 'unknownMember' : 'duplicateMember';
+  // A character has up to three bytes, and the text is bounded.
+  return reject(code, `a process with your member id is at ${address.slice(0, 70)}`);
+}
+
 export function welcomeOf(self: Speaker, to: MemberId, version: number = VERSIONS.max): Welcome {
   const { clusterId, memberId: from, incarnation, info, lineage } = self;
   return { kind: 'welcome', version, clusterId, from, to, incarnation, info, lineage };
@@ -186,6 +195,9 @@ export const REJECT_ADVICE: Readonly<Record<RejectCode, string>> = {
   wrongLife:
     "both members keep their data. Run 'quorate doctor' with the endpoints of both: it says how " +
     'to keep one life',
+  duplicateMember:
+    'if one process runs on a copy of the data directory, stop it. If the member has moved, stop ' +
+    'the old process, and then restart the new one',
 };
 
 function reject(code: RejectCode, text: string): Reject {
@@ -281,7 +293,10 @@ function encodeIdentity(writer: ByteWriter, identity: Identity): void {
   writer.bytes(utf8Bytes(identity.info.name));
   encodeUrls(writer, identity.info.clientUrls);
   encodeLineage(writer, identity.lineage);
-  if (identity.info.peerUrls !== undefined) encodeUrls(writer, identity.info.peerUrls);
+  const { peerUrls, listenPort } = identity.info;
+  if (peerUrls === undefined) return;
+  encodeUrls(writer, peerUrls);
+  if (listenPort !== undefined) writer.varint(listenPort);
 }
 
 function encodeUrls(writer: ByteWriter, urls: readonly string[]): void {
@@ -304,7 +319,8 @@ function decodeIdentity(reader: ByteReader): Identity {
   // Frames of the first builds end here.
   const lineage = reader.remaining === 0 ? FIRST_LINEAGE : decodeLineage(reader);
   const more = reader.remaining === 0 ? {} : { peerUrls: decodeUrls(reader) };
-  return { ...ids, incarnation, info: { name, clientUrls, ...more }, lineage };
+  const port = reader.remaining === 0 ? {} : { listenPort: reader.varint() };
+  return { ...ids, incarnation, info: { name, clientUrls, ...more, ...port }, lineage };
 }
 
 /** @throws RangeError when the info exceeds the limits of the wire or holds control characters. */

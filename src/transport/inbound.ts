@@ -19,6 +19,8 @@ import type { PeerMessage } from './types.ts';
 export interface InboundEvents {
   /** Decides on the caller. */
   onHello(hello: Hello): Welcome | Reject;
+  /** Whether the caller is a second process of a member. */
+  isDuplicate(hello: Hello): boolean;
   /** The encoded member list; null if this transport does not provide it. */
   members(question: Uint8Array | undefined): Uint8Array | null;
   /** The caller was welcomed. */
@@ -163,6 +165,11 @@ export class Inbound {
     if (reject.code === 'wrongMember' && this.#context.isLeaving(hello.to)) {
       return this.#context.log.debug('a peer called the former member at this address', { caller });
     }
+    const isOfId = reject.code === 'duplicateMember' || reject.code === 'unknownMember';
+    if (isOfId && this.#events.isDuplicate(hello)) {
+      // It may be a quick restart. A real duplicate is reported once it is confirmed.
+      return this.#context.log.debug('a connected member called from a new process', { caller });
+    }
     const key = `reject ${caller} ${reject.code}`;
     this.#context.log.error(key, `handshake of a caller rejected: ${reject.code}`, {
       remote: this.#framed.remote,
@@ -201,7 +208,7 @@ export class Inbound {
   }
 }
 
-function hostOf(remote: string): string {
+export function hostOf(remote: string): string {
   return remote.slice(0, remote.lastIndexOf(':'));
 }
 

@@ -25,6 +25,7 @@ export { openTransport } from './transport.ts';
 export type {
   BulkMessage,
   Caller,
+  DuplicatePeer,
   Forward,
   ForwardAnswer,
   ForwardReply,

@@ -89,6 +89,11 @@ export const WIRE_LIMITS = {
 /** Removed members that are remembered, so that they can be told. The oldest is evicted first. */
 export const REMOVED_MEMBERS_MAX = 1024;
 
+/** Second processes that are remembered for one member. The one met longest ago is evicted. */
+export const DUPLICATES_MAX = 8;
+/** A second process is reported for this long after its last handshake. */
+export const DUPLICATE_SHOWN_MS = 60_000;
+
 /**
  * The defaults with `changes` put over them.
  * @throws InvariantViolation for a value that is no positive integer, or two that do not agree.

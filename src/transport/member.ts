@@ -1,14 +1,22 @@
 import type { Address, Connection } from '../io/index.ts';
 import type { MemberId } from '../raft/index.ts';
 import { idText, type TransportContext } from './context.ts';
+import { Duplicates } from './duplicates.ts';
 import type { CloseReason } from './framed.ts';
-import type { Hello, Lane, Welcome } from './handshake.ts';
-import type { Inbound } from './inbound.ts';
+import {
+  type Hello,
+  type Lane,
+  REJECT_ADVICE,
+  type Reject,
+  rejectDuplicate,
+  type Welcome,
+} from './handshake.ts';
+import { hostOf, type Inbound } from './inbound.ts';
 import { conflictBetween, type Lineage } from './lineage.ts';
 import { Outbound } from './outbound.ts';
 import { Places } from './places.ts';
 import type { Sender } from './send-queue.ts';
-import type { MemberInfo, Peer, PeerMessage } from './types.ts';
+import type { DuplicatePeer, MemberInfo, Peer, PeerMessage } from './types.ts';
 
 const LANES: readonly Lane[] = ['control', 'append', 'bulk'];
 
@@ -47,6 +55,9 @@ export class Member {
   readonly #inbound = new Map<Lane, Inbound>();
   /** The process last met; null before. */
   #incarnation: bigint | null = null;
+  /** Where that process runs, for people. */
+  #address = '';
+  readonly #duplicates = new Duplicates();
   /** When `onUnreachable` was last called for it; null before. */
   #reportedMs: number | null = null;
   /** Ticks for which it has answered our call without calling us. */
@@ -127,12 +138,16 @@ export class Member {
         onHello: () => {
           if (lane === 'control') this.#hasTold = false;
         },
+        mayWelcome: (welcome, address) => this.#mayWelcome(welcome, address),
         onWelcome: (welcome) => {
+          if (this.#inbound.get('control')?.hello?.incarnation !== welcome.incarnation) {
+            this.#address = addressText(outbound.address);
+          }
           this.#meet(welcome, lane === 'control' && !this.#hasTold);
           if (lane === 'control') outbound.tellLineage();
           this.#forgetLoss();
         },
-        onUnfit: (welcome) => this.refuse(welcome.lineage),
+        onUnfit: (welcome) => this.refuse(welcome),
         onMessage: this.#events.onMessage,
         onLineage: (lineage) => this.changeLineage(lineage),
         onLost: this.#events.onLost,
@@ -144,10 +159,67 @@ export class Member {
     }
   }
 
+  /** True if another process of this member is connected, or has run beside this one. */
+  isDuplicate({ incarnation }: Hello | Welcome): boolean {
+    if (incarnation === this.#incarnation) return false;
+    return this.#isOpen('control') || this.#duplicates.isConfirmed(incarnation);
+  }
+
+  /** The answer to a second process; null for any other caller. */
+  refuseDuplicate(hello: Hello, connection: Connection): Reject | null {
+    if (!this.isDuplicate(hello) || this.#isRestart(hello, connection)) return null;
+    this.#meetDuplicate(hello, callerText(hello, connection));
+    // If the caller is the one at the recorded address, our own call finds that out.
+    if (!this.#duplicates.isConfirmed(hello.incarnation)) this.#outbound.get('control')?.wake();
+    return rejectDuplicate(hello, this.#address);
+  }
+
+  /** Two processes cannot listen at one address. A proxy's address, however, proves nothing. */
+  #isRestart(hello: Hello, connection: Connection): boolean {
+    if (this.#duplicates.isConfirmed(hello.incarnation)) return false;
+    const { dialledAt } = this;
+    if (dialledAt !== null && dialledAt.host !== hostOf(connection.remote)) return false;
+    return callerText(hello, connection) === this.#address && hello.info.listenPort !== 0;
+  }
+
+  /** The recorded address decides between two processes, in case the copy has called first. */
+  #mayWelcome(welcome: Welcome, address: Address): boolean {
+    if (!this.isDuplicate(welcome)) return true;
+    if (this.#places.isRecorded(address) && (this.dialledAt === null || this.isStray)) return true;
+    this.#meetDuplicate(welcome, addressText(address));
+    return false;
+  }
+
+  #meetDuplicate({ incarnation }: Hello | Welcome, address: string): void {
+    const nowMs = this.#context.clock.nowMs();
+    this.#duplicates.meet(incarnation, { address, isElsewhere: address !== this.#address, nowMs });
+  }
+
+  /** Its second processes that were refused lately. */
+  get duplicates(): readonly DuplicatePeer[] {
+    const address = this.dialledAt === null ? this.#address : addressText(this.dialledAt);
+    return this.#duplicates
+      .addresses(this.#context.clock.nowMs())
+      .map((refused) => ({ memberId: this.memberId, address, refused }));
+  }
+
+  #tickDuplicates(silentTicksMax: number): void {
+    if (this.#isOpen('control')) this.#duplicates.tick(silentTicksMax);
+    else this.#duplicates.forgetSuspected(null);
+    for (const { address, refused } of this.duplicates) {
+      const peer = idText(this.memberId);
+      const fields = { peer, name: this.info?.name, address, refused };
+      const message = 'two processes have the id of one member: the second is refused';
+      const advice = REJECT_ADVICE.duplicateMember;
+      this.#context.log.error(`duplicate ${peer} ${refused}`, message, { ...fields, advice });
+    }
+  }
+
   /** Adopts an inbound connection in place of an older one. The member is up, so dials it now. */
   admit(inbound: Inbound, hello: Hello): void {
     const older = this.#inbound.get(hello.lane);
     this.#inbound.set(hello.lane, inbound);
+    this.#address = callerText(hello, inbound.connection);
     this.#meet(hello, hello.lane === 'control');
     if (hello.lane === 'control') this.#hasTold = true;
     older?.close({ kind: 'replaced', text: 'the peer opened another' });
@@ -172,9 +244,10 @@ export class Member {
     return this.#lineage;
   }
 
-  /** It was refused because of this lineage. */
-  refuse(lineage: Lineage): void {
-    this.#lineage = lineage;
+  /** A process was refused because of its lineage. A second process says nothing of the member. */
+  refuse(process: Hello | Welcome): void {
+    if (this.isDuplicate(process)) return;
+    this.#lineage = process.lineage;
     this.leaveIfUnfit();
   }
 
@@ -220,6 +293,7 @@ export class Member {
   tick(silentTicksMax: number): void {
     for (const outbound of this.#outbound.values()) outbound.tick(silentTicksMax);
     for (const inbound of this.#inbound.values()) inbound.tick(silentTicksMax);
+    this.#tickDuplicates(silentTicksMax);
     const isUncalled = this.dialledAt !== null && !this.isCalling;
     this.#uncalledTicks = isUncalled ? this.#uncalledTicks + 1 : 0;
     // A peer that cannot dial this member needs a connection of ours to send a snapshot.
@@ -250,6 +324,7 @@ export class Member {
     if (incarnation === this.#incarnation) return;
     const restarted = this.#incarnation !== null;
     this.#incarnation = incarnation;
+    this.#duplicates.forgetSuspected(incarnation);
     if (restarted) this.#context.log.info('peer was restarted', { peer: idText(this.memberId) });
     for (const outbound of this.#outbound.values()) {
       if (outbound.open && outbound.incarnation !== incarnation) outbound.reopen();
@@ -259,4 +334,16 @@ export class Member {
       inbound.close({ kind: 'replaced', text: 'the peer was restarted' });
     }
   }
+}
+
+function addressText({ host, port }: Address): string {
+  return `${host}:${port}`;
+}
+
+/** A copy repeats the recorded peer URLs, so they cannot say where a caller runs. */
+function callerText({ info }: Hello, { remote }: Connection): string {
+  const host = hostOf(remote);
+  if (info.listenPort !== undefined) return addressText({ host, port: info.listenPort });
+  const [url] = [...info.clientUrls, ...(info.peerUrls ?? [])];
+  return url === undefined ? host : `${host} (${url})`;
 }

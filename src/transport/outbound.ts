@@ -25,6 +25,8 @@ export interface OutboundEvents {
   mayAnswer(address: Address, connection: Connection): boolean;
   /** The hello was sent. */
   onHello(): void;
+  /** False if the process that answers at this address is a second one of the peer. */
+  mayWelcome(welcome: Welcome, address: Address): boolean;
   onWelcome(welcome: Welcome): void;
   /** The peer does not fit: it belongs to another life, or to a build that is too old. */
   onUnfit(welcome: Welcome): void;
@@ -214,6 +216,9 @@ export class Outbound {
       return this.#decline(framed, wrong, `its data are of life ${lifeText(frame.lineage)}`);
     }
     if (wrong !== null) return this.#decline(framed, wrong, 'checked the welcome');
+    if (!this.#events.mayWelcome(frame, this.address)) {
+      return framed.close({ kind: 'rejected', text: 'another process of the peer is connected' });
+    }
     this.#handleWelcome(framed, frame);
   }
 
@@ -243,7 +248,9 @@ export class Outbound {
       log.debug('a new member has the address of this peer', fields);
     } else {
       const advice = REJECT_ADVICE[code];
-      log.error(key, `peer rejected the handshake: ${code}`, { ...fields, advice });
+      // A quick restart is refused too, until its old connections have timed out.
+      const level = code === 'duplicateMember' ? 'warn' : 'error';
+      log[level](key, `peer rejected the handshake: ${code}`, { ...fields, advice });
     }
     framed.close({ kind: 'rejected', text: code });
     if (code === 'removedMember') this.#events.onRemoved();

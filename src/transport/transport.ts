@@ -23,6 +23,7 @@ import { Probes } from './probes.ts';
 import { laneOf, type Sender, type SendResult } from './send-queue.ts';
 import type {
   BulkMessage,
+  DuplicatePeer,
   MemberInfo,
   Peer,
   PeerMessage,
@@ -169,6 +170,10 @@ class NetworkTransport implements PeerTransport {
     return this.#idsOf((member) => member.isStray);
   }
 
+  duplicatePeers(): readonly DuplicatePeer[] {
+    return [...this.#members.values()].flatMap((member) => member.duplicates);
+  }
+
   #idsOf(isWanted: (member: Member) => boolean): readonly MemberId[] {
     return [...this.#members.values()].filter(isWanted).map(({ memberId }) => memberId);
   }
@@ -215,6 +220,7 @@ class NetworkTransport implements PeerTransport {
     if (this.#closed) return connection.destroy();
     const inbound = new Inbound(this.#context, connection, {
       onHello: (hello) => this.#answer(hello, connection),
+      isDuplicate: (hello) => this.#members.get(hello.from)?.isDuplicate(hello) === true,
       members: (question) => this.#handlers.members?.(question) ?? null,
       onOpen: (hello) => {
         this.#pending.delete(inbound);
@@ -232,8 +238,11 @@ class NetworkTransport implements PeerTransport {
   #answer(hello: Hello, connection: Connection): Welcome | Reject {
     const standing = this.#standing(hello.from, connection);
     const answer = answerHello(hello, this.#context.self, standing);
+    const member = this.#members.get(hello.from);
+    const refusal = answer.kind === 'welcome' && member?.refuseDuplicate(hello, connection);
+    if (refusal) return refusal;
     if (answer.kind === 'reject' && (answer.code === 'wrongLife' || answer.code === 'version')) {
-      if (standing === 'known') this.#members.get(hello.from)?.refuse(hello.lineage);
+      if (standing === 'known') member?.refuse(hello);
     }
     if (hello.lane === 'control') {
       const isRefused = answer.kind === 'reject' && OF_OTHER_CLUSTER.includes(answer.code);

@@ -25,6 +25,17 @@ export interface MemberInfo {
   readonly clientUrls: readonly string[];
   /** URLs under which peers reach it. Absent for older builds. */
   readonly peerUrls?: readonly string[];
+  /** The port at which this process listens for peers. Needs `peerUrls`; absent before 0.4.0. */
+  readonly listenPort?: number;
+}
+
+/** Two processes that have run under one id at the same time. The addresses are for people. */
+export interface DuplicatePeer {
+  readonly memberId: MemberId;
+  /** The process that counts as the member. */
+  readonly address: string;
+  /** The process that is refused. */
+  readonly refused: string;
 }
 
 /** A member that dialled this one's peer port, whether or not it was let in. */
@@ -183,6 +194,8 @@ export interface PeerTransport extends Transport {
   readonly metrics: TransportMetrics;
   /** The dialled peers that answered at an address that the cluster has not recorded. */
   strayPeers(): readonly MemberId[];
+  /** The second processes that were refused lately. */
+  duplicatePeers(): readonly DuplicatePeer[];
 }
 
 /** The transport's events; set once when it is opened. Never called from inside `send`. */

@@ -80,6 +80,10 @@ function metricsOf({ member, diskTimes, secured, links, io, config }: Sources): 
   for (const memberId of links()?.strayPeers() ?? []) {
     values[`quorate_peer_reached_elsewhere{Remote="${memberId.toString(16)}"}`] = 1;
   }
+  for (const { memberId, address, refused } of links()?.duplicatePeers() ?? []) {
+    const places = `address=${JSON.stringify(address)},refused=${JSON.stringify(refused)}`;
+    values[`quorate_peer_duplicate{Remote="${memberId.toString(16)}",${places}}`] = 1;
+  }
   for (const url of unrecordedUrls(config, member.members.members)) {
     values[`quorate_peer_url_unrecorded{url="${url}"}`] = 1;
   }

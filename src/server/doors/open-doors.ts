@@ -210,6 +210,7 @@ function metricSources(
         (links()?.connectedPeers() ?? []).filter(
           (id) => links()?.peerInfo(id)?.clientUrls.length === 0,
         ),
+      duplicates: () => links()?.duplicatePeers() ?? [],
       strays: () => links()?.strayPeers() ?? [],
       unrecordedUrls: () => unrecordedUrls(config, member.members.members),
     },

@@ -84,7 +84,12 @@ export function openPeerTransport(
       clusterId: config.clusterId,
       memberId: config.memberId,
       incarnation: new DataView(io.random.bytes(8).buffer).getBigUint64(0),
-      info: { name: config.name, clientUrls, peerUrls: self?.peerUrls.slice(0, 1) ?? [] },
+      info: {
+        name: config.name,
+        clientUrls,
+        peerUrls: self?.peerUrls.slice(0, 1) ?? [],
+        listenPort: listen.port,
+      },
     },
     lineage,
     peers: config.peers,

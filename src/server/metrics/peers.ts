@@ -1,6 +1,6 @@
 import { Counter, Gauge, Histogram, type Registry } from 'prom-client';
 import type { MemberId } from '../../raft/index.ts';
-import type { TransportHandlers, TransportMetrics } from '../../transport/index.ts';
+import type { DuplicatePeer, TransportHandlers, TransportMetrics } from '../../transport/index.ts';
 import { type RoundTripParts, RoundTrips } from './round-trips.ts';
 
 /** Sources of the metrics about peer links. */
@@ -15,6 +15,7 @@ export interface PeerSources {
   readonly waiting: () => readonly MemberId[];
   /** The connected members that answered at an address that is not recorded. */
   readonly strays: () => readonly MemberId[];
+  readonly duplicates: () => readonly DuplicatePeer[];
   /** This member's peer URLs, if it seems to run elsewhere than recorded. */
   readonly unrecordedUrls: () => readonly string[];
   /** How often messages to a member were lost, by its id. */
@@ -34,6 +35,7 @@ export function registerPeers(
     connected,
     waiting,
     strays,
+    duplicates,
     unrecordedUrls,
   }: Omit<PeerSources, 'traffic'>,
 ): void {
@@ -57,6 +59,7 @@ export function registerPeers(
     name: 'quorate_peer_reached_elsewhere',
     help: '1 while the member is reached at another address than its recorded one.',
   });
+  registerDuplicates(registry, duplicates);
   registerMarks(registry, waiting, {
     name: 'quorate_peer_waiting',
     help: '1 while the member runs, but waits with an empty or damaged directory.',
@@ -79,6 +82,21 @@ export function registerPeers(
     collect() {
       this.reset();
       for (const [id, failures] of sendFailures) this.inc({ To: id.toString(16) }, failures);
+    },
+  });
+}
+
+function registerDuplicates(registry: Registry, duplicates: PeerSources['duplicates']): void {
+  new Gauge({
+    name: 'quorate_peer_duplicate',
+    help: '1 for a minute after a second process with the id of this member was refused.',
+    labelNames: ['Remote', 'address', 'refused'],
+    registers: [registry],
+    collect() {
+      this.reset();
+      for (const { memberId, address, refused } of duplicates()) {
+        this.set({ Remote: memberId.toString(16), address, refused }, 1);
+      }
     },
   });
 }

@@ -85,6 +85,8 @@ export class World {
     id: bigint,
     peers: readonly bigint[],
     changes: {
+      /** It runs at the address of this id instead of its own. */
+      at?: bigint;
       limits?: Partial<TransportLimits>;
       self?: Partial<TransportSelf>;
       lineage?: Lineage;
@@ -97,11 +99,11 @@ export class World {
     const bulk: BulkMessage[] = [];
     const unreachable: bigint[] = [];
     const transport = await openTransport({
-      network: this.network.host(host(id)),
+      network: this.network.host(host(changes.at ?? id)),
       clock: this.clock,
       random: seededRandom(Number(id)),
       log: this.log,
-      listen: this.address(id),
+      listen: this.address(changes.at ?? id),
       alsoListen: changes.alsoListen ?? [],
       self: { ...this.self(id), ...changes.self },
       lineage: changes.lineage ?? FIRST_LINEAGE,
