@@ -9,17 +9,23 @@ import {
   type WholeStateMachine,
 } from '../replica/index.ts';
 import {
+  askTerms,
   type Closers,
+  divergedText,
+  type FindingPlace,
   findSaved,
   isOlderThan,
   MemberRemovedError,
+  OtherVotersError,
+  rejoinOlderCopy,
   type SavedState,
 } from '../server/shared.ts';
-import { hasWal, openWal, replaceWal, type Wal, WalError } from '../wal/index.ts';
+import { hasWal, openWal, readFinding, replaceWal, type Wal, WalError } from '../wal/index.ts';
 import { reasonOf } from './error.ts';
 import { type Beginning, begin, PLAIN } from './join.ts';
 import { type Config, refusal } from './options.ts';
 import { decodeOwner, encodeOwner, type Owner } from './owner.ts';
+import { askOptionsOf } from './peers.ts';
 import { clusterIdOf, firstConfOf, type MemberList, type Place } from './place.ts';
 import { lookAround, type Seeker } from './seek.ts';
 
@@ -29,6 +35,8 @@ import { lookAround, type Seeker } from './seek.ts';
  *   machine/state   the last snapshot
  *   log/wal/        the log (docs/internals/STORAGE.md)
  */
+
+const START_EMPTY = 'move it away and start again while all other members run';
 
 export interface DirectoryParts extends Seeker {
   readonly closers: Closers;
@@ -114,6 +122,7 @@ async function openLocked(parts: DirectoryParts): Promise<Directory> {
     : { ...PLAIN, place: storedPlace ?? config.founding };
   const { place } = beginning;
   config.names.learn(place.members);
+  await actOnFinding(parts, { place, life: stored?.life ?? null }, stateMachine);
   const wal = await openLog(parts, beginning, stateMachine);
   closers.add(() => wal.close());
   let owner: Owner = {
@@ -139,6 +148,39 @@ async function openLocked(parts: DirectoryParts): Promise<Directory> {
     keepLife: (life) => keep({ life }),
     keepMembers: (list) => keep({ place: { ...list, memberId: place.memberId } }),
   };
+}
+
+/** Rejoins if an earlier start found the directory to be an older copy. @throws ConfigError */
+async function actOnFinding(
+  seeker: Seeker,
+  { place, life }: { readonly place: Place; readonly life: string | null },
+  state: StateMachine,
+): Promise<void> {
+  const { config, signal } = seeker;
+  const findingPlace = findingPlaceOf(config);
+  const finding = await readFinding(findingPlace);
+  if (finding === null) return;
+  if (finding === 'diverged') throw refusal(divergedText(findingPlace));
+  const asking = askOptionsOf(seeker, { place, life, onCaller: () => {} });
+  try {
+    if (asking.others.length === 0) throw new OtherVotersError(config.dataDir);
+    await rejoinOlderCopy({
+      place: logPlaceOf(config, place),
+      state,
+      confState: firstConfOf(place),
+      membersMax: asking.others.length + 1,
+      ask: (decide) => askTerms({ ...asking, signal, isNew: false }, decide),
+    });
+  } catch (cause) {
+    if (!(cause instanceof OtherVotersError)) throw cause;
+    const problem = `${config.dataDir} is an older copy, and the members have changed since`;
+    throw refusal(`${problem}: ${START_EMPTY}`, { cause });
+  }
+}
+
+/** Where the member records a finding about its history. */
+export function findingPlaceOf({ io: { disk }, log, dataDir }: Config): FindingPlace {
+  return { disk, log, dataDir, directory: `${dataDir}/log`, startEmpty: START_EMPTY };
 }
 
 async function openLog(
@@ -196,9 +238,6 @@ function parseOwner(config: Config, bytes: Uint8Array): Owner {
 }
 
 function damaged({ dataDir, members }: Config, cause: Error): Error {
-  const advice =
-    members.length === 1
-      ? 'restore it from a backup'
-      : 'move it away and start again while all other members run';
+  const advice = members.length === 1 ? 'restore it from a backup' : START_EMPTY;
   return refusal(`${dataDir} is damaged (${reasonOf(cause)}): ${advice}`, { cause });
 }

@@ -8,6 +8,7 @@ import {
   tlsNetwork,
 } from '../io/index.ts';
 import {
+  type AskOptions,
   askTerms,
   type Closers,
   emptyStartOf,
@@ -95,7 +96,7 @@ export function openLinks(
     list.clusterId === clusterId ? list.members.map((each) => peerOf(each, members)) : [];
   const { clock, random } = config.io;
   const incarnation = Buffer.from(random.bytes(8)).readBigUInt64BE();
-  const info = { name, clientUrls: [], peerUrls: [urlOf(config.address)] };
+  const info = { name, clientUrls: [], peerUrls: [urlOf(config.address)], listenPort: listen.port };
   const self = { clusterId, memberId, incarnation, info };
   const limits = {
     linkTimeoutMs: 2 * timing.electionTimeoutMs,
@@ -111,6 +112,30 @@ export function openLinks(
   return openTransport({ ...io, listen, self, lineage, peers, peersIn, limits, handlers });
 }
 
+/** How a member without a replica asks the other voters for their terms. */
+export function askOptionsOf(
+  peers: Peers,
+  asker: { readonly place: Place; readonly life: string | null } & Pick<Opening, 'onCaller'>,
+): Omit<AskOptions, 'signal' | 'isNew'> {
+  const { name, dataDir: directory, log, io } = peers.config;
+  const { place, life, onCaller } = asker;
+  const { memberId, members } = place;
+  const voters = members.flatMap((each) => (each.role === 'voter' ? each.memberId : []));
+  const ignored = { onBulk: () => {}, onUnreachable: () => {} };
+  return {
+    name,
+    memberId,
+    directory,
+    clock: io.clock,
+    log,
+    voters,
+    others: voters.filter((id) => id !== memberId),
+    lineage: lineageOf(place, life),
+    openLink: (onMessage, lineage, onRemoved) =>
+      openLinks(peers, { place, lineage }, { ...ignored, onMessage, onRemoved, onCaller }),
+  };
+}
+
 /**
  * A member without a log may have lost votes and entries (docs/internals/decisions/0007). Returns
  * the last term in which it can have promised anything; null if the cluster is new.
@@ -120,28 +145,14 @@ export async function askFloorTerm(
   peers: Peers,
   { signal, onCaller }: Opening,
 ): Promise<number | null> {
-  const { name, founding: place, dataDir: directory, log, timing, rule } = peers.config;
+  const { founding: place, dataDir: directory, log, timing, rule } = peers.config;
   const { memberId, members } = place;
   const membersMax = members.length;
   if (membersMax === 1) return null;
   const others = members.filter((member) => member.memberId !== memberId);
-  const ignored = { onBulk: () => {}, onUnreachable: () => {} };
   let isReported = false;
   const { floorTerm } = await askTerms(
-    {
-      name,
-      memberId,
-      directory,
-      clock: peers.config.io.clock,
-      log,
-      signal,
-      voters: place.firstVoters,
-      others: others.map((member) => member.memberId),
-      isNew: true,
-      lineage: lineageOf(place, null),
-      openLink: (onMessage, lineage, onRemoved) =>
-        openLinks(peers, { place, lineage }, { ...ignored, onMessage, onRemoved, onCaller }),
-    },
+    { ...askOptionsOf(peers, { place, life: null, onCaller }), signal, isNew: true },
     (heard, elapsedMs) => {
       const isOld = hasHistory(heard);
       if (!isReported && elapsedMs >= PATIENCE_MS) {

@@ -1,7 +1,7 @@
 import { onAbort, RepeatGate } from '../io/index.ts';
 import { deferred } from '../lib/index.ts';
-import { Closers, sharesAddress } from '../server/shared.ts';
-import { openDirectory } from './directory.ts';
+import { Closers, FindingNote, sharesAddress } from '../server/shared.ts';
+import { findingPlaceOf, openDirectory } from './directory.ts';
 import { reasonOf } from './error.ts';
 import { EmbeddedMember } from './member.ts';
 import { type Config, readConfig, refusal } from './options.ts';
@@ -93,6 +93,7 @@ async function open<M extends Machine>(
       onMessage: (message) => running?.replica.step(message),
       onBulk: (message) => running?.receive(message),
       onUnreachable: (memberId) => running?.replica.reportUnreachable(memberId),
+      onCaller: ({ from }, isRefused) => isRefused || running?.replica.reportReachable(from),
       onRemoved: () => running?.membership.removed(0),
       isReplaced: (id) => sharesAddress((running?.membership.roster ?? place).members, id),
       members: (question) => running?.membership.answer(question) ?? null,
@@ -101,7 +102,10 @@ async function open<M extends Machine>(
   closers.add(() => transport.close());
   signal?.throwIfAborted();
   if (failure !== null) throw failure;
-  const member = new EmbeddedMember({ config, directory, transport, machine, sessions, onFailure });
+  const note = new FindingNote(findingPlaceOf(config), onFailure);
+  closers.add(() => note.written);
+  const parts = { config, directory, transport, machine, sessions };
+  const member = new EmbeddedMember({ ...parts, onFailure: note.onFailure });
   running = member;
   closers.add(() => member.replica.close());
   const watch = watchFiles({ config, directory, replica: member.replica }, (loss) => {

@@ -1,4 +1,5 @@
 import { isVoter, membersOf } from './conf.ts';
+import { isDisputed } from './history.ts';
 import { startLeading } from './leader.ts';
 import type { PreVote, PreVoteReply, RequestVote, RequestVoteReply } from './message.ts';
 import { voteResult } from './quorum.ts';
@@ -93,6 +94,7 @@ export function handleRequestVote(state: State, message: RequestVote): void {
 function mayVoteFor(state: State, message: PreVote | RequestVote): boolean {
   const { lastLogIndex: index, lastLogTerm: term } = message;
   if (isRejoining(state) || !isTermOpen(state, message)) return false;
+  if (isDisputed(state, message)) return false;
   return state.log.isUpToDate({ index, term });
 }
 

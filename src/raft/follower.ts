@@ -1,5 +1,6 @@
 import { assert, unreachable } from '../lib/index.ts';
 import { campaignForTransfer } from './election.ts';
+import { TERM_BOUNDARIES_MAX } from './log.ts';
 import type { AppendEntries, Heartbeat, InstallSnapshot, Message } from './message.ts';
 import { handleReadIndex, handleReadIndexReply } from './read-index.ts';
 import { becomeFollower, restartElectionTimer } from './roles.ts';
@@ -44,12 +45,13 @@ function hearLeader(state: State, role: FollowerRole, leader: MemberId): void {
 }
 
 /**
- * Raft Fig. 2, AppendEntries RPC. Committed entries already match the leader's log. If a late or
+ * Raft Fig. 2, AppendEntries RPC. history.ts has compared the committed entries. If a late or
  * repeated message overlaps them, only its remaining entries are checked.
  */
 function handleAppendEntries(state: State, message: AppendEntries): void {
   const { log } = state;
   const { from, prevLogIndex, prevLogTerm, entries, leaderCommit } = message;
+  if (entries.length === 0 && leaderCommit === 0) noteProbe(state, message);
   const committed = Math.max(0, log.commitIndex - prevLogIndex);
   if (committed === 0 && !log.matches({ index: prevLogIndex, term: prevLogTerm })) {
     const hintIndex = log.lastNotAfter({ index: prevLogIndex, term: prevLogTerm });
@@ -66,6 +68,13 @@ function handleAppendEntries(state: State, message: AppendEntries): void {
   state.outbox.send({ type, from: id, to: from, term, accepted: true, matchIndex });
 }
 
+/** A snapshot may follow. If this member leads later, it sends the same history probes. */
+function noteProbe({ role }: State, { prevLogIndex, prevLogTerm }: AppendEntries): void {
+  if (role.name !== 'follower') return;
+  const position = { index: prevLogIndex, term: prevLogTerm };
+  role.probed = [...role.probed, position].slice(-TERM_BOUNDARIES_MAX);
+}
+
 function rejectAppend(
   state: State,
   { from, prevLogIndex }: AppendEntries,
@@ -76,15 +85,21 @@ function rejectAppend(
 }
 
 function handleHeartbeat(state: State, { from, commitIndex, readAttempt }: Heartbeat): void {
-  state.log.commitTo(commitIndex);
+  const { log, role } = state;
+  if (role.name === 'follower') {
+    role.acknowledgedIndex = Math.max(role.acknowledgedIndex, commitIndex);
+  }
+  // An older copy may end with entries that were overwritten since. Only an append can tell.
+  if (log.lastTerm === state.term) log.commitTo(commitIndex);
   replyHeartbeat(state, from, readAttempt);
 }
 
 /** Raft §7, Fig. 13. The state itself was transferred outside the core. */
 function handleInstallSnapshot(state: State, { from, snapshot }: InstallSnapshot): void {
-  const { log } = state;
+  const { log, role } = state;
+  const probed = role.name === 'follower' ? role.probed : [];
   if (log.matches(snapshot)) log.commitTo(snapshot.index);
-  else if (snapshot.index > log.commitIndex) log.restore(snapshot);
+  else if (snapshot.index > log.commitIndex) log.restore(snapshot, probed);
   replyInstallSnapshot(state, from);
 }
 

@@ -12,6 +12,7 @@
  *   read-index.ts   linearizable reads              transfer.ts   leadership transfer
  *   log.ts          entries and their indexes       writes.ts     pending disk writes
  *   quorum.ts       simple and joint majorities     outbox.ts     outgoing messages
+ *   history.ts      messages that show a reverted or copied disk
  */
 export {
   decodeConfState,
@@ -23,6 +24,7 @@ export {
   entryBytes,
 } from './codec.ts';
 export { confAfter, membersOf, votersOf } from './conf.ts';
+export { HistoryError, type HistoryFinding } from './history.ts';
 export type * from './message.ts';
 export { RAFT_LIMITS, type RaftLimits, type RaftOptions } from './options.ts';
 export { type MemberProgress, Raft } from './raft.ts';

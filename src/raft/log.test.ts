@@ -138,7 +138,7 @@ describe('commit and apply', () => {
     expect(log.commitTo(2)).toBe(true);
     expect(log.commitTo(1)).toBe(false);
     expect(log.commitIndex).toBe(2);
-    expect(() => log.commitTo(4)).toThrow('the log lost entries that it had acknowledged');
+    expect(() => log.commitTo(4)).toThrow('commit beyond the last entry');
   });
 
   test('entries are handed out once committed and durable, in order, within the bound', () => {

@@ -18,11 +18,8 @@ import { PendingWrites } from './writes.ts';
  * it replaces all earlier entries. Then durable < snapshot, and nothing is handed out.
  */
 
-/** Cause and remedy for a failure that cannot occur with a correct disk and leader. */
-const LOST_ENTRIES =
-  'the log lost entries that it had acknowledged: its directory was restored from an older copy, ' +
-  'or the disk lied about a sync. Move the directory away and start with an empty one: it ' +
-  'asks the others and catches up';
+/** Positions in `termBoundaries`, two for each term. */
+export const TERM_BOUNDARIES_MAX = 32;
 
 /** A place in the log. Two logs that share one are equal up to it: Log Matching, Raft §5.3. */
 export interface LogPosition {
@@ -53,6 +50,7 @@ export class RaftLog {
   #applied: number;
   /** A received snapshot that no Ready has carried yet. */
   #unwrittenSnapshot: SnapshotMeta | null = null;
+  #termBoundaries: readonly LogPosition[] = [];
   readonly #writes = new PendingWrites();
 
   constructor({ snapshot, entries, commitIndex, applied }: LogOptions) {
@@ -104,6 +102,11 @@ export class RaftLog {
   /** The snapshot that the entries follow; index 0 and term 0 if there is none. */
   get snapshot(): SnapshotMeta {
     return this.#snapshot;
+  }
+
+  /** The positions before and after the latest changes of the term, ascending; also compacted. */
+  get termBoundaries(): readonly LogPosition[] {
+    return this.#termBoundaries;
   }
 
   /** True while a received snapshot is not durable yet. */
@@ -193,6 +196,9 @@ export class RaftLog {
       lastIndex: this.lastIndex,
     });
     assert(entry.term >= this.lastTerm, 'terms descend in the log', { index: entry.index });
+    if (entry.term > this.lastTerm && entry.index > 1) {
+      this.#noteBoundaries([{ index: this.lastIndex, term: this.lastTerm }, entry]);
+    }
     this.#entries.push(entry);
     this.#bytes += entryBytes(entry);
     if (entry.kind === 'confChange') this.#confs.push(entry.index, entry.change);
@@ -223,7 +229,15 @@ export class RaftLog {
     this.#unwriteFrom(from);
   }
 
+  #noteBoundaries(more: readonly LogPosition[]): void {
+    const all = [...this.#termBoundaries, ...more];
+    const byIndex = new Map(all.map(({ index, term }) => [index, { index, term }]));
+    const ascending = [...byIndex.values()].sort((a, b) => a.index - b.index);
+    this.#termBoundaries = ascending.slice(-TERM_BOUNDARIES_MAX);
+  }
+
   #unwriteFrom(from: number): void {
+    this.#termBoundaries = this.#termBoundaries.filter(({ index }) => index < from);
     this.#writes.truncate(from - 1);
     this.#writtenIndex = Math.min(this.#writtenIndex, from - 1);
     this.#durableIndex = Math.min(this.#durableIndex, from - 1);
@@ -232,7 +246,7 @@ export class RaftLog {
   /** Raises the commit index; false if it was already that high. Only `restore` also sets it. */
   commitTo(index: number): boolean {
     if (index <= this.#commitIndex) return false;
-    assert(index <= this.lastIndex, LOST_ENTRIES, {
+    assert(index <= this.lastIndex, 'commit beyond the last entry', {
       index,
       lastIndex: this.lastIndex,
     });
@@ -240,13 +254,17 @@ export class RaftLog {
     return true;
   }
 
-  /** Replaces everything by a snapshot that is ahead of the commit index. */
-  restore(snapshot: SnapshotMeta): void {
+  /**
+   * Replaces everything by a snapshot that is ahead of the commit index.
+   * @param boundaries the known `termBoundaries` of the snapshot's sender
+   */
+  restore(snapshot: SnapshotMeta, boundaries: readonly LogPosition[] = []): void {
     assert(snapshot.index > this.#commitIndex, 'snapshot would roll back', {
       index: snapshot.index,
       commitIndex: this.#commitIndex,
     });
     this.#unwriteFrom(this.#commitIndex + 1);
+    this.#noteBoundaries(boundaries.filter(({ index }) => index <= snapshot.index));
     this.#snapshot = snapshot;
     this.#entries = [];
     this.#bytes = 0;

@@ -23,6 +23,11 @@ export interface RaftOptions {
    * acknowledged (docs/internals/decisions/0007). Default null.
    */
   readonly rejoinFloorTerm?: number | null;
+  /**
+   * Terms to skip if this member campaigns before it has known a leader. All disks may have been
+   * reverted then, and a term of the lost history must not be used again. Default 0.
+   */
+  readonly skippedTerms?: number;
   /** Uniform integers 0 … 2^32 − 1: for election timeouts and the first read round's id. */
   readonly random: { uint32(): number };
   /** Ticks without a leader before a campaign; drawn from [this, 2 × this). */

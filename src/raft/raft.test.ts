@@ -162,8 +162,6 @@ describe('refusals', () => {
   test.each([
     ['a message for somebody else', { to: 9n }],
     ['a message from itself', { from: 1n }],
-    ['a second leader of the term', { type: 'appendEntries', entries: [] }],
-    ['an acknowledgement of what was never sent', { matchIndex: 99 }],
   ])('%s is a bug', (_, fields) => {
     const message = { ...accepted({ from: 2n, matchIndex: 1 }), ...fields } as Message;
     expect(() => leader().step(message)).toThrow('invariant broken');

@@ -1,16 +1,28 @@
 import { assert } from '../lib/index.ts';
 import { campaign, countOwnVote, noteVoteHandedOut, tickElection } from './election.ts';
+import { historyProbes } from './history.ts';
 import { quietTicksOfLeader, settle, tickLeader } from './leader.ts';
 import { RaftLog } from './log.ts';
 import { proposeConfChange } from './membership.ts';
 import type { Message } from './message.ts';
 import type { RaftOptions } from './options.ts';
 import { Outbox } from './outbox.ts';
-import { askRead, startReadRound, tickForwardedReads, wantsReadRound } from './read-index.ts';
-import { ReadQueue } from './read-queue.ts';
+import {
+  askRead,
+  hasCommittedInTerm,
+  startReadRound,
+  tickForwardedReads,
+  wantsReadRound,
+} from './read-index.ts';
 import type { Ready, SoftState } from './ready.ts';
 import { type ProposeResult, proposeCommand, sendAppends, wantsAppends } from './replication.ts';
-import { becomeFollower, drawTimeoutTicks, hastenElection } from './roles.ts';
+import {
+  becomeFollower,
+  campaignSoon,
+  drawTimeoutTicks,
+  followerOf,
+  hastenElection,
+} from './roles.ts';
 import { leaderOf, type State, type Writable } from './state.ts';
 import { step } from './step.ts';
 import { startTransfer, successors } from './transfer.ts';
@@ -57,11 +69,13 @@ export class Raft {
       outbox: new Outbox(),
       term: hardState?.term ?? 0,
       vote: hardState?.vote ?? null,
-      role: { name: 'follower', leader: null, reads: new ReadQueue() },
+      role: followerOf(null),
       tick: 0,
       timerTick: 0,
       timeoutTicks: drawTimeoutTicks({ random, electionTimeoutTicks }),
       haste: null,
+      dispute: null,
+      skippedTerms: options.skippedTerms ?? 0,
       readRound: random.uint32() * READ_ROUNDS_PER_INCARNATION,
     };
     const { term, log } = this.#state;
@@ -112,7 +126,29 @@ export class Raft {
     return this.#state.log.durableIndex;
   }
 
-  /** Handles a peer's message. Never throws on a legal one, however late or often it comes. */
+  /** Why this member ignores a leader of the current term; null if it does not. */
+  get dispute(): string | null {
+    const { dispute, term } = this.#state;
+    return dispute?.term === term ? dispute.reason : null;
+  }
+
+  /** True if the committed entries are known to be those of the current term's leader. */
+  get isConfirmed(): boolean {
+    const { role } = this.#state;
+    const isMatched =
+      role.name === 'follower' ? role.acknowledgedIndex > 0 : role.name === 'leader';
+    return isMatched && hasCommittedInTerm(this.#state);
+  }
+
+  /** Messages to send before a snapshot, with which its receiver compares its history. */
+  historyProbes(to: MemberId): readonly Message[] {
+    return historyProbes(this.#state, to);
+  }
+
+  /**
+   * Handles a peer's message, however late or often it comes.
+   * @throws HistoryError if it shows that disks were reverted, and that this member must stop.
+   */
   step(message: Message): void {
     step(this.#state, message);
   }
@@ -296,6 +332,15 @@ export class Raft {
     const peer = this.#peer(memberId);
     peer?.lost();
     if (peer?.state === 'replicate') peer.becomeProbe({ owesAppend: false });
+  }
+
+  /** Reports a new connection. A member that has been waiting for a leader campaigns early. */
+  reportReachable(memberId: MemberId): void {
+    const { tick, settings, log, term } = this.#state;
+    // In a term without entries, an election may be under way.
+    const isWaiting = this.role === 'preCandidate' || log.lastTerm === term;
+    if (this.leader !== null || term === 0 || !isWaiting) return;
+    if (tick >= settings.electionTimeoutTicks) campaignSoon(this.#state, memberId);
   }
 
   /** Reports the end of a snapshot transfer. Appends pause until this call or the peer's reply. */

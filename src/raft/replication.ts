@@ -100,7 +100,13 @@ export function handleAppendEntriesReply(
   // Skip entries with a later term than the hint. This takes one round per term, not per entry.
   const { prevLogIndex, hintIndex, hintTerm } = message;
   const retryIndex = state.log.lastNotAfter({ index: hintIndex, term: hintTerm });
-  peer.rejected({ prevLogIndex, retryIndex });
+  // A reverted majority may have used an earlier term again. If the follower's log ends within
+  // such a term, its last entry is sent too, so that it compares the contents (history.ts).
+  const isWithinTerm = [hintIndex - 1, hintIndex + 1].every((index) =>
+    state.log.matches({ index, term: hintTerm }),
+  );
+  const overlap = isWithinTerm && hintTerm < state.term ? 1 : 0;
+  peer.rejected({ prevLogIndex, retryIndex: retryIndex - overlap });
 }
 
 /** A follower has everything up to `matchIndex`. */

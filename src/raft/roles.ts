@@ -2,7 +2,7 @@ import { assert } from '../lib/index.ts';
 import { votersOf } from './conf.ts';
 import { failReads } from './read-index.ts';
 import { ReadQueue } from './read-queue.ts';
-import type { LeaderRole, RoleState, State, Writable } from './state.ts';
+import type { FollowerRole, LeaderRole, RoleState, State, Writable } from './state.ts';
 import type { MemberId } from './types.ts';
 
 /*
@@ -29,7 +29,12 @@ export function becomeFollower(
     redrawTimeout(state);
   }
   if (term > state.term) enterTerm(state, term, null);
-  switchTo(state, { name: 'follower', leader, reads: new ReadQueue() });
+  if (leader !== null) state.skippedTerms = 0;
+  switchTo(state, followerOf(leader));
+}
+
+export function followerOf(leader: MemberId | null): FollowerRole {
+  return { name: 'follower', leader, acknowledgedIndex: 0, probed: [], reads: new ReadQueue() };
 }
 
 /** Asks before campaigning; term and vote stay as they are. */
@@ -45,7 +50,8 @@ export function becomeCandidate(state: Writable<State>): void {
   assert(state.role.name !== 'leader', 'a leader campaigns');
   restartElectionTimer(state);
   redrawTimeout(state);
-  enterTerm(state, state.term + 1, state.id);
+  enterTerm(state, state.term + 1 + state.skippedTerms, state.id);
+  state.skippedTerms = 0;
   switchTo(state, { name: 'candidate', votes: new Map(), voteSequence: null });
 }
 
@@ -98,6 +104,16 @@ export function hastenElection(state: Writable<State>, leader: MemberId): void {
   becomeFollower(state, { term: state.term, leader: null });
   const endTick = state.tick + electionTimeoutTicks;
   state.haste = { endTick, retryTicks: (before + 1) * turnTicks };
+  campaignWithin(state, 1 + before * turnTicks);
+}
+
+/**
+ * Campaigns early for the vote of a member that has just started. That member may be an older copy,
+ * so members that kept running should ask first. They take turns by id.
+ */
+export function campaignSoon(state: Writable<State>, started: MemberId): void {
+  const turnTicks = Math.ceil(state.settings.electionTimeoutTicks * TURN_SHARE);
+  const before = votersOf(state.log.conf).filter((id) => id !== started && id < state.id).length;
   campaignWithin(state, 1 + before * turnTicks);
 }
 

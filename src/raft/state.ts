@@ -1,4 +1,4 @@
-import type { RaftLog } from './log.ts';
+import type { LogPosition, RaftLog } from './log.ts';
 import type { RaftOptions } from './options.ts';
 import type { Outbox } from './outbox.ts';
 import type { Progress } from './progress.ts';
@@ -10,6 +10,10 @@ export interface FollowerRole {
   readonly name: 'follower';
   /** The leader of the term; null while unknown. Set at most once a term. */
   readonly leader: MemberId | null;
+  /** Acknowledged by this member, according to the heartbeats (written by follower.ts). */
+  acknowledgedIndex: number;
+  /** The positions that the leader's latest history probes named (written by follower.ts). */
+  probed: readonly LogPosition[];
   /** Reads forwarded to the leader. */
   readonly reads: ReadQueue;
 }
@@ -58,6 +62,16 @@ export interface LeaderRole {
 /** The member's role, with the state that only this role needs. */
 export type RoleState = FollowerRole | PreCandidateRole | CandidateRole | LeaderRole;
 
+/** A leader whose history contradicts this member's. */
+export interface Dispute {
+  readonly leader: MemberId;
+  readonly term: number;
+  /** Tick at which the contradiction was found. */
+  readonly tick: number;
+  /** The contradiction, for people. */
+  readonly reason: string;
+}
+
 /** The options that are still needed after the start. */
 export type Settings = Pick<
   RaftOptions,
@@ -88,6 +102,10 @@ export interface State {
   readonly haste: { readonly endTick: number; readonly retryTicks: number } | null;
   /** Id of the last read round. Counts up from a random start, so incarnations do not collide. */
   readonly readRound: number;
+  /** Terms that the next campaign skips; see `RaftOptions.skippedTerms`. */
+  readonly skippedTerms: number;
+  /** The last disputed leader; null if there was none (written by history.ts). */
+  readonly dispute: Dispute | null;
 }
 
 /** The writer's view. */

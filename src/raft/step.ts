@@ -8,6 +8,7 @@ import {
   hearsLeader,
 } from './election.ts';
 import { refuseStaleLeader, stepFollower } from './follower.ts';
+import { checkNewTerm, fitsHistory } from './history.ts';
 import { stepLeader } from './leader.ts';
 import type { Message } from './message.ts';
 import { handleReadIndex } from './read-index.ts';
@@ -18,13 +19,14 @@ import type { MemberId } from './types.ts';
 /**
  * Handles one message: first its term, then the votes, which every role treats alike, then the rest
  * by role. Legal messages never throw, however late, repeated or reordered.
+ * @throws HistoryError
  */
 export function step(state: State, message: Message): void {
   assert(message.to === state.id && message.from !== state.id, 'a message for somebody else', {
     from: message.from,
     to: message.to,
   });
-  if (!settleTerm(state, message)) return;
+  if (!settleTerm(state, message) || !fitsHistory(state, message)) return;
   if (message.type === 'preVote') return handlePreVote(state, message);
   if (message.type === 'requestVote') return handleRequestVote(state, message);
   const { role } = state;
@@ -56,6 +58,7 @@ function settleTerm(state: State, message: Message): boolean {
   if (message.type === 'requestVote' && !message.leadershipTransfer && hearsLeader(state)) {
     return false; // an isolated member must not depose the leader: Raft §6, thesis §4.2.3
   }
+  if (message.type === 'heartbeat') checkNewTerm(state, message);
   becomeFollower(state, { term: message.term, leader: leaderNamedBy(message) });
   return true;
 }

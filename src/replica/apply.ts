@@ -1,5 +1,5 @@
 import { atOnce, EMPTY_BYTES, type Work } from '../lib/index.ts';
-import type { Entry, Raft } from '../raft/index.ts';
+import { type ConfState, confAfter, type Entry, type Raft } from '../raft/index.ts';
 import { decodeBatch } from './batch.ts';
 import type { LogTime } from './log-time.ts';
 import type { CommandBatch, StateMachine } from './state-machine.ts';
@@ -21,17 +21,51 @@ export function entryWork(
   raft: Pick<Raft, 'role' | 'confAt'>,
   logTime: LogTime,
 ): Work<readonly Uint8Array[]> {
+  const leads = raft.role === 'leader';
+  const batch = batchOf(entry, raft, (stampMs) =>
+    stampMs === null ? logTime.appliedMs : logTime.applyMs(stampMs, { leads }),
+  );
+  return steps(machine, batch);
+}
+
+/**
+ * Applies stored entries to a machine that has just been opened, without a replica. Entries that do
+ * not continue its state are skipped.
+ * @param firstConf the configuration before the first entry of the cluster
+ * @returns the configuration after the last applied entry
+ */
+export function replayEntries(
+  machine: StateMachine,
+  entries: readonly Entry[],
+  firstConf: ConfState,
+): ConfState {
+  let conf = machine.durable.confState ?? firstConf;
+  let { index } = machine.durable;
+  const timeOf = (stampMs: number | null): number => Math.max(stampMs ?? 0, machine.logTimeMs);
+  for (const entry of entries) {
+    if (entry.index !== index + 1) continue;
+    index++;
+    if (entry.kind === 'confChange') conf = confAfter(conf, entry.change);
+    machine.apply(batchOf(entry, { confAt: () => conf }, timeOf));
+  }
+  return conf;
+}
+
+/** `timeOf` turns the entry's stamp, or null if it has none, into log time. */
+function batchOf(
+  entry: Entry,
+  confs: Pick<Raft, 'confAt'>,
+  timeOf: (stampMs: number | null) => number,
+): CommandBatch {
   const { index, term } = entry;
   const batch = entry.kind === 'command' ? decodeBatch(entry.data) : null;
-  const leads = raft.role === 'leader';
-  const timeMs = batch === null ? logTime.appliedMs : logTime.applyMs(batch.timeMs, { leads });
+  const timeMs = timeOf(batch?.timeMs ?? null);
   const commands = batch?.commands ?? [];
   // The first entry carries the configuration, so that every position includes one.
   const brings = entry.kind === 'confChange' || index === 1;
-  const confState = brings ? raft.confAt(index) : null;
+  const confState = brings ? confs.confAt(index) : null;
   const applied = { index, term, timeMs, commands, confState };
-  const isChange = entry.kind === 'confChange';
-  return steps(machine, isChange ? { ...applied, context: entry.change.context } : applied);
+  return entry.kind === 'confChange' ? { ...applied, context: entry.change.context } : applied;
 }
 
 function* steps(machine: StateMachine, batch: CommandBatch): Work<readonly Uint8Array[]> {

@@ -106,3 +106,6 @@ export const SNAPSHOT_LIMITS: SnapshotLimits = {
   idleMs: 30_000,
   spoolBytesMax: 4 * 1024 ** 3,
 };
+
+/** See `RaftOptions.skippedTerms`. `min` exceeds the elections between the copies of a backup. */
+export const SKIPPED_TERMS = { min: 100, max: 10_000 } as const;

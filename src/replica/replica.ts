@@ -1,5 +1,5 @@
 import { awakeClock, type Clock, Pacer } from '../io/index.ts';
-import { assert, InvariantViolation } from '../lib/index.ts';
+import { asError, assert } from '../lib/index.ts';
 import type {
   ConfChange,
   ConfState,
@@ -29,7 +29,7 @@ import { type Proposal, Proposals } from './proposals.ts';
 import { PendingReads, type ReadDone } from './reads.ts';
 import { electionTicksOf, keeperOptionsOf, openRaft } from './setup.ts';
 import { StateKeeper } from './state-keeper.ts';
-import type { ReplicaStatus } from './status.ts';
+import { logDispute, logFailure, type ReplicaStatus, statusOf } from './status.ts';
 import { Ticker } from './ticker.ts';
 
 /**
@@ -131,23 +131,18 @@ export class Replica {
     return this.#raft.term;
   }
 
+  /** See `Raft.isConfirmed`. */
+  get isConfirmed(): boolean {
+    return this.#raft.isConfirmed;
+  }
+
   status(): ReplicaStatus {
-    const raft = this.#raft;
-    return {
-      role: raft.role,
-      term: raft.term,
-      leader: raft.leader,
-      commitIndex: raft.commitIndex,
+    return statusOf(this.#raft, this.#keeper, {
       applied: this.#applied,
-      firstIndex: raft.firstIndex,
-      lastIndex: raft.lastIndex,
-      logBytes: raft.logBytes,
       flushedIndex: this.#options.stateMachine.durable.index,
-      snapshotsSending: this.#keeper.sending,
-      snapshotReceiving: this.#keeper.receiving,
       lateHeartbeats: this.#lateHeartbeats,
       parked: this.#parked.count + this.#proposals.count,
-    };
+    });
   }
 
   /** True if further requests would only wait. `more` are those that wait outside the replica. */
@@ -223,7 +218,9 @@ export class Replica {
     this.#guard(() => {
       this.#ticker.catchUp();
       const admitted = this.#keeper.admit(message);
+      const wasDisputed = this.#raft.dispute !== null;
       if (admitted !== null) this.#raft.step(admitted);
+      if (!wasDisputed) logDispute(this.#options.log, this.#raft);
       if (this.#isAlone(message)) this.#turn();
       else this.#schedule();
     });
@@ -258,6 +255,11 @@ export class Replica {
     this.#ticker.wake();
     this.#guard(() => this.#raft.reportUnreachable(memberId));
     this.#schedule();
+  }
+
+  /** This member has connected. */
+  reportReachable(memberId: MemberId): void {
+    if (!this.#stopped) this.#raft.reportReachable(memberId);
   }
 
   /** Campaigns without waiting for the election timeout. */
@@ -363,15 +365,9 @@ export class Replica {
     }
   }
 
-  /** Raft's InstallSnapshot starts the transfer of the state, on the bulk lane. */
   #send(messages: readonly Message[]): void {
     if (messages.length === 0) return;
-    const snapshots = messages.filter((message) => message.type === 'installSnapshot');
-    if (this.#raft.role === 'leader') for (const order of snapshots) this.#keeper.send(order);
-    const others =
-      snapshots.length === 0
-        ? messages
-        : messages.filter((each) => each.type !== 'installSnapshot');
+    const others = this.#keeper.takeSnapshotOrders(messages);
     const leaving = this.#notices.sift(others);
     if (leaving.length > 0) this.#options.send(leaving);
   }
@@ -475,9 +471,8 @@ export class Replica {
       run();
     } catch (cause) {
       if (this.#stopped) return;
-      const error = cause instanceof Error ? cause : new Error(String(cause));
-      const kind = error instanceof InvariantViolation ? 'a promise was broken' : 'cannot go on';
-      this.#options.log.error(`replica stops: ${kind}: ${error.message}`, { stack: error.stack });
+      const error = asError(cause);
+      logFailure(this.#options.log, error);
       this.#failed = true;
       this.#stop();
       this.#options.onFailure(error);

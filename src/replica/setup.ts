@@ -1,7 +1,7 @@
-import { RAFT_LIMITS, Raft } from '../raft/index.ts';
-import { COMPACTION_LIMITS, SNAPSHOT_LIMITS } from './limits.ts';
+import { membersOf, RAFT_LIMITS, Raft } from '../raft/index.ts';
+import { COMPACTION_LIMITS, SKIPPED_TERMS, SNAPSHOT_LIMITS } from './limits.ts';
 import type { ReplicaOptions, ReplicaTiming } from './options.ts';
-import { raftStart } from './recovery.ts';
+import { type RaftStart, raftStart } from './recovery.ts';
 
 /* Turns a replica's options into those of its parts. */
 
@@ -12,15 +12,30 @@ export function electionTicksOf({ electionTimeoutMs, tickMs }: ReplicaTiming): n
 export function openRaft(options: ReplicaOptions): Raft {
   const { id, timing, wal, stateMachine, random } = options;
   const requestTicks = Math.ceil(timing.requestTimeoutMs / timing.tickMs);
+  const start = raftStart(stateMachine.durable, wal.recovery);
   return new Raft({
     id,
-    ...raftStart(stateMachine.durable, wal.recovery),
+    ...start,
+    skippedTerms: mayHaveOtherHistory(start) ? drawSkippedTerms(random) : 0,
     random,
     electionTimeoutTicks: electionTicksOf(timing),
     heartbeatTicks: Math.max(1, Math.round(timing.heartbeatMs / timing.tickMs)),
     readTimeoutTicks: Math.max(requestTicks, electionTicksOf(timing)),
     limits: { ...RAFT_LIMITS, ...options.raftLimits },
   });
+}
+
+/** False for a new cluster, and for a member that has no peer. */
+function mayHaveOtherHistory({ applied, entries, confState }: RaftStart): boolean {
+  const hasPeers =
+    membersOf(confState).length > 1 || entries.some(({ kind }) => kind === 'confChange');
+  return hasPeers && applied + entries.length > 0;
+}
+
+/** Random, because the same copies may be started twice. */
+function drawSkippedTerms(random: ReplicaOptions['random']): number {
+  const { min, max } = SKIPPED_TERMS;
+  return min + (random.uint32() % (max - min));
 }
 
 export function keeperOptionsOf(options: ReplicaOptions) {

@@ -79,7 +79,12 @@ export class StateKeeper {
       firstConf,
       schedule,
       read: (plain) => machine.readSnapshot({ plain, wake: schedule }),
-      send: options.sendBulk,
+      send: (chunk) => {
+        const isSent = options.sendBulk(chunk);
+        // The member may have been down when its snapshot was ordered.
+        if (isSent && chunk.type === 'snapshotChunk' && chunk.sequence === 0) this.#probe(chunk.to);
+        return isSent;
+      },
       onEnd: (to, delivered, index) => {
         if (delivered) this.#spool.delivered(to, index);
         options.raft.reportSnapshot(to, delivered);
@@ -171,9 +176,24 @@ export class StateKeeper {
     throw new Error(`the state was not flushed within ${Math.round(flushingMs)} ms`);
   }
 
+  /** Starts a transfer on the bulk lane for each InstallSnapshot. Returns the other messages. */
+  takeSnapshotOrders(messages: readonly Message[]): readonly Message[] {
+    const orders = messages.filter((message) => message.type === 'installSnapshot');
+    if (orders.length === 0) return messages;
+    if (this.#options.raft.role === 'leader') for (const order of orders) this.send(order);
+    return messages.filter((message) => message.type !== 'installSnapshot');
+  }
+
   /** The core wants a member to have a snapshot. */
   send(message: InstallSnapshot): void {
-    if (!this.#spool.serve(message)) this.#sender.start(message);
+    if (this.#spool.serve(message)) return;
+    this.#probe(message.to);
+    this.#sender.start(message);
+  }
+
+  #probe(to: MemberId): void {
+    const probes = this.#options.raft.historyProbes(to);
+    if (probes.length > 0) this.#options.send(probes);
   }
 
   leadershipLost(): void {

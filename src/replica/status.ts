@@ -1,4 +1,6 @@
-import type { MemberId, Role } from '../raft/index.ts';
+import type { Log } from '../io/index.ts';
+import { InvariantViolation } from '../lib/index.ts';
+import { HistoryError, type MemberId, type Raft, type Role } from '../raft/index.ts';
 
 /** A replica as it sees itself. */
 export interface ReplicaStatus {
@@ -22,4 +24,37 @@ export interface ReplicaStatus {
   readonly lateHeartbeats: number;
   /** Commands that wait for their answer. */
   readonly parked: number;
+}
+
+export function statusOf(
+  raft: Raft,
+  transfers: { readonly sending: number; readonly receiving: boolean },
+  own: Pick<ReplicaStatus, 'applied' | 'flushedIndex' | 'lateHeartbeats' | 'parked'>,
+): ReplicaStatus {
+  return {
+    role: raft.role,
+    term: raft.term,
+    leader: raft.leader,
+    commitIndex: raft.commitIndex,
+    applied: own.applied,
+    firstIndex: raft.firstIndex,
+    lastIndex: raft.lastIndex,
+    logBytes: raft.logBytes,
+    flushedIndex: own.flushedIndex,
+    snapshotsSending: transfers.sending,
+    snapshotReceiving: transfers.receiving,
+    lateHeartbeats: own.lateHeartbeats,
+    parked: own.parked,
+  };
+}
+
+export function logDispute(log: Log, { dispute }: Raft): void {
+  if (dispute !== null) log.error(`ignoring a leader with another history: ${dispute}`);
+}
+
+export function logFailure(log: Log, error: Error): void {
+  // The owner reports this one, once it is on the disk.
+  if (error instanceof HistoryError) return;
+  const kind = error instanceof InvariantViolation ? 'a promise was broken' : 'cannot go on';
+  log.error(`replica stops: ${kind}: ${error.message}`, { stack: error.stack });
 }

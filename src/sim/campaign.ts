@@ -1,7 +1,14 @@
 import { Counters } from './counters.ts';
 import { CALLS, Matrix } from './matrix.ts';
 import { STEP_REFUSALS } from './oracles/replay-steps.ts';
-import { FAULT_KINDS, FOUNDER_LOSSES, type PlanChanges, RECOVERIES, REPLACEMENTS } from './plan.ts';
+import {
+  FAULT_KINDS,
+  FOUNDER_LOSSES,
+  type PlanChanges,
+  RECOVERIES,
+  REPLACEMENTS,
+  REVERTS,
+} from './plan.ts';
 import type { Report, Runner } from './runner.ts';
 
 /** The first run and one in this many are run twice. */
@@ -30,6 +37,7 @@ export const MUST_HAPPEN: readonly string[] = [
   'fault: crash right after a commit',
   'fault: disk rolled back',
   ...REPLACEMENTS.map((kind) => `sometimes: cluster replaced under running clerks (${kind})`),
+  ...REVERTS.map((kind) => `sometimes: disks reverted (${kind})`),
   ...RECOVERIES.map((kind) => `sometimes: survivor recovered (${kind})`),
   ...FOUNDER_LOSSES.map((kind) => `sometimes: founders lost their disks (${kind})`),
   'sometimes: member replaced itself under a new id',

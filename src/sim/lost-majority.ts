@@ -6,6 +6,7 @@ import { type Replaced, type SequelOptions, setSequel } from './replacement.ts';
 import {
   addMember,
   awaitStep,
+  awaitWrite,
   hasLife,
   kill,
   lifeOf,
@@ -83,13 +84,6 @@ async function play(scene: Scene): Promise<void> {
   const lost = probes.answered.find(({ written }) => written !== null && !values.has(written));
   if (lost === undefined) return;
   throw new Violation("recovery keeps the survivor's writes", `${lost.written} is gone`);
-}
-
-function awaitWrite({ stage, probes }: Scene): Promise<void> {
-  const fromMs = stage.world.nowMs;
-  return awaitStep(stage, 'a majority takes writes', () =>
-    probes.answered.some(({ sentMs, written }) => written !== null && sentMs > fromMs),
-  );
 }
 
 /** The lost members come back with their data, and must not stop the survivor. */

@@ -67,6 +67,11 @@ export const FOUNDER_LOSSES = [
 
 export type FounderLoss = (typeof FOUNDER_LOSSES)[number];
 
+/** Situations in which disks go back to older copies; see reverted-disks.ts. */
+export const REVERTS = ['noticed', 'leaderless', 'all', 'clone'] as const;
+
+export type Revert = (typeof REVERTS)[number];
+
 /** Ways to make a cluster out of one survivor. */
 export const RECOVERIES = ['recover', 'forceNewCluster'] as const;
 
@@ -157,6 +162,8 @@ export interface Plan {
   readonly replacement: Replacement | null;
   /** How another cluster loses its founders' disks after this run; null: there is none. */
   readonly founderLoss: FounderLoss | null;
+  /** How the disks of another cluster are reverted after this run; null: there is none. */
+  readonly revert: Revert | null;
   /** How another cluster is recovered after this run; null: there is none. */
   readonly recovery: Recovery | null;
   /** The applications' clerks reach the members only through a balancer. Default: false. */
@@ -193,6 +200,8 @@ export interface PlanChanges {
   readonly replacement?: Replacement | null;
   /** How another cluster loses its founders' disks after the run; null: not at all. */
   readonly founderLoss?: FounderLoss | null;
+  /** How the disks of another cluster are reverted after the run; null: not at all. */
+  readonly revert?: Revert | null;
   /** How another cluster is recovered after the run; null: not at all. */
   readonly recovery?: Recovery | null;
 }
@@ -268,6 +277,7 @@ export function drawPlan(seed: number, changes: PlanChanges = {}): Plan {
       changes,
       wanted: changes.founderLoss,
     }),
+    revert: drawSequel(new Stream(seed, 'revert'), REVERTS, { changes, wanted: changes.revert }),
     recovery: drawSequel(new Stream(seed, 'plan recovery'), RECOVERIES, {
       changes,
       wanted: changes.recovery,

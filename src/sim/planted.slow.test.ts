@@ -79,6 +79,15 @@ test('found in a process of its own: who waits hears nothing of lost leadership'
   expect(caught?.violation?.promise).toBe('every request is answered');
 });
 
+test.each([
+  ['messages of another history reach the assertions', /./],
+  ['an older copy forgets that it has noticed', /loses no known write/],
+  ['a diverged member is repaired like a damaged one', /keeps the only copy/],
+])('found after a revert: %s', async (name, promise) => {
+  const [caught] = await caughtBy(BUGS.filter((bug) => bug.name === name));
+  expect(caught?.violation?.promise).toMatch(promise);
+});
+
 test('without a bug the same seeds break nothing', async () => {
   const [caught] = await caughtBy([{ name: 'none', planted: {} }], HEALTHY_SEEDS);
   expect(caught).toMatchObject({ seeds: HEALTHY_SEEDS, violation: null });

@@ -26,7 +26,7 @@ test('two of five at once do so too, while the others are killed', async () => {
   await happens('sometimes: member rejoined', options, [1, 5]);
 });
 
-test('a member whose disk was set back stops, and its operator gives it an empty one', async () => {
+test('a member whose disk was set back stops, and rejoins at its next start', async () => {
   const options = { ...SHORT, faults: ['rollBackDisk'] } as const;
   await happens('sometimes: rolled-back member stopped', options, [1, 12]);
 });

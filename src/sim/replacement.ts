@@ -69,11 +69,11 @@ export async function replaceCluster(
 }
 
 /** The stage for a cluster that may have several lives. */
-export function setSequel(plan: Plan, options: SequelOptions): Stage {
+export function setSequel(plan: Plan, options: SequelOptions, Judge = LifeOracle): Stage {
   return setStage(planOf(plan), {
     ...options,
     recording: null,
-    oracleOf: (names, counters) => new LifeOracle(names, counters),
+    oracleOf: (names, counters) => new Judge(names, counters),
   });
 }
 

@@ -1,4 +1,5 @@
 import type { MemberRecord, MemberReply } from '../api/index.ts';
+import type { Probes } from './actors/probes.ts';
 import { changeOnce } from './actors/single-calls.ts';
 import type { Stage } from './stage.ts';
 import { Violation } from './violation.ts';
@@ -19,6 +20,14 @@ export async function awaitStep(
   if (await world.run(STEP_WITHIN_MS, isDone)) return;
   const states = members.map(({ label, state }) => `${label} is ${state}`);
   throw new Violation(promise, `not in ${STEP_WITHIN_MS} ms: ${states.join(', ')}`);
+}
+
+/** Runs the world until a write that begins from now on is acknowledged. */
+export function awaitWrite({ stage, probes }: { stage: Stage; probes: Probes }): Promise<void> {
+  const fromMs = stage.world.nowMs;
+  return awaitStep(stage, 'a majority takes writes', () =>
+    probes.answered.some(({ sentMs, written }) => written !== null && sentMs > fromMs),
+  );
 }
 
 /** Adds a machine to the life of `at`, and starts it. */

@@ -12,6 +12,7 @@ import { DRIFT_MIN, drawPlan, type Plan, type PlanChanges } from './plan.ts';
 import type { Planted } from './planted.ts';
 import type { Recording } from './recording.ts';
 import { type Replaced, replaceCluster, type SequelOptions } from './replacement.ts';
+import { revertDisks } from './reverted-disks.ts';
 import { type Stage, setStage } from './stage.ts';
 import { Violation } from './violation.ts';
 import type { TraceSink } from './world/world.ts';
@@ -112,6 +113,9 @@ async function withSequels(first: RunResult, options: SequelOptions): Promise<Ru
   }
   if (result.failure === null && plan.founderLoss !== null) {
     result = joined(result, await loseFounders(plan, plan.founderLoss, options));
+  }
+  if (result.failure === null && plan.revert !== null) {
+    result = joined(result, await revertDisks(plan, plan.revert, options));
   }
   if (result.failure === null && plan.recovery !== null) {
     result = joined(result, await loseMajority(plan, plan.recovery, options));

@@ -1,5 +1,6 @@
 import { type Disk, DiskError } from '../io/index.ts';
 import { ioError, WalError } from './error.ts';
+import { FINDING_FILES } from './findings.ts';
 import {
   BLOCK_BYTES,
   decodeSegmentHeader,
@@ -71,6 +72,7 @@ export async function listFolder(disk: Disk, directory: string): Promise<WalFold
   let highest = 0;
   // Names have a fixed width, so text order is numeric order.
   for (const name of await disk.list(directory)) {
+    if (Object.values(FINDING_FILES).includes(name)) continue;
     const [segment, suffix] = parseName(name);
     if (segment === null) foreign.push(name);
     else if (suffix === TEMPORARY_SUFFIX) unfinished.push(name);

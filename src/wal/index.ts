@@ -17,10 +17,12 @@
  *   segment-files.ts    creates and activates segments
  *   owner.ts            reads a log's identity without opening it
  *   salvage.ts          reads a damaged log, and replaces it
+ *   findings.ts         records that a log does not fit its cluster's history
  *   records.ts          the records in batches, and Raft's rules for them
  *   format.ts           headers, checksums, mask
  */
 export { WalError } from './error.ts';
+export { readFinding, removeFinding, writeFinding } from './findings.ts';
 export { payloadBytesMax, WAL_LIMITS, type WalLimits } from './limits.ts';
 export { openWal } from './open.ts';
 export { readWalOwner } from './owner.ts';

@@ -99,6 +99,7 @@ function openDivergence(parts: DutyParts): Divergence {
     },
     stateHash: () => state.machine.stateHash(),
     send: (message) => transport()?.sendBulk(message),
+    isLogConfirmed: () => replica.isConfirmed,
     onDiverged: onDamage,
   });
 }

@@ -1,3 +1,4 @@
+import { advise } from '../../advice/index.ts';
 import {
   DEFAULT_LIMITS,
   extraBytesOf,
@@ -11,6 +12,7 @@ import type { MemberId } from '../../raft/index.ts';
 import type { Engines } from '../../store/index.ts';
 import type { Caller } from '../../transport/index.ts';
 import { openWal, type Wal, type WalLimits, type WalRecovery } from '../../wal/index.ts';
+import type { FindingPlace } from '../base/finding-note.ts';
 import type { ServerConfig } from '../config/config.ts';
 import { SERVER_DEFAULTS } from '../settings/derived.ts';
 import type { MemberState, MemberStateOptions, StateTimers } from '../state/state.ts';
@@ -61,6 +63,14 @@ export interface MemberOptions extends Pick<MemberStateOptions, 'pauses'> {
 /** The member's data directory, which may be in memory. */
 export function directoryOf({ config }: Pick<MemberOptions, 'config'>): string {
   return config.dataDir ?? 'memory';
+}
+
+/** Where the member records a finding about its history. */
+export function findingPlaceOf(options: MemberOptions): FindingPlace {
+  const { disk, log } = options.io;
+  const directory = directoryOf(options);
+  const startEmpty = advise('startEmpty', { directory, url: 'URL' });
+  return { disk, log, directory, dataDir: directory, startEmpty };
 }
 
 /** The bounds that housekeeping enforces. */

@@ -14,6 +14,7 @@ import type { StoreError } from '../../store/index.ts';
 import type { Lineage, Transport, TransportHandlers } from '../../transport/index.ts';
 import type { Wal } from '../../wal/index.ts';
 import type { WatchHub } from '../../watch/index.ts';
+import { FindingNote } from '../base/finding-note.ts';
 import type { MemberChanges } from '../membership/member-changes.ts';
 import { MemberRemovedError, removalOf, stayMs } from '../membership/removed.ts';
 import { Roster } from '../membership/roster.ts';
@@ -21,8 +22,6 @@ import { Bystanders } from '../state/bystanders.ts';
 import { MemberState } from '../state/state.ts';
 import { accessView } from './access-view.ts';
 import { refusalOf } from './admission.ts';
-import { guardBlankFounder } from './blank-founder.ts';
-import { receiveBulk } from './bulk.ts';
 import { Duties } from './duties.ts';
 import {
   type FaceParts,
@@ -36,11 +35,18 @@ import { MemberFeed } from './feed.ts';
 import type { Forwarder } from './forwarder.ts';
 import { handOver } from './hand-over.ts';
 import { HeldCommands } from './held-commands.ts';
-import { directoryOf, firstRecords, type MemberOptions, openLog } from './member-options.ts';
+import {
+  directoryOf,
+  findingPlaceOf,
+  firstRecords,
+  type MemberOptions,
+  openLog,
+} from './member-options.ts';
 import { MemberSnapshots, type OpenedSnapshot } from './member-snapshots.ts';
 import { memberStatus } from './member-status.ts';
 import { openForwarder, replicaOptionsOf } from './on-transport.ts';
 import { openChanges } from './open-changes.ts';
+import { peerHandlers } from './peer-handlers.ts';
 import {
   type ClerkSupport,
   createService,
@@ -73,6 +79,7 @@ export class Member {
   readonly #options: MemberOptions;
   readonly #wal: Wal;
   readonly #replica: Replica;
+  readonly #finding: FindingNote;
   readonly #state: MemberState;
   readonly #duties: Duties;
   readonly bystanders: Bystanders;
@@ -112,6 +119,7 @@ export class Member {
       onFailure(error);
     };
     this.#onRemoved = onFailure;
+    this.#finding = new FindingNote(findingPlaceOf(options), onFailure);
     this.#replica = new Replica({
       ...replicaOptionsOf(options, () => this.#transport),
       wal,
@@ -120,7 +128,7 @@ export class Member {
       onChange: (status) => this.#reportChange(status),
       onBehind: (reads) => this.bystanders.look(reads),
       onConfiguration: () => this.#duties.founding.tellPeers(),
-      onFailure,
+      onFailure: this.#finding.onFailure,
     });
     this.bystanders = new Bystanders(this.#replica, state, io.clock);
     this.held = new HeldCommands(this.#replica, io.clock);
@@ -167,22 +175,16 @@ export class Member {
   }
 
   #peerHandlers(parts: ServiceParts): TransportHandlers {
-    const step = guardBlankFounder({
+    return peerHandlers({
+      service: parts,
       config: this.#options.config,
       replica: this.#replica,
+      duties: this.#duties,
+      forwarder: this.#forwarder,
       transport: () => this.#transport,
       onEmpty: this.#stopFor,
-    });
-    const bulkParts = { ...parts, divergence: this.#duties.divergence, forwarder: this.#forwarder };
-    return {
-      // A suspended member must not give its new cluster a majority.
-      onMessage: (message) => !this.isSuspended && step(message),
-      onBulk: (message) => receiveBulk(message, bulkParts),
-      onUnreachable: (memberId) => this.#replica.reportUnreachable(memberId),
       onRemoved: () => this.#removed(0),
-      onOtherLife: (memberId) => this.#duties.olderLife.refusedBy(memberId),
-      onCaller: (caller, isRefused) => isRefused && this.#duties.olderLife.hear(caller),
-    };
+    });
   }
 
   /** Schedules the background work. */
@@ -467,6 +469,7 @@ export class Member {
     this.#service.close();
     this.hub.close();
     await this.#replica.close();
+    await this.#finding.written;
     await this.#handingOver;
     await this.#state.close();
   }

@@ -34,8 +34,8 @@ const REPORT_EVERY_MS = 10_000;
 export class OtherVotersError extends ConfigError {
   constructor(directory: string | null) {
     super(
-      'the members of the cluster have changed since this one was made, and its directory is new ' +
-        'or damaged, so it cannot go on as the same member: ' +
+      'the members of the cluster have changed since this one was made, and its directory is ' +
+        'new, outdated or damaged, so it cannot go on as the same member: ' +
         advise('startEmpty', { directory: directory ?? 'DIR', url: 'URL' }),
     );
   }

@@ -3,11 +3,11 @@ import { encodeMemberCommand, type MemberRecord } from '../../api/index.ts';
 import { type Disk, type Log, realPath, systemClock, systemRandom } from '../../io/index.ts';
 import { encodeClusterCommand, LEVEL_MAX, provisionalLifeRows } from '../../kv/index.ts';
 import { hex, settled } from '../../lib/index.ts';
-import { type ConfState, confAfter, type MemberId, membersOf } from '../../raft/index.ts';
-import { decodeBatch } from '../../replica/index.ts';
+import { type ConfState, type MemberId, membersOf } from '../../raft/index.ts';
+import { replayEntries } from '../../replica/apply.ts';
 import { lmdbEngines } from '../../store/index.ts';
 import type { Lineage } from '../../transport/index.ts';
-import { openWal, type Wal } from '../../wal/index.ts';
+import { openWal, removeFinding, type Wal } from '../../wal/index.ts';
 import { TIMELINE_FILE, TIMES_FILE } from '../base/file-names.ts';
 import { returnToOwner } from '../config/data-owner.ts';
 import { lineageOf } from '../member/founding.ts';
@@ -185,18 +185,8 @@ interface Replayed {
 /** Applies the whole log in memory, because its last entries may be acknowledged writes. */
 function replay({ state, wal }: Parts): Replayed {
   const { entries, hardState, confState } = wal.recovery;
-  let conf = state.durable.confState ?? confState;
-  let { index, term } = state.durable;
-  for (const entry of entries) {
-    ({ index, term } = entry);
-    const batch = entry.kind === 'command' ? decodeBatch(entry.data) : null;
-    const timeMs = Math.max(batch?.timeMs ?? 0, state.logTimeMs);
-    const applied = { index, term, timeMs, commands: batch?.commands ?? [] };
-    if (entry.kind === 'confChange') {
-      conf = confAfter(conf, entry.change);
-      state.apply({ ...applied, confState: conf, context: entry.change.context });
-    } else state.apply({ ...applied, confState: index === 1 ? conf : null });
-  }
+  const { index, term } = entries.at(-1) ?? state.durable;
+  const conf = replayEntries(state, entries, confState);
   return { index, term, nextTerm: Math.max(term, hardState?.term ?? 0) + 1, conf };
 }
 
@@ -280,6 +270,7 @@ async function begin(parts: Parts, { index, nextTerm: term, conf }: Replayed): P
     const hardState = { term, vote: null, commitIndex: base.index };
     wal.append({ hardState, entries: [], base }, resolve);
   });
+  await removeFinding({ disk, directory: dataDir });
   const firstVoters = state.machine.members?.firstVoters ?? [memberId];
   const token = noted?.token ?? null;
   await keepMembership(disk, dataDir, {

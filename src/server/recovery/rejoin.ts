@@ -1,29 +1,39 @@
 import { advise } from '../../advice/index.ts';
 import type { ClusterState } from '../../kv/index.ts';
 import { settled } from '../../lib/index.ts';
-import type { ConfState, Entry, MemberId } from '../../raft/index.ts';
-import { decodeBatch, type StatePosition } from '../../replica/index.ts';
+import type { MemberId } from '../../raft/index.ts';
+import { replayEntries } from '../../replica/apply.ts';
+import type { StatePosition } from '../../replica/index.ts';
 import { resetState, StoreError } from '../../store/index.ts';
 import { CALLED_WITHIN_MS } from '../../transport/index.ts';
 import {
   type FreshLog,
   hasWal,
   type LogPosition,
+  readFinding,
   replaceWal,
   type Salvage,
   salvageWal,
   WalError,
   type WalPlace,
 } from '../../wal/index.ts';
+import { divergedText } from '../base/finding-note.ts';
 import { lineageOf } from '../member/founding.ts';
 import { Member } from '../member/member.ts';
-import { directoryOf, type MemberOptions } from '../member/member-options.ts';
-import { type Answers, askTerms, type Decide, type OpenAskLink } from '../membership/ask-terms.ts';
+import { directoryOf, findingPlaceOf, type MemberOptions } from '../member/member-options.ts';
+import {
+  type Answers,
+  askTerms,
+  type Decide,
+  type OpenAskLink,
+  OtherVotersError,
+} from '../membership/ask-terms.ts';
 import { hasState } from '../membership/members-file.ts';
 import { REJOIN_MEMBERS_MIN } from '../membership/place.ts';
 import { ConfigError } from '../settings/options.ts';
 import { MemberState, type MemberStateOptions } from '../state/state.ts';
 import { emptyStartOf, floorOf, hasHistory, majorityOf } from './floor.ts';
+import { rejoinOlderCopy } from './older-copy.ts';
 
 /*
  * A member that may have lost what it promised: docs/internals/decisions/0007 has the rule and its
@@ -44,7 +54,7 @@ export interface OpenMemberOptions extends MemberOptions {
 /**
  * Opens a member. In a cluster of three or more, a member with an empty or damaged directory first
  * asks the others what it may have lost. It waits until it has enough answers. In a smaller
- * cluster, damage is an error. No other member asks.
+ * cluster, damage is an error. A member that has found itself to be an older copy asks too.
  * @throws WalError, StoreError, ConfigError; the signal's reason.
  */
 export async function openMember(
@@ -54,10 +64,12 @@ export async function openMember(
   await refuseLoneRestore(options);
   await beginLog(options);
   try {
+    await actOnFinding(options);
     return await Member.open(options, onFailure);
   } catch (error) {
     if (!isDamage(error)) throw error;
     await heal(options, error);
+    await actOnFinding(options);
   }
   return await Member.open(options, onFailure);
 }
@@ -192,6 +204,29 @@ function ask<T>(
   );
 }
 
+// ── a log that does not fit the cluster's history ───────────────────────────────────────────────
+
+async function actOnFinding(options: OpenMemberOptions): Promise<void> {
+  const { config, walLimits: limits = {} } = options;
+  const place = { ...walPlace(options), limits };
+  const finding = await readFinding(place);
+  if (finding === null) return;
+  if (finding === 'diverged') {
+    throw new ConfigError(`--data-dir: ${divergedText(findingPlaceOf(options))}`);
+  }
+  const membersMax = membersMaxOf(options);
+  if (membersMax === 1) throw new OtherVotersError(config.dataDir);
+  await withState(options, (state) =>
+    rejoinOlderCopy({
+      place,
+      state,
+      membersMax,
+      confState: config.confState,
+      ask: (decide) => ask(options, { isNew: false, state: keptOf(state) }, decide),
+    }),
+  );
+}
+
 // ── damage ──────────────────────────────────────────────────────────────────────────────────────
 
 async function heal(options: OpenMemberOptions, damage: Damage): Promise<void> {
@@ -218,7 +253,7 @@ async function rejoin(options: OpenMemberOptions, kept: KeptState | null): Promi
   const state = kept?.position ?? null;
   const salvage = await salvageOf(options, state);
   const membersMax = membersMaxOf(options);
-  const needsAll = !salvage.isTermCertain;
+  const needsAll = !salvage.isTermCertain || (await readFinding(walPlace(options))) !== null;
   io.log.warn(
     'asking the other members for their terms, because this one may have lost what it promised',
     { answersNeeded: needsAll ? membersMax - 1 : majorityOf(membersMax) },
@@ -276,10 +311,18 @@ function refusal(
 async function truncate(options: OpenMemberOptions, before: StatePosition): Promise<void> {
   const { config, io } = options;
   const salvage = await salvageOf(options, before);
+  const change = salvage.entries.find(
+    ({ kind, index }) => kind === 'confChange' && index > before.index,
+  );
+  if (change !== undefined) {
+    throw new ConfigError(
+      `--truncate-damaged-log: entry ${change.index} changes the members: restore this one from ` +
+        'a backup',
+    );
+  }
   const after = await withState(options, async (state) => {
-    for (const entry of salvage.entries) {
-      if (entry.index === state.appliedIndex + 1) applyEntry(state, entry, config.confState);
-    }
+    // Every entry in a sole voter's log is committed.
+    replayEntries(state, salvage.entries, config.confState);
     await settled((done) => state.flush(done));
     return state.durable;
   });
@@ -294,20 +337,6 @@ async function truncate(options: OpenMemberOptions, before: StatePosition): Prom
     lastIndex: after.index,
     damagedLog: `${walPlace(options).directory}/wal/*.damaged`,
   });
-}
-
-/** Every entry in a sole voter's log is committed. */
-function applyEntry(state: MemberState, entry: Entry, conf: ConfState): void {
-  const { index, term } = entry;
-  if (entry.kind === 'confChange') {
-    throw new ConfigError(
-      `--truncate-damaged-log: entry ${index} changes the members: restore this one from a backup`,
-    );
-  }
-  const batch = entry.kind === 'command' ? decodeBatch(entry.data) : null;
-  const timeMs = Math.max(batch?.timeMs ?? 0, state.logTimeMs);
-  const confState = index === 1 ? conf : null;
-  state.apply({ index, term, timeMs, commands: batch?.commands ?? [], confState });
 }
 
 // ── what is on the disk ─────────────────────────────────────────────────────────────────────────
@@ -330,14 +359,15 @@ interface KeptState {
 /** Null when the state is damaged. */
 async function keptState(options: OpenMemberOptions): Promise<KeptState | null> {
   try {
-    return await withState(options, async ({ durable, machine: { level, life } }) => ({
-      position: durable,
-      cluster: { level, life },
-    }));
+    return await withState(options, async (state) => keptOf(state));
   } catch (error) {
     if (isDamage(error)) return null;
     throw error;
   }
+}
+
+function keptOf({ durable, machine: { level, life } }: MemberState): KeptState {
+  return { position: durable, cluster: { level, life } };
 }
 
 async function withState<T>(

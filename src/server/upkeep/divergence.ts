@@ -25,6 +25,11 @@ export interface DivergenceParts {
   /** Hash over the state as it is now, hexadecimal. */
   readonly stateHash: () => string;
   readonly send: (message: StateHash) => void;
+  /**
+   * False while the log may be of another history than the leader's. The state may then be the only
+   * copy of some writes, and must not be declared damaged. Default: true.
+   */
+  readonly isLogConfirmed?: () => boolean;
   /** A majority of all voters holds the same state, and this member another one. */
   readonly onDiverged: (finding: StoreError) => void;
 }
@@ -137,6 +142,7 @@ export class Divergence {
     if (this.#closed) return;
     const same = [...others.values()].filter((other) => equalBytes(other, hash)).length;
     if (same * 2 <= this.#parts.voters.length) return;
+    if (this.#parts.isLogConfirmed?.() === false) return;
     this.close();
     this.#parts.onDiverged(
       new StoreError(

@@ -113,8 +113,10 @@ export const FOUNDER_BUGS: readonly Bug[] = [
     patches: [
       {
         file: RECOVER,
-        find: 'commands: batch?.commands ?? []',
-        put: 'commands: index > hardState.commitIndex ? [] : batch?.commands ?? []',
+        find: 'replayEntries(state, entries,',
+        put:
+          'replayEntries(state, entries.map((entry) =>' +
+          " entry.index > hardState.commitIndex ? { ...entry, kind: 'empty' } : entry),",
       },
     ],
     run: { ...BRIEF, recovery: 'recover' },

@@ -1,4 +1,17 @@
+import type { PlanChanges, Revert } from '../plan.ts';
 import type { Bug } from './bug.ts';
+import type { Patch } from './patch.ts';
+
+const UNCHECKED: Patch = {
+  file: 'raft/step.js',
+  find: '!fitsHistory(state, message)',
+  put: 'false',
+};
+
+/** A run that is over at once, so that the time goes into the revert after it. */
+function after(revert: Revert): PlanChanges {
+  return { members: 1, safetyMs: 1_000, faults: [], watchers: 0, holders: 0, revert };
+}
 
 /**
  * Mistakes of members that have lost a disk, or got an old one back (decision 0007). Patches, as in
@@ -96,10 +109,61 @@ export const LOSS_BUGS: readonly Bug[] = [
       },
       {
         file: 'raft/log.js',
-        find: 'assert(index <= this.lastIndex, LOST_ENTRIES, {',
-        put: 'index = Math.min(index, this.lastIndex); assert(true, LOST_ENTRIES, {',
+        find: "assert(index <= this.lastIndex, 'commit beyond the last entry', {",
+        put: "index = Math.min(index, this.lastIndex); assert(true, '', {",
       },
+      UNCHECKED,
     ],
     run: { members: 3, faults: ['rollBackDisk'] },
+  },
+  {
+    name: 'messages of another history reach the assertions',
+    patches: [UNCHECKED],
+    run: after('all'),
+  },
+  {
+    name: 'an older copy forgets that it has noticed',
+    patches: [
+      { file: 'server/base/finding-note.js', find: 'await writeFinding(place, finding);', put: '' },
+    ],
+    run: after('noticed'),
+  },
+  {
+    name: 'the record of an older copy is not synced',
+    patches: [
+      { file: 'wal/findings.js', find: '}\n    await disk.syncDirectory(', put: '}\n    void (' },
+    ],
+    run: after('noticed'),
+  },
+  {
+    name: 'a waiting member lets restarted ones campaign first',
+    patches: [{ file: 'raft/raft.js', find: 'campaignSoon(this.#state, memberId);', put: ';' }],
+    run: after('leaderless'),
+  },
+  {
+    name: 'a diverged member is repaired like a damaged one',
+    patches: [
+      { file: 'raft/history.js', find: "HistoryError('diverged'", put: "HistoryError('olderCopy'" },
+      {
+        file: 'server/recovery/rejoin.js',
+        find: 'if (membersMax === 1)',
+        put:
+          'await rejoin(options, null);' +
+          " return await place.disk.remove(place.directory + '/wal/OLDER_COPY'); if (false)",
+      },
+    ],
+    run: after('all'),
+  },
+  {
+    name: 'a snapshot replaces another history unchecked',
+    patches: [{ file: 'replica/state-keeper.js', find: 'probes.length > 0', put: 'false' }],
+    run: after('all'),
+  },
+  {
+    name: 'a majority stops for a leader of another history',
+    patches: [
+      { file: 'raft/history.js', find: 'DISPUTE_TIMEOUTS = 5', put: 'DISPUTE_TIMEOUTS = 0' },
+    ],
+    run: after('all'),
   },
 ];

@@ -1,4 +1,4 @@
-import type { MemberId } from '../../raft/index.ts';
+import { HistoryError, type HistoryFinding, type MemberId } from '../../raft/index.ts';
 import type { Counters } from '../counters.ts';
 import type { Oracle } from './oracle.ts';
 
@@ -22,9 +22,14 @@ export class Memory {
     return this.#forgottenUpTo === null;
   }
 
-  /** Its disk was rolled back, which it may detect by itself. */
-  get isRolledBack(): boolean {
-    return this.#isRolledBack;
+  /** The finding with which a member exits. Null if it has none, or its past allows none. */
+  findingOf(reason: Error): HistoryFinding | null {
+    if (!(reason instanceof HistoryError)) return null;
+    const { oracle, counters } = this.#parts;
+    const isOlder = reason.finding === 'olderCopy';
+    if (!oracle.allowsForks && !(isOlder && this.#isRolledBack)) return null;
+    counters.add(`sometimes: ${isOlder ? 'rolled-back' : 'diverged'} member stopped`);
+    return reason.finding;
   }
 
   /** Something was done to its disk. */

@@ -54,6 +54,8 @@ export class Oracle {
   readonly first: Configuration;
   /** False if nothing is checked after each event. */
   readonly observes: boolean = true;
+  /** True if reverted disks may give one life of the cluster several histories. */
+  readonly allowsForks: boolean = false;
   readonly #members = new Map<MemberId, Observed>();
   readonly #parts = new ReplayParts(() => {});
   readonly #counters: Counters;

@@ -43,11 +43,6 @@ function countersOf(line: string): string[] {
   return COUNTED.filter(([words]) => line.includes(words)).map(([, name]) => `sometimes: ${name}`);
 }
 
-/** The member stopped because a disk rollback lost acknowledged entries. */
-export function isOfLostEntries(reason: Error): boolean {
-  return reason.message.includes('Move the directory away and start with an empty one');
-}
-
 /** It may have forgotten promises to members that it does not know. */
 export function isOfOtherVoters(reason: Error): boolean {
   return reason.message.includes('cannot go on as the same member');

@@ -16,13 +16,7 @@ import { Lag } from '../faults/lag.ts';
 import { SnapshotWatch } from '../faults/snapshot-watch.ts';
 import { Memory } from '../oracles/memory.ts';
 import type { Shown } from '../oracles/oracle.ts';
-import {
-  defectOf,
-  isOfDamage,
-  isOfLostEntries,
-  isOfOtherVoters,
-  tracedLog,
-} from '../oracles/utterances.ts';
+import { defectOf, isOfDamage, isOfOtherVoters, tracedLog } from '../oracles/utterances.ts';
 import { Violation } from '../violation.ts';
 import type { ClientDoor } from './client-network.ts';
 import { HeldBack, NewId, startEmpty } from './empty-start.ts';
@@ -161,6 +155,7 @@ export class SimMember {
     this.#holdings = holdings;
     planted.restart?.(this.device);
     oracle.started(this.id);
+    if (this.device.has('/OLDER_COPY')) this.#memory.lose();
     const disk = this.#openDisk(process, holdings);
     // During startup and operator commands, timers settle promises.
     const settles = (): boolean => this.#state === 'starting' || this.#operated === process;
@@ -452,8 +447,10 @@ export class SimMember {
       this.wipe();
       return this.restartAfter(this.#stream.between(100, 3_000));
     }
+    const finding = this.#memory.findingOf(reason);
+    if (finding === 'diverged') return;
     const defect = defectOf(reason, { name: this.name, stalledMs: this.device.longestStallMs });
-    if (defect !== null) return world.stop(defect);
+    if (finding === null && defect !== null) return world.stop(defect);
     counters.add('sometimes: member stopped because of its disk');
     this.device.heal();
     this.stateDevice.heal();
@@ -471,14 +468,9 @@ export class SimMember {
 
   /** Whether the operator follows the error's advice and restarts it with an empty disk. */
   #isDiskGivenUp(reason: Error): boolean {
-    const { counters } = this.#parts;
     if (isOfOtherVoters(reason) && !this.isHealthy) return true;
-    if (this.stateDevice.isDamaged && isOfDamage(reason)) {
-      counters.add('sometimes: damaged state discarded');
-      return true;
-    }
-    if (!this.#memory.isRolledBack || !isOfLostEntries(reason)) return false;
-    counters.add('sometimes: rolled-back member stopped');
+    if (!this.stateDevice.isDamaged || !isOfDamage(reason)) return false;
+    this.#parts.counters.add('sometimes: damaged state discarded');
     return true;
   }
 

@@ -1,0 +1,193 @@
+import { describe, expect, test } from 'vitest';
+import { Prng } from '../lib/index.ts';
+import { type Entry, HistoryError, type Message, RAFT_LIMITS, Raft } from './index.ts';
+import {
+  accepted,
+  appendEntries,
+  conf,
+  ELECTION_TICKS,
+  entries,
+  heartbeat,
+  heartbeatReply,
+  installSnapshot,
+  only,
+  preVote,
+  preVoteReply,
+  rejected,
+  requestVote,
+  requestVoteReply,
+  Solo,
+  simple,
+  timeoutNow,
+} from './testing/solo.ts';
+
+const confState = conf([1n, 2n, 3n]);
+const OLDER = expect.objectContaining({ finding: 'olderCopy' });
+
+describe('an older copy', () => {
+  test.each([
+    ['an entry', heartbeat({ term: 1, commitIndex: 3 })],
+    ['a term', heartbeat({ term: 2, commitIndex: 2 })],
+  ])('notices that it has forgotten %s', (_, message) => {
+    expect(() => new Solo({ terms: [1, 1] }).receive(message)).toThrow(OLDER);
+  });
+
+  test('applies no entry that was overwritten since, and notices at the next append', () => {
+    const solo = new Solo({ terms: [1, 1, 1], term: 2 });
+    solo.receive(heartbeat({ term: 2, commitIndex: 2 }));
+    expect(solo.applied).toEqual([]);
+    const append = appendEntries({ term: 2, prevLogIndex: 2, prevLogTerm: 2 });
+    expect(() => solo.receive(append)).toThrow(OLDER);
+  });
+});
+
+describe.each<[string, Message]>([
+  ['another term', appendEntries({ term: 3, entries: entries([1, 3]) })],
+  ['another predecessor', appendEntries({ term: 3, prevLogIndex: 2, prevLogTerm: 3 })],
+  ['a longer, older term', appendEntries({ term: 3, prevLogIndex: 9, prevLogTerm: 1 })],
+  ['other contents', appendEntries({ term: 3, entries: [{ kind: 'empty', index: 1, term: 1 }] })],
+  ['a snapshot', installSnapshot({ index: 2, term: 3, confState }, { term: 3 })],
+])('a leader that contradicts committed entries by %s', (_, message) => {
+  const disputing = (): Solo => {
+    const solo = new Solo({ terms: [1, 2, 2], commitIndex: 3 });
+    expect(solo.receive(message, heartbeat({ term: 3 }))).toEqual([]);
+    expect([solo.terms, solo.raft.leader, solo.raft.isConfirmed]).toEqual([[1, 2, 2], null, false]);
+    return solo;
+  };
+
+  test('gets no vote, and is replaced', () => {
+    const solo = disputing();
+    const request = preVote({ term: 4, lastLogIndex: 20, lastLogTerm: 3 });
+    expect(solo.receive(request)).toMatchObject([{ granted: false }]);
+    solo.becomeSettledLeader();
+    expect(solo.raft.isConfirmed).toBe(true);
+  });
+
+  test('stops the member if it stays in office', () => {
+    const solo = disputing();
+    solo.tick(5 * ELECTION_TICKS);
+    const diverged = expect.objectContaining({ finding: 'diverged' });
+    expect(() => solo.receive(heartbeat({ term: 3 }))).toThrow(diverged);
+  });
+});
+
+describe('a leader', () => {
+  test.each([
+    ['a second leader of its term', appendEntries()],
+    ['an acknowledgement of entries that it never sent', accepted({ matchIndex: 99 })],
+    ['a confirmation of a read that it never began', heartbeatReply({ readAttempt: 2 ** 52 })],
+  ])('ignores %s', (_, message) => {
+    const solo = new Solo();
+    solo.becomeLeader();
+    expect(solo.receive(message)).toEqual([]);
+    expect([solo.raft.role, solo.raft.commitIndex]).toEqual(['leader', 0]);
+  });
+
+  test('repeats the last entry of a log that ends within an earlier term', () => {
+    const solo = new Solo({ terms: [1, 1, 1, 1] });
+    solo.becomeLeader();
+    const sent = solo.receive(rejected({ term: 2, prevLogIndex: 4, hintIndex: 3, hintTerm: 1 }));
+    expect(only(sent, 'appendEntries')).toMatchObject([{ prevLogIndex: 2 }]);
+  });
+
+  test('names changes of the term that it knows only from before its snapshot', () => {
+    const solo = new Solo();
+    const position = { prevLogIndex: 5, prevLogTerm: 2 };
+    solo.receive(appendEntries({ term: 2, ...position }));
+    solo.receive(installSnapshot({ index: 9, term: 2, confState }, { term: 2 }));
+    solo.becomeLeader();
+    expect(solo.raft.historyProbes(3n)[0]).toMatchObject(position);
+  });
+});
+
+test.each([
+  ['has known no leader skips terms', [], 102],
+  ['has known a leader skips none', [heartbeat()], 2],
+])('a candidate that %s', (_, heard, term) => {
+  const raft = openCore(100);
+  for (const message of heard) raft.step(message);
+  raft.campaign();
+  raft.step(preVoteReply({ term: 2 }));
+  expect([raft.role, raft.term]).toEqual(['candidate', term]);
+});
+
+test('no message that the codec accepts reaches an assertion', () => {
+  const seen = new Set<string>();
+  for (let seed = 1; seed <= 1_500; seed++) {
+    const [prng, raft] = [new Prng(seed), openCore(0)];
+    try {
+      for (let steps = 0; steps < 60; steps++) {
+        raft.step(anyMessage(prng, raft));
+        work(prng, raft);
+        seen.add(raft.role);
+      }
+    } catch (cause) {
+      if (!(cause instanceof HistoryError)) throw new Error(`seed ${seed}`, { cause });
+      seen.add(cause.finding);
+    }
+  }
+  expect([...seen]).toEqual(expect.arrayContaining(['leader', 'olderCopy', 'diverged']));
+});
+
+function openCore(skippedTerms: number): Raft {
+  return new Raft({
+    id: 1n,
+    confState,
+    hardState: { term: 1, vote: null, commitIndex: 0 },
+    snapshot: null,
+    entries: entries([1, 1]),
+    applied: 0,
+    skippedTerms,
+    random: { uint32: () => 0 },
+    electionTimeoutTicks: 3,
+    heartbeatTicks: 1,
+    limits: RAFT_LIMITS,
+  });
+}
+
+function work(prng: Prng, raft: Raft): void {
+  raft.tick();
+  if (prng.below(4) === 0) raft.readIndex(1);
+  while (raft.hasReady()) {
+    const ready = raft.ready();
+    raft.appended(ready);
+    for (const { index } of ready.committedEntries) {
+      raft.applied(index);
+      if (prng.below(4) === 0) raft.compact(index);
+    }
+  }
+}
+
+/** A message from any history, with numbers near those of the receiver. */
+function anyMessage(prng: Prng, raft: Raft): Message {
+  const term = raft.term + Number(prng.below(8) === 0);
+  const route = { from: BigInt(2 + prng.below(2)), to: 1n, term };
+  const index = Math.max(0, raft.lastIndex + 1 - prng.below(5));
+  const older = index === 0 ? 0 : 1 + prng.below(term);
+  const terms = Array.from({ length: prng.below(4) }, () => older + prng.below(term - older + 1));
+  const sent = entries(
+    terms.sort((a, b) => a - b),
+    index + 1,
+  ).map((entry): Entry => {
+    const change = prng.below(2) === 0 ? simple('addVoter', 4n) : simple('remove', 4n);
+    return prng.below(5) === 0 ? { ...entry, kind: 'confChange', change } : entry;
+  });
+  const previous = { prevLogIndex: index, prevLogTerm: older };
+  const append = appendEntries({ ...route, ...previous, entries: sent, leaderCommit: index + 1 });
+  const all: readonly Message[] = [
+    append,
+    append,
+    append,
+    heartbeat({ ...route, commitIndex: index }),
+    installSnapshot({ index, term: older, confState }, route),
+    accepted({ ...route, matchIndex: index }),
+    rejected({ ...route, prevLogIndex: index, hintIndex: prng.below(9), hintTerm: older }),
+    heartbeatReply({ ...route, readAttempt: prng.below(4) }),
+    requestVote({ ...route, lastLogIndex: index, lastLogTerm: older }),
+    requestVoteReply(route),
+    timeoutNow(route),
+    { type: 'installSnapshotReply', ...route, matchIndex: index },
+    { type: 'readIndexReply', ...route, requestId: prng.below(4), readIndex: index },
+  ];
+  return all[prng.below(all.length)] as Message;
+}

@@ -1,0 +1,63 @@
+import { settled } from '../../lib/index.ts';
+import type { ConfState } from '../../raft/index.ts';
+import { replayEntries } from '../../replica/apply.ts';
+import type { StateMachine } from '../../replica/index.ts';
+import {
+  removeFinding,
+  replaceWal,
+  salvageWal,
+  type WalLimits,
+  type WalPlace,
+} from '../../wal/index.ts';
+import type { Answers, Decide } from '../membership/ask-terms.ts';
+import { REJOIN_MEMBERS_MIN } from '../membership/place.ts';
+import { floorOf } from './floor.ts';
+
+/** A closed member that has found its directory to be an older copy. */
+export interface OlderCopy {
+  readonly place: WalPlace & { readonly limits?: Partial<WalLimits> };
+  readonly state: StateMachine;
+  /** The configuration before the first entry. */
+  readonly confState: ConfState;
+  /** The other voters, plus this member. */
+  readonly membersMax: number;
+  /** Asks the other voters for their terms. */
+  readonly ask: (decide: Decide<number>) => Promise<number>;
+}
+
+/**
+ * The rejoin of decision 0007, for a log that is intact but outdated. The finding is removed last,
+ * so a start after a crash repeats everything.
+ */
+export async function rejoinOlderCopy(copy: OlderCopy): Promise<void> {
+  const { place, state, confState, membersMax } = copy;
+  place.log.warn(
+    'this directory is an older copy: asking all other members for their terms, because it may ' +
+      'have lost what it promised',
+  );
+  const isPair = membersMax < REJOIN_MEMBERS_MIN;
+  const heard = await copy.ask((answers) =>
+    isPair ? termOfPeer(answers) : floorOf(answers, { membersMax, needsAll: true }),
+  );
+  const { entries, hardState } = await salvageWal(place);
+  // The others may have been reverted since, so committed entries must outlive this log.
+  const committed = entries.filter(({ index }) => index <= (hardState?.commitIndex ?? 0));
+  replayEntries(state, committed, confState);
+  await settled((done) => state.flush(done));
+  const { index, term } = state.durable;
+  const floorTerm = Math.max(heard, hardState?.term ?? 0);
+  await replaceWal(place, {
+    confState,
+    hardState: { term: floorTerm + 1, vote: null, commitIndex: index },
+    base: index === 0 ? null : { index, term },
+    // One of two must vote. That is safe, because its peer is part of every quorum.
+    rejoinFloorTerm: isPair ? null : floorTerm,
+  });
+  await removeFinding(place);
+  place.log.warn('coming back from an older copy', { floorTerm, stateKeptUpTo: index });
+}
+
+function termOfPeer(answers: Answers): number | null {
+  const [answer] = answers.values();
+  return answer?.type === 'runs' ? answer.term : null;
+}
