@@ -79,7 +79,7 @@ export class Operations {
       fixLeases(operation, this.#parts.leases, level);
       this.#mvcc.begin(raised);
       const rowsMax = level < ROWS_LEVEL ? null : (raised?.txnRowsMax ?? API_LIMITS.txnRowsMax);
-      const change = this.#change(operation, rowsMax);
+      const change = this.#change(operation, rowsMax, level);
       const result = 'type' in change ? change : yield* change;
       this.#changes += this.#mvcc.commit();
       if (level >= HOLDS_LEVEL) this.#parts.holds.note(result, this.#mvcc.revision);
@@ -90,7 +90,11 @@ export class Operations {
   }
 
   /** A refused operation has changed nothing. */
-  #change(operation: Exclude<Operation, Skip>, rowsMax: number | null): Answer | Work<Answer> {
+  #change(
+    operation: Exclude<Operation, Skip>,
+    rowsMax: number | null,
+    level: number,
+  ): Answer | Work<Answer> {
     switch (operation.type) {
       case 'put':
         return this.#mvcc.put(operation);
@@ -100,7 +104,7 @@ export class Operations {
         return allOrNothing(this.#mvcc, (mvcc) => mvcc.delete(operation));
       case 'txn':
         return allOrNothing(this.#mvcc, (mvcc) =>
-          executeTxn(mvcc, operation, rowsMax === null ? null : new RowMeter(rowsMax)),
+          executeTxn(mvcc, operation, rowsMax === null ? null : new RowMeter(rowsMax, level)),
         );
       case 'compact':
         return this.#compact(operation);

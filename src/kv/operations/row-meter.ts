@@ -17,10 +17,13 @@ const COUNTED_PER_ROW = 64;
  * Deleted keys are free, because a key is deleted only once. Returned keys have the answer's limit.
  */
 export class RowMeter {
+  /** The feature level, which selects the rules. */
+  readonly level: number;
   readonly #rowsMax: number;
   #rows = 0;
 
-  constructor(rowsMax: number) {
+  constructor(rowsMax: number, level: number) {
+    this.level = level;
     this.#rowsMax = rowsMax;
   }
 

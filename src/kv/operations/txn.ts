@@ -12,6 +12,7 @@ import { compareBytes, unreachable, type Work } from '../../lib/index.ts';
 import { deletionsSince } from '../deletions.ts';
 import type { Mvcc } from '../mvcc.ts';
 import { type KeyRow, readChangeId } from '../rows.ts';
+import { CHANGE_SEARCH_LEVEL, ChangeSearch } from './change-search.ts';
 import type { RowMeter } from './row-meter.ts';
 import { executeComputed } from './steps.ts';
 
@@ -23,6 +24,9 @@ interface Plan {
 
 /** Null for a query, which holds up no write, and at older feature levels. */
 type Meter = RowMeter | null;
+
+/** If it finds a change, it fails the present condition for the whole list. */
+type Search = ChangeSearch | null;
 
 type Step = Exclude<TxnOperation, Txn> | { readonly type: 'nested'; readonly plan: Plan };
 
@@ -96,22 +100,31 @@ const MISSING: KeyRow = {
 };
 
 function* holdAll(mvcc: Mvcc, compares: readonly Compare[], meter: Meter): Work<boolean> {
-  for (const compare of compares) {
-    if (mvcc.shouldPause()) yield;
-    if (!(yield* holds(mvcc, compare, meter))) return false;
+  let search: ChangeSearch | null = null;
+  try {
+    for (const compare of compares) {
+      if (mvcc.shouldPause()) yield;
+      const { target, value } = compare.operand;
+      const maySearch = target === 'unchangedSince' && (meter?.level ?? 0) >= CHANGE_SEARCH_LEVEL;
+      if (maySearch) search ??= new ChangeSearch(mvcc.tables, compares, value);
+      const own = maySearch && search?.revision === value ? search : null;
+      if (!(yield* holds(mvcc, compare, meter, own))) return false;
+    }
+    return true;
+  } finally {
+    search?.close();
   }
-  return true;
 }
 
 /**
  * True if the condition holds for every key of the range. An empty range acts as one key whose
  * numbers are all zero, so `createRevision equal 0` tests absence. A value compare then fails.
  */
-function* holds(mvcc: Mvcc, compare: Compare, meter: Meter): Work<boolean> {
+function* holds(mvcc: Mvcc, compare: Compare, meter: Meter, search: Search): Work<boolean> {
   const { range, operand } = compare;
   if (
     operand.target === 'unchangedSince' &&
-    (yield* mayHaveLost(mvcc, range, operand.value, meter))
+    (yield* mayHaveLost(mvcc, range, operand.value, meter, search))
   ) {
     return false;
   }
@@ -122,6 +135,8 @@ function* holds(mvcc: Mvcc, compare: Compare, meter: Meter): Work<boolean> {
   let empty = true;
   for (const { row } of mvcc.keys(range)) {
     if (mvcc.shouldPause()) yield;
+    const isUnchanged = search?.step() ?? null;
+    if (isUnchanged !== null) return isUnchanged;
     meter?.add(1);
     empty = false;
     if (!holdsFor(mvcc, compare, row, meter)) return false;
@@ -130,10 +145,18 @@ function* holds(mvcc: Mvcc, compare: Compare, meter: Meter): Work<boolean> {
 }
 
 /** True if a key of the range was deleted after `revision`, or compaction hides that. */
-function* mayHaveLost(mvcc: Mvcc, range: KeyRange, revision: number, meter: Meter): Work<boolean> {
+function* mayHaveLost(
+  mvcc: Mvcc,
+  range: KeyRange,
+  revision: number,
+  meter: Meter,
+  search: Search,
+): Work<boolean> {
   if (revision < mvcc.compactRevision) return true;
   for (const { value } of deletionsSince(mvcc.tables, range, revision)) {
     if (readChangeId(value).revision > revision) return true;
+    const isUnchanged = search?.step() ?? null;
+    if (isUnchanged !== null) return !isUnchanged;
     meter?.add(1);
     if (mvcc.shouldPause()) yield;
   }
