@@ -1,4 +1,5 @@
 import type { CallOptions, Entry, Span, TxnRequest } from '../../client/index.ts';
+import { sharedTimeLimit } from '../../lib/index.ts';
 import {
   type JobStatus,
   jobOf,
@@ -27,6 +28,22 @@ export interface QueueStore {
     options: ReadOptions & { readonly limit: number },
   ): AsyncIterable<Entry>;
   txn(request: TxnRequest, options: CallOptions): Promise<{ readonly succeeded: boolean }>;
+}
+
+/** See `sharedTimeLimit`. */
+export function withinLimit(calls: CallOptions): () => CallOptions {
+  return sharedTimeLimit(calls, { nowMs: () => performance.now() });
+}
+
+/** The store for one call, whose requests share its `timeoutMs`. */
+export function limited(store: QueueStore, { timeoutMs }: CallOptions): QueueStore {
+  if (timeoutMs === undefined) return store;
+  const rest = withinLimit({ timeoutMs });
+  return {
+    range: (span, options) => store.range(span, { ...options, ...rest() }),
+    scan: (span, options) => store.scan(span, { ...options, ...rest() }),
+    txn: (request, options) => store.txn(request, { ...options, ...rest() }),
+  };
 }
 
 export const JOB_STATES = ['ready', 'waiting', 'delayed', 'running', 'failed', 'done'] as const;

@@ -3,6 +3,8 @@ import type { CallOptions, Clerk, Step, Transaction, ValueAs } from '../../clien
 import { equalBytes, utf8String } from '../../lib/index.ts';
 import { hasCode } from '../failures.ts';
 import { QUEUE_LIMITS } from './limits.ts';
+import { withinLimit } from './lookup.ts';
+import { Revisions } from './revisions.ts';
 import { packed, type Share } from './sharing.ts';
 import { dueAfter } from './steps.ts';
 import { encode, jsonOf, Keys, pendingStatus, rankOf, refuseLoss, withField } from './stored.ts';
@@ -45,6 +47,9 @@ interface Part extends Share {
   readonly steps: readonly Step[];
 }
 
+/** Gives the options of a call's next request. */
+type Calls = () => CallOptions;
+
 /** Adds of one turn of the event loop that have the same signal and timeout. */
 interface Turn {
   readonly calls: CallOptions;
@@ -64,8 +69,7 @@ export class Producer {
   #turn: Turn | null = null;
   #ids = 0;
   #orders = 0;
-  /** The highest revision of the reads in flight, once they have all ended. Null if none is. */
-  #reading: Promise<number> | null = null;
+  readonly #revisions = new Revisions();
 
   constructor(clerk: Clerk, name: string, keepMs: number) {
     this.#clerk = clerk;
@@ -90,13 +94,20 @@ export class Producer {
       const said = `give group or ${option}, not both, because a ${noun} would break the order`;
       throw new KvError('INVALID_ARGUMENT', `${what}: ${said}`);
     }
+    if (/\p{Surrogate}/u.test(`${given} ${group}`)) {
+      throw new KvError('INVALID_ARGUMENT', `${what}: id or group has half a surrogate pair`);
+    }
+    if (calls.signal?.aborted === true) {
+      const said = `${what}: cancelled before it began, not applied`;
+      throw new KvError('CANCELLED_NOT_APPLIED', said, { cause: calls.signal.reason });
+    }
     const id = given ?? `${this.#id}-${digits(++this.#ids, 1)}`;
     const json = jsonOf(`${what}: data`, data, QUEUE_LIMITS.valueBytesMax, refuseLoss);
     const dueMs = delayMs > 0 ? dueAfter(delayMs) : undefined;
     const job = { id, group, attempts: 0, addedMs: Date.now(), keepMs, dueMs, data: undefined };
     const value = withField(encode(job), 'data', json);
     const fresh = { job, value, rank: rankOf(priority), mayExist: given !== undefined };
-    if (tx !== undefined) return await this.#addIn(tx, fresh, calls);
+    if (tx !== undefined) return await this.#addIn(tx, fresh, withinLimit(calls));
     return { id, added: await this.#addSoon(fresh, calls) };
   }
 
@@ -128,7 +139,8 @@ export class Producer {
     });
   }
 
-  async #sendTurn({ requests, calls }: Turn): Promise<void> {
+  async #sendTurn({ requests, calls: given }: Turn): Promise<void> {
+    const calls = withinLimit(given);
     const keys = this.#keys;
     const { stem, exists } = await this.#read(requests[0].fresh.job.id, calls);
     if (exists) requests[0].resolve(false);
@@ -139,17 +151,20 @@ export class Producer {
       const steps = [claim, place(keys, job, [{ order, value }])];
       return { request, steps, characters: value.length + 3 * claim.put.length };
     });
-    const ids = new Set<string>();
-    // A refused command is repeated in parts. That must not let later jobs of a group overtake.
+    const [ids, repeated] = [new Set<string>(), new Set<string>()];
+    for (const { fresh } of requests) {
+      if (fresh.mayExist) (ids.has(fresh.job.id) ? repeated : ids).add(fresh.job.id);
+    }
+    // A refused command is repeated in parts. Later jobs of its groups or ids must not overtake.
     const mayShare = ({ request }: Part): boolean => {
-      const { job, mayExist } = request.fresh;
-      return job.group === null && (!mayExist || ids.size < ids.add(job.id).size);
+      const { id, group } = request.fresh.job;
+      return group === null && !repeated.has(id);
     };
     for (const command of packed(parts, mayShare)) void this.#send(command, calls);
   }
 
   /** Settles the request of each part. */
-  async #send(parts: readonly Part[], calls: CallOptions): Promise<void> {
+  async #send(parts: readonly Part[], calls: Calls): Promise<void> {
     const success: Step[] = [];
     const lastSteps = parts.map(({ request: { fresh }, steps }) => {
       if (fresh.mayExist) return success.push(unlessTaken(this.#keys.id(fresh.job.id), steps)) - 1;
@@ -157,19 +172,13 @@ export class Producer {
       return null;
     });
     try {
-      const { results } = await this.#clerk.txn({ success }, calls);
+      const { results } = await this.#clerk.txn({ success }, calls());
       for (const [at, step] of lastSteps.entries()) {
         const result = step === null ? null : results[step];
         parts[at]?.request.resolve(result?.type !== 'txn' || !result.succeeded);
       }
     } catch (error) {
-      const isRefused = hasCode(
-        error,
-        'NO_SPACE',
-        'TOO_LARGE',
-        'INVALID_ARGUMENT',
-        'PERMISSION_DENIED',
-      );
+      const isRefused = isRefusal(error);
       for (const part of parts) {
         const { fresh, resolve, reject } = part.request;
         if (isRefused && parts.length > 1) void this.#send([part], calls);
@@ -183,48 +192,77 @@ export class Producer {
     }
   }
 
-  async #addIn(tx: Transaction<ValueAs>, fresh: NewJob, calls: CallOptions): Promise<AddOutcome> {
+  async #addIn(tx: Transaction<ValueAs>, fresh: NewJob, calls: Calls): Promise<AddOutcome> {
     const { id } = fresh.job;
     const adds = TxAdds.of(tx, this.#keysIn(tx));
-    if (adds.ids.has(id)) return { id, added: false };
-    const index = digits(adds.ids.add(id).size, 4);
-    const isFirst = adds.reading === null;
-    // The order is read after the transaction's revision is fixed. So the job follows those of all
-    // transactions whose writes this one sees.
-    adds.reading ??= adds.fixRevision().then(async () => {
+    const index = digits(++adds.count, 4);
+    while (adds.ids.has(id)) {
+      if (await adds.ids.get(id)) return { id, added: false };
+    }
+    const adding = this.#putIn(adds, fresh, index, calls);
+    const forget = (): boolean => !adds.ids.delete(id);
+    adds.ids.set(
+      id,
+      adding.then(() => true, forget),
+    );
+    const added = await adding;
+    return fresh.mayExist ? adds.outcome(id, added) : { id, added };
+  }
+
+  /** False if the id is taken. */
+  async #putIn(adds: TxAdds, fresh: NewJob, index: string, calls: Calls): Promise<boolean> {
+    const { id } = fresh.job;
+    const lookUp = () => fresh.mayExist && (adds.ownLookup(id) ?? this.#exists(id, calls));
+    const lookup = adds.reading === null ? null : lookUp();
+    const [first, isTaken] = await Promise.all([this.#orderIn(adds, id, calls), lookup]);
+    const added = !(isTaken ?? first.exists ?? (await lookUp()));
+    if (added) adds.put(fresh, { stem: first.order, index });
+    return added;
+  }
+
+  /**
+   * The order is read after the transaction's revision is fixed. So the job follows those of all
+   * transactions whose writes this one sees.
+   */
+  #orderIn(adds: TxAdds, id: string, calls: Calls): NonNullable<TxAdds['reading']> {
+    // The read of another add may fail for that one's signal or time limit.
+    if (adds.reading !== null) return adds.reading.catch(() => this.#orderIn(adds, id, calls));
+    const read = async () => {
+      await adds.fixRevision();
       this.#endTurn();
       const count = this.#count();
       const { stem, exists } = await this.#read(id, calls);
       return { order: stem + count, exists };
+    };
+    adds.reading = read().catch((error: unknown) => {
+      adds.reading = null;
+      throw error;
     });
-    const lookup = !isFirst && fresh.mayExist && (adds.ownLookup(id) ?? this.#exists(id, calls));
-    const [first, isTaken] = await Promise.all([adds.reading, lookup]);
-    const added = !(isFirst ? first.exists : isTaken);
-    if (added) adds.put(fresh, { stem: first.order, index });
-    return fresh.mayExist ? adds.outcome(id, added) : { id, added };
+    return adds.reading;
   }
 
-  async #exists(id: string, calls: CallOptions): Promise<boolean> {
-    return (await this.#clerk.range(this.#keys.id(id), { ...calls, countOnly: true })).count > 0;
+  async #exists(id: string, calls: Calls): Promise<boolean> {
+    return (await this.#clerk.range(this.#keys.id(id), { ...calls(), countOnly: true })).count > 0;
   }
 
   #count(): string {
     return digits(++this.#orders, 8);
   }
 
-  /** Resolves in the order of the calls, with ascending stems, although reads may overtake. */
-  async #read(id: string, calls: CallOptions): Promise<{ stem: string; exists: boolean }> {
-    const read = this.#clerk.range(this.#keys.id(id), { ...calls, countOnly: true });
-    const highest: Promise<number> = Promise.allSettled([this.#reading, read]).then(
-      ([earlier, own]) => {
-        if (this.#reading === highest) this.#reading = null;
-        const before = earlier.status === 'fulfilled' ? earlier.value : null;
-        return Math.max(before ?? 0, own.status === 'fulfilled' ? own.value.revision : 0);
+  /** Reads the start of an order. The same read tells whether `id` exists; null if it did not. */
+  async #read(id: string, calls: Calls): Promise<{ stem: string; exists: boolean | null }> {
+    const count = (key: string) => this.#clerk.range(key, { ...calls(), countOnly: true });
+    let exists: boolean | null = null;
+    const read = count(this.#keys.id(id)).then(
+      (found) => {
+        exists = found.count > 0;
+        return found;
       },
+      // Other adds share this read, and must not fail for this id.
+      (error: unknown) => (isRefusal(error) ? count(this.#keys.id('')) : Promise.reject(error)),
     );
-    this.#reading = highest;
-    const [revision, found] = await Promise.all([highest, read]);
-    return { stem: `${String(revision).padStart(16, '0')}-${this.#id}-`, exists: found.count > 0 };
+    const revision = await this.#revisions.after(read);
+    return { stem: `${String(revision).padStart(16, '0')}-${this.#id}-`, exists };
   }
 
   /** The transaction may belong to a wider namespace than the queue. */
@@ -237,6 +275,11 @@ export class Producer {
     const said = 'the queue is outside the namespace of tx; begin it on a clerk that reaches both';
     throw new KvError('INVALID_ARGUMENT', `${this.#keys.what}: add: ${said}`);
   }
+}
+
+/** True for an error that one of the jobs in a command may have caused. */
+function isRefusal(error: unknown): boolean {
+  return hasCode(error, 'NO_SPACE', 'TOO_LARGE', 'INVALID_ARGUMENT', 'PERMISSION_DENIED');
 }
 
 /** 60 random bits, as 15 hexadecimal digits. */

@@ -22,6 +22,7 @@ import {
   listJobs,
 } from './listing.ts';
 import type { JobState } from './lookup.ts';
+import { limited, type QueueStore } from './lookup.ts';
 import { type AddOptions, type AddOutcome, Producer } from './producer.ts';
 import { awaitResult } from './results.ts';
 import {
@@ -126,10 +127,10 @@ export function queue<Data = unknown, Result = unknown>(
 
 function operatorsMethods(clerk: Clerk, keys: Keys): Omit<Queue, 'add' | 'work' | 'result'> {
   const onQueue =
-    <T>(method: string, call: (clerk: Clerk, keys: Keys, calls: CallOptions) => Promise<T>) =>
+    <T>(method: string, call: (store: QueueStore, keys: Keys, calls: CallOptions) => Promise<T>) =>
     async (calls: CallOptions = {}): Promise<T> => {
       checkOptions(`${keys.what}: ${method}`, calls, CALL_RULES);
-      return await call(clerk, keys, calls);
+      return await call(limited(clerk, calls), keys, calls);
     };
   const checkCall = (method: string, id: string, calls: CallOptions): void => {
     check(`${keys.what}: ${method}: id`, id, NAME);
@@ -139,12 +140,13 @@ function operatorsMethods(clerk: Clerk, keys: Keys): Omit<Queue, 'add' | 'work' 
     <T>(method: string, call: (...given: Parameters<typeof retryJob>) => Promise<T>) =>
     async (id: string, calls: CallOptions = {}): Promise<T> => {
       checkCall(method, id, calls);
-      return await call(clerk, keys, id, calls);
+      return await call(limited(clerk, calls), keys, id, calls);
     };
   return {
     counts: onQueue('counts', countJobs),
     summary: onQueue('summary', summarize),
-    retryAll: onQueue('retryAll', retryAllJobs),
+    // It takes any number of jobs, so each of its requests has the whole time limit.
+    retryAll: onQueue('retryAll', (_, own, calls) => retryAllJobs(clerk, own, calls)),
     pause: onQueue('pause', (store, own, calls) => setPaused(store, own, true, calls)),
     resume: onQueue('resume', (store, own, calls) => setPaused(store, own, false, calls)),
     inspect: onJob('inspect', inspectJob),
@@ -159,12 +161,12 @@ function operatorsMethods(clerk: Clerk, keys: Keys): Omit<Queue, 'add' | 'work' 
     async reschedule(id, delayMs, calls = {}) {
       checkCall('reschedule', id, calls);
       check(`${keys.what}: reschedule: delayMs`, delayMs, DELAY);
-      return await rescheduleJob(clerk, keys, id, delayMs, calls);
+      return await rescheduleJob(limited(clerk, calls), keys, id, delayMs, calls);
     },
     async list(state, given = {}) {
       check(`${keys.what}: list: state`, state, STATE);
       checkOptions(`${keys.what}: list`, given, LIST_RULES);
-      return await listJobs(clerk, keys, state, given);
+      return await listJobs(limited(clerk, given), keys, state, given);
     },
     async failed(given = {}) {
       checkOptions(`${keys.what}: failed`, given, FAILED_RULES);

@@ -24,9 +24,12 @@ const byTx = new WeakMap<object, Map<string, TxAdds>>();
  * taken, so that a change of a status is no conflict.
  */
 export class TxAdds {
-  readonly ids = new Set<string>();
+  /** The ids so far. A promise gives false after its add has failed and left this map. */
+  readonly ids = new Map<string, Promise<boolean>>();
+  /** Calls of `add` so far. */
+  count = 0;
   /** The read that gives all these jobs their place. */
-  reading: Promise<{ readonly order: string; readonly exists: boolean }> | null = null;
+  reading: Promise<{ readonly order: string; readonly exists: boolean | null }> | null = null;
   readonly #tx: Transaction<ValueAs>;
   readonly #keys: Keys;
   readonly #groups = new Map<string, Several>();
@@ -59,7 +62,7 @@ export class TxAdds {
    * conditions, so it reads the further ones itself, and joins their conditions.
    */
   ownLookup(id: string): Promise<boolean> | null {
-    if (this.ids.size <= QUEUE_LIMITS.checkedIdsMax) return null;
+    if (this.ids.size < QUEUE_LIMITS.checkedIdsMax) return null;
     this.#required.add(id);
     return this.#tx.get(this.#keys.id(id), TEXT).then((status) => status !== null);
   }
