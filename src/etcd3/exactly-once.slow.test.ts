@@ -241,6 +241,15 @@ describe('an error', () => {
     expect(await versionOf('nobody')).toBe(0);
   });
 
+  test('comes when the connection stays open, but silent', async () => {
+    const relay = await relayed();
+    const etcd = await once(plain(relay.address), { timeoutMs: 300 });
+    relay.freeze();
+    await expect(etcd.put('silent').value('x').exec()).rejects.toMatchObject({
+      outcome: 'unknown',
+    });
+  });
+
   test('comes to a client that was closed', async () => {
     const etcd = await once(plain());
     etcd.close();

@@ -71,6 +71,9 @@ const TIMEOUT_MS = 60_000;
  * more, a retry would queue behind its successors, which in turn wait for it.
  */
 const NUMBERED_MAX = 50;
+/** An open gets this much more time than a write, because it makes the first connection. */
+const CONNECT_MS = 5_000;
+const TIMER_MS_MAX = 2 ** 31 - 1;
 const PAUSE_MS_MIN = 10;
 const PAUSE_MS_MAX = 500;
 /** Consecutive token refusals allowed for one call. */
@@ -141,10 +144,14 @@ class SessionWriter {
     deadlineMs: number,
     giveUp: (place: Place) => void,
   ): Promise<unknown> {
-    let place = await this.#take();
+    let place = await this.#take(deadlineMs);
     let isInDoubt = false;
     for (let pauseMs = PAUSE_MS_MIN; ; pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX)) {
-      const attempt = await this.#attempt(call, place);
+      const attempt = await until(deadlineMs, this.#attempt(call, place));
+      if (attempt === null) {
+        giveUp(place);
+        throw new ExactlyOnceError(`${call.method}: no answer within timeoutMs`, 'unknown', {});
+      }
       const { error, ends } = attempt;
       if (ends.some((end) => isUsedUp(end, place.seq))) {
         place.numbers.end(place.seq);
@@ -154,7 +161,7 @@ class SessionWriter {
       isInDoubt ||= ends.some(mayHaveHappened);
       const next = this.#next(attempt);
       if (next === 'reopen' && !isInDoubt) {
-        place = await this.#take(place.numbers);
+        place = await this.#take(deadlineMs, place.numbers);
         continue;
       }
       if (next === 'again' && performance.now() + pauseMs < deadlineMs) {
@@ -174,9 +181,11 @@ class SessionWriter {
   }
 
   /** @param over an incarnation that has ended and must be replaced. */
-  async #take(over: Numbers | null = null): Promise<Place> {
+  async #take(deadlineMs: number, over: Numbers | null = null): Promise<Place> {
     const isUsable = this.#numbers !== null && this.#numbers !== over;
-    const numbers = isUsable && this.#numbers !== null ? this.#numbers : await this.open();
+    const numbers =
+      isUsable && this.#numbers !== null ? this.#numbers : await until(deadlineMs, this.open());
+    if (numbers === null) throw notOpened(this.#options.session);
     if (numbers.isFenced) throw fencedError(this.#options.session);
     return { numbers, seq: numbers.take() };
   }
@@ -257,7 +266,8 @@ class SessionWriter {
         : { 'quorate-session-ttl': `${Math.ceil(sessionTtlMs / 1000)}` }),
     };
     for (let pauseMs = PAUSE_MS_MIN; ; pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX)) {
-      const attempt = await this.#call(STATUS, metadata);
+      const attempt = await until(deadlineMs + CONNECT_MS, this.#call(STATUS, metadata));
+      if (attempt === null) throw notOpened(session);
       const { error, ends } = attempt;
       const said = ends.at(-1)?.said;
       const token = said?.get('quorate-session');
@@ -312,4 +322,18 @@ function givenUp({ method }: PoolCall, isInDoubt: boolean, cause: unknown): Exac
 function fencedError(session: string): ExactlyOnceError {
   const message = `another client opened session ${JSON.stringify(session)}`;
   return new ExactlyOnceError(message, 'notApplied', {});
+}
+
+function notOpened(session: string): ExactlyOnceError {
+  const message = `opening session ${JSON.stringify(session)}: no answer within timeoutMs`;
+  return new ExactlyOnceError(message, 'notApplied', {});
+}
+
+/** Null after the deadline. A call of etcd3 on a silent connection never ends by itself. */
+function until<T>(deadlineMs: number, call: Promise<T>): Promise<T | null> {
+  return new Promise((resolve, reject) => {
+    const restMs = Math.min(Math.max(0, deadlineMs - performance.now()), TIMER_MS_MAX);
+    const timer = setTimeout(() => resolve(null), restMs);
+    call.then(resolve, reject).finally(() => clearTimeout(timer));
+  });
 }
