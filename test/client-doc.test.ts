@@ -3,6 +3,7 @@ import { compileFunction } from 'node:vm';
 import ts from 'typescript';
 import { expect, test } from 'vitest';
 import * as quorate from '../src/client/index.ts';
+import { MachineWorld } from '../src/client/testing/machine-world.ts';
 import { startServer } from '../src/server/index.ts';
 import { clerkExamples } from './examples/pages.ts';
 
@@ -31,6 +32,22 @@ test('the examples for the clerk give the results that stand beside them', async
     'console',
   ]);
   await run(quorate, expect, { log: () => undefined });
+});
+
+test.each([
+  ['its answer is lost', 'mute', 'paid'],
+  ['it is lost', 'drop', 'not paid'],
+  ['it is refused', { code: 'NO_SPACE' }, 'not paid'],
+  ['its answer is withheld', { code: 'SESSION_STALE', lateMs: 0 }, 'paid'],
+] as const)("the manual's catch tells the truth about a write if %s", async (_, fate, truth) => {
+  const world = new MachineWorld();
+  const clerk = await world.clerk({ session: 's', requestTimeoutMs: 100 });
+  const fates = [fate];
+  world.cluster.fate = () => fates.pop() ?? 'serve';
+  const [pay] = /^async function pay.*?^}/ms.exec(PAGES) ?? [];
+  const run = compileFunction(`return (${pay})()`, ['clerk', 'KvError']);
+  expect(await world.run(run(clerk, quorate.KvError))).toBe(truth);
+  expect(await world.run(clerk.get('payments'))).toBe(truth === 'paid' ? '1' : null);
 });
 
 test('the pages about the clerk name every export and every method', () => {

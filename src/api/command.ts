@@ -31,6 +31,10 @@ export interface SessionRef {
   readonly incarnation: number;
   readonly seq: number;
   readonly ackedSeq: number;
+  /** If the seq has run in a named session, its answer comes as a `markedRepeat`. From level 5. */
+  readonly marksRepeat?: true;
+  /** This empty transaction replaces a write, so the seq counts as skipped. From level 5. */
+  readonly givesUp?: true;
 }
 
 /** Sets a key. */
@@ -216,6 +220,8 @@ export interface Resolve {
   readonly type: 'resolve';
   readonly sessionId: number;
   readonly seq: number;
+  /** Asks about this incarnation's command, not about a successor's with the same seq. */
+  readonly incarnation?: number;
 }
 
 /** Asks for a lease's remaining time and, optionally, its keys. */
@@ -402,11 +408,18 @@ export interface CloseSessionResult {
   readonly type: 'closeSession';
 }
 
-/** `answer`: the encoded answer, byte for byte as first given. */
+/** `answer`: the encoded answer as first given, or a stand-in for a dropped skip or refusal. */
 export interface ResolveResult {
   readonly type: 'resolve';
   readonly state: 'executed' | 'notExecuted' | 'acknowledged';
   readonly answer: Uint8Array | null;
+  /**
+   * The session's history was asked. Releases up to 0.3.0 ignore `incarnation`, and say
+   * `acknowledged` also of skipped and refused commands.
+   */
+  readonly isVerified?: true;
+  /** See `keysHashOf`. */
+  readonly keysHash?: number;
 }
 
 /** A definite or indefinite refusal; the code's row in the error table says which. */

@@ -185,6 +185,14 @@ export const ERRORS = {
 /** Stable name of a refusal. */
 export type ErrorCode = keyof typeof ERRORS;
 
+/** The place of a write in its session. */
+export interface CommandPlace {
+  readonly sessionId: number;
+  readonly seq: number;
+  /** Absent if the seq alone identifies the write. */
+  readonly incarnation?: number;
+}
+
 /** A request that was refused or whose outcome is not known; `outcome` says whether it happened. */
 export class KvError extends Error {
   readonly code: ErrorCode;
@@ -192,20 +200,27 @@ export class KvError extends Error {
   readonly outcome: Outcome;
   /** With COMPACTED the oldest revision that can still be read; else null. */
   readonly compactRevision: number | null;
+  /** The write's number in its session. Absent if the call ended before it got one. */
+  declare readonly seq?: number;
+  declare readonly sessionId?: number;
+  /** Tells a named session's write from a successor's write that got the same number. */
+  declare readonly incarnation?: number;
 
   constructor(
     code: ErrorCode,
     message: string,
     {
       compactRevision = null,
+      place = null,
       ...options
-    }: { cause?: unknown; compactRevision?: number | null } = {},
+    }: { cause?: unknown; compactRevision?: number | null; place?: CommandPlace | null } = {},
   ) {
     super(message, options);
     this.name = 'KvError';
     this.code = code;
     this.outcome = ERRORS[code].outcome;
     this.compactRevision = compactRevision;
+    Object.assign(this, place);
   }
 
   toJSON(): Record<string, unknown> {

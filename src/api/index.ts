@@ -57,6 +57,7 @@ export {
 export * from './codec.ts';
 export type * from './command.ts';
 export {
+  type CommandPlace,
   ERRORS,
   type ErrorCode,
   KvError,
@@ -135,6 +136,24 @@ export type {
   StateFeed,
   Withdraw,
 } from './service.ts';
+export { isEmptyTxn, keysHashOf, markedRepeat, unmarked } from './sessions/repeats.ts';
+export {
+  droppedAnswer,
+  END_APPLIED,
+  END_SKIPPED,
+  endOf,
+  errorResult,
+  forgotten,
+  isForgotten,
+  isUnverifiedStale,
+  NO_HISTORY,
+  resolveByHistory,
+  SEQ_HISTORY_LEVEL,
+  type SeqHistory,
+  type SeqRuns,
+  wasSkipped,
+  withSeq,
+} from './sessions/seq-history.ts';
 export { isHuge, isWithin, sizeOf } from './sizes.ts';
 export * from './steps.ts';
 export {

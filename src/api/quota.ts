@@ -19,7 +19,8 @@ export interface Quota {
   readonly isCounting: boolean;
 }
 
-const REFUSED = 'quota reached: ';
+/** The start of each refusal by a prefix's quota. */
+export const QUOTA_REACHED = 'quota reached: ';
 
 /** Characters of a prefix in an error. */
 const SHOWN_MAX = 100;
@@ -29,7 +30,7 @@ export function quotaRefusal({ prefix, limitBytes }: Quota, wantedBytes: number)
   const text = utf8String(prefix) ?? bytesKey(prefix);
   const shown = text.length > SHOWN_MAX ? `${text.slice(0, SHOWN_MAX)}…` : text;
   return (
-    `${REFUSED}keys under ${JSON.stringify(shown)} may take ${limitBytes} bytes, ` +
+    `${QUOTA_REACHED}keys under ${JSON.stringify(shown)} may take ${limitBytes} bytes, ` +
     `and would take ${wantedBytes}: delete some, or raise the limit (quorate quota set)`
   );
 }
@@ -42,7 +43,7 @@ export function isQuotaRefusal(error: {
   readonly code: ErrorCode;
   readonly message: string;
 }): boolean {
-  return error.code === 'NO_SPACE' && error.message.startsWith(REFUSED);
+  return error.code === 'NO_SPACE' && error.message.startsWith(QUOTA_REACHED);
 }
 
 const LIMIT = { prefix: bytes(1), limitBytes: uint(2) };

@@ -1,6 +1,6 @@
 import { readFile, stat } from 'node:fs/promises';
 import { Command, Option } from 'commander';
-import { KvError } from '../api/index.ts';
+import { isForgotten, KvError } from '../api/index.ts';
 import { Clerk, type ClerkTls, type Login } from '../client/index.ts';
 import { parseDurationMs, withoutLogin } from '../lib/index.ts';
 import { safeJson } from './data/shown.ts';
@@ -30,6 +30,7 @@ export interface ClientFlags {
 export interface WriteFlags extends ClientFlags {
   readonly session?: string;
   readonly seq?: string;
+  readonly strictSeq?: boolean;
 }
 
 /** How long each call of a clerk waits. */
@@ -80,7 +81,8 @@ export function clientCommand(name: string, description: string): Command {
 export function writeCommand(name: string, description: string): Command {
   return clientCommand(name, description)
     .option('--session <NAME>', 'run as a command of this session: repeating it runs it once')
-    .option('--seq <N>', "the command's number in the session, from 1 (default: the next one)");
+    .option('--seq <N>', "the command's number in the session, from 1 (default: the next one)")
+    .option('--strict-seq', 'fail, instead of warning, if that number was used with other keys');
 }
 
 /** Runs a read with a clerk of its own. */
@@ -138,7 +140,9 @@ export async function write(
 ): Promise<void> {
   const options = callOptions(flags, host);
   const given = seqFlag(flags);
-  const clerk = await connect(flags, host, flags.session ?? null);
+  const clerk = await connect(flags, host, flags.session ?? null).catch((error: unknown) => {
+    throw given === null ? error : unsentFailure(error, given);
+  });
   const { session } = clerk;
   const seq = flags.session === undefined ? null : (given ?? (session?.lastSeq ?? 0) + 1);
   let answer: Uint8Array;
@@ -148,6 +152,9 @@ export async function write(
     throw error instanceof KvError ? writeFailure(error, flags.session ?? null, seq) : error;
   } finally {
     await clerk.close();
+  }
+  if (host.isTerminal && seq !== null && seq <= (session?.lastSeq ?? 0)) {
+    host.err(`--seq ${seq} has run before; this is its first answer`);
   }
   try {
     await host.out(answer);
@@ -236,7 +243,7 @@ export function seqFlag(flags: WriteFlags): number | null {
 
 /** Opens the clerk. A failure here is certain: the command itself was not sent. */
 export async function connect(
-  flags: ClientFlags,
+  flags: WriteFlags,
   host: Host,
   session: string | null,
 ): Promise<Clerk> {
@@ -245,6 +252,7 @@ export async function connect(
   const options = {
     endpoints: endpointsOf(flags, host),
     requestTimeoutMs: timeoutMs,
+    strictSeq: flags.strictSeq === true,
     ...rest,
     ...(tls === undefined ? {} : { tls }),
   };
@@ -261,6 +269,14 @@ export function failureOf(error: KvError, end: string): CliError {
   return new CliError(code, `${oneLine(error.message)}${end}`, { cause: error });
 }
 
+/** A numbered command may be a repeat, so a silent cluster leaves its outcome unknown. */
+function unsentFailure(error: unknown, seq: number): unknown {
+  const cause = error instanceof CliError ? error.cause : null;
+  if (!(cause instanceof KvError) || !cause.code.startsWith('DEADLINE_')) return error;
+  const end = `not sent, but an earlier run may have used --seq ${seq}: repeat it`;
+  return new CliError(EXIT.unknown, `${oneLine(cause.message)} (${end})`, { cause });
+}
+
 function writeFailure(error: KvError, session: string | null, seq: number | null): CliError {
   const message = oneLine(error.message);
   switch (error.outcome) {
@@ -269,6 +285,9 @@ function writeFailure(error: KvError, session: string | null, seq: number | null
     case 'applied':
       return new CliError(EXIT.applied, `${message} (applied earlier)`, { cause: error });
     case 'unknown': {
+      if (isForgotten(error)) {
+        return new CliError(EXIT.forgotten, `${message} (outcome unknown)`, { cause: error });
+      }
       const advice =
         session === null
           ? 'read before you repeat it; with --session NAME a repetition runs it at most once'

@@ -4,6 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { Clerk } from '../client/index.ts';
 import { startServer } from '../server/internal.ts';
 import { findFreePorts, LinkProxy, ProcessCluster } from './cluster/index.ts';
 import { EXIT } from './exit.ts';
@@ -196,6 +197,35 @@ describe('a command of a session', () => {
     const which = ['resolve', '--session', 'asked', '--seq'];
     expect(await says([...which, '1'])).toBe('executed\n3\n');
     expect(await says([...which, '2'])).toBe('not executed\n');
+  });
+
+  test('with other keys than its number had is refused by --strict-seq', async () => {
+    const place = ['--session', 'strict', '--seq', '1', '--strict-seq'];
+    await says(['put', 'ann', 'paid', ...place]);
+    expect(await at(['put', 'bob', 'paid', ...place])).toMatchObject({
+      code: EXIT.usage,
+      stderr: expect.stringContaining('other keys'),
+    });
+  });
+
+  test('that the session has forgotten ends with exit code 6', async () => {
+    const clerk = await Clerk.connect({
+      endpoints: endpoint,
+      session: 'long',
+      requestTimeoutMs: 60_000,
+    });
+    await Promise.allSettled(
+      Array.from({ length: 520 }, (_, n) =>
+        clerk.put('long', '', n % 2 === 0 ? {} : { lease: 9n }),
+      ),
+    );
+    await clerk.put('long', '');
+    await clerk.close();
+    const place = ['--session', 'long', '--seq'];
+    expect((await at(['put', 'long', '', ...place, '2'])).code).toBe(EXIT.forgotten);
+    expect((await at(['resolve', ...place, '2'])).code).toBe(EXIT.forgotten);
+    expect((await at(['put', 'long', '', ...place, '100'])).code).toBe(EXIT.failed);
+    expect((await at(['put', 'long', '', ...place, '101'])).code).toBe(EXIT.applied);
   });
 
   test('whose reply is lost ends in doubt, exit code 4; repeated, it runs once', async () => {

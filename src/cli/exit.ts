@@ -15,6 +15,8 @@ export const EXIT = {
   unknown: 4,
   /** Only a part of an undo or an import was written. */
   partial: 5,
+  /** The session no longer knows whether it happened, so a repeat cannot find out. */
+  forgotten: 6,
   /** The user interrupted the command. This is the shell's code for SIGINT. */
   interrupted: 130,
 } as const;

@@ -56,6 +56,7 @@ import {
 } from './result.ts';
 import { type ScanOptions, scan } from './scan.ts';
 import type { OpenedSession } from './session/opening.ts';
+import { resolve, type WriteError } from './session/resolve.ts';
 import {
   type Bytes,
   bytesOf,
@@ -347,14 +348,15 @@ export class Clerk<D extends ValueAs = 'text'> {
   }
 
   /**
-   * Looks up the outcome of a command in this or another session. Use it after a rejection with an
-   * unknown outcome. If this clerk gave the command up, it waits until the outcome is certain.
+   * Looks up the outcome of a write in this or another session, by its error or its seq. If this
+   * clerk gave the write up, it waits until the outcome is certain.
+   * @throws KvError SESSION_LOST_UNKNOWN if the session no longer knows.
    */
   resolve(
-    seq: number,
+    write: number | WriteError,
     options: CallOptions & { readonly sessionId?: number } = {},
   ): Promise<Resolution> {
-    return queries.resolve(this.#core, seq, options);
+    return resolve(this.#core, write, options);
   }
 
   /**

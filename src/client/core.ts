@@ -2,6 +2,7 @@ import {
   type Answer,
   type Changes,
   encodeCommand,
+  HIGHEST_LIMITS,
   KvError,
   type MemberStatus,
   type Operation,
@@ -13,7 +14,7 @@ import {
   validateQuery,
 } from '../api/index.ts';
 import type { Clock, Random } from '../io/index.ts';
-import { EMPTY_BYTES } from '../lib/index.ts';
+import { EMPTY_BYTES, sharedTimeLimit } from '../lib/index.ts';
 import { expectSignal } from './arguments.ts';
 import { clarify } from './clarify.ts';
 import type { ChannelFactory, PendingStatus } from './connection/channel.ts';
@@ -37,7 +38,8 @@ import { Expiries } from './session/expiries.ts';
 import { SessionKeeper } from './session/keeper.ts';
 import type { OpenedSession } from './session/opening.ts';
 import { Reads } from './session/reads.ts';
-import { givenUpError } from './session/refusals.ts';
+import { givenUpError, isSessionLoss } from './session/refusals.ts';
+import { answerRepeat } from './session/repeat.ts';
 import { ClientSession } from './session/session.ts';
 import { Stalls } from './session/stalls.ts';
 import type { Written } from './session/write-queue.ts';
@@ -137,6 +139,18 @@ export class ClerkCore {
     return this.#link.limits;
   }
 
+  /** The limits of a write. A repeat is not sent, and may have run under higher limits. */
+  limitsOf(seq: number | undefined): RequestLimits {
+    return typeof seq === 'number' && seq <= this.#session.answeredSeq
+      ? HIGHEST_LIMITS
+      : this.limits;
+  }
+
+  /** See `ClientSession.hasApplied`. */
+  hasApplied(seq: number): boolean {
+    return this.#session.hasApplied(seq);
+  }
+
   /** Waits until the session is open. */
   async open(options: CallOptions): Promise<OpenedSession> {
     return await answerTo(this.#open(this.#patience('opening a session', options)));
@@ -150,7 +164,7 @@ export class ClerkCore {
   ): Promise<Written> {
     const patience = this.#patience(what, options);
     const clarified = (message: string): string => clarify(message, asked, this.limits);
-    refuse(what, validateOperation(asked, this.limits), clarified);
+    refuse(what, validateOperation(asked, this.limitsOf(options.seq)), clarified);
     const operation = this.#expiries.withLeases(asked, options);
     const { seq } = options;
     const written =
@@ -310,11 +324,12 @@ export class ClerkCore {
     if (this.#options.session.name === null) {
       throw new KvError('INVALID_ARGUMENT', `${what}: seq needs a named session`);
     }
+    const rest = sharedTimeLimit(patience, this.#clock);
     if (this.#session.opened === null) await this.#open(patience);
     this.#checkUsable(what, patience.signal);
     const { opened } = this.#session;
     if (opened === null || seq > this.#session.answeredSeq) {
-      return await this.#enqueue({ what, operation, wantedSeq: seq }, patience);
+      return await this.#enqueue({ what, operation, wantedSeq: seq }, rest());
     }
     const command = this.#session.encodeRepetition(seq);
     const question = {
@@ -326,9 +341,15 @@ export class ClerkCore {
         if (isSessionLoss(error)) this.#session.lose(opened, error);
       },
     };
-    const answer = this.#reads.ask(question, patience);
+    const answer = this.#reads.ask(question, rest());
     this.#link.wake();
-    return { seq, answer: await answer };
+    const place = question.executed;
+    const query = { serializable: false, query: { type: 'resolve', ...place } } as const;
+    const { signal } = patience;
+    const resolve = () =>
+      this.ask('resolve', query, { timeoutMs: rest().timeoutMs, ...(signal && { signal }) });
+    const [isStrict, wasApplied] = [this.#options.strictSeq, this.hasApplied(seq)];
+    return await answerRepeat({ what, operation, place, isStrict, wasApplied, resolve }, answer);
   }
 
   #enqueue(
@@ -408,10 +429,6 @@ function operationBytes(operation: Operation): number {
     return bytes + PART_BYTES * (1 + compares + success + failure);
   }
   return encodeCommand({ type: 'operation', session: null, operation }).length;
-}
-
-function isSessionLoss({ code }: KvError): boolean {
-  return code === 'SESSION_EXPIRED' || code === 'SESSION_UNKNOWN' || code === 'SESSION_FENCED';
 }
 
 /** @throws KvError for a request that is not well-formed. */

@@ -1,4 +1,4 @@
-import { KvError } from '../api/index.ts';
+import { type CommandPlace, KvError } from '../api/index.ts';
 
 /**
  * Recreates an error at a call's `await`, so that its stack names the caller. The original was
@@ -8,7 +8,17 @@ export function forCaller(error: unknown, clarify = unchanged): unknown {
   if (!(error instanceof KvError)) return error;
   const { code, message, compactRevision } = error;
   const cause = Object.hasOwn(error, 'cause') ? { cause: error.cause } : {};
-  return new KvError(code, clarify(message), { compactRevision, ...cause });
+  return new KvError(code, clarify(message), { compactRevision, place: placeIn(error), ...cause });
+}
+
+/** The place of the write that an error is about; null if it never got one. */
+export function placeIn({
+  sessionId,
+  seq,
+  incarnation,
+}: Partial<CommandPlace>): CommandPlace | null {
+  if (sessionId === undefined || seq === undefined) return null;
+  return { sessionId, seq, ...(incarnation !== undefined && { incarnation }) };
 }
 
 function unchanged(message: string): string {

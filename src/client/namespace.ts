@@ -48,6 +48,8 @@ export function namespaced(core: Core, prefix: Uint8Array, as: ValueAs): Core {
     },
     endpointOf: core.endpointOf.bind(core),
     repeat: core.repeat.bind(core),
+    limitsOf: core.limitsOf.bind(core),
+    hasApplied: core.hasApplied.bind(core),
     ending: core.ending.bind(core),
     status: core.status.bind(core),
     onClose: core.onClose.bind(core),
@@ -55,12 +57,12 @@ export function namespaced(core: Core, prefix: Uint8Array, as: ValueAs): Core {
     close: core.close.bind(core),
     async write(what, operation, options) {
       // An empty key must be refused before the prefix makes it a valid one.
-      const { limits } = core;
+      const limits = core.limitsOf(options.seq);
       refuse(what, validateOperation(operation, limits), (text) =>
         clarify(text, operation, limits),
       );
-      const { seq, answer } = await core.write(what, within(operation, prefix), options);
-      return { seq, answer: keys.answer(answer) };
+      const written = await core.write(what, within(operation, prefix), options);
+      return { ...written, answer: keys.answer(written.answer) };
     },
     async ask(what, query, options) {
       refuse(what, validateQuery(query));

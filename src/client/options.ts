@@ -1,6 +1,6 @@
 import { API_LIMITS, KvError } from '../api/index.ts';
 import type { OptionNames } from '../io/index.ts';
-import { expected, expectSignal, shown } from './arguments.ts';
+import { expected, expectSignal, flagOf, shown } from './arguments.ts';
 import type { ClerkTls } from './connection/client-tls.ts';
 import type { ClerkAuth } from './connection/credentials.ts';
 import { type Endpoint, endpointText, parseEndpoint, refuseLogin } from './connection/endpoint.ts';
@@ -38,6 +38,8 @@ export interface ClerkOptions<D extends ValueAs = 'text'> {
    * Default: 24 hours for a named session, 5 minutes for an anonymous one.
    */
   readonly sessionTtlMs?: number;
+  /** Refuse a write whose `seq` was used with other keys. Default: false, which only warns. */
+  readonly strictSeq?: boolean;
   /** Timeout of calls that set none, in milliseconds. Default: 5000. */
   readonly requestTimeoutMs?: number;
   /**
@@ -58,6 +60,7 @@ export const CONNECT_NAMES: OptionNames<ClerkOptions> = {
   auth: true,
   session: true,
   sessionTtlMs: true,
+  strictSeq: true,
   requestTimeoutMs: true,
   discover: true,
   as: true,
@@ -68,7 +71,7 @@ export const CONNECT_NAMES: OptionNames<ClerkOptions> = {
 export interface CallOptions {
   /** Cancels the request, unless its answer has already arrived. */
   readonly signal?: AbortSignal;
-  /** How long to wait, milliseconds. Default: the clerk's `requestTimeoutMs`. */
+  /** Milliseconds for the whole call. Default: the clerk's `requestTimeoutMs` for each request. */
   readonly timeoutMs?: number;
 }
 
@@ -82,6 +85,7 @@ export interface CheckedOptions {
   readonly session: SessionOptions;
   readonly requestTimeoutMs: number;
   readonly discover: boolean;
+  readonly strictSeq: boolean;
   readonly as: ValueAs;
 }
 
@@ -110,6 +114,7 @@ export function checkOptions(options: ClerkOptions<ValueAs>): CheckedOptions {
       options.requestTimeoutMs ?? CLERK_LIMITS.requestTimeoutMs,
       'requestTimeoutMs',
     ),
+    strictSeq: flagOf(options.strictSeq, 'strictSeq'),
     discover: options.discover ?? true,
     as: options.as ?? 'text',
   };

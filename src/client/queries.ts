@@ -1,4 +1,4 @@
-import { decodeAnswer, type KeyValue, KvError, type Range, type Txn } from '../api/index.ts';
+import { type KeyValue, KvError, type Range, type Txn } from '../api/index.ts';
 import type { OptionNames } from '../io/index.ts';
 import { sharedTimeLimit } from '../lib/index.ts';
 import { expected, flagOf } from './arguments.ts';
@@ -7,14 +7,8 @@ import type { Core } from './core.ts';
 import { CLERK_LIMITS } from './limits.ts';
 import { RISKY, refuseOf, screenOf } from './option-names.ts';
 import { CALL_NAMES, type CallOptions } from './options.ts';
-import { integer, RANGE_NAMES, type RangeOptions, rangeOf, type Span } from './request.ts';
-import {
-  expectType,
-  type RangeOutcome,
-  type Resolution,
-  rangeOutcomeOf,
-  resolutionOf,
-} from './result.ts';
+import { RANGE_NAMES, type RangeOptions, rangeOf, type Span } from './request.ts';
+import { expectType, type RangeOutcome, rangeOutcomeOf } from './result.ts';
 import {
   type As,
   type Bytes,
@@ -158,31 +152,4 @@ export async function range<A extends ValueAs>(
   const answer = await core.ask('range', query, options);
   const result = expectType(answer, 'range', wanted('range', {}));
   return rangeOutcomeOf(result, formatOf(core, options));
-}
-
-/** See `clerk.resolve`. */
-export async function resolve(
-  core: Core,
-  seq: number,
-  options: CallOptions & { readonly sessionId?: number },
-): Promise<Resolution> {
-  screenOf('resolve', options, { ...CALL_NAMES, sessionId: true });
-  integer(seq, 'seq', 1);
-  const ownId = core.session?.id;
-  const sessionId = options.sessionId ?? ownId;
-  if (sessionId === undefined) {
-    throw new KvError('INVALID_ARGUMENT', 'resolve: no session is open: name one by sessionId');
-  }
-  integer(sessionId, 'sessionId', 1);
-  if (sessionId === ownId) {
-    const ending = await core.ending(seq, options);
-    if (ending !== null) return ending;
-  }
-  const query = { type: 'resolve', sessionId, seq } as const;
-  const answer = await core.ask('resolve', { serializable: false, query }, options);
-  const { state, answer: kept } = expectType(answer, 'resolve', wanted('resolve', {}));
-  if (state !== 'executed') return { state };
-  if (kept === null)
-    throw new KvError('BAD_PEER', 'resolve: the command ran, but its answer is missing');
-  return resolutionOf(decodeAnswer(kept));
 }

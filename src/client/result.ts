@@ -1,5 +1,6 @@
 import {
   type Answer,
+  type CommandPlace,
   type KeyValue,
   KvError,
   type Operation,
@@ -24,7 +25,15 @@ export interface Entry<A extends ValueAs = 'text'> {
   readonly lease?: bigint;
 }
 
-export interface PutOutcome<A extends ValueAs = 'text'> {
+export interface Repeatable {
+  /**
+   * Present if the given `seq` had run before, so this is its first answer. It is not enumerable,
+   * so that both answers still compare as equal.
+   */
+  readonly repeated?: true;
+}
+
+export interface PutOutcome<A extends ValueAs = 'text'> extends Repeatable {
   /** The command's number in its session. Use it for `resolve`, or to repeat the command. */
   readonly seq: number;
   /** Revision that the write made. */
@@ -33,14 +42,14 @@ export interface PutOutcome<A extends ValueAs = 'text'> {
   readonly prev: Entry<A> | null;
 }
 
-export interface AppendOutcome {
+export interface AppendOutcome extends Repeatable {
   readonly seq: number;
   readonly revision: number;
   /** Length of the value after the append, bytes. */
   readonly valueBytes: number;
 }
 
-export interface DeleteOutcome<A extends ValueAs = 'text'> {
+export interface DeleteOutcome<A extends ValueAs = 'text'> extends Repeatable {
   readonly seq: number;
   /** The store's revision afterwards; unchanged when nothing was deleted. */
   readonly revision: number;
@@ -87,13 +96,13 @@ export type CommandOutcome<A extends ValueAs = 'text'> =
   | StepOutcome<A>
   | Exclude<Extract<Answer, { type: Operation['type'] }>, TxnOperationResult | { type: 'skip' }>;
 
-export interface CompactOutcome {
+export interface CompactOutcome extends Repeatable {
   readonly seq: number;
   /** The store's current revision. */
   readonly revision: number;
 }
 
-export interface TxnOutcome<A extends ValueAs = 'text'> {
+export interface TxnOutcome<A extends ValueAs = 'text'> extends Repeatable {
   readonly seq: number;
   readonly revision: number;
   /** All conditions held, so `success` ran; else `failure` did. */
@@ -165,12 +174,13 @@ export function stepOutcomeOf<A extends ValueAs>(
  * Decodes the answer to a command that has run.
  * @throws KvError WRONG_FORMAT, whose outcome is `applied`.
  */
-export function afterWrite<T>(what: string, decode: () => T): T {
+export function afterWrite<T>(what: string, { sessionId, seq }: CommandPlace, decode: () => T): T {
   try {
     return decode();
   } catch (cause) {
     if (!(cause instanceof KvError)) throw cause;
-    throw new KvError('WRONG_FORMAT', `${what}: applied, but ${cause.message}`, { cause });
+    const place = { sessionId, seq };
+    throw new KvError('WRONG_FORMAT', `${what}: applied, but ${cause.message}`, { cause, place });
   }
 }
 
@@ -183,20 +193,24 @@ export function afterWrite<T>(what: string, decode: () => T): T {
 export function expectType<T extends Answer['type']>(
   answer: Answer,
   type: T,
-  wanted: { readonly what: string; readonly repeatedSeq: number | null },
+  wanted: {
+    readonly what: string;
+    readonly repeatedSeq: number | null;
+    readonly place?: CommandPlace;
+  },
 ): Extract<Answer, { type: T }> {
   if (isOfType(answer, type)) return answer;
-  const { what, repeatedSeq } = wanted;
+  const { what, repeatedSeq, place = null } = wanted;
   if (answer.type === 'error') throw new KvError(answer.code, `${what}: ${answer.message}`);
   if (repeatedSeq === null) {
     throw new KvError('BAD_PEER', `${what} was answered with "${answer.type}"`);
   }
   if (answer.type === 'skip') {
     const said = `${what}: seq ${repeatedSeq} was given up and skipped: it can never run`;
-    throw new KvError('CANCELLED_NOT_APPLIED', said);
+    throw new KvError('CANCELLED_NOT_APPLIED', said, { place });
   }
   const said = `${what}: seq ${repeatedSeq} was another command, of type "${answer.type}"`;
-  throw new KvError('INVALID_ARGUMENT', said);
+  throw new KvError('INVALID_ARGUMENT', said, { place });
 }
 
 /** Converts a seq's stored or received answer to its outcome. */

@@ -38,9 +38,11 @@ import {
   entryOf,
   expectType,
   type PutOutcome,
+  type Repeatable,
   stepOutcomeOf,
   type TxnOutcome,
 } from './result.ts';
+import type { Written } from './session/write-queue.ts';
 import {
   type As,
   type Bytes,
@@ -83,7 +85,7 @@ export interface TouchOutcome {
 
 export interface IncrementOptions extends WriteOptions, IncrementFields {}
 
-export interface IncrementOutcome {
+export interface IncrementOutcome extends Repeatable {
   readonly seq: number;
   readonly revision: number;
   /** The counter after this command. */
@@ -92,7 +94,7 @@ export interface IncrementOutcome {
 
 export interface MoveOptions<A extends ValueAs> extends WriteOptions, Format<A>, MoveFields {}
 
-export interface MoveOutcome<A extends ValueAs = 'text'> {
+export interface MoveOutcome<A extends ValueAs = 'text'> extends Repeatable {
   readonly seq: number;
   readonly revision: number;
   /** The moved entries under their new keys; none if the span was empty. */
@@ -104,7 +106,7 @@ export interface SetOptions<A extends ValueAs> extends WriteOptions, Format<A>, 
 
 const SET_NAMES: OptionNames<SetOptions<As>> = { ...WRITE_NAMES, ...EXPIRING_NAMES, as: true };
 
-export interface SetOutcome<A extends ValueAs = 'text'> {
+export interface SetOutcome<A extends ValueAs = 'text'> extends Repeatable {
   readonly seq: number;
   readonly revision: number;
   /** The value was stored. */
@@ -125,10 +127,10 @@ export async function put<A extends ValueAs>(
   }
   screenOf('put', options, PUT_NAMES, RISKY.write);
   const put = putOf(key, value, options, formatOf(core, options));
-  const { seq, answer } = await core.write('put', put, options);
-  const { revision, prevKv } = expectType(answer, 'put', wanted('put', options));
-  const prev = prevKv && afterWrite('put', () => entryOf(prevKv, formatOf(core, options)));
-  return { seq, revision, prev };
+  const written = await core.write('put', put, options);
+  const { revision, prevKv } = expectType(written.answer, 'put', wanted('put', options));
+  const prev = prevKv && afterWrite('put', written, () => entryOf(prevKv, formatOf(core, options)));
+  return marked(written, { seq: written.seq, revision, prev });
 }
 
 /** See `clerk.append`. */
@@ -141,7 +143,11 @@ export async function append(
   const operation = { key: bytesOf(key, 'key'), value: bytesOf(value, 'value') };
   const written = await core.write('append', { type: 'append', ...operation }, options);
   const result = expectType(written.answer, 'append', wanted('append', options));
-  return { seq: written.seq, revision: result.revision, valueBytes: result.valueBytes };
+  return marked(written, {
+    seq: written.seq,
+    revision: result.revision,
+    valueBytes: result.valueBytes,
+  });
 }
 
 /** See `clerk.delete`. */
@@ -158,10 +164,10 @@ export async function deleteSpan<A extends ValueAs>(
     'delete',
     wanted('delete', options),
   );
-  const prev = afterWrite('delete', () =>
+  const prev = afterWrite('delete', written, () =>
     prevKvs.map((kv) => entryOf(kv, formatOf(core, options))),
   );
-  return { seq: written.seq, revision, deleted, prev };
+  return marked(written, { seq: written.seq, revision, deleted, prev });
 }
 
 /** See `clerk.txn`. */
@@ -175,9 +181,11 @@ export async function txn<A extends ValueAs>(
   const written = await core.write('txn', txn, options);
   const result = expectType(written.answer, 'txn', wanted('txn', options));
   const as = formatOf(core, options);
-  const results = afterWrite('txn', () => result.results.map((one) => stepOutcomeOf(one, as)));
+  const results = afterWrite('txn', written, () =>
+    result.results.map((one) => stepOutcomeOf(one, as)),
+  );
   const { revision, succeeded } = result;
-  return { seq: written.seq, revision, succeeded, results };
+  return marked(written, { seq: written.seq, revision, succeeded, results });
 }
 
 /** See `clerk.compact`. */
@@ -190,7 +198,7 @@ export async function compact(
   integer(revision, 'revision', 1);
   const written = await core.write('compact', { type: 'compact', revision }, options);
   const result = expectType(written.answer, 'compact', wanted('compact', options));
-  return { seq: written.seq, revision: result.revision };
+  return marked(written, { seq: written.seq, revision: result.revision });
 }
 
 /** See `clerk.touch`. */
@@ -213,9 +221,9 @@ export async function touch(
     success: [{ ...put, ignoreValue: true }],
     failure: [],
   };
-  const { seq, answer } = await core.write('touch', txn, options);
-  const { revision, succeeded } = expectType(answer, 'txn', wanted('touch', {}));
-  return { seq, revision, succeeded };
+  const written = await core.write('touch', txn, options);
+  const { revision, succeeded } = expectType(written.answer, 'txn', wanted('touch', {}));
+  return marked(written, { seq: written.seq, revision, succeeded });
 }
 
 /** See `clerk.increment`. */
@@ -226,9 +234,9 @@ export async function increment(
 ): Promise<IncrementOutcome> {
   refuseOf('increment', options, { ...WRITE_NAMES, ...INCREMENT_NAMES });
   const step = incrementOf(key, options);
-  const { seq, result } = await writeStep(core, step, options);
+  const { written, result } = await writeStep(core, step, options);
   const { revision, value } = expectType(result, 'increment', wanted('increment', options));
-  return { seq, revision, value };
+  return marked(written, { seq: written.seq, revision, value });
 }
 
 /** See `clerk.move`. */
@@ -238,21 +246,23 @@ export async function move<A extends ValueAs>(
   options: MoveOptions<A>,
 ): Promise<MoveOutcome<A>> {
   refuseOf('move', options, { ...WRITE_NAMES, ...MOVE_NAMES, as: true });
-  const { seq, result } = await writeStep(core, moveOf(span, to, options), options);
+  const { written, result } = await writeStep(core, moveOf(span, to, options), options);
   const { revision, kvs } = expectType(result, 'move', wanted('move', options));
-  const entries = afterWrite('move', () => kvs.map((kv) => entryOf(kv, formatOf(core, options))));
-  return { seq, revision, entries };
+  const entries = afterWrite('move', written, () =>
+    kvs.map((kv) => entryOf(kv, formatOf(core, options))),
+  );
+  return marked(written, { seq: written.seq, revision, entries });
 }
 
 async function writeStep(
   core: Core,
   step: TxnOperation,
   options: WriteOptions,
-): Promise<{ readonly seq: number; readonly result: Answer }> {
+): Promise<{ readonly written: Written; readonly result: Answer }> {
   const txn: Txn = { type: 'txn', compares: [], success: [step], failure: [] };
-  const { seq, answer } = await core.write(step.type, txn, options);
-  const { results } = expectType(answer, 'txn', wanted(step.type, options));
-  return { seq, result: results[0] ?? answer };
+  const written = await core.write(step.type, txn, options);
+  const { results } = expectType(written.answer, 'txn', wanted(step.type, options));
+  return { written, result: results[0] ?? written.answer };
 }
 
 /** Puts a value if the key holds `expected`; null expects a missing key. */
@@ -273,10 +283,20 @@ export async function putIf<A extends ValueAs>(
   const success: Put[] = [keepsLease ? { ...put, ignoreLease: true } : put];
   const compares: Compare[] = [{ range: singleKey(put.key), relation: 'equal', operand }];
   const txn: Txn = { type: 'txn', compares, success, failure: [rangeOf(put.key, {})] };
-  const { seq, answer } = await core.write(what, txn, options);
-  const { revision, succeeded, results } = expectType(answer, 'txn', wanted(what, options));
+  const written = await core.write(what, txn, options);
+  const { revision, succeeded, results } = expectType(written.answer, 'txn', wanted(what, options));
   const kv = results[0]?.type === 'range' ? results[0].kvs[0] : undefined;
-  return { seq, revision, succeeded, current: kv === undefined ? null : entryOf(kv, as) };
+  return marked(written, {
+    seq: written.seq,
+    revision,
+    succeeded,
+    current: kv === undefined ? null : entryOf(kv, as),
+  });
+}
+
+/** See `Repeatable`. */
+function marked<T extends object>({ isRepeat }: Written, outcome: T): T {
+  return isRepeat ? Object.defineProperty(outcome, 'repeated', { value: true }) : outcome;
 }
 
 /** Names a call for `expectType`. */

@@ -19,6 +19,8 @@ export const SESSION_METADATA = {
   session: 'quorate-session',
   /** Request: the write's seq. Response: this seq is used up. */
   seq: 'quorate-seq',
+  /** Response: the write had run before, with the `same-keys` or with `other-keys`. */
+  repeat: 'quorate-repeat',
   /** The client has all answers up to this number. */
   acked: 'quorate-acked',
   /** Response to `open`: the last used seq. */

@@ -3,12 +3,19 @@ import type { ResponseHeader } from '../api/etcd/common.ts';
 import {
   type Answer,
   decodeAnswer,
+  ERRORS,
   type ErrorCode,
   type ErrorResult,
   encodeCommand,
+  errorResult,
+  forgotten,
+  isEmptyTxn,
   isQuotaRefusal,
+  isUnverifiedStale,
+  keysHashOf,
   type Operation,
   type SessionRef,
+  unmarked,
 } from '../api/index.ts';
 import { type GrpcCall, GrpcError, type GrpcReply, replyWith } from '../grpc/index.ts';
 import type { MessageType, Work } from '../lib/index.ts';
@@ -166,7 +173,7 @@ function placeIn(call: GrpcCall, { member }: EtcdContext): SessionRef | null {
   if (seq === 0 || ackedSeq >= seq) {
     throw invalid(`${SESSION_METADATA.seq} must be above 0 and above ${SESSION_METADATA.acked}`);
   }
-  return { ...sessionOfWrite(token, member), seq, ackedSeq };
+  return { ...sessionOfWrite(token, member), seq, ackedSeq, marksRepeat: true };
 }
 
 /** Errors that are not the session's answer to the command. They do not use up the seq. */
@@ -201,6 +208,10 @@ class SessionWrite implements Write {
   readonly #call: GrpcCall;
   readonly #ref: SessionRef;
   readonly #deadlineMs: number;
+  /** The error of an attempt that may have run. A later refusal says nothing about that one. */
+  #doubt: ErrorResult | null = null;
+  /** The hash of the command that had used the seq before; null for none. */
+  #earlierHash: number | null = null;
 
   constructor(parts: { context: EtcdContext; room: WaitingRoom; call: GrpcCall; ref: SessionRef }) {
     this.#context = parts.context;
@@ -222,9 +233,9 @@ class SessionWrite implements Write {
       // An earlier attempt may still have run. Skipping the seq returns its answer.
       const kept = await this.skip();
       if (kept.type === 'skip') throw errorOf(answer);
-      return this.#expect<T>(kept, operation.type);
+      return this.#expect<T>(kept, operation);
     }
-    return this.#expect<T>(answer, operation.type);
+    return this.#expect<T>(answer, operation);
   }
 
   /**
@@ -232,7 +243,7 @@ class SessionWrite implements Write {
    */
   async skip(): Promise<Answer> {
     const answer = await this.#decide(this.#commandOf({ type: 'skip' }));
-    if (answer.type === 'error' && leavesSeqUnused(answer)) throw errorOf(answer);
+    if (answer.type === 'error' && leavesSeqUnused(answer)) throw errorOf(this.#doubt ?? answer);
     return answer;
   }
 
@@ -249,7 +260,8 @@ class SessionWrite implements Write {
   }
 
   #commandOf(operation: Operation): Uint8Array {
-    return encodeCommand({ type: 'operation', session: this.#ref, operation });
+    const session: SessionRef = isEmptyTxn(operation) ? { ...this.#ref, givesUp: true } : this.#ref;
+    return encodeCommand({ type: 'operation', session, operation });
   }
 
   /** The answer for this seq, or an error. A successful answer always comes from the log. */
@@ -259,7 +271,11 @@ class SessionWrite implements Write {
       const bytes = await new Promise<Uint8Array>((resolve) => {
         member.service.execute(command, resolve);
       });
-      let answer = decodeAnswer(bytes);
+      let { answer, keysHash } = unmarked(decodeAnswer(bytes));
+      this.#earlierHash = keysHash;
+      if (answer.type === 'error' && isUnverifiedStale(answer)) {
+        answer = errorResult(forgotten(this.#ref.seq));
+      }
       if (answer.type === 'error' && answer.code === 'PERMISSION_DENIED') {
         const kept = await this.#keptAnswer();
         if (kept === null) return answer;
@@ -267,8 +283,10 @@ class SessionWrite implements Write {
       }
       if (answer.type !== 'error' || !leavesSeqUnused(answer)) {
         this.#call.setHeader(SESSION_METADATA.seq, `${this.#ref.seq}`);
+        this.#doubt = null;
         return answer;
       }
+      if (ERRORS[answer.code].outcome === 'unknown') this.#doubt = answer;
       if (!(await this.#mayTryAgain(answer))) return answer;
     }
   }
@@ -300,9 +318,13 @@ class SessionWrite implements Write {
   }
 
   /** @throws GrpcError for a refusal, or if a different operation used the seq. */
-  #expect<T extends Operation['type']>(answer: Answer, type: T): AnswerTo<T> {
-    if (answer.type === type) return answer as AnswerTo<T>;
-    if (answer.type === 'error') throw errorOf(answer);
+  #expect<T extends Operation['type']>(answer: Answer, operation: Operation): AnswerTo<T> {
+    if (this.#earlierHash !== null) {
+      const isSame = this.#earlierHash === keysHashOf(operation);
+      this.#call.setHeader(SESSION_METADATA.repeat, isSame ? 'same-keys' : 'other-keys');
+    }
+    if (answer.type === operation.type) return answer as AnswerTo<T>;
+    if (answer.type === 'error') throw errorOf(this.#doubt ?? answer);
     const { sessionId, seq } = this.#ref;
     const place = `number ${seq} of session ${sessionId}`;
     if (answer.type === 'skip') {

@@ -181,3 +181,6 @@ export const ORDER_LIMITS = {
   /** Memory of all cached spans. It holds about 80,000 waiters. */
   bytesMax: 16 * 1024 * 1024,
 } as const;
+
+/** Runs in a session's history. They decide rows, so a change needs a feature level. */
+export const SEQ_HISTORY_LIMITS = { endsMax: 512, writersMax: 64 } as const;

@@ -391,7 +391,7 @@ describe('resolve', () => {
     expect(kv.resolve(id, 1)).toEqual({ type: 'resolve', state: 'executed', answer: first });
     expect(kv.resolve(id, 2)).toEqual({ type: 'resolve', state: 'notExecuted', answer: null });
     kv.one(inSession(append('a', 'y'), id, 2, { ackedSeq: 1 }));
-    expect(kv.resolve(id, 1)).toEqual({ type: 'resolve', state: 'acknowledged', answer: null });
+    expect(kv.resolve(id, 1)).toMatchObject(ERROR('SESSION_LOST_UNKNOWN'));
     expect(kv.resolve(id, 0)).toMatchObject(ERROR('INVALID_ARGUMENT'));
   });
 

@@ -58,7 +58,6 @@ import {
 import { keepReceipt } from './receipt.ts';
 import { decodedCall, decodedCommand, errorOf, NOT_A_COMMAND, refuse } from './refusals.ts';
 import { hashText } from './row-hash.ts';
-import { answerRow } from './sessions/kept-answers.ts';
 import { Sessions } from './sessions/sessions.ts';
 import { StagedCommands } from './staged.ts';
 import { StateTime } from './state-time.ts';
@@ -439,13 +438,12 @@ export class KvStateMachine {
     rights: UserRights | null,
     raised: RequestLimits | null,
   ): Work<Uint8Array> {
-    const admission = ref === null ? null : this.#sessions.admit(ref, rights, this.level);
+    const admission = ref && this.#sessions.admit(ref, rights, this.level, operation);
     if (admission?.type === 'answered') return admission.answer;
     const result = yield* this.#operations.execute(operation, rights, this.level, raised);
     const answer = isHuge(result) ? yield* encodeAnswerInSteps(result) : encodeAnswer(result);
-    if (admission === null) return answer;
-    const row = result.type === 'error' ? answer : answerRow(operation, answer, this.level);
-    this.#sessions.record(admission.session, row);
+    if (ref === null || admission === null) return answer;
+    this.#sessions.record(admission.session, { ref, operation, result, answer }, this.level);
     return answer;
   }
 

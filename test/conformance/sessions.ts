@@ -140,6 +140,40 @@ export function sessionCases(store: () => Store): void {
     expect(await contentOf(await connect(store()))).toEqual({ k: 'ab' });
   });
 
+  test('a successor learns how writes ended whose answers were dropped', async () => {
+    const first = await connect(store(), { session: 'dropped' });
+    await first.put('n', 'text');
+    expect(await failureOf(first.increment('n'))).toMatchObject({
+      seq: 2,
+      sessionId: first.session?.id,
+    });
+    for (const n of upTo(3)) await first.put('other', `${n}`);
+    const second = await connect(store(), { session: 'dropped' });
+    expect(await second.resolve(1)).toEqual({ state: 'acknowledged' });
+    expect(await second.resolve(2)).toMatchObject({ state: 'refused' });
+    expect(await codeOf(second.put('n', 'text', { seq: 1 }))).toBe('SESSION_STALE');
+    expect(await codeOf(second.increment('n', { seq: 2 }))).toBe('INVALID_ARGUMENT');
+  });
+
+  test("a lost write is not taken for the successor's write with its seq", async () => {
+    const first = await connect(store(), { session: 'reused' });
+    await first.put('k', '');
+    const place = { sessionId: first.session?.id ?? 0, incarnation: 1 };
+    const lost = { code: 'DEADLINE_UNKNOWN', message: '', ...place } as const;
+    const second = await connect(store(), { session: 'reused' });
+    expect((await second.resolve({ ...lost, seq: 1 })).state).toBe('executed');
+    expect((await second.put('k', '')).seq).toBe(2);
+    expect(await second.resolve({ ...lost, seq: 2 })).toEqual({ state: 'skipped' });
+  });
+
+  test('a repeat is marked, and strictSeq refuses one with other keys', async () => {
+    const clerk = await connect(store(), { session: 'strict', strictSeq: true });
+    expect((await clerk.increment('ann', { seq: 1 })).repeated).toBeUndefined();
+    expect((await clerk.increment('ann', { seq: 1 })).repeated).toBe(true);
+    expect((await failureOf(clerk.increment('bob', { seq: 1 }))).message).toContain('other keys');
+    expect(await contentOf(clerk)).toEqual({ ann: '1' });
+  });
+
   test('close ends pending and later calls', async () => {
     const clerk = await connect(store());
     const pending = (await clerk.watch('k')).next();

@@ -93,10 +93,20 @@ const OPENED = tagged('openSession', {
   ttlMs: uint(6),
 });
 
-const RESOLVED = tagged('resolve', {
-  state: choice(1, ['notExecuted', 'executed', 'acknowledged']),
-  answer: member(bytes(2)),
-});
+const RESOLVED = mapped(
+  tagged('resolve', {
+    state: choice(1, ['notExecuted', 'executed', 'acknowledged']),
+    answer: member(bytes(2)),
+    isVerified: flag(3),
+    keysHash: uint(4),
+  }),
+  ({ isVerified, keysHash, ...result }): ResolveResult => ({
+    ...result,
+    ...(isVerified && { isVerified }),
+    ...(keysHash > 0 && { keysHash }),
+  }),
+  (result) => ({ isVerified: false, keysHash: 0, ...result }),
+);
 
 const revision = uint(1);
 

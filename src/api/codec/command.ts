@@ -129,6 +129,8 @@ function writeSessionRef(writer: ProtoWriter, session: SessionRef): void {
   writer.uint(2, session.incarnation);
   writer.uint(3, session.seq);
   writer.uint(4, session.ackedSeq);
+  if (session.marksRepeat) writer.uint(5, 1);
+  if (session.givesUp) writer.uint(6, 1);
   writer.end(start);
 }
 
@@ -137,6 +139,8 @@ function readSessionRef(reader: ProtoReader): SessionRef {
   let incarnation = 0;
   let seq = 0;
   let ackedSeq = 0;
+  let marksRepeat = false;
+  let givesUp = false;
   while (reader.next()) {
     switch (reader.field) {
       case 1:
@@ -151,9 +155,17 @@ function readSessionRef(reader: ProtoReader): SessionRef {
       case 4:
         ackedSeq = reader.uint();
         break;
+      case 5:
+        marksRepeat = reader.tolerantUint() > 0;
+        break;
+      case 6:
+        givesUp = reader.tolerantUint() > 0;
+        break;
       default:
         reader.skip();
     }
   }
-  return { sessionId, incarnation, seq, ackedSeq };
+  const ref = { sessionId, incarnation, seq, ackedSeq };
+  if (!marksRepeat && !givesUp) return ref;
+  return { ...ref, ...(marksRepeat && { marksRepeat }), ...(givesUp && { givesUp }) };
 }

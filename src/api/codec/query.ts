@@ -5,7 +5,11 @@ import { fixed64, flag, mapped, OneOf, ranged, tagged, uint } from './tables.ts'
 import { TXN } from './txn.ts';
 import { MESSAGE_DEPTH_MAX } from './writing.ts';
 
-const RESOLVE = tagged('resolve', { sessionId: uint(1), seq: uint(2) });
+const RESOLVE = mapped(
+  tagged('resolve', { sessionId: uint(1), seq: uint(2), incarnation: uint(3) }),
+  ({ incarnation, ...query }): Resolve => (incarnation === 0 ? query : { ...query, incarnation }),
+  (query) => ({ incarnation: 0, ...query }),
+);
 
 /** Revisions count from 1, so 0 on the wire stands for none. */
 const CHANGES = mapped(

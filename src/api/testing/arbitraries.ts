@@ -161,12 +161,17 @@ const arbTxn = fc.memo((depth: number) =>
   }),
 );
 
-const arbSessionRef = fc.record({
-  sessionId: arbUint,
-  incarnation: arbUint,
-  seq: arbUint,
-  ackedSeq: arbUint,
-});
+const arbSessionRef = fc.record(
+  {
+    sessionId: arbUint,
+    incarnation: arbUint,
+    seq: arbUint,
+    ackedSeq: arbUint,
+    marksRepeat: fc.constant(true as const),
+    givesUp: fc.constant(true as const),
+  },
+  { requiredKeys: ['sessionId', 'incarnation', 'seq', 'ackedSeq'] },
+);
 
 export const arbCommand: fc.Arbitrary<Command> = fc.oneof(
   fc.record({
@@ -205,7 +210,15 @@ export const arbQuery: fc.Arbitrary<Query> = withSome(
     query: fc.oneof(
       arbRangeOperation,
       arbTxn(3),
-      fc.record({ type: fc.constant('resolve' as const), sessionId: arbUint, seq: arbUint }),
+      fc.record(
+        {
+          type: fc.constant('resolve' as const),
+          sessionId: arbUint,
+          seq: arbUint,
+          incarnation: fc.integer({ min: 1 }),
+        },
+        { requiredKeys: ['type', 'sessionId', 'seq'] },
+      ),
       fc.record({
         type: fc.constant('leaseTimeToLive' as const),
         lease: arbId,
@@ -320,11 +333,16 @@ export const arbAnswer: fc.Arbitrary<Answer> = fc.oneof(
     lastAnswer: fc.option(arbBytes),
     ttlMs: arbUint,
   }),
-  fc.record({
-    type: fc.constant('resolve' as const),
-    state: fc.constantFrom('executed' as const, 'notExecuted', 'acknowledged'),
-    answer: fc.option(arbBytes),
-  }),
+  fc.record(
+    {
+      type: fc.constant('resolve' as const),
+      state: fc.constantFrom('executed' as const, 'notExecuted', 'acknowledged'),
+      answer: fc.option(arbBytes),
+      isVerified: fc.constant(true as const),
+      keysHash: fc.integer({ min: 1 }),
+    },
+    { requiredKeys: ['type', 'state', 'answer'] },
+  ),
   fc.record({
     type: fc.constant('error' as const),
     code: fc.constantFrom(...(Object.keys(ERRORS) as ErrorCode[])),

@@ -139,7 +139,8 @@ export function commandPlain(command: Command): unknown {
 export function answerPlain(answer: Answer): unknown {
   if (answer.type === 'resolve') {
     const state = answer.state === 'notExecuted' ? null : constantCase(answer.state);
-    return plain({ resolve: message({ state, answer: answer.answer }, ['answer']) });
+    const { type: _type, ...fields } = answer;
+    return plain({ resolve: message({ ...fields, state }, ['answer']) });
   }
   if (answer.type === 'error') {
     return plain({ error: { ...fieldsOf(answer), code: ERRORS[answer.code].number } });

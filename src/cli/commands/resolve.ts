@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { KvError } from '../../api/index.ts';
+import { isForgotten, KvError } from '../../api/index.ts';
 import { callOptions, connect, seqFlag, type WriteFlags, writeCommand } from '../client-command.ts';
 import { CliError, EXIT, type ExitCode, oneLine, usageError } from '../exit.ts';
 import type { Host } from '../host.ts';
@@ -11,6 +11,9 @@ command: a program that still uses it under the same name is shut out.
 
 Example:
   quorate resolve --session deploy --seq 7`;
+
+const EMPTY_SESSION =
+  'warning: this session has no commands; if it has expired before, earlier ones may have run';
 
 /** `quorate resolve --session NAME --seq N`. */
 export function makeCommand(host: Host, finish: (code: ExitCode) => void): Command {
@@ -28,10 +31,12 @@ async function resolve(flags: WriteFlags, host: Host): Promise<ExitCode> {
   try {
     const resolution = await clerk.resolve(seq, callOptions(flags, host));
     await host.out(formatResolution(resolution, flags.writeOut));
+    if (clerk.session?.lastSeq === 0) host.err(EMPTY_SESSION);
     return EXIT.ok;
   } catch (error) {
     if (!(error instanceof KvError)) throw error;
-    throw new CliError(EXIT.failed, oneLine(error.message), { cause: error });
+    const code = isForgotten(error) ? EXIT.forgotten : EXIT.failed;
+    throw new CliError(code, oneLine(error.message), { cause: error });
   } finally {
     await clerk.close();
   }

@@ -19,6 +19,9 @@ export const ON_ETCD_LIMITS = {
   sessionRenewalShare: 0.1,
   /** A named session remembers the nonces of this many incarnations. */
   sessionNoncesMax: 17,
+  /** Runs in a session's history. They are few, because each command writes them all. */
+  historyEndsMax: 64,
+  historyWritersMax: 8,
   /** A watcher is closed if its reader asks for no batch for so long. */
   watcherIdleMs: 1_000,
   /** A watcher is closed when it holds so many unread bytes. The next one starts after them. */

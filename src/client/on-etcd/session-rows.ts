@@ -4,6 +4,7 @@ import {
   type KeyValue,
   KvError,
   type Put,
+  type SeqHistory,
   singleKey,
 } from '../../api/index.ts';
 import { assert, EMPTY_BYTES, utf8Bytes, utf8String } from '../../lib/index.ts';
@@ -34,10 +35,15 @@ export interface Progress {
   readonly ackedSeq: number;
   /** The command `lastSeq + 1`, if it has begun outside of a transaction. */
   readonly intent: Intent | null;
+  /** Releases up to 0.3.0 drop it with their next command, so it never has gaps. */
+  readonly history?: SeqHistory;
 }
 
 /** The answer of a command, or the way to find it in the history at the receipt's revision. */
-export type Receipt = { readonly answer: Answer } | { readonly outline: Outline };
+export type Receipt = ({ readonly answer: Answer } | { readonly outline: Outline }) & {
+  /** See `keysHashOf`. */
+  readonly keysHash?: number;
+};
 
 /** A session as it was read or written. */
 export interface Session {
@@ -79,23 +85,27 @@ export async function readSession(etcd: Connection, id: number): Promise<Session
 }
 
 /**
- * The answer that an executed command got.
- * @throws KvError SESSION_STALE if it is not available any more.
+ * The answer that an executed command got; null if it was acknowledged and dropped.
+ * @throws KvError SESSION_STALE if the command ran, but its answer cannot be read again.
  */
 export async function readAnswer(
   etcd: Connection,
   { sessionId, seq }: { readonly sessionId: number; readonly seq: number },
-): Promise<Answer> {
+): Promise<{ readonly answer: Answer; readonly keysHash?: number } | null> {
   const kv = await readKey(etcd, receiptKey(sessionId, seq));
   if (kv === null) {
     // The whole session may have ended since it was read.
     await readSession(etcd, sessionId);
-    throw new KvError('SESSION_STALE', `answer ${seq} was acknowledged and dropped`);
+    return null;
   }
   const receipt = decodeRow<Receipt>(kv);
-  if ('answer' in receipt) return receipt.answer;
+  if ('answer' in receipt) return receipt;
   try {
-    return answerOf(receipt.outline, await replay(etcd, receipt.outline.steps, kv.modRevision));
+    const { outline, ...rest } = receipt;
+    return {
+      ...rest,
+      answer: answerOf(outline, await replay(etcd, outline.steps, kv.modRevision)),
+    };
   } catch (cause) {
     if (!isFinal(cause)) throw cause;
     const said = `seq ${seq} was executed, but its answer cannot be read again: ${cause.message}`;

@@ -2,17 +2,27 @@ import {
   type Answer,
   type CloseSession,
   type Compare,
+  droppedAnswer,
+  END_APPLIED,
   encodeAnswer,
+  endOf,
+  forgotten,
   KvError,
+  keysHashOf,
+  markedRepeat,
+  NO_HISTORY,
   type OpenSession,
   type Operation,
   type Resolve,
+  resolveByHistory,
+  type SeqHistory,
   type SessionRef,
+  withSeq,
 } from '../../api/index.ts';
 import type { Random } from '../../io/index.ts';
 import { answerOf } from './answers.ts';
 import type { Connection } from './connection.ts';
-import { isFinal, nullOn, refusalOf } from './errors.ts';
+import { hasCode, isFinal, nullOn, refusalOf } from './errors.ts';
 import { ownerKey, progressKey, receiptKey } from './keys.ts';
 import { type Committed, commit, type Native } from './kv.ts';
 import { type Intent, intentOf, keepAlive, perform } from './leases.ts';
@@ -99,7 +109,7 @@ export class Sessions {
     for (let conflicts = 0; ; conflicts++) {
       const session = await this.#load(ref);
       await this.#maybeRenew(session);
-      if (ref.seq <= session.progress.lastSeq) return await readAnswer(this.#etcd, ref);
+      if (ref.seq <= session.progress.lastSeq) return await repeat(this.#etcd, session, ref);
       checkOrder(session, ref);
       const startMs = clock.nowMs();
       const answer = await this.#attempt({ session, ackedSeq: ref.ackedSeq }, operation);
@@ -155,7 +165,7 @@ export class Sessions {
       case 'leaseRevoke':
       case 'compact': {
         const intent = await intentOf(this.#etcd, operation);
-        const progress = { ...turn.session.progress, intent };
+        const progress = { ...turn.session.progress, intent, history: withWriter(turn.session) };
         if ((await this.#advance(turn.session, progress, NO_WORK)) === null) return null;
         return await this.#finish(
           { ...turn, session: { ...turn.session, progress } },
@@ -168,7 +178,8 @@ export class Sessions {
       case 'delete':
       case 'txn': {
         const plan = await planOf(this.#etcd, operation);
-        const committed = await nullOn('COMPACTED', this.#record(turn, receiptOf(plan), plan));
+        const receipt = { ...receiptOf(plan), keysHash: keysHashOf(operation) };
+        const committed = await nullOn('COMPACTED', this.#record(turn, receipt, plan));
         return committed && answerOf(plan, committed);
       }
       default:
@@ -207,7 +218,11 @@ export class Sessions {
       const range = { from: receiptKey(id, before.ackedSeq + 1), to: receiptKey(id, ackedSeq + 1) };
       steps.push({ type: 'delete', range, prevKv: false });
     }
-    const progress = { lastSeq, ackedSeq, intent: null };
+    const { ends, writers } = withWriter(turn.session);
+    const value = 'answer' in receipt ? endOf(receipt.answer) : END_APPLIED;
+    const end = { seq: lastSeq, value, runsMax: ON_ETCD_LIMITS.historyEndsMax };
+    const history = { ends: withSeq(ends, end), writers };
+    const progress = { lastSeq, ackedSeq, intent: null, history };
     const committed = await this.#advance(turn.session, progress, { guards: work.guards, steps });
     if (committed !== null) this.#known = { id, owner, progress };
     return committed;
@@ -226,12 +241,44 @@ export class Sessions {
   }
 }
 
-/** Says what became of a command. @throws KvError SESSION_EXPIRED */
+/** The history with the writer of the next seq. A successor may finish another's intent. */
+function withWriter({ owner, progress }: Session): SeqHistory {
+  const { history = NO_HISTORY, lastSeq, intent } = progress;
+  if (intent !== null) return history;
+  const runsMax = ON_ETCD_LIMITS.historyWritersMax;
+  const writer = { seq: lastSeq + 1, value: owner.incarnation, runsMax };
+  return { ...history, writers: withSeq(history.writers, writer) };
+}
+
+/** The answer to a command whose seq is used. */
+async function repeat(etcd: Connection, { progress }: Session, ref: SessionRef): Promise<Answer> {
+  const kept = await readAnswer(etcd, ref);
+  if (kept === null) return droppedAnswer(progress.history ?? NO_HISTORY, ref.seq);
+  if (!ref.marksRepeat || kept.keysHash === undefined) return kept.answer;
+  return markedRepeat(encodeAnswer(kept.answer), kept.keysHash);
+}
+
+/** Says what became of a command. @throws KvError SESSION_EXPIRED, SESSION_LOST_UNKNOWN */
 export async function resolve(etcd: Connection, query: Resolve): Promise<Answer> {
-  const { progress } = await readSession(etcd, query.sessionId);
-  if (query.seq > progress.lastSeq) return { type: 'resolve', state: 'notExecuted', answer: null };
-  const answer = await keptAnswer(etcd, query);
-  return { type: 'resolve', state: answer === null ? 'acknowledged' : 'executed', answer };
+  const { owner, progress } = await readSession(etcd, query.sessionId);
+  const { history = NO_HISTORY, lastSeq, intent } = progress;
+  if (query.seq === lastSeq + 1 && intent !== null) {
+    return { type: 'resolve', state: 'notExecuted', answer: null };
+  }
+  const byHistory = (ackedSeq: number) =>
+    resolveByHistory(history, { incarnation: owner.incarnation, lastSeq, ackedSeq }, query);
+  const known = byHistory(progress.ackedSeq);
+  if (known !== null) return known;
+  const verified = { type: 'resolve', isVerified: true } as const;
+  try {
+    const kept = await readAnswer(etcd, query);
+    if (kept !== null) return { ...verified, state: 'executed', answer: encodeAnswer(kept.answer) };
+  } catch (error) {
+    if (!hasCode(error, 'SESSION_STALE')) throw error;
+    return { ...verified, state: 'acknowledged', answer: null };
+  }
+  // The answer was acknowledged between the two reads.
+  return byHistory(lastSeq) ?? refusalOf(forgotten(query.seq));
 }
 
 /** The encoded answer of an executed command; null if it is not available any more. */
@@ -239,8 +286,8 @@ async function keptAnswer(
   etcd: Connection,
   place: Omit<Resolve, 'type'>,
 ): Promise<Uint8Array | null> {
-  const answer = await nullOn('SESSION_STALE', readAnswer(etcd, place));
-  return answer && encodeAnswer(answer);
+  const kept = await nullOn('SESSION_STALE', readAnswer(etcd, place));
+  return kept && encodeAnswer(kept.answer);
 }
 
 function checkOrder({ progress: { lastSeq } }: Session, { seq, ackedSeq }: SessionRef): void {

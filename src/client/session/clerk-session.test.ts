@@ -200,7 +200,7 @@ describe('a session that expired (fault model C2)', () => {
     await world.run(clerk.append('k', '0'));
     world.cluster.store.expire(clerk.session?.id ?? 0);
     const refusal = await world.refusal(clerk.append('k', '0', { seq: 1 }));
-    expect(refusal.code).toBe('SESSION_EXPIRED');
+    expect(refusal.code).toBe('SESSION_LOST_UNKNOWN');
     expect(clerk.session).toBeNull();
   });
 });

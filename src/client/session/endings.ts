@@ -2,13 +2,15 @@ import type { KvError } from '../../api/index.ts';
 import { CLERK_LIMITS } from '../limits.ts';
 import type { Resolution } from '../result.ts';
 import { Call, type GiveUpReason, type Patience } from './call.ts';
-import { type CommandPlace, givenUpError } from './refusals.ts';
+import { givenUpError } from './refusals.ts';
 
 /** Outcomes of a session's given-up commands, and the callers that wait for them. */
 export class Endings {
   /** The most recent outcomes. */
   readonly #known = new Map<number, Resolution>();
   readonly #followers = new Map<number, Set<Call<Resolution | null>>>();
+  /** The highest seq of a given-up command whose outcome is not known here; 0 for none. */
+  #unknownSeq = 0;
 
   /** True while a caller waits for an outcome. */
   get hasFollowers(): boolean {
@@ -20,31 +22,39 @@ export class Endings {
     return this.#known.get(seq) ?? null;
   }
 
+  /** For an answered seq. A refused command counts as given up, because a skip follows it. */
+  mayHaveFailed(seq: number): boolean {
+    const known = this.#known.get(seq);
+    return known === undefined ? seq <= this.#unknownSeq : known.state !== 'executed';
+  }
+
   /** Waits for the outcome of a pending command; null if only the cluster knows it. */
-  follow(place: CommandPlace, patience: Patience): Promise<Resolution | null> {
+  follow(seq: number, patience: Patience): Promise<Resolution | null> {
     const call: Call<Resolution | null> = new Call<Resolution | null>(patience, (reason) => {
-      this.#unfollow(place.seq, call);
+      this.#unfollow(seq, call);
       return givenUpError({
-        what: `resolve(${place.seq})`,
+        what: `resolve(${seq})`,
         reason,
         call,
         inDoubt: false,
-        place,
+        place: null,
         trouble: null,
       });
     });
-    const calls = this.#followers.get(place.seq) ?? new Set();
-    this.#followers.set(place.seq, calls.add(call));
+    const calls = this.#followers.get(seq) ?? new Set();
+    this.#followers.set(seq, calls.add(call));
     return call.promise;
   }
 
   /** Reports a seq's outcome. With `remember`, keeps it for later lookups. */
   ended(seq: number, ending: Resolution | null, remember: boolean): void {
+    if (ending === null) this.#unknownSeq = Math.max(this.#unknownSeq, seq);
     if (remember && ending !== null) {
       this.#known.set(seq, ending);
       const oldest = this.#known.keys().next();
       if (this.#known.size > CLERK_LIMITS.endingsKept && !oldest.done) {
         this.#known.delete(oldest.value);
+        this.#unknownSeq = Math.max(this.#unknownSeq, oldest.value);
       }
     }
     const calls = this.#followers.get(seq);

@@ -1,8 +1,8 @@
-import { type Answer, ERRORS, type ExecuteRequest, KvError } from '../../api/index.ts';
+import { type Answer, type CommandPlace, type ExecuteRequest, KvError } from '../../api/index.ts';
 import { CLERK_LIMITS } from '../limits.ts';
 import { Call, type GiveUpReason, type Patience } from './call.ts';
 import { Fifo } from './fifo.ts';
-import { type CommandPlace, givenUpError } from './refusals.ts';
+import { deniedError, givenUpError, retryOfSeq } from './refusals.ts';
 import type { Outgoing, Source, Urgency, Verdict } from './source.ts';
 
 /** Framing and fields of a query, estimated. */
@@ -112,7 +112,8 @@ export class Reads implements Source {
   rejectAll(error: KvError): void {
     for (const read of [...this.#waiting]) {
       this.#forget(read);
-      read.call.reject(new KvError(error.code, `${read.what}: ${error.message}`, { cause: error }));
+      const { what, executed: place } = read;
+      read.call.reject(deniedError({ what, error, inDoubt: place !== null, place }));
     }
     this.#unsent.drain();
   }
@@ -148,14 +149,15 @@ export class Reads implements Source {
       read.call.resolve(answer);
       return read.local ? 'local' : 'done';
     }
-    const { retry } = ERRORS[answer.code];
+    const retry = retryOfSeq(answer.code);
     if (retry !== 'never') {
       this.#retry(read);
       return retry;
     }
     this.#forget(read);
     const { compactRevision = null } = answer;
-    const error = new KvError(answer.code, `${read.what}: ${answer.message}`, { compactRevision });
+    const details = { compactRevision, place: read.executed };
+    const error = new KvError(answer.code, `${read.what}: ${answer.message}`, details);
     read.onError?.(error);
     read.call.reject(error);
     return read.local ? 'local' : 'done';

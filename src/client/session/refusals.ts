@@ -1,4 +1,6 @@
 import {
+  type Answer,
+  type CommandPlace,
   ERRORS,
   type ErrorCode,
   type ErrorResult,
@@ -13,10 +15,17 @@ import {
 import type { Call, GiveUpReason } from './call.ts';
 import type { Write } from './write-queue.ts';
 
-/** A command's place in a session, for messages. */
-export interface CommandPlace {
-  readonly sessionId: number;
-  readonly seq: number;
+/** The place of a write, for its error. A successor may reuse a number that the clerk chose. */
+export function placeOf(
+  {
+    id,
+    name,
+    incarnation,
+  }: { readonly id: number; readonly name: string | null; readonly incarnation: number },
+  seq: number,
+  { wantedSeq }: Pick<Write, 'wantedSeq'>,
+): CommandPlace {
+  return { sessionId: id, seq, ...(name !== null && wantedSeq === null && { incarnation }) };
 }
 
 /**
@@ -48,18 +57,19 @@ export function givenUpError(facts: {
       return new KvError(
         inDoubt ? 'DEADLINE_UNKNOWN' : 'DEADLINE_NOT_APPLIED',
         `${what}: no answer within ${call.timeoutMs} ms, ${end}${why}`,
-        { cause: trouble ?? undefined },
+        { cause: trouble ?? undefined, place },
       );
     case 'abort':
       return new KvError(
         inDoubt ? 'CANCELLED_UNKNOWN' : 'CANCELLED_NOT_APPLIED',
         `${what}: cancelled, ${end}`,
-        { cause: call.abortReason },
+        { cause: call.abortReason, place },
       );
     case 'closed':
       return new KvError(
         inDoubt ? 'CANCELLED_UNKNOWN' : 'CLOSED',
         `${what}: the clerk was closed, ${end}`,
+        { place },
       );
   }
 }
@@ -74,8 +84,8 @@ export function deniedError(facts: {
 }): KvError {
   const { what, error, inDoubt, place } = facts;
   const said = `${what}: ${error.message}`;
-  if (!inDoubt) return new KvError(error.code, said, { cause: error });
-  return new KvError('CONNECTION_LOST', `${said}; ${unknownEnd(place)}`, { cause: error });
+  if (!inDoubt) return new KvError(error.code, said, { cause: error, place });
+  return new KvError('CONNECTION_LOST', `${said}; ${unknownEnd(place)}`, { cause: error, place });
 }
 
 function unknownEnd(place: CommandPlace | null): string {
@@ -115,4 +125,28 @@ export function unfitError(
   if (wantedSeq !== null && wantedSeq !== nextSeq) return outOfOrder(what, wantedSeq, nextSeq);
   const excess = excessOf(operation, limits);
   return excess && new KvError(excess.code, `${what}: ${excess.message}`);
+}
+
+export function refused(
+  what: string,
+  code: ErrorCode,
+  cause: KvError,
+  place: CommandPlace | null = null,
+): KvError {
+  return new KvError(code, `${what}: ${cause.message}`, { cause, place });
+}
+
+/** Error code for a command of a lost session that definitely did not run. */
+export function definiteCode(error: KvError): ErrorCode {
+  return error.code === 'SESSION_FENCED' ? 'SESSION_FENCED' : 'SESSION_EXPIRED';
+}
+
+/** The member refuses a user without rights before it looks for an earlier attempt. */
+export function hidesOutcome({ doubt }: { readonly doubt: boolean }, answer: Answer): boolean {
+  if (answer.type !== 'error') return false;
+  return answer.code === 'BAD_PEER' || (doubt && answer.code === 'PERMISSION_DENIED');
+}
+
+export function isSessionLoss({ code }: KvError): boolean {
+  return code === 'SESSION_EXPIRED' || code === 'SESSION_UNKNOWN' || code === 'SESSION_FENCED';
 }

@@ -7,6 +7,7 @@ import {
   KvError,
   type Operation,
   type RequestLimits,
+  type SessionRef,
 } from '../../api/index.ts';
 import type { Random } from '../../io/index.ts';
 import { assert } from '../../lib/index.ts';
@@ -16,10 +17,14 @@ import { Call, type GiveUpReason, type Patience } from './call.ts';
 import { Endings } from './endings.ts';
 import { type OpenedSession, Opening, type SessionOptions } from './opening.ts';
 import {
+  definiteCode,
   deniedError,
   excessOf,
   givenUpError,
+  hidesOutcome,
   outOfOrder,
+  placeOf,
+  refused,
   retryOfSeq,
   sessionLoss,
   unfitError,
@@ -131,21 +136,30 @@ export class ClientSession implements Source {
     return this.#state.type === 'open' ? this.#state.live.window.answeredSeq : 0;
   }
 
+  /** True if this clerk saw the command of this seq succeed. */
+  hasApplied(seq: number): boolean {
+    if (this.#state.type !== 'open' || seq > this.answeredSeq) return false;
+    const { info, endings } = this.#state.live;
+    return seq > info.lastSeq && !endings.mayHaveFailed(seq);
+  }
+
   /** Fetches the stored answer of an executed seq. It is a skip, which even a full member takes. */
   encodeRepetition(seq: number): Uint8Array {
     assert(this.#state.type === 'open' && seq <= this.answeredSeq, 'not executed yet', { seq });
-    return encodeInSession(this.#state.live, seq, ackedSeqFor(seq, true, seq - 1), SKIP);
+    const ref = refOf(this.#state.live, seq, ackedSeqFor(seq, true, seq - 1));
+    const session = { ...ref, marksRepeat: true } as const;
+    return encodeCommand({ type: 'operation', session, operation: SKIP });
   }
 
   /** Waits for the outcome of a command in this session. Null if the cluster must be asked. */
   ending(seq: number, patience: Patience): Promise<Resolution | null> | null {
     const state = this.#state;
     if (state.type !== 'open' && state.type !== 'losing') return null;
-    const { endings, info, window } = state.live;
+    const { endings, window } = state.live;
     const known = endings.get(seq);
     if (known !== null) return Promise.resolve(known);
     if (window.get(seq) === null) return null;
-    return endings.follow({ sessionId: info.id, seq }, patience);
+    return endings.follow(seq, patience);
   }
 
   /** Every caller stops waiting. */
@@ -170,7 +184,7 @@ export class ClientSession implements Source {
       for (const slot of window.slots()) {
         const { item, seq, doubt } = slot;
         if (item === null) continue;
-        const place = { sessionId: info.id, seq };
+        const place = placeOf(info, seq, item);
         this.#detach(slot);
         item.call.reject(deniedError({ what: item.what, error, inDoubt: doubt, place }));
       }
@@ -246,7 +260,7 @@ export class ClientSession implements Source {
   #endOpening(end: OpenedSession | KvError): void {
     if (end instanceof KvError) {
       this.#state = { type: 'none' };
-      this.#queue.rejectAll((write) => refused(write.what, end.code, end.message, end));
+      this.#queue.rejectAll((write) => refused(write.what, end.code, end));
       return;
     }
     const window = new SeqWindow<Write>(end.lastSeq);
@@ -298,7 +312,8 @@ export class ClientSession implements Source {
     // An earlier attempt may have run with higher limits or more room. A skip fetches its answer.
     const excess = slot.item && (slot.refusal ?? excessOf(slot.item.operation, this.#limits()));
     const operation = slot.item === null || excess !== null ? SKIP : slot.item.operation;
-    const command = encodeInSession(live, slot.seq, ackedSeq, operation);
+    const session = refOf(live, slot.seq, ackedSeq);
+    const command = encodeCommand({ type: 'operation', session, operation });
     window.markSent(slot);
     return {
       body: { type: 'command', command },
@@ -328,7 +343,7 @@ export class ClientSession implements Source {
       const ending = hidesOutcome(slot, answer) ? null : resolutionOf(answer);
       live.endings.ended(slot.seq, ending, write === null);
     }
-    write?.call.resolve({ seq: slot.seq, answer });
+    write?.call.resolve({ sessionId: live.info.id, seq: slot.seq, answer, isRepeat: false });
     return 'done';
   }
 
@@ -373,7 +388,7 @@ export class ClientSession implements Source {
     this.#detach(slot);
     const inDoubt = hidesOutcome(slot, answer);
     const error = new KvError(answer.code, answer.message);
-    const place = { sessionId: live.info.id, seq };
+    const place = item && placeOf(live.info, seq, item);
     item?.call.reject(deniedError({ what: item.what, error, inDoubt, place }));
     return 'done';
   }
@@ -388,7 +403,7 @@ export class ClientSession implements Source {
       return givenUpError({ ...facts, inDoubt: false, place: null });
     }
     assert(state.type === 'open' || state.type === 'losing', 'a place without a session');
-    const place = { sessionId: state.live.info.id, seq: slot.seq };
+    const place = placeOf(state.live.info, slot.seq, write);
     this.#detach(slot);
     return givenUpError({ ...facts, inDoubt: slot.sent || slot.doubt, place });
   }
@@ -405,7 +420,7 @@ export class ClientSession implements Source {
   #refuseFenced(what: string): void {
     if (this.#state.type !== 'fenced') return;
     const { error } = this.#state;
-    throw refused(what, 'SESSION_FENCED', `${error.message}; open a new clerk`, error);
+    throw new KvError(error.code, `${what}: ${error.message}; open a new clerk`, { cause: error });
   }
 
   /** Waits for all attempts to return, because only then are the commands in doubt known. */
@@ -426,18 +441,19 @@ export class ClientSession implements Source {
       if (slot.item !== null) writes.push(slot.item);
       this.#detach(slot);
     }
-    const lost = refused('resolve', 'SESSION_LOST_UNKNOWN', error.message, error);
+    const lost = refused('resolve', 'SESSION_LOST_UNKNOWN', error);
     live.endings.rejectAll(lost);
     if (live.info.name === null && !inDoubt && !isFenced) {
       for (const write of writes) write.slot = null;
       this.#queue.unshift(writes);
       return;
     }
-    for (const { what, call, slot } of writes) {
+    for (const write of writes) {
+      const { what, call, slot } = write;
       const code = slot?.doubt === true ? 'SESSION_LOST_UNKNOWN' : definiteCode(error);
-      call.reject(refused(what, code, error.message, error));
+      call.reject(refused(what, code, error, slot && placeOf(live.info, slot.seq, write)));
     }
-    this.#queue.rejectAll(({ what }) => refused(what, definiteCode(error), error.message, error));
+    this.#queue.rejectAll(({ what }) => refused(what, definiteCode(error), error));
   }
 
   #sendClose(state: Extract<State, { type: 'ending' }>): Outgoing {
@@ -456,20 +472,8 @@ export class ClientSession implements Source {
   }
 }
 
-/** The member refuses a user without rights before it looks for an earlier attempt. */
-function hidesOutcome(slot: Slot<Write>, answer: Answer): boolean {
-  return slot.doubt && answer.type === 'error' && answer.code === 'PERMISSION_DENIED';
-}
-
-function encodeInSession(
-  live: Live,
-  seq: number,
-  ackedSeq: number,
-  operation: Operation,
-): Uint8Array {
-  const { id, incarnation } = live.info;
-  const session = { sessionId: id, incarnation, seq, ackedSeq };
-  return encodeCommand({ type: 'operation', session, operation });
+function refOf({ info }: Live, seq: number, ackedSeq: number): SessionRef {
+  return { sessionId: info.id, incarnation: info.incarnation, seq, ackedSeq };
 }
 
 /**
@@ -481,13 +485,4 @@ function ackedSeqFor(seq: number, wanted: boolean, answeredSeq: number): number 
   return wanted
     ? Math.max(0, Math.min(ackedSeq, seq - 1 - CLERK_LIMITS.explicitSeqKept))
     : ackedSeq;
-}
-
-function refused(what: string, code: KvError['code'], message: string, cause?: KvError): KvError {
-  return new KvError(code, `${what}: ${message}`, { cause });
-}
-
-/** Error code for a command of a lost session that definitely did not run. */
-function definiteCode(error: KvError): KvError['code'] {
-  return error.code === 'SESSION_FENCED' ? 'SESSION_FENCED' : 'SESSION_EXPIRED';
 }

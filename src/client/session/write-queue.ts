@@ -6,8 +6,11 @@ import type { Slot } from './window.ts';
 
 /** A final answer with its seq. */
 export interface Written {
+  readonly sessionId: number;
   readonly seq: number;
   readonly answer: Answer;
+  /** The caller gave a seq that was used before, so this call ran nothing. */
+  readonly isRepeat: boolean;
 }
 
 /** A command and the caller who waits for it. */

@@ -23,6 +23,7 @@ import { isAllowed, isKeyAllowed, type Rights } from '../access/permissions.ts';
  *
  *   answer
  *   00, count, (key, range end) *, answer      a transaction that read these ranges
+ *   01, keysHash:u32, one of the above         an applied command of a named session
  */
 
 /** First feature level that stores the ranges, and gives a session to its first user. */
@@ -30,6 +31,7 @@ export const OWNERS_LEVEL = 3;
 
 /** No protobuf message begins with this byte: a field has a number above 0. */
 const HAS_RANGES = 0;
+const HAS_HASH = 1;
 
 /** One writer serves all rows, because a new one is costly. It is replaced above this size. */
 const WRITER_BYTES_MAX = 64 * 1024;
@@ -39,6 +41,8 @@ let writer = new ByteWriter();
 export interface KeptAnswer {
   readonly answer: Uint8Array;
   readonly ranges: readonly KeyRange[];
+  /** See `keysHashOf`. */
+  readonly keysHash?: number;
 }
 
 /** The row for the encoded answer to an operation that was not refused. */
@@ -59,7 +63,19 @@ export function answerRow(operation: Operation, answer: Uint8Array, level: numbe
   return row;
 }
 
+export function withKeysHash(row: Uint8Array, keysHash: number): Uint8Array {
+  writer.clear();
+  writer.u8(HAS_HASH);
+  writer.u32(keysHash);
+  return briefConcat(writer.view(), row);
+}
+
 export function readAnswerRow(row: Uint8Array): KeptAnswer {
+  if (row[0] === HAS_HASH) {
+    const reader = new ByteReader(row.subarray(1));
+    const keysHash = reader.u32();
+    return { ...readAnswerRow(reader.raw(reader.remaining)), keysHash };
+  }
   if (row[0] !== HAS_RANGES) return { answer: row, ranges: [] };
   const reader = new ByteReader(row);
   reader.u8();

@@ -1,13 +1,26 @@
 import {
+  type Answer,
   API_LIMITS,
   type CloseSession,
+  droppedAnswer,
+  END_APPLIED,
+  END_SKIPPED,
   type ErrorCode,
+  encodeAnswer,
+  endOf,
+  isEmptyTxn,
   KvError,
+  keysHashOf,
+  markedRepeat,
   type OpenSession,
   type OpenSessionResult,
+  type Operation,
   type Resolve,
   type ResolveResult,
+  resolveByHistory,
+  SEQ_HISTORY_LEVEL,
   type SessionRef,
+  wasSkipped,
 } from '../../api/index.ts';
 import { assert, ByteWriter, isShared } from '../../lib/index.ts';
 import type { UserRights } from '../access/guard.ts';
@@ -17,7 +30,15 @@ import type { KvLimits } from '../limits.ts';
 import { answerKey, sessionKey } from '../rows.ts';
 import type { StateTime } from '../state-time.ts';
 import type { Tables } from '../tables.ts';
-import { mayRead, OWNERS_LEVEL, readAnswerRow } from './kept-answers.ts';
+import { Histories } from './histories.ts';
+import {
+  answerRow,
+  type KeptAnswer,
+  mayRead,
+  OWNERS_LEVEL,
+  readAnswerRow,
+  withKeysHash,
+} from './kept-answers.ts';
 import {
   isAnonymous,
   nameKeyOf,
@@ -39,6 +60,15 @@ export type Admission =
   | { readonly type: 'execute'; readonly session: Session }
   | { readonly type: 'answered'; readonly answer: Uint8Array };
 
+/** A command that has just been executed. */
+export interface Execution {
+  readonly ref: SessionRef;
+  readonly operation: Operation;
+  readonly result: Answer;
+  /** `result`, encoded. */
+  readonly answer: Uint8Array;
+}
+
 /**
  * A session executes each command exactly once, in seq order. It keeps each answer until the client
  * acknowledges it. A command refused here does not use up its seq, and only its acknowledgement may
@@ -55,6 +85,7 @@ export type Admission =
 export class Sessions {
   readonly #tables: Tables;
   readonly #limits: KvLimits;
+  readonly #histories: Histories;
   readonly #cache = new Map<number, Session>();
   /** In the cache, changed since `flush`. */
   readonly #changed = new Set<Session>();
@@ -72,6 +103,7 @@ export class Sessions {
     time: Pick<StateTime, 'sessionTimeMs'>;
   }) {
     this.#tables = options.tables;
+    this.#histories = new Histories(options.tables);
     this.#limits = options.limits;
     this.#nextId = options.nextId;
     this.#time = options.time;
@@ -215,7 +247,9 @@ export class Sessions {
   /** `rights` decide whether the last answer is included. */
   #describe(session: Session, rights: Rights | null): OpenSessionResult {
     const { id, incarnation, lastSeq, ttlMs } = session;
-    const lastAnswer = lastSeq > session.ackedSeq ? this.#answer(id, lastSeq, rights) : null;
+    const kept = lastSeq > session.ackedSeq ? this.#answer(id, lastSeq, rights) : null;
+    const isSkipped = wasSkipped(this.#histories.of(session), lastSeq);
+    const lastAnswer = isSkipped ? encodeAnswer({ type: 'skip' }) : (kept?.answer ?? null);
     const resumed = incarnation > 1;
     return { type: 'openSession', sessionId: id, incarnation, resumed, lastSeq, lastAnswer, ttlMs };
   }
@@ -223,6 +257,7 @@ export class Sessions {
   /** Removes a session completely. Its id is never reused. */
   #remove(session: Session): number {
     const answers = this.#dropAnswers(session, session.lastSeq);
+    this.#histories.remove(session);
     const name = this.#tables.get('names', session.nameKey);
     assert(name !== null, 'session without name', { id: session.id });
     this.#tables.remove('names', session.nameKey, name);
@@ -243,7 +278,12 @@ export class Sessions {
    *   SESSION_WINDOW_FULL, INVALID_ARGUMENT for an impossible reference, PERMISSION_DENIED for the
    *   session of another user.
    */
-  admit(ref: SessionRef, rights: UserRights | null, level: number): Admission {
+  admit(
+    ref: SessionRef,
+    rights: UserRights | null,
+    level: number,
+    operation: Operation,
+  ): Admission {
     const session = this.#find(ref.sessionId);
     checkOwner(session, rights);
     this.#checkIncarnation(session, ref.incarnation);
@@ -255,7 +295,10 @@ export class Sessions {
       throw new KvError('OUT_OF_ORDER', `expected seq ${expected}, got ${ref.seq}`);
     }
     if (ref.seq <= session.ackedSeq) {
-      throw new KvError('SESSION_STALE', `answer ${ref.seq} was acknowledged and dropped`);
+      if (level < SEQ_HISTORY_LEVEL) {
+        throw new KvError('SESSION_STALE', `answer ${ref.seq} was acknowledged and dropped`);
+      }
+      return answered(droppedAnswer(this.#histories.of(session), ref.seq));
     }
     if (session.owner === null && rights !== null && level >= OWNERS_LEVEL) {
       session.owner = rights.user;
@@ -267,33 +310,56 @@ export class Sessions {
       return { type: 'execute', session };
     }
     this.#touch(session);
-    const answer = this.#answer(session.id, ref.seq, level < OWNERS_LEVEL ? null : rights);
+    return this.#repeat(session, { ref, operation }, level < OWNERS_LEVEL ? null : rights);
+  }
+
+  #repeat(
+    session: Session,
+    { ref, operation }: Pick<Execution, 'ref' | 'operation'>,
+    rights: Rights | null,
+  ): Admission {
+    const kept = this.#answer(session.id, ref.seq, rights);
     // PERMISSION_DENIED would tell the client that its command was not applied.
-    if (answer === null) throw withheld('SESSION_STALE', ref.seq);
+    if (kept === null) throw withheld('SESSION_STALE', ref.seq);
+    const { answer, keysHash } = kept;
+    if (keysHash !== undefined) {
+      if (ref.marksRepeat) return answered(markedRepeat(answer, keysHash));
+    } else if (!ref.givesUp && (operation.type === 'txn' || operation.type === 'skip')) {
+      // The answer to the empty transaction that replaced a write would look like its success.
+      if (wasSkipped(this.#histories.of(session), ref.seq)) return answered({ type: 'skip' });
+    }
     return { type: 'answered', answer };
   }
 
-  /** Keeps the `answerRow` of the command just executed; its seq is used up. */
-  record(session: Session, answer: Uint8Array): void {
+  /** Keeps the answer of the command just executed; its seq is used up. */
+  record(session: Session, { ref, operation, result, answer }: Execution, level: number): void {
     session.lastSeq++;
-    session.answerBytes += answer.length;
-    this.#tables.put('answers', answerKey(session.id, session.lastSeq), answer, null);
+    let row = result.type === 'error' ? answer : answerRow(operation, answer, level);
+    if (level >= SEQ_HISTORY_LEVEL) {
+      const end = ref.givesUp && isEmptyTxn(operation) ? END_SKIPPED : endOf(result);
+      this.#histories.note(session, end);
+      const hasHash = end === END_APPLIED && !isAnonymous(session.nameKey);
+      if (hasHash) row = withKeysHash(row, keysHashOf(operation));
+    }
+    session.answerBytes += row.length;
+    this.#tables.put('answers', answerKey(session.id, session.lastSeq), row, null);
     this.#touch(session);
   }
 
   /**
    * Looks up a command's outcome. `notExecuted` is final only once its incarnation is fenced,
    * because the command may still be in flight.
-   * @throws KvError SESSION_UNKNOWN, SESSION_EXPIRED, PERMISSION_DENIED.
+   * @throws KvError SESSION_UNKNOWN, SESSION_EXPIRED, SESSION_LOST_UNKNOWN, PERMISSION_DENIED.
    */
-  resolve({ sessionId, seq }: Resolve, rights: UserRights | null): ResolveResult {
-    const session = this.#find(sessionId);
+  resolve(query: Resolve, rights: UserRights | null): ResolveResult {
+    const session = this.#find(query.sessionId);
     checkOwner(session, rights);
-    if (seq > session.lastSeq) return { type: 'resolve', state: 'notExecuted', answer: null };
-    if (seq <= session.ackedSeq) return { type: 'resolve', state: 'acknowledged', answer: null };
-    const answer = this.#answer(sessionId, seq, rights);
-    if (answer === null) throw withheld('PERMISSION_DENIED', seq);
-    return { type: 'resolve', state: 'executed', answer };
+    const known = resolveByHistory(this.#histories.of(session), session, query);
+    if (known !== null) return known;
+    const kept = this.#answer(session.id, query.seq, rights);
+    if (kept === null) throw withheld('PERMISSION_DENIED', query.seq);
+    const result = { type: 'resolve', state: 'executed', answer: kept.answer } as const;
+    return query.incarnation === undefined ? result : { ...result, isVerified: true };
   }
 
   /** @throws KvError when this incarnation is not the current one. */
@@ -330,12 +396,12 @@ export class Sessions {
   }
 
   /** The only way to a kept answer. Null if it reveals keys that the rights do not cover. */
-  #answer(sessionId: number, seq: number, rights: Rights | null): Uint8Array | null {
+  #answer(sessionId: number, seq: number, rights: Rights | null): KeptAnswer | null {
     const row = this.#tables.get('answers', answerKey(sessionId, seq));
     assert(row !== null, 'answer not acknowledged and not kept', { sessionId, seq });
     const kept = readAnswerRow(row);
     if (!mayRead(rights, kept)) return null;
-    return isShared(kept.answer) ? kept.answer : kept.answer.slice();
+    return isShared(kept.answer) ? kept : { ...kept, answer: kept.answer.slice() };
   }
 
   // ── rows and cache ───────────────────────────────────────────────────────────────────────────
@@ -350,6 +416,7 @@ export class Sessions {
       this.#deadlines.update(session.id, deadlineOf(session));
     }
     this.#changed.clear();
+    this.#histories.flush();
     if (this.#cache.size > CACHED_SESSIONS_MAX) this.#cache.clear();
   }
 
@@ -378,6 +445,10 @@ export class Sessions {
     session.activityMs = this.#time.sessionTimeMs;
     this.#changed.add(session);
   }
+}
+
+function answered(answer: Answer): Admission {
+  return { type: 'answered', answer: encodeAnswer(answer) };
 }
 
 function checkOwner({ id, owner }: Session, rights: UserRights | null): void {

@@ -247,7 +247,9 @@ export class Model {
       if (seq > session.answers.length)
         return { type: 'resolve', state: 'notExecuted', answer: null };
       const answer = session.answers[seq - 1] ?? null;
-      return { type: 'resolve', state: answer === null ? 'acknowledged' : 'executed', answer };
+      // The feature levels of this model keep no history of seqs.
+      if (answer === null) throw new Refused('SESSION_LOST_UNKNOWN');
+      return { type: 'resolve', state: 'executed', answer };
     });
   }
 

@@ -5,6 +5,7 @@ import {
   decodeAnswer,
   decodeCommandInSteps,
   type ErrorCode,
+  encodeCommand,
   encodeRaisedCommand,
   errorAnswer,
   isErrorAnswer,
@@ -60,6 +61,12 @@ const TOO_NEW = errorAnswer({
 });
 const NOT_A_COMMAND = errorAnswer({ code: 'INVALID_ARGUMENT', message: 'not a command' });
 const INTERNAL = errorAnswer({ code: 'BAD_PEER', message: 'internal error' });
+
+/**
+ * Takes the place of a denied command in its session, at every feature level. It gets the answer of
+ * an earlier attempt, or the session keeps its denial. It changes nothing, even for root.
+ */
+const FOR_ROOT_ONLY: Operation = { type: 'compact', revision: Number.MAX_SAFE_INTEGER };
 
 /** A part may enter the log twice. A command is repeated only if it has certainly not run. */
 const PART_RETRIES: readonly ErrorCode[] = ['OVERLOADED', 'LEADERSHIP_LOST', 'REQUEST_TIMEOUT'];
@@ -155,7 +162,11 @@ export class Stager {
     const operation = whole.type === 'operation' ? whole.operation : null;
     // The state machine checks rights only after all parts are stored.
     const denial = operation && (await service.denialOf?.(operation));
-    if (denial) return errorAnswer(denial);
+    if (denial) {
+      if (whole.type !== 'operation' || whole.session === null) return errorAnswer(denial);
+      const standIn = encodeCommand({ ...whole, operation: FOR_ROOT_ONLY });
+      return await this.#send(service, { type: 'whole', limits: this.#limits, command: standIn });
+    }
     const adds = operation !== null && mayAdd(operation);
     const id = new ByteReader(random.bytes(8)).u64();
     const part = { type: 'part', id, totalBytes: command.length, mayAdd: adds } as const;

@@ -48,3 +48,25 @@ export function fail(world: World, promise: string, error: unknown): void {
   const isBug = cause instanceof KvError || cause instanceof InvariantViolation;
   world.stop(isBug ? new Violation(promise, cause.message, { cause }) : cause);
 }
+
+/** After its limit, a call has this many steps of 10 ms. A pause of its process takes only one. */
+const GRACE_STEPS = 10;
+
+/** Stops the run if the call outlasts `limitMs` on the clock of its process. */
+export function inTime<T>(
+  world: World,
+  process: Process,
+  limitMs: number,
+  call: Promise<T>,
+): Promise<T> {
+  let steps = 0;
+  const look = (): void => {
+    if (++steps <= GRACE_STEPS) timer = process.clock.setTimer(10, look);
+    else
+      world.stop(
+        new Violation('a time limit covers the whole call', `${process.name}: ${limitMs} ms`),
+      );
+  };
+  let timer = process.clock.setTimer(limitMs, look);
+  return call.finally(() => timer.cancel());
+}

@@ -15,13 +15,16 @@ import type { ClerkPlan } from '../plan.ts';
 import { Violation } from '../violation.ts';
 import type { Process } from '../world/process.ts';
 import type { Stream } from '../world/streams.ts';
-import { type ApplicationParts, clerkIo, later, startProcess } from './application.ts';
+import { type ApplicationParts, clerkIo, inTime, later, startProcess } from './application.ts';
+import { OldSeqs } from './old-seqs.ts';
 import { STEP_LEASES, StepDraws } from './step-draws.ts';
 
 /** Probability that a clerk without calls under way is closed after a call. */
 const LEAVES = 0.03;
 /** Probability that a clerk resolves an earlier command instead of making a new call. */
 const RESOLVES = 0.02;
+/** The same for the old seqs of a named session. */
+const RECALLS = 0.06;
 /** Probability of a status request. */
 const LOOKS = 0.02;
 /** Probability of a compaction. */
@@ -63,6 +66,7 @@ export class ClerkActor {
   readonly #parts: ClerkParts;
   readonly #stream: Stream;
   readonly #draws: StepDraws;
+  readonly #oldSeqs: OldSeqs;
   #process: Process | null = null;
   readonly #pending = new Map<Process, number>();
   #incarnation = 0;
@@ -78,6 +82,7 @@ export class ClerkActor {
     this.plan = plan;
     this.#parts = parts;
     this.#stream = parts.world.stream(`clerk ${plan.name}`);
+    this.#oldSeqs = new OldSeqs(parts, this.#stream);
     this.#draws = new StepDraws(this.#stream, parts.replay, parts.fitsLongKeys);
   }
 
@@ -103,6 +108,7 @@ export class ClerkActor {
     const io = clerkIo(this.#parts, process, channels);
     const options = {
       endpoints,
+      strictSeq: true,
       requestTimeoutMs: plan.timeoutMs,
       ...(plan.session === null ? {} : { session: plan.session }),
       ...(plan.sessionTtlMs === null ? {} : { sessionTtlMs: plan.sessionTtlMs }),
@@ -160,7 +166,10 @@ export class ClerkActor {
     later(this.#parts.world, process, this.#stream.exponential(this.plan.thinkMs), () => {
       if (this.#stopped) return;
       this.#countPending(process, 1);
-      this.#call(process.name, clerk)
+      const call = this.#stream.chance(COMPACTS)
+        ? this.#compact(clerk)
+        : inTime(this.#parts.world, process, this.plan.timeoutMs, this.#call(process.name, clerk));
+      call
         .finally(() => this.#countPending(process, -1))
         .then(
           () => this.#goOn(process, clerk),
@@ -198,6 +207,7 @@ export class ClerkActor {
       return;
     }
     world.trace(process.name, `${error.code}: ${error.message}`);
+    this.#oldSeqs.keep(error);
     if (error.code === 'SESSION_STALE' && !isWithheld(error)) {
       const what = `${process.name}: ${error.message}`;
       return world.stop(new Violation('an answer is kept until it has arrived', what));
@@ -214,10 +224,11 @@ export class ClerkActor {
     if (error.code !== 'SESSION_FENCED') this.#think(process, clerk);
   }
 
+  /** Makes one call of the clerk. */
   #call(label: string, clerk: Clerk): Promise<void> {
     if (this.#stream.chance(RESOLVES)) return this.#resolve(clerk);
     if (this.#stream.chance(LOOKS)) return this.#look(clerk);
-    if (this.#stream.chance(COMPACTS)) return this.#compact(clerk);
+    if (this.plan.session !== null && this.#stream.chance(RECALLS)) return this.#oldSeqs.ask(clerk);
     switch (this.plan.work) {
       case 'appends':
         return this.#stream.chance(0.8) ? this.#append(label, clerk) : this.#read(label, clerk);

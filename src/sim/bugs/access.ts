@@ -45,10 +45,10 @@ export const ACCESS_BUGS: readonly Bug[] = [
   }),
   bug('whoever repeats a seq gets the answer of another user', {
     file: 'kv/sessions/sessions.js',
-    find: `admit(ref, rights, level) {
+    find: `admit(ref, rights, level, operation) {
         const session = this.#find(ref.sessionId);
         checkOwner(session, rights);`,
-    put: `admit(ref, rights, level) {
+    put: `admit(ref, rights, level, operation) {
         const session = this.#find(ref.sessionId);
         if (ref.seq > session.lastSeq) checkOwner(session, rights);`,
   }),
@@ -64,8 +64,8 @@ export const ACCESS_BUGS: readonly Bug[] = [
   }),
   bug('what a user may not do leaves its seq free', {
     file: 'kv/state-machine.js',
-    find: 'this.#sessions.record(admission.session, row);',
-    put: `if (result.code !== 'PERMISSION_DENIED') this.#sessions.record(admission.session, row);`,
+    find: 'this.#sessions.record(',
+    put: `if (result.code !== 'PERMISSION_DENIED') this.#sessions.record(`,
   }),
   bug('a proof is good again after access control was off', {
     file: 'kv/access/auth.js',

@@ -1,5 +1,6 @@
 import { ACCESS_BUGS } from './access.ts';
 import type { Bug } from './bug.ts';
+import { CALL_BUGS } from './calls.ts';
 import { DISK_BUGS } from './disk.ts';
 import { FORWARDING_BUGS } from './forwarding.ts';
 import { FOUNDER_BUGS } from './founders.ts';
@@ -34,6 +35,7 @@ export const BUGS: readonly Bug[] = [
   ...FORWARDING_BUGS,
   ...SERVICE_BUGS,
   ...CLIENT_BUGS,
+  ...CALL_BUGS,
   ...WATCH_BUGS,
   ...ACCESS_BUGS,
   ...RESOURCE_BUGS,

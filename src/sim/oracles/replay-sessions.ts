@@ -1,4 +1,4 @@
-import type { CloseSession, OpenSession, SessionRef } from '../../api/index.ts';
+import type { CloseSession, OpenSession, Operation, SessionRef } from '../../api/index.ts';
 import { bytesKey } from '../../lib/index.ts';
 import type { Need } from '../access/rights.ts';
 
@@ -13,7 +13,22 @@ const OLD_NONCES_MAX = 16;
 /** From this feature level on, a session goes to its first user, and answers may be withheld. */
 const OWNERS_LEVEL = 3;
 
+/** From this one on, a session remembers how its commands ended after it drops their answers. */
+const HISTORY_LEVEL = 5;
+/** It does so for at least this many seqs and incarnations (docs/reference/LIMITS.md). */
+const REMEMBERED = { seqs: 512, incarnations: 64 } as const;
+
+/** The command that used a seq. */
+export interface SeqUse {
+  readonly incarnation: number;
+  readonly type: Operation['type'];
+  /** The key of a put or an append. */
+  readonly key: Uint8Array | null;
+  readonly level: number;
+}
+
 interface Session {
+  readonly uses: Map<number, SeqUse>;
   readonly name: string;
   incarnation: number;
   lastSeq: number;
@@ -113,13 +128,39 @@ export class ReplaySessions {
     if (session === null) return 'refused';
     if (!isOf(session, user)) return 'denied';
     if (incarnation !== session.incarnation) return 'refused';
-    if (seq <= session.ackedSeq || seq > session.lastSeq + 1) return 'refused';
+    if (seq > session.lastSeq + 1) return 'refused';
+    if (seq <= session.ackedSeq) {
+      const isNoted = (session.uses.get(seq)?.level ?? 0) >= HISTORY_LEVEL;
+      return isNoted && session.denied.has(seq) ? 'denied' : 'refused';
+    }
     if (this.#guardsAnswers) session.owner ??= user;
     session.ackedSeq = Math.max(session.ackedSeq, ackedSeq);
     session.activityMs = this.#timeMs;
     if (seq <= session.lastSeq) return session.denied.has(seq) ? 'denied' : 'answered';
     session.lastSeq = seq;
     return 'executes';
+  }
+
+  /** Notes the command just admitted. */
+  note({ sessionId, seq, incarnation }: SessionRef, operation: Operation): void {
+    const key = 'key' in operation ? operation.key.slice() : null;
+    const use = { incarnation, type: operation.type, key, level: this.#cluster.level };
+    this.#sessions.get(sessionId)?.uses.set(seq, use);
+  }
+
+  /** Null if the seq is unused. `isRemembered`: a living session must know how it ended. */
+  useOf(
+    sessionId: number,
+    seq: number,
+  ): (SeqUse & Record<'isDenied' | 'isRemembered', boolean>) | null {
+    const session = this.#sessions.get(sessionId);
+    const use = session?.uses.get(seq);
+    if (session === undefined || use === undefined) return null;
+    const isRemembered =
+      use.level >= HISTORY_LEVEL &&
+      session.lastSeq - seq < REMEMBERED.seqs &&
+      session.incarnation - use.incarnation < REMEMBERED.incarnations;
+    return { ...use, isDenied: session.denied.has(seq), isRemembered };
   }
 
   /** Marks the command just admitted as denied, so retries are denied too. */
@@ -152,6 +193,7 @@ export class ReplaySessions {
       ttlMs: lifeMs,
       nonces: [nonceText],
       owner,
+      uses: new Map(),
       denied: new Set(),
       needs: new Map(),
     });

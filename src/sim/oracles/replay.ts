@@ -114,6 +114,11 @@ export class Replay {
     return this.#expectedInSessions.get(`${sessionId} ${seq}`) ?? null;
   }
 
+  /** See `ReplaySessions.useOf`. */
+  useOf(sessionId: number, seq: number): ReturnType<ReplaySessions['useOf']> {
+    return this.#sessions.useOf(sessionId, seq);
+  }
+
   leaseLives(lease: bigint): boolean {
     return this.#leases.lives(lease);
   }
@@ -205,6 +210,7 @@ export class Replay {
       if (admission === 'answered') {
         return mayDo(this.access.now, user, this.#sessions.needsOf(session)) ? null : 'withheld';
       }
+      this.#sessions.note(session, operation);
     }
     if (this.#isAllowed(operation, user)) {
       if (this.level >= 3) this.#leases.fixEnds(operation);

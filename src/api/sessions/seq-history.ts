@@ -1,0 +1,118 @@
+import { encodeAnswer } from '../codec.ts';
+import type { Answer, ErrorResult, Resolve, ResolveResult } from '../command.ts';
+import { ERRORS, errorCodeOf, KvError } from '../errors.ts';
+import { QUOTA_REACHED } from '../quota.ts';
+
+/*
+ * A session drops an answer when the client acknowledges it, but a later client may still ask
+ * whether that command ran. So the session also keeps a short history. Members and the clerk on
+ * etcd store it, and both answer from it with the functions of this file.
+ */
+
+/** First feature level that stores histories, and the hashes of commands' keys. */
+export const SEQ_HISTORY_LEVEL = 5;
+
+/** A value holds from its seq up to the next run. Nothing is known before the first run. */
+export type SeqRuns = readonly (readonly [firstSeq: number, value: number])[];
+
+export interface SeqHistory {
+  /** See `endOf`. */
+  readonly ends: SeqRuns;
+  /** The incarnation that used each seq. A successor reuses the seq of a lost command. */
+  readonly writers: SeqRuns;
+}
+
+export const NO_HISTORY: SeqHistory = { ends: [], writers: [] };
+
+export const END_APPLIED = 0;
+export const END_SKIPPED = 1;
+
+/** How a command ended, as it is stored. A refusal is the number of its code, plus 1. */
+export function endOf(answer: Answer): number {
+  if (answer.type === 'error') return ERRORS[answer.code].number + 1;
+  return answer.type === 'skip' ? END_SKIPPED : END_APPLIED;
+}
+
+/** Adds the next seq, and keeps the newest runs. Returns `runs` itself if the last run goes on. */
+export function withSeq(
+  runs: SeqRuns,
+  { seq, value, runsMax }: Readonly<Record<'seq' | 'value' | 'runsMax', number>>,
+): SeqRuns {
+  if (runs.at(-1)?.[1] === value) return runs;
+  return [...runs.slice(Math.max(0, runs.length + 1 - runsMax)), [seq, value]];
+}
+
+function valueAt(runs: SeqRuns, seq: number): number | null {
+  return runs.findLast(([firstSeq]) => firstSeq <= seq)?.[1] ?? null;
+}
+
+export function wasSkipped({ ends }: SeqHistory, seq: number): boolean {
+  return valueAt(ends, seq) === END_SKIPPED;
+}
+
+/** Replaces the dropped answer of a used seq. Its outcome is true, or `unknown`. */
+export function droppedAnswer({ ends }: SeqHistory, seq: number): Answer {
+  const end = valueAt(ends, seq);
+  if (end === END_SKIPPED) return { type: 'skip' };
+  if (end === END_APPLIED) return errorResult(ranEarlier(seq));
+  const code = end === null ? null : errorCodeOf(end - 1);
+  if (code === null) return errorResult(forgotten(seq));
+  const start = code === 'NO_SPACE' ? QUOTA_REACHED : '';
+  return errorResult({ code, message: `${start}seq ${seq} was refused earlier with ${code}` });
+}
+
+/**
+ * Answers a query about a seq. Null if the kept answer is the answer.
+ * @throws KvError SESSION_LOST_UNKNOWN if the history does not reach back so far.
+ */
+export function resolveByHistory(
+  history: SeqHistory,
+  session: Readonly<Record<'incarnation' | 'lastSeq' | 'ackedSeq', number>>,
+  { seq, incarnation = session.incarnation }: Resolve,
+): ResolveResult | null {
+  const isReplaced = incarnation < session.incarnation;
+  if (seq > session.lastSeq) {
+    if (isReplaced) return resolvedTo({ type: 'skip' });
+    return { type: 'resolve', state: 'notExecuted', answer: null };
+  }
+  const writer = isReplaced ? valueAt(history.writers, seq) : incarnation;
+  if (writer === null) throw forgotten(seq);
+  if (writer > incarnation || wasSkipped(history, seq)) return resolvedTo({ type: 'skip' });
+  if (seq > session.ackedSeq) return null;
+  const end = valueAt(history.ends, seq);
+  if (end === null) throw forgotten(seq);
+  if (end !== END_APPLIED) return resolvedTo(droppedAnswer(history, seq));
+  return { type: 'resolve', state: 'acknowledged', answer: null, isVerified: true };
+}
+
+function resolvedTo(answer: Answer): ResolveResult {
+  return { type: 'resolve', state: 'executed', answer: encodeAnswer(answer), isVerified: true };
+}
+
+const FORGOTTEN = 'the session no longer knows whether';
+
+/** True if asking again cannot help. The code is one that released clerks know as final. */
+export function isForgotten({ code, message }: KvError): boolean {
+  return code === 'SESSION_LOST_UNKNOWN' && message.includes(FORGOTTEN);
+}
+
+export function forgotten(seq: number): KvError {
+  const said = `${FORGOTTEN} seq ${seq} ran: read its keys to find out`;
+  return new KvError('SESSION_LOST_UNKNOWN', said);
+}
+
+function ranEarlier(seq: number): Pick<ErrorResult, 'code' | 'message'> {
+  return { code: 'SESSION_STALE', message: `seq ${seq} ran, and its answer is no longer kept` };
+}
+
+/** True for the answer of older feature levels to a dropped seq, whether or not its command ran. */
+export function isUnverifiedStale({
+  code,
+  message,
+}: Pick<ErrorResult, 'code' | 'message'>): boolean {
+  return code === 'SESSION_STALE' && message.endsWith('was acknowledged and dropped');
+}
+
+export function errorResult({ code, message }: Pick<ErrorResult, 'code' | 'message'>): ErrorResult {
+  return { type: 'error', code, message, leader: null };
+}

@@ -1,0 +1,107 @@
+import fc from 'fast-check';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { encodeAnswer, errorAnswer, KvError } from '../../api/index.ts';
+import type { Clerk } from '../clerk.ts';
+import { MachineWorld } from '../testing/machine-world.ts';
+
+const NAMED = { session: 'payroll' };
+const RAN = ['executed', 'acknowledged'];
+
+const write = fc.record({
+  fate: fc.constantFrom('serve', 'drop', 'mute'),
+  isBad: fc.boolean(),
+  restarts: fc.boolean(),
+});
+
+test('a successor hears the truth about each error and each seq', async () => {
+  const property = fc.asyncProperty(fc.array(write, { maxLength: 8 }), async (writes) => {
+    const world = new MachineWorld();
+    let clerk = await world.clerk(NAMED);
+    const errors = new Map<string, KvError>();
+    const keys = new Map<number, string>();
+    for (const [n, { fate, isBad, restarts }] of writes.entries()) {
+      world.cluster.fate = () => fate;
+      const put = clerk.put(`k${n}`, '', { timeoutMs: 50, ...(isBad && { lease: 9n }) });
+      const end = await world.run(put.catch((error: KvError) => error));
+      if (end instanceof KvError) errors.set(`k${n}`, JSON.parse(JSON.stringify(end)));
+      if (end.seq !== undefined) keys.set(end.seq, `k${n}`);
+      if (restarts) await world.run(clerk.close());
+      world.cluster.fate = () => 'serve';
+      if (restarts) clerk = await world.clerk(NAMED);
+      else if (end.seq !== undefined) await world.run(clerk.resolve(end.seq));
+    }
+    const successor = await world.clerk(NAMED);
+    const exists = async (key: string) => (await world.run(successor.get(key))) !== null;
+    for (const [key, error] of errors) {
+      const { state } = await world.run(successor.resolve(error));
+      expect((await exists(key)) ? RAN : ['skipped', 'refused']).toContain(state);
+    }
+    for (const [seq, key] of keys) {
+      const { state } = await world.run(successor.resolve(seq));
+      expect(RAN.includes(state)).toBe(await exists(key));
+      const again = successor.put(key, '', { seq }).then(
+        () => 'applied',
+        (error: KvError) => error.outcome,
+      );
+      expect(await world.run(again)).toBe((await exists(key)) ? 'applied' : 'notApplied');
+    }
+  });
+  await fc.assert(property, { numRuns: 40 });
+});
+
+async function restarted(): Promise<{ world: MachineWorld; clerk: Clerk }> {
+  const world = new MachineWorld();
+  await world.run((await world.clerk(NAMED)).put('ann', ''));
+  return { world, clerk: await world.clerk(NAMED) };
+}
+
+test('a repeat warns of other keys or another namespace, but not of a new value', async () => {
+  const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+  onTestFinished(() => warn.mockRestore());
+  const { world, clerk } = await restarted();
+  expect((await world.run(clerk.within('a').put('nn', 'new', { seq: 1 }))).repeated).toBe(true);
+  expect(warn).not.toHaveBeenCalled();
+  await world.run(clerk.put('bob', '', { seq: 1 }));
+  await world.run(clerk.within('x/').put('ann', '', { seq: 1 }));
+  const warning = [expect.stringContaining('other keys'), { code: 'QUORATE_SEQ_REUSED' }];
+  expect(warn.mock.calls).toMatchObject([warning, warning]);
+});
+
+test.each(['SESSION_EXPIRED', 'SESSION_FENCED', 'PERMISSION_DENIED'] as const)(
+  'the repeat of a write that ran is not called notApplied after %s',
+  async (code) => {
+    const { world, clerk } = await restarted();
+    world.cluster.fate = () => ({ code });
+    const error = await world.refusal(clerk.put('ann', '', { seq: 1 }));
+    expect(error).toMatchObject({ outcome: 'unknown', seq: 1 });
+  },
+);
+
+test('a failed lookup leaves the write in doubt, and its error can be resolved', async () => {
+  const { world, clerk } = await restarted();
+  world.cluster.fate = () => 'mute';
+  const lost = await world.refusal(clerk.put('k', '', { timeoutMs: 50 }));
+  const still = await world.refusal(clerk.resolve(lost, { timeoutMs: 50 }));
+  expect(still).toMatchObject({ outcome: 'unknown', seq: 2, sessionId: clerk.session?.id });
+  world.cluster.fate = () => 'serve';
+  expect((await world.run(clerk.resolve(still))).state).toBe('executed');
+  const foreign = await world.refusal(clerk.resolve(new Error() as KvError));
+  expect(foreign.message).toContain('a seq or a KvError');
+});
+
+test("an old member's word on a dropped answer counts only if the clerk saw it", async () => {
+  const { world, clerk } = await restarted();
+  await world.run(clerk.put('bob', ''));
+  const answers = {
+    query: encodeAnswer({ type: 'resolve', state: 'acknowledged', answer: null }),
+    command: errorAnswer({
+      code: 'SESSION_STALE',
+      message: 'answer 1 was acknowledged and dropped',
+    }),
+  };
+  world.cluster.fate = ({ type }) => ({ answer: answers[type] });
+  expect((await world.refusal(clerk.resolve(1))).outcome).toBe('unknown');
+  expect((await world.refusal(clerk.put('ann', '', { seq: 1 }))).outcome).toBe('unknown');
+  expect(await world.run(clerk.resolve(2))).toEqual({ state: 'acknowledged' });
+  expect((await world.refusal(clerk.put('bob', '', { seq: 2 }))).outcome).toBe('applied');
+});

@@ -1,0 +1,60 @@
+import {
+  type Answer,
+  type CommandPlace,
+  forgotten,
+  isUnverifiedStale,
+  KvError,
+  keysHashOf,
+  type Operation,
+  unmarked,
+} from '../../api/index.ts';
+import { expectType } from '../result.ts';
+import { deniedError, isSessionLoss, refused } from './refusals.ts';
+import type { Written } from './write-queue.ts';
+
+/** A write whose caller gave a seq that is already used. */
+export interface Repeat {
+  readonly what: string;
+  readonly operation: Operation;
+  readonly place: CommandPlace;
+  /** Refuse it if the seq was used with other keys. */
+  readonly isStrict: boolean;
+  /** This clerk saw the first command succeed. */
+  readonly wasApplied: boolean;
+  /** Asks the session about the seq. */
+  readonly resolve: () => Promise<Answer>;
+}
+
+/** Awaits the session's answer. The outcome of each error is that of the first command. */
+export async function answerRepeat(repeat: Repeat, asked: Promise<Answer>): Promise<Written> {
+  const { what, operation, place } = repeat;
+  const given = await asked.catch(async (error: unknown) => {
+    throw error instanceof KvError ? await withTrueOutcome(repeat, error) : error;
+  });
+  const { answer, keysHash } = unmarked(given);
+  expectType(answer, operation.type, { what, repeatedSeq: place.seq, place });
+  if (keysHash !== null && keysHash !== keysHashOf(operation)) {
+    const said =
+      `${what}: seq ${place.seq} was used for a write with other keys, so this write did not ` +
+      'run: give each write its own seq';
+    if (repeat.isStrict) throw new KvError('INVALID_ARGUMENT', said, { place });
+    process.emitWarning(said, { type: 'QuorateWarning', code: 'QUORATE_SEQ_REUSED' });
+  }
+  return { ...place, answer, isRepeat: true };
+}
+
+async function withTrueOutcome(repeat: Repeat, error: KvError): Promise<KvError> {
+  const { what, place } = repeat;
+  if (isUnverifiedStale(error) && !repeat.wasApplied) {
+    return refused(what, 'SESSION_LOST_UNKNOWN', forgotten(place.seq), place);
+  }
+  if (isSessionLoss(error)) {
+    return new KvError('SESSION_LOST_UNKNOWN', error.message, { cause: error, place });
+  }
+  if (error.code !== 'PERMISSION_DENIED') return error;
+  // It is the kept answer only if this user may still use the session.
+  return await repeat.resolve().then(
+    () => error,
+    (cause: KvError) => deniedError({ what, error: cause, inDoubt: true, place }),
+  );
+}

@@ -1,0 +1,94 @@
+import { type CommandPlace, decodeAnswer, ERRORS, forgotten, KvError } from '../../api/index.ts';
+import { sharedTimeLimit } from '../../lib/index.ts';
+import { expected } from '../arguments.ts';
+import type { Core } from '../core.ts';
+import { placeIn } from '../for-caller.ts';
+import { refuseOf, screenOf } from '../option-names.ts';
+import { CALL_NAMES, type CallOptions } from '../options.ts';
+import { integer } from '../request.ts';
+import { expectType, type Resolution, resolutionOf } from '../result.ts';
+
+/** The error of a write, or its JSON after `JSON.parse`. */
+export type WriteError = Pick<KvError, 'code' | 'message' | 'seq' | 'sessionId' | 'incarnation'>;
+
+/** See `clerk.resolve`. */
+export async function resolve(
+  core: Core,
+  write: number | WriteError,
+  options: CallOptions & { readonly sessionId?: number },
+): Promise<Resolution> {
+  if (typeof write === 'object' && write !== null) return await resolveError(core, write, options);
+  screenOf('resolve', options, { ...CALL_NAMES, sessionId: true });
+  const seq = integer(write, 'seq', 1);
+  const sessionId = options.sessionId ?? core.session?.id;
+  if (sessionId === undefined) {
+    throw new KvError('INVALID_ARGUMENT', 'resolve: no session is open: name one by sessionId');
+  }
+  return await lookUp(core, { sessionId: integer(sessionId, 'sessionId', 1), seq }, options);
+}
+
+/** If the lookup fails, its error is still about the write, so it can be resolved in turn. */
+async function resolveError(
+  core: Core,
+  given: WriteError,
+  options: CallOptions,
+): Promise<Resolution> {
+  refuseOf('resolve', options, CALL_NAMES);
+  if (!Object.hasOwn(ERRORS, given.code)) throw expected('resolve', 'a seq or a KvError', given);
+  const place = placeIn(given);
+  for (const [name, value] of Object.entries(place ?? {})) integer(value, name, 1);
+  const error =
+    given instanceof KvError ? given : new KvError(given.code, given.message, { place });
+  if (error.outcome === 'notApplied') return { state: 'refused', error };
+  if (place === null) throw error;
+  try {
+    return await lookUp(core, place, options);
+  } catch (cause) {
+    if (!(cause instanceof KvError) || cause.code === 'INVALID_ARGUMENT') throw cause;
+    if (error.outcome === 'applied') return { state: 'acknowledged' };
+    const said = `${cause.message}; the write stays in doubt`;
+    throw new KvError(IN_DOUBT[cause.code] ?? 'CONNECTION_LOST', said, { cause, place });
+  }
+}
+
+/** The code with an unknown outcome that is closest to that of a failed lookup. */
+const IN_DOUBT: Partial<Record<KvError['code'], KvError['code']>> = {
+  DEADLINE_NOT_APPLIED: 'DEADLINE_UNKNOWN',
+  CANCELLED_NOT_APPLIED: 'CANCELLED_UNKNOWN',
+  CLOSED: 'CANCELLED_UNKNOWN',
+  SESSION_EXPIRED: 'SESSION_LOST_UNKNOWN',
+  SESSION_UNKNOWN: 'SESSION_LOST_UNKNOWN',
+  SESSION_LOST_UNKNOWN: 'SESSION_LOST_UNKNOWN',
+};
+
+async function lookUp(core: Core, place: CommandPlace, options: CallOptions): Promise<Resolution> {
+  const { session } = core;
+  const { sessionId, seq, incarnation } = place;
+  const isOwn =
+    session !== null &&
+    sessionId === session.id &&
+    (incarnation ?? session.incarnation) === session.incarnation;
+  const wasApplied = isOwn && core.hasApplied(seq);
+  const rest = sharedTimeLimit(
+    { ...options, timeoutMs: options.timeoutMs ?? core.requestTimeoutMs },
+    core.clock,
+  );
+  const ending = isOwn ? await core.ending(seq, options) : null;
+  if (ending !== null) return ending;
+  try {
+    const query = { type: 'resolve', ...place } as const;
+    const answer = await core.ask('resolve', { serializable: false, query }, rest());
+    const found = expectType(answer, 'resolve', { what: 'resolve', repeatedSeq: null });
+    const { state, answer: kept } = found;
+    if (state === 'notExecuted') return { state };
+    const needsHistory = state === 'acknowledged' || (incarnation !== undefined && !isOwn);
+    if (needsHistory && !found.isVerified) throw forgotten(seq);
+    if (state === 'acknowledged') return { state };
+    if (kept !== null) return resolutionOf(decodeAnswer(kept));
+    throw new KvError('BAD_PEER', 'resolve: the command ran, but its answer is missing');
+  } catch (error) {
+    const isForgotten = error instanceof KvError && error.code === 'SESSION_LOST_UNKNOWN';
+    if (isForgotten && wasApplied) return { state: 'acknowledged' };
+    throw error;
+  }
+}
