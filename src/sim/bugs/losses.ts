@@ -124,7 +124,11 @@ export const LOSS_BUGS: readonly Bug[] = [
   {
     name: 'an older copy forgets that it has noticed',
     patches: [
-      { file: 'server/base/finding-note.js', find: 'await writeFinding(place, finding);', put: '' },
+      {
+        file: 'server/base/finding-note.js',
+        find: 'await writeFinding(place, finding);',
+        put: "if (finding === 'diverged') await writeFinding(place, finding);",
+      },
     ],
     run: after('noticed'),
   },
