@@ -2,13 +2,15 @@ import { expect, test } from 'vitest';
 import { encodeClusterCommand } from './cluster.ts';
 import { HOLD_LIMITS } from './limits.ts';
 import { del, Harness, span, txn } from './testing/harness.ts';
+import { codeOf, Users } from './testing/users.ts';
 
 function atLevel(level: number) {
   const kv = new Harness();
   kv.applyBytes(encodeClusterCommand({ level, life: null, isProvisional: false }));
   return {
     kv,
-    oldest: (from = 0) => kv.machine.holds.oldest({ from, nowMs: kv.timeMs }),
+    oldest: (from = 0) =>
+      kv.machine.holds.revisions({ from, nowMs: kv.timeMs }).sort((a, b) => a - b)[0] ?? null,
     hold: (lease: bigint, heldRevision: number) =>
       kv.run({ type: 'leaseGrant', lease, ttlMs: 5_000, heldRevision }),
     /** Puts and deletes a key for each letter. Returns the revision before the deletion. */
@@ -73,4 +75,22 @@ test('below level 4 nothing is held', () => {
   const { oldest, hold, clear } = atLevel(3);
   clear('abc');
   expect([hold(1n, 1).type, oldest()]).toEqual(['leaseGrant', null]);
+});
+
+test.each([
+  [4, ['leaseGrant', 'leaseGrant']],
+  [5, ['PERMISSION_DENIED', 'LEASES_FULL']],
+])('at level %i, a hold without rights and one too many get %j', (level, codes) => {
+  const kv = new Users(level);
+  kv.add('guest');
+  for (const user of ['ann', 'bob']) kv.add(user, 'app/');
+  kv.switch('enable');
+  let lease = 0n;
+  const hold = (user: string): string =>
+    codeOf(kv.runAs(user, { type: 'leaseGrant', lease: ++lease, ttlMs: 5_000, heldRevision: 1 }));
+  for (let n = 0; n < HOLD_LIMITS.leasesPerUserMax; n++) ['ann', 'root'].forEach(hold);
+  kv.restart();
+  expect(['guest', 'ann'].map(hold)).toEqual(codes);
+  kv.runAs('ann', { type: 'leaseRevoke', lease: 1n });
+  expect(new Set(['ann', 'bob', 'root'].map(hold))).toEqual(new Set(['leaseGrant']));
 });

@@ -1,9 +1,15 @@
 import { type Answer, KvError } from '../api/index.ts';
-import { ByteReader, ByteWriter, concatBytes } from '../lib/index.ts';
+import { ByteReader, ByteWriter, concatBytes, utf8Bytes, utf8String } from '../lib/index.ts';
 import { HOLD_LIMITS } from './limits.ts';
 import { leaseKey, leaseOf } from './rows.ts';
 import type { StateTime } from './state-time.ts';
 import { DELETION_HOLDS_KEY, LEASE_HOLD_PREFIX, type Tables } from './tables.ts';
+
+interface LeaseHold {
+  readonly revision: number;
+  /** The user against whose limit it counts; null for root, without logins, and below level 5. */
+  readonly user: string | null;
+}
 
 interface DeletionHold {
   readonly revision: number;
@@ -12,13 +18,13 @@ interface DeletionHold {
 }
 
 /**
- * Revisions that automatic compaction must keep (decision 0024). Only the leader's compactor obeys
+ * Revisions that automatic compaction must keep (decision 0024). Only the plan for space obeys
  * them, so they change no read and no `compact`. A hold below the compact revision has ended.
  */
 export class Holds {
   readonly #tables: Tables;
   readonly #time: Pick<StateTime, 'logTimeMs'>;
-  readonly #byLease = new Map<bigint, number>();
+  readonly #byLease = new Map<bigint, LeaseHold>();
   /** Ascending by revision and by time. Ended ones stay until the next deletion. */
   #deletions: DeletionHold[] = [];
 
@@ -28,7 +34,11 @@ export class Holds {
     const span = { from: DELETION_HOLDS_KEY, to: Uint8Array.of(LEASE_HOLD_PREFIX + 1) };
     for (const { key, value } of tables.range('counters', span)) {
       const row = new ByteReader(value);
-      if (key[0] === LEASE_HOLD_PREFIX) this.#byLease.set(leaseOf(key.subarray(1)), row.varint());
+      if (key[0] === LEASE_HOLD_PREFIX) {
+        const revision = row.varint();
+        const user = row.remaining === 0 ? null : utf8String(row.bytes());
+        this.#byLease.set(leaseOf(key.subarray(1)), { revision, user });
+      }
       while (row.remaining > 0) {
         this.#deletions.push({ revision: row.varint(), untilMs: row.varint() });
       }
@@ -40,28 +50,36 @@ export class Holds {
     return this.#byLease.size;
   }
 
-  /** The oldest revision from `from` on that is held at log time `nowMs`; null for none. */
-  oldest({ from, nowMs }: { readonly from: number; readonly nowMs: number }): number | null {
-    const first = this.#deletions.find((hold) => hold.revision >= from && hold.untilMs > nowMs);
-    let oldest = first?.revision ?? null;
-    for (const revision of this.#byLease.values()) {
-      if (revision >= from) oldest = Math.min(oldest ?? revision, revision);
+  /** The revisions from `from` on that are held at log time `nowMs`, in no order. */
+  revisions({ from, nowMs }: { readonly from: number; readonly nowMs: number }): number[] {
+    const held: number[] = [];
+    for (const { revision, untilMs } of this.#deletions) {
+      if (revision >= from && untilMs > nowMs) held.push(revision);
     }
-    return oldest;
+    for (const { revision } of this.#byLease.values()) if (revision >= from) held.push(revision);
+    return held;
   }
 
-  /** @throws KvError LEASES_FULL if no further lease may hold a revision. */
-  demandRoom(): void {
-    if (this.leases < HOLD_LIMITS.leasesMax) return;
-    throw new KvError('LEASES_FULL', `${this.leases} leases hold a revision already`);
+  /** @throws KvError LEASES_FULL if no further lease of this user may hold a revision. */
+  demandRoom(user: string | null): void {
+    const { leasesMax, leasesPerUserMax } = HOLD_LIMITS;
+    if (this.leases >= leasesMax) {
+      throw new KvError('LEASES_FULL', `${this.leases} leases hold a revision already`);
+    }
+    if (user === null) return;
+    const own = [...this.#byLease.values()].filter((hold) => hold.user === user).length;
+    if (own < leasesPerUserMax) return;
+    const said = `at most ${leasesPerUserMax} leases of one user may hold a revision: revoke one`;
+    throw new KvError('LEASES_FULL', said);
   }
 
   /** Gives a new lease its hold. */
-  take(lease: bigint, revision: number): void {
+  take(lease: bigint, hold: LeaseHold): void {
     const row = new ByteWriter();
-    row.varint(revision);
+    row.varint(hold.revision);
+    if (hold.user !== null) row.bytes(utf8Bytes(hold.user));
     this.#tables.put('counters', holdKey(lease), row.view(), null);
-    this.#byLease.set(lease, revision);
+    this.#byLease.set(lease, hold);
   }
 
   /** Call when any lease ends. */

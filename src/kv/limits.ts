@@ -129,6 +129,8 @@ export const STAGED_LIMITS = {
 export const HOLD_LIMITS = {
   /** Leases with a hold; beyond it LEASES_FULL. */
   leasesMax: 1_024,
+  /** The same for one user without the role `root`. */
+  leasesPerUserMax: 32,
   /** Holds of deletions; beyond it, two neighbours become one. */
   deletionsMax: 64,
   /** A deletion holds its past this long, in log time. */

@@ -77,7 +77,7 @@ export interface KvStateMachineOptions {
  * existing store resumes after the last applied batch.
  */
 export class KvStateMachine {
-  readonly holds: Pick<Holds, 'oldest' | 'leases'>;
+  readonly holds: Pick<Holds, 'revisions' | 'leases'>;
   readonly #store: OrderedStore;
   readonly #tables: Tables;
   readonly #pauses: PauseLimits;

@@ -223,6 +223,7 @@ async function openServer(parts: Parts): Promise<Server> {
   closers.add(() => member.close());
   await note.begin();
   const { times, closeTimes } = await openTimes({ ...parts, member });
+  member.administration.recallAges(times());
   const access = startAccess({ ...parts, member });
   let transport: PeerTransport | null = null;
   const links = (): PeerTransport | null => transport;

@@ -1,4 +1,5 @@
 import type { CompactionLimits, ReplicaTiming } from '../replica/index.ts';
+import type { MemberOptions } from '../server/internal.ts';
 import { type AccessPlan, drawAccess } from './access/plan.ts';
 import type { ClientQuality, StreamLimits } from './world/client-network.ts';
 import type { LinkQuality } from './world/peer-network.ts';
@@ -103,6 +104,10 @@ export interface ClerkPlan {
   readonly valueBytes: number;
 }
 
+/** The rule that compacts history on small disks. */
+export const SPACE_RULES = ['quota', 'retention'] as const;
+export type SpaceRule = (typeof SPACE_RULES)[number];
+
 /** An etcd client's workload. */
 export interface EtcdPlan {
   readonly name: string;
@@ -145,6 +150,8 @@ export interface Plan {
   readonly compaction: Pick<CompactionLimits, 'entriesMax' | 'bytesMax'>;
   /** Default: no quota. */
   readonly quotaBytes?: number;
+  /** Default: the production reserve, and no retention. */
+  readonly space?: Pick<MemberOptions['config'], 'reserveBytes' | 'autoCompaction'>;
   /** Largest deviation of a clock's rate from 1. */
   readonly skewMax: number;
   readonly faults: readonly FaultPlan[];
@@ -166,6 +173,8 @@ export interface Plan {
   readonly revert: Revert | null;
   /** How another cluster is recovered after this run; null: there is none. */
   readonly recovery: Recovery | null;
+  /** How another cluster, on small disks, compacts after this run; null: there is none. */
+  readonly smallDisks: SpaceRule | null;
   /** The applications' clerks reach the members only through a balancer. Default: false. */
   readonly isBalanced?: boolean;
   /** The members' `--founding`. Default: a majority. */
@@ -204,6 +213,8 @@ export interface PlanChanges {
   readonly revert?: Revert | null;
   /** How another cluster is recovered after the run; null: not at all. */
   readonly recovery?: Recovery | null;
+  /** How another cluster, on small disks, compacts after the run; null: there is none. */
+  readonly smallDisks?: SpaceRule | null;
 }
 
 /** The workload of a watching application. */
@@ -278,6 +289,10 @@ export function drawPlan(seed: number, changes: PlanChanges = {}): Plan {
       wanted: changes.founderLoss,
     }),
     revert: drawSequel(new Stream(seed, 'revert'), REVERTS, { changes, wanted: changes.revert }),
+    smallDisks: drawSequel(new Stream(seed, 'plan small disks'), SPACE_RULES, {
+      changes,
+      wanted: changes.smallDisks,
+    }),
     recovery: drawSequel(new Stream(seed, 'plan recovery'), RECOVERIES, {
       changes,
       wanted: changes.recovery,

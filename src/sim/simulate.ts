@@ -13,6 +13,7 @@ import type { Planted } from './planted.ts';
 import type { Recording } from './recording.ts';
 import { type Replaced, replaceCluster, type SequelOptions } from './replacement.ts';
 import { revertDisks } from './reverted-disks.ts';
+import { fillSmallDisks } from './small-disks.ts';
 import { type Stage, setStage } from './stage.ts';
 import { Violation } from './violation.ts';
 import type { TraceSink } from './world/world.ts';
@@ -116,6 +117,9 @@ async function withSequels(first: RunResult, options: SequelOptions): Promise<Ru
   }
   if (result.failure === null && plan.revert !== null) {
     result = joined(result, await revertDisks(plan, plan.revert, options));
+  }
+  if (result.failure === null && plan.smallDisks !== null) {
+    result = joined(result, await fillSmallDisks(plan, plan.smallDisks, options));
   }
   if (result.failure === null && plan.recovery !== null) {
     result = joined(result, await loseMajority(plan, plan.recovery, options));

@@ -210,6 +210,7 @@ function configOf(plan: Plan, voters: readonly MemberId[]): MemberParts['config'
     timing: plan.timing,
     compaction: plan.compaction,
     quotaBytes: plan.quotaBytes ?? 0,
+    ...plan.space,
   };
 }
 

@@ -24,6 +24,8 @@ export interface MemoryEnginesOptions {
    * Default: a microtask.
    */
   readonly defer?: (run: () => void) => void;
+  /** See `Engine.freeBytes`. Default: the disk does not say. */
+  readonly freeBytes?: () => number | null;
 }
 
 /** A commit that is about to happen. */
@@ -44,6 +46,8 @@ export interface MemoryEngines extends Engines {
   damage(path: string, table: string, key: Uint8Array): void;
   /** All rows that a new process would find, in order. Throws on a damaged row. */
   peek(path: string): Row[];
+  /** The size of all states. */
+  usedBytes(): number;
   /** The same disk for another process, with its own commit scheduling. */
   with(options: MemoryEnginesOptions): MemoryEngines;
   /** An independent copy of the disk. */
@@ -65,12 +69,12 @@ export function memoryEngines(options: MemoryEnginesOptions = {}): MemoryEngines
 
 class MemoryDiskEngines implements MemoryEngines {
   readonly #contents: Contents;
-  readonly #defer: (run: () => void) => void;
+  readonly #options: Required<MemoryEnginesOptions>;
   intercept: (commit: MemoryCommit) => StoreError | null = () => null;
 
   constructor(contents: Contents, options: MemoryEnginesOptions) {
     this.#contents = contents;
-    this.#defer = options.defer ?? queueMicrotask;
+    this.#options = { defer: queueMicrotask, freeBytes: () => null, ...options };
   }
 
   async open(path: string, options: EngineOptions = {}): Promise<Engine> {
@@ -84,7 +88,7 @@ class MemoryDiskEngines implements MemoryEngines {
       if (error === null) file.rows = changed(file.rows, changes);
       return error;
     };
-    return openEngine(new MemoryRawStore(path, file, this.#defer, apply), options);
+    return openEngine(new MemoryRawStore(path, file, this.#options, apply), options);
   }
 
   async receive(path: string): Promise<never> {
@@ -101,6 +105,10 @@ class MemoryDiskEngines implements MemoryEngines {
 
   with(options: MemoryEnginesOptions): MemoryEngines {
     return new MemoryDiskEngines(this.#contents, options);
+  }
+
+  usedBytes(): number {
+    return [...this.#contents.values()].reduce((sum, { rows }) => sum + bytesOf(rows), 0);
   }
 
   copy(): MemoryEngines {
@@ -146,18 +154,18 @@ class MemoryDiskEngines implements MemoryEngines {
 class MemoryRawStore implements RawStore {
   readonly path: string;
   readonly #file: { readonly rows: Rows };
-  readonly #defer: (run: () => void) => void;
+  readonly #options: Required<MemoryEnginesOptions>;
   readonly #apply: (changes: readonly RawChange[]) => StoreError | null;
 
   constructor(
     path: string,
     file: { readonly rows: Rows },
-    defer: (run: () => void) => void,
+    options: Required<MemoryEnginesOptions>,
     apply: (changes: readonly RawChange[]) => StoreError | null,
   ) {
     this.path = path;
     this.#file = file;
-    this.#defer = defer;
+    this.#options = options;
     this.#apply = apply;
   }
 
@@ -172,22 +180,19 @@ class MemoryRawStore implements RawStore {
   commit(changes: Iterable<RawChange>, done: (error: unknown) => void): void {
     try {
       const rows = [...changes];
-      this.#defer(() => done(this.#apply(rows)));
+      this.#options.defer(() => done(this.#apply(rows)));
     } catch (error) {
       queueMicrotask(() => done(error));
     }
   }
 
   usage(): EngineUsage {
-    let usedBytes = 0;
-    for (const { key, value } of this.#file.rows) {
-      usedBytes += key.length + value.length + ROW_OVERHEAD_BYTES;
-    }
+    const usedBytes = bytesOf(this.#file.rows);
     return { usedBytes, fileBytes: usedBytes };
   }
 
-  async freeBytes(): Promise<null> {
-    return null;
+  async freeBytes(): Promise<number | null> {
+    return this.#options.freeBytes();
   }
 
   async close(): Promise<void> {}
@@ -224,6 +229,12 @@ class MemoryView implements RawView {
   }
 
   release(): void {}
+}
+
+function bytesOf(rows: Rows): number {
+  let bytes = 0;
+  for (const { key, value } of rows) bytes += key.length + value.length + ROW_OVERHEAD_BYTES;
+  return bytes;
 }
 
 /** Position of the first row at or above `key`. */

@@ -17,6 +17,7 @@ const HAS_PREVIOUS = 4;
 const IS_EMPTY = 8;
 const HAS_VOTERS = 16;
 const LACKS_ROOM = 32;
+const IS_SHORT_OF_ROOM = 64;
 
 /** A member's description of the cluster that its data belongs to. */
 export interface Lineage {
@@ -35,6 +36,8 @@ export interface Lineage {
   readonly voters?: readonly bigint[] | undefined;
   /** Its disk is full. Absent if it has room, or if its build does not report that. */
   readonly lacksRoom?: boolean;
+  /** Its disk has no room for held history. Absent like `lacksRoom`. */
+  readonly isShortOfRoom?: boolean;
 }
 
 export interface LineageLife {
@@ -78,6 +81,7 @@ export function sameLineage(a: Lineage, b: Lineage): boolean {
     a.level === b.level &&
     a.isEmpty === b.isEmpty &&
     (a.lacksRoom === true) === (b.lacksRoom === true) &&
+    (a.isShortOfRoom === true) === (b.isShortOfRoom === true) &&
     a.life?.id === b.life?.id &&
     a.life?.isProvisional === b.life?.isProvisional &&
     String(a.voters) === String(b.voters)
@@ -94,7 +98,10 @@ export function encodeLineage(writer: ByteWriter, lineage: Lineage): void {
       : HAS_LIFE |
         (life.isProvisional ? IS_PROVISIONAL : 0) |
         (life.previous === null ? 0 : HAS_PREVIOUS);
-  const ofDisk = (isEmpty ? IS_EMPTY : 0) | (lineage.lacksRoom === true ? LACKS_ROOM : 0);
+  const ofDisk =
+    (isEmpty ? IS_EMPTY : 0) |
+    (lineage.lacksRoom === true ? LACKS_ROOM : 0) |
+    (lineage.isShortOfRoom === true ? IS_SHORT_OF_ROOM : 0);
   writer.u8(ofLife | ofDisk | (voters === undefined ? 0 : HAS_VOTERS));
   if (life !== null) writer.raw(lifeBytes(life.id));
   if (life !== null && life.previous !== null) writer.raw(lifeBytes(life.previous));
@@ -111,7 +118,10 @@ export function decodeLineage(reader: ByteReader): Lineage {
   const flags = reader.u8();
   const isEmpty = (flags & IS_EMPTY) !== 0;
   const life = (flags & HAS_LIFE) === 0 ? null : readLife(reader, flags);
-  const room = (flags & LACKS_ROOM) === 0 ? {} : { lacksRoom: true };
+  const room = {
+    ...((flags & LACKS_ROOM) !== 0 && { lacksRoom: true }),
+    ...((flags & IS_SHORT_OF_ROOM) !== 0 && { isShortOfRoom: true }),
+  };
   if ((flags & HAS_VOTERS) === 0) return { levelMax, level, life, isEmpty, ...room };
   const voters = Array.from({ length: reader.count(8) }, () => reader.u64());
   return { levelMax, level, life, isEmpty, voters, ...room };

@@ -2,12 +2,14 @@ import {
   type Answer,
   HOLDS_LEVEL,
   hasTtl,
+  KvError,
   type LeaseGrant,
   type LeaseOperation,
   type Operation,
   type TxnOperation,
 } from '../../api/index.ts';
 import { unreachable, type Work } from '../../lib/index.ts';
+import type { UserRights } from '../access/guard.ts';
 import type { Holds } from '../holds.ts';
 import type { Leases } from '../leases.ts';
 import type { Mvcc } from '../mvcc.ts';
@@ -15,6 +17,8 @@ import { allOrNothing } from './all-or-nothing.ts';
 
 /** Feature level from which `ttlMs` in a write counts. */
 const FIXED_LEVEL = 3;
+/** Feature level from which a hold needs a right to read, and counts for its user. */
+const HOLD_USERS_LEVEL = 5;
 
 /** A lease ends with its keys and its hold, so they change together. */
 export interface LeaseParts {
@@ -24,13 +28,17 @@ export interface LeaseParts {
 }
 
 /** @throws KvError if the lease does not exist or cannot be granted. */
-export function* changeLease(operation: LeaseOperation, parts: LeaseParts): Work<Answer> {
+export function* changeLease(
+  operation: LeaseOperation,
+  rights: UserRights | null,
+  parts: LeaseParts,
+): Work<Answer> {
   const { leases, mvcc } = parts;
   const { lease } = operation;
   const { revision } = mvcc;
   switch (operation.type) {
     case 'leaseGrant':
-      return { type: 'leaseGrant', revision, ttlMs: grant(operation, parts) };
+      return { type: 'leaseGrant', revision, ttlMs: grant(operation, rights, parts) };
     case 'leaseKeepAlive':
       return { type: 'leaseKeepAlive', revision, ttlMs: leases.keepAlive(lease) };
     case 'leaseRevoke': {
@@ -43,12 +51,21 @@ export function* changeLease(operation: LeaseOperation, parts: LeaseParts): Work
   }
 }
 
-function grant(operation: LeaseGrant, { leases, holds, mvcc }: LeaseParts): number {
+function grant(
+  operation: LeaseGrant,
+  rights: UserRights | null,
+  { leases, holds, mvcc }: LeaseParts,
+): number {
   const { lease, heldRevision } = operation;
   if (heldRevision === undefined || mvcc.level < HOLDS_LEVEL) return leases.grant(operation);
-  holds.demandRoom();
+  const isLimited = rights !== null && !rights.isRoot && mvcc.level >= HOLD_USERS_LEVEL;
+  if (isLimited && rights.read.length === 0) {
+    throw new KvError('PERMISSION_DENIED', 'permission denied');
+  }
+  const user = isLimited ? rights.user : null;
+  holds.demandRoom(user);
   const ttlMs = leases.grant(operation);
-  holds.take(lease, Math.min(heldRevision, mvcc.revision));
+  holds.take(lease, { revision: Math.min(heldRevision, mvcc.revision), user });
   return ttlMs;
 }
 

@@ -79,7 +79,7 @@ export class Operations {
       fixLeases(operation, this.#parts.leases, level);
       this.#mvcc.begin(raised);
       const rowsMax = level < ROWS_LEVEL ? null : (raised?.txnRowsMax ?? API_LIMITS.txnRowsMax);
-      const change = this.#change(operation, rowsMax, level);
+      const change = this.#change(operation, rights, rowsMax, level);
       const result = 'type' in change ? change : yield* change;
       this.#changes += this.#mvcc.commit();
       if (level >= HOLDS_LEVEL) this.#parts.holds.note(result, this.#mvcc.revision);
@@ -92,6 +92,7 @@ export class Operations {
   /** A refused operation has changed nothing. */
   #change(
     operation: Exclude<Operation, Skip>,
+    rights: UserRights | null,
     rowsMax: number | null,
     level: number,
   ): Answer | Work<Answer> {
@@ -111,7 +112,7 @@ export class Operations {
       case 'leaseGrant':
       case 'leaseKeepAlive':
       case 'leaseRevoke':
-        return changeLease(operation, this.#parts);
+        return changeLease(operation, rights, this.#parts);
       default:
         return unreachable(operation);
     }

@@ -16,7 +16,7 @@ import { type FilledOptions, SERVER_DEFAULTS, withDefaults } from '../settings/d
 import { ConfigError, type FoundingRule, type ServerOptions } from '../settings/options.ts';
 import { IPV4_LOOPBACK, isAnyHost, localhostAddress } from '../settings/own-address.ts';
 import { bindAddress, type Place, parseUrl } from '../settings/url.ts';
-import type { AutoCompactionPolicy } from '../upkeep/policies.ts';
+import type { AutoCompactionPolicy } from '../upkeep/ages.ts';
 import { type AccessConfig, accessWarnings, resolveAccess } from './token-settings.ts';
 
 /** A checked configuration: ids derived, defaults filled in, addresses parsed. */

@@ -1,11 +1,9 @@
 import { expect, test } from 'vitest';
 import { type Alarm, decodeAnswer, encodeCommand } from '../../api/index.ts';
-import { silentLog } from '../../io/index.ts';
 import { put, text, txn } from '../../kv/testing/harness.ts';
-import { Quota } from '../upkeep/quota.ts';
 import { refusalOf } from './admission.ts';
 
-const quota = new Quota({ quotaBytes: 0, usedBytes: () => 0, log: silentLog });
+const quota = { refuses: () => false, keepsHistory: false };
 const command = encodeCommand({ type: 'operation', session: null, operation: put('a', 'b') });
 
 function codeOf(alarms: readonly Alarm[], leads: boolean): string | null {

@@ -12,7 +12,8 @@ import {
   namesOfLevel,
   validateOperation,
 } from '../../api/index.ts';
-import { decoded, mayAddData, mayChangeData, type Quota } from '../upkeep/quota.ts';
+import type { Housekeeping } from '../upkeep/housekeeping.ts';
+import { decoded, mayAddData, mayChangeData } from '../upkeep/quota.ts';
 
 const FULL = refusal(
   'NO_SPACE',
@@ -57,7 +58,7 @@ function refusal(code: ErrorCode, message: string): Uint8Array {
 
 /** The conditions that decide whether a command may enter the log. */
 interface Admission {
-  readonly quota: Quota;
+  readonly quota: Pick<Housekeeping, 'refuses' | 'keepsHistory'>;
   /** The answer to new data while too many disks are full. */
   readonly diskRefusal?: Uint8Array | null;
   readonly alarms: readonly Alarm[];

@@ -8,9 +8,11 @@ import type { WalRecovery } from '../../wal/index.ts';
 import type { Roster } from '../membership/roster.ts';
 import { reportedVoters } from '../membership/two-founders.ts';
 import type { MemberState } from '../state/state.ts';
+import { DiskSpace } from '../upkeep/disk-space.ts';
 import { Divergence } from '../upkeep/divergence.ts';
 import { Housekeeping } from '../upkeep/housekeeping.ts';
 import { Room } from '../upkeep/room.ts';
+import { Scrub } from '../upkeep/scrub.ts';
 import { Founding, mayJoinAnyLife } from './founding.ts';
 import { boundsOf, type MemberOptions } from './member-options.ts';
 import { OlderLife } from './older-life.ts';
@@ -28,6 +30,7 @@ export interface DutyParts {
   /** Missing members that an operator is removing or replacing now. */
   readonly givenUp: () => readonly MemberId[];
   readonly execute: (command: Uint8Array, reply: Reply) => void;
+  readonly forward: (command: Uint8Array, reply: Reply) => void;
   readonly handOver: (mayLead: (memberId: MemberId) => boolean) => Promise<void>;
   /** These two stop the member. After damage, no later start may use the state. */
   readonly onDamage: (finding: StoreError) => void;
@@ -38,18 +41,27 @@ export interface DutyParts {
 export class Duties {
   readonly divergence: Divergence;
   readonly housekeeping: Housekeeping;
+  readonly disk: DiskSpace;
+  readonly scrub: Scrub;
   readonly founding: Founding;
   readonly room: Room;
   readonly olderLife: OlderLife;
 
   constructor(parts: DutyParts) {
     this.divergence = openDivergence(parts);
-    this.housekeeping = openHousekeeping(parts, () => {
+    this.disk = openDiskSpace(parts, () => {
+      parts.state.lacksRoom = this.disk.isFull;
       this.founding.tellPeers();
-      this.room.look();
+      this.#lookAtRoom();
     });
-    this.founding = openFounding(parts);
     this.room = openRoom(parts);
+    this.housekeeping = openHousekeeping(parts, this);
+    this.scrub = openScrub(parts);
+    parts.state.onReplaced = () => {
+      this.scrub.restart();
+      this.housekeeping.space.restart();
+    };
+    this.founding = openFounding(parts, this.disk);
     this.olderLife = openOlderLife(parts);
   }
 
@@ -63,18 +75,25 @@ export class Duties {
   /** Called periodically. It may stop the member. */
   look(): void {
     this.founding.look();
-    this.room.look();
+    this.#lookAtRoom();
     this.olderLife.look();
   }
 
   leadershipChanged(): void {
     this.founding.leadershipChanged();
-    this.room.look();
+    this.#lookAtRoom();
   }
 
   close(): void {
     this.housekeeping.close();
+    this.disk.close();
+    this.scrub.close();
     this.divergence.close();
+  }
+
+  #lookAtRoom(): void {
+    this.room.look();
+    this.housekeeping.space.look();
   }
 }
 
@@ -104,21 +123,47 @@ function openDivergence(parts: DutyParts): Divergence {
   });
 }
 
-function openHousekeeping(parts: DutyParts, onRoomChange: () => void): Housekeeping {
-  const { options, replica, execute, onDamage } = parts;
+function openDiskSpace({ options, state }: DutyParts, onChange: () => void): DiskSpace {
+  return new DiskSpace({
+    ...options.io,
+    ...boundsOf(options.config),
+    freeBytes: () => state.store.freeBytes(),
+    reusableBytes: () => {
+      const { fileBytes, usedBytes } = state.store.usage();
+      return fileBytes - usedBytes;
+    },
+    onChange,
+  });
+}
+
+function openScrub({ options, state, pacer, onDamage }: DutyParts): Scrub {
+  const intervalMs = boundsOf(options.config).scrubIntervalMs;
+  return new Scrub({ ...options.io, pacer, store: () => state.store, intervalMs, onDamage });
+}
+
+function openHousekeeping(
+  parts: DutyParts,
+  { disk, room }: Pick<Duties, 'disk' | 'room'>,
+): Housekeeping {
+  const { options, replica, execute, forward, onDamage } = parts;
+  const common = commonOf(parts);
   return new Housekeeping({
-    ...commonOf(parts),
+    ...common,
     ...boundsOf(options.config),
     pacer: parts.pacer,
     isCurrent: () => parts.state.appliedTerm === replica.status().term,
     logTimeMs: () => replica.logTimeMs(),
-    execute,
+    execute: (command, reply) => (common.leads() ? execute : forward)(command, reply),
+    disk: () => {
+      if (room.refusal !== null) return 'blocked';
+      if (disk.isFull || disk.isAtReserve || room.hasShortPeer) return 'short';
+      return disk.isNearlyFull ? 'nearlyFull' : 'room';
+    },
     onDamage,
-    onRoomChange,
   });
 }
 
-function openFounding(parts: DutyParts): Founding {
+function openFounding(parts: DutyParts, disk: DiskSpace): Founding {
   const { options, state, recovery, replica, transport, givenUp } = parts;
   const { memberId } = options.config;
   return new Founding({
@@ -126,6 +171,7 @@ function openFounding(parts: DutyParts): Founding {
     others: () => membersOf(replica.confState).filter((id) => id !== memberId),
     voters: () => reportedVoters(replica.confState, memberId),
     isEmpty: mayJoinAnyLife(recovery, { memberId, durableIndex: state.durable.index }),
+    isDiskShort: () => disk.isAtReserve,
     givenUp,
     tell: (lineage) => transport()?.setLineage(lineage),
     propose: (command, done) => replica.propose(command, done, true),

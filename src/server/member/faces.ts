@@ -3,6 +3,7 @@ import type {
   ClusterMember,
   KvService,
   MemberRecord,
+  RevisionTimes,
   StateFeed,
 } from '../../api/index.ts';
 import type { DatabaseFile } from '../../etcd/file/index.ts';
@@ -67,6 +68,8 @@ export interface LocalState {
 
 /** Work that an operator asks for. */
 export interface MemberAdministration {
+  /** Tells compaction the ages of the revisions from before this start. */
+  recallAges(times: RevisionTimes): void;
   /** Returns the state's free pages to the file system, while the member keeps serving. */
   defragment(): Promise<void>;
   /** Starts an election now. Members that hear a leader refuse it. */

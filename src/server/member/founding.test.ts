@@ -33,6 +33,7 @@ class Scene {
       others: () => this.others,
       voters: () => [1n, 2n, 3n],
       isEmpty: false,
+      isDiskShort: () => false,
       isDiskFull: () => false,
       leads: () => this.leads,
       lineageOf: (id) => this.peers.get(id) ?? null,

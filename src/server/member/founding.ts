@@ -60,6 +60,7 @@ export interface FoundingParts {
   readonly isEmpty: boolean;
   readonly leads: () => boolean;
   readonly isDiskFull: () => boolean;
+  readonly isDiskShort: () => boolean;
   /** The lineage that a peer last reported; null before the first contact. */
   readonly lineageOf: (memberId: MemberId) => Lineage | null;
   /** Missing members that an operator is removing or replacing now. */
@@ -91,8 +92,11 @@ export class Founding {
 
   /** The lineage of this member's data. */
   get lineage(): Lineage {
-    const { isEmpty, voters, isDiskFull } = this.#parts;
-    const room = isDiskFull() ? { lacksRoom: true } : {};
+    const { isEmpty, voters, isDiskFull, isDiskShort } = this.#parts;
+    const room = {
+      ...(isDiskFull() && { lacksRoom: true }),
+      ...(isDiskShort() && { isShortOfRoom: true }),
+    };
     return { ...lineageOf(this.#told, isEmpty), voters: voters(), ...room };
   }
 
@@ -127,7 +131,7 @@ export class Founding {
     });
   }
 
-  /** The set of voters has changed, or whether the disk is full. */
+  /** The set of voters has changed, or the room on the disk. */
   tellPeers(): void {
     this.#parts.tell(this.lineage);
   }

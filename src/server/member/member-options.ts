@@ -42,7 +42,11 @@ export interface MemberOptions extends Pick<MemberStateOptions, 'pauses'> {
         | 'scrubIntervalMs'
         | 'access'
       >
-    > & { readonly raised?: RequestLimits };
+    > & {
+      readonly raised?: RequestLimits;
+      /** The disk's reserve. The simulator lowers it, with the sizes of its disks. */
+      readonly reserveBytes?: number;
+    };
   readonly io: Pick<Io, 'clock' | 'disk' | 'log' | 'random'>;
   /** Storage for the state's rows. */
   readonly engines: Engines;
@@ -80,10 +84,10 @@ export function boundsOf({
   autoCompaction = null,
   scrubIntervalMs = 0,
   raised = DEFAULT_LIMITS,
-}: MemberOptions['config']) {
   // A staged command writes its data, and a kept answer, after the last check for room.
-  const reserveBytes =
-    reserveBytesOf(compaction?.bytesMax ?? SERVER_DEFAULTS.maxLogBytes) + 2 * extraBytesOf(raised);
+  reserveBytes = reserveBytesOf(compaction?.bytesMax ?? SERVER_DEFAULTS.maxLogBytes) +
+    2 * extraBytesOf(raised),
+}: MemberOptions['config']) {
   return { quotaBytes, reserveBytes, autoCompaction, scrubIntervalMs };
 }
 

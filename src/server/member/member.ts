@@ -208,6 +208,7 @@ export class Member {
       isConnected: (id) => this.#isConnected(id),
       givenUp: () => this.#changes.givenUp,
       execute: (command, reply) => this.service.execute(command, reply),
+      forward: (command, reply) => this.#forwarder.execute(command, reply, false),
       handOver: (mayLead) => this.handOver(mayLead),
       onDamage: (finding) => this.#stopDamaged(finding),
       onEmptyLife: this.#stopFor,
@@ -262,7 +263,7 @@ export class Member {
       isOpen: () => this.#closing === null,
       refusalOf: (command) =>
         refusalOf(command, {
-          quota: this.#duties.housekeeping.quota,
+          quota: this.#duties.housekeeping,
           diskRefusal: this.#duties.room.refusal,
           alarms: this.#state.machine.alarms,
           level: this.#state.machine.level,
@@ -290,6 +291,7 @@ export class Member {
 
   #administration(): MemberAdministration {
     return {
+      recallAges: (times) => this.#duties.housekeeping.space.recall(times),
       defragment: () => this.#state.defragment(),
       campaign: () => this.#replica.campaign(),
       transferLeadership: (to) => this.#replica.transferLeadership(to),
@@ -391,7 +393,7 @@ export class Member {
 
   /** Completed scrubs that found no damage. */
   get scrubs(): number {
-    return this.#duties.housekeeping.scrubs;
+    return this.#duties.scrub.passes;
   }
 
   /** The effects of the quota. */
@@ -401,7 +403,7 @@ export class Member {
 
   /** Bytes that the disk takes before writes stop; null if unknown. */
   get roomBytes(): number | null {
-    return this.#duties.housekeeping.roomBytes;
+    return this.#duties.disk.roomBytes;
   }
 
   /** Index of the last entry whose effect survives a crash without the log. */
@@ -415,7 +417,7 @@ export class Member {
       replica: this.#replica,
       state: this.#state,
       logBytes: this.#wal.sizeBytes,
-      room: this.#duties.housekeeping.usage.room,
+      room: this.#duties.housekeeping.space.room,
       hintOf: (leader) => this.#hintOf(leader),
       awaited: this.#duties.founding.awaited,
       isSuspended: this.isSuspended,

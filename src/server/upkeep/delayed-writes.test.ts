@@ -1,7 +1,8 @@
 import { expect, test, vi } from 'vitest';
 import { encodeCommand } from '../../api/index.ts';
 import { ManualClock } from '../../io/testing/manual-clock.ts';
-import { DELAY_MS_MAX, DelayedWrites } from './delayed-writes.ts';
+import { DelayedWrites } from './delayed-writes.ts';
+import { DELAY_MS_MAX } from './plan-space.ts';
 
 test('a write waits for new deletions, although an earlier one was refused on its retry', () => {
   const clock = new ManualClock();

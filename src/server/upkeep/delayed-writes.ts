@@ -1,12 +1,11 @@
 import { errorAnswer } from '../../api/index.ts';
 import type { Clock, Timer } from '../../io/index.ts';
+import { DELAY_MS_MAX } from './plan-space.ts';
 import { decoded, needsQuota } from './quota.ts';
 
-/** Longest wait of a write for space. It is shorter than the timeouts of requests. */
-export const DELAY_MS_MAX = 3_000;
 /**
- * The same in a session. A clerk that hears nothing for a second doubts whether its write ran, and
- * can then no longer report NO_SPACE. So it gets an early answer, and retries.
+ * Longest wait in a session. A clerk that hears nothing for a second doubts whether its write ran,
+ * and can then no longer report NO_SPACE. So it gets an early answer, and retries.
  */
 const SESSION_DELAY_MS_MAX = 400;
 /** Bounds of all waiting commands. */
@@ -17,7 +16,7 @@ const LOOK_MS = 10;
 /** The clerk retries this one. */
 const STILL_FREEING = errorAnswer({
   code: 'OVERLOADED',
-  message: 'the quota is reached, and history is being compacted: try again',
+  message: 'space has run out, and history is being compacted: try again',
 });
 
 export interface DelayedWritesParts {

@@ -47,7 +47,7 @@ test('writes stop before the disk is full, and go on when there is room', async 
   expect(await withFree(120)).toBe(true);
   expect(await withFree(130)).toBe(false);
   expect(await withFree(1_000)).toBe(false);
-  expect(changes).toEqual([true, false]);
+  expect(changes).toEqual([true, false, false]);
   expect(said).toEqual([
     expect.stringContaining('nearly full'),
     expect.stringContaining('the disk is full'),

@@ -42,7 +42,7 @@ export interface DiskSpaceParts {
   readonly reusableBytes: () => number;
   /** The space that the member needs to start, read, delete and compact. */
   readonly reserveBytes: number;
-  /** Called when the disk becomes full, or has room again. */
+  /** Called when the disk becomes full or reaches its reserve, and when that ends. */
   readonly onChange: () => void;
 }
 
@@ -91,7 +91,9 @@ export class DiskSpace {
     try {
       const bytes = await freeBytes();
       if (this.#closed || bytes === null) return;
+      const { isFull, isAtReserve } = this;
       const usableBytes = this.#judge(bytes);
+      if (isFull !== this.isFull || isAtReserve !== this.isAtReserve) this.#parts.onChange();
       if (usableBytes < CLOSE * reserveBytes) delayMs = CLOSE_LOOK_MS;
     } catch (error) {
       if (this.#closed) return;
@@ -102,7 +104,7 @@ export class DiskSpace {
 
   /** Returns the bytes left for new rows. */
   #judge(freeBytes: number): number {
-    const { log, reusableBytes, reserveBytes, onChange } = this.#parts;
+    const { log, reusableBytes, reserveBytes } = this.#parts;
     const usableBytes = freeBytes + reusableBytes();
     const reserves = Math.min(usableBytes / reserveBytes, freeBytes / reserveBytes / LOG_SHARE);
     this.#roomBytes = Math.max(
@@ -119,7 +121,6 @@ export class DiskSpace {
       log.error('the disk is full: make room or compact', fields);
     } else if (was === 'full') log.info('the disk has room again: writes go on', fields);
     else if (this.#level === 'warned') log.warn('the disk is nearly full: make room', fields);
-    if (this.isFull !== (was === 'full')) onChange();
     return usableBytes;
   }
 }

@@ -1,5 +1,6 @@
 import { storedBytesOf } from '../../api/index.ts';
 import type { ChangeStart, StateView } from '../../kv/index.ts';
+import type { HistoryMark } from './plan-space.ts';
 
 /** Bounds of one step. */
 const STEP = { rows: 256, bytes: 1024 * 1024 } as const;
@@ -14,22 +15,27 @@ export function weightOf({ key, after, rest }: ChangeStart): number {
  * not pages, so only the proportions of its sums are meaningful.
  */
 export class HistoryGauge {
-  readonly #markBytes: number;
+  readonly #start: { readonly markBytes: number; readonly compactRevision: number };
   /** The next change to read. */
   #next = { revision: 0, sub: 0 };
   #liveBytes = 0;
   #deadBytes = 0;
   /** `#deadBytes` at the end of some revisions, ascending. */
-  #marks: { readonly revision: number; readonly bytes: number }[] = [];
+  readonly marks: HistoryMark[] = [];
 
   /** `markBytes` bounds the error of `deadBytesAfter`. */
-  constructor(markBytes: number) {
-    this.#markBytes = markBytes;
+  constructor(start: { readonly markBytes: number; readonly compactRevision: number }) {
+    this.#start = start;
   }
 
-  /** All changes up to this revision are counted. A compaction beyond it spoils the sums. */
+  /** All changes up to this revision are counted. */
   get revision(): number {
     return this.#next.revision - 1;
+  }
+
+  /** A compaction of changes that are not counted yet spoils the sums. */
+  survives(compactRevision: number): boolean {
+    return compactRevision <= Math.max(this.revision, this.#start.compactRevision);
   }
 
   get liveBytes(): number {
@@ -39,15 +45,12 @@ export class HistoryGauge {
   /** Old versions and deletions that a compaction to `revision` leaves. */
   deadBytesAfter(revision: number): number {
     if (revision >= this.revision) return 0;
-    return (
-      this.#deadBytes - (this.#marks.findLast((mark) => mark.revision <= revision)?.bytes ?? 0)
-    );
+    return this.#deadBytes - (this.marks.findLast((mark) => mark.revision <= revision)?.bytes ?? 0);
   }
 
   /** Frees the marks that only earlier revisions need. */
   forgetBefore(revision: number): void {
-    const at = this.#marks.findLastIndex((mark) => mark.revision <= revision);
-    if (at > 0) this.#marks = this.#marks.slice(at);
+    while (this.marks[1] !== undefined && this.marks[1].revision <= revision) this.marks.shift();
   }
 
   /** Counts the next changes. */
@@ -79,7 +82,7 @@ export class HistoryGauge {
   #finish(revision: number): void {
     this.#next = { revision: revision + 1, sub: 0 };
     const bytes = this.#deadBytes;
-    if (Math.abs(bytes - (this.#marks.at(-1)?.bytes ?? 0)) < this.#markBytes) return;
-    this.#marks.push({ revision, bytes });
+    if (Math.abs(bytes - (this.marks.at(-1)?.bytes ?? 0)) < this.#start.markBytes) return;
+    this.marks.push({ revision, bytes });
   }
 }

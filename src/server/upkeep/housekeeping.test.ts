@@ -15,8 +15,9 @@ import { utf8Bytes } from '../../lib/index.ts';
 import { memoryEngines } from '../../store/index.ts';
 import { seededRandom } from '../../transport/testing/index.ts';
 import { MemberState } from '../state/state.ts';
+import type { AutoCompactionPolicy } from './ages.ts';
 import { Housekeeping } from './housekeeping.ts';
-import type { AutoCompactionPolicy } from './policies.ts';
+import type { Measured } from './plan-space.ts';
 
 const MINUTE_MS = 60_000;
 const QUOTA_BYTES = 1024 * 1024;
@@ -28,11 +29,13 @@ let state: MemberState;
 let housekeeping: Housekeeping;
 let warnings: string[];
 let index: number;
+let leads: boolean;
+let disk: Measured['disk'];
 
 beforeEach(async () => {
   clock = new ManualClock();
   warnings = [];
-  index = 0;
+  [index, leads, disk] = [0, true, 'room'];
   const parts = { disk: memoryDisk(), engines: memoryEngines(), log: silentLog, clusterId: 5n };
   state = await MemberState.open({ ...parts, directory: 'd' });
 });
@@ -52,7 +55,7 @@ function execute(command: Uint8Array): Uint8Array {
 function keepHouse(autoCompaction: AutoCompactionPolicy | null): void {
   housekeeping = new Housekeeping({
     pacer: new Pacer(clock),
-    onRoomChange: () => {},
+    disk: () => disk,
     clock,
     log: { ...silentLog, warn: (message) => void warnings.push(message) },
     random: seededRandom(1),
@@ -60,9 +63,8 @@ function keepHouse(autoCompaction: AutoCompactionPolicy | null): void {
     quotaBytes: QUOTA_BYTES,
     reserveBytes: 1,
     autoCompaction,
-    scrubIntervalMs: 0,
     onDamage: () => {},
-    leads: () => true,
+    leads: () => leads,
     isCurrent: () => true,
     logTimeMs: () => clock.nowMs(),
     execute: (command, reply) => reply(execute(command)),
@@ -70,12 +72,14 @@ function keepHouse(autoCompaction: AutoCompactionPolicy | null): void {
   state.onApplied = () => housekeeping.afterApply();
 }
 
+const isFull = (): boolean => housekeeping.space.plan.fullSinceMs !== null;
+
 /** One key gets a new value each minute; false as soon as that is refused. */
-async function live(minutes: number): Promise<boolean> {
-  const operation: Operation = { type: 'put', key: utf8Bytes('k'), value: VALUE, prevKv: false };
+async function live(minutes: number, value = VALUE): Promise<boolean> {
+  const operation: Operation = { type: 'put', key: utf8Bytes('k'), value, prevKv: false };
   const command = encodeCommand({ type: 'operation', session: null, operation });
   for (let minute = 0; minute < minutes; minute++) {
-    if (housekeeping.quota.refuses(command)) return false;
+    if (housekeeping.refuses(command)) return false;
     expect(decodeAnswer(execute(command)).type).not.toBe('error');
     for (let step = 0; step < 10; step++) {
       clock.advance(MINUTE_MS / 10);
@@ -93,7 +97,7 @@ test('history never fills the quota: its older half goes before', async () => {
   const { compactRevision, revision } = state.machine;
   expect(compactRevision).toBeGreaterThan(300);
   expect(revision - compactRevision).toBeGreaterThanOrEqual(40);
-  expect(housekeeping.earlyCompactions).toBeLessThan(12);
+  expect(housekeeping.tally.earlyCompactions).toBeLessThan(12);
   expect(warnings).toContainEqual(expect.stringContaining('compacting history early'));
 });
 
@@ -115,7 +119,7 @@ function putOf(key: string): Operation {
 /** Sends a command as the service does. The list gets its outcome. */
 function send(command: Uint8Array, outcomes: string[]): void {
   const resume = (refusal: Uint8Array | null): void => {
-    if (refusal === null && housekeeping.quota.refuses(command)) outcomes.push('NO_SPACE');
+    if (refusal === null && housekeeping.refuses(command)) outcomes.push('NO_SPACE');
     else {
       const answer = decodeAnswer(refusal ?? execute(command));
       outcomes.push(answer.type === 'error' ? answer.code : answer.type);
@@ -160,7 +164,7 @@ test('live data at 85 % of the quota keep a history in the rest', async () => {
   store(101, (n) => `live${n}`);
   expect(await live(200)).toBe(true);
   expect(state.machine.revision - state.machine.compactRevision).toBeGreaterThan(3);
-  expect(housekeeping.earlyCompactions).toBeLessThan(60);
+  expect(housekeeping.tally.earlyCompactions).toBeLessThan(60);
 });
 
 test('live data beyond the quota are refused, also while keys go; deletes make room', async () => {
@@ -312,9 +316,9 @@ test('the size less the held history is what counts, also before a flush', async
   await live(50);
   execute(commandOf(put('new', 'x'.repeat(100_000))));
   await pass(50);
-  const { storedBytes, heldBytes } = housekeeping.usage;
+  const storedBytes = state.store.usage().usedBytes + state.unflushedBytes;
   expect(state.unflushedBytes).toBeGreaterThan(100_000);
-  expect(storedBytes - heldBytes).toBeLessThan(150_000);
+  expect(storedBytes - housekeeping.tally.heldBytes).toBeLessThan(150_000);
 });
 
 test('a deletion holds its past for an hour, and no write waits at its end', async () => {
@@ -339,7 +343,7 @@ test('a hold cannot stop writes: beyond its allowance it ends, with a warning', 
 test('a full state takes what shrinks it, until its reserve is used up', async () => {
   keepHouse({ mode: 'revision', retention: 1e9 });
   await fill();
-  const refuses = (operation: Operation) => housekeeping.quota.refuses(commandOf(operation));
+  const refuses = (operation: Operation) => housekeeping.refuses(commandOf(operation));
   const swap = (key: string): Operation => ({
     type: 'txn',
     compares: [],
@@ -367,7 +371,7 @@ test('the parts of a long command cost no history before it has run', async () =
     }),
   );
   await pass(3_000);
-  expect([state.machine.compactRevision, housekeeping.quota.isFull]).toEqual([0, false]);
+  expect([state.machine.compactRevision, isFull()]).toEqual([0, false]);
 });
 
 test('a retention that is never reached keeps all history, as the manual says', async () => {
@@ -383,7 +387,73 @@ test('on a slow disk, the reserve is open at once, and one round frees all histo
   store(20, () => 'k');
   const outcomes: string[] = [];
   send(commandOf(put('k', 'less')), outcomes);
-  expect([housekeeping.quota.isFull, outcomes]).toEqual([true, ['put']]);
+  expect([isFull(), outcomes]).toEqual([true, ['put']]);
   await pass(5_000);
   expect(state.machine.compactRevision).toBe(state.machine.revision);
 });
+
+/** Makes one small revision each minute. Returns the compact revision. */
+async function compactedAfter(minutes: number): Promise<number> {
+  await live(minutes, Uint8Array.of(1));
+  await pass(500);
+  return state.machine.compactRevision;
+}
+
+function hold(heldRevision: number): void {
+  execute(commandOf({ type: 'leaseGrant', lease: BigInt(heldRevision), ttlMs: 1e9, heldRevision }));
+}
+
+test('a retention by revision is checked every five minutes, and waits for a hold', async () => {
+  keepHolds({ mode: 'revision', retention: 2 });
+  expect([await compactedAfter(4), await compactedAfter(5)]).toEqual([0, 4]);
+  hold(6);
+  expect(await compactedAfter(6)).toBe(6);
+  execute(commandOf({ type: 'leaseRevoke', lease: 6n }));
+  expect(await compactedAfter(0)).toBe(14);
+});
+
+test('only the leader acts on a retention by time, and a new one goes on at once', async () => {
+  keepHouse({ mode: 'periodic', retentionMs: 10 * MINUTE_MS });
+  leads = false;
+  expect(await compactedAfter(20)).toBe(0);
+  leads = true;
+  expect(await compactedAfter(1)).toBe(12);
+});
+
+test('a nearly full disk keeps an hour and the holds, until it reaches its reserve', async () => {
+  keepHolds(null);
+  expect(await compactedAfter(70)).toBe(0);
+  hold(3);
+  disk = 'nearlyFull';
+  expect(await compactedAfter(1)).toBe(3);
+  disk = 'short';
+  expect(await compactedAfter(1)).toBe(13);
+});
+
+test('a thousand holds end in one round, and a younger one stays', async () => {
+  keepHolds(null);
+  for (let revision = 2; revision < 1_002; revision++) {
+    execute(commandOf(put('n', '')));
+    hold(revision);
+  }
+  await live(60);
+  hold(1_061);
+  expect([await live(180), state.machine.compactRevision]).toEqual([true, 1_061]);
+  expect(warnings.filter((said) => said.includes('a hold on history ends'))).toHaveLength(1);
+});
+
+test.for([true, false])(
+  'a restarted member ends a hold by old ages (leads: %s)',
+  async (isLeader) => {
+    const retention = { mode: 'periodic', retentionMs: 60 * MINUTE_MS } as const;
+    keepHolds(retention);
+    hold(1);
+    await live(215);
+    housekeeping.close();
+    leads = isLeader;
+    keepHouse(retention);
+    const marks = [{ revision: 155, seenMs: 0, newestMs: null }];
+    housekeeping.space.recall({ nowMs: retention.retentionMs, marks });
+    expect([await live(40), state.machine.compactRevision]).toEqual([true, 155]);
+  },
+);

@@ -30,7 +30,9 @@ export interface RoomParts {
   /** Whether this member's own disk is full. */
   readonly isDiskFull: () => boolean;
   /** A peer's last report; null before the first contact. */
-  readonly lineageOf: (id: MemberId) => Pick<Lineage, 'levelMax' | 'lacksRoom'> | null;
+  readonly lineageOf: (
+    id: MemberId,
+  ) => Pick<Lineage, 'levelMax' | 'lacksRoom' | 'isShortOfRoom'> | null;
   readonly isConnected: (id: MemberId) => boolean;
   readonly nameOf: (id: MemberId) => string;
   /** Resolves when another member leads, or none can. */
@@ -52,6 +54,15 @@ export class Room {
   /** The answer to commands that may add data; null if they may run. Always null on a follower. */
   get refusal(): Uint8Array | null {
     return this.#refusal;
+  }
+
+  /** True if a connected voter's disk is full or at its reserve. */
+  get hasShortPeer(): boolean {
+    const { confState, lineageOf, isConnected } = this.#parts;
+    return confState().voters.some((id) => {
+      const told = lineageOf(id);
+      return (told?.isShortOfRoom === true || told?.lacksRoom === true) && isConnected(id);
+    });
   }
 
   /** Sorts successors: with room, then older builds, then full. Equal ones keep their order. */

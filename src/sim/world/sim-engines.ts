@@ -19,6 +19,8 @@ export class StateDevice {
   readonly #stream: Stream;
   /** Duration of a commit, as a multiple of one write. */
   slowness: number;
+  /** The room for all states; null for a disk that does not say. Set it before a start. */
+  sizeBytes: number | null = null;
   #engines: MemoryEngines = memoryEngines();
   readonly #paths = new Set<string>();
   /** Counts down with each commit; at 0 the fault happens. */
@@ -36,6 +38,10 @@ export class StateDevice {
   /** How long a commit takes on average, milliseconds. */
   get commitMs(): number {
     return this.#device.meanLatencyMs * this.slowness;
+  }
+
+  get freeBytes(): number | null {
+    return this.sizeBytes === null ? null : Math.max(0, this.sizeBytes - this.#engines.usedBytes());
   }
 
   /** Something was damaged, and is still there. */
@@ -87,6 +93,10 @@ export class StateDevice {
       run();
     };
     const engines = this.#engines.with({
+      freeBytes: () => {
+        if (this.sizeBytes !== null) this.#world.movePromises();
+        return this.freeBytes;
+      },
       defer: (run) => {
         const delayUs = this.#device.latencyUs() * this.slowness;
         const when = { kind: 'io', delayUs, label: '' } as const;

@@ -1,0 +1,42 @@
+/** The operator's retention (etcd: --auto-compaction-mode). */
+export type AutoCompactionPolicy =
+  /** Compacts revisions that were replaced more than `retentionMs` ago. */
+  | { readonly mode: 'periodic'; readonly retentionMs: number }
+  /** Keeps the newest `retention` revisions. */
+  | { readonly mode: 'revision'; readonly retention: number };
+
+const MINUTE_MS = 60_000;
+const HOUR_MS = 60 * MINUTE_MS;
+
+/** The time between two checks of retention or disk, and the age that they ask for. As in etcd. */
+export function rhythmOf(policy: AutoCompactionPolicy | null): { everyMs: number; ageMs: number } {
+  if (policy === null) return { everyMs: MINUTE_MS, ageMs: HOUR_MS };
+  if (policy.mode === 'revision') return { everyMs: 5 * MINUTE_MS, ageMs: 0 };
+  const ageMs = policy.retentionMs;
+  return { everyMs: Math.min(HOUR_MS, Math.ceil(ageMs / 10)), ageMs };
+}
+
+/** Revisions by the monotonic clock, about `everyMs` apart, back to the age `ageMs`. */
+export class Ages {
+  readonly rhythm: ReturnType<typeof rhythmOf>;
+  readonly #notes: { readonly atMs: number; readonly revision: number }[] = [];
+
+  constructor(rhythm: Ages['rhythm']) {
+    this.rhythm = rhythm;
+  }
+
+  /** Notes must come in the order of their times. */
+  note(note: { readonly atMs: number; readonly revision: number }): void {
+    // The last note is always the newest, so the end of a burst ages even if nothing follows.
+    const before = this.#notes.at(-2);
+    if (before !== undefined && note.atMs - before.atMs < this.rhythm.everyMs) this.#notes.pop();
+    this.#notes.push(note);
+  }
+
+  /** The newest revision that has reached the age; 0 if none is known. */
+  agedAt(nowMs: number): number {
+    const [notes, untilMs] = [this.#notes, nowMs - this.rhythm.ageMs];
+    while (notes[1] !== undefined && notes[1].atMs <= untilMs) notes.shift();
+    return notes[0] !== undefined && notes[0].atMs <= untilMs ? notes[0].revision : 0;
+  }
+}

@@ -1,0 +1,83 @@
+import fc from 'fast-check';
+import { expect, test } from 'vitest';
+import { type Measured, mustWait, planSpace, type SpacePlan } from './plan-space.ts';
+
+const [QUOTA, RESERVE, WRITES, STEP_MS] = [1_000, 200, 300, 100];
+
+/** Each write replaces one version, so a revision keeps `bytes` of history. */
+const SCENES = fc.record({
+  liveBytes: fc.integer({ min: 0, max: 900 }),
+  bytes: fc.integer({ min: 5, max: 40 }),
+  diskBytes: fc.integer({ min: 1_050, max: 3_000 }),
+  retention: fc.option(fc.nat(40), { freq: 2 }),
+  holds: fc.array(fc.nat(WRITES), { maxLength: 300, size: 'max' }),
+  restarts: fc.array(fc.nat(WRITES), { maxLength: 3 }),
+});
+type Scene = typeof SCENES extends fc.Arbitrary<infer Value> ? Value : never;
+
+function measure(scene: Scene, { step = 0, revision = 0, compacted = 0, freed = 0 }): Measured {
+  const { liveBytes, bytes, diskBytes, retention } = scene;
+  const flushedBytes = liveBytes + bytes * (revision - freed);
+  const roomBytes = diskBytes - flushedBytes;
+  const holds = scene.holds.filter((held) => held >= compacted && held <= revision);
+  const marks = Array.from({ length: revision - freed + 1 }, (_, n) => freed + n);
+  return {
+    ...{ nowMs: step * STEP_MS, isAgeDue: step % 10 === 0, puts: revision, holds, revision },
+    ...{ quotaBytes: QUOTA, diskReserveBytes: RESERVE, hasRetention: retention !== null },
+    ...{ compactRevision: compacted, freedRevision: freed, settledRevision: revision },
+    ...{ flushedBytes, unflushedBytes: 0, isMeasuring: false, isCompacting: false },
+    disk: roomBytes < 0 ? 'blocked' : roomBytes < RESERVE ? 'short' : 'room',
+    agedRevision: retention === null ? 0 : Math.max(0, revision - retention),
+    exemptBytes: bytes * (revision - holds.reduce((a, b) => Math.min(a, b), revision)),
+    history: marks.map((at) => ({ revision: at, bytes: at * bytes })),
+  };
+}
+
+/** True if no write is refused, or waits for 3 s. A compaction takes two steps. */
+function acceptsAll(scene: Scene, onPlan = (_: SpacePlan): void => {}): boolean {
+  const at = { step: 0, revision: 0, compacted: 0, freed: 0 };
+  let plan: SpacePlan | null = null;
+  for (let waitedMs = 0; at.revision < WRITES; at.step++) {
+    plan = planSpace(scene.restarts.includes(at.step) ? null : plan, measure(scene, at));
+    onPlan(plan);
+    if (plan.flush !== null) at.freed = at.compacted;
+    if (plan.compaction !== 'later') at.compacted = plan.compaction?.revision ?? at.compacted;
+    if (mustWait(plan, at.revision) && waitedMs < 3_000) waitedMs += STEP_MS;
+    else if (plan.fullSinceMs !== null || plan.measured.disk === 'blocked') return false;
+    else [waitedMs, at.revision] = [0, at.revision + 1];
+  }
+  return true;
+}
+
+test('writes that are accepted without holds are accepted with them', () => {
+  const fits = SCENES.filter((scene) => acceptsAll({ ...scene, holds: [] }));
+  fc.assert(fc.property(fits, (scene) => acceptsAll(scene)));
+});
+
+test('a full store with removable history regains room', () => {
+  fc.assert(fc.property(SCENES, (scene) => acceptsAll({ ...scene, retention: null })));
+});
+
+test('no hold ends while there is room, and no history goes before its retention', () => {
+  const check = (scene: Scene, { compaction, measured }: SpacePlan): void => {
+    if (compaction === null || compaction === 'later') return;
+    expect(compaction.revision).toBeLessThanOrEqual(measured.revision - (scene.retention ?? 0));
+    for (const held of measured.holds.filter((each) => each < compaction.revision)) {
+      const keptBytes = scene.liveBytes + scene.bytes * (measured.revision - held);
+      const roomBytes = Math.min(1.85 * QUOTA, scene.diskBytes - 2 * RESERVE);
+      if (measured.disk !== 'blocked') expect(keptBytes).toBeGreaterThan(roomBytes);
+    }
+  };
+  fc.assert(fc.property(SCENES, (scene) => void acceptsAll(scene, (plan) => check(scene, plan))));
+});
+
+test('a state is full from its quota down to 95 %, and never without a quota', () => {
+  const empty = measure(fc.sample(SCENES, 1)[0] as Scene, {});
+  let plan: SpacePlan | null = null;
+  const levels = [799, 999, 1_000, 950, 949, 10].map((flushedBytes) => {
+    plan = planSpace(plan, { ...empty, flushedBytes });
+    return plan.level;
+  });
+  expect(levels).toEqual(['room', 'near', 'full', 'full', 'near', 'room']);
+  expect(planSpace(null, { ...empty, quotaBytes: 0, flushedBytes: 1e12 }).level).toBe('room');
+});
