@@ -56,7 +56,7 @@ restore:
   # The path of a snapshot, also one of etcd, in a volume claim that all pods can write to.
   from: ''
   claim: ''
-  # More flags of `quorate snapshot restore`.
+  # More flags of `quorate snapshot restore`. `--bump-revision=0` keeps revisions and history.
   args: []
 
 # For the Prometheus operator.

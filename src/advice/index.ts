@@ -23,7 +23,7 @@ export const ADVICE = {
     "save the data of {names} with 'quorate snapshot save FILE --local --endpoints OWN_URL'",
   dropLife: 'stop {names}, move their data directories away, and start them with --join {url}',
   leaveOutFlag: 'start this member without {flag}',
-  restoreBackup: "restore a backup with 'quorate snapshot restore FILE'",
+  restoreBackup: "restore a backup with 'quorate snapshot restore FILE --bump-revision auto'",
   restoreAgain: "run the same 'quorate snapshot restore' again",
   makeRoom: 'make the disk of {name} larger, or delete other files on it',
   upgrade: 'upgrade {names}, one at a time',

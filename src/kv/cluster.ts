@@ -9,15 +9,19 @@ import { CLUSTER_KEY, type Tables } from './tables.ts';
 /** Highest feature level that this build knows. Level 1 is the build without levels. */
 export const LEVEL_MAX = 5;
 
+/** First feature level at which a new life can begin at a revision that its leader chooses. */
+export const NEW_REVISION_LEVEL = 5;
+
 const FIRST_LEVEL = 1;
 const LIFE_BYTES = 16;
 /** No protobuf message begins with this byte, so no client can send such a command. */
 const CLUSTER_COMMAND = 0;
 
-/** Flags of the row; a command has only the second one. */
+/** Flags of the row; a command has only the second and the last one. */
 const HAS_LIFE = 1;
 const IS_PROVISIONAL = 2;
 const HAS_PREVIOUS = 4;
+const RAISES_REVISION = 8;
 
 /** One life of a cluster: from its first entry, or from its restore, until it is replaced. */
 export interface ClusterLife {
@@ -27,6 +31,8 @@ export interface ClusterLife {
   readonly previous: string | null;
   /** A provisional id is shared by restores of the same snapshot. The first leader replaces it. */
   readonly isProvisional: boolean;
+  /** That leader must also raise the revision above those of all earlier lives. */
+  readonly awaitsRevision?: true;
 }
 
 /** A row of `counters`; part of the replicated state. */
@@ -47,6 +53,8 @@ export interface ClusterCommand {
    */
   readonly life: string | null;
   readonly isProvisional: boolean;
+  /** For a life that awaits it: the new revision. All earlier ones count as compacted. */
+  readonly revision?: number;
 }
 
 /** The state or command comes from a newer build. Nothing was changed. */
@@ -67,12 +75,13 @@ export class ClusterLevelError extends Error {
 // ── the command ────────────────────────────────────────────────────────────────────────────────
 
 export function encodeClusterCommand(command: ClusterCommand): Uint8Array {
-  const { level, life, isProvisional } = command;
+  const { level, life, isProvisional, revision } = command;
   assert(level >= FIRST_LEVEL && level <= LEVEL_MAX, 'level out of range', { level });
   const writer = new ByteWriter();
   writer.u8(CLUSTER_COMMAND);
   writer.varint(level);
-  writer.u8(isProvisional ? IS_PROVISIONAL : 0);
+  writer.u8((isProvisional ? IS_PROVISIONAL : 0) | (revision === undefined ? 0 : RAISES_REVISION));
+  if (revision !== undefined) writer.varint(revision);
   if (life !== null) writer.raw(lifeBytes(life));
   return writer.finish();
 }
@@ -91,8 +100,11 @@ export function decodeClusterCommand(bytes: Uint8Array): ClusterCommand | null {
     // Check the level first, because a newer build may encode the rest differently.
     const level = readLevel(reader);
     const flags = reader.u8();
+    const raised =
+      flags === RAISES_REVISION && level >= NEW_REVISION_LEVEL ? reader.varint() : null;
     const life = reader.remaining === 0 ? null : hex(reader.raw(LIFE_BYTES));
     reader.end();
+    if (raised !== null) return { level, life, isProvisional: false, revision: raised };
     return (flags & ~IS_PROVISIONAL) === 0 ? { level, life, isProvisional: flags !== 0 } : null;
   } catch (cause) {
     if (cause instanceof DecodeError) return null;
@@ -124,7 +136,10 @@ export function writeClusterRow(writer: ByteWriter, { level, life }: ClusterStat
   if (life === null) return writer.u8(0);
   const { id, previous, isProvisional } = life;
   writer.u8(
-    HAS_LIFE | (isProvisional ? IS_PROVISIONAL : 0) | (previous === null ? 0 : HAS_PREVIOUS),
+    HAS_LIFE |
+      (isProvisional ? IS_PROVISIONAL : 0) |
+      (previous === null ? 0 : HAS_PREVIOUS) |
+      (life.awaitsRevision ? RAISES_REVISION : 0),
   );
   writer.raw(lifeBytes(id));
   if (previous !== null) writer.raw(lifeBytes(previous));
@@ -143,7 +158,11 @@ export function readClusterRow(row: Uint8Array | null): ClusterState {
   const id = hex(reader.raw(LIFE_BYTES));
   const previous = (flags & HAS_PREVIOUS) === 0 ? null : hex(reader.raw(LIFE_BYTES));
   reader.end();
-  return { level, life: { id, previous, isProvisional: (flags & IS_PROVISIONAL) !== 0 } };
+  const life = { id, previous, isProvisional: (flags & IS_PROVISIONAL) !== 0 };
+  return {
+    level,
+    life: (flags & RAISES_REVISION) === 0 ? life : { ...life, awaitsRevision: true },
+  };
 }
 
 /**

@@ -178,9 +178,11 @@ export class Mvcc {
 
   /**
    * Refuses reads below `revision` from now on. `Compaction` removes the rows later.
+   * With `mayRaise`, a future revision becomes the newest one.
    * @throws KvError COMPACTED if it is not above the compact revision; FUTURE_REVISION.
    */
-  compactTo(revision: number): void {
+  compactTo(revision: number, { mayRaise = false } = {}): void {
+    if (mayRaise) this.#revision = Math.max(this.#revision, revision);
     if (revision <= this.#compactRevision) throw compacted(this.#compactRevision);
     if (revision > this.#revision) throw inFuture();
     this.#compactRevision = revision;

@@ -1,5 +1,5 @@
 import { ByteReader, ByteWriter } from '../lib/index.ts';
-import { clusterOf, sessionIdsPassedOver, writeClusterRow } from './cluster.ts';
+import { clusterOf, NEW_REVISION_LEVEL, sessionIdsPassedOver, writeClusterRow } from './cluster.ts';
 import { hashText, ROW_SET_HASH_BYTES, RowSetHash } from './row-hash.ts';
 import type { ChangeId } from './rows.ts';
 import type { TermStart } from './state-time.ts';
@@ -92,7 +92,8 @@ export function configurationRow(conf: Uint8Array): StateRow {
  * every build that can read the state makes the same rows.
  * - `life` is provisional. Every restore of the same snapshot for the same cluster passes the same
  *   id, and the first leader replaces it.
- * - `revisionBump` is added to the revision. All earlier revisions count as compacted.
+ * - `revisionBump` is added to the revision. All earlier revisions count as compacted. With `auto`,
+ *   the first leader chooses the revision, which needs level 5.
  * - `keepsMembers`: the member records already describe the new life. By default they are dropped.
  * @throws StateFormatError, ClusterLevelError
  */
@@ -102,7 +103,7 @@ export function provisionalLifeRows(
   {
     revisionBump = null,
     keepsMembers = false,
-  }: { readonly revisionBump?: number | null; readonly keepsMembers?: boolean } = {},
+  }: { readonly revisionBump?: number | 'auto' | null; readonly keepsMembers?: boolean } = {},
 ): StateRow[] {
   const position = readPositionRow(get(POSITION_TABLE, POSITION_KEYS.applied));
   const hash = new RowSetHash();
@@ -116,10 +117,12 @@ export function provisionalLifeRows(
     else hash.replace(HASHED_TABLES.counters, key, { was, value });
     return { table: 'counters', key, value };
   };
-  const level = Math.max(clusterOf(get).level, LIVES_LEVEL);
-  const cluster = { level, life: { id: life, previous: null, isProvisional: true } };
+  const isAuto = revisionBump === 'auto';
+  const level = Math.max(clusterOf(get).level, isAuto ? NEW_REVISION_LEVEL : LIVES_LEVEL);
+  const awaits = isAuto && { awaitsRevision: true as const };
+  const cluster = { level, life: { id: life, previous: null, isProvisional: true, ...awaits } };
   const own = readCounters(get('counters', COUNTERS_KEY));
-  const counters = revisionBump === null ? own : bumped(own, revisionBump);
+  const counters = revisionBump === null || isAuto ? own : bumped(own, revisionBump);
   const nextSessionId = counters.nextSessionId + sessionIdsPassedOver(life);
   const rows = [
     replaced(CLUSTER_KEY, (writer) => writeClusterRow(writer, cluster)),

@@ -393,6 +393,11 @@ export class KvStateMachine {
     const state = afterClusterCommand(this.#cluster, command);
     if (state.life !== null && state.life !== this.#cluster.life) {
       this.#sessions.passOverIds(sessionIdsPassedOver(state.life.id));
+      const { revision = 0 } = command;
+      if (this.life?.awaitsRevision && revision > this.revision) {
+        this.#compaction.start(this.compactRevision);
+        this.#mvcc.compactTo(revision, { mayRaise: true });
+      }
     }
     this.#cluster = state;
     this.#saveCluster();

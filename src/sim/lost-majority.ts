@@ -22,6 +22,8 @@ const RECOVERY_STEPS = 24;
 /** After this time, the messages of dead members have arrived or are lost. */
 const DOWN_MS = 1_000;
 const GOES_ON_MS = 3_000;
+/** Wall time between two lives. It exceeds the difference between the machines' clocks. */
+const LIFE_MS = 3_600_000;
 
 interface Scene {
   readonly stage: Stage;
@@ -73,8 +75,7 @@ async function play(scene: Scene): Promise<void> {
     if ((await fleet.recover(survivor, kind)) !== 'powerCut') break;
     stage.counters.add('sometimes: power cut during a recovery');
   }
-  survivor.start();
-  await awaitWrite(scene);
+  await beginLife(scene, survivor, 1);
   if (lifeOf(survivor) === firstLife) {
     throw new Violation('a recovered cluster has a new life', `${survivor.name} has the old one`);
   }
@@ -82,8 +83,35 @@ async function play(scene: Scene): Promise<void> {
   await growAgain(scene, survivor);
   const values = await readEverything(stage, STEP_WITHIN_MS);
   const lost = probes.answered.find(({ written }) => written !== null && !values.has(written));
-  if (lost === undefined) return;
-  throw new Violation("recovery keeps the survivor's writes", `${lost.written} is gone`);
+  if (lost !== undefined) {
+    throw new Violation("recovery keeps the survivor's writes", `${lost.written} is gone`);
+  }
+  if (kind === 'recover') await recoverAgain(scene, early);
+}
+
+/** Starts a recovered member under writes. Each write's revision could be a fencing token. */
+async function beginLife(scene: Scene, member: SimMember, recoveries: number): Promise<void> {
+  const { answered } = scene.probes;
+  const newest = answered.reduce((max, { revision }) => Math.max(max, revision), 0);
+  const from = answered.length;
+  member.start();
+  if (member.process !== null) member.process.clock.wallOffsetMs += recoveries * LIFE_MS;
+  await awaitWrite(scene);
+  const old = answered
+    .slice(from)
+    .find(({ written, revision }) => written !== null && revision <= newest);
+  if (old === undefined || scene.kind !== 'recover') return;
+  throw new Violation('fencing tokens rise', `revision ${old.revision} came after ${newest}`);
+}
+
+/** The second life is lost too, and the operator recovers a member that knows only the first. */
+async function recoverAgain(scene: Scene, member: SimMember): Promise<void> {
+  const { stage, probes } = scene;
+  kill(stage.members);
+  await stage.world.run(DOWN_MS);
+  await stage.fleet.recover(member, 'recover');
+  probes.mayWrite = () => true;
+  await beginLife(scene, member, 2);
 }
 
 /** The lost members come back with their data, and must not stop the survivor. */
@@ -100,7 +128,7 @@ async function meetOldMembers(
   await scene.stage.world.run(GOES_ON_MS);
   await awaitWrite(scene);
   kill(old);
-  scene.probes.stop();
+  scene.probes.mayWrite = () => false;
 }
 
 /** The flag stays in the unit file, where it must not split the grown cluster. */

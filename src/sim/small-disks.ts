@@ -10,7 +10,7 @@ import type { Process } from './world/process.ts';
 import type { Stream } from './world/streams.ts';
 
 const PROMISE = 'a hold never costs a write';
-const QUOTA_BYTES = 2 * 1024 * 1024;
+const QUOTA_BYTES = 512 * 1024;
 const RESERVE_BYTES = QUOTA_BYTES / 2;
 /** Room beyond the reserve, in quotas. Without holds, the smallest is enough. */
 const DISK_SIZES = [1.1, 1.3, 1.6, 4, 4] as const;

@@ -48,6 +48,7 @@ spec:
             - {{ print "/restore/" . | quote }}
             - {{ print "--once=/restore/" . ".$(NAMESPACE).$(NAME).restored" | quote }}
             {{- include "quorate.identity" $ | nindent 12 }}
+            - --bump-revision=auto
             {{- range $.Values.restore.args }}
             - {{ quote . }}
             {{- end }}

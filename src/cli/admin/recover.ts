@@ -18,26 +18,42 @@ The directory becomes that of a cluster of one, with everything that is in the m
 that still have data of the old cluster are refused, and keep them. The command shows what the
 directory holds, and asks before it changes anything.
 
+The next start raises the revision above all that the lost members can have reached, and compacts
+the history. So fencing tokens keep rising, and old watches end. Check this machine's clock first.
+
 Example:
   quorate recover --data-dir /var/lib/quorate
   quorate serve --data-dir /var/lib/quorate ...
   quorate serve --name m4 --data-dir EMPTY --join http://10.0.0.1:2379 ...     on other machines`;
+
+interface Flags {
+  readonly dataDir?: string;
+  readonly yes?: boolean;
+  readonly keepRevision?: boolean;
+}
 
 /** `quorate recover`: a survivor becomes a cluster of its own. */
 export function makeCommand(host: Host, finish: (code: ExitCode) => void): Command {
   return new Command('recover')
     .description('Makes a cluster of one out of a member that has lost the majority for good.')
     .option('--data-dir <DIR>', 'the data directory of the survivor')
+    .option('--keep-revision', 'keep revision and history; fencing tokens may then repeat')
     .option('--yes', 'do not ask')
     .addHelpText('after', HELP)
-    .action(async ({ dataDir, yes }: { dataDir?: string; yes?: boolean }) => {
-      finish(await recover(host, { dataDir, isAgreed: yes === true }));
+    .action(async ({ dataDir, yes, keepRevision }: Flags) => {
+      finish(
+        await recover(host, { dataDir, isAgreed: yes === true, raisesRevision: !keepRevision }),
+      );
     });
 }
 
 async function recover(
   host: Host,
-  given: { readonly dataDir: string | undefined; readonly isAgreed: boolean },
+  given: {
+    readonly dataDir: string | undefined;
+    readonly isAgreed: boolean;
+    readonly raisesRevision: boolean;
+  },
 ): Promise<ExitCode> {
   const { environment } = host;
   const { QUORATE_DATA_DIR, ETCD_DATA_DIR } = environment;
@@ -58,12 +74,12 @@ async function recover(
     const opened = await openSurvivor({ dataDir, disk: systemDisk, log: silentLog });
     try {
       const { survivor } = opened;
-      await host.out(`${described(survivor).join('\n')}\n`);
+      await host.out(`${described(survivor, given.raisesRevision).join('\n')}\n`);
       if (!given.isAgreed && !(await isConfirmed(survivor, host))) {
         host.err('nothing was changed');
         return EXIT.failed;
       }
-      await opened.recover();
+      await opened.recover(given);
       await host.out(`${done(survivor)}\n`);
       return EXIT.ok;
     } finally {
@@ -74,7 +90,7 @@ async function recover(
   }
 }
 
-function described(survivor: Survivor): string[] {
+function described(survivor: Survivor, raisesRevision: boolean): string[] {
   const { name, memberId, clusterId, dataDir, revision, keys, uncertain, doubts } = survivor;
   const { lastTerm, lastIndex, written, others } = survivor;
   const end = `entry ${lastIndex} of term ${lastTerm}, written ${written.toISOString()}`;
@@ -87,6 +103,9 @@ function described(survivor: Survivor): string[] {
           `  It cannot tell whether its last ${uncertain} entries were acknowledged; all are kept.`,
         ]),
     '  Writes that other members acknowledged after that are missing.',
+    raisesRevision
+      ? '  The revision will rise above theirs, and the history will be compacted.'
+      : '  The revision is kept, so their fencing tokens may repeat.',
     ...doubts.map((doubt) => `  ${doubt}`),
     ...(others.length === 0
       ? ['  It is the only member.']

@@ -33,9 +33,9 @@ Makes the data directory of one member of a new cluster that begins with the sta
 Run it for every member with the same file and flags, then start each. The new cluster has a life
 of its own: members that still have other data are refused, and keep them.
 
-Clients of etcd only know revisions, and would wait for those that they have seen already. Make
-their watches end with --bump-revision 1000000000 --mark-compacted: more than the old cluster has
-written since the snapshot.
+If the old cluster wrote after the snapshot, give --bump-revision auto. The new cluster then begins
+above all old revisions, which count as compacted. So fencing tokens keep rising, and old watches
+end. A number with --mark-compacted, as for etcd, repeats tokens if you restore a second time.
 
 A file of etcd's (etcdctl snapshot save, or a copy of DATA-DIR/member/snap/db with
 --skip-hash-check) is taken too: keys, their history and revisions, users and roles, and leases,
@@ -45,7 +45,7 @@ The directory must be new or empty. The file is verified from end to end before 
 written, and the directory gets its name when all is on the disk.
 
 Examples, with the member's configuration file or with its flags:
-  quorate snapshot restore backup.snap --config-file /etc/quorate/quorate.yaml
+  quorate snapshot restore backup.snap --config-file /etc/quorate/quorate.yaml --bump-revision auto
   quorate snapshot restore backup.snap --name m1 --data-dir /var/lib/quorate \\
     --initial-cluster-token second-life --initial-advertise-peer-urls http://10.0.0.1:2380 \\
     --initial-cluster m1=http://10.0.0.1:2380,m2=http://10.0.0.2:2380,m3=http://10.0.0.3:2380`;
@@ -56,7 +56,7 @@ export function restoreCommand(host: Host, finish: (code: ExitCode) => void): Co
     .description("Makes a member's data directory from a snapshot.")
     .argument('<file>', 'the snapshot')
     .option('--skip-hash-check', "accept etcd's file without checking its SHA-256")
-    .option('--bump-revision <count>', 'add this to the revision; needs --mark-compacted')
+    .option('--bump-revision <count>', "raise the revision: 'auto', or by a count")
     .option('--mark-compacted', 'old revisions count as compacted, so that old watchers end')
     .option('--once <MARK>', 'restore only a founder without data or this file, then create it')
     .addOption(new Option('--wal-dir <DIR>').hideHelp())
@@ -115,6 +115,13 @@ async function restore(file: string, command: Command, host: Host): Promise<Exit
     progress.stop();
   }
   if (mark !== undefined) await writeMark(mark);
+  if (bumpRevision !== 'auto') {
+    const when =
+      bumpRevision === null
+        ? 'the old cluster wrote after this snapshot'
+        : 'this is not the first restore';
+    host.err(`warning: fencing tokens may repeat if ${when}: --bump-revision auto prevents that`);
+  }
   await host.out(line(restored));
   return EXIT.ok;
 }
@@ -143,16 +150,17 @@ async function settingsOf(flags: Texts, { environment }: Host): Promise<Resolved
   return { ...read, settings: { ...(own && { 'initial-advertise-peer-urls': own }), ...settings } };
 }
 
-/** As with etcdutl, neither flag goes without the other. */
-function revisionBump(command: Command): number | null {
+/** As with etcdutl, a count and --mark-compacted need each other. */
+function revisionBump(command: Command): number | 'auto' | null {
   const count: unknown = command.getOptionValue('bumpRevision');
   const isMarked = command.getOptionValue('markCompacted') === true;
+  if (count === 'auto') return count;
   if ((count ?? '0') === '0' && !isMarked) return null;
   if (typeof count !== 'string' || !isMarked) {
     throw usageError('--bump-revision and --mark-compacted go together: give both');
   }
   if (/^[1-9][0-9]{0,12}$/.test(count)) return Number(count);
-  throw usageError(`--bump-revision: '${count}' is not a whole number from 1`);
+  throw usageError(`--bump-revision: '${count}' is not a whole number from 1, nor 'auto'`);
 }
 
 function memberOf(settings: SettingValues): RestoredMember {

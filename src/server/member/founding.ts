@@ -12,6 +12,7 @@ import type { MemberId } from '../../raft/index.ts';
 import { conflictBetween, type Lineage } from '../../transport/index.ts';
 import type { WalRecovery } from '../../wal/index.ts';
 import type { Awaited } from '../membership/missing-founders.ts';
+import { raisedRevision } from './raised-revision.ts';
 
 /*
  * The leader raises the cluster's feature level and gives it its life
@@ -49,7 +50,7 @@ export interface FoundingParts {
   readonly log: Log;
   readonly random: Pick<Random, 'bytes'>;
   readonly state: {
-    readonly machine: ClusterState;
+    readonly machine: ClusterState & { readonly revision: number };
     flush(done: (error: Error | null) => void): void;
   };
   /** All members but this one. */
@@ -141,6 +142,11 @@ export class Founding {
     this.#step();
   }
 
+  /** No command may precede the entry that raises the revision, or it would get an old one. */
+  beforeCommand(): void {
+    if (this.#seen.life?.awaitsRevision) this.#step();
+  }
+
   /** Called periodically. */
   look(): void {
     this.#step();
@@ -165,7 +171,12 @@ export class Founding {
     const newLife = (): string => hex(random.bytes(LIFE_BYTES));
     this.#awaited = [];
     // Only members that were restored from the same snapshot, or are empty, have come this far.
-    if (life?.isProvisional === true) return { level, life: newLife(), isProvisional: false };
+    if (life?.isProvisional === true) {
+      const raised = life.awaitsRevision && {
+        revision: raisedRevision(state.machine.revision, this.#parts),
+      };
+      return { level, life: newLife(), isProvisional: false, ...raised };
+    }
     if (life === null && others().length === 0) {
       return { level: LEVEL_MAX, life: newLife(), isProvisional: false };
     }

@@ -261,14 +261,16 @@ export class Member {
       isSuspended: () => this.isSuspended,
       status: () => this.status(),
       isOpen: () => this.#closing === null,
-      refusalOf: (command) =>
-        refusalOf(command, {
+      refusalOf: (command) => {
+        this.#duties.founding.beforeCommand();
+        return refusalOf(command, {
           quota: this.#duties.housekeeping,
           diskRefusal: this.#duties.room.refusal,
           alarms: this.#state.machine.alarms,
           level: this.#state.machine.level,
           leads: () => this.#replica.status().role === 'leader',
-        }),
+        });
+      },
       failures: this.failures,
       handOver: () => void this.handOver(),
       onDefect: this.#options.onDefect ?? rethrow,

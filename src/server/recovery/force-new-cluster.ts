@@ -76,6 +76,10 @@ async function force(parts: ForceParts, dataDir: string): Promise<boolean> {
       written: written.toISOString(),
       neverStartAgain: others,
     });
+    log.warn(
+      'the revision was kept, so fencing tokens of lost writes may repeat: to raise it, stop this ' +
+        "member and run 'quorate recover' before you add others",
+    );
     return true;
   } finally {
     await opened.close();

@@ -58,8 +58,11 @@ export interface OpenedSurvivor {
   readonly survivor: Survivor;
   /** The life and level at the end of its log. */
   readonly lineage: Lineage;
-  /** Makes it a cluster of one. A crash at any moment leaves the old member or the new one. */
-  recover(): Promise<void>;
+  /**
+   * Makes it a cluster of one. A crash at any moment leaves the old member or the new one. With
+   * `raisesRevision`, its first start raises the revision, and compacts all earlier ones.
+   */
+  recover(options?: { readonly raisesRevision?: boolean }): Promise<void>;
   close(): Promise<void>;
 }
 
@@ -135,10 +138,10 @@ export async function openStoredSurvivor(options: StoredSurvivor): Promise<Opene
       return {
         survivor: survey(parts, replayed),
         lineage: lineageOf(state.machine, false),
-        recover: () =>
+        recover: ({ raisesRevision = false } = {}) =>
           new Promise((resolve, reject) => {
             onFailure = reject;
-            begin(parts, replayed).then(resolve, reject);
+            begin(parts, replayed, raisesRevision).then(resolve, reject);
           }),
         close,
       };
@@ -238,7 +241,11 @@ function recordsOf({ state, noted }: Parts, conf: ConfState): readonly MemberRec
   });
 }
 
-async function begin(parts: Parts, { index, nextTerm: term, conf }: Replayed): Promise<void> {
+async function begin(
+  parts: Parts,
+  { index, nextTerm: term, conf }: Replayed,
+  raisesRevision: boolean,
+): Promise<void> {
   const { state, wal, disk, dataDir, memberId, clusterId, noted } = parts;
   const members = recordsOf(parts, conf);
   const self = members.find((member) => member.memberId === memberId);
@@ -263,6 +270,7 @@ async function begin(parts: Parts, { index, nextTerm: term, conf }: Replayed): P
   const life = hex(parts.random.bytes(16));
   const rows = provisionalLifeRows((table, key) => store.get(table, key), life, {
     keepsMembers: true,
+    revisionBump: raisesRevision ? 'auto' : null,
   });
   for (const { table, key, value } of rows) store.put(table, key, value);
   await settled((done) => state.flush(done));

@@ -120,7 +120,7 @@ export const SETTINGS = {
     default: false,
   }),
   'force-new-cluster': kind.boolean('forceNewCluster', {
-    help: 'as quorate recover --yes, but only once: the others are lost for good',
+    help: 'as quorate recover --yes --keep-revision, but only once',
     default: false,
   }),
   'strict-reconfig-check': kind.boolean('strictReconfigCheck', {

@@ -66,10 +66,13 @@ export interface RestoreOptions extends SnapshotFileOptions {
   /**
    * Raises the revision by this amount, and marks all earlier revisions as compacted. Old etcd
    * watchers then fail as compacted, instead of waiting for revisions that they have already seen.
-   * Default: revisions continue from the snapshot.
+   * With `auto`, the first leader takes the revision from its clock. Fencing tokens then rise even
+   * if the snapshot was restored before. Default: revisions continue from the snapshot.
    */
-  readonly bumpRevision?: number;
+  readonly bumpRevision?: number | 'auto';
 }
+
+type Bump = number | 'auto' | null;
 
 /** More than any cluster writes between a backup and its restore; etcd's documentation: 10^9. */
 const REVISION_BUMP_MAX = 2 ** 40;
@@ -145,8 +148,8 @@ interface Making {
   readonly part: string;
 }
 
-function checkBump(bumpRevision: number | null): void {
-  if (bumpRevision === null) return;
+function checkBump(bumpRevision: Bump): void {
+  if (bumpRevision === null || bumpRevision === 'auto') return;
   if (Number.isSafeInteger(bumpRevision) && bumpRevision > 0 && bumpRevision <= REVISION_BUMP_MAX) {
     return;
   }
@@ -157,7 +160,7 @@ function checkBump(bumpRevision: number | null): void {
 }
 
 async function makeState(
-  { config, part, bumpRevision }: Making & { readonly bumpRevision: number | null },
+  { config, part, bumpRevision }: Making & { readonly bumpRevision: Bump },
   fill: (engine: Engine) => Promise<Content>,
 ): Promise<Content> {
   const home = await openStateHome({
@@ -207,7 +210,7 @@ function finished(restore: SnapshotRestore): Promise<void> {
  */
 async function beginLife(
   engine: Engine,
-  { config, bumpRevision }: { readonly config: ServerConfig; readonly bumpRevision: number | null },
+  { config, bumpRevision }: { readonly config: ServerConfig; readonly bumpRevision: Bump },
 ): Promise<KvPosition> {
   const get: RowLookup = (table, key) => engine.get(table, key);
   const conf = new ByteWriter();
@@ -228,7 +231,7 @@ async function beginLife(
 function provisionalLife(
   { index, term, revision, stateHash }: KvPosition,
   clusterId: bigint,
-  bumpRevision: number | null,
+  bumpRevision: Bump,
 ): string {
   const facts = [index, term, revision, stateHash, clusterId, bumpRevision ?? 0];
   return createHash('sha256').update(facts.join(' ')).digest('hex').slice(0, 32);

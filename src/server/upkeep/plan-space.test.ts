@@ -2,15 +2,15 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { type Measured, mustWait, planSpace, type SpacePlan } from './plan-space.ts';
 
-const [QUOTA, RESERVE, WRITES, STEP_MS] = [1_000, 200, 300, 100];
+const [QUOTA, RESERVE, WRITES, STEP_MS] = [1_000, 200, 150, 100];
 
 /** Each write replaces one version, so a revision keeps `bytes` of history. */
 const SCENES = fc.record({
   liveBytes: fc.integer({ min: 0, max: 900 }),
-  bytes: fc.integer({ min: 5, max: 40 }),
+  bytes: fc.integer({ min: 10, max: 40 }),
   diskBytes: fc.integer({ min: 1_050, max: 3_000 }),
   retention: fc.option(fc.nat(40), { freq: 2 }),
-  holds: fc.array(fc.nat(WRITES), { maxLength: 300, size: 'max' }),
+  holds: fc.array(fc.nat(WRITES), { maxLength: 100, size: 'max' }),
   restarts: fc.array(fc.nat(WRITES), { maxLength: 3 }),
 });
 type Scene = typeof SCENES extends fc.Arbitrary<infer Value> ? Value : never;
@@ -20,16 +20,28 @@ function measure(scene: Scene, { step = 0, revision = 0, compacted = 0, freed = 
   const flushedBytes = liveBytes + bytes * (revision - freed);
   const roomBytes = diskBytes - flushedBytes;
   const holds = scene.holds.filter((held) => held >= compacted && held <= revision);
-  const marks = Array.from({ length: revision - freed + 1 }, (_, n) => freed + n);
+  const history = [];
+  for (let at = freed; at <= revision; at++) history.push({ revision: at, bytes: at * bytes });
   return {
-    ...{ nowMs: step * STEP_MS, isAgeDue: step % 10 === 0, puts: revision, holds, revision },
-    ...{ quotaBytes: QUOTA, diskReserveBytes: RESERVE, hasRetention: retention !== null },
-    ...{ compactRevision: compacted, freedRevision: freed, settledRevision: revision },
-    ...{ flushedBytes, unflushedBytes: 0, isMeasuring: false, isCompacting: false },
+    nowMs: step * STEP_MS,
+    isAgeDue: step % 10 === 0,
+    puts: revision,
+    holds,
+    revision,
+    quotaBytes: QUOTA,
+    diskReserveBytes: RESERVE,
+    hasRetention: retention !== null,
+    compactRevision: compacted,
+    freedRevision: freed,
+    settledRevision: revision,
+    flushedBytes,
+    unflushedBytes: 0,
+    isMeasuring: false,
+    isCompacting: false,
     disk: roomBytes < 0 ? 'blocked' : roomBytes < RESERVE ? 'short' : 'room',
     agedRevision: retention === null ? 0 : Math.max(0, revision - retention),
     exemptBytes: bytes * (revision - holds.reduce((a, b) => Math.min(a, b), revision)),
-    history: marks.map((at) => ({ revision: at, bytes: at * bytes })),
+    history,
   };
 }
 

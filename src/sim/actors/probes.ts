@@ -16,6 +16,7 @@ export interface Probed {
   readonly sentMs: number;
   /** How long the process at that address had been listening when the call was sent. */
   readonly listenedMs: number;
+  readonly revision: number;
   readonly isOfFirstLife: boolean;
   /** The key and value of a write; null for a read. */
   readonly written: string | null;
@@ -86,7 +87,14 @@ export class Probes {
         const answer = how.type === 'answered' ? decodeAnswer(how.answer) : null;
         if (answer?.type !== 'txn' && answer?.type !== 'range') return;
         const isOfFirstLife = answer.type === 'txn' ? answer.succeeded : answer.kvs.length > 0;
-        this.answered.push({ host, sentMs, listenedMs: sentMs - sinceMs, isOfFirstLife, written });
+        this.answered.push({
+          host,
+          revision: answer.revision,
+          sentMs,
+          listenedMs: sentMs - sinceMs,
+          isOfFirstLife,
+          written,
+        });
       },
     );
   }

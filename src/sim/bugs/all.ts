@@ -14,6 +14,7 @@ import { RAFT_BUGS } from './raft.ts';
 import { RESOURCE_BUGS } from './resources.ts';
 import { CLIENT_BUGS, SERVICE_BUGS } from './service.ts';
 import { SNAPSHOT_BUGS } from './snapshots.ts';
+import { SPACE_BUGS } from './space.ts';
 import { STEP_BUGS } from './steps.ts';
 import { WATCH_BUGS } from './watches.ts';
 
@@ -38,5 +39,6 @@ export const BUGS: readonly Bug[] = [
   ...CALL_BUGS,
   ...WATCH_BUGS,
   ...ACCESS_BUGS,
+  ...SPACE_BUGS,
   ...RESOURCE_BUGS,
 ];

@@ -127,6 +127,22 @@ export const FOUNDER_BUGS: readonly Bug[] = [
     run: { ...BRIEF, recovery: 'recover' },
   },
   {
+    name: 'recovery hands out the revisions of lost writes again',
+    patches: [{ file: RECOVER, find: "raisesRevision ? 'auto' : null", put: 'null' }],
+    run: { ...BRIEF, recovery: 'recover' },
+  },
+  {
+    name: 'recovery raises the revision by a constant',
+    patches: [
+      {
+        file: 'server/member/raised-revision.js',
+        find: 'return micros;',
+        put: 'return revision + 1e9;',
+      },
+    ],
+    run: { ...BRIEF, recovery: 'recover' },
+  },
+  {
     name: 'recovery by flag ignores a running majority',
     patches: [{ file: FORCE, find: 'await majorityAnswers(parts, opened)', put: 'false' }],
     run: { ...BRIEF, recovery: 'forceNewCluster' },

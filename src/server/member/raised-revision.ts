@@ -1,0 +1,25 @@
+import type { Clock, Log } from '../../io/index.ts';
+
+/** A clock outside the years 2001 to 2096 is wrong. Later revisions would not stay exact. */
+const MICROS = { min: 1e15, max: 4e15 } as const;
+/** Without a usable clock, the revision rises by the amount that etcd's manual advises. */
+const FALLBACK_BUMP = 1e9;
+
+/**
+ * The first revision of a life that may have lost writes: the microseconds since 1970. No cluster
+ * makes a revision every microsecond, so it exceeds those of all earlier lives. A constant bump
+ * would repeat fencing tokens if the same data began two lives.
+ */
+export function raisedRevision(
+  revision: number,
+  { clock, log }: { readonly clock: Pick<Clock, 'wallMs'>; readonly log: Log },
+): number {
+  const wallMs = Math.floor(clock.wallMs());
+  const micros = wallMs * 1_000;
+  if (micros > Math.max(revision, MICROS.min) && micros < MICROS.max) return micros;
+  const said =
+    'the clock is wrong or behind the revision, so fencing tokens of another restore may ' +
+    'repeat: set the clock and restore again, or reset fenced resources';
+  log.warn(said, { revision, wallMs });
+  return revision + FALLBACK_BUMP;
+}

@@ -1,0 +1,36 @@
+import type { PlanChanges } from '../plan.ts';
+import type { Bug } from './bug.ts';
+
+const PLAN = 'server/upkeep/plan-space.js';
+const BRIEF: PlanChanges = { members: 1, safetyMs: 1_000, faults: [], watchers: 0, holders: 0 };
+
+/** Mistakes by which a hold on history costs a write (decision 0024). */
+export const SPACE_BUGS: readonly Bug[] = [
+  {
+    name: "holds end only for the leader's own disk",
+    patches: [{ file: 'server/member/duties.js', find: ' || room.hasShortPeer', put: '' }],
+    run: { ...BRIEF, smallDisks: 'quota' },
+  },
+  {
+    name: 'holds end one in each round',
+    patches: [
+      {
+        file: PLAN,
+        find: 'reliefRevisionOf(measured) ?? revision;',
+        put: 'measured.compactRevision + Math.sign(missingBytesOf(measured));',
+      },
+    ],
+    run: { ...BRIEF, smallDisks: 'quota' },
+  },
+  {
+    name: 'holds end for no disk if there is a retention',
+    patches: [
+      {
+        file: PLAN,
+        find: 'if (missingBytes === 0)',
+        put: 'if (missingBytes === 0 || measured.hasRetention)',
+      },
+    ],
+    run: { ...BRIEF, smallDisks: 'retention' },
+  },
+];
