@@ -289,7 +289,8 @@ export function drawPlan(seed: number, changes: PlanChanges = {}): Plan {
       wanted: changes.founderLoss,
     }),
     revert: drawSequel(new Stream(seed, 'revert'), REVERTS, { changes, wanted: changes.revert }),
-    smallDisks: drawSequel(new Stream(seed, 'plan small disks'), SPACE_RULES, {
+    // This scenario writes much, so it comes half as often as the others.
+    smallDisks: drawSequel(new Stream(seed, 'plan small disks'), [...SPACE_RULES, null, null], {
       changes,
       wanted: changes.smallDisks,
     }),

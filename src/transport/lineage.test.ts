@@ -1,5 +1,12 @@
 import { expect, test } from 'vitest';
-import type { Lineage } from './lineage.ts';
+import { ByteReader, ByteWriter } from '../lib/index.ts';
+import {
+  decodeLineage,
+  encodeLineage,
+  FIRST_LINEAGE,
+  type Lineage,
+  sameLineage,
+} from './lineage.ts';
 import { append, chunk, heartbeat, type Member, World } from './testing/index.ts';
 
 /** A lineage at level 2 whose life is made of one digit; null: the cluster has none. */
@@ -121,4 +128,12 @@ test('a build that is too old for the level is refused as `version`, with the re
   const text = 'the cluster is at feature level 2, your build knows up to 1: start a newer build';
   expect(caller.frames[0]).toMatchObject({ kind: 'reject', code: 'version', text });
   await world.close(one);
+});
+
+test('a disk that is short of room is news for the peers', () => {
+  const [short, writer] = [{ ...FIRST_LINEAGE, isShortOfRoom: true }, new ByteWriter()];
+  encodeLineage(writer, short);
+  expect([...writer.view()]).toEqual([1, 1, 64]);
+  expect(decodeLineage(new ByteReader(writer.view()))).toEqual(short);
+  expect(sameLineage(short, FIRST_LINEAGE)).toBe(false);
 });

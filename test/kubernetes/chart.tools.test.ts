@@ -147,6 +147,12 @@ if (FULL) {
       await release.reconcile();
     };
     await underWrites(release, loseVolume, count);
+    await using clerk = await Clerk.connect({
+      ...release.access,
+      discover: false,
+      requestTimeoutMs: PATIENCE.timeout,
+    });
+    expect((await clerk.put('token', '')).revision).toBeGreaterThan(1e15);
     expect(release.log).toMatch(/^db-0: .*nothing was restored: .*restored exists/m);
   });
 }

@@ -73,7 +73,7 @@ test('one survivor of three goes on with all it had, and others join it', async 
       : null,
   );
   expect((await b.process.status()).leader).toBeNull();
-  expect((await a.process.status()).revision).toBe(52);
+  expect((await a.process.status()).revision).toBeGreaterThan(1e15);
 }, 60_000);
 
 test('serve --force-new-cluster does the same, and nothing more at the next start', async () => {

@@ -171,6 +171,7 @@ function openFounding(parts: DutyParts, disk: DiskSpace): Founding {
     others: () => membersOf(replica.confState).filter((id) => id !== memberId),
     voters: () => reportedVoters(replica.confState, memberId),
     isEmpty: mayJoinAnyLife(recovery, { memberId, durableIndex: state.durable.index }),
+    revision: () => state.machine.revision,
     isDiskShort: () => disk.isAtReserve,
     givenUp,
     tell: (lineage) => transport()?.setLineage(lineage),

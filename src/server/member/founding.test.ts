@@ -33,6 +33,7 @@ class Scene {
       others: () => this.others,
       voters: () => [1n, 2n, 3n],
       isEmpty: false,
+      revision: () => 7,
       isDiskShort: () => false,
       isDiskFull: () => false,
       leads: () => this.leads,
@@ -195,4 +196,11 @@ test('a leader says that there is no life only if no other member can have one',
   // A follower with a faster disk applies the life before its leader does.
   expect(told({ level: 2, life: null }, 'leader', 3)).toBe(undefined);
   expect(told({ level: 2, life: { ...LIFE, isProvisional: true } }, 'leader', 3)).toBe(undefined);
+});
+
+test("a life that awaits its revision gets it before a client's command", () => {
+  const life = { ...LIFE, isProvisional: true, awaitsRevision: true } as const;
+  const { founding, proposed } = new Scene({ level: 5, life });
+  founding.beforeCommand();
+  expect(proposed).toEqual([expect.stringMatching(/^000508/)]);
 });

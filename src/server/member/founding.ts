@@ -50,9 +50,10 @@ export interface FoundingParts {
   readonly log: Log;
   readonly random: Pick<Random, 'bytes'>;
   readonly state: {
-    readonly machine: ClusterState & { readonly revision: number };
+    readonly machine: ClusterState;
     flush(done: (error: Error | null) => void): void;
   };
+  readonly revision: () => number;
   /** All members but this one. */
   readonly others: () => readonly MemberId[];
   /** The voters of the last configuration in this member's log. */
@@ -173,7 +174,7 @@ export class Founding {
     // Only members that were restored from the same snapshot, or are empty, have come this far.
     if (life?.isProvisional === true) {
       const raised = life.awaitsRevision && {
-        revision: raisedRevision(state.machine.revision, this.#parts),
+        revision: raisedRevision(this.#parts.revision(), this.#parts),
       };
       return { level, life: newLife(), isProvisional: false, ...raised };
     }

@@ -1,4 +1,5 @@
 import { expect, onTestFinished, test } from 'vitest';
+import { systemClock } from '../../io/index.ts';
 import { Members } from '../testing/members.ts';
 
 /* Tests of other software set a tiny quota, to see how they cope with a full etcd. */
@@ -23,4 +24,15 @@ test('a quota of 64 KiB fills up, and has room again after a compaction', async 
   await expect(clerk.put('k', 'v')).rejects.toMatchObject({ code: 'NO_SPACE' });
   await clerk.compact((await clerk.delete('large')).revision);
   await expect.poll(() => clerk.put('k', 'v')).toHaveProperty('revision');
+});
+
+test('a restarted member still knows which history is beyond its retention', async () => {
+  const members = await memberWith(256 * 1024);
+  await members.use((clerk) => clerk.put('k', 'x'.repeat(256 * 1024)));
+  await members.use((clerk) => clerk.delete('k'));
+  await expect(members.append('x')).rejects.toMatchObject({ code: 'NO_SPACE' });
+  await members.stop('m1');
+  const clock = { ...systemClock, wallMs: () => Date.now() + 7_200_000 };
+  await members.start('m1', { io: { clock } });
+  await expect(members.append('x')).resolves.toHaveProperty('revision');
 });
