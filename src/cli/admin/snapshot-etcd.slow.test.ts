@@ -79,7 +79,10 @@ describe('a snapshot of etcd', () => {
   test('becomes a member, which goes on where etcd was and keeps it over a restart', async () => {
     const dataDir = join(directory, 'member');
     const restored = await snapshot('restore', file, '--data-dir', dataDir, ...MEMBER);
-    expect(restored).toMatchObject({ code: EXIT.ok, errors: [] });
+    expect(restored).toMatchObject({
+      code: EXIT.ok,
+      errors: [expect.stringContaining('warning: fencing tokens may repeat')],
+    });
     expect(restored.output).toMatch(/ {2}revision=16 {2}keys=245 {2}index=1 {2}term=1 {2}hash=/);
     const first = await started(dataDir);
     const clerk = await Clerk.connect({ endpoints: first.clientUrls });
@@ -197,7 +200,10 @@ describe("the spellings of etcd's tools", () => {
     expect((await typed(`${restore} --skip-hash-check=false`)).code).toBe(EXIT.failed);
     expect(await typed(`${restore} --skip-hash-check=true`)).toMatchObject({
       code: EXIT.ok,
-      errors: ['warning: --wal-dir is ignored: the log lies in --data-dir'],
+      errors: [
+        'warning: --wal-dir is ignored: the log lies in --data-dir',
+        expect.stringContaining('warning: fencing tokens may repeat'),
+      ],
     });
     await using server = await started(join(directory, 'spelt'));
     await typed(`--endpoints ${server.clientUrls[0]} snapshot save DIR/ours.snap`);

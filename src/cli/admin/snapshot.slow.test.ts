@@ -161,7 +161,10 @@ describe('a backup of a running cluster', () => {
       const url = members.split(',').find((item) => item.startsWith(`${name}=`)) ?? '';
       flags.push('--initial-advertise-peer-urls', url.slice(name.length + 1));
       const restored = await snapshot('restore', file, ...flags);
-      expect(restored).toMatchObject({ code: EXIT.ok, errors: [] });
+      expect(restored).toMatchObject({
+        code: EXIT.ok,
+        errors: [expect.stringContaining('warning: fencing tokens may repeat')],
+      });
       expect(fieldsOf(restored.output)).toMatchObject({
         revision: String(saved.revision),
         keys: String(saved.keys),

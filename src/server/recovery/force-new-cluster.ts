@@ -77,8 +77,8 @@ async function force(parts: ForceParts, dataDir: string): Promise<boolean> {
       neverStartAgain: others,
     });
     log.warn(
-      'the revision was kept, so fencing tokens of lost writes may repeat: to raise it, stop this ' +
-        "member and run 'quorate recover' before you add others",
+      'the revision was kept, so fencing tokens of lost writes may repeat: to raise it, stop ' +
+        "this member and run 'quorate recover' before you add others",
     );
     return true;
   } finally {

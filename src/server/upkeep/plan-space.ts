@@ -36,7 +36,7 @@ export interface Measured {
   readonly quotaBytes: number;
   /** With a retention, only expired history is compacted. */
   readonly hasRetention: boolean;
-  /** The fullest disk of the voters. `short`: one reserve is left. `blocked`: no quorum has room. */
+  /** The voters' fullest disk. `short`: one reserve is left. `blocked`: no quorum has room. */
   readonly disk: 'room' | 'nearlyFull' | 'short' | 'blocked';
   readonly diskReserveBytes: number;
   readonly revision: number;

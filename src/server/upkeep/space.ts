@@ -34,7 +34,7 @@ export interface SpaceParts {
   readonly onDamage: (finding: StoreError) => void;
 }
 
-/** Measures for `planSpace`, and carries out its plan. Followers plan too, as they may soon lead. */
+/** Measures for `planSpace`, and carries out its plan. Followers plan too, as they may lead. */
 export class Space {
   /** Compactions that this member has caused because of the quota. */
   earlyCompactions = 0;
