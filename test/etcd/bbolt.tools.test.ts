@@ -98,7 +98,7 @@ async function restoredMember(
   const host = new TestHost();
   const args = ['snapshot', 'restore', file, '--data-dir', dataDir, ...who, ...flags];
   const code = await run(args, host);
-  expect(host.errors).toEqual([]);
+  expect(host.errors).toEqual([expect.stringContaining('warning: fencing tokens may repeat')]);
   expect(code).toBe(0);
   return member(dataDir);
 }
