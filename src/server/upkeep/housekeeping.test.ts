@@ -457,3 +457,15 @@ test.for([true, false])(
     expect([await live(40), state.machine.compactRevision]).toEqual([true, 155]);
   },
 );
+
+test('held rows that waste half of their pages cost no write', async () => {
+  keepHolds(null);
+  store(96, (n) => `live${n}`);
+  hold(state.machine.revision);
+  const [usage, liveBytes] = [state.store.usage.bind(state.store), state.unflushedBytes];
+  vi.spyOn(state.store, 'usage').mockImplementation(() => {
+    const usedBytes = Math.max(0, 2 * usage().usedBytes - liveBytes);
+    return { usedBytes, fileBytes: usedBytes };
+  });
+  expect(await live(100)).toBe(true);
+});
