@@ -100,6 +100,8 @@ export const CLERK_LIMITS = {
   /** Consecutive silences that double both timeouts, and the maximum number of doublings. */
   silencesPerDoubling: 3,
   patienceDoublingsMax: 2,
+  /** The maximum while no member answers at all, because every connection may be slow. */
+  ungreetedDoublingsMax: 4,
   /** Pause before the second retry; doubles with each further one. The first retry is immediate. */
   backoffFirstMs: 10,
   /** Longest pause early in an outage. This is the delay that the client adds to a failover. */

@@ -1,5 +1,6 @@
 import { connect as connectTls } from 'node:tls';
 import type { Clock } from './clock.ts';
+import { hostLookup } from './host-lookup.ts';
 import type { Log } from './log.ts';
 import type { Address, Connection, Listener, Network } from './network.ts';
 import {
@@ -9,7 +10,6 @@ import {
   type SocketKind,
   startListening,
 } from './socket-connection.ts';
-import { lookUp } from './system-network.ts';
 import type { TlsMaterial } from './tls/material.ts';
 import { ALL_NAMES } from './tls/rules.ts';
 import { createTlsServer } from './tls/server.ts';
@@ -42,7 +42,7 @@ export function encryptedNetwork({ material, clock, log }: EncryptedNetworkOptio
       const remote = `${host}:${port}`;
       try {
         const unchecked = { secureContext: client, rejectUnauthorized: false };
-        const socket = connectTls({ host, port, lookup: lookUp, ...unchecked });
+        const socket = connectTls({ host, port, lookup: hostLookup.lookup, ...unchecked });
         socket.setNoDelay(true).setKeepAlive(true);
         return new SocketConnection(socket, remote, UNPROVEN);
       } catch (error) {

@@ -54,5 +54,7 @@ export interface Io {
   readonly network: Network;
   readonly random: Random;
 }
+export { hostLookup } from './host-lookup.ts';
 export { processName } from './process-name.ts';
+export { listenHost } from './socket-connection.ts';
 export { Thread } from './thread.ts';

@@ -24,6 +24,11 @@ export class RepeatGate {
     this.#log.debug(message, fields);
   }
 
+  /** Logs something that is no problem yet. */
+  notice(key: string, message: string, fields: LogFields): void {
+    if (this.#passes(`notice ${key}`)) this.#log.info(message, fields);
+  }
+
   /** Logs a warning. `key` identifies the problem and its source. */
   warn(key: string, message: string, fields: LogFields): void {
     if (this.#passes(key)) this.#log.warn(message, fields);

@@ -79,11 +79,16 @@ export function remoteOf(socket: Socket): string {
   return remoteAddress === undefined ? 'unknown' : `${remoteAddress}:${remotePort}`;
 }
 
+/** Without a host, Node listens on `::`, or on `0.0.0.0` if the kernel has no IPv6. */
+export function listenHost(host: string): string | undefined {
+  return host === '::' ? undefined : host;
+}
+
 /** Lets a server listen; rejects with the system's error. Closing it leaves connections alone. */
 export function startListening(server: Server, address: Address): Promise<Listener> {
   return new Promise((resolve, reject) => {
     server.once('error', reject);
-    server.listen({ host: address.host, port: address.port }, () => {
+    server.listen({ host: listenHost(address.host), port: address.port }, () => {
       server.off('error', reject);
       // A failed accept (out of descriptors) affects one connection, whose caller dials again.
       server.on('error', () => {});

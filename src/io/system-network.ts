@@ -1,13 +1,8 @@
 import { createServer, Socket } from 'node:net';
 import { asError } from '../lib/index.ts';
-import { boundedLookup } from './bounded-lookup.ts';
+import { hostLookup } from './host-lookup.ts';
 import type { Address, Connection, Listener, Network } from './network.ts';
 import { PLAIN, remoteOf, SocketConnection, startListening } from './socket-connection.ts';
-
-/** Half of Node's threads at most: the log needs one at any time. */
-const LOOKUPS_IN_FLIGHT_MAX = 2;
-/** Names to addresses, for everything that dials. */
-export const lookUp = boundedLookup(LOOKUPS_IN_FLIGHT_MAX);
 
 /** TCP of the machine. Small writes leave at once (no Nagle); errors arrive at `onClose` only. */
 export const systemNetwork: Network = { listen, connect };
@@ -29,7 +24,7 @@ function connect(address: Address): Connection {
   const connection = new SocketConnection(socket, `${address.host}:${address.port}`, PLAIN);
   try {
     const { host, port } = address;
-    socket.connect({ host, port, lookup: lookUp });
+    socket.connect({ host, port, lookup: hostLookup.lookup });
   } catch (error) {
     // An early failure (port out of range) is reported like any other.
     socket.destroy(asError(error));

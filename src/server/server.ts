@@ -168,8 +168,12 @@ interface Parts {
 /** Reports problems now, before the member waits for a majority. */
 async function checkPlaces(config: ServerConfig, io: Io): Promise<void> {
   if (config.dataDir !== null) await refuseForeignData(io, config.dataDir);
-  await checkPorts([...config.listenClients, ...config.listenMore, ...config.listenMetrics]);
+  const places = [...config.listenClients, ...config.listenMore, ...config.listenMetrics];
+  await checkPorts(places);
   if (config.isEmpty) await checkPorts(config.listenPeers);
+  if ([...places, ...config.listenPeers].some(({ host }) => host === '0.0.0.0')) {
+    io.log.info('0.0.0.0 covers only IPv4, unlike in etcd: write [::] to listen on IPv6 too');
+  }
 }
 
 function openEmpty(parts: Parts): Promise<Server> {

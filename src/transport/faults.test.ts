@@ -10,6 +10,16 @@ function connected(one: Member, two: Member): (readonly bigint[])[] {
 
 const BOTH = [[2n], [1n]];
 
+test.each([700, 1_800])('members connect, and stay so, over a path of %i ms', async (latencyMs) => {
+  const world = new World(latencyMs);
+  const [one, two] = [await world.start(1n, [2n]), await world.start(2n, [1n])];
+  world.clock.advance(40_000);
+  world.log.lines.length = 0;
+  world.clock.advance(20_000);
+  expect([connected(one, two), world.log.troubles]).toEqual([BOTH, []]);
+  await world.close(one, two);
+});
+
 describe('a lost peer', () => {
   test('is called again with growing pauses of at most one second', async () => {
     const world = new World();

@@ -40,6 +40,7 @@ export class FramedConnection {
   readonly #handlers: FramedHandlers;
   readonly #reader = new FrameReader(WIRE_LIMITS.handshakeBytesMax);
   #greeted = false;
+  #keepsAlive = false;
   #closed = false;
   /** Ticks since the last byte arrived (or the connection opened). */
   #silentTicks = 0;
@@ -82,6 +83,7 @@ export class FramedConnection {
       onOpen: () => {
         if (this.#closed) return;
         this.#silentTicks = 0;
+        this.#ageTicks = 0;
         this.#handlers.onOpen();
       },
       onData: (bytes) => this.#receive(bytes),
@@ -100,7 +102,13 @@ export class FramedConnection {
   /** Ends the handshake. Enables the lane's frame limit, keep-alives and the silence timeout. */
   greeted(payloadBytesMax: number): void {
     this.#greeted = true;
+    this.#keepsAlive = true;
     this.#reader.payloadBytesMax = payloadBytesMax;
+  }
+
+  /** After a hello. The listener counts silence from then on, before its welcome has arrived. */
+  startKeepAlives(): void {
+    this.#keepsAlive = true;
   }
 
   /** Hands `frames` frames to the connection. The array must not change afterwards. */
@@ -125,7 +133,7 @@ export class FramedConnection {
       return this.#timeout(`silent for ${silentTicksMax * keepAliveMs} ms`);
     }
     // Buffered bytes will serve as a keep-alive, and more must not pile up.
-    if (this.#greeted && !this.#wrote && this.#connection.bufferedBytes === 0) {
+    if (this.#keepsAlive && !this.#wrote && this.#connection.bufferedBytes === 0) {
       this.write(KEEP_ALIVE_FRAME, 1);
     }
     this.#wrote = false;

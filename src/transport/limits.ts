@@ -24,6 +24,8 @@ export interface TransportLimits {
   readonly bulkIdleMs: number;
   /** Frames gathered into one socket write; one frame always fits. */
   readonly writeBytesMax: number;
+  /** One attempt to connect may take this long, while newer and shorter ones go on beside it. */
+  readonly slowDialMs: number;
   /** From connection to completed handshake, on either side. */
   readonly handshakeTimeoutMs: number;
   /** A side that wrote nothing for this long sends a keep-alive; also the transport's tick. */
@@ -57,6 +59,7 @@ export const TRANSPORT_LIMITS: TransportLimits = {
   bulkQueueBytesMax: 8 * 1088 * 1024,
   bulkIdleMs: 10_000,
   writeBytesMax: 256 * 1024,
+  slowDialMs: 30_000,
   handshakeTimeoutMs: 5000,
   keepAliveMs: 250,
   linkTimeoutMs: 1000,

@@ -18,6 +18,10 @@ import { laneOf, SendQueue, type SendResult } from './send-queue.ts';
 import type { PeerMessage } from './types.ts';
 
 const UNREACHED = 'peer cannot be reached';
+const TOO_SLOW: CloseReason = { kind: 'timeout', text: 'no answer to the connection attempt' };
+const PATIENCE_MAX = 4;
+const START_MS = 5_000;
+const NOT_STARTED = /ECONNREFUSED|ECONNRESET|ENOTFOUND|EPIPE|closed by|disconnected before/;
 
 /** Events of an outbound connection. */
 export interface OutboundEvents {
@@ -48,6 +52,9 @@ export interface OutboundEvents {
  *     ▲                       │                        │
  *     └──────── backoff ──────┴──── any loss ──────────┘
  *
+ * Attempts to connect are short, so that a returning peer is found at once. One that runs out of
+ * time goes on beside the later ones, and takes over if it connects first. So slow paths work too.
+ *
  * The bulk lane is for rare use: woken, it becomes `idle`, dials when a message comes, and goes
  * back to `idle` when none has come for a while. `close()` ends every state in `closed`.
  */
@@ -61,10 +68,16 @@ export class Outbound {
   readonly #addresses: readonly Address[];
   readonly #events: OutboundEvents;
   readonly #queue: SendQueue;
+  readonly #startingUntilMs: number;
   #state: 'waiting' | 'idle' | 'dialling' | 'open' | 'closed' = 'waiting';
   /** Which of the addresses is in use; grows with every failed attempt. */
   #attempt = 0;
   #framed: FramedConnection | null = null;
+  /** Ticks for which `#framed` has been connecting; null once it is connected. */
+  #connectingTicks: number | null = null;
+  #slow: { readonly framed: FramedConnection; readonly timer: Timer } | null = null;
+  /** Multiplies the time for the welcome. It doubles whenever a connected peer needs more. */
+  #patience = 1;
   #retry: Timer | null = null;
   /** Consecutive losses. A connection that lasts `backoffMaxMs` resets the count. */
   #losses = 0;
@@ -85,6 +98,9 @@ export class Outbound {
     assert(target.addresses.length > 0, 'peer without an address');
     this.#addresses = target.addresses;
     this.#events = events;
+    const { life, levelMax } = context.self.lineage;
+    const isNew = life === null && levelMax > 1;
+    this.#startingUntilMs = context.clock.nowMs() + (isNew ? START_MS : 0);
     this.#queue = new SendQueue(context, target.lane);
   }
 
@@ -121,23 +137,55 @@ export class Outbound {
     this.#state = 'dialling';
     this.#idleTicks = 0;
     const { network, writer } = this.#context;
+    const attempt = this.#attempt;
+    this.#connectingTicks = 0;
     const connection = network.connect(this.address);
     const framed = new FramedConnection(this.#context, connection, {
       onOpen: () => {
+        this.#adopt(framed, attempt);
         if (!this.#events.mayAnswer(this.address, connection)) {
           return framed.close({ kind: 'ended', text: 'the certificate is that of another member' });
         }
         const { self } = this.#context;
         this.#told = self.lineage;
         framed.write(writer.handshake(helloOf(self, this.memberId, this.lane)), 1);
+        framed.startKeepAlives();
         this.#events.onHello();
       },
       onFrame: (frame) => this.#handleFrame(framed, frame),
       onDrain: () => this.flush(),
-      onClose: (reason) => this.#lose(reason),
+      onClose: (reason) => {
+        if (framed === this.#framed) this.#lose(reason);
+        else if (framed === this.#slow?.framed) this.#takeSlow();
+      },
     });
     this.#framed = framed;
     framed.start();
+  }
+
+  /** Goes on with the attempt that has connected first, and ends the other. */
+  #adopt(framed: FramedConnection, attempt: number): void {
+    const attempts = [this.#framed, this.#takeSlow()];
+    this.#retry?.cancel();
+    this.#state = 'dialling';
+    this.#framed = framed;
+    this.#attempt = attempt;
+    this.#connectingTicks = null;
+    for (const other of attempts) if (other !== framed) other?.close(TOO_SLOW);
+  }
+
+  #takeSlow(): FramedConnection | null {
+    const slow = this.#slow;
+    this.#slow = null;
+    slow?.timer.cancel();
+    return slow?.framed ?? null;
+  }
+
+  #giveUpConnecting(framed: FramedConnection): void {
+    if (this.#slow !== null) return framed.close(TOO_SLOW);
+    const { clock, limits } = this.#context;
+    this.#slow = { framed, timer: clock.setTimer(limits.slowDialMs, () => framed.close(TOO_SLOW)) };
+    this.#lose(TOO_SLOW);
   }
 
   /**
@@ -162,7 +210,10 @@ export class Outbound {
   }
 
   tick(silentTicksMax: number): void {
-    this.#framed?.tick(silentTicksMax);
+    if (this.#framed === null) return;
+    if (this.#connectingTicks === null)
+      this.#framed.tick(silentTicksMax * (this.open ? 1 : this.#patience));
+    else if (++this.#connectingTicks > silentTicksMax) this.#giveUpConnecting(this.#framed);
     if (this.lane === 'bulk' && this.#state === 'open') this.#tickIdle();
   }
 
@@ -195,6 +246,7 @@ export class Outbound {
 
   close(reason: CloseReason): void {
     this.#state = 'closed';
+    this.#takeSlow()?.close(TOO_SLOW);
     this.#retry?.cancel();
     this.#retry = null;
     this.#framed?.close(reason);
@@ -270,6 +322,8 @@ export class Outbound {
     this.#state = 'waiting';
     this.#logLoss(reason, wasOpen);
     if (!wasOpen) this.#attempt++;
+    if (reason.kind !== 'timeout' || wasOpen) this.#patience = 1;
+    else if (reason !== TOO_SLOW) this.#patience = Math.min(2 * this.#patience, PATIENCE_MAX);
     const { clock, limits } = this.#context;
     if (wasOpen && clock.nowMs() - this.#openedAtMs >= limits.backoffMaxMs) this.#losses = 0;
     // All addresses are tried in each round, because a returning peer listens only briefly.
@@ -280,13 +334,20 @@ export class Outbound {
     if (wasOpen || dropped > 0) this.#events.onLost();
   }
 
+  /** The members of a new cluster start one after the other, and each opens its port twice. */
+  #isStarting(): boolean {
+    const { self, clock } = this.#context;
+    return self.lineage.isEmpty || clock.nowMs() < this.#startingUntilMs;
+  }
+
   #logLoss(reason: CloseReason, wasOpen: boolean): void {
     if (reason.kind === 'rejected') return;
     const { log } = this.#context;
     const fields = { ...this.#where(), reason: reason.text };
     if (reason.kind === 'replaced') return log.debug('connection to peer left', fields);
     const trouble = wasOpen ? 'connection to peer lost' : UNREACHED;
-    log.warn(`${trouble} ${idText(this.memberId)}`, `${trouble}; trying again`, fields);
+    const level = this.#isStarting() && NOT_STARTED.test(reason.text) ? 'notice' : 'warn';
+    log[level](`${trouble} ${idText(this.memberId)}`, `${trouble}; trying again`, fields);
   }
 
   /** Doubles from `backoffMinMs` to `backoffMaxMs`. Jitter scales it by 0.5 to 1. */

@@ -53,7 +53,7 @@ export function planBalancers(texts: readonly string[]): readonly string[] {
 export function listenHosts({ hosts }: MemberPlan): readonly string[] {
   if (hosts[0] === 'localhost') return ['localhost'];
   const addresses = hosts.filter((host) => isIP(host) !== 0);
-  return addresses.length === 0 ? ['0.0.0.0'] : addresses;
+  return addresses.length === 0 ? ['::'] : addresses;
 }
 
 /** One spelling for each host. */
@@ -62,14 +62,13 @@ function hostIn(written: string, text: string, flag = '--host'): string {
   if (written === '') throw usageError(`${flag}: '${oneLine(text)}' holds an empty name`);
   if (written.includes('://')) throw usageError(`${said} is a URL: write the host alone`);
   const bare = written.replace(/^\[(.*)\]$/, '$1');
+  if (bare === '0.0.0.0' || /^[0:]*::[0:]*$/.test(bare)) {
+    throw usageError(`${said} cannot be dialled: name an address of the machine`);
+  }
   if (isIP(bare) === 6 && !bare.includes('%')) {
     return new URL(`http://[${bare}]`).hostname.slice(1, -1);
   }
-  if (isIP(bare) === 4) {
-    if (bare === '0.0.0.0')
-      throw usageError(`${said} cannot be dialled: name an address of the machine`);
-    return bare;
-  }
+  if (isIP(bare) === 4) return bare;
   if (/^[^:]+:\d+$/.test(bare)) {
     throw usageError(`${said} has a port: write the host alone, and --client-port`);
   }

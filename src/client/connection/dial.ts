@@ -1,5 +1,6 @@
 import { connect as connectPlain, isIP, type Socket } from 'node:net';
 import { connect as connectTls, type TLSSocket } from 'node:tls';
+import { hostLookup } from '../../io/index.ts';
 import { type ClerkTls, isRenewable, loadTls } from './client-tls.ts';
 import type { Endpoint } from './endpoint.ts';
 
@@ -18,12 +19,14 @@ export type Dial = (endpoint: Endpoint) => Dialled;
 /** @throws KvError INVALID_ARGUMENT for keys and certificates that cannot be used. */
 export function dialer(tls: ClerkTls | undefined): Dial {
   const first = tls === undefined ? undefined : loadTls(tls);
+  const { lookup } = hostLookup;
   return ({ host, port, tls: secure }) => {
-    if (!secure) return plain(connectPlain({ host, port, noDelay: true }));
+    if (!secure) return plain(connectPlain({ host, port, lookup, noDelay: true }));
     const loaded = tls !== undefined && isRenewable(tls) ? loadTls(tls) : first;
     const socket = connectTls({
       host,
       port,
+      lookup,
       // An IP address must not be sent as a server name (RFC 6066, section 3).
       servername: isIP(host) === 0 ? host : '',
       ALPNProtocols: ['h2'],

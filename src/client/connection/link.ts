@@ -73,6 +73,8 @@ export class Link {
   readonly #silence: Silence;
   /** Silences in a row. */
   #silences = 0;
+  /** Silences since any member last said hello. */
+  #ungreeted = 0;
   readonly #backoff: Backoff;
   #hintsInRow = 0;
   /** Where the next connection goes; null lets the roster choose. */
@@ -215,6 +217,7 @@ export class Link {
     this.#roster.learn(hello.memberUrls ?? []);
     if (hello.part === 'leads') this.#unreached = null;
     if (isNews) return;
+    this.#ungreeted = 0;
     this.#silence.stop();
     this.#roster.met(place, hello.memberId);
     const limits = possibleLimits(hello.limits ?? DEFAULT_LIMITS);
@@ -259,14 +262,19 @@ export class Link {
   }
 
   #patient(baseMs: number): number {
-    const doublings = Math.floor(this.#silences / CLERK_LIMITS.silencesPerDoubling);
-    return baseMs * 2 ** Math.min(doublings, CLERK_LIMITS.patienceDoublingsMax);
+    const { silencesPerDoubling, patienceDoublingsMax, ungreetedDoublingsMax } = CLERK_LIMITS;
+    const doublings = Math.max(
+      Math.min(this.#silences / silencesPerDoubling, patienceDoublingsMax),
+      Math.min(this.#ungreeted / silencesPerDoubling, ungreetedDoublingsMax),
+    );
+    return baseMs * 2 ** Math.floor(doublings);
   }
 
   #silent(allowedMs: number): void {
     const state = this.#state;
     if (state.type !== 'connecting' && state.type !== 'open') return;
     this.#silences++;
+    this.#ungreeted++;
     const [code, what] =
       state.type === 'open'
         ? (['CONNECTION_LOST', 'no answer'] as const)

@@ -2,6 +2,7 @@ import { isIP } from 'node:net';
 import { connect as connectTls, type DetailedPeerCertificate } from 'node:tls';
 import { assert } from '../../lib/index.ts';
 import type { Clock } from '../clock.ts';
+import { hostLookup } from '../host-lookup.ts';
 import type { Log } from '../log.ts';
 import type { Address, Connection, Listener, Network } from '../network.ts';
 import {
@@ -12,7 +13,6 @@ import {
   type SocketKind,
   startListening,
 } from '../socket-connection.ts';
-import { lookUp } from '../system-network.ts';
 import type { TlsMaterial } from './material.ts';
 import {
   ALL_NAMES,
@@ -82,7 +82,7 @@ class MutualTlsNetwork implements Network {
       const socket = connectTls({
         host,
         port,
-        lookup: lookUp,
+        lookup: hostLookup.lookup,
         // An IP address must not be sent as a server name (RFC 6066, section 3).
         servername: isIP(host) === 0 ? host : '',
         secureContext: this.#options.material.current.client,

@@ -15,6 +15,7 @@ import {
   createTlsServer,
   Intake,
   type Log,
+  listenHost,
   systemClock,
   type Timer,
 } from '../../io/index.ts';
@@ -234,7 +235,10 @@ class SniffingDoor implements Door {
         reject(new DoorError(code, text, { cause: error }));
       });
       // Beyond the backlog, the kernel ignores a caller, which tries again only after a second.
-      this.#listener.listen({ host, port, backlog: DOOR_LIMITS.connectionsMax }, resolve);
+      this.#listener.listen(
+        { host: listenHost(host), port, backlog: DOOR_LIMITS.connectionsMax },
+        resolve,
+      );
     });
     this.#listener.removeAllListeners('error');
     this.#listener.on('error', (error) => this.#complain(`accept failed: ${error.message}`));

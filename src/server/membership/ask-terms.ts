@@ -260,7 +260,12 @@ class Asking<T> {
       waitingToo: namesOf('asks'),
       silent: namesOf(undefined),
     };
-    log.warn('still waiting for the terms of the other members', { ...found, ...adviceOf(found) });
+    // The founders of a new cluster are often started minutes apart.
+    const level = this.#options.isNew && found.running.length === 0 ? 'info' : 'warn';
+    log[level]('still waiting for the terms of the other members', {
+      ...found,
+      ...adviceOf(found),
+    });
   }
 }
 

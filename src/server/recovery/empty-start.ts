@@ -1,5 +1,6 @@
 import { decodeMembers, type KnownMembers, type MemberRecord } from '../../api/index.ts';
-import type { Io } from '../../io/index.ts';
+import { KvError, parseEndpoint } from '../../client/index.ts';
+import { hostLookup, type Io } from '../../io/index.ts';
 import { DecodeError, nullOn } from '../../lib/index.ts';
 import { type Caller, overhear } from '../../transport/index.ts';
 import type { ServerConfig } from '../config/config.ts';
@@ -38,6 +39,12 @@ export async function startEmpty<T>(
   const note = async (membership: Membership): Promise<void> => {
     if (dataDir !== null) await keepNote(io.disk, dataDir, membership);
   };
+  // A slow name server must not make the cluster look absent.
+  const hosts = [
+    ...peers.map(({ address }) => address),
+    ...(options.join ?? []).flatMap((url) => nullOn(KvError, () => parseEndpoint(url)) ?? []),
+  ];
+  await Promise.all(hosts.map(({ host }) => hostLookup.prepare(host, options.signal)));
   if (findsItself(options)) {
     const ask = askPeerForMembers.bind(null, parts);
     const membership = await findInCluster({ listed, peers, ask, log: io.log });

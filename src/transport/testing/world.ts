@@ -67,9 +67,13 @@ export function seededRandom(seed: number): Random {
 /** Members on one memory network and one fake clock; member 1 listens at host m1, and so on. */
 export class World {
   readonly clock = new ManualClock();
-  readonly network = new MemoryNetwork(this.clock);
+  readonly network: MemoryNetwork;
   readonly log = new RecordingLog();
   #starts = 0;
+
+  constructor(latencyMs?: number) {
+    this.network = new MemoryNetwork(this.clock, latencyMs);
+  }
 
   address(id: bigint): Address {
     return { host: host(id), port: PORT };
