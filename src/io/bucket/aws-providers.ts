@@ -1,6 +1,6 @@
 import { asError, codeOf, oneLine } from '../../lib/index.ts';
 import { BucketError } from './bucket.ts';
-import { proxyUrlOf, SecureAgent } from './proxy.ts';
+import { type Environment, proxyFor, proxyUrlOf, SecureAgent } from './proxy.ts';
 import type { S3Credentials, S3Options } from './s3-settings.ts';
 
 /* Temporary credentials from AWS's own providers, which are an optional package. */
@@ -16,7 +16,8 @@ export interface RoleSource {
   readonly setting: string;
 }
 
-interface ProviderOptions extends Pick<S3Options, 'caFile' | 'proxy'> {
+interface ProviderOptions extends Pick<S3Options, 'caFile'> {
+  readonly environment: Environment;
   readonly profile: string;
   readonly filepath: string;
   readonly configFilepath: string;
@@ -30,20 +31,26 @@ interface ProviderOptions extends Pick<S3Options, 'caFile' | 'proxy'> {
  */
 export async function providedCredentials(
   { provider, setting }: RoleSource,
-  { region, caFile, proxy, ...files }: ProviderOptions,
+  { region, caFile, environment, ...files }: ProviderOptions,
 ): Promise<() => Promise<S3Credentials>> {
   const providers = await import('@aws-sdk/credential-providers').catch((cause: unknown) => {
     if (!codeOf(cause)?.endsWith('MODULE_NOT_FOUND')) throw cause;
     const said = `${setting} needs a package beside quorate: npm install ${PACKAGE}`;
     throw new BucketError(said);
   });
-  const httpsAgent = new SecureAgent({ caFile, proxy: proxyUrlOf(proxy), silenceMs: SILENCE_MS });
+  const httpsAgent = new SecureAgent({
+    caFile,
+    proxyFor: (url) => proxyUrlOf(proxyFor(url, environment)),
+    silenceMs: SILENCE_MS,
+  });
   const requestHandler = { httpsAgent, connectionTimeout: SILENCE_MS, socketTimeout: SILENCE_MS };
   const init = {
     ...files,
     ignoreCache: true,
     timeout: SILENCE_MS,
-    clientConfig: { region, requestHandler },
+    clientConfig: { requestHandler },
+    // The bucket's region is only a default. A profile may name others for SSO and for its role.
+    parentClientConfig: { region },
   };
   let held: { readonly credentials: S3Credentials; readonly endMs: number } | null = null;
   let dueMs = 0;

@@ -1,11 +1,12 @@
 import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { codeOf } from '../../lib/index.ts';
+import { amazonHost } from './aws-hosts.ts';
 import { keysOf, type Profile, profileIn } from './aws-profile.ts';
 import { providedCredentials, type RoleSource } from './aws-providers.ts';
 import { BucketError } from './bucket.ts';
 import { type Environment, proxyFor } from './proxy.ts';
-import { addressingOf, amazonHost, type S3Options, s3PlaceOf } from './s3-settings.ts';
+import { addressingOf, type S3Options, s3PlaceOf } from './s3-settings.ts';
 import { type Line, linesOf } from './secret-file.ts';
 
 /* Finds a store's settings as AWS's command line does: in flags, variables, and the profile. */
@@ -52,17 +53,13 @@ export async function findS3Options(
   if (sources.keys !== undefined) return { ...options, credentials: sources.keys };
   const source = roleSourceOf(sources, flags);
   if (source === null) return { ...options, credentials: await fileCredentials(sources) };
-  const sts =
-    variable('ENDPOINT_URL_STS') ??
-    variable('ENDPOINT_URL') ??
-    `https://${amazonHost('sts', region)}`;
   const credentials = await providedCredentials(source, {
     profile: sources.profileName,
     filepath: sources.credentials.path,
     configFilepath: sources.config.path,
     region,
     caFile,
-    proxy: proxyFor(sts, environment),
+    environment,
   });
   return { ...options, credentials };
 }
@@ -110,9 +107,12 @@ function placeOf({ variable, profile, config }: Sources, flags: S3Flags): S3Opti
   const services = profileIn(config.lines, `services ${stored('services')}`);
   const configured = isOn('ignore_configured_endpoint_urls')
     ? undefined
-    : (services.get('s3.endpoint_url') ?? stored('s3.endpoint_url') ?? stored('endpoint_url'));
-  const endpoint =
-    flags.endpoint ?? variable('ENDPOINT_URL_S3') ?? variable('ENDPOINT_URL') ?? configured;
+    : (variable('ENDPOINT_URL_S3') ??
+      variable('ENDPOINT_URL') ??
+      services.get('s3.endpoint_url') ??
+      stored('s3.endpoint_url') ??
+      stored('endpoint_url'));
+  const endpoint = flags.endpoint ?? configured;
   const addressing = flags.addressing ?? addressingOf(stored('s3.addressing_style'));
   const variant =
     (isOn('use_fips_endpoint') ? '-fips' : '') +

@@ -1,11 +1,15 @@
 import { readFile } from 'node:fs/promises';
 import { type ClientRequest, request as requestPlain } from 'node:http';
-import { Agent, type RequestOptions, request as requestTls } from 'node:https';
+import { type RequestOptions, request as requestTls } from 'node:https';
 import { BlockList, isIP, isIPv6 } from 'node:net';
 import { unescape as decoded } from 'node:querystring';
 import type { Duplex } from 'node:stream';
 import { connect } from 'node:tls';
+import { Agent, type AgentConnectOpts } from 'agent-base';
+import { HttpsProxyAgent } from 'https-proxy-agent';
 import { oneLine, withoutLogin } from '../../lib/index.ts';
+import { hostLookup } from '../host-lookup.ts';
+import type { Address } from '../network.ts';
 import { BucketError } from './bucket.ts';
 
 /* The way to a store: through a proxy, and with a private authority. Node 20 knows no proxies. */
@@ -59,19 +63,20 @@ export function requestAtProxy(
   proxy: URL,
   options: RequestOptions & { readonly headers: Record<string, string> },
 ): ClientRequest {
-  const login = Buffer.from(decoded(`${proxy.username}:${proxy.password}`)).toString('base64');
-  const headers = {
-    ...options.headers,
-    ...(proxy.username && { 'proxy-authorization': `Basic ${login}` }),
-  };
+  const headers = { ...options.headers, ...loginHeader(proxy) };
   // Node would take the name in the header `host`, which is the store's.
   const servername = isIP(hostOf(proxy)) === 0 ? proxy.hostname : '';
   const send = proxy.protocol === 'https:' ? requestTls : requestPlain;
-  return send(proxy.origin, { ...options, headers, servername });
+  return send(proxy.origin, { ...options, headers, servername, lookup: hostLookup.lookup });
+}
+
+function loginHeader({ username, password }: URL): Record<string, string> {
+  const login = Buffer.from(decoded(`${username}:${password}`)).toString('base64');
+  return username ? { 'proxy-authorization': `Basic ${login}` } : {};
 }
 
 interface Route {
-  readonly proxy: URL | null;
+  readonly proxyFor: (url: string) => URL | null;
   /** Read for each connection. Default: Node's authorities. */
   readonly caFile: string | undefined;
   /** Time for the proxy to open a tunnel. */
@@ -88,17 +93,12 @@ export class SecureAgent extends Agent {
   constructor(route: Route) {
     super({ keepAlive: true, timeout: IDLE_MS });
     this.#route = route;
+    this.protocol = 'https:';
+    this.defaultPort = 443;
   }
 
-  override createConnection(
-    options: RequestOptions,
-    done: (error: Error | null, socket?: Duplex) => void,
-  ): undefined {
-    this.#connect(options).then((socket) => done(null, socket), done);
-  }
-
-  async #connect(options: RequestOptions): Promise<Duplex> {
-    const { proxy, caFile, silenceMs } = this.#route;
+  override async connect(request: ClientRequest, options: AgentConnectOpts): Promise<Duplex> {
+    const { caFile, silenceMs } = this.#route;
     const [host, port] = [options.host ?? '', Number(options.port)];
     const ca =
       caFile === undefined
@@ -106,24 +106,32 @@ export class SecureAgent extends Agent {
         : await readFile(caFile).catch((cause: Error) => {
             throw new BucketError(`AWS_CA_BUNDLE: ${cause.message}`, { cause });
           });
-    const authority = `${isIPv6(host) ? `[${host}]` : host}:${port}`;
-    const socket = proxy === null ? undefined : await tunnel(proxy, authority, silenceMs);
-    const secured = connect({ host, port, servername: options.servername, ca, socket });
+    const proxy = this.#route.proxyFor(`https://${isIPv6(host) ? `[${host}]` : host}:${port}`);
+    const socket = proxy === null ? undefined : await this.#tunnel(proxy, request, { host, port });
+    const servername = isIP(host) === 0 ? host : '';
+    const secured = connect({ host, port, servername, ca, socket, lookup: hostLookup.lookup });
     return secured.setNoDelay(true).setTimeout(silenceMs);
   }
-}
 
-function tunnel(proxy: URL, path: string, timeout: number): Promise<Duplex> {
-  return new Promise((resolve, reject) => {
-    const headers = { host: path, connection: 'keep-alive' };
-    const call = requestAtProxy(proxy, { method: 'CONNECT', path, headers, timeout, agent: false });
-    call.on('connect', ({ statusCode = 0 }, socket) => {
-      if (statusCode === 200) return resolve(socket.setTimeout(0));
-      socket.destroy();
-      const isTransient = statusCode >= 500;
-      reject(new BucketError(`the proxy answers HTTP ${statusCode}`, { isTransient }));
+  /** The library has no time limit, and would pass a refusal on as the answer of the store. */
+  async #tunnel(proxy: URL, request: ClientRequest, target: Address): Promise<Duplex> {
+    const { silenceMs } = this.#route;
+    const late = new AbortController();
+    const timer = setTimeout(() => late.abort(new Error(`silent for ${silenceMs} ms`)), silenceMs);
+    const options = { headers: loginHeader(proxy), signal: late.signal, lookup: hostLookup.lookup };
+    const agent = new HttpsProxyAgent(proxy.origin, { ...options, keepAlive: true });
+    let status = 0;
+    request.once('proxyConnect', (answer) => {
+      status = answer.statusCode;
     });
-    call.on('timeout', () => call.destroy(new Error(`silent for ${timeout} ms`)));
-    call.on('error', reject).end();
-  });
+    try {
+      const socket = await agent.connect(request, { ...target, secureEndpoint: false });
+      if (status === 200) return socket;
+    } catch (error) {
+      throw late.signal.reason ?? error;
+    } finally {
+      clearTimeout(timer);
+    }
+    throw new BucketError(`the proxy answers HTTP ${status}`, { isTransient: status >= 500 });
+  }
 }

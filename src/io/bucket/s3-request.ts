@@ -8,6 +8,7 @@ import {
 import { request as requestTls } from 'node:https';
 import { AwsV4Signer } from 'aws4fetch';
 import { codeOf, EMPTY_BYTES, oneLine } from '../../lib/index.ts';
+import { hostLookup } from '../host-lookup.ts';
 import { onAbort } from '../on-abort.ts';
 import { type BucketCall, BucketError, OBJECT_BYTES_MAX } from './bucket.ts';
 import { requestAtProxy } from './proxy.ts';
@@ -84,8 +85,10 @@ function start(
   { method, headers }: { readonly method: string; readonly headers: Record<string, string> },
   { proxy, agent, silenceMs: timeout }: Sender,
 ): ClientRequest {
-  if (url.protocol === 'https:') return requestTls(url, { method, headers, timeout, agent });
-  if (!proxy) return requestPlain(url, { method, headers, timeout });
+  const { lookup } = hostLookup;
+  if (url.protocol === 'https:')
+    return requestTls(url, { method, headers, timeout, lookup, agent });
+  if (!proxy) return requestPlain(url, { method, headers, timeout, lookup });
   return requestAtProxy(proxy, {
     method,
     timeout,

@@ -1,4 +1,5 @@
 import { oneLine, withoutLogin } from '../../lib/index.ts';
+import { amazonHost } from './aws-hosts.ts';
 import { BucketError } from './bucket.ts';
 
 export interface S3Credentials {
@@ -54,11 +55,6 @@ export function headersOf({
   const only = (form: RegExp) => Object.fromEntries(all.filter(([name]) => form.test(name)));
   const other = only(HEADERS_OF_ALL);
   return { put: Object.fromEntries(all), get: { ...other, ...only(/-customer-/) }, other };
-}
-
-/** The host of one of Amazon's services. */
-export function amazonHost(service: string, region: string): string {
-  return `${service}.${region}.amazonaws.com${region.startsWith('cn-') ? '.cn' : ''}`;
 }
 
 export interface S3Place {

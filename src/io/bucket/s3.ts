@@ -100,7 +100,8 @@ function senderOf(
   const keys = new Keys(location, options.credentials);
   const proxy = proxyUrlOf(options.proxy);
   // Otherwise Node's global agent serves, which an application may have configured.
-  const agent = proxy || caFile ? new SecureAgent({ proxy, caFile, silenceMs }) : undefined;
+  const agent =
+    proxy || caFile ? new SecureAgent({ proxyFor: () => proxy, caFile, silenceMs }) : undefined;
   let hasWorked = false;
   return async (name, request, read) => {
     for (let attempt = 1; ; attempt++) {

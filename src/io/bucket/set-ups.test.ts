@@ -1,5 +1,6 @@
+import { createHash } from 'node:crypto';
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
-import { afterAll, describe, expect, test } from 'vitest';
+import { afterAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { scratch } from '../../backup/testing/rig.ts';
 import { Authority } from '../testing/authority.ts';
 import type { S3Flags } from './aws-settings.ts';
@@ -240,4 +241,39 @@ describe('settings', () => {
       await expect(bucketAt(url, more, flags)).rejects.toThrow(said);
     expect(calls).toEqual([]);
   });
+});
+
+test.each([
+  ['b.s3.eusc-de-east-1.amazonaws.eu', { ...KEYS, AWS_REGION: 'eusc-de-east-1' }],
+  ['b.s3.us-iso-east-1.c2s.ic.gov', { ...KEYS, AWS_REGION: 'us-iso-east-1' }],
+  ['b.s3.eu-west-1.amazonaws.com', KEYS],
+  ['portal.sso.us-east-1.amazonaws.com', {}],
+])("a proxy that refuses is asked for %s, as by AWS's tools", async (host, more) => {
+  const config = `[default]
+sso_start_url = start
+sso_region = us-east-1
+sso_account_id = 1
+sso_role_name = Backup
+region = eu-west-1
+ignore_configured_endpoint_urls = true`;
+  const HOME = homeWith({ config });
+  mkdirSync(`${HOME}/.aws/sso/cache`, { recursive: true });
+  const token = JSON.stringify({ accessToken: 'made-up', expiresAt: '2200-01-01T00:00:00Z' });
+  writeFileSync(
+    `${HOME}/.aws/sso/cache/${createHash('sha1').update('start').digest('hex')}.json`,
+    token,
+  );
+  vi.stubEnv('HOME', HOME);
+  onTestFinished(() => void vi.unstubAllEnvs());
+  const { place, tunnels } = await mockProxy(1, 403);
+  const environment = {
+    HOME,
+    HTTPS_PROXY: place,
+    AWS_ENDPOINT_URL: 'https://127.0.0.1:1',
+    ...more,
+  };
+  await expect(
+    s3Bucket('s3://b', await findS3Options('s3://b', environment)).get('a'),
+  ).rejects.toThrow('403');
+  expect(tunnels[0]?.url).toBe(`${host}:443`);
 });
