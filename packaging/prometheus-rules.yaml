@@ -106,6 +106,17 @@ groups:
             writes. `quorate doctor` names the groups.
           runbook: Two lives
 
+      - alert: QuorateAccessControlOff
+        expr: max by (job) (quorate_auth_missing) == 1
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: 'Everybody can read and write {{ $labels.job }} without a login'
+          description: >-
+            The settings give root a password, but access control is off. Run `quorate user add root`
+            and `quorate auth enable`, or remove that setting.
+          runbook: Access control is off
+
       - alert: QuorateBackupStopped
         expr: min by (job) (quorate_backup_age_seconds) > 180
         for: 1m

@@ -45,6 +45,7 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, Entry>>>> = {
     snapshot: ['save, verify and restore snapshots', () => import('./admin/snapshot.ts')],
     'move-leader': ['let another member lead', () => import('./admin/move-leader.ts')],
     compact: ['discard old history', () => import('./commands/compact.ts')],
+    defrag: ['shrink the files of members', () => import('./admin/defrag.ts')],
     recover: ['continue after a lost majority', () => import('./admin/recover.ts')],
   },
   Access: {

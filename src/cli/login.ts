@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs';
 import type { Command } from 'commander';
 import { type ClerkAuth, KvError, Login, type Secret } from '../client/index.ts';
 import { type ClientFlags, type Setting, settingOf } from './client-command.ts';
@@ -51,7 +52,8 @@ async function authOf(flags: ClientFlags, host: Host): Promise<ClerkAuth | null>
     if (isFlag(password)) host.err(PASSWORD_WARNING);
     return { user: user.text, password: password.text };
   }
-  if (file !== null) return { user: user.text, password: await reader(file, host) };
+  if (file !== null)
+    return { user: user.text, password: await reader(file, host, 'ifRunning' in flags) };
   if (isTerminal(host.stdin)) {
     return { user: user.text, password: await askPassword('Password: ', host) };
   }
@@ -76,7 +78,10 @@ function passwordOf(
 }
 
 /** Reads the file at each login, because a long-running command may outlive the password. */
-async function reader(file: PasswordFile, host: Host): Promise<Secret> {
+async function reader(file: PasswordFile, host: Host, isOptional: boolean): Promise<Secret> {
+  // The file of a cluster that does not run yet may be missing too.
+  if (isOptional && file.path !== '-' && !existsSync(file.path))
+    return () => readPasswordFile(file, host);
   const password = await readPasswordFile(file, host);
   return (await isRegular(file)) ? () => readPasswordFile(file, host) : password;
 }

@@ -68,6 +68,8 @@ export interface Examination {
   readonly unlisted: string | null;
   /** Milliseconds since 1970 on this machine. */
   readonly nowMs: number;
+  /** The examiner's slowest lookup of a host name. */
+  readonly lookupMs?: number;
 }
 
 /** A problem or a notice, described for a person. */
@@ -101,6 +103,8 @@ export type ProblemKind =
   | 'backup-stopped'
   | 'clock-drift'
   | 'disk-slow'
+  | 'dns-slow'
+  | 'auth-missing'
   | 'calls'
   | 'jobs'
   | 'disk-full'

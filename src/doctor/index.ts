@@ -9,6 +9,7 @@
  *   duplicates.ts      finds second processes with a member's id
  *   readiness.ts       finds voters that answer, but cannot serve
  *   distance.ts        advises timeouts for members that are far apart
+ *   names.ts           finds a slow name server
  *   founding.ts        finds settings that could found a second cluster
  *   backup.ts          finds a continuous backup that has stopped
  *   locked.ts          advises on members that take no login, because they have no leader
@@ -16,6 +17,7 @@
  *   thresholds.ts      where a problem begins
  *   page.ts            fetches a page of a member; metrics.ts parses `/metrics`
  */
+
 import { withAddresses } from './addresses.ts';
 import { CLUSTER_RULES, versions } from './cluster-rules.ts';
 import { farApart } from './distance.ts';
@@ -25,6 +27,7 @@ import { secondCluster } from './founding.ts';
 import { troubledJobs } from './job-rules.ts';
 import { lives } from './lives.ts';
 import { MACHINE_RULES } from './machine-rules.ts';
+import { slowNames } from './names.ts';
 import { withUnready } from './readiness.ts';
 
 export { summary } from './cluster-rules.ts';
@@ -43,7 +46,7 @@ export function problemsOf(examination: Examination): readonly Problem[] {
   return withUnready(examination, withAddresses(examination, found));
 }
 
-const NOTICE_RULES: readonly Rule[] = [versions, farApart, secondCluster, troubledJobs];
+const NOTICE_RULES: readonly Rule[] = [versions, farApart, slowNames, secondCluster, troubledJobs];
 
 /** Advice that a healthy cluster can get too. A notice changes no exit code. */
 export function noticesOf(examination: Examination): readonly Problem[] {

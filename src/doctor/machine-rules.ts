@@ -19,6 +19,7 @@ import {
 
 /** Rules about single members and their machines. */
 export const MACHINE_RULES: readonly Rule[] = [
+  missingLogins,
   room,
   quotas,
   slowDisks,
@@ -29,6 +30,20 @@ export const MACHINE_RULES: readonly Rule[] = [
 ];
 
 const DAY_MS = 86_400_000;
+
+function missingLogins({ present }: Examination): readonly Problem[] {
+  const members = present
+    .filter(({ metrics }) => metrics?.value('quorate_auth_missing') === 1)
+    .map(({ name }) => name);
+  if (members.length === 0) return [];
+  const text =
+    'Access control is off, so everybody can read and write without a login, although the ' +
+    `settings of ${listed(members)} give root a password.`;
+  const next =
+    'Run `quorate user add root` with that password, and `quorate auth enable`. If the cluster ' +
+    'is meant to be open, remove --initial-root-password-file or --initial-root-hash-file.';
+  return [{ kind: 'auth-missing', members, text, next }];
+}
 
 /** There is no danger if the state reaches its quota before it fills the disk. */
 function room(examination: Examination): readonly Problem[] {

@@ -2,6 +2,7 @@ import { type ClientRequest, type IncomingMessage, request as requestPlain } fro
 import { request as requestTls } from 'node:https';
 import type { ClerkTls, Endpoint, Login } from '../client/index.ts';
 import { loadTls } from '../client/internal.ts';
+import { hostLookup } from '../io/index.ts';
 
 /** A metrics page has about 200 KB. A page above this limit is not from a member. */
 const PAGE_BYTES_MAX = 16 * 1024 * 1024;
@@ -43,6 +44,7 @@ export async function fetchPage(
     path,
     method: body === undefined ? 'GET' : 'POST',
     agent: false,
+    lookup: hostLookup.lookup,
     signal: AbortSignal.any([signal, AbortSignal.timeout(timeoutMs)]),
   } as const;
   const request = isSecure

@@ -32,3 +32,6 @@ export const ELECTION_ROUND_TRIPS_MIN = 5;
 
 /** Twice the minimum, so that the advice still holds on a slower day. */
 export const ELECTION_ROUND_TRIPS_ADVISED = 10;
+
+/** A healthy name server answers within milliseconds. */
+export const LOOKUP_SECONDS_MAX = 1;

@@ -5,6 +5,7 @@
 
 export { lineOf as auditLine } from './access/audit.ts';
 export { serviceOf } from './access/caller-service.ts';
+export { requestRootReset } from './access/root-reset.ts';
 export { ExecuteSession } from './calls/execute-session.ts';
 export { hasData } from './config/config.ts';
 export { ownerAdvice } from './config/data-owner.ts';

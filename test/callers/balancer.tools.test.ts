@@ -21,6 +21,23 @@ async function expectAllMembersSeen(url: string): Promise<void> {
   expect(stdout).not.toMatch(/member-missing|member-unreachable|not-examined/);
 }
 
+test('doctor and status get past a dead member, wherever the balancer begins', async () => {
+  const { url, cluster, stop } = await startBalanced('TCP');
+  onTestFinished(stop);
+  const run = async (...args: string[]) =>
+    String((await quorate([...args, '--endpoints', url])).stdout);
+  await expectAllMembersSeen(url);
+  await cluster.members.get('m2')?.kill('SIGKILL');
+  for (const _ of upTo(3)) {
+    const status = await run('status', '--cluster');
+    expect(status.match(/name=\w+/g)?.sort()).toEqual(['name=m1', 'name=m3']);
+    expect(status).not.toContain(url);
+    const report = await run('doctor', '-w', 'json');
+    expect(report).toMatch(/member-\w+","members":\["m2"\]/);
+    expect(report).not.toMatch(/no-answer|not-examined|majority-lost/);
+  }
+});
+
 describe.each(['TCP', 'gRPC'] as const)('behind HAProxy in %s mode', (mode) => {
   if (FULL) conformance('a clerk', () => startBalanced(mode));
 

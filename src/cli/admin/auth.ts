@@ -6,6 +6,7 @@ import {
   type MembersOptions,
 } from '../../client/index.ts';
 import { type ClientFlags, clientCommand, print } from '../client-command.ts';
+import { reasonOf, usageError } from '../exit.ts';
 import type { Host } from '../host.ts';
 import { answered } from './access-call.ts';
 
@@ -18,13 +19,14 @@ Example:
   quorate auth enable
   quorate put greeting hello --user root`;
 
-/** `quorate auth enable|disable|status`. */
+/** `quorate auth enable|disable|status|reset-root`. */
 export function makeCommand(host: Host): Command {
   return new Command('auth')
     .description('Whether clients have to log in.')
     .addCommand(enableCommand(host))
     .addCommand(disableCommand(host))
     .addCommand(statusCommand(host))
+    .addCommand(resetRootCommand(host))
     .addHelpText('after', HELP);
 }
 
@@ -83,4 +85,18 @@ function statusCommand(host: Host): Command {
       await print(flags, host, { text, value: status });
     },
   );
+}
+
+function resetRootCommand(host: Host): Command {
+  return new Command('reset-root')
+    .description("Prints a new password for root, which holds from that member's next start.")
+    .requiredOption('--data-dir <DIR>', 'the data directory of any member, running or not')
+    .action(async ({ dataDir }: { readonly dataDir: string }) => {
+      const { requestRootReset } = await import('../../server/internal.ts');
+      const password = await requestRootReset(dataDir).catch((error: unknown) => {
+        throw usageError(`--data-dir: ${reasonOf(error)}: name a member's directory, as its owner`);
+      });
+      await host.out(`${password}\n`);
+      host.err('Restart this member. The password above then holds in the whole cluster.');
+    });
 }

@@ -15,7 +15,8 @@ import { id } from '../output.ts';
 import { asked, changed, membersOptions } from './member-call.ts';
 import { memberText } from './member-words.ts';
 
-const CONNECT_MS = 5_000;
+/** It includes the lookup of a name that does not exist, which tries each search domain. */
+const CONNECT_MS = 30_000;
 
 const HELP = `
 The highest number leaves first. The command is safe to repeat.

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { firstRootHash } from '../../server/access/root-password.ts';
-import { reasonToSkip } from './restore-once.ts';
+import { RestoreMark } from './restore-once.ts';
 
 function scratch(): string {
   const root = mkdtempSync(join(tmpdir(), 'quorate-pod-'));
@@ -11,22 +11,42 @@ function scratch(): string {
   return root;
 }
 
-test('--once restores a founder until it has had data, and never after that', async () => {
+function pod() {
   const root = scratch();
-  const [mark, data] = [join(root, 'mark'), join(root, 'data')];
-  const reason = (name: string) =>
-    reasonToSkip(mark, {
-      name,
-      'data-dir': data,
-      'initial-cluster': [{ name: 'a', peerUrls: [] }],
-    });
-  expect(await reason('later')).toContain('does not list');
+  const [path, data, file] = [join(root, 'mark'), join(root, 'data'), join(root, 'snapshot')];
+  writeFileSync(file, 'first');
+  const mark = new RestoreMark(path);
+  const settings = { 'data-dir': data, 'initial-cluster': [{ name: 'a', peerUrls: [] }] };
+  return { path, data, file, mark, begin: (name = 'a') => mark.begin(file, { ...settings, name }) };
+}
+
+test('--once restores a founder until that has succeeded, and never after that', async () => {
+  const { path, data, file, begin } = pod();
+  expect(await begin('later')).toContain('does not list');
   for (const name of ['wal', 'RESTORING']) mkdirSync(join(data, name), { recursive: true });
-  expect([await reason('a'), existsSync(mark)]).toEqual([null, false]);
-  rmSync(join(data, 'RESTORING'), { recursive: true });
-  expect(await reason('a')).toContain('holds data');
+  expect([await begin(), existsSync(path)]).toEqual([null, false]);
+  for (const gone of [join(data, 'RESTORING'), data, file]) {
+    rmSync(gone, { recursive: true });
+    expect(await begin()).toBe(`${path} exists`);
+  }
+});
+
+test('--once fails over other data, and leaves no mark', async () => {
+  const { data, mark, begin } = pod();
+  await begin().then(() => mark.abandon());
+  mkdirSync(join(data, 'wal'), { recursive: true });
+  await expect(begin()).rejects.toThrow('holds other data');
   rmSync(data, { recursive: true });
-  expect(await reason('a')).toBe(`${mark} exists`);
+  expect(await begin()).toBeNull();
+});
+
+test('--once fails at the mark of another snapshot, and accepts one of 0.3.0', async () => {
+  const { path, file, mark, begin } = pod();
+  await begin().then(() => mark.finish());
+  writeFileSync(file, 'other');
+  await expect(begin()).rejects.toThrow('another snapshot');
+  writeFileSync(path, '');
+  expect(await begin()).toBe(`${path} exists`);
 });
 
 test.each(['\n', 'two\nlines', 'x'.repeat(73)])('%j is no first password', async (text) => {

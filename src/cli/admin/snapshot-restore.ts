@@ -15,7 +15,7 @@ import {
   resolveSettings,
   type Texts,
 } from '../serve-settings.ts';
-import { reasonToSkip, writeMark } from './restore-once.ts';
+import { RestoreMark } from './restore-once.ts';
 import { showProgress } from './snapshot-progress.ts';
 
 /** The flags of `serve` that say who a member is; its directory is made for that member alone. */
@@ -58,7 +58,7 @@ export function restoreCommand(host: Host, finish: (code: ExitCode) => void): Co
     .option('--skip-hash-check', "accept etcd's file without checking its SHA-256")
     .option('--bump-revision <count>', "raise the revision: 'auto', or by a count")
     .option('--mark-compacted', 'old revisions count as compacted, so that old watchers end')
-    .option('--once <MARK>', 'restore only a founder without data or this file, then create it')
+    .option('--once <MARK>', 'restore a founder unless this file exists, then create it')
     .addOption(new Option('--wal-dir <DIR>').hideHelp())
     .addHelpText('after', EXAMPLES);
   for (const name of FLAGS) command.addOption(flagOption(name, SETTINGS[name]));
@@ -83,8 +83,9 @@ async function restore(file: string, command: Command, host: Host): Promise<Exit
   if (command.getOptionValue('walDir')) {
     host.err('warning: --wal-dir is ignored: the log lies in --data-dir');
   }
-  const { once: mark } = command.opts<{ once?: string }>();
-  const reason = mark === undefined ? null : await reasonToSkip(mark, resolved.settings);
+  const { once } = command.opts<{ once?: string }>();
+  const mark = once === undefined ? null : new RestoreMark(once);
+  const reason = mark && (await mark.begin(file, resolved.settings));
   if (reason !== null) {
     host.err(`nothing was restored: ${reason}`);
     return EXIT.ok;
@@ -105,6 +106,7 @@ async function restore(file: string, command: Command, host: Host): Promise<Exit
       signal,
     });
   } catch (error) {
+    await mark?.abandon();
     if (signal.aborted) return EXIT.interrupted;
     if (error instanceof SnapshotError) {
       const said = `${oneLine(error.message)} (nothing was restored)`;
@@ -114,7 +116,7 @@ async function restore(file: string, command: Command, host: Host): Promise<Exit
   } finally {
     progress.stop();
   }
-  if (mark !== undefined) await writeMark(mark);
+  await mark?.finish();
   if (bumpRevision !== 'auto') {
     const when =
       bumpRevision === null

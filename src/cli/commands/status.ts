@@ -9,6 +9,7 @@ import {
   endpointsOf,
   tlsOf,
 } from '../client-command.ts';
+import { pastDeadMembers } from '../doctor/balancer.ts';
 import { findMembers, placeOf, withBalanced } from '../doctor/examine.ts';
 import { CliError, EXIT, type ExitCode, oneLine } from '../exit.ts';
 import type { Host } from '../host.ts';
@@ -43,21 +44,23 @@ export function makeCommand(host: Host, finish: (code: ExitCode) => void): Comma
 async function status(flags: StatusFlags, host: Host): Promise<ExitCode> {
   const options = callOptions(flags, host);
   const clerk = await connect(flags, host, null);
+  const endpoints = endpointsOf(flags, host);
+  // Scripts expect one line for each endpoint that they named.
+  const isWhole = flags.cluster === true || (host.isTerminal && flags.writeOut === 'simple');
   const statusAt = (endpoint: string) => clerk.status(endpoint, options);
   const ask = async (endpoint: string): Promise<Report> => {
     try {
-      return { endpoint, status: await statusAt(endpoint) };
+      const call = () => statusAt(endpoint);
+      const mayBalance = isWhole && endpoints.every((each) => each === endpoint);
+      return { endpoint, status: await (mayBalance ? pastDeadMembers(call) : call()) };
     } catch (error) {
       if (error instanceof KvError) return { endpoint, status: error };
       throw error;
     }
   };
   try {
-    const named = await Promise.all(endpointsOf(flags, host).map(ask));
-    // Scripts expect one line for each endpoint that they named.
-    const isWhole = flags.cluster === true || (host.isTerminal && flags.writeOut === 'simple');
-    const others = isWhole ? await otherReports(named, { flags, host, ask, statusAt }) : [];
-    const reports = [...named, ...others];
+    const named = await Promise.all(endpoints.map(ask));
+    const reports = isWhole ? await withOthers(named, { flags, host, ask, statusAt }) : named;
     const asText = host.isTerminal ? asTable : asLines;
     await host.out(flags.writeOut !== 'simple' ? asJson(reports) : asText(reports));
     const split = splitOf(reports);
@@ -102,8 +105,8 @@ interface Asking {
   statusAt(endpoint: string): Promise<MemberStatus>;
 }
 
-/** Asks each member that the reports leave out. Empty if no member gives its list. */
-async function otherReports(
+/** Adds the members that the reports leave out. Behind a balancer, each gets its own URL. */
+async function withOthers(
   reports: readonly Report[],
   { flags, host, ask, statusAt }: Asking,
 ): Promise<readonly Report[]> {
@@ -118,7 +121,13 @@ async function otherReports(
     .filter((member) => !found.some(({ status }) => id(status.memberId) === member.id))
     .filter(({ clientUrls }) => !clientUrls.some((url) => asked.has(placeOf(url, tls))))
     .flatMap(({ clientUrls }) => clientUrls.slice(0, 1));
-  return [...found.slice(answers.length), ...(await Promise.all(urls.map(ask)))];
+  const underOwnUrls = found.map(({ endpoint, status }) => {
+    const own = members.find((member) => member.id === id(status.memberId))?.clientUrls[0];
+    return { endpoint: own ?? endpoint, status };
+  });
+  const failed = reports.filter(({ status }) => status instanceof KvError);
+  const known = found.length > answers.length ? [...underOwnUrls, ...failed] : reports;
+  return [...known, ...(await Promise.all(urls.map(ask)))];
 }
 
 const HEAD = ['ENDPOINT', 'NAME', 'ROLE', 'VERSION', 'LEVEL', 'TERM', 'APPLIED', 'REVISION'];

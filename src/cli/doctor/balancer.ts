@@ -1,11 +1,31 @@
 import { KvError, type MemberStatus } from '../../client/index.ts';
+import { PageError } from '../../doctor/index.ts';
 
 /** Connections per member, after which a random choice has almost surely reached each. */
 export const TRIES_PER_MEMBER = 10;
 /** An endpoint that leads to one member this often in a row is no balancer. */
 const SAME_MEMBER_MAX = 8;
-/** Each failure may take a whole timeout. */
-const FAILURES_MAX = 2;
+/** A failure that took this long was a timeout, so only a few of them are affordable. */
+const SLOW_MS = 900;
+const SLOW_FAILURES_MAX = 3;
+
+/** Repeats a call that reached no member, because a balancer may have chosen a dead one. */
+export async function pastDeadMembers<T>(call: () => Promise<T>): Promise<T> {
+  for (let tries = 1, slow = 0; ; tries++) {
+    const startMs = performance.now();
+    try {
+      return await call();
+    } catch (error) {
+      if (performance.now() - startMs >= SLOW_MS) slow++;
+      if (isAnswer(error) || tries === SAME_MEMBER_MAX || slow === SLOW_FAILURES_MAX) throw error;
+    }
+  }
+}
+
+function isAnswer(error: unknown): boolean {
+  if (!(error instanceof KvError)) return error instanceof PageError;
+  return !/^(UNREACHABLE|CONNECTION_LOST|DEADLINE)/.test(error.code);
+}
 
 /** The other members that answer where `first` did. Each call of `ask` makes a new connection. */
 export async function othersBehind(
@@ -14,15 +34,15 @@ export async function othersBehind(
   ask: () => Promise<MemberStatus>,
 ): Promise<MemberStatus[]> {
   const others = new Map<bigint, MemberStatus>();
-  let failures = 0;
-  for (let tries = 0; others.size < members - 1 && failures < FAILURES_MAX; tries++) {
+  for (let tries = 0, slow = 0; others.size < members - 1 && slow < SLOW_FAILURES_MAX; tries++) {
     if (tries >= (others.size === 0 ? SAME_MEMBER_MAX : members * TRIES_PER_MEMBER)) break;
+    const startMs = performance.now();
     try {
       const status = await ask();
       if (status.memberId !== first.memberId) others.set(status.memberId, status);
     } catch (error) {
       if (!(error instanceof KvError)) throw error;
-      failures++;
+      if (performance.now() - startMs >= SLOW_MS) slow++;
     }
   }
   return [...others.values()];

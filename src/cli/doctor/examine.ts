@@ -21,9 +21,10 @@ import {
   PageError,
   type PageOptions,
 } from '../../doctor/index.ts';
+import { hostLookup } from '../../io/index.ts';
 import { oneLine, reasonOf } from '../exit.ts';
 import { id } from '../output.ts';
-import { othersBehind, TRIES_PER_MEMBER } from './balancer.ts';
+import { othersBehind, pastDeadMembers, TRIES_PER_MEMBER } from './balancer.ts';
 import { type ListedMember, listedOf, listMembers } from './member-list.ts';
 
 export interface ExamineOptions extends PageOptions {
@@ -80,6 +81,7 @@ export async function examine(options: ExamineOptions): Promise<Examination> {
     ],
     unlisted,
     nowMs: Date.now(),
+    lookupMs: hostLookup.slowestMs,
   };
 }
 
@@ -151,7 +153,10 @@ const OF_LOGIN: readonly string[] = ['LOGIN_REQUIRED', 'PERMISSION_DENIED'];
 
 async function ask(endpoint: string, options: ExamineOptions): Promise<Answer | Stray> {
   try {
-    return { endpoint, status: await options.status(endpoint) };
+    await hostLookup.prepare(endpointOf(endpoint, options.tls).host, options.signal);
+    const call = () => options.status(endpoint);
+    const mayBalance = options.endpoints.every((each) => each === endpoint);
+    return { endpoint, status: await (mayBalance ? pastDeadMembers(call) : call()) };
   } catch (error) {
     if (!(error instanceof KvError) || error.code === 'INVALID_ARGUMENT') throw error;
     const reason = withoutPlace(oneLine(error.message));
@@ -248,8 +253,12 @@ async function metricsOf(
 ): Promise<Pick<Present, 'metrics' | 'clock'>> {
   const own = { server_id: status.memberId.toString(16) };
   for (let tries = 0; tries < (sharedBy ?? 1) * TRIES_PER_MEMBER; tries++) {
-    const startMs = Date.now();
-    const metrics = new Metrics(await fetchPage(place, { path: '/metrics' }, options));
+    let startMs = 0;
+    const page = await pastDeadMembers(() => {
+      startMs = Date.now();
+      return fetchPage(place, { path: '/metrics' }, options);
+    });
+    const metrics = new Metrics(page);
     if (sharedBy !== undefined && metrics.value('etcd_server_id', own) === null) continue;
     return { metrics, clock: clockOf(metrics, { startMs, endMs: Date.now() }) };
   }
@@ -277,7 +286,9 @@ async function whyUnready(place: Endpoint, options: ExamineOptions): Promise<str
 async function alarmsAt(place: Endpoint, options: ExamineOptions): Promise<readonly Alarm[]> {
   const path = '/v3/maintenance/alarm';
   try {
-    const page = await fetchPage(place, { path, body: { action: 'GET' } }, options);
+    const page = await pastDeadMembers(() =>
+      fetchPage(place, { path, body: { action: 'GET' } }, options),
+    );
     const { alarms = [] } = JSON.parse(page) as { readonly alarms?: readonly JsonAlarm[] };
     return alarms.map(({ memberID = 0, alarm = 'NONE' }) => ({
       memberId: id(BigInt(memberID)),

@@ -4,6 +4,7 @@ import { fetchPage, type PageOptions } from '../../doctor/index.ts';
 import { nullOn } from '../../lib/index.ts';
 import { oneLine, reasonOf } from '../exit.ts';
 import { id } from '../output.ts';
+import { pastDeadMembers } from './balancer.ts';
 
 /** A member of the list, and where it says that it serves clients. */
 export interface ListedMember extends Listed {
@@ -18,7 +19,7 @@ export async function listMembers(
   try {
     const { tls, auth, timeoutMs, signal } = options;
     const asking = { endpoints: [endpoint], tls, auth, timeoutMs, signal };
-    const { members } = await fetchMembers(asking);
+    const { members } = await pastDeadMembers(() => fetchMembers(asking));
     return members.map(listedOf);
   } catch (error) {
     options.signal.throwIfAborted();

@@ -7,6 +7,7 @@ import { flagOption } from '../serve-flags.ts';
 import { flagOf, namesOf, SETTING_NAMES } from '../setting-names.ts';
 import { readVersion } from '../version.ts';
 import { gatherSettings } from './gather-settings.ts';
+import { idleSettings } from './idle-settings.ts';
 import { Instance } from './instance.ts';
 import { reportToParent, stopByParent } from './parent.ts';
 import { ServeArguments } from './serve-arguments.ts';
@@ -63,7 +64,7 @@ async function serve(command: ServeArguments, host: Host): Promise<ExitCode> {
   guardProcess(log);
   letHeapGrow();
   collectRegularly();
-  for (const warning of resolved.warnings) log.warn(warning);
+  for (const warning of [...resolved.warnings, ...idleSettings(settings)]) log.warn(warning);
   const endOfLife = endOfLifeWarning(process.version, Date.now());
   if (endOfLife !== null) log.warn(endOfLife);
 

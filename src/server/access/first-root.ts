@@ -40,6 +40,11 @@ const LOOK_MS = 50;
 const PATIENCE_MS = 5_000;
 const REPORT_EVERY_MS = 60_000;
 
+/** Switching logins on would lock out the running clients of a cluster that is managed by hand. */
+const STAYS_OPEN =
+  "access control is off, and everybody may read and write: root's initial password applies only " +
+  "to a cluster that never had users or roles. Run 'quorate user add root' and 'quorate auth enable'";
+
 /** Why a member refuses clients while `isSettled` is false. */
 export const UNSETTLED = 'the first user is created when all first members have started';
 
@@ -101,8 +106,9 @@ export class FirstRoot {
       const view = state.rows();
       if (!isUpToDate || view === null) return this.#lookLater();
       const step = nextStep(view, this.#parts.passwordHash);
-      if (step === null) this.#isSettled = true;
-      else this.#take(step);
+      if (step !== null) return this.#take(step);
+      this.#isSettled = true;
+      if (!view.auth().enabled) this.#parts.log.error(STAYS_OPEN);
     });
   }
 

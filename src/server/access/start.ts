@@ -11,12 +11,13 @@ import { reportExposure } from './exposure.ts';
 import { FirstRoot } from './first-root.ts';
 import { Login } from './login.ts';
 import type { PasswordHasher } from './passwords.ts';
+import { maybeResetRoot } from './root-reset.ts';
 
 export interface AccessParts {
-  readonly config: Pick<ServerConfig, 'listenClients' | 'listenMore'>;
+  readonly config: Pick<ServerConfig, 'listenClients' | 'listenMore' | 'dataDir'>;
   readonly secured: SecuredPorts;
   readonly member: Pick<Member, 'requests' | 'state'>;
-  readonly io: Pick<Io, 'clock' | 'log'>;
+  readonly io: Pick<Io, 'clock' | 'log' | 'disk'>;
   readonly closers: Closers;
   /** bcrypt hash for the first user of a new cluster; null: it begins without users. */
   readonly rootHash: string | null;
@@ -25,6 +26,8 @@ export interface AccessParts {
 export interface Access {
   /** False while a new cluster gets its first user. */
   readonly isSettled: () => boolean;
+  /** The settings give root a password, but clients need not log in. */
+  readonly lacksLogins: () => boolean;
 }
 
 /** Starts the background tasks of access control. */
@@ -45,7 +48,17 @@ export function startAccess(parts: AccessParts): Access {
     },
   });
   closers.add(async () => endReport());
-  return { isSettled: () => firstRoot?.isSettled !== false };
+  if (config.dataDir !== null) {
+    const closed = new AbortController();
+    closers.add(async () => closed.abort());
+    maybeResetRoot(config.dataDir, parts.member, { ...io, signal: closed.signal }).catch(
+      (error: Error) => io.log.error(`root's password was not reset: ${error.message}`),
+    );
+  }
+  return {
+    isSettled: () => firstRoot?.isSettled !== false,
+    lacksLogins: () => firstRoot?.isSettled === true && state.rows()?.auth().enabled === false,
+  };
 }
 
 export interface OpenLoginParts {

@@ -184,7 +184,7 @@ function probeSources(member: Member, { isSettled }: Access, calls: Calls) {
 
 /** Sources that a scrape reads. */
 function metricSources(
-  { config, io, secured, member, links, watched, diskTimes, defects }: DoorParts,
+  { config, io, secured, member, links, watched, diskTimes, defects, access }: DoorParts,
   calls: Calls,
 ): Omit<MetricSources, 'health' | 'checks' | 'calls' | 'heldBytes' | 'intake' | 'shortages'> {
   return {
@@ -221,6 +221,7 @@ function metricSources(
     electionTimeoutMs: config.timing.electionTimeoutMs,
     disagreeingMembers: () => member.disagreeing.length,
     isApart: () => member.isApart,
+    lacksLogins: access.lacksLogins,
     isSuspended: () => member.isSuspended,
     isCalledByOtherLife: () => member.isCalledByOtherLife,
     scrubs: () => member.scrubs,

@@ -3,6 +3,7 @@ import type { AlarmMember } from '../../api/etcd/cluster.ts';
 import { LIMIT_NAMES, type LimitName, type MemberStatus } from '../../api/index.ts';
 import { ETCD_CLUSTER_VERSION, ETCD_VERSION } from '../../etcd/index.ts';
 import type { MethodTally } from '../../grpc/index.ts';
+import { hostLookup } from '../../io/index.ts';
 import type { WatcherCounts } from '../../watch/index.ts';
 import type { CertificateEnd } from '../config/secured-ports.ts';
 import type { LocalState } from '../member/faces.ts';
@@ -54,6 +55,7 @@ export interface MetricSources {
   readonly isApart: () => boolean;
   /** Whether it serves no client, because an older cluster lists it. */
   readonly isSuspended: () => boolean;
+  readonly lacksLogins: () => boolean;
   readonly isCalledByOtherLife: () => boolean;
   /** Leader changes seen. */
   readonly leaderChanges: () => number;
@@ -161,6 +163,8 @@ function ownGauges(sources: MetricSources): Readings {
     ['quorate_peers_connected', 'Established links to peers.', () => peers.connected().length],
     ['quorate_members_disagreeing', 'Members whose state differs.', disagreeingMembers],
     ['quorate_other_life_seen', '1 while a peer holds another life.', () => +sources.isApart()],
+    ['quorate_dns_lookup_seconds', 'The slowest recent lookup.', () => hostLookup.slowestMs / 1e3],
+    ['quorate_auth_missing', '1 if open despite a root password.', () => +sources.lacksLogins()],
     ['quorate_life_suspended', '1 while an older cluster lists it.', () => +sources.isSuspended()],
     [
       'quorate_other_life_calls',

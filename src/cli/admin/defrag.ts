@@ -1,0 +1,73 @@
+import type { Command } from 'commander';
+import { fetchMembers, parseEndpoint } from '../../client/index.ts';
+import { fetchPage, PageError } from '../../doctor/index.ts';
+import {
+  type ClientFlags,
+  callerOptions,
+  clientCommand,
+  endpointsOf,
+  print,
+} from '../client-command.ts';
+import { EXIT, type ExitCode, oneLine, reasonOf } from '../exit.ts';
+import type { Host } from '../host.ts';
+import { asked, membersOptions } from './member-call.ts';
+
+/** Far above the time for the largest state. `--timeout` covers only reaching a member. */
+const COPY_MS_MAX = 6 * 3_600_000;
+
+const HELP = `
+Each member copies its state into a new file while it serves, so its disk needs space for that
+copy. A member skips the work if less than 16 MiB of its file are free. Members take turns.
+
+Example:
+  quorate defrag --cluster`;
+
+interface DefragFlags extends ClientFlags {
+  readonly cluster?: true;
+}
+
+/** `quorate defrag`. */
+export function makeCommand(host: Host, finish: (code: ExitCode) => void): Command {
+  return clientCommand('defrag', "Returns the free space in members' files to the file system.")
+    .option('--cluster', 'all members, and not only those of --endpoints')
+    .addHelpText('after', HELP)
+    .action(async (flags: DefragFlags) => finish(await defragment(flags, host)));
+}
+
+async function defragment(flags: DefragFlags, host: Host): Promise<ExitCode> {
+  const reach = await membersOptions(flags, host);
+  const options = { ...callerOptions(flags, host), tls: reach.tls, timeoutMs: COPY_MS_MAX };
+  const endpoints = flags.cluster
+    ? (await asked(() => fetchMembers(reach))).members.flatMap(
+        ({ clientUrls }) => clientUrls[0] ?? [],
+      )
+    : endpointsOf(flags, host);
+  let code: ExitCode = EXIT.ok;
+  for (const endpoint of endpoints) {
+    const call = (name: string) => {
+      const place = parseEndpoint(endpoint, reach.tls !== undefined);
+      return fetchPage(place, { path: `/v3/maintenance/${name}`, body: {} }, options);
+    };
+    const fileBytes = async (): Promise<number> => {
+      // This call logs in, also if the token has expired during a copy.
+      await fetchMembers({ ...reach, endpoints: [endpoint] });
+      return Number(JSON.parse(await call('status')).dbSize);
+    };
+    try {
+      const before = await fileBytes();
+      await call('defragment');
+      const after = await fileBytes();
+      const text = `${endpoint}  bytes_before=${before}  bytes_after=${after}\n`;
+      await print(flags, host, {
+        text,
+        value: { endpoint, bytes_before: before, bytes_after: after },
+      });
+    } catch (error) {
+      if (host.signal.aborted) return EXIT.interrupted;
+      const told = error instanceof PageError ? /"message":"([^"]+)/.exec(error.body)?.[1] : null;
+      host.err(`error: ${oneLine(`${endpoint}: ${told ?? reasonOf(error)}`)}`);
+      code = EXIT.failed;
+    }
+  }
+  return code;
+}

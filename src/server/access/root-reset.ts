@@ -1,0 +1,53 @@
+import { chown, readFile, rename, stat, writeFile } from 'node:fs/promises';
+import { decodeAuthReply, encodeAuthCommand, encodeCall } from '../../api/index.ts';
+import { isBcryptHash } from '../../etcd/file/index.ts';
+import { type Io, sleep } from '../../io/index.ts';
+import { codeOf } from '../../lib/index.ts';
+import type { Member } from '../member/member.ts';
+import { newRootPassword } from './root-password.ts';
+
+/*
+ * Resets a lost password of root. Access to a member's directory is the proof of authority, because
+ * it gives all data anyway. The member proposes the change, so all states stay equal.
+ */
+
+/** Holds the bcrypt hash of the new password, until the cluster has it. */
+const FILE = 'RESET-ROOT';
+const RETRY_MS = 200;
+
+/** Leaves the request for the member's next start, and returns the new password. */
+export async function requestRootReset(dataDir: string): Promise<string> {
+  const { uid, gid } = await stat(`${dataDir}/wal`);
+  const { password, hash } = await newRootPassword();
+  const draft = `${dataDir}/${FILE}.${process.pid}`;
+  await writeFile(draft, hash, { flag: 'wx', mode: 0o600, flush: true });
+  if (process.geteuid?.() === 0) await chown(draft, uid, gid);
+  await rename(draft, `${dataDir}/${FILE}`);
+  return password;
+}
+
+/** Carries out a request in the directory, as soon as the cluster has a leader. */
+export async function maybeResetRoot(
+  dataDir: string,
+  { requests: { service }, state }: Pick<Member, 'requests' | 'state'>,
+  { clock, log, disk, signal }: Pick<Io, 'clock' | 'log' | 'disk'> & { signal: AbortSignal },
+): Promise<void> {
+  const file = `${dataDir}/${FILE}`;
+  const passwordHash = await readFile(file, 'utf8').catch((error: unknown) => {
+    if (codeOf(error) === 'ENOENT') return null;
+    throw error;
+  });
+  if (passwordHash === null) return;
+  if (!isBcryptHash(passwordHash)) throw new Error(`${file} holds no bcrypt hash`);
+  const command = encodeAuthCommand({ type: 'userChangePassword', name: 'root', passwordHash });
+  const call = encodeCall({ caller: null, command });
+  for (; !signal.aborted; await sleep(clock, RETRY_MS, signal)) {
+    const reply = decodeAuthReply(await new Promise((done) => service.execute(call, done)));
+    if (reply === null) continue;
+    await disk.remove(file);
+    await disk.syncDirectory(dataDir);
+    if (reply.refusal !== null) throw new Error(`the cluster has refused it: ${reply.refusal}`);
+    if (state.rows()?.user('root')?.noPassword) throw new Error('root logs in only by certificate');
+    return log.warn("root's password was reset, as requested in the data directory");
+  }
+}

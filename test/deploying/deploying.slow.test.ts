@@ -1,0 +1,123 @@
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { existsSync, writeFileSync } from 'node:fs';
+import { expect, inject, onTestFinished, test } from 'vitest';
+import { scratch } from '../../src/backup/testing/rig.ts';
+import { findFreePorts } from '../../src/cli/cluster/index.ts';
+import { testMember } from '../../src/server/calls/testing/member.ts';
+
+const SLOW_NAMES = new URL('slow-names.mjs', import.meta.url).href;
+
+function start(...args: string[]) {
+  const child = spawn(process.execPath, ['--import', SLOW_NAMES, inject('quorateMain'), ...args]);
+  const said = { out: '', err: '' };
+  child.stdout.on('data', (text) => (said.out += text));
+  child.stderr.on('data', (text) => (said.err += text));
+  const ended = once(child, 'close').then(([code]) => ({ code, ...said }));
+  onTestFinished(async () => void (child.kill('SIGKILL') && (await ended)));
+  return { said, ended };
+}
+
+const quorate = (...args: string[]) => start(...args).ended;
+
+/** Starts three members, each after the previous one waits for it. */
+async function found(hostOf: (name: string) => string) {
+  const [root, ports] = [scratch(), await findFreePorts(6)];
+  const list = [...'abc'].map((name, at) => `${name}=http://${hostOf(name)}:${ports[at]}`);
+  const logs: { readonly err: string }[] = [];
+  for (const [at, name] of [...'abc'].entries()) {
+    const { said } = start(
+      'serve',
+      `--name=${name}`,
+      `--data-dir=${root}/${name}`,
+      '--founding=all',
+      '--election-timeout=2000',
+      `--initial-cluster=${list}`,
+      `--initial-advertise-peer-urls=${list[at]?.slice(2)}`,
+      `--listen-peer-urls=http://127.0.0.1:${ports[at]}`,
+      `--listen-client-urls=http://127.0.0.1:${ports[at + 3]}`,
+    );
+    logs.push(said);
+    if (at === 0) await expect.poll(() => said.err).toContain('waiting');
+  }
+  const endpoints = `--endpoints=${hostOf('a')}:${ports[3]}`;
+  expect(await quorate('put', 'k', 'v', endpoints, '--timeout=60s')).toMatchObject({ code: 0 });
+  return { endpoints, logs };
+}
+
+test('members and clients work with a slow name server, and doctor names it', async () => {
+  const { endpoints } = await found((name) => `${name}.test`);
+  const { out } = await quorate('doctor', endpoints, '--timeout=2s');
+  expect(out).toMatch(/name server is slow.* on a\b.* on this machine/);
+});
+
+test('members that start one after the other log no warning', async () => {
+  const { logs } = await found(() => '127.0.0.1');
+  const lines = logs.flatMap(({ err }) => err.split('\n'));
+  // The other two are true of a machine that is old or busy.
+  expect(lines.filter((line) => /"(warn|error)"/.test(line) && !/Node|slow/.test(line))).toEqual(
+    [],
+  );
+});
+
+test("a root password that cannot apply is an error, until doctor's advice is followed", async () => {
+  const dataDir = `${scratch()}/data`;
+  const open = await testMember({ dataDir });
+  await open.json('auth/user/add', { name: 'app', password: 'secret' });
+  await open.server.close();
+  writeFileSync(`${dataDir}.password`, 'secret');
+  const member = await testMember({ dataDir, initialRootPasswordFile: `${dataDir}.password` });
+  await expect.poll(() => member.errors.join()).toContain('access control is off');
+  const at = `--endpoints=${member.url}`;
+  expect(await quorate('doctor', at)).toMatchObject({
+    code: 1,
+    out: expect.stringContaining('auth enable'),
+  });
+  await quorate('user', 'add', 'root:secret', at);
+  await quorate('auth', 'enable', at);
+  expect(await member.metric('quorate_auth_missing')).toBe(0);
+});
+
+test("a lost root password is reset through a member's directory", async () => {
+  const dataDir = `${scratch()}/data`;
+  const reset = () => quorate('auth', 'reset-root', `--data-dir=${dataDir}`);
+  expect(await reset()).toMatchObject({ code: 2, out: '' });
+  const before = await testMember({ dataDir });
+  await before.enableLogins();
+  const { out } = await reset();
+  await before.server.close();
+  const member = await testMember({ dataDir });
+  await expect.poll(() => existsSync(`${dataDir}/RESET-ROOT`)).toBe(false);
+  const logIn = async (password: string) =>
+    (await member.json('auth/authenticate', { name: 'root', password })).status;
+  expect([await logIn(out.trim()), await logIn('secret')]).toEqual([200, 400]);
+});
+
+test('defrag shrinks the file for root, and fails for another user', async () => {
+  const member = await testMember({ dataDir: `${scratch()}/data` });
+  const clerk = await member.clerk({ requestTimeoutMs: 60_000 });
+  for (let n = 0; n < 30; n++) await clerk.put('k', 'x'.repeat(1_000_000));
+  await member.json('maintenance/defragment');
+  const { revision } = await clerk.put('k', '');
+  await member.json('kv/compaction', { revision, physical: true });
+  await member.enableLogins();
+  const as = (user: string) =>
+    quorate('defrag', '--cluster', `--endpoints=${member.url}`, `--user=${user}:secret`);
+  expect(await as('ann')).toMatchObject({
+    code: 1,
+    err: expect.stringContaining('permission denied'),
+  });
+  expect((await as('root')).out).toMatch(/bytes_before=\d{8} {2}bytes_after=\d{1,7}\n/);
+});
+
+test('the hook of a first sync needs no Secret', async () => {
+  const [port] = await findFreePorts(1);
+  const flags = [
+    `--endpoints=127.0.0.1:${port}`,
+    '--user=root',
+    `--password-file=${scratch()}/none`,
+  ];
+  expect(await quorate('member', 'shrink', 'db-', '3', '--if-running', ...flags)).toMatchObject({
+    code: 0,
+  });
+});
