@@ -7,6 +7,7 @@ declare -A debian=(
   [faults]='gcc libc6-dev strace'
   [system]='haproxy procps'
   [exhaustive]='haproxy gcc libc6-dev strace'
+  [image]='buildah debootstrap iproute2'
   [dashboard]='chromium fonts-dejavu-core'
 )
 if [ -n "${CHROMIUM:-}" ]; then debian[dashboard]='fonts-dejavu-core'; fi
@@ -19,7 +20,7 @@ declare -A conda=(
 )
 
 declare -A nodes=([install]='20.19 22 24 26' [nodes]='24 26' [computed]=24 [sim]=24
-  [planted]=24 [exhaustive]=24)
+  [image]=24 [planted]=24 [exhaustive]=24)
 declare -A real_etcd=([etcd]=yes [system]=yes)
 
 mkdir "$report/bin"

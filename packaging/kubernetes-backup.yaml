@@ -7,6 +7,10 @@ apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: quorate-backup
+  labels:
+    app.kubernetes.io/component: backup
+    app.kubernetes.io/instance: quorate
+    app.kubernetes.io/name: quorate
 spec:
   # Two pods may write at once, as during a rolling update.
   replicas: 1
@@ -14,7 +18,11 @@ spec:
     matchLabels: { app: quorate-backup }
   template:
     metadata:
-      labels: { app: quorate-backup }
+      labels:
+        app: quorate-backup
+        app.kubernetes.io/component: backup
+        app.kubernetes.io/instance: quorate
+        app.kubernetes.io/name: quorate
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false

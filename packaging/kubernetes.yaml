@@ -6,47 +6,74 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: quorate
+  labels:
+    app.kubernetes.io/component: member
+    app.kubernetes.io/instance: quorate
+    app.kubernetes.io/name: quorate
 spec:
   maxUnavailable: 1
   selector:
     matchLabels: { app: quorate }
+    matchExpressions:
+      - key: statefulset.kubernetes.io/pod-name
+        operator: In
+        values: [quorate-0, quorate-1, quorate-2, quorate-3, quorate-4, quorate-5, quorate-6, quorate-7, quorate-8]
 ---
 apiVersion: v1
 kind: Service
 metadata:
   name: quorate
+  labels:
+    app.kubernetes.io/component: member
+    app.kubernetes.io/instance: quorate
+    app.kubernetes.io/name: quorate
 spec:
-  selector: { app: quorate }
+  selector:
+    app: quorate
   ports:
-    - { name: client, port: 2379 }
+    - { name: client, port: 2379, targetPort: client }
 ---
 # DNS names of the members. They must resolve before the members are ready.
 apiVersion: v1
 kind: Service
 metadata:
   name: quorate-members
+  labels:
+    app.kubernetes.io/component: member
+    app.kubernetes.io/instance: quorate
+    app.kubernetes.io/name: quorate
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
-  selector: { app: quorate }
+  selector:
+    app: quorate
   ports:
-    - { name: client, port: 2379 }
-    - { name: peer, port: 2380 }
+    - { name: client, port: 2379, targetPort: client }
+    - { name: peer, port: 2380, targetPort: peer }
 ---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: quorate
+  labels:
+    app.kubernetes.io/component: member
+    app.kubernetes.io/instance: quorate
+    app.kubernetes.io/name: quorate
 spec:
   serviceName: quorate-members
   replicas: 3
   # Start all pods together, because the first one cannot become ready alone.
   podManagementPolicy: Parallel
+  # This field cannot change. A StatefulSet adopts only pods that also have its name.
   selector:
     matchLabels: { app: quorate }
   template:
     metadata:
-      labels: { app: quorate }
+      labels:
+        app: quorate
+        app.kubernetes.io/component: member
+        app.kubernetes.io/instance: quorate
+        app.kubernetes.io/name: quorate
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -65,6 +92,10 @@ spec:
                 topologyKey: kubernetes.io/hostname
                 labelSelector:
                   matchLabels: { app: quorate }
+                  matchExpressions:
+                    - key: statefulset.kubernetes.io/pod-name
+                      operator: In
+                      values: [quorate-0, quorate-1, quorate-2, quorate-3, quorate-4, quorate-5, quorate-6, quorate-7, quorate-8]
       containers:
         - name: quorate
           image: quorate:0.4.0
@@ -76,6 +107,9 @@ spec:
             - { name: NAME, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
             - { name: NAMESPACE, valueFrom: { fieldRef: { fieldPath: metadata.namespace } } }
             - { name: POD_UID, valueFrom: { fieldRef: { fieldPath: metadata.uid } } }
+            # For commands under `kubectl exec`.
+            - name: QUORATE_ENDPOINTS
+              value: http://$(NAME).quorate-members.$(NAMESPACE).svc.cluster.local:2379
           args:
             - serve
             - --name=$(NAME)
@@ -86,10 +120,10 @@ spec:
             # A pod with an empty volume first looks for the running cluster, and joins it.
             - --join=http://quorate.$(NAMESPACE).svc.cluster.local:2379
             - --instance=$(POD_UID)
-            - --listen-client-urls=http://0.0.0.0:2379
+            - --listen-client-urls=http://[::]:2379
             - --advertise-client-urls=http://$(NAME).quorate-members.$(NAMESPACE).svc.cluster.local:2379
-            - --listen-peer-urls=http://0.0.0.0:2380
-            - --listen-metrics-urls=http://0.0.0.0:2381
+            - --listen-peer-urls=http://[::]:2380
+            - --listen-metrics-urls=http://[::]:2381
           ports:
             - { name: client, containerPort: 2379 }
             - { name: peer, containerPort: 2380 }

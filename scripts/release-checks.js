@@ -34,6 +34,9 @@ export function obstaclesIn(root, { isTrial }) {
   } else if (!isTrial && /unreleased/i.test(heading)) {
     obstacles.push(`CHANGELOG.md: ${version} is still called unreleased; remove that word`);
   }
+  if (!read('packaging/helm/Chart.yaml').includes(`version: ${version}\nappVersion: ${version}`)) {
+    obstacles.push(`packaging/helm/Chart.yaml: change version and appVersion to ${version}`);
+  }
   const packaging = readdirSync(join(root, 'packaging')).filter((name) =>
     /yaml$|^Docker/.test(name),
   );

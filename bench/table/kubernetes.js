@@ -47,7 +47,7 @@ export async function startApiServer({ urls, directory }) {
   const logPath = join(directory, 'kube-apiserver.log');
   const server = foreignServer(KUBE_APISERVER, { flags, logPath, isReady });
   await startMember(server);
-  return { server, ...connect() };
+  return { server, url: `https://${HOST}:${port}`, token, ...connect() };
 }
 
 /** @param {{ port: number | undefined, token: string, ca: string }} server */

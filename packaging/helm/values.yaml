@@ -1,5 +1,16 @@
 # See docs/manual/KUBERNETES.md.
 
+# For the `condition` of a chart that depends on this one.
+enabled: true
+# Objects are named RELEASE, RELEASE-nameOverride or fullnameOverride. The name cannot change later.
+nameOverride: ''
+fullnameOverride: ''
+# The Services also demand the standard labels. Set it only when no pod of the 0.3.0 chart runs.
+strictSelectors: false
+commonLabels: {}
+podLabels: {}
+podAnnotations: {}
+
 # Build it with packaging/Dockerfile.
 image: quorate:0.4.0
 imagePullSecrets: []
@@ -10,6 +21,8 @@ founders: 3
 # More flags of `quorate serve`.
 args: []
 clusterDomain: cluster.local
+# Members listen on IPv6 too. Default: true, but `helm upgrade` keeps what the members do now.
+ipv6: null
 
 tls:
   # Secrets with tls.crt, tls.key and ca.crt. Without `secret` and `certManager`, there is no TLS.
@@ -34,6 +47,8 @@ podSecurityContext:
   fsGroup: 1000
   fsGroupChangePolicy: OnRootMismatch
   seccompProfile: { type: RuntimeDefault }
+priorityClassName: ''
+topologySpreadConstraints: []
 nodeSelector: {}
 tolerations: []
 # Default: members prefer different nodes.

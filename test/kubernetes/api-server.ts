@@ -3,6 +3,8 @@ import type { IncomingMessage } from 'node:http';
 /** A running `kube-apiserver`. */
 export interface ApiServer {
   readonly server: { close(): Promise<void> };
+  readonly url: string;
+  readonly token: string;
   /** Resolves with the answer's body, or rejects with its status. Never retries. */
   call(method: string, path: string, body?: object): Promise<string>;
   /** Like `call`, but resolves when the answer begins. */

@@ -9,7 +9,7 @@ import { FULL } from '../../src/io/testing/variables.ts';
 import { render, template, type Values } from './helm.ts';
 import { PATIENCE, Release } from './release.ts';
 
-requireTools('kube-apiserver', 'helm');
+requireTools('helm');
 
 /* The Helm chart, with processes in place of pods. faults.ts shows it to a real API server. */
 
@@ -25,8 +25,10 @@ test.each<[string, Values, string]>([
 ])('packaging/%s is a rendering of the chart', async (name, values, flag) => {
   const path = `packaging/${name}`;
   const [header] = /^(#.*\n)*/.exec(readFileSync(path, 'utf8')) ?? [];
-  const text =
-    header + (await template('quorate', values, flag)).replace(/^(# Source: .*)?\n/gm, '');
+  // These files suit any namespace, and no release of Helm owns them.
+  const dropped =
+    /^(# Source: .*| {2}namespace: .*|.*(managed-by|helm.sh\/chart|io\/version): .*)?\n/gm;
+  const text = header + (await template('quorate', values, flag)).replace(dropped, '');
   if (process.env['UPDATE_GOLDEN'] !== undefined) writeFileSync(path, text);
   expect(
     readFileSync(path, 'utf8'),
@@ -89,6 +91,12 @@ test('a cluster grows, shrinks, and grows again on the old volumes', async () =>
     replicas: few,
     'args[0]': `--strict-reconfig-check=${FULL}`,
   });
+  await expect
+    .poll(
+      () => release.exec('db-0', 'doctor', '--write-out=json').then(() => release.log),
+      PATIENCE,
+    )
+    .toContain('"role":"voter"');
   await underWrites(release, async () => {
     await release.apply({ replicas: many });
     const aside = `${release.volume(`data-db-${few}`)}/data.removed`;

@@ -9,7 +9,11 @@ export type Values = Readonly<Record<string, string | number | boolean>>;
 
 export interface Container {
   readonly args: readonly string[];
-  readonly env: readonly { name: string; valueFrom: { fieldRef: { fieldPath: string } } }[];
+  readonly env: readonly {
+    name: string;
+    value?: string;
+    valueFrom?: { fieldRef: { fieldPath: string } };
+  }[];
   readonly volumeMounts: readonly { name: string; mountPath: string }[];
 }
 

@@ -162,6 +162,13 @@ export class Release {
     return await ended;
   }
 
+  /** Plays `kubectl exec`, and returns the exit code. */
+  async exec(name: string, ...args: string[]): Promise<number | null> {
+    const pod = this.#pods.get(name);
+    if (pod === undefined) throw new Error(`there is no pod ${name}`);
+    return await this.#run(pod, { ...pod.spec.containers[0], args });
+  }
+
   async #hook(when: string): Promise<void> {
     for (const { metadata, spec } of this.#objects) {
       if (metadata.annotations?.['helm.sh/hook']?.includes(when) !== true) continue;
@@ -196,7 +203,9 @@ export class Release {
   async #run(pod: Pod, container: Container): Promise<number | null> {
     const args = container.args.map((arg) => this.#localized(arg, pod, container));
     const child = spawn(process.execPath, ['--import', DNS, inject('quorateMain'), ...args], {
-      env: {},
+      env: Object.fromEntries(
+        container.env.map(({ name, value = '' }) => [name, this.#localized(value, pod, container)]),
+      ),
     });
     for (const output of [child.stdout, child.stderr]) {
       output.on('data', (bytes) => {
@@ -218,10 +227,10 @@ export class Release {
       'metadata.uid': pod.uid,
     };
     let text = arg
-      .replace('0.0.0.0', `127.0.0.1${pod.name.at(-1)}`)
+      .replace('[::]', `127.0.0.1${pod.name.at(-1)}`)
       .replace(/:(2379|2380|2381)\b/g, (_, port) => `:${this.#ports[Number(port) - 2379]}`);
     for (const { name, valueFrom } of env)
-      text = text.replaceAll(`$(${name})`, fields[valueFrom.fieldRef.fieldPath] ?? '');
+      text = text.replaceAll(`$(${name})`, fields[valueFrom?.fieldRef.fieldPath ?? ''] ?? '');
     const mount = volumeMounts.find(({ mountPath }) => `=${text}`.includes(`=${mountPath}/`));
     if (mount === undefined) return text;
     const volume = pod.spec.volumes.find(({ name }) => name === mount.name);

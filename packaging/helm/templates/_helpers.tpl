@@ -1,6 +1,75 @@
+{{/* The name of the Service and the StatefulSet, and so of the members and their volume claims. */}}
+{{- define "quorate.fullname" -}}
+{{- $name := .Values.nameOverride | default "" }}
+{{- .Values.fullnameOverride | default (ternary .Release.Name (print .Release.Name "-" $name) (contains $name .Release.Name)) }}
+{{- end }}
+
+{{/* This and the next three take a list: the context, the component, and perhaps more labels. */}}
+{{- define "quorate.selectorLabels" -}}
+{{- $ := first . -}}
+app.kubernetes.io/name: {{ $.Values.nameOverride | default $.Chart.Name | quote }}
+app.kubernetes.io/instance: {{ quote $.Release.Name }}
+app.kubernetes.io/component: {{ index . 1 }}
+{{- end }}
+
+{{- define "quorate.labels" -}}
+{{- $labels := merge (include "quorate.selectorLabels" . | fromYaml) (index . 2 | default dict) ((first .).Values.commonLabels | default dict) }}
+{{- range $name, $value := $labels }}{{ $_ := set $labels $name (toString $value) }}{{ end }}
+{{- toYaml $labels }}
+{{- end }}
+
+{{- define "quorate.metadata" -}}
+{{- $ := first . }}
+{{- $more := dict "app.kubernetes.io/managed-by" $.Release.Service "app.kubernetes.io/version" $.Chart.AppVersion "helm.sh/chart" (print $.Chart.Name "-" $.Chart.Version | replace "+" "_" | trunc 63) -}}
+namespace: {{ quote $.Release.Namespace }}
+labels: {{- include "quorate.labels" (list $ (index . 1) (merge $more (index . 2 | default dict))) | nindent 2 }}
+{{- end }}
+
+{{- define "quorate.podMetadata" -}}
+{{- $ := first . }}
+{{- $component := index . 1 }}
+{{- $app := print (include "quorate.fullname" $) (ternary "" (print "-" $component) (eq $component "member")) -}}
+labels: {{- include "quorate.labels" (list $ $component (merge (dict "app" $app) ($.Values.podLabels | default dict))) | nindent 2 }}
+{{- /* An annotation may inject a sidecar, which would keep a hook's Job from ending. */}}
+{{- if and $.Values.podAnnotations (ne $component "shrink") }}
+annotations:
+  {{- range $name, $value := $.Values.podAnnotations }}
+  {{ quote $name }}: {{ quote $value }}
+  {{- end }}
+{{- end }}
+{{- end }}
+
+{{/* Selects exactly the members' pods, also those of the chart of 0.3.0, which have only `app`. */}}
+{{- define "quorate.members" -}}
+{{- $name := include "quorate.fullname" . -}}
+matchLabels: { app: {{ $name }} }
+matchExpressions:
+  - key: statefulset.kubernetes.io/pod-name
+    operator: In
+    values: [{{ range $n := until 9 }}{{ if $n }}, {{ end }}{{ $name }}-{{ $n }}{{ end }}]
+{{- end }}
+
+{{/*
+A Service takes no expressions, and must keep the pods of 0.3.0 during an upgrade. Its ports have
+names, so that a foreign pod with the same `app` gets no connections.
+*/}}
+{{- define "quorate.serviceSelector" -}}
+app: {{ include "quorate.fullname" . }}
+{{- if or .Values.strictSelectors (ne (include "quorate.fullname" .) .Release.Name) }}
+{{ include "quorate.selectorLabels" (list . "member") }}
+{{- end }}
+{{- end }}
+
+{{/* An upgrade does not open members to IPv6 that were closed to it. */}}
+{{- define "quorate.listen" -}}
+{{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "quorate.fullname" .) }}
+{{- $wasClosed := toJson $running.spec | contains "//0.0.0.0:2380" }}
+{{- ternary "[::]" "0.0.0.0" (ternary .Values.ipv6 (not $wasClosed) (kindIs "bool" .Values.ipv6)) }}
+{{- end }}
+
 {{/* The Secret of the client port; empty without TLS. */}}
 {{- define "quorate.tls" -}}
-{{ .Values.tls.secret | default (ternary (print .Release.Name "-tls") "" .Values.tls.certManager) }}
+{{ .Values.tls.secret | default (ternary (print (include "quorate.fullname" $) "-tls") "" .Values.tls.certManager) }}
 {{- end }}
 
 {{- define "quorate.peerTls" -}}
@@ -13,13 +82,13 @@ http{{ if include "quorate.tls" . }}s{{ end }}
 
 {{/* Follows a pod's name. The kubelet fills in the variable, so a rendering suits any namespace. */}}
 {{- define "quorate.domain" -}}
-{{ .Release.Name }}-members.$(NAMESPACE).svc.{{ .Values.clusterDomain }}
+{{ include "quorate.fullname" $ }}-members.$(NAMESPACE).svc.{{ .Values.clusterDomain }}
 {{- end }}
 
 {{/* The founders' client URLs. These pods exist at every size. */}}
 {{- define "quorate.endpoints" -}}
 {{- range $n := until (int .Values.founders) -}}
-{{ if $n }},{{ end }}{{ include "quorate.scheme" $ }}://{{ $.Release.Name }}-{{ $n }}.{{ include "quorate.domain" $ }}:2379
+{{ if $n }},{{ end }}{{ include "quorate.scheme" $ }}://{{ include "quorate.fullname" $ }}-{{ $n }}.{{ include "quorate.domain" $ }}:2379
 {{- end }}
 {{- end }}
 
@@ -29,7 +98,7 @@ http{{ if include "quorate.tls" . }}s{{ end }}
 {{- $domain := include "quorate.domain" . }}
 {{- $founders := list }}
 {{- range until (int .Values.founders) }}
-{{- $name := printf "%s-%d" $.Release.Name . }}
+{{- $name := printf "%s-%d" (include "quorate.fullname" $) . }}
 {{- $founders = append $founders (printf "%s=%s://%s.%s:2380" $name $scheme $name $domain) }}
 {{- end -}}
 - --name=$(NAME)
@@ -77,6 +146,9 @@ http{{ if include "quorate.tls" . }}s{{ end }}
 automountServiceAccountToken: false
 enableServiceLinks: false
 securityContext: {{- toYaml .Values.podSecurityContext | nindent 2 }}
+{{- with .Values.priorityClassName }}
+priorityClassName: {{ quote . }}
+{{- end }}
 {{- range $name := list "imagePullSecrets" "nodeSelector" "tolerations" }}
 {{- with get $.Values $name }}
 {{ $name }}: {{- toYaml . | nindent 2 }}

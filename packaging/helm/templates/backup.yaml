@@ -2,15 +2,15 @@
 apiVersion: apps/v1
 kind: Deployment
 metadata:
-  name: {{ .Release.Name }}-backup
+  name: {{ include "quorate.fullname" $ }}-backup
+  {{- include "quorate.metadata" (list $ "backup" dict) | nindent 2 }}
 spec:
   # Two pods may write at once, as during a rolling update.
   replicas: {{ min 1 .Values.replicas }}
   selector:
-    matchLabels: { app: {{ .Release.Name }}-backup }
+    matchLabels: { app: {{ include "quorate.fullname" $ }}-backup }
   template:
-    metadata:
-      labels: { app: {{ .Release.Name }}-backup }
+    metadata: {{- include "quorate.podMetadata" (list $ "backup") | nindent 6 }}
     spec:
       {{- include "quorate.pod" . | nindent 6 }}
       {{- with .Values.backup.serviceAccount }}

@@ -1,10 +1,11 @@
 {{- if .Values.tls.certManager }}
-{{- $name := .Release.Name }}
+{{- $name := include "quorate.fullname" . }}
 {{- $namespace := .Release.Namespace -}}
 apiVersion: cert-manager.io/v1
 kind: Issuer
 metadata:
   name: {{ $name }}-self-signed
+  {{- include "quorate.metadata" (list $ "member" dict) | nindent 2 }}
 spec:
   selfSigned: {}
 {{- range $port, $secret := dict "client" (include "quorate.tls" .) "peer" (include "quorate.peerTls" .) }}
@@ -14,6 +15,7 @@ apiVersion: cert-manager.io/v1
 kind: Certificate
 metadata:
   name: {{ $authority }}
+  {{- include "quorate.metadata" (list $ "member" dict) | nindent 2 }}
 spec:
   isCA: true
   commonName: {{ $authority }}
@@ -26,6 +28,7 @@ apiVersion: cert-manager.io/v1
 kind: Issuer
 metadata:
   name: {{ $authority }}
+  {{- include "quorate.metadata" (list $ "member" dict) | nindent 2 }}
 spec:
   ca: { secretName: {{ $authority }} }
 ---
@@ -33,6 +36,7 @@ apiVersion: cert-manager.io/v1
 kind: Certificate
 metadata:
   name: {{ $name }}-{{ $port }}
+  {{- include "quorate.metadata" (list $ "member" dict) | nindent 2 }}
 spec:
   secretName: {{ quote $secret }}
   # It is renewed before the members' warning, which begins 30 days before the end.

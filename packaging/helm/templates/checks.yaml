@@ -12,6 +12,26 @@
 {{- if and .Values.backup.to (not (hasPrefix "s3://" .Values.backup.to)) }}
 {{- fail "backup.to must begin with s3://, because the backup's pod has no volume" }}
 {{- end }}
-{{- if not (regexMatch "^[a-z][-a-z0-9]{0,44}$" .Release.Name) }}
-{{- fail "the release's name names a Service: give a letter, and up to 44 more letters, digits or dashes" }}
+{{- if not (regexMatch "^[a-z][-a-z0-9]{0,44}$" (include "quorate.fullname" $)) }}
+{{- fail "the release's name, or fullnameOverride, names a Service: give a letter, and up to 44 more letters, digits or dashes" }}
+{{- end }}
+{{- /* `lookup` finds nothing under `helm template`. */}}
+{{- $name := include "quorate.fullname" . }}
+{{- $claim := printf "data-%s-0" $name }}
+{{- if and .Release.IsInstall .Values.restore.from }}
+{{- if lookup "v1" "PersistentVolumeClaim" .Release.Namespace $claim }}
+{{- fail (printf "restore.from needs empty volumes, but the claim %s exists: delete the old claims and the .restored files, or choose another name" $claim) }}
+{{- end }}
+{{- end }}
+{{- if .Release.IsUpgrade }}
+{{- $own := list }}
+{{- range (lookup "apps/v1" "StatefulSet" .Release.Namespace "").items }}
+{{- $isOfChart := dig "labels" "helm.sh/chart" (print $.Chart.Name "-") .metadata | hasPrefix (print $.Chart.Name "-") }}
+{{- if and $isOfChart (eq (dig "annotations" "meta.helm.sh/release-name" "" .metadata) $.Release.Name) (eq (first .spec.template.spec.containers).name "quorate") }}
+{{- $own = append $own .metadata.name }}
+{{- end }}
+{{- end }}
+{{- if and $own (not (has $name $own)) }}
+{{- fail (printf "the name %s would begin an empty cluster on new volumes: set fullnameOverride=%s" $name (first $own)) }}
+{{- end }}
 {{- end }}

@@ -1,31 +1,36 @@
-{{- $name := .Release.Name }}
+{{- $name := include "quorate.fullname" . }}
+{{- $listen := include "quorate.listen" . }}
 {{- $scheme := include "quorate.scheme" . }}
 {{- $tls := include "quorate.tls" . -}}
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: {{ $name }}
+  {{- include "quorate.metadata" (list $ "member" dict) | nindent 2 }}
 spec:
   maxUnavailable: 1
-  selector:
-    matchLabels: { app: {{ $name }} }
+  selector: {{- include "quorate.members" $ | nindent 4 }}
 ---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: {{ $name }}
+  {{- include "quorate.metadata" (list $ "member" dict) | nindent 2 }}
 spec:
   serviceName: {{ $name }}-members
   replicas: {{ .Values.replicas }}
   # Start all pods together, because the first one cannot become ready alone.
   podManagementPolicy: Parallel
+  # This field cannot change. A StatefulSet adopts only pods that also have its name.
   selector:
     matchLabels: { app: {{ $name }} }
   template:
-    metadata:
-      labels: { app: {{ $name }} }
+    metadata: {{- include "quorate.podMetadata" (list $ "member") | nindent 6 }}
     spec:
       {{- include "quorate.pod" . | nindent 6 }}
+      {{- with .Values.topologySpreadConstraints }}
+      topologySpreadConstraints: {{- toYaml . | nindent 8 }}
+      {{- end }}
       affinity:
         {{- with .Values.affinity }}
         {{- toYaml . | nindent 8 }}
@@ -35,8 +40,7 @@ spec:
             - weight: 100
               podAffinityTerm:
                 topologyKey: kubernetes.io/hostname
-                labelSelector:
-                  matchLabels: { app: {{ $name }} }
+                labelSelector: {{- include "quorate.members" $ | nindent 18 }}
         {{- end }}
       {{- with .Values.restore.from }}
       initContainers:
@@ -61,6 +65,16 @@ spec:
       containers:
         - name: quorate
           {{- include "quorate.container" . | nindent 10 }}
+            # For commands under `kubectl exec`.
+            - name: QUORATE_ENDPOINTS
+              value: {{ $scheme }}://$(NAME).{{ include "quorate.domain" . }}:2379
+            {{- if $tls }}
+            - { name: QUORATE_CACERT, value: /etc/quorate/tls/ca.crt }
+            {{- end }}
+            {{- if .Values.auth.secret }}
+            - { name: QUORATE_USER, value: root }
+            - { name: QUORATE_PASSWORD_FILE, value: /etc/quorate/auth/password }
+            {{- end }}
           args:
             - serve
             {{- include "quorate.identity" . | nindent 12 }}
@@ -68,10 +82,10 @@ spec:
             # A pod with an empty volume first looks for the running cluster, and joins it.
             - --join={{ $scheme }}://{{ $name }}.$(NAMESPACE).svc.{{ .Values.clusterDomain }}:2379
             - --instance=$(POD_UID)
-            - --listen-client-urls={{ $scheme }}://0.0.0.0:2379
+            - --listen-client-urls={{ $scheme }}://{{ $listen }}:2379
             - --advertise-client-urls={{ $scheme }}://$(NAME).{{ include "quorate.domain" . }}:2379
-            - --listen-peer-urls={{ $scheme }}://0.0.0.0:2380
-            - --listen-metrics-urls=http://0.0.0.0:2381
+            - --listen-peer-urls={{ $scheme }}://{{ $listen }}:2380
+            - --listen-metrics-urls=http://{{ $listen }}:2381
             {{- if $tls }}
             - --cert-file=/etc/quorate/tls/tls.crt
             - --key-file=/etc/quorate/tls/tls.key

@@ -3,11 +3,10 @@
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
-  name: {{ .Release.Name }}
-  labels: {{ toJson .Values.monitoring.labels }}
+  name: {{ include "quorate.fullname" $ }}
+  {{- include "quorate.metadata" (list $ "member" $.Values.monitoring.labels) | nindent 2 }}
 spec:
-  selector:
-    matchLabels: { app: {{ .Release.Name }} }
+  selector: {{- include "quorate.members" $ | nindent 4 }}
   podMetricsEndpoints:
     - port: metrics
 {{- end }}
@@ -17,8 +16,8 @@ spec:
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
-  name: {{ $.Release.Name }}
-  labels: {{ toJson $.Values.monitoring.labels }}
+  name: {{ include "quorate.fullname" $ }}
+  {{- include "quorate.metadata" (list $ "member" $.Values.monitoring.labels) | nindent 2 }}
 spec:
   groups: {{- toYaml $groups | nindent 4 }}
 {{- end }}

@@ -1,37 +1,38 @@
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ include "quorate.fullname" $ }}
+  {{- include "quorate.metadata" (list $ "member" dict) | nindent 2 }}
 spec:
-  selector: { app: {{ .Release.Name }} }
+  selector: {{- include "quorate.serviceSelector" . | nindent 4 }}
   ports:
-    - { name: client, port: 2379 }
+    - { name: client, port: 2379, targetPort: client }
 ---
 # DNS names of the members. They must resolve before the members are ready.
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ .Release.Name }}-members
+  name: {{ include "quorate.fullname" $ }}-members
+  {{- include "quorate.metadata" (list $ "member" dict) | nindent 2 }}
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
-  selector: { app: {{ .Release.Name }} }
+  selector: {{- include "quorate.serviceSelector" . | nindent 4 }}
   ports:
-    - { name: client, port: 2379 }
-    - { name: peer, port: 2380 }
+    - { name: client, port: 2379, targetPort: client }
+    - { name: peer, port: 2380, targetPort: peer }
 {{- if .Values.networkPolicy }}
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
-  name: {{ .Release.Name }}-peers
+  name: {{ include "quorate.fullname" $ }}-peers
+  {{- include "quorate.metadata" (list $ "member" dict) | nindent 2 }}
 spec:
-  podSelector:
-    matchLabels: { app: {{ .Release.Name }} }
+  podSelector: {{- include "quorate.members" $ | nindent 4 }}
   ingress:
     - ports: [{ port: 2379 }, { port: 2381 }]
     - ports: [{ port: 2380 }]
       from:
-        - podSelector:
-            matchLabels: { app: {{ .Release.Name }} }
+        - podSelector: {{- include "quorate.members" $ | nindent 12 }}
 {{- end }}

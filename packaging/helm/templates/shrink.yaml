@@ -8,15 +8,15 @@ cluster had no pods, or a pod was recreated in between. With 0 replicas, all mem
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: {{ $.Release.Name }}-shrink-{{ $when }}
+  name: {{ include "quorate.fullname" $ }}-shrink-{{ $when }}
+  {{- include "quorate.metadata" (list $ "shrink" dict) | nindent 2 }}
   annotations:
     helm.sh/hook: {{ $when }}-upgrade,{{ $when }}-rollback
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
 spec:
   backoffLimit: 4
   template:
-    metadata:
-      labels: { app: {{ $.Release.Name }}-shrink }
+    metadata: {{- include "quorate.podMetadata" (list $ "shrink") | nindent 6 }}
     spec:
       restartPolicy: Never
       {{- include "quorate.pod" $ | nindent 6 }}
@@ -26,7 +26,7 @@ spec:
           args:
             - member
             - shrink
-            - {{ $.Release.Name }}-
+            - {{ include "quorate.fullname" $ }}-
             - {{ quote $.Values.replicas }}
             {{- if eq $when "pre" }}
             - --if-running

@@ -1,0 +1,99 @@
+import { execFile } from 'node:child_process';
+import { appendFileSync, cpSync, mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { beforeAll, expect, test } from 'vitest';
+import { silentLog } from '../../src/io/index.ts';
+import { requireTools } from '../../src/io/testing/tools.ts';
+import { startServer } from '../../src/server/index.ts';
+import { type ApiServer, startApiServer } from './api-server.ts';
+
+requireTools('kube-apiserver', 'helm', 'git', 'tar');
+
+/* The real `helm` at a real API server. No controller runs, so hooks are left out. */
+
+const CHART = 'packaging/helm';
+const CORE = '/api/v1/namespaces/default';
+const run = promisify(execFile);
+let root: string;
+let api: ApiServer;
+
+beforeAll(async () => {
+  root = mkdtempSync(join(tmpdir(), 'quorate-helm-'));
+  const any = ['http://127.0.0.1:0'];
+  const member = await startServer({
+    dataDir: { memory: true },
+    listenClientUrls: any,
+    listenPeerUrls: any,
+    log: silentLog,
+  });
+  api = await startApiServer([...member.clientUrls], root);
+  return async () => {
+    await api.server.close();
+    await member.close();
+    rmSync(root, { recursive: true });
+  };
+});
+
+function helm(...args: string[]) {
+  const env = {
+    PATH: process.env['PATH'],
+    HOME: root,
+    HELM_KUBEAPISERVER: api.url,
+    HELM_KUBETOKEN: api.token,
+    HELM_KUBECAFILE: join(root, 'apiserver.crt'),
+  };
+  return run('helm', [...args, '--no-hooks'], { env });
+}
+
+const read = async (path: string) => JSON.parse(await api.call('GET', path));
+const members = (name: string) => read(`/apis/apps/v1/namespaces/default/statefulsets/${name}`);
+
+test('a release of 0.3.0 upgrades in place, and keeps its claims and its network', async () => {
+  await run('git', ['archive', '--output', join(root, 'old.tar'), 'dc74b17', CHART]);
+  await run('tar', ['-xf', 'old.tar'], { cwd: root });
+  await helm('install', 'db', join(root, CHART), '--set=backup.to=s3://b,auth.secret=root');
+  const old = await members('db');
+  const renamed = helm('upgrade', 'db', CHART, '--set=nameOverride=kv');
+  await expect(renamed).rejects.toThrow('set fullnameOverride=db');
+  for (const flag of ['--reuse-values', '--reset-then-reuse-values']) {
+    await helm('upgrade', 'db', CHART, flag, '--set=commonLabels.team=7,priorityClassName=high');
+    const { metadata, spec } = await members('db');
+    expect(metadata).toMatchObject({ uid: old.metadata.uid, labels: { team: '7' } });
+    expect(spec.volumeClaimTemplates).toEqual(old.spec.volumeClaimTemplates);
+    expect(spec.template.spec.containers[0].args).toEqual(
+      old.spec.template.spec.containers[0].args,
+    );
+    for (const name of ['db', 'db-members']) {
+      const { selector } = (await read(`${CORE}/services/${name}`)).spec;
+      expect(old.spec.template.metadata.labels).toMatchObject(selector);
+    }
+  }
+});
+
+test('the chart works as a dependency, on both address families', async () => {
+  const shop = join(root, 'shop');
+  await run('helm', ['create', shop]);
+  cpSync(CHART, join(shop, 'charts', 'quorate'), { recursive: true });
+  const dependency = "{ name: quorate, version: '*', condition: quorate.enabled }";
+  appendFileSync(join(shop, 'Chart.yaml'), `\ndependencies: [${dependency}]\n`);
+  await helm('install', 'shop', shop, '--set=quorate.enabled=false');
+  await helm('upgrade', 'shop', shop, '--set=quorate.enabled=true,quorate.nameOverride=kv');
+  const { metadata, spec } = (await members('shop-kv')).spec.template;
+  expect(spec.containers[0].args).toContain('--listen-peer-urls=http://[::]:2380');
+  expect(metadata.labels).toEqual((await read(`${CORE}/services/shop-kv`)).spec.selector);
+  expect(metadata.labels).not.toMatchObject((await read(`${CORE}/services/shop`)).spec.selector);
+});
+
+test('a restore over the claims of an earlier release is refused', async () => {
+  const spec = { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '1Gi' } } };
+  await api.call('POST', `${CORE}/persistentvolumeclaims`, {
+    metadata: { name: 'data-old-0' },
+    spec,
+  });
+  const install = (name: string) =>
+    helm('install', name, CHART, '--set=restore.from=f,restore.claim=c');
+  await expect(install('old')).rejects.toThrow('data-old-0 exists');
+  await install('new');
+});
