@@ -188,6 +188,23 @@ test('a state whose revision was bumped has the present keys, and no past', () =
   expect(history).toHaveLength(2);
 });
 
+test("a life that awaits its revision takes the first leader's, and no later one", () => {
+  const kv = new Harness();
+  for (const value of ['1', '2', '3']) kv.put('a', value);
+  const rows = provisionalLifeRows(lookup(kv.store), B, { revisionBump: 'auto' });
+  for (const { table, key, value } of rows) kv.store.put(table, key, value);
+  kv.restart();
+  const raise = (revision: number) =>
+    encodeClusterCommand({ level: 5, life: A, isProvisional: false, revision });
+  expect(rows.map(({ value }) => hex(value))).toContain(`050b${B}`);
+  expect(hex(raise(100))).toBe(`00050864${A}`);
+  apply(kv, raise(2e15), raise(3e15));
+  kv.restart();
+  kv.put('b', '1');
+  expect(kv.machine).toMatchObject({ revision: 2e15 + 1, compactRevision: 2e15 });
+  expect([...kv.store.range('history', { from: new Uint8Array(0), to: null })]).toHaveLength(2);
+});
+
 /** These bytes must never change, because commands and rows are stored on disk. */
 describe('golden bytes', () => {
   test('of the command', () => {

@@ -10,7 +10,7 @@ const EXAMPLES = `
 Examples:
   quorate snapshot save backup.snap
   quorate snapshot status backup.snap
-  quorate snapshot restore backup.snap --data-dir /var/lib/quorate`;
+  quorate snapshot restore backup.snap --data-dir /var/lib/quorate --bump-revision auto`;
 
 const STATUS_EXAMPLES = `
 Verifies the whole file: its checksums, its SHA-256, and that its rows match its header.
