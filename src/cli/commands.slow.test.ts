@@ -219,6 +219,8 @@ describe('a command of a session', () => {
         clerk.put('long', '', n % 2 === 0 ? {} : { lease: 9n }),
       ),
     );
+    // The second put acknowledges all earlier answers.
+    await clerk.put('long', '');
     await clerk.put('long', '');
     await clerk.close();
     const place = ['--session', 'long', '--seq'];

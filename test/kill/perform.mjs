@@ -35,7 +35,10 @@ export async function perform(clerk, operation, options) {
 
 /** A command's outcome: `{ state }`, and with `executed` also `result` and `revision`. */
 export async function resolve(clerk, seq) {
-  const resolution = await clerk.resolve(seq);
+  const resolution = await clerk.resolve(seq).catch((error) => {
+    if (!error.message.includes('no longer knows')) throw error;
+    return { state: 'forgotten' };
+  });
   const { state } = resolution;
   if (state !== 'executed') return { state, result: null, revision: null };
   return { state, result: resultOf(resolution.result), revision: resolution.result.revision };

@@ -152,7 +152,8 @@ export class RemoteClerk {
       this.#send(id, pending);
       return;
     }
-    if (state !== 'executed' && state !== 'acknowledged') {
+    // Below feature level 5, a dropped answer is forgotten. The final check demands that it ran.
+    if (state !== 'executed' && state !== 'acknowledged' && state !== 'forgotten') {
       this.failures.push(`resolve: seq ${seq} of ${this.name} is ${state}`);
       return call.unknown(nowUs());
     }

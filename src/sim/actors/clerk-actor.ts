@@ -226,6 +226,7 @@ export class ClerkActor {
 
   /** Makes one call of the clerk. */
   #call(label: string, clerk: Clerk): Promise<void> {
+    if (this.#oldSeqs.isDue(clerk)) return this.#oldSeqs.ask(clerk);
     if (this.#stream.chance(RESOLVES)) return this.#resolve(clerk);
     if (this.#stream.chance(LOOKS)) return this.#look(clerk);
     if (this.plan.session !== null && this.#stream.chance(RECALLS)) return this.#oldSeqs.ask(clerk);

@@ -6,7 +6,8 @@ import type { ApplicationParts } from './application.ts';
 
 /** A clerk asks about one of this many last seqs, or of this many last errors. */
 const SEQS_BACK = 200;
-const ERRORS_KEPT = 8;
+const ERRORS_KEPT = 32;
+const QUESTIONS = 6;
 const OTHER_KEY = 'never written';
 
 /** A write. Without an incarnation, it is the one that used the seq. */
@@ -22,6 +23,7 @@ export class OldSeqs {
   readonly #stream: Stream;
   /** They outlive a restart, as if the application had saved them. */
   readonly #errors: (KvError & Asked)[] = [];
+  readonly #haveAsked = new WeakSet<Clerk>();
 
   constructor(parts: ApplicationParts, stream: Stream) {
     this.#parts = parts;
@@ -33,11 +35,21 @@ export class OldSeqs {
     if (this.#errors.push(error as KvError & Asked) > ERRORS_KEPT) this.#errors.shift();
   }
 
-  /** Makes one call. The clerk must have `strictSeq`. @throws Violation */
+  /** True for a restarted clerk that has not asked yet. */
+  isDue(clerk: Clerk): boolean {
+    return clerk.session?.resumed === true && !this.#haveAsked.has(clerk);
+  }
+
+  /** Makes several calls at once. The clerk must have `strictSeq`. @throws Violation */
   async ask(clerk: Clerk): Promise<void> {
+    this.#haveAsked.add(clerk);
+    await Promise.all(Array.from({ length: QUESTIONS }, () => this.#askOnce(clerk)));
+  }
+
+  async #askOnce(clerk: Clerk): Promise<void> {
     const [{ session }, stream] = [clerk, this.#stream];
     if (session === null) return;
-    const error = this.#errors.length > 0 && stream.chance(0.7) ? stream.pick(this.#errors) : null;
+    const error = this.#errors.length > 0 && stream.chance(0.5) ? stream.pick(this.#errors) : null;
     if (error !== null && stream.chance(0.4))
       return await this.#resolve(error, clerk.resolve(error));
     const seq = error?.seq ?? session.lastSeq - stream.below(1 + stream.below(SEQS_BACK));
