@@ -72,6 +72,7 @@ describe('options', () => {
   it('have defaults, and endpoints may be a list in one text; double ones count once', () => {
     expect(checkOptions({ endpoints: 'a:1, b:2,http://a:1,' })).toEqual({
       as: 'text',
+      strictSeq: false,
       endpoints: [
         { host: 'a', port: 1, tls: false },
         { host: 'b', port: 2, tls: false },

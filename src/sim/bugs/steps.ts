@@ -104,12 +104,12 @@ export const STEP_BUGS: readonly Bug[] = [
     ],
     [
       'the condition unchangedSince misses a deletion in the next revision',
-      'mayHaveLost(mvcc, range, operand.value, meter)',
+      'mayHaveLost(mvcc, range, operand.value, meter, search)',
       'mayHaveLost(mvcc, range, operand.value + (operand.value >= mvcc.compactRevision), meter)',
     ],
     [
       'the condition unchangedSince trusts compacted history',
-      'mayHaveLost(mvcc, range, operand.value, meter)',
+      'mayHaveLost(mvcc, range, operand.value, meter, search)',
       'mayHaveLost(mvcc, range, Math.max(operand.value, mvcc.compactRevision), meter)',
     ],
   ),
