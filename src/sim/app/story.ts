@@ -149,9 +149,13 @@ function storyOf({ notes, callNotes }: Journal): string[] {
 function overwriteIn(calls: readonly CallNote[]): CallNote[] {
   const reads = new Map<string, CallNote>();
   const writes = new Map<string, CallNote>();
-  for (const call of calls) {
+  // A put in doubt may have run as late as its end, for example after a pause.
+  const isInDoubt = ({ isWrite, end }: CallNote): boolean =>
+    isWrite && end?.failed === true && end.what.endsWith('_UNKNOWN');
+  const ranMs = (call: CallNote): number => (isInDoubt(call) && call.end ? call.end : call).atMs;
+  for (const call of calls.toSorted((a, b) => ranMs(a) - ranMs(b))) {
     const { who, key, isWrite, end } = call;
-    if (key === null || end === null || end.failed) continue;
+    if (key === null || end === null || (end.failed && !isInDoubt(call))) continue;
     const [read, other] = [reads.get(`${who} ${key}`), writes.get(key)];
     if (!isWrite) reads.set(`${who} ${key}`, call);
     else if (read && other && other.who !== who && other.atMs > read.atMs)
