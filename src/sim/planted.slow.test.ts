@@ -30,6 +30,8 @@ const NAMES = [
   'answers are dropped before the client has them',
   'a command is acknowledged although its leader was deposed',
   'a client retries under a new number',
+  'recovery raises the revision by a constant',
+  'holds end for no disk if there is a retention',
 ];
 /** The compiled sources: bugs within functions are planted in a copy of them. */
 const COMPILED = dirname(dirname(inject('quorateMain')));
