@@ -96,22 +96,17 @@ interface Guarded {
 /** Takes the lock repeatedly, and guards each write with the lock's condition. */
 async function contend(clerk: Clerk, done: Guarded[], lost: { count: number }): Promise<void> {
   for (let i = 0; i < 5; i++) {
-    try {
-      await using lock = await clerk.lock('l', { ttlMs: 2_000 });
-      const { entries } = await clerk.range('counter');
-      const before = Number(entries[0]?.value ?? 0);
-      // Further calls give the faults time to end the lease.
-      for (const key of ['a', 'b', 'c']) await clerk.get(key);
-      const { succeeded, revision } = await clerk.txn({
-        compares: [lock.condition],
-        success: [{ put: 'counter', value: String(before + 1) }],
-      });
-      if (succeeded) done.push({ revision, token: lock.fencingToken });
-      else lost.count++;
-    } catch (error) {
-      if ((error as { code?: unknown }).code !== 'LEASE_LOST') throw error;
-      lost.count++;
-    }
+    await using lock = await clerk.lock('l', { ttlMs: 2_000 });
+    const { entries } = await clerk.range('counter');
+    const before = Number(entries[0]?.value ?? 0);
+    // Further calls give the faults time to end the lease.
+    for (const key of 'abcdefgh') await clerk.get(key);
+    const { succeeded, revision } = await clerk.txn({
+      compares: [lock.condition],
+      success: [{ put: 'counter', value: String(before + 1) }],
+    });
+    if (succeeded) done.push({ revision, token: lock.fencingToken });
+    else lost.count++;
   }
 }
 
