@@ -57,7 +57,7 @@ test('conditions on wide ranges cost only the changes since, and give the true r
         return unchanged(to === null ? { ...range, to } : range, 2 + before);
       });
       const isRead = (n: number) => read.some(([from, to]) => from <= n && n < (to ?? KEYS));
-      expect(verdictOf(kv, compares, 14)).toBe(!changed.slice(before).some(([n]) => isRead(n)));
+      expect(verdictOf(kv, compares, 28)).toBe(!changed.slice(before).some(([n]) => isRead(n)));
     }),
   );
 });

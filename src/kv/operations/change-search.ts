@@ -27,8 +27,9 @@ export class ChangeSearch {
   }
 
   /** Whether all the conditions hold; null if not known yet. `revision` must not be compacted. */
-  step(): boolean | null {
-    if (this.#isUnchanged !== null || ++this.#credit <= 0) return this.#isUnchanged;
+  step(credit = 1): boolean | null {
+    this.#credit += credit;
+    if (this.#isUnchanged !== null || this.#credit <= 0) return this.#isUnchanged;
     const step = this.#steps.next();
     if (step.done === true) this.#isUnchanged = step.value;
     else this.#credit -= step.value;

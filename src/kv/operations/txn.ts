@@ -155,7 +155,8 @@ function* mayHaveLost(
   if (revision < mvcc.compactRevision) return true;
   for (const { value } of deletionsSince(mvcc.tables, range, revision)) {
     if (readChangeId(value).revision > revision) return true;
-    const isUnchanged = search?.step() ?? null;
+    // A deletion pays half, because it also pays for the search of `deletionsSince`.
+    const isUnchanged = search?.step(0.5) ?? null;
     if (isUnchanged !== null) return !isUnchanged;
     meter?.add(1);
     if (mvcc.shouldPause()) yield;
