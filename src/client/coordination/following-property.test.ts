@@ -3,6 +3,7 @@ import type { ErrorCode } from '../../api/index.ts';
 import { seedsOr, sized } from '../../io/testing/variables.ts';
 import { Prng } from '../../lib/index.ts';
 import type { Clerk } from '../clerk.ts';
+import { asRefusal } from '../error-traits.ts';
 import type { Fate } from '../testing/fake-cluster.ts';
 import { batchOf, MachineWorld } from '../testing/machine-world.ts';
 import { later } from '../testing/world.ts';
@@ -99,8 +100,10 @@ async function contend(clerk: Clerk, done: Guarded[], lost: { count: number }): 
     await using lock = await clerk.lock('l', { ttlMs: 2_000 });
     const { entries } = await clerk.range('counter');
     const before = Number(entries[0]?.value ?? 0);
-    // Further calls give the faults time to end the lease.
-    for (const key of 'abcdefgh') await clerk.get(key);
+    // The faults seldom end a holder's lease, and a waiter only enters again.
+    if (i === 2) await clerk.leases.revoke(lock.lease.id).catch(asRefusal);
+    // Further calls give the rival time to take over.
+    for (const key of 'abc') await clerk.get(key);
     const { succeeded, revision } = await clerk.txn({
       compares: [lock.condition],
       success: [{ put: 'counter', value: String(before + 1) }],
