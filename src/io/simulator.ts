@@ -17,6 +17,18 @@ export interface SimulatedProcess {
   watch(call: WatchedCall): void;
 }
 
+/** A job queue, as far as a simulator reads it. */
+export interface WatchedQueue {
+  readonly what: string;
+  /** The prefix of its keys, without a namespace. */
+  readonly root: string;
+  summary(): Promise<Record<'ready' | 'running' | 'delayed', number> & { isPaused: boolean }>;
+  list(
+    state: 'ready' | 'running' | 'delayed',
+    options: { limit: number },
+  ): Promise<{ jobs: readonly { id: string; dueAt: Date | null }[] }>;
+}
+
 /**
  * Lets a public entry that takes no `Io` run unchanged in `quorate/sim`, without loading it. A
  * running simulation replaces these functions.
@@ -28,6 +40,10 @@ export const simulator = {
   },
   /** Lets a simulation see the runs and errors of a handler, which a recipe may catch. */
   watched<F extends (...given: never[]) => unknown>(_what: string, handler: F): F {
+    return handler;
+  },
+  /** The same for a worker, whose jobs the simulation also waits for. */
+  worker<F extends (...given: never[]) => unknown>(_queue: WatchedQueue, handler: F): F {
     return handler;
   },
 };

@@ -109,7 +109,7 @@ export function queue<Data = unknown, Result = unknown>(
       checkOptions(`${keys.what}: work`, given, WORK_RULES);
       if (given.rate !== undefined)
         checkOptions(`${keys.what}: work: rate`, given.rate, RATE_RULES);
-      const watched = simulator.watched(keys.what, handler);
+      const watched = simulator.worker({ ...untyped, what: keys.what, root: keys.root }, handler);
       await work({ clerk, keys, handler: watched, options: { ...given } });
     },
     async result(id, given = {}) {

@@ -1,5 +1,4 @@
 import assert from 'node:assert/strict';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, expect, test, vi } from 'vitest';
 import { queue, schedule, withLock } from '../../recipes/index.ts';
 import { type ProcessContext, type SimulateOptions, simulate } from './index.ts';
@@ -15,7 +14,7 @@ afterEach(() => {
 test('each point is reached, and has the effect that its name says', async () => {
   const outcomes: string[] = [];
   const { points } = await simulate({
-    seeds: 3,
+    seeds: 4,
     setup: (): string[] => [],
     processes: {
       async a({ clerk, state, incarnation }) {
@@ -27,7 +26,7 @@ test('each point is reached, and has the effect that its name says', async () =>
     },
     check: async ({ clerk, state }) => outcomes.push(`${await clerk.get('key')} ${state}`),
   });
-  expect(points).toEqual({ reached: 5, all: 5 });
+  expect(points).toEqual({ reached: 7, all: 7 });
   const wanted = ['null ', 'stored ', 'stored unknown,soon', 'stored late'];
   expect(outcomes).toEqual(expect.arrayContaining(wanted));
 });
@@ -47,7 +46,7 @@ test('an aimed failure tells of one fault, and replays from its seed', async () 
 test.each<[string, (context: ProcessContext) => unknown]>([
   ['the handler of queue "q" never ran', ({ clerk }) => void queue(clerk, 'q').work(() => {})],
   ['a returned while its setInterval was running', () => void setInterval(() => {}, 1_000)],
-  ['no fault met any work', () => sleep(1_000)],
+  ['no fault met any work', () => {}],
 ])('simulate warns that %s', async (finding, a) => {
   const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
   await simulate({ ...BRIEF, processes: { a } });

@@ -4,6 +4,7 @@ import type { Harm } from '../faults/inject.ts';
 import type { FaultKind } from '../plan.ts';
 import { setReach } from './faults.ts';
 import type { Incarnation } from './incarnation.ts';
+import { APP_LIMITS } from './limits.ts';
 import type { Machine } from './machine.ts';
 import type { Point, SeenCall } from './points.ts';
 import type { Scene } from './scene.ts';
@@ -48,15 +49,29 @@ export class Aim {
     const blow = index === this.#point?.index ? this.#point.blow : null;
     if (blow === 'killBefore') this.#kill(own, 'before its call is sent');
     if (blow === 'pauseBefore') this.#pause(own, 'as it makes a call');
+    if (blow === 'stop') this.#stop(own);
     if (blow === 'loseReply') this.#sender = own;
     return begin().finally(() => {
       if (this.#scene.aim === this) {
         this.calls.push({ ...call, index, process: own.machine.name });
         if (blow === 'killAfter') this.#kill(own, 'after the commit, before it sees the answer');
+        if (blow === 'downtime') this.#killAll(own, 'after the commit');
         if (blow === 'pauseAfter') this.#pause(own, 'before it sees the answer');
       }
       return this.#held?.own === own ? this.#held.until : undefined;
     });
+  }
+
+  /** The application has set a timer. */
+  atWait(own: Incarnation, kind: string): void {
+    if (!this.#targets.includes(own.machine)) return;
+    const index = this.#count++;
+    this.calls.push({ kind, source: 'wait', index, process: own.machine.name });
+    const blow = index === this.#point?.index ? this.#point.blow : null;
+    if (blow === 'killBefore') this.#kill(own, 'while it waits');
+    if (blow === 'pauseBefore') this.#pause(own, 'while it waits');
+    if (blow === 'stop') this.#stop(own);
+    if (blow === 'downtime') this.#killAll(own, 'while it waits');
   }
 
   /** These requests are on their way to a member. */
@@ -71,7 +86,7 @@ export class Aim {
   }
 
   /** Running code cannot be stopped. So it is cut off now, and ends in the next event. */
-  #kill(own: Incarnation, when: string): void {
+  #kill(own: Incarnation, when: string, downMs = DOWN_MS): void {
     const { machine } = own;
     this.#held = { own, until: deferred<void>().promise };
     setReach(this.#scene, machine, 'silent');
@@ -79,9 +94,25 @@ export class Aim {
       setReach(this.#scene, machine, 'reachable');
       if (machine.current !== own) return;
       machine.kill();
-      machine.startAfter(DOWN_MS);
+      machine.startAfter(downMs);
     });
-    this.#note(own, 'restartClerk', { what: `is killed ${when}`, lastsMs: DOWN_MS });
+    this.#note(own, 'restartClerk', { what: `is killed ${when}`, lastsMs: downMs });
+  }
+
+  #killAll(own: Incarnation, when: string): void {
+    const { downtimeMs } = APP_LIMITS;
+    this.#kill(own, `${when}, and no process runs for ${seconds(downtimeMs)}`, downtimeMs);
+    this.#later(0, () => {
+      for (const machine of this.#targets.filter(({ current }) => current !== null)) {
+        machine.kill();
+        machine.startAfter(downtimeMs);
+      }
+    });
+  }
+
+  #stop(own: Incarnation): void {
+    const harm = own.machine.restartGracefully();
+    if (harm !== null) this.#note(own, 'stop', harm);
   }
 
   #pause(own: Incarnation, when: string): void {

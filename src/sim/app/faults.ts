@@ -62,6 +62,8 @@ export class AppInjector {
     switch (fault.kind) {
       case 'restartClerk':
         return this.#aim(fault, stream, (own) => this.#kill(own, stream.between(10, 1_000)));
+      case 'stop':
+        return this.#aim(fault, stream, (own) => own.machine.restartGracefully());
       case 'pauseClerk':
         return this.#aim(fault, stream, (own) => this.#pause(own, lastsMs, stream));
       case 'oversleep':

@@ -7,11 +7,13 @@ import {
   createClerk,
 } from '../../client/index.ts';
 import { coreOf } from '../../client/internal.ts';
-import { type Clock, type Io, silentLog } from '../../io/index.ts';
+import { type Clock, type Io, silentLog, type WatchedQueue } from '../../io/index.ts';
 import { BALANCER } from '../world/balancer.ts';
 import type { Process } from '../world/process.ts';
 import type { Stream } from '../world/streams.ts';
+import { placeOfWait } from './callers.ts';
 import { context, outside } from './context.ts';
+import { toldJob } from './job-story.ts';
 import type { Call, Observed } from './journal.ts';
 import type { Machine } from './machine.ts';
 import { kindOf } from './points.ts';
@@ -62,6 +64,11 @@ export class Incarnation {
   /** True after its run. Code that real I/O wakes up later gets the real world. */
   get isOver(): boolean {
     return this.#scene.isOver;
+  }
+
+  /** The value of `Date.now()`. */
+  get dateMs(): number {
+    return Math.floor(this.clock.wallMs()) + this.#scene.backlog.skippedMs;
   }
 
   /** Its clock, randomness, network and disk. The disk outlives it. */
@@ -170,6 +177,24 @@ export class Incarnation {
     traps.spring(this);
     const seen = { kind: `replica ${call.isWrite}`, source: 'replica' } as const;
     void aim?.around(this, seen, () => Promise.allSettled([call.answer]));
+  }
+
+  /** It has set a timer. One of the application may stand for a query or a request. */
+  waits(delayMs: number): void {
+    const { journal, traps, aim } = this.#scene;
+    const kind = this.machine.isSupervised ? placeOfWait() : null;
+    if (kind === null) return;
+    journal.wait(this.process.name, delayMs);
+    traps.spring(this);
+    aim?.atWait(this, kind);
+  }
+
+  worker(queue: WatchedQueue, handler: (...given: unknown[]) => unknown): typeof handler {
+    const { journal, backlog } = this.#scene;
+    backlog.addWorker(queue, this);
+    journal.queues.set(queue.root, queue.what);
+    const told = journal.isRecording ? toldJob(journal, this.process.name, handler) : handler;
+    return this.watched(queue.what, told);
   }
 
   /** Counts the runs of a recipe's handler. Its failed assertion fails the run, even if caught. */

@@ -4,7 +4,8 @@ import type { Harm } from '../faults/inject.ts';
 import type { FaultKind } from '../plan.ts';
 import type { Recording } from '../recording.ts';
 import type { World } from '../world/world.ts';
-import { answerText, callerText, plainKeyOf, requestText } from './words.ts';
+import { callerLines } from './callers.ts';
+import { answerText, plainKeyOf, queueText, requestText, seconds } from './words.ts';
 
 const WORK_MS = 1_000;
 
@@ -23,6 +24,8 @@ export interface CallNote {
   readonly who: string;
   readonly what: string;
   readonly isWrite: boolean;
+  /** It is the run of a job's handler, or of a step. */
+  readonly isRun: boolean;
   /** The key of a plain `get` or `put`; else null. */
   readonly key: string | null;
   /** The application's file and line; null if the stack does not show them. */
@@ -41,6 +44,7 @@ export interface Call {
 /** Any call that has just begun. Its texts are only made for a story. */
 export interface Observed<T> {
   readonly isWrite: boolean;
+  readonly isRun?: true;
   readonly answer: Promise<T>;
   text(): string;
   key?(): string | null;
@@ -59,6 +63,8 @@ export class Journal {
   faultsInWork = 0;
   /** Whether each handler that was given to a recipe has run. */
   readonly handlers = new Map<string, boolean>();
+  /** The queues that have a worker, by the prefix of their keys. */
+  readonly queues = new Map<string, string>();
   /** Describes the first work that ended because its process returned. */
   cutShort: string | null = null;
   readonly #lastCallsMs = new Map<string, number>();
@@ -70,6 +76,20 @@ export class Journal {
   constructor(world: World, recording: Recording | null) {
     this.#world = world;
     this.#recording = recording;
+  }
+
+  get isRecording(): boolean {
+    return this.#recording !== null;
+  }
+
+  /** The application waits for a timer. The nearest line is that of a fake, so it shows more. */
+  wait(who: string, delayMs: number): void {
+    if (this.#recording === null) return;
+    const { nowMs: atMs } = this.#world;
+    const caller = [...new Set(callerLines())].slice(0, 3).join(' < ') || null;
+    const end = { atMs, what: 'ok', failed: false };
+    const what = `waits ${seconds(delayMs)}`;
+    this.callNotes.push({ atMs, who, what, isWrite: false, isRun: false, key: null, caller, end });
   }
 
   note(who: string, what: string): void {
@@ -88,7 +108,7 @@ export class Journal {
 
   usedRealIo(who: string, resource: string): void {
     if (this.realIo !== null) return;
-    const caller = callerText();
+    const [caller = null] = callerLines();
     this.realIo = `${who} used real I/O (${resource}${caller === null ? '' : ` at ${caller}`})`;
   }
 
@@ -96,7 +116,7 @@ export class Journal {
     this.observe(who, {
       isWrite: 'type' in request,
       answer,
-      text: () => requestText(method, request),
+      text: () => queueText(request, this.queues) ?? requestText(method, request),
       key: () => plainKeyOf(method, request),
       answerText: (given) => answerText('answer' in given ? (given.answer as Answer) : given),
     });
@@ -106,6 +126,11 @@ export class Journal {
     this.calls++;
     const met = who === 'setup' ? [] : [who, 'network', 'cluster'];
     for (const each of met) this.#lastCallsMs.set(each, this.#world.nowMs);
+    this.tell(who, call);
+  }
+
+  /** Adds something to the story that need not be a call of the store. */
+  tell<T>(who: string, call: Observed<T>): void {
     if (this.#recording === null) return;
     const world = this.#world;
     const what = call.text();
@@ -116,7 +141,8 @@ export class Journal {
       what,
       isWrite,
       key: call.key?.() ?? null,
-      caller: callerText(),
+      caller: callerLines()[0] ?? null,
+      isRun: call.isRun === true,
       end: null,
     };
     this.callNotes.push(note);

@@ -11,6 +11,20 @@ export const APP_LIMITS = {
   overtimeMs: 5_000,
   /** Runs with an aimed fault that each seed adds to its random one. */
   pointsPerSeed: 2,
+  /** With the default seeds, further ones run only their points, up to this seed. */
+  aimedSeedsMax: 80,
+  /** A process that is asked to stop is killed after this time, as in Kubernetes. */
+  stopGraceMs: 30_000,
+  /** In a downtime, no process runs for so long. */
+  downtimeMs: 600_000,
+  /** Bounds of the wait for unfinished jobs: its time, its events, and its skips of time. */
+  drainMsMax: 1_800_000,
+  drainEventsMax: 200_000,
+  skipsMax: 40,
+  /** That time, if the jobs have not ended even without faults. */
+  shortDrainMs: 30_000,
+  /** A check that fails while processes were still at work is tried again with so much more. */
+  extraMs: 120_000,
   /** Default time between the last fault and the abort of `signal`. */
   calmMs: 5_000,
   /** Longest `faultsMs` and `calmMs`. */

@@ -1,6 +1,7 @@
 import { KvError } from '../../api/index.ts';
 import type { Clerk } from '../../client/index.ts';
 import type { Disk } from '../../io/index.ts';
+import type { Harm } from '../faults/inject.ts';
 import { Violation } from '../violation.ts';
 import type { Process } from '../world/process.ts';
 import { Device, openDevice } from '../world/sim-disk.ts';
@@ -20,9 +21,12 @@ export type Program = (given: {
 
 /** A failure of the application, as opposed to one of the store. */
 export class AppFailure extends Violation {
+  readonly who: string;
+
   constructor(who: string, what: string, options?: ErrorOptions) {
     super(`application ${who}`, what, options);
     this.message = what;
+    this.who = who;
   }
 }
 
@@ -43,6 +47,8 @@ export class Machine {
   #device: Device | null = null;
   #starts = 0;
   #isStopping = false;
+  /** This incarnation was asked to stop, and gets a successor. */
+  #leaving: Incarnation | null = null;
 
   /** Without a supervisor, every error fails the run. */
   constructor(scene: Scene, name: string, program: Program, isSupervised: boolean) {
@@ -62,6 +68,29 @@ export class Machine {
     this.#isStopping = true;
     const own = this.current;
     own?.after(0, () => own.abort.abort());
+  }
+
+  get isRestarting(): boolean {
+    return this.result === null && (this.current === null || this.current === this.#leaving);
+  }
+
+  /** As in a deployment: asks the process to stop, and kills it if that takes too long. */
+  restartGracefully(): Harm | null {
+    const own = this.current;
+    if (own === null || own === this.#leaving) return null;
+    this.#leaving = own;
+    own.after(0, () => own.abort.abort());
+    this.#scene.stage.world.after(APP_LIMITS.stopGraceMs, '', () =>
+      this.#replace(own, 'is killed, because it has not stopped'),
+    );
+    return { what: 'is asked to stop, as in a deployment', lastsMs: 0 };
+  }
+
+  #replace(own: Incarnation, what: string): void {
+    if (own !== this.current) return;
+    this.#scene.journal.note(own.process.name, what);
+    this.kill();
+    this.startAfter(APP_LIMITS.restartMs);
   }
 
   kill(): void {
@@ -99,6 +128,7 @@ export class Machine {
 
   #returned(own: Incarnation, value: unknown): void {
     if (own !== this.current) return;
+    if (own === this.#leaving) return this.#replace(own, 'has stopped, and is restarted');
     const cut = [...own.unfinished].map((describe) => describe()).find(Boolean);
     if (cut && !this.#isStopping)
       this.#scene.journal.cutShort ??= `${this.name} returned while ${cut}`;
@@ -110,7 +140,8 @@ export class Machine {
     const { journal } = this.#scene;
     const { name } = own.process;
     if (isAbort(error, own.abort.signal)) {
-      if (own === this.current) journal.note(name, 'was still at work when calmMs ended');
+      if (own === this.current && own !== this.#leaving)
+        journal.note(name, 'was still at work when calmMs ended');
       return this.#returned(own, undefined);
     }
     // A wrong argument is wrong after every restart.

@@ -18,6 +18,12 @@ export interface Application
   readonly mayLastLonger: boolean;
   /** The user has not chosen `calmMs`. */
   readonly awaitsLeases: boolean;
+  /** A run goes on for at most this long while jobs are unfinished. */
+  readonly drainMs: number;
+  /** Further time for processes that have not returned by then. */
+  readonly extraMs: number;
+  /** The user has not chosen the seeds. */
+  readonly takesAllPoints: boolean;
 }
 
 const NAMES: OptionNames<Options> = {
@@ -65,6 +71,9 @@ export function applicationOf(options: SimulateOptions<unknown>): Application {
     timelineDir,
     mayLastLonger: options.faultsMs === undefined,
     awaitsLeases: options.calmMs === undefined,
+    drainMs: options.calmMs === undefined ? APP_LIMITS.drainMsMax : 0,
+    extraMs: 0,
+    takesAllPoints: options.seeds === undefined && !process.env['QUORATE_SEED'],
   };
 }
 

@@ -10,6 +10,9 @@ export const KINDS_OF: Readonly<Record<Fault, readonly FaultKind[]>> = {
   network: ['cutClient', 'breakClients'],
   clock: ['wallJump'],
   cluster: ['kill', 'powerCutOfAll', 'pause', 'isolate', 'transfer', 'noLeader'],
+  stop: ['stop'],
+  // It is only aimed, because it takes long.
+  downtime: [],
 };
 
 /** Few heartbeats and slow links keep a run cheap, because less happens in a virtual second. */

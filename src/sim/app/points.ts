@@ -10,17 +10,19 @@ const BLOWS = [
   ['loseReply', 'network'],
   ['pauseBefore', 'pause'],
   ['pauseAfter', 'pause'],
+  ['stop', 'stop'],
+  ['downtime', 'downtime'],
 ] as const;
 
 export type Blow = (typeof BLOWS)[number][0];
 
-/** A call that a process made, and to which it got an answer. */
+/** A call that a process made, and to which it got an answer, or a timer that it set. */
 export interface SeenCall {
   /** Its place among the calls of all processes. */
   readonly index: number;
   readonly process: string;
   readonly kind: string;
-  readonly source: 'read' | 'write' | 'replica';
+  readonly source: 'read' | 'write' | 'replica' | 'wait';
 }
 
 /** One fault at one call. */
@@ -35,8 +37,12 @@ export interface Point {
 const FITTING: Readonly<Record<SeenCall['source'], readonly Blow[]>> = {
   write: BLOWS.map(([blow]) => blow),
   read: ['pauseAfter'],
+  wait: ['killBefore', 'pauseBefore', 'stop', 'downtime'],
   replica: ['killBefore', 'pauseBefore'],
 };
+
+/** These strike each kind of call in only one process, and no call about a lease. */
+const ONLY_ONCE: readonly Blow[] = ['stop', 'downtime'];
 
 /**
  * All points, the most promising first. Every kind of call comes once before it comes in a second
@@ -62,6 +68,7 @@ export function pointsOf(calls: readonly SeenCall[], faults: readonly Fault[]): 
   return BLOWS.filter(([, fault]) => faults.includes(fault))
     .flatMap(([blow]) => ranked.map((call) => ({ ...call, blow })))
     .filter(({ source, blow }) => FITTING[source].includes(blow))
+    .filter((call) => !ONLY_ONCE.includes(call.blow) || call.twin + isLease(call) === 0)
     .sort((a, b) => a.round - b.round || a.twin - b.twin || isLease(a) - isLease(b))
     .map(({ index, blow, round }) => ({ index, blow, isRepeat: round > 0 }));
 }

@@ -25,6 +25,10 @@ export interface AppRun extends RunResult {
   readonly aim: Pick<Aim, 'calls' | 'hasStruck'>;
   /** The processes took so long to return after their signal. */
   readonly overtimeMs: number;
+  /** Some process had not returned when its signal was aborted. */
+  readonly wasStopped: boolean;
+  /** Describes the jobs that had not finished by then; null if there were none. */
+  readonly unfinished: string | null;
 }
 
 /** A run of `REHEARSAL_SEED` with at most one fault. Without a point, it is the rehearsal. */
@@ -63,7 +67,8 @@ export async function runApp(
   const faults = new Faults(stage, (_, later) => new AppInjector(scene, machines, later).inject);
   const haveEnded = (): boolean => machines.every(({ result }) => result !== null);
   const aim = new Aim(scene, machines, aiming?.point ?? null);
-  let overtimeMs = 0;
+  let [overtimeMs, wasStopped] = [0, false];
+  let unfinished: string | null = null;
   let failure: Error | null = null;
   try {
     clients.quality = { ...plan.clients, mute: 0, breakOnReply: 0, breakOnRequest: 0 };
@@ -80,10 +85,8 @@ export async function runApp(
     faults.start();
     await scene.run(plan.safetyMs, haveEnded);
     faults.stop();
-    heal(scene);
-    // The locks and jobs of a process that was just killed stay taken until its lease ends.
-    const blockedMs = app.awaitsLeases && journal.faults.length > 0 ? scene.leaseTtlMs : 0;
-    await scene.run(app.calmMs + blockedMs, haveEnded);
+    unfinished = await calmDown(app, scene, machines);
+    wasStopped = !(await scene.run(app.extraMs, haveEnded));
     for (const machine of machines) machine.stop();
     const stoppedMs = world.nowMs;
     await awaitEnd(scene, machines, 'after its signal was aborted');
@@ -97,8 +100,39 @@ export async function runApp(
   await scene.close();
   const { nowMs: virtualMs, events, traceHash } = world;
   const totals = { virtualMs, events, traceHash, calls: journal.calls, counters, matrix };
-  const own = { journal, aiming, aim, overtimeMs };
+  const own = { journal, aiming, aim, overtimeMs, wasStopped, unfinished };
   return { seed: named, plan, ...totals, ...own, acknowledged: 0, faults: faults.records, failure };
+}
+
+/** Ends the faults, and lets the work end. Returns the jobs that have not. */
+async function calmDown(
+  app: Application,
+  scene: Scene,
+  machines: readonly Machine[],
+): Promise<string | null> {
+  const { journal, backlog, aim, stage } = scene;
+  const haveEnded = (): boolean => machines.every(({ result }) => result !== null);
+  heal(scene);
+  await scene.run(
+    APP_LIMITS.downtimeMs + APP_LIMITS.sliceMs,
+    () => !machines.some(({ isRestarting }) => isRestarting),
+  );
+  // The locks and jobs of a process that was just killed stay taken until its lease ends.
+  const blockedMs = app.awaitsLeases && journal.faults.length > 0 ? scene.leaseTtlMs : 0;
+  const wasDown = journal.faults.some(
+    ({ atMs, untilMs }) => untilMs - atMs > APP_LIMITS.downtimeMs / 2,
+  );
+  await scene.run(app.calmMs + blockedMs + (wasDown ? stage.plan.safetyMs : 0), haveEnded);
+  // The rest of a job has its points too.
+  scene.aim = aim?.hasStruck === false ? aim : null;
+  const hasStruck = (): boolean => scene.aim?.hasStruck === true;
+  const unfinished = await backlog.drain(app.drainMs, () => haveEnded() || hasStruck());
+  if (!hasStruck()) {
+    scene.aim = null;
+    return unfinished;
+  }
+  await scene.run((journal.faults[0]?.untilMs ?? 0) - stage.world.nowMs, haveEnded);
+  return await calmDown(app, scene, machines);
 }
 
 async function runAlone(scene: Scene, name: string, program: Program): Promise<unknown> {

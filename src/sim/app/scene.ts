@@ -4,6 +4,7 @@ import type { Recording } from '../recording.ts';
 import { type Stage, setStage } from '../stage.ts';
 import { Violation } from '../violation.ts';
 import type { Aim } from './aim.ts';
+import { Backlog } from './backlog.ts';
 import { Traps } from './faults.ts';
 import { Journal } from './journal.ts';
 import { APP_LIMITS } from './limits.ts';
@@ -24,6 +25,7 @@ export class Scene {
   readonly journal: Journal;
   readonly sockets: Sockets;
   readonly traps = new Traps();
+  readonly backlog = new Backlog(this);
   readonly machines: Machine[] = [];
   /** Null unless this run records or strikes single calls, and after the faults have ended. */
   aim: Aim | null = null;

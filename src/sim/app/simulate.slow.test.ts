@@ -284,7 +284,10 @@ describe('simulate', () => {
     [{ processes: {} }, 'processes: expected 1 to 100 processes, got 0'],
     [{ processes: [nothing] }, 'expected functions by name, such as { a: worker }, got an array'],
     [{ processes: { a: Promise.resolve() } }, 'processes.a: expected a function, got a promise'],
-    [{ faults: ['crash'] }, 'a list of kill, pause, network, clock, cluster, got "crash"'],
+    [
+      { faults: ['crash'] },
+      'a list of kill, pause, network, clock, cluster, stop, downtime, got "crash"',
+    ],
     [{ faultsMs: 1e12 }, 'faultsMs: expected a whole number from 0 to 86,400,000'],
     [{ check: true }, 'check: expected a function, got true'],
   ])('refuses %j', async (options, said) => {

@@ -1,54 +1,91 @@
 import { withVirtualGlobals } from './globals.ts';
 import { APP_LIMITS } from './limits.ts';
+import { AppFailure } from './machine.ts';
 import { type Application, applicationOf } from './options.ts';
-import { pointsOf } from './points.ts';
+import { type Point, pointsOf } from './points.ts';
 import { type AppRun, REHEARSAL_SEED, runApp } from './run.ts';
 import { explainDifference, explainFailure, isSame } from './story.ts';
 import { Tested } from './tested.ts';
 import type { SimulateOptions, SimulateResult } from './types.ts';
 
 /**
- * Runs an application against a virtual cluster. Its processes are killed, paused and cut off: each
- * seed aims at two of their calls, and makes one run with random faults. Then everything heals,
- * `signal` is aborted, and `check` runs. The variable QUORATE_SEED selects a single seed.
+ * Runs an application against a virtual cluster. Its processes are stopped, killed, paused and cut
+ * off: each seed aims at two of their calls or waits, and makes one run with random faults. Then
+ * everything heals, the jobs finish, `signal` is aborted, and `check` runs.
+ * The variable QUORATE_SEED selects a single seed.
  * @throws SimulationError for the first seed that fails, or if the first seed does not repeat
  *   itself; KvError INVALID_ARGUMENT for invalid options, or under fake timers.
  */
 export async function simulate<S = undefined>(
   options: SimulateOptions<S>,
 ): Promise<SimulateResult> {
-  const app = applicationOf(options as SimulateOptions<unknown>);
+  const given = applicationOf(options as SimulateOptions<unknown>);
   return await withVirtualGlobals('simulate', async () => {
     const tested = new Tested();
+    const { app, rehearsal } = await rehearse(given);
     const expectToPass = async (run: AppRun): Promise<void> => {
-      if (run.failure !== null) throw await explainFailure(app, run);
-      tested.add(run);
+      const passed = run.failure === null ? run : await withMoreTime(app, run);
+      if (passed === null) throw await explainFailure(app, run);
+      tested.add(passed);
     };
-    const rehearsal = await rehearse(app);
     // An application may work only with the seeds that it has listed.
     if (rehearsal !== null && app.seeds.includes(REHEARSAL_SEED)) await expectToPass(rehearsal);
     const points = rehearsal?.failure === null ? pointsOf(rehearsal.aim.calls, app.faults) : [];
     const faultsMs = rehearsal?.plan.safetyMs ?? app.faultsMs;
-    const { pointsPerSeed } = APP_LIMITS;
-    for (const [at, seed] of app.seeds.entries()) {
-      for (const point of points.slice((seed - 1) * pointsPerSeed, seed * pointsPerSeed)) {
+    const { pointsPerSeed, aimedSeedsMax } = APP_LIMITS;
+    const aimAt = async (all: readonly Point[], seed: number): Promise<void> => {
+      for (const point of all.slice((seed - 1) * pointsPerSeed, seed * pointsPerSeed)) {
         await expectToPass(await runApp(app, seed, { aiming: { point, faultsMs } }));
       }
+    };
+    for (const [at, seed] of app.seeds.entries()) {
+      await aimAt(points, seed);
       const run = await runApp(app, seed);
       await expectToPass(run);
       if (at === 0 && !isSame(run, await runApp(app, seed)))
         throw await explainDifference(app, run);
     }
+    const rest = app.takesAllPoints ? points.filter(({ isRepeat }) => !isRepeat) : [];
+    for (let seed = app.seeds.length + 1; seed <= aimedSeedsMax; seed++) await aimAt(rest, seed);
     return tested.conclude(app, points);
   });
 }
 
-/** Runs without faults, to learn the calls. Null if there will be no faults. */
-async function rehearse(app: Application): Promise<AppRun | null> {
-  if (app.faults.length === 0 || app.faultsMs === 0) return null;
+/** The same run with a longer calm, if it failed only because its processes were stopped. */
+async function withMoreTime(app: Application, failed: AppRun): Promise<AppRun | null> {
+  const { failure, wasStopped, seed, aiming } = failed;
+  const isOfCheck = failure instanceof AppFailure && failure.who === 'check';
+  if (!isOfCheck || !wasStopped || !app.awaitsLeases) return null;
+  const run = await runApp({ ...app, extraMs: APP_LIMITS.extraMs }, seed, { aiming });
+  // A run that does not repeat itself may pass by chance.
+  return run.failure === null && isSame(failed, await runApp(app, seed, { aiming })) ? run : null;
+}
+
+/** Runs without faults, to learn the calls and how long the work takes. */
+async function rehearse(
+  given: Application,
+): Promise<{ app: Application; rehearsal: AppRun | null }> {
+  let app = given;
+  if (app.faults.length === 0 || app.faultsMs === 0) return { app, rehearsal: null };
   const runFor = (faultsMs: number): Promise<AppRun> =>
     runApp(app, REHEARSAL_SEED, { aiming: { point: null, faultsMs } });
-  const run = await runFor(app.faultsMs);
-  const isCutShort = run.failure === null && run.overtimeMs >= APP_LIMITS.overtimeMs;
-  return isCutShort && app.mayLastLonger ? await runFor(APP_LIMITS.longFaultsMs) : run;
+  let run = await runFor(app.faultsMs);
+  // Jobs that never end must not prolong every run.
+  if (
+    run.unfinished !== null &&
+    run.virtualMs > app.faultsMs + APP_LIMITS.extraMs &&
+    app.drainMs > 0
+  ) {
+    app = { ...app, drainMs: APP_LIMITS.shortDrainMs };
+    run = await runFor(app.faultsMs);
+  }
+  const longer = await withMoreTime(app, run);
+  if (longer !== null) app = { ...app, extraMs: APP_LIMITS.extraMs };
+  const isCutShort =
+    longer !== null || (run.failure === null && run.overtimeMs >= APP_LIMITS.overtimeMs);
+  return {
+    app,
+    rehearsal:
+      isCutShort && app.mayLastLonger ? await runFor(APP_LIMITS.longFaultsMs) : (longer ?? run),
+  };
 }

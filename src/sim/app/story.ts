@@ -103,7 +103,9 @@ function causeOf({ journal: { realIo } }: AppRun): string {
   return realIo === null ? SHARED_STATE : `Process ${realIo}. Replace that with a fake.`;
 }
 
-function faultsLine({ journal, plan }: AppRun, failed: AppRun): string {
+function faultsLine({ journal, plan, unfinished }: AppRun, failed: AppRun): string {
+  if (unfinished !== null)
+    return `The run ended before ${unfinished} had finished, which may be the only cause:`;
   const left = journal.faults.length;
   if (left === 0 && plan.quiet) return 'It fails without any fault:';
   if (left === 0) return 'It needs only messages that get lost:';
@@ -113,7 +115,8 @@ function faultsLine({ journal, plan }: AppRun, failed: AppRun): string {
 }
 
 /** The faults, the calls that they met, the calls that failed, and the last calls. */
-function storyOf({ notes, callNotes }: Journal): string[] {
+function storyOf({ notes, callNotes: all }: Journal): string[] {
+  const callNotes = all.filter(({ what }) => !what.startsWith('reads queue'));
   const told = new Set<CallNote>(overwriteIn(callNotes));
   for (const { who, atMs, untilMs } of notes) {
     const own = callNotes.filter((call) => call.who === who);
@@ -124,8 +127,13 @@ function storyOf({ notes, callNotes }: Journal): string[] {
     const missed = callNotes.findLast(
       (call) => isData(call) && call.who !== who && call.atMs > atMs && call.atMs < (untilMs ?? 0),
     );
-    for (const call of [...before, ...after, ...(missed ? [missed] : [])]) told.add(call);
+    const run = own.filter((call) => call.isRun && call.atMs <= atMs).slice(-1);
+    for (const call of [...run, ...before, ...after, ...(missed ? [missed] : [])]) told.add(call);
   }
+  // A job that a fault has met is told from its first run to its last.
+  const jobOf = ({ what }: CallNote): string => what.replace(/, run .*/, '');
+  const jobs = new Set([...told].filter(({ isRun }) => isRun).map(jobOf));
+  for (const call of callNotes) if (jobs.has(jobOf(call))) told.add(call);
   for (const call of callNotes) if (call.end?.failed === true) told.add(call);
   for (const call of callNotes.slice(told.size === 0 ? -LAST_CALLS : -1)) told.add(call);
   const lines = [
@@ -169,9 +177,10 @@ function isData({ isWrite, what }: CallNote): boolean {
   return isWrite && !what.startsWith('lease');
 }
 
-function callLine({ atMs, who, what, caller, end }: CallNote): string {
+function callLine({ atMs, who, what, caller, end, isRun }: CallNote): string {
   const isLate = end !== null && end.atMs - atMs >= 1_000;
-  const ending = end === null ? 'no answer' : end.what + (isLate ? ` at ${time(end.atMs)}` : '');
+  const open = isRun ? 'does not return' : 'no answer';
+  const ending = end === null ? open : end.what + (isLate ? ` at ${time(end.atMs)}` : '');
   return line(atMs, who, `${what} → ${ending}${caller === null ? '' : `  (${caller})`}`);
 }
 

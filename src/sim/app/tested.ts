@@ -10,13 +10,15 @@ export class Tested {
   readonly #handlers = new Map<string, boolean>();
   readonly #reached = new Set<Point>();
   #hash = 0;
+  #unfinished: string | null = null;
   #cutShort: string | null = null;
 
-  add({ journal, calls, virtualMs, traceHash, aiming, aim }: AppRun): void {
+  add({ journal, calls, virtualMs, traceHash, aiming, aim, unfinished }: AppRun): void {
     const totals = this.#totals;
     totals.faults += journal.faults.length;
     totals.faultsInWork += journal.faultsInWork;
     this.#cutShort ??= journal.cutShort;
+    this.#unfinished ??= unfinished;
     totals.calls += calls;
     totals.virtualMs += Math.round(virtualMs);
     this.#hash = crc32(traceHash, this.#hash);
@@ -31,6 +33,11 @@ export class Tested {
     const [idle] = [...this.#handlers].find(([, hasRun]) => !hasRun) ?? [];
     if (idle !== undefined) warn(`the handler of ${idle} never ran`);
     else if (this.#cutShort !== null) warn(this.#cutShort);
+    else if (this.#unfinished !== null)
+      warn(
+        `a run ended before ${this.#unfinished} had finished`,
+        'The rest of that job never ran. Leave out calmMs, and let the work come to an end.',
+      );
     else if (this.#totals.faultsInWork === 0 && faults.length > 0 && faultsMs > 0) {
       warn('no fault met any work');
     }
@@ -43,9 +50,10 @@ export class Tested {
   }
 }
 
-function warn(finding: string): void {
-  const advice =
-    'A process ends when its function returns: await its work, and give it some to do.';
+const GIVE_WORK =
+  'A process ends when its function returns: await its work, and give it some to do.';
+
+function warn(finding: string, advice = GIVE_WORK): void {
   const kind = { type: 'QuorateWarning', code: 'QUORATE_NOTHING_TESTED' };
   process.emitWarning(`simulate passed, but ${finding}. ${advice}`, kind);
 }

@@ -71,6 +71,7 @@ function takeTimeout(own: Incarnation, timeout: Timeout): void {
     return own.clock.setTimer(delayMs, fire);
   };
   let timer = arm();
+  own.waits(delayMs);
   if (timeout._repeat !== null) {
     own.unfinished.add(() =>
       timeout._onTimeout && timeout.hasRef() ? 'its setInterval was running' : null,
@@ -86,6 +87,7 @@ function takeTimeout(own: Incarnation, timeout: Timeout): void {
 function takeImmediate(own: Incarnation, immediate: Immediate): void {
   const { _onImmediate: callback, _argv: given } = immediate;
   const scope = new AsyncResource('QuorateTimer');
+  own.waits(IMMEDIATE_MS);
   let hadRealTurn = false;
   immediate._onImmediate = () => {
     hadRealTurn = true;

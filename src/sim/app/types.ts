@@ -15,7 +15,7 @@ export interface CheckContext<S = undefined> extends SetupContext {
 
 /** The argument of a process. */
 export interface ProcessContext<S = undefined> extends CheckContext<S> {
-  /** Aborted when the run ends. A process that works for ever must then return. */
+  /** Aborted for a graceful stop, and when the run ends. The process must then return. */
   readonly signal: AbortSignal;
   /** Its key in `processes`. */
   readonly name: string;
@@ -23,8 +23,8 @@ export interface ProcessContext<S = undefined> extends CheckContext<S> {
   readonly incarnation: number;
 }
 
-/** A class of faults. The first four strike the processes; `cluster` strikes the members. */
-export type Fault = 'kill' | 'pause' | 'network' | 'clock' | 'cluster';
+/** A class of faults. `cluster` strikes the members, and all others strike the processes. */
+export type Fault = 'kill' | 'pause' | 'network' | 'clock' | 'cluster' | 'stop' | 'downtime';
 
 /** Options of `simulate`. All times are virtual. */
 export interface SimulateOptions<S = undefined> {
@@ -34,13 +34,13 @@ export interface SimulateOptions<S = undefined> {
   readonly setup?: (context: SetupContext) => S | Promise<S>;
   /** Runs after all processes have returned, without faults. It throws to fail the run. */
   readonly check?: (context: CheckContext<S>) => unknown;
-  /** Runs the seeds from 1 to this number, or those of a list. Default: 20. */
+  /** Runs the seeds from 1 to this number, or those of a list. Default: 20, and all points. */
   readonly seeds?: number | readonly number[];
   /** Default: all. */
   readonly faults?: readonly Fault[];
   /** Faults go on for so long, unless all processes return earlier. Default: 30,000. */
   readonly faultsMs?: number;
-  /** Time without faults before `signal` is aborted. Default: 5,000 plus the longest lease. */
+  /** Time without faults before `signal` is aborted. Default: until the work is over. */
   readonly calmMs?: number;
   /** Clerks reach the members only through one load balancer. Default: false. */
   readonly balancer?: boolean;
@@ -54,7 +54,7 @@ export interface SimulateResult {
   readonly faults: number;
   /** Faults that struck at a call, or within a second after one. */
   readonly faultsInWork: number;
-  /** A point is one kind of fault at one kind of call in one process. More seeds reach more. */
+  /** A point is one kind of fault at one kind of call or wait in one process. */
   readonly points: { readonly reached: number; readonly all: number };
   /** Reads and writes that clerks sent. */
   readonly calls: number;

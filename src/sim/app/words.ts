@@ -1,5 +1,3 @@
-import { isAbsolute, relative } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import type { Answer, Operation, Query, TxnOperation } from '../../api/index.ts';
 import { bytesKey } from '../../lib/index.ts';
 import { APP_LIMITS } from './limits.ts';
@@ -7,13 +5,9 @@ import { APP_LIMITS } from './limits.ts';
 /* Short descriptions for the story of a failure. */
 
 const STEPS_SHOWN = 3;
-const FRAMES_MAX = 40;
-const FRAME = /^ +at (?:async )?(?:.*? \()?(.+):(\d+):\d+\)?$/;
-/** Frames of Node, of packages, and of this package where it is linked or built in place. */
-const FOREIGN =
-  /^node:|[\\/]node_modules[\\/]|[\\/](dist|src)[\\/](sim|client|recipes|embed|io|lib)[\\/]/;
 
 export function seconds(ms: number): string {
+  if (ms >= 7_200_000) return `${Math.round(ms / 3_600_000)} h`;
   return ms < 100 ? `${Math.ceil(ms)} ms` : `${(ms / 1_000).toFixed(1)} s`;
 }
 
@@ -23,19 +17,27 @@ export function errorText(error: unknown): string {
   return typeof message === 'string' ? `${name}: ${message.trim()}` : String(error);
 }
 
-/** The application's file and line that led here; null if the stack does not show them. */
-export function callerText(): string | null {
-  const { stackTraceLimit } = Error;
-  Error.stackTraceLimit = FRAMES_MAX;
-  const { stack = '' } = new Error();
-  Error.stackTraceLimit = stackTraceLimit;
-  for (const frame of stack.split('\n')) {
-    const [, place, line] = FRAME.exec(frame) ?? [];
-    if (place === undefined || FOREIGN.test(place)) continue;
-    const path = place.startsWith('file:') ? fileURLToPath(place) : place;
-    if (isAbsolute(path)) return `${relative(process.cwd(), path)}:${line}`;
-  }
-  return null;
+/** A worker's call without the queue's own keys. Null for a call that has none of them. */
+export function queueText(
+  request: Operation | Query,
+  queues: ReadonlyMap<string, string>,
+): string | null {
+  const part = 'type' in request ? request : request.query;
+  const steps = part.type === 'txn' ? part.success : [part];
+  const queueOf = (step: (typeof steps)[number]): string | undefined => {
+    const key = 'key' in step ? step.key : 'range' in step ? step.range.from : [];
+    return [...queues].find(([root]) => Buffer.from(key).includes(root))?.[1];
+  };
+  const queue = steps.map(queueOf).find(Boolean);
+  if (queue === undefined) return null;
+  const own = steps.filter((step) => queueOf(step) === undefined && step.type !== 'txn');
+  if (own.length > 0) return `commit ${stepsText(own)}`;
+  return `${'type' in request ? 'updates' : 'reads'} ${queue}`;
+}
+
+function stepsText(steps: readonly (Operation | TxnOperation | Query['query'])[]): string {
+  const texts = steps.slice(0, STEPS_SHOWN).map((step) => step.type + argumentsOf(step));
+  return `[${texts.join(', ')}${steps.length > STEPS_SHOWN ? ', …' : ''}]`;
 }
 
 /** A call as its method, keys and values. */
@@ -44,9 +46,7 @@ export function requestText(method: string, request: Operation | Query): string 
   if (part.type !== 'txn') return `${method}${argumentsOf(part)}`;
   const [first, second] = part.success;
   if (first?.type === method && second === undefined) return `${method}${argumentsOf(first)}`;
-  const steps = part.success.slice(0, STEPS_SHOWN).map((step) => step.type + argumentsOf(step));
-  if (part.success.length > STEPS_SHOWN) steps.push('…');
-  return `${method} [${steps.join(', ')}]`;
+  return `${method} ${stepsText(part.success)}`;
 }
 
 /** The key of a `get` or a `put`; null for other calls. */

@@ -1,0 +1,91 @@
+import type { WatchedQueue } from '../../io/index.ts';
+import type { Incarnation } from './incarnation.ts';
+import { APP_LIMITS } from './limits.ts';
+import type { Scene } from './scene.ts';
+import { seconds } from './words.ts';
+
+/** Time between two looks at the queues, and the longest wait for one. */
+const LOOK_MS = 3_000;
+/** A shorter wait passes like any other time. */
+const SKIPPED_MS_MIN = 20_000;
+
+/** The unfinished jobs of one queue. */
+interface Rest {
+  readonly text: string;
+  /** The wait for its next job, which is 0 while one can run. Null if time does not help. */
+  readonly waitMs: number | null;
+}
+
+/** The jobs that the processes' workers have yet to run. */
+export class Backlog {
+  /** `Date` is so far ahead in all processes. Leases and timers skip nothing, so no lock is lost. */
+  skippedMs = 0;
+  readonly #scene: Scene;
+  readonly #workers = new Map<WatchedQueue, Incarnation>();
+  #skips = 0;
+
+  constructor(scene: Scene) {
+    this.#scene = scene;
+  }
+
+  addWorker(queue: WatchedQueue, own: Incarnation): void {
+    this.#workers.set(queue, own);
+  }
+
+  /**
+   * Runs until the jobs are done, for at most `limitMs` beside the time that it skips.
+   * @returns a description of the jobs that remain; null if there are none.
+   */
+  async drain(limitMs: number, isOver: () => boolean): Promise<string | null> {
+    const { world } = this.#scene.stage;
+    const [endMs, eventsMax] = [world.nowMs + limitMs, world.events + APP_LIMITS.drainEventsMax];
+    for (;;) {
+      const rests = await this.#look();
+      const waitMs = Math.min(...rests.map((rest) => rest.waitMs ?? Infinity));
+      const isFar = waitMs >= SKIPPED_MS_MIN;
+      const isSpent =
+        world.nowMs >= endMs ||
+        world.events >= eventsMax ||
+        (isFar && this.#skips === APP_LIMITS.skipsMax);
+      if (waitMs === Infinity || isSpent || isOver()) return rests[0]?.text ?? null;
+      if (isFar) {
+        this.#skips++;
+        this.skippedMs += waitMs;
+        this.#scene.journal.note('time', `skips ${seconds(waitMs)}, until a job is due`);
+      }
+      await this.#scene.run(LOOK_MS, isOver);
+    }
+  }
+
+  /** These reads belong to no process, so they are neither told nor struck. */
+  async #look(): Promise<Rest[]> {
+    const alive = [...this.#workers].filter(([, own]) => own.process.alive);
+    const rests = alive.map(([{ what }]): Rest | null => ({
+      text: `the jobs of ${what}`,
+      waitMs: 0,
+    }));
+    let pending = alive.length;
+    for (const [at, [queue, own]] of alive.entries()) {
+      void Promise.allSettled([restOf(queue, own.dateMs)]).then(([end]) => {
+        // The read fails if the process has closed that clerk, which also ends its worker.
+        rests[at] = end.status === 'fulfilled' ? end.value : null;
+        pending--;
+      });
+    }
+    if (pending > 0) await this.#scene.run(LOOK_MS, () => pending === 0);
+    return rests.filter((rest) => rest !== null);
+  }
+}
+
+async function restOf(queue: WatchedQueue, nowMs: number): Promise<Rest | null> {
+  const { ready, running, delayed, isPaused } = await queue.summary();
+  const state = running > 0 ? 'running' : ready > 0 ? 'ready' : 'delayed';
+  const count = ready + running + delayed;
+  if (count === 0) return null;
+  const [job] = (await queue.list(state, { limit: 1 })).jobs;
+  const more = count > 1 ? `, and ${count - 1} more` : '';
+  const text = `job ${job?.id} of ${queue.what} (${state}${more})`;
+  if (isPaused && running === 0) return { text, waitMs: null };
+  if (state !== 'delayed' || job === undefined) return { text, waitMs: 0 };
+  return { text, waitMs: job.dueAt && Math.max(0, job.dueAt.getTime() - nowMs) };
+}

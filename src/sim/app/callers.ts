@@ -1,0 +1,55 @@
+import { isAbsolute, relative } from 'node:path';
+import { fileURLToPath } from 'node:url';
+
+/* Finds the application's code on the stack. */
+
+const FRAMES_MAX = 40;
+const FRAME = /^ +at (?:async )?(?:.*? \()?(.+):(\d+):\d+\)?$/;
+/** The folder of this package's modules. */
+const OWN = fileURLToPath(new URL('../../', import.meta.url));
+const SIMULATOR = fileURLToPath(new URL('.', import.meta.url));
+
+function pathOf(place: string): string {
+  return place.startsWith('file:') ? fileURLToPath(place) : place;
+}
+
+function isBelow(folder: string, path: string): boolean {
+  return path.startsWith(folder) && !path.endsWith('.test.ts');
+}
+
+/** The application's files and lines that led here, the nearest first. */
+export function callerLines(): string[] {
+  const { stackTraceLimit } = Error;
+  Error.stackTraceLimit = FRAMES_MAX;
+  const { stack = '' } = new Error();
+  Error.stackTraceLimit = stackTraceLimit;
+  return stack.split('\n').flatMap((frame) => {
+    const [, place = '', line] = FRAME.exec(frame) ?? [];
+    const path = pathOf(place);
+    const isForeign =
+      !isAbsolute(path) || isBelow(OWN, path) || /[\\/]node_modules[\\/]/.test(path);
+    return isForeign ? [] : `${relative(process.cwd(), path)}:${line}`;
+  });
+}
+
+/**
+ * Names the place that sets a timer by all its callers, because a faked database has one timer for
+ * all queries. Null if Quorate sets the timer. It reads raw frames, because source maps are slow.
+ */
+export function placeOfWait(): string | null {
+  const { stackTraceLimit, prepareStackTrace } = Error;
+  const trace = { stack: [] as NodeJS.CallSite[] };
+  Error.stackTraceLimit = FRAMES_MAX;
+  Error.prepareStackTrace = (_, sites) => sites;
+  Error.captureStackTrace(trace);
+  const sites = trace.stack;
+  Object.assign(Error, { stackTraceLimit, prepareStackTrace });
+  let place: string | null = null;
+  for (const site of sites) {
+    const path = pathOf(site.getFileName() ?? 'node:');
+    if (path.startsWith('node:') || isBelow(SIMULATOR, path)) continue;
+    if (isBelow(OWN, path)) break;
+    place = `${place ?? 'wait'} ${path}:${site.getLineNumber()}:${site.getColumnNumber()}`;
+  }
+  return place;
+}

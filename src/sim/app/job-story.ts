@@ -1,0 +1,48 @@
+import { isPromise } from 'node:util/types';
+import { asError, deferred } from '../../lib/index.ts';
+import type { Journal } from './journal.ts';
+
+type Work = (...given: unknown[]) => unknown;
+
+/** The methods of a job's run that take a name. */
+const NAMED = ['step', 'checkpoint', 'sleep', 'waitFor'];
+
+/** Wraps a job's handler, so that the story has its runs and steps. That changes no event. */
+export function toldJob(journal: Journal, who: string, handler: Work): Work {
+  const doing =
+    (text: string, work: Work): Work =>
+    (...given) => {
+      const { promise: answer, resolve, reject } = deferred<unknown>();
+      journal.tell(who, {
+        text: () => text,
+        answer,
+        answerText: () => 'returns',
+        isWrite: true,
+        isRun: true,
+      });
+      try {
+        const result = work(...given);
+        if (isPromise(result)) result.then(resolve, reject);
+        else resolve(null);
+        return result;
+      } catch (error) {
+        reject(asError(error));
+        throw error;
+      }
+    };
+  return (job, run) => {
+    const text = `job ${Object(job).id}, run ${Object(job).run}`;
+    const told = new Proxy(Object(run), {
+      get(target, method) {
+        const real = target[method];
+        if (typeof method !== 'string' || !NAMED.includes(method)) return real;
+        return (name: string, second: unknown, ...rest: unknown[]) => {
+          const part = `${text}, ${method} ${name}`;
+          if (typeof second !== 'function') return doing(part, real)(name, second, ...rest);
+          return real(name, doing(part, second as Work), ...rest);
+        };
+      },
+    });
+    return doing(text, handler)(job, told);
+  };
+}

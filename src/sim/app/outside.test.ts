@@ -1,0 +1,102 @@
+import assert from 'node:assert/strict';
+import { setTimeout as wait } from 'node:timers/promises';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { type JobHandler, once, queue, withLock } from '../../recipes/index.ts';
+import { type ProcessContext, type SimulateOptions, simulate } from './index.ts';
+import { pageDirectory } from './testing/directory.ts';
+
+/* Applications whose rows are in another database. */
+
+type Options = SimulateOptions<unknown[]>;
+const DAY_MS = 86_400_000;
+
+async function query<T>(effect: () => T): Promise<T> {
+  await wait(10);
+  return await wait(10, effect());
+}
+
+function run(options: Options) {
+  const check: Options['check'] = ({ state }) => assert.deepEqual(state, [...new Set(state)]);
+  return simulate({ setup: () => [], check, timelineDir: pageDirectory(), ...options });
+}
+
+function worker(handlerOf: (rows: unknown[]) => JobHandler): Options {
+  return {
+    setup: ({ clerk }) =>
+      queue(clerk, 'jobs')
+        .add(null, { id: 'a' })
+        .then(() => []),
+    processes: {
+      w: ({ clerk, signal, state }) =>
+        queue(clerk, 'jobs').work(handlerOf(state), { signal, onError() {} }),
+    },
+  };
+}
+
+test('a pause between two queries shows that a row is not fenced', async () => {
+  const bill = ({ clerk, state }: ProcessContext<unknown[]>) =>
+    withLock(clerk, 'invoices', async () => {
+      const next = await query(() => state.length);
+      await query(() => state.push(next));
+    });
+  const failed = run({ faults: ['pause'], processes: { p: bill, q: bill } });
+  await expect(failed).rejects.toThrow(/waits 10 ms.*outside\.test\.ts.*\n.*FAULT: is paused/);
+});
+
+test('a graceful stop shows that half of the work is taken for all', async () => {
+  const a = ({ clerk, state, signal }: ProcessContext<unknown[]>) =>
+    once(clerk, 'import', async () => {
+      while (state.length < 3 && !signal.aborted) await query(() => state.push(1));
+    });
+  const failed = run({
+    faults: ['stop'],
+    processes: { a },
+    check: ({ state }) => state.length === 3,
+  });
+  await expect(failed).rejects.toThrow('FAULT: is asked to stop');
+});
+
+test('a late successor shows that an answer is kept too briefly', async () => {
+  const options = (keepMs: number): Options => ({
+    seeds: 2,
+    faults: ['downtime'],
+    processes: { a: ({ clerk }) => once(clerk, 'k', ({ tx }) => tx.increment('n'), { keepMs }) },
+    check: async ({ clerk }) => (await clerk.get('n')) === '1',
+  });
+  await expect(run(options(120_000))).rejects.toThrow('no process runs for 600.0 s');
+  await run(options(DAY_MS));
+});
+
+const sleeper = worker((rows) => async (_, { sleep, checkpoint }) => {
+  await sleep('cool-off', 3 * DAY_MS);
+  await checkpoint('charge', () => query(() => rows.push('charge')));
+});
+
+test('faults reach the part after a long sleep, and the story names job, run and step', async () => {
+  const { message } = await run({ ...sleeper, faults: ['kill'] }).catch((error) => error);
+  expect(message).toMatch(
+    /skips 72 h.*job a, run 2, checkpoint charge.*FAULT.*run 3, checkpoint charge/s,
+  );
+  expect(message).not.toContain('queue/jobs/ready');
+});
+
+test('a run that has to end early names the job, and blames no fault', async () => {
+  const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+  onTestFinished(() => warn.mockRestore());
+  const brief = { ...sleeper, seeds: 1, faultsMs: 500, calmMs: 0 };
+  const said = 'run ended before job a of queue "jobs" (delayed) had finished';
+  await run(brief);
+  expect(String(warn.mock.calls)).toContain(said);
+  await expect(run({ ...brief, check: ({ state }) => state.length > 0 })).rejects.toThrow(said);
+});
+
+test('a process that needs more than the usual time gets it', async () => {
+  const a = async ({ state, signal }: ProcessContext<unknown[]>) =>
+    state.push(await wait(90_000, 1, { signal }));
+  const { seeds } = await run({
+    seeds: 1,
+    processes: { a },
+    check: ({ state }) => state.length > 0,
+  });
+  expect(seeds).toBe(1);
+});
