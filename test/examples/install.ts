@@ -7,10 +7,16 @@ import { createInterface } from 'node:readline';
 import { inject, onTestFinished } from 'vitest';
 
 /** Puts a program beside the compiled package, and returns the function that starts it. */
-export function install(program: string) {
+export function install(program: string, packages: readonly string[] = []) {
   const cwd = mkdtempSync(join(tmpdir(), 'quorate-example-'));
   mkdirSync(join(cwd, 'node_modules'));
   symlinkSync(join(inject('quorateMain'), '../../..'), join(cwd, 'node_modules', 'quorate'));
+  for (const name of packages) {
+    symlinkSync(
+      new URL(`../../node_modules/${name}`, import.meta.url),
+      join(cwd, 'node_modules', name),
+    );
+  }
   writeFileSync(join(cwd, 'main.mjs'), program);
   const kills: (() => Promise<unknown>)[] = [];
   onTestFinished(async () => {

@@ -12,6 +12,7 @@ import {
   install,
   NODE_VERSIONS,
   type Place,
+  pack,
   placeFor,
   ROOT,
   run,
@@ -62,7 +63,7 @@ describe('the packed package, installed on', () => {
 
   beforeAll(async () => {
     // `npm run release` names the file that it has packed.
-    tarball = process.env['QUORATE_TEST_PACKAGE'] || (await pack());
+    tarball = process.env['QUORATE_TEST_PACKAGE'] || (await pack(directory));
     const [oldest = ''] = NODE_VERSIONS;
     await install(tarball, { ...(await placeFor(oldest, shared)), cwd: shared });
   });
@@ -171,14 +172,6 @@ describe('the packed package, installed on', () => {
     });
   });
 });
-
-/** Packs this checkout, and returns the file. */
-async function pack(): Promise<string> {
-  const words = ['pack', '--pack-destination', directory, '--json'];
-  if (process.env['QUORATE_TEST_BUILT'] !== undefined) words.push('--ignore-scripts');
-  const packed = await run('npm', words, { cwd: ROOT, env: withoutNpm() });
-  return join(directory, String(/"filename": "([^"]+)"/.exec(packed)?.[1]));
-}
 
 /** Writes the programs, given by file name, and returns the compiler's complaints. */
 async function typeErrors(

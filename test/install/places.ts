@@ -123,3 +123,11 @@ export function withoutNpm(): Place['env'] {
     Object.entries(process.env).filter(([name]) => !/^npm_|^INIT_CWD$|^NODE_ENV$/.test(name)),
   );
 }
+
+/** Packs this checkout, and returns the file. */
+export async function pack(directory: string): Promise<string> {
+  const words = ['pack', '--pack-destination', directory, '--json'];
+  if (process.env['QUORATE_TEST_BUILT'] !== undefined) words.push('--ignore-scripts');
+  const packed = await run('npm', words, { cwd: ROOT, env: withoutNpm() });
+  return join(directory, String(/"filename": "([^"]+)"/.exec(packed)?.[1]));
+}

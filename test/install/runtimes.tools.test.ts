@@ -1,0 +1,84 @@
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { beforeAll, expect, test } from 'vitest';
+import { requireTools } from '../../src/io/testing/tools.ts';
+import { testMember } from '../../src/server/calls/testing/member.ts';
+import { blocksOf } from '../examples/pages.ts';
+import { pack, run, useDirectory, withoutNpm } from './places.ts';
+
+requireTools('npm');
+
+/* The packed client under other loaders than Node's own. */
+
+const cwd = useDirectory();
+const place = { cwd, env: { ...withoutNpm(), DENO_NO_UPDATE_CHECK: '1', DO_NOT_TRACK: '1' } };
+const write = (name: string, text: string): void => writeFileSync(join(cwd, name), text);
+const isArm = process.arch === 'arm64';
+const BUN = `@oven/bun-linux-${isArm ? 'aarch64' : 'x64'}`;
+const DENO = `@deno/linux-${process.arch}-glibc`;
+
+const WORK = `
+  const clerk = await Clerk.connect({ endpoints, requestTimeoutMs: 60_000 });
+  const count = () => withLock(clerk, 'l', () => once(clerk, 'k', ({ tx }) => tx.increment('n')));
+  await Promise.all([count(), count()]);
+  const counted = await clerk.get('n');
+  await clerk.close();`;
+const IMPORTS =
+  "import { Clerk } from 'quorate'; import { once, withLock } from 'quorate/recipes';";
+
+beforeAll(async () => {
+  write('package.json', '{ "private": true }');
+  const tools = [
+    'jest@30',
+    'ts-jest@29',
+    'typescript@5',
+    '@types/node@20',
+    `${BUN}@1`,
+    `${DENO}@2`,
+  ];
+  await run('npm', ['install', '--no-audit', await pack(cwd), ...tools], place);
+});
+
+test('Jest with ts-jest needs no flag, and gets a member as the reference says', async () => {
+  const [setup = ''] = blocksOf('docs/reference/SIMULATE.md', 'mjs');
+  write('member.mjs', setup);
+  write('stop.mjs', 'export default () => globalThis.member.close();');
+  write(
+    'jest.config.json',
+    JSON.stringify({
+      preset: 'ts-jest',
+      globalSetup: './member.mjs',
+      globalTeardown: './stop.mjs',
+    }),
+  );
+  const compilerOptions = {
+    module: 'commonjs',
+    moduleResolution: 'node10',
+    target: 'es2022',
+    strict: true,
+    types: ['node'],
+  };
+  write('tsconfig.json', JSON.stringify({ compilerOptions }));
+  write(
+    'a.test.ts',
+    `${IMPORTS} import { expect, test } from '@jest/globals';
+    test('counts', async () => {
+      const endpoints = String(process.env.QUORATE_ENDPOINTS); ${WORK}
+      expect(counted).toBe('1');
+    }, 120_000);`,
+  );
+  expect(await run('npx', ['jest', '--json'], place)).toContain('"numPassedTests":1');
+});
+
+const BOTH_FORMS = `import { createRequire } from 'node:module'; import { Clerk } from 'quorate';
+  const { once, withLock } = createRequire(import.meta.url)('quorate/recipes');`;
+
+test.each([
+  ['Bun', `node_modules/${BUN}/bin/bun`, [], IMPORTS],
+  ['Deno', `node_modules/${DENO}/deno`, ['run', '-A'], IMPORTS],
+  ['a process with both forms', 'node', ['--no-experimental-require-module'], BOTH_FORMS],
+])('%s takes a lock, and runs work once', async (_, program, flags, imports) => {
+  const { url } = await testMember();
+  write('a.mjs', `${imports} const endpoints = '${url}'; ${WORK} console.log(counted);`);
+  expect(await run(program, [...flags, 'a.mjs'], place)).toBe('1\n');
+});
