@@ -35,7 +35,7 @@ export class RestoreMark {
       new CliError(
         EXIT.failed,
         `nothing was restored, because ${reason}. To restore, remove ${remove} of all members ` +
-          '(in Kubernetes, delete their volume claims). To keep the data, start without the restore',
+          '(in Kubernetes, their volume claims). To keep the data, start without the restore',
       );
     if (existsSync(this.#path)) {
       const marked = await checked(() => readFile(this.#path, 'utf8'));

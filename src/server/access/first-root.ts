@@ -43,7 +43,8 @@ const REPORT_EVERY_MS = 60_000;
 /** Switching logins on would lock out the running clients of a cluster that is managed by hand. */
 const STAYS_OPEN =
   "access control is off, and everybody may read and write: root's initial password applies only " +
-  "to a cluster that never had users or roles. Run 'quorate user add root' and 'quorate auth enable'";
+  "to a cluster that never had users or roles. Run 'quorate user add root' and " +
+  "'quorate auth enable'";
 
 /** Why a member refuses clients while `isSettled` is false. */
 export const UNSETTLED = 'the first user is created when all first members have started';

@@ -192,8 +192,8 @@ class Search<T> {
     for (const url of self?.peerUrls ?? []) {
       if ((await this.#parts.askPeer?.(url))?.clusterId !== own.clusterId) continue;
       throw new ConfigError(
-        `--name: member '${this.#state.seeker.name}' runs already, at ${url}: give this one another ` +
-          '--name and peer URL',
+        `--name: member '${this.#state.seeker.name}' runs already, at ${url}: give this one ` +
+          'another --name and peer URL',
       );
     }
   }

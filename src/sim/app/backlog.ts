@@ -18,7 +18,7 @@ interface Rest {
 
 /** The jobs that the processes' workers have yet to run. */
 export class Backlog {
-  /** `Date` is so far ahead in all processes. Leases and timers skip nothing, so no lock is lost. */
+  /** `Date` is so far ahead in all processes. Leases and timers skip nothing, so locks stay. */
   skippedMs = 0;
   readonly #scene: Scene;
   readonly #workers = new Map<WatchedQueue, Incarnation>();

@@ -72,7 +72,7 @@ const sleeper = worker((rows) => async (_, { sleep, checkpoint }) => {
   await checkpoint('charge', () => query(() => rows.push('charge')));
 });
 
-test('faults reach the part after a long sleep, and the story names job, run and step', async () => {
+test('faults strike after a long sleep, and the story names job, run and step', async () => {
   const { message } = await run({ ...sleeper, faults: ['kill'] }).catch((error) => error);
   expect(message).toMatch(
     /skips 72 h.*job a, run 2, checkpoint charge.*FAULT.*run 3, checkpoint charge/s,
