@@ -140,6 +140,7 @@ test('reads, locks, members and the status log in, too', async () => {
     ['lease', 'grant', '10'],
     ['member', 'list'],
     ['status'],
+    ['put', 'k', 'v', '--session', 's'],
     ['resolve', '--session', 's', '--seq', '1'],
     ['lock', 'name', '--', 'true'],
   ]) {
