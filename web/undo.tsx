@@ -51,7 +51,7 @@ export function undoFolder(key: Base64): Change {
       </>
     ),
     preview(field) {
-      const [, digits, unit] = /^(\d{1,15}) ?([smhd])?$/.exec(field('to').trim()) ?? [];
+      const [, digits, unit] = /^(\d{1,16}) ?([smhd])?$/.exec(field('to').trim()) ?? [];
       if (digits === undefined)
         throw new Error('give an age such as 10m, or a revision such as 4711');
       const ageMs = unit ? Number(digits) * UNITS_MS[unit as keyof typeof UNITS_MS] : null;

@@ -218,6 +218,15 @@ test('a write that reaches nobody is certainly not applied: exit code 1', async 
   );
 });
 
+test.each([
+  ['1798528867343001', 'no answer within'],
+  ['9007199254740992', 'is not a whole number'],
+])('compact takes 16 digits, as after a recovery, if they are exact: %s', async (text, said) => {
+  const host = new TestHost();
+  await run(['compact', text, ...NOWHERE], host);
+  expect(host.errors).toEqual([expect.stringContaining(said)]);
+});
+
 test('endpoints come from the flag, then QUORATE_ENDPOINTS, then ETCDCTL_ENDPOINTS', async () => {
   const environment = { QUORATE_ENDPOINTS: 'ours', ETCDCTL_ENDPOINTS: 'theirs' };
   const complaint = async (argv: string[], variables: Record<string, string>): Promise<string> => {

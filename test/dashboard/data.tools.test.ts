@@ -133,7 +133,8 @@ test('a folder goes back to a revision', async () => {
   await visitor.follow('Keys');
   await visitor.labelled('Folders').getByText('config/').click();
   await visitor.press('Undo changes');
-  await visitor.dialog.getByLabel('Go back to').fill(String(revision - 1));
+  // After a recovery, revisions have 16 digits.
+  await visitor.dialog.getByLabel('Go back to').fill(String(revision - 1).padStart(16, '0'));
   await visitor.press('Preview');
   await sees(visitor.dialog, /back 1 key config\/mail .* config\/shop .* Keep.* config\/debug/);
   await visitor.inspect('undo', 'dark');

@@ -18,8 +18,10 @@ export function makeCommand(host: Host): Command {
     .argument('<revision>', 'the oldest revision that stays readable')
     .addHelpText('after', EXAMPLES)
     .action(async (text: string, flags: WriteFlags) => {
-      const revision = /^\d{1,15}$/.test(text) ? Number(text) : 0;
-      if (revision < 1) throw usageError(`revision: '${text}' is not a whole number from 1`);
+      const revision = /^\d{1,16}$/.test(text) ? Number(text) : 0;
+      if (revision < 1 || !Number.isSafeInteger(revision)) {
+        throw usageError(`revision: '${text}' is not a whole number from 1`);
+      }
       await write(flags, host, async (clerk, options) => {
         const outcome = await clerk.compact(revision, options);
         return formatResult({ type: 'compact', ...outcome }, flags.writeOut);
