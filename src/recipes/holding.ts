@@ -9,7 +9,7 @@ export { patiently };
 export interface HoldOptions {
   /** Another process takes over if this one is silent for so long. From 2,000; default 10,000. */
   readonly leaseTtlMs?: number;
-  /** Ends the waiting, and aborts the signal of running work, which can still commit. */
+  /** Ends the waiting, and aborts the signal of running work, which keeps its key. */
   readonly signal?: AbortSignal;
 }
 

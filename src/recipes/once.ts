@@ -75,9 +75,9 @@ export async function once<T>(
   const [attempts, limit] = [new Attempts(), { what: task.what, timeoutMs }];
   const commit = ({ atomically, signal: held, fencingToken }: Held): Promise<unknown> =>
     atomically(async (tx) => {
-      const run = (signal: AbortSignal): T | Promise<T> =>
-        simulator.watched('once', work)({ tx, signal, fencingToken, run: ++attempts.runs });
-      return putAnswer(tx, task, await runInTime(limit, held, run));
+      const run = { tx, fencingToken, run: ++attempts.runs };
+      const answer = await runInTime(limit, held, run, simulator.watched('once', work));
+      return putAnswer(tx, task, answer);
     });
   try {
     for (;;) {

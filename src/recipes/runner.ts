@@ -29,24 +29,39 @@ export function startRunTimer(
   }, timeoutMs ?? RECIPE_LIMITS.stallMs).unref();
 }
 
-/** At the limit, it aborts the work's signal and rejects at once, because the work may hang. */
-export async function runInTime<T>(
+/**
+ * Calls `work` with `given` and a signal. At the limit, it aborts that signal and rejects at once,
+ * because the work may hang.
+ * @throws the reason of an abort, if the work has taken the signal: it may have returned early.
+ */
+export async function runInTime<Given extends object, T>(
   limit: RunLimit,
   outer: AbortSignal,
-  work: (signal: AbortSignal) => T | Promise<T>,
+  given: Given,
+  work: (run: Given & { readonly signal: AbortSignal }) => T | Promise<T>,
 ): Promise<T> {
   outer.throwIfAborted();
   const late = limit.timeoutMs === undefined ? undefined : new AbortController();
   const { signal, release } = eitherOf(outer, late?.signal);
   let timer: NodeJS.Timeout | undefined;
+  let isSignalTaken = false;
+  const run = {
+    ...given,
+    get signal(): AbortSignal {
+      isSignalTaken = true;
+      return signal;
+    },
+  };
   try {
-    return await new Promise<T>((resolve, reject) => {
+    const result = await new Promise<T>((resolve, reject) => {
       timer = startRunTimer(limit, (reason) => {
         reject(reason);
         late?.abort(reason);
       });
-      Promise.resolve(work(signal)).then(resolve, reject);
+      Promise.resolve(work(run)).then(resolve, reject);
     });
+    if (isSignalTaken) outer.throwIfAborted();
+    return result;
   } finally {
     clearTimeout(timer);
     release();

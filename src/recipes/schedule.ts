@@ -189,7 +189,7 @@ async function runOverdue(
   try {
     await atomically(async (tx) => {
       const run = { tx, fencingToken, run: ++attempts.runs, dueAt: new Date(dueAt) };
-      await runInTime(job, signal, (own) => work({ ...run, signal: own }));
+      await runInTime(job, signal, run, work);
       finish(tx);
     });
     return dueAt;

@@ -27,7 +27,7 @@ export interface Program {
   readonly name: string;
   readonly options: { readonly leaseTtlMs: number; readonly signal: AbortSignal };
   readonly limit: { readonly timeoutMs?: number };
-  readonly work: (signal: AbortSignal) => Promise<void>;
+  readonly work: (run: Pick<Held, 'signal'>) => Promise<void>;
   /** Called just before the release. */
   readonly releasing: () => Promise<void>;
   readonly onError: (error: unknown) => void;
@@ -126,7 +126,7 @@ function plain(
   const run = async (p: Program): Promise<void> => {
     const held = await take(p, { ttlMs: p.options.leaseTtlMs, signal: p.options.signal });
     try {
-      await p.work(eitherOf(held.signal, p.options.signal).signal);
+      await p.work(eitherOf(held.signal, p.options.signal));
       const request = { compares: [held.condition], success: [{ increment: 'effect' }] };
       const { succeeded } = await p.clerk.txn(request, patiently(held.signal));
       if (!succeeded) throw new KvError('LEASE_LOST', 'fenced');
@@ -140,7 +140,7 @@ function plain(
 
 function fenced(p: Program): (held: Held) => Promise<void> {
   return async ({ signal, atomically }) => {
-    await p.work(signal);
+    await p.work({ signal });
     await atomically((tx) => tx.increment('effect'));
     await p.releasing();
   };
@@ -148,7 +148,7 @@ function fenced(p: Program): (held: Held) => Promise<void> {
 
 async function inTx(p: Program, run: { tx: Transaction; signal: AbortSignal }): Promise<void> {
   run.tx.increment('effect');
-  await p.work(run.signal);
+  await p.work(run);
 }
 
 /** The part that Express and Fastify share, with a client that retries. */

@@ -111,7 +111,7 @@ class Trial {
       name: setup.name,
       options: { leaseTtlMs: setup.ttlMs, signal: this.#stop.signal },
       limit: setup.fault === 'a hang' ? { timeoutMs: setup.ttlMs } : {},
-      work: (signal) => this.#work(signal),
+      work: (run) => this.#work(run),
       releasing: () => this.#strikeAt('releasing'),
       onError: (error) => void this.#told.push(error),
     };
@@ -160,7 +160,7 @@ class Trial {
     expect((await admin.delete(String(blockers[0]))).deleted, 'rule 2: others stay').toBe(1);
   }
 
-  async #work(signal: AbortSignal): Promise<void> {
+  async #work(run: { readonly signal: AbortSignal }): Promise<void> {
     const { clerk, moment, fault, ttlMs, isVirtual } = this.#setup;
     this.#runs++;
     if (this.#hasStruck) return;
@@ -172,8 +172,12 @@ class Trial {
     if (moment !== 'working') return;
     await this.#strikeAt('working');
     if (fault === 'a hang') return await this.#hang();
-    if (this.#fault.costs !== 'key') await Promise.all([clerk.get('input'), this.#healed]);
-    else await Promise.allSettled([sleep(isVirtual ? ttlMs + 10 : 120_000, null, { signal })]);
+    if (this.#fault.costs !== 'key') {
+      await Promise.all([clerk.get('input'), this.#healed]);
+      return;
+    }
+    const { signal } = run;
+    await Promise.allSettled([sleep(isVirtual ? ttlMs + 10 : 120_000, null, { signal })]);
     this.#wasAborted = signal.aborted;
   }
 

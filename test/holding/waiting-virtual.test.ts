@@ -2,7 +2,14 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { expect, test, vi } from 'vitest';
 import { Clerk, KvError } from '../../src/client/index.ts';
 import { ClerkCore } from '../../src/client/internal.ts';
-import { once, schedule, semaphore, whileLeader, withLock } from '../../src/recipes/index.ts';
+import {
+  once,
+  type Run,
+  schedule,
+  semaphore,
+  whileLeader,
+  withLock,
+} from '../../src/recipes/index.ts';
 import { withVirtualCluster } from '../../src/sim/app/index.ts';
 
 const LONG = { leaseTtlMs: 3_600_000 };
@@ -76,6 +83,22 @@ test('waitMs limits the wait, and not the work', () =>
     );
     expect([await first, (await clerk.range({ prefix: '' })).count]).toEqual(['done', 0]);
   }));
+
+test.each<[string, (clerk: Clerk, work: (run: Run) => unknown, signal: AbortSignal) => unknown]>([
+  ['once', (clerk, work, signal) => once(clerk, 'k', work, { signal })],
+  ['schedule', (clerk, work, signal) => schedule(clerk, 's', '0 0 0 1 1 * 2001', work, { signal })],
+])('%s commits nothing of work that its signal has ended early', (_, start) =>
+  withVirtualCluster(async ({ clerk }) => {
+    const work = async ({ tx, signal }: Run): Promise<void> => {
+      for (let n = 0; n < 4 && !signal.aborted; n++) tx.append('rows', await wait(1_000, `${n}`));
+    };
+    await clerk.put('schedule/s/last', new Date(0).toISOString());
+    await Promise.allSettled([start(clerk, work, AbortSignal.timeout(1_500))]);
+    expect(await clerk.get('rows')).toBeNull();
+    await start(clerk, work, new AbortController().signal);
+    expect(await clerk.get('rows')).toBe('0123');
+  }),
+);
 
 test('a burst of claims shares one grant, which no single caller can cancel', () =>
   withVirtualCluster(async ({ clerk }) => {
