@@ -36,6 +36,13 @@ test.each<[string, Values, string]>([
   ).toBe(text);
 });
 
+test('a large number keeps its digits', async () => {
+  const values = ['commonLabels.a', 'podAnnotations.a', 'args[0]'];
+  const text = await template('db', {}, ...values.map((name) => `--set-json=${name}=8589934592`));
+  expect(text).toContain('- "8589934592"');
+  expect(text).not.toContain('e+09');
+});
+
 test('the optional parts are the same each time', async () => {
   const all = () =>
     render(
@@ -52,6 +59,7 @@ test('the optional parts are the same each time', async () => {
 test.each<[Values, string]>([
   [{ replicas: 1 }, 'has 3 founders'],
   [{ 'auth.secrte': 'x' }, 'secrte'],
+  [{ 'storage.size': '10GB' }, 'size'],
   [{ 'restore.from': 'x' }, 'give both'],
   [{ 'tls.secret': 'x', 'tls.peerSecret': 'x' }, 'a different tls.secret'],
 ])('%o is refused', async (values, words) => {

@@ -4,6 +4,11 @@
 {{- .Values.fullnameOverride | default (ternary .Release.Name (print .Release.Name "-" $name) (contains $name .Release.Name)) }}
 {{- end }}
 
+{{/* Helm reads a number in a file as a float, and would print a large one with an exponent. */}}
+{{- define "quorate.text" -}}
+{{ if kindIs "float64" . }}{{ toJson . }}{{ else }}{{ . }}{{ end }}
+{{- end }}
+
 {{/* This and the next three take a list: the context, the component, and perhaps more labels. */}}
 {{- define "quorate.selectorLabels" -}}
 {{- $ := first . -}}
@@ -14,7 +19,7 @@ app.kubernetes.io/component: {{ index . 1 }}
 
 {{- define "quorate.labels" -}}
 {{- $labels := merge (include "quorate.selectorLabels" . | fromYaml) (index . 2 | default dict) ((first .).Values.commonLabels | default dict) }}
-{{- range $name, $value := $labels }}{{ $_ := set $labels $name (toString $value) }}{{ end }}
+{{- range $name, $value := $labels }}{{ $_ := set $labels $name (include "quorate.text" $value) }}{{ end }}
 {{- toYaml $labels }}
 {{- end }}
 
@@ -34,7 +39,7 @@ labels: {{- include "quorate.labels" (list $ $component (merge (dict "app" $app)
 {{- if and $.Values.podAnnotations (ne $component "shrink") }}
 annotations:
   {{- range $name, $value := $.Values.podAnnotations }}
-  {{ quote $name }}: {{ quote $value }}
+  {{ quote $name }}: {{ include "quorate.text" $value | quote }}
   {{- end }}
 {{- end }}
 {{- end }}

@@ -26,7 +26,7 @@ spec:
             - --write-out=json
             {{- include "quorate.clientFlags" . | nindent 12 }}
             {{- range .Values.backup.args }}
-            - {{ quote . }}
+            - {{ include "quorate.text" . | quote }}
             {{- end }}
           {{- with .Values.backup.secret }}
           envFrom:

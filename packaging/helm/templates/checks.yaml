@@ -12,7 +12,7 @@
 {{- if and .Values.backup.to (not (hasPrefix "s3://" .Values.backup.to)) }}
 {{- fail "backup.to must begin with s3://, because the backup's pod has no volume" }}
 {{- end }}
-{{- if not (regexMatch "^[a-z][-a-z0-9]{0,44}$" (include "quorate.fullname" $)) }}
+{{- if not (regexMatch "^[a-z]([-a-z0-9]{0,43}[a-z0-9])?$" (include "quorate.fullname" $)) }}
 {{- fail "the release's name, or fullnameOverride, names a Service: give a letter, and up to 44 more letters, digits or dashes" }}
 {{- end }}
 {{- /* `lookup` finds nothing under `helm template`. */}}

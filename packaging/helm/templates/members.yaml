@@ -54,7 +54,7 @@ spec:
             {{- include "quorate.identity" $ | nindent 12 }}
             - --bump-revision=auto
             {{- range $.Values.restore.args }}
-            - {{ quote . }}
+            - {{ include "quorate.text" . | quote }}
             {{- end }}
           resources: {{- toYaml $.Values.resources | nindent 12 }}
           volumeMounts:
@@ -101,7 +101,7 @@ spec:
             - --join-password-file=/etc/quorate/auth/password
             {{- end }}
             {{- range .Values.args }}
-            - {{ quote . }}
+            - {{ include "quorate.text" . | quote }}
             {{- end }}
           ports:
             - { name: client, containerPort: 2379 }
@@ -151,7 +151,7 @@ spec:
       spec:
         accessModes: [ReadWriteOnce]
         {{- with .Values.storage.className }}
-        storageClassName: {{ quote . }}
+        storageClassName: {{ ternary "" . (eq . "-") | quote }}
         {{- end }}
         resources:
           requests: { storage: {{ .Values.storage.size }} }
