@@ -26,11 +26,12 @@ async function lock(script: string, { onTerminal }: { readonly onTerminal: boole
   for (const stream of [child.stdout, child.stderr]) stream?.on('data', (text) => (output += text));
   await expect.poll(() => output).toMatch(/pids \d+ \d+\./);
   const [pid = NaN, holder = NaN] = /pids (\d+) (\d+)/.exec(output)?.slice(1).map(Number) ?? [];
-  const isWorking = () => /^[^Z]/.test(`${spawnSync('ps', ['-o', 'stat=', `${pid}`]).stdout}`);
+  const state = () => `${spawnSync('ps', ['-o', 'stat=', `${pid}`]).stdout}`;
+  const isWorking = () => /^[^Z]/.test(state());
   expect(isWorking()).toBe(true);
   onTestFinished(() => void (isWorking() && process.kill(pid, 'SIGKILL')));
   const type = (text: string) => child.stdin?.write(text);
-  return { member, exited, holder, isWorking, type, output: () => output };
+  return { member, exited, holder, state, isWorking, type, output: () => output };
 }
 
 describe.each([{ onTerminal: false }, { onTerminal: true }])('terminal: $onTerminal,', (where) => {
@@ -84,4 +85,11 @@ test("a release that fails does not hide the command's success", async () => {
   run.type('\n');
   expect(await run.exited).toBe(0);
   await expect.poll(run.output).toContain('warning: the lock was not released');
+});
+
+test('a suspended holder suspends its command', async () => {
+  const run = await lock(`${worker()}; :`, { onTerminal: false });
+  process.kill(run.holder, 'SIGTSTP');
+  await expect.poll(run.state).toMatch(/^T/);
+  await expect.poll(() => process.kill(run.holder, 'SIGCONT') && run.state()).not.toMatch(/^T/);
 });

@@ -54,6 +54,7 @@ export class ProcessGroup {
     });
     // Without a shell there is no watchdog. Everything else still works.
     for (const source of [this.#watchdog, this.#watchdog.stdin]) source?.on('error', () => {});
+    if (!this.sharesTerminal) process.on('SIGTSTP', this.#suspend);
     this.#child = spawn(program, args, { stdio: 'inherit', env, detached: !this.sharesTerminal });
     this.#known = new Set([this.#child.pid]);
     this.exited = once(this.#child, 'exit').then(
@@ -75,8 +76,16 @@ export class ProcessGroup {
   /** Ends the watchdog, and leaves the command alone. */
   close(): void {
     clearInterval(this.#tracker);
+    process.off('SIGTSTP', this.#suspend);
     this.#watchdog.kill('SIGKILL');
   }
+
+  /** Job control does not reach another session, so this process passes it on. */
+  readonly #suspend = (): void => {
+    this.kill('SIGSTOP');
+    process.kill(process.pid, 'SIGSTOP');
+    this.kill('SIGCONT');
+  };
 
   /** Arguments for `kill` that reach the running processes. A negative one names a group. */
   #targets(): number[] {
