@@ -41,6 +41,8 @@ const TRAITS: Partial<Record<ErrorCode, Traits>> = {
 export function traitsOf(error: unknown): Traits {
   if (!(error instanceof KvError)) return FAILURE;
   if (error.code === 'CANCELLED_UNKNOWN' && traitsOf(error.cause) === LOSS) return LOSS;
+  // The caller's own `waitMs` has ended a wait for a lock.
+  if (error.code === 'DEADLINE_NOT_APPLIED' && hasCode(error.cause, 'CONFLICT')) return FAILURE;
   return TRAITS[error.code] ?? (ERRORS[error.code]?.retry === 'never' ? FAILURE : OUTAGE);
 }
 

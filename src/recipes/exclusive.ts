@@ -58,7 +58,8 @@ export async function holdOnce<T>(
   const late = waitMs === undefined ? null : new AbortController();
   const giveUp = (afterMs: number): void => {
     const said = `${what}: not acquired within its waitMs of ${grouped(afterMs)}`;
-    late?.abort(new KvError('DEADLINE_NOT_APPLIED', `${said}, so the work did not run`));
+    const cause = new KvError('CONFLICT', said);
+    late?.abort(new KvError('DEADLINE_NOT_APPLIED', `${said}, so the work did not run`, { cause }));
   };
   const timer = waitMs === undefined ? undefined : setTimeout(giveUp, waitMs, waitMs);
   const either = late && eitherOf(options.signal, late.signal);

@@ -95,3 +95,11 @@ test('a rate limiter grants its points once in each window, to all processes tog
       await wait(12_000);
     }
   }));
+
+test('a wait that ends inside once is a failure of the work, and no reason to run it again', () =>
+  withVirtualCluster(async ({ clerk }) => {
+    await clerk.lock('busy');
+    const work = vi.fn(() => withLock(clerk, 'busy', () => {}, { waitMs: 100 }));
+    await expect(once(clerk, 'k', work)).rejects.toMatchObject({ code: 'DEADLINE_NOT_APPLIED' });
+    expect(work).toHaveBeenCalledOnce();
+  }));
