@@ -193,7 +193,8 @@ function alarms(examination: Examination): readonly Problem[] {
 
 function unread({ present, unlisted }: Examination): readonly Problem[] {
   const next =
-    'Ask by a host name that --host-whitelist of the member has, and by its client port.';
+    'Ask by a host name that --host-whitelist of the member has, and by its client port. ' +
+    'A proxy in gRPC mode passes no pages, so ask the members directly.';
   const pages = present.flatMap(({ name, unread: reason }) =>
     reason === null
       ? []

@@ -17,7 +17,8 @@ const COPY_MS_MAX = 6 * 3_600_000;
 
 const HELP = `
 Each member copies its state into a new file while it serves, so its disk needs space for that
-copy. A member skips the work if less than 16 MiB of its file are free. Members take turns.
+copy. A member skips the work if less than 16 MiB of its file are free. Members take turns,
+and each must be reachable at its own address, not through a balancer.
 
 Example:
   quorate defrag --cluster`;
@@ -57,7 +58,8 @@ async function defragment(flags: DefragFlags, host: Host): Promise<ExitCode> {
       const before = await fileBytes();
       await call('defragment');
       const after = await fileBytes();
-      const text = `${endpoint}  bytes_before=${before}  bytes_after=${after}\n`;
+      const note = after < before ? '' : '  (little of the file was free; compact first)';
+      const text = `${endpoint}  bytes_before=${before}  bytes_after=${after}${note}\n`;
       await print(flags, host, {
         text,
         value: { endpoint, bytes_before: before, bytes_after: after },

@@ -198,6 +198,7 @@ function errorOf(place: string, ending: Ending, mayHaveRun: boolean): KvError | 
     case 'notGrpc': {
       const { ':status': status, 'content-type': type = 'nothing' } = ending.headers;
       const said = `answered with HTTP status ${status} and ${type}, not with gRPC`;
+      if (Number(status) === 503) return badPeer(place, `${said}; a proxy has no working member`);
       return badPeer(place, `${said}; a proxy must reach a member by TCP or gRPC, not by HTTP/1`);
     }
     case 'badMessage':
