@@ -5,7 +5,8 @@ import type { ProposeOutcome } from './index.ts';
 import { converge, LIVE_BYTES_MAX, TIGHT } from './testing/catch-up.ts';
 import { Group, type Pending, type TestMember } from './testing/group.ts';
 
-const SEEDS = seedsOr(FULL ? 1_000 : 40, 0);
+/** About one seed in a hundred resets a log at a start. This range must hold such a seed. */
+const SEEDS = seedsOr(FULL ? 1_000 : 40, 40);
 const STEPS = 150;
 
 /** Faults and load at random; then everything is mended, and the members must agree. */

@@ -52,7 +52,9 @@ test('a job is shown with data, checkpoints and stack, and none acts on the term
   expect(out).toMatch(/state +failed.*"cents":500.*checkpoint .* charge .*stack .*printLabel/s);
   for (const command of ['show q a', 'show q a -w json', 'jobs q failed']) {
     const printed = (await quorate(`queue ${command}`)).out;
-    expect(printed).toMatch(/^[ -~\n]*luck[ -~\n]*$/);
+    // The stack has the path of this checkout, which may have any letters.
+    expect(printed).toContain('luck');
+    expect(printed).not.toMatch(/(?!\n)\p{C}/u);
   }
   expect(await quorate('queue show q b')).toMatchObject({ code: 1, out: '' });
 });
