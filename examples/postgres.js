@@ -12,7 +12,8 @@ import { queue, withLock } from 'quorate/recipes';
 
 const db = new pg.Pool();
 const clerk = await Clerk.connect({ endpoints: process.env.QUORATE_ENDPOINTS ?? '127.0.0.1:2379' });
-const orders = queue(clerk, 'orders');
+// A finished job's id must outlast the longest outage of the outbox's relay.
+const orders = queue(clerk, 'orders', { keepMs: 7 * 24 * 3_600_000 });
 const shutdown = new AbortController();
 for (const name of ['SIGINT', 'SIGTERM']) process.once(name, () => shutdown.abort());
 const leaseTtlMs = Number(process.env.LEASE_TTL_MS ?? 10_000);
