@@ -17,7 +17,8 @@ const HARMS: Record<string, (data: Uint8Array) => Uint8Array | null> = {
 test.each(Object.entries(HARMS))(
   'with any object %s, a restore is exact, or names it and a good time',
   async (_, harm) => {
-    const { objects, marks } = keptArchive();
+    // Here each new state's mark is in the object of its entries. A lone mark can vanish unnoticed.
+    const { objects, marks } = keptArchive('dc74b17.json');
     const states = [...new Map(marks.map((mark) => [mark.index, mark])).values()];
     const outcomes = new Set<string>();
     for (const [name, data] of objects) {

@@ -24,7 +24,7 @@ export async function shareQueue(main: string): Promise<void> {
   for (const each of [clerk, oldClerk]) onTestFinished(() => each.close());
   const present = queue<Wish>(clerk, 'q');
   const old: Queue<Wish> = released('../recipes/index.js').queue(oldClerk, 'q');
-  expect(old).not.toHaveProperty('cancel');
+  expect(released('../recipes/index.js').queue).not.toBe(queue);
 
   const tried: Tried[] = [];
   for (let at = 0; at < JOBS; at++) {

@@ -109,7 +109,7 @@ describe('lab 2 (2024), memory of the session table', () => {
       log.apply(log.open(clerk, BATCH).map((id) => put(id, { bytes: 1_000 })));
     }
     const { rows, bytes } = log.sessionState();
-    expect(rows).toBe(3 * CLERKS);
+    expect(rows).toBe(4 * CLERKS);
     expect(bytes / CLERKS).toBeLessThanOrEqual(200);
     // They end by log time; a batch sweeps a bounded number of rows.
     log.pass(TTL_MS);

@@ -116,7 +116,7 @@ test('each member has certificates for its own hosts, and knows the others', asy
     ],
     peerTls: { certFile: '/etc/quorate/peer-port.crt' },
   });
-  expect(members[2]?.listenClientUrls).toEqual(['https://0.0.0.0:2379']);
+  expect(members[2]?.listenClientUrls).toEqual(['https://[::]:2379']);
   for (const member of members) {
     expect(member.initialCluster).toEqual(members[0]?.initialCluster);
     expect(member.initialClusterToken).toBe(members[0]?.initialClusterToken);

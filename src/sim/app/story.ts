@@ -87,7 +87,9 @@ export function isSame(one: AppRun, other: AppRun): boolean {
 export async function explainDifference(app: Application, run: AppRun): Promise<SimulationError> {
   const { seed } = run;
   const callsOf = async (): Promise<string[]> =>
-    (await runApp(app, seed, { recording: new Recording() })).journal.callNotes.map(callLine);
+    (await runApp(app, seed, { recording: new Recording() })).journal.callNotes
+      .filter(({ what }) => !what.startsWith('waits '))
+      .map(callLine);
   const [one, other] = [await callsOf(), await callsOf()];
   const at = [...one, null].findIndex((line, i) => line !== (other[i] ?? null));
   const calls = [one, other].map((lines) => lines[at] ?? '  no further call');
