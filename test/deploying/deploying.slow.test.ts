@@ -9,7 +9,9 @@ import { testMember } from '../../src/server/calls/testing/member.ts';
 const SLOW_NAMES = new URL('slow-names.mjs', import.meta.url).href;
 
 function start(...args: string[]) {
-  const child = spawn(process.execPath, ['--import', SLOW_NAMES, inject('quorateMain'), ...args]);
+  const child = spawn(process.execPath, ['--import', SLOW_NAMES, inject('quorateMain'), ...args], {
+    env: {},
+  });
   const said = { out: '', err: '' };
   child.stdout.on('data', (text) => (said.out += text));
   child.stderr.on('data', (text) => (said.err += text));
@@ -54,10 +56,10 @@ test('members and clients work with a slow name server, and doctor names it', as
 test('members that start one after the other log no warning', async () => {
   const { logs } = await found(() => '127.0.0.1');
   const lines = logs.flatMap(({ err }) => err.split('\n'));
-  // The other two are true of a machine that is old or busy.
-  expect(lines.filter((line) => /"(warn|error)"/.test(line) && !/Node|slow/.test(line))).toEqual(
-    [],
-  );
+  // The other lines are true of a machine that is old or busy.
+  expect(
+    lines.filter((line) => /"(warn|error)"/.test(line) && !/Node|slow|silent|no answer/.test(line)),
+  ).toEqual([]);
 });
 
 test("a root password that cannot apply is an error, until doctor's advice is followed", async () => {

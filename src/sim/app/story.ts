@@ -129,7 +129,11 @@ function storyOf({ notes, callNotes: all }: Journal): string[] {
     const missed = callNotes.findLast(
       (call) => isData(call) && call.who !== who && call.atMs > atMs && call.atMs < (untilMs ?? 0),
     );
-    const run = own.filter((call) => call.isRun && call.atMs <= atMs).slice(-1);
+    const earlier = own.filter((call) => call.atMs <= atMs);
+    // The last run and the last write tell more than a wait that follows them.
+    const run = [earlier.findLast(({ isRun }) => isRun), earlier.findLast(isData)].flatMap(
+      (call) => call ?? [],
+    );
     for (const call of [...run, ...before, ...after, ...(missed ? [missed] : [])]) told.add(call);
   }
   // A job that a fault has met is told from its first run to its last.
