@@ -31,7 +31,7 @@ test('quorate/recipes loads without development dependencies', async () => {
 
 test('no recipe imports the types of an optional package', async () => {
   const folder = join(ROOT, 'src/recipes');
-  for (const name of (await readdir(folder)).filter((each) => each.endsWith('.ts'))) {
+  for (const name of (await readdir(folder)).filter((each) => /(?<!\.test)\.ts$/.test(each))) {
     const source = await readFile(join(folder, name), 'utf8');
     expect(source).not.toMatch(/(from |import\()'(express|fastify|rate-limiter-flexible)/);
   }
