@@ -7,8 +7,8 @@ import { Machines, type Result } from './machines.ts';
 import { AS_ROOT, blocksOf, SECTIONS, WITH_BUCKET } from './page.ts';
 
 /*
- * Every command of OPERATING.md and BACKUP.md runs, from the pages' own code blocks. machines.ts
- * says how.
+ * Every command of OPERATING.md, BACKUP.md and UPGRADING.md runs, from the pages' own code blocks.
+ * machines.ts says how.
  */
 
 const START = 'Start a cluster';
@@ -30,10 +30,10 @@ interface Chapter {
 const LIVES: readonly (readonly Chapter[])[] = [
   [
     { heading: 'Operating a cluster' },
-    { heading: 'Upgrade' },
+    { heading: 'Rolling upgrade' },
     { heading: 'One member is lost', before: () => machines.lose(C, { withData: false }) },
     { heading: 'One member is lost', before: () => loseDisks(C) },
-    { heading: 'Monitoring' },
+    { heading: 'Reclaim disk space' },
     { heading: 'Replace a member', before: () => loseDisks(C), members: '124' },
     { heading: STANDBY, block: 0, members: '1245' },
     {

@@ -105,7 +105,9 @@ export class Machines {
     this.#shells.clear();
     const results: Result[] = [];
     for (const step of stepsOf(block)) {
-      const result = await this.#step(step);
+      const [, revision = ''] = /revision=(\d+)/.exec(results.at(-1)?.output ?? '') ?? [];
+      const command = step.command.replace(/ REVISION$/, ` ${revision}`);
+      const result = await this.#step({ ...step, command });
       if (result !== null) results.push({ ...result, command: step.command });
       if (result !== null && result.code !== 0 && result.errors !== '') return results;
     }

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 
-/** A second-level section of the manual's OPERATING.md or BACKUP.md, or an introduction. */
+/** A second-level section of a page for operators, or an introduction. */
 export interface Section {
   readonly heading: string;
   /** The code blocks of a shell, in order. */
@@ -12,7 +12,9 @@ export function readPage(path: string): string {
 }
 
 const PAGE = readPage('manual/OPERATING.md');
-const TEXTS = [PAGE, readPage('manual/BACKUP.md')].flatMap((page) => page.split(/^## /m));
+const TEXTS = [PAGE, readPage('manual/BACKUP.md'), readPage('manual/UPGRADING.md')].flatMap(
+  (page) => page.split(/^## /m),
+);
 
 export const SECTIONS: readonly Section[] = TEXTS.map((text) => ({
   heading: (text.split('\n')[0] ?? '').replace('# ', ''),
