@@ -19,8 +19,7 @@ declare -A conda=(
   [kubernetes]='kube-apiserver:kubernetes-server=1.34 helm:kubernetes-helm'
 )
 
-declare -A nodes=([install]='20.19 22 24 26' [nodes]='24 26' [computed]=24 [sim]=24
-  [image]=24 [planted]=24 [exhaustive]=24)
+declare -A nodes=([install]='20.19 22 26' [nodes]=26)
 declare -A real_etcd=([etcd]=yes [system]=yes)
 
 mkdir "$report/bin"
@@ -67,5 +66,5 @@ conda_packages() {
 
 other_nodes() {
   local version
-  for version in $(needed nodes); do on_node "$version" node --version; done
+  for version in 24 $(needed nodes); do on_node "$version" node --version; done
 }
