@@ -37,6 +37,7 @@ import { settings } from './options.js';
  * @property {string} [dist]
  * @property {string[]} [flags] For Quorate's members.
  * @property {string[]} [nodeFlags]
+ * @property {boolean} [hasMemoryVariables] Default true, as in the image and the systemd unit.
  * @property {(directory: string, members: InitialMember[]) => Promise<void>} [prepare]
  *   Makes the data of Quorate's members before they start.
  */
@@ -53,7 +54,9 @@ export async function startCluster(options = {}) {
   const directory = newDirectory();
   const create = async () => {
     const command = serveCommand(options);
-    const { environment } = ownLaunch(process.env);
+    const bare = { NODE_OPTIONS: process.env['NODE_OPTIONS'] };
+    const { hasMemoryVariables = true } = options;
+    const environment = hasMemoryVariables ? ownLaunch(process.env).environment : bare;
     const created = await ProcessCluster.create({
       command,
       environment,
