@@ -4,7 +4,7 @@ export { expected, expectFunction, expectObject } from './arguments.ts';
 export { coreOf, holderOf } from './clerk.ts';
 export { loadTls } from './connection/client-tls.ts';
 export { reachOf } from './connection/unary.ts';
-export { patiently, untilChange } from './coordination/holder.ts';
+export { untilChange, withoutTimeout } from './coordination/holder.ts';
 export { acquire, type Entrant } from './coordination/key-queue.ts';
 export { LeasedKey } from './coordination/leased-key.ts';
 export { Renewal } from './coordination/renewal.ts';

@@ -1,9 +1,9 @@
 import { KvError } from '../api/index.ts';
 import type { Clerk, Condition, Transaction } from '../client/index.ts';
-import { eitherOf, hasCode, type LeasedKey, patiently, traitsOf } from '../client/internal.ts';
+import { eitherOf, hasCode, type LeasedKey, traitsOf, withoutTimeout } from '../client/internal.ts';
 import { FUNCTION, LEASE_TTL, type Rules, SIGNAL, STRING, TIMEOUT } from './arguments.ts';
 
-export { patiently };
+export { withoutTimeout };
 
 /** Options of every recipe that holds a key on a lease. */
 export interface HoldOptions {
@@ -80,7 +80,7 @@ export async function holding<T>(
       isFresh = false;
       key.lost.throwIfAborted();
       return await body(tx);
-    }, patiently(key.lost));
+    }, withoutTimeout(key.lost));
   const atomically: Held['atomically'] = (body) =>
     fenced(body)
       .catch((error) =>

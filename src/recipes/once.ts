@@ -25,8 +25,8 @@ import {
   HOLD_RULES,
   type HoldOptions,
   holding,
-  patiently,
   type Run,
+  withoutTimeout,
 } from './holding.ts';
 import { RECIPE_LIMITS } from './limits.ts';
 import { Attempts, runInTime } from './runner.ts';
@@ -114,7 +114,7 @@ async function claimOrAnswer(
   const { core } = holderOf(clerk);
   for (let stall: Timer | null = null; ; ) {
     try {
-      const found = await claim(clerk, task, patiently(signal));
+      const found = await claim(clerk, task, withoutTimeout(signal));
       if (found.state === 'done' || found.state === 'claimed') return found;
       if (found.state === 'mismatch') {
         const said = 'the key was used with another fingerprint; give new input a new key';

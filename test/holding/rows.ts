@@ -7,7 +7,7 @@ import {
   type Lock,
   type Transaction,
 } from '../../src/client/index.ts';
-import { eitherOf, patiently } from '../../src/client/internal.ts';
+import { eitherOf, withoutTimeout } from '../../src/client/internal.ts';
 import { respondWith } from '../../src/recipes/http-handler.ts';
 import {
   type Held,
@@ -57,7 +57,7 @@ export const ROWS = {
   lock: plain(({ clerk, name }, options) => clerk.lock(name, options)),
   elect: plain(({ clerk, name }, options) => clerk.elect(name, 'me', options)),
   "lock on a caller's lease": plain(async ({ clerk, name }, { ttlMs, signal }) =>
-    clerk.lock(name, { signal, lease: await clerk.lease({ ttlMs, ...patiently(signal) }) }),
+    clerk.lock(name, { signal, lease: await clerk.lease({ ttlMs, ...withoutTimeout(signal) }) }),
   ),
   withLock: {
     kind: 'lock',
@@ -128,7 +128,7 @@ function plain(
     try {
       await p.work(eitherOf(held.signal, p.options.signal));
       const request = { compares: [held.condition], success: [{ increment: 'effect' }] };
-      const { succeeded } = await p.clerk.txn(request, patiently(held.signal));
+      const { succeeded } = await p.clerk.txn(request, withoutTimeout(held.signal));
       if (!succeeded) throw new KvError('LEASE_LOST', 'fenced');
       await p.releasing();
     } finally {

@@ -24,7 +24,7 @@ export interface Holder {
 }
 
 /** Options of a call that waits through an outage, until the signal. */
-export function patiently(signal: AbortSignal | undefined): CallOptions {
+export function withoutTimeout(signal: AbortSignal | undefined): CallOptions {
   const timeoutMs = CLERK_LIMITS.timeoutMsMax;
   return signal === undefined ? { timeoutMs } : { timeoutMs, signal };
 }
@@ -41,7 +41,7 @@ export async function untilChange<A extends ValueAs = 'text'>(
   { span, after, signal, ...more }: Awaited<A>,
   isWanted: (events: readonly WatchEvent<A>[]) => boolean,
 ): Promise<void> {
-  const options = { fromRevision: after + 1, ...more, ...patiently(signal) };
+  const options = { fromRevision: after + 1, ...more, ...withoutTimeout(signal) };
   try {
     for await (const { events } of await clerk.watch(span, options)) if (isWanted(events)) return;
   } catch (error) {

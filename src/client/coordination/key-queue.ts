@@ -8,7 +8,7 @@ import type { CallOptions } from '../options.ts';
 import type { RangeOptions } from '../request.ts';
 import type { RangeOutcome } from '../result.ts';
 import type { Bytes } from '../text.ts';
-import { type Holder, patiently, untilChange } from './holder.ts';
+import { type Holder, untilChange, withoutTimeout } from './holder.ts';
 import type { Lease } from './lease.ts';
 import { LeasedKey } from './leased-key.ts';
 import { warnOfSelfWait } from './waiters.ts';
@@ -47,7 +47,7 @@ export async function acquire(holder: Holder, entrant: Entrant): Promise<LeasedK
   for (;;) {
     let key: LeasedKey | null = null;
     try {
-      key = await newKey(holder, entrant, patiently(signal));
+      key = await newKey(holder, entrant, withoutTimeout(signal));
       if (!(await enter(holder, entrant, key))) await awaitTurn(holder, entrant, key);
       return key.hold();
     } catch (error) {
@@ -97,7 +97,7 @@ async function enter({ clerk, core }: Holder, entrant: Entrant, key: LeasedKey):
   const isFirst = !entering.has(scope + name);
   const txn = { compares: lease ? [key.fence] : [], success: isFirst ? [isEmpty, put] : [put] };
   const either = lease === undefined ? null : eitherOf(signal, key.lost);
-  const [calls, sentMs] = [patiently(either?.signal ?? signal), core.clock.nowMs()];
+  const [calls, sentMs] = [withoutTimeout(either?.signal ?? signal), core.clock.nowMs()];
   entering.add(scope + name);
   try {
     const { succeeded, results } = await key.put(() => clerk.txn(txn, calls), calls);
@@ -115,7 +115,7 @@ async function enter({ clerk, core }: Holder, entrant: Entrant, key: LeasedKey):
 async function awaitTurn(holder: Holder, entrant: Entrant, key: LeasedKey): Promise<void> {
   const [{ clerk, core }, { name, value, permits, what }] = [holder, entrant];
   const { signal, release } = eitherOf(entrant.signal, key.lost);
-  const [calls, queue] = [patiently(signal), `${core.waiters.scope}${name}/`];
+  const [calls, queue] = [withoutTimeout(signal), `${core.waiters.scope}${name}/`];
   const stall = what === null ? null : warnOfSelfWait(core, what, (held) => held.startsWith(queue));
   let hasSuccessor = false;
   const look = async (): Promise<Place | null> => {

@@ -6,7 +6,7 @@ import { CLERK_LIMITS } from '../limits.ts';
 import type { CallOptions } from '../options.ts';
 import { pause } from '../pause.ts';
 import type { Condition } from '../request.ts';
-import { type Holder, patiently } from './holder.ts';
+import { type Holder, withoutTimeout } from './holder.ts';
 import { Lease } from './lease.ts';
 
 type Sent = { readonly succeeded: boolean; readonly revision: number };
@@ -151,7 +151,7 @@ export class LeasedKey {
   async #check(wasRefused: boolean): Promise<void> {
     const reading = new AbortController();
     this.#timer = { cancel: () => reading.abort() };
-    const options = { ...patiently(reading.signal), keysOnly: true };
+    const options = { ...withoutTimeout(reading.signal), keysOnly: true };
     const found = await this.#holder.clerk.range(this.key, options).catch(asRefusal);
     if (reading.signal.aborted) return;
     if (found instanceof KvError) {
@@ -202,7 +202,7 @@ export class LeasedKey {
       hasEnded = true;
     });
     for (; restMs > 0; pauseMs = Math.min(2 * pauseMs, removalPauseMsMax)) {
-      const error = await this.#remove(patiently(undefined)).catch(asRefusal);
+      const error = await this.#remove(withoutTimeout(undefined)).catch(asRefusal);
       if (error === undefined || hasCode(error, 'CLOSED', 'SESSION_FENCED')) break;
       if (!this.#holder.core.isClosed) await pause(this.#holder.core, pauseMs, undefined);
       if (hasEnded || this.#options.ownsLease) restMs -= pauseMs;

@@ -1,6 +1,6 @@
 import type { Step, TxnRequest } from '../../client/index.ts';
+import { encode, type Keys, orderOf } from '../format/index.ts';
 import { QUEUE_LIMITS } from './limits.ts';
-import { encode, type Keys, orderOf } from './stored.ts';
 
 /* Repairs a group beside running producers and workers. Workers and `undo` share this code. */
 

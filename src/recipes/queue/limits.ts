@@ -35,13 +35,13 @@ export const QUEUE_LIMITS = {
   /** Ids of one queue for which a transaction has conditions of their own. */
   checkedIdsMax: 20,
   /** A job runs alone after it has lost so many workers. A single loss is usually a deployment. */
-  suspectDeaths: 2,
+  poisonDeaths: 2,
   /** A suspect waits this long for other handlers, and they for it. They may need each other. */
   aloneMsMax: 5 * 60_000,
   /** Runs in a row that an error of the store may end without costing an attempt. */
-  excusesMax: 10,
+  storeErrorsMax: 10,
   /** After an outage, workers leave each other this long to give their jobs back. */
-  truceMs: 3_000,
+  recoveryDelayMs: 3_000,
   /** Handlers may hold the event loop this long before the next one has to wait a turn. */
   sliceMs: 20,
   /** A job that was woken early waits this long in its worker, whose clock may be behind. */
@@ -59,7 +59,7 @@ export const QUEUE_LIMITS = {
   healSlots: { min: 2 ** 16, max: 2 ** 22 },
   healedNamesMax: 10_000,
   /** Tries to change a job that workers keep moving. */
-  chasesMax: 100,
+  retriesMax: 100,
   /** Default and largest number of jobs in one answer. */
   listedJobs: 100,
   listedJobsMax: 10_000,

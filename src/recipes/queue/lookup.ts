@@ -8,7 +8,7 @@ import {
   type StoredJob,
   storedStatusOf,
   type Whereabouts,
-} from './stored.ts';
+} from '../format/index.ts';
 
 /* Finds a job by its id. */
 

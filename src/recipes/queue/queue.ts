@@ -1,6 +1,7 @@
 import type { CallOptions, Clerk } from '../../client/index.ts';
 import { simulator } from '../../io/index.ts';
 import { check, checkClerk, checkOptions, FUNCTION, KEEP, NAME, SIGNAL } from '../arguments.ts';
+import { type JobStatus, Keys, statusOf } from '../format/index.ts';
 import {
   cancelJob,
   discardJob,
@@ -8,9 +9,8 @@ import {
   retryAllJobs,
   retryJob,
   setPaused,
-} from './admin.ts';
-import { countJobs, type QueueCounts, type QueueSummary, summarize } from './counts.ts';
-import { QUEUE_LIMITS } from './limits.ts';
+} from './admin/actions.ts';
+import { countJobs, type QueueCounts, type QueueSummary, summarize } from './admin/counts.ts';
 import {
   type FailedJob,
   type FailedOptions,
@@ -20,11 +20,12 @@ import {
   type JobPage,
   type ListOptions,
   listJobs,
-} from './listing.ts';
+} from './admin/listing.ts';
+import { QUEUE_LIMITS } from './limits.ts';
 import type { JobState } from './lookup.ts';
 import { limited, type QueueStore } from './lookup.ts';
-import { type AddOptions, type AddOutcome, Producer } from './producer.ts';
-import { awaitResult } from './results.ts';
+import { type AddOptions, type AddOutcome, Producer } from './producer/producer.ts';
+import { awaitResult } from './producer/results.ts';
 import {
   ADD_RULES,
   CALL_RULES,
@@ -36,9 +37,8 @@ import {
   WITH_PREFIX,
   WORK_RULES,
 } from './rules.ts';
-import type { JobHandler, WorkOptions } from './shift.ts';
-import { type JobStatus, Keys, statusOf } from './stored.ts';
-import { work } from './worker.ts';
+import type { JobHandler, WorkOptions } from './worker/context.ts';
+import { work } from './worker/worker.ts';
 
 /** Options of `queue`. */
 export interface QueueOptions {

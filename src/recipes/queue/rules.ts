@@ -13,10 +13,10 @@ import {
 } from '../arguments.ts';
 import { HOLD_RULES } from '../holding.ts';
 import { RECIPE_LIMITS } from '../limits.ts';
+import type { FailedOptions, ListOptions } from './admin/listing.ts';
 import { QUEUE_LIMITS } from './limits.ts';
-import type { FailedOptions, ListOptions } from './listing.ts';
 import { JOB_STATES } from './lookup.ts';
-import type { WorkOptions } from './shift.ts';
+import type { WorkOptions } from './worker/context.ts';
 
 /* The arguments that the queue accepts. */
 

@@ -19,8 +19,8 @@ import {
   retryJob,
   setPaused,
 } from '../../recipes/queue/index.ts';
-import { queueStoreOf, type StoreParts } from '../member/queue-store.ts';
-import { surveyQueues } from '../member/queue-survey.ts';
+import { queueStoreOf, type StoreParts } from '../queues/queue-store.ts';
+import { surveyQueues } from '../queues/queue-survey.ts';
 import { type Asked, catchUp, errorOfEdit, outdated } from './edits.ts';
 import { DASHBOARD_LIMITS } from './limits.ts';
 import { Reader } from './reader.ts';

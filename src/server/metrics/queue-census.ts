@@ -2,7 +2,7 @@ import { KvError, type KvService } from '../../api/index.ts';
 import type { Random, Work } from '../../io/index.ts';
 import { utf8Bytes } from '../../lib/index.ts';
 import type { Member } from '../member/member.ts';
-import { type NamedReport, surveyQueues } from '../member/queue-survey.ts';
+import { type NamedReport, surveyQueues } from '../queues/queue-survey.ts';
 
 /** Folders below `queue/` that are examined in one namespace. */
 const SEEKS_MAX = 10_000;

@@ -1,6 +1,4 @@
-import type { CallOptions, Entry } from '../../client/index.ts';
-import { QUEUE_LIMITS } from './limits.ts';
-import { everyKey, findJob, type JobState, prefixOf, type QueueStore, stateOf } from './lookup.ts';
+import type { CallOptions, Entry } from '../../../client/index.ts';
 import {
   checkpointOf,
   failureOf,
@@ -11,7 +9,9 @@ import {
   priorityOf,
   runsOf,
   statusOf,
-} from './stored.ts';
+} from '../../format/index.ts';
+import { QUEUE_LIMITS } from '../limits.ts';
+import { everyKey, findJob, type JobState, prefixOf, type QueueStore, stateOf } from '../lookup.ts';
 
 /* Jobs as an operator sees them. */
 

@@ -1,9 +1,6 @@
-import { KvError } from '../../api/index.ts';
-import type { CallOptions, Step } from '../../client/index.ts';
-import { hasCode } from '../failures.ts';
-import { QUEUE_LIMITS } from './limits.ts';
-import { type Found, findJob, type QueueStore, stateOf } from './lookup.ts';
-import { advance, dueAfter, enter, fenceOf, requeue, tidy } from './steps.ts';
+import { KvError } from '../../../api/index.ts';
+import type { CallOptions, Step } from '../../../client/index.ts';
+import { hasCode } from '../../failures.ts';
 import {
   encode,
   failureOf,
@@ -12,7 +9,10 @@ import {
   pendingStatus,
   runsOf,
   type StoredFailure,
-} from './stored.ts';
+} from '../../format/index.ts';
+import { QUEUE_LIMITS } from '../limits.ts';
+import { type Found, findJob, type QueueStore, stateOf } from '../lookup.ts';
+import { advance, dueAfter, enter, fenceOf, requeue, tidy } from '../moves.ts';
 
 /* Changes by an operator. The recipe, the command and the dashboard share this code. */
 
@@ -65,8 +65,8 @@ async function changePending(
   calls: CallOptions,
   stepsFor: (place: Found['place']) => Step[] | null,
 ): Promise<boolean> {
-  const { chasesMax } = QUEUE_LIMITS;
-  for (let chases = 0; chases < chasesMax; chases++) {
+  const { retriesMax } = QUEUE_LIMITS;
+  for (let retries = 0; retries < retriesMax; retries++) {
     const found = await findJob(store, keys, id, calls).catch((error: unknown) => {
       if (!hasCode(error, 'COMPACTED')) throw error;
     });
@@ -77,7 +77,7 @@ async function changePending(
     const compares = [fenceOf(found.place ?? { entry: found.claim })];
     if ((await store.txn({ compares, success }, calls)).succeeded) return true;
   }
-  const said = `job ${JSON.stringify(id)} moved on in each of ${chasesMax} tries`;
+  const said = `job ${JSON.stringify(id)} moved on in each of ${retriesMax} tries`;
   throw new KvError('CONFLICT', `${keys.what}: ${said}: pause the queue first`);
 }
 

@@ -1,48 +1,48 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { KvError } from '../../api/index.ts';
-import type { Entry, WatchEvent } from '../../client/index.ts';
-import { holderOf, LeasedKey, traitsOf } from '../../client/internal.ts';
-import { onAbort, processName } from '../../io/index.ts';
-import { hasCode, warn, whenThereIsRoom } from '../failures.ts';
-import { patiently } from '../holding.ts';
-import { RECIPE_LIMITS } from '../limits.ts';
-import { isOfStore } from '../runner.ts';
-import { untilChange } from './changes.ts';
+import { KvError } from '../../../api/index.ts';
+import type { Entry, WatchEvent } from '../../../client/index.ts';
+import { holderOf, LeasedKey, traitsOf } from '../../../client/internal.ts';
+import { onAbort, processName } from '../../../io/index.ts';
+import { hasCode, warn, whenThereIsRoom } from '../../failures.ts';
+import { encode, jobOf, type Located, orderOf } from '../../format/index.ts';
+import { withoutTimeout } from '../../holding.ts';
+import { RECIPE_LIMITS } from '../../limits.ts';
+import { isOfStore } from '../../runner.ts';
+import { untilChange } from '../changes.ts';
+import { QUEUE_LIMITS } from '../limits.ts';
+import { randomName } from '../producer/producer.ts';
 import { Completions } from './completions.ts';
+import { makeReady, type WorkerContext, write } from './context.ts';
+import { putBack } from './failed-runs.ts';
+import { HandlerScheduler } from './handler-scheduler.ts';
 import { Healer } from './healing.ts';
-import { Intake } from './intake.ts';
-import { QUEUE_LIMITS } from './limits.ts';
-import { Pacer } from './pacer.ts';
-import { randomName } from './producer.ts';
-import { Run, type Workshop } from './run.ts';
-import { putBack } from './setbacks.ts';
-import { makeReady, type Shift, write } from './shift.ts';
-import { isSuspect, runAlone } from './solitude.ts';
-import { encode, jobOf, type Located, orderOf } from './stored.ts';
+import { JobFetcher } from './job-fetcher.ts';
+import { mayBePoison, runAlone } from './poison-jobs.ts';
+import { Run, type RunServices } from './run.ts';
 import { promoteDueJobs, recoverJobs } from './upkeep.ts';
 
-type Worker = Omit<Shift, 'worker' | 'signal'>;
+type WorkerSetup = Omit<WorkerContext, 'worker' | 'signal'>;
 
 /** See `Queue.work`. */
-export async function work(worker: Worker): Promise<void> {
-  const { clerk, keys, options } = worker;
+export async function work(setup: WorkerSetup): Promise<void> {
+  const { clerk, keys, options } = setup;
   const { signal, leaseTtlMs: ttlMs = RECIPE_LIMITS.leaseTtlMs } = options;
   const isStopped = (): boolean => signal?.aborted === true;
-  let crew: Crew | null = null;
+  let worker: Worker | null = null;
   while (!isStopped()) {
     let key: LeasedKey | null = null;
     try {
       const lease = await whenThereIsRoom(keys.what, signal, () =>
-        clerk.lease({ ttlMs, ...patiently(signal) }),
+        clerk.lease({ ttlMs, ...withoutTimeout(signal) }),
       );
-      const followsOutage: boolean = crew?.metOutage === true;
+      const followsOutage: boolean = worker?.metOutage === true;
       const name = randomName();
       key = new LeasedKey(holderOf(clerk), { key: keys.workers + name, lease, ownsLease: true });
-      crew = new Crew({ ...worker, worker: name }, key);
-      return await crew.work(followsOutage);
+      worker = new Worker({ ...setup, worker: name }, key);
+      return await worker.work(followsOutage);
     } catch (error) {
       if (isStopped() && (key === null || hasCode(error, 'CLOSED'))) return;
-      // The worker does not know which jobs it holds now. A new shift settles that.
+      // The worker does not know which jobs it holds now. A new worker settles that.
       if (traitsOf(error).retry === 'never') throw error;
       if (hasCode(error, 'CLUSTER_REPLACED')) warn(`${keys.what}: its worker starts again`, error);
     }
@@ -51,25 +51,25 @@ export async function work(worker: Worker): Promise<void> {
 }
 
 /**
- * The handlers of one shift.
+ * The handlers of one worker.
  *
  *   taking ──the caller's signal──▶ draining ──all done, or graceMs──▶ gives back the rest
  *      ├────────────────┼── the store was unavailable ──▶ gives back all, once it can
  *      └────────────────┴── the lease is lost otherwise ──▶ others recover its jobs
  */
-class Crew {
-  /** True if the store, and not this process, has ended the shift. */
+class Worker {
+  /** True if the store, and not this process, has ended the worker. */
   metOutage = false;
-  readonly #shift: Shift;
+  readonly #context: WorkerContext;
   /** `recoverJobs` watches this key, so it needs no checks of its own. */
   readonly #key: LeasedKey;
-  readonly #workshop: Workshop;
-  readonly #intake: Intake;
+  readonly #services: RunServices;
+  readonly #fetcher: JobFetcher;
   /** Ends the taking of jobs. */
   readonly #draining = new AbortController();
   /** Ends everything. */
   readonly #ending = new AbortController();
-  /** A run that the end of the shift interrupts stays here. */
+  /** A run that the end of the worker interrupts stays here. */
   readonly #runs = new Map<Run, Promise<void>>();
   /** The runs that count for `concurrency`. The others only wait for their commit. */
   readonly #busy = new Set<Run>();
@@ -78,20 +78,20 @@ class Crew {
   #failure: { readonly error: unknown } | null = null;
   #wake = (): void => {};
 
-  constructor(worker: Omit<Shift, 'signal'>, key: LeasedKey) {
+  constructor(setup: Omit<WorkerContext, 'signal'>, key: LeasedKey) {
     const { lease } = key;
-    const shift = { ...worker, signal: this.#ending.signal };
+    const context = { ...setup, signal: this.#ending.signal };
     const keepAlive = () =>
-      this.#guard(shift.clerk.leases.keepAlive(lease.id, patiently(shift.signal)));
-    this.#shift = shift;
+      this.#guard(context.clerk.leases.keepAlive(lease.id, withoutTimeout(context.signal)));
+    this.#context = context;
     this.#key = key;
-    this.#workshop = {
-      shift,
-      pacer: new Pacer(lease.ttlMs, keepAlive),
-      completions: new Completions(shift),
+    this.#services = {
+      context,
+      scheduler: new HandlerScheduler(lease.ttlMs, keepAlive),
+      completions: new Completions(context),
       onFree: (run) => this.#free(run),
     };
-    this.#intake = new Intake(shift, {
+    this.#fetcher = new JobFetcher(context, {
       draining: this.#draining.signal,
       onJobs: () => this.#wake(),
       onError: (error) => this.#fail(error),
@@ -99,7 +99,7 @@ class Crew {
   }
 
   async work(followsOutage: boolean): Promise<void> {
-    const { options } = this.#shift;
+    const { options } = this.#context;
     const { lost } = this.#key;
     let timer: NodeJS.Timeout | undefined;
     const drain = (): void => {
@@ -113,7 +113,7 @@ class Crew {
       await this.#guard(this.#serve(followsOutage));
     } finally {
       clearTimeout(timer);
-      this.#workshop.pacer.close();
+      this.#services.scheduler.close();
       for (const forget of forgets) forget();
     }
     if (this.#failure === null) return await this.#giveBack();
@@ -126,36 +126,38 @@ class Crew {
   }
 
   async #serve(followsOutage: boolean): Promise<void> {
-    const shift = this.#shift;
-    const [{ signal }, key] = [shift, this.#key];
+    const context = this.#context;
+    const [{ signal }, key] = [context, this.#key];
     key.lost.throwIfAborted();
     const value = encode({ holder: processName() });
     const success = [{ put: key.key, value, lease: key.lease.id }];
-    await key.put(() => write(shift, { success }), patiently(signal));
-    const healer = new Healer(shift);
+    await key.put(() => write(context, { success }), withoutTimeout(signal));
+    const healer = new Healer(context);
     await healer.healIfSmall();
-    const truce = followsOutage ? sleep(QUEUE_LIMITS.truceMs, null, { signal }) : Promise.resolve();
-    const chores = [
-      promoteDueJobs(shift),
-      truce.then(() => recoverJobs(shift)),
+    const recoveryDelay = followsOutage
+      ? sleep(QUEUE_LIMITS.recoveryDelayMs, null, { signal })
+      : Promise.resolve();
+    const tasks = [
+      promoteDueJobs(context),
+      recoveryDelay.then(() => recoverJobs(context)),
       healer.keepHealing(() => this.#abortLostRuns()),
       this.#followCancels(key.token),
-    ].map((chore) => this.#guard(chore));
+    ].map((task) => this.#guard(task));
     await this.#guard(this.#takeJobs());
     await Promise.all(this.#runs.values());
     this.#end();
-    await Promise.all(chores);
+    await Promise.all(tasks);
   }
 
   async #takeJobs(): Promise<void> {
-    const shift = this.#shift;
-    const { concurrency = 1 } = shift.options;
+    const context = this.#context;
+    const { concurrency = 1 } = context.options;
     const { signal } = this.#draining;
     let suspect: Located | undefined;
     while (!signal.aborted) {
       // The second bound stops a worker whose commits wait, as in a full store.
       const room = Math.min(concurrency - this.#busy.size, 2 * concurrency - this.#runs.size);
-      if (room <= 0 || !this.#intake.mayHaveJobs) {
+      if (room <= 0 || !this.#fetcher.mayHaveJobs) {
         await new Promise<void>((resolve) => {
           this.#wake = resolve;
         });
@@ -164,22 +166,22 @@ class Crew {
         continue;
       }
       // The take follows the completions in the same message, so both share a sync.
-      this.#workshop.completions.flush();
+      this.#services.completions.flush();
       // Suspects come in rows.
-      const entries = await this.#intake.take(suspect === undefined ? room : 1);
+      const entries = await this.#fetcher.take(suspect === undefined ? room : 1);
       if (signal.aborted) return;
       const jobs = entries.map((entry) => this.#jobAt(entry));
-      suspect = jobs.find(isSuspect);
+      suspect = jobs.find(mayBePoison);
       if (suspect === undefined) {
         for (const taken of jobs) void this.#start(taken);
         continue;
       }
       await makeReady(
-        shift,
+        context,
         entries.filter((entry) => entry !== suspect?.entry),
       );
       const others = Promise.all(this.#runs.values());
-      await runAlone(shift, suspect, {
+      await runAlone(context, suspect, {
         others,
         draining: signal,
         start: (taken) => this.#start(taken),
@@ -188,7 +190,7 @@ class Crew {
   }
 
   #jobAt(entry: Entry): Located {
-    const { keys } = this.#shift;
+    const { keys } = this.#context;
     // An unreadable job goes back, so the error names the key that it will have again.
     return {
       entry,
@@ -197,7 +199,7 @@ class Crew {
   }
 
   #start(taken: Located): Promise<void> {
-    const run = new Run(this.#workshop, taken);
+    const run = new Run(this.#services, taken);
     const running = this.#execute(run);
     this.#runs.set(run, running);
     this.#busy.add(run);
@@ -207,7 +209,7 @@ class Crew {
   /** Never rejects. */
   async #execute(run: Run): Promise<void> {
     try {
-      await this.#workshop.pacer.turn();
+      await this.#services.scheduler.turn();
       if (!this.#draining.signal.aborted && !this.#isLost(run)) await run.execute();
       this.#runs.delete(run);
       this.#free(run);
@@ -218,12 +220,12 @@ class Crew {
 
   #free(run: Run): void {
     // The commit may make the group's next job ready. A watch would tell that a round trip later.
-    if (this.#busy.delete(run) && run.taken.job.group !== null) this.#intake.expectJobs();
+    if (this.#busy.delete(run) && run.taken.job.group !== null) this.#fetcher.expectJobs();
     this.#wake();
   }
 
   async #followCancels(registered: number): Promise<never> {
-    const { clerk, keys, worker, signal } = this.#shift;
+    const { clerk, keys, worker, signal } = this.#context;
     const span = { prefix: keys.cancelled };
     const isOwn = (event: WatchEvent): boolean =>
       event.type === 'put' && event.entry.value.includes(worker);
@@ -234,8 +236,8 @@ class Crew {
 
   /** Returns the revision of its look. */
   async #abortLostRuns(): Promise<number> {
-    const { clerk, keys, worker, signal } = this.#shift;
-    const options = { ...patiently(signal), keysOnly: true };
+    const { clerk, keys, worker, signal } = this.#context;
+    const options = { ...withoutTimeout(signal), keysOnly: true };
     const { entries, revision } = await clerk.range({ prefix: keys.takenBy(worker) }, options);
     if (revision > this.#held.revision)
       this.#held = { revision, keys: new Set(entries.map(({ key }) => key)) };
@@ -249,9 +251,9 @@ class Crew {
 
   /** Returns unfinished jobs without counting an attempt. If this fails, others recover them. */
   async #giveBack(): Promise<void> {
-    const { keys, worker, options } = this.#shift;
+    const { keys, worker, options } = this.#context;
     const late = new AbortController();
-    const shift = { ...this.#shift, signal: late.signal };
+    const context = { ...this.#context, signal: late.signal };
     const waits = this.metOutage && options.signal?.aborted !== true;
     const timer = waits ? undefined : setTimeout(() => late.abort(), this.#key.lease.ttlMs / 2);
     const forget = onAbort(waits ? options.signal : null, () => late.abort());
@@ -261,23 +263,23 @@ class Crew {
       limit: QUEUE_LIMITS.movedJobsMax,
     };
     try {
-      await Promise.all(Array.from(this.#runs.keys(), ({ counted }) => putBack(shift, counted)));
+      await Promise.all(Array.from(this.#runs.keys(), ({ counted }) => putBack(context, counted)));
       for (;;) {
-        const [moved] = (await write(shift, { success: [rest] })).results;
+        const [moved] = (await write(context, { success: [rest] })).results;
         if (moved?.type !== 'move' || moved.entries.length === 0) return;
       }
     } catch (error) {
       if (!(error instanceof KvError || late.signal.aborted)) throw error;
     } finally {
       // The same limit holds for the revoke, so that an outage delays a stop only once.
-      await this.#key.abandon(patiently(late.signal));
+      await this.#key.abandon(withoutTimeout(late.signal));
       clearTimeout(timer);
       forget();
       late.abort();
     }
   }
 
-  /** Never rejects. The first error ends the shift. */
+  /** Never rejects. The first error ends the worker. */
   #guard(task: Promise<unknown>): Promise<unknown> {
     return task.catch((error: unknown) => this.#fail(error));
   }
@@ -285,7 +287,7 @@ class Crew {
   #fail(error: unknown): void {
     // Later errors are only the echo of the end.
     if (this.#ending.signal.aborted) return;
-    this.metOutage = isOfStore(error) && !this.#workshop.pacer.hasStalled();
+    this.metOutage = isOfStore(error) && !this.#services.scheduler.hasStalled();
     this.#failure = { error };
     this.#end(error);
   }

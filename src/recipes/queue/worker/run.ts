@@ -1,19 +1,7 @@
-import type { Step, Transaction } from '../../client/index.ts';
-import { traitsOf } from '../../client/internal.ts';
-import { check } from '../arguments.ts';
-import { warn } from '../failures.ts';
-import { lostError, patiently } from '../holding.ts';
-import { isStoreSilent, startRunTimer } from '../runner.ts';
-import { Checkpoints } from './checkpoints.ts';
-import type { Completion, Completions } from './completions.ts';
-import type { HandlerTx } from './handler-tx.ts';
-import { QUEUE_LIMITS } from './limits.ts';
-import type { Pacer } from './pacer.ts';
-import { cancelledError } from './results.ts';
-import { DELAY } from './rules.ts';
-import { afterRuns, mayRetry, Postponement, putBack, recordError, shownJob } from './setbacks.ts';
-import type { JobRun, Shift } from './shift.ts';
-import { advance, dueAfter, fenceOf, tidy } from './steps.ts';
+import type { Step, Transaction } from '../../../client/index.ts';
+import { traitsOf } from '../../../client/internal.ts';
+import { check } from '../../arguments.ts';
+import { warn } from '../../failures.ts';
 import {
   countsOf,
   encode,
@@ -23,13 +11,32 @@ import {
   pendingStatus,
   runsOf,
   withField,
-} from './stored.ts';
-import { TxAdds } from './tx-adds.ts';
+} from '../../format/index.ts';
+import { lostError, withoutTimeout } from '../../holding.ts';
+import { isStoreSilent, startRunTimer } from '../../runner.ts';
+import type { HandlerTx } from '../handler-tx.ts';
+import { QUEUE_LIMITS } from '../limits.ts';
+import { advance, dueAfter, fenceOf, tidy } from '../moves.ts';
+import { cancelledError } from '../producer/results.ts';
+import { TxAdds } from '../producer/tx-adds.ts';
+import { DELAY } from '../rules.ts';
+import { Checkpoints } from './checkpoints.ts';
+import type { Completion, Completions } from './completions.ts';
+import type { JobRun, WorkerContext } from './context.ts';
+import {
+  afterRuns,
+  mayRetry,
+  Postponement,
+  putBack,
+  recordError,
+  shownJob,
+} from './failed-runs.ts';
+import type { HandlerScheduler } from './handler-scheduler.ts';
 
 /** The parts of a worker that its runs share. */
-export interface Workshop {
-  readonly shift: Shift;
-  readonly pacer: Pacer;
+export interface RunServices {
+  readonly context: WorkerContext;
+  readonly scheduler: HandlerScheduler;
   readonly completions: Completions;
   /** The handler of this run will not be called again. */
   readonly onFree: (run: Run) => void;
@@ -38,7 +45,7 @@ export interface Workshop {
 /** A taken job, until it is done or back in the queue. Each write checks its fence. */
 export class Run {
   readonly taken: Located;
-  readonly #workshop: Workshop;
+  readonly #services: RunServices;
   /** Calls of the handler. A conflict causes another one. */
   #calls = 0;
   #stage: 'handler' | 'late' | 'result' | 'commit' | 'lastCommit' = 'handler';
@@ -49,8 +56,8 @@ export class Run {
   /** Ends the handler's call, while there is one. */
   #interrupt: ((reason: unknown) => void) | null = null;
 
-  constructor(workshop: Workshop, taken: Located) {
-    this.#workshop = workshop;
+  constructor(services: RunServices, taken: Located) {
+    this.#services = services;
     this.taken = taken;
     this.#hasCheckpoints = runsOf(taken.job) > 0;
   }
@@ -76,35 +83,35 @@ export class Run {
 
   /** Aborts a run whose key is gone, and tells its handler why. */
   async lose(): Promise<void> {
-    const { clerk, keys, signal } = this.#workshop.shift;
+    const { clerk, keys, signal } = this.#services.context;
     const { job, entry } = this.taken;
-    const mark = await clerk.getEntry(keys.cancelled + job.id, patiently(signal));
+    const mark = await clerk.getEntry(keys.cancelled + job.id, withoutTimeout(signal));
     const isCancelled = mark !== null && mark.modRevision > entry.modRevision;
     this.abort(isCancelled ? cancelledError(keys, job.id) : lostError(keys.what));
   }
 
   /**
    * Runs the handler, and commits its writes or records its failure.
-   * @throws if the shift cannot go on.
+   * @throws if the worker cannot go on.
    */
   async execute(): Promise<void> {
-    const { shift, completions } = this.#workshop;
+    const { context, completions } = this.#services;
     try {
-      const shared = await shift.clerk.atomically(
+      const shared = await context.clerk.atomically(
         (tx) => this.#attempt(tx),
-        patiently(shift.signal),
+        withoutTimeout(context.signal),
       );
       if (shared !== null) await completions.add(shared);
     } catch (error) {
-      shift.signal.throwIfAborted();
+      context.signal.throwIfAborted();
       // If the commit is in doubt, the fence lets either it or this failure count.
-      if (this.#end === null) await this.#setBack(error);
+      if (this.#end === null) await this.#recordEnd(error);
     }
   }
 
   /** Returns the completion, unless `inner` commits it. */
   async #attempt(inner: Transaction): Promise<Completion | null> {
-    const { keys } = this.#workshop.shift;
+    const { keys } = this.#services.context;
     if (this.#calls > 0) await this.#checkFence();
     if (this.#end !== null) throw this.#end.reason;
     // Another job has this one's place in `concurrency`.
@@ -134,7 +141,7 @@ export class Run {
     } else if (job.group !== null) steps.push(advance(keys, job.group, null));
     if (!tx.mayConflict) {
       this.#stage = 'lastCommit';
-      this.#workshop.onFree(this);
+      this.#services.onFree(this);
     }
     const characters = value.length + put.length + 2 * entry.key.length;
     return tx.isUsed ? null : { fence, steps, characters, hasGroup: job.group !== null };
@@ -142,25 +149,25 @@ export class Run {
 
   /** After a conflict, the fence may be the cause. */
   async #checkFence(): Promise<void> {
-    const { shift, pacer } = this.#workshop;
+    const { context, scheduler } = this.#services;
     const { key, modRevision } = this.taken.entry;
-    const { entries } = await shift.clerk.range(key, {
-      ...patiently(shift.signal),
+    const { entries } = await context.clerk.range(key, {
+      ...withoutTimeout(context.signal),
       keysOnly: true,
     });
     if (entries[0]?.modRevision !== modRevision) await this.lose();
-    await pacer.turn();
+    await scheduler.turn();
   }
 
   /** Rejects as soon as the handler's signal aborts, so that a hanging handler blocks nothing. */
   async #callHandler(inner: Transaction): Promise<{ returned: unknown; tx: HandlerTx }> {
-    const { shift, pacer } = this.#workshop;
-    const { timeoutMs } = shift.options;
+    const { context, scheduler } = this.#services;
+    const { timeoutMs } = context.options;
     const { taken } = this;
     const stop = new AbortController();
     const checkpoints = new Checkpoints({
-      shift,
-      pacer,
+      context,
+      scheduler,
       taken,
       stop,
       checkFence: () => this.#checkFence(),
@@ -174,14 +181,14 @@ export class Run {
           reject(reason);
           stop.abort(reason);
         };
-        const what = `${shift.keys.what}: job "${taken.job.id}"`;
+        const what = `${context.keys.what}: job "${taken.job.id}"`;
         timer = startRunTimer({ what, timeoutMs }, (reason) => {
           this.#stage = 'late';
           this.#interrupt?.(reason);
         });
-        const run = toolsOf({ shift, taken, tx, stop, checkpoints });
+        const run = toolsOf({ context, taken, tx, stop, checkpoints });
         const job = shownJob(taken.job, this.#calls);
-        checkpoints.after(() => shift.handler(job, run)).then(resolve, reject);
+        checkpoints.after(() => context.handler(job, run)).then(resolve, reject);
       });
       return { returned, tx };
     } finally {
@@ -193,38 +200,38 @@ export class Run {
     }
   }
 
-  async #setBack(error: unknown): Promise<void> {
-    const { shift } = this.#workshop;
+  async #recordEnd(error: unknown): Promise<void> {
+    const { context } = this.#services;
     if (!(error instanceof Postponement)) {
-      return await recordError(shift, this.counted, error, await this.#blameFor(error));
+      return await recordError(context, this.counted, error, await this.#blameFor(error));
     }
     const { entry, job } = this.counted;
     const { dueMs, sleep } = error;
-    await putBack(shift, { entry, job: { ...job, dueMs, sleep, deaths: undefined } });
+    await putBack(context, { entry, job: { ...job, dueMs, sleep, deaths: undefined } });
   }
 
   async #blameFor(error: unknown): Promise<'job' | 'final' | 'store'> {
-    const { shift } = this.#workshop;
+    const { context } = this.#services;
     const { blame } = traitsOf(error);
-    const read = () => shift.clerk.get(shift.keys.paused, patiently(shift.signal));
+    const read = () => context.clerk.get(context.keys.paused, withoutTimeout(context.signal));
     // Another run would repeat the handler's effects, and meet the same refusal.
     if (this.#stage === 'result' || blame === 'input') return 'final';
     if (this.#stage === 'late' && (await isStoreSilent(read))) return 'store';
     if (this.#stage !== 'handler' && blame === 'store') return 'store';
-    if (!(await mayRetry(shift, shownJob(this.taken.job, this.#calls), error))) return 'final';
+    if (!(await mayRetry(context, shownJob(this.taken.job, this.#calls), error))) return 'final';
     return blame === 'store' ? 'store' : 'job';
   }
 }
 
 /** The handler's second argument. */
 function toolsOf(call: {
-  shift: Shift;
+  context: WorkerContext;
   taken: Located;
   tx: HandlerTx;
   stop: AbortController;
   checkpoints: Checkpoints;
 }): JobRun {
-  const { shift, taken, tx, stop, checkpoints } = call;
+  const { context, taken, tx, stop, checkpoints } = call;
   return {
     // Both are made on first use, because they cost more than a short job.
     get tx() {
@@ -234,19 +241,19 @@ function toolsOf(call: {
       return stop.signal;
     },
     fencingToken: taken.entry.modRevision,
-    progress: reporter(shift, taken),
+    progress: reporter(context, taken),
     checkpoint: (name, work) => checkpoints.checkpoint(name, work),
     sleep: (name, ms) => checkpoints.sleep(name, ms),
     retryAfter(ms) {
-      check(`${shift.keys.what}: retryAfter`, ms, DELAY);
+      check(`${context.keys.what}: retryAfter`, ms, DELAY);
       return new Postponement(dueAfter(ms));
     },
   };
 }
 
 /** One write is in flight at a time. The newest report replaces those that wait. */
-function reporter(shift: Shift, taken: Located): (value: unknown) => Promise<void> {
-  const { clerk, keys, signal } = shift;
+function reporter(context: WorkerContext, taken: Located): (value: unknown) => Promise<void> {
+  const { clerk, keys, signal } = context;
   let newest: string | null = null;
   let sending: Promise<void> | null = null;
   const send = async (): Promise<void> => {
@@ -254,7 +261,7 @@ function reporter(shift: Shift, taken: Located): (value: unknown) => Promise<voi
       while (newest !== null) {
         const success = [{ put: keys.id(taken.job.id), value: newest }];
         newest = null;
-        await clerk.txn({ compares: [fenceOf(taken)], success }, patiently(signal));
+        await clerk.txn({ compares: [fenceOf(taken)], success }, withoutTimeout(signal));
       }
     } catch (error) {
       if (!signal.aborted) warn(`${keys.what}: a report of progress was not stored`, error);

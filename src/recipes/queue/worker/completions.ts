@@ -1,7 +1,7 @@
-import type { Condition, Step } from '../../client/index.ts';
-import { patiently } from '../holding.ts';
-import { packed, type Share } from './sharing.ts';
-import { type Shift, write } from './shift.ts';
+import type { Condition, Step } from '../../../client/index.ts';
+import { withoutTimeout } from '../../holding.ts';
+import { packed, type Share } from '../batches.ts';
+import { type WorkerContext, write } from './context.ts';
 
 /** The end of a job whose handler left `tx` alone. */
 export interface Completion extends Share {
@@ -17,12 +17,12 @@ interface Waiting extends Completion {
 
 /** Jobs share a command if they end in one turn, or while the last command is in flight. */
 export class Completions {
-  readonly #shift: Shift;
+  readonly #context: WorkerContext;
   #waiting: Waiting[] = [];
   #inFlight = 0;
 
-  constructor(shift: Shift) {
-    this.#shift = shift;
+  constructor(context: WorkerContext) {
+    this.#context = context;
   }
 
   /** Also resolves if the fence is broken. @throws KvError if this completion is refused. */
@@ -47,17 +47,19 @@ export class Completions {
 
   /** After any failure each job tries alone. Its fence makes that safe, also after a doubt. */
   async #send(shares: readonly Waiting[]): Promise<void> {
-    const shift = this.#shift;
+    const context = this.#context;
     const compares = shares.map(({ fence }) => fence);
     const success = shares.flatMap(({ steps }) => steps);
     this.#inFlight++;
-    const isSettled = await shift.clerk.txn({ compares, success }, patiently(shift.signal)).then(
-      ({ succeeded }) => succeeded || shares.length === 1,
-      () => false,
-    );
+    const isSettled = await context.clerk
+      .txn({ compares, success }, withoutTimeout(context.signal))
+      .then(
+        ({ succeeded }) => succeeded || shares.length === 1,
+        () => false,
+      );
     this.#inFlight--;
     for (const { fence, steps, resolve } of shares) {
-      resolve(isSettled ? null : write(shift, { compares: [fence], success: steps }));
+      resolve(isSettled ? null : write(context, { compares: [fence], success: steps }));
     }
     this.#flushSoon();
   }

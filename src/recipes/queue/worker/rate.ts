@@ -1,9 +1,9 @@
-import type { Condition, Step } from '../../client/index.ts';
-import { patiently } from '../holding.ts';
-import { RECIPE_LIMITS } from '../limits.ts';
-import { QUEUE_LIMITS } from './limits.ts';
-import { type Shift, type WorkOptions, write } from './shift.ts';
-import { encode, type Take, takesOf } from './stored.ts';
+import type { Condition, Step } from '../../../client/index.ts';
+import { encode, type Take, takesOf } from '../../format/index.ts';
+import { withoutTimeout } from '../../holding.ts';
+import { RECIPE_LIMITS } from '../../limits.ts';
+import { QUEUE_LIMITS } from '../limits.ts';
+import { type WorkerContext, type WorkOptions, write } from './context.ts';
 import { untilWallTime } from './upkeep.ts';
 
 /* One key lists the takes of the last period. Each take compares it and writes it. */
@@ -15,28 +15,28 @@ export class Allowance {
   /** The most jobs that the rate allows now; at least 1. */
   readonly jobs: number;
   readonly condition: Condition;
-  readonly #shift: Shift;
+  readonly #context: WorkerContext;
   readonly #rate: Rate;
   readonly #recent: readonly Take[];
   #stampedMs = 0;
 
-  constructor(shift: Shift, rate: Rate, recent: readonly Take[], modRevision: number) {
-    this.#shift = shift;
+  constructor(context: WorkerContext, rate: Rate, recent: readonly Take[], modRevision: number) {
+    this.#context = context;
     this.#rate = rate;
     this.#recent = recent;
     this.jobs = recent.reduce((left, [, jobs]) => left - jobs, rate.jobs);
-    this.condition = { key: shift.keys.rate, modRevision };
+    this.condition = { key: context.keys.rate, modRevision };
   }
 
   /** Waits until the rate allows a job. @throws if the signal aborts. */
-  static async next(shift: Shift, rate: Rate, signal: AbortSignal): Promise<Allowance> {
-    const { clerk, keys } = shift;
+  static async next(context: WorkerContext, rate: Rate, signal: AbortSignal): Promise<Allowance> {
+    const { clerk, keys } = context;
     for (;;) {
-      const entry = await clerk.getEntry(keys.rate, patiently(signal));
+      const entry = await clerk.getEntry(keys.rate, withoutTimeout(signal));
       const nowMs = Date.now();
       const takes = entry === null ? [] : takesOf(keys, entry);
       const recent = takes.filter(([wallMs]) => wallMs + rate.perMs > nowMs);
-      const allowance = new Allowance(shift, rate, recent, entry?.modRevision ?? 0);
+      const allowance = new Allowance(context, rate, recent, entry?.modRevision ?? 0);
       if (allowance.jobs > 0) return allowance;
       // The entry of a clock that is far ahead ends with the key's time to live.
       await untilWallTime(
@@ -57,7 +57,7 @@ export class Allowance {
     const own: Take = [Math.max(closeMs, nowMs), closeJobs + jobs];
     const value = encode({ takes: [...this.#recent.filter((take) => take !== close), own] });
     this.#stampedMs = nowMs;
-    return { put: this.#shift.keys.rate, value, ttlMs: perMs + RECIPE_LIMITS.ttlMsMin };
+    return { put: this.#context.keys.rate, value, ttlMs: perMs + RECIPE_LIMITS.ttlMsMin };
   }
 
   /**
@@ -68,8 +68,8 @@ export class Allowance {
     const lateMs = Math.max(QUEUE_LIMITS.lateTakeMsMin, this.#rate.perMs / 10);
     if (jobs === 0 || Date.now() - this.#stampedMs < lateMs) return true;
     const compares = [
-      { key: this.#shift.keys.rate, is: 'less', modRevision: revision + 1 } as const,
+      { key: this.#context.keys.rate, is: 'less', modRevision: revision + 1 } as const,
     ];
-    return (await write(this.#shift, { compares, success: [this.record(jobs)] })).succeeded;
+    return (await write(this.#context, { compares, success: [this.record(jobs)] })).succeeded;
   }
 }

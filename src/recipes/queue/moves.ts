@@ -6,7 +6,7 @@ import {
   orderOf,
   pendingStatus,
   type StoredJob,
-} from './stored.ts';
+} from '../format/index.ts';
 
 /*
  * The steps that move jobs and keep a group in order. The cluster chooses their branches, so

@@ -1,8 +1,8 @@
-import type { Step, Transaction, ValueAs } from '../../client/index.ts';
-import { HandlerTx } from './handler-tx.ts';
-import { QUEUE_LIMITS } from './limits.ts';
-import { advance, enter, type Placed, type Several } from './steps.ts';
-import { type Keys, pendingStatus, type StoredJob } from './stored.ts';
+import type { Step, Transaction, ValueAs } from '../../../client/index.ts';
+import { type Keys, pendingStatus, type StoredJob } from '../../format/index.ts';
+import { HandlerTx } from '../handler-tx.ts';
+import { QUEUE_LIMITS } from '../limits.ts';
+import { advance, enter, type Placed, type Several } from '../moves.ts';
 
 /** A job that has no order yet. */
 export interface NewJob {

@@ -1,9 +1,17 @@
-import { keyAfter, prefixRange } from '../../api/index.ts';
-import type { CallOptions } from '../../client/index.ts';
-import { utf8Bytes } from '../../lib/index.ts';
-import { QUEUE_LIMITS } from './limits.ts';
-import type { QueueStore } from './lookup.ts';
-import { jobOf, type Keys, nameOf, orderOf, priorityOf, QUEUES, rankOf } from './stored.ts';
+import { keyAfter, prefixRange } from '../../../api/index.ts';
+import type { CallOptions } from '../../../client/index.ts';
+import { utf8Bytes } from '../../../lib/index.ts';
+import {
+  jobOf,
+  type Keys,
+  nameOf,
+  orderOf,
+  priorityOf,
+  QUEUES,
+  rankOf,
+} from '../../format/index.ts';
+import { QUEUE_LIMITS } from '../limits.ts';
+import type { QueueStore } from '../lookup.ts';
 
 const SLASH = 0x2f;
 

@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import type { CallOptions, KvError } from '../../client/index.ts';
-import { MachineWorld } from '../../client/testing/machine-world.ts';
-import { type AddOptions, type Queue, queue } from '../index.ts';
+import type { CallOptions, KvError } from '../../../client/index.ts';
+import { MachineWorld } from '../../../client/testing/machine-world.ts';
+import { type AddOptions, type Queue, queue } from '../../index.ts';
 
 /** Half of an emoji, which no key can hold. */
 const BAD = '\ud83d';

@@ -1,18 +1,18 @@
-import type { Clerk } from '../../client/index.ts';
-import { onAbort } from '../../io/index.ts';
-import { deferred } from '../../lib/index.ts';
-import { QUEUE_LIMITS } from './limits.ts';
-import { type Shift, write } from './shift.ts';
-import { fenceOf } from './steps.ts';
-import { encode, type Located } from './stored.ts';
+import type { Clerk } from '../../../client/index.ts';
+import { onAbort } from '../../../io/index.ts';
+import { deferred } from '../../../lib/index.ts';
+import { encode, type Located } from '../../format/index.ts';
+import { QUEUE_LIMITS } from '../limits.ts';
+import { fenceOf } from '../moves.ts';
+import { type WorkerContext, write } from './context.ts';
 
 /* Nobody knows which of a dead worker's jobs killed it. So each of them runs alone. */
 
 /** The end of the last suspect's turn. The workers of one clerk die together, in any queue. */
 const lastTurns = new WeakMap<Clerk, Promise<void>>();
 
-export function isSuspect({ job }: Located): boolean {
-  return (job.deaths ?? 0) >= QUEUE_LIMITS.suspectDeaths;
+export function mayBePoison({ job }: Located): boolean {
+  return (job.deaths ?? 0) >= QUEUE_LIMITS.poisonDeaths;
 }
 
 interface Stage {
@@ -25,21 +25,21 @@ interface Stage {
 
 /** Resolves when the worker may take jobs again. */
 export async function runAlone(
-  shift: Shift,
+  context: WorkerContext,
   taken: Located,
   { others, draining, start }: Stage,
 ): Promise<void> {
   await forAWhile(others, draining);
-  const [before, turn] = [lastTurns.get(shift.clerk), deferred<void>()];
-  lastTurns.set(shift.clerk, turn.promise);
+  const [before, turn] = [lastTurns.get(context.clerk), deferred<void>()];
+  lastTurns.set(context.clerk, turn.promise);
   try {
     if (before !== undefined) await forAWhile(before, draining);
     if (draining.aborted) return;
     const { key } = taken.entry;
     // Only from now on is the job to blame for a death.
-    const job = { ...taken.job, aloneIn: shift.worker };
+    const job = { ...taken.job, aloneIn: context.worker };
     const request = { compares: [fenceOf(taken)], success: [{ put: key, value: encode(job) }] };
-    const { succeeded, revision: modRevision } = await write(shift, request);
+    const { succeeded, revision: modRevision } = await write(context, request);
     if (succeeded) await forAWhile(start({ entry: { key, modRevision }, job }), draining);
   } finally {
     turn.resolve();

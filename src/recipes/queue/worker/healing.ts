@@ -1,14 +1,14 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { crc32 } from 'node:zlib';
-import type { Entry, TxnRequest } from '../../client/index.ts';
-import { traitsOf } from '../../client/internal.ts';
-import { hasCode, warn } from '../failures.ts';
-import { patiently } from '../holding.ts';
-import { untilChange } from './changes.ts';
-import { emptyGroup, repairOf } from './groups.ts';
-import { QUEUE_LIMITS } from './limits.ts';
-import type { Shift } from './shift.ts';
-import { jobOf, type Keys, statusFor, statusOf } from './stored.ts';
+import type { Entry, TxnRequest } from '../../../client/index.ts';
+import { traitsOf } from '../../../client/internal.ts';
+import { hasCode, warn } from '../../failures.ts';
+import { jobOf, type Keys, statusFor, statusOf } from '../../format/index.ts';
+import { withoutTimeout } from '../../holding.ts';
+import { untilChange } from '../changes.ts';
+import { emptyGroup, repairOf } from '../groups.ts';
+import { QUEUE_LIMITS } from '../limits.ts';
+import type { WorkerContext } from './context.ts';
 
 /*
  * Repairs a queue after somebody has deleted keys by hand. Ids and groups obey the same rule: a
@@ -39,15 +39,15 @@ const ROUNDS_MAX = 3;
 
 /** The searches of one worker. */
 export class Healer {
-  readonly #shift: Shift;
+  readonly #context: WorkerContext;
   /** The revision of the last search; 0 before the first. */
   #searched = 0;
   #isSound = false;
   /** The pause that the reads of the last search have earned. */
   #restMs = 0;
 
-  constructor(shift: Shift) {
-    this.#shift = shift;
+  constructor(context: WorkerContext) {
+    this.#context = context;
   }
 
   /** A large queue would delay the worker's start. */
@@ -57,13 +57,13 @@ export class Healer {
 
   /** Only the queue's first worker searches, and only after a change. All call `onRound`. */
   async keepHealing(onRound: () => Promise<unknown>): Promise<never> {
-    const { clerk, keys, worker, signal } = this.#shift;
+    const { clerk, keys, worker, signal } = this.#context;
     const { healPauseMs } = QUEUE_LIMITS;
     for (let after = this.#isSound ? this.#searched : null; ; ) {
       await sleep(healPauseMs, null, { signal });
       if (after !== null)
         await untilChange(clerk, { span: { prefix: keys.root }, after, signal }, () => true);
-      const options = { ...patiently(signal), keysOnly: true, limit: 1 };
+      const options = { ...withoutTimeout(signal), keysOnly: true, limit: 1 };
       const { entries, revision } = await clerk.range({ prefix: keys.workers }, options);
       await onRound();
       const isInCharge = entries[0]?.key === keys.workers + worker;
@@ -75,14 +75,14 @@ export class Healer {
   }
 
   async #heal(keysMax: number): Promise<void> {
-    const { clerk, keys, signal } = this.#shift;
+    const { clerk, keys, signal } = this.#context;
     const span = { prefix: keys.root, to: keys.workers };
     const settled = this.#searched;
     this.#restMs = 0;
     try {
       for (let [round, repairs] = [0, 1]; round < ROUNDS_MAX && repairs > 0; round++) {
         const { count, revision } = await clerk.range(span, {
-          ...patiently(signal),
+          ...withoutTimeout(signal),
           countOnly: true,
         });
         if (count > keysMax) return;
@@ -95,7 +95,8 @@ export class Healer {
           const repair = isGroup
             ? groupRepair(keys, claim, family)
             : await this.#idRepair(claim, family, settled);
-          if (repair !== null && (await clerk.txn(repair, patiently(signal))).succeeded) repairs++;
+          if (repair !== null && (await clerk.txn(repair, withoutTimeout(signal))).succeeded)
+            repairs++;
         }
         if (repairs > 0 && round === 0)
           warn(keys.what, `some of its keys were deleted; repaired ids and groups: ${repairs}`);
@@ -140,13 +141,13 @@ export class Healer {
 
   /** Only pending jobs need their values. Their folders are the last ones before `worker/`. */
   async #walk(visit: Visit): Promise<void> {
-    const { clerk, keys, signal } = this.#shift;
+    const { clerk, keys, signal } = this.#context;
     for (const keysOnly of [true, false]) {
       const span = keysOnly
         ? { from: keys.root, to: keys.later }
         : { from: keys.later, to: keys.workers };
       for await (const entry of clerk.scan(span, {
-        ...patiently(signal),
+        ...withoutTimeout(signal),
         revision: this.#searched,
         keysOnly,
       })) {
@@ -162,11 +163,11 @@ export class Healer {
     { claim, holders: [holder] }: Family,
     settled: number,
   ): Promise<TxnRequest | null> {
-    const { clerk, keys, signal } = this.#shift;
+    const { clerk, keys, signal } = this.#context;
     if (claim !== null && holder !== undefined) return null;
-    const status = await clerk.getEntry(key, patiently(signal));
+    const status = await clerk.getEntry(key, withoutTimeout(signal));
     if (holder !== undefined) {
-      const job = status === null ? await clerk.getEntry(holder.key, patiently(signal)) : null;
+      const job = status === null ? await clerk.getEntry(holder.key, withoutTimeout(signal)) : null;
       return (
         job && {
           compares: [holder, { key, version: 0 }],

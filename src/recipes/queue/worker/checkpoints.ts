@@ -1,16 +1,16 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
-import { KvError } from '../../api/index.ts';
-import type { Transaction } from '../../client/index.ts';
-import { check, FUNCTION, NAME } from '../arguments.ts';
-import { patiently } from '../holding.ts';
-import { HandlerTx } from './handler-tx.ts';
-import { type Call, Ledger } from './ledger.ts';
-import { QUEUE_LIMITS } from './limits.ts';
-import { DELAY } from './rules.ts';
-import { Postponement } from './setbacks.ts';
-import type { CheckpointRun } from './shift.ts';
-import { dueAfter, fenceOf } from './steps.ts';
-import { checkpointOf, encode, jsonOf, orderOf, withField } from './stored.ts';
+import { KvError } from '../../../api/index.ts';
+import type { Transaction } from '../../../client/index.ts';
+import { check, FUNCTION, NAME } from '../../arguments.ts';
+import { checkpointOf, encode, jsonOf, orderOf, withField } from '../../format/index.ts';
+import { withoutTimeout } from '../../holding.ts';
+import { HandlerTx } from '../handler-tx.ts';
+import { QUEUE_LIMITS } from '../limits.ts';
+import { dueAfter, fenceOf } from '../moves.ts';
+import { DELAY } from '../rules.ts';
+import { type Call, CheckpointStore } from './checkpoint-store.ts';
+import type { CheckpointRun } from './context.ts';
+import { Postponement } from './failed-runs.ts';
 
 /** The innermost checkpoint of the running code. It costs nothing before the first checkpoint. */
 const inside = new AsyncLocalStorage<{ owner: Checkpoints; tx: HandlerTx; what: string }>();
@@ -29,7 +29,7 @@ export class Checkpoints {
   hasProgress = false;
   readonly #call: Call;
   #names: Set<string> | null = null;
-  #ledger: Ledger | null = null;
+  #store: CheckpointStore | null = null;
   /** Checkpoints, and the calls of the store that the handler may wait for. */
   #running = 0;
   #onIdle: (() => void) | null = null;
@@ -54,7 +54,7 @@ export class Checkpoints {
       return await handler();
     } catch (error) {
       this.#hasReturned = true;
-      await this.#ledger?.forgetErrors(error);
+      await this.#store?.forgetErrors(error);
       throw error;
     } finally {
       this.#hasReturned = true;
@@ -84,38 +84,38 @@ export class Checkpoints {
   /** See `JobRun.checkpoint`. */
   async checkpoint<T>(name: string, work: (run: CheckpointRun) => T | Promise<T>): Promise<T> {
     const what = this.#claim('checkpoint', name);
-    check(`${this.#call.shift.keys.what}: ${what}`, work, FUNCTION);
+    check(`${this.#call.context.keys.what}: ${what}`, work, FUNCTION);
     if (this.#view === 'read') throw this.#staleError(what);
     if (this.#view === 'fixed') this.#view = 'stale';
-    return await this.#withLedger(async (ledger) => {
-      const value = ledger.get(name)?.value ?? (await this.#commit(ledger, { name, what }, work));
-      await ledger.deliver(name);
+    return await this.#withStore(async (store) => {
+      const value = store.get(name)?.value ?? (await this.#commit(store, { name, what }, work));
+      await store.deliver(name);
       return JSON.parse(value).value;
     });
   }
 
   /** See `JobRun.sleep`. */
   async sleep(name: string, ms: number): Promise<void> {
-    const { keys } = this.#call.shift;
+    const { keys } = this.#call.context;
     check(`${keys.what}: ${this.#claim('sleep', name)}`, ms, DELAY);
-    const stored = await this.#withLedger(async (ledger) => {
-      const row = ledger.get(name);
+    const stored = await this.#withStore(async (store) => {
+      const row = store.get(name);
       const found =
         row === null
           ? { atMs: Date.now(), dueMs: dueAfter(ms), isOver: false }
           : checkpointOf(keys, row);
-      if (found.isOver === true) await ledger.deliver(name);
+      if (found.isOver === true) await store.deliver(name);
       if (row !== null) return found;
-      await this.#surely(this.#goOn(ledger).then(() => ledger.put(name, encode(found))));
+      await this.#surely(this.#goOn(store).then(() => store.put(name, encode(found))));
       this.hasProgress = true;
       return found;
     });
     if (stored.isOver === true) return;
     await this.#untilDue(name, stored.dueMs ?? 0);
     // This write gives the sleep's end its place among the checkpoints, as in a race with one.
-    await this.#withLedger(async (ledger) => {
-      await this.#surely(ledger.put(name, encode({ ...stored, isOver: true })));
-      await ledger.deliver(name);
+    await this.#withStore(async (store) => {
+      await this.#surely(store.put(name, encode({ ...stored, isOver: true })));
+      await store.deliver(name);
     });
   }
 
@@ -145,7 +145,7 @@ export class Checkpoints {
 
   /** Returns the name for errors. */
   #claim(kind: string, name: string): string {
-    check(`${this.#call.shift.keys.what}: ${kind}: name`, name, NAME);
+    check(`${this.#call.context.keys.what}: ${kind}: name`, name, NAME);
     const what = `${kind} ${JSON.stringify(name)}`;
     this.#call.stop.signal.throwIfAborted();
     if (this.#isClosed)
@@ -157,10 +157,10 @@ export class Checkpoints {
     return what;
   }
 
-  #withLedger<T>(use: (ledger: Ledger) => Promise<T>): Promise<T> {
-    this.#ledger ??= new Ledger(this.#call);
-    const ledger = this.#ledger;
-    return this.#busy(this.#surely(ledger.loaded).then(() => use(ledger)));
+  #withStore<T>(use: (store: CheckpointStore) => Promise<T>): Promise<T> {
+    this.#store ??= new CheckpointStore(this.#call);
+    const store = this.#store;
+    return this.#busy(this.#surely(store.loaded).then(() => use(store)));
   }
 
   async #busy<T>(task: Promise<T>): Promise<T> {
@@ -185,17 +185,17 @@ export class Checkpoints {
     throw error;
   }
 
-  async #goOn(ledger: Ledger): Promise<void> {
-    if (!this.#hasReturned) await ledger.keepErrors();
+  async #goOn(store: CheckpointStore): Promise<void> {
+    if (!this.#hasReturned) await store.keepErrors();
   }
 
   /** Runs a new checkpoint, and returns its stored row. */
   async #commit(
-    ledger: Ledger,
+    store: CheckpointStore,
     { name, what }: { name: string; what: string },
     work: (run: CheckpointRun) => unknown,
   ): Promise<string> {
-    const { shift, taken, stop, checkFence } = this.#call;
+    const { context, taken, stop, checkFence } = this.#call;
     const { signal } = stop;
     let [runs, isInWork] = [0, false];
     const attempt = async (inner: Transaction): Promise<string> => {
@@ -211,12 +211,12 @@ export class Checkpoints {
       const returned = await inside.run({ owner: this, tx, what }, work, run);
       isInWork = false;
       const json = jsonOf(
-        `${shift.keys.what}: the value of ${what}`,
+        `${context.keys.what}: the value of ${what}`,
         returned,
         QUEUE_LIMITS.valueBytesMax,
       );
       tx.isOpen = false;
-      const { key, value } = ledger.reserve(
+      const { key, value } = store.reserve(
         name,
         withField(encode({ atMs: Date.now() }), 'value', json),
       );
@@ -225,15 +225,15 @@ export class Checkpoints {
       return value;
     };
     try {
-      ledger.reserve(name, '');
-      await this.#goOn(ledger);
-      const value = await shift.clerk.atomically(attempt, patiently(signal));
+      store.reserve(name, '');
+      await this.#goOn(store);
+      const value = await context.clerk.atomically(attempt, withoutTimeout(signal));
       this.hasProgress = true;
       return value;
     } catch (error) {
       if (!isInWork || signal.aborted) this.#end(error);
-      await ledger.deliver(name);
-      ledger.noteError(name, error);
+      await store.deliver(name);
+      store.noteError(name, error);
       throw error;
     }
   }
@@ -259,7 +259,7 @@ export class Checkpoints {
 
   async #paced<T>(answer: Promise<T>): Promise<T> {
     const value = await answer;
-    await this.#call.pacer.turn();
+    await this.#call.scheduler.turn();
     return value;
   }
 
@@ -269,6 +269,6 @@ export class Checkpoints {
   }
 
   #invalid(said: string): KvError {
-    return new KvError('INVALID_ARGUMENT', `${this.#call.shift.keys.what}: ${said}`);
+    return new KvError('INVALID_ARGUMENT', `${this.#call.context.keys.what}: ${said}`);
   }
 }

@@ -1,18 +1,18 @@
-import { KvError } from '../../api/index.ts';
-import type { Step } from '../../client/index.ts';
-import { grouped } from '../arguments.ts';
-import { messageOf } from '../failures.ts';
-import { patiently } from '../holding.ts';
-import { QUEUE_LIMITS } from './limits.ts';
-import type { Pacer } from './pacer.ts';
-import { type Shift, write } from './shift.ts';
-import { fenceOf } from './steps.ts';
-import { checkpointOf, encode, type Located, orderOf } from './stored.ts';
+import { KvError } from '../../../api/index.ts';
+import type { Step } from '../../../client/index.ts';
+import { grouped } from '../../arguments.ts';
+import { messageOf } from '../../failures.ts';
+import { checkpointOf, encode, type Located, orderOf } from '../../format/index.ts';
+import { withoutTimeout } from '../../holding.ts';
+import { QUEUE_LIMITS } from '../limits.ts';
+import { fenceOf } from '../moves.ts';
+import { type WorkerContext, write } from './context.ts';
+import type { HandlerScheduler } from './handler-scheduler.ts';
 
 /** One call of a handler. */
 export interface Call {
-  readonly shift: Shift;
-  readonly pacer: Pacer;
+  readonly context: WorkerContext;
+  readonly scheduler: HandlerScheduler;
   readonly taken: Located;
   /** It has the handler's signal. */
   readonly stop: AbortController;
@@ -33,7 +33,7 @@ interface Row {
  * A job's stored checkpoints. A later run must take the same branches as this one. So it gets the
  * values in the same order, and the errors that the handler has caught.
  */
-export class Ledger {
+export class CheckpointStore {
   /** Resolves when the stored rows are known. */
   readonly loaded: Promise<void>;
   readonly #call: Call;
@@ -47,7 +47,7 @@ export class Ledger {
   constructor(call: Call) {
     const { job, entry } = call.taken;
     this.#call = call;
-    this.#prefix = call.shift.keys.checkpointsOf(job.id, orderOf(entry.key));
+    this.#prefix = call.context.keys.checkpointsOf(job.id, orderOf(entry.key));
     this.loaded = this.#load();
   }
 
@@ -64,7 +64,7 @@ export class Ledger {
       return row;
     const [count, bytes] = [checkpointsMax, checkpointBytesMax].map(grouped);
     const most = `a job has at most ${count} checkpoints and sleeps, of ${bytes} bytes together`;
-    throw new KvError('TOO_LARGE', `${this.#call.shift.keys.what}: ${most}: split the job`);
+    throw new KvError('TOO_LARGE', `${this.#call.context.keys.what}: ${most}: split the job`);
   }
 
   /** Stores a row that has no writes of its own. */
@@ -77,14 +77,14 @@ export class Ledger {
     const row = this.get(name);
     await new Promise<void>((deliver) => {
       this.#due.push({ rank: row?.modRevision ?? Number.MAX_SAFE_INTEGER, deliver });
-      void this.#call.pacer.turn().then(() =>
+      void this.#call.scheduler.turn().then(() =>
         this.#due
           .sort((a, b) => a.rank - b.rank)
           .shift()
           ?.deliver(),
       );
     });
-    const { caught } = row?.modRevision == null ? {} : checkpointOf(this.#call.shift.keys, row);
+    const { caught } = row?.modRevision == null ? {} : checkpointOf(this.#call.context.keys, row);
     if (caught === undefined) return;
     const error = Object.assign(new Error(), caught);
     this.#errors.set(name, { error, stored: Promise.resolve() });
@@ -115,18 +115,21 @@ export class Ledger {
   }
 
   async #write(step: Step): Promise<void> {
-    const { shift, taken, stop, checkFence } = this.#call;
+    const { context, taken, stop, checkFence } = this.#call;
     const { signal } = stop;
     const request = { compares: [fenceOf(taken)], success: [step] };
-    if (!(await write({ ...shift, signal }, request)).succeeded) await checkFence();
+    if (!(await write({ ...context, signal }, request)).succeeded) await checkFence();
     signal.throwIfAborted();
   }
 
   /** A lost job may have lost its checkpoints too, and must not repeat their effects. */
   async #load(): Promise<void> {
-    const { shift, stop, checkFence } = this.#call;
-    for await (const entry of shift.clerk.scan({ prefix: this.#prefix }, patiently(stop.signal))) {
-      checkpointOf(shift.keys, entry);
+    const { context, stop, checkFence } = this.#call;
+    for await (const entry of context.clerk.scan(
+      { prefix: this.#prefix },
+      withoutTimeout(stop.signal),
+    )) {
+      checkpointOf(context.keys, entry);
       this.reserve(entry.key.slice(this.#prefix.length), entry.value, entry.modRevision);
     }
     await checkFence();

@@ -1,9 +1,9 @@
-import type { Clerk, Transaction, TxnOutcome, TxnRequest } from '../../client/index.ts';
-import { traitsOf } from '../../client/internal.ts';
-import { hasCode, whenThereIsRoom } from '../failures.ts';
-import { patiently } from '../holding.ts';
-import { QUEUE_LIMITS } from './limits.ts';
-import { type Keys, orderOf } from './stored.ts';
+import type { Clerk, Transaction, TxnOutcome, TxnRequest } from '../../../client/index.ts';
+import { traitsOf } from '../../../client/internal.ts';
+import { hasCode, whenThereIsRoom } from '../../failures.ts';
+import { type Keys, orderOf } from '../../format/index.ts';
+import { withoutTimeout } from '../../holding.ts';
+import { QUEUE_LIMITS } from '../limits.ts';
 
 /** A job as its handler sees it. */
 export interface Job<Data = unknown> {
@@ -81,25 +81,28 @@ export interface WorkOptions<Data = unknown> {
 }
 
 /** A worker during the life of one lease. */
-export interface Shift {
+export interface WorkerContext {
   readonly clerk: Clerk;
   readonly keys: Keys;
   readonly handler: JobHandler;
   readonly options: WorkOptions;
   /** Its name in keys. It is never used again. */
   readonly worker: string;
-  /** Aborted when the shift must end at once. The reason says why. */
+  /** Aborted when the worker must end at once. The reason says why. */
   readonly signal: AbortSignal;
 }
 
 /** Moves jobs to `ready/` unchanged. It skips those that have moved on. */
-export async function makeReady(shift: Shift, jobs: readonly { key: string }[]): Promise<void> {
-  const moves = jobs.map(({ key }) => ({ move: key, to: shift.keys.ready + orderOf(key) }));
+export async function makeReady(
+  context: WorkerContext,
+  jobs: readonly { key: string }[],
+): Promise<void> {
+  const moves = jobs.map(({ key }) => ({ move: key, to: context.keys.ready + orderOf(key) }));
   // On etcd, the move of a single key takes three conditions.
   let count = QUEUE_LIMITS.movedJobsMax / 2;
   while (moves.length > 0) {
     try {
-      await write(shift, { success: moves.slice(0, count) });
+      await write(context, { success: moves.slice(0, count) });
       moves.splice(0, count);
     } catch (error) {
       // Only the store knows the sizes of the jobs, and its own limit.
@@ -111,12 +114,14 @@ export async function makeReady(shift: Shift, jobs: readonly { key: string }[]):
 
 /** Writes through an outage, a full store or the expiry of an idle session. */
 export async function write(
-  { clerk, keys, signal }: Pick<Shift, 'clerk' | 'keys' | 'signal'>,
+  { clerk, keys, signal }: Pick<WorkerContext, 'clerk' | 'keys' | 'signal'>,
   request: TxnRequest,
 ): Promise<TxnOutcome> {
   for (;;) {
     try {
-      return await whenThereIsRoom(keys.what, signal, () => clerk.txn(request, patiently(signal)));
+      return await whenThereIsRoom(keys.what, signal, () =>
+        clerk.txn(request, withoutTimeout(signal)),
+      );
     } catch (error) {
       if (traitsOf(error).retry !== 'request') throw error;
     }

@@ -1,8 +1,8 @@
-import type { CallOptions } from '../../client/index.ts';
-import { hasCode } from '../failures.ts';
+import type { CallOptions } from '../../../client/index.ts';
+import { hasCode } from '../../failures.ts';
+import type { Keys } from '../../format/index.ts';
+import type { QueueStore } from '../lookup.ts';
 import { countJobs, type QueueCounts, summarize } from './counts.ts';
-import type { QueueStore } from './lookup.ts';
-import type { Keys } from './stored.ts';
 
 /* One judgement of a queue for the command, the dashboard and the metrics. */
 

@@ -1,13 +1,21 @@
-import { KvError } from '../../api/index.ts';
-import type { CallOptions, Clerk, Step, Transaction, ValueAs } from '../../client/index.ts';
-import { equalBytes, utf8String } from '../../lib/index.ts';
-import { hasCode } from '../failures.ts';
-import { QUEUE_LIMITS } from './limits.ts';
-import { withinLimit } from './lookup.ts';
+import { KvError } from '../../../api/index.ts';
+import type { CallOptions, Clerk, Step, Transaction, ValueAs } from '../../../client/index.ts';
+import { equalBytes, utf8String } from '../../../lib/index.ts';
+import { hasCode } from '../../failures.ts';
+import {
+  encode,
+  jsonOf,
+  Keys,
+  pendingStatus,
+  rankOf,
+  refuseLoss,
+  withField,
+} from '../../format/index.ts';
+import { packed, type Share } from '../batches.ts';
+import { QUEUE_LIMITS } from '../limits.ts';
+import { withinLimit } from '../lookup.ts';
+import { dueAfter } from '../moves.ts';
 import { Revisions } from './revisions.ts';
-import { packed, type Share } from './sharing.ts';
-import { dueAfter } from './steps.ts';
-import { encode, jsonOf, Keys, pendingStatus, rankOf, refuseLoss, withField } from './stored.ts';
 import { type NewJob, place, TxAdds, unlessTaken } from './tx-adds.ts';
 
 /** Options of `add`. */

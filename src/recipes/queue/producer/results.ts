@@ -1,7 +1,7 @@
-import type { CallOptions, Clerk, Entry } from '../../client/index.ts';
-import { patiently } from '../holding.ts';
-import { untilChange } from './changes.ts';
-import { type Keys, statusOf } from './stored.ts';
+import type { CallOptions, Clerk, Entry } from '../../../client/index.ts';
+import { type Keys, statusOf } from '../../format/index.ts';
+import { withoutTimeout } from '../../holding.ts';
+import { untilChange } from '../changes.ts';
 
 /** The rejection of `result`, and the reason of the handler's signal. */
 export function cancelledError(keys: Keys, id: string): Error {
@@ -20,11 +20,11 @@ export async function awaitResult(
   const what = `${keys.what}: job ${JSON.stringify(id)}`;
   const hasEnded = (entry: Entry): boolean => statusOf(keys, entry).state !== 'pending';
   const refuseCancelled = async (after: number): Promise<void> => {
-    const mark = await clerk.getEntry(keys.cancelled + id, patiently(signal));
+    const mark = await clerk.getEntry(keys.cancelled + id, withoutTimeout(signal));
     if (mark !== null && mark.modRevision > after) throw cancelledError(keys, id);
   };
   for (;;) {
-    const { entries, revision: after } = await clerk.range(span, patiently(signal));
+    const { entries, revision: after } = await clerk.range(span, withoutTimeout(signal));
     let [entry] = entries;
     if (entry === undefined) {
       await refuseCancelled(0);

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { QUEUE_LIMITS } from './limits.ts';
+import { QUEUE_LIMITS } from '../limits.ts';
 
 /** A stall is long if it takes this share of the lease. */
 const LONG_SHARE = 1 / 10;
@@ -9,7 +9,7 @@ const BEATS_PER_LEASE = 4;
  * Keeps a worker's event loop turning. Handlers that start together, or get their answers together,
  * would hold it for the sum of their times. No keep-alive and no commit would pass meanwhile.
  */
-export class Pacer {
+export class HandlerScheduler {
   readonly #leaseTtlMs: number;
   readonly #roundTrip: () => Promise<unknown>;
   readonly #pulse: NodeJS.Timeout;

@@ -1,18 +1,25 @@
 import { inspect } from 'node:util';
-import { KvError } from '../../api/index.ts';
-import type { Step } from '../../client/index.ts';
-import { warn } from '../failures.ts';
-import { patiently } from '../holding.ts';
-import { QUEUE_LIMITS } from './limits.ts';
-import { type Job, type Shift, write } from './shift.ts';
-import { advance, fenceOf, requeue } from './steps.ts';
-import { encode, failedStatus, type Located, orderOf, runsOf, type StoredJob } from './stored.ts';
+import { KvError } from '../../../api/index.ts';
+import type { Step } from '../../../client/index.ts';
+import { warn } from '../../failures.ts';
+import {
+  encode,
+  failedStatus,
+  type Located,
+  orderOf,
+  runsOf,
+  type StoredJob,
+} from '../../format/index.ts';
+import { withoutTimeout } from '../../holding.ts';
+import { QUEUE_LIMITS } from '../limits.ts';
+import { advance, fenceOf, requeue } from '../moves.ts';
+import { type Job, type WorkerContext, write } from './context.ts';
 
 /*
  * Runs that end without a completion. Only a job's own fault costs an attempt.
  *
  *   the handler throws, or is too slow      an attempt
- *   the store is unavailable or full        none, up to `excusesMax` times in a row
+ *   the store is unavailable or full        none, up to `storeErrorsMax` times in a row
  *   the worker is lost                      none, unless the job ran alone as a suspect
  *   a sleep, retryAfter, a stop, an outage  none
  */
@@ -37,46 +44,47 @@ export function afterRuns(job: StoredJob, runs: number, hasProgress: boolean): S
 }
 
 /** Returns a changed job to the queue. Does nothing if the job has moved on. */
-export async function putBack(shift: Shift, taken: Located): Promise<void> {
-  const success = requeue(shift.keys, taken.entry.key, taken.job);
-  await write(shift, { compares: [fenceOf(taken)], success });
+export async function putBack(context: WorkerContext, taken: Located): Promise<void> {
+  const success = requeue(context.keys, taken.entry.key, taken.job);
+  await write(context, { compares: [fenceOf(taken)], success });
 }
 
 /** Records an error in a living worker. `blame` is `final` if another attempt cannot help. */
 export function recordError(
-  shift: Shift,
+  context: WorkerContext,
   { entry, job }: Located,
   cause: unknown,
   blame: 'job' | 'final' | 'store',
 ): Promise<void> {
   const { attempts, excuses = 0 } = job;
-  const isExcused = blame === 'store' && excuses < QUEUE_LIMITS.excusesMax;
+  const isExcused = blame === 'store' && excuses < QUEUE_LIMITS.storeErrorsMax;
   const counts = isExcused
     ? { excuses: excuses + 1 }
     : { attempts: attempts + 1, excuses: blame === 'store' ? excuses : undefined };
-  const dueMs = Date.now() + pauseMsAfter(1 + (isExcused ? excuses : attempts), shift.options);
+  const dueMs = Date.now() + pauseMsAfter(1 + (isExcused ? excuses : attempts), context.options);
   const next = { ...job, ...counts, dueMs, deaths: undefined, stack: stackOf(cause) };
   return record(
-    shift,
+    context,
     { entry, job: next },
     { cause, isCounted: !isExcused, isFinal: blame === 'final' },
   );
 }
 
 /** Records that the job's worker is gone. */
-export async function recordDeath(shift: Shift, taken: Located, worker: string): Promise<void> {
-  const { clerk, keys, options, signal } = shift;
+export async function recordDeath(
+  context: WorkerContext,
+  taken: Located,
+  worker: string,
+): Promise<void> {
+  const { clerk, keys, options, signal } = context;
   const { entry } = taken;
   const span = { prefix: keys.checkpointsOf(taken.job.id, orderOf(entry.key)) };
-  const { entries } = await clerk.range(span, { ...patiently(signal), keysOnly: true });
+  const { entries } = await clerk.range(span, { ...withoutTimeout(signal), keysOnly: true });
   const hasProgress = entries.some(({ modRevision }) => modRevision > entry.modRevision);
   const job = afterRuns(taken.job, 1, hasProgress);
   const isCounted = job.aloneIn === worker && !hasProgress;
   // A job that kills a worker by itself has also caused the deaths that made it a suspect.
-  const proven = Math.min(
-    QUEUE_LIMITS.suspectDeaths + 1,
-    options.attempts ?? QUEUE_LIMITS.attempts,
-  );
+  const proven = Math.min(QUEUE_LIMITS.poisonDeaths + 1, options.attempts ?? QUEUE_LIMITS.attempts);
   const attempts = isCounted ? Math.max(job.attempts + 1, proven) : job.attempts;
   const dueMs = Date.now() + (isCounted ? pauseMsAfter(attempts, options) : 0);
   const next = { ...job, attempts, dueMs, deaths: (job.deaths ?? 0) + 1, stack: undefined };
@@ -84,16 +92,16 @@ export async function recordDeath(shift: Shift, taken: Located, worker: string):
     'LEASE_LOST',
     'its worker died, or was silent for longer than leaseTtlMs',
   );
-  await record(shift, { entry, job: next }, { cause, isCounted, isFinal: false });
+  await record(context, { entry, job: next }, { cause, isCounted, isFinal: false });
 }
 
 /** Delays the job or fails it, and tells the application. Does nothing if the job has moved on. */
 async function record(
-  shift: Shift,
+  context: WorkerContext,
   taken: Located,
   { cause, isCounted, isFinal }: { cause: unknown; isCounted: boolean; isFinal: boolean },
 ): Promise<void> {
-  const { keys, options } = shift;
+  const { keys, options } = context;
   const { key } = taken.entry;
   const job = { ...taken.job, error: textOf(cause) };
   const { id, group, attempts } = job;
@@ -108,7 +116,7 @@ async function record(
     ];
     if (group !== null) success.push(advance(keys, group, null));
   } else success = requeue(keys, key, job);
-  if (!(await write(shift, { compares: [fenceOf(taken)], success })).succeeded) return;
+  if (!(await write(context, { compares: [fenceOf(taken)], success })).succeeded) return;
   const cost = isCounted ? `attempt ${attempts} of ${attemptsMax}` : 'which loses no attempt';
   const shown = { ...shownJob(job, 0), attempt: isCounted ? attempts : attempts + 1 };
   if (options.onError === undefined)
@@ -118,7 +126,7 @@ async function record(
 
 /** A `retryIf` that throws for one job must not stop every worker that takes it. */
 export async function mayRetry(
-  { keys, options }: Shift,
+  { keys, options }: WorkerContext,
   job: Job,
   error: unknown,
 ): Promise<boolean> {
@@ -133,7 +141,7 @@ export async function mayRetry(
   }
 }
 
-function pauseMsAfter(attempts: number, options: Shift['options']): number {
+function pauseMsAfter(attempts: number, options: WorkerContext['options']): number {
   const { backoffMs = QUEUE_LIMITS.backoffMs } = options;
   const { backoffMsMax = Math.max(backoffMs, QUEUE_LIMITS.backoffMsMax) } = options;
   const pauseMs = Math.min(backoffMs * 2 ** Math.min(attempts - 1, 64), backoffMsMax);

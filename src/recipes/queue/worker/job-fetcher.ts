@@ -1,10 +1,10 @@
-import { API_LIMITS } from '../../api/index.ts';
-import type { Condition, Entry, Step, WatchEvent } from '../../client/index.ts';
-import { lostError, patiently } from '../holding.ts';
-import { leavesKey, untilChange } from './changes.ts';
-import { QUEUE_LIMITS } from './limits.ts';
+import { API_LIMITS } from '../../../api/index.ts';
+import type { Condition, Entry, Step, WatchEvent } from '../../../client/index.ts';
+import { lostError, withoutTimeout } from '../../holding.ts';
+import { leavesKey, untilChange } from '../changes.ts';
+import { QUEUE_LIMITS } from '../limits.ts';
+import { makeReady, type WorkerContext, write } from './context.ts';
 import { Allowance } from './rate.ts';
-import { makeReady, type Shift, write } from './shift.ts';
 
 interface Listener {
   /** Ends all waiting. */
@@ -15,16 +15,16 @@ interface Listener {
 }
 
 /** Takes jobs for one worker. It watches an empty queue, because an empty take costs a sync. */
-export class Intake {
+export class JobFetcher {
   mayHaveJobs = true;
-  readonly #shift: Shift;
+  readonly #context: WorkerContext;
   readonly #listener: Listener;
   /** The last revision at which no job was ready. */
   #emptyAt = 0;
   #isWatching = false;
 
-  constructor(shift: Shift, listener: Listener) {
-    this.#shift = shift;
+  constructor(context: WorkerContext, listener: Listener) {
+    this.#context = context;
     this.#listener = listener;
   }
 
@@ -38,8 +38,8 @@ export class Intake {
    * @throws KvError LEASE_LOST if the worker's key is gone.
    */
   async take(room: number): Promise<readonly Entry[]> {
-    const shift = this.#shift;
-    const { keys, worker, options } = shift;
+    const context = this.#context;
+    const { keys, worker, options } = context;
     let limit = Math.min(room, QUEUE_LIMITS.movedJobsMax);
     const compares: Condition[] = [
       { key: keys.workers + worker, is: 'greater', version: 0 },
@@ -49,7 +49,7 @@ export class Intake {
     let allowance: Allowance | null = null;
     if (options.rate !== undefined) {
       allowance = await this.#unlessDraining(
-        Allowance.next(shift, options.rate, this.#listener.draining),
+        Allowance.next(context, options.rate, this.#listener.draining),
       );
       if (allowance === null) return [];
       limit = await this.#countReady(Math.min(limit, allowance.jobs));
@@ -58,7 +58,7 @@ export class Intake {
       also.push(allowance.record(limit));
     }
     const move = { move: { prefix: keys.ready }, to: keys.takenBy(worker), limit };
-    const { results, revision } = await write(shift, { compares, success: [move, ...also] });
+    const { results, revision } = await write(context, { compares, success: [move, ...also] });
     if (results[0]?.type !== 'move') {
       await this.#unlessDraining(this.#untilResumed());
       return [];
@@ -67,25 +67,25 @@ export class Intake {
     if (entries.length < limit && !mayBeCut(entries)) this.#watchAfter(revision);
     if (allowance === null || (await allowance.confirm({ jobs: entries.length, revision })))
       return entries;
-    await makeReady(shift, entries);
+    await makeReady(context, entries);
     return [];
   }
 
   /** A rate must not count jobs that are not there. */
   async #countReady(limit: number): Promise<number> {
-    const { clerk, keys, signal } = this.#shift;
-    const options = { ...patiently(signal), keysOnly: true, limit };
+    const { clerk, keys, signal } = this.#context;
+    const options = { ...withoutTimeout(signal), keysOnly: true, limit };
     const { entries, revision } = await clerk.range({ prefix: keys.ready }, options);
     if (entries.length === 0) this.#watchAfter(revision);
     return entries.length;
   }
 
   async #untilResumed(): Promise<void> {
-    const { clerk, keys, worker } = this.#shift;
+    const { clerk, keys, worker } = this.#context;
     const { draining: signal } = this.#listener;
     const [own, { count, revision: after }] = await Promise.all([
-      clerk.get(keys.workers + worker, patiently(signal)),
-      clerk.range(keys.paused, patiently(signal)),
+      clerk.get(keys.workers + worker, withoutTimeout(signal)),
+      clerk.range(keys.paused, withoutTimeout(signal)),
     ]);
     if (own === null) throw lostError(keys.what);
     if (count > 0) await untilChange(clerk, { span: keys.paused, after, signal }, () => true);
@@ -96,7 +96,7 @@ export class Intake {
     this.#emptyAt = after;
     if (this.#isWatching) return;
     this.#isWatching = true;
-    const { clerk, keys } = this.#shift;
+    const { clerk, keys } = this.#context;
     const { draining: signal, onJobs, onError } = this.#listener;
     const isNew = (event: WatchEvent): boolean =>
       event.type === 'delete' || event.entry.modRevision > this.#emptyAt;
