@@ -57,12 +57,14 @@ async function serve(command: ServeArguments, host: Host): Promise<ExitCode> {
   const { endOfLifeWarning, guardProcess } = await import('../runtime.ts');
   const { letHeapGrow } = await import('./heap-growth.ts');
   const { collectRegularly } = await import('./regular-collections.ts');
+  const { limitYoungGeneration } = await import('./young-generation.ts');
   const format = settings['log-format'];
   const outputs = openLogOutputs(settings['log-outputs']).map((fd) => ({ fd, format }));
   const level = settings['log-level'] ?? SETTINGS['log-level'].default;
   const log = await processLog({ outputs, level });
   guardProcess(log);
   letHeapGrow();
+  limitYoungGeneration();
   collectRegularly();
   for (const warning of [...resolved.warnings, ...idleSettings(settings)]) log.warn(warning);
   const endOfLife = endOfLifeWarning(process.version, Date.now());

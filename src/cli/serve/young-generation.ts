@@ -1,0 +1,24 @@
+import { PerformanceObserver } from 'node:perf_hooks';
+import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8';
+
+/** Both semi-spaces together. They double, so the last growth leads to at most twice this size. */
+const GROWING_BYTES_MAX = 9 * 1024 * 1024;
+
+/**
+ * Stops the growth of V8's young generation at about 16 MiB. Under any steady load, Node 24 lets it
+ * reach 128 MiB. V8 reads its maximum only at the start, but its growth factor at each growth.
+ * Call this only in our own process. It does nothing if the user has set a flag for semi-spaces.
+ */
+export function limitYoungGeneration(): void {
+  if (/semi[-_]space/.test(`${process.execArgv} ${process.env['NODE_OPTIONS']}`)) return;
+  let mayGrow = true;
+  const check = (): void => {
+    const young = getHeapSpaceStatistics().find(({ space_name: name }) => name === 'new_space');
+    // V8 shrinks the spaces of an idle process, so they must be able to grow again.
+    const isSmall = (young?.space_size ?? 0) <= GROWING_BYTES_MAX;
+    if (isSmall !== mayGrow) setFlagsFromString(`--semi-space-growth-factor=${isSmall ? 2 : 1}`);
+    mayGrow = isSmall;
+  };
+  check();
+  new PerformanceObserver(check).observe({ type: 'gc' });
+}
