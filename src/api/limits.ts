@@ -34,6 +34,8 @@ export const API_LIMITS = {
   changesAnswerBytesMax: 3 * 1024 * 1024,
   /** Longest time that a query for changes may wait for them, milliseconds. */
   changesWaitMsMax: 10_000,
+  /** Bytes of `Changes.valuePrefix`. */
+  valuePrefixBytesMax: 128,
   /** Bytes of one message on the Execute stream (many requests or answers, coalesced). */
   streamMessageBytesMax: 16 * 1024 * 1024,
   /** Requests in one message on the Execute stream. */

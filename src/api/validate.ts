@@ -80,6 +80,9 @@ export function validateQuery({ query }: Query): Refusal | null {
       if (query.waitMs > API_LIMITS.changesWaitMsMax) {
         return invalid(`changes are waited for at most ${API_LIMITS.changesWaitMsMax} ms`);
       }
+      if ((query.valuePrefix?.length ?? 0) > API_LIMITS.valuePrefixBytesMax) {
+        return invalid(`a value prefix has at most ${API_LIMITS.valuePrefixBytesMax} bytes`);
+      }
       return validateRange(query.range, LONG_KEYS);
     case 'leaseTimeToLive':
     case 'leases':

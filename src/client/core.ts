@@ -107,12 +107,12 @@ export class ClerkCore {
     this.#random = random;
     this.#channels = channels;
     this.#session = new ClientSession(options.session, random, trouble, () => this.limits);
-    const { readsInFlightMax, pollsInFlightMax } = CLERK_LIMITS;
+    const [readsMax, pollsMax] = [() => CLERK_LIMITS.readsInFlightMax, () => this.#link.pollsMax];
     const withdraw = (id: number) => this.#link.withdraw(id);
     const asking = { trouble, withdraw };
-    this.#reads = new Reads({ ...asking, inFlightMax: readsInFlightMax, urgency: 'caller' });
-    this.#keepAlives = new Reads({ ...asking, inFlightMax: readsInFlightMax, urgency: 'caller' });
-    this.#polls = new Reads({ ...asking, inFlightMax: pollsInFlightMax, urgency: 'background' });
+    this.#reads = new Reads({ ...asking, inFlightMax: readsMax, urgency: 'caller' });
+    this.#keepAlives = new Reads({ ...asking, inFlightMax: readsMax, urgency: 'caller' });
+    this.#polls = new Reads({ ...asking, inFlightMax: pollsMax, urgency: 'background' });
     const { endpoints, discover } = options;
     this.#link = new Link({
       clock,

@@ -24,7 +24,7 @@ export const CLERK_LIMITS = {
   queueBytesMax: 256 * 1024 * 1024,
   /** Reads sent and not answered. */
   readsInFlightMax: 1_024,
-  /** Watch polls waiting at a member. */
+  /** Watch polls waiting at a member without `Hello.manyPolls`. Others take turns with them. */
   pollsInFlightMax: 8_192,
   /** Pending reads, sent or not. Watches have the same limit. */
   readsQueueMax: 100_000,

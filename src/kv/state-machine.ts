@@ -14,6 +14,8 @@ import {
   isMemberCommand,
   isRaisedCommand,
   isReceipt,
+  type KeyRange,
+  type KeyValue,
   type KvError,
   type Operation,
   type Query,
@@ -23,7 +25,15 @@ import {
   type SessionRef,
   validateCommand,
 } from '../api/index.ts';
-import { assert, atOnce, ByteWriter, isBytes, type OrderedStore, type Work } from '../lib/index.ts';
+import {
+  assert,
+  atOnce,
+  ByteWriter,
+  EMPTY_BYTES,
+  isBytes,
+  type OrderedStore,
+  type Work,
+} from '../lib/index.ts';
 import { AUTH_LEVEL, Auth } from './access/auth.ts';
 import { Guard, type Sender, type UserRights } from './access/guard.ts';
 import { ALARMS_LEVEL, Alarms } from './alarms.ts';
@@ -332,6 +342,15 @@ export class KvStateMachine {
    */
   changes(request: ChangesRequest): ChangesPage {
     return this.#mvcc.changes(request);
+  }
+
+  /** The first key of a range, without its value. */
+  firstKey(range: KeyRange): KeyValue | null {
+    for (const { key, row } of this.#mvcc.keys(range)) {
+      const { createRevision, modRevision, version } = row;
+      return { key: new Uint8Array(key), value: EMPTY_BYTES, createRevision, modRevision, version };
+    }
+    return null;
   }
 
   #readOf(query: Query, nowMs: number = this.#time.logTimeMs): Read<Uint8Array> {

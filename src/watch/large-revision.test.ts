@@ -16,6 +16,7 @@ function start(bookmarkBytesMax: number) {
   const polls = new Polls({
     hub: world.hub,
     refusalOf: () => null,
+    firstKey: () => null,
     confirm() {},
     failed: rethrow,
     refusals,

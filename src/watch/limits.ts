@@ -4,10 +4,12 @@ export const WATCH_LIMITS = {
   pageChangesMax: 500,
   /** Key and value bytes per page. A single revision may exceed it. */
   pageBytesMax: 256 * 1024,
-  /** Waiting queries; more are OVERLOADED. */
-  pollsMax: 100_000,
+  /** Waiting queries; more are OVERLOADED. One clerk can have half of them. */
+  pollsMax: 200_000,
   /** Their approximate memory. Only long keys reach it. */
   pollsBytesMax: 256 * 1024 * 1024,
+  /** If a key stays this long after it has woken a consumer, further ones are woken. */
+  wakeMoreMs: 300,
   /** A range is remembered this long after its last poll, unless memory is short. */
   quietMs: 60_000,
   /** Approximate memory of all remembered ranges. Above it, the older half is forgotten. */

@@ -84,7 +84,8 @@ function start(limits: Partial<WatchLimits> = {}): void {
     onDefect: rethrow,
     limits,
   });
-  polls = new Polls({ hub, refusalOf: () => denial, confirm, failed: rethrow, refusals });
+  const firstKey = (range: KeyRange) => machine.firstKey(range);
+  polls = new Polls({ hub, firstKey, refusalOf: () => denial, confirm, failed: rethrow, refusals });
 }
 
 function refusal(code: ErrorCode): Uint8Array {

@@ -9,15 +9,18 @@ import {
   encodeAnswerInSteps,
   hasHugeValue,
   type KeyRange,
+  type KeyValue,
   type KvError,
   ownedChange,
   type Reply,
   type Withdraw,
 } from '../api/index.ts';
 import type { Timer } from '../io/index.ts';
+import { equalBytes } from '../lib/index.ts';
 import { type Bookmark, Bookmarks } from './bookmarks.ts';
 import type { Follower, Part } from './cursor.ts';
 import type { WatchHub } from './hub.ts';
+import { type FirstKey, type KeyWaiter, KeyWaiters } from './key-waiters.ts';
 import { memoryOf } from './quiet-ranges.ts';
 
 /** A query for changes, with a start revision and a time to wait. */
@@ -28,6 +31,7 @@ type Sender = Caller | null | undefined;
 /** Dependencies of `Polls`. */
 export interface PollsParts {
   readonly hub: WatchHub;
+  readonly firstKey: FirstKey;
   /** The refusal if the user may not read the range in the current state; null if allowed. */
   readonly refusalOf: (caller: Sender, range: KeyRange) => KvError | null;
   /** Calls `done` when this member has all that was acknowledged: null, or an encoded refusal. */
@@ -52,6 +56,10 @@ interface Poll extends Follower {
   readonly timer: Timer;
   /** Its place, while it is inside a large revision. */
   mark: Bookmark;
+  /** Set if it waits in `KeyWaiters`, and has no cursor of its own. */
+  waiter: KeyWaiter | null;
+  /** It has met no change of its range from this revision on. */
+  quietFrom: number;
 }
 
 /** An encoded answer with events, and the revision at which the next poll starts. */
@@ -76,6 +84,7 @@ export class Polls {
   readonly #hub: WatchHub;
   readonly #waiting = new Set<Poll>();
   readonly #bookmarks: Bookmarks;
+  readonly #keyWaiters: KeyWaiters;
   #waitingBytes = 0;
   #isClosed = false;
 
@@ -83,6 +92,7 @@ export class Polls {
     this.#parts = parts;
     this.#hub = parts.hub;
     this.#bookmarks = new Bookmarks(parts.hub.limits.bookmarkBytesMax);
+    this.#keyWaiters = new KeyWaiters(parts.hub, parts.firstKey);
   }
 
   /** A watch of the range is about to start after the newest revision. Its first poll follows. */
@@ -105,9 +115,12 @@ export class Polls {
     if (isFull) return void reply(refusals.overloaded);
     const range = copyOf(asked.range);
     const from = this.#hub.skipQuiet(range, asked.from);
+    const { valuePrefix } = asked;
     const poll: Poll = {
       mark: this.#bookmarks.find({ range, from, skip: skipIn(from, asked) }),
-      query: { ...asked, range },
+      query: { ...asked, range, ...(valuePrefix && { valuePrefix: new Uint8Array(valuePrefix) }) },
+      waiter: null,
+      quietFrom: asked.skip > 0 ? asked.from + 1 : asked.from,
       range,
       prevKv: asked.prevKv,
       caller,
@@ -121,8 +134,8 @@ export class Polls {
     };
     this.#waiting.add(poll);
     this.#waitingBytes += memoryOf(range);
-    this.#hub.add(poll, from, poll.mark.sub);
-    return () => this.#end(poll, refusals.withdrawn);
+    if (!this.#waitsForKey(poll)) this.#hub.add(poll, from, poll.mark.sub);
+    return this.#waiting.has(poll) ? () => this.#end(poll, refusals.withdrawn) : undefined;
   }
 
   /** Refuses all waiting queries, and later ones. Safe to call twice. */
@@ -131,8 +144,34 @@ export class Polls {
     for (const poll of this.#waiting) this.#end(poll, this.#parts.refusals.stopped);
   }
 
+  /** False if the poll must follow the history. A key that its client knows must not wake it. */
+  #waitsForKey(poll: Poll): boolean {
+    const { query, range, onCompacted, onFailure } = poll;
+    if (!query.untilKey || query.skip > 0 || query.from > this.#hub.feed.revision + 1) return false;
+    try {
+      const first = this.#parts.firstKey(range);
+      if (first !== null && first.modRevision < query.from) return false;
+      poll.waiter = { range, onCompacted, onFailure, onKey: (kv) => this.#reportKey(poll, kv) };
+      this.#keyWaiters.add(poll.waiter, first);
+    } catch (error) {
+      onFailure(error);
+    }
+    return true;
+  }
+
+  #reportKey(poll: Poll, kv: KeyValue | null): void {
+    const { revision } = this.#hub.feed;
+    const events = kv === null ? [] : [{ type: 'put', kv, prevKv: null } as const];
+    const next = revision + 1;
+    this.#answer(poll, encodeAnswer({ type: 'changes', revision, events, next, skip: 0 }));
+  }
+
   #deliver(poll: Poll, events: readonly ChangeEvent[], next: number): void {
     const { query } = poll;
+    if (!isWanted(query, events)) {
+      poll.quietFrom = next;
+      return;
+    }
     const shared = query.skip > 0 ? null : query.prevKv ? WITH_PREVIOUS : PLAIN;
     let delivery = shared?.get(events);
     if (delivery === undefined) {
@@ -191,6 +230,7 @@ export class Polls {
   /** Answers "no changes", once the hub has read up to the `confirmed` revision. */
   #reportProgress(poll: Poll, confirmed: number): void {
     const hub = this.#hub;
+    if (poll.waiter !== null) return this.#reportAtTimeout(poll);
     const next = hub.positionOf(poll);
     if (next === null) return;
     const isLive = next > hub.revision && poll.mark.sub === 0;
@@ -205,12 +245,20 @@ export class Polls {
     this.#answer(poll, encodeAnswer({ type: 'changes', revision, events: [], next, skip }));
   }
 
+  /** An empty answer must mean an empty range, because the next member may ignore `untilKey`. */
+  #reportAtTimeout(poll: Poll): void {
+    try {
+      if (this.#waiting.has(poll)) this.#reportKey(poll, this.#parts.firstKey(poll.range));
+    } catch (error) {
+      poll.onFailure(error);
+    }
+  }
+
   /** For a poll that has found no changes. */
   #noteQuiet(poll: Poll): void {
     const next = this.#hub.positionOf(poll);
     if (next === null || next <= this.#hub.revision) return;
-    const { from, skip } = poll.query;
-    this.#hub.noteQuiet(poll.range, skip > 0 ? from + 1 : from);
+    this.#hub.noteQuiet(poll.range, poll.quietFrom);
   }
 
   /** The caller may have lost its rights during the wait. */
@@ -223,7 +271,8 @@ export class Polls {
     if (!this.#waiting.delete(poll)) return;
     this.#waitingBytes -= memoryOf(poll.range);
     poll.timer.cancel();
-    this.#hub.remove(poll);
+    if (poll.waiter === null) this.#hub.remove(poll);
+    else this.#keyWaiters.remove(poll.waiter);
     poll.reply(answer);
   }
 
@@ -241,6 +290,12 @@ export class Polls {
 /** The events of a revision that the client already has. */
 function skipIn(revision: number, { from, skip }: WaitingQuery): number {
   return revision === from ? skip : 0;
+}
+
+/** The rest of a revision that was split is always wanted. */
+function isWanted({ valuePrefix, skip }: WaitingQuery, events: readonly ChangeEvent[]): boolean {
+  if (valuePrefix === undefined || skip > 0) return true;
+  return events.some(({ kv }) => equalBytes(kv.value.subarray(0, valuePrefix.length), valuePrefix));
 }
 
 function never(): boolean {

@@ -51,6 +51,8 @@ export interface Hello {
   readonly limits?: RequestLimits;
   /** The member knows `ExecuteRequest.forwardTo`. */
   readonly forwards?: true;
+  /** Queries that wait for changes do not count for the stream's limit of requests. */
+  readonly manyPolls?: true;
   /** The cluster got its life, other members or another leader after the first hello. */
   readonly isNews?: true;
 }
@@ -67,6 +69,7 @@ const HELLO = new MessageType('Hello', {
   requestBytesMax: uint(6),
   txnOperationsMax: uint(7),
   forwards: bool(8),
+  manyPolls: bool(9),
 });
 
 /** One message of the server on the Execute stream. */
@@ -317,7 +320,16 @@ function readReply(reader: ProtoReader): IdentifiedAnswer {
 
 function readHello(reader: ProtoReader): Hello {
   const fields = HELLO.read(reader);
-  const { life, part: number, memberUrls, clusterId, memberId, forwards, ...limits } = fields;
+  const {
+    life,
+    part: number,
+    memberUrls,
+    clusterId,
+    memberId,
+    forwards,
+    manyPolls,
+    ...limits
+  } = fields;
   const part = PARTS[number] ?? null;
   return {
     clusterId,
@@ -327,5 +339,6 @@ function readHello(reader: ProtoReader): Hello {
     ...(part === null ? {} : { part }),
     ...(memberUrls.length === 0 ? {} : { memberUrls }),
     ...(forwards ? { forwards } : {}),
+    ...(manyPolls ? { manyPolls } : {}),
   };
 }

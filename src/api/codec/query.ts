@@ -1,4 +1,4 @@
-import { ProtoReader, type ProtoWriter } from '../../lib/index.ts';
+import { bytes, EMPTY_BYTES, ProtoReader, type ProtoWriter } from '../../lib/index.ts';
 import type { Changes, Query, Resolve } from '../command.ts';
 import { RANGE } from './operation.ts';
 import { fixed64, flag, mapped, OneOf, ranged, tagged, uint } from './tables.ts';
@@ -13,9 +13,21 @@ const RESOLVE = mapped(
 
 /** Revisions count from 1, so 0 on the wire stands for none. */
 const CHANGES = mapped(
-  ranged('changes', { from: uint(3), skip: uint(4), prevKv: flag(5), waitMs: uint(6) }),
-  (fields): Changes => ({ ...fields, from: fields.from || null }),
-  (query) => ({ ...query, from: query.from ?? 0 }),
+  ranged('changes', {
+    from: uint(3),
+    skip: uint(4),
+    prevKv: flag(5),
+    waitMs: uint(6),
+    untilKey: flag(7),
+    valuePrefix: bytes(8),
+  }),
+  ({ untilKey, valuePrefix, ...fields }): Changes => ({
+    ...fields,
+    from: fields.from || null,
+    ...(untilKey && { untilKey }),
+    ...(valuePrefix.length > 0 && { valuePrefix }),
+  }),
+  (query) => ({ untilKey: false, valuePrefix: EMPTY_BYTES, ...query, from: query.from ?? 0 }),
 );
 
 const BODY = new OneOf<Query['query']>('query', {

@@ -50,6 +50,7 @@ type State =
       readonly limits: RequestLimits;
       /** The member can forward commands to the leader. */
       readonly forwards: boolean;
+      readonly manyPolls: boolean;
       /** One request at a time, until a member has shown that it serves. */
       probing: boolean;
       /** Nothing is sent before it ends. */
@@ -126,6 +127,12 @@ export class Link {
   /** The limits of the connected member. Without one, the highest that a member may have. */
   get limits(): RequestLimits {
     return this.#state.type === 'open' ? this.#state.limits : HIGHEST_LIMITS;
+  }
+
+  /** The polls that may wait at the connected member. */
+  get pollsMax(): number {
+    const takesAll = this.#state.type === 'open' && this.#state.manyPolls;
+    return takesAll ? CLERK_LIMITS.readsQueueMax : CLERK_LIMITS.pollsInFlightMax;
   }
 
   /** A channel is open and its member has said hello. */
@@ -221,8 +228,8 @@ export class Link {
     this.#silence.stop();
     this.#roster.met(place, hello.memberId);
     const limits = possibleLimits(hello.limits ?? DEFAULT_LIMITS);
-    const forwards = hello.forwards === true;
-    this.#state = { type: 'open', channel, place, limits, forwards, probing: true, pause: null };
+    const offers = { forwards: hello.forwards === true, manyPolls: hello.manyPolls === true };
+    this.#state = { type: 'open', channel, place, limits, ...offers, probing: true, pause: null };
     this.#flushSoon();
   }
 

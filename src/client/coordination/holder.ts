@@ -6,7 +6,7 @@ import type { RangeOptions, Span, TxnRequest } from '../request.ts';
 import type { RangeOutcome, TxnOutcome } from '../result.ts';
 import type { Format, ValueAs } from '../text.ts';
 import type { GrantOptions, Lease, Leases } from './lease.ts';
-import type { Watch, WatchEvent, WatchOptions } from './watch.ts';
+import { HINTS, type Watch, type WatchEvent, type WatchHints, type WatchOptions } from './watch.ts';
 
 /** The parts of a clerk that hold keys. A recipe's clerk may come from another release. */
 export interface Holder {
@@ -32,16 +32,17 @@ export function withoutTimeout(signal: AbortSignal | undefined): CallOptions {
 interface Awaited<A extends ValueAs> extends Pick<WatchOptions<A>, 'as' | 'progress'> {
   readonly span: Span;
   readonly after: number;
+  readonly hints?: WatchHints;
   readonly signal: AbortSignal | undefined;
 }
 
 /** Waits for wanted changes after a revision, or for a compaction, which may hide them. */
 export async function untilChange<A extends ValueAs = 'text'>(
   clerk: Holder['clerk'],
-  { span, after, signal, ...more }: Awaited<A>,
+  { span, after, signal, hints, ...more }: Awaited<A>,
   isWanted: (events: readonly WatchEvent<A>[]) => boolean,
 ): Promise<void> {
-  const options = { fromRevision: after + 1, ...more, ...withoutTimeout(signal) };
+  const options = { fromRevision: after + 1, [HINTS]: hints, ...more, ...withoutTimeout(signal) };
   try {
     for await (const { events } of await clerk.watch(span, options)) if (isWanted(events)) return;
   } catch (error) {

@@ -37,6 +37,12 @@ export const WATCH_NAMES: OptionNames<WatchOptions<As>> = {
   as: true,
 };
 
+/** They let a member send less. The reader must also work with all changes. */
+export type WatchHints = Pick<Changes, 'untilKey' | 'valuePrefix'>;
+
+/** The internal option with the hints. A clerk of another release ignores a symbol. */
+export const HINTS: unique symbol = Symbol('hints');
+
 /** One change to one key. */
 export type WatchEvent<A extends ValueAs = 'text'> = {
   /** The previous entry, if it was requested, existed and is not compacted. */
@@ -67,7 +73,7 @@ export interface WatchBatch<A extends ValueAs = 'text'> {
 export class Watch<A extends ValueAs = 'text'> implements AsyncIterableIterator<WatchBatch<A>> {
   readonly #core: Core;
   readonly #span: Span;
-  readonly #options: WatchOptions<A>;
+  readonly #options: WatchOptions<A> & { readonly [HINTS]?: WatchHints };
   readonly #batches: AsyncGenerator<WatchBatch<A>, undefined, undefined>;
   /** Aborts the pending request when the watch is closed or cancelled. */
   readonly #ending = new AbortController();
@@ -136,6 +142,7 @@ export class Watch<A extends ValueAs = 'text'> implements AsyncIterableIterator<
   /** Fetches events of whole revisions. The batch is empty if nothing changed for a while. */
   async #fetch(): Promise<WatchBatch<A>> {
     const asked = {
+      ...this.#options[HINTS],
       range: keyRangeOf(this.#span),
       prevKv: flagOf(this.#options.prevKv, 'prevKv'),
       waitMs: CLERK_LIMITS.watchWaitMs,
@@ -183,7 +190,7 @@ export async function openWatch<A extends ValueAs>(
 }
 
 /** A request for the history from revision `from` on. */
-interface HistoryRequest extends Pick<Changes, 'range' | 'prevKv' | 'waitMs'> {
+interface HistoryRequest extends Pick<Changes, 'range' | 'prevKv' | 'waitMs'>, WatchHints {
   readonly from: number;
   /** `core.replacement` when the revision was learnt. */
   readonly cluster: KvError | null;

@@ -37,7 +37,7 @@ export class Reads implements Source {
   readonly #waiting = new Set<Read>();
   readonly #trouble: () => KvError | null;
   readonly #withdraw: (id: number) => void;
-  readonly #inFlightMax: number;
+  readonly #inFlightMax: () => number;
   readonly #waitingUrgency: Urgency;
 
   /**
@@ -53,7 +53,7 @@ export class Reads implements Source {
   }: {
     readonly trouble: () => KvError | null;
     readonly withdraw: (id: number) => void;
-    readonly inFlightMax: number;
+    readonly inFlightMax: () => number;
     readonly urgency: Exclude<Urgency, 'none'>;
   }) {
     this.#trouble = trouble;
@@ -90,7 +90,7 @@ export class Reads implements Source {
   }
 
   next(): Outgoing | null {
-    while (this.#inFlightCount < this.#inFlightMax) {
+    while (this.#inFlightCount < this.#inFlightMax()) {
       const read = this.#unsent.shift();
       if (read === null) return null;
       if (!read.call.settled) return this.#send(read);

@@ -48,6 +48,7 @@ export class MachineBackend implements Backend {
         auth,
         onDefect: rethrow,
       }),
+      firstKey: (range) => this.machine.firstKey(range),
       failed: rethrow,
       refusalOf: () => null,
       confirm: (done) => {

@@ -27,7 +27,7 @@ export const DOOR_LIMITS = {
 export type DoorLimits = { readonly [Name in keyof typeof DOOR_LIMITS]: number };
 
 export const EXECUTE_LIMITS = {
-  /** Requests of one stream that wait for their answer; more are OVERLOADED. */
+  /** Requests of one stream that wait for their answer, without polls; more are OVERLOADED. */
   inFlightRequestsMax: 16_384,
   /** Bytes of those requests. */
   inFlightBytesMax: 64 * 1024 * 1024,

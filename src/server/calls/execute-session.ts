@@ -25,7 +25,7 @@ import { type HeldBytes, NO_ROOM as NO_ROOM_STATUS } from '../../grpc/index.ts';
 import type { Clock, Pace, Timer } from '../../io/index.ts';
 import { assert, DecodeError, EMPTY_BYTES } from '../../lib/index.ts';
 import { EXECUTE_LIMITS, type ExecuteLimits } from '../base/limits.ts';
-import type { ClerkSupport } from '../member/service.ts';
+import { type ClerkSupport, isWaiting } from '../member/service.ts';
 import { CALL_LIMITS } from './limits.ts';
 
 /** Time between checks whether the cluster has a life yet, milliseconds. */
@@ -83,6 +83,8 @@ export class ExecuteSession {
   /** Requests that the service has not answered yet. */
   #inFlight = 0;
   #inFlightBytes = 0;
+  /** Those of them that wait for changes. The member's hub limits their number. */
+  #polls = 0;
   /** Cancel functions of waiting queries, by request id. */
   readonly #waiting = new Map<number, Withdraw>();
   /** Answers of this turn. */
@@ -124,9 +126,9 @@ export class ExecuteSession {
     });
   }
 
-  /** Requests whose answer is still to come. */
+  /** Requests whose answer is still to come, except those that wait for changes. */
   get inFlight(): number {
-    return this.#inFlight;
+    return this.#inFlight - this.#polls;
   }
 
   /**
@@ -176,8 +178,16 @@ export class ExecuteSession {
     }
     const reply = this.#expect(id, bytes, observed);
     if (body.type === 'command') return service.execute(body.command, reply);
-    const withdraw = service.read(body.query, reply);
+    const withdraw = service.read(body.query, isWaiting(body.query) ? this.#poll(reply) : reply);
     if (withdraw !== undefined) this.#waiting.set(id, withdraw);
+  }
+
+  #poll(reply: Reply): Reply {
+    this.#polls++;
+    return (answer) => {
+      this.#polls--;
+      reply(answer);
+    };
   }
 
   /** Under another leader, the clerk gets a hint as usual, because it may reach that one. */
@@ -287,7 +297,7 @@ export class ExecuteSession {
 
   #overload(): string | null {
     const { inFlightRequestsMax, inFlightBytesMax, unreadBytesMax } = this.#limits;
-    if (this.#inFlight >= inFlightRequestsMax) return 'too many requests in flight on this stream';
+    if (this.inFlight >= inFlightRequestsMax) return 'too many requests in flight on this stream';
     if (this.#inFlightBytes >= inFlightBytesMax) return 'too many bytes in flight on this stream';
     const unread = this.#options.bufferedBytes() + this.#answersBytes + this.#largeAnswerBytes;
     return unread > unreadBytesMax ? 'too many answers on this stream were not read' : null;
@@ -368,7 +378,7 @@ export class ExecuteSession {
         ...(leader === null ? {} : { part }),
         ...(memberUrls === undefined ? {} : { memberUrls }),
         ...(this.#raised === null ? {} : { limits: this.#raised.limits }),
-        ...(this.#options.support === undefined ? {} : { forwards: true }),
+        ...(this.#options.support === undefined ? {} : { forwards: true, manyPolls: true }),
         ...(isNews ? { isNews } : {}),
       }),
     );

@@ -120,6 +120,7 @@ export function createService(parts: ServiceParts, hub: WatchHub): MemberService
   const { replica, machine } = parts;
   const polls = new Polls({
     hub,
+    firstKey: (range) => machine().firstKey(range),
     failed: (error) => failureOf(error, parts),
     refusalOf: (caller, range) => machine().refusalOf(caller, { read: range }),
     confirm(done) {
@@ -161,7 +162,7 @@ export function createService(parts: ServiceParts, hub: WatchHub): MemberService
 }
 
 /** A malformed query does not wait. It takes the normal path and is refused at once. */
-function isWaiting(query: Query): query is Query & { readonly query: WaitingQuery } {
+export function isWaiting(query: Query): query is Query & { readonly query: WaitingQuery } {
   const { serializable, query: asked } = query;
   if (serializable || asked.type !== 'changes' || asked.from === null) return false;
   return asked.waitMs > 0 && validateQuery(query) === null;
