@@ -26,7 +26,12 @@ export { adaptedLog } from './plain-fields.ts';
 export { type Random, systemRandom } from './random.ts';
 export { RepeatGate } from './repeat-gate.ts';
 export { openScratchFile, type ScratchFile } from './scratch-file.ts';
-export { type SimulatedProcess, simulator, type WatchedQueue } from './simulator.ts';
+export {
+  type SimulatedProcess,
+  simulator,
+  type WatchedQueue,
+  type WatchedSchedule,
+} from './simulator.ts';
 export { systemDisk } from './system-disk.ts';
 export { systemNetwork } from './system-network.ts';
 export {

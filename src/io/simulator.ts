@@ -29,6 +29,13 @@ export interface WatchedQueue {
   ): Promise<{ jobs: readonly { id: string; dueAt: Date | null }[] }>;
 }
 
+/** A call of `schedule`, as far as a simulator reads it. */
+export interface WatchedSchedule {
+  readonly what: string;
+  /** The first due time after `afterMs`. Null if there is none, or if the call has ended. */
+  nextDueMs(afterMs: number): number | null;
+}
+
 /**
  * Lets a public entry that takes no `Io` run unchanged in `quorate/sim`, without loading it. A
  * running simulation replaces these functions.
@@ -41,6 +48,10 @@ export const simulator = {
   /** Lets a simulation see the runs and errors of a handler, which a recipe may catch. */
   watched<F extends (...given: never[]) => unknown>(_what: string, handler: F): F {
     return handler;
+  },
+  /** The same for a schedule, to whose due times the simulation skips. */
+  scheduled<F extends (...given: never[]) => unknown>(_schedule: WatchedSchedule, work: F): F {
+    return work;
   },
   /** The same for a worker, whose jobs the simulation also waits for. */
   worker<F extends (...given: never[]) => unknown>(_queue: WatchedQueue, handler: F): F {

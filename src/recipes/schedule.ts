@@ -96,13 +96,16 @@ export async function schedule(
   const what = `schedule ${JSON.stringify(name)}`;
   const report: Job['onError'] = (error, dueAt) =>
     warn(`${what}: the run of ${dueAt.toISOString()} failed`, error);
+  let hasEnded = false;
+  const nextDueMs = (afterMs: number): number | null =>
+    hasEnded ? null : (times.nextRun(new Date(afterMs))?.getTime() ?? null);
   const job: Job = {
     what,
     timeoutMs: options.timeoutMs,
     lastKey: `${prefix}last`,
     patternKey: `${prefix}pattern`,
     pattern: JSON.stringify({ cron, timezone }),
-    work: simulator.watched(what, work),
+    work: simulator.scheduled({ what, nextDueMs }, work),
     onError: options.onError ?? report,
     catchUp,
     begun: null,
@@ -114,7 +117,11 @@ export async function schedule(
       last = await runOverdue(held, job, times, { first, now: new Date() });
     }
   };
-  await lead(clerk, `${prefix}leader`, runAll, options);
+  try {
+    await lead(clerk, `${prefix}leader`, runAll, options);
+  } finally {
+    hasEnded = true;
+  }
 }
 
 /**

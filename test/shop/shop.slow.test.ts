@@ -29,11 +29,11 @@ let rehearsal: Promise<Point[]> | undefined;
 
 test.each(seeds)('the shop survives aimed fault %i', async (named) => {
   rehearsal ??= simulateShop(AIMED_SEED, { named, point: null }).then(({ aim }) =>
-    pointsOf(aim.calls, ['kill', 'pause', 'network']),
+    pointsOf(aim.calls, ['kill', 'pause', 'network'], 1),
   );
   const points = await rehearsal;
   const point = points[(named - 1) % points.length] ?? null;
-  expect((await simulateShop(AIMED_SEED, { named, point })).aim.hasStruck).toBe(true);
+  expect((await simulateShop(AIMED_SEED, { named, point })).aim.strikes > 0).toBe(true);
 });
 
 test('a seed repeats itself', async () => {

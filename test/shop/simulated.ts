@@ -38,7 +38,7 @@ export function simulateShop(
   return withVirtualGlobals('the shop', async () => {
     const scene = new Scene({ ...planOf(seed), ...(aimed && { faults: [] }) }, null);
     const targets: Machine[] = [];
-    const aim = new Aim(scene, targets, aimed?.point ?? null);
+    const aim = new Aim(scene, targets, aimed?.point ? [aimed.point] : []);
     if (aimed !== undefined) scene.aim = aim;
     const [backup, terminal] = [new SimulatedBackup(scene.stage), new Terminal()];
     const shop = new Shop({

@@ -26,7 +26,7 @@ test('each point is reached, and has the effect that its name says', async () =>
     },
     check: async ({ clerk, state }) => outcomes.push(`${await clerk.get('key')} ${state}`),
   });
-  expect(points).toEqual({ reached: 7, all: 7 });
+  expect(points).toEqual({ reached: 8, all: 8 });
   const wanted = ['null ', 'stored ', 'stored unknown,soon', 'stored late'];
   expect(outcomes).toEqual(expect.arrayContaining(wanted));
 });

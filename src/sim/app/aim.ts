@@ -1,12 +1,13 @@
 import { decodeCommand, type ExecuteRequest } from '../../api/index.ts';
-import { deferred } from '../../lib/index.ts';
+import { deferred, unreachable } from '../../lib/index.ts';
 import type { Harm } from '../faults/inject.ts';
 import type { FaultKind } from '../plan.ts';
-import { setReach } from './faults.ts';
+import { setClock, setReach } from './faults.ts';
 import type { Incarnation } from './incarnation.ts';
 import { APP_LIMITS } from './limits.ts';
 import type { Machine } from './machine.ts';
-import type { Point, SeenCall } from './points.ts';
+import { Overlap } from './overlap.ts';
+import type { Blow, Point, SeenCall } from './points.ts';
 import type { Scene } from './scene.ts';
 import { seconds } from './words.ts';
 
@@ -15,27 +16,39 @@ const DOWN_MS = 100;
 const LEASE_MS = 10_000;
 /** Time for the cluster to end an expired lease, and for another process to use that. */
 const TAKEOVER_MS = 4_000;
+/** A long pause also leaves the successor this much time for its work. */
+const WORK_MS = 30_000;
+/** A successor stands still for so long while the former holder continues. It keeps its lease. */
+const OVERLAP_MS = 1_000;
+/** A slow query outlasts the usual timeouts, which go up to a minute. */
+const SLOW_MS = 65_000;
+
+/** These strike when the call has its answer. All others strike as it begins. */
+const AT_ANSWER: readonly Blow[] = ['killAfter', 'pauseAfter', 'downtime', 'gradualDowntime'];
 
 /**
- * Records the calls of some processes, and strikes one of them. Up to that call, a run is the same
- * as the one without a point.
+ * Records the calls of some processes, and strikes those that its points name. Up to such a call, a
+ * run is the same as the one without that point.
  */
 export class Aim {
   readonly calls: SeenCall[] = [];
-  hasStruck = false;
+  /** The number of faults so far. */
+  strikes = 0;
   readonly #scene: Scene;
   readonly #targets: readonly Machine[];
-  readonly #point: Point | null;
+  readonly #points: readonly Point[];
   #count = 0;
   /** Its next write gets no reply. */
   #sender: Incarnation | null = null;
-  /** All answers of this process wait, so that they keep their order. */
-  #held: { readonly own: Incarnation; readonly until: Promise<void> } | null = null;
+  /** All answers of these processes wait, so that they keep their order. */
+  readonly #held = new Map<Incarnation, Promise<void>>();
+  /** A pause that ends during the work of another process. */
+  #overlap: Overlap | null = null;
 
-  constructor(scene: Scene, targets: readonly Machine[], point: Point | null) {
+  constructor(scene: Scene, targets: readonly Machine[], points: readonly Point[]) {
     this.#scene = scene;
     this.#targets = targets;
-    this.#point = point;
+    this.#points = points;
   }
 
   /** Makes a call through `begin`, and returns the answer that the process is to see. */
@@ -45,50 +58,113 @@ export class Aim {
     begin: () => Promise<T>,
   ): Promise<T> {
     if (!this.#targets.includes(own.machine)) return begin();
-    const index = this.#count++;
-    const blow = index === this.#point?.index ? this.#point.blow : null;
-    if (blow === 'killBefore') this.#kill(own, 'before its call is sent');
-    if (blow === 'pauseBefore') this.#pause(own, 'as it makes a call');
-    if (blow === 'stop') this.#stop(own);
-    if (blow === 'loseReply') this.#sender = own;
+    const { seen, blow } = this.#next(own, call);
+    const isAtAnswer = blow !== null && AT_ANSWER.includes(blow);
+    if (blow !== null && !isAtAnswer) this.#strike(own, blow, 'before its call is sent');
     return begin().finally(() => {
       if (this.#scene.aim === this) {
-        this.calls.push({ ...call, index, process: own.machine.name });
-        if (blow === 'killAfter') this.#kill(own, 'after the commit, before it sees the answer');
-        if (blow === 'downtime') this.#killAll(own, 'after the commit');
-        if (blow === 'pauseAfter') this.#pause(own, 'before it sees the answer');
+        this.calls.push(seen);
+        const commit = call.source === 'write' ? 'after the commit, ' : '';
+        if (isAtAnswer) this.#strike(own, blow, `${commit}before it sees the answer`);
       }
-      return this.#held?.own === own ? this.#held.until : undefined;
+      return this.#held.get(own);
     });
   }
 
-  /** The application has set a timer. */
-  atWait(own: Incarnation, kind: string): void {
+  /** The application has set a timer. Returns the time by which that timer is late. */
+  atWait(own: Incarnation, wait: Pick<SeenCall, 'kind' | 'source'>): number {
+    if (!this.#targets.includes(own.machine)) return 0;
+    const { seen, blow } = this.#next(own, wait);
+    this.calls.push(seen);
+    if (this.#overlap?.endsAt(own, wait.kind) === true) {
+      const { process } = this.#overlap.paused;
+      this.#overlap = null;
+      process.resume('ioFirst');
+      this.#scene.journal.endPause(process.name);
+      this.#pause(own, `while ${process.name} continues`, OVERLAP_MS);
+    }
+    if (blow !== null) this.#strike(own, blow, 'while it waits');
+    return blow === 'slow' ? SLOW_MS : 0;
+  }
+
+  /** The application is about to read `Date`. */
+  atClock(own: Incarnation, kind: string): void {
     if (!this.#targets.includes(own.machine)) return;
-    const index = this.#count++;
-    this.calls.push({ kind, source: 'wait', index, process: own.machine.name });
-    const blow = index === this.#point?.index ? this.#point.blow : null;
-    if (blow === 'killBefore') this.#kill(own, 'while it waits');
-    if (blow === 'pauseBefore') this.#pause(own, 'while it waits');
-    if (blow === 'stop') this.#stop(own);
-    if (blow === 'downtime') this.#killAll(own, 'while it waits');
+    const { seen, blow } = this.#next(own, { kind, source: 'clock' });
+    this.calls.push(seen);
+    if (blow !== null) this.#strike(own, blow, 'as it reads the clock');
   }
 
   /** These requests are on their way to a member. */
   sent(own: Incarnation, requests: readonly ExecuteRequest[]): void {
     if (own !== this.#sender || !requests.some(isWrite)) return;
     this.#sender = null;
+    this.#cut(own, 'after its call is sent, and loses the reply');
+  }
+
+  #next(
+    { machine }: Incarnation,
+    call: Pick<SeenCall, 'kind' | 'source'>,
+  ): { seen: SeenCall; blow: Blow | null } {
+    const index = this.#count++;
+    const blow = this.#points.find((point) => point.index === index)?.blow ?? null;
+    return { seen: { ...call, index, process: machine.name }, blow };
+  }
+
+  #strike(own: Incarnation, blow: Blow, when: string): void {
+    switch (blow) {
+      case 'killBefore':
+      case 'killAfter':
+        return this.#kill(own, when, DOWN_MS);
+      case 'loseReply':
+        this.#sender = own;
+        return;
+      case 'cut':
+        return this.#cut(own, when);
+      case 'pauseBefore':
+      case 'pauseAfter':
+        return this.#pause(own, when, absenceMs(own));
+      case 'overlap':
+      case 'lateOverlap':
+        this.#overlap = new Overlap(own, this.calls, { isLate: blow === 'lateOverlap' });
+        return this.#pause(own, when, absenceMs(own) + WORK_MS);
+      case 'reelection':
+        this.#later(absenceMs(own), () => this.#pauseOthers(own));
+        return this.#pause(own, when, absenceMs(own));
+      case 'longPause':
+        this.#later(absenceMs(own), () => this.#skipDuringPause(own));
+        return this.#pause(own, when, absenceMs(own) + WORK_MS);
+      case 'slow':
+        return this.#note(own, 'pauseClerk', {
+          what: `waits ${seconds(SLOW_MS)} longer, as for a slow query`,
+          lastsMs: SLOW_MS,
+        });
+      case 'stop':
+        return this.#note(own, 'stop', own.machine.restartGracefully());
+      case 'downtime':
+        return this.#killAll(own, when, 0);
+      case 'gradualDowntime':
+        return this.#killAll(own, when, absenceMs(own));
+      case 'clockAhead':
+        return this.#note(own, 'wallJump', setClock(own, APP_LIMITS.wallSkewMsMax));
+      case 'clockBehind':
+        return this.#note(own, 'wallJump', setClock(own, -APP_LIMITS.wallSkewMsMax));
+      default:
+        unreachable(blow);
+    }
+  }
+
+  #cut(own: Incarnation, when: string): void {
     const lastsMs = absenceMs(own);
     setReach(this.#scene, own.machine, 'silent');
     this.#later(lastsMs, () => setReach(this.#scene, own.machine, 'reachable'));
-    const what = `loses the reply, and is cut off for ${seconds(lastsMs)}`;
-    this.#note(own, 'cutClient', { what, lastsMs });
+    this.#note(own, 'cutClient', { what: `is cut off for ${seconds(lastsMs)} ${when}`, lastsMs });
   }
 
   /** Running code cannot be stopped. So it is cut off now, and ends in the next event. */
-  #kill(own: Incarnation, when: string, downMs = DOWN_MS): void {
+  #kill(own: Incarnation, when: string, downMs: number): void {
     const { machine } = own;
-    this.#held = { own, until: deferred<void>().promise };
+    this.#held.set(own, deferred<void>().promise);
     setReach(this.#scene, machine, 'silent');
     this.#later(0, () => {
       setReach(this.#scene, machine, 'reachable');
@@ -99,26 +175,44 @@ export class Aim {
     this.#note(own, 'restartClerk', { what: `is killed ${when}`, lastsMs: downMs });
   }
 
-  #killAll(own: Incarnation, when: string): void {
+  /** The other processes go on for `othersMs`, in which they can finish what this one began. */
+  #killAll(own: Incarnation, when: string, othersMs: number): void {
     const { downtimeMs } = APP_LIMITS;
-    this.#kill(own, `${when}, and no process runs for ${seconds(downtimeMs)}`, downtimeMs);
-    this.#later(0, () => {
+    const { backlog, schedules, stage } = this.#scene;
+    const since = othersMs === 0 ? '' : `${seconds(othersMs)} later `;
+    const what = `${when}, and ${since}no process runs for ${seconds(downtimeMs)}`;
+    this.#kill(own, what, othersMs + downtimeMs);
+    this.#later(othersMs, () => {
       for (const machine of this.#targets.filter(({ current }) => current !== null)) {
         machine.kill();
         machine.startAfter(downtimeMs);
       }
+      this.#scene.downUntilMs = stage.world.nowMs + downtimeMs;
+      const restMs = schedules.untilDueMs(own.dateMs, 2) - downtimeMs;
+      if (restMs > 0) backlog.skip(restMs, 'so that each schedule misses two runs');
     });
   }
 
-  #stop(own: Incarnation): void {
-    const harm = own.machine.restartGracefully();
-    if (harm !== null) this.#note(own, 'stop', harm);
+  /** Lets deadlines in the application's own rows pass, and makes the next scheduled run due. */
+  #skipDuringPause({ process, dateMs }: Incarnation): void {
+    const { backlog, schedules } = this.#scene;
+    const isRead = this.calls.some(({ source }) => source === 'clock');
+    const ms = Math.max(isRead ? APP_LIMITS.downtimeMs : 0, schedules.untilDueMs(dateMs, 1));
+    if (process.paused && ms > WORK_MS) backlog.skip(ms, `while ${process.name} is paused`);
   }
 
-  #pause(own: Incarnation, when: string): void {
-    const lastsMs = absenceMs(own);
-    const { promise: until, resolve } = deferred<void>();
-    this.#held = { own, until };
+  /** Gives a process its lock or leadership back, while it still has its former memory. */
+  #pauseOthers(own: Incarnation): void {
+    if (!own.process.paused) return;
+    for (const { current } of this.#targets) {
+      if (current === null || current === own) continue;
+      this.#pause(current, `while ${own.process.name} continues`, absenceMs(current));
+    }
+  }
+
+  #pause(own: Incarnation, when: string, lastsMs: number): void {
+    const { promise, resolve } = deferred<void>();
+    this.#held.set(own, promise);
     own.process.pause();
     own.after(0, resolve);
     this.#later(lastsMs, () => own.process.resume('ioFirst'));
@@ -129,14 +223,15 @@ export class Aim {
     this.#scene.stage.world.after(delayMs, '', run);
   }
 
-  #note(own: Incarnation, kind: FaultKind, harm: Harm): void {
-    this.hasStruck = true;
+  #note(own: Incarnation, kind: FaultKind, harm: Harm | null): void {
+    if (harm === null) return;
+    this.strikes++;
     this.#scene.journal.fault(kind, own.process.name, harm, true);
   }
 }
 
-function absenceMs({ leaseTtlMs }: Incarnation): number {
-  return Math.max(leaseTtlMs ?? 0, LEASE_MS) + TAKEOVER_MS;
+function absenceMs({ leases }: Incarnation): number {
+  return Math.max(leases.longestMs ?? 0, LEASE_MS) + TAKEOVER_MS;
 }
 
 /** A clerk may first have to open its session. */

@@ -1,6 +1,7 @@
 import type { WatchedQueue } from '../../io/index.ts';
 import type { Incarnation } from './incarnation.ts';
 import { APP_LIMITS } from './limits.ts';
+import type { Application } from './options.ts';
 import type { Scene } from './scene.ts';
 import { seconds } from './words.ts';
 
@@ -16,7 +17,7 @@ interface Rest {
   readonly waitMs: number | null;
 }
 
-/** The jobs that the processes' workers have yet to run. */
+/** The jobs and scheduled runs that the processes have yet to make. */
 export class Backlog {
   /** `Date` is so far ahead in all processes. Leases and timers skip nothing, so locks stay. */
   skippedMs = 0;
@@ -32,17 +33,29 @@ export class Backlog {
     this.#workers.set(queue, own);
   }
 
+  skip(ms: number, why: string): void {
+    this.skippedMs += ms;
+    this.#scene.journal.note('time', `skips ${seconds(ms)}, ${why}`);
+  }
+
   /**
-   * Runs until the jobs are done, for at most `limitMs` beside the time that it skips.
+   * Runs until the jobs are done, for at most `drainMs` beside the time that it skips.
    * @returns a description of the jobs that remain; null if there are none.
    */
-  async drain(limitMs: number, isOver: () => boolean): Promise<string | null> {
+  async drain(
+    { drainMs, extraMs, skipsLateAfterStrikes }: Application,
+    isOver: () => boolean,
+  ): Promise<string | null> {
     const { world } = this.#scene.stage;
-    const [endMs, eventsMax] = [world.nowMs + limitMs, world.events + APP_LIMITS.drainEventsMax];
+    const [endMs, eventsMax] = [world.nowMs + drainMs, world.events + APP_LIMITS.drainEventsMax];
+    // A process may yet send the event that a job waits for.
+    const isLate = (this.#scene.aim?.strikes ?? 0) >= (skipsLateAfterStrikes ?? Infinity);
+    const firstSkipMs = world.nowMs + (isLate ? extraMs : 0);
     for (;;) {
       const rests = await this.#look();
-      const waitMs = Math.min(...rests.map((rest) => rest.waitMs ?? Infinity));
-      const isFar = waitMs >= SKIPPED_MS_MIN;
+      const jobMs = Math.min(...rests.map((rest) => rest.waitMs ?? Infinity));
+      const waitMs = Math.min(jobMs, this.#scene.schedules.waitMs ?? Infinity);
+      const isFar = waitMs >= SKIPPED_MS_MIN && world.nowMs >= firstSkipMs;
       const isSpent =
         world.nowMs >= endMs ||
         world.events >= eventsMax ||
@@ -50,8 +63,7 @@ export class Backlog {
       if (waitMs === Infinity || isSpent || isOver()) return rests[0]?.text ?? null;
       if (isFar) {
         this.#skips++;
-        this.skippedMs += waitMs;
-        this.#scene.journal.note('time', `skips ${seconds(waitMs)}, until a job is due`);
+        this.skip(waitMs, `until a ${waitMs === jobMs ? 'job' : 'schedule'} is due`);
       }
       await this.#scene.run(LOOK_MS, isOver);
     }
@@ -87,5 +99,8 @@ async function restOf(queue: WatchedQueue, nowMs: number): Promise<Rest | null> 
   const text = `job ${job?.id} of ${queue.what} (${state}${more})`;
   if (isPaused && running === 0) return { text, waitMs: null };
   if (state !== 'delayed' || job === undefined) return { text, waitMs: 0 };
-  return { text, waitMs: job.dueAt && Math.max(0, job.dueAt.getTime() - nowMs) };
+  if (job.dueAt === null || job.dueAt.getTime() - nowMs > APP_LIMITS.advanceMsMax) {
+    return { text: `job ${job.id} of ${queue.what} (waits for an event${more})`, waitMs: null };
+  }
+  return { text, waitMs: Math.max(0, job.dueAt.getTime() - nowMs) };
 }

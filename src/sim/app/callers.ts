@@ -33,10 +33,11 @@ export function callerLines(): string[] {
 }
 
 /**
- * Names the place that sets a timer by all its callers, because a faked database has one timer for
- * all queries. Null if Quorate sets the timer. It reads raw frames, because source maps are slow.
+ * Names the place that sets a timer or reads the clock. All callers count, because a faked database
+ * has one timer for all queries. Null for Quorate's own code. It reads raw frames, because source
+ * maps are slow.
  */
-export function placeOfWait(): string | null {
+export function placeOfCaller(): string | null {
   const { stackTraceLimit, prepareStackTrace } = Error;
   const trace = { stack: [] as NodeJS.CallSite[] };
   Error.stackTraceLimit = FRAMES_MAX;
@@ -49,7 +50,7 @@ export function placeOfWait(): string | null {
     const path = pathOf(site.getFileName() ?? 'node:');
     if (path.startsWith('node:') || isBelow(SIMULATOR, path)) continue;
     if (isBelow(OWN, path)) break;
-    place = `${place ?? 'wait'} ${path}:${site.getLineNumber()}:${site.getColumnNumber()}`;
+    place = `${place ?? 'at'} ${path}:${site.getLineNumber()}:${site.getColumnNumber()}`;
   }
   return place;
 }

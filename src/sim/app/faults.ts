@@ -2,6 +2,7 @@ import { type Harm, type Inject, injectorOf, type Scheduler } from '../faults/in
 import type { FaultPlan } from '../plan.ts';
 import type { Stream } from '../world/streams.ts';
 import type { Incarnation } from './incarnation.ts';
+import { APP_LIMITS } from './limits.ts';
 import type { Machine } from './machine.ts';
 import type { Scene } from './scene.ts';
 import { seconds } from './words.ts';
@@ -14,7 +15,6 @@ const PASSING_CALLS = 4;
 const TIMEOUT_MS = 5_000;
 /** Time for the cluster to end an expired lease, and for another process to use that. */
 const TAKEOVER_MS = 1_500;
-const WALL_SKEW_MS_MAX = 5_000;
 
 type Strike = (own: Incarnation) => void;
 
@@ -68,7 +68,8 @@ export class AppInjector {
         return this.#aim(fault, stream, (own) => this.#pause(own, lastsMs, stream));
       case 'oversleep':
         return this.#aim(fault, stream, (own) => {
-          const longMs = (own.leaseTtlMs ?? TIMEOUT_MS) * stream.between(1, 1.5) + TAKEOVER_MS;
+          const longMs =
+            (own.leases.longestMs ?? TIMEOUT_MS) * stream.between(1, 1.5) + TAKEOVER_MS;
           return this.#pause(own, longMs, stream);
         });
       case 'cutClient':
@@ -130,12 +131,9 @@ export class AppInjector {
     return { what: `is cut off from the network for ${seconds(lastsMs)}`, lastsMs };
   }
 
-  #skew({ machine, process }: Incarnation, stream: Stream): Harm {
-    const skewMs = Math.round(stream.between(-WALL_SKEW_MS_MAX, WALL_SKEW_MS_MAX));
-    process.jumpWall(skewMs - machine.wallSkewMs);
-    machine.wallSkewMs = skewMs;
-    const how = `${seconds(Math.abs(skewMs))} ${skewMs < 0 ? 'behind' : 'ahead'}`;
-    return { what: `has its clock set ${how}`, lastsMs: 0 };
+  #skew(own: Incarnation, stream: Stream): Harm {
+    const { wallSkewMsMax } = APP_LIMITS;
+    return setClock(own, Math.round(stream.between(-wallSkewMsMax, wallSkewMsMax)));
   }
 
   /** An absence does harm only while another process acts, so one of several stays active. */
@@ -145,6 +143,14 @@ export class AppInjector {
       other.current?.process.paused === true || this.#cutOff.has(other);
     return others.length > 0 && others.every(isAbsent);
   }
+}
+
+/** Sets a machine's wall clock `skewMs` ahead of the true time. */
+export function setClock({ machine, process }: Incarnation, skewMs: number): Harm {
+  process.jumpWall(skewMs - machine.wallSkewMs);
+  machine.wallSkewMs = skewMs;
+  const how = `${seconds(Math.abs(skewMs))} ${skewMs < 0 ? 'behind' : 'ahead'}`;
+  return { what: `has its clock set ${how}`, lastsMs: 0 };
 }
 
 /** Ends every fault. Clocks stay as they were set. */

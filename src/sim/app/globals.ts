@@ -4,7 +4,7 @@ import os from 'node:os';
 import { KvError } from '../../api/index.ts';
 import { Clerk, type ClerkOptions } from '../../client/index.ts';
 import { ClerkCore } from '../../client/internal.ts';
-import { simulator, type WatchedQueue } from '../../io/index.ts';
+import { simulator, type WatchedQueue, type WatchedSchedule } from '../../io/index.ts';
 import { together } from '../bugs/bug.ts';
 import { context, outside } from './context.ts';
 import type { Incarnation } from './incarnation.ts';
@@ -83,7 +83,7 @@ function time(): Restore[] {
   });
   const nanoseconds = (own: Incarnation): number => Math.round(own.clock.nowMs() * 1e6);
   return [
-    route(RealDate, 'now', (own) => own.dateMs),
+    route(RealDate, 'now', (own) => own.readDate()),
     define(globalThis, 'Date', { value, writable: true }),
     define(RealDate.prototype, 'constructor', { value, writable: true }),
     route(performance, 'now', (own) => own.clock.nowMs()),
@@ -175,6 +175,7 @@ function clerks(): Restore[] {
     route(ClerkCore.prototype, 'ask', observed),
     route(simulator, 'currentProcess', hostOfReplicas),
     route(simulator, 'worker', (own, given: [WatchedQueue, Real]) => own.worker(...given)),
+    route(simulator, 'scheduled', (own, given: [WatchedSchedule, Real]) => own.scheduled(...given)),
     route(simulator, 'watched', (own, given: [string, Real]) => own.watched(...given)),
   ];
 }

@@ -7,22 +7,29 @@ import {
   createClerk,
 } from '../../client/index.ts';
 import { coreOf } from '../../client/internal.ts';
-import { type Clock, type Io, silentLog, type WatchedQueue } from '../../io/index.ts';
+import {
+  type Clock,
+  type Io,
+  silentLog,
+  type WatchedQueue,
+  type WatchedSchedule,
+} from '../../io/index.ts';
 import { BALANCER } from '../world/balancer.ts';
 import type { Process } from '../world/process.ts';
 import type { Stream } from '../world/streams.ts';
-import { placeOfWait } from './callers.ts';
+import { placeOfCaller } from './callers.ts';
 import { context, outside } from './context.ts';
-import { toldJob } from './job-story.ts';
+import { toldJob, toldSchedule } from './job-story.ts';
 import type { Call, Observed } from './journal.ts';
+import { Leases } from './leases.ts';
 import type { Machine } from './machine.ts';
 import { kindOf } from './points.ts';
 import type { Scene } from './scene.ts';
 
 /** The wall clock at the start of every run: noon of Monday, 1 January 2024, UTC. */
 const EPOCH_MS = Date.UTC(2024, 0, 1, 12);
-/** A longer lease belongs to keys that expire, and no pause could outlast it. */
-const HELD_TTL_MS_MAX = 60_000;
+/** An awaited timer of up to this length may stand for a query. */
+const QUERY_MS_MAX = 5_000;
 
 /** The process that made each clerk, by its core. */
 const owners = new WeakMap<object, Incarnation>();
@@ -40,8 +47,7 @@ export class Incarnation {
   readonly cleanups = new Set<() => unknown>();
   /** Each describes work that a return would cut short, or gives null if that has ended. */
   readonly unfinished = new Set<() => string | null>();
-  /** The longest lease that it has asked for; null if it has asked for none. */
-  leaseTtlMs: number | null = null;
+  readonly leases = new Leases();
   readonly #scene: Scene;
   readonly #onError: (error: unknown) => void;
   #io: Io | null = null;
@@ -69,6 +75,15 @@ export class Incarnation {
   /** The value of `Date.now()`. */
   get dateMs(): number {
     return Math.floor(this.clock.wallMs()) + this.#scene.backlog.skippedMs;
+  }
+
+  /** The same for code of this process, whose clock a fault may set first. */
+  readDate(): number {
+    const { aim } = this.#scene;
+    // A stack trace is costly, and only the first fault of a run is aimed at the clock.
+    const kind = aim?.strikes === 0 ? placeOfCaller() : null;
+    if (kind !== null) aim?.atClock(this, kind);
+    return this.dateMs;
   }
 
   /** Its clock, randomness, network and disk. The disk outlives it. */
@@ -137,10 +152,8 @@ export class Incarnation {
   /** Makes a read or a write of one of its clerks. */
   call({ what, request }: Omit<Call, 'answer'>, make: () => Call['answer']): Call['answer'] {
     const { journal, traps, aim } = this.#scene;
-    if ('ttlMs' in request && request.ttlMs <= HELD_TTL_MS_MAX) {
-      this.leaseTtlMs = Math.max(this.leaseTtlMs ?? 0, request.ttlMs);
-      this.#scene.leaseTtlMs = Math.max(this.#scene.leaseTtlMs, request.ttlMs);
-    }
+    if ('type' in request) this.leases.observe(request);
+    this.#scene.leaseTtlMs = Math.max(this.#scene.leaseTtlMs, this.leases.longestMs ?? 0);
     const begin = (): Call['answer'] => {
       const answer = make();
       journal.call(this.process.name, { what, request, answer });
@@ -179,14 +192,26 @@ export class Incarnation {
     void aim?.around(this, seen, () => Promise.allSettled([call.answer]));
   }
 
-  /** It has set a timer. One of the application may stand for a query or a request. */
-  waits(delayMs: number): void {
+  /** It sets a timer. Returns the delay, which a fault may have made longer. */
+  waits(delayMs: number, { isAwaited }: { isAwaited: boolean }): number {
     const { journal, traps, aim } = this.#scene;
-    const kind = this.machine.isSupervised ? placeOfWait() : null;
-    if (kind === null) return;
+    const kind = this.machine.isSupervised ? placeOfCaller() : null;
+    if (kind === null) return delayMs;
     journal.wait(this.process.name, delayMs);
     traps.spring(this);
-    aim?.atWait(this, kind);
+    const source = isAwaited && delayMs <= QUERY_MS_MAX ? 'query' : 'wait';
+    return delayMs + (aim?.atWait(this, { kind, source }) ?? 0);
+  }
+
+  scheduled(schedule: WatchedSchedule, work: (...given: unknown[]) => unknown): typeof work {
+    const { journal, schedules } = this.#scene;
+    if (!this.machine.isSupervised) return work;
+    const told = toldSchedule(journal, this.process.name, schedule.what, work);
+    return schedules.add(
+      schedule,
+      this,
+      this.watched(schedule.what, journal.isRecording ? told : work),
+    );
   }
 
   worker(queue: WatchedQueue, handler: (...given: unknown[]) => unknown): typeof handler {

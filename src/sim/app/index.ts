@@ -8,6 +8,7 @@
  *   machine.ts               a supervised program      incarnation.ts   one start of it
  *   faults.ts                kills, pauses and isolates processes at random
  *   points.ts aim.ts         one fault at a chosen call    tested.ts   the totals, and warnings
+ *   leases.ts overlap.ts     when a pause ends             schedules.ts   counts scheduled runs
  *   backlog.ts               waits for unfinished jobs     callers.ts   finds the user's code
  *   journal.ts words.ts story.ts job-story.ts   the story of a failure
  *   context.ts globals.ts timers.ts   route time, randomness and `Clerk.connect`

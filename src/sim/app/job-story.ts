@@ -9,27 +9,7 @@ const NAMED = ['step', 'checkpoint', 'sleep', 'waitFor'];
 
 /** Wraps a job's handler, so that the story has its runs and steps. That changes no event. */
 export function toldJob(journal: Journal, who: string, handler: Work): Work {
-  const doing =
-    (text: string, work: Work): Work =>
-    (...given) => {
-      const { promise: answer, resolve, reject } = deferred<unknown>();
-      journal.tell(who, {
-        text: () => text,
-        answer,
-        answerText: () => 'returns',
-        isWrite: true,
-        isRun: true,
-      });
-      try {
-        const result = work(...given);
-        if (isPromise(result)) result.then(resolve, reject);
-        else resolve(null);
-        return result;
-      } catch (error) {
-        reject(asError(error));
-        throw error;
-      }
-    };
+  const doing = (text: string, work: Work): Work => toldRun(journal, who, text, work);
   return (job, run) => {
     const text = `job ${Object(job).id}, run ${Object(job).run}`;
     const told = new Proxy(Object(run), {
@@ -44,5 +24,33 @@ export function toldJob(journal: Journal, who: string, handler: Work): Work {
       },
     });
     return doing(text, handler)(job, told);
+  };
+}
+
+/** The same for the work of a schedule. */
+export function toldSchedule(journal: Journal, who: string, what: string, work: Work): Work {
+  return (run) =>
+    toldRun(journal, who, `${what}, due ${Object(run).dueAt.toISOString()}`, work)(run);
+}
+
+function toldRun(journal: Journal, who: string, text: string, work: Work): Work {
+  return (...given) => {
+    const { promise: answer, resolve, reject } = deferred<unknown>();
+    journal.tell(who, {
+      text: () => text,
+      answer,
+      answerText: () => 'returns',
+      isWrite: true,
+      isRun: true,
+    });
+    try {
+      const result = work(...given);
+      if (isPromise(result)) result.then(resolve, reject);
+      else resolve(null);
+      return result;
+    } catch (error) {
+      reject(asError(error));
+      throw error;
+    }
   };
 }

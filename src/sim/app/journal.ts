@@ -106,6 +106,25 @@ export class Journal {
     this.faults.push({ id, kind, atMs, untilMs, what: `${who} ${what}` });
   }
 
+  /** The pause of `who` ends earlier than it was noted. */
+  endPause(who: string): void {
+    const { nowMs: untilMs } = this.#world;
+    const shorten = <T extends Pick<Note, 'atMs' | 'what'>>(all: T[], at: number): void => {
+      const pause = all[at];
+      if (pause === undefined) return;
+      const what = pause.what.replace(/for \S+ s/, `for ${seconds(untilMs - pause.atMs)}`);
+      all[at] = { ...pause, what, untilMs };
+    };
+    shorten(
+      this.notes,
+      this.notes.findLastIndex((note) => note.who === who),
+    );
+    shorten(
+      this.faults,
+      this.faults.findLastIndex(({ what }) => what.startsWith(`${who} `)),
+    );
+  }
+
   usedRealIo(who: string, resource: string): void {
     if (this.realIo !== null) return;
     const [caller = null] = callerLines();

@@ -12,11 +12,18 @@ export const APP_LIMITS = {
   /** Runs with an aimed fault that each seed adds to its random one. */
   pointsPerSeed: 2,
   /** With the default seeds, further ones run only their points, up to this seed. */
-  aimedSeedsMax: 80,
+  aimedSeedsMax: 250,
+  /** They also strike so many later calls of a kind whose first call they have struck. */
+  repeatsMax: 80,
+  /** Kinds of waits that occur only after a fault, and get a second one. */
+  recoveryKindsMax: 20,
+  wallSkewMsMax: 5_000,
+  /** A run lasts until each schedule has run for so many due times. */
+  scheduledRuns: 3,
   /** A process that is asked to stop is killed after this time, as in Kubernetes. */
   stopGraceMs: 30_000,
-  /** In a downtime, no process runs for so long. */
-  downtimeMs: 600_000,
+  /** In a downtime, no process runs for so long. That outlasts a queue's default `keepMs`. */
+  downtimeMs: 900_000,
   /** Bounds of the wait for unfinished jobs: its time, its events, and its skips of time. */
   drainMsMax: 1_800_000,
   drainEventsMax: 200_000,

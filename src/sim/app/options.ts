@@ -22,6 +22,11 @@ export interface Application
   readonly drainMs: number;
   /** Further time for processes that have not returned by then. */
   readonly extraMs: number;
+  /**
+   * After so many aimed faults, `extraMs` also pass before time skips. Earlier, that wait would
+   * move the calls at which the faults aim. Null for never.
+   */
+  readonly skipsLateAfterStrikes: number | null;
   /** The user has not chosen the seeds. */
   readonly takesAllPoints: boolean;
 }
@@ -73,6 +78,7 @@ export function applicationOf(options: SimulateOptions<unknown>): Application {
     awaitsLeases: options.calmMs === undefined,
     drainMs: options.calmMs === undefined ? APP_LIMITS.drainMsMax : 0,
     extraMs: 0,
+    skipsLateAfterStrikes: null,
     takesAllPoints: options.seeds === undefined && !process.env['QUORATE_SEED'],
   };
 }

@@ -63,7 +63,7 @@ test('a late successor shows that an answer is kept too briefly', async () => {
     processes: { a: ({ clerk }) => once(clerk, 'k', ({ tx }) => tx.increment('n'), { keepMs }) },
     check: async ({ clerk }) => (await clerk.get('n')) === '1',
   });
-  await expect(run(options(120_000))).rejects.toThrow('no process runs for 600.0 s');
+  await expect(run(options(120_000))).rejects.toThrow('no process runs for 900.0 s');
   await run(options(DAY_MS));
 });
 

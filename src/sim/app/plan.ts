@@ -66,13 +66,28 @@ export function drawAppPlan(seed: number, faults: readonly Fault[], changes: Pla
   };
 }
 
-/** One fast member. It takes a gap below half its election timeout for time that has passed. */
+/** A single member needs no ticks. It takes a gap below half its election timeout for real. */
+const SLEEPING_TIMING = {
+  ...TIMING,
+  tickMs: APP_LIMITS.skipMsMax,
+  heartbeatMs: APP_LIMITS.skipMsMax,
+  electionTimeoutMs: 10 * APP_LIMITS.skipMsMax,
+};
+
+/** One member and no random faults. */
+export function aimedPlan(seed: number, safetyMs: number): Plan {
+  return {
+    ...drawAppPlan(seed, [], { safetyMs, members: 1, quiet: true }),
+    timing: SLEEPING_TIMING,
+  };
+}
+
+/** One fast member. */
 export function calmPlan(): Plan {
   const plan = drawAppPlan(1, [], { members: 1, quiet: true });
-  const tickMs = APP_LIMITS.skipMsMax;
   return {
     ...plan,
-    timing: { ...TIMING, tickMs, heartbeatMs: tickMs, electionTimeoutMs: 10 * tickMs },
+    timing: SLEEPING_TIMING,
     skewMax: 0,
     clients: { ...plan.clients, latencyMs: 0.1, jitterMs: 0.01 },
     disk: { baseMs: 0.1, jitterMs: 0.01 },

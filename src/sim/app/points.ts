@@ -1,28 +1,62 @@
 import type { Operation, Query, TxnOperation } from '../../api/index.ts';
+import { APP_LIMITS } from './limits.ts';
 import type { Fault } from './types.ts';
 
 /* Chooses the places at which faults are aimed, from the calls of a run without any. */
 
-/** The ways to strike a call, with their classes. The earlier ones find more mistakes. */
-const BLOWS = [
-  ['killBefore', 'kill'],
-  ['killAfter', 'kill'],
-  ['loseReply', 'network'],
-  ['pauseBefore', 'pause'],
-  ['pauseAfter', 'pause'],
-  ['stop', 'stop'],
-  ['downtime', 'downtime'],
-] as const;
+/** A `query` is a short timer that the application awaits, and a `wait` is any other timer. */
+type Source = 'read' | 'write' | 'replica' | 'query' | 'wait' | 'clock';
 
-export type Blow = (typeof BLOWS)[number][0];
+interface BlowRule {
+  readonly fault: Fault;
+  readonly at: readonly Source[];
+  /** It strikes each kind of call in only one process, and no call about a lease. */
+  readonly inOneProcess?: true;
+  /** It strikes only the first call of a kind. */
+  readonly atFirstCall?: true;
+  readonly needsOtherProcess?: true;
+}
 
-/** A call that a process made, and to which it got an answer, or a timer that it set. */
+const TIMERS: readonly Source[] = ['query', 'wait'];
+const ONCE = { inOneProcess: true, atFirstCall: true } as const;
+
+/**
+ * The ways to strike a call; aim.ts carries them out. The earlier ones find more mistakes. A
+ * replica's call has no request and reply that a fault could separate.
+ */
+const BLOWS = {
+  killBefore: { fault: 'kill', at: ['write', 'replica', ...TIMERS] },
+  killAfter: { fault: 'kill', at: ['write'] },
+  loseReply: { fault: 'network', at: ['write'] },
+  pauseBefore: { fault: 'pause', at: ['write', 'replica', ...TIMERS] },
+  pauseAfter: { fault: 'pause', at: ['write', 'read'] },
+  stop: { fault: 'stop', at: ['write', ...TIMERS], inOneProcess: true },
+  downtime: { fault: 'downtime', at: ['write', ...TIMERS], inOneProcess: true },
+  overlap: { fault: 'pause', at: TIMERS, ...ONCE, needsOtherProcess: true },
+  clockAhead: { fault: 'clock', at: ['clock'] },
+  clockBehind: { fault: 'clock', at: ['clock'] },
+  cut: { fault: 'network', at: ['write', 'read', ...TIMERS], ...ONCE },
+  slow: { fault: 'pause', at: ['query'], ...ONCE },
+  gradualDowntime: {
+    fault: 'downtime',
+    at: ['write', ...TIMERS],
+    ...ONCE,
+    needsOtherProcess: true,
+  },
+  reelection: { fault: 'pause', at: TIMERS, ...ONCE, needsOtherProcess: true },
+  lateOverlap: { fault: 'pause', at: TIMERS, ...ONCE, needsOtherProcess: true },
+  longPause: { fault: 'downtime', at: TIMERS, ...ONCE, needsOtherProcess: true },
+} as const satisfies Record<string, BlowRule>;
+
+export type Blow = keyof typeof BLOWS;
+
+/** A call to which a process got an answer, a timer that it set, or its reading of the clock. */
 export interface SeenCall {
   /** Its place among the calls of all processes. */
   readonly index: number;
   readonly process: string;
   readonly kind: string;
-  readonly source: 'read' | 'write' | 'replica' | 'wait';
+  readonly source: Source;
 }
 
 /** One fault at one call. */
@@ -33,22 +67,15 @@ export interface Point {
   readonly isRepeat: boolean;
 }
 
-/** A replica's call has no request and reply that a fault could separate. */
-const FITTING: Readonly<Record<SeenCall['source'], readonly Blow[]>> = {
-  write: BLOWS.map(([blow]) => blow),
-  read: ['pauseAfter'],
-  wait: ['killBefore', 'pauseBefore', 'stop', 'downtime'],
-  replica: ['killBefore', 'pauseBefore'],
-};
-
-/** These strike each kind of call in only one process, and no call about a lease. */
-const ONLY_ONCE: readonly Blow[] = ['stop', 'downtime'];
-
 /**
  * All points, the most promising first. Every kind of call comes once before it comes in a second
- * process. Then follow the last and the middle call of each kind.
+ * process. Then follow the last and the middle call of each kind, beginning with the timers.
  */
-export function pointsOf(calls: readonly SeenCall[], faults: readonly Fault[]): Point[] {
+export function pointsOf(
+  calls: readonly SeenCall[],
+  faults: readonly Fault[],
+  processes: number,
+): Point[] {
   const byKind = new Map<string, Map<string, SeenCall[]>>();
   for (const call of calls) {
     const byProcess = byKind.get(call.kind) ?? new Map<string, SeenCall[]>();
@@ -65,12 +92,43 @@ export function pointsOf(calls: readonly SeenCall[], faults: readonly Fault[]): 
   );
   // A lease alone changes no data.
   const isLease = ({ kind }: SeenCall): number => Number(kind.startsWith('lease'));
-  return BLOWS.filter(([, fault]) => faults.includes(fault))
-    .flatMap(([blow]) => ranked.map((call) => ({ ...call, blow })))
-    .filter(({ source, blow }) => FITTING[source].includes(blow))
-    .filter((call) => !ONLY_ONCE.includes(call.blow) || call.twin + isLease(call) === 0)
-    .sort((a, b) => a.round - b.round || a.twin - b.twin || isLease(a) - isLease(b))
+  const rankOf = ({ round, source }: (typeof ranked)[number]): number =>
+    round === 0 || TIMERS.includes(source) ? round : round + 2;
+  return (Object.entries(BLOWS) as [Blow, BlowRule][])
+    .filter(([, rule]) => faults.includes(rule.fault) && (processes > 1 || !rule.needsOtherProcess))
+    .flatMap(([blow, { at, inOneProcess, atFirstCall }]) =>
+      ranked
+        .filter(({ source, round }) => at.includes(source) && (!atFirstCall || round === 0))
+        .filter((call) => !inOneProcess || call.twin + isLease(call) === 0)
+        .map((call) => ({ ...call, blow })),
+    )
+    .sort((a, b) => rankOf(a) - rankOf(b) || a.twin - b.twin || isLease(a) - isLease(b))
     .map(({ index, blow, round }) => ({ index, blow, isRepeat: round > 0 }));
+}
+
+/** Finds the code that runs only after a fault, such as a cleanup, and aims a second one at it. */
+export class Recovery {
+  readonly #kinds: Set<string>;
+  readonly #kindsMax: number;
+  readonly #blows: readonly Blow[];
+
+  /** `calls` are those of the run without faults. */
+  constructor(calls: readonly SeenCall[], faults: readonly Fault[]) {
+    this.#kinds = new Set(calls.map(({ kind }) => kind));
+    this.#kindsMax = this.#kinds.size + APP_LIMITS.recoveryKindsMax;
+    const blows = ['killBefore', 'pauseBefore'] as const;
+    this.#blows = blows.filter((blow) => faults.includes(BLOWS[blow].fault));
+  }
+
+  /** The points at those timers of a run that no earlier run has set. */
+  newPoints(calls: readonly SeenCall[]): Point[] {
+    return calls.flatMap(({ index, kind, source }) => {
+      const isNew = TIMERS.includes(source) && !this.#kinds.has(kind);
+      if (!isNew || this.#kinds.size === this.#kindsMax) return [];
+      this.#kinds.add(kind);
+      return this.#blows.map((blow) => ({ index, blow, isRepeat: false }));
+    });
+  }
 }
 
 /** Equal for calls that the same line of code would make. */

@@ -9,7 +9,7 @@ import type { Journal } from './journal.ts';
 import { APP_LIMITS } from './limits.ts';
 import { AppFailure, Machine, type Program } from './machine.ts';
 import type { Application } from './options.ts';
-import { drawAppPlan } from './plan.ts';
+import { aimedPlan, drawAppPlan } from './plan.ts';
 import type { Point } from './points.ts';
 import { Scene } from './scene.ts';
 import { seconds } from './words.ts';
@@ -22,7 +22,7 @@ export interface AppRun extends RunResult {
   readonly journal: Journal;
   /** Null for a run with random faults. */
   readonly aiming: Aiming | null;
-  readonly aim: Pick<Aim, 'calls' | 'hasStruck'>;
+  readonly aim: Pick<Aim, 'calls' | 'strikes'>;
   /** The processes took so long to return after their signal. */
   readonly overtimeMs: number;
   /** Some process had not returned when its signal was aborted. */
@@ -31,9 +31,9 @@ export interface AppRun extends RunResult {
   readonly unfinished: string | null;
 }
 
-/** A run of `REHEARSAL_SEED` with at most one fault. Without a point, it is the rehearsal. */
+/** A run of `REHEARSAL_SEED` with a fault at each point. Without any, it is the rehearsal. */
 export interface Aiming {
-  readonly point: Point | null;
+  readonly points: readonly Point[];
   readonly faultsMs: number;
 }
 
@@ -59,14 +59,14 @@ export async function runApp(
           isBalanced: app.balancer,
           ...changes,
         })
-      : drawAppPlan(seed, [], { safetyMs: aiming.faultsMs, members: 1, quiet: true });
+      : aimedPlan(seed, aiming.faultsMs);
   const scene = new Scene(plan, recording);
   const { stage, journal } = scene;
   const { world, clients, counters, matrix } = stage;
   const machines: Machine[] = [];
   const faults = new Faults(stage, (_, later) => new AppInjector(scene, machines, later).inject);
   const haveEnded = (): boolean => machines.every(({ result }) => result !== null);
-  const aim = new Aim(scene, machines, aiming?.point ?? null);
+  const aim = new Aim(scene, machines, aiming?.points ?? []);
   let [overtimeMs, wasStopped] = [0, false];
   let unfinished: string | null = null;
   let failure: Error | null = null;
@@ -85,6 +85,7 @@ export async function runApp(
     faults.start();
     await scene.run(plan.safetyMs, haveEnded);
     faults.stop();
+    if (aiming !== null && app.mayLastLonger) await outlastFaults(scene, haveEnded);
     unfinished = await calmDown(app, scene, machines);
     wasStopped = !(await scene.run(app.extraMs, haveEnded));
     for (const machine of machines) machine.stop();
@@ -112,9 +113,13 @@ async function calmDown(
 ): Promise<string | null> {
   const { journal, backlog, aim, stage } = scene;
   const haveEnded = (): boolean => machines.every(({ result }) => result !== null);
+  const strikes = aim?.strikes;
+  const hasStruck = (): boolean => aim?.strikes !== strikes;
+  const isOver = (): boolean => haveEnded() || hasStruck();
   heal(scene);
+  if (app.mayLastLonger && app.awaitsLeases) scene.aim = aim;
   await scene.run(
-    APP_LIMITS.downtimeMs + APP_LIMITS.sliceMs,
+    3 * APP_LIMITS.downtimeMs,
     () => !machines.some(({ isRestarting }) => isRestarting),
   );
   // The locks and jobs of a process that was just killed stay taken until its lease ends.
@@ -122,17 +127,24 @@ async function calmDown(
   const wasDown = journal.faults.some(
     ({ atMs, untilMs }) => untilMs - atMs > APP_LIMITS.downtimeMs / 2,
   );
-  await scene.run(app.calmMs + blockedMs + (wasDown ? stage.plan.safetyMs : 0), haveEnded);
+  await scene.run(app.calmMs + blockedMs + (wasDown ? stage.plan.safetyMs : 0), isOver);
   // The rest of a job has its points too.
-  scene.aim = aim?.hasStruck === false ? aim : null;
-  const hasStruck = (): boolean => scene.aim?.hasStruck === true;
-  const unfinished = await backlog.drain(app.drainMs, () => haveEnded() || hasStruck());
+  scene.aim = aim;
+  const unfinished = await backlog.drain(app, isOver);
   if (!hasStruck()) {
     scene.aim = null;
     return unfinished;
   }
-  await scene.run((journal.faults[0]?.untilMs ?? 0) - stage.world.nowMs, haveEnded);
+  await outlastFaults(scene, haveEnded);
   return await calmDown(app, scene, machines);
+}
+
+/** An aimed fault takes its full time, because a shorter pause would not end the lease. */
+async function outlastFaults(scene: Scene, haveEnded: () => boolean): Promise<void> {
+  const { journal, stage } = scene;
+  const isOver = (): boolean =>
+    haveEnded() || journal.faults.every(({ untilMs }) => untilMs <= stage.world.nowMs);
+  while (!isOver()) await scene.run(APP_LIMITS.sliceMs, isOver);
 }
 
 async function runAlone(scene: Scene, name: string, program: Program): Promise<unknown> {

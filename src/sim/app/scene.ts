@@ -9,6 +9,7 @@ import { Traps } from './faults.ts';
 import { Journal } from './journal.ts';
 import { APP_LIMITS } from './limits.ts';
 import type { Machine } from './machine.ts';
+import { Schedules } from './schedules.ts';
 import { Sockets } from './sockets.ts';
 
 const FIRST_PID = 1_000;
@@ -26,11 +27,14 @@ export class Scene {
   readonly sockets: Sockets;
   readonly traps = new Traps();
   readonly backlog = new Backlog(this);
+  readonly schedules = new Schedules();
   readonly machines: Machine[] = [];
   /** Null unless this run records or strikes single calls, and after the faults have ended. */
   aim: Aim | null = null;
   /** The longest lease that a process has asked for. */
   leaseTtlMs = 0;
+  /** The end of a downtime. Only runs with aimed faults have one, and their member may sleep. */
+  downUntilMs: number | null = null;
   nextPid = FIRST_PID;
   isOver = false;
 
@@ -59,8 +63,20 @@ export class Scene {
   async run(durationMs: number, done: () => boolean): Promise<boolean> {
     for (let leftMs = durationMs; leftMs > 0; leftMs -= APP_LIMITS.sliceMs) {
       if (await this.stage.world.run(Math.min(leftMs, APP_LIMITS.sliceMs), done)) return true;
+      leftMs -= this.#skipDowntime();
     }
     return done();
+  }
+
+  /** Returns the skipped time. The member wakes up in time to end the leases that are due. */
+  #skipDowntime(): number {
+    const { world } = this.stage;
+    if (this.downUntilMs === null || this.machines.some(({ current }) => current !== null))
+      return 0;
+    const skippedMs = Math.max(0, this.downUntilMs - world.nowMs - APP_LIMITS.sliceMs);
+    this.downUntilMs = null;
+    world.skip(skippedMs);
+    return skippedMs;
   }
 
   /** Ends all processes. */

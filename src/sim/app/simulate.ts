@@ -2,7 +2,7 @@ import { withVirtualGlobals } from './globals.ts';
 import { APP_LIMITS } from './limits.ts';
 import { AppFailure } from './machine.ts';
 import { type Application, applicationOf } from './options.ts';
-import { type Point, pointsOf } from './points.ts';
+import { type Point, pointsOf, Recovery } from './points.ts';
 import { type AppRun, REHEARSAL_SEED, runApp } from './run.ts';
 import { explainDifference, explainFailure, isSame } from './story.ts';
 import { Tested } from './tested.ts';
@@ -30,12 +30,20 @@ export async function simulate<S = undefined>(
     };
     // An application may work only with the seeds that it has listed.
     if (rehearsal !== null && app.seeds.includes(REHEARSAL_SEED)) await expectToPass(rehearsal);
-    const points = rehearsal?.failure === null ? pointsOf(rehearsal.aim.calls, app.faults) : [];
+    const calls = rehearsal?.failure === null ? rehearsal.aim.calls : [];
+    const points = pointsOf(calls, app.faults, app.processes.length);
+    const recovery = new Recovery(calls, app.faults);
     const faultsMs = rehearsal?.plan.safetyMs ?? app.faultsMs;
-    const { pointsPerSeed, aimedSeedsMax } = APP_LIMITS;
+    const { pointsPerSeed, aimedSeedsMax, repeatsMax } = APP_LIMITS;
     const aimAt = async (all: readonly Point[], seed: number): Promise<void> => {
       for (const point of all.slice((seed - 1) * pointsPerSeed, seed * pointsPerSeed)) {
-        await expectToPass(await runApp(app, seed, { aiming: { point, faultsMs } }));
+        const run = await runApp(app, seed, { aiming: { points: [point], faultsMs } });
+        await expectToPass(run);
+        for (const second of recovery.newPoints(run.aim.calls)) {
+          await expectToPass(
+            await runApp(app, seed, { aiming: { points: [point, second], faultsMs } }),
+          );
+        }
       }
     };
     for (const [at, seed] of app.seeds.entries()) {
@@ -45,7 +53,8 @@ export async function simulate<S = undefined>(
       if (at === 0 && !isSame(run, await runApp(app, seed)))
         throw await explainDifference(app, run);
     }
-    const rest = app.takesAllPoints ? points.filter(({ isRepeat }) => !isRepeat) : [];
+    const firsts = points.filter(({ isRepeat }) => !isRepeat).length;
+    const rest = app.takesAllPoints ? points.slice(0, firsts + repeatsMax) : [];
     for (let seed = app.seeds.length + 1; seed <= aimedSeedsMax; seed++) await aimAt(rest, seed);
     return tested.conclude(app, points);
   });
@@ -56,9 +65,14 @@ async function withMoreTime(app: Application, failed: AppRun): Promise<AppRun | 
   const { failure, wasStopped, seed, aiming } = failed;
   const isOfCheck = failure instanceof AppFailure && failure.who === 'check';
   if (!isOfCheck || !wasStopped || !app.awaitsLeases) return null;
-  const run = await runApp({ ...app, extraMs: APP_LIMITS.extraMs }, seed, { aiming });
+  const run = await runApp(prolonged(app, failed), seed, { aiming });
   // A run that does not repeat itself may pass by chance.
   return run.failure === null && isSame(failed, await runApp(app, seed, { aiming })) ? run : null;
+}
+
+function prolonged(app: Application, { aim }: AppRun): Application {
+  const skipsLateAfterStrikes = app.skipsLateAfterStrikes ?? aim.strikes;
+  return { ...app, extraMs: APP_LIMITS.extraMs, skipsLateAfterStrikes };
 }
 
 /** Runs without faults, to learn the calls and how long the work takes. */
@@ -68,7 +82,7 @@ async function rehearse(
   let app = given;
   if (app.faults.length === 0 || app.faultsMs === 0) return { app, rehearsal: null };
   const runFor = (faultsMs: number): Promise<AppRun> =>
-    runApp(app, REHEARSAL_SEED, { aiming: { point: null, faultsMs } });
+    runApp(app, REHEARSAL_SEED, { aiming: { points: [], faultsMs } });
   let run = await runFor(app.faultsMs);
   // Jobs that never end must not prolong every run.
   if (
@@ -80,7 +94,7 @@ async function rehearse(
     run = await runFor(app.faultsMs);
   }
   const longer = await withMoreTime(app, run);
-  if (longer !== null) app = { ...app, extraMs: APP_LIMITS.extraMs };
+  if (longer !== null) app = prolonged(app, run);
   const isCutShort =
     longer !== null || (run.failure === null && run.overtimeMs >= APP_LIMITS.overtimeMs);
   return {

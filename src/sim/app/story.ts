@@ -111,7 +111,7 @@ function faultsLine({ journal, plan, unfinished }: AppRun, failed: AppRun): stri
   const left = journal.faults.length;
   if (left === 0 && plan.quiet) return 'It fails without any fault:';
   if (left === 0) return 'It needs only messages that get lost:';
-  if (failed.aiming !== null) return 'It needs one fault:';
+  if (failed.aiming !== null) return `It needs ${left === 1 ? 'one fault' : `${left} faults`}:`;
   const all = Math.max(left, failed.journal.faults.length);
   return `It needs ${left} of the seed's ${all} faults${plan.quiet ? '' : ', and lost messages'}:`;
 }

@@ -22,7 +22,8 @@ export class Tested {
     totals.calls += calls;
     totals.virtualMs += Math.round(virtualMs);
     this.#hash = crc32(traceHash, this.#hash);
-    if (aim.hasStruck && aiming?.point?.isRepeat === false) this.#reached.add(aiming.point);
+    const [point] = aiming?.points ?? [];
+    if (aim.strikes > 0 && point?.isRepeat === false) this.#reached.add(point);
     for (const [what, hasRun] of journal.handlers) {
       this.#handlers.set(what, this.#handlers.get(what) || hasRun);
     }

@@ -54,6 +54,7 @@ function takeTimeout(own: Incarnation, timeout: Timeout): void {
   timeout._idleTimeout = PARKED_MS;
   // The callback keeps the application's own async contexts.
   const scope = new AsyncResource('QuorateTimer');
+  // This is Node's own object. Our type differs only in that it declares the private fields.
   const clear = (): void => clearTimeout(timeout as unknown as NodeJS.Timeout);
   const fire = (): void => {
     const { _onTimeout: callback = null, _timerArgs: given } = timeout;
@@ -66,12 +67,11 @@ function takeTimeout(own: Incarnation, timeout: Timeout): void {
     }
     if (callback !== null) scope.runInAsyncScope(callback, timeout, ...(given ?? []));
   };
-  const arm = () => {
+  const arm = (ms = delayMs) => {
     own.cleanups.add(clear);
-    return own.clock.setTimer(delayMs, fire);
+    return own.clock.setTimer(ms, fire);
   };
-  let timer = arm();
-  own.waits(delayMs);
+  let timer = arm(own.waits(delayMs, { isAwaited: resolvesPromise(timeout) }));
   if (timeout._repeat !== null) {
     own.unfinished.add(() =>
       timeout._onTimeout && timeout.hasRef() ? 'its setInterval was running' : null,
@@ -84,10 +84,15 @@ function takeTimeout(own: Incarnation, timeout: Timeout): void {
   };
 }
 
+/** The `resolve` of a promise is a native function without a name. */
+function resolvesPromise({ _onTimeout: callback }: Timeout): boolean {
+  return callback?.name === '' && String(callback).includes('[native code]');
+}
+
 function takeImmediate(own: Incarnation, immediate: Immediate): void {
   const { _onImmediate: callback, _argv: given } = immediate;
   const scope = new AsyncResource('QuorateTimer');
-  own.waits(IMMEDIATE_MS);
+  own.waits(IMMEDIATE_MS, { isAwaited: false });
   let hadRealTurn = false;
   immediate._onImmediate = () => {
     hadRealTurn = true;

@@ -1,0 +1,29 @@
+import { hasTtl, type Operation, type TxnOperation } from '../../api/index.ts';
+import { APP_LIMITS } from './limits.ts';
+
+/** A key that expires within about five minutes may be a lock. A later one is a kept result. */
+const LOCK_TTL_MS_MAX = 320_000;
+
+/** The leases of one process, which a pause must outlast before another process takes over. */
+export class Leases {
+  /** Null if the process holds none. */
+  longestMs: number | null = null;
+  /** Longer leases count once a key is put on them by their id. */
+  readonly #longTtlsMs = new Map<bigint, number>();
+
+  observe(write: Operation | TxnOperation): void {
+    if (write.type === 'txn') {
+      for (const step of write.success) this.observe(step);
+    } else if (write.type === 'leaseGrant') {
+      if (write.ttlMs <= LOCK_TTL_MS_MAX) this.#hold(write.ttlMs);
+      else if (write.ttlMs <= APP_LIMITS.downtimeMs) this.#longTtlsMs.set(write.lease, write.ttlMs);
+    } else if (write.type === 'put' && write.lease !== undefined) {
+      const ttlMs = this.#longTtlsMs.get(write.lease);
+      if (ttlMs !== undefined && !hasTtl(write)) this.#hold(ttlMs);
+    }
+  }
+
+  #hold(ttlMs: number): void {
+    this.longestMs = Math.max(this.longestMs ?? 0, ttlMs);
+  }
+}

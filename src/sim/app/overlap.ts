@@ -1,0 +1,43 @@
+import type { Incarnation } from './incarnation.ts';
+import type { SeenCall } from './points.ts';
+
+/** A faked query waits before its effect and after it. */
+const WAITS_PER_QUERY = 2;
+/** No lease ends sooner after its holder was paused. */
+const TAKEOVER_MS_MIN = 1_300;
+
+/**
+ * Finds the moment at which a paused process does the most harm: when another one has come to the
+ * same line. A successor that runs other code is met after its first query.
+ */
+export class Overlap {
+  readonly paused: Incarnation;
+  readonly #kind: string | undefined;
+  readonly #ownKinds: ReadonlySet<string>;
+  readonly #sinceMs: number;
+  /** These kinds of waits went on while the lease was held, so they are no successor's work. */
+  readonly #unrelatedKinds = new Set<string>();
+  readonly #laterWaits: number;
+  #successor: { readonly own: Incarnation; waitsLeft: number } | null = null;
+
+  /** The last of `calls` is the wait of the pause. `isLate` lets the other make one more query. */
+  constructor(paused: Incarnation, calls: readonly SeenCall[], { isLate }: { isLate: boolean }) {
+    const own = calls.filter(({ process }) => process === paused.machine.name);
+    this.paused = paused;
+    this.#kind = own.at(-1)?.kind;
+    this.#ownKinds = new Set(own.map(({ kind }) => kind));
+    this.#sinceMs = paused.clock.nowMs();
+    this.#laterWaits = isLate ? WAITS_PER_QUERY : 0;
+  }
+
+  /** True if the pause is to end as `own` begins this wait. */
+  endsAt(own: Incarnation, kind: string): boolean {
+    if (own === this.paused || !this.paused.process.paused) return false;
+    if (this.paused.clock.nowMs() - this.#sinceMs < TAKEOVER_MS_MIN) this.#unrelatedKinds.add(kind);
+    if (kind === this.#kind) this.#successor ??= { own, waitsLeft: this.#laterWaits };
+    else if (!this.#ownKinds.has(kind) && !this.#unrelatedKinds.has(kind)) {
+      this.#successor ??= { own, waitsLeft: this.#laterWaits + WAITS_PER_QUERY - 1 };
+    }
+    return this.#successor?.own === own && this.#successor.waitsLeft-- === 0;
+  }
+}
