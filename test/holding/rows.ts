@@ -18,6 +18,7 @@ import {
   whileLeader,
   withLock,
 } from '../../src/recipes/index.ts';
+import { setHints } from '../../src/recipes/testing/shortcuts.ts';
 
 /* The recipes of the table. Each does one piece of work, whose commit adds 1 to the key `effect`. */
 
@@ -104,21 +105,27 @@ export const ROWS = {
       return schedule(p.clerk, p.name, '0 0 0 1 1 * 2001,2200', (run) => inTx(p, run), options);
     },
   },
-  worker: {
+  worker: worker({ prefetch: false, hasHints: true }),
+  'prefetching worker on older members': worker({ prefetch: true, hasHints: false }),
+} satisfies Record<string, Row>;
+
+function worker({ prefetch, hasHints }: { prefetch: boolean; hasHints: boolean }): Row {
+  return {
     kind: 'service',
     prefix: (name) => `queue/${name}/worker/`,
     blockers: (name) => [`queue/${name}/control/paused`],
     prepare: (clerk, name) => queue(clerk, name).add(null),
     run(p) {
-      const own = { attempts: 1, graceMs: 10 * p.options.leaseTtlMs, onError: p.onError };
+      const own = { attempts: 1, graceMs: 10 * p.options.leaseTtlMs, onError: p.onError, prefetch };
+      setHints(p.clerk, hasHints);
       return queue(p.clerk, p.name).work((_, run) => inTx(p, run), {
         ...p.options,
         ...p.limit,
         ...own,
       });
     },
-  },
-} satisfies Record<string, Row>;
+  };
+}
 
 function plain(
   take: (p: Program, options: { ttlMs: number; signal: AbortSignal }) => Promise<Lock | Leadership>,

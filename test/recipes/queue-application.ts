@@ -2,6 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { KvError } from '../../src/api/index.ts';
 import type { Clerk } from '../../src/client/index.ts';
 import { Keys, queue } from '../../src/recipes/queue/index.ts';
+import { drawShortcuts } from '../../src/recipes/testing/shortcuts.ts';
 import type { ProcessContext, SimulateOptions } from '../../src/sim/app/index.ts';
 import { audit, type Tried, type Wish } from './queue-audit.ts';
 
@@ -100,12 +101,14 @@ function work(
       if (data.hasChild) {
         await jobs.add({}, { tx, id: `${id}.child`, ...(group !== null && { group }) });
       }
-      await sleep((0.5 + Math.random() / 2) * HANDLER_MS_MAX);
+      // Only short runs make a worker prefetch.
+      if (Math.random() < 0.7) await sleep((0.5 + Math.random() / 2) * HANDLER_MS_MAX);
       tx.append(`log/${group ?? id}`, `${id} `);
       if (data.failsOnce && run <= (data.hasSteps ? 2 : 1)) throw new Error('planned');
     },
     {
       ...options,
+      ...drawShortcuts(clerk, Math.random),
       ...(Math.random() < 0.2 && { rate: { jobs: 5, perMs: 500 } }),
       leaseTtlMs,
       graceMs: 200,

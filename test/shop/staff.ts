@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { type Clerk, KvError } from '../../src/client/index.ts';
 import { once, type Queue, queue, type Run, withLock } from '../../src/recipes/index.ts';
+import { drawShortcuts } from '../../src/recipes/testing/shortcuts.ts';
 import { covers, type Order, passing, ROOT, type Shop } from './shop.ts';
 
 /* The application. It writes each key below ROOT only once, so an undo reverts nothing new. */
@@ -92,14 +93,16 @@ export const cashier: Role = async ({ shop, clerk, signal }) => {
   if (shop.isRush) return;
   const stop = new AbortController();
   const look = setInterval(() => (shop.isRush || signal.aborted) && stop.abort(), shop.site.paceMs);
+  const inShop = clerk.within(ROOT);
   const options = {
+    ...drawShortcuts(inShop, () => shop.site.random.below(100) / 100),
     concurrency: 2,
     attempts: 1_000,
     backoffMs: 100,
     backoffMsMax: 500,
     graceMs: 100,
   };
-  await paymentsOf(clerk)
+  await queue<{ order: string }>(inShop, 'payments')
     .work(
       async ({ data }, { tx, checkpoint }) => {
         await checkpoint('reserve', (own) =>

@@ -2,12 +2,18 @@ import type { WatchEvent } from '../../client/index.ts';
 
 export { untilChange } from '../../client/internal.ts';
 
-/** True if a key was put, and not deleted again. */
-export function leavesKey(events: readonly WatchEvent[]): boolean {
+/** The keys that were put, and not deleted again. */
+export function keysLeftBy(events: readonly WatchEvent[]): Set<string> {
   const left = new Set<string>();
   for (const event of events) {
     if (event.type === 'put') left.add(event.entry.key);
     else left.delete(event.key);
   }
-  return left.size > 0;
+  return left;
+}
+
+/** The revision of the last event. There must be one. */
+export function revisionOf(events: readonly WatchEvent[]): number {
+  const last = events.at(-1) as WatchEvent;
+  return last.type === 'put' ? last.entry.modRevision : last.revision;
 }

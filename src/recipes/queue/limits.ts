@@ -23,6 +23,25 @@ export const QUEUE_LIMITS = {
   /** Default time for running handlers after a stop. Kubernetes kills a process after 30 s. */
   graceMs: 20_000,
   concurrencyMax: 10_000,
+  /** The value of `prefetch: true`, and the largest one. */
+  prefetch: 300,
+  prefetchMax: 1_000,
+  /** A worker prefetches as many jobs as its handlers have ended in this time. */
+  prefetchMs: 100,
+  /** After one or two such periods, a prefetched job goes back, and a run is recorded. */
+  prefetchCheckMs: 250,
+  /** The second worker leaves a task to the first one for this long. */
+  backupDelayMs: 500,
+  /** Each further worker looks for overdue jobs at least this often. */
+  overdueCheckMsMax: 5 * 60_000,
+  /** Keys of running jobs in one read of the search for lost workers. */
+  takenKeysPerRead: 1_000,
+  /** With more running jobs for each worker, one read for each worker finds a job faster. */
+  searchedKeysPerWorker: 20,
+  /** More callers of `result` share a watch. */
+  ownWatchesMax: 256,
+  /** Longest pause of a worker after others have won the race for a rate. */
+  racePauseMsMax: 800,
   /** Jobs that one command moves. A clerk on etcd moves at most 62 keys. */
   movedJobsMax: 60,
   /** So many jobs of any size fit into one command on etcd, where a move sends its value. */
@@ -50,9 +69,12 @@ export const QUEUE_LIMITS = {
   rateEntries: 20,
   /** A take is late after this time, or after a tenth of the rate's period if that is longer. */
   lateTakeMsMin: 250,
-  /** Pause between two searches for damage. It grows with the keys and bytes that were read. */
+  /** Pause between two searches for damage. It grows with the keys and bytes to read. */
   healPauseMs: 30_000,
   healBytesPerMs: 1_000,
+  healMsPerKey: 5,
+  /** A keeper's first search waits at most this long, because a deployment may replace it. */
+  healFirstPauseMsMax: 10 * 60_000,
   /** A worker searches a queue with at most so many keys before it takes a job. */
   healFirstKeysMax: 300,
   /** Counters of one search, and the ids and groups that it mends. */

@@ -9,6 +9,7 @@ import {
   storedStatusOf,
   type Whereabouts,
 } from '../format/index.ts';
+import { QUEUE_LIMITS } from './limits.ts';
 
 /* Finds a job by its id. */
 
@@ -113,12 +114,32 @@ async function* candidates(
     if (dueMs !== undefined) yield* await read(keys.dueAt(dueMs) + order);
     if (group !== undefined) yield* await read(keys.line(group) + order);
     yield* await read(keys.ready + order);
-    for await (const { key } of everyKey(store, keys.taken, { ...options, keysOnly: true })) {
-      if (orderOf(key) === order) yield* await read(key);
-    }
+    yield* runningWith(store, keys, order, options);
   }
   // Release 0.2.0 has written the status, or the job's key was deleted.
   for (const prefix of [keys.taken, keys.later, keys.ready, keys.lines]) {
     yield* everyKey(store, prefix, options);
   }
+}
+
+/** The running jobs with this order. It reads all their keys only if a worker has few of them. */
+async function* runningWith(
+  store: QueueStore,
+  keys: Keys,
+  order: string,
+  options: ReadOptions,
+): AsyncGenerator<Entry> {
+  const read = async (key: string) => (await store.range(key, options)).entries;
+  const count = async (prefix: string) =>
+    (await store.range({ prefix }, { ...options, countOnly: true })).count;
+  const keysOf = (prefix: string) => everyKey(store, prefix, { ...options, keysOnly: true });
+  const [running, workers] = await Promise.all([count(keys.taken), count(keys.workers)]);
+  if (running > workers * QUEUE_LIMITS.searchedKeysPerWorker) {
+    const names: string[] = [];
+    for await (const { key } of keysOf(keys.workers)) names.push(key.slice(keys.workers.length));
+    yield* (await Promise.all(names.map((name) => read(keys.takenBy(name) + order)))).flat();
+  }
+  // This also finds the job of a worker that is gone.
+  for await (const { key } of keysOf(keys.taken))
+    if (orderOf(key) === order) yield* await read(key);
 }

@@ -39,6 +39,11 @@ const RATE: Rule = {
   expected: 'jobs and perMs, as in { jobs: 10, perMs: 1000 }',
   accepts: (rate) => Object(rate).jobs !== undefined && Object(rate).perMs !== undefined,
 };
+const PREFETCHED_JOBS = integer(0, QUEUE_LIMITS.prefetchMax);
+const PREFETCH: Rule = {
+  expected: `true, false or ${PREFETCHED_JOBS.expected}`,
+  accepts: (given) => typeof given === 'boolean' || PREFETCHED_JOBS.accepts(given),
+};
 export const CALL_RULES: Rules<CallOptions> = { signal: SIGNAL, timeoutMs: integer(1, timerMsMax) };
 export const ADD_RULES = {
   ...CALL_RULES,
@@ -52,6 +57,7 @@ export const ADD_RULES = {
 export const WORK_RULES: Rules<WorkOptions> = {
   ...HOLD_RULES,
   concurrency: integer(1, QUEUE_LIMITS.concurrencyMax),
+  prefetch: PREFETCH,
   rate: RATE,
   attempts: integer(1),
   backoffMs: integer(0, keepMsMax),

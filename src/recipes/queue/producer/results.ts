@@ -1,7 +1,7 @@
 import type { CallOptions, Clerk, Entry } from '../../../client/index.ts';
 import { type Keys, statusOf } from '../../format/index.ts';
 import { withoutTimeout } from '../../holding.ts';
-import { untilChange } from '../changes.ts';
+import { untilStatus } from './status-watch.ts';
 
 /** The rejection of `result`, and the reason of the handler's signal. */
 export function cancelledError(keys: Keys, id: string): Error {
@@ -33,7 +33,7 @@ export async function awaitResult(
     }
     if (!hasEnded(entry)) {
       // The result is taken from the event, because the key may expire before another read.
-      await untilChange(clerk, { span, after, signal }, (events) =>
+      await untilStatus(clerk, { prefix: keys.id(''), span, after, signal }, (events) =>
         events.some((event) => {
           if (event.type === 'delete') return true;
           entry = event.entry;

@@ -58,6 +58,11 @@ export type JobHandler<Data = unknown, Result = unknown> = (
 export interface WorkOptions<Data = unknown> {
   /** Handlers that run at a time. Default: 1. */
   readonly concurrency?: number;
+  /**
+   * Takes up to so many short jobs before handlers are free; `true` means 300. A pause or a new
+   * priority then acts up to half a second later. It has no effect with `rate`. Default: 0.
+   */
+  readonly prefetch?: number | boolean;
   /** All workers with this option together start at most `jobs` in any `perMs`. */
   readonly rate?: { readonly jobs: number; readonly perMs: number };
   /** A job fails after so many attempts without a new checkpoint. Default: 5. */
@@ -92,17 +97,19 @@ export interface WorkerContext {
   readonly signal: AbortSignal;
 }
 
-/** Moves jobs to `ready/` unchanged. It skips those that have moved on. */
+/** Moves jobs to `ready/` unchanged, and returns their number. It skips those that have left. */
 export async function makeReady(
   context: WorkerContext,
   jobs: readonly { key: string }[],
-): Promise<void> {
+): Promise<number> {
+  let moved = 0;
   const moves = jobs.map(({ key }) => ({ move: key, to: context.keys.ready + orderOf(key) }));
   // On etcd, the move of a single key takes three conditions.
   let count = QUEUE_LIMITS.movedJobsMax / 2;
   while (moves.length > 0) {
     try {
-      await write(context, { success: moves.slice(0, count) });
+      const { results } = await write(context, { success: moves.slice(0, count) });
+      moved += results.filter((each) => each.type === 'move' && each.entries.length > 0).length;
       moves.splice(0, count);
     } catch (error) {
       // Only the store knows the sizes of the jobs, and its own limit.
@@ -110,6 +117,7 @@ export async function makeReady(
       count = Math.min(Math.ceil(count / 2), QUEUE_LIMITS.largeJobsMax);
     }
   }
+  return moved;
 }
 
 /** Writes through an outage, a full store or the expiry of an idle session. */

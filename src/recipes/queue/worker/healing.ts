@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { crc32 } from 'node:zlib';
-import type { Entry, TxnRequest } from '../../../client/index.ts';
+import type { Clerk, Entry, TxnRequest } from '../../../client/index.ts';
 import { traitsOf } from '../../../client/internal.ts';
 import { hasCode, warn } from '../../failures.ts';
 import { jobOf, type Keys, statusFor, statusOf } from '../../format/index.ts';
@@ -37,14 +37,17 @@ const WEIGHT: Readonly<Record<Role, number>> = { claim: 1, holder: -1, dependent
 /** A group can need its mark, then its order, then a last look. */
 const ROUNDS_MAX = 3;
 
+/** The searches that wait because of their size. They divide the passing time among them. */
+const pausingByClerk = new WeakMap<Clerk, Set<AbortSignal>>();
+
 /** The searches of one worker. */
 export class Healer {
   readonly #context: WorkerContext;
   /** The revision of the last search; 0 before the first. */
   #searched = 0;
   #isSound = false;
-  /** The pause that the reads of the last search have earned. */
-  #restMs = 0;
+  /** The values that the last search has read. */
+  #readBytes = 0;
 
   constructor(context: WorkerContext) {
     this.#context = context;
@@ -55,22 +58,39 @@ export class Healer {
     return this.#heal(QUEUE_LIMITS.healFirstKeysMax);
   }
 
-  /** Only the queue's first worker searches, and only after a change. All call `onRound`. */
-  async keepHealing(onRound: () => Promise<unknown>): Promise<never> {
-    const { clerk, keys, worker, signal } = this.#context;
-    const { healPauseMs } = QUEUE_LIMITS;
-    for (let after = this.#isSound ? this.#searched : null; ; ) {
-      await sleep(healPauseMs, null, { signal });
-      if (after !== null)
-        await untilChange(clerk, { span: { prefix: keys.root }, after, signal }, () => true);
-      const options = { ...withoutTimeout(signal), keysOnly: true, limit: 1 };
-      const { entries, revision } = await clerk.range({ prefix: keys.workers }, options);
-      await onRound();
-      const isInCharge = entries[0]?.key === keys.workers + worker;
+  /** Searches after each change, until the signal. */
+  async keepHealing(signal: AbortSignal): Promise<never> {
+    const { clerk, keys } = this.#context;
+    const span = { prefix: keys.root };
+    for (;;) {
+      await sleep(QUEUE_LIMITS.healPauseMs, null, { signal });
+      if (this.#isSound)
+        await untilChange(clerk, { span, after: this.#searched, signal }, () => true);
+      await this.#pauseForSize(signal);
       this.#isSound = false;
-      this.#restMs -= healPauseMs;
-      if (isInCharge && this.#restMs <= 0) await this.#heal(Number.MAX_SAFE_INTEGER);
-      after = !isInCharge || this.#isSound ? revision : null;
+      await this.#heal(Number.MAX_SAFE_INTEGER);
+    }
+  }
+
+  /** A larger queue is searched less often, so that the reads per second stay the same. */
+  async #pauseForSize(signal: AbortSignal): Promise<void> {
+    const { clerk, keys } = this.#context;
+    const { healPauseMs, healMsPerKey, healBytesPerMs, healFirstPauseMsMax } = QUEUE_LIMITS;
+    const options = { ...withoutTimeout(signal), countOnly: true };
+    const { count } = await clerk.range({ prefix: keys.root }, options);
+    const costMs = count * healMsPerKey + this.#readBytes / healBytesPerMs;
+    const pauseMsMax = this.#searched === 0 ? healFirstPauseMsMax : Number.POSITIVE_INFINITY;
+    if (costMs <= QUEUE_LIMITS.healFirstKeysMax * healMsPerKey) return;
+    const pausing = pausingByClerk.get(clerk) ?? new Set();
+    pausingByClerk.set(clerk, pausing.add(signal));
+    try {
+      let restMs = costMs - healPauseMs / pausing.size;
+      for (let pauseMs = 0; restMs > 0 && pauseMs < pauseMsMax; pauseMs += healPauseMs) {
+        await sleep(healPauseMs, null, { signal });
+        restMs -= healPauseMs / pausing.size;
+      }
+    } finally {
+      pausing.delete(signal);
     }
   }
 
@@ -78,7 +98,7 @@ export class Healer {
     const { clerk, keys, signal } = this.#context;
     const span = { prefix: keys.root, to: keys.workers };
     const settled = this.#searched;
-    this.#restMs = 0;
+    this.#readBytes = 0;
     try {
       for (let [round, repairs] = [0, 1]; round < ROUNDS_MAX && repairs > 0; round++) {
         const { count, revision } = await clerk.range(span, {
@@ -151,7 +171,7 @@ export class Healer {
         revision: this.#searched,
         keysOnly,
       })) {
-        this.#restMs += 1 + entry.value.length / QUEUE_LIMITS.healBytesPerMs;
+        this.#readBytes += entry.value.length;
         classify(keys, entry, visit);
       }
     }

@@ -1,10 +1,11 @@
 import { API_LIMITS } from '../../../api/index.ts';
-import type { Condition, Entry, Step, WatchEvent } from '../../../client/index.ts';
+import type { Entry, TxnRequest, WatchEvent } from '../../../client/index.ts';
+import { onAbort } from '../../../io/index.ts';
 import { lostError, withoutTimeout } from '../../holding.ts';
-import { leavesKey, untilChange } from '../changes.ts';
+import { keysLeftBy, revisionOf, untilChange } from '../changes.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
 import { makeReady, type WorkerContext, write } from './context.ts';
-import { Allowance } from './rate.ts';
+import { Allowance, RaceBackoff, type Rate } from './rate.ts';
 
 interface Listener {
   /** Ends all waiting. */
@@ -17,15 +18,21 @@ interface Listener {
 /** Takes jobs for one worker. It watches an empty queue, because an empty take costs a sync. */
 export class JobFetcher {
   mayHaveJobs = true;
+  /** The last take got as many jobs as it could. */
+  hasBacklog = false;
+  readonly #backoff = new RaceBackoff();
   readonly #context: WorkerContext;
   readonly #listener: Listener;
   /** The last revision at which no job was ready. */
   #emptyAt = 0;
-  #isWatching = false;
+  /** The last revision at which the watch saw a ready job. */
+  #readyAt = 0;
+  #watch: AbortController | null = null;
 
   constructor(context: WorkerContext, listener: Listener) {
     this.#context = context;
     this.#listener = listener;
+    onAbort(listener.draining, () => this.#stopWatching());
   }
 
   /** Allows a take before the watch reports a job. */
@@ -38,35 +45,67 @@ export class JobFetcher {
    * @throws KvError LEASE_LOST if the worker's key is gone.
    */
   async take(room: number): Promise<readonly Entry[]> {
-    const context = this.#context;
-    const { keys, worker, options } = context;
-    let limit = Math.min(room, QUEUE_LIMITS.movedJobsMax);
-    const compares: Condition[] = [
-      { key: keys.workers + worker, is: 'greater', version: 0 },
-      { key: keys.paused, version: 0 },
-    ];
-    const also: Step[] = [];
-    let allowance: Allowance | null = null;
-    if (options.rate !== undefined) {
-      allowance = await this.#unlessDraining(
-        Allowance.next(context, options.rate, this.#listener.draining),
-      );
-      if (allowance === null) return [];
-      limit = await this.#countReady(Math.min(limit, allowance.jobs));
-      if (limit === 0) return [];
-      compares.push(allowance.condition);
-      also.push(allowance.record(limit));
-    }
-    const move = { move: { prefix: keys.ready }, to: keys.takenBy(worker), limit };
-    const { results, revision } = await write(context, { compares, success: [move, ...also] });
+    const { rate } = this.#context.options;
+    const limit = Math.min(room, QUEUE_LIMITS.movedJobsMax);
+    if (rate !== undefined) return await this.#takeAtRate(limit, rate);
+    const { results, revision } = await write(this.#context, this.#requestFor(limit));
     if (results[0]?.type !== 'move') {
       await this.#unlessDraining(this.#untilResumed());
       return [];
     }
-    const { entries } = results[0];
-    if (entries.length < limit && !mayBeCut(entries)) this.#watchAfter(revision);
-    if (allowance === null || (await allowance.confirm({ jobs: entries.length, revision })))
-      return entries;
+    this.#noteTake(results[0].entries, { limit, revision });
+    return results[0].entries;
+  }
+
+  #requestFor(limit: number): Required<Omit<TxnRequest, 'failure'>> {
+    const { keys, worker } = this.#context;
+    return {
+      compares: [
+        { key: keys.workers + worker, is: 'greater', version: 0 },
+        { key: keys.paused, version: 0 },
+      ],
+      success: [{ move: { prefix: keys.ready }, to: keys.takenBy(worker), limit }],
+    };
+  }
+
+  #noteTake(entries: readonly Entry[], take: { limit: number; revision: number }): void {
+    this.hasBacklog = entries.length === take.limit || mayBeCut(entries);
+    if (!this.hasBacklog) return this.#watchAfter(take.revision);
+    // The member must not wake this worker instead of one that has room.
+    this.#stopWatching();
+    this.mayHaveJobs = true;
+  }
+
+  async #takeAtRate(room: number, rate: Rate): Promise<readonly Entry[]> {
+    const context = this.#context;
+    const { keys } = context;
+    const { draining } = this.#listener;
+    if ((await this.#unlessDraining(this.#backoff.pause(draining))) === null) return [];
+    const ready = await this.#countReady(room);
+    if (ready === 0) return [];
+    const allowance = await this.#unlessDraining(Allowance.next(context, rate, draining));
+    if (allowance === null) return [];
+    const limit = Math.min(ready, allowance.jobs);
+    const { compares, success } = this.#requestFor(limit);
+    const startMs = performance.now();
+    const {
+      results: [first, open],
+      revision,
+    } = await write(context, {
+      compares: [...compares, allowance.condition],
+      success: [...success, allowance.record(limit)],
+      failure: [{ range: { prefix: keys.workers }, countOnly: true }, { txn: { compares } }],
+    });
+    if (first?.type !== 'move') {
+      if (first?.type === 'range' && open?.type === 'txn' && open.succeeded)
+        this.#backoff.noteLoss({ workers: first.count, takeMs: performance.now() - startMs });
+      else await this.#unlessDraining(this.#untilResumed());
+      return [];
+    }
+    const { entries } = first;
+    this.#backoff.reset();
+    this.#noteTake(entries, { limit, revision });
+    if (await allowance.confirm({ jobs: entries.length, revision })) return entries;
     await makeReady(context, entries);
     return [];
   }
@@ -92,21 +131,36 @@ export class JobFetcher {
   }
 
   #watchAfter(after: number): void {
-    this.mayHaveJobs = false;
-    this.#emptyAt = after;
-    if (this.#isWatching) return;
-    this.#isWatching = true;
     const { clerk, keys } = this.#context;
-    const { draining: signal, onJobs, onError } = this.#listener;
-    const isNew = (event: WatchEvent): boolean =>
-      event.type === 'delete' || event.entry.modRevision > this.#emptyAt;
-    const watched = { span: { prefix: keys.ready }, after, signal };
-    const arrival = untilChange(clerk, watched, (events) => leavesKey(events.filter(isNew)));
-    this.#unlessDraining(arrival).then(() => {
-      this.#isWatching = false;
-      this.mayHaveJobs = true;
-      onJobs();
-    }, onError);
+    const { draining, onJobs, onError } = this.#listener;
+    this.#backoff.reset();
+    this.#emptyAt = Math.max(this.#emptyAt, after);
+    // The watch's answer can overtake that of an earlier take.
+    this.mayHaveJobs = this.#readyAt > this.#emptyAt;
+    if (this.mayHaveJobs || this.#watch !== null || draining.aborted) return;
+    this.#watch = new AbortController();
+    const { signal } = this.#watch;
+    const hasJobs = (events: readonly WatchEvent[]): boolean => {
+      const news = events.filter((event) => revisionOf([event]) > this.#emptyAt);
+      if (keysLeftBy(news).size === 0) return false;
+      this.#readyAt = revisionOf(news);
+      return true;
+    };
+    const span = { prefix: keys.ready };
+    untilChange(clerk, { span, after, signal, hints: { untilKey: true } }, hasJobs).then(
+      () => {
+        if (signal.aborted) return;
+        this.#watch = null;
+        this.mayHaveJobs = true;
+        onJobs();
+      },
+      (error: unknown) => signal.aborted || onError(error),
+    );
+  }
+
+  #stopWatching(): void {
+    this.#watch?.abort();
+    this.#watch = null;
   }
 
   /** Null if the worker stopped taking jobs first. */

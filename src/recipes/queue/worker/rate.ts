@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { Condition, Step } from '../../../client/index.ts';
 import { encode, type Take, takesOf } from '../../format/index.ts';
 import { withoutTimeout } from '../../holding.ts';
@@ -8,7 +9,31 @@ import { untilWallTime } from './upkeep.ts';
 
 /* One key lists the takes of the last period. Each take compares it and writes it. */
 
-type Rate = NonNullable<WorkOptions['rate']>;
+const WINDOW_GROWTH = 16;
+
+export type Rate = NonNullable<WorkOptions['rate']>;
+
+/** Spreads the workers that have lost a race over time. Otherwise all would race for each job. */
+export class RaceBackoff {
+  #windowMs = 0;
+
+  /** `takeMs` is the duration of the take that failed. */
+  noteLoss({ workers, takeMs }: { workers: number; takeMs: number }): void {
+    // A try is two reads and a write.
+    const tryMs = 3 * Math.max(1, takeMs);
+    const grownMs = WINDOW_GROWTH * Math.max(this.#windowMs, tryMs);
+    this.#windowMs = Math.min(grownMs, (workers - 1) * tryMs, QUEUE_LIMITS.racePauseMsMax);
+  }
+
+  reset(): void {
+    this.#windowMs = 0;
+  }
+
+  /** @throws AbortError */
+  async pause(signal: AbortSignal): Promise<void> {
+    if (this.#windowMs > 0) await sleep(Math.random() * this.#windowMs, null, { signal });
+  }
+}
 
 /** The right to take some jobs, unless another worker is faster. */
 export class Allowance {
@@ -28,22 +53,22 @@ export class Allowance {
     this.condition = { key: context.keys.rate, modRevision };
   }
 
-  /** Waits until the rate allows a job. @throws if the signal aborts. */
-  static async next(context: WorkerContext, rate: Rate, signal: AbortSignal): Promise<Allowance> {
+  /** If the rate allows no job, it waits until that may have changed, and returns null. */
+  static async next(
+    context: WorkerContext,
+    rate: Rate,
+    signal: AbortSignal,
+  ): Promise<Allowance | null> {
     const { clerk, keys } = context;
-    for (;;) {
-      const entry = await clerk.getEntry(keys.rate, withoutTimeout(signal));
-      const nowMs = Date.now();
-      const takes = entry === null ? [] : takesOf(keys, entry);
-      const recent = takes.filter(([wallMs]) => wallMs + rate.perMs > nowMs);
-      const allowance = new Allowance(context, rate, recent, entry?.modRevision ?? 0);
-      if (allowance.jobs > 0) return allowance;
-      // The entry of a clock that is far ahead ends with the key's time to live.
-      await untilWallTime(
-        Math.min(nowMs, ...recent.map(([wallMs]) => wallMs)) + rate.perMs,
-        signal,
-      );
-    }
+    const entry = await clerk.getEntry(keys.rate, withoutTimeout(signal));
+    const nowMs = Date.now();
+    const takes = entry === null ? [] : takesOf(keys, entry);
+    const recent = takes.filter(([wallMs]) => wallMs + rate.perMs > nowMs);
+    const allowance = new Allowance(context, rate, recent, entry?.modRevision ?? 0);
+    if (allowance.jobs > 0) return allowance;
+    // The entry of a clock that is far ahead ends with the key's time to live.
+    await untilWallTime(Math.min(nowMs, ...recent.map(([wallMs]) => wallMs)) + rate.perMs, signal);
+    return null;
   }
 
   /** The step that records a take now. Close takes share an entry, which has the later time. */

@@ -1,52 +1,77 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { WatchEvent } from '../../../client/index.ts';
+import { hasCode } from '../../../client/internal.ts';
 import { onAbort } from '../../../io/index.ts';
 import { jobOf } from '../../format/index.ts';
-import { lostError, withoutTimeout } from '../../holding.ts';
+import { withoutTimeout } from '../../holding.ts';
 import { RECIPE_LIMITS } from '../../limits.ts';
-import { leavesKey, untilChange } from '../changes.ts';
+import { keysLeftBy, revisionOf, untilChange } from '../changes.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
 import { makeReady, type WorkerContext } from './context.ts';
-import { recordDeath } from './failed-runs.ts';
+import { putBack, recordDeath } from './failed-runs.ts';
+import { countsAsBegun } from './prefetch.ts';
+import type { Assignment } from './roles.ts';
 
-/* Every worker does both tasks until its worker ends. Repeating a task changes nothing. */
+/* The tasks of `roles.ts`. Each ends with its assignment's signal. */
 
 /** Makes delayed jobs ready when they are due. */
-export async function promoteDueJobs(context: WorkerContext): Promise<never> {
-  const { clerk, keys, signal } = context;
+export async function promoteDueJobs(context: WorkerContext, own: Assignment): Promise<never> {
+  const { clerk, keys } = context;
+  const { signal, role } = own;
+  const { movedJobsMax: limit, backupDelayMs, overdueCheckMsMax } = QUEUE_LIMITS;
   const options = { ...withoutTimeout(signal), keysOnly: true };
+  const delayMs = delayMsOf(own);
   for (;;) {
-    const due = { prefix: keys.later, to: keys.dueAt(Date.now() + 1) };
-    const limit = QUEUE_LIMITS.movedJobsMax;
+    const due = { prefix: keys.later, to: keys.dueAt(Date.now() - delayMs + 1) };
     const { entries, revision } = await clerk.range(due, { ...options, limit });
-    if (entries.length > 0) {
-      await makeReady(context, entries);
+    if ((await makeReady(context, entries)) > 0) continue;
+    if (role === 'other' || (role === 'backup' && entries.length > 0)) {
+      // With squares, all these workers together read about once a second.
+      await sleep(Math.min(backupDelayMs * own.rank ** 2, overdueCheckMsMax), null, { signal });
       continue;
     }
-    let first: string | null = null;
+    let next: FirstDelayed | null = { first: null, after: revision };
     for await (const { key } of clerk.scan({ prefix: keys.later }, { ...options, limit: 1 })) {
-      first = key;
+      next = { first: key, after: revision };
     }
-    await untilDue(context, first, revision);
+    while (next !== null) next = await untilDue(context, own, next);
   }
 }
 
-/** Waits until the first delayed job is due, or an earlier one arrives. */
+function delayMsOf({ role }: Assignment): number {
+  return role === 'keeper' ? 0 : QUEUE_LIMITS.backupDelayMs;
+}
+
+/** At revision `after`, no delayed job had a key below `first`. */
+interface FirstDelayed {
+  readonly first: string | null;
+  readonly after: number;
+}
+
+/** Returns null when the first delayed job may be due, or an earlier one that has arrived. */
 async function untilDue(
-  context: WorkerContext,
-  first: string | null,
-  after: number,
-): Promise<void> {
-  const { clerk, keys } = context;
-  context.signal.throwIfAborted();
-  const dueMs = first === null ? null : keys.dueMsOf(first);
+  { clerk, keys }: WorkerContext,
+  own: Assignment,
+  { first, after }: FirstDelayed,
+): Promise<FirstDelayed | null> {
+  own.signal.throwIfAborted();
+  const dueMs = first === null ? null : keys.dueMsOf(first) + delayMsOf(own);
+  if (dueMs !== null && dueMs <= Date.now()) return null;
   const ended = new AbortController();
   const { signal } = ended;
-  const forget = onAbort(context.signal, () => ended.abort(context.signal.reason));
+  const forget = onAbort(own.signal, () => ended.abort(own.signal.reason));
   const span = { prefix: keys.later, ...(first !== null && { to: first }) };
-  const waits = [untilChange(clerk, { span, after, signal }, leavesKey)];
+  let earlier: FirstDelayed | null = null;
+  const hasEarlier = (events: readonly WatchEvent[]): boolean => {
+    const [key] = [...keysLeftBy(events)].sort();
+    if (key !== undefined) earlier = { first: key, after: revisionOf(events) };
+    return earlier !== null;
+  };
+  const waits = [untilChange(clerk, { span, after, signal }, hasEarlier)];
   if (dueMs !== null) waits.push(untilWallTime(dueMs, signal));
   try {
     await Promise.race(waits);
+    return earlier;
   } finally {
     forget();
     ended.abort();
@@ -60,49 +85,58 @@ export async function untilWallTime(wallMs: number, signal: AbortSignal): Promis
   }
 }
 
-/** Ends the runs of workers whose keys are gone. @throws KvError if its own key is gone. */
-export async function recoverJobs(context: WorkerContext): Promise<never> {
-  const { clerk, keys, signal } = context;
-  const options = { ...withoutTimeout(signal), keysOnly: true };
+/** Ends the runs of workers whose keys are gone. Keeper and backup then follow those keys. */
+export async function recoverJobs(context: WorkerContext, own: Assignment): Promise<void> {
+  const { clerk, keys } = context;
+  const { signal, role } = own;
   for (;;) {
-    const { entries, revision } = await clerk.range({ prefix: keys.workers }, options);
-    const alive = new Set(entries.map(({ key }) => key.slice(keys.workers.length)));
-    if (!alive.has(context.worker)) throw lostError(keys.what);
-    for (let from = keys.taken; ; ) {
-      const worker = await firstWorker(context, from);
-      if (worker === null) break;
-      // A worker that is not in the list may have registered since.
-      if (
-        !alive.has(worker) &&
-        (await clerk.get(keys.workers + worker, withoutTimeout(signal))) === null
-      ) {
-        await recoverFrom(context, worker);
+    const fromRevision = (await recoverAll(context, signal)) + 1;
+    if (role === 'other') return;
+    try {
+      const options = { fromRevision, ...withoutTimeout(signal) };
+      for await (const { events } of await clerk.watch({ prefix: keys.workers }, options)) {
+        const gone = events.filter((event) => event.type === 'delete');
+        if (role === 'backup' && gone.length > 0) await sleep(delayMsOf(own), null, { signal });
+        for (const { key } of gone) await recoverFrom(context, key.slice(keys.workers.length));
       }
-      from = `${keys.taken}${worker}0`;
+    } catch (error) {
+      if (!hasCode(error, 'COMPACTED')) throw error;
     }
-    await untilChange(
-      clerk,
-      { span: { prefix: keys.workers }, after: revision, signal },
-      (events) => events.some(({ type }) => type === 'delete'),
-    );
   }
 }
 
-/** The worker of the first taken job from this key on. */
-async function firstWorker(
-  { clerk, keys, signal }: WorkerContext,
-  from: string,
-): Promise<string | null> {
-  const options = { ...withoutTimeout(signal), keysOnly: true, limit: 1 };
-  for await (const { key } of clerk.scan({ prefix: keys.taken, from }, options)) {
-    return key.slice(keys.taken.length).replace(/\/.*/s, '');
+/** Returns a revision. It has dealt with all workers that were gone by then. */
+async function recoverAll(context: WorkerContext, signal: AbortSignal): Promise<number> {
+  const { clerk, keys } = context;
+  const options = { ...withoutTimeout(signal), keysOnly: true };
+  const { entries, revision } = await clerk.range({ prefix: keys.workers }, options);
+  const alive = new Set(entries.map(({ key }) => key.slice(keys.workers.length)));
+  const limit = QUEUE_LIMITS.takenKeysPerRead;
+  for (let from = keys.taken; ; ) {
+    const page = await clerk.range({ prefix: keys.taken, from }, { ...options, limit });
+    const holders = page.entries.map(({ key }) =>
+      key.slice(keys.taken.length).replace(/\/.*/s, ''),
+    );
+    for (const worker of new Set(holders)) {
+      // A worker that is not in the list may have registered since.
+      const isAlive =
+        alive.has(worker) ||
+        (await clerk.get(keys.workers + worker, withoutTimeout(signal))) !== null;
+      if (!isAlive) await recoverFrom(context, worker);
+      from = `${keys.taken}${worker}0`;
+    }
+    if (!page.more) return revision;
   }
-  return null;
 }
 
 async function recoverFrom(context: WorkerContext, worker: string): Promise<void> {
   const { clerk, keys, signal } = context;
+  // `followRole` is about to end this worker.
+  if (worker === context.worker) return;
   for await (const entry of clerk.scan({ prefix: keys.takenBy(worker) }, withoutTimeout(signal))) {
-    await recordDeath(context, { entry, job: jobOf(keys, entry) }, worker);
+    const job = jobOf(keys, entry);
+    if (await countsAsBegun(context, { entry, job }, worker))
+      await recordDeath(context, { entry, job }, worker);
+    else await putBack(context, { entry, job: { ...job, deaths: job.deaths ?? 0 } });
   }
 }

@@ -3,6 +3,7 @@ import { KvError } from '../../../api/index.ts';
 import type { Entry, WatchEvent } from '../../../client/index.ts';
 import { holderOf, LeasedKey, traitsOf } from '../../../client/internal.ts';
 import { onAbort, processName } from '../../../io/index.ts';
+import { utf8Bytes } from '../../../lib/index.ts';
 import { hasCode, warn, whenThereIsRoom } from '../../failures.ts';
 import { encode, jobOf, type Located, orderOf } from '../../format/index.ts';
 import { withoutTimeout } from '../../holding.ts';
@@ -10,7 +11,6 @@ import { RECIPE_LIMITS } from '../../limits.ts';
 import { isOfStore } from '../../runner.ts';
 import { untilChange } from '../changes.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
-import { randomName } from '../producer/producer.ts';
 import { Completions } from './completions.ts';
 import { makeReady, type WorkerContext, write } from './context.ts';
 import { putBack } from './failed-runs.ts';
@@ -18,6 +18,8 @@ import { HandlerScheduler } from './handler-scheduler.ts';
 import { Healer } from './healing.ts';
 import { JobFetcher } from './job-fetcher.ts';
 import { mayBePoison, runAlone } from './poison-jobs.ts';
+import { JobBuffer, newWorkerName, prefetchOf, recordStart } from './prefetch.ts';
+import { followRole, isEndOf } from './roles.ts';
 import { Run, type RunServices } from './run.ts';
 import { promoteDueJobs, recoverJobs } from './upkeep.ts';
 
@@ -36,7 +38,7 @@ export async function work(setup: WorkerSetup): Promise<void> {
         clerk.lease({ ttlMs, ...withoutTimeout(signal) }),
       );
       const followsOutage: boolean = worker?.metOutage === true;
-      const name = randomName();
+      const name = newWorkerName(options);
       key = new LeasedKey(holderOf(clerk), { key: keys.workers + name, lease, ownsLease: true });
       worker = new Worker({ ...setup, worker: name }, key);
       return await worker.work(followsOutage);
@@ -61,18 +63,24 @@ class Worker {
   /** True if the store, and not this process, has ended the worker. */
   metOutage = false;
   readonly #context: WorkerContext;
-  /** `recoverJobs` watches this key, so it needs no checks of its own. */
+  /** `followRole` watches this key, so it needs no checks of its own. */
   readonly #key: LeasedKey;
   readonly #services: RunServices;
   readonly #fetcher: JobFetcher;
+  readonly #prefetch: number;
+  readonly #buffer: JobBuffer;
+  /** Jobs that the takes in flight have asked for. */
+  #requested = 0;
+  /** Takes and upkeep that are under way. */
+  readonly #tasks = new Set<Promise<unknown>>();
   /** Ends the taking of jobs. */
   readonly #draining = new AbortController();
   /** Ends everything. */
   readonly #ending = new AbortController();
   /** A run that the end of the worker interrupts stays here. */
   readonly #runs = new Map<Run, Promise<void>>();
-  /** The runs that count for `concurrency`. The others only wait for their commit. */
-  readonly #busy = new Set<Run>();
+  /** The runs that count for `concurrency`, with their start. Others only wait for a commit. */
+  readonly #busy = new Map<Run, number>();
   /** This worker's taken keys at the last look. */
   #held = { revision: 0, keys: new Set<string>() };
   #failure: { readonly error: unknown } | null = null;
@@ -85,6 +93,8 @@ class Worker {
       this.#guard(context.clerk.leases.keepAlive(lease.id, withoutTimeout(context.signal)));
     this.#context = context;
     this.#key = key;
+    this.#prefetch = prefetchOf(setup.options);
+    this.#buffer = new JobBuffer(this.#prefetch);
     this.#services = {
       context,
       scheduler: new HandlerScheduler(lease.ttlMs, keepAlive),
@@ -134,58 +144,125 @@ class Worker {
     await key.put(() => write(context, { success }), withoutTimeout(signal));
     const healer = new Healer(context);
     await healer.healIfSmall();
-    const recoveryDelay = followsOutage
-      ? sleep(QUEUE_LIMITS.recoveryDelayMs, null, { signal })
-      : Promise.resolve();
-    const tasks = [
-      promoteDueJobs(context),
-      recoveryDelay.then(() => recoverJobs(context)),
-      healer.keepHealing(() => this.#abortLostRuns()),
-      this.#followCancels(key.token),
-    ].map((task) => this.#guard(task));
+    this.#spawn(this.#keepUp(healer, followsOutage));
+    this.#spawn(this.#followCancels(key.token));
+    this.#spawn(this.#checkRuns());
+    if (this.#prefetch > 0) this.#spawn(this.#checkPrefetched());
     await this.#guard(this.#takeJobs());
     await Promise.all(this.#runs.values());
     this.#end();
-    await Promise.all(tasks);
+    await Promise.all(this.#tasks);
+  }
+
+  async #keepUp(healer: Healer, followsOutage: boolean): Promise<never> {
+    const context = this.#context;
+    const recoveryDelay = followsOutage
+      ? this.#guard(sleep(QUEUE_LIMITS.recoveryDelayMs, null, { signal: context.signal }))
+      : Promise.resolve();
+    return await followRole(context, (own) => {
+      const tasks = [
+        promoteDueJobs(context, own),
+        recoveryDelay.then(() => recoverJobs(context, own)),
+      ];
+      if (own.role === 'keeper') tasks.push(healer.keepHealing(own.signal));
+      for (const task of tasks)
+        this.#spawn(task.catch((error: unknown) => isEndOf(own, error) || this.#fail(error)));
+    });
   }
 
   async #takeJobs(): Promise<void> {
-    const context = this.#context;
-    const { concurrency = 1 } = context.options;
-    const { signal } = this.#draining;
-    let suspect: Located | undefined;
-    while (!signal.aborted) {
-      // The second bound stops a worker whose commits wait, as in a full store.
-      const room = Math.min(concurrency - this.#busy.size, 2 * concurrency - this.#runs.size);
-      if (room <= 0 || !this.#fetcher.mayHaveJobs) {
-        await new Promise<void>((resolve) => {
-          this.#wake = resolve;
-        });
+    const buffer = this.#buffer;
+    let followsSuspect = false;
+    while (!this.#draining.signal.aborted) {
+      const suspect = buffer.jobs.find(mayBePoison);
+      if (suspect !== undefined) {
+        await this.#runAlone(suspect);
+        followsSuspect = true;
+        continue;
+      }
+      for (const taken of buffer.remove(this.#freeHandlers())) void this.#start(taken);
+      const limit = this.#nextTakeSize();
+      if (limit === 0) {
+        await this.#untilWoken();
         // Jobs that end in the same turn share the next command.
         await new Promise((resolve) => setImmediate(resolve));
         continue;
       }
-      // The take follows the completions in the same message, so both share a sync.
-      this.#services.completions.flush();
       // Suspects come in rows.
-      const entries = await this.#fetcher.take(suspect === undefined ? room : 1);
-      if (signal.aborted) return;
-      const jobs = entries.map((entry) => this.#jobAt(entry));
-      suspect = jobs.find(mayBePoison);
-      if (suspect === undefined) {
-        for (const taken of jobs) void this.#start(taken);
-        continue;
+      if (this.#prefetch === 0 || followsSuspect) await this.#take(followsSuspect ? 1 : limit);
+      else this.#spawn(this.#take(limit));
+      followsSuspect = false;
+    }
+    if (this.#prefetch === 0) return;
+    // Other workers can run these jobs while the handlers here end.
+    while (this.#requested > 0 && !this.#ending.signal.aborted) await this.#untilWoken();
+    if (this.#runs.size > 0) await this.#release(buffer.remove());
+  }
+
+  #untilWoken(): Promise<void> {
+    return new Promise((resolve) => {
+      this.#wake = resolve;
+    });
+  }
+
+  #freeHandlers(): number {
+    const { concurrency = 1 } = this.#context.options;
+    // The second bound stops a worker whose commits wait, as in a full store.
+    const runsMax = 2 * concurrency + this.#prefetch;
+    return Math.max(0, Math.min(concurrency - this.#busy.size, runsMax - this.#runs.size));
+  }
+
+  /** 0 if no take is due. Several takes are in flight only while the queue has a backlog. */
+  #nextTakeSize(): number {
+    const { mayHaveJobs, hasBacklog } = this.#fetcher;
+    if (!mayHaveJobs || (this.#requested > 0 && !hasBacklog)) return 0;
+    const ahead = this.#buffer.wantedSize();
+    const room = this.#freeHandlers() + ahead - this.#buffer.jobs.length - this.#requested;
+    const { movedJobsMax } = QUEUE_LIMITS;
+    return room < Math.min(movedJobsMax, ahead / 2) ? 0 : Math.min(room, movedJobsMax);
+  }
+
+  async #take(limit: number): Promise<void> {
+    // The take follows the completions in the same message, so both share a sync.
+    this.#services.completions.flush();
+    this.#requested += limit;
+    const entries = await this.#fetcher.take(limit);
+    this.#buffer.add(entries.map((entry) => this.#jobAt(entry)));
+    this.#requested -= limit;
+    this.#wake();
+  }
+
+  async #runAlone(suspect: Located): Promise<void> {
+    await this.#release(this.#buffer.remove().filter((taken) => taken !== suspect));
+    await runAlone(this.#context, suspect, {
+      others: Promise.all(this.#runs.values()),
+      draining: this.#draining.signal,
+      start: (taken) => this.#start(taken),
+    });
+  }
+
+  /** Gives back jobs that have not begun. */
+  async #release(jobs: readonly Located[]): Promise<void> {
+    await makeReady(
+      this.#context,
+      jobs.map(({ entry }) => entry),
+    );
+  }
+
+  /** Handlers that have become slow must not keep jobs from other workers. */
+  async #checkPrefetched(): Promise<never> {
+    const context = this.#context;
+    const { prefetchCheckMs } = QUEUE_LIMITS;
+    const recorded = new WeakSet<Run>();
+    for (;;) {
+      await sleep(prefetchCheckMs, null, { signal: context.signal });
+      const stale = this.#buffer.removeStale();
+      if (stale.length > 0) this.#spawn(this.#release(stale));
+      for (const [run, startMs] of this.#busy) {
+        if (recorded.has(run) || performance.now() - startMs < prefetchCheckMs) continue;
+        recorded.add(run);
+        this.#spawn(recordStart(context, run.taken));
       }
-      await makeReady(
-        context,
-        entries.filter((entry) => entry !== suspect?.entry),
-      );
-      const others = Promise.all(this.#runs.values());
-      await runAlone(context, suspect, {
-        others,
-        draining: signal,
-        start: (taken) => this.#start(taken),
-      });
     }
   }
 
@@ -202,13 +279,15 @@ class Worker {
     const run = new Run(this.#services, taken);
     const running = this.#execute(run);
     this.#runs.set(run, running);
-    this.#busy.add(run);
+    this.#busy.set(run, performance.now());
     return running;
   }
 
   /** Never rejects. */
   async #execute(run: Run): Promise<void> {
     try {
+      if (this.#prefetch > 0 && run.taken.job.deaths !== undefined)
+        await recordStart(this.#context, run.taken);
       await this.#services.scheduler.turn();
       if (!this.#draining.signal.aborted && !this.#isLost(run)) await run.execute();
       this.#runs.delete(run);
@@ -219,6 +298,8 @@ class Worker {
   }
 
   #free(run: Run): void {
+    const startMs = this.#prefetch > 0 ? this.#busy.get(run) : undefined;
+    if (startMs !== undefined) this.#buffer.noteEndOfRun(startMs);
     // The commit may make the group's next job ready. A watch would tell that a round trip later.
     if (this.#busy.delete(run) && run.taken.job.group !== null) this.#fetcher.expectJobs();
     this.#wake();
@@ -227,10 +308,30 @@ class Worker {
   async #followCancels(registered: number): Promise<never> {
     const { clerk, keys, worker, signal } = this.#context;
     const span = { prefix: keys.cancelled };
-    const isOwn = (event: WatchEvent): boolean =>
-      event.type === 'put' && event.entry.value.includes(worker);
+    const markOf = (key: string) => encode({ cancelledFrom: key.slice(keys.root.length) });
+    const start = markOf(keys.takenBy(worker)).slice(0, -'"}'.length);
+    const hints = { valuePrefix: utf8Bytes(start) };
+    /** Returns true if the job is this worker's, but has no run to abort yet. */
+    const abortRun = (event: WatchEvent): boolean => {
+      if (event.type !== 'put' || !event.entry.value.startsWith(start)) return false;
+      const { key, modRevision } = event.entry;
+      const id = key.slice(keys.cancelled.length);
+      const runs = [...this.#busy.keys()].filter(
+        ({ taken }) => taken.job.id === id && taken.entry.modRevision < modRevision,
+      );
+      for (const run of runs) this.#spawn(run.lose());
+      return !runs.some(({ taken }) => markOf(taken.entry.key) === event.entry.value);
+    };
     for (let after = registered; ; after = await this.#abortLostRuns()) {
-      await untilChange(clerk, { span, after, signal }, (events) => events.some(isOwn));
+      await untilChange(clerk, { span, after, signal, hints }, (events) => events.some(abortRun));
+    }
+  }
+
+  /** Finds the runs whose keys somebody has deleted by hand. */
+  async #checkRuns(): Promise<never> {
+    for (;;) {
+      await sleep(QUEUE_LIMITS.healPauseMs, null, { signal: this.#context.signal });
+      if (this.#busy.size > 0) await this.#abortLostRuns();
     }
   }
 
@@ -241,7 +342,9 @@ class Worker {
     const { entries, revision } = await clerk.range({ prefix: keys.takenBy(worker) }, options);
     if (revision > this.#held.revision)
       this.#held = { revision, keys: new Set(entries.map(({ key }) => key)) };
-    await Promise.all([...this.#busy].filter((run) => this.#isLost(run)).map((run) => run.lose()));
+    await Promise.all(
+      [...this.#busy.keys()].filter((run) => this.#isLost(run)).map((run) => run.lose()),
+    );
     return revision;
   }
 
@@ -277,6 +380,12 @@ class Worker {
       forget();
       late.abort();
     }
+  }
+
+  /** The worker's end waits for the task. */
+  #spawn(task: Promise<unknown>): void {
+    const guarded: Promise<unknown> = this.#guard(task).then(() => this.#tasks.delete(guarded));
+    this.#tasks.add(guarded);
   }
 
   /** Never rejects. The first error ends the worker. */

@@ -1,0 +1,103 @@
+import { type Located, orderOf, pendingStatus } from '../../format/index.ts';
+import { withoutTimeout } from '../../holding.ts';
+import { QUEUE_LIMITS } from '../limits.ts';
+import { fenceOf } from '../moves.ts';
+import { randomName } from '../producer/producer.ts';
+import { type WorkerContext, type WorkOptions, write } from './context.ts';
+
+/*
+ * With `prefetch`, a taken job may not have begun, and must then not be blamed for its worker's
+ * death. So the worker's name shows the option, and a run counts only if the job's status or a step
+ * was written after the take. The worker writes the status of a run that lasts. It writes it before
+ * the run if the job has lost a worker, so that a job which kills its workers is still found.
+ */
+const NAME_END = 'ffff';
+
+/** The most jobs that a worker may hold before it has a handler for them. */
+export function prefetchOf({ prefetch = 0, rate }: WorkOptions): number {
+  // A rate counts takes, so jobs must start when they are taken.
+  if (rate !== undefined) return 0;
+  return prefetch === true ? QUEUE_LIMITS.prefetch : Number(prefetch);
+}
+
+/** Members recognise a worker's keys by their 15 hexadecimal digits. */
+export function newWorkerName(options: WorkOptions): string {
+  const name = randomName();
+  if (prefetchOf(options) > 0) return name.slice(0, -NAME_END.length) + NAME_END;
+  return name.endsWith(NAME_END) ? `${name.slice(0, -1)}0` : name;
+}
+
+/** Does nothing if the job has moved on, or has reported progress. */
+export async function recordStart(context: WorkerContext, taken: Located): Promise<void> {
+  const { entry, job } = taken;
+  const key = context.keys.id(job.id);
+  await write(context, {
+    compares: [fenceOf(taken), { key, is: 'less', modRevision: entry.modRevision + 1 }],
+    success: [{ put: key, value: pendingStatus(job, orderOf(entry.key)) }],
+  });
+}
+
+/** True if the loss of this worker counts as a run of the job. */
+export async function countsAsBegun(
+  { clerk, keys, signal }: WorkerContext,
+  { entry, job }: Located,
+  worker: string,
+): Promise<boolean> {
+  if (!worker.endsWith(NAME_END)) return true;
+  const spans = [keys.id(job.id), { prefix: keys.checkpointsOf(job.id, orderOf(entry.key)) }];
+  const options = { ...withoutTimeout(signal), keysOnly: true };
+  const found = await Promise.all(spans.map((span) => clerk.range(span, options)));
+  return found.some(({ entries }) => entries.some((each) => each.modRevision > entry.modRevision));
+}
+
+/** The taken jobs that wait for a handler, the oldest first. */
+export class JobBuffer {
+  readonly #sizeMax: number;
+  readonly #jobs: Located[] = [];
+  /** So many of them were here at the last `removeStale`. */
+  #staleCount = 0;
+  /** Short runs that ended within about `prefetchMs` before `#countedMs`. */
+  #recentRuns = 0;
+  #countedMs = 0;
+
+  constructor(sizeMax: number) {
+    this.#sizeMax = sizeMax;
+  }
+
+  get jobs(): readonly Located[] {
+    return this.#jobs;
+  }
+
+  /** The jobs that the handlers will need soon. Slow handlers and rare jobs need none. */
+  wantedSize(): number {
+    this.#decay(performance.now());
+    return Math.min(this.#sizeMax, Math.max(0, Math.floor(this.#recentRuns) - 1));
+  }
+
+  noteEndOfRun(startMs: number): void {
+    const nowMs = performance.now();
+    this.#decay(nowMs);
+    if (nowMs - startMs < QUEUE_LIMITS.prefetchMs) this.#recentRuns++;
+  }
+
+  add(jobs: readonly Located[]): void {
+    for (const job of jobs) this.#jobs.push(job);
+  }
+
+  remove(count: number = this.#jobs.length): Located[] {
+    this.#staleCount = Math.max(0, this.#staleCount - count);
+    return this.#jobs.splice(0, count);
+  }
+
+  /** Removes all jobs if one has waited since the last call, so that their order stays. */
+  removeStale(): Located[] {
+    const stale = this.#staleCount > 0 ? this.remove() : [];
+    this.#staleCount = this.#jobs.length;
+    return stale;
+  }
+
+  #decay(nowMs: number): void {
+    this.#recentRuns *= Math.exp((this.#countedMs - nowMs) / QUEUE_LIMITS.prefetchMs);
+    this.#countedMs = nowMs;
+  }
+}
