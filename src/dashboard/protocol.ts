@@ -30,7 +30,7 @@ export interface Calls {
   Jobs(request: {
     key: Base64;
     name: string;
-    state: 'ready' | 'waiting' | 'delayed' | 'running' | 'failed' | 'done';
+    state: 'ready' | 'waiting' | 'delayed' | 'running' | 'failed' | 'done' | 'cancelled';
     after: string | null;
     hasValues: boolean;
   }): Jobs;
@@ -64,7 +64,8 @@ export interface Queues {
 export type JobState = Parameters<Calls['Jobs']>[0]['state'];
 
 /** A name and its `QueueReport`. */
-export interface QueueRow extends Readonly<Record<Exclude<JobState, 'done'>, number>> {
+export interface QueueRow
+  extends Readonly<Record<Exclude<JobState, 'done' | 'cancelled'>, number>> {
   readonly name: string;
   readonly workers: number;
   readonly isPaused: boolean;

@@ -3,6 +3,7 @@ import type { CallOptions, Clerk, Entry, Transaction } from '../client/index.ts'
 import { holderOf, LeasedKey, mayEnterAgain } from '../client/internal.ts';
 import { ClaimLease } from './claim-lease.ts';
 import { hasCode, messageOf } from './failures.ts';
+import { warnOfLoss } from './json.ts';
 
 /*
  * One key records a task:
@@ -82,7 +83,7 @@ export function putAnswer(tx: Transaction, task: Task, answer: unknown): unknown
   const done: Stored = { state: 'done', answer, fingerprint: task.fingerprint };
   let text: string;
   try {
-    text = JSON.stringify(done);
+    text = JSON.stringify(done, warnOfLoss('once: an answer'));
   } catch (cause) {
     const said = `${task.what}: the answer is not JSON, so nothing was stored`;
     throw new KvError('INVALID_ARGUMENT', `${said}: ${messageOf(cause)}`, { cause });

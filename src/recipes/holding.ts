@@ -1,6 +1,14 @@
 import { KvError } from '../api/index.ts';
 import type { Clerk, Condition, Transaction } from '../client/index.ts';
-import { eitherOf, hasCode, type LeasedKey, traitsOf, withoutTimeout } from '../client/internal.ts';
+import {
+  eitherOf,
+  hasCode,
+  type LeasedKey,
+  runInScope,
+  type Scope,
+  traitsOf,
+  withoutTimeout,
+} from '../client/internal.ts';
 import { FUNCTION, LEASE_TTL, type Rules, SIGNAL, STRING, TIMEOUT } from './arguments.ts';
 
 export { withoutTimeout };
@@ -97,6 +105,18 @@ export async function holding<T>(
   } finally {
     release();
     await key.abandon();
+  }
+}
+
+/** Runs `hold` so that the steps and sleeps inside it know of it. See `Scope`. */
+export async function inScope<T>(what: string, hold: () => Promise<T>): Promise<T> {
+  let isOpen = true;
+  const scope: Scope = { what, isOpen: () => isOpen };
+  try {
+    return await runInScope(scope, hold);
+  } finally {
+    isOpen = false;
+    if (scope.isAbandoned === true) await new Promise(() => {});
   }
 }
 

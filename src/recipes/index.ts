@@ -25,6 +25,7 @@ export type { Held, HolderOptions, HoldOptions, Run } from './holding.ts';
 export type { HttpHandler } from './http-handler.ts';
 export { onceOf } from './http-once.ts';
 export type { HttpOnceOptions, HttpRequest } from './http-request.ts';
+export type { Jsonified } from './json.ts';
 export { type OnceOptions, once } from './once.ts';
 export {
   type AddOptions,
@@ -46,6 +47,14 @@ export {
   type QueueOptions,
   type QueueSummary,
   queue,
+  type RetryOptions,
+  type SendOptions,
+  type SendOutcome,
+  StepError,
+  type StepOptions,
+  type StepRun,
+  type TimelineEntry,
+  type WaitOptions,
   type WorkOptions,
 } from './queue/index.ts';
 export {

@@ -39,7 +39,7 @@ const HTTP = [
   [clerk, { scope }, undefined],
   [clerk, work, { scope }],
 ];
-const WRONG: Record<keyof typeof recipes, unknown[][]> = {
+const WRONG: Record<Exclude<keyof typeof recipes, 'StepError'>, unknown[][]> = {
   once: [
     ...NAMED,
     ...after([clerk, 'key', work], { keepMs: Infinity }, { fingerprint: {} }, { ttlMs: 1 }),

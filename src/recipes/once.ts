@@ -25,6 +25,7 @@ import {
   HOLD_RULES,
   type HoldOptions,
   holding,
+  inScope,
   type Run,
   withoutTimeout,
 } from './holding.ts';
@@ -84,11 +85,13 @@ export async function once<T>(
       const found = await claimOrAnswer(clerk, task, signal);
       if (found.state === 'done') return found.answer as T;
       try {
-        return (await holding(clerk, found.key, signal, async (held) => {
-          const answer = await commit(held);
-          found.key.replaced();
-          return answer;
-        })) as T;
+        return (await inScope(task.what, () =>
+          holding(clerk, found.key, signal, async (held) => {
+            const answer = await commit(held);
+            found.key.replaced();
+            return answer;
+          }),
+        )) as T;
       } catch (error) {
         const { blame, retry } = traitsOf(error);
         const isLost = blame === 'lease' && found.key.lost.aborted;

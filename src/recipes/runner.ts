@@ -11,11 +11,13 @@ interface RunLimit {
   /** Names the run in the warning. */
   readonly what: string;
   readonly timeoutMs: number | undefined;
+  /** Names the work in its error. Default: the handler. */
+  readonly subject?: string;
 }
 
 /** Calls `onTimeout` at the limit. A run without one is reported if it seems to hang. */
 export function startRunTimer(
-  { what, timeoutMs }: RunLimit,
+  { what, timeoutMs, subject = 'the handler' }: RunLimit,
   onTimeout: (reason: Error) => void,
 ): NodeJS.Timeout {
   return setTimeout(() => {
@@ -24,7 +26,7 @@ export function startRunTimer(
       const kind = { type: 'QuorateWarning', code: 'QUORATE_STALL' };
       return process.emitWarning(`${said}; set timeoutMs to end a run that hangs`, kind);
     }
-    const said = `the handler took longer than its timeoutMs of ${grouped(timeoutMs)}`;
+    const said = `${subject} took longer than its timeoutMs of ${grouped(timeoutMs)}`;
     onTimeout(new DOMException(said, 'TimeoutError'));
   }, timeoutMs ?? RECIPE_LIMITS.stallMs).unref();
 }

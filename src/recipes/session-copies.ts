@@ -1,5 +1,6 @@
 import { KvError } from '../api/index.ts';
 import type { Clerk } from '../client/index.ts';
+import { warnOfLoss } from './json.ts';
 import { RECIPE_LIMITS } from './limits.ts';
 import { type Edit, merged, type Session, type Stored } from './session-merge.ts';
 
@@ -131,7 +132,7 @@ function inTurn(origin: Origin, save: () => Promise<void>): Promise<void> {
 }
 
 function snapshotOf(copy: Copy): Session {
-  return JSON.parse(JSON.stringify(copy));
+  return JSON.parse(JSON.stringify(copy, warnOfLoss('sessionStore: a session')));
 }
 
 function encode(stored: Stored): { value: string; ttlMs: number } {

@@ -1,10 +1,10 @@
 import { singleKey } from '../api/index.ts';
 import { asError } from '../lib/index.ts';
+import { parseKey } from '../recipes/format/index.ts';
 import { batchesOf, inHalves, isTooLarge } from './batches.ts';
 import { UNDO_LIMITS } from './limits.ts';
 import { type PlannedUndo, type UndoChange, writesOf } from './plan.ts';
 import { additionOf, orderGroups, type ReturningJob, returningJobs } from './queues.ts';
-import { recipeOfName } from './recipe-keys.ts';
 import { commit, unless } from './store.ts';
 
 export interface UndoOutcome {
@@ -30,7 +30,7 @@ export async function carryOutUndo(undo: PlannedUndo, onLeft?: OnLeft): Promise<
   const outcome: UndoOutcome = { written: 0, left: 0, revisionBefore: null, failure: null };
   const leave: OnLeft = (change, reason) => {
     // A worker has stored a newer state of the job.
-    if (reason === 'conflict' && undo.recipes !== 'raw' && recipeOfName(change.key)?.type === 'id')
+    if (reason === 'conflict' && undo.recipes !== 'raw' && parseKey(change.key)?.kind === 'id')
       return;
     outcome.left++;
     return onLeft?.(change, reason);

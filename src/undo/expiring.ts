@@ -1,6 +1,6 @@
 import { EMPTY_BYTES } from '../lib/index.ts';
+import { recipeOf } from '../recipes/format/index.ts';
 import { UNDO_LIMITS } from './limits.ts';
-import { recipeOf } from './recipe-keys.ts';
 import { type OldKey, tryWithoutEffect, type UndoStore, unless } from './store.ts';
 
 /**
@@ -34,8 +34,8 @@ export class ExpiringKeys {
     );
     if (found?.type !== 'leaseTimeToLive' || found.remainingMs === 0) return false;
     // Older members do not tell the kind of a lease, but that of a recipe's result is known.
-    const { type } = recipeOf(old) ?? {};
-    if (found.isFixed !== true && type !== 'answer' && type !== 'id') return false;
+    const { kind } = recipeOf(old) ?? {};
+    if (found.isFixed !== true && kind !== 'answer' && kind !== 'id') return false;
     // The user needs the right to all keys that share the lease. The undo reports a lack of space.
     const put = { type: 'put', key: old.key, value: EMPTY_BYTES, prevKv: false, lease } as const;
     const trial = unless(['NO_SPACE'], tryWithoutEffect(this.#store, [put])).then(() => true);

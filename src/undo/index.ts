@@ -7,7 +7,7 @@
  *   check.ts     checks rights, room and sizes before the first write; needs.ts has the sums
  *   hold.ts      keeps the earlier state from compaction, also for an export
  *   expiring.ts  tells keys with a time to live from locks
- *   lost.ts      finds in the history what recipes have lost; recipe-keys.ts knows their keys
+ *   lost.ts      finds in the history what recipes have lost
  *   queues.ts    adds lost jobs, and puts their groups in order
  *   carry-out.ts compares them again, and writes each key unless it changed after the plan
  *   batches.ts   groups writes into transactions, also for an import
@@ -15,10 +15,11 @@
  *   const plan = await planUndo({ store, old: keysAt(store, 4711), range, deleteNew: false });
  *   const outcome = await carryOutUndo(plan);
  */
+
+export { parseKey, recipeOf, riskOf } from '../recipes/format/index.ts';
 export { batchesOf, inHalves } from './batches.ts';
 export { carryOutUndo, type UndoOutcome } from './carry-out.ts';
 export { checkUndo } from './check.ts';
 export { whileHeld } from './hold.ts';
 export { plannedAt, planUndo, type UndoPlan } from './plan.ts';
-export { recipeOf, recipeOfName, riskOf } from './recipe-keys.ts';
 export { clerkStore, keysAt, type OldKeys, serviceStore, type UndoStore, unless } from './store.ts';

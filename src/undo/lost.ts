@@ -8,11 +8,11 @@ import {
   prefixRange,
   singleKey,
 } from '../api/index.ts';
-import { bytesKey, compareBytes, utf8Bytes, utf8String } from '../lib/index.ts';
+import { bytesKey, compareBytes, unreachable, utf8Bytes, utf8String } from '../lib/index.ts';
+import { isDone, KEY_KINDS, parseKey, recipeOf } from '../recipes/format/index.ts';
 import { failureOf, jobOf, Keys, orderOf } from '../recipes/queue/index.ts';
 import { ExpiringKeys } from './expiring.ts';
 import { UNDO_LIMITS } from './limits.ts';
-import { isDone, recipeOf, recipeOfName } from './recipe-keys.ts';
 import { changesOf, type UndoStore } from './store.ts';
 
 /*
@@ -95,11 +95,11 @@ async function affectedIn(
   range: KeyRange,
   { store, after, deletedUntil: until }: LossSearch,
 ): Promise<KeyRange | null> {
-  if (isSingleKey(range) && recipeOfName(range.from) === null) return null;
+  if (isSingleKey(range) && parseKey(range.from) === null) return null;
   let first: Uint8Array | null = null;
   let end: Uint8Array | null = null;
   for await (const { type, kv } of changesOf(store, { range, after, until, prevKv: false })) {
-    const recipe = type === 'delete' ? recipeOfName(kv.key) : null;
+    const recipe = type === 'delete' ? parseKey(kv.key) : null;
     if (recipe === null) continue;
     const { from, to } = 'root' in recipe ? prefixRange(utf8Bytes(recipe.root)) : singleKey(kv.key);
     if (first === null || compareBytes(from, first) < 0) first = from;
@@ -131,7 +131,7 @@ class LossReader {
     if (kv.modRevision !== this.#revision) this.#endRevision();
     this.#revision = kv.modRevision;
     this.#step.changes++;
-    if (recipeOfName(kv.key) === null) return;
+    if (parseKey(kv.key) === null) return;
     const record = this.#losses.records.get(bytesKey(kv.key));
     if (record !== undefined) record.claim = type === 'put' ? kv : null;
     if (type === 'put') return this.#put(kv);
@@ -182,15 +182,15 @@ class LossReader {
     if (recipe === null) return;
     this.#losses.records.delete(bytesKey(kv.key));
     if (!('root' in recipe)) return;
-    const { type } = recipe;
-    const isEnd = type === 'cancelled' || (type === 'id' && isDone(kv.value));
-    if (!isEnd && type !== 'job' && type !== 'checkpoint') return;
+    const [{ kind }, { undo }] = [recipe, KEY_KINDS[recipe.kind]];
+    const isEnd = kind === 'cancelled' || (kind === 'id' && isDone(kv.value));
+    if (!isEnd && undo !== 'requeue' && undo !== 'withJob') return;
     const [keys, row] = [this.#keysOf(recipe), rowOf(kv)];
-    if (type === 'checkpoint') {
+    if (undo === 'withJob') {
       this.#checkpoints.get(keys.id(keys.ownerOf(row.key)))?.delete(bytesKey(kv.key));
       return;
     }
-    const id = keys.id(isEnd ? row.key.slice(`${keys.root}${type}/`.length) : jobOf(keys, row).id);
+    const id = keys.id(isEnd ? recipe.rest : jobOf(keys, row).id);
     if (isEnd) this.#step.ended.push(id);
     this.#step.finished.add(id);
     this.#losses.jobs.delete(id);
@@ -198,30 +198,31 @@ class LossReader {
 
   async #deleted(was: KeyValue, isChosen: boolean): Promise<void> {
     const recipe = recipeOf(was);
-    // A returning mark of a cancel would look like the cancel of a newer job with that id.
-    if (recipe === null || recipe.type === 'worker' || recipe.type === 'cancelled') return;
-    if (!isChosen && recipe.type !== 'checkpoint') return;
+    if (recipe === null) return;
+    const undo = 'root' in recipe ? KEY_KINDS[recipe.kind].undo : 'restore';
+    if (undo === 'never' || (!isChosen && undo !== 'withJob')) return;
     const lost: Lost = {
       key: new Uint8Array(was.key),
       revision: this.#revision - 1,
       value: was.value.length > UNDO_LIMITS.keptValueBytesMax ? null : new Uint8Array(was.value),
       ...(was.lease !== undefined && { lease: was.lease }),
     };
-    if (recipe.type === 'busy') this.#step.freed.push(this.#keysOf(recipe));
-    else if (recipe.type === 'control') {
+    if (undo === 'restore' || !('root' in recipe)) {
+      if (await this.#expiring.mayWrite(was))
+        this.#losses.records.set(bytesKey(was.key), { ...lost, claim: null });
+    } else if (undo === 'repair') this.#step.freed.push(this.#keysOf(recipe));
+    else if (undo === 'ifNotAlone') {
       if (was.lease === undefined) this.#step.pauses.push(lost);
-    } else if (recipe.type === 'checkpoint') {
+    } else if (undo === 'withJob') {
       const keys = this.#keysOf(recipe);
       const id = keys.id(keys.ownerOf(rowOf(was).key));
       const known = this.#checkpoints.get(id) ?? new Map();
       this.#checkpoints.set(id, known.set(bytesKey(was.key), { ...lost, isChosen }));
-    } else if (recipe.type === 'job') {
+    } else if (undo === 'requeue') {
       const [keys, row] = [this.#keysOf(recipe), rowOf(was)];
       const order = row.key.startsWith(keys.failed) ? failureOf(keys, row).order : orderOf(row.key);
       this.#step.deleted.set(keys.id(jobOf(keys, row).id), { ...lost, keys, order });
-    } else if (await this.#expiring.mayWrite(was)) {
-      this.#losses.records.set(bytesKey(was.key), { ...lost, claim: null });
-    }
+    } else unreachable(undo);
   }
 }
 

@@ -7,13 +7,13 @@ import {
   singleKey,
 } from '../api/index.ts';
 import { bytesKey, compareBytes, equalBytes, utf8Bytes } from '../lib/index.ts';
+import { KEY_KINDS, recipeOf } from '../recipes/format/index.ts';
 import { batchesOf } from './batches.ts';
 import { ExpiringKeys } from './expiring.ts';
 import { UNDO_LIMITS } from './limits.ts';
 import { findLosses, type Losses, lostValue } from './lost.ts';
 import { Needs } from './needs.ts';
 import { groupRepairs, returningJobs } from './queues.ts';
-import { recipeOf } from './recipe-keys.ts';
 import type { GuardedWrite, OldKey, OldKeys, UndoStore } from './store.ts';
 
 export interface UndoRequest {
@@ -162,7 +162,8 @@ function isLeftToRecipe({ old, now }: Pair, undo: UndoRequest): boolean {
   const recipe = newest === null || undo.recipes === 'raw' ? null : recipeOf(newest);
   if (recipe === null) return false;
   if (undo.recipes === 'skip' || undo.old.revision !== undefined || now !== null) return true;
-  if (recipe.type !== 'job') return recipe.type !== 'answer';
+  if (!('root' in recipe)) return recipe.kind !== 'answer';
+  if (KEY_KINDS[recipe.kind].undo !== 'requeue') return true;
   const said = `a backup cannot tell which jobs of queue ${JSON.stringify(recipe.name)} are done`;
   const ways = 'undo it without --from, or add --recipes skip; --recipes raw runs them again';
   throw new KvError('INVALID_ARGUMENT', `${said}: ${ways}`);

@@ -2,6 +2,7 @@ import { KvError, prefixRange, singleKey, type Txn } from '../api/index.ts';
 import type { TxnRequest } from '../client/index.ts';
 import { txnOf } from '../client/internal.ts';
 import { utf8Bytes } from '../lib/index.ts';
+import { encode, recipeOf } from '../recipes/format/index.ts';
 import {
   emptyGroup,
   type Group,
@@ -10,10 +11,10 @@ import {
   markOf,
   repairOf,
   statusFor,
+  woken,
 } from '../recipes/queue/index.ts';
 import { UNDO_LIMITS } from './limits.ts';
 import { type Losses, lostValue, rowOf } from './lost.ts';
-import { recipeOf } from './recipe-keys.ts';
 import { commit, type UndoStore } from './store.ts';
 
 /*
@@ -40,15 +41,19 @@ export async function* returningJobs(
   for (const [put, lost] of sorted) {
     const { keys, order } = lost;
     const old = { key: lost.key, value: await lostValue(store, lost) };
+    const job = jobOf(keys, rowOf(old));
+    const { group, waitsFor } = job;
+    // The notice of an event may be lost too, so a waiting job looks for its events again.
+    if (waitsFor !== undefined) old.value = utf8Bytes(encode({ ...woken(job), dueMs: undefined }));
     const row = rowOf(old);
-    const { group } = jobOf(keys, row);
     const id = { put, value: statusFor(keys, row) };
     if (row.key.startsWith(keys.failed)) {
       yield { ...old, id, busy: null };
     } else if (group !== null) {
       yield { ...old, key: utf8Bytes(keys.line(group) + order), id, busy: keys.busy(group) };
     } else {
-      const key = row.key.startsWith(keys.later) ? old.key : utf8Bytes(keys.ready + order);
+      const isDelayed = row.key.startsWith(keys.later) && waitsFor === undefined;
+      const key = isDelayed ? old.key : utf8Bytes(keys.ready + order);
       yield { ...old, key, id, busy: null };
     }
   }

@@ -11,6 +11,8 @@ const fresh = useStore();
 const FORMAT_1 = '../../src/recipes/queue/golden/format-1.json';
 /** The same version with the optional fields and keys that came after release 0.2.0. */
 const EXTENDED = '../../src/recipes/queue/golden/format-1-extended.json';
+/** The same version as release 0.4.0 writes it, with steps, events and histories. */
+const WITH_STEPS = '../../src/recipes/queue/golden/format-1-steps.json';
 
 queueSuite(fresh);
 controlSuite(fresh);
@@ -120,17 +122,20 @@ async function storedQueue(file: string) {
   return queue<string>(clerk, 'a/b');
 }
 
-test.each([FORMAT_1, EXTENDED])('the jobs of %s can be found and cancelled', async (file) => {
-  const jobs = await storedQueue(file);
-  const states = { lined: 'waiting', taken: 'running', later: 'delayed', ready: 'ready' };
-  for (const [id, state] of Object.entries(states)) {
-    expect(await jobs.inspect(id)).toMatchObject({ state, data: `of ${id}` });
-    expect(await jobs.cancel(id)).toBe(true);
-  }
-  expect(await jobs.counts()).toEqual({ ...NONE, failed: 1 });
-});
+test.each([FORMAT_1, EXTENDED, WITH_STEPS])(
+  'the jobs of %s can be found and cancelled',
+  async (file) => {
+    const jobs = await storedQueue(file);
+    const states = { lined: 'waiting', taken: 'running', later: 'delayed', ready: 'ready' };
+    for (const [id, state] of Object.entries(states)) {
+      expect(await jobs.inspect(id)).toMatchObject({ state, data: `of ${id}` });
+      expect(await jobs.cancel(id)).toBe(true);
+    }
+    expect(await jobs.counts()).toEqual({ ...NONE, failed: 1 });
+  },
+);
 
-test.each([FORMAT_1, EXTENDED])('the jobs of %s run to their end', async (file) => {
+test.each([FORMAT_1, EXTENDED, WITH_STEPS])('the jobs of %s run to their end', async (file) => {
   const jobs = await storedQueue(file);
   await jobs.resume();
   expect(await jobs.counts()).toMatchObject({ ready: 1, waiting: 1, delayed: 1, running: 1 });
@@ -145,14 +150,20 @@ test.each([FORMAT_1, EXTENDED])('the jobs of %s run to their end', async (file) 
 test('this build writes format 1', async () => {
   const clerk = fresh();
   const jobs = queue<string>(clerk, 'a/b');
-  for (const id of ['done', 'failed']) await jobs.add(`of ${id}`, { id });
+  for (const id of ['done', 'failed']) await jobs.add(`of ${id}`, { id, keepHistory: true });
   for (const id of ['taken', 'lined']) await jobs.add(`of ${id}`, { id, group: 'g/h' });
   await jobs.add('of later', { id: 'later', delayMs: 3_600_000, priority: 7 });
   await jobs.add('of ready', { id: 'ready' });
   start(
     jobs,
-    async ({ id, data }, { progress, checkpoint }) => {
+    async ({ id, data }, { progress, checkpoint, step, waitFor }) => {
       await checkpoint('first', () => 1);
+      if (id === 'taken') {
+        await step('second', () => Promise.reject({ message: 'no' })).catch(() =>
+          jobs.send(id, 'paid', 5),
+        );
+        await waitFor('paid');
+      }
       if (id === 'failed') throw Object.assign(new Error('no luck'), { stack: 'its stack' });
       if (id === 'taken') await progress(0.5).then(() => new Promise(() => {}));
       return data;
@@ -160,6 +171,7 @@ test('this build writes format 1', async () => {
     { attempts: 1 },
   );
   await expect.poll(() => jobs.status('taken'), PATIENCE).toMatchObject({ progress: 0.5 });
+  await untilKeys(clerk, 'queue/a%2Fb/later-notice/', 0);
   await jobs.pause();
   await jobs.cancel((await jobs.add('', { id: 'cancelled' })).id);
   const { entries } = await clerk.range({ prefix: '' }, { as: 'json' });
@@ -169,7 +181,7 @@ test('this build writes format 1', async () => {
     .replace(/\d{16}-[0-9a-f]{15}-/g, '0000000000000001-0123456789abcde-')
     .replace(/taken\/[0-9a-f]{15}(?=\/)/, 'taken/fedcba987654321')
     .replace(/\d{13}(?=[,/\n])(?<=[ /]0{0,2}\d{13})/g, '1700000000000');
-  await expect(`${text}\n`).toMatchFileSnapshot(EXTENDED);
+  await expect(`${text}\n`).toMatchFileSnapshot(WITH_STEPS);
 });
 
 test.each([

@@ -3,8 +3,8 @@ import * as input from '../../src/cli/data/input.ts';
 import * as buckets from '../../src/io/bucket/repeatable.ts';
 import { FULL, SEED, seedsOr } from '../../src/io/testing/variables.ts';
 import { Holds } from '../../src/kv/holds.ts';
+import * as recipeKeys from '../../src/recipes/format/kinds.ts';
 import { type Point, pointsOf } from '../../src/sim/app/points.ts';
-import * as recipeKeys from '../../src/undo/recipe-keys.ts';
 import { simulateShop } from './simulated.ts';
 import { inputInMemory } from './simulated-terminal.ts';
 
@@ -51,7 +51,7 @@ const BUGS: [name: string, verdict: RegExp, plant: () => void][] = [
     /was charged|until the queue is empty/,
     () => {
       vi.spyOn(recipeKeys, 'recipeOf').mockReturnValue(null);
-      vi.spyOn(recipeKeys, 'recipeOfName').mockReturnValue(null);
+      vi.spyOn(recipeKeys, 'parseKey').mockReturnValue(null);
     },
   ],
   [

@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { recipeOfName, riskOf } from '../../undo/index.ts';
+import { parseKey, riskOf } from '../../undo/index.ts';
 import { argumentBytes, keyBytes } from '../bytes-input.ts';
 import { type WriteFlags, write, writeCommand } from '../client-command.ts';
 import { confirm } from '../confirm.ts';
@@ -52,7 +52,7 @@ export function makeCommand(host: Host): Command {
           const undo = undoCommand(words, [...(prefix ? ['--prefix'] : []), '--rev', `${before}`]);
           host.err(`revision before: ${before} (${undo} brings the keys back)`);
         }
-        const recipe = outcome.deleted > 0 ? recipeOfName(argumentBytes('key', key)) : null;
+        const recipe = outcome.deleted > 0 ? parseKey(argumentBytes('key', key)) : null;
         if (recipe !== null) {
           const way = `quorate undo --rev ${outcome.revision - 1} repairs that`;
           host.err(`note: if a recipe used these keys: ${riskOf(recipe)}; ${way}`);

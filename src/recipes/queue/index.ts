@@ -2,10 +2,12 @@
  * A job queue. A handler may run again, but its `tx` commits once, with the job's completion.
  *
  *   queue.ts rules.ts    `queue()`: the methods and their checks
- *   producer/            `add` and `result`
+ *   producer/            `add`, `send` and `result`
  *   worker/              `work`: takes jobs, runs them, and repairs the queue
+ *   steps/               `step`, `sleep` and `waitFor` inside one run
  *   admin/               an operator's calls, also for the command, dashboard and metrics
  *   moves.ts groups.ts   the transaction steps that move jobs and keep a group in order
+ *   timeline.ts          a job's steps as `inspect` shows them; tracing.ts makes their spans
  *   lookup.ts            finds a job by its id
  *
  * `../format` has the keys and values.
@@ -16,6 +18,7 @@ export {
   cancelJob,
   discardAllJobs,
   discardJob,
+  type RetryOptions,
   rescheduleJob,
   retryAllJobs,
   retryJob,
@@ -36,6 +39,19 @@ export {
 export { type QueueReport, reportOn } from './admin/report.ts';
 export { emptyGroup, type Group, markOf, repairOf } from './groups.ts';
 export { JOB_STATES, type JobState, type QueueStore } from './lookup.ts';
+export { woken } from './moves.ts';
 export type { AddOptions, AddOutcome } from './producer/producer.ts';
+export { type SendOptions, type SendOutcome, sendEvent } from './producer/send.ts';
 export { type Queue, type QueueOptions, queue } from './queue.ts';
-export type { CheckpointRun, Job, JobHandler, JobRun, WorkOptions } from './worker/context.ts';
+export { StepError } from './steps/step-error.ts';
+export type { TimelineEntry } from './timeline.ts';
+export type {
+  CheckpointRun,
+  Job,
+  JobHandler,
+  JobRun,
+  StepOptions,
+  StepRun,
+  WaitOptions,
+  WorkOptions,
+} from './worker/context.ts';

@@ -8,8 +8,27 @@ export const QUEUE_LIMITS = {
   /** A stored error message is cut to this length. */
   errorCharactersMax: 1_000,
   errorFieldsMax: 20,
+  /** A step's stored error has nested fields up to this depth, if their JSON fits. */
+  errorDepthMax: 4,
+  errorJsonCharactersMax: 8_000,
+  /** Failed attempts that the timeline of one step shows. */
+  stepErrorsMax: 5,
+  /** Names of awaited events in a job's own value. */
+  storedNamesMax: 20,
+  /** A step's pause passes in memory up to this length. The default pauses all do. */
+  backoffInMemoryMsMax: 10_000,
+  /** A run stays in memory so long after one of its parallel branches got an outcome. */
+  lingerMs: 250,
+  /** The same for a job that went on after it was suspended. */
+  resumedLingerMs: { min: 2_000, max: 5 * 60_000 },
+  /** A wait inside a lock is refused once the handler has been idle for so long. */
+  lockedWaitMs: 1_000,
+  /** A replay waits so long for the handler to ask for the next stored outcome. */
+  replayWaitMs: { min: 1_000, max: 30_000 },
+  /** A worker warns if nothing has ended for so long. */
+  stallMinutes: { outsideSteps: 2, inStep: 10 },
   stackCharactersMax: 4_000,
-  /** Checkpoints and sleeps of one job, and their bytes together. Each run reads them all. */
+  /** Steps, sleeps and waits of one job, and their bytes together. Each run reads them all. */
   checkpointsMax: 1_000,
   checkpointBytesMax: 4 * 1024 * 1024,
   priorityMax: 9_999_999,

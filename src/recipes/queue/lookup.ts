@@ -3,7 +3,9 @@ import { sharedTimeLimit } from '../../lib/index.ts';
 import {
   type JobStatus,
   jobOf,
+  KEY_KINDS,
   type Keys,
+  kindOf,
   orderOf,
   type StoredJob,
   storedStatusOf,
@@ -47,9 +49,17 @@ export function limited(store: QueueStore, { timeoutMs }: CallOptions): QueueSto
   };
 }
 
-export const JOB_STATES = ['ready', 'waiting', 'delayed', 'running', 'failed', 'done'] as const;
+export const JOB_STATES = [
+  'ready',
+  'waiting',
+  'delayed',
+  'running',
+  'failed',
+  'done',
+  'cancelled',
+] as const;
 
-/** The states of `counts`, and `done`. */
+/** The states of `counts`, and the two ends. Only a job with `keepHistory` is ever `cancelled`. */
 export type JobState = (typeof JOB_STATES)[number];
 
 /** A taken id at one revision. */
@@ -64,13 +74,13 @@ export interface Found {
 
 /** Done jobs share their prefix with the ids of all others. */
 export function prefixOf(keys: Keys, state: JobState): string {
-  const { ready, lines: waiting, later: delayed, taken: running, failed } = keys;
-  return { ready, waiting, delayed, running, failed, done: keys.id('') }[state];
+  const { ready, lines: waiting, later: delayed, taken: running, failed, cancelled } = keys;
+  return { ready, waiting, delayed, running, failed, cancelled, done: keys.id('') }[state];
 }
 
 /** The state of the job that has this key. */
 export function stateOf(keys: Keys, key: string): JobState {
-  return JOB_STATES.find((state) => key.startsWith(prefixOf(keys, state))) ?? 'done';
+  return KEY_KINDS[kindOf(keys, key) ?? 'id'].state ?? 'done';
 }
 
 /** Reads a whole prefix in pages. */

@@ -30,6 +30,12 @@ export function requeue(keys: Keys, from: string, job: StoredJob): Step[] {
   ];
 }
 
+/** A job that no longer waits for anything. */
+export function woken(job: StoredJob): StoredJob {
+  const dueMs = job.dueMs === undefined ? undefined : Math.min(job.dueMs, Date.now());
+  return { ...job, dueMs, sleep: undefined, retryingStep: undefined, waitsFor: undefined };
+}
+
 /** Deletes a prefix. A plain deletion would hold the history for an hour (decision 0024). */
 export function tidy(prefix: string): Step {
   return {

@@ -1,10 +1,20 @@
 import type { CallOptions, Clerk } from '../../client/index.ts';
 import { simulator } from '../../io/index.ts';
-import { check, checkClerk, checkOptions, FUNCTION, KEEP, NAME, SIGNAL } from '../arguments.ts';
+import {
+  BOOLEAN,
+  check,
+  checkClerk,
+  checkOptions,
+  FUNCTION,
+  KEEP,
+  NAME,
+  SIGNAL,
+} from '../arguments.ts';
 import { type JobStatus, Keys, statusOf } from '../format/index.ts';
 import {
   cancelJob,
   discardJob,
+  type RetryOptions,
   rescheduleJob,
   retryAllJobs,
   retryJob,
@@ -26,6 +36,7 @@ import type { JobState } from './lookup.ts';
 import { limited, type QueueStore } from './lookup.ts';
 import { type AddOptions, type AddOutcome, Producer } from './producer/producer.ts';
 import { awaitResult } from './producer/results.ts';
+import { type SendOptions, type SendOutcome, sendEvent, sendEventIn } from './producer/send.ts';
 import {
   ADD_RULES,
   CALL_RULES,
@@ -33,10 +44,13 @@ import {
   FAILED_RULES,
   LIST_RULES,
   RATE_RULES,
+  RETRY_RULES,
+  SEND_RULES,
   STATE,
   WITH_PREFIX,
   WORK_RULES,
 } from './rules.ts';
+import { traceAdd } from './tracing.ts';
 import type { JobHandler, WorkOptions } from './worker/context.ts';
 import { work } from './worker/worker.ts';
 
@@ -44,12 +58,16 @@ import { work } from './worker/worker.ts';
 export interface QueueOptions {
   /** The id and result of a job stay so long after it is done. From 2,000; default ten minutes. */
   readonly keepMs?: number;
+  /** Keeps a done or cancelled job's data, times and steps for `keepMs`. Default: false. */
+  readonly keepHistory?: boolean;
 }
 
 /** A queue whose jobs carry `Data` and return `Result`, both as JSON. The types are not checked. */
 export interface Queue<Data = unknown, Result = unknown> {
   /** Adds a job. Calls on one object keep their order, whether awaited or not. */
   add(data: Data, options?: AddOptions): Promise<AddOutcome>;
+  /** Gives a job an event for its `waitFor`. The first of a name counts. Default data: true. */
+  send(id: string, name: string, data?: unknown, options?: SendOptions): Promise<SendOutcome>;
   /**
    * Runs jobs until `options.signal` is aborted, also through outages.
    * @throws KvError if the clerk is closed or refused; an error of `onError`.
@@ -67,7 +85,7 @@ export interface Queue<Data = unknown, Result = unknown> {
   summary(options?: CallOptions): Promise<QueueSummary>;
   /** One page of the jobs in a state. Ready and delayed jobs come in the order of their start. */
   list(state: JobState, options?: ListOptions): Promise<JobPage<Data>>;
-  /** A job with its data, last error and checkpoints; null if there is no such job. */
+  /** A job with its data, last error and timeline; null if there is no such job. */
   inspect(id: string, options?: CallOptions): Promise<JobDetails<Data> | null>;
   /** Removes a pending job and frees its id. After true, nothing more of the job commits. */
   cancel(id: string, options?: CallOptions): Promise<boolean>;
@@ -79,9 +97,12 @@ export interface Queue<Data = unknown, Result = unknown> {
   resume(options?: CallOptions): Promise<boolean>;
   /** Failed jobs, in the order of their ids. They stay until `retry` or `discard`. */
   failed(options?: FailedOptions): Promise<FailedJob<Data>[]>;
-  /** Gives a failed job new attempts. False if no such job has failed. */
-  retry(id: string, options?: CallOptions): Promise<boolean>;
-  /** Retries all failed jobs, and returns their number. */
+  /**
+   * Gives a failed job and its failed step new attempts. False if no such job has failed.
+   * @throws KvError INVALID_ARGUMENT without `force`, if the handler has acted on that failure.
+   */
+  retry(id: string, options?: RetryOptions): Promise<boolean>;
+  /** Retries all failed jobs that need no `force`, and returns their number. */
   retryAll(options?: CallOptions): Promise<number>;
   /** Deletes a failed job and frees its id. False if no such job has failed. */
   discard(id: string, options?: CallOptions): Promise<boolean>;
@@ -96,13 +117,22 @@ export function queue<Data = unknown, Result = unknown>(
   checkClerk('queue', clerk);
   check('queue: clerk', clerk, WITH_PREFIX);
   check('queue: name', name, NAME);
-  checkOptions('queue', options, { keepMs: KEEP });
+  checkOptions('queue', options, { keepMs: KEEP, keepHistory: BOOLEAN });
   const keys = new Keys(name);
-  const producer = new Producer(clerk, name, options.keepMs ?? QUEUE_LIMITS.keepMs);
+  const producer = new Producer(clerk, name, { ...options });
   const untyped: Queue = {
     async add(data, given = {}) {
       checkOptions(`${keys.what}: add`, given, ADD_RULES);
-      return await producer.add(data, given);
+      return await traceAdd(keys, (trace) => producer.add(data, given, trace));
+    },
+    async send(id, event, data, given = {}) {
+      check(`${keys.what}: send: id`, id, NAME);
+      check(`${keys.what}: send: name`, event, NAME);
+      checkOptions(`${keys.what}: send`, given, SEND_RULES);
+      const { tx, ...calls } = given;
+      const request = [limited(clerk, calls), keys, { id, name: event, data }, calls] as const;
+      if (tx === undefined) return await sendEvent(...request);
+      return await sendEventIn({ tx, keys: producer.keysIn(tx, 'send') }, ...request);
     },
     async work(handler, given = {}) {
       check(`${keys.what}: work: handler`, handler, FUNCTION);
@@ -125,7 +155,10 @@ export function queue<Data = unknown, Result = unknown>(
   return untyped as Queue<Data, Result>;
 }
 
-function operatorsMethods(clerk: Clerk, keys: Keys): Omit<Queue, 'add' | 'work' | 'result'> {
+function operatorsMethods(
+  clerk: Clerk,
+  keys: Keys,
+): Omit<Queue, 'add' | 'send' | 'work' | 'result'> {
   const onQueue =
     <T>(method: string, call: (store: QueueStore, keys: Keys, calls: CallOptions) => Promise<T>) =>
     async (calls: CallOptions = {}): Promise<T> => {
@@ -137,7 +170,7 @@ function operatorsMethods(clerk: Clerk, keys: Keys): Omit<Queue, 'add' | 'work' 
     checkOptions(`${keys.what}: ${method}`, calls, CALL_RULES);
   };
   const onJob =
-    <T>(method: string, call: (...given: Parameters<typeof retryJob>) => Promise<T>) =>
+    <T>(method: string, call: (...given: Parameters<typeof cancelJob>) => Promise<T>) =>
     async (id: string, calls: CallOptions = {}): Promise<T> => {
       checkCall(method, id, calls);
       return await call(limited(clerk, calls), keys, id, calls);
@@ -151,8 +184,12 @@ function operatorsMethods(clerk: Clerk, keys: Keys): Omit<Queue, 'add' | 'work' 
     resume: onQueue('resume', (store, own, calls) => setPaused(store, own, false, calls)),
     inspect: onJob('inspect', inspectJob),
     cancel: onJob('cancel', cancelJob),
-    retry: onJob('retry', retryJob),
     discard: onJob('discard', discardJob),
+    async retry(id, given = {}) {
+      check(`${keys.what}: retry: id`, id, NAME);
+      checkOptions(`${keys.what}: retry`, given, RETRY_RULES);
+      return await retryJob(limited(clerk, given), keys, id, given);
+    },
     async status(id, calls = {}) {
       checkCall('status', id, calls);
       const entry = await clerk.getEntry(keys.id(id), calls);

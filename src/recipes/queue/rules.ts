@@ -1,5 +1,6 @@
 import type { CallOptions } from '../../client/index.ts';
 import {
+  BOOLEAN,
   FUNCTION,
   grouped,
   integer,
@@ -16,7 +17,7 @@ import { RECIPE_LIMITS } from '../limits.ts';
 import type { FailedOptions, ListOptions } from './admin/listing.ts';
 import { QUEUE_LIMITS } from './limits.ts';
 import { JOB_STATES } from './lookup.ts';
-import type { WorkOptions } from './worker/context.ts';
+import type { StepOptions, WorkOptions } from './worker/context.ts';
 
 /* The arguments that the queue accepts. */
 
@@ -52,18 +53,24 @@ export const ADD_RULES = {
   delayMs: DELAY,
   priority: integer(1, QUEUE_LIMITS.priorityMax),
   keepMs: KEEP,
+  keepHistory: BOOLEAN,
   tx: withMethod('step', 'the tx of a handler, a recipe or clerk.atomically'),
+};
+export const SEND_RULES = { ...CALL_RULES, tx: ADD_RULES.tx };
+export const RETRY_RULES = { ...CALL_RULES, force: BOOLEAN };
+export const STEP_RULES: Rules<StepOptions> = {
+  attempts: integer(1),
+  backoffMs: integer(0, keepMsMax),
+  backoffMsMax: integer(0, keepMsMax),
+  retryIf: FUNCTION,
+  timeoutMs: integer(1, timerMsMax),
 };
 export const WORK_RULES: Rules<WorkOptions> = {
   ...HOLD_RULES,
   concurrency: integer(1, QUEUE_LIMITS.concurrencyMax),
   prefetch: PREFETCH,
   rate: RATE,
-  attempts: integer(1),
-  backoffMs: integer(0, keepMsMax),
-  backoffMsMax: integer(0, keepMsMax),
-  retryIf: FUNCTION,
-  timeoutMs: integer(1, timerMsMax),
+  ...STEP_RULES,
   onError: FUNCTION,
   graceMs: integer(0, timerMsMax),
 };

@@ -15,7 +15,7 @@ import type { Done } from '../../dashboard/index.ts';
 import { errorOf } from '../../etcd/index.ts';
 import { GrpcError } from '../../grpc/index.ts';
 import { sleep, type Work } from '../../io/index.ts';
-import { recipeOfName, riskOf } from '../../undo/index.ts';
+import { parseKey, riskOf } from '../../undo/index.ts';
 import { askBarrier } from '../access/barrier.ts';
 import { membersHashOf } from './cluster.ts';
 import type { Sources } from './open.ts';
@@ -67,7 +67,7 @@ export async function changeKey(type: 'put' | 'append' | 'delete', edit: Asked):
     );
   }
   const done = `${type === 'delete' ? 'Deleted' : 'Saved'} in revision ${answer.revision}.`;
-  const recipe = recipeOfName(key);
+  const recipe = parseKey(key);
   return { text: recipe === null ? done : `${done} If a recipe uses this key: ${riskOf(recipe)}.` };
 }
 

@@ -8,13 +8,12 @@ import {
   type TxnOperation,
 } from '../../api/index.ts';
 import type { StateView } from '../../kv/index.ts';
-import { unreachable, utf8String } from '../../lib/index.ts';
+import { unreachable } from '../../lib/index.ts';
+import { mayUseReserve } from '../../recipes/format/index.ts';
 import { weightOf } from './history-gauge.ts';
 
 /** Stored keys that the check of one command may read. Further ones count as missing. */
 const LOOKS_MAX = 256;
-/** A checkpoint, a suspect's mark, the rate or the pause of a queue. */
-const STEERS_JOBS = /queue\/[^/]+\/(checkpoint\/|taken\/[0-9a-f]{15}\/|control\/(rate|paused)$)/;
 
 /**
  * True if the command helps a full store to empty itself: it shrinks or moves live data, or it is a
@@ -31,16 +30,9 @@ export function helpsToEmpty(command: Command, rows: StateView): boolean {
 /** A worker registers, or gets on with a job. The job's own writes are part of that step. */
 function isOfWorker(step: TxnOperation): boolean {
   if (step.type === 'txn') return stepsOf(step).some(isOfWorker);
-  if (step.type === 'put') {
-    if (STEERS_JOBS.test(utf8String(step.key) ?? '')) return true;
-    return step.lease !== undefined && isKeyOfWorker(step.key);
-  }
-  return step.type === 'delete' && isKeyOfWorker(step.range.from);
-}
-
-/** The queue's format is released, so this also knows the workers of older builds. */
-function isKeyOfWorker(key: Uint8Array): boolean {
-  return /queue\/[^/]+\/(worker|taken)\/[0-9a-f]{15}(\/|$)/.test(utf8String(key) ?? '');
+  if (step.type === 'put')
+    return mayUseReserve(step.lease === undefined ? 'put' : 'leasedPut', step.key);
+  return step.type === 'delete' && mayUseReserve('delete', step.range.from);
 }
 
 interface Search {

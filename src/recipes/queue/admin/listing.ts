@@ -1,17 +1,19 @@
 import type { CallOptions, Entry } from '../../../client/index.ts';
 import {
-  checkpointOf,
   failureOf,
+  historyOf,
   holderOf,
   jobOf,
   type Keys,
+  NEVER_MS,
   orderOf,
   priorityOf,
   runsOf,
   statusOf,
 } from '../../format/index.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
-import { everyKey, findJob, type JobState, prefixOf, type QueueStore, stateOf } from '../lookup.ts';
+import { findJob, type JobState, prefixOf, type QueueStore, stateOf } from '../lookup.ts';
+import { readRows, shownEntry, type TimelineEntry, timelineOf } from '../timeline.ts';
 
 /* Jobs as an operator sees them. */
 
@@ -39,7 +41,7 @@ export interface FailedOptions extends CallOptions {
   readonly after?: string;
 }
 
-/** A job in any state. A done job has only its id, its counts and its result. */
+/** A job in any state. Without `keepHistory`, a done job has only its id, counts and result. */
 export interface ListedJob<Data = unknown> {
   readonly id: string;
   readonly state: JobState;
@@ -51,9 +53,15 @@ export interface ListedJob<Data = unknown> {
   readonly attempts: number;
   readonly runs: number;
   readonly addedAt: Date | null;
-  /** Null unless it is delayed. */
+  /** Null unless it is delayed, and while it waits for an event without a timeout. */
   readonly dueAt: Date | null;
   readonly failedAt: Date | null;
+  /** The time at which a job with `keepHistory` was done or cancelled. */
+  readonly endedAt: Date | null;
+  /** The events that a delayed job waits for; at most 20 names. */
+  readonly waitsFor: readonly string[];
+  /** The name of the step whose next attempt it waits for. */
+  readonly retryingStep: string | null;
   /** The name of the sleep that delays it. */
   readonly sleep: string | null;
   /** The last failure, also of a job that will run again. */
@@ -66,7 +74,9 @@ export interface JobDetails<Data = unknown> extends ListedJob<Data> {
   readonly progress: unknown;
   /** `HOST:PID` of the living worker that runs it. */
   readonly worker: string | null;
-  /** Oldest first. */
+  /** Its steps, sleeps and events, oldest first. */
+  readonly timeline: readonly TimelineEntry[];
+  /** @deprecated Use `timeline`. */
   readonly checkpoints: readonly {
     readonly name: string;
     readonly at: Date;
@@ -117,13 +127,14 @@ export async function listJobs(
   const { idsPerDoneJob, listedJobs, listedCharactersMax } = QUEUE_LIMITS;
   const prefix = prefixOf(keys, state);
   const from = after === undefined ? prefix : `${prefix}${after}\0`;
-  const readsMax = state === 'done' ? Math.max(limit, listedJobs) * idsPerDoneJob : limit;
+  const hasEnded = state === 'done' || state === 'cancelled';
+  const readsMax = hasEnded ? Math.max(limit, listedJobs) * idsPerDoneJob : limit;
   const jobs: ListedJob[] = [];
   let [reads, characters, next] = [0, 0, ''];
   for await (const entry of store.scan({ prefix, from }, { ...calls, limit: readsMax + 1 })) {
     const isFull = jobs.length === limit || characters >= listedCharactersMax;
     if (isFull || reads++ === readsMax) return { jobs, next };
-    const job = state === 'done' ? doneJob(keys, entry) : listedJob(keys, entry);
+    const job = hasEnded ? endedJob(keys, entry) : listedJob(keys, entry);
     if (job !== null) jobs.push(job);
     characters += entry.value.length;
     next = entry.key.slice(prefix.length);
@@ -139,25 +150,28 @@ export async function inspectJob(
   calls: CallOptions,
 ): Promise<JobDetails | null> {
   const found = await findJob(store, keys, id, calls);
-  if (found === null) return null;
-  const { claim, status, place, revision } = found;
-  if (place === null) {
-    const done = doneJob(keys, claim);
-    return done && { ...done, progress: undefined, worker: null, checkpoints: [] };
+  if (found?.place == null) {
+    const last = found?.claim ?? (await store.range(keys.cancelled + id, calls)).entries[0];
+    if (last === undefined) return null;
+    const [ended, timeline = []] = [
+      endedJob(keys, last),
+      historyOf(keys, last)?.timeline.map(shownEntry),
+    ];
+    return ended && { ...ended, progress: undefined, worker: null, timeline, checkpoints: [] };
   }
+  const { status, place, revision } = found;
   const { entry } = place;
   const job = listedJob(keys, entry);
   const options = { ...calls, revision };
   const order = job.state === 'failed' ? failureOf(keys, entry).order : orderOf(entry.key);
-  const prefix = keys.checkpointsOf(id, order);
-  const stored: Entry[] = [];
-  for await (const each of everyKey(store, prefix, options)) stored.push(each);
-  stored.sort((a, b) => a.createRevision - b.createRevision);
-  const checkpoints = stored.map((each) => {
-    const { atMs, caught, value = caught && { caught }, dueMs } = checkpointOf(keys, each);
-    const dueAt = dueMs === undefined ? null : new Date(dueMs);
-    return { name: each.key.slice(prefix.length), at: new Date(atMs), value, dueAt };
-  });
+  const rows = await readRows(store, keys, { id, order }, options);
+  const stored = [...rows.steps].sort(([, a], [, b]) => a.createRevision - b.createRevision);
+  const checkpoints = stored.map(
+    ([name, { atMs, caught, value = caught && { caught }, dueMs }]) => {
+      const dueAt = dueMs === undefined ? null : new Date(dueMs);
+      return { name, at: new Date(atMs), value, dueAt };
+    },
+  );
   const [name] = entry.key.slice(keys.taken.length).split('/');
   const [holder] =
     job.state === 'running' ? (await store.range(keys.workers + name, options)).entries : [];
@@ -166,6 +180,7 @@ export async function inspectJob(
     ...job,
     progress: status.state === 'pending' ? status.progress : undefined,
     worker,
+    timeline: timelineOf(rows).map(shownEntry),
     checkpoints,
   };
 }
@@ -174,7 +189,9 @@ function listedJob(keys: Keys, entry: Entry): ListedJob {
   const state = stateOf(keys, entry.key);
   const failure = state === 'failed' ? failureOf(keys, entry) : null;
   const job = failure ?? jobOf(keys, entry);
-  const { id, group, data, attempts, error = null, stack = null, sleep = null } = job;
+  const { id, group, data, attempts, error = null, stack = null } = job;
+  const { sleep = null, retryingStep = null, waitsFor = [] } = state === 'delayed' ? job : {};
+  const dueMs = state === 'delayed' ? keys.dueMsOf(entry.key) : NEVER_MS;
   return {
     id,
     state,
@@ -185,28 +202,39 @@ function listedJob(keys: Keys, entry: Entry): ListedJob {
     attempts,
     runs: runsOf(job),
     addedAt: new Date(job.addedMs),
-    dueAt: state === 'delayed' ? new Date(keys.dueMsOf(entry.key)) : null,
+    dueAt: dueMs === NEVER_MS ? null : new Date(dueMs),
     failedAt: failure && new Date(failure.failedMs),
-    sleep: state === 'delayed' ? sleep : null,
+    endedAt: null,
+    waitsFor,
+    retryingStep,
+    sleep,
     error,
     stack: error === null ? null : stack,
   };
 }
 
-/** Null for the id of an unfinished job. */
-function doneJob(keys: Keys, claim: Entry): ListedJob | null {
-  const status = statusOf(keys, claim);
-  if (status.state !== 'done') return null;
+/** Null for the id of an unfinished job, and for a cancelled job without a history. */
+function endedJob(keys: Keys, entry: Entry): ListedJob | null {
+  const [history, state] = [
+    historyOf(keys, entry),
+    entry.key.startsWith(keys.cancelled) ? 'cancelled' : 'done',
+  ] as const;
+  const status = state === 'done' ? statusOf(keys, entry) : null;
+  const counts = status?.state === 'done' ? status : history?.job;
+  if (counts === undefined) return null;
   return {
-    id: claim.key.slice(keys.id('').length),
-    state: 'done',
-    group: null,
-    priority: null,
-    data: undefined,
-    result: status.result,
-    attempts: status.attempts,
-    runs: runsOf(status),
-    addedAt: null,
+    id: entry.key.slice(prefixOf(keys, state).length),
+    state,
+    group: history?.job.group ?? null,
+    priority: history && priorityOf(history.order),
+    data: history?.job.data,
+    result: status?.state === 'done' ? status.result : undefined,
+    attempts: counts.attempts,
+    runs: runsOf(counts),
+    addedAt: history && new Date(history.job.addedMs),
+    endedAt: history && new Date(history.endedMs),
+    waitsFor: [],
+    retryingStep: null,
     dueAt: null,
     failedAt: null,
     sleep: null,

@@ -94,6 +94,7 @@ const CALLS: Record<
   (jobs: Queue, limit: CallOptions) => Promise<unknown>
 > = {
   add: (jobs, limit) => jobs.add(0, limit),
+  send: (jobs, limit) => jobs.send('taken', 'paid', 1, limit),
   status: (jobs, limit) => jobs.status('taken', limit),
   counts: (jobs, limit) => jobs.counts(limit),
   summary: (jobs, limit) => jobs.summary(limit),

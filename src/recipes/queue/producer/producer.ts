@@ -2,15 +2,8 @@ import { KvError } from '../../../api/index.ts';
 import type { CallOptions, Clerk, Step, Transaction, ValueAs } from '../../../client/index.ts';
 import { equalBytes, utf8String } from '../../../lib/index.ts';
 import { hasCode } from '../../failures.ts';
-import {
-  encode,
-  jsonOf,
-  Keys,
-  pendingStatus,
-  rankOf,
-  refuseLoss,
-  withField,
-} from '../../format/index.ts';
+import { encode, Keys, pendingStatus, rankOf, withField } from '../../format/index.ts';
+import { jsonOf, refuseLoss } from '../../json.ts';
 import { packed, type Share } from '../batches.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
 import { withinLimit } from '../lookup.ts';
@@ -30,6 +23,8 @@ export interface AddOptions extends CallOptions {
   readonly priority?: number;
   /** The id and the result stay so long after the job is done. Default: that of the queue. */
   readonly keepMs?: number;
+  /** Its data, times and steps stay for `keepMs` too. Default: that of the queue. */
+  readonly keepHistory?: boolean;
   /** The job is added if and when this transaction commits. */
   readonly tx?: Transaction<ValueAs>;
 }
@@ -40,6 +35,8 @@ export interface AddOutcome {
   /** False if the id is taken. */
   readonly added: boolean;
 }
+
+type Kept = Pick<AddOptions, 'keepMs' | 'keepHistory'>;
 
 /** An `add` outside a transaction. */
 interface Request {
@@ -72,27 +69,28 @@ export class Producer {
   readonly #clerk: Clerk;
   readonly #name: string;
   readonly #keys: Keys;
-  readonly #keepMs: number;
+  readonly #defaults: Kept;
   readonly #id = randomName();
   #turn: Turn | null = null;
   #ids = 0;
   #orders = 0;
   readonly #revisions = new Revisions();
 
-  constructor(clerk: Clerk, name: string, keepMs: number) {
+  constructor(clerk: Clerk, name: string, defaults: Kept) {
     this.#clerk = clerk;
     this.#name = name;
     this.#keys = new Keys(name);
-    this.#keepMs = keepMs;
+    this.#defaults = defaults;
   }
 
-  async add(data: unknown, options: AddOptions): Promise<AddOutcome> {
+  async add(data: unknown, options: AddOptions, trace?: string): Promise<AddOutcome> {
     const {
       id: given,
       group = null,
       delayMs = 0,
       priority,
-      keepMs = this.#keepMs,
+      keepMs = this.#defaults.keepMs ?? QUEUE_LIMITS.keepMs,
+      keepHistory = this.#defaults.keepHistory,
       tx,
       ...calls
     } = options;
@@ -112,7 +110,17 @@ export class Producer {
     const id = given ?? `${this.#id}-${digits(++this.#ids, 1)}`;
     const json = jsonOf(`${what}: data`, data, QUEUE_LIMITS.valueBytesMax, refuseLoss);
     const dueMs = delayMs > 0 ? dueAfter(delayMs) : undefined;
-    const job = { id, group, attempts: 0, addedMs: Date.now(), keepMs, dueMs, data: undefined };
+    const job = {
+      id,
+      group,
+      attempts: 0,
+      addedMs: Date.now(),
+      keepMs,
+      dueMs,
+      keepHistory: keepHistory || undefined,
+      trace,
+      data: undefined,
+    };
     const value = withField(encode(job), 'data', json);
     const fresh = { job, value, rank: rankOf(priority), mayExist: given !== undefined };
     if (tx !== undefined) return await this.#addIn(tx, fresh, withinLimit(calls));
@@ -202,7 +210,7 @@ export class Producer {
 
   async #addIn(tx: Transaction<ValueAs>, fresh: NewJob, calls: Calls): Promise<AddOutcome> {
     const { id } = fresh.job;
-    const adds = TxAdds.of(tx, this.#keysIn(tx));
+    const adds = TxAdds.of(tx, this.keysIn(tx, 'add'));
     const index = digits(++adds.count, 4);
     while (adds.ids.has(id)) {
       if (await adds.ids.get(id)) return { id, added: false };
@@ -274,14 +282,14 @@ export class Producer {
   }
 
   /** The transaction may belong to a wider namespace than the queue. */
-  #keysIn({ prefix: outer }: Transaction<ValueAs>): Keys {
+  keysIn({ prefix: outer }: Transaction<ValueAs>, method: string): Keys {
     const own = this.#clerk.prefix;
     if (equalBytes(own, outer)) return this.#keys;
     const isInside = equalBytes(own.subarray(0, outer.length), outer);
     const namespace = isInside ? utf8String(own.subarray(outer.length)) : null;
     if (namespace !== null) return new Keys(this.#name, namespace);
     const said = 'the queue is outside the namespace of tx; begin it on a clerk that reaches both';
-    throw new KvError('INVALID_ARGUMENT', `${this.#keys.what}: add: ${said}`);
+    throw new KvError('INVALID_ARGUMENT', `${this.#keys.what}: ${method}: ${said}`);
   }
 }
 

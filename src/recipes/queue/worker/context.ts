@@ -3,6 +3,7 @@ import { traitsOf } from '../../../client/internal.ts';
 import { hasCode, whenThereIsRoom } from '../../failures.ts';
 import { type Keys, orderOf } from '../../format/index.ts';
 import { withoutTimeout } from '../../holding.ts';
+import type { Jsonified } from '../../json.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
 
 /** A job as its handler sees it. */
@@ -19,25 +20,59 @@ export interface Job<Data = unknown> {
 
 /** The argument of a checkpoint's function. */
 export interface CheckpointRun {
-  /** Commits once, together with the checkpoint's value. */
+  /** Commits once, together with the function's value. */
   readonly tx: Transaction;
-  /** An idempotency key for external services. It is the same in each run of this checkpoint. */
+  /** An idempotency key for external services. It is the same in each attempt. */
   readonly key: string;
-  /** The handler's signal. */
+  /** Aborted with the handler's signal, and after a step's `timeoutMs`. */
   readonly signal: AbortSignal;
+}
+
+/** The argument of a step's function. */
+export interface StepRun extends CheckpointRun {
+  /** Counts from 1. An attempt that a crash or a conflict cuts short is repeated. */
+  readonly attempt: number;
+}
+
+/** Options of `step`. All but `timeoutMs` default to those of the worker. */
+export interface StepOptions
+  extends Pick<WorkOptions, 'attempts' | 'backoffMs' | 'backoffMsMax' | 'retryIf'> {
+  /** An attempt fails with a `TimeoutError` if it takes longer. Default: no limit. */
+  readonly timeoutMs?: number;
+}
+
+/** Options of `waitFor`. */
+export interface WaitOptions {
+  /** It counts from the first run that reaches the call. Default: no limit. */
+  readonly timeoutMs?: number;
 }
 
 /** The second argument of a handler. */
 export interface JobRun {
   /** Commits once, together with the job's completion. */
   readonly tx: Transaction;
-  /** Aborted by `cancel`, after `timeoutMs` or `graceMs`, or if the worker loses its lease. */
+  /** Aborted by `cancel`, a suspension, `timeoutMs`, `graceMs`, or the loss of the lease. */
   readonly signal: AbortSignal;
   /** Larger for each later attempt, and for each later job of the group. */
   readonly fencingToken: number;
   /** Stores a JSON value for `status(id)`. It need not be awaited. */
   readonly progress: (value: unknown) => Promise<void>;
-  /** Runs `work` and stores its value as JSON. Later runs of the job get that value instead. */
+  /**
+   * Runs `work` until an attempt succeeds, and stores its value. Later runs of the job get the
+   * stored outcome, and do not call `work`.
+   * @throws StepError after the last attempt.
+   */
+  readonly step: <T>(
+    name: string,
+    work: (run: StepRun) => T | Promise<T>,
+    options?: StepOptions,
+  ) => Promise<Jsonified<T>>;
+  /** Suspends the job until this event is sent. Returns its data, or null at the timeout. */
+  readonly waitFor: <T = unknown>(
+    name: string,
+    options?: WaitOptions,
+  ) => Promise<Jsonified<T> | null>;
+  /** @deprecated Use `step`. A checkpoint throws at its first error, which may be temporary. */
   readonly checkpoint: <T>(
     name: string,
     work: (run: CheckpointRun) => T | Promise<T>,
@@ -65,7 +100,7 @@ export interface WorkOptions<Data = unknown> {
   readonly prefetch?: number | boolean;
   /** All workers with this option together start at most `jobs` in any `perMs`. */
   readonly rate?: { readonly jobs: number; readonly perMs: number };
-  /** A job fails after so many attempts without a new checkpoint. Default: 5. */
+  /** A step fails after so many attempts, and so does the code between two steps. Default: 5. */
   readonly attempts?: number;
   /** Pause after the first failed attempt. It doubles with each further one. Default: 1,000. */
   readonly backoffMs?: number;
@@ -75,7 +110,7 @@ export interface WorkOptions<Data = unknown> {
   readonly retryIf?: (error: unknown, job: Job<Data>) => boolean | Promise<boolean>;
   /** An attempt fails if its handler takes longer. Default: no limit. */
   readonly timeoutMs?: number;
-  /** Gets the error of each failed run. Default: a process warning. */
+  /** Gets the error of each failed run or attempt of a step. Default: a process warning. */
   readonly onError?: (error: unknown, job: Job<Data>) => unknown;
   /** Stops the worker. It takes no more jobs, and lets the running ones end. */
   readonly signal?: AbortSignal;

@@ -12,35 +12,43 @@ import {
 } from '../../format/index.ts';
 import { withoutTimeout } from '../../holding.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
-import { advance, fenceOf, requeue } from '../moves.ts';
+import { advance, fenceOf, requeue, woken } from '../moves.ts';
+import { failedStepsOf } from '../steps/step-error.ts';
 import { type Job, type WorkerContext, write } from './context.ts';
+import { type Blame, type NextState, nextState, type RunEnd } from './retry-policy.ts';
 
-/*
- * Runs that end without a completion. Only a job's own fault costs an attempt.
- *
- *   the handler throws, or is too slow      an attempt
- *   the store is unavailable or full        none, up to `storeErrorsMax` times in a row
- *   the worker is lost                      none, unless the job ran alone as a suspect
- *   a sleep, retryAfter, a stop, an outage  none
- */
+/* Stores the end of a run that has not completed its job. retry-policy.ts makes the decisions. */
+
+/** The waits of a suspended run. */
+interface Suspension {
+  readonly fields: Pick<StoredJob, 'sleep' | 'retryingStep' | 'waitsFor'>;
+  /** The run has seen all events up to this revision. */
+  readonly eventsRevision: number;
+}
 
 /** Thrown to end a run until a wall time. */
 export class Postponement extends Error {
   readonly dueMs: number;
-  /** The name of the sleep, if it is one. */
-  readonly sleep: string | undefined;
+  readonly suspension: Suspension | null;
 
-  constructor(dueMs: number, sleep?: string) {
-    super(`the job goes on at ${new Date(dueMs).toISOString()}`);
+  constructor(dueMs: number, suspension: Suspension | null = null) {
+    const isForEvent = suspension?.fields.waitsFor !== undefined;
+    super(
+      `the job goes on ${isForEvent ? 'after an event' : `at ${new Date(dueMs).toISOString()}`}`,
+    );
     this.dueMs = dueMs;
-    this.sleep = sleep;
+    this.suspension = suspension;
   }
 }
 
-/** The job after further calls of its handler. A new checkpoint forgives earlier failures. */
+export function policyOf({ options }: WorkerContext): Parameters<typeof nextState>[2] {
+  return { ...options, nowMs: Date.now(), jitter: Math.random() };
+}
+
+/** The job after further calls of its handler. */
 export function afterRuns(job: StoredJob, runs: number, hasProgress: boolean): StoredJob {
-  const counted = { ...job, runs: runsOf(job) + runs, sleep: undefined };
-  return hasProgress ? { ...counted, attempts: 0, deaths: undefined, excuses: undefined } : counted;
+  const { counters } = nextState(job, { type: 'stop', hasProgress }, { nowMs: 0, jitter: 0 });
+  return { ...woken(job), runs: runsOf(job) + runs, ...counters };
 }
 
 /** Returns a changed job to the queue. Does nothing if the job has moved on. */
@@ -49,25 +57,42 @@ export async function putBack(context: WorkerContext, taken: Located): Promise<v
   await write(context, { compares: [fenceOf(taken)], success });
 }
 
-/** Records an error in a living worker. `blame` is `final` if another attempt cannot help. */
+/** Delays a job, or makes it ready if an event has just arrived. Null unless it is delayed now. */
+export async function postpone(
+  context: WorkerContext,
+  taken: Located,
+  { dueMs, suspension }: Postponement,
+): Promise<Located | null> {
+  const [{ keys }, { entry }] = [context, taken];
+  const { counters } = nextState(
+    taken.job,
+    { type: 'postponed', dueMs, hasProgress: false },
+    policyOf(context),
+  );
+  const job = { ...taken.job, ...counters, dueMs, ...suspension?.fields };
+  const [compares, order] = [[fenceOf(taken)], orderOf(entry.key)];
+  if (suspension?.fields.waitsFor !== undefined) {
+    const key = { prefix: keys.checkpointsOf(job.id, order, 'events') };
+    compares.push({ key, is: 'less', modRevision: suspension.eventsRevision + 1 });
+  }
+  const { succeeded, revision } = await write(context, {
+    compares,
+    success: requeue(keys, entry.key, job),
+  });
+  if (succeeded) return { entry: { key: keys.dueAt(dueMs) + order, modRevision: revision }, job };
+  if (compares.length > 1) await putBack(context, { entry, job: woken(job) });
+  return null;
+}
+
+/** Records an error in a living worker. */
 export function recordError(
   context: WorkerContext,
   { entry, job }: Located,
-  cause: unknown,
-  blame: 'job' | 'final' | 'store',
+  error: unknown,
+  blame: Blame,
 ): Promise<void> {
-  const { attempts, excuses = 0 } = job;
-  const isExcused = blame === 'store' && excuses < QUEUE_LIMITS.storeErrorsMax;
-  const counts = isExcused
-    ? { excuses: excuses + 1 }
-    : { attempts: attempts + 1, excuses: blame === 'store' ? excuses : undefined };
-  const dueMs = Date.now() + pauseMsAfter(1 + (isExcused ? excuses : attempts), context.options);
-  const next = { ...job, ...counts, dueMs, deaths: undefined, stack: stackOf(cause) };
-  return record(
-    context,
-    { entry, job: next },
-    { cause, isCounted: !isExcused, isFinal: blame === 'final' },
-  );
+  const taken = { entry, job: { ...job, stack: stackOf(error) } };
+  return record(context, taken, error, { type: 'error', blame, hasProgress: false });
 }
 
 /** Records that the job's worker is gone. */
@@ -76,39 +101,46 @@ export async function recordDeath(
   taken: Located,
   worker: string,
 ): Promise<void> {
-  const { clerk, keys, options, signal } = context;
+  const { clerk, keys, signal } = context;
   const { entry } = taken;
   const span = { prefix: keys.checkpointsOf(taken.job.id, orderOf(entry.key)) };
   const { entries } = await clerk.range(span, { ...withoutTimeout(signal), keysOnly: true });
   const hasProgress = entries.some(({ modRevision }) => modRevision > entry.modRevision);
-  const job = afterRuns(taken.job, 1, hasProgress);
-  const isCounted = job.aloneIn === worker && !hasProgress;
-  // A job that kills a worker by itself has also caused the deaths that made it a suspect.
-  const proven = Math.min(QUEUE_LIMITS.poisonDeaths + 1, options.attempts ?? QUEUE_LIMITS.attempts);
-  const attempts = isCounted ? Math.max(job.attempts + 1, proven) : job.attempts;
-  const dueMs = Date.now() + (isCounted ? pauseMsAfter(attempts, options) : 0);
-  const next = { ...job, attempts, dueMs, deaths: (job.deaths ?? 0) + 1, stack: undefined };
-  const cause = new KvError(
+  const job = { ...afterRuns(taken.job, 1, hasProgress), stack: undefined };
+  const error = new KvError(
     'LEASE_LOST',
     'its worker died, or was silent for longer than leaseTtlMs',
   );
-  await record(context, { entry, job: next }, { cause, isCounted, isFinal: false });
+  await record(context, { entry, job }, error, {
+    type: 'death',
+    wasAlone: job.aloneIn === worker,
+    hasProgress,
+  });
 }
 
 /** Delays the job or fails it, and tells the application. Does nothing if the job has moved on. */
 async function record(
   context: WorkerContext,
   taken: Located,
-  { cause, isCounted, isFinal }: { cause: unknown; isCounted: boolean; isFinal: boolean },
+  error: unknown,
+  end: RunEnd,
 ): Promise<void> {
-  const { keys, options } = context;
-  const { key } = taken.entry;
-  const job = { ...taken.job, error: textOf(cause) };
+  const [{ keys }, { key }] = [context, taken.entry];
+  const next = nextState(taken.job, end, policyOf(context));
+  const steps = failedStepsOf(error).slice(0, QUEUE_LIMITS.storedNamesMax);
+  const text = (steps.length > 0 ? `step ${JSON.stringify(steps[0])}: ` : '') + textOf(error);
+  const job = {
+    ...taken.job,
+    ...next.counters,
+    dueMs: next.dueMs,
+    error: text,
+    progress: undefined,
+  };
   const { id, group, attempts } = job;
-  const attemptsMax = options.attempts ?? QUEUE_LIMITS.attempts;
   let success: Step[];
-  if (isFinal || (isCounted && attempts >= attemptsMax)) {
-    const failure = { ...job, dueMs: undefined, order: orderOf(key), failedMs: Date.now() };
+  if (next.action === 'fail') {
+    const failedSteps = steps.length > 0 ? steps : undefined;
+    const failure = { ...job, order: orderOf(key), failedMs: Date.now(), failedSteps };
     success = [
       { delete: key },
       { put: keys.id(id), value: failedStatus(failure) },
@@ -117,11 +149,23 @@ async function record(
     if (group !== null) success.push(advance(keys, group, null));
   } else success = requeue(keys, key, job);
   if (!(await write(context, { compares: [fenceOf(taken)], success })).succeeded) return;
-  const cost = isCounted ? `attempt ${attempts} of ${attemptsMax}` : 'which loses no attempt';
-  const shown = { ...shownJob(job, 0), attempt: isCounted ? attempts : attempts + 1 };
-  if (options.onError === undefined)
-    warn(`${keys.what}: job ${JSON.stringify(id)}, ${cost}`, job.error);
-  else await options.onError(cause, shown);
+  const attempt = next.action === 'delay' ? attempts + 1 : attempts;
+  await report(context, { job: { ...shownJob(job, 0), attempt }, error, next, step: null });
+}
+
+/** Tells the application of a failed run, or of a step's failed attempt. @throws as `onError`. */
+export async function report(
+  { keys, options }: WorkerContext,
+  { job, error, next, step }: { job: Job; error: unknown; next: NextState; step: string | null },
+): Promise<void> {
+  if (options.onError !== undefined) return void (await options.onError(error, job));
+  const [{ attempts }, { attempts: most = QUEUE_LIMITS.attempts }] = [next.counters, options];
+  let cost = next.action === 'delay' ? 'which loses no attempt' : `attempt ${attempts} of ${most}`;
+  if (next.action === 'fail' && attempts < most) cost += ', not retried';
+  warn(
+    `${keys.what}: job ${JSON.stringify(job.id)}, ${step === null ? '' : `${step}, `}${cost}`,
+    textOf(error),
+  );
 }
 
 /** A `retryIf` that throws for one job must not stop every worker that takes it. */
@@ -141,13 +185,6 @@ export async function mayRetry(
   }
 }
 
-function pauseMsAfter(attempts: number, options: WorkerContext['options']): number {
-  const { backoffMs = QUEUE_LIMITS.backoffMs } = options;
-  const { backoffMsMax = Math.max(backoffMs, QUEUE_LIMITS.backoffMsMax) } = options;
-  const pauseMs = Math.min(backoffMs * 2 ** Math.min(attempts - 1, 64), backoffMsMax);
-  return Math.round(pauseMs * (1 + QUEUE_LIMITS.jitterShare * Math.random()));
-}
-
 /** The job after `runs` further calls have begun. Each gets its own copy of the data. */
 export function shownJob(job: StoredJob, runs: number): Job {
   const { id, group, data, attempts, addedMs } = job;
@@ -163,7 +200,7 @@ export function shownJob(job: StoredJob, runs: number): Job {
 }
 
 /** The stacks of an error and its cause. Long messages are cut, so that the frames remain. */
-function stackOf(error: unknown): string | undefined {
+export function stackOf(error: unknown): string | undefined {
   const { errorCharactersMax, stackCharactersMax } = QUEUE_LIMITS;
   const stacks = [error, Object(error).cause].flatMap((each: unknown) => {
     const { stack } = Object(each);
@@ -177,7 +214,7 @@ function stackOf(error: unknown): string | undefined {
 }
 
 /** Includes the cause, without which `fetch` only says "fetch failed". */
-function textOf(error: unknown): string {
+export function textOf(error: unknown): string {
   const { cause } = Object(error);
   const own = wordsOf(error);
   const more = cause === undefined ? '' : wordsOf(cause);

@@ -36,6 +36,13 @@ export class HandlerScheduler {
     });
   }
 
+  /** Gives an answer of the store to a handler in its turn. */
+  async inTurn<T>(answer: Promise<T>): Promise<T> {
+    const value = await answer;
+    await this.turn();
+    return value;
+  }
+
   /** True if this process stood still recently, so that it may have lost its lease by itself. */
   hasStalled(): boolean {
     this.#beat();

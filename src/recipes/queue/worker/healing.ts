@@ -3,7 +3,7 @@ import { crc32 } from 'node:zlib';
 import type { Clerk, Entry, TxnRequest } from '../../../client/index.ts';
 import { traitsOf } from '../../../client/internal.ts';
 import { hasCode, warn } from '../../failures.ts';
-import { jobOf, type Keys, statusFor, statusOf } from '../../format/index.ts';
+import { jobOf, KEY_KINDS, type Keys, kindOf, statusFor, statusOf } from '../../format/index.ts';
 import { withoutTimeout } from '../../holding.ts';
 import { untilChange } from '../changes.ts';
 import { emptyGroup, repairOf } from '../groups.ts';
@@ -115,8 +115,10 @@ export class Healer {
           const repair = isGroup
             ? groupRepair(keys, claim, family)
             : await this.#idRepair(claim, family, settled);
-          if (repair !== null && (await clerk.txn(repair, withoutTimeout(signal))).succeeded)
-            repairs++;
+          if (repair === null || !(await clerk.txn(repair, withoutTimeout(signal))).succeeded)
+            continue;
+          // A job without steps leaves the events that it never awaited. That is no damage.
+          if (isGroup || family.claim !== null || family.holders.length > 0) repairs++;
         }
         if (repairs > 0 && round === 0)
           warn(keys.what, `some of its keys were deleted; repaired ids and groups: ${repairs}`);
@@ -210,14 +212,14 @@ export class Healer {
 
 function classify(keys: Keys, entry: Entry, visit: Visit): void {
   const { key, lease } = entry;
-  const folder = key.slice(keys.root.length, key.indexOf('/', keys.root.length) + 1);
-  if (folder === 'busy/' || (folder === 'id/' && lease === undefined)) visit(key, 'claim', entry);
-  else if (folder === 'checkpoint/') visit(keys.id(keys.ownerOf(key)), 'dependent', entry);
-  else if (folder === 'failed/') visit(keys.id(key.slice(keys.failed.length)), 'holder', entry);
-  else if (['later/', 'line/', 'ready/', 'taken/'].includes(folder)) {
+  const folder = kindOf(keys, key);
+  if (folder === 'busy' || (folder === 'id' && lease === undefined)) visit(key, 'claim', entry);
+  else if (folder === 'checkpoint') visit(keys.id(keys.ownerOf(key)), 'dependent', entry);
+  else if (folder === 'failed') visit(keys.id(key.slice(keys.failed.length)), 'holder', entry);
+  else if (folder !== null && KEY_KINDS[folder].state !== null) {
     const { id, group } = jobOf(keys, entry);
     visit(keys.id(id), 'holder', entry);
-    if (group !== null) visit(keys.busy(group), folder === 'line/' ? 'dependent' : 'holder', entry);
+    if (group !== null) visit(keys.busy(group), folder === 'line' ? 'dependent' : 'holder', entry);
   }
 }
 

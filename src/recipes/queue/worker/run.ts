@@ -1,46 +1,48 @@
 import type { Step, Transaction } from '../../../client/index.ts';
 import { traitsOf } from '../../../client/internal.ts';
-import { check } from '../../arguments.ts';
 import { warn } from '../../failures.ts';
-import {
-  countsOf,
-  encode,
-  jsonOf,
-  type Located,
-  orderOf,
-  pendingStatus,
-  runsOf,
-  withField,
-} from '../../format/index.ts';
+import { countsOf, encode, type Located, runsOf, withField } from '../../format/index.ts';
 import { lostError, withoutTimeout } from '../../holding.ts';
+import { jsonOf, warnOfLoss } from '../../json.ts';
 import { isStoreSilent, startRunTimer } from '../../runner.ts';
 import type { HandlerTx } from '../handler-tx.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
-import { advance, dueAfter, fenceOf, tidy } from '../moves.ts';
+import { advance, fenceOf, tidy, woken } from '../moves.ts';
 import { cancelledError } from '../producer/results.ts';
 import { TxAdds } from '../producer/tx-adds.ts';
-import { DELAY } from '../rules.ts';
-import { Checkpoints } from './checkpoints.ts';
+import { failedStepsOf } from '../steps/step-error.ts';
+import { StepRunner } from '../steps/step-runner.ts';
+import { readHistory } from '../timeline.ts';
+import { traceRun } from '../tracing.ts';
 import type { Completion, Completions } from './completions.ts';
-import type { JobRun, WorkerContext } from './context.ts';
+import type { WorkerContext } from './context.ts';
 import {
   afterRuns,
   mayRetry,
   Postponement,
+  postpone,
   putBack,
   recordError,
   shownJob,
 } from './failed-runs.ts';
 import type { HandlerScheduler } from './handler-scheduler.ts';
+import { Progress, toolsOf } from './job-run.ts';
+import type { Blame } from './retry-policy.ts';
+import type { StallMonitor } from './stall-monitor.ts';
 
 /** The parts of a worker that its runs share. */
 export interface RunServices {
   readonly context: WorkerContext;
   readonly scheduler: HandlerScheduler;
   readonly completions: Completions;
+  readonly stalls: StallMonitor;
+  /** Ends the worker with this error. */
+  readonly fail: (error: unknown) => void;
   /** The handler of this run will not be called again. */
   readonly onFree: (run: Run) => void;
 }
+
+const ON_LOSS = warnOfLoss('the result of a job');
 
 /** A taken job, until it is done or back in the queue. Each write checks its fence. */
 export class Run {
@@ -51,6 +53,10 @@ export class Run {
   #stage: 'handler' | 'late' | 'result' | 'commit' | 'lastCommit' = 'handler';
   #hasProgress = false;
   #hasCheckpoints: boolean;
+  readonly #progress: Progress;
+  /** Set once the run is postponed. It gives the delayed job. */
+  #postponed: Promise<Located | null> | null = null;
+  #lingerMs: number | undefined;
   /** Set once the job is no longer this run's. */
   #end: { readonly reason: unknown } | null = null;
   /** Ends the handler's call, while there is one. */
@@ -59,6 +65,8 @@ export class Run {
   constructor(services: RunServices, taken: Located) {
     this.#services = services;
     this.taken = taken;
+    this.#progress = new Progress(services.context, taken);
+    this.#lingerMs = taken.job.lingerMs;
     this.#hasCheckpoints = runsOf(taken.job) > 0;
   }
 
@@ -111,7 +119,7 @@ export class Run {
 
   /** Returns the completion, unless `inner` commits it. */
   async #attempt(inner: Transaction): Promise<Completion | null> {
-    const { keys } = this.#services.context;
+    const { clerk, keys, signal } = this.#services.context;
     if (this.#calls > 0) await this.#checkFence();
     if (this.#end !== null) throw this.#end.reason;
     // Another job has this one's place in `concurrency`.
@@ -120,19 +128,32 @@ export class Run {
     this.#stage = 'handler';
     const { returned, tx } = await this.#callHandler(inner);
     this.#stage = 'result';
-    const result = jsonOf(`${keys.what}: the result`, returned, QUEUE_LIMITS.valueBytesMax);
+    const result = jsonOf(
+      `${keys.what}: the result`,
+      returned,
+      QUEUE_LIMITS.valueBytesMax,
+      ON_LOSS,
+    );
     tx.isOpen = false;
     this.#stage = 'commit';
     const { entry, job } = this.taken;
     const counts = countsOf({ attempts: job.attempts + 1, runs: runsOf(job) + this.#calls });
+    const history =
+      job.keepHistory &&
+      (await readHistory(
+        this.#hasCheckpoints ? clerk : null,
+        keys,
+        this.taken,
+        withoutTimeout(signal),
+      ));
     const value = withField(
-      encode({ state: 'done', ...counts, result: undefined }),
+      encode({ state: 'done', ...counts, result: undefined, history }),
       'result',
       result,
     );
     const put = keys.id(job.id);
     const steps: Step[] = [{ delete: entry.key }, { put, value, ttlMs: job.keepMs }];
-    if (this.#hasCheckpoints) steps.push(tidy(keys.checkpointsOf(job.id, orderOf(entry.key))));
+    if (this.#hasCheckpoints) steps.push(tidy(keys.checkpointsOf(job.id, null)));
     const fence = fenceOf(this.taken);
     if (tx.isUsed) {
       inner.require(fence);
@@ -161,42 +182,63 @@ export class Run {
 
   /** Rejects as soon as the handler's signal aborts, so that a hanging handler blocks nothing. */
   async #callHandler(inner: Transaction): Promise<{ returned: unknown; tx: HandlerTx }> {
-    const { context, scheduler } = this.#services;
-    const { timeoutMs } = context.options;
-    const { taken } = this;
-    const stop = new AbortController();
-    const checkpoints = new Checkpoints({
+    const { context, scheduler, stalls, fail: failWorker } = this.#services;
+    const [{ taken }, calls, stop] = [this, this.#calls, new AbortController()];
+    let timer: NodeJS.Timeout | undefined;
+    let reject: ((reason: unknown) => void) | null = null;
+    const interrupt = (reason: unknown): void => {
+      if (reject === null) return;
+      reject(reason);
+      stop.abort(reason);
+    };
+    const restartTimer = (): void => {
+      clearTimeout(timer);
+      const what = `${context.keys.what}: job "${taken.job.id}"`;
+      timer = startRunTimer({ what, timeoutMs: context.options.timeoutMs }, (reason) => {
+        if (steps.isWaiting) return restartTimer();
+        this.#stage = 'late';
+        interrupt(reason);
+      });
+    };
+    const steps = new StepRunner({
       context,
       scheduler,
+      stalls,
       taken,
+      calls,
       stop,
+      interrupt,
+      restartTimer,
+      failWorker,
       checkFence: () => this.#checkFence(),
-      interrupt: (reason) => this.#interrupt?.(reason),
+      resume: (lingerMs) => void this.#resume(lingerMs),
     });
-    const tx = checkpoints.handlerTx(inner);
-    let timer: NodeJS.Timeout | undefined;
-    try {
-      const returned = await new Promise((resolve, reject) => {
-        this.#interrupt = (reason) => {
-          reject(reason);
-          stop.abort(reason);
-        };
-        const what = `${context.keys.what}: job "${taken.job.id}"`;
-        timer = startRunTimer({ what, timeoutMs }, (reason) => {
-          this.#stage = 'late';
-          this.#interrupt?.(reason);
-        });
-        const run = toolsOf({ context, taken, tx, stop, checkpoints });
-        const job = shownJob(taken.job, this.#calls);
-        checkpoints.after(() => context.handler(job, run)).then(resolve, reject);
+    const tx = steps.handlerTx(inner);
+    const call = (): Promise<unknown> =>
+      new Promise((resolve, fail) => {
+        reject = fail;
+        restartTimer();
+        const run = toolsOf({ context, taken, tx, stop, steps, progress: this.#progress });
+        steps.run(() => context.handler(shownJob(taken.job, calls), run)).then(resolve, fail);
       });
-      return { returned, tx };
+    this.#interrupt = interrupt;
+    stalls.count('handlers', 1);
+    try {
+      const about = {
+        keys: context.keys,
+        job: taken.job,
+        count: runsOf(taken.job) + calls,
+        isFailure,
+      };
+      return { returned: await traceRun(stop, about, call), tx };
     } finally {
+      reject = null;
       this.#interrupt = null;
       clearTimeout(timer);
-      checkpoints.close();
-      this.#hasProgress ||= checkpoints.hasProgress;
-      this.#hasCheckpoints ||= checkpoints.isUsed;
+      stalls.count('handlers', -1);
+      steps.close();
+      this.#hasProgress ||= steps.hasProgress;
+      this.#hasCheckpoints ||= steps.isUsed;
     }
   }
 
@@ -206,16 +248,36 @@ export class Run {
       return await recordError(context, this.counted, error, await this.#blameFor(error));
     }
     const { entry, job } = this.counted;
-    const { dueMs, sleep } = error;
-    await putBack(context, { entry, job: { ...job, dueMs, sleep, deaths: undefined } });
+    const taken = {
+      entry,
+      job: { ...job, progress: this.#progress.last, lingerMs: this.#lingerMs },
+    };
+    const isResumed = this.#lingerMs !== job.lingerMs;
+    this.#postponed = postpone(context, taken, isResumed ? new Postponement(Date.now()) : error);
+    await this.#postponed;
   }
 
-  async #blameFor(error: unknown): Promise<'job' | 'final' | 'store'> {
+  /** Makes the suspended job ready again, also after its worker has stopped. */
+  async #resume(lingerMs: number): Promise<void> {
+    const context = { ...this.#services.context, signal: new AbortController().signal };
+    this.#lingerMs = lingerMs;
+    try {
+      const delayed = await this.#postponed;
+      if (delayed !== null)
+        await putBack(context, { ...delayed, job: { ...woken(delayed.job), lingerMs } });
+    } catch (error) {
+      const what = `${context.keys.what}: job ${JSON.stringify(this.taken.job.id)}`;
+      warn(`${what} awaited something beside a wait, and goes on only after that wait`, error);
+    }
+  }
+
+  async #blameFor(error: unknown): Promise<Blame> {
     const { context } = this.#services;
     const { blame } = traitsOf(error);
     const read = () => context.clerk.get(context.keys.paused, withoutTimeout(context.signal));
     // Another run would repeat the handler's effects, and meet the same refusal.
-    if (this.#stage === 'result' || blame === 'input') return 'final';
+    if (this.#stage === 'result' || blame === 'input' || failedStepsOf(error).length > 0)
+      return 'final';
     if (this.#stage === 'late' && (await isStoreSilent(read))) return 'store';
     if (this.#stage !== 'handler' && blame === 'store') return 'store';
     if (!(await mayRetry(context, shownJob(this.taken.job, this.#calls), error))) return 'final';
@@ -223,55 +285,6 @@ export class Run {
   }
 }
 
-/** The handler's second argument. */
-function toolsOf(call: {
-  context: WorkerContext;
-  taken: Located;
-  tx: HandlerTx;
-  stop: AbortController;
-  checkpoints: Checkpoints;
-}): JobRun {
-  const { context, taken, tx, stop, checkpoints } = call;
-  return {
-    // Both are made on first use, because they cost more than a short job.
-    get tx() {
-      return tx.shown;
-    },
-    get signal() {
-      return stop.signal;
-    },
-    fencingToken: taken.entry.modRevision,
-    progress: reporter(context, taken),
-    checkpoint: (name, work) => checkpoints.checkpoint(name, work),
-    sleep: (name, ms) => checkpoints.sleep(name, ms),
-    retryAfter(ms) {
-      check(`${context.keys.what}: retryAfter`, ms, DELAY);
-      return new Postponement(dueAfter(ms));
-    },
-  };
-}
-
-/** One write is in flight at a time. The newest report replaces those that wait. */
-function reporter(context: WorkerContext, taken: Located): (value: unknown) => Promise<void> {
-  const { clerk, keys, signal } = context;
-  let newest: string | null = null;
-  let sending: Promise<void> | null = null;
-  const send = async (): Promise<void> => {
-    try {
-      while (newest !== null) {
-        const success = [{ put: keys.id(taken.job.id), value: newest }];
-        newest = null;
-        await clerk.txn({ compares: [fenceOf(taken)], success }, withoutTimeout(signal));
-      }
-    } catch (error) {
-      if (!signal.aborted) warn(`${keys.what}: a report of progress was not stored`, error);
-    }
-    sending = null;
-  };
-  return (value) => {
-    const progress = jsonOf(`${keys.what}: progress`, value, QUEUE_LIMITS.progressBytesMax);
-    newest = withField(pendingStatus(taken.job, orderOf(taken.entry.key)), 'progress', progress);
-    sending ??= send();
-    return sending;
-  };
+function isFailure(error: unknown): boolean {
+  return !(error instanceof Postponement);
 }

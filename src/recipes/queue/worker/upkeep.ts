@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { WatchEvent } from '../../../client/index.ts';
 import { hasCode } from '../../../client/internal.ts';
 import { onAbort } from '../../../io/index.ts';
-import { jobOf } from '../../format/index.ts';
+import { afterFolder, jobOf } from '../../format/index.ts';
 import { withoutTimeout } from '../../holding.ts';
 import { RECIPE_LIMITS } from '../../limits.ts';
 import { keysLeftBy, revisionOf, untilChange } from '../changes.ts';
@@ -11,10 +11,11 @@ import { makeReady, type WorkerContext } from './context.ts';
 import { putBack, recordDeath } from './failed-runs.ts';
 import { countsAsBegun } from './prefetch.ts';
 import type { Assignment } from './roles.ts';
+import { wakeJobs } from './wake-jobs.ts';
 
 /* The tasks of `roles.ts`. Each ends with its assignment's signal. */
 
-/** Makes delayed jobs ready when they are due. */
+/** Makes delayed jobs ready when they are due, or when their event has arrived. */
 export async function promoteDueJobs(context: WorkerContext, own: Assignment): Promise<never> {
   const { clerk, keys } = context;
   const { signal, role } = own;
@@ -22,9 +23,14 @@ export async function promoteDueJobs(context: WorkerContext, own: Assignment): P
   const options = { ...withoutTimeout(signal), keysOnly: true };
   const delayMs = delayMsOf(own);
   for (;;) {
-    const due = { prefix: keys.later, to: keys.dueAt(Date.now() - delayMs + 1) };
+    const due = { from: keys.notices, to: keys.dueAt(Date.now() - delayMs + 1) };
     const { entries, revision } = await clerk.range(due, { ...options, limit });
-    if ((await makeReady(context, entries)) > 0) continue;
+    const notices = entries.filter(({ key }) => !key.startsWith(keys.later));
+    const [woken, moved] = await Promise.all([
+      wakeJobs(context, notices),
+      makeReady(context, entries.slice(notices.length)),
+    ]);
+    if (woken + moved > 0 || (role === 'keeper' && notices.length > 0)) continue;
     if (role === 'other' || (role === 'backup' && entries.length > 0)) {
       // With squares, all these workers together read about once a second.
       await sleep(Math.min(backupDelayMs * own.rank ** 2, overdueCheckMsMax), null, { signal });
@@ -42,7 +48,7 @@ function delayMsOf({ role }: Assignment): number {
   return role === 'keeper' ? 0 : QUEUE_LIMITS.backupDelayMs;
 }
 
-/** At revision `after`, no delayed job had a key below `first`. */
+/** At revision `after`, no delayed job or notice had a key below `first`. */
 interface FirstDelayed {
   readonly first: string | null;
   readonly after: number;
@@ -55,12 +61,14 @@ async function untilDue(
   { first, after }: FirstDelayed,
 ): Promise<FirstDelayed | null> {
   own.signal.throwIfAborted();
+  if (first?.startsWith(keys.later) === false)
+    return await sleep(delayMsOf(own), null, { signal: own.signal });
   const dueMs = first === null ? null : keys.dueMsOf(first) + delayMsOf(own);
   if (dueMs !== null && dueMs <= Date.now()) return null;
   const ended = new AbortController();
   const { signal } = ended;
   const forget = onAbort(own.signal, () => ended.abort(own.signal.reason));
-  const span = { prefix: keys.later, ...(first !== null && { to: first }) };
+  const span = { from: keys.notices, to: first ?? afterFolder(keys.later) };
   let earlier: FirstDelayed | null = null;
   const hasEarlier = (events: readonly WatchEvent[]): boolean => {
     const [key] = [...keysLeftBy(events)].sort();

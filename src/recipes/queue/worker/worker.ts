@@ -21,6 +21,7 @@ import { mayBePoison, runAlone } from './poison-jobs.ts';
 import { JobBuffer, newWorkerName, prefetchOf, recordStart } from './prefetch.ts';
 import { followRole, isEndOf } from './roles.ts';
 import { Run, type RunServices } from './run.ts';
+import { StallMonitor } from './stall-monitor.ts';
 import { promoteDueJobs, recoverJobs } from './upkeep.ts';
 
 type WorkerSetup = Omit<WorkerContext, 'worker' | 'signal'>;
@@ -99,6 +100,8 @@ class Worker {
       context,
       scheduler: new HandlerScheduler(lease.ttlMs, keepAlive),
       completions: new Completions(context),
+      stalls: new StallMonitor(context.keys.what),
+      fail: (error) => this.#fail(error),
       onFree: (run) => this.#free(run),
     };
     this.#fetcher = new JobFetcher(context, {
@@ -124,6 +127,7 @@ class Worker {
     } finally {
       clearTimeout(timer);
       this.#services.scheduler.close();
+      this.#services.stalls.close();
       for (const forget of forgets) forget();
     }
     if (this.#failure === null) return await this.#giveBack();

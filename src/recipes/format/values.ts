@@ -1,0 +1,271 @@
+import type { Entry } from '../../client/index.ts';
+import { FOREIGN, type Keys, orderOf, unreadable } from './keys.ts';
+
+const VERSION = 1;
+
+export interface StoredJob {
+  readonly id: string;
+  readonly group: string | null;
+  /** Failed attempts so far. */
+  readonly attempts: number;
+  /** Wall time of the producer. */
+  readonly addedMs: number;
+  readonly keepMs: number;
+  readonly data: unknown;
+  /** Ended calls of the handler. Read it with `runsOf`. */
+  readonly runs?: number | undefined;
+  /** The job could not run before this wall time. */
+  readonly dueMs?: number | undefined;
+  /** The last failure. */
+  readonly error?: string | undefined;
+  readonly stack?: string | undefined;
+  /** Runs in a row that ended with the loss of their worker. */
+  readonly deaths?: number | undefined;
+  /** Runs in a row that an error of the store ended. */
+  readonly excuses?: number | undefined;
+  /** This worker runs no other job meanwhile. */
+  readonly aloneIn?: string | undefined;
+  /** The name of the sleep that ends at `dueMs`. */
+  readonly sleep?: string | undefined;
+  /** The name of the step whose next attempt begins at `dueMs`. */
+  readonly retryingStep?: string | undefined;
+  /** The first names of the events that end the job's delay. */
+  readonly waitsFor?: readonly string[] | undefined;
+  /** An idle run stays in memory so long, because an earlier one was suspended too early. */
+  readonly lingerMs?: number | undefined;
+  /** The last report before the job was suspended. */
+  readonly progress?: unknown;
+  readonly keepHistory?: true | undefined;
+  /** The span of the `add`, as `TRACE-SPAN-FLAGS`. */
+  readonly trace?: string | undefined;
+}
+
+/** A job under its present key. */
+export interface Located {
+  readonly entry: Pick<Entry, 'key' | 'modRevision'>;
+  readonly job: StoredJob;
+}
+
+/** A row below `checkpoint/`: a step's outcome or failed attempts, a sleep, a wait or an event. */
+export interface StoredCheckpoint {
+  /** The end of a step, the arrival of an event, or the start of anything else. */
+  readonly atMs: number;
+  readonly value?: unknown;
+  /** The end of a sleep or wait, or the start of a step's next attempt. */
+  readonly dueMs?: number | undefined;
+  /** The handler has seen the end of this sleep or wait. */
+  readonly isOver?: boolean;
+  /** The fields of a step's final error, or of a checkpoint's caught one. */
+  readonly caught?: Record<string, unknown>;
+  readonly stack?: string | undefined;
+  /** The place of this outcome among those of its job. Release 0.3.0 writes none. */
+  readonly position?: number;
+  /** A later run may never ask for this outcome. */
+  readonly isOptional?: true | undefined;
+  readonly startedMs?: number;
+  readonly endedMs?: number;
+  /** The wait has ended without an event. As an event, this row refuses a late one. */
+  readonly isTimeout?: true | undefined;
+  /** Failed attempts of a step since the last `retry`, and the last errors. */
+  readonly attempts?: number;
+  readonly errors?: readonly StoredError[];
+  /** The handler began another step after it saw this step's failure. */
+  readonly isHandled?: true;
+}
+
+interface StoredError {
+  readonly atMs: number;
+  readonly message: string;
+}
+
+/** One line of a job's timeline. See `TimelineEntry`. */
+export interface StoredEntry {
+  readonly kind: 'step' | 'sleep' | 'event';
+  readonly name: string;
+  readonly state: 'done' | 'failed' | 'retrying' | 'waiting' | 'timedOut' | 'unread';
+  readonly startedMs: number;
+  readonly endedMs?: number | undefined;
+  readonly dueMs?: number | undefined;
+  readonly attempts?: number;
+  readonly errors?: readonly StoredError[] | undefined;
+  readonly stack?: string | undefined;
+  readonly value?: unknown;
+  readonly isValueOmitted?: true;
+}
+
+/** The field `history` of `id/ID` or `cancelled/ID`, for a job with `keepHistory`. */
+export interface StoredHistory {
+  readonly job: StoredJob;
+  readonly order: string;
+  readonly endedMs: number;
+  readonly timeline: readonly StoredEntry[];
+}
+
+interface Kept {
+  readonly history?: StoredHistory | undefined;
+}
+
+/** The fields of a pending job's status that lead to its key. Release 0.2.0 writes none. */
+export interface Whereabouts {
+  readonly order?: string;
+  readonly group?: string | undefined;
+  readonly dueMs?: number | undefined;
+}
+
+export interface StoredFailure extends StoredJob {
+  /** A retry gives the job its old place. */
+  readonly order: string;
+  readonly failedMs: number;
+  /** The steps whose errors the handler let through. */
+  readonly failedSteps?: readonly string[] | undefined;
+  readonly error: string;
+}
+
+/** The state of a job. `attempts` counts those that have ended, and `error` is the last failure. */
+export type JobStatus<Result = unknown> = {
+  /** Ended calls of the handler, if there were more than `attempts`. */
+  readonly runs?: number;
+} & (
+  | {
+      /** The job waits or runs. */
+      readonly state: 'pending';
+      readonly attempts: number;
+      readonly error?: string;
+      /** The last report of this attempt. It outlasts sleeps and waits. */
+      readonly progress?: unknown;
+    }
+  | { readonly state: 'done'; readonly attempts: number; readonly result: Result }
+  | { readonly state: 'failed'; readonly attempts: number; readonly error: string }
+);
+
+/** The jobs that were taken up to a wall time. */
+export type Take = readonly [wallMs: number, jobs: number];
+
+type Mark =
+  | { readonly holder?: string }
+  | { readonly pausedMs: number }
+  | { readonly sentMs: number }
+  | ({ readonly cancelledFrom: string | null } & Kept)
+  | { readonly takes: readonly Take[] };
+
+/** The value of any key of a queue. */
+export function encode(
+  fields: StoredJob | StoredFailure | StoredCheckpoint | (JobStatus & Whereabouts & Kept) | Mark,
+): string {
+  return JSON.stringify({ v: VERSION, ...fields });
+}
+
+/** Adds a last field to an encoded value, so that a caller's value is serialised only once. */
+export function withField(encoded: string, name: string, json: string | undefined): string {
+  return json === undefined ? encoded : `${encoded.slice(0, -1)},"${name}":${json}}`;
+}
+
+type Counted = Pick<StoredJob, 'attempts' | 'runs'>;
+
+export function runsOf({ attempts, runs = 0 }: Counted): number {
+  return Math.max(attempts, runs);
+}
+
+/** The counts of a status. */
+export function countsOf({ attempts, runs = 0 }: Counted): Pick<JobStatus, 'attempts' | 'runs'> {
+  return runs > attempts ? { attempts, runs } : { attempts };
+}
+
+/** The value of `id/ID` for a job that waits or runs. */
+export function pendingStatus(job: StoredJob, order: string): string {
+  const { group, dueMs, error, progress } = job;
+  const last = error === undefined ? null : { error };
+  return encode({
+    state: 'pending',
+    ...countsOf(job),
+    ...last,
+    order,
+    group: group ?? undefined,
+    dueMs,
+    progress,
+  });
+}
+
+export function failedStatus(job: StoredFailure): string {
+  return encode({ state: 'failed', ...countsOf(job), error: job.error });
+}
+
+/** The value of `id/ID` that fits a job's key. @throws KvError as `jobOf`. */
+export function statusFor(keys: Keys, row: Row): string {
+  if (row.key.startsWith(keys.failed)) return failedStatus(failureOf(keys, row));
+  return pendingStatus(jobOf(keys, row), orderOf(row.key));
+}
+
+type Row = Pick<Entry, 'key' | 'value'>;
+
+/** @throws KvError INVALID_ARGUMENT for other data, or for a newer version. */
+export function jobOf(keys: Keys, row: Row): StoredJob {
+  return decode(keys, row, isJob);
+}
+
+/** @throws KvError as `jobOf`. */
+export function failureOf(keys: Keys, row: Row): StoredFailure {
+  return decode<StoredFailure>(
+    keys,
+    row,
+    (found) => isJob(found) && typeof found.order === 'string' && typeof found.error === 'string',
+  );
+}
+
+/** @throws KvError as `jobOf`. */
+export function storedStatusOf(keys: Keys, row: Row): JobStatus & Whereabouts & Kept {
+  return decode<JobStatus>(keys, row, ({ state }) => ['pending', 'done', 'failed'].includes(state));
+}
+
+/** The status as callers see it. @throws KvError as `jobOf`. */
+export function statusOf(keys: Keys, row: Row): JobStatus {
+  const {
+    order: _order,
+    group: _group,
+    dueMs: _dueMs,
+    history: _history,
+    ...status
+  } = storedStatusOf(keys, row);
+  return status;
+}
+
+/** @throws KvError as `jobOf`. */
+export function checkpointOf(keys: Keys, row: Row): StoredCheckpoint {
+  return decode<StoredCheckpoint>(keys, row, ({ atMs }) => Number.isFinite(atMs));
+}
+
+/** Null unless the job had `keepHistory`. @throws KvError as `jobOf`. */
+export function historyOf(keys: Keys, row: Row): StoredHistory | null {
+  const isValid = ({ history }: Kept): boolean =>
+    history === undefined || (isJob(history.job) && Array.isArray(history.timeline));
+  return decode(keys, row, isValid).history ?? null;
+}
+
+/** @throws KvError as `jobOf`. */
+export function takesOf(keys: Keys, row: Row): readonly Take[] {
+  const isTake = ([wallMs, jobs]: Take): boolean => Number.isFinite(wallMs) && jobs > 0;
+  return decode<{ takes: Take[] }>(keys, row, ({ takes }) => takes.every(isTake)).takes;
+}
+
+/** @throws KvError as `jobOf`. */
+export function holderOf(keys: Keys, row: Row): string {
+  return decode<{ holder: string }>(keys, row, ({ holder }) => typeof holder === 'string').holder;
+}
+
+function isJob({ id, group, attempts, keepMs }: StoredJob): boolean {
+  const hasNames = typeof id === 'string' && (group === null || typeof group === 'string');
+  return hasNames && Number.isSafeInteger(attempts) && Number.isSafeInteger(keepMs);
+}
+
+function decode<T>(keys: Keys, { key, value }: Row, isValid: (found: T) => boolean): T {
+  let said = FOREIGN;
+  let cause: unknown;
+  try {
+    const { v, ...fields } = JSON.parse(value);
+    if (v === VERSION && isValid(fields)) return fields;
+    if (v > VERSION) said = `has format ${v}, and this build reads ${VERSION}; upgrade quorate`;
+  } catch (error) {
+    cause = error;
+  }
+  throw unreadable(keys, key, said, cause);
+}

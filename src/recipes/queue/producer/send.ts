@@ -1,0 +1,164 @@
+import { KvError } from '../../../api/index.ts';
+import type { CallOptions, Condition, Step, Transaction, ValueAs } from '../../../client/index.ts';
+import { grouped } from '../../arguments.ts';
+import {
+  checkpointOf,
+  encode,
+  failureOf,
+  type Keys,
+  orderOf,
+  storedStatusOf,
+  withField,
+} from '../../format/index.ts';
+import { jsonOf, refuseLoss } from '../../json.ts';
+import { HandlerTx } from '../handler-tx.ts';
+import { QUEUE_LIMITS } from '../limits.ts';
+import { findJob, type QueueStore } from '../lookup.ts';
+
+/** Options of `send`. */
+export interface SendOptions extends CallOptions {
+  /** The event is sent if and when this transaction commits. */
+  readonly tx?: Transaction<ValueAs>;
+}
+
+/** The result of `send`. */
+export interface SendOutcome {
+  /** True if the event is stored. The job's `waitFor` of that name will return it. */
+  readonly sent: boolean;
+  /**
+   * Null if it was sent.
+   * - `duplicate`: the job has an event of that name.
+   * - `late`: the timeout of its `waitFor` has passed.
+   * - `done`: the job is done.
+   * - `unknown`: the job was never added, was cancelled, or is past its `keepMs`.
+   */
+  readonly reason: 'duplicate' | 'late' | 'done' | 'unknown' | null;
+}
+
+interface JobEvent {
+  readonly id: string;
+  readonly name: string;
+  readonly data: unknown;
+}
+
+type Refusal = NonNullable<SendOutcome['reason']>;
+
+/** The events of each transaction, because a command may write a key only once. */
+const keysByTx = new WeakMap<object, Set<string>>();
+
+/** See `Queue.send`. */
+export async function sendEvent(
+  store: QueueStore,
+  keys: Keys,
+  event: JobEvent,
+  calls: CallOptions,
+): Promise<SendOutcome> {
+  const value = rowOf(keys, event);
+  for (let retries = 0; retries < QUEUE_LIMITS.retriesMax; retries++) {
+    const target = await targetOf(store, keys, event, calls);
+    // A repeated event also repairs a notice that was deleted by hand.
+    if (target === 'duplicate') await store.txn({ success: [noticeOf(keys, event)] }, calls);
+    if (typeof target === 'string') return { sent: false, reason: target };
+    const { succeeded } = await store.txn(requestOf(keys, event, target.order, value), calls);
+    if (succeeded) return { sent: true, reason: null };
+  }
+  throw new KvError(
+    'CONFLICT',
+    `${keys.what}: send: job ${JSON.stringify(event.id)} keeps changing: send again`,
+  );
+}
+
+/** `into.keys` are the queue's keys in the transaction's namespace. */
+export async function sendEventIn(
+  into: { readonly tx: Transaction<ValueAs>; readonly keys: Keys },
+  ...[store, keys, event, calls]: Parameters<typeof sendEvent>
+): Promise<SendOutcome> {
+  const [{ tx }, value] = [into, rowOf(keys, event)];
+  const [sent, key] = [
+    keysByTx.get(tx) ?? new Set<string>(),
+    into.keys.noticesOf(event.id) + event.name,
+  ];
+  keysByTx.set(tx, sent);
+  const target = await targetOf(store, keys, event, calls);
+  if (typeof target === 'string') return { sent: false, reason: target };
+  if (sent.has(key)) return { sent: false, reason: 'duplicate' };
+  sent.add(key);
+  const txn = requestOf(into.keys, event, target.order, value);
+  tx.step({ txn }, { as: 'text' });
+  // As with `added`, a handler that never looks at the outcome need not run again if it changes.
+  const [handler, unchecked] = [HandlerTx.of(tx), [...txn.compares]];
+  const look = <T>(field: T): T => {
+    if (handler?.isOpen !== false)
+      for (const condition of unchecked.splice(0)) tx.require(condition);
+    return field;
+  };
+  if (handler === null) return look({ sent: true, reason: null });
+  return {
+    get sent() {
+      return look(true);
+    },
+    get reason() {
+      return look(null);
+    },
+  };
+}
+
+function rowOf(keys: Keys, { data = true }: JobEvent): string {
+  const json = jsonOf(`${keys.what}: send: data`, data, QUEUE_LIMITS.valueBytesMax, refuseLoss);
+  return withField(encode({ atMs: Date.now() }), 'value', json);
+}
+
+/** The conditions hold while the job is unfinished, wherever it moves. */
+function requestOf(
+  keys: Keys,
+  event: JobEvent,
+  order: string,
+  value: string,
+): { compares: Condition[]; success: Step[] } {
+  const [status, key] = [
+    keys.id(event.id),
+    keys.checkpointsOf(event.id, order, 'events') + event.name,
+  ];
+  return {
+    compares: [
+      { key: status, is: 'greater', version: 0 },
+      { key: status, lease: 0n },
+      { key, version: 0 },
+    ],
+    success: [{ put: key, value }, noticeOf(keys, event)],
+  };
+}
+
+function noticeOf(keys: Keys, { id, name }: JobEvent): Step {
+  return { put: keys.noticesOf(id) + name, value: encode({ sentMs: Date.now() }) };
+}
+
+async function targetOf(
+  store: QueueStore,
+  keys: Keys,
+  { id, name }: JobEvent,
+  calls: CallOptions,
+): Promise<Refusal | { order: string }> {
+  const read = async (key: string) => (await store.range(key, calls)).entries[0];
+  const claim = await read(keys.id(id));
+  if (claim === undefined) return 'unknown';
+  let { state, order } = storedStatusOf(keys, claim);
+  if (state === 'done') return 'done';
+  if (order === undefined) {
+    const entry = (await findJob(store, keys, id, calls))?.place?.entry;
+    if (entry === undefined) return 'unknown';
+    order = entry.key.startsWith(keys.failed) ? failureOf(keys, entry).order : orderOf(entry.key);
+  }
+  const prefix = keys.checkpointsOf(id, order, 'events');
+  const [earlier, wait, { count }] = await Promise.all([
+    read(prefix + name),
+    read(keys.checkpointsOf(id, order, 'waits') + name),
+    store.range({ prefix }, { ...calls, countOnly: true }),
+  ]);
+  if (earlier !== undefined) return checkpointOf(keys, earlier).isTimeout ? 'late' : 'duplicate';
+  if (wait !== undefined && Number(checkpointOf(keys, wait).dueMs) < Date.now()) return 'late';
+  if (wait !== undefined || count < QUEUE_LIMITS.checkpointsMax) return { order };
+  const most = grouped(QUEUE_LIMITS.checkpointsMax);
+  const said = `job ${JSON.stringify(id)} has reached its limit of ${most} events`;
+  throw new KvError('TOO_LARGE', `${keys.what}: send: ${said}: split the job`);
+}

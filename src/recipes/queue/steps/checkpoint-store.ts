@@ -1,0 +1,131 @@
+import { KvError } from '../../../api/index.ts';
+import type { Condition, Step } from '../../../client/index.ts';
+import { grouped } from '../../arguments.ts';
+import {
+  afterFolder,
+  checkpointOf,
+  encode,
+  type Located,
+  orderOf,
+  type Section,
+  type StoredCheckpoint,
+} from '../../format/index.ts';
+import { withoutTimeout } from '../../holding.ts';
+import { QUEUE_LIMITS } from '../limits.ts';
+import { fenceOf } from '../moves.ts';
+import { type WorkerContext, write } from '../worker/context.ts';
+import type { HandlerScheduler } from '../worker/handler-scheduler.ts';
+import type { StallMonitor } from '../worker/stall-monitor.ts';
+import { OutcomeOrder } from './outcome-order.ts';
+
+/** One call of a handler. */
+export interface Call {
+  readonly context: WorkerContext;
+  readonly scheduler: HandlerScheduler;
+  readonly stalls: StallMonitor;
+  readonly taken: Located;
+  /** Calls of the handler since the job was taken, with this one. */
+  readonly calls: number;
+  /** It has the handler's signal. */
+  readonly stop: AbortController;
+  /** Aborts that signal if the job is lost. */
+  readonly checkFence: () => Promise<void>;
+  /** Ends the call, as if the handler had thrown this. */
+  readonly interrupt: (reason: unknown) => void;
+  /** Gives the call its whole `timeoutMs` again. */
+  readonly restartTimer: () => void;
+  /** The handler went on after it was suspended. Its next run must stay in memory so long. */
+  readonly resume: (lingerMs: number) => void;
+  readonly failWorker: (error: unknown) => void;
+}
+
+/** A job's stored steps, sleeps and waits, as one call of its handler knows them. */
+export class CheckpointStore {
+  /** Resolves when the stored rows are known. */
+  readonly loaded: Promise<void>;
+  readonly order: OutcomeOrder;
+  /** True once this call has stored an outcome, or has begun a wait. */
+  hasProgress = false;
+  readonly #call: Call;
+  readonly #rows = new Map<string, string>();
+  /** The bytes of each outcome, also of those that are not written yet. */
+  readonly #sizes = new Map<string, number>();
+  #bytes = 0;
+
+  constructor(call: Call) {
+    this.#call = call;
+    this.order = new OutcomeOrder(call.scheduler);
+    this.loaded = this.#load();
+  }
+
+  keyOf(section: Section, name: string): string {
+    const { context, taken } = this.#call;
+    return context.keys.checkpointsOf(taken.job.id, orderOf(taken.entry.key), section) + name;
+  }
+
+  get(key: string): StoredCheckpoint | null {
+    const value = this.#rows.get(key);
+    return value === undefined ? null : checkpointOf(this.#call.context.keys, { key, value });
+  }
+
+  /** Makes room for a value. @throws KvError TOO_LARGE if the job has none. */
+  reserve(key: string, value: string): void {
+    // Each step has at most one such row, and its size is bounded.
+    if (key.startsWith(this.keyOf('retries', ''))) return;
+    const { checkpointsMax, checkpointBytesMax } = QUEUE_LIMITS;
+    const size = Buffer.byteLength(value);
+    this.#bytes += size - (this.#sizes.get(key) ?? 0);
+    if (this.#sizes.set(key, size).size <= checkpointsMax && this.#bytes <= checkpointBytesMax)
+      return;
+    const [count, bytes] = [checkpointsMax, checkpointBytesMax].map(grouped);
+    const most = `a job has at most ${count} steps, sleeps and waits, of ${bytes} bytes together`;
+    throw new KvError('TOO_LARGE', `${this.#call.context.keys.what}: ${most}: split the job`);
+  }
+
+  /** Notes a row that a step's own transaction has written. */
+  remember(key: string, value: string): void {
+    this.#rows.set(key, value);
+  }
+
+  /** Stores rows together, by key. */
+  async put(rows: Record<string, StoredCheckpoint>): Promise<void> {
+    const puts = Object.entries(rows).map(([put, row]) => ({ put, value: encode(row) }));
+    for (const { put, value } of puts) this.reserve(put, value);
+    await this.write(puts);
+    for (const { put, value } of puts) this.remember(put, value);
+  }
+
+  /** False if a condition failed. @throws the reason of the abort if the job is lost. */
+  async write(success: Step[], conditions: Condition[] = []): Promise<boolean> {
+    const { context, taken, stop, checkFence } = this.#call;
+    const { signal } = stop;
+    const compares = [fenceOf(taken), ...conditions];
+    const { succeeded } = await write({ ...context, signal }, { compares, success });
+    if (!succeeded) await checkFence();
+    signal.throwIfAborted();
+    return succeeded;
+  }
+
+  /** A lost job may have lost its rows too, and must not repeat their effects. */
+  async #load(): Promise<void> {
+    const { context, taken, stop, checkFence } = this.#call;
+    const [from, steps] = [this.keyOf('retries', ''), this.keyOf('steps', '')];
+    const span = {
+      prefix: context.keys.checkpointsOf(taken.job.id, null),
+      from,
+      to: afterFolder(steps),
+    };
+    const outcomes = [];
+    for await (const entry of context.clerk.scan(span, withoutTimeout(stop.signal))) {
+      const { key, value, modRevision } = entry;
+      const { value: _, ...stored } = checkpointOf(context.keys, entry);
+      this.reserve(key, value);
+      this.remember(key, value);
+      const hasEnded = stored.dueMs === undefined || stored.isOver === true;
+      if (hasEnded && !key.startsWith(from)) outcomes.push({ key, modRevision, stored });
+    }
+    this.order.load(outcomes);
+    await checkFence();
+    stop.signal.throwIfAborted();
+  }
+}

@@ -1,0 +1,56 @@
+import { untilChange } from '../../../client/internal.ts';
+import { checkpointOf, encode, type StoredCheckpoint } from '../../format/index.ts';
+import { withoutTimeout } from '../../holding.ts';
+import type { Call, CheckpointStore } from './checkpoint-store.ts';
+
+type Arrived = StoredCheckpoint & { readonly modRevision: number };
+
+/** The events of a job, as one call of its handler knows them. It reads only awaited ones. */
+export class Events {
+  /** The last read has seen all events up to this revision. */
+  revision = 0;
+  readonly #call: Call;
+  readonly #store: CheckpointStore;
+  readonly #prefix: string;
+  readonly #arrived = new Map<string, Arrived>();
+
+  constructor(call: Call, store: CheckpointStore) {
+    this.#call = call;
+    this.#store = store;
+    this.#prefix = store.keyOf('events', '');
+  }
+
+  get(name: string): Arrived | null {
+    return this.#arrived.get(name) ?? null;
+  }
+
+  async read(names: readonly string[]): Promise<void> {
+    const [{ clerk, keys }, prefix] = [this.#call.context, this.#prefix];
+    const calls = withoutTimeout(this.#call.stop.signal);
+    const { entries, revision } = await clerk.range({ prefix }, { ...calls, keysOnly: true });
+    const present = new Set(entries.map(({ key }) => key.slice(prefix.length)));
+    const fresh = names.filter((name) => present.has(name) && !this.#arrived.has(name));
+    for (const entry of await Promise.all(
+      fresh.map((name) => clerk.getEntry(prefix + name, calls)),
+    )) {
+      if (entry === null) continue;
+      const event = { ...checkpointOf(keys, entry), modRevision: entry.modRevision };
+      this.#arrived.set(entry.key.slice(prefix.length), event);
+    }
+    this.revision = revision;
+  }
+
+  /** Lets the timeout take the event's key, unless the event has it. So only one of them counts. */
+  async timeOut(name: string, atMs: number): Promise<void> {
+    const key = this.#prefix + name;
+    await this.#store.write(
+      [{ put: key, value: encode({ atMs, isTimeout: true }) }],
+      [{ key, version: 0 }],
+    );
+  }
+
+  untilNext(signal: AbortSignal): Promise<void> {
+    const watched = { span: { prefix: this.#prefix }, after: this.revision, signal };
+    return untilChange(this.#call.context.clerk, watched, () => true);
+  }
+}

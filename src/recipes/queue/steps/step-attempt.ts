@@ -1,0 +1,176 @@
+import type { Transaction } from '../../../client/index.ts';
+import { runInScope, type Scope, traitsOf } from '../../../client/internal.ts';
+import { encode, orderOf, withField } from '../../format/index.ts';
+import { withoutTimeout } from '../../holding.ts';
+import { jsonOf, refuseLoss, warnOfLoss } from '../../json.ts';
+import { isStoreSilent, runInTime } from '../../runner.ts';
+import { HandlerTx } from '../handler-tx.ts';
+import { QUEUE_LIMITS } from '../limits.ts';
+import { fenceOf } from '../moves.ts';
+import { traceStep } from '../tracing.ts';
+import type { StepOptions, StepRun } from '../worker/context.ts';
+import {
+  mayRetry,
+  Postponement,
+  policyOf,
+  report,
+  shownJob,
+  stackOf,
+  textOf,
+} from '../worker/failed-runs.ts';
+import { nextState, type RunEnd } from '../worker/retry-policy.ts';
+import type { Call, CheckpointStore } from './checkpoint-store.ts';
+import { failedStepsOf, fieldsOf } from './step-error.ts';
+
+/** One call of a step's function. */
+export class StepScope implements Scope {
+  readonly what: string;
+  readonly call: Call;
+  readonly tx: HandlerTx;
+  hasEnded = false;
+
+  constructor(what: string, call: Call, tx: HandlerTx) {
+    this.what = what;
+    this.call = call;
+    this.tx = tx;
+  }
+
+  isOpen(): boolean {
+    return !this.hasEnded;
+  }
+}
+
+/** A step or a checkpoint that has no outcome yet. */
+export interface OpenStep {
+  readonly call: Call;
+  readonly store: CheckpointStore;
+  readonly kind: 'step' | 'checkpoint';
+  readonly name: string;
+  /** Names it in errors. */
+  readonly what: string;
+  readonly work: (run: StepRun) => unknown;
+  readonly options: StepOptions;
+  readonly startedMs: number;
+  readonly isOptional: true | undefined;
+  readonly checkUse: (tx: HandlerTx) => void;
+}
+
+/**
+ * Runs the work, and commits its value with its writes. Returns the work's error, or null.
+ * @throws any other error. It must end the run, because the work may have had its effect.
+ */
+export async function attemptStep(step: OpenStep): Promise<{ error: unknown } | null> {
+  const { call, store, kind, name, what, startedMs, isOptional } = step;
+  const [{ clerk, keys }, { signal }] = [call.context, call.stop];
+  const key = store.keyOf('steps', name);
+  const onLoss =
+    kind === 'step' ? refuseLoss : warnOfLoss(`${keys.what}: the value of a checkpoint`);
+  let [runs, isInWork] = [0, false];
+  const commit = async (inner: Transaction): Promise<string> => {
+    store.order.release(key);
+    if (runs++ > 0) await call.checkFence();
+    signal.throwIfAborted();
+    const tx = new HandlerTx(inner, (read) => call.scheduler.inTurn(read()), step.checkUse);
+    isInWork = true;
+    const returned = await callWork(step, tx);
+    isInWork = false;
+    const json = jsonOf(
+      `${keys.what}: the value of ${what}`,
+      returned,
+      QUEUE_LIMITS.valueBytesMax,
+      onLoss,
+    );
+    tx.isOpen = false;
+    const row = { atMs: Date.now(), startedMs, position: store.order.reserve(key), isOptional };
+    const value = withField(encode(row), 'value', json);
+    store.reserve(key, value);
+    inner.require(fenceOf(call.taken));
+    inner.put(key, value);
+    return value;
+  };
+  try {
+    store.remember(key, await clerk.atomically(commit, withoutTimeout(signal)));
+    store.hasProgress = true;
+    return null;
+  } catch (error) {
+    if (!isInWork || signal.aborted) throw error;
+    return { error };
+  }
+}
+
+async function callWork(step: OpenStep, tx: HandlerTx): Promise<unknown> {
+  const { call, store, name, what, work } = step;
+  const [{ timeoutMs }, { signal }] = [step.options, call.stop];
+  const attempt = (store.get(store.keyOf('retries', name))?.attempts ?? 0) + 1;
+  const given = { tx: tx.shown, key: `${orderOf(call.taken.entry.key)}:${name}`, attempt };
+  const scope = new StepScope(what, call, tx);
+  const run = async (): Promise<unknown> =>
+    timeoutMs === undefined
+      ? await work({ ...given, signal })
+      : await runInTime({ what, timeoutMs, subject: what }, signal, given, work);
+  call.stalls.count('steps', 1);
+  try {
+    return await traceStep(call.stop, name, attempt, () => runInScope(scope, run));
+  } finally {
+    scope.hasEnded = true;
+    call.stalls.count('steps', -1);
+  }
+}
+
+/**
+ * Stores a failed attempt with the time of the next one, or with the step's final failure.
+ * @throws the error if the store has caused it. The job then runs again.
+ */
+export async function recordAttempt(step: OpenStep, error: unknown): Promise<void> {
+  const { call, store, name, what, startedMs, isOptional } = step;
+  const { timeoutMs: _, ...own } = step.options;
+  const given = Object.entries(own).filter(([, value]) => value !== undefined);
+  const context = {
+    ...call.context,
+    options: { ...call.context.options, ...Object.fromEntries(given) },
+  };
+  const [key, retries] = [store.keyOf('steps', name), store.keyOf('retries', name)];
+  const { attempts = 0, errors = [] } = store.get(retries) ?? {};
+  const job = shownJob(call.taken.job, call.calls);
+  const end = await endOf(step, error, () => mayRetry(context, job, error));
+  const next = nextState({ attempts }, end, policyOf(context));
+  const [{ action, dueMs }, atMs] = [next, Date.now()];
+  const last = action === 'delay' ? [] : [{ atMs, message: textOf(error) }];
+  const row = {
+    atMs: startedMs,
+    attempts: next.counters.attempts,
+    errors: [...errors, ...last].slice(-QUEUE_LIMITS.stepErrorsMax),
+    stack: action === 'delay' ? undefined : stackOf(error),
+    dueMs,
+  };
+  if (action === 'fail') {
+    const outcome = {
+      atMs,
+      startedMs,
+      caught: fieldsOf(error),
+      position: store.order.reserve(key),
+      isOptional,
+    };
+    await store.put({ [retries]: row, [key]: outcome });
+    store.hasProgress = true;
+  } else await store.put({ [retries]: row });
+  if (action !== 'delay') report(context, { job, error, next, step: what }).catch(call.failWorker);
+}
+
+async function endOf(
+  { call, options }: OpenStep,
+  error: unknown,
+  retryIf: () => Promise<boolean>,
+): Promise<RunEnd> {
+  const [{ clerk, keys }, { blame }, hasProgress] = [call.context, traitsOf(error), false];
+  if (error instanceof Postponement) return { type: 'postponed', dueMs: error.dueMs, hasProgress };
+  if (blame === 'store') throw error;
+  const isLate = options.timeoutMs !== undefined && Object(error).name === 'TimeoutError';
+  if (
+    isLate &&
+    (await isStoreSilent(() => clerk.get(keys.paused, withoutTimeout(call.stop.signal))))
+  )
+    return { type: 'postponed', dueMs: Date.now(), hasProgress };
+  const isFinal = blame === 'input' || failedStepsOf(error).length > 0 || !(await retryIf());
+  return { type: 'error', blame: isFinal ? 'final' : 'job', hasProgress };
+}

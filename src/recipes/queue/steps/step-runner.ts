@@ -1,0 +1,404 @@
+import { KvError } from '../../../api/index.ts';
+import type { Transaction } from '../../../client/index.ts';
+import { markScopes, type Scope, scopesSince, traitsOf } from '../../../client/internal.ts';
+import { check, checkOptions, FUNCTION, NAME } from '../../arguments.ts';
+import { NEVER_MS, type StoredCheckpoint } from '../../format/index.ts';
+import { HandlerTx } from '../handler-tx.ts';
+import { QUEUE_LIMITS } from '../limits.ts';
+import { dueAfter } from '../moves.ts';
+import { DELAY, STEP_RULES } from '../rules.ts';
+import type { StepOptions, WaitOptions } from '../worker/context.ts';
+import { Postponement } from '../worker/failed-runs.ts';
+import { type Call, CheckpointStore } from './checkpoint-store.ts';
+import { SeenFailures } from './seen-failures.ts';
+import { attemptStep, type OpenStep, recordAttempt, StepScope } from './step-attempt.ts';
+import { fieldsOf, StepError } from './step-error.ts';
+import { type Wait, Waits } from './waits.ts';
+
+/** A handler without steps or waits makes none of these, and reads nothing. */
+interface Parts {
+  readonly store: CheckpointStore;
+  readonly waits: Waits;
+  readonly failures: SeenFailures;
+  /** The keys that this call has used, each with the step around it. */
+  readonly used: Map<string, StepScope | null>;
+}
+
+type Kind = 'step' | 'checkpoint' | 'sleep' | 'waitFor';
+
+/** One call of a function of `JobRun`. */
+interface Request extends Parts {
+  readonly name: string;
+  readonly what: string;
+  /** The key of its outcome. */
+  readonly key: string;
+  readonly scopes: readonly Scope[];
+  /** It is inside a step, which a later run may skip. */
+  readonly isNested: boolean;
+}
+
+type Outcome = { readonly value: unknown } | { readonly error: unknown };
+
+/**
+ * The steps and waits in one call of a handler. The handler sees only stored outcomes and final
+ * errors. If the run ends otherwise, its promises never settle, so no `catch` can act on that.
+ */
+export class StepRunner {
+  readonly #call: Call;
+  readonly #mark = markScopes();
+  #parts: Parts | null = null;
+  #handlerTx: HandlerTx | null = null;
+  /** Steps, and the calls of the store that the handler may wait for. */
+  #running = 0;
+  #onIdle: (() => void) | null = null;
+  /** The handler's `tx` reads one revision. It is `stale` if a step may commit after that. */
+  #view: 'none' | 'fixed' | 'read' | 'stale' = 'none';
+  #isClosed = false;
+
+  constructor(call: Call) {
+    this.#call = call;
+  }
+
+  get isUsed(): boolean {
+    return this.#parts !== null;
+  }
+
+  get hasProgress(): boolean {
+    return this.#parts?.store.hasProgress === true;
+  }
+
+  /** True while the run waits for the queue, and not for the handler's code. */
+  get isWaiting(): boolean {
+    return (
+      this.#parts !== null && (this.#parts.waits.isIdle || this.#parts.store.order.isReplaying)
+    );
+  }
+
+  /** Runs the handler, and waits until its running attempts are stored. */
+  async run(handler: () => unknown): Promise<unknown> {
+    try {
+      const result = await handler();
+      this.#noteReturn(false);
+      return result;
+    } catch (error) {
+      this.#noteReturn(true);
+      if (this.#parts !== null && !this.#isClosed)
+        await this.#parts.failures.reopenCheckpoints(error, !(error instanceof Postponement));
+      throw error;
+    } finally {
+      if (this.#running > 0) {
+        await new Promise<void>((resolve) => {
+          this.#onIdle = resolve;
+        });
+      }
+      this.#isClosed = true;
+    }
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#parts?.waits.close();
+    this.#parts?.store.order.close();
+  }
+
+  /** Wraps the transaction that completes the job. */
+  handlerTx(inner: Transaction): HandlerTx {
+    this.#handlerTx = new HandlerTx(
+      inner,
+      (read, isOwn) => this.#aroundRead(read, isOwn),
+      (tx) => this.#checkUse(tx),
+    );
+    return this.#handlerTx;
+  }
+
+  /** See `JobRun.step`. */
+  step(name: string, work: OpenStep['work'], options: StepOptions = {}): Promise<unknown> {
+    return this.#serve('step', name, (request) => {
+      checkOptions(`${this.#call.context.keys.what}: ${request.what}`, options, STEP_RULES);
+      this.#checkWork(request, work);
+      return () => this.#step(request, this.#open(request, { kind: 'step', work, options }));
+    });
+  }
+
+  /** See `JobRun.checkpoint`. */
+  checkpoint(name: string, work: OpenStep['work']): Promise<unknown> {
+    return this.#serve('checkpoint', name, (request) => {
+      this.#checkWork(request, work);
+      return () =>
+        this.#checkpoint(request, this.#open(request, { kind: 'checkpoint', work, options: {} }));
+    });
+  }
+
+  /** See `JobRun.sleep`. */
+  sleep(name: string, ms: number): Promise<unknown> {
+    return this.#serve('sleep', name, (request) => {
+      check(`${this.#call.context.keys.what}: ${request.what}`, ms, DELAY);
+      return () => this.#wait(request, 'sleep', dueAfter(ms));
+    });
+  }
+
+  /** See `JobRun.waitFor`. */
+  waitFor(name: string, options: WaitOptions = {}): Promise<unknown> {
+    return this.#serve('waitFor', name, (request) => {
+      checkOptions(`${this.#call.context.keys.what}: ${request.what}`, options, {
+        timeoutMs: DELAY,
+      });
+      const { timeoutMs } = options;
+      return () =>
+        this.#wait(request, 'waitFor', timeoutMs === undefined ? NEVER_MS : dueAfter(timeoutMs));
+    });
+  }
+
+  /** `prepare` checks the arguments, and returns the work that needs the stored rows. */
+  #serve(
+    kind: Kind,
+    name: string,
+    prepare: (request: Request) => () => Promise<Outcome>,
+  ): Promise<unknown> {
+    const scopes = scopesSince(this.#mark).filter(
+      (scope) => !(scope instanceof StepScope) || scope.call === this.#call,
+    );
+    const settle = async (): Promise<unknown> => {
+      // A released handler can catch a wrong call of `checkpoint` or `sleep`.
+      let mustEndRun = kind === 'step' || kind === 'waitFor';
+      let outcome: Outcome;
+      try {
+        const request = this.#claim(kind, name, scopes);
+        const perform = prepare(request);
+        mustEndRun = true;
+        outcome = await this.#busy(request.store.loaded.then(perform));
+      } catch (error) {
+        if (mustEndRun && !this.#isClosed) this.#call.interrupt(error);
+        return await this.#abandon(kind, scopes, error);
+      }
+      if ('error' in outcome) throw outcome.error;
+      return outcome.value;
+    };
+    const settled = settle();
+    // A replay rejects earlier than the first run, perhaps before the handler awaits the promise.
+    // That must not end the process. `onError` has the error already.
+    if (kind !== 'checkpoint') void Promise.allSettled([settled]);
+    return settled;
+  }
+
+  /** Rejects if the error is final, or if a lock or an outer step must end. Hangs otherwise. */
+  #abandon(kind: Kind, scopes: readonly Scope[], error: unknown): Promise<never> {
+    const { aborted, reason } = this.#call.stop.signal;
+    const cause = aborted ? reason : error;
+    const isFinal = aborted
+      ? traitsOf(cause).blame === 'input' || Object(cause).code === 'JOB_CANCELLED'
+      : !this.#isClosed;
+    if (isFinal || (kind === 'checkpoint' && !(cause instanceof Postponement))) throw cause;
+    const outermost = scopes.find((scope) => scope.isOpen());
+    if (outermost === undefined) return new Promise(() => {});
+    outermost.isAbandoned = true;
+    throw cause;
+  }
+
+  #claim(kind: Kind, name: string, scopes: readonly Scope[]): Request {
+    check(`${this.#call.context.keys.what}: ${kind}: name`, name, NAME);
+    const what = `${kind} ${JSON.stringify(name)}`;
+    this.#resumeIfSuspended();
+    this.#checkOpen(what);
+    this.#parts ??= this.#makeParts();
+    const { store, used } = this.#parts;
+    const key = store.keyOf(kind === 'waitFor' ? 'waits' : 'steps', name);
+    // The next attempt of an outer step uses the same names again.
+    const [before, outer = null] = [
+      used.get(key),
+      scopes.findLast((scope) => scope instanceof StepScope),
+    ];
+    if (before !== undefined && !(before?.hasEnded === true && before.what === outer?.what)) {
+      const advice =
+        kind === 'waitFor' ? 'keep its promise, and await that again' : 'add a counter to it';
+      throw this.#invalid(`${what}: this run has used the name already: ${advice}`);
+    }
+    used.set(key, outer);
+    return { ...this.#parts, name, what, key, scopes, isNested: outer !== null };
+  }
+
+  #makeParts(): Parts {
+    const store = new CheckpointStore(this.#call);
+    store.loaded.catch(this.#call.interrupt);
+    const waits = new Waits(this.#call, store, () => this.#running > 0);
+    return {
+      store,
+      waits,
+      failures: new SeenFailures(this.#call.context.keys.what, store),
+      used: new Map(),
+    };
+  }
+
+  #checkWork({ what }: Request, work: unknown): void {
+    check(`${this.#call.context.keys.what}: ${what}`, work, FUNCTION);
+    if (this.#view === 'read') throw this.#staleError(what);
+    if (this.#view === 'fixed') this.#view = 'stale';
+  }
+
+  #open(request: Request, given: Pick<OpenStep, 'kind' | 'work' | 'options'>): OpenStep {
+    const { store, name, what, isNested } = request;
+    const startedMs = store.get(store.keyOf('retries', name))?.atMs ?? Date.now();
+    const isOptional = isNested || given.kind === 'checkpoint' || undefined;
+    const checkUse = (tx: HandlerTx): void => this.#checkUse(tx);
+    return { ...given, call: this.#call, store, name, what, startedMs, isOptional, checkUse };
+  }
+
+  async #step(request: Request, step: OpenStep): Promise<Outcome> {
+    const { store, failures, name, key } = request;
+    const retries = store.keyOf('retries', name);
+    let row = store.get(key);
+    for (; row === null; row = store.get(key)) {
+      const dueMs = store.get(retries)?.dueMs;
+      if (dueMs !== undefined) await this.#idle(request, 'backoff', dueMs);
+      await this.#begin(request, dueMs === undefined);
+      const failed = await attemptStep(step);
+      if (failed !== null) await recordAttempt(step, failed.error);
+    }
+    if (row.dueMs !== undefined)
+      throw this.#invalid(`${request.what}: a sleep of this job has that name: take another`);
+    await this.#deliver(request, row);
+    if (row.caught === undefined) return { value: row.value };
+    failures.noteStep(name);
+    const stack = store.get(retries)?.stack;
+    return { error: new StepError(name, { ...row.caught, ...(stack !== undefined && { stack }) }) };
+  }
+
+  async #checkpoint(request: Request, step: OpenStep): Promise<Outcome> {
+    const { store, failures, name, key } = request;
+    let failed: { error: unknown } | null = null;
+    if (store.get(key) === null) {
+      await this.#begin(request, true);
+      failed = await attemptStep(step);
+    }
+    const row = store.get(key) ?? {
+      atMs: Date.now(),
+      caught: fieldsOf(failed?.error),
+      position: store.order.reserve(key),
+      isOptional: true,
+    };
+    await this.#deliver(request, row);
+    if (row.caught === undefined) return { value: row.value };
+    const { error } = failed ?? { error: Object.assign(new Error(), row.caught) };
+    failures.noteCheckpoint({ name, error, row: failed && row });
+    return { error };
+  }
+
+  async #wait(request: Request, kind: 'sleep' | 'waitFor', dueMs: number): Promise<Outcome> {
+    const { store, waits, failures, name, key } = request;
+    let row = store.get(key);
+    if (row === null) {
+      row = { atMs: Date.now(), dueMs, isOver: false };
+      if (!waits.hasReturned) await failures.markHandled();
+      await store.put({ [key]: row });
+      store.hasProgress = true;
+    }
+    if (row.isOver !== true) {
+      await this.#idle(request, kind, row.dueMs ?? 0);
+      const { value, isTimeout } = (kind === 'waitFor' && waits.events.get(name)) || {};
+      const [position, isOptional] = [store.order.reserve(key), request.isNested || undefined];
+      row = { ...row, isOver: true, endedMs: Date.now(), position, isOptional, isTimeout, value };
+      await store.put({ [key]: row });
+    }
+    await this.#deliver(request, row);
+    return { value: row.isTimeout === true ? null : row.value };
+  }
+
+  /** Resolves when an attempt may begin. A stopping worker leaves it to the next one. */
+  async #begin(request: Request, isFirst: boolean): Promise<void> {
+    const { store, waits, failures, key, isNested } = request;
+    this.#checkOpen(request.what);
+    if (waits.isStopping && !isNested && !waits.hasReturned)
+      await this.#idle(request, 'held', NEVER_MS);
+    store.reserve(key, '');
+    if (isFirst && !waits.hasReturned) await failures.markHandled();
+  }
+
+  async #deliver({ store, key, what }: Request, row: StoredCheckpoint): Promise<void> {
+    this.#checkOpen(what);
+    await store.order.deliver(key, row.startedMs ?? row.atMs);
+    this.#checkOpen(what);
+  }
+
+  /** Waits inside `#busy`, and does not count as running meanwhile. */
+  async #idle(
+    { waits, name, what, scopes }: Request,
+    kind: Wait['kind'],
+    dueMs: number,
+  ): Promise<void> {
+    this.#checkOpen(what);
+    this.#endTask();
+    await waits.until({ kind, name, dueMs, scopes });
+    this.#running++;
+    this.#checkOpen(what);
+  }
+
+  async #busy<T>(task: Promise<T>): Promise<T> {
+    this.#running++;
+    try {
+      return await task;
+    } catch (error) {
+      // A handler that has returned must not complete its job without this step.
+      if (this.#onIdle !== null && !this.#isClosed) this.#call.interrupt(error);
+      throw error;
+    } finally {
+      this.#endTask();
+      this.#parts?.waits.noteActivity(true);
+    }
+  }
+
+  #endTask(): void {
+    if (--this.#running > 0 || this.#onIdle === null) return;
+    this.#isClosed = true;
+    this.#onIdle();
+  }
+
+  #noteReturn(hasThrown: boolean): void {
+    if (this.#parts === null) return;
+    this.#parts.waits.hasReturned = true;
+    // A handler may throw only because its signal has aborted. It would do that each time.
+    if (!hasThrown || this.#call.taken.job.lingerMs === undefined) this.#resumeIfSuspended();
+  }
+
+  /** The handler was not idle after all: it awaited something of its own beside a wait. */
+  #resumeIfSuspended(): void {
+    const waits = this.#parts?.waits;
+    if (waits === undefined || waits.suspendedSinceMs === null) return;
+    const { min, max } = QUEUE_LIMITS.resumedLingerMs;
+    const lingerMs = Math.min(min + 2 * (Date.now() - waits.suspendedSinceMs), max);
+    waits.suspendedSinceMs = null;
+    if (lingerMs > (this.#call.taken.job.lingerMs ?? 0)) this.#call.resume(lingerMs);
+  }
+
+  async #aroundRead<T>(read: () => Promise<T>, isOwn: boolean): Promise<T> {
+    if (this.#view === 'stale' && !isOwn) throw this.#staleError('tx');
+    if (!isOwn) this.#view = 'read';
+    else if (this.#view === 'none') this.#view = 'fixed';
+    return await this.#busy(this.#call.scheduler.inTurn(read()));
+  }
+
+  /** A later run skips a finished step, and with it the writes to any other transaction. */
+  #checkUse(tx: HandlerTx): void {
+    if (this.#parts === null) return;
+    const steps = scopesSince(this.#mark).filter((scope) => scope instanceof StepScope);
+    const current = steps.at(-1);
+    if (current?.call !== this.#call || current.tx === tx) return;
+    // A shared connection gives its callbacks the context of a parallel step.
+    if (tx !== this.#handlerTx && !steps.some((outer) => outer.tx === tx)) return;
+    throw this.#invalid(`${current.what} uses an outer tx: take its own, as in ({ tx }) => …`);
+  }
+
+  #checkOpen(what: string): void {
+    this.#call.stop.signal.throwIfAborted();
+    if (this.#isClosed)
+      throw this.#invalid(`${what} began after its handler ended: await all work`);
+  }
+
+  #staleError(what: string): KvError {
+    const advice = "read inside a step, or use the handler's tx only after the last one";
+    return this.#invalid(`${what}: the handler's tx would miss a step's writes: ${advice}`);
+  }
+
+  #invalid(said: string): KvError {
+    return new KvError('INVALID_ARGUMENT', `${this.#call.context.keys.what}: ${said}`);
+  }
+}

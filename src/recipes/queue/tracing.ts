@@ -1,0 +1,92 @@
+import {
+  type Attributes,
+  type Context,
+  context,
+  isSpanContextValid,
+  type Link,
+  type Span,
+  SpanKind,
+  SpanStatusCode,
+  trace,
+} from '@opentelemetry/api';
+import type { Keys, StoredJob } from '../format/index.ts';
+
+/* Spans for an application that has registered OpenTelemetry. Data and messages never appear. */
+
+const NAME = 'quorate';
+
+/** The context of each traced run. Steps find their parent also without a context manager. */
+const runs = new WeakMap<object, Context>();
+
+/** `add` gets the text by which the job's runs link to this span. */
+export function traceAdd<T>(keys: Keys, add: (link: string | undefined) => Promise<T>): Promise<T> {
+  const options = { kind: SpanKind.PRODUCER, attributes: attributesOf(keys, 'send') };
+  const span = trace.getTracer(NAME).startSpan(`send ${keys.name}`, options);
+  if (!span.isRecording()) return add(undefined);
+  const { traceId, spanId, traceFlags } = span.spanContext();
+  return within(span, () => add(`${traceId}-${spanId}-${traceFlags}`));
+}
+
+/** Each run begins a trace, because a job can last for months. `run` is the key for its steps. */
+export function traceRun<T>(
+  run: object,
+  about: { keys: Keys; job: StoredJob; count: number; isFailure: (error: unknown) => boolean },
+  work: () => Promise<T>,
+): Promise<T> {
+  const { keys, job, count, isFailure } = about;
+  const options = {
+    kind: SpanKind.CONSUMER,
+    root: true,
+    links: linksOf(job),
+    attributes: attributesOf(keys, 'process'),
+  };
+  const span = trace.getTracer(NAME).startSpan(`process ${keys.name}`, options);
+  if (!isSpanContextValid(span.spanContext())) return work();
+  span.setAttributes({ 'messaging.message.id': job.id, 'quorate.job.run': count });
+  runs.set(run, trace.setSpan(context.active(), span));
+  return within(span, work, isFailure);
+}
+
+export function traceStep<T>(
+  run: object,
+  name: string,
+  attempt: number,
+  work: () => Promise<T>,
+): Promise<T> {
+  const parent = runs.get(run);
+  if (parent === undefined) return work();
+  const attributes = { 'quorate.step.name': name, 'quorate.step.attempt': attempt };
+  return within(trace.getTracer(NAME).startSpan(`step ${name}`, { attributes }, parent), work);
+}
+
+async function within<T>(
+  span: Span,
+  work: () => Promise<T>,
+  isFailure = (_: unknown): boolean => true,
+): Promise<T> {
+  try {
+    return await context.with(trace.setSpan(context.active(), span), work);
+  } catch (error) {
+    if (isFailure(error)) {
+      span.setStatus({ code: SpanStatusCode.ERROR });
+      span.setAttribute('error.type', error instanceof Error ? error.name : '_OTHER');
+    }
+    throw error;
+  } finally {
+    span.end();
+  }
+}
+
+function attributesOf({ name }: Keys, type: string): Attributes {
+  return {
+    'messaging.system': NAME,
+    'messaging.destination.name': name,
+    'messaging.operation.type': type,
+  };
+}
+
+function linksOf(job: StoredJob): Link[] {
+  if (typeof job.trace !== 'string') return [];
+  const [traceId = '', spanId = '', flags] = job.trace.split('-');
+  return [{ context: { traceId, spanId, traceFlags: Number(flags), isRemote: true } }];
+}

@@ -1,0 +1,42 @@
+import { QUEUE_LIMITS } from '../limits.ts';
+
+/** Warns once if all handlers of a worker stand still after it has suspended a run. */
+export class StallMonitor {
+  readonly #what: string;
+  readonly #running = { handlers: 0, steps: 0 };
+  #quietMinutes = 0;
+  #timer: NodeJS.Timeout | undefined;
+
+  constructor(what: string) {
+    this.#what = what;
+  }
+
+  /** Counts a start or an end. Only an end shows that the handlers get on. */
+  count(kind: 'handlers' | 'steps', change: 1 | -1): void {
+    if (change < 0 || this.#running.handlers === 0) this.#quietMinutes = 0;
+    this.#running[kind] += change;
+  }
+
+  noteSuspension(): void {
+    this.#timer ??= setInterval(() => this.#look(), 60_000).unref();
+  }
+
+  close(): void {
+    clearInterval(this.#timer);
+  }
+
+  #look(): void {
+    const { handlers, steps } = this.#running;
+    const minutes = QUEUE_LIMITS.stallMinutes[steps > 0 ? 'inStep' : 'outsideSteps'];
+    if (handlers === 0 || this.#quietMinutes++ < minutes) return;
+    this.close();
+    const said = `${this.#what}: no handler or step has ended for ${minutes} minutes`;
+    const cause =
+      'a run that a sleep or waitFor suspends never reaches its finally, so a pool may be empty';
+    const advice = 'take and release connections inside a step';
+    process.emitWarning(`${said}; ${cause}: ${advice}`, {
+      type: 'QuorateWarning',
+      code: 'QUORATE_STALL',
+    });
+  }
+}
