@@ -36,6 +36,7 @@ export interface MemberOptions extends Pick<MemberStateOptions, 'pauses'> {
         | 'voters'
         | 'peerOf'
         | 'listenPeers'
+        | 'namedPeerUrls'
         | 'isStrictReconfig'
         | 'isRecorded'
         | 'founding'

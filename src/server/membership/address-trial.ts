@@ -1,9 +1,10 @@
 import { advise } from '../../advice/index.ts';
 import type { MemberRecord } from '../../api/index.ts';
-import type { Members } from '../../kv/index.ts';
+import type { ClusterState, Members } from '../../kv/index.ts';
 import type { MemberId } from '../../raft/index.ts';
 import type { Peer, Transport } from '../../transport/index.ts';
-import { type Place, parseUrl } from '../settings/url.ts';
+import { isAnyHost } from '../settings/own-address.ts';
+import { formatUrl, type Place, parseUrl } from '../settings/url.ts';
 import type { ConfiguredMember } from './membership.ts';
 
 /* A wrong address that costs the quorum cannot be corrected, so the leader tries it first. */
@@ -21,6 +22,8 @@ export interface AddressTrial {
   readonly answersCallers: (id: MemberId) => boolean;
   /** A caller may need a certificate for its recorded host. */
   readonly provesHosts: boolean;
+  /** The leader's peer URLs according to its settings. Absent if it has no fixed port. */
+  readonly ownUrls?: readonly string[];
   /** Finds out whether the member answers at the peer URLs of this record. */
   readonly probe: (member: MemberRecord, done: (isReached: boolean) => void) => void;
 }
@@ -36,14 +39,19 @@ export function addressTrial(
   config: {
     readonly peerOf?: (member: Omit<ConfiguredMember, 'role'>) => Peer;
     readonly listenPeers?: readonly Place[];
+    readonly namedPeerUrls?: readonly string[];
   },
   transport: () => Transport | null,
 ): AddressTrial {
+  const { listenPeers = [], namedPeerUrls = [] } = config;
+  const fixed = listenPeers.filter(({ port }) => port !== 0);
+  const listening = fixed.filter(({ host }) => !isAnyHost(host)).map(formatUrl);
   return {
+    ...(fixed.length > 0 && { ownUrls: namedPeerUrls.length > 0 ? namedPeerUrls : listening }),
     isDialled: (id) => transport()?.dialledPeers().includes(id) ?? false,
     isCalling: (id) => transport()?.callingPeers().includes(id) ?? false,
     answersCallers: (id) => (transport()?.lineageOf(id)?.levelMax ?? 1) >= ANSWERS_CALLERS_LEVEL,
-    provesHosts: config.listenPeers?.some(({ tls }) => tls) ?? false,
+    provesHosts: listenPeers.some(({ tls }) => tls),
     probe: (member, done) => {
       const [links, peer] = [transport(), config.peerOf?.(member)];
       // Without `peerOf`, the owner manages the links, and no recorded address is dialled.
@@ -87,5 +95,44 @@ export function unansweredText({ name, memberId, peerUrls }: MemberRecord): stri
   return (
     `${shown} does not answer at ${peerUrls.join(',')}, and the quorum depends on it: ` +
     advise('moveFirst', { name: shown })
+  );
+}
+
+/**
+ * The record of a sole member that was recovered or restored; otherwise null. Such a member may run
+ * on a copy. Its record then has the address of the original, which a newcomer must not call.
+ */
+export function inheritedRecord(
+  { members }: Members,
+  { isStrict, trial, cluster }: Leader & { readonly cluster: () => ClusterState },
+): MemberRecord | null {
+  const isRestored = (cluster().life?.previous ?? null) !== null;
+  const mayBeCopy = isStrict && isRestored && members.length === 1 && trial.ownUrls !== undefined;
+  return mayBeCopy ? (members[0] ?? null) : null;
+}
+
+/**
+ * Gives the leader's record with URLs at which this very process answers: the recorded ones, or
+ * else those of its settings. Null if it answers at neither.
+ */
+export function findOwnAddress(
+  own: MemberRecord,
+  { probe, ownUrls: peerUrls = [] }: AddressTrial,
+  done: (found: MemberRecord | null) => void,
+): void {
+  probe(own, (isReached) => {
+    if (isReached) return done(own);
+    if (peerUrls.length === 0 || String(peerUrls) === String(own.peerUrls)) return done(null);
+    const moved = { ...own, peerUrls };
+    probe(moved, (isThere) => done(isThere ? moved : null));
+  });
+}
+
+/** The refusal of a newcomer if `findOwnAddress` has found nothing. */
+export function inheritedText({ name, peerUrls }: MemberRecord): string {
+  return (
+    `${name} is listed at ${peerUrls.join(',')}, which does not lead to it, so a new member might ` +
+    `call another cluster: ${advise('updateAddress', { name, url: 'URL' })}. If the address is ` +
+    `right, start ${name} with --strict-reconfig-check=false`
   );
 }

@@ -1,4 +1,6 @@
 import { createHash } from 'node:crypto';
+import type { MemberRequest } from '../../api/index.ts';
+import type { Members } from '../../kv/index.ts';
 import type { MemberId } from '../../raft/index.ts';
 import type { InitialMember } from '../settings/options.ts';
 
@@ -44,4 +46,16 @@ function clusterIdOf(members: readonly bigint[]): bigint {
 function firstBytes(digest: Buffer): bigint {
   const id = digest.readBigUInt64BE(0);
   return id === 0n ? 1n : id;
+}
+
+/** An id by etcd's rule, but never that of a member that leaves within the same second. */
+export function newIdOf(
+  { peerUrls, replaces }: Extract<MemberRequest, { type: 'add' }>,
+  wallMs: number,
+  { removed }: Members,
+): bigint {
+  for (let seconds = Math.floor(wallMs / 1000); ; seconds++) {
+    const id = newMemberId(peerUrls, seconds);
+    if (id !== replaces && !removed.includes(id)) return id;
+  }
 }

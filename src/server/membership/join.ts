@@ -90,7 +90,10 @@ export async function joinCluster(
           `${advise('addReplace', { name })} if that one has lost its disk`,
       );
     }
-    const { memberId, members } = await addSelf(self, (change) => changeMembers(asking, change));
+    const added = await addSelf(self, (change) => changeMembers(asking, change));
+    const { memberId } = added;
+    // A sole member may have corrected its own address first.
+    const { members } = added.members.length === 2 ? await fetchMembers(asking) : added;
     const { clusterId, firstVoters } = known;
     log.info('joining: added to the cluster; its state comes next', {
       clusterId: clusterId.toString(16),

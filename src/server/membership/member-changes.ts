@@ -18,9 +18,16 @@ import type { ConfChange, MemberId, MemberProgress, ProposeRefusal } from '../..
 import type { ProposeDone, ProposeOutcome } from '../../replica/index.ts';
 import type { MemberInfo } from '../../transport/index.ts';
 import { AbandonedSuccessors } from './abandoned.ts';
-import { type AddressTrial, mustTry, unansweredText } from './address-trial.ts';
+import {
+  type AddressTrial,
+  findOwnAddress,
+  inheritedRecord,
+  inheritedText,
+  mustTry,
+  unansweredText,
+} from './address-trial.ts';
 import { CatchUp } from './catch-up.ts';
-import { newMemberId } from './ids.ts';
+import { newIdOf } from './ids.ts';
 import { type Refused, refusalOfChange, type Standing } from './member-checks.ts';
 import { MissingFounders, type MissingFoundersParts } from './missing-founders.ts';
 import { withBothFounders } from './two-founders.ts';
@@ -81,7 +88,7 @@ interface Waiting {
   readonly done: AttemptDone;
   readonly sinceMs: number;
   readonly deadlineMs: number;
-  /** Whether the member answered at the new address of an update; absent until that was tried. */
+  /** Whether the address that the request depends on has answered; absent until it was tried. */
   isReached?: boolean;
 }
 
@@ -363,6 +370,9 @@ export class MemberChanges {
       if (waiting.isReached === false) return done(refusal('unhealthy', unansweredText(moved)));
       if (mustTry(moved, known, this.#parts)) return this.#try(waiting, moved);
     }
+    const own = request.type === 'add' ? inheritedRecord(known, this.#parts) : null;
+    if (own !== null && waiting.isReached === undefined) return this.#tryOwn(waiting, own);
+    if (own !== null && !waiting.isReached) return done(refusal('unhealthy', inheritedText(own)));
     const isPromoted = request.type === 'promote' && member !== undefined;
     const replaced = isPromoted ? replacedBy(member, known.members) : null;
     if ((request.type === 'remove' ? id : replaced) === memberId) {
@@ -388,6 +398,20 @@ export class MemberChanges {
     this.#parts.trial.probe(moved, (isReached) => {
       waiting.isReached = isReached;
       this.#free();
+    });
+  }
+
+  /** Like `#try`. A corrected record is tried again, because its entry may be lost. */
+  #tryOwn(waiting: Waiting, own: MemberRecord): void {
+    this.#isBusy = true;
+    this.#waiting.unshift(waiting);
+    findOwnAddress(own, this.#parts.trial, (member) => {
+      this.#free();
+      if (member === null || member === own) waiting.isReached = member === own;
+      else if (this.#waiting.includes(waiting)) {
+        this.#parts.log.info(`${own.name} is now listed at ${member.peerUrls.join(',')}`);
+        this.#propose(encodeMemberCommand({ type: 'put', member }));
+      }
     });
   }
 
@@ -453,18 +477,6 @@ export class MemberChanges {
         return matchIndex >= commitIndex() * NEAR_SHARE;
       },
     };
-  }
-}
-
-/** An id by etcd's rule, but never that of a member that leaves within the same second. */
-function newIdOf(
-  { peerUrls, replaces }: Extract<MemberRequest, { type: 'add' }>,
-  wallMs: number,
-  { removed }: Members,
-): MemberId {
-  for (let seconds = Math.floor(wallMs / 1000); ; seconds++) {
-    const id = newMemberId(peerUrls, seconds);
-    if (id !== replaces && !removed.includes(id)) return id;
   }
 }
 

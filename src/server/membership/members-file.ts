@@ -4,6 +4,7 @@ import type { Members } from '../../kv/index.ts';
 import { utf8Bytes, utf8String } from '../../lib/index.ts';
 import { readWalOwner } from '../../wal/index.ts';
 import type { ConfiguredMember, Membership, StoredMembership } from './membership.ts';
+import { withNewerUrls } from './roster.ts';
 
 /*
  * The text file MEMBERS lists the members. It is written once the member has a log, and again when
@@ -145,10 +146,12 @@ export class MembersNote {
     return this.#writing;
   }
 
-  follow({ members, removed, firstVoters }: Members): void {
+  follow(known: Members): void {
+    const { removed, firstVoters } = known;
     this.#isRecorded = true;
     const { clusterId, memberId, token, members: noted } = this.#options.membership;
     // The state of a member that has just started may be older than the note.
+    const members = withNewerUrls(known, memberId, noted);
     const ids = new Set([...members.map((member) => member.memberId), ...removed]);
     const coming = noted.filter((member) => !ids.has(member.memberId));
     this.#write({ clusterId, memberId, token, members: [...members, ...coming], firstVoters });

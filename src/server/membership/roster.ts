@@ -47,7 +47,9 @@ export class Roster {
    * Adds configured members that the state does not know yet. The configuration can be newer than
    * the state while a member starts or catches up.
    */
-  #withComing({ members, removed }: Members): readonly MemberRecord[] {
+  #withComing(known: Members): readonly MemberRecord[] {
+    const { removed } = known;
+    const members = withNewerUrls(known, this.#parts.memberId, this.#first);
     const ids = new Set([...members.map(({ memberId }) => memberId), ...removed]);
     const coming = this.#first.filter(({ memberId }) => !ids.has(memberId));
     if (coming.length === 0) return members;
@@ -91,6 +93,22 @@ export class Roster {
     const others = this.members.filter((member) => member.memberId !== memberId);
     this.#transport?.setPeers(others.map(peerOf), removed);
   }
+}
+
+/**
+ * A state that does not list the member `self` is older than the list with which it has joined. An
+ * address in that state may lead to another cluster, so the list's addresses count.
+ */
+export function withNewerUrls(
+  { members, removed }: Members,
+  self: MemberId,
+  listed: readonly Pick<MemberRecord, 'memberId' | 'peerUrls'>[],
+): readonly MemberRecord[] {
+  if (removed.includes(self) || members.some(({ memberId }) => memberId === self)) return members;
+  return members.map((member) => {
+    const { peerUrls } = listed.find(({ memberId }) => memberId === member.memberId) ?? member;
+    return { ...member, peerUrls };
+  });
 }
 
 /** The file MEMBERS omits whom a member replaces. Only a successor can share a voter's address. */
