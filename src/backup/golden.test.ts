@@ -22,7 +22,10 @@ test('the archive of each release restores to the hashes of its cluster', async 
     const archive = memoryBucket(objects);
     expect(await verifyBackup({ archive }), file).toMatchObject([{ problems: [], gaps: 0 }]);
     for (const { wallMs, ...state } of marks) {
-      expect(await restored({ archive, at: new Date(wallMs) }), file).toMatchObject(state);
+      expect(await restored({ archive, at: new Date(wallMs) }), file).toMatchObject({
+        ...state,
+        warnings: [],
+      });
     }
     expect(await restored({ archive })).toMatchObject({
       keys: ['a', 'last', 'leased', 'n'],

@@ -11,6 +11,8 @@ export const PLAIN_BYTES_MAX = 256 * MIB;
 export const REPLAY_FLUSH_BYTES = 8 * MIB;
 /** Bytes of a base that are parsed at once. */
 export const LOAD_CHUNK_BYTES = 256 * 1024;
+/** A running backup records a time every second. An older state may lack writes. */
+export const MARK_INTERVAL_MS_MAX = 1_500;
 export const KEYS_PER_PAGE = 256;
 export const KEEP_MS_DEFAULT = 30 * 24 * HOUR_MS;
 /** Pauses before each look for a new base, because some stores list new objects late. */

@@ -6,7 +6,7 @@ import { Chain, laterOf } from './chain.ts';
 import { BackupError, findingOf, timeText } from './error.ts';
 import { type BackupIo, systemBackupIo } from './io.ts';
 import { type Base, Life, type Point } from './life.ts';
-import { KEYS_PER_PAGE } from './limits.ts';
+import { KEYS_PER_PAGE, MARK_INTERVAL_MS_MAX } from './limits.ts';
 import { checkOptions, RESTORE_KINDS, type RestoreOptions } from './options.ts';
 import { type Goal, Player } from './player.ts';
 import { Replay } from './replay.ts';
@@ -20,7 +20,7 @@ export interface BackupState {
   readonly stateHash: string;
   /** Approximate size of the snapshot. */
   readonly estimatedBytes: number;
-  /** Damaged objects that were not needed. */
+  /** Damaged objects that were not needed, and writes that the state may lack. One line each. */
   readonly warnings: readonly string[];
   /** The bytes of a file for `quorate snapshot restore`. */
   snapshot(): Iterable<Uint8Array>;
@@ -56,8 +56,9 @@ export async function openBackupOn(io: BackupIo, options: RestoreOptions): Promi
     try {
       const player = new Player(life, base, replay);
       const newest = await newestFinished(life, bases);
-      const wallMs = await advance({ life, base, newest, replay, player }, options);
-      const warnings = [...passed, ...player.skipped.map(({ error }) => error.message)];
+      const { wallMs, doubts } = await advance({ life, base, newest, replay, player }, options);
+      const damaged = [...passed, ...player.skipped.map(({ error }) => error.message)];
+      const warnings = [...damaged.map((said) => `${said}; it was not needed`), ...doubts];
       return { ...stateOf(replay), life: life.id, time: new Date(wallMs), warnings };
     } catch (cause) {
       await replay.close();
@@ -110,7 +111,7 @@ interface Start {
 async function advance(
   start: Start,
   { at, revision, onProgress }: RestoreOptions,
-): Promise<number> {
+): Promise<{ wallMs: number; doubts: readonly string[] }> {
   const { replay, player, newest } = start;
   const found = at === undefined ? null : await pointAt(start, at.getTime());
   let goal: Goal = revision === undefined ? { type: 'end' } : { type: 'revision', value: revision };
@@ -127,19 +128,25 @@ async function advance(
     await replay.backTo(revision);
   }
   await replay.flush();
-  return player.point.wallMs;
+  return { wallMs: player.point.wallMs, doubts: found?.doubts ?? [] };
 }
 
 /** The last mark up to a time. There is a problem if a later mark before that time may be lost. */
 async function pointAt(
   { life, base, newest }: Start,
   atMs: number,
-): Promise<{ point: Point; problem: BackupError | null }> {
+): Promise<{ point: Point; problem: BackupError | null; doubts: readonly string[] }> {
   const chain = new Chain(life, base);
   let problem: BackupError | null = null;
   let best: Point | null = null;
+  /** Marks after that time. The first one is among them. */
+  const later: Point[] = [];
+  /** The last entries of the segments without a mark. */
+  const unmarked: number[] = [];
   // Each writer has one segment that begins before that time and ends after it.
   for await (const segment of chain.segments()) {
+    if (segment.end === null) unmarked.push(segment.last);
+    else if (segment.end.wallMs > atMs) later.push(segment.end);
     if (segment.end === null || segment.end.wallMs <= atMs) chain.take(segment);
     else if (best === null || segment.last > best.index) {
       const items = await life.itemsOf(segment).catch(findingOf);
@@ -147,13 +154,31 @@ async function pointAt(
       else {
         const marks = items.flatMap((item) => (item.type === 'mark' ? [item.mark] : []));
         const mark = marks.findLast(({ wallMs }) => wallMs <= atMs);
+        later.push(marks.find(({ wallMs }) => wallMs > atMs) ?? segment.end);
         best = laterOf(best ?? chain.point, mark ?? chain.point);
       }
     }
   }
   const point = laterOf(chain.point, best ?? chain.point);
   const isCertain = best !== null || point.wallMs === atMs;
-  return { point, problem: isCertain ? null : (problem ?? endOf(chain, newest)) };
+  const [next = point] = later.sort((a, b) => a.index - b.index || a.wallMs - b.wallMs);
+  // The mark after such a segment may have had an object of its own, whose loss leaves no hole.
+  const mayLackMark = unmarked.some((index) => index > point.index && index <= next.index);
+  const isDoubtful =
+    next.index > point.index && atMs - point.wallMs > (mayLackMark ? 0 : MARK_INTERVAL_MS_MAX);
+  return {
+    point,
+    problem: isCertain ? null : (problem ?? endOf(chain, newest)),
+    doubts: isDoubtful ? [untimedText(point, next)] : [],
+  };
+}
+
+function untimedText(point: Point, next: Point): string {
+  return (
+    `this is the state of ${timeText(point.wallMs)} (revision ${point.revision}). It lacks the ` +
+    `writes until ${timeText(next.wallMs)} (revision ${next.revision}), which have no recorded ` +
+    'time, because the backup was stopped or behind, or an object is lost: --revision reaches them'
+  );
 }
 
 function endOf(chain: Chain, newest: Base | null): BackupError {

@@ -21,8 +21,6 @@ import { readKeys } from './key-files.ts';
 
 /** Without a terminal, long work prints a line at this interval. */
 const PROGRESS_LINE_MS = 10_000;
-/** A running backup records a time every second. An older state may lack writes. */
-const NOTED_MS = 1_500;
 
 export type StateFlags = ReplayFlags & Pick<PastFlags, 'at' | 'rev' | 'revision'>;
 
@@ -80,11 +78,7 @@ export async function openState(
   const state = await replaying(archive, flags, host, (options) =>
     openBackup({ ...options, at, revision: revision ?? undefined }),
   );
-  for (const warning of state.warnings) host.err(`warning: ${warning}; it was not needed`);
-  if (at !== undefined && at.getTime() - state.time.getTime() > NOTED_MS) {
-    const said = `no backup ran at that time, so this is the state of ${state.time.toISOString()}`;
-    host.err(`note: ${said}; --revision reaches the states after it`);
-  }
+  for (const warning of state.warnings) host.err(`warning: ${warning}`);
   return state;
 }
 
