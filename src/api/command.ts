@@ -222,6 +222,8 @@ export interface Resolve {
   readonly seq: number;
   /** Asks about this incarnation's command, not about a successor's with the same seq. */
   readonly incarnation?: number;
+  /** The caller knows only the session's name, so it may mean an ended session of that name. */
+  readonly byName?: true;
 }
 
 /** Asks for a lease's remaining time and, optionally, its keys. */

@@ -136,7 +136,7 @@ export type {
   StateFeed,
   Withdraw,
 } from './service.ts';
-export { isEmptyTxn, keysHashOf, markedRepeat, unmarked } from './sessions/repeats.ts';
+export { isEmptyTxn, keysHashOf, markedRepeat, nameHashOf, unmarked } from './sessions/repeats.ts';
 export {
   droppedAnswer,
   END_APPLIED,
@@ -144,6 +144,7 @@ export {
   endOf,
   errorResult,
   forgotten,
+  forgottenWithName,
   isForgotten,
   isUnverifiedStale,
   NO_HISTORY,

@@ -208,6 +208,21 @@ describe('a command of a session', () => {
     });
   });
 
+  test('of an expired session ends with exit code 6', async () => {
+    const options = { endpoints: endpoint, requestTimeoutMs: 60_000 };
+    const brief = await Clerk.connect({ ...options, session: 'brief', sessionTtlMs: 1_000 });
+    await Promise.all([brief.put('brief', ''), brief.put('brief', '')]);
+    const sessionId = brief.session?.id ?? 0;
+    await brief.close();
+    await using other = await Clerk.connect(options);
+    const ask = () => other.put('tick', '').then(() => other.resolve(1, { sessionId }));
+    await expect.poll(() => ask().then(String, String)).toContain('is over');
+    for (const command of [['resolve'], ['resolve'], ['put', 'brief', '']]) {
+      const ended = await at([...command, '--session', 'brief', '--seq', '2']);
+      expect(ended.code).toBe(EXIT.forgotten);
+    }
+  });
+
   test('that the session has forgotten ends with exit code 6', async () => {
     const clerk = await Clerk.connect({
       endpoints: endpoint,

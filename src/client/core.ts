@@ -40,6 +40,7 @@ import type { OpenedSession } from './session/opening.ts';
 import { Reads } from './session/reads.ts';
 import { givenUpError, isSessionLoss } from './session/refusals.ts';
 import { answerRepeat } from './session/repeat.ts';
+import { gapError } from './session/resolve.ts';
 import { ClientSession } from './session/session.ts';
 import { Stalls } from './session/stalls.ts';
 import type { Written } from './session/write-queue.ts';
@@ -144,6 +145,11 @@ export class ClerkCore {
     return typeof seq === 'number' && seq <= this.#session.answeredSeq
       ? HIGHEST_LIMITS
       : this.limits;
+  }
+
+  /** See `ClientSession.answeredSeq`. */
+  get answeredSeq(): number {
+    return this.#session.answeredSeq;
   }
 
   /** See `ClientSession.hasApplied`. */
@@ -328,8 +334,15 @@ export class ClerkCore {
     if (this.#session.opened === null) await this.#open(patience);
     this.#checkUsable(what, patience.signal);
     const { opened } = this.#session;
+    const { signal } = patience;
+    const lookup = () => ({ timeoutMs: rest().timeoutMs, ...(signal && { signal }) });
     if (opened === null || seq > this.#session.answeredSeq) {
-      return await this.#enqueue({ what, operation, wantedSeq: seq }, rest());
+      try {
+        return await this.#enqueue({ what, operation, wantedSeq: seq }, rest());
+      } catch (error) {
+        const isGap = error instanceof KvError && error.code === 'OUT_OF_ORDER';
+        throw isGap ? await gapError(this, { seq, error }, lookup()) : error;
+      }
     }
     const command = this.#session.encodeRepetition(seq);
     const question = {
@@ -345,9 +358,7 @@ export class ClerkCore {
     this.#link.wake();
     const place = question.executed;
     const query = { serializable: false, query: { type: 'resolve', ...place } } as const;
-    const { signal } = patience;
-    const resolve = () =>
-      this.ask('resolve', query, { timeoutMs: rest().timeoutMs, ...(signal && { signal }) });
+    const resolve = () => this.ask('resolve', query, lookup());
     const [isStrict, wasApplied] = [this.#options.strictSeq, this.hasApplied(seq)];
     return await answerRepeat({ what, operation, place, isStrict, wasApplied, resolve }, answer);
   }

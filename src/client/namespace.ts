@@ -34,6 +34,9 @@ export function namespaced(core: Core, prefix: Uint8Array, as: ValueAs): Core {
     reservations: core.reservations,
     stalls: core.stalls,
     requestTimeoutMs: core.requestTimeoutMs,
+    get answeredSeq() {
+      return core.answeredSeq;
+    },
     get session() {
       return core.session;
     },

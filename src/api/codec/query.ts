@@ -6,9 +6,13 @@ import { TXN } from './txn.ts';
 import { MESSAGE_DEPTH_MAX } from './writing.ts';
 
 const RESOLVE = mapped(
-  tagged('resolve', { sessionId: uint(1), seq: uint(2), incarnation: uint(3) }),
-  ({ incarnation, ...query }): Resolve => (incarnation === 0 ? query : { ...query, incarnation }),
-  (query) => ({ incarnation: 0, ...query }),
+  tagged('resolve', { sessionId: uint(1), seq: uint(2), incarnation: uint(3), byName: flag(4) }),
+  ({ incarnation, byName, ...query }): Resolve => ({
+    ...query,
+    ...(incarnation !== 0 && { incarnation }),
+    ...(byName && { byName }),
+  }),
+  (query) => ({ incarnation: 0, byName: false, ...query }),
 );
 
 /** Revisions count from 1, so 0 on the wire stands for none. */

@@ -16,6 +16,11 @@ export function keysHashOf(operation: Operation): number {
   return withOperation(FNV_OFFSET, operation) >>> 0 || 1;
 }
 
+/** FNV-1a of a session's name. The state depends on it, so it must not change. */
+export function nameHashOf(name: Uint8Array): number {
+  return withKey(FNV_OFFSET, name) >>> 0;
+}
+
 function withOperation(before: number, operation: Operation | TxnOperation): number {
   let hash = before;
   const { type } = operation;

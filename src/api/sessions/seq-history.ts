@@ -101,6 +101,13 @@ export function forgotten(seq: number): KvError {
   return new KvError('SESSION_LOST_UNKNOWN', said);
 }
 
+/** For a seq that an ended session of the same name may have used. */
+export function forgottenWithName(seq: number): KvError {
+  const why = 'because its name may have expired before';
+  const said = `${FORGOTTEN} seq ${seq} ran, ${why}: read its keys to find out`;
+  return new KvError('SESSION_LOST_UNKNOWN', said);
+}
+
 function ranEarlier(seq: number): Pick<ErrorResult, 'code' | 'message'> {
   return { code: 'SESSION_STALE', message: `seq ${seq} ran, and its answer is no longer kept` };
 }

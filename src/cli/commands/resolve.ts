@@ -7,13 +7,11 @@ import { formatResolution } from '../output.ts';
 
 const EXAMPLES = `
 Prints whether the command was executed, and its answer. The session changes hands to this
-command: a program that still uses it under the same name is shut out.
+command: a program that still uses it under the same name is shut out. If the store no longer
+knows, as after the session's expiry, the exit code is 6.
 
 Example:
   quorate resolve --session deploy --seq 7`;
-
-const EMPTY_SESSION =
-  'warning: this session has no commands; if it has expired before, earlier ones may have run';
 
 /** `quorate resolve --session NAME --seq N`. */
 export function makeCommand(host: Host, finish: (code: ExitCode) => void): Command {
@@ -31,7 +29,6 @@ async function resolve(flags: WriteFlags, host: Host): Promise<ExitCode> {
   try {
     const resolution = await clerk.resolve(seq, callOptions(flags, host));
     await host.out(formatResolution(resolution, flags.writeOut));
-    if (clerk.session?.lastSeq === 0) host.err(EMPTY_SESSION);
     return EXIT.ok;
   } catch (error) {
     if (!(error instanceof KvError)) throw error;

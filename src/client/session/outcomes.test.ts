@@ -105,3 +105,24 @@ test("an old member's word on a dropped answer counts only if the clerk saw it",
   expect(await world.run(clerk.resolve(2))).toEqual({ state: 'acknowledged' });
   expect((await world.refusal(clerk.put('bob', '', { seq: 2 }))).outcome).toBe('applied');
 });
+
+test.each([
+  [0, 1],
+  [0, 3],
+  [1, 3],
+])('after an expiry and %i new writes, seq %i of that name is unknown', async (writes, seq) => {
+  const world = new MachineWorld();
+  const first = await world.clerk({ ...NAMED, sessionTtlMs: 1_000 });
+  expect(await world.run(first.resolve(seq))).toEqual({ state: 'notExecuted' });
+  for (let n = 0; n < 3; n++) await world.run(first.put('k', ''));
+  await world.run(first.close());
+  world.clock.advance(5_000);
+  const second = await world.clerk(NAMED);
+  if (writes > 0) await world.run(second.put('k', ''));
+  const third = await world.clerk(NAMED);
+  const unknown = { code: 'SESSION_LOST_UNKNOWN' };
+  await expect(world.run(third.resolve(seq))).rejects.toMatchObject(unknown);
+  await expect(world.run(third.put('k', '', { seq: 3 }))).rejects.toMatchObject(unknown);
+  const own = { sessionId: third.session?.id ?? 0 };
+  expect(await world.run(third.resolve(seq, own))).toEqual({ state: 'notExecuted' });
+});

@@ -1,4 +1,11 @@
-import { type CommandPlace, decodeAnswer, ERRORS, forgotten, KvError } from '../../api/index.ts';
+import {
+  type CommandPlace,
+  decodeAnswer,
+  ERRORS,
+  forgotten,
+  forgottenWithName,
+  KvError,
+} from '../../api/index.ts';
 import { sharedTimeLimit } from '../../lib/index.ts';
 import { expected } from '../arguments.ts';
 import type { Core } from '../core.ts';
@@ -24,7 +31,25 @@ export async function resolve(
   if (sessionId === undefined) {
     throw new KvError('INVALID_ARGUMENT', 'resolve: no session is open: name one by sessionId');
   }
-  return await lookUp(core, { sessionId: integer(sessionId, 'sessionId', 1), seq }, options);
+  const place = { sessionId: integer(sessionId, 'sessionId', 1), seq };
+  const byName = options.sessionId === undefined && core.session?.name !== null;
+  return await lookUp(core, byName ? { ...place, byName } : place, options);
+}
+
+/** A seq that leaves a gap may repeat a write of an expired session, which may have run. */
+export async function gapError(
+  core: Core,
+  { seq, error }: { readonly seq: number; readonly error: KvError },
+  options: CallOptions,
+): Promise<KvError> {
+  try {
+    await resolve(core, seq, options);
+    return error;
+  } catch (cause) {
+    if (!(cause instanceof KvError)) throw cause;
+    const said = `${error.message}; ${cause.message}`;
+    return new KvError(IN_DOUBT[cause.code] ?? 'CONNECTION_LOST', said, { cause });
+  }
 }
 
 /** If the lookup fails, its error is still about the write, so it can be resolved in turn. */
@@ -61,7 +86,11 @@ const IN_DOUBT: Partial<Record<KvError['code'], KvError['code']>> = {
   SESSION_LOST_UNKNOWN: 'SESSION_LOST_UNKNOWN',
 };
 
-async function lookUp(core: Core, place: CommandPlace, options: CallOptions): Promise<Resolution> {
+async function lookUp(
+  core: Core,
+  place: CommandPlace & { readonly byName?: true },
+  options: CallOptions,
+): Promise<Resolution> {
   const { session } = core;
   const { sessionId, seq, incarnation } = place;
   const isOwn =
@@ -80,7 +109,11 @@ async function lookUp(core: Core, place: CommandPlace, options: CallOptions): Pr
     const answer = await core.ask('resolve', { serializable: false, query }, rest());
     const found = expectType(answer, 'resolve', { what: 'resolve', repeatedSeq: null });
     const { state, answer: kept } = found;
-    if (state === 'notExecuted') return { state };
+    if (state === 'notExecuted') {
+      // Older clusters and etcd keep no trace of an expired name.
+      if (place.byName && !found.isVerified && core.answeredSeq === 0) throw forgottenWithName(seq);
+      return { state };
+    }
     const needsHistory = state === 'acknowledged' || (incarnation !== undefined && !isOwn);
     if (needsHistory && !found.isVerified) throw forgotten(seq);
     if (state === 'acknowledged') return { state };

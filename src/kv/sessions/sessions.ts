@@ -8,6 +8,7 @@ import {
   type ErrorCode,
   encodeAnswer,
   endOf,
+  forgottenWithName,
   isEmptyTxn,
   KvError,
   keysHashOf,
@@ -25,11 +26,13 @@ import {
 import { assert, ByteWriter, isShared } from '../../lib/index.ts';
 import type { UserRights } from '../access/guard.ts';
 import type { Rights } from '../access/permissions.ts';
+import { levelIn } from '../cluster.ts';
 import { Deadlines } from '../deadlines.ts';
 import type { KvLimits } from '../limits.ts';
 import { answerKey, sessionKey } from '../rows.ts';
 import type { StateTime } from '../state-time.ts';
 import type { Tables } from '../tables.ts';
+import { mayHaveEnded, noteEnded } from './ended-names.ts';
 import { Histories } from './histories.ts';
 import {
   answerRow,
@@ -254,10 +257,16 @@ export class Sessions {
     return { type: 'openSession', sessionId: id, incarnation, resumed, lastSeq, lastAnswer, ttlMs };
   }
 
+  get #notesNames(): boolean {
+    return levelIn(this.#tables) >= SEQ_HISTORY_LEVEL;
+  }
+
   /** Removes a session completely. Its id is never reused. */
   #remove(session: Session): number {
     const answers = this.#dropAnswers(session, session.lastSeq);
     this.#histories.remove(session);
+    const isUsedName = session.lastSeq > 0 && !isAnonymous(session.nameKey);
+    if (isUsedName && this.#notesNames) noteEnded(this.#tables, session.nameKey);
     const name = this.#tables.get('names', session.nameKey);
     assert(name !== null, 'session without name', { id: session.id });
     this.#tables.remove('names', session.nameKey, name);
@@ -355,6 +364,12 @@ export class Sessions {
     const session = this.#find(query.sessionId);
     checkOwner(session, rights);
     const known = resolveByHistory(this.#histories.of(session), session, query);
+    if (query.byName && known?.state === 'notExecuted' && this.#notesNames) {
+      const isNext = session.lastSeq > 0 && query.seq === session.lastSeq + 1;
+      if (!isNext && mayHaveEnded(this.#tables, session.nameKey))
+        throw forgottenWithName(query.seq);
+      return { ...known, isVerified: true };
+    }
     if (known !== null) return known;
     const kept = this.#answer(session.id, query.seq, rights);
     if (kept === null) throw withheld('PERMISSION_DENIED', query.seq);
