@@ -26,7 +26,7 @@ import type { Examination, Problem, Rule } from './examination.ts';
 import { secondCluster } from './founding.ts';
 import { troubledJobs } from './job-rules.ts';
 import { lives } from './lives.ts';
-import { MACHINE_RULES } from './machine-rules.ts';
+import { MACHINE_RULES, quotasBeyondDisks } from './machine-rules.ts';
 import { slowNames } from './names.ts';
 import { withUnready } from './readiness.ts';
 
@@ -46,7 +46,14 @@ export function problemsOf(examination: Examination): readonly Problem[] {
   return withUnready(examination, withAddresses(examination, found));
 }
 
-const NOTICE_RULES: readonly Rule[] = [versions, farApart, slowNames, secondCluster, troubledJobs];
+const NOTICE_RULES: readonly Rule[] = [
+  versions,
+  farApart,
+  slowNames,
+  secondCluster,
+  troubledJobs,
+  quotasBeyondDisks,
+];
 
 /** Advice that a healthy cluster can get too. A notice changes no exit code. */
 export function noticesOf(examination: Examination): readonly Problem[] {

@@ -65,6 +65,22 @@ function room(examination: Examination): readonly Problem[] {
   });
 }
 
+/** Advice long before `room` has a problem to report. */
+export function quotasBeyondDisks({ present }: Examination): readonly Problem[] {
+  const members = present
+    .filter((member) => {
+      const [roomBytes, { leftBytes }] = [roomOf(member), quotaOf(member)];
+      return (
+        roomBytes >= DISK_ROOM_BYTES_MIN && roomBytes < leftBytes && Number.isFinite(leftBytes)
+      );
+    })
+    .map(({ name }) => name);
+  if (members.length === 0) return [];
+  const text = `On ${listed(members)}, the disk will be full before the data reach their quota.`;
+  const next = 'Enlarge the disk, or start the members with a smaller --quota-backend-bytes.';
+  return [{ kind: 'quota', members, text, next }];
+}
+
 function roomOf({ metrics }: Present): number {
   return metrics?.value('quorate_disk_room_bytes') ?? Number.POSITIVE_INFINITY;
 }
@@ -194,7 +210,7 @@ function alarms(examination: Examination): readonly Problem[] {
 function unread({ present, unlisted }: Examination): readonly Problem[] {
   const next =
     'Ask by a host name that --host-whitelist of the member has, and by its client port. ' +
-    'A proxy in gRPC mode passes no pages, so ask the members directly.';
+    'A proxy must also pass /metrics, /readyz and /v3/, over HTTP/1.1 or HTTP/2.';
   const pages = present.flatMap(({ name, unread: reason }) =>
     reason === null
       ? []

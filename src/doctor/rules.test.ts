@@ -368,6 +368,13 @@ describe('a machine', () => {
     expect(judge(examination([present('a'), b, small]))).toEqual([]);
   });
 
+  test('may have a quota that its disk cannot hold', () => {
+    const large = present('c', { metrics: `etcd_server_quota_backend_bytes ${200 * GIB}\n` });
+    expect(noticesOf(examination([present('a'), b, large]))).toContainEqual(
+      expect.objectContaining({ kind: 'quota', members: ['c'] }),
+    );
+  });
+
   test('may have a certificate that ends soon, or has ended', () => {
     const end = (days: number): string =>
       `quorate_tls_certificate_expires_seconds{port="peer"} ${NOW_MS / 1000 + days * 86_400}\n`;

@@ -1,4 +1,7 @@
-import { afterEach, describe, expect, test } from 'vitest';
+import { once } from 'node:events';
+import { connect, createServer } from 'node:http2';
+import type { AddressInfo } from 'node:net';
+import { afterEach, describe, expect, onTestFinished, test } from 'vitest';
 import { type Server, type ServerOptions, startServer } from '../../server/internal.ts';
 import { findFreePorts } from '../cluster/index.ts';
 import { EXIT } from '../exit.ts';
@@ -34,7 +37,46 @@ async function doctor(endpoints: string): Promise<{ code: number; output: string
   return { code, output: host.output };
 }
 
+/** A proxy that speaks only HTTP/2, and passes the paths with this prefix. */
+async function grpcProxy(url: string, prefix: string): Promise<string> {
+  const member = connect(url);
+  const proxy = createServer().on('stream', (front, headers) => {
+    if (!headers[':path']?.startsWith(prefix)) {
+      return front.resume().respond({ ':status': 415 }, { endStream: true });
+    }
+    const back = member.request(headers, { endStream: false });
+    let trailers = {};
+    back.on(
+      'response',
+      (head) => front.destroyed || front.respond(head, { waitForTrailers: true }),
+    );
+    back.on('trailers', (tail) => (trailers = tail)).on('error', () => front.destroy());
+    front.on('wantTrailers', () => front.sendTrailers(trailers)).on('error', () => back.destroy());
+    front
+      .on('close', () => back.destroy())
+      .pipe(back)
+      .pipe(front);
+  });
+  member.on('error', () => proxy.close());
+  await once(proxy.listen(0, '127.0.0.1'), 'listening');
+  onTestFinished(() => {
+    member.destroy();
+    proxy.close();
+  });
+  return `127.0.0.1:${(proxy.address() as AddressInfo).port}`;
+}
+
 describe('quorate doctor', () => {
+  test.each([
+    ['/', 'hidden', /^All is well/],
+    ['/quorate.', 'reachable', /^All is well/],
+    ['/quorate.', 'hidden', /^Disk, quota.* unknown.*\n.*must also pass.*\n$/],
+  ])('works behind a gRPC proxy that passes %s to a %s member', async (prefix, kind, said) => {
+    const advertiseClientUrls = [`http://127.0.0.1:${(await findFreePorts(1))[0]}`];
+    const url = await member(kind === 'hidden' ? { advertiseClientUrls } : {});
+    expect((await doctor(await grpcProxy(url, prefix))).output).toMatch(said);
+  });
+
   test('says in one line that all is well', async () => {
     expect(await doctor(await member())).toEqual({
       code: EXIT.ok,

@@ -202,7 +202,7 @@ async function look(
   options: ExamineOptions,
 ): Promise<Present | Missing> {
   const known = answers.find(({ status }) => isMemberOf(status)(member));
-  if (known !== undefined) return await readPages(member, known, options);
+  if (known !== undefined) return await readAnyPages({ ...member, clientUrls }, known, options);
   const places = new Map(clientUrls.map((url) => [placeOf(url, options.tls), url] as const));
   const tried = silent.filter(({ endpoint }) => places.has(placeOf(endpoint, options.tls)));
   const reasons = tried.map(({ reason }) => reason);
@@ -219,6 +219,25 @@ async function look(
   const endpoints = [...tried.map(({ endpoint }) => endpoint), ...others.map(([, url]) => url)];
   const reason = reasons[0] ?? 'the others have not met it, and do not know its client URL';
   return { ...member, endpoints, reason };
+}
+
+/** A proxy may pass only gRPC. The pages then come from the member's own URLs, if those answer. */
+async function readAnyPages(
+  { clientUrls, ...member }: ListedMember,
+  known: Answer,
+  options: ExamineOptions,
+): Promise<Present> {
+  const present = await readPages(member, known, options);
+  if (present.unread === null) return present;
+  for (const url of clientUrls) {
+    if (placeOf(url, options.tls) === placeOf(known.endpoint, options.tls)) continue;
+    const answer = await ask(url, options);
+    if ('status' in answer && answer.status.memberId === known.status.memberId) {
+      return await readPages(member, answer, options);
+    }
+  }
+  // If no page can be read, that says nothing about the member's readiness.
+  return present.unready === present.unread ? { ...present, unready: null } : present;
 }
 
 async function readPages(
