@@ -5,7 +5,7 @@
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
-  name: quorate
+  name: "quorate"
   labels:
     app.kubernetes.io/component: member
     app.kubernetes.io/instance: quorate
@@ -13,7 +13,7 @@ metadata:
 spec:
   maxUnavailable: 1
   selector:
-    matchLabels: { app: quorate }
+    matchLabels: { app: "quorate" }
     matchExpressions:
       - key: statefulset.kubernetes.io/pod-name
         operator: In
@@ -22,14 +22,14 @@ spec:
 apiVersion: v1
 kind: Service
 metadata:
-  name: quorate
+  name: "quorate"
   labels:
     app.kubernetes.io/component: member
     app.kubernetes.io/instance: quorate
     app.kubernetes.io/name: quorate
 spec:
   selector:
-    app: quorate
+    app: "quorate"
   ports:
     - { name: client, port: 2379, targetPort: client }
 ---
@@ -46,7 +46,7 @@ spec:
   clusterIP: None
   publishNotReadyAddresses: true
   selector:
-    app: quorate
+    app: "quorate"
   ports:
     - { name: client, port: 2379, targetPort: client }
     - { name: peer, port: 2380, targetPort: peer }
@@ -54,7 +54,7 @@ spec:
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: quorate
+  name: "quorate"
   labels:
     app.kubernetes.io/component: member
     app.kubernetes.io/instance: quorate
@@ -66,7 +66,7 @@ spec:
   podManagementPolicy: Parallel
   # This field cannot change. A StatefulSet adopts only pods that also have its name.
   selector:
-    matchLabels: { app: quorate }
+    matchLabels: { app: "quorate" }
   template:
     metadata:
       labels:
@@ -91,14 +91,14 @@ spec:
               podAffinityTerm:
                 topologyKey: kubernetes.io/hostname
                 labelSelector:
-                  matchLabels: { app: quorate }
+                  matchLabels: { app: "quorate" }
                   matchExpressions:
                     - key: statefulset.kubernetes.io/pod-name
                       operator: In
                       values: [quorate-0, quorate-1, quorate-2, quorate-3, quorate-4, quorate-5, quorate-6, quorate-7, quorate-8]
       containers:
         - name: quorate
-          image: quorate:0.4.0
+          image: "quorate:0.4.0"
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
@@ -107,6 +107,8 @@ spec:
             - { name: NAME, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
             - { name: NAMESPACE, valueFrom: { fieldRef: { fieldPath: metadata.namespace } } }
             - { name: POD_UID, valueFrom: { fieldRef: { fieldPath: metadata.uid } } }
+            # A member that began on IPv4 alone stays closed to IPv6.
+            - { name: QUORATE_DUAL_STACK_IF_NEW, value: 'true' }
             # For commands under `kubectl exec`.
             - name: QUORATE_ENDPOINTS
               value: http://$(NAME).quorate-members.$(NAMESPACE).svc.cluster.local:2379
@@ -120,10 +122,10 @@ spec:
             # A pod with an empty volume first looks for the running cluster, and joins it.
             - --join=http://quorate.$(NAMESPACE).svc.cluster.local:2379
             - --instance=$(POD_UID)
-            - --listen-client-urls=http://[::]:2379
+            - --listen-client-urls=http://0.0.0.0:2379
             - --advertise-client-urls=http://$(NAME).quorate-members.$(NAMESPACE).svc.cluster.local:2379
-            - --listen-peer-urls=http://[::]:2380
-            - --listen-metrics-urls=http://[::]:2381
+            - --listen-peer-urls=http://0.0.0.0:2380
+            - --listen-metrics-urls=http://0.0.0.0:2381
           ports:
             - { name: client, containerPort: 2379 }
             - { name: peer, containerPort: 2380 }
@@ -158,4 +160,4 @@ spec:
       spec:
         accessModes: [ReadWriteOnce]
         resources:
-          requests: { storage: 10Gi }
+          requests: { storage: "10Gi" }

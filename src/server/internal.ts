@@ -27,6 +27,7 @@ export { LOCAL_FILE, layoutOf, wrongLayout } from './recovery/foreign-data.ts';
 export { openStoredSurvivor, openSurvivor, type Survivor } from './recovery/recover.ts';
 export { type OpenMemberOptions, openMember } from './recovery/rejoin.ts';
 export type { FoundingRule } from './settings/options.ts';
-export { RESTORE_MARK } from './snapshots/restore-folder.ts';
+export { restoreWithLife } from './snapshots/restore.ts';
+export { readStoredLife, type StoredLife } from './snapshots/stored-life.ts';
 export { decodeSnapshotMeta } from './state/snapshot-meta.ts';
 export { MemberState } from './state/state.ts';

@@ -21,6 +21,7 @@ import { Closers } from './base/closers.ts';
 import { Defects } from './calls/defects.ts';
 import { readConfig, type ServerConfig } from './config/config.ts';
 import { refuseOthersFiles } from './config/data-owner.ts';
+import { allowDualStack, withDualStack } from './config/dual-stack.ts';
 import { openSecured, type SecuredPorts } from './config/secured-ports.ts';
 import { resolveTls } from './config/tls.ts';
 import { openDashboard } from './dashboard/open.ts';
@@ -108,6 +109,10 @@ export async function startServer(wanted: ServerOptions = {}): Promise<Server> {
     options = { ...options, founding: 'never' };
     config = await readConfig(options, given.disk);
   }
+  if (options.dualStackIfNew === true) {
+    options = await withDualStack(options, config, given.disk);
+    config = await readConfig(options, given.disk);
+  }
   const tls = resolveTls(options, config);
   // A system that cannot run LMDB must be refused before this member writes or joins.
   if (config.dataDir !== null) await loadLmdb();
@@ -176,8 +181,10 @@ async function checkPlaces(config: ServerConfig, io: Io): Promise<void> {
   }
 }
 
-function openEmpty(parts: Parts): Promise<Server> {
+async function openEmpty(parts: Parts): Promise<Server> {
   const { options, io, choices } = parts;
+  const { dataDir } = parts.config;
+  if (options.dualStackIfNew === true && dataDir !== null) await allowDualStack(io.disk, dataDir);
   // Without other members to ask, the directory must hold a log.
   if (
     options.initialClusterState === 'existing' &&

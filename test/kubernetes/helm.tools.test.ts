@@ -15,6 +15,7 @@ requireTools('kube-apiserver', 'helm', 'git', 'tar');
 
 const CHART = 'packaging/helm';
 const CORE = '/api/v1/namespaces/default';
+const DUAL_STACK = { name: 'QUORATE_DUAL_STACK_IF_NEW', value: 'true' };
 const run = promisify(execFile);
 let root: string;
 let api: ApiServer;
@@ -65,6 +66,7 @@ test('a release of 0.3.0 upgrades in place, and keeps its claims and its network
     expect(spec.template.spec.containers[0].args).toEqual(
       old.spec.template.spec.containers[0].args,
     );
+    expect(spec.template.spec.containers[0].env).not.toContainEqual(DUAL_STACK);
     for (const name of ['db', 'db-members']) {
       const { selector } = (await read(`${CORE}/services/${name}`)).spec;
       expect(old.spec.template.metadata.labels).toMatchObject(selector);
@@ -81,7 +83,7 @@ test('the chart works as a dependency, on both address families', async () => {
   await helm('install', 'shop', shop, '--set=quorate.enabled=false');
   await helm('upgrade', 'shop', shop, '--set=quorate.enabled=true,quorate.nameOverride=kv');
   const { metadata, spec } = (await members('shop-kv')).spec.template;
-  expect(spec.containers[0].args).toContain('--listen-peer-urls=http://[::]:2380');
+  expect(spec.containers[0].env).toContainEqual(DUAL_STACK);
   expect(metadata.labels).toEqual((await read(`${CORE}/services/shop-kv`)).spec.selector);
   expect(metadata.labels).not.toMatchObject((await read(`${CORE}/services/shop`)).spec.selector);
 });
@@ -96,4 +98,46 @@ test('a restore over the claims of an earlier release is refused', async () => {
     helm('install', name, CHART, '--set=restore.from=f,restore.claim=c');
   await expect(install('old')).rejects.toThrow('data-old-0 exists');
   await install('new');
+});
+
+test('a rendering without a cluster leaves IPv6 to the volumes, unless ipv6 is set', async () => {
+  const networks = async (...flags: string[]) => {
+    const { stdout } = await helm('template', 'db', CHART, ...flags);
+    return [stdout.includes('[::]'), stdout.includes(DUAL_STACK.name)];
+  };
+  expect(await networks()).toEqual([false, true]);
+  expect(await networks('--set=ipv6=true')).toEqual([true, true]);
+  expect(await networks('--set=ipv6=false')).toEqual([false, false]);
+});
+
+test('two aliases with one name are refused, and the advice works', async () => {
+  const pair = join(root, 'pair');
+  cpSync(CHART, join(pair, 'charts', 'quorate'), { recursive: true });
+  const dependencies = ['jobs', 'locks'].map((alias) => ({ name: 'quorate', version: '*', alias }));
+  const chart = { apiVersion: 'v2', name: 'pair', version: '1.0.0', dependencies };
+  appendFileSync(join(pair, 'Chart.yaml'), JSON.stringify(chart));
+  const advice = 'locks.fullnameOverride=pair-locks';
+  await expect(helm('template', 'pair', pair)).rejects.toThrow(advice);
+  await helm('install', 'pair', pair, `--set=${advice}`);
+  for (const name of ['pair', 'pair-locks']) expect((await members(name)).spec.replicas).toBe(3);
+});
+
+test.each(['no', 'null'])('a name that YAML would not read as text works: %s', async (word) => {
+  const texts = ['image', 'auth.secret', 'tls.secret', 'storage.className', 'podLabels.team'];
+  const flags = texts.map((name) => `--set-string=${name}=${word}`);
+  await helm('install', word, CHART, ...flags, '--set=backup.to=s3://b');
+  expect((await members(word)).spec.selector.matchLabels).toEqual({ app: word });
+  const others = '--set=tls.certManager=true,monitoring.podMonitor=true';
+  const { stdout } = await helm('template', word, CHART, ...flags, others);
+  expect(stdout).not.toMatch(new RegExp(`[:-] ${word}( }|,|$)`, 'm'));
+});
+
+test.each([
+  ['storage.size=1Gi', true],
+  ['args={--quota-backend-bytes,20000000000}', true],
+  ['storage.size=1Gi,args={--quota-backend-bytes=300000000}', false],
+  ['storage.size=10G', false],
+])('an installation with %s warns of a quota above the volume: %s', async (values, warns) => {
+  const { stdout } = await helm('install', 'small', CHART, '--dry-run=client', `--set=${values}`);
+  expect(stdout.includes('before the data reach their quota')).toBe(warns);
 });

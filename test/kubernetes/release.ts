@@ -227,7 +227,7 @@ export class Release {
       'metadata.uid': pod.uid,
     };
     let text = arg
-      .replace('[::]', `127.0.0.1${pod.name.at(-1)}`)
+      .replace('0.0.0.0', `127.0.0.1${pod.name.at(-1)}`)
       .replace(/:(2379|2380|2381)\b/g, (_, port) => `:${this.#ports[Number(port) - 2379]}`);
     for (const { name, valueFrom } of env)
       text = text.replaceAll(`$(${name})`, fields[valueFrom?.fieldRef.fieldPath ?? ''] ?? '');

@@ -47,7 +47,7 @@ annotations:
 {{/* Selects exactly the members' pods, also those of the chart of 0.3.0, which have only `app`. */}}
 {{- define "quorate.members" -}}
 {{- $name := include "quorate.fullname" . -}}
-matchLabels: { app: {{ $name }} }
+matchLabels: { app: {{ quote $name }} }
 matchExpressions:
   - key: statefulset.kubernetes.io/pod-name
     operator: In
@@ -59,17 +59,31 @@ A Service takes no expressions, and must keep the pods of 0.3.0 during an upgrad
 names, so that a foreign pod with the same `app` gets no connections.
 */}}
 {{- define "quorate.serviceSelector" -}}
-app: {{ include "quorate.fullname" . }}
+app: {{ include "quorate.fullname" . | quote }}
 {{- if or .Values.strictSelectors (ne (include "quorate.fullname" .) .Release.Name) }}
 {{ include "quorate.selectorLabels" (list . "member") }}
 {{- end }}
 {{- end }}
 
-{{/* An upgrade does not open members to IPv6 that were closed to it. */}}
-{{- define "quorate.listen" -}}
+{{/*
+Not empty if members with a new volume listen on IPv6 too. `helm upgrade` also keeps the later
+members of an IPv4 release closed. `lookup` finds nothing under `helm template`.
+*/}}
+{{- define "quorate.dualStack" -}}
 {{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "quorate.fullname" .) }}
-{{- $wasClosed := toJson $running.spec | contains "//0.0.0.0:2380" }}
-{{- ternary "[::]" "0.0.0.0" (ternary .Values.ipv6 (not $wasClosed) (kindIs "bool" .Values.ipv6)) }}
+{{- $wasOpen := or (not $running) (toJson $running.spec | contains "QUORATE_DUAL_STACK_IF_NEW") }}
+{{- if ternary .Values.ipv6 $wasOpen (kindIs "bool" .Values.ipv6) }}true{{ end }}
+{{- end }}
+
+{{/* The bytes of a size such as 10Gi, 2GB or 1e9. */}}
+{{- define "quorate.bytes" -}}
+{{- $number := regexFind "^[0-9.]+([eE][0-9]+)?" . }}
+{{- $unit := trimPrefix $number . | trim | lower }}
+{{- $bytes := float64 $number }}
+{{- range until (get (dict "k" 1 "m" 2 "g" 3 "t" 4 "p" 5 "e" 6) (trunc 1 $unit) | default 0) }}
+{{- $bytes = mulf $bytes (ternary 1024 1000 (contains "i" $unit)) }}
+{{- end }}
+{{- int64 $bytes }}
 {{- end }}
 
 {{/* The Secret of the client port; empty without TLS. */}}
@@ -162,7 +176,7 @@ priorityClassName: {{ quote . }}
 {{- end }}
 
 {{- define "quorate.container" -}}
-image: {{ .Values.image }}
+image: {{ quote .Values.image }}
 securityContext:
   allowPrivilegeEscalation: false
   readOnlyRootFilesystem: true

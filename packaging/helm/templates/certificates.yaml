@@ -48,7 +48,7 @@ spec:
   dnsNames:
     - '*.{{ $name }}-members.{{ $namespace }}.svc.{{ $.Values.clusterDomain }}'
     {{- if eq $port "client" }}
-    - {{ $name }}
+    - {{ quote $name }}
     - {{ $name }}.{{ $namespace }}
     - {{ $name }}.{{ $namespace }}.svc
     - {{ $name }}.{{ $namespace }}.svc.{{ $.Values.clusterDomain }}

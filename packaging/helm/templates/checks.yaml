@@ -17,6 +17,15 @@
 {{- end }}
 {{- /* `lookup` finds nothing under `helm template`. */}}
 {{- $name := include "quorate.fullname" . }}
+{{- /*
+Aliases of this chart share the map `.Release`, and nothing else. The alias cannot be part of the
+default name, because an existing release would then move to empty volumes.
+*/}}
+{{- $taken := print "quorate/" $name }}
+{{- with get .Release $taken }}
+{{- fail (printf "the dependencies %s and %s both name their objects %s: give the new one its own name, as with %s.fullnameOverride=%s-%s" . $.Chart.Name $name . $name (lower .)) }}
+{{- end }}
+{{- $_ := set .Release $taken .Chart.Name }}
 {{- $claim := printf "data-%s-0" $name }}
 {{- if and .Release.IsInstall .Values.restore.from }}
 {{- if lookup "v1" "PersistentVolumeClaim" .Release.Namespace $claim }}

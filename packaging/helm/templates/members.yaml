@@ -1,11 +1,11 @@
 {{- $name := include "quorate.fullname" . }}
-{{- $listen := include "quorate.listen" . }}
+{{- $listen := ternary "0.0.0.0" "[::]" (not .Values.ipv6) }}
 {{- $scheme := include "quorate.scheme" . }}
 {{- $tls := include "quorate.tls" . -}}
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
-  name: {{ $name }}
+  name: {{ quote $name }}
   {{- include "quorate.metadata" (list $ "member" dict) | nindent 2 }}
 spec:
   maxUnavailable: 1
@@ -14,7 +14,7 @@ spec:
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: {{ $name }}
+  name: {{ quote $name }}
   {{- include "quorate.metadata" (list $ "member" dict) | nindent 2 }}
 spec:
   serviceName: {{ $name }}-members
@@ -23,7 +23,7 @@ spec:
   podManagementPolicy: Parallel
   # This field cannot change. A StatefulSet adopts only pods that also have its name.
   selector:
-    matchLabels: { app: {{ $name }} }
+    matchLabels: { app: {{ quote $name }} }
   template:
     metadata: {{- include "quorate.podMetadata" (list $ "member") | nindent 6 }}
     spec:
@@ -65,6 +65,10 @@ spec:
       containers:
         - name: quorate
           {{- include "quorate.container" . | nindent 10 }}
+            {{- if include "quorate.dualStack" . }}
+            # A member that began on IPv4 alone stays closed to IPv6.
+            - { name: QUORATE_DUAL_STACK_IF_NEW, value: 'true' }
+            {{- end }}
             # For commands under `kubectl exec`.
             - name: QUORATE_ENDPOINTS
               value: {{ $scheme }}://$(NAME).{{ include "quorate.domain" . }}:2379
@@ -154,4 +158,4 @@ spec:
         storageClassName: {{ ternary "" . (eq . "-") | quote }}
         {{- end }}
         resources:
-          requests: { storage: {{ .Values.storage.size }} }
+          requests: { storage: {{ quote .Values.storage.size }} }

@@ -3,7 +3,7 @@
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
-  name: {{ include "quorate.fullname" $ }}
+  name: {{ include "quorate.fullname" $ | quote }}
   {{- include "quorate.metadata" (list $ "member" $.Values.monitoring.labels) | nindent 2 }}
 spec:
   selector: {{- include "quorate.members" $ | nindent 4 }}
@@ -16,7 +16,7 @@ spec:
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
-  name: {{ include "quorate.fullname" $ }}
+  name: {{ include "quorate.fullname" $ | quote }}
   {{- include "quorate.metadata" (list $ "member" $.Values.monitoring.labels) | nindent 2 }}
 spec:
   groups: {{- toYaml $groups | nindent 4 }}

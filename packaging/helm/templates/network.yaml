@@ -1,7 +1,7 @@
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ include "quorate.fullname" $ }}
+  name: {{ include "quorate.fullname" $ | quote }}
   {{- include "quorate.metadata" (list $ "member" dict) | nindent 2 }}
 spec:
   selector: {{- include "quorate.serviceSelector" . | nindent 4 }}

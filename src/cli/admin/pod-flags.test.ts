@@ -1,9 +1,11 @@
-import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { firstRootHash } from '../../server/access/root-password.ts';
-import { RestoreMark } from './restore-once.ts';
+import { testMember } from '../../server/calls/testing/member.ts';
+import { run } from '../program.ts';
+import { TestHost } from '../testing/host.ts';
 
 function scratch(): string {
   const root = mkdtempSync(join(tmpdir(), 'quorate-pod-'));
@@ -11,42 +13,75 @@ function scratch(): string {
   return root;
 }
 
-function pod() {
+/** A snapshot of one member, whose own directory is `old`. */
+async function pod() {
   const root = scratch();
-  const [path, data, file] = [join(root, 'mark'), join(root, 'data'), join(root, 'snapshot')];
-  writeFileSync(file, 'first');
-  const mark = new RestoreMark(path);
-  const settings = { 'data-dir': data, 'initial-cluster': [{ name: 'a', peerUrls: [] }] };
-  return { path, data, file, mark, begin: (name = 'a') => mark.begin(file, { ...settings, name }) };
+  const [mark, data, file] = [join(root, 'mark'), join(root, 'data'), join(root, 'snapshot')];
+  const old = join(root, 'old');
+  const source = await testMember({ dataDir: old });
+  await (await source.clerk()).put('k', '');
+  await run(
+    ['snapshot', 'save', file, `--endpoints=${source.url}`, '--timeout=60s'],
+    new TestHost(),
+  );
+  await source.server.close();
+  const restore = async (directory = data, ...more: string[]): Promise<string> => {
+    const flags = [`--data-dir=${directory}`, `--once=${mark}`, ...more];
+    const host = new TestHost();
+    const code = await run(['snapshot', 'restore', file, ...flags], host);
+    const stderr = host.errors.join();
+    if (code !== 0) return stderr;
+    return stderr.includes('nothing was restored') ? 'skipped' : 'restored';
+  };
+  return { mark, data, file, old, restore };
 }
 
+const LATER = ['--name=later', '--initial-cluster=a=http://127.0.0.1:1'];
+
 test('--once restores a founder until that has succeeded, and never after that', async () => {
-  const { path, data, file, begin } = pod();
-  expect(await begin('later')).toContain('does not list');
+  const { mark, data, file, restore } = await pod();
+  expect(await restore(data, ...LATER)).toBe('skipped');
   for (const name of ['wal', 'RESTORING']) mkdirSync(join(data, name), { recursive: true });
-  expect([await begin(), existsSync(path)]).toEqual([null, false]);
-  for (const gone of [join(data, 'RESTORING'), data, file]) {
+  expect(await restore()).toBe('restored');
+  renameSync(mark, `${mark}.begun`);
+  expect([await restore(), existsSync(mark)]).toEqual(['skipped', true]);
+  const member = await testMember({ dataDir: data });
+  await (await member.clerk()).put('later', '');
+  await member.server.close();
+  expect(await restore()).toBe('skipped');
+  writeFileSync(join(data, 'state', 'DAMAGED'), 'a checksum differs');
+  expect(await restore()).toBe('skipped');
+  for (const gone of [data, file]) {
     rmSync(gone, { recursive: true });
-    expect(await begin()).toBe(`${path} exists`);
+    expect(await restore()).toBe('skipped');
   }
 });
 
-test('--once fails over other data, and leaves no mark', async () => {
-  const { data, mark, begin } = pod();
-  await begin().then(() => mark.abandon());
-  mkdirSync(join(data, 'wal'), { recursive: true });
-  await expect(begin()).rejects.toThrow('holds other data');
-  rmSync(data, { recursive: true });
-  expect(await begin()).toBeNull();
+test('--once fails over other data, whatever marks exist', async () => {
+  const { mark, data, old, restore } = await pod();
+  const other = `${data}.other`;
+  const areRefused = async (): Promise<void> => {
+    for (const each of [old, other]) expect(await restore(each)).toContain('holds other data');
+  };
+  await restore(other, '--initial-cluster-token=other');
+  rmSync(mark);
+  await areRefused();
+  expect(await restore(old, ...LATER)).toContain('holds other data');
+  expect(await restore()).toBe('restored');
+  await areRefused();
+  renameSync(mark, `${mark}.begun`);
+  await areRefused();
+  expect(existsSync(mark)).toBe(false);
 });
 
 test('--once fails at the mark of another snapshot, and accepts one of 0.3.0', async () => {
-  const { path, file, mark, begin } = pod();
-  await begin().then(() => mark.finish());
+  const { mark, file, old, restore } = await pod();
+  await restore();
   writeFileSync(file, 'other');
-  await expect(begin()).rejects.toThrow('another snapshot');
-  writeFileSync(path, '');
-  expect(await begin()).toBe(`${path} exists`);
+  expect(await restore()).toContain('another snapshot');
+  writeFileSync(mark, '');
+  expect(await restore()).toBe('skipped');
+  expect(await restore(old)).toContain('holds other data');
 });
 
 test.each(['\n', 'two\nlines', 'x'.repeat(73)])('%j is no first password', async (text) => {

@@ -1,9 +1,10 @@
 import { createHash } from 'node:crypto';
 import { createReadStream, existsSync } from 'node:fs';
-import { readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
+import { readFile, rename, stat, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { systemDisk } from '../../io/index.ts';
+import type { StoredLife } from '../../server/internal.ts';
 import { SETTINGS, type SettingValues } from '../../server/settings/index.ts';
 import { CliError, EXIT, reasonOf } from '../exit.ts';
 
@@ -13,7 +14,8 @@ const TAIL_BYTES = 64;
 /**
  * `snapshot restore --once MARK` runs before every start of a member. A member that later loses its
  * disk must join, because a second restore would set it back. So the mark lies on another disk.
- * It names the snapshot, unless release 0.3.0 wrote it. `MARK.begun` exists during the restore.
+ * Its two lines name the snapshot and the restored life; release 0.3.0 left it empty. It is written
+ * as `MARK.begun` before the data appear, and renamed afterwards.
  */
 export class RestoreMark {
   readonly #path: string;
@@ -25,7 +27,7 @@ export class RestoreMark {
   }
 
   /**
-   * Returns why this start needs no restore. After null, call `finish` or `abandon`.
+   * Returns why this start needs no restore. After null, call `prepare` and `finish`.
    * @throws CliError if the member would start with other data than those of the snapshot.
    */
   async begin(file: string, settings: SettingValues): Promise<string | null> {
@@ -37,37 +39,57 @@ export class RestoreMark {
         `nothing was restored, because ${reason}. To restore, remove ${remove} of all members ` +
           '(in Kubernetes, their volume claims). To keep the data, start without the restore',
       );
-    if (existsSync(this.#path)) {
-      const marked = await checked(() => readFile(this.#path, 'utf8'));
-      if (marked === snapshot || marked === '' || snapshot === '') return `${this.#path} exists`;
-      throw refusal(`${this.#path} is from another snapshot`, 'that file and the data');
+    const { readStoredLife } = await import('../../server/internal.ts');
+    const stored = await readStoredLife(directory);
+    const otherData = refusal(`${directory} holds other data`, 'the data and the marks');
+    const mark = await readMark(this.#path);
+    if (mark !== null) {
+      if (mark.snapshot !== snapshot && mark.snapshot !== '' && snapshot !== '') {
+        throw refusal(`${this.#path} is from another snapshot`, 'that file and the data');
+      }
+      if (isForeign(stored, mark.life)) throw otherData;
+      return `${this.#path} exists`;
     }
     if (settings['initial-cluster']?.every((member) => member.name !== name) === true) {
+      if (isForeign(stored, '')) throw otherData;
       return `--initial-cluster does not list '${name}'`;
     }
-    const { RESTORE_MARK } = await import('../../server/internal.ts');
-    const has = (entry: string): boolean => existsSync(`${directory}/${entry}`);
-    if (!has('wal') || has(RESTORE_MARK)) {
-      await this.#durably(() => writeFile(this.#begun, snapshot, { flush: true }));
-      return null;
-    }
-    if (!existsSync(this.#begun)) throw refusal(`${directory} holds other data`, 'the data');
+    if (stored.type === 'empty') return null;
+    const begun = await readMark(this.#begun);
+    const isUnstarted = stored.type === 'data' && begun !== null && stored.life?.id === begun.life;
+    if (!isUnstarted || begun.snapshot !== snapshot) throw otherData;
     // An earlier run has ended just before its mark.
     await this.finish();
-    return await this.begin(file, settings);
+    return `${this.#path} exists`;
+  }
+
+  prepare(file: string, life: string): Promise<void> {
+    return this.#durably(async () =>
+      writeFile(this.#begun, `${await identityOf(file)}\n${life}\n`, { flush: true }),
+    );
   }
 
   finish(): Promise<void> {
     return this.#durably(() => rename(this.#begun, this.#path));
   }
 
-  abandon(): Promise<void> {
-    return this.#durably(() => rm(this.#begun, { force: true }));
-  }
-
   #durably(change: () => Promise<void>): Promise<void> {
     return checked(() => change().then(() => systemDisk.syncDirectory(dirname(this.#path))));
   }
+}
+
+async function readMark(path: string): Promise<{ snapshot: string; life: string } | null> {
+  if (!existsSync(path)) return null;
+  const [snapshot = '', life = ''] = (await checked(() => readFile(path, 'utf8'))).split('\n');
+  return { snapshot, life };
+}
+
+/** Whether the data do not descend from the restore of that life, or from any if it is empty. */
+function isForeign(stored: StoredLife, restored: string): boolean {
+  if (stored.type !== 'data') return false;
+  const { life } = stored;
+  const origin = life?.isProvisional ? life.id : (life?.previous ?? null);
+  return origin === null || (restored !== '' && origin !== restored);
 }
 
 /** Empty if the snapshot is gone, or is no regular file. */
@@ -77,7 +99,7 @@ async function identityOf(file: string): Promise<string> {
   const tail = createReadStream(file, { start: Math.max(0, found.size - TAIL_BYTES) });
   return `${found.size} ${createHash('sha256')
     .update(await buffer(tail))
-    .digest('hex')}\n`;
+    .digest('hex')}`;
 }
 
 async function checked<T>(work: () => Promise<T>): Promise<T> {

@@ -76,37 +76,39 @@ async function restore(file: string, command: Command, host: Host): Promise<Exit
   }
   const bumpRevision = revisionBump(command);
   const written = await settingsOf(given, host);
-  const resolved = await withMeantDataDir(written).catch((error: unknown) => {
-    throw startFailure(error, written);
-  });
+  const explain = (error: unknown): never => {
+    throw error instanceof CliError ? error : startFailure(error, written);
+  };
+  const resolved = await withMeantDataDir(written).catch(explain);
   for (const warning of resolved.warnings) host.err(`warning: ${warning}`);
   if (command.getOptionValue('walDir')) {
     host.err('warning: --wal-dir is ignored: the log lies in --data-dir');
   }
   const { once } = command.opts<{ once?: string }>();
   const mark = once === undefined ? null : new RestoreMark(once);
-  const reason = mark && (await mark.begin(file, resolved.settings));
+  const reason = mark && (await mark.begin(file, resolved.settings).catch(explain));
   if (reason !== null) {
     host.err(`nothing was restored: ${reason}`);
     return EXIT.ok;
   }
   // Loaded here, so that the other commands start without it.
-  const { restoreMember, SnapshotError } = await import('../../server/internal.ts');
+  const { restoreWithLife, SnapshotError } = await import('../../server/internal.ts');
   const progress = showProgress('restoring');
   const { signal } = host;
   let restored: Restored;
   try {
     const onProgress = progress.update;
-    restored = await restoreMember({
+    const options = {
       file,
       member: memberOf(resolved.settings),
       skipHashCheck: command.getOptionValue('skipHashCheck') === true,
       ...(bumpRevision === null ? {} : { bumpRevision }),
       onProgress,
       signal,
-    });
+    };
+    restored = await restoreWithLife(options, async (life) => await mark?.prepare(file, life));
   } catch (error) {
-    await mark?.abandon();
+    if (error instanceof CliError) throw error;
     if (signal.aborted) return EXIT.interrupted;
     if (error instanceof SnapshotError) {
       const said = `${oneLine(error.message)} (nothing was restored)`;

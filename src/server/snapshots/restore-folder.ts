@@ -2,7 +2,7 @@ import { mkdir, readdir, rename, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { DiskError, type DiskLock, systemDisk } from '../../io/index.ts';
 import { asError, codeOf } from '../../lib/index.ts';
-import { TIMELINE_FILE, TIMES_FILE } from '../base/file-names.ts';
+import { DUAL_STACK_FILE, TIMELINE_FILE, TIMES_FILE } from '../base/file-names.ts';
 import { isSavedState } from '../base/rescue-place.ts';
 import { MEMBERS_FILE } from '../membership/members-file.ts';
 import { ConfigError } from '../settings/options.ts';
@@ -23,13 +23,19 @@ const CONTENT = 'data';
 const FILE_SYSTEM_OWN = 'lost+found';
 
 /** An unfinished directory is removed only if it has no names but these. */
-const KNOWN_NAMES: readonly string[] = ['LOCK', MEMBERS_FILE, 'state', 'wal', RESTORE_MARK];
+const KNOWN_NAMES: readonly string[] = [
+  'LOCK',
+  DUAL_STACK_FILE,
+  MEMBERS_FILE,
+  'state',
+  'wal',
+  RESTORE_MARK,
+];
 
-/** A running member writes these again after its directory was emptied. They hold no data. */
-const NOTES: readonly string[] = [TIMES_FILE, TIMELINE_FILE, MEMBERS_FILE].flatMap((name) => [
-  name,
-  `${name}.new`,
-]);
+/** A member writes these also into an empty directory. They hold no data. */
+const NOTES: readonly string[] = [DUAL_STACK_FILE, TIMES_FILE, TIMELINE_FILE, MEMBERS_FILE].flatMap(
+  (name) => [name, `${name}.new`],
+);
 
 /** A data directory that is being built. */
 export interface UnfinishedFolder {

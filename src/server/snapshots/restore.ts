@@ -20,6 +20,7 @@ import {
 import { openWal } from '../../wal/index.ts';
 import { resolveConfig, type ServerConfig } from '../config/config.ts';
 import { returnToOwner } from '../config/data-owner.ts';
+import { allowDualStack } from '../config/dual-stack.ts';
 import { keepMembership } from '../membership/members-file.ts';
 import { ConfigError, type ServerOptions } from '../settings/options.ts';
 import { isStateOf } from '../state/snapshot-meta.ts';
@@ -93,7 +94,15 @@ export interface Restored {
  * before anything is written; `onProgress` counts it twice.
  * @throws SnapshotError, ConfigError, StoreError, WalError; the signal's reason.
  */
-export async function restoreMember(options: RestoreOptions): Promise<Restored> {
+export function restoreMember(options: RestoreOptions): Promise<Restored> {
+  return restoreWithLife(options, async () => {});
+}
+
+/** Like `restoreMember`. `onLife` gets the provisional life before the directory gets its data. */
+export async function restoreWithLife(
+  options: RestoreOptions,
+  onLife: (life: string) => Promise<void>,
+): Promise<Restored> {
   const { member, onProgress, signal, bumpRevision = null } = options;
   checkBump(bumpRevision);
   const config = resolveConfig(member);
@@ -110,9 +119,14 @@ export async function restoreMember(options: RestoreOptions): Promise<Restored> 
   let content: Content;
   try {
     const making = { config, part: folder.path };
-    content = await makeState({ ...making, bumpRevision }, (engine) => fill(engine, stage(1)));
+    const { life, ...made } = await makeState({ ...making, bumpRevision }, (engine) =>
+      fill(engine, stage(1)),
+    );
+    content = made;
     await makeLog(making, content.position);
     await keepMembership(systemDisk, folder.path, config.membership);
+    await allowDualStack(systemDisk, folder.path);
+    await onLife(life);
     await folder.finish();
   } catch (cause) {
     await folder.discard();
@@ -162,7 +176,7 @@ function checkBump(bumpRevision: Bump): void {
 async function makeState(
   { config, part, bumpRevision }: Making & { readonly bumpRevision: Bump },
   fill: (engine: Engine) => Promise<Content>,
-): Promise<Content> {
+): Promise<Content & { readonly life: string }> {
   const home = await openStateHome({
     disk: systemDisk,
     engines: lmdbEngines(),
@@ -173,9 +187,9 @@ async function makeState(
   try {
     const fresh = await home.create();
     const { keys, position } = await fill(fresh.engine);
-    const { revision } = await beginLife(fresh.engine, { config, bumpRevision });
+    const { revision, life } = await beginLife(fresh.engine, { config, bumpRevision });
     await fresh.adopt();
-    return { keys, position: { ...position, revision } };
+    return { keys, life, position: { ...position, revision } };
   } finally {
     await home.close();
   }
@@ -206,12 +220,12 @@ function finished(restore: SnapshotRestore): Promise<void> {
 
 /**
  * Replaces the state's members with those of the new cluster, and its life with a provisional one.
- * Returns the new cluster's starting position.
+ * Returns the new cluster's starting position, and that life.
  */
 async function beginLife(
   engine: Engine,
   { config, bumpRevision }: { readonly config: ServerConfig; readonly bumpRevision: Bump },
-): Promise<KvPosition> {
+): Promise<KvPosition & { readonly life: string }> {
   const get: RowLookup = (table, key) => engine.get(table, key);
   const conf = new ByteWriter();
   encodeConfState(conf, config.confState);
@@ -221,7 +235,7 @@ async function beginLife(
     ...provisionalLifeRows(get, life, { revisionBump: bumpRevision }),
   ];
   await settled((done) => engine.commit(rows, done));
-  return positionOf(get);
+  return { ...positionOf(get), life };
 }
 
 /**
