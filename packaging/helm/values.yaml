@@ -1,82 +1,100 @@
-# See docs/manual/KUBERNETES.md.
+# See docs/manual/KUBERNETES.md. The table in docs/reference/CHART.md is made from this file.
 
-# For the `condition` of a chart that depends on this one.
+# The switch for the `condition` of a chart that depends on this one.
 enabled: true
-# Objects are named RELEASE, RELEASE-nameOverride or fullnameOverride. The name cannot change later.
+# Names the objects RELEASE-nameOverride instead of RELEASE. The name cannot change later.
 nameOverride: ''
+# The whole name of the objects. It cannot change later.
 fullnameOverride: ''
-# The Services also demand the standard labels. Set it only when no pod of the 0.3.0 chart runs.
+# The Services also select by the standard labels. Set it only when all running pods have them.
 strictSelectors: false
+# More labels for all objects and pods.
 commonLabels: {}
+# More labels for the pods.
 podLabels: {}
+# Annotations for the pods of members and backup.
 podAnnotations: {}
 
-# Build it with packaging/Dockerfile.
+# The container image. Build it with packaging/Dockerfile.
 image: quorate:0.4.0
+# Secrets for the image's registry, each as `{ name: SECRET }`.
 imagePullSecrets: []
-# 0, or from `founders` to 9.
+# The number of members: 0, or from `founders` to 9.
 replicas: 3
-# The members that begin the cluster: 1, 3 or 5. It cannot change later.
+# The number of members that bootstrap the cluster: 1, 3 or 5. It cannot change later.
 founders: 3
 # More flags of `quorate serve`.
 args: []
+# The DNS domain of the Kubernetes cluster.
 clusterDomain: cluster.local
-# Members listen on IPv6 too. Default: true, but `helm upgrade` keeps what the members do now.
+# Whether members listen on IPv6 beside IPv4. By default they do, unless they began on IPv4 alone.
 ipv6: null
 
 tls:
-  # Secrets with tls.crt, tls.key and ca.crt. Without `secret` and `certManager`, there is no TLS.
+  # The client port's Secret, with tls.crt, tls.key and ca.crt. Without it or `certManager`, there
+  # is no TLS.
   secret: ''
-  # It needs an authority of its own. Default: the name of `secret`, followed by -peer.
+  # The peer port's Secret, from another CA. Default: the name of `secret`, followed by -peer.
   peerSecret: ''
-  # cert-manager creates both authorities and both Secrets. `secret` defaults to RELEASE-tls.
+  # cert-manager creates both CAs and both Secrets. `secret` then defaults to RELEASE-tls.
   certManager: false
 auth:
   # A Secret whose key `password` is root's password. Without it, nobody has to log in.
   secret: ''
 
 storage:
+  # The size of each member's PVC. Keep it well above `--quota-backend-bytes`.
   size: 10Gi
+  # The StorageClass of the PVCs. Empty means the cluster's default, and `-` means none.
   className: ''
+# The requests and limits of a member's container.
 resources:
   requests: { cpu: 200m, memory: 512Mi }
-# Set the two ids to null where the platform assigns them.
+# The security context of all pods. Set the two ids to null where the platform assigns them.
 podSecurityContext:
   runAsNonRoot: true
   runAsUser: 1000
   fsGroup: 1000
   fsGroupChangePolicy: OnRootMismatch
   seccompProfile: { type: RuntimeDefault }
+# The PriorityClass of all pods.
 priorityClassName: ''
+# Constraints that spread the members, such as over zones.
 topologySpreadConstraints: []
+# The node selector of all pods.
 nodeSelector: {}
+# The tolerations of all pods.
 tolerations: []
-# Default: members prefer different nodes.
+# The members' affinity. By default, they prefer different nodes.
 affinity: {}
-# Only members reach the peer port.
+# Creates a NetworkPolicy that lets only members reach the peer port.
 networkPolicy: true
 
 backup:
-  # Such as s3://backups/prod. Without it, there is no backup.
+  # The archive of a continuous backup, such as s3://backups/prod. Without it, there is no backup.
   to: ''
-  # A Secret with the variables AWS_..., or a service account with a role.
+  # A Secret with the `AWS_...` variables for the archive.
   secret: ''
+  # A ServiceAccount whose role may use the archive.
   serviceAccount: ''
-  # To encrypt, add --recipient=age1...
+  # More flags of `quorate backup run`. To encrypt, add `--recipient=age1...`.
   args: [--keep=30d]
+  # The requests and limits of the backup's container.
   resources:
     requests: { cpu: 100m, memory: 300Mi }
 
 restore:
-  # The path of a snapshot, also one of etcd, in a volume claim that all pods can write to.
+  # The path of a snapshot of Quorate or etcd, inside `restore.claim`.
   from: ''
+  # A ReadWriteMany PVC that holds the snapshot.
   claim: ''
   # More flags of `quorate snapshot restore`. `--bump-revision=0` keeps revisions and history.
   args: []
 
-# For the Prometheus operator.
 monitoring:
+  # Creates a PodMonitor for the Prometheus operator.
   podMonitor: false
-  # --set-file monitoring.rules=packaging/prometheus-rules.yaml
+  # Creates a PrometheusRule: `--set-file monitoring.rules=packaging/prometheus-rules.yaml`.
   rules: ''
+  # The labels by which Prometheus selects the PodMonitor and the PrometheusRule.
   labels: {}

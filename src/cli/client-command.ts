@@ -5,6 +5,7 @@ import { Clerk, type ClerkTls, type Login } from '../client/index.ts';
 import { parseDurationMs, withoutLogin } from '../lib/index.ts';
 import { safeJson } from './data/shown.ts';
 import { CliError, EXIT, type ExitCode, oneLine, orExit, reasonOf, usageError } from './exit.ts';
+import { SHARED_FLAGS } from './help.ts';
 import type { Host } from './host.ts';
 import type { OutputFormat } from './output.ts';
 
@@ -49,17 +50,21 @@ export interface CallerOptions extends CallOptions {
 export function clientCommand(name: string, description: string): Command {
   const command: Command = new Command(name)
     .description(description)
+    .optionsGroup(SHARED_FLAGS.connection)
     .option(
       '--endpoints <LIST>',
       `members' client addresses, host:port or URL, comma separated (default: ${DEFAULT_ENDPOINT})`,
     )
-    .option('--cacert <FILE>', 'the trusted certificate authority; for https endpoints')
-    .option('--cert <FILE>', 'the certificate to show')
-    .option('--key <FILE>', 'its key')
+    .option('--cacert <FILE>', 'the certificate of the CA to trust, for https endpoints')
+    .option('--cert <FILE>', 'the client certificate, for mutual TLS')
+    .option('--key <FILE>', 'the private key of --cert')
     .option('--insecure-skip-tls-verify', 'trust any certificate; for tests only')
     .option('--user <NAME[:PASSWORD]>', 'the user, if clients have to log in')
-    .option('--password <PASSWORD>', 'the password; others on this machine can read it')
-    .option('--password-file <FILE>', 'holds the password; - for the first line of standard input')
+    .option('--password <PASSWORD>', 'the password of --user; others on this machine can read it')
+    .option(
+      '--password-file <FILE>',
+      'the file with the password of --user; - for the first line of standard input',
+    )
     .option('--timeout <TIME>', 'how long to wait for the answer', '5s')
     // etcdctl's name for it.
     .addOption(new Option('--command-timeout <TIME>').hideHelp())
@@ -69,20 +74,22 @@ export function clientCommand(name: string, description: string): Command {
     .addOption(
       new Option(
         '-w, --write-out <FORMAT>',
-        'json has keys and values in base64, json-text as text',
+        'the output format; json has keys and values in base64, json-text as text',
       )
         .choices(['simple', 'json', 'json-text'])
         .default('simple'),
     );
-  return command;
+  return command.optionsGroup('');
 }
 
 /** A subcommand that changes something, exactly once if a session is named. */
 export function writeCommand(name: string, description: string): Command {
   return clientCommand(name, description)
+    .optionsGroup(SHARED_FLAGS.session)
     .option('--session <NAME>', 'run as a command of this session: repeating it runs it once')
     .option('--seq <N>', "the command's number in the session, from 1 (default: the next one)")
-    .option('--strict-seq', 'fail, instead of warning, if that number was used with other keys');
+    .option('--strict-seq', 'fail, instead of warning, if --seq was used with other keys')
+    .optionsGroup('');
 }
 
 /** Runs a read with a clerk of its own. */

@@ -3,6 +3,7 @@ import { KvError } from '../api/index.ts';
 import { snapshotFirst } from './admin/snapshot-spelling.ts';
 import { COMMANDS, groupedHelp } from './commands.ts';
 import { CliError, EXIT, type ExitCode, oneLine, reasonOf } from './exit.ts';
+import { commandHelp } from './help.ts';
 import { noSubcommand, unknownCommand, unknownFlag } from './hints.ts';
 import type { Host } from './host.ts';
 import { addLogin } from './login.ts';
@@ -42,6 +43,7 @@ export async function run(argv: readonly string[], host: Host): Promise<ExitCode
   for (const command of await Promise.all(loads)) program.addCommand(command);
   for (const command of [program, ...program.commands.flatMap(withSubcommands)]) {
     throwMistakes(command);
+    if (command !== program) command.configureHelp(commandHelp());
   }
   try {
     await program.parseAsync(goFlags(snapshotFirst(argv, program)), { from: 'user' });

@@ -2,6 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { findFreePorts, MemberProcess } from '../../src/cli/cluster/index.ts';
+import { quoted } from '../../src/cli/client-command.ts';
 import { run } from '../../src/cli/program.ts';
 import { TestHost } from '../../src/cli/testing/host.ts';
 import { eventually, quorateCommand } from '../../src/cli/testing/process.ts';
@@ -156,7 +157,10 @@ export class Machines {
       this.#startService(host);
       if (!isJoint) await this.#ready();
     } else if (program !== 'quorate') return bash(mapped, shell);
-    else if (words[0] === 'serve') this.#start(host, { words, shell, settings: mapped });
+    else if (words.includes('|')) {
+      const piped = [...quorateCommand().map(quoted), ...words].join(' ');
+      return bash(`set -o pipefail; ${piped}`, shell);
+    } else if (words[0] === 'serve') this.#start(host, { words, shell, settings: mapped });
     else {
       await this.#ready();
       return await eventually(command, READY_MS, async () => {

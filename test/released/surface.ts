@@ -118,7 +118,7 @@ function isTaken(variable: string, text: string, flag: string): boolean {
 async function commandsOf(words: string): Promise<Commands> {
   const help = await helpOf(words.split(' ').filter((word) => word !== ''));
   const flags = [
-    ...help.matchAll(/^ {2}(?:-\w, )?(--[a-z-]+(?: <[^>]+>| \[[^\]]+\])?) (.*(?:\n {10}.*)*)/gm),
+    ...help.matchAll(/^ {2}(?:-\w, )?(--[a-z-]+(?: <[^>]+>| \[[^\]]+\])?)\s(.*(?:\n {10}.*)*)/gm),
   ];
   const found: Commands = {
     [words]: Object.fromEntries(

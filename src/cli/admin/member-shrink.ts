@@ -31,7 +31,7 @@ interface ShrinkFlags extends ClientFlags {
 /** `quorate member shrink PREFIX COUNT`, for members that are numbered as in a StatefulSet. */
 export function shrinkCommand(host: Host): Command {
   return clientCommand('shrink', 'Removes the numbered members from COUNT on.')
-    .argument('<prefix>', 'their name without the number')
+    .argument('<prefix>', "the members' name without the number, such as db-")
     .argument('<count>', 'the members with a lower number stay')
     .option('--if-running', 'do nothing if no member listens at the endpoints')
     .addHelpText('after', HELP)

@@ -64,8 +64,8 @@ interface AddFlags extends ClientFlags {
 function addCommand(host: Host): Command {
   return clientCommand('add', 'Adds a member, which is started afterwards.')
     .argument('<name>')
-    .requiredOption('--peer-urls <URLS>', 'where the other members will reach it')
-    .option('--learner', 'it gets no vote until it is promoted')
+    .requiredOption('--peer-urls <URLS>', 'where the other members will reach the new member')
+    .option('--learner', 'add a learner, which gets no vote until it is promoted')
     .option('--replace <MEMBER>', 'the member that leaves when the new one gets its vote')
     .addHelpText('after', ADD_HELP)
     .action(async (name: string, flags: AddFlags) => {
@@ -89,8 +89,8 @@ function addCommand(host: Host): Command {
 
 function updateCommand(host: Host): Command {
   return clientCommand('update', 'Changes the peer URLs of a member.')
-    .argument('<member>', 'its name or id')
-    .requiredOption('--peer-urls <URLS>', 'the addresses that it has now')
+    .argument('<member>', "the member's name or id")
+    .requiredOption('--peer-urls <URLS>', "the member's new peer URLs")
     .action(async (wanted: string, flags: ClientFlags & { readonly peerUrls: string }) => {
       const peerUrls = peerUrlsOf(flags.peerUrls);
       const change = ({ memberId }: MemberRecord) =>
@@ -101,7 +101,7 @@ function updateCommand(host: Host): Command {
 
 function promoteCommand(host: Host): Command {
   return clientCommand('promote', 'Gives a learner its vote.')
-    .argument('<member>', 'its name or id')
+    .argument('<member>', "the member's name or id")
     .action(async (wanted: string, flags: ClientFlags) => {
       const change = ({ memberId }: MemberRecord) => ({ type: 'promote', memberId }) as const;
       await changeOne(wanted, flags, { host, change, done: 'votes now' });
@@ -110,7 +110,7 @@ function promoteCommand(host: Host): Command {
 
 function removeCommand(host: Host): Command {
   return clientCommand('remove', 'Removes a member for good: it stops, and cannot come back.')
-    .argument('<member>', 'its name or id')
+    .argument('<member>', "the member's name or id")
     .action(async (wanted: string, flags: ClientFlags) => {
       const change = ({ memberId }: MemberRecord) => ({ type: 'remove', memberId }) as const;
       await changeOne(wanted, flags, { host, change, done: 'was removed' });

@@ -16,7 +16,7 @@ Examples:
 /** `quorate move-leader [MEMBER]`. */
 export function makeCommand(host: Host): Command {
   return clientCommand('move-leader', 'Lets another member lead.')
-    .argument('[member]', 'its name or id (default: the one that can take over best)')
+    .argument('[member]', "the next leader's name or id (default: the best successor)")
     .addHelpText('after', EXAMPLES)
     .action(async (wanted: string | undefined, flags: ClientFlags) => {
       const options = await membersOptions(flags, host);

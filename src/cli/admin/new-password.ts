@@ -16,9 +16,19 @@ export interface NewPasswordFlags extends ClientFlags {
 /** A command that sets a password. */
 export function withNewPassword(command: Command): Command {
   return command
-    .option('--interactive [BOOL]', 'false: read it from standard input, not the terminal', true)
-    .option('--new-user-password <PASSWORD>', 'the new one; others on this machine can read it')
-    .option('--new-user-password-file <FILE>', 'holds the new one; - for standard input');
+    .option(
+      '--interactive [BOOL]',
+      'false: read the new password from standard input, not the terminal',
+      true,
+    )
+    .option(
+      '--new-user-password <PASSWORD>',
+      'the new password; others on this machine can read it',
+    )
+    .option(
+      '--new-user-password-file <FILE>',
+      'the file with the new password; - for standard input',
+    );
 }
 
 /** `beside`: the password given after the name; null for none. */

@@ -38,7 +38,7 @@ export function makeCommand(host: Host, finish: (code: ExitCode) => void): Comma
     .description('Makes a cluster of one out of a member that has lost the majority for good.')
     .option('--data-dir <DIR>', 'the data directory of the survivor')
     .option('--keep-revision', 'keep revision and history; fencing tokens may then repeat')
-    .option('--yes', 'do not ask')
+    .option('--yes', 'do not ask for confirmation')
     .addHelpText('after', HELP)
     .action(async ({ dataDir, yes, keepRevision }: Flags) => {
       finish(

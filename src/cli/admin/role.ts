@@ -120,7 +120,7 @@ function revokeCommand(host: Host): Command {
   return keysCommand('revoke-permission', 'Takes back what was granted for exactly these keys.')
     .argument('<role>')
     .argument('<key>')
-    .argument('[endkey]', 'the one that was given when it was granted')
+    .argument('[endkey]', 'the end of the range, as it was granted')
     .action(
       async (
         roleName: string,

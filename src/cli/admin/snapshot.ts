@@ -59,7 +59,7 @@ function statusCommand(host: Host, finish: (code: ExitCode) => void): Command {
     .description('Verifies a snapshot and says what it holds.')
     .argument('<file>', 'the snapshot')
     .addOption(
-      new Option('-w, --write-out <FORMAT>', 'simple, json, table or fields')
+      new Option('-w, --write-out <FORMAT>', 'the output format: simple, json, table or fields')
         .choices(['simple', 'json', 'table', 'fields'])
         .default('simple'),
     )

@@ -25,9 +25,12 @@ type LimitFlags = ClientFlags & Readonly<Partial<Record<LimitName, string>>>;
 export function limitCommand(host: Host): Command {
   return clientCommand('limit', 'Limits what a user may use at each member.')
     .argument('<name>')
-    .option(`${FLAGS.requestsPerSecond} <N>`, 'requests, also those on streams; short bursts pass')
-    .option(`${FLAGS.watches} <N>`, 'watches that are open')
-    .option(`${FLAGS.connections} <N>`, 'connections that are open')
+    .option(
+      `${FLAGS.requestsPerSecond} <N>`,
+      'the limit of requests, also those on streams; short bursts pass',
+    )
+    .option(`${FLAGS.watches} <N>`, 'the limit of open watches')
+    .option(`${FLAGS.connections} <N>`, 'the limit of open connections')
     .addHelpText('after', HELP)
     .action(async (text: string, flags: LimitFlags) => {
       const user = nameOf('user', text);

@@ -74,7 +74,7 @@ function deleteCommand(host: Host): Command {
 function getCommand(host: Host): Command {
   return clientCommand('get', 'Shows the roles of a user, and its limits.')
     .argument('<name>')
-    .option('--detail', 'and what they allow')
+    .option('--detail', 'also show what each role allows')
     .action(async (text: string, flags: ClientFlags & { readonly detail?: true }) => {
       const user = nameOf('user', text);
       const shown = await answered(flags, host, (to) =>

@@ -1,4 +1,5 @@
 import { type Command, Option } from 'commander';
+import { SHARED_FLAGS } from '../help.ts';
 
 export interface BucketFlags {
   readonly s3Endpoint?: string;
@@ -25,16 +26,28 @@ export function withBucket(command: Command): Command {
     'virtual: the bucket is in the host name',
   );
   return command
+    .optionsGroup(SHARED_FLAGS.bucket)
     .option('--s3-endpoint <URL>', "a store other than Amazon's (or AWS_ENDPOINT_URL)")
     .option('--s3-region <NAME>', "the bucket's region (or AWS_REGION)")
-    .option('--s3-credentials <FILE>', 'instead of AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY')
+    .option(
+      '--s3-credentials <FILE>',
+      'a credentials file, instead of AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY',
+    )
     .addOption(addressing.choices(['path', 'virtual']))
-    .option('--s3-header <NAME:VALUE>', 'such as x-amz-server-side-encryption:AES256', collect);
+    .option(
+      '--s3-header <NAME:VALUE>',
+      'an extra header for the store, such as x-amz-server-side-encryption:AES256',
+      collect,
+    )
+    .optionsGroup('');
 }
 
 export function withReplay(command: Command): Command {
   return withBucket(command)
     .option('--life <ID>', "one of the archive's lives; the first digits are enough")
     .option('--identity <FILE>', 'secret keys of age, for an encrypted archive', collect)
-    .option('--work-dir <DIR>', 'gets a temporary copy of the state (default: $TMPDIR or /tmp)');
+    .option(
+      '--work-dir <DIR>',
+      'the directory for a temporary copy of the state (default: $TMPDIR or /tmp)',
+    );
 }

@@ -34,7 +34,11 @@ export function makeCommand(host: Host): Command {
     .argument(...ARCHIVE)
     .option('--keep <TIME>', 'how far back restores reach, or forever (default: 30d)')
     .option('--recipient <KEY>', 'encrypt to this public key of age; may be repeated', collect)
-    .option('--recipients-file <FILE>', 'the same, with one key on each line', collect)
+    .option(
+      '--recipients-file <FILE>',
+      'encrypt to the public keys of age in this file, one on each line',
+      collect,
+    )
     .option('--new-base', 'take a snapshot at the start, as after damage to the archive')
     .addHelpText('after', RUN_HELP)
     .action(async (archive, flags) => (await actions()).run(archive, flags, host));
@@ -64,7 +68,7 @@ export function makeCommand(host: Host): Command {
 
 /** A subcommand that needs no cluster. */
 function reader(name: string, description: string): Command {
-  const format = new Option('-w, --write-out <FORMAT>', 'simple or json');
+  const format = new Option('-w, --write-out <FORMAT>', 'the output format');
   return new Command(name)
     .description(description)
     .argument(...ARCHIVE)

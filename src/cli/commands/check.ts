@@ -42,7 +42,12 @@ export function makeCommand(host: Host, finish: (code: ExitCode) => void): Comma
     .description('Judges a recorded history: linearizable or not.')
     .argument('<history>', 'a file of JSON lines')
     .option('--html <FILE>', 'draw the history as a self-contained page')
-    .option('--checker <NAME>', 'auto, search or revisions', checkerOf, 'auto')
+    .option(
+      '--checker <NAME>',
+      'the method of the check: auto, search or revisions',
+      checkerOf,
+      'auto',
+    )
     .option('--steps <N>', 'bound on search steps for each key', stepsOf, JUDGE_BOUNDS.stepsMax)
     .addHelpText('after', EXAMPLES)
     .action(async (path: string, flags: CheckFlags) => {

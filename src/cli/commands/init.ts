@@ -42,7 +42,12 @@ export function makeCommand(host: Host, finish: (code: ExitCode) => void): Comma
     .argument('<dir>', 'where to write the files: a new or an empty directory')
     .option('--host <HOSTS>', 'names and addresses of a member; once for each member', collect, [])
     .option('--balancer <HOSTS>', 'names and addresses that lead to any member', collect, [])
-    .option('--user <NAME>', 'make a certificate for that user too, also later', collect, [])
+    .option(
+      '--user <NAME>',
+      'also make a client certificate for this user; works in a later run too',
+      collect,
+      [],
+    )
     .option('--renew', 'replace the certificates of an earlier run by new ones')
     .option('--client-port <PORT>', `where members serve clients (default: ${USUAL.clientPort})`)
     .option('--peer-port <PORT>', `where members serve each other (default: ${USUAL.peerPort})`)

@@ -101,7 +101,7 @@ function keepAliveCommand(host: Host, finish: (code: ExitCode) => void): Command
 function timeToLiveCommand(host: Host): Command {
   return clientCommand('timetolive', 'Tells how long a lease has to live.')
     .argument('<id>')
-    .option('--keys', 'print also the keys that end with it')
+    .option('--keys', 'also print the keys that expire with the lease')
     .action(async (text: string, flags: ClientFlags & { readonly keys?: true }) => {
       const lease = leaseId(text);
       const keys = flags.keys === true;

@@ -35,7 +35,7 @@ interface TxnFlags extends WriteFlags {
 /** `quorate txn`. */
 export function makeCommand(host: Host): Command {
   return writeCommand('txn', 'Runs a transaction from a script on standard input.')
-    .option('--file <PATH>', 'read the script from this file instead')
+    .option('--file <PATH>', 'read the script from this file, not from standard input')
     .addHelpText('after', EXAMPLES)
     .action(async (flags: TxnFlags) => {
       const request = parseTxnScript(await script(flags.file, host));

@@ -54,7 +54,7 @@ export function makeCommand(host: Host): Command {
     .argument('[file]', 'default: standard output')
     .addOption(formatOption())
     .option('--with-ttl', 'also keys with a lease, and the time that they have left; only jsonl')
-    .option('--force', 'replace the file')
+    .option('--force', 'replace the file if it exists')
     .addHelpText('after', EXAMPLES)
     .action((prefix: string, file: string | undefined, flags: ExportFlags) =>
       exportTo(prefix, file ?? '-', flags, host),

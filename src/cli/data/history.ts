@@ -34,7 +34,7 @@ interface HistoryFlags extends ClientFlags {
 export function makeCommand(host: Host): Command {
   return clientCommand('history', 'Lists the versions and deletions of a key.')
     .argument('<key>')
-    .option('--limit <N>', `at most N of them (default: ${VERSIONS_DEFAULT})`)
+    .option('--limit <N>', `list at most N versions (default: ${VERSIONS_DEFAULT})`)
     .addHelpText('after', EXAMPLES)
     .action((key: string, flags: HistoryFlags) => asked(() => list(keyBytes(key), flags, host)));
 }

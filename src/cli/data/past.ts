@@ -23,7 +23,7 @@ export function withPast(command: Command): Command {
   const at = 'the state as of this time: 10m (ago), 2d, 2027-01-05T09:14:00Z';
   return command
     .option('--rev <N>', 'the state as of this revision')
-    .addOption(new Option('--revision <N>', 'the same as --rev').conflicts('rev'))
+    .addOption(new Option('--revision <N>', 'another name for --rev').conflicts('rev'))
     .addOption(new Option('--at <TIME>', at).conflicts(['rev', 'revision']));
 }
 

@@ -69,10 +69,10 @@ export function makeCommand(host: Host): Command {
     .argument('<key>')
     .argument('[range_end]', 'undo from <key> up to here, this key not included')
     .option('--prefix', 'all keys that begin with <key>')
-    .option('--delete-new', 'also delete the keys that did not exist then')
+    .option('--delete-new', 'also delete the keys that did not exist in the earlier state')
     .addOption(recipesOption())
     .option('--dry-run', 'print and check the whole plan, and change nothing')
-    .option('--yes', 'do not ask')
+    .option('--yes', 'do not ask for confirmation')
     .option('--from <ARCHIVE>', 'read the earlier state from a backup, not from the history');
   return withReplay(command)
     .addHelpText('after', EXAMPLES)

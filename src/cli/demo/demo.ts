@@ -40,7 +40,7 @@ export function makeCommand(host: Host, finish: (code: ExitCode) => void): Comma
     .option('--seed <N>', 'choose the same faults and commands as an earlier run')
     .option('--data-dir <DIR>', 'new directory that is kept (default: a temporary one)')
     .option('--page', 'serve the dashboard with buttons for faults (default: in a terminal)')
-    .option('--no-page', 'only print')
+    .option('--no-page', 'print the results, and serve no dashboard')
     .addHelpText('after', EXAMPLES)
     .action(async (flags: DemoFlags) => finish(await demo(flags, host)));
 }

@@ -2,6 +2,7 @@ import { once } from 'node:events';
 import { connect, createServer } from 'node:http2';
 import type { AddressInfo } from 'node:net';
 import { afterEach, describe, expect, onTestFinished, test } from 'vitest';
+import { fetchMembers } from '../../client/index.ts';
 import { type Server, type ServerOptions, startServer } from '../../server/internal.ts';
 import { findFreePorts } from '../cluster/index.ts';
 import { EXIT } from '../exit.ts';
@@ -74,6 +75,8 @@ describe('quorate doctor', () => {
   ])('works behind a gRPC proxy that passes %s to a %s member', async (prefix, kind, said) => {
     const advertiseClientUrls = [`http://127.0.0.1:${(await findFreePorts(1))[0]}`];
     const url = await member(kind === 'hidden' ? { advertiseClientUrls } : {});
+    const listed = async () => (await fetchMembers({ endpoints: [url] })).members[0]?.clientUrls;
+    await expect.poll(listed).toHaveLength(1);
     expect((await doctor(await grpcProxy(url, prefix))).output).toMatch(said);
   });
 

@@ -1,6 +1,6 @@
 import { type Command, Option } from 'commander';
 import type { Server } from '../../server/internal.ts';
-import { SETTINGS } from '../../server/settings/index.ts';
+import { type Flag, SETTING_GROUPS, SETTINGS } from '../../server/settings/index.ts';
 import { EXIT, type ExitCode, reasonOf } from '../exit.ts';
 import type { Host } from '../host.ts';
 import { flagOption } from '../serve-flags.ts';
@@ -37,12 +37,14 @@ export function makeCommand(host: Host, finish: (code: ExitCode) => void): Comma
     .addHelpText('after', EXAMPLES);
   for (const setting of SETTING_NAMES) {
     const flag = flagOf(setting);
+    const heading = SETTING_GROUPS[setting as Flag];
+    if (heading !== undefined) command.optionsGroup(heading);
     for (const name of namesOf(setting)) {
       const ofEtcd = new Option(`--${name} [value]`).preset('true').hideHelp();
       command.addOption(flag === undefined ? ofEtcd : flagOption(name, flag));
     }
   }
-  return command.action(async () => {
+  return command.optionsGroup('').action(async () => {
     finish(await serve(command, host));
   });
 }

@@ -131,7 +131,7 @@ export function findOwnAddress(
 /** The refusal of a newcomer if `findOwnAddress` has found nothing. */
 export function inheritedText({ name, peerUrls }: MemberRecord): string {
   return (
-    `${name} is listed at ${peerUrls.join(',')}, which does not lead to it, so a new member might ` +
+    `${name} is listed at ${peerUrls.join(',')}, which does not lead to it, so a newcomer might ` +
     `call another cluster: ${advise('updateAddress', { name, url: 'URL' })}. If the address is ` +
     `right, start ${name} with --strict-reconfig-check=false`
   );

@@ -116,11 +116,13 @@ export function createMetrics(sources: MetricSources): () => Promise<string> {
   registerLimits(registry, sources.refusedByLimit);
   const { memberId } = sources.status();
   registerPeers(registry, memberId, sources.peers);
-  labelled('etcd_server_id', 'This member.', { server_id: memberId.toString(16) });
+  labelled('etcd_server_id', 'The id of this member, in the label server_id.', {
+    server_id: memberId.toString(16),
+  });
   labelled('etcd_server_version', 'The compatible etcd version.', {
     server_version: ETCD_VERSION,
   });
-  labelled('etcd_cluster_version', 'Likewise.', {
+  labelled('etcd_cluster_version', 'The compatible etcd cluster version.', {
     cluster_version: ETCD_CLUSTER_VERSION.replace(/\.0$/, ''),
   });
   new Gauge({

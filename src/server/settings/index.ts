@@ -12,4 +12,4 @@
 
 export { optionsOf, SERVER_DEFAULTS } from './derived.ts';
 export { helpOf, type Setting } from './kinds.ts';
-export { type Flag, SETTINGS, type SettingValues } from './table.ts';
+export { type Flag, SETTING_GROUPS, SETTINGS, type SettingValues } from './table.ts';

@@ -21,7 +21,7 @@ export const SETTINGS = {
     default: 'default',
   }),
   'data-dir': kind.directory('dataDir', {
-    help: 'where everything durable lives',
+    help: "the directory for this member's log and state",
     defaultWords: 'NAME.quorate',
   }),
   'config-file': kind.file(null, {
@@ -38,7 +38,7 @@ export const SETTINGS = {
     defaultWords: 'the listen URLs',
   }),
   'listen-metrics-urls': kind.urls('listenMetricsUrls', {
-    help: 'where /metrics, /health, /livez and /readyz are served besides',
+    help: 'more addresses that serve only /metrics, /health, /livez and /readyz',
     default: [],
   }),
   'listen-client-http-urls': kind.urls('listenClientHttpUrls', {
@@ -86,7 +86,7 @@ export const SETTINGS = {
     defaultWords: 'this member alone',
   }),
   'initial-cluster-state': kind.clusterState('initialClusterState', {
-    help: 'new, or existing: then an empty data directory is an error',
+    help: 'new, or existing for a member that was added to a running cluster',
     default: 'new',
   }),
   founding: kind.foundingRule('founding', {
@@ -102,7 +102,7 @@ export const SETTINGS = {
     help: 'a new cluster has a user root whose password has this bcrypt hash (see quorate init)',
   }),
   'initial-root-password-file': kind.file('initialRootPasswordFile', {
-    help: 'the same with the password itself',
+    help: 'a new cluster has a user root whose password is in this file',
   }),
   join: kind.list('join', {
     argument: 'URLS',
@@ -111,16 +111,16 @@ export const SETTINGS = {
   'join-user': kind.text(null, {
     help: 'with --join: a user with the role root, if clients have to log in',
   }),
-  'join-password-file': kind.file(null, { help: 'with --join-user: holds the password' }),
+  'join-password-file': kind.file(null, { help: 'the file with the password of --join-user' }),
   instance: kind.text(null, {
     argument: 'ID',
     help: "with --join: a removed member joins anew once this changes, such as a pod's UID",
   }),
   replace: kind.text('replace', {
-    help: 'with --join: this member leaves the cluster when the new one has its vote',
+    help: 'with --join: the old member that is removed when the new one gets its vote',
   }),
   learner: kind.boolean('joinAsLearner', {
-    help: 'with --join: gets all data and does not vote',
+    help: 'with --join: join as a learner, which gets all data and does not vote',
     default: false,
   }),
   'force-new-cluster': kind.boolean('forceNewCluster', {
@@ -211,7 +211,7 @@ export const SETTINGS = {
   'auto-compaction-retention': kind.count('autoCompactionRetention', {
     argument: 'RETENTION',
     parse: (text, above) => parse.retention(text, above['auto-compaction-mode'] !== 'revision'),
-    help: 'what stays readable: hours, 30m, or revisions; 0: what fits the quota',
+    help: 'the history to keep: hours, a time such as 30m, or revisions; 0: what fits the quota',
     default: 0,
     bounds: orOff(from(1)),
   }),
@@ -227,14 +227,17 @@ export const SETTINGS = {
   }),
 
   // ── logs and logins ─────────────────────────────────────────────────────────────────────────
-  'log-level': kind.logLevel(null, { help: 'debug, info, warn or error', default: 'info' }),
+  'log-level': kind.logLevel(null, {
+    help: 'the lowest level to log: debug, info, warn or error',
+    default: 'info',
+  }),
   'log-format': kind.logFormat(null, {
-    help: 'pretty (or console) or json',
+    help: 'the format of log lines: pretty (or console) or json',
     defaultWords: 'pretty on a terminal, else json',
   }),
   'log-outputs': kind.list(null, {
     argument: 'PLACES',
-    help: 'stderr, stdout or files to append to',
+    help: 'where to log: stderr, stdout, or files to append to',
     default: ['stderr'],
   }),
   'auth-token': kind.tokenType('authToken', {
@@ -250,7 +253,7 @@ export const SETTINGS = {
     bounds: TOKEN_LIFE,
   }),
   'bcrypt-cost': kind.count('bcryptCost', {
-    help: `new passwords are hashed with 2^N rounds, ${between(PASSWORD_COST).words}`,
+    help: `hash new passwords with 2^N rounds; above ${PASSWORD_COST.feasibleMax}, none works`,
     default: PASSWORD_COST.default,
     bounds: between(PASSWORD_COST),
     note: slowLogins,
@@ -260,7 +263,7 @@ export const SETTINGS = {
     defaultWords: 'none',
   }),
   'audit-log-level': kind.auditLevel('auditLogLevel', {
-    help: 'admin: logins, refusals, administration; write: and writes; all',
+    help: 'what to audit: admin (logins, refusals, administration), write (also writes) or all',
     default: 'admin',
   }),
 
@@ -280,7 +283,7 @@ export const SETTINGS = {
     default: 365,
   }),
   'trusted-ca-file': kind.file('clientTls.trustedCaFile', {
-    help: 'clients must show a certificate that this authority has signed',
+    help: 'clients must show a certificate that this CA has signed',
   }),
   'client-cert-auth': kind.boolean('clientTls.clientCertAuth', {
     help: 'clients must show a certificate; needs --trusted-ca-file',
@@ -310,7 +313,9 @@ export const SETTINGS = {
     help: 'another certificate for calling members',
     defaultWords: '--peer-cert-file',
   }),
-  'peer-client-key-file': kind.file('peerTls.clientKeyFile', { help: 'its key' }),
+  'peer-client-key-file': kind.file('peerTls.clientKeyFile', {
+    help: 'the private key of --peer-client-cert-file',
+  }),
   'peer-client-cert-auth': kind.boolean(null, {
     help: 'has no effect: members with https URLs always check each other',
   }),
@@ -322,7 +327,7 @@ export const SETTINGS = {
     defaultWords: 'any',
   }),
   'peer-cert-allowed-hostname': kind.list('peerTls.allowedHostnames', {
-    help: 'the same for alternative names',
+    help: "a member's certificate must have one of these alternative names",
   }),
   'peer-skip-client-san-verification': kind.boolean('peerTls.skipHostProof', {
     alias: 'experimental-peer-skip-client-san-verification',
@@ -334,11 +339,11 @@ export const SETTINGS = {
     defaultWords: 'all with AEAD and forward secrecy',
   }),
   'tls-min-version': kind.tlsVersion('tlsProtocol.minVersion', {
-    help: 'TLS1.2 or TLS1.3',
+    help: 'the oldest TLS version to accept: TLS1.2 or TLS1.3',
     default: 'TLS1.2',
   }),
   'tls-max-version': kind.tlsVersion('tlsProtocol.maxVersion', {
-    help: 'TLS1.2 or TLS1.3',
+    help: 'the newest TLS version to accept: TLS1.2 or TLS1.3',
     default: 'TLS1.3',
   }),
 
@@ -356,6 +361,18 @@ export const SETTINGS = {
 
 /** The name of a flag, without dashes. */
 export type Flag = keyof typeof SETTINGS;
+
+/** The headings of the help, each by the first flag of its group. */
+export const SETTING_GROUPS: Readonly<Partial<Record<Flag, string>>> = {
+  'listen-client-urls': 'Addresses and pages:',
+  'initial-cluster': 'Bootstrap and membership:',
+  'heartbeat-interval': 'Timeouts, sizes and history:',
+  'log-level': 'Logs and logins:',
+  'cert-file': 'TLS for clients:',
+  'peer-cert-file': 'TLS between members:',
+  'cipher-suites': 'TLS versions and ciphers:',
+  'truncate-damaged-log': 'Repair:',
+};
 
 /** The values by flag. Unset flags are missing. */
 export type SettingValues = {
