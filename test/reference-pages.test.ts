@@ -86,7 +86,16 @@ function valuesOf(map: YAMLMap, prefix: string): string[][] {
     if (!comment && isMap(value) && value.items.length > 0) return valuesOf(value, `${name}.`);
     if (!comment) throw new Error(`${name} needs a comment in values.yaml`);
     const shown = JSON.stringify(value).replaceAll(',', ', ');
-    return [[`\`${name}\``, `\`${shown}\``, comment.replaceAll('\n', '').trim()]];
+    return [
+      [
+        `\`${name}\``,
+        `\`${shown}\``,
+        comment
+          .replace(/.*\n\n/s, '')
+          .replaceAll('\n', '')
+          .trim(),
+      ],
+    ];
   });
 }
 

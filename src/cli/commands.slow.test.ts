@@ -197,6 +197,9 @@ describe('a command of a session', () => {
     const which = ['resolve', '--session', 'asked', '--seq'];
     expect(await says([...which, '1'])).toBe('executed\n3\n');
     expect(await says([...which, '2'])).toBe('not executed\n');
+    const unused = ['resolve', '--session', 'unused', '--seq'];
+    expect(await says([...unused, '1'])).toBe('not executed\n');
+    expect((await at([...unused, '2'])).code).toBe(EXIT.forgotten);
   });
 
   test('with other keys than its number had is refused by --strict-seq', async () => {

@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { isForgotten, KvError } from '../../api/index.ts';
+import { forgottenWithName, isForgotten, KvError } from '../../api/index.ts';
 import { callOptions, connect, seqFlag, type WriteFlags, writeCommand } from '../client-command.ts';
 import { CliError, EXIT, type ExitCode, oneLine, usageError } from '../exit.ts';
 import type { Host } from '../host.ts';
@@ -27,6 +27,8 @@ async function resolve(flags: WriteFlags, host: Host): Promise<ExitCode> {
   if (seq === null) throw usageError('--seq is missing: give the number of the command');
   const clerk = await connect(flags, host, flags.session);
   try {
+    // Such a number stems from an earlier session, even if an older release left no trace of it.
+    if (clerk.session?.lastSeq === 0 && seq > 1) throw forgottenWithName(seq);
     const resolution = await clerk.resolve(seq, callOptions(flags, host));
     await host.out(formatResolution(resolution, flags.writeOut));
     return EXIT.ok;

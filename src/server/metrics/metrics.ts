@@ -165,12 +165,24 @@ function ownGauges(sources: MetricSources): Readings {
     ['quorate_peers_connected', 'Established links to peers.', () => peers.connected().length],
     ['quorate_members_disagreeing', 'Members whose state differs.', disagreeingMembers],
     ['quorate_other_life_seen', '1 while a peer holds another life.', () => +sources.isApart()],
-    ['quorate_dns_lookup_seconds', 'The slowest recent lookup.', () => hostLookup.slowestMs / 1e3],
-    ['quorate_auth_missing', '1 if open despite a root password.', () => +sources.lacksLogins()],
-    ['quorate_life_suspended', '1 while an older cluster lists it.', () => +sources.isSuspended()],
+    [
+      'quorate_dns_lookup_seconds',
+      'Duration of the slowest recent DNS lookup.',
+      () => hostLookup.slowestMs / 1e3,
+    ],
+    [
+      'quorate_auth_missing',
+      '1 if access control is off, although the settings give root a password.',
+      () => +sources.lacksLogins(),
+    ],
+    [
+      'quorate_life_suspended',
+      '1 while this member serves no client, because an older cluster lists it.',
+      () => +sources.isSuspended(),
+    ],
     [
       'quorate_other_life_calls',
-      '1 while another life calls.',
+      '1 while members of another life of the cluster call this one.',
       () => +sources.isCalledByOtherLife(),
     ],
     [
@@ -180,11 +192,15 @@ function ownGauges(sources: MetricSources): Readings {
     ],
     [
       'quorate_backup_age_seconds',
-      'The continuous backup holds all older writes; 0 if none is expected.',
+      'Age of the newest state in the continuous backup; 0 if no backup is expected.',
       () => (sources.state.backupAgeMs ?? 0) / 1000,
     ],
     ['quorate_state_scrubs', 'Times that all stored rows were verified since the start.', scrubs],
-    ['quorate_election_timeout_seconds', 'The setting.', () => sources.electionTimeoutMs / 1000],
+    [
+      'quorate_election_timeout_seconds',
+      'The value of --election-timeout.',
+      () => sources.electionTimeoutMs / 1000,
+    ],
     ['quorate_clock_seconds', "The machine's clock, since 1970.", () => wallMs() / 1000],
     [
       'quorate_disk_room_bytes',
@@ -215,7 +231,7 @@ function etcdGauges(sources: MetricSources): Readings {
     ],
     [
       'quorate_held_history_bytes',
-      'Bytes in use that do not count against the quota; measured near it.',
+      'Bytes of held history, which the quota ignores; measured only near the quota.',
       () => sources.quotaTally().heldBytes,
     ],
     [
@@ -225,10 +241,14 @@ function etcdGauges(sources: MetricSources): Readings {
     ],
     [
       'etcd_debugging_mvcc_db_total_size_in_bytes',
-      'The same, by the name that dashboards made for etcd 3.3 look for.',
+      'Bytes of the state file, under the name that etcd 3.3 used.',
       () => state.usage().fileBytes,
     ],
-    ['etcd_mvcc_db_total_size_in_use_in_bytes', 'Bytes in use.', () => state.usage().usedBytes],
+    [
+      'etcd_mvcc_db_total_size_in_use_in_bytes',
+      'Bytes of the state file that are in use.',
+      () => state.usage().usedBytes,
+    ],
     ['etcd_debugging_mvcc_keys_total', 'Number of keys.', () => keys().count ?? Number.NaN],
     ['etcd_debugging_mvcc_watcher_total', 'Number of watchers.', () => watchers().watchers],
     ['etcd_debugging_mvcc_slow_watcher_total', 'Watchers that lag behind.', () => watchers().slow],
