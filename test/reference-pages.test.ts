@@ -1,12 +1,12 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import type { Command } from 'commander';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 import { isMap, parseDocument, type Scalar, type YAMLMap } from 'yaml';
 import { COMMANDS } from '../src/cli/commands.ts';
 import { commandHelp, SHARED_FLAGS } from '../src/cli/help.ts';
 import { TestHost } from '../src/cli/testing/host.ts';
 import { UPDATE_GOLDEN } from '../src/io/testing/variables.ts';
-import { testMember } from '../src/server/calls/testing/member.ts';
+import { Members } from '../src/server/testing/members.ts';
 
 const GENERATED = /(?<=<!-- generated -->\n).*(?=<!-- \/generated -->)/s;
 const REMEDY = 'the page is stale; run UPDATE_GOLDEN=1 npx vitest run test/reference-pages';
@@ -70,8 +70,10 @@ test('the reference lists every command, and has its help', () => {
 });
 
 test('the reference lists every metric', async () => {
-  const { url } = await testMember();
-  const page = await (await fetch(`${url}/metrics`)).text();
+  // A sole member lacks the counters of its peers.
+  const members = await Members.inMemory(2);
+  onTestFinished(() => members.close());
+  const page = await (await fetch(`${members.clientUrl('m1')}/metrics`)).text();
   const found = page.matchAll(/^# HELP (?!process_|nodejs_)(\S+) (.*)\n# TYPE \1 (\w+)$/gm);
   const rows = Array.from(found, ([, name, help = '', type = '']) => [`\`${name}\``, type, help]);
   expect(rows.length).toBe(page.match(/^# TYPE (?!process_|nodejs_)/gm)?.length);
