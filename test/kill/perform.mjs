@@ -35,7 +35,7 @@ export async function perform(clerk, operation, options) {
 
 /** A command's outcome: `{ state }`, and with `executed` also `result` and `revision`. */
 export async function resolve(clerk, seq) {
-  const resolution = await clerk.resolve(seq).catch((error) => {
+  const resolution = await clerk.resolve(seq, { sessionId: clerk.session.id }).catch((error) => {
     if (!error.message.includes('no longer knows')) throw error;
     return { state: 'forgotten' };
   });
