@@ -38,7 +38,7 @@ without a limit run last, because the members clean up after them.`,
     if (!settings.short) report('with a limit, on cold code', await run(1));
     report('with a limit', await run(rounds), { goal: '≤ 2 ×' });
     await limitUser(root, 'busy', { requestsPerSecond: null });
-    report('without a limit', await run(1));
+    report('without a limit', await run(Math.min(rounds, 5)));
   },
 });
 

@@ -17,7 +17,7 @@ import { helpOf, parseOptions, settings, UsageError } from './harness/options.js
 const NAMES = [
   ...['table', 'access', 'backup', 'builds', 'dashboard', 'flood', 'list', 'login'],
   ...['queue', 'ranges', 'refusals', 'size', 'state', 'steady', 'watchers'],
-  ...['export', 'large-requests', 'move', 'calls', 'light'],
+  ...['export', 'large-requests', 'move', 'calls', 'light', 'peers', 'growth'],
 ];
 
 const args = process.argv.slice(2);

@@ -19,7 +19,7 @@ KUBE_APISERVER: the Kubernetes API server (default: kube-apiserver in the PATH).
     only: someOf(Object.keys(ROWS)),
     rounds: count('rounds', { full: 5, short: 1 }),
     kills: count('leaders to kill in all rounds; etcd loses one a round', { full: 50, short: 1 }),
-    before: build('an earlier build, to compare the start and the command with'),
+    before: build('an earlier build, to compare with'),
   },
   async run({ only, rounds, kills, before }) {
     console.log(`${availableParallelism()} cores (${cpus()[0]?.model}), Node ${process.version}`);

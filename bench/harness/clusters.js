@@ -113,7 +113,8 @@ export async function closeClusters() {
 
 /**
  * Connects a clerk of the cluster's build.
- * @param {Cluster} cluster @param {Partial<import('../../src/client/index.ts').ClerkOptions>} more
+ * @param {Pick<Cluster, 'dist' | 'urls' | 'store' | 'clerks'>} cluster
+ * @param {Partial<import('../../src/client/index.ts').ClerkOptions>} more
  */
 export async function connect({ dist, urls, store, clerks }, more = {}) {
   /** @type {typeof import('../../src/client/index.ts')} */
@@ -166,11 +167,12 @@ async function createEtcd(directory, size) {
  * @param {object} spec
  * @param {object} spec.flags
  * @param {boolean} [spec.separatesValues] The program takes `--flag value`, not `--flag=value`.
+ * @param {import('node:child_process').SpawnOptions} [spec.options]
  * @param {string} spec.logPath
  * @param {(signal: AbortSignal) => Promise<boolean>} spec.isReady
  * @returns {Member}
  */
-export function foreignServer(program, { flags, separatesValues = false, logPath, isReady }) {
+export function foreignServer(program, { flags, separatesValues, options, logPath, isReady }) {
   const args = Object.entries(flags).flatMap(([flag, value]) =>
     separatesValues ? [`--${flag}`, `${value}`] : `--${flag}=${value}`,
   );
@@ -181,7 +183,7 @@ export function foreignServer(program, { flags, separatesValues = false, logPath
   /** @type {Promise<unknown>} */
   let exited = Promise.resolve();
   const kill = async () => {
-    child?.kill('SIGKILL');
+    child?.kill(options?.killSignal ?? 'SIGKILL');
     await exited;
   };
   return {
@@ -190,7 +192,7 @@ export function foreignServer(program, { flags, separatesValues = false, logPath
     },
     async start() {
       const log = openSync(logPath, 'a');
-      child = spawn(program, args, { stdio: ['ignore', log, log], env });
+      child = spawn(program, args, { stdio: ['ignore', log, log], env, ...options });
       exited = once(child, 'exit');
       closeSync(log);
     },

@@ -103,7 +103,7 @@ function spreadOf(values) {
 }
 
 /** @param {number} value */
-function format(value) {
+export function format(value) {
   const digits =
     Math.abs(value) < 100 ? { maximumSignificantDigits: 3 } : { maximumFractionDigits: 0 };
   return value.toLocaleString('en', digits);

@@ -2,7 +2,7 @@
 import fs from 'node:fs';
 import { join } from 'node:path';
 import { newDirectory } from './clean-up.js';
-import { sleep } from './loops.js';
+import { median, sleep } from './loops.js';
 import { UsageError } from './options.js';
 
 /** @import { Member } from './clusters.js' */
@@ -13,7 +13,7 @@ const TICK_MS = 10;
 
 /**
  * Starts to count the CPU time of all threads of the members, in steps of 10 ms.
- * @param {Member[]} members
+ * @param {Pick<Member, 'pid'>[]} members
  */
 export function countCpu(members) {
   /** @param {number} field */
@@ -39,11 +39,21 @@ function statMs(member, field) {
 }
 
 /**
+ * The median of five periods. V8 collects twice some seconds after a load, which is no idle cost.
+ * @param {Member[]} members @param {number} seconds of each period
+ */
+export async function idleCpuPercent(members, seconds) {
+  const periods = [];
+  while (periods.length < 5) periods.push(await cpuPercent(members, seconds));
+  return median(periods);
+}
+
+/**
  * Returns the CPU use of the busiest member, in percent of a core. It reads schedstat, because
  * steps of 10 ms are too coarse for an idle member.
  * @param {Member[]} members @param {number} seconds
  */
-export async function cpuPercent(members, seconds) {
+async function cpuPercent(members, seconds) {
   const startMs = performance.now();
   const before = new Map(members.flatMap(threadsOf));
   await sleep(seconds * 1_000);

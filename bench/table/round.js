@@ -12,7 +12,7 @@ import {
 import { leaderOf, post } from '../harness/etcd-api.js';
 import { clerkLoad, followerLoad, GET, leaderLoad, MANY_KEYS, PUT } from '../harness/load.js';
 import { median, percentile, repeat, sleep } from '../harness/loops.js';
-import { childrenCpuMs, cpuPercent, memoryMib } from '../harness/machine.js';
+import { childrenCpuMs, idleCpuPercent, memoryMib } from '../harness/machine.js';
 import { settings, sized } from '../harness/options.js';
 import { configMapsMs, startApiServer } from './kubernetes.js';
 
@@ -115,7 +115,7 @@ async function measureCommand({ store, dist, cluster, figures }) {
 async function measureCold(run) {
   const { rows, cluster, figures } = run;
   if (rows.has('idle') || rows.has('memory')) await settle();
-  if (rows.has('idle')) figures['cold.idle'] = await cpuPercent(cluster.members, scaled(2));
+  if (rows.has('idle')) figures['cold.idle'] = await idleCpuPercent(cluster.members, scaled(1));
   recordMemory(run, 'cold');
   if (rows.has('low-rate')) figures['cold.lowRate'] = await lowRateMs(run);
 }
@@ -142,7 +142,7 @@ async function measureWarm(run) {
     figures['warm.appends'] = await appendsMs(run, warmUp);
   }
   if (rows.has('idle') || rows.has('memory')) await settle();
-  if (rows.has('idle')) figures['warm.idle'] = await cpuPercent(cluster.members, scaled(2));
+  if (rows.has('idle')) figures['warm.idle'] = await idleCpuPercent(cluster.members, scaled(1));
   recordMemory(run, 'end');
 }
 

@@ -65,7 +65,7 @@ export const ROWS = {
     ],
   },
   idle: {
-    title: 'CPU of the busiest idle member, in % of a core',
+    title: 'CPU of the busiest idle member in the median second, in % of a core',
     lines: ['cold', 'warm'].map((state) => [`${state}.idle`, state]),
   },
   memory: {
@@ -98,4 +98,4 @@ export const ROWS = {
 };
 
 /** The rows that `--before` measures on an earlier build too. */
-export const ROWS_OF_BEFORE = ['start', 'command'];
+export const ROWS_OF_BEFORE = ['low-rate', 'puts', 'gets', 'idle', 'memory', 'start', 'command'];

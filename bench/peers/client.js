@@ -1,0 +1,42 @@
+/** One round of one side, in a new process. It prints its figures as JSON. */
+import { writeSync } from 'node:fs';
+import { sleep, timeMs } from '../harness/loops.js';
+import { countCpu, HAS_STATUS } from '../harness/machine.js';
+import { add, pickupMs, work } from './passes.js';
+import { bullmq, graphile, pgBoss, quorate } from './queues.js';
+
+const QUEUES = { bullmq, graphile, pgBoss, quorate };
+
+/**
+ * @typedef {object} Round
+ * @property {keyof typeof QUEUES} kind
+ * @property {import('./queues.js').Target} target
+ * @property {{ pid: number | null }[]} servers Those whose CPU time can be counted.
+ * @property {number} handlers
+ * @property {number} jobs
+ * @property {boolean} removes
+ */
+
+/** @type {Round} */
+const { kind, target, servers, handlers, jobs, removes } = JSON.parse(process.argv[2] ?? '');
+const queue = await QUEUES[kind](target);
+
+async function pass() {
+  const added = await add(queue, jobs);
+  const cpu = HAS_STATUS && servers.length > 0 ? countCpu(servers) : null;
+  const before = process.cpuUsage();
+  const warm = await work(queue, { handlers, jobs });
+  const { user, system } = process.cpuUsage(before);
+  const serverUs = cpu === null ? [] : (1_000 * cpu().cpuMs) / jobs;
+  return { added, warm, serverUs, workerUs: (user + system) / jobs };
+}
+
+const [{ warm: cold }, , last] = [await pass(), await pass(), await pass()];
+const fewer = Math.ceil(jobs / 3);
+await add(queue, fewer);
+const slow = await work(queue, { handlers, jobs: fewer }, (n) => sleep(1 + ((n * 7) % 20)));
+const pickup = queue.polls ? [] : await pickupMs(queue, Math.ceil(Math.min(15, jobs / 25)));
+const removed = removes ? (1_000 * (3 * jobs + fewer)) / (await timeMs(queue.remove)) : null;
+const whole = removed && { removed, whole: 1 / (1 / last.added + 1 / last.warm + 1 / removed) };
+writeSync(1, JSON.stringify({ cold, ...last, slow, pickup, ...whole }));
+process.exit();
