@@ -45,7 +45,7 @@ test('an idle worker writes nothing, and a long job outlives an idle session', a
   };
   const handler = vi.fn(idle);
   start(queue(clerk, 'q'), handler, { concurrency: 5 });
-  await expect.poll(() => watch.mock.calls.length, PATIENCE).toBe(4);
+  await expect.poll(() => watch.mock.calls.length, PATIENCE).toBe(5);
   const counts = () => [...calls, watch].map(({ mock }) => mock.calls.length);
   const before = counts();
   await idle();

@@ -1,4 +1,4 @@
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import { encodeAnswer, KvError } from '../../api/index.ts';
 import { CLERK_LIMITS } from '../limits.ts';
 import { batchOf, MachineWorld, putOf, wordsOf } from '../testing/machine-world.ts';
@@ -18,6 +18,21 @@ describe('a watch', () => {
     const next = later(wordsOf(watch, 1));
     world.put('a3', 'later');
     expect(await world.run(next)).toEqual(['later']);
+  });
+
+  test('does not wait behind other watches at a member that takes them all', async () => {
+    const limits: { pollsInFlightMax: number } = CLERK_LIMITS;
+    using _ = vi.spyOn(limits, 'pollsInFlightMax', 'get').mockReturnValue(3);
+    const world = new MachineWorld();
+    for (const member of world.cluster.members) member.manyPolls = true;
+    const clerk = await world.clerk();
+    for (let n = 0; n < CLERK_LIMITS.pollsInFlightMax; n++)
+      void (await clerk.watch('idle', { fromRevision: 2 })).next();
+    const words = later(wordsOf(await clerk.watch('a', { fromRevision: 2 }), 1));
+    const startMs = world.clock.nowMs();
+    world.put('a', '1');
+    expect(await world.run(words)).toEqual(['1']);
+    expect(world.clock.nowMs() - startMs).toBeLessThan(1_000);
   });
 
   test('begins with a revision of the past, and tells what was before', async () => {

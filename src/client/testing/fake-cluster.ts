@@ -50,6 +50,7 @@ export interface FakeMember {
   condition: 'up' | 'down' | 'deaf' | 'mute';
   clusterId: bigint;
   limits?: RequestLimits;
+  manyPolls?: true;
   /** Requests that arrived. */
   requests: number;
   /** Messages that arrived: a coalesced turn is one. */
@@ -261,6 +262,7 @@ class FakeChannel implements ClerkChannel {
       else if (member.condition !== 'deaf') {
         handlers.onHello({
           ...(member.limits && { limits: member.limits }),
+          ...(member.manyPolls && { manyPolls: true }),
           clusterId: member.clusterId,
           memberId: member.id,
         });

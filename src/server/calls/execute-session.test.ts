@@ -286,6 +286,15 @@ describe('an Execute session', () => {
     expect(messages().map((message) => message.map(({ id }) => id))).toEqual([[2]]);
   });
 
+  test('does not count queries that wait for changes for its limit', () => {
+    const wait = { type: 'changes', from: 1, skip: 0, prevKv: false, waitMs: 1 } as const;
+    const query = { serializable: false, query: { ...wait, range: { from: KEY, to: null } } };
+    const poll = { type: 'query', query } as const;
+    receive(open({ inFlightRequestsMax: 2 }), poll, poll, poll, QUERY, QUERY, QUERY);
+    turns.end();
+    expect([service.queries.length, codes()]).toEqual([5, ['OVERLOADED']]);
+  });
+
   test('withdraws what waits for a client that is gone', () => {
     const session = open();
     receive(session, QUERY, QUERY);
