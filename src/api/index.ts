@@ -68,6 +68,7 @@ export { decodeHolder, encodeHolder, wakesSuccessor } from './holder.ts';
 export { HOLDS_LEVEL, storedBytesOf } from './holds.ts';
 export * from './key-history.ts';
 export {
+  briefKeyRange,
   isInside,
   isSingleKey,
   type KeyRange,

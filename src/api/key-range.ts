@@ -1,4 +1,11 @@
-import { compareBytes, concatBytes, copyBytes, EMPTY_BYTES } from '../lib/index.ts';
+import {
+  briefBytes,
+  compareBytes,
+  concatBytes,
+  copyBytes,
+  EMPTY_BYTES,
+  HEAP_BYTES_MAX,
+} from '../lib/index.ts';
 
 /**
  * A set of neighbouring keys: `from` ≤ key < `to`; `to` null means no upper bound.
@@ -38,6 +45,14 @@ export function keyRange(key: Uint8Array, rangeEnd: Uint8Array): KeyRange {
     return { from: key.length === 1 && key[0] === 0 ? EMPTY_BYTES : key, to: null };
   }
   return { from: key, to: rangeEnd };
+}
+
+/** The same for a step of one request; see `briefBytes`. */
+export function briefKeyRange(key: Uint8Array, rangeEnd: Uint8Array = EMPTY_BYTES): KeyRange {
+  if (rangeEnd.length > 0 || key.length < HEAP_BYTES_MAX) return keyRange(key, rangeEnd);
+  const to = briefBytes(key.length + 1);
+  to.set(key);
+  return { from: key, to };
 }
 
 /** The `rangeEnd` for the wire; the inverse of `keyRange`. */

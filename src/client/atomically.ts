@@ -174,9 +174,8 @@ function transactionOf<D extends ValueAs>(core: Core, open: () => Attempt): Tran
       expectObject(condition, 'tx.require');
       open().require(comparesOf(condition, core.as));
     },
-    get prefix() {
-      return core.prefix.slice();
-    },
+    // A getter of its own would keep each transaction until a full collection.
+    prefix: core.prefix.slice(),
   };
 }
 

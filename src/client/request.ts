@@ -1,5 +1,6 @@
 import {
   API_LIMITS,
+  briefKeyRange,
   CONDITION_TARGETS,
   type Compare,
   type Delete,
@@ -170,6 +171,11 @@ export function keyRangeOf(span: Span): KeyRange {
   throw expected('span', 'a key, { prefix } or { from, to }', span);
 }
 
+/** The same for a range that only lives until its call ends. */
+function briefRangeOf(span: Span): KeyRange {
+  return typeof span === 'string' ? briefKeyRange(briefBytesOf(span, 'key')) : keyRangeOf(span);
+}
+
 /** The keys that are in both ranges. An empty result begins where `all` does. */
 function narrowed(all: KeyRange, bounds: KeyRange): KeyRange {
   const from = compareBytes(bounds.from, all.from) > 0 ? bounds.from : all.from;
@@ -295,7 +301,7 @@ function boundsOf(options: RangeOptions): Pick<Range, 'bounds'> {
 
 /** @throws KvError INVALID_ARGUMENT */
 export function deleteOf(span: Span, prevKv: boolean): Delete {
-  return { type: 'delete', range: keyRangeOf(span), prevKv };
+  return { type: 'delete', range: briefRangeOf(span), prevKv };
 }
 
 /** @throws KvError INVALID_ARGUMENT */
@@ -385,7 +391,7 @@ export function stepOf(step: Step<unknown>, as: ValueAs): TxnOperation {
 /** One compare for each operand, so that none is dropped. */
 export function comparesOf(condition: Condition<unknown>, as: ValueAs): Compare[] {
   screenOf('txn, condition', condition, CONDITION_NAMES, RISKY.condition);
-  const range = keyRangeOf(condition.key);
+  const range = briefRangeOf(condition.key);
   const relation = condition.is ?? 'equal';
   if (!['equal', 'notEqual', 'greater', 'less'].includes(relation)) {
     throw expected('a condition\'s "is"', 'equal, notEqual, greater or less', relation);

@@ -386,13 +386,13 @@ export class Mvcc {
   // ── changing ─────────────────────────────────────────────────────────────────────────────────
 
   /**
+   * `old` is the key's row, if the caller has read it.
    * @throws KvError LEASE_NOT_FOUND; INVALID_ARGUMENT for `ignoreValue` or `ignoreLease` on a
    *   missing key; NO_SPACE beyond a quota, like `append`.
    */
-  put(put: Put): PutResult {
+  put(put: Put, old = this.#tables.get('keys', put.key)): PutResult {
     this.tally.puts++;
     const { key, prevKv } = put;
-    const old = this.#tables.get('keys', key);
     const before = old === null ? null : readKeyRow(old);
     if (put.lease !== undefined) this.#leases.demand(put.lease);
     if (before === null && (put.ignoreValue === true || put.ignoreLease === true)) {
@@ -456,9 +456,8 @@ export class Mvcc {
   }
 
   /** A lookup costs much less than a cursor. */
-  deleteKey(key: Uint8Array): DeleteResult {
+  deleteKey(key: Uint8Array, old = this.#tables.get('keys', key)): DeleteResult {
     this.tally.deletes++;
-    const old = this.#tables.get('keys', key);
     if (old !== null) this.#versions.delete(this.#nextChange(), key, old.slice());
     const deleted = old === null ? 0 : 1;
     return { type: 'delete', revision: this.visibleRevision, deleted, prevKvs: [] };

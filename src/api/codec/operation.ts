@@ -7,7 +7,7 @@ import {
   type ProtoWriter,
 } from '../../lib/index.ts';
 import type { Put, Range, RangeOrder, RevisionBounds } from '../command.ts';
-import { keyRange } from '../key-range.ts';
+import { briefKeyRange } from '../key-range.ts';
 import { type Codec, choice, flag, ranged, tagged, writeInner } from './tables.ts';
 import { writeKeyRange } from './writing.ts';
 
@@ -136,7 +136,7 @@ function readRange(reader: ProtoReader): Range {
   }
   const range = {
     type: 'range',
-    range: keyRange(key, rangeEnd),
+    range: briefKeyRange(key, rangeEnd),
     limit: nullIfZero(limit),
     revision: nullIfZero(revision),
     keysOnly,

@@ -6,7 +6,7 @@ import {
   type Work,
 } from '../../lib/index.ts';
 import type { Compare, Txn, TxnOperation } from '../command.ts';
-import { keyRange } from '../key-range.ts';
+import { briefKeyRange } from '../key-range.ts';
 import { API_LIMITS, type RequestLimits } from '../limits.ts';
 import { APPEND, DELETE, PUT, RANGE } from './operation.ts';
 import { COMPUTED_STEPS } from './steps.ts';
@@ -102,7 +102,7 @@ function readCompare(reader: ProtoReader): Compare {
     }
   }
   if (operand === null) throw reader.error('compare without operand');
-  return { range: keyRange(key, rangeEnd), relation, operand };
+  return { range: briefKeyRange(key, rangeEnd), relation, operand };
 }
 
 /** The room left in a Txn that is being read, nested ones included. */

@@ -14,6 +14,7 @@ import {
 } from '../../api/index.ts';
 import { briefCopy, briefKey, unreachable, type Work } from '../../lib/index.ts';
 import type { Mvcc } from '../mvcc.ts';
+import { readKeyRow } from '../rows.ts';
 import type { RowMeter } from './row-meter.ts';
 
 /* These steps run only inside transactions, which roll back after a refusal. */
@@ -44,25 +45,26 @@ function executeIncrement(mvcc: Mvcc, { key, by, lease }: Increment): IncrementR
 
 /** @throws KvError INVALID_ARGUMENT for a new name that is too long; TOO_LARGE; as `Mvcc.put`. */
 function* executeMove(mvcc: Mvcc, move: Move, meter: RowMeter | null): Work<MoveResult> {
-  const chosen: { readonly from: Uint8Array; readonly put: Put }[] = [];
+  const chosen: { readonly from: Uint8Array; readonly old: Uint8Array; readonly put: Put }[] = [];
   const limits = keyLimitAt(mvcc.level);
   let bytes = 0;
-  for (const { key, row } of mvcc.keys(move.range)) {
+  for (const { key, value: stored } of mvcc.tables.range('keys', move.range)) {
+    const [row, old] = [readKeyRow(stored), briefKey(stored)];
     if (mvcc.shouldPause()) yield;
     // The key and its target.
     meter?.add(2);
     const target = movedKey(move, key, limits);
     if (mvcc.find(target) !== null) continue;
     const value = briefCopy(mvcc.valueOf(row));
-    chosen.push({ from: briefKey(key), put: putOf(target, value, move.lease ?? row.lease) });
+    chosen.push({ from: briefKey(key), old, put: putOf(target, value, move.lease ?? row.lease) });
     bytes += target.length + value.length;
     if (chosen.length === move.limit || bytes >= API_LIMITS.pageBytes) break;
   }
   const kvs: KeyValue[] = [];
-  for (const { from, put } of chosen) {
+  for (const { from, old, put } of chosen) {
     if (mvcc.shouldPause()) yield;
-    mvcc.deleteKey(from);
-    const { revision } = mvcc.put(put);
+    mvcc.deleteKey(from, old);
+    const { revision } = mvcc.put(put, null);
     const { key, value, lease } = put;
     const kv = { key, value, createRevision: revision, modRevision: revision, version: 1 };
     kvs.push(mvcc.spend(lease === undefined ? kv : { ...kv, lease }));
