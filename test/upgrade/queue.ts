@@ -44,7 +44,7 @@ export async function shareQueue(main: string): Promise<void> {
       tx.append(`log/${group ?? id}`, `${id} `);
       if (data.failsOnce && attempt === 1) throw new Error('planned');
     };
-    return start(jobs, handler, { concurrency: 3 });
+    return start(jobs, handler, { concurrency: 3, ...(jobs === present && { prefetch: true }) });
   });
   await Promise.all(
     tried
