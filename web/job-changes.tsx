@@ -10,7 +10,7 @@ import { count } from './words.ts';
 const BULK_MS_MAX = 3_600_000;
 
 const OF_JOB = {
-  retry: ['Retry', 'gets new attempts, and keeps its checkpoints.'],
+  retry: ['Retry', 'gets new attempts, and keeps its finished steps.'],
   discard: ['Discard', 'is deleted with its data, and its id becomes free.'],
   promote: ['Run now', 'stops waiting for its time.'],
   cancel: ['Cancel', 'is deleted, and commits nothing more. Its effects so far stay.'],
@@ -23,6 +23,7 @@ const BY_STATE = {
   running: ['cancel'],
   failed: ['retry', 'discard'],
   done: [],
+  cancelled: [],
 } as const;
 
 interface Editor {

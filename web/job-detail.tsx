@@ -1,20 +1,11 @@
 import type { ComponentChildren, VNode } from 'preact';
 import type { JobDetail, JobRow } from '../src/dashboard/protocol.ts';
 import { call } from './api.ts';
-import { Alert, Card, type Column, Table } from './parts.tsx';
-import { At, type QueuePlace, Short, STATES, Text, usePolled } from './queue-parts.tsx';
+import { JobTimeline, Stack } from './job-timeline.tsx';
+import { Alert, Card } from './parts.tsx';
+import { At, type QueuePlace, STATES, Text, usePolled } from './queue-parts.tsx';
 import { Value } from './value.tsx';
 import { count } from './words.ts';
-
-const CHECKPOINTS: readonly Column<JobDetail['checkpoints'][number]>[] = [
-  ['Name', ({ name }) => <Short of={name} />],
-  [
-    'Result',
-    ({ value, dueMs }) =>
-      dueMs === null ? <Text of={value} /> : ['sleep, due ', <At key="due" ms={dueMs} />],
-  ],
-  ['Reached', ({ atMs }) => <At ms={atMs} />, 'figure'],
-];
 
 /** Follows one job through its states. */
 export function Job(props: {
@@ -32,37 +23,30 @@ export function Job(props: {
         {job === null && <p class="empty">No job has this id. It may be removed or long done.</p>}
         {job && <Facts job={job} />}
       </Card>
+      {job && job.timeline.length > 0 && <JobTimeline rows={job.timeline} />}
       {job && job.error !== null && (
         <Card title="Last error">
           <p class="alert">
             <Text of={job.error} hasLines />
           </p>
-          {job.stack !== null && (
-            <pre>
-              <Text of={job.stack} hasLines />
-            </pre>
-          )}
+          {job.stack !== null && <Stack of={job.stack} />}
         </Card>
       )}
-      {job && (
-        <div class={job.checkpoints.length > 0 || job.progress !== null ? 'halves' : 'stack'}>
-          <Json title={job.state === 'done' ? 'Result' : 'Data'} text={job.value ?? ''} />
-          {job.checkpoints.length > 0 && (
-            <Card title="Checkpoints">
-              <Table
-                label="Checkpoints"
-                columns={CHECKPOINTS}
-                rows={job.checkpoints}
-                idOf={(checkpoint) => checkpoint.name}
-                empty=""
-              />
-            </Card>
-          )}
-          {job.progress !== null && <Json title="Progress" text={job.progress} />}
-        </div>
-      )}
+      {job && <Values job={job} />}
     </>
   );
+}
+
+function Values({ job }: { job: JobDetail }): VNode {
+  const texts = {
+    Data: job.data,
+    Result: job.state === 'done' ? job.value : null,
+    Progress: job.progress,
+  };
+  const cards = Object.entries(texts).flatMap(([title, text]) =>
+    text === null ? [] : <Json key={title} title={title} text={text} />,
+  );
+  return <div class={cards.length > 1 ? 'halves' : 'stack'}>{cards}</div>;
 }
 
 function Json({ title, text }: { title: string; text: string }): VNode {
@@ -79,14 +63,15 @@ function Facts({ job }: { job: JobDetail }): VNode {
   const text = (of: string | null) => (of === null ? null : <Text of={of} />);
   const facts: Record<string, ComponentChildren> = {
     State: <span class={`badge ${STATES[job.state].tone}`}>{job.state}</span>,
+    'Waits for': text(job.waitsFor),
     Added: at(job.addedMs),
     Due: at(job.dueMs),
     Failed: at(job.failedMs),
+    Ended: at(job.endedMs),
     Attempts: count(job.attempts),
     Runs: count(job.runs),
     Group: text(job.group),
     Priority: job.priority,
-    Sleep: text(job.sleep),
     Worker: text(job.worker),
   };
   return (

@@ -11,6 +11,8 @@ import {
   addressOf,
   COUNTED,
   Condition,
+  ENDED,
+  hasEnded,
   type OnFindings,
   type QueuePlace,
   Short,
@@ -29,7 +31,7 @@ export function Jobs({ place, onFindings }: { place: QueuePlace; onFindings: OnF
   const [change, begin] = useState<Change | null>(null);
   const [round, setRound] = useState(0);
   const pages = cursors[state] ?? [];
-  const request = { key, name, state, hasValues, after: pages.at(-1) ?? null };
+  const request = { key, name, state, hasValues, isNewestFirst: true, after: pages.at(-1) ?? null };
   const { value, error } = usePolled(JSON.stringify(request), () => call('Jobs', request), round);
   // The counts stay in place while another state loads.
   const last = useRef<Page | undefined>(undefined);
@@ -39,7 +41,7 @@ export function Jobs({ place, onFindings }: { place: QueuePlace; onFindings: OnF
   const editor = isEditing && mayWrite ? { place, begin } : null;
   const buttons = editor && ((job: JobRow) => <JobButtons {...editor} job={job} />);
   const columns = columnsOf(place, value?.rows ?? []);
-  if (buttons && state !== 'done') columns.push(['Actions', buttons, 'figure']);
+  if (buttons && !hasEnded(state)) columns.push(['Actions', buttons, 'figure']);
   const turn = (to: readonly string[]): void => setCursors({ [state]: to });
   const next = value?.next ?? null;
   const onClose = (): void => {
@@ -85,7 +87,7 @@ function Head(props: {
     location.assign(addressOf({ ...place, id: fieldsOf(event)('job') }));
   const title = (
     <span class="path">
-      <a href={addressOf({ key })}>All queues {key && <Name of={key} />}</a> / <Text of={name} />
+      <a href={addressOf({})}>All queues</a> / {key && <Name of={key} />} <Text of={name} />
     </span>
   );
   return (
@@ -100,14 +102,14 @@ function Head(props: {
       )}
       <div class="bar">
         <nav aria-label="States">
-          {[...COUNTED, 'done' as const].map((state) => (
+          {[...COUNTED, ...ENDED].map((state) => (
             <a
               key={state}
               href={addressOf({ key, name, state })}
               aria-current={state === place.state && place.id === '' ? 'page' : undefined}
             >
               {STATES[state].title}{' '}
-              {queue && state !== 'done' && queue[state] > 0 && (
+              {queue && !hasEnded(state) && queue[state] > 0 && (
                 <span class={`badge ${STATES[state].tone}`}>{count(queue[state])}</span>
               )}
             </a>
@@ -133,11 +135,12 @@ function columnsOf(place: QueuePlace, rows: readonly JobRow[]): Column<JobRow>[]
     ['group', 'Group', ({ group }) => <Short of={group} />],
     ['value', place.state === 'done' ? 'Result' : 'Data', ({ value }) => <Text of={value} />],
     ['error', 'Last error', ({ error }) => <Text of={error} />],
-    ['sleep', 'Sleep', ({ sleep }) => <Short of={sleep} />],
+    ['waitsFor', 'Waits for', ({ waitsFor }) => <Short of={waitsFor} />],
     ['priority', 'Priority', ({ priority }) => count(priority), 'figure'],
     ['addedMs', 'Added', ({ addedMs }) => <At ms={addedMs} />, 'figure'],
     ['dueMs', 'Due', ({ dueMs }) => <At ms={dueMs} />, 'figure'],
     ['failedMs', 'Failed', ({ failedMs }) => <At ms={failedMs} />, 'figure'],
+    ['endedMs', 'Ended', ({ endedMs }) => <At ms={endedMs} />, 'figure'],
     ['attempts', 'Attempts', ({ attempts }) => count(attempts), 'figure'],
     ['runs', 'Runs', ({ runs }) => count(runs), 'figure'],
   ];

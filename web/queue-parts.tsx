@@ -21,13 +21,19 @@ export const STATES = {
   delayed: {
     title: 'Delayed',
     tone: 'warning',
-    about: 'These jobs wait for their time or a retry.',
+    about: 'These jobs wait for their time, an event or a retry.',
   },
   running: { title: 'Running', tone: 'accent', about: 'A worker has taken these jobs.' },
   failed: { title: 'Failed', tone: 'critical', about: 'These jobs stay until you act on them.' },
   done: { title: 'Done', tone: 'well', about: 'These jobs keep their result for a limited time.' },
+  cancelled: { title: 'Cancelled', tone: '', about: 'Only jobs with keepHistory are kept.' },
 } as const;
 export const COUNTED = ['ready', 'waiting', 'delayed', 'running', 'failed'] as const;
+export const ENDED = ['done', 'cancelled'] as const;
+
+export function hasEnded(state: JobState): state is (typeof ENDED)[number] {
+  return ENDED.some((each) => each === state);
+}
 
 /** The part of the address after `#queues:`. An empty name or id means that none is open. */
 export interface QueuePlace {
@@ -41,7 +47,7 @@ export interface QueuePlace {
 export function queueInAddress(): QueuePlace {
   const fields = new URLSearchParams(location.hash.slice('#queues:'.length));
   const [key = '', name = '', id = ''] = ['key', 'name', 'id'].map((at) => fields.get(at) ?? '');
-  const state = [...COUNTED, 'done' as const].find((each) => each === fields.get('state'));
+  const state = [...COUNTED, ...ENDED].find((each) => each === fields.get('state'));
   const isKey = /^[A-Za-z\d+/]+={0,2}$/.test(key) && key.length % 4 === 0;
   return { key: isKey ? key : '', name, id, state: state ?? 'ready' };
 }

@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import type { Base64, QueueRow } from '../src/dashboard/protocol.ts';
+import type { Base64, Queues as Listing } from '../src/dashboard/protocol.ts';
 import { call } from './api.ts';
 import { Jobs } from './jobs.tsx';
 import { Alert, Button, Card, type Column, Name, Search, Table } from './parts.tsx';
@@ -19,7 +19,9 @@ import { count, duration } from './words.ts';
 
 const SHOWN_QUEUES = 50;
 
-/** All queues of a namespace, or the one in the address. */
+type QueueRow = Listing['rows'][number];
+
+/** All queues below a prefix, or the one in the address. */
 export function Queues({ onFindings }: { onFindings: OnFindings }): VNode {
   const place = queueInAddress();
   if (place.name === '') return <Overview namespace={place.key} onFindings={onFindings} />;
@@ -30,7 +32,7 @@ function Overview(props: { namespace: Base64; onFindings: OnFindings }): VNode {
   const key = props.namespace;
   const [showsAll, showAll] = useState(false);
   const [part, setPart] = useState('');
-  const { value, error } = usePolled(key, () => call('Queues', { key }));
+  const { value, error } = usePolled(key, () => call('Queues', { key, isDeep: true }));
   useFindings(value?.rows, props.onFindings);
   const rows =
     value &&
@@ -59,24 +61,26 @@ function Overview(props: { namespace: Base64; onFindings: OnFindings }): VNode {
       <Alert text={error} />
       <Table
         label="Queues"
-        columns={columnsOf(key)}
+        columns={columnsOf(value?.rows.some((row) => row.key !== key) === true)}
         rows={showsAll ? rows : rows?.slice(0, SHOWN_QUEUES)}
-        idOf={({ name }) => name}
-        empty="No queues. For those below a prefix, type that namespace."
+        idOf={(row) => `${row.key}:${row.name}`}
+        empty="No queue has jobs or workers."
       />
       {!showsAll && rows && rows.length > SHOWN_QUEUES && (
         <Button onClick={() => showAll(true)}>Show all {count(rows.length)} queues</Button>
       )}
-      {value?.hasMore && <p class="note">There may be more: use quorate queue list.</p>}
+      {value?.hasMore && (
+        <p class="note">There may be more queues. Type their namespace to see them.</p>
+      )}
     </Card>
   );
 }
 
-function columnsOf(key: Base64): Column<QueueRow>[] {
+function columnsOf(hasNamespaces: boolean): Column<QueueRow>[] {
   const link = (row: QueueRow): VNode => {
     const state = row.failed > 0 ? 'failed' : (COUNTED.find((each) => row[each] > 0) ?? 'done');
     return (
-      <a href={addressOf({ key, name: row.name, state })}>
+      <a href={addressOf({ key: row.key, name: row.name, state })}>
         <Text of={row.name} />
       </a>
     );
@@ -84,7 +88,7 @@ function columnsOf(key: Base64): Column<QueueRow>[] {
   const counts = COUNTED.map(
     (state): Column<QueueRow> => [
       STATES[state].title,
-      ({ name, [state]: jobs }) =>
+      ({ key, name, [state]: jobs }) =>
         jobs === 0 ? (
           <small>0</small>
         ) : (
@@ -98,8 +102,10 @@ function columnsOf(key: Base64): Column<QueueRow>[] {
       'figure',
     ],
   );
+  const namespace: Column<QueueRow> = ['Namespace', ({ key }) => (key ? <Name of={key} /> : '–')];
   return [
     ['Queue', link],
+    ...(hasNamespaces ? [namespace] : []),
     ['Condition', (row) => <Condition of={row} />],
     ...counts,
     ['Workers', ({ workers }) => count(workers), 'figure'],

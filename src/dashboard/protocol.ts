@@ -25,14 +25,16 @@ export interface Calls {
   Delete(request: ShownKey): Done;
   PlanUndo(request: UndoWish & { revision: number | null; ageMs: number | null }): UndoPreview;
   Undo(request: UndoWish & { revision: number; plannedRevision: number }): Done;
-  /** `key` is the namespace of the queues. */
-  Queues(request: { key: Base64 }): Queues;
+  /** `key` is the namespace of the queues. `isDeep` adds the namespaces that begin with it. */
+  Queues(request: { key: Base64; isDeep?: boolean }): Queues;
   Jobs(request: {
     key: Base64;
     name: string;
     state: 'ready' | 'waiting' | 'delayed' | 'running' | 'failed' | 'done' | 'cancelled';
     after: string | null;
     hasValues: boolean;
+    /** For failed jobs. */
+    isNewestFirst?: boolean;
   }): Jobs;
   Job(request: { key: Base64; name: string; id: string }): { readonly job: JobDetail | null };
   ChangeJob(request: {
@@ -57,7 +59,8 @@ export interface Calls {
 }
 
 export interface Queues {
-  readonly rows: readonly QueueRow[];
+  /** `key` is the queue's namespace. */
+  readonly rows: readonly (QueueRow & { readonly key: Base64 })[];
   readonly hasMore: boolean;
 }
 
@@ -76,6 +79,7 @@ export interface QueueRow
 
 export interface Jobs extends Rows<JobRow> {
   readonly queue: QueueRow;
+  readonly isNewestFirst: boolean;
   readonly mayWrite: boolean;
 }
 
@@ -90,16 +94,38 @@ export interface JobRow {
   readonly addedMs: number | null;
   readonly dueMs: number | null;
   readonly failedMs: number | null;
+  readonly endedMs: number | null;
   readonly sleep: string | null;
+  /** The events, the sleep or the step's next attempt that delay it, in words. */
+  readonly waitsFor: string | null;
   readonly error: string | null;
   /** JSON of the data, or of a done job's result. Null if it is missing or was not asked for. */
   readonly value: string | null;
 }
 
+/** A step, a sleep or an event of a job. */
+export interface TimelineRow {
+  readonly kind: 'step' | 'sleep' | 'event';
+  readonly name: string;
+  readonly state: 'done' | 'failed' | 'retrying' | 'waiting' | 'timedOut' | 'unread';
+  readonly startedMs: number;
+  readonly endedMs: number | null;
+  readonly dueMs: number | null;
+  readonly attempts: number;
+  readonly errors: readonly { readonly atMs: number; readonly message: string | null }[];
+  readonly stack: string | null;
+  readonly value: string | null;
+  readonly isValueOmitted: boolean;
+}
+
 export interface JobDetail extends JobRow {
+  /** JSON of the data, which a done job has only if its history is kept. */
+  readonly data: string | null;
+  readonly timeline: readonly TimelineRow[];
   readonly stack: string | null;
   readonly worker: string | null;
   readonly progress: string | null;
+  /** The page of version 0.3 reads it. */
   readonly checkpoints: readonly {
     readonly name: string;
     readonly atMs: number;

@@ -7,7 +7,7 @@ import { Clerk } from '../../src/client/index.ts';
 import { requireTools } from '../../src/io/testing/tools.ts';
 import { deferred } from '../../src/lib/index.ts';
 import { queue, semaphore } from '../../src/recipes/index.ts';
-import { failAfterCheckpoint, failJobs } from '../../src/recipes/testing/failed-jobs.ts';
+import { failAfterCheckpoint, failJobs, runOrder } from '../../src/recipes/testing/failed-jobs.ts';
 import type { Server } from '../../src/server/index.ts';
 import { CHROMIUM, launch, sees, Visitor } from './visitor.ts';
 
@@ -209,8 +209,9 @@ test('the queues name their troubles, and a failed job shows why it failed', asy
   await sees(visitor.labelled('Jobs'), 'order-7 – {"of":"order-7"} card declined <b>');
   await visitor.inspect('jobs', 'light', 'narrow');
   await visitor.page.getByRole('link', { name: 'order:5/&#' }).press('Enter');
-  await sees(visitor.labelled('Checkpoints'), `charge {"receipt":"${markup}"}`);
+  await sees(visitor.labelled('Timeline'), `charge done {"receipt":"${markup}"}`);
   await sees(visitor.main, /TypeError: no address <img .*printLabel.*"cents": 500/);
+  await sees(visitor.main, 'of Quorate or Node');
   await visitor.inspect('job', 'dark');
 });
 
@@ -231,4 +232,25 @@ test('jobs are discarded, retried and cancelled, and their queue is paused', asy
   await sees(visitor.labelled('States'), 'Ready 4 Waiting 1 Delayed Running Failed Done');
   await expect.poll(findings).not.toContain('job');
   expect(await queue(clerk, 'payments').summary()).toMatchObject({ isPaused: true });
+});
+
+test('a job in a namespace is found, and its timeline says what it waits for', async () => {
+  const orders = queue(clerk.within('app/'), 'orders', { keepHistory: true });
+  const markup = 'bank is down <img src=x onerror=alert(1)>';
+  await orders.add({ item: 'book' }, { id: 'order-1' });
+  await runOrder(orders, 'order-1', markup, 'delayed');
+  await visitor.page.getByRole('link', { name: 'All queues' }).press('Enter');
+  await sees(visitor.labelled('Queues'), 'orders app/');
+  await visitor.inspect('namespaces', 'light');
+  await visitor.labelled('1 delayed in orders').press('Enter');
+  await sees(visitor.labelled('Jobs'), 'event paid');
+  await visitor.page.getByRole('link', { name: 'order-1' }).press('Enter');
+  await sees(
+    visitor.labelled('Timeline'),
+    /charge done .*bank is down <img .*paid waiting No timeout/,
+  );
+  await visitor.inspect('job-waiting', 'light', 'narrow');
+  await orders.send('order-1', 'paid', true);
+  await runOrder(orders, 'order-1', markup, 'done');
+  await sees(visitor.main, /State done.*ship done "parcel".*"item": "book"/);
 });

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { queue } from '../../recipes/index.ts';
-import { failAfterCheckpoint, failJobs } from '../../recipes/testing/failed-jobs.ts';
+import { failAfterCheckpoint, failJobs, runOrder } from '../../recipes/testing/failed-jobs.ts';
 import { openCluster } from '../data/testing/cluster.ts';
 
 test('list counts each queue, and passes over other keys below queue/', async () => {
@@ -45,11 +45,11 @@ test('failed jobs are listed, retried and discarded, also more than a page', asy
   expect(ready).toMatchObject({ jobs: { length: 103 }, more: true });
 });
 
-test('a job is shown with data, checkpoints and stack, and none acts on the terminal', async () => {
+test('a job is shown with data, steps and stack, and none acts on the terminal', async () => {
   const { clerk, quorate } = await openCluster();
   await failAfterCheckpoint(queue(clerk, 'q'), 'a', 'no\x1b[2J\x9b\r\u202e luck');
   const { out } = await quorate('queue show q a');
-  expect(out).toMatch(/state +failed.*"cents":500.*checkpoint .* charge .*stack .*printLabel/s);
+  expect(out).toMatch(/state +failed.*"cents":500.*step +charge +done .*stack .*printLabel/s);
   for (const command of ['show q a', 'show q a -w json', 'jobs q failed']) {
     const printed = (await quorate(`queue ${command}`)).out;
     // The stack has the path of this checkout, which may have any letters.
@@ -57,6 +57,33 @@ test('a job is shown with data, checkpoints and stack, and none acts on the term
     expect(printed).not.toMatch(/(?!\n)\p{C}/u);
   }
   expect(await quorate('queue show q b')).toMatchObject({ code: 1, out: '' });
+});
+
+test('a waiting job gets its event, and keeps its timeline when it is done', async () => {
+  const { clerk, quorate } = await openCluster();
+  const jobs = queue(clerk, 'q', { keepHistory: true });
+  await jobs.add('book', { id: 'a' });
+  await runOrder(jobs, 'a', 'no\x1b[2J luck', 'delayed');
+  const { out } = await quorate('queue show q a');
+  expect(out).toMatch(/waits for +paid.*charge +done +2 .*error .*luck.*event +paid +waiting/s);
+  expect(out).not.toMatch(/(?!\n)\p{C}/u);
+  expect(await quorate('queue send q a paid yes')).toMatchObject({ code: 2, out: '' });
+  expect(await quorate('queue send q b paid true')).toMatchObject({ code: 1, out: '' });
+  expect((await quorate('queue send q a paid true')).out).toBe('1 event sent\n');
+  expect((await quorate('queue send q a paid true')).err).toContain('the first one counts');
+  await runOrder(jobs, 'a', '', 'done');
+  expect((await quorate('queue show q a')).out).toMatch(/data +book.*paid +done.*ship +done/s);
+});
+
+test('a job that has acted on its failed step is retried only with --force', async () => {
+  const { clerk, quorate } = await openCluster();
+  const jobs = queue(clerk, 'q');
+  await jobs.add('book', { id: 'a' });
+  await jobs.send('a', 'paid', false);
+  await runOrder(jobs, 'a', 'no luck', 'failed');
+  expect((await quorate('queue retry q a')).err).toContain('force');
+  expect(await quorate('queue retry q --all --force')).toMatchObject({ code: 2 });
+  expect((await quorate('queue retry q a --force')).out).toBe('1 job retried\n');
 });
 
 test('jobs are promoted and cancelled, and a queue is paused', async () => {

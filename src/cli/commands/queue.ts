@@ -32,12 +32,13 @@ import type { Host } from '../host.ts';
 
 const HELP = `
 These are the queues of the recipe "queue". Waiting jobs wait for an earlier job of their group.
-Delayed jobs wait for their time, or for their next attempt.
+Delayed jobs wait for their time, for an event, or for their next attempt.
 
 Examples:
   quorate queue list
   quorate queue jobs payments failed
   quorate queue show payments order-7
+  quorate queue send payments order-7 paid '{"cents":500}'
   quorate queue retry payments order-7
   quorate queue retry payments --all --namespace shop/`;
 
@@ -69,6 +70,7 @@ export function makeCommand(host: Host): Command {
     .addCommand(changeCommand(host, 'discard'))
     .addCommand(changeCommand(host, 'cancel'))
     .addCommand(changeCommand(host, 'promote'))
+    .addCommand(sendCommand(host))
     .addCommand(pauseCommand(host))
     .addCommand(resumeCommand(host))
     .addHelpText('after', HELP);
@@ -182,7 +184,10 @@ function jobsCommand(host: Host): Command {
 }
 
 function showCommand(host: Host): Command {
-  return queueCommand('show', 'Shows a job with its data, checkpoints and stack.')
+  return queueCommand(
+    'show',
+    'Shows a job with its data, the timeline of its steps, and its stack.',
+  )
     .argument('<name>', 'the queue')
     .argument('<id>', 'the job')
     .action(async (name: string, id: string, flags: Flags) => {
@@ -191,7 +196,11 @@ function showCommand(host: Host): Command {
         const said = `${word(name)} has no job ${word(id)}; it may be removed or long done`;
         throw new CliError(EXIT.failed, said);
       }
-      const value = snakeCased({ ...job, checkpoints: job.checkpoints.map(snakeCased) });
+      const [checkpoints, timeline] = [
+        job.checkpoints.map(snakeCased),
+        job.timeline.map(snakeCased),
+      ];
+      const value = snakeCased({ ...job, checkpoints, timeline });
       await print(flags, host, { text: jobText(job), value });
     });
 }
@@ -226,7 +235,11 @@ interface JobChange {
   readonly done: string;
   /** It applies only to such jobs. */
   readonly needs: string;
-  readonly one: (jobs: Queue, id: string, calls: CallOptions) => Promise<boolean>;
+  readonly one: (
+    jobs: Queue,
+    id: string,
+    calls: CallOptions & Pick<Flags, 'force'>,
+  ) => Promise<boolean>;
   readonly all?: typeof retryAllJobs;
 }
 
@@ -265,14 +278,18 @@ function changeCommand(host: Host, verb: keyof typeof CHANGES): Command {
     .argument('<name>', 'the queue')
     .argument(all ? '[ids...]' : '<ids...>', 'the jobs');
   if (all) command.option('--all', 'every failed job of the queue');
+  if (verb === 'retry')
+    command.option('--force', 'also if the handler has acted on the failed step, as with a refund');
   return command.action(async (name: string, ids: string[], flags: Flags) => {
     if ((flags.all === true) === ids.length > 0) throw usageError('give either ids or --all');
+    if (flags.all && flags.force) throw usageError('--force needs ids, and cannot go with --all');
+    const force = flags.force && { force: flags.force };
     const missing: string[] = [];
     const count = await inQueue({ name, flags, host }, async (jobs, calls, clerk) => {
       if (all && flags.all) return await all(clerk, new Keys(name), calls).catch(inDoubt);
       const chosen = new Set(ids);
       for (const id of chosen) {
-        if (!(await one(jobs, id, calls).catch(inDoubt))) missing.push(word(id));
+        if (!(await one(jobs, id, { ...calls, ...force }).catch(inDoubt))) missing.push(word(id));
       }
       return chosen.size - missing.length;
     });
@@ -282,6 +299,39 @@ function changeCommand(host: Host, verb: keyof typeof CHANGES): Command {
     const advice = `see quorate queue show ${quoted(name)} ID`;
     throw new CliError(EXIT.failed, `not among the ${needs} jobs: ${missing.join(' ')}; ${advice}`);
   });
+}
+
+const NOT_SENT = {
+  duplicate: 'has this event already, and the first one counts',
+  late: 'has stopped waiting for this event',
+  done: 'is done',
+  unknown: 'does not exist',
+} as const;
+
+function sendCommand(host: Host): Command {
+  return queueCommand('send', 'Sends an event to a job, which gets it from waitFor.')
+    .argument('<name>', 'the queue')
+    .argument('<id>', 'the job')
+    .argument('<event>', 'the name that the handler gives to waitFor')
+    .argument('<data>', 'the value that waitFor returns, as JSON')
+    .action(async (name: string, id: string, event: string, json: string, flags: Flags) => {
+      const data = dataOf(json);
+      const { sent, reason } = await inQueue({ name, flags, host }, (jobs, calls) =>
+        jobs.send(id, event, data, calls).catch(inDoubt),
+      );
+      await print(flags, host, { text: sent ? '1 event sent\n' : '', value: { sent, reason } });
+      if (reason !== null)
+        throw new CliError(EXIT.failed, `not sent: the job ${word(id)} ${NOT_SENT[reason]}`);
+    });
+}
+
+function dataOf(json: string): unknown {
+  try {
+    return JSON.parse(json);
+  } catch (cause) {
+    const said = `the data must be JSON, such as true, '"text"' or '{"cents":500}'`;
+    throw new CliError(EXIT.usage, said, { cause });
+  }
 }
 
 function pauseCommand(host: Host): Command {

@@ -1,10 +1,17 @@
-import type { JobDetails, ListedJob, QueueReport } from '../../recipes/queue/index.ts';
+import type {
+  JobDetails,
+  ListedJob,
+  QueueReport,
+  TimelineEntry,
+} from '../../recipes/queue/index.ts';
 import { brief, safeJson, shown } from './shown.ts';
 
 /* Queues and jobs as `quorate queue` prints them. No text of a job can act on the terminal. */
 
 const COUNTS = ['ready', 'waiting', 'delayed', 'running', 'failed', 'workers'] as const;
 const LISTED = ['id', 'group', 'priority', 'added', 'due', 'failed', 'attempts', 'runs', 'sleep'];
+const WAITS = ['waits for', 'retries step'];
+const DUE = { step: 'next attempt at', sleep: 'until', event: 'times out at' } as const;
 
 export function queuesText(queues: readonly (QueueReport & { readonly name: string })[]): string {
   const rows = queues.map((row) => [
@@ -19,7 +26,9 @@ export function queuesText(queues: readonly (QueueReport & { readonly name: stri
 /** Omits the columns that no job fills. */
 export function jobsText(jobs: readonly ListedJob[]): string {
   const rows = jobs.map((job) => factsOf(job, (text) => brief(Buffer.from(text))));
-  const titles = [...LISTED, 'data', 'result', 'error'].filter((at) => rows.some((row) => row[at]));
+  const titles = [...LISTED, ...WAITS, 'ended', 'data', 'result', 'error'].filter((at) =>
+    rows.some((row) => row[at]),
+  );
   return table([titles, ...rows.map((row) => titles.map((title) => row[title] || '-'))]);
 }
 
@@ -27,12 +36,32 @@ export function jobText(job: JobDetails): string {
   const { worker, progress, stack } = job;
   const facts = { ...factsOf(job, word), worker: worker && word(worker), progress: json(progress) };
   const rows = Object.entries(facts).flatMap(([title, fact]) => (fact ? [[title, fact]] : []));
-  for (const { name, at, value, dueAt } of job.checkpoints) {
-    const outcome = dueAt === null ? json(value) : `sleep until ${dueAt.toJSON()}`;
-    rows.push(['checkpoint', `${at.toJSON()}  ${word(name)}  ${outcome}`]);
-  }
   const lines = stack?.split('\n').filter((line) => line.trim() !== '') ?? [];
-  return table([...rows, ...lines.map((line, at) => [at === 0 ? 'stack' : '', word(line.trim())])]);
+  const frames = lines.map((line, at) => [at === 0 ? 'stack' : '', word(line.trim())]);
+  const titles = ['time', 'kind', 'name', 'state', 'attempts', 'took', 'outcome'];
+  const timeline = job.timeline.length === 0 ? [] : [titles, ...job.timeline.flatMap(rowsOfEntry)];
+  return [rows, timeline, frames].map(table).filter(Boolean).join('\n');
+}
+
+/** A row for the entry, and one for each of its errors. */
+function rowsOfEntry(entry: TimelineEntry): string[][] {
+  const { kind, name, state, attempts, startedAt, endedAt, errors } = entry;
+  const tookMs = endedAt && Math.max(0, endedAt.getTime() - startedAt.getTime());
+  const took = tookMs === null ? '-' : tookMs < 1_000 ? `${tookMs}ms` : ageText(tookMs);
+  const told = [
+    state === 'timedOut' ? 'timed out' : word(state),
+    kind === 'step' ? json(attempts) : '-',
+  ];
+  return [
+    [`${startedAt.toJSON()}`, word(kind), word(name), ...told, took, outcomeOf(entry)],
+    ...errors.map(({ at, message }) => [`${at.toJSON()}`, '', '', 'error', '', '', word(message)]),
+  ];
+}
+
+function outcomeOf({ kind, state, dueAt, value, isValueOmitted }: TimelineEntry): string {
+  if (isValueOmitted) return '(too large to keep)';
+  if (state !== 'waiting' && state !== 'retrying') return json(value);
+  return dueAt === null ? '' : `${DUE[kind]} ${dueAt.toJSON()}`;
 }
 
 function factsOf(
@@ -50,9 +79,12 @@ function factsOf(
     added: job.addedAt?.toJSON(),
     due: job.dueAt?.toJSON(),
     failed: job.failedAt?.toJSON(),
+    ended: job.endedAt?.toJSON(),
     attempts: json(job.attempts),
     runs: json(job.runs),
     sleep: job.sleep && word(job.sleep),
+    'waits for': job.waitsFor.map(word).join(', '),
+    'retries step': job.retryingStep && word(job.retryingStep),
     data: value(job.data),
     result: value(job.result),
     error: job.error && long(job.error),

@@ -1,3 +1,4 @@
+import { vi } from 'vitest';
 import type { Queue } from '../index.ts';
 
 /** Adds jobs with these ids to an empty queue, and lets each fail with the message. */
@@ -29,4 +30,43 @@ export async function failAfterCheckpoint(jobs: Queue, id: string, text: string)
     },
     { attempts: 1, leaseTtlMs: 60_000, signal: stop.signal, onError: () => stop.abort() },
   );
+}
+
+/**
+ * Works until the job is `delayed`, `failed` or `done`. Its step `charge` fails once with `text`. It
+ * then waits for the event `paid`, and ships. If the event is false, shipping fails, and it refunds.
+ */
+export async function runOrder(
+  jobs: Queue,
+  id: string,
+  text: string,
+  until: string,
+): Promise<void> {
+  const stop = new AbortController();
+  let charges = 0;
+  const working = jobs.work(
+    async (_job, { step, waitFor }) => {
+      await step('charge', () => (charges++ === 0 ? Promise.reject(new Error(text)) : 'receipt'));
+      const isPaid = await waitFor('paid');
+      try {
+        return await step('ship', () => (isPaid ? 'parcel' : Promise.reject(new Error(text))));
+      } catch (error) {
+        await step('refund', () => 'refunded');
+        throw error;
+      }
+    },
+    { attempts: 2, backoffMs: 0, leaseTtlMs: 60_000, signal: stop.signal, onError() {} },
+  );
+  try {
+    await vi.waitUntil(
+      async () => {
+        const job = await jobs.inspect(id);
+        return job?.state === until && job.retryingStep === null;
+      },
+      { timeout: 60_000 },
+    );
+  } finally {
+    stop.abort();
+    await working;
+  }
 }

@@ -210,12 +210,19 @@ test('a user sees and retries the failed jobs of her own queues only', async () 
   const { clerk, call, member, headers } = await visit();
   const jobs = queue(clerk.within('ann/'), 'a/b');
   const ids = Array.from({ length: 52 }, (_, at) => `job-${10 + at}`);
-  await failJobs(jobs, ids, 'no luck');
+  await failJobs(jobs, ids.toSpliced(20, 1), 'no luck');
+  await failJobs(jobs, ['job-30'], 'no luck');
   await failJobs(queue(clerk, 'a/b'), ['job-10'], 'secret');
   expect((await call('Queues', { key: '' })).rows).toMatchObject([{ name: 'a/b', failed: 1 }]);
   headers['authorization'] = await member.enableLogins();
   const own = { key: b64('ann/'), name: 'a/b', id: 'job-10' };
   expect(await call('Queues', { key: '' })).toEqual({ rows: [], hasMore: false });
+  const newest = { ...own, state: 'failed', isNewestFirst: true };
+  await expect(call('Jobs', { ...newest, key: '' })).rejects.toThrow('403');
+  const first = await call('Jobs', newest);
+  const second = await call('Jobs', { ...newest, after: first.next });
+  const listed = [...first.rows, ...second.rows].map(({ id }) => id);
+  expect([listed[0], listed.toSorted(), second.next]).toEqual(['job-30', ids, null]);
   for (const name of ['FailedJobs', 'RetryJob'] as const) {
     await expect(call(name, { ...own, key: '' })).rejects.toThrow('403');
     await expect(call(name, { ...own, name: 'x'.repeat(70_000) })).rejects.toThrow(/^4\d\d/);
@@ -246,6 +253,8 @@ test('a user reads and changes jobs only as far as her roles allow', async () =>
   await member.json('auth/role/add', { name: 'ann' });
   await member.json('auth/role/grant', { name: 'ann', perm });
   headers['authorization'] = await member.enableLogins();
+  const { rows: found } = await call('Queues', { key: '', isDeep: true });
+  expect(found.map(({ key }) => atob(key))).toEqual(['ann/', 'read/']);
   const at = (key: string, more = {}) => ({
     key: b64(key),
     name: 'q',

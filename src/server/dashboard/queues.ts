@@ -1,7 +1,15 @@
 import { KvError } from '../../api/index.ts';
-import type { Done, FailedRow, JobDetail, JobRow, Jobs, Queues } from '../../dashboard/index.ts';
+import type {
+  Done,
+  FailedRow,
+  JobDetail,
+  JobRow,
+  Jobs,
+  Queues,
+  TimelineRow,
+} from '../../dashboard/index.ts';
 import { GrpcError } from '../../grpc/index.ts';
-import { concatBytes, utf8Bytes } from '../../lib/index.ts';
+import { concatBytes, utf8Bytes, utf8String } from '../../lib/index.ts';
 import {
   cancelJob,
   discardAllJobs,
@@ -18,7 +26,10 @@ import {
   retryAllJobs,
   retryJob,
   setPaused,
+  type TimelineEntry,
 } from '../../recipes/queue/index.ts';
+import { namespacesOf } from '../queues/namespaces.ts';
+import { newestFailures } from '../queues/newest-failures.ts';
 import { queueStoreOf, type StoreParts } from '../queues/queue-store.ts';
 import { surveyQueues } from '../queues/queue-survey.ts';
 import { type Asked, catchUp, errorOfEdit, outdated } from './edits.ts';
@@ -33,13 +44,35 @@ const { rowsMax, queueSeeksMax, jobExcerptCharacters, jobValueCharactersMax } = 
 /** Lists the queues that the user may read whole. */
 export async function listQueues(asked: Asked): Promise<Queues> {
   const reader = new Reader(asked.seen, asked.sources);
-  return await surveyQueues({
-    ...partsOf(asked),
-    rows: () => reader.rows,
-    readable: (range) => reader.readable(range),
-    mayReadAll: (range) => reader.mayReadAll(range),
-    seeksMax: queueSeeksMax,
-  }).catch(explain);
+  const parts = partsOf(asked);
+  const below = await namespacesBelow(asked, reader);
+  const { rows, hasMore } = await surveyQueues(
+    {
+      ...parts,
+      rows: () => reader.rows,
+      readable: (range) => reader.readable(range),
+      mayReadAll: (range) => reader.mayReadAll(range),
+      seeksMax: queueSeeksMax,
+    },
+    [parts.namespace, ...below.namespaces],
+  ).catch(explain);
+  return {
+    rows: rows.map(({ namespace, ...row }) => ({ ...row, key: base64(namespace) })),
+    hasMore: hasMore || !below.isWhole,
+  };
+}
+
+async function namespacesBelow(
+  { request, sources, paced }: Asked,
+  reader: Reader,
+): Promise<{ namespaces: Uint8Array[]; isWhole: boolean }> {
+  const start = utf8String(request.prefix('key'));
+  if (!request.flag('isDeep') || start === null) return { namespaces: [], isWhole: true };
+  const { prefixes, isWhole } = await paced(namespacesOf(sources.member).search(() => reader.rows));
+  const namespaces = [...new Set([...sources.config.queueNamespaces, ...prefixes])]
+    .filter((prefix) => prefix !== start && prefix.startsWith(start))
+    .map((prefix) => utf8Bytes(prefix));
+  return { namespaces, isWhole };
 }
 
 /** One page of the jobs in one state. */
@@ -48,10 +81,18 @@ export function listJobsOfState(asked: Asked): Promise<Jobs> {
   const [state, hasValues] = [request.choice('state', JOB_STATES), request.flag('hasValues')];
   return inQueue(asked, async (store, keys) => {
     const queue = { name: request.text('name'), ...(await reportOn(store, keys, {})) };
-    const { jobs, next } = await listJobs(store, keys, state, pageOf(asked, rowsMax));
+    const [reader, page] = [new Reader(seen, sources), pageOf(asked, rowsMax)];
+    const isNewestFirst =
+      request.flag('isNewestFirst') &&
+      state === 'failed' &&
+      queue.failed <= DASHBOARD_LIMITS.sortedFailuresMax;
+    // The report has counted the failed jobs with the user's rights.
+    const { jobs, next } = isNewestFirst
+      ? await newestFailures({ ...partsOf(asked), rows: () => reader.rows }, keys, page)
+      : await listJobs(store, keys, state, page);
     const rows = jobs.map((job) => rowOf(job, jobExcerptCharacters, hasValues));
-    const mayWrite = new Reader(seen, sources).mayWrite(fullKey(asked, keys.root));
-    return { queue, rows, next, mayWrite };
+    const mayWrite = reader.mayWrite(fullKey(asked, keys.root));
+    return { queue, rows, next, mayWrite, isNewestFirst };
   });
 }
 
@@ -59,7 +100,7 @@ export function showJob(asked: Asked): Promise<{ job: JobDetail | null }> {
   return inQueue(asked, async (store, keys) => {
     const job = await inspectJob(store, keys, asked.request.text('id'), {});
     if (job === null) return { job };
-    const share = Math.max(jobExcerptCharacters, jobValueCharactersMax / job.checkpoints.length);
+    const share = Math.max(jobExcerptCharacters, jobValueCharactersMax / job.timeline.length);
     const checkpoints = job.checkpoints.map(({ name, at, value, dueAt }) => ({
       name,
       atMs: at.getTime(),
@@ -67,7 +108,9 @@ export function showJob(asked: Asked): Promise<{ job: JobDetail | null }> {
       value: clipped(JSON.stringify(value), share),
     }));
     const progress = clipped(JSON.stringify(job.progress), jobValueCharactersMax);
-    const more = { stack: job.stack, worker: job.worker, progress, checkpoints };
+    const data = clipped(JSON.stringify(job.data), jobValueCharactersMax);
+    const timeline = job.timeline.map((entry) => timelineRowOf(entry, share));
+    const more = { stack: job.stack, worker: job.worker, progress, checkpoints, data, timeline };
     return { job: { ...rowOf(job, jobValueCharactersMax, true), ...more } };
   });
 }
@@ -129,8 +172,33 @@ function rowOf(job: ListedJob, charactersMax: number, hasValue: boolean): JobRow
     addedMs: job.addedAt?.getTime() ?? null,
     dueMs: job.dueAt?.getTime() ?? null,
     failedMs: job.failedAt?.getTime() ?? null,
+    endedMs: job.endedAt?.getTime() ?? null,
+    waitsFor: clipped(waitOf(job), charactersMax),
     error: clipped(job.error, charactersMax),
     value: hasValue ? clipped(JSON.stringify(value), charactersMax) : null,
+  };
+}
+
+function waitOf({ waitsFor, sleep, retryingStep }: ListedJob): string | null {
+  const waits = waitsFor.map((name) => `event ${name}`);
+  if (retryingStep !== null) waits.push(`retry of step ${retryingStep}`);
+  if (sleep !== null) waits.push(`end of sleep ${sleep}`);
+  return waits.join(', ') || null;
+}
+
+function timelineRowOf(entry: TimelineEntry, charactersMax: number): TimelineRow {
+  const { kind, name, state, attempts, isValueOmitted } = entry;
+  return {
+    ...{ kind, name, state, attempts, isValueOmitted },
+    startedMs: entry.startedAt.getTime(),
+    endedMs: entry.endedAt?.getTime() ?? null,
+    dueMs: entry.dueAt?.getTime() ?? null,
+    errors: entry.errors.map(({ at, message }) => ({
+      atMs: at.getTime(),
+      message: clipped(message, charactersMax),
+    })),
+    stack: clipped(entry.stack, charactersMax),
+    value: clipped(JSON.stringify(entry.value), charactersMax),
   };
 }
 

@@ -1,10 +1,12 @@
-import { KvError, type KvService } from '../../api/index.ts';
+import { KvError, type KvService, prefixRange } from '../../api/index.ts';
 import type { Random, Work } from '../../io/index.ts';
-import { utf8Bytes } from '../../lib/index.ts';
+import { utf8Bytes, utf8String } from '../../lib/index.ts';
+import { QUEUES } from '../../recipes/format/index.ts';
 import type { Member } from '../member/member.ts';
-import { type NamedReport, surveyQueues } from '../queues/queue-survey.ts';
+import { namespacesOf } from '../queues/namespaces.ts';
+import type { NamedReport } from '../queues/queue-survey.ts';
 
-/** Folders below `queue/` that are examined in one namespace. */
+/** Folders below `queue/` that are examined, and as many more for each listed namespace. */
 const SEEKS_MAX = 10_000;
 
 export interface Census {
@@ -13,10 +15,10 @@ export interface Census {
   readonly isWhole: boolean;
 }
 
-/** Examines the queues of these namespaces in this member's copy, between its other work. */
+/** Examines this member's copy between its other work. `listed` namespaces need no search. */
 export async function takeCensus(
   member: Member,
-  prefixes: readonly string[],
+  listed: readonly string[],
   random: Random,
 ): Promise<Census> {
   const paced = <Result>(work: Work<Result>): Promise<Result> => member.pacer.run('awaited', work);
@@ -26,25 +28,32 @@ export async function takeCensus(
       throw new Error('a census of the queues must not write');
     },
   };
-  const queues: Census['queues'][number][] = [];
-  let isWhole = true;
-  for (const prefix of prefixes) {
-    try {
-      const { rows, hasMore } = await surveyQueues({
-        ...{ service, random, paced, namespace: utf8Bytes(prefix), seeksMax: SEEKS_MAX },
-        rows: () => member.state.rows() ?? stopped(),
+  const rows = () => member.state.rows() ?? stopped();
+  try {
+    const found = await paced(namespacesOf(member).search(rows));
+    const prefixes = [...new Set(['', ...listed, ...found.prefixes])].filter(
+      (prefix) =>
+        found.prefixes.includes(prefix) ||
+        rows().keys(prefixRange(utf8Bytes(prefix + QUEUES)), 1).length > 0,
+    );
+    // A member without queues does not load their code.
+    if (prefixes.length === 0) return { queues: [], isWhole: found.isWhole };
+    const { surveyQueues } = await import('../queues/queue-survey.ts');
+    const survey = await surveyQueues(
+      {
+        ...{ service, random, paced, rows, seeksMax: SEEKS_MAX * (1 + listed.length) },
         readable: (range) => [range],
         mayReadAll: () => true,
-      });
-      for (const row of rows) queues.push({ prefix, ...row });
-      isWhole &&= !hasMore;
-    } catch (error) {
-      // The member is stopping or overloaded.
-      if (!(error instanceof KvError)) throw error;
-      isWhole = false;
-    }
+      },
+      prefixes.map((prefix) => utf8Bytes(prefix)),
+    );
+    const queues = survey.rows.map((row) => ({ ...row, prefix: utf8String(row.namespace) ?? '' }));
+    return { queues, isWhole: found.isWhole && !survey.hasMore };
+  } catch (error) {
+    // The member is stopping or overloaded.
+    if (!(error instanceof KvError)) throw error;
+    return { queues: [], isWhole: false };
   }
-  return { queues, isWhole };
 }
 
 function stopped(): never {

@@ -15,7 +15,7 @@ test.each([
   { hasLogins: true, publicQueueNames: true, isNamed: true },
 ])('troubles are reported, and names only if they are public: %j', async (given) => {
   const { hasLogins, publicQueueNames, isNamed } = given;
-  const member = await testMember({ queueNamespaces: ['shop/'], publicQueueNames });
+  const member = await testMember({ publicQueueNames });
   const clerk = await member.clerk();
   const mail = queue(clerk.within('shop/'), 'secret"\n');
   await failJobs(mail, ['a', 'b'], 'no luck');
@@ -23,6 +23,10 @@ test.each([
   await queue(clerk, 'resting').add(1);
   await queue(clerk, 'resting').pause();
   await clerk.put('queue/broken/later/other', '');
+  await clerk.put('shop/queue/secret"\n/later/!', '');
+  const timeless = { v: 1, id: 'x', group: null, attempts: 0, keepMs: 2_000 };
+  await clerk.put('queue/timeless/ready/1', JSON.stringify(timeless));
+  await clerk.put('queue/timeless/worker/1', '');
   if (hasLogins) await member.enableLogins();
   const page = await vi.waitUntil(async () => {
     const text = await (await fetch(`${member.url}/metrics`)).text();
@@ -33,6 +37,7 @@ test.each([
     new Metrics(page).value(`quorate_queue_${name}`, { ...labels, ...more });
   expect([value('jobs', { state: 'failed' }), value('jobs_without_worker')]).toEqual([2, 1]);
   expect(value('oldest_waiting_seconds')).toBeGreaterThan(0);
+  expect(page).not.toMatch(/^quorate_queue.* nan$/im);
   expect(page.includes('secret')).toBe(isNamed);
   expect(member.errors).toEqual([]);
 });

@@ -1,10 +1,8 @@
 import { Gauge, Registry } from 'prom-client';
-import { prefixRange } from '../../api/index.ts';
 import type { Clock, Io } from '../../io/index.ts';
-import { utf8Bytes } from '../../lib/index.ts';
 import type { ServerConfig } from '../config/config.ts';
 import type { Member } from '../member/member.ts';
-import type { Census } from './queue-census.ts';
+import { type Census, takeCensus } from './queue-census.ts';
 
 /** Further queues share the empty name, which bounds the number of series. */
 const NAMED_QUEUES_MAX = 200;
@@ -26,20 +24,16 @@ export function queueMetrics(
   { member, config, io }: QueueSources,
   onDefect: (error: unknown) => void,
 ): () => Promise<string> {
-  const hasKeys = (prefix: string): boolean =>
-    member.state.rows()?.keys(prefixRange(utf8Bytes(`${prefix}queue/`)), 1).length === 1;
-  const used = (): string[] => [...new Set(['', ...config.queueNamespaces])].filter(hasKeys);
   const latest = rationed(io.clock, async () => {
     try {
-      const { takeCensus } = await import('./queue-census.ts');
-      return await takeCensus(member, used(), io.random);
+      return await takeCensus(member, config.queueNamespaces, io.random);
     } catch (error) {
       onDefect(error);
       return null;
     }
   });
   return async () => {
-    const census = used().length === 0 ? { queues: [], isWhole: true } : await latest();
+    const census = await latest();
     // A scrape needs no login, and a queue's name is part of a key.
     const hasNames = config.publicQueueNames || member.state.rows()?.auth().enabled === false;
     return await textOf(census ?? { queues: [], isWhole: false }, hasNames ? NAMED_QUEUES_MAX : 0);

@@ -29,10 +29,28 @@ interface SurveyParts extends StoreParts {
 
 export type NamedReport = QueueReport & { readonly name: string };
 
-/** Reports on each queue of a namespace that is readable whole. @throws KvError */
+/** Reports on the queues of several namespaces, which share `seeksMax`. @throws KvError */
 export async function surveyQueues(
+  parts: Omit<SurveyParts, 'namespace'>,
+  namespaces: readonly Uint8Array[],
+): Promise<{ rows: (NamedReport & { readonly namespace: Uint8Array })[]; hasMore: boolean }> {
+  const all: (NamedReport & { readonly namespace: Uint8Array })[] = [];
+  let [left, hasMore] = [parts.seeksMax, false];
+  for (const namespace of namespaces) {
+    // A crowded namespace must not hide those after it.
+    const seeksMax = Math.max(left, BATCH);
+    const { rows, seeks } = await surveyNamespace({ ...parts, namespace, seeksMax });
+    for (const row of rows) all.push({ ...row, namespace });
+    [left, hasMore] = [left - seeks, hasMore || seeks > seeksMax];
+    await parts.paced(asStep(() => {}));
+  }
+  return { rows: all, hasMore };
+}
+
+/** Reports on each queue that is readable whole. */
+async function surveyNamespace(
   parts: SurveyParts,
-): Promise<{ rows: NamedReport[]; hasMore: boolean }> {
+): Promise<{ rows: NamedReport[]; seeks: number }> {
   const { namespace, seeksMax } = parts;
   const below = (prefix: string) => prefixRange(concatBytes([namespace, utf8Bytes(prefix)]));
   const store = quickStoreOf(parts);
@@ -55,7 +73,7 @@ export async function surveyQueues(
     if (parts.mayReadAll(below(new Keys(name).root))) batch.push(name);
   }
   await flush();
-  return { rows, hasMore: seeks > seeksMax };
+  return { rows, seeks };
 }
 
 /** Most folders of most queues are empty. The rows tell that cheaply, but check no rights. */

@@ -115,7 +115,7 @@ export interface ServerOptions {
   readonly hostWhitelist?: readonly string[];
   /** Serves the dashboard at `/` of the client ports, and records for it [--dashboard, true]. */
   readonly dashboard?: boolean;
-  /** Prefixes of `clerk.within` whose job queues get metrics too [--queue-namespaces, none]. */
+  /** Prefixes of `clerk.within` whose job queues need no search [--queue-namespaces, none]. */
   readonly queueNamespaces?: readonly string[];
   /** Names queues in /metrics even with access control [--public-queue-names, false]. */
   readonly publicQueueNames?: boolean;

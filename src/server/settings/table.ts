@@ -64,7 +64,7 @@ export const SETTINGS = {
     default: true,
   }),
   'queue-namespaces': kind.list('queueNamespaces', {
-    help: 'prefixes whose job queues /metrics also reports',
+    help: 'prefixes whose job queues need not be searched for',
     default: [],
   }),
   'public-queue-names': kind.boolean('publicQueueNames', {

@@ -99,7 +99,7 @@ async function restOf(queue: WatchedQueue, nowMs: number): Promise<Rest | null> 
   const text = `job ${job?.id} of ${queue.what} (${state}${more})`;
   if (isPaused && running === 0) return { text, waitMs: null };
   if (state !== 'delayed' || job === undefined) return { text, waitMs: 0 };
-  if (job.dueAt === null || job.dueAt.getTime() - nowMs > APP_LIMITS.advanceMsMax) {
+  if (job.dueAt === null) {
     return { text: `job ${job.id} of ${queue.what} (waits for an event${more})`, waitMs: null };
   }
   return { text, waitMs: Math.max(0, job.dueAt.getTime() - nowMs) };

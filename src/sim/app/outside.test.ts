@@ -67,16 +67,14 @@ test('a late successor shows that an answer is kept too briefly', async () => {
   await run(options(DAY_MS));
 });
 
-const sleeper = worker((rows) => async (_, { sleep, checkpoint }) => {
+const sleeper = worker((rows) => async (_, { sleep, step }) => {
   await sleep('cool-off', 3 * DAY_MS);
-  await checkpoint('charge', () => query(() => rows.push('charge')));
+  await step('charge', () => query(() => rows.push('charge')));
 });
 
 test('faults strike after a long sleep, and the story names job, run and step', async () => {
   const { message } = await run({ ...sleeper, faults: ['kill'] }).catch((error) => error);
-  expect(message).toMatch(
-    /skips 72 h.*job a, run 2, checkpoint charge.*FAULT.*run 3, checkpoint charge/s,
-  );
+  expect(message).toMatch(/skips 72 h.*job a, run 2, step charge.*FAULT.*run 3, step charge/s);
   expect(message).not.toContain('queue/jobs/ready');
 });
 
@@ -88,6 +86,24 @@ test('a run that has to end early names the job, and blames no fault', async () 
   await run(brief);
   expect(String(warn.mock.calls)).toContain(said);
   await expect(run({ ...brief, check: ({ state }) => state.length > 0 })).rejects.toThrow(said);
+});
+
+test('time skips to the timeout of a wait, but not past an event that comes soon', async () => {
+  const { setup, processes } = worker((rows) => async (_, { waitFor }) => {
+    rows[0] = await waitFor('paid', { timeoutMs: DAY_MS });
+    rows[1] = await waitFor('rated', { timeoutMs: DAY_MS });
+    await waitFor('never');
+  });
+  const bank = ({ clerk }: ProcessContext<unknown[]>) =>
+    wait(20_000).then(() => queue(clerk, 'jobs').send('a', 'paid', 5));
+  const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+  onTestFinished(() => warn.mockRestore());
+  await run({
+    ...(setup && { setup }),
+    ...{ seeds: 1, faultsMs: 0, processes: { ...processes, bank } },
+    check: ({ state }) => assert.deepEqual(state, [5, null]),
+  });
+  expect(String(warn.mock.calls)).toContain('job a of queue "jobs" (waits for an event)');
 });
 
 test('a process that needs more than the usual time gets it', async () => {

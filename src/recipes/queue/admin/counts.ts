@@ -1,6 +1,7 @@
 import { keyAfter, prefixRange } from '../../../api/index.ts';
-import type { CallOptions } from '../../../client/index.ts';
+import type { CallOptions, Entry } from '../../../client/index.ts';
 import { utf8Bytes } from '../../../lib/index.ts';
+import { hasCode } from '../../failures.ts';
 import {
   jobOf,
   type Keys,
@@ -71,36 +72,56 @@ export async function countJobs(
   return { ready, waiting, delayed, running, failed, workers };
 }
 
-/** See `Queue.summary`. */
+/** See `Queue.summary`. With `onUnreadable`, a key with other data is left out and no error. */
 export async function summarize(
   store: QueueStore,
   keys: Keys,
   calls: CallOptions,
+  onUnreadable?: () => void,
 ): Promise<QueueSummary> {
   const counts = await countJobs(store, keys, calls);
   const { count } = await store.range(keys.paused, { ...calls, countOnly: true });
-  const times = counts.ready === 0 ? [] : await readyTimes(store, keys, calls);
+  const times: number[] = [];
+  const note = (read: () => number, latestMs = Infinity): void => {
+    try {
+      const ms = read();
+      if (!Number.isFinite(ms) || Number.isNaN(new Date(ms).getTime())) onUnreadable?.();
+      else if (ms <= latestMs) times.push(ms);
+    } catch (error) {
+      if (onUnreadable === undefined || !hasCode(error, 'INVALID_ARGUMENT')) throw error;
+      onUnreadable();
+    }
+  };
+  for await (const entry of counts.ready === 0 ? [] : nextReady(store, keys, calls)) {
+    note(() => {
+      const { addedMs, dueMs = addedMs } = jobOf(keys, entry);
+      return dueMs;
+    });
+  }
   // Without a worker, delayed jobs never become ready.
   const later = { prefix: keys.later, from: keys.later };
-  for await (const { key } of store.scan(later, { ...calls, limit: 1, keysOnly: true })) {
-    if (keys.dueMsOf(key) <= Date.now()) times.push(keys.dueMsOf(key));
+  const limit = onUnreadable === undefined ? 1 : QUEUE_LIMITS.sampledJobs;
+  for await (const { key } of store.scan(later, { ...calls, limit, keysOnly: true })) {
+    note(() => keys.dueMsOf(key), Date.now());
   }
   const waitingSince = times.length === 0 ? null : new Date(Math.min(...times));
   return { ...counts, isPaused: count > 0, waitingSince };
 }
 
-/** The wall times from which the first jobs of each priority could have run. */
-async function readyTimes(store: QueueStore, keys: Keys, calls: CallOptions): Promise<number[]> {
+/** The first ready jobs of each priority. */
+async function* nextReady(
+  store: QueueStore,
+  keys: Keys,
+  calls: CallOptions,
+): AsyncGenerator<Entry> {
   const { sampledJobs: limit, sampledPriorities } = QUEUE_LIMITS;
-  const times: number[] = [];
   for (let [seeks, from] = [1, keys.ready]; ; seeks++) {
     let priority: number | null = null;
     for await (const entry of store.scan({ prefix: keys.ready, from }, { ...calls, limit })) {
-      const { addedMs, dueMs = addedMs } = jobOf(keys, entry);
-      times.push(dueMs);
+      yield entry;
       priority = priorityOf(orderOf(entry.key));
     }
-    if (priority === null) return times;
+    if (priority === null || seeks > sampledPriorities) return;
     from = keys.ready + (seeks < sampledPriorities ? `${rankOf(priority)}~` : '0');
   }
 }

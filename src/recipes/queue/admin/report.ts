@@ -1,8 +1,7 @@
 import type { CallOptions } from '../../../client/index.ts';
-import { hasCode } from '../../failures.ts';
 import type { Keys } from '../../format/index.ts';
 import type { QueueStore } from '../lookup.ts';
-import { countJobs, type QueueCounts, summarize } from './counts.ts';
+import { type QueueCounts, summarize } from './counts.ts';
 
 /* One judgement of a queue for the command, the dashboard and the metrics. */
 
@@ -20,18 +19,15 @@ export interface QueueReport extends QueueCounts {
   readonly troubles: readonly Trouble[];
 }
 
-/** A key with other data becomes a trouble, so that one queue cannot hide the others. */
+/** A key with other data becomes a trouble, and the figures come from the remaining keys. */
 export async function reportOn(
   store: QueueStore,
   keys: Keys,
   calls: CallOptions,
 ): Promise<QueueReport> {
   const troubles: Trouble[] = [];
-  const { waitingSince, ...counts } = await summarize(store, keys, calls).catch(async (error) => {
-    if (!hasCode(error, 'INVALID_ARGUMENT')) throw error;
-    troubles.push('unreadable key');
-    const isPaused = (await store.range(keys.paused, calls)).count > 0;
-    return { ...(await countJobs(store, keys, calls)), isPaused, waitingSince: null };
+  const { waitingSince, ...counts } = await summarize(store, keys, calls, () => {
+    troubles[0] = 'unreadable key';
   });
   const { ready, running, failed, workers, isPaused } = counts;
   const oldestMs = waitingSince && Math.max(0, Date.now() - waitingSince.getTime());
