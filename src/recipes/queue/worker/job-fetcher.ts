@@ -79,13 +79,9 @@ export class JobFetcher {
   async #takeAtRate(room: number, rate: Rate): Promise<readonly Entry[]> {
     const context = this.#context;
     const { keys } = context;
-    const { draining } = this.#listener;
-    if ((await this.#unlessDraining(this.#backoff.pause(draining))) === null) return [];
-    const ready = await this.#countReady(room);
-    if (ready === 0) return [];
-    const allowance = await this.#unlessDraining(Allowance.next(context, rate, draining));
-    if (allowance === null) return [];
-    const limit = Math.min(ready, allowance.jobs);
+    const plan = await this.#unlessDraining(this.#planTake(room, rate));
+    if (plan === null) return [];
+    const { allowance, limit } = plan;
     const { compares, success } = this.#requestFor(limit);
     const startMs = performance.now();
     const {
@@ -108,6 +104,27 @@ export class JobFetcher {
     if (await allowance.confirm({ jobs: entries.length, revision })) return entries;
     await makeReady(context, entries);
     return [];
+  }
+
+  /** Waits until the rate allows a take. Null if no job is ready. */
+  async #planTake(
+    room: number,
+    rate: Rate,
+  ): Promise<{ allowance: Allowance; limit: number } | null> {
+    const { draining } = this.#listener;
+    await this.#backoff.pause(draining);
+    let ready: number | null = await this.#countReady(room);
+    while (ready !== 0) {
+      const allowance = await Allowance.next(this.#context, rate, draining);
+      if (allowance === null) {
+        ready = null;
+        await this.#backoff.pause(draining);
+        continue;
+      }
+      ready ??= await this.#countReady(room);
+      if (ready > 0) return { allowance, limit: Math.min(ready, allowance.jobs) };
+    }
+    return null;
   }
 
   /** A rate must not count jobs that are not there. */
