@@ -67,12 +67,12 @@ async function invoice(id, token) {
   if (written.rowCount === 0) throw new Error('the lock is lost');
 }
 
-async function fulfil({ id }, { checkpoint }) {
-  await checkpoint('pay', async ({ key }) => {
+async function fulfil({ id }, { step }) {
+  await step('pay', async ({ key }) => {
     await pay(id, key);
     console.log(`paid ${id}`);
   });
-  await checkpoint('invoice', ({ signal }) =>
+  await step('invoice', ({ signal }) =>
     withLock(clerk, 'invoices', ({ fencingToken }) => invoice(id, fencingToken), {
       signal,
       leaseTtlMs,

@@ -147,6 +147,20 @@ test(`no folder holds more than ${FOLDER_FILES_MAX} production files directly`, 
   expect(crowded).toEqual([]);
 });
 
+test('only recipes/format spells the keys of a queue', () => {
+  const spelled = /(?<![\w./-])(queue\\?\/|(taken|later|checkpoint)\\?\/)/;
+  const breaches = production
+    .filter(({ path }) => !path.startsWith('recipes/format/'))
+    .flatMap(({ path, text }) =>
+      text
+        .split('\n')
+        .flatMap((line) =>
+          spelled.test(line) && !/^\s*(\/?\*|\/\/)/.test(line) ? `${path}: ${line}` : [],
+        ),
+    );
+  expect(breaches).toEqual([]);
+});
+
 describe('raft and kv are pure', () => {
   const pure = production.filter((file) => file.folder === 'raft' || file.folder === 'kv');
   const forbidden =

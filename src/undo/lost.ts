@@ -187,7 +187,11 @@ class LossReader {
     if (!isEnd && undo !== 'requeue' && undo !== 'withJob') return;
     const [keys, row] = [this.#keysOf(recipe), rowOf(kv)];
     if (undo === 'withJob') {
-      this.#checkpoints.get(keys.id(keys.ownerOf(row.key)))?.delete(bytesKey(kv.key));
+      const deleted = this.#checkpoints.get(keys.id(keys.ownerOf(row.key)));
+      deleted?.delete(bytesKey(kv.key));
+      // `retry` deletes a step's failure, and resets its attempts in the same revision.
+      for (const [name, { revision }] of deleted ?? [])
+        if (revision === this.#revision - 1) deleted?.delete(name);
       return;
     }
     const id = keys.id(isEnd ? recipe.rest : jobOf(keys, row).id);

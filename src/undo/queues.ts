@@ -4,12 +4,13 @@ import { txnOf } from '../client/internal.ts';
 import { utf8Bytes } from '../lib/index.ts';
 import { encode, recipeOf } from '../recipes/format/index.ts';
 import {
-  emptyGroup,
-  type Group,
+  addToFamily,
+  classify,
+  type Family,
+  groupRepair,
   jobOf,
   type Keys,
   markOf,
-  repairOf,
   statusFor,
   woken,
 } from '../recipes/queue/index.ts';
@@ -84,26 +85,19 @@ export async function groupRepairs(
   revision: number,
 ): Promise<Map<string, TxnRequest>> {
   const marks = keys.busy('');
-  const groups = new Map<string, Group>();
+  const groups = new Map<string, Family>();
   for (const prefix of [marks, keys.lines, keys.ready, keys.later, keys.taken]) {
     const keysOnly = prefix === marks || prefix === keys.lines;
     for await (const kv of store.scan(prefixRange(utf8Bytes(prefix)), revision, { keysOnly })) {
-      const row = rowOf(kv);
-      const name = keysOnly || recipeOf(kv) === null ? null : jobOf(keys, row).group;
-      if (!keysOnly && name === null) continue;
-      const [stored] = row.key.slice(prefix.length).split('/');
-      const key = name === null ? marks + stored : keys.busy(name);
-      const group = groups.get(key) ?? emptyGroup(keys, key);
-      groups.set(key, group);
-      const found = { key: row.key, modRevision: kv.modRevision };
-      if (prefix === marks) group.busy = found;
-      else if (prefix === keys.lines) group.first ??= found;
-      else group.active.push(found);
+      if (!keysOnly && recipeOf(kv) === null) continue;
+      classify(keys, { ...rowOf(kv), modRevision: kv.modRevision }, (claim, role, entry) => {
+        if (claim.startsWith(marks)) addToFamily(groups, claim, role, entry);
+      });
     }
   }
   const repairs = new Map<string, TxnRequest>();
   for (const [key, group] of groups) {
-    const repair = repairOf(keys, group);
+    const repair = groupRepair(keys, key, group);
     if (repair !== null) repairs.set(key, repair);
   }
   return repairs;

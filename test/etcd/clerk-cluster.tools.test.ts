@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs';
 import { Etcd3 } from 'etcd3';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { findFreePorts } from '../../src/cli/cluster/index.ts';
-import { changeAccess } from '../../src/client/index.ts';
+import { type Clerk, changeAccess } from '../../src/client/index.ts';
 import { Authority } from '../../src/io/testing/authority.ts';
 import { requireTools } from '../../src/io/testing/tools.ts';
 import {
@@ -14,6 +14,8 @@ import {
   until,
   upTo,
 } from '../conformance/world.ts';
+import { installProgram } from '../examples/application.ts';
+import { killOrderWorkers } from '../examples/order-workflow.ts';
 import { RealEtcd } from './real-etcd.ts';
 
 requireTools('etcd', 'etcdctl');
@@ -33,6 +35,29 @@ async function startThree(): Promise<RealEtcd[]> {
   onTestFinished(async () => void (await Promise.all(members.map((member) => member.stop()))));
   return members;
 }
+
+async function killLeader(members: RealEtcd[], judge: Clerk): Promise<void> {
+  await until(async () => {
+    const statuses = await Promise.all(members.map(({ address }) => judge.status(address)));
+    const leaderAt = statuses.findIndex(({ role }) => role === 'leader');
+    if (leaderAt >= 0) await members.splice(leaderAt, 1)[0]?.stop();
+    return leaderAt >= 0;
+  });
+}
+
+test("the example's orders survive kill -9 of workers and of etcd's leader", async () => {
+  const members = await startThree();
+  const endpoints = members.map(({ address }) => address);
+  const clerk = await connect({ url: endpoints.join(), store: 'etcd' });
+  const { runAt } = await installProgram('examples/order-workflow.js');
+  vi.stubEnv('STORE', 'etcd');
+  onTestFinished(() => void vi.unstubAllEnvs());
+  await killOrderWorkers(
+    clerk,
+    (...words) => runAt(endpoints, ...words),
+    () => killLeader(members, clerk),
+  );
+});
 
 test("a condition without steps sees each acknowledged write at etcd's followers", async () => {
   const clerks = await Promise.all(
@@ -80,12 +105,7 @@ test("appends run once and in order through kill -9 of etcd's leader", async () 
   const url = members.map(({ address }) => address).join();
   const judge = await connect({ url, store: 'etcd' });
   await progress();
-  await until(async () => {
-    const statuses = await Promise.all(members.map(({ address }) => judge.status(address)));
-    const leaderAt = statuses.findIndex(({ role }) => role === 'leader');
-    if (leaderAt >= 0) await members.splice(leaderAt, 1)[0]?.stop();
-    return leaderAt >= 0;
-  });
+  await killLeader(members, judge);
   await progress();
   isOver = true;
   await Promise.all(appending);

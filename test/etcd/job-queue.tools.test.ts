@@ -5,6 +5,7 @@ import { installProgram, TEST_MS } from '../examples/application.ts';
 import { controlSuite } from '../recipes/queue-control-suite.ts';
 import { faultWorkers, ROUNDS } from '../recipes/queue-faults.ts';
 import { queueSuite } from '../recipes/queue-suite.ts';
+import { stepsSuite } from '../recipes/steps-suite.ts';
 import { RealEtcd } from './real-etcd.ts';
 
 requireTools('etcd', 'etcdctl');
@@ -23,7 +24,8 @@ afterAll(async () => {
   await etcd.stop();
 });
 
-for (const suite of [queueSuite, controlSuite]) suite(() => clerk.within(`test-${++count}/`));
+for (const suite of [queueSuite, controlSuite, stepsSuite])
+  suite(() => clerk.within(`test-${++count}/`));
 
 test('jobs commit once and in order under kill -9 and SIGSTOP', {
   timeout: ROUNDS * TEST_MS,

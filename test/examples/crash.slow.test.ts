@@ -1,6 +1,7 @@
 import { readFile } from 'node:fs/promises';
 import { expect, test } from 'vitest';
 import { startApplication, TEST_MS, until } from './application.ts';
+import { killOrderWorkers } from './order-workflow.ts';
 
 const LONG = { timeout: TEST_MS };
 
@@ -102,3 +103,8 @@ test(
     await shows({ theme: 'dark' });
   },
 );
+
+test('order-workflow: each order is shipped or refunded, through four kill -9', LONG, async () => {
+  const { clerk, run, killLeader } = await startApplication('examples/order-workflow.js');
+  await killOrderWorkers(clerk, run, killLeader);
+});

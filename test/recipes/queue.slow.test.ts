@@ -5,6 +5,7 @@ import { queue } from '../../src/recipes/index.ts';
 import { type ServerOptions, startServer } from '../../src/server/index.ts';
 import { controlSuite } from './queue-control-suite.ts';
 import { NONE, PATIENCE, queueSuite, start } from './queue-suite.ts';
+import { stepsSuite } from './steps-suite.ts';
 import { untilKeys, useStore } from './store.ts';
 
 const fresh = useStore();
@@ -16,6 +17,7 @@ const WITH_STEPS = '../../src/recipes/queue/golden/format-1-steps.json';
 
 queueSuite(fresh);
 controlSuite(fresh);
+stepsSuite(fresh);
 
 async function ownServer(options: Partial<ServerOptions> = {}) {
   const urls = ['http://127.0.0.1:0'];

@@ -104,10 +104,13 @@ export const cashier: Role = async ({ shop, clerk, signal }) => {
   };
   await queue<{ order: string }>(inShop, 'payments')
     .work(
-      async ({ data }, { tx, checkpoint }) => {
-        await checkpoint('reserve', (own) =>
-          own.tx.put(`reserved/${data.order}/${shop.tick()}`, ''),
-        );
+      async ({ id, data }, { tx, step, waitFor }) => {
+        await step('reserve', (own) => {
+          own.tx.put(`reserved/${data.order}/${shop.tick()}`, '');
+          if (own.attempt === 1 && data.order.endsWith('3'))
+            throw new KvError('PERMISSION_DENIED', 'planned');
+        });
+        if (/[27]$/.test(data.order)) assert.equal(await waitFor('approved'), id);
         // As slow as a customer, so that a mistake meets waiting jobs.
         if (shop.takesOrders) await shop.pause(4);
         tx.put(`charges/${data.order}/${shop.tick()}`, '');
@@ -115,6 +118,15 @@ export const cashier: Role = async ({ shop, clerk, signal }) => {
       { ...options, leaseTtlMs: LEASE_MS, onError: passing, signal: stop.signal },
     )
     .finally(() => clearInterval(look));
+};
+
+/** Sends the event that some orders wait for. */
+const approver: Role = async ({ shop, clerk }) => {
+  const payments = paymentsOf(clerk);
+  for (const { id, waitsFor } of (await payments.list('delayed')).jobs) {
+    if (waitsFor.length > 0) await payments.send(id, 'approved', id);
+  }
+  await shop.pause(2);
 };
 
 /** Orders, sometimes in a customer's group, and soon cancels. */
@@ -164,6 +176,6 @@ export const observer: Role = ({ shop, clerk, signal }) => shop.model.follow(cle
 
 /** The roles of each process. `remote` reaches the cluster through one address. */
 export const STAFF = {
-  near: [customer, cashier, stocktaker, ticker],
+  near: [customer, cashier, stocktaker, ticker, approver],
   remote: [customer, cashier, stocktaker, doorman, waverer],
 } as const;

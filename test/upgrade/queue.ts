@@ -5,6 +5,7 @@ import { type JobHandler, type Queue, queue } from '../../src/recipes/index.ts';
 import { startServer } from '../../src/server/index.ts';
 import { audit, type Tried, type Wish } from '../recipes/queue-audit.ts';
 import { start } from '../recipes/queue-suite.ts';
+import { untilDelayed } from '../recipes/steps-suite.ts';
 
 const JOBS = 120;
 
@@ -59,4 +60,30 @@ export async function shareQueue(main: string): Promise<void> {
   }
   for (const stop of stops) await stop();
   expect(await audit(clerk, tried)).toBeGreaterThan(JOBS);
+  await waitBeside(
+    queue(clerk, 'w', { keepHistory: true }),
+    released('../recipes/index.js').queue(oldClerk, 'w'),
+  );
+}
+
+/** A released worker repairs the queue when it starts. It must leave waiting jobs and events alone. */
+async function waitBeside(present: Queue, old: Queue): Promise<void> {
+  const handler: JobHandler = async (_, { step, waitFor }) => [
+    await step('charge', () => 1),
+    await waitFor('paid'),
+  ];
+  const stop = start(present, handler);
+  await old.add(null, { id: 'a', group: 'g' });
+  await present.add(null, { id: 'b' });
+  for (const id of 'ab') await untilDelayed(present, id);
+  await stop();
+  await present.send('a', 'paid', 'a');
+  const stopOld = start(old, () => 'old');
+  await present.send('b', 'paid', 'b');
+  expect(await old.result((await old.add(null, { delayMs: 1 })).id)).toBe('old');
+  expect(await old.counts()).toMatchObject({ delayed: 2, failed: 0 });
+  expect(await old.status('a')).toMatchObject({ state: 'pending' });
+  await stopOld();
+  start(present, handler);
+  for (const id of 'ab') expect(await old.result(id)).toEqual([1, id]);
 }

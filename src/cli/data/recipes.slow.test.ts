@@ -1,8 +1,9 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
+import { start } from '../../../test/recipes/queue-suite.ts';
 import { prefixRange } from '../../api/index.ts';
 import type { Clerk } from '../../client/index.ts';
-import { once, queue } from '../../recipes/index.ts';
+import { type JobHandler, once, queue } from '../../recipes/index.ts';
 import { clerkStore, planUndo } from '../../undo/index.ts';
 import { openCluster } from './testing/cluster.ts';
 
@@ -94,6 +95,36 @@ test('undo and import bring back checkpoints and a pause, but no cancelled job',
   await quorate('import - copy/queue/ --format jsonl', out);
   expect(await stored(clerk.within('skipped/'))).toEqual([]);
   expect(await stored(clerk.within('copy/'))).toEqual(before);
+});
+
+test('undo and import bring back an event that no worker saw, but no retried failure', async () => {
+  const { clerk, quorate } = await openCluster();
+  const jobs = queue(clerk, 'pay');
+  const handler: JobHandler = async ({ id, run }, { step, waitFor }) => {
+    await step('charge', ({ tx }) =>
+      id === 'retried' && run === 1 ? Promise.reject(503) : tx.increment('charges'),
+    );
+    return await waitFor('paid');
+  };
+  const ids = ['retried', 'alone', 'grouped'];
+  for (const id of ids) await jobs.add(1, { id, ...(id === 'grouped' && { group: 'g' }) });
+  const stop = start(jobs, handler, { attempts: 1 });
+  await expect.poll(() => jobs.counts()).toMatchObject({ failed: 1, delayed: 2 });
+  await stop();
+  const { revision } = await clerk.put('k', '');
+  for (const id of ids) await jobs.send(id, 'paid', id);
+  await jobs.retry('retried');
+  await quorate(
+    'import - copy/queue/ --format jsonl',
+    (await quorate('export queue/ --format jsonl')).out,
+  );
+  await clerk.delete({ prefix: 'queue/' });
+  await quorate(`undo queue/ --prefix --rev ${revision} --yes`);
+  for (const each of [jobs, queue(clerk.within('copy/'), 'pay')]) {
+    start(each, handler);
+    expect(await Promise.all(ids.map((id) => each.result(id)))).toEqual(ids);
+  }
+  expect(await clerk.getMany(['charges', 'copy/charges'])).toEqual(['3', '1']);
 });
 
 test('answers of `once` return, also newer ones, and a schedule does not go back', async () => {

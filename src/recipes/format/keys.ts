@@ -79,6 +79,11 @@ export class Keys {
     return `${this.root}busy/${segment(group)}`;
   }
 
+  /** The mark of the group in whose line this key is. */
+  busyOfLine(key: string): string {
+    return this.busy('') + key.slice(this.lines.length).split('/')[0];
+  }
+
   line(group: string): string {
     return `${this.lines}${segment(group)}/`;
   }

@@ -68,7 +68,7 @@ export const KEY_KINDS: Readonly<Record<Folder, KeyKind>> = {
   'later-notice': {
     state: null,
     value: /^\{"v":\d+,"sentMs":/,
-    reserve: { writes: ['delete'], rest: ANY },
+    reserve: { writes: ['put', 'delete'], rest: ANY },
     undo: 'never',
   },
   control: {

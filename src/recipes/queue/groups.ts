@@ -1,36 +1,65 @@
-import type { Step, TxnRequest } from '../../client/index.ts';
-import { encode, type Keys, orderOf } from '../format/index.ts';
+import type { Entry, Step, TxnRequest } from '../../client/index.ts';
+import { encode, jobOf, KEY_KINDS, type Keys, kindOf, orderOf } from '../format/index.ts';
 import { QUEUE_LIMITS } from './limits.ts';
 
-/* Repairs a group beside running producers and workers. Workers and `undo` share this code. */
+/* Finds and repairs broken groups in a running queue. Workers and `undo` share this code. */
 
 interface Found {
   readonly key: string;
   readonly modRevision: number;
 }
 
-/** A group's keys at one revision. */
-export interface Group {
-  readonly line: string;
-  /** Its revision is 0 if it is missing. */
-  busy: Found;
-  /** The oldest job in the line. */
-  first: Found | null;
-  /** Jobs that are ready, taken, or wait for their next attempt. A sound group has one. */
-  readonly active: Found[];
+/** The keys that belong to one `busy/GROUP` or `id/ID`, at one revision. See healing.ts. */
+export interface Family {
+  claim: Found | null;
+  /** A sound family has one: the job of the id, or the group's job that may run. */
+  readonly holders: Found[];
+  /** The oldest job in the group's line, or a step of the job. */
+  firstDependent: Found | null;
 }
 
-/** The group of this mark, before any of its keys is found. */
-export function emptyGroup(keys: Keys, key: string): Group {
-  const line = `${keys.lines}${key.slice(keys.busy('').length)}/`;
-  return { line, busy: { key, modRevision: 0 }, first: null, active: [] };
+export type Role = 'claim' | 'holder' | 'dependent';
+export type Visit = (claim: string, role: Role, entry: Found) => void;
+
+/** Visits each family of a key. A job whose value was not read counts only for its line. */
+export function classify(
+  keys: Keys,
+  entry: Found & Pick<Entry, 'value' | 'lease'>,
+  visit: Visit,
+): void {
+  const { key, value, lease } = entry;
+  const kind = kindOf(keys, key);
+  if (kind === 'line') visit(keys.busyOfLine(key), 'dependent', entry);
+  if (kind === 'busy' || (kind === 'id' && lease === undefined)) visit(key, 'claim', entry);
+  else if (kind === 'checkpoint') visit(keys.id(keys.ownerOf(key)), 'dependent', entry);
+  else if (kind === 'failed') visit(keys.id(key.slice(keys.failed.length)), 'holder', entry);
+  else if (kind !== null && KEY_KINDS[kind].state !== null && (kind !== 'line' || value !== '')) {
+    const { id, group } = jobOf(keys, entry);
+    visit(keys.id(id), 'holder', entry);
+    if (group !== null && kind !== 'line') visit(keys.busy(group), 'holder', entry);
+  }
+}
+
+export function addToFamily(
+  families: Map<string, Family>,
+  claim: string,
+  role: Role,
+  { key, modRevision }: Found,
+): void {
+  const family = families.get(claim) ?? { claim: null, holders: [], firstDependent: null };
+  families.set(claim, family);
+  if (role === 'claim') family.claim = { key, modRevision };
+  else if (role === 'holder') family.holders.push({ key, modRevision });
+  else family.firstDependent ??= { key, modRevision };
 }
 
 /** The next repair; null if exactly the oldest job may run. Look again after each repair. */
-export function repairOf(keys: Keys, { line, busy, first, active }: Group): TxnRequest | null {
+export function groupRepair(keys: Keys, busyKey: string, family: Family): TxnRequest | null {
+  const { claim: busy, holders: active, firstDependent: first } = family;
+  const line = `${keys.lines}${busyKey.slice(keys.busy('').length)}/`;
   const move = ({ key }: Found, to: string): Step => ({ move: key, to: to + orderOf(key) });
-  const mark = markOf(busy.key);
-  if (busy.modRevision === 0) return { success: [mark] };
+  const mark = markOf(busyKey);
+  if (busy === null) return { success: [mark] };
   const [oldest, ...others] = active.sort((a, b) => (orderOf(a.key) < orderOf(b.key) ? -1 : 1));
   if (oldest === undefined) {
     return first === null

@@ -37,7 +37,7 @@ export {
   listJobs,
 } from './admin/listing.ts';
 export { type QueueReport, reportOn } from './admin/report.ts';
-export { emptyGroup, type Group, markOf, repairOf } from './groups.ts';
+export { addToFamily, classify, type Family, groupRepair, markOf } from './groups.ts';
 export { JOB_STATES, type JobState, type QueueStore } from './lookup.ts';
 export { woken } from './moves.ts';
 export type { AddOptions, AddOutcome } from './producer/producer.ts';

@@ -22,6 +22,8 @@ interface Parts {
   readonly failures: SeenFailures;
   /** The keys that this call has used, each with the step around it. */
   readonly used: Map<string, StepScope | null>;
+  /** An outer step's next attempt joins its inner ones, which may still run. */
+  readonly nested: Map<string, Promise<Outcome>>;
 }
 
 type Kind = 'step' | 'checkpoint' | 'sleep' | 'waitFor';
@@ -54,6 +56,7 @@ export class StepRunner {
   /** The handler's `tx` reads one revision. It is `stale` if a step may commit after that. */
   #view: 'none' | 'fixed' | 'read' | 'stale' = 'none';
   #isClosed = false;
+  #rejections = 0;
 
   constructor(call: Call) {
     this.#call = call;
@@ -166,7 +169,10 @@ export class StepRunner {
         const request = this.#claim(kind, name, scopes);
         const perform = prepare(request);
         mustEndRun = true;
-        outcome = await this.#busy(request.store.loaded.then(perform));
+        const { store, nested, key, isNested } = request;
+        const task = nested.get(key) ?? store.loaded.then(perform);
+        if (isNested) nested.set(key, task);
+        outcome = await this.#busy(task);
       } catch (error) {
         if (mustEndRun && !this.#isClosed) this.#call.interrupt(error);
         return await this.#abandon(kind, scopes, error);
@@ -184,6 +190,9 @@ export class StepRunner {
   /** Rejects if the error is final, or if a lock or an outer step must end. Hangs otherwise. */
   #abandon(kind: Kind, scopes: readonly Scope[], error: unknown): Promise<never> {
     const { aborted, reason } = this.#call.stop.signal;
+    // A loop that catches every error would otherwise block the event loop for ever.
+    if (aborted && ++this.#rejections > 2 * QUEUE_LIMITS.checkpointsMax)
+      return new Promise(() => {});
     const cause = aborted ? reason : error;
     const isFinal = aborted
       ? traitsOf(cause).blame === 'input' || Object(cause).code === 'JOB_CANCELLED'
@@ -226,6 +235,7 @@ export class StepRunner {
       waits,
       failures: new SeenFailures(this.#call.context.keys.what, store),
       used: new Map(),
+      nested: new Map(),
     };
   }
 

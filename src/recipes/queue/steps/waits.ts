@@ -147,11 +147,12 @@ export class Waits {
     );
     const isRetrying = locked.some(({ kind }) => kind === 'backoff');
     const mustStay = this.#isBusy() || this.hasReturned || (isRetrying && !this.isStopping);
+    const hasMoreWork =
+      nowMs < untilMs || locked.length > 0 || waits.some(({ kind }) => kind === 'held');
     if (mustStay || (nowMs < untilMs && !this.isStopping)) {
       if (awaited.length > 0) void this.#watch();
       this.#lookAfter((mustStay ? next.dueMs : Math.min(next.dueMs, untilMs)) - nowMs);
-    } else if (this.isStopping) {
-      // This process may end before the handler's own work, so the next worker decides.
+    } else if (this.isStopping && hasMoreWork) {
       this.#call.interrupt(new Postponement(nowMs));
     } else if (locked[0] !== undefined) this.#call.interrupt(this.#lockedError(locked[0]));
     else this.#suspend(next, awaited);

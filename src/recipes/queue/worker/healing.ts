@@ -1,12 +1,19 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { crc32 } from 'node:zlib';
-import type { Clerk, Entry, TxnRequest } from '../../../client/index.ts';
+import type { Clerk, TxnRequest } from '../../../client/index.ts';
 import { traitsOf } from '../../../client/internal.ts';
 import { hasCode, warn } from '../../failures.ts';
-import { jobOf, KEY_KINDS, type Keys, kindOf, statusFor, statusOf } from '../../format/index.ts';
+import { statusFor, statusOf } from '../../format/index.ts';
 import { withoutTimeout } from '../../holding.ts';
 import { untilChange } from '../changes.ts';
-import { emptyGroup, repairOf } from '../groups.ts';
+import {
+  addToFamily,
+  classify,
+  type Family,
+  groupRepair,
+  type Role,
+  type Visit,
+} from '../groups.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
 import type { WorkerContext } from './context.ts';
 
@@ -21,16 +28,6 @@ import type { WorkerContext } from './context.ts';
  * A queue may be larger than a worker's memory. So a first pass only counts by the hash of the
  * claim, and a second one collects the keys of uneven counts.
  */
-
-type Role = 'claim' | 'holder' | 'dependent';
-type Version = Pick<Entry, 'key' | 'modRevision'>;
-type Visit = (claim: string, role: Role, entry: Entry) => void;
-
-interface Family {
-  claim: Version | null;
-  readonly holders: Version[];
-  firstDependent: Version | null;
-}
 
 const SEEN: Readonly<Record<Role, number>> = { claim: 0, holder: 1, dependent: 2 };
 const WEIGHT: Readonly<Record<Role, number>> = { claim: 1, holder: -1, dependent: 0 };
@@ -112,6 +109,8 @@ export class Healer {
         repairs = 0;
         for (const [claim, family] of families) {
           const isGroup = claim.startsWith(keys.busy(''));
+          // Only an undo puts older jobs into a line.
+          if (isGroup && family.claim !== null && family.holders.length === 1) continue;
           const repair = isGroup
             ? groupRepair(keys, claim, family)
             : await this.#idRepair(claim, family, settled);
@@ -149,14 +148,10 @@ export class Healer {
     });
     const families = new Map<string, Family>();
     if (uneven === 0) return families;
-    await this.#walk((claim, role, { key, modRevision }) => {
+    await this.#walk((claim, role, entry) => {
       if (!isUneven(crc32(claim) % size)) return;
       if (families.size === healedNamesMax && !families.has(claim)) return;
-      const family = families.get(claim) ?? { claim: null, holders: [], firstDependent: null };
-      families.set(claim, family);
-      if (role === 'claim') family.claim = { key, modRevision };
-      else if (role === 'holder') family.holders.push({ key, modRevision });
-      else family.firstDependent ??= { key, modRevision };
+      addToFamily(families, claim, role, entry);
     });
     return families;
   }
@@ -208,27 +203,4 @@ export class Healer {
     ] as const;
     return settled === 0 ? null : { compares, success: [{ delete: span }] };
   }
-}
-
-function classify(keys: Keys, entry: Entry, visit: Visit): void {
-  const { key, lease } = entry;
-  const folder = kindOf(keys, key);
-  if (folder === 'busy' || (folder === 'id' && lease === undefined)) visit(key, 'claim', entry);
-  else if (folder === 'checkpoint') visit(keys.id(keys.ownerOf(key)), 'dependent', entry);
-  else if (folder === 'failed') visit(keys.id(key.slice(keys.failed.length)), 'holder', entry);
-  else if (folder !== null && KEY_KINDS[folder].state !== null) {
-    const { id, group } = jobOf(keys, entry);
-    visit(keys.id(id), 'holder', entry);
-    if (group !== null) visit(keys.busy(group), folder === 'line' ? 'dependent' : 'holder', entry);
-  }
-}
-
-function groupRepair(
-  keys: Keys,
-  key: string,
-  { claim, holders, firstDependent }: Family,
-): TxnRequest | null {
-  if (claim !== null && holders.length === 1) return null;
-  const { line, busy } = emptyGroup(keys, key);
-  return repairOf(keys, { line, busy: claim ?? busy, first: firstDependent, active: holders });
 }

@@ -1,0 +1,81 @@
+// An order as a durable workflow: charge, wait for the bank's webhook, pack ten parcels in child
+// jobs, then ship or refund. Start several workers, and kill them at any time.
+//
+//   node order-workflow.js work
+//   node order-workflow.js order ID ADDRESS    (the carrier refuses the address "nowhere")
+//   node order-workflow.js paid ID             (the webhook)
+//   node order-workflow.js show ID
+//
+// STORE=etcd runs it on etcd.
+import { setTimeout as delay } from 'node:timers/promises';
+import { Clerk } from 'quorate';
+import { queue } from 'quorate/recipes';
+
+const DAY = 86_400_000;
+const PARCELS = Array.from({ length: 10 }, (_, n) => `parcel-${n + 1}`);
+
+const endpoints = process.env.QUORATE_ENDPOINTS ?? '127.0.0.1:2379,127.0.0.1:22379,127.0.0.1:32379';
+const clerk = await Clerk.connect({
+  endpoints,
+  store: process.env.STORE ?? 'quorate',
+  requestTimeoutMs: 60_000,
+});
+const orders = queue(clerk, 'orders', { keepMs: 7 * DAY, keepHistory: true });
+const parcels = queue(clerk, 'parcels');
+
+/** Stands for a call of another service, which would get the step's `key` against repetitions. */
+async function perform(action, order, { tx, signal }) {
+  console.log(action, order);
+  await delay(100, null, { signal });
+  tx.append(`ledger/${order}`, `${action} `);
+}
+
+async function fulfil({ id, data }, { step, waitFor }) {
+  await step('charge', (run) => perform('charge', id, run));
+  if ((await waitFor('paid', { timeoutMs: 3 * DAY })) === null) return 'unpaid';
+  try {
+    await step('split', async ({ tx }) => {
+      for (const parcel of PARCELS) await parcels.add({ order: id, parcel }, { tx });
+    });
+    const packed = await Promise.all(PARCELS.map((name) => waitFor(name, { timeoutMs: DAY })));
+    if (packed.includes(null)) throw new Error('a parcel is missing');
+    await step('ship', (run) => {
+      if (run.attempt === 1 || data.address === 'nowhere') throw new Error('the carrier says 503');
+      return perform('ship', id, run);
+    });
+    return 'shipped';
+  } catch (error) {
+    await step('refund', (run) => perform('refund', id, run));
+    return `refunded: ${error.message}`;
+  }
+}
+
+async function pack({ data }, run) {
+  await perform('pack', data.order, run);
+  await orders.send(data.order, data.parcel, { grams: 500 }, { tx: run.tx });
+}
+
+const [command, id, address] = process.argv.slice(2);
+if (command === 'work') {
+  const stop = new AbortController();
+  for (const name of ['SIGINT', 'SIGTERM']) process.once(name, () => stop.abort());
+  const onError = (error, job) => console.log(`job ${job.id}: ${error.message}`);
+  const options = {
+    concurrency: 5,
+    backoffMs: 50,
+    leaseTtlMs: 2_000,
+    onError,
+    signal: stop.signal,
+  };
+  await Promise.all([orders.work(fulfil, options), parcels.work(pack, options)]);
+} else if (command === 'order' && address) console.log(await orders.add({ address }, { id }));
+else if (command === 'paid' && id) console.log(await orders.send(id, 'paid'));
+else if (command === 'show' && id) {
+  const job = await orders.inspect(id);
+  console.log(job?.result ?? job?.state ?? 'no such order');
+  if (job) console.table(job.timeline, ['kind', 'name', 'state', 'attempts', 'endedAt']);
+} else {
+  console.error('expected: work | order ID ADDRESS | paid ID | show ID');
+  process.exitCode = 2;
+}
+await clerk.close();

@@ -1,0 +1,309 @@
+import { setTimeout as wait } from 'node:timers/promises';
+import { trace } from '@opentelemetry/api';
+import {
+  BasicTracerProvider,
+  InMemorySpanExporter,
+  SimpleSpanProcessor,
+} from '@opentelemetry/sdk-trace-base';
+import { beforeEach, expect, onTestFinished, test, vi } from 'vitest';
+import { expire } from '../../../../test/recipes/store.ts';
+import type { Clerk } from '../../../client/index.ts';
+import { withVirtualCluster } from '../../../sim/app/index.ts';
+import {
+  type JobHandler,
+  type JobRun,
+  once,
+  type Queue,
+  queue,
+  semaphore,
+  type WorkOptions,
+  withLock,
+} from '../../index.ts';
+
+const HOUR_MS = 3_600_000;
+let warnings = '';
+
+beforeEach(() => {
+  warnings = '';
+  const warned = vi.spyOn(process, 'emitWarning').mockImplementation((said) => {
+    warnings += `${said}\n`;
+  });
+  return () => warned.mockRestore();
+});
+
+interface Scene {
+  readonly clerk: Clerk;
+  readonly jobs: Queue;
+  /** Returns the function that stops the worker. */
+  readonly work: (handler: JobHandler, options?: WorkOptions) => () => Promise<void>;
+  /** The result or the error of the job `a`. */
+  readonly end: () => Promise<unknown>;
+}
+
+function withJob(body: (scene: Scene) => Promise<void>): Promise<void> {
+  return withVirtualCluster(async ({ clerk }) => {
+    const [jobs, stops] = [queue(clerk, 'q'), [] as (() => Promise<void>)[]];
+    const work: Scene['work'] = (handler, options) => {
+      const stopping = new AbortController();
+      const working = jobs.work(handler, { graceMs: 5_000, ...options, signal: stopping.signal });
+      const stop = (): Promise<void> => {
+        stopping.abort();
+        return working;
+      };
+      stops.push(stop);
+      return stop;
+    };
+    await jobs.add(1, { id: 'a' });
+    const end = () => jobs.result('a', { signal: AbortSignal.timeout(60_000) }).catch(String);
+    await body({ clerk, jobs, work, end });
+    for (const stop of stops) await stop();
+  });
+}
+
+const down = (): never => {
+  throw new Error('503');
+};
+
+test.each<[string, unknown, (run: JobRun, scene: Scene) => Promise<unknown>, WorkOptions?]>([
+  [
+    'a catch sees no error that a retry mends',
+    5,
+    ({ step }) =>
+      step('ship', ({ attempt }) => (attempt < 5 ? down() : attempt)).catch(() => 'refunded'),
+  ],
+  [
+    'a step ends at its timeoutMs',
+    'TimeoutError',
+    ({ step }) =>
+      step('hang', () => new Promise(() => {}), { timeoutMs: 100, attempts: 2 }).catch(
+        ({ name }) => name,
+      ),
+  ],
+  [
+    "pauses do not count for the job's timeoutMs",
+    3,
+    ({ step }) =>
+      step('call', ({ attempt }) => wait(300).then(() => (attempt < 3 ? down() : attempt))),
+    { timeoutMs: 500, attempts: 3, retryIf: (error) => String(error).includes('503') },
+  ],
+  [
+    'retryAfter costs a step no attempt',
+    1,
+    ({ step, retryAfter }) => {
+      let calls = 0;
+      return step(
+        'call',
+        ({ attempt }) => (++calls < 3 ? Promise.reject(retryAfter(500)) : attempt),
+        { attempts: 1 },
+      );
+    },
+  ],
+  [
+    'a slow await beside a wait does not wait for it',
+    'yes',
+    async ({ step, waitFor, signal }, { jobs }) => {
+      const answer = waitFor('answer');
+      await wait(1_500, null, { signal });
+      await wait(4_000);
+      await step('ask', ({ tx }) => jobs.send('a', 'answer', 'yes', { tx }));
+      return await answer;
+    },
+  ],
+  [
+    'a plain promise wins against a sleep',
+    'plain',
+    ({ sleep }) => Promise.race([sleep('deadline', HOUR_MS), wait(700, 'plain')]),
+  ],
+  [
+    'a step may be awaited after it has failed',
+    '503',
+    async ({ step, sleep }) => {
+      const early = step('early', down, { attempts: 1 });
+      await sleep('night', 2_000);
+      return await early.catch(({ message }) => message);
+    },
+  ],
+  [
+    'a step keeps its lock through a long pause',
+    2,
+    ({ step }, { clerk }) =>
+      withLock(clerk, 'l', () =>
+        step('call', ({ attempt }) => (attempt < 2 ? down() : attempt), { backoffMs: 11_000 }),
+      ),
+  ],
+  [
+    'an inner step commits once if it outlasts an outer attempt',
+    '1',
+    async ({ step }, { clerk }) => {
+      const inner = () => step('inner', ({ tx }) => wait(1_000, tx.increment('n')));
+      await step('outer', inner, { timeoutMs: 700, backoffMs: 1 });
+      await wait(1_000);
+      return await clerk.get('n');
+    },
+  ],
+  [
+    'a sleep may follow a lock',
+    undefined,
+    async ({ sleep }, { clerk }) => {
+      await (await clerk.lock('l')).release();
+      await withLock(clerk, 'l', () => {});
+      await sleep('night', 3_000);
+    },
+  ],
+])('%s', (_, expected, handler, options = {}) =>
+  withJob(async (scene) => {
+    scene.work((_job, run) => handler(run, scene), options);
+    expect(await scene.end()).toEqual(expected);
+  }),
+);
+
+test.each<[string, (run: JobRun, clerk: Clerk) => Promise<unknown>]>([
+  [
+    'sleep "s" is inside lock "l"',
+    ({ sleep }, clerk) => withLock(clerk, 'l', () => sleep('s', HOUR_MS)),
+  ],
+  [
+    'waitFor "e" is inside semaphore',
+    ({ waitFor }, clerk) => semaphore(clerk, 'l', () => waitFor('e'), { permits: 2 }),
+  ],
+  ['waitFor "e" is inside once', ({ waitFor }, clerk) => once(clerk, 'l', () => waitFor('e'))],
+  [
+    'waitFor "e" is inside lock "l"',
+    async ({ waitFor }, clerk) => {
+      const lock = await clerk.lock('l');
+      await waitFor('e').finally(() => lock.release());
+    },
+  ],
+  ['it holds an instance of Set', ({ step }) => step('load', () => new Set([1]))],
+  ['did you mean "timeoutMs"', ({ waitFor }) => waitFor('e', { timeout: 5 } as object)],
+  ['used the name already', ({ step }) => step('a', () => 1).then(() => step('a', () => 1))],
+])('a job fails at once, without a refund or a held key, for: %s', (said, handler) =>
+  withJob(async ({ clerk, jobs, work, end }) => {
+    const refund = vi.fn();
+    const stop = work((_, run) => handler(run, clerk).catch(() => run.step('refund', refund)));
+    expect(await end()).toContain(said);
+    await stop();
+    const held = (await clerk.range({ prefix: '' })).entries.filter(({ lease }) => lease);
+    expect([held, refund.mock.calls, await jobs.failed()]).toMatchObject([[], [], [{ runs: 1 }]]);
+  }),
+);
+
+test('a cancel ends a loop that catches every error', () =>
+  withJob(async ({ jobs, work }) => {
+    let rounds = 0;
+    work(async (_, { step }) => {
+      while (++rounds < 10_000) await step(`${rounds}`, () => wait(500)).catch(String);
+    });
+    await wait(700);
+    await jobs.cancel('a');
+    await wait(2_000);
+    expect(rounds).toBeLessThan(10_000);
+  }));
+
+test('a lock around the worker does not forbid a sleep', () =>
+  withJob(({ clerk, work, end }) =>
+    withLock(clerk, 'l', async () => {
+      work((_, { sleep }) => sleep('night', 3_000).then(() => 'awake'));
+      expect(await end()).toBe('awake');
+    }),
+  ));
+
+test('stops repeat no step, and neither they nor a lost lease reach a catch', () =>
+  withJob(async ({ clerk, work, end }) => {
+    const [mails, caught] = [[] as number[], vi.fn()];
+    const handler: JobHandler = (_, { step }) =>
+      withLock(clerk, 'l', async () => {
+        for (let n = 0; n < 6; n++)
+          await step(`${n}`, ({ signal }) => wait(1_000, mails.push(n), { signal }));
+      }).catch(caught);
+    for (const _ of [1, 2]) await (await wait(1_500, work(handler)))();
+    await wait(500, work(handler));
+    await expire(clerk, 'queue/q/worker/');
+    expect([await end(), mails, caught.mock.calls]).toEqual([undefined, [0, 1, 2, 3, 4, 4, 5], []]);
+  }));
+
+test('an event that came in time wins against a sleep, however late a worker looks', () =>
+  withJob(async ({ jobs, work, end }) => {
+    const handler: JobHandler = (_, { sleep, waitFor }) =>
+      Promise.race([
+        sleep('deadline', 3_000),
+        waitFor('second'),
+        waitFor('first', { timeoutMs: 2_000 }),
+      ]);
+    await (await wait(1_000, work(handler)))();
+    for (const name of ['first', 'second']) await jobs.send('a', name, name);
+    await wait(3_000);
+    work(handler);
+    expect(await end()).toBe('first');
+  }));
+
+test('a sleeping job moves from checkpoint to step, and survives a removed step', () =>
+  withJob(async ({ work, end }) => {
+    const old: JobHandler = async (_, { checkpoint, step, sleep }) => {
+      await step('removed', () => 0);
+      await checkpoint('charge', () => 'receipt');
+      await sleep('night', 2_000);
+    };
+    await (await wait(1_000, work(old)))();
+    work((_, { step, sleep }) => step('charge', down).finally(() => sleep('night', HOUR_MS)), {
+      timeoutMs: 500,
+      attempts: 1,
+    });
+    expect(await end()).toBe('receipt');
+  }));
+
+test('a worker names the sleep as the cause if its handlers stand still', () =>
+  withJob(async ({ work }) => {
+    work(({ run }, { sleep }) => (run === 1 ? sleep('night', 1_000) : new Promise(() => {})), {
+      leaseTtlMs: HOUR_MS,
+    });
+    await wait(185_000);
+    expect(warnings).toMatch(/for 2 minutes; .*sleep.*finally/);
+  }));
+
+test('checkpoint warns of its two traps, and released values warn of lost content', () =>
+  withJob(async ({ clerk, work, end }) => {
+    work(
+      async ({ run }, { checkpoint, progress }) => {
+        await progress(new Map());
+        await checkpoint('trap', () => run > 3 || down()).catch(async (error) => {
+          await checkpoint('after', () => new Set());
+          throw run < 3 ? new Error('other') : error;
+        });
+        return [await once(clerk, 'k', () => new WeakMap()), new WeakSet()];
+      },
+      { backoffMs: 1 },
+    );
+    expect(await end()).toEqual([{}, {}]);
+    expect(warnings).toMatch(/of Map.*of Set.*never succeed.*runs again.*WeakMap.*WeakSet/s);
+  }));
+
+test('runs are spans that link to the add, and attempts are their children', async () => {
+  const exporter = new InMemorySpanExporter();
+  trace.setGlobalTracerProvider(
+    new BasicTracerProvider({ spanProcessors: [new SimpleSpanProcessor(exporter)] }),
+  );
+  onTestFinished(() => trace.disable());
+  await withJob(async ({ work, end }) => {
+    work((_, { step, sleep }) =>
+      step('call', ({ attempt }) => attempt > 1 || down()).then(() => sleep('s', 2_000)),
+    );
+    await end();
+  });
+  const spans = exporter
+    .getFinishedSpans()
+    .filter(({ name }) => /^(send|process|step) /.test(name));
+  const indexOf = (id?: string): number =>
+    spans.findIndex((span) => span.spanContext().spanId === id);
+  const told = spans.map(
+    ({ name, status, links, parentSpanContext }) =>
+      `${name}: ${status.code} ${indexOf((links[0]?.context ?? parentSpanContext)?.spanId)}`,
+  );
+  expect(told).toEqual([
+    'send q: 0 -1',
+    'step call: 2 3',
+    'step call: 0 3',
+    'process q: 0 0',
+    'process q: 0 0',
+  ]);
+});

@@ -1,0 +1,52 @@
+import { expect, test } from 'vitest';
+import { nextState, type RunEnd } from './retry-policy.ts';
+
+const hasProgress = false;
+const ENDS: Record<string, RunEnd> = {
+  error: { type: 'error', blame: 'job', hasProgress },
+  final: { type: 'error', blame: 'final', hasProgress },
+  store: { type: 'error', blame: 'store', hasProgress },
+  death: { type: 'death', wasAlone: false, hasProgress },
+  alone: { type: 'death', wasAlone: true, hasProgress },
+  sleep: { type: 'postponed', dueMs: 77, hasProgress },
+  stop: { type: 'stop', hasProgress },
+};
+
+/** A `+` marks a run that has stored a step. Returns action, attempts, deaths and pause. */
+function after(story: string, options: object): string {
+  let [counters, result]: [Parameters<typeof nextState>[0], string] = [{ attempts: 0 }, ''];
+  for (const word of story.trim().split(' ')) {
+    const end = { ...ENDS[word.replace('+', '')], hasProgress: word.endsWith('+') } as RunEnd;
+    const next = nextState(counters, end, { nowMs: 0, jitter: 0, ...options });
+    ({ counters } = next);
+    result = [next.action, counters.attempts, counters.deaths ?? 0, next.dueMs].join(' ').trim();
+  }
+  return result;
+}
+
+test.each<[string, string, string, object?]>([
+  ['an error costs an attempt', 'error', 'retry 1 0 1000'],
+  ['the pause doubles', 'error '.repeat(4), 'retry 4 0 8000'],
+  ['the fifth error fails the job', 'error '.repeat(5), 'fail 5 0'],
+  [
+    'the pause ends at five minutes',
+    'error '.repeat(2_000),
+    'retry 2000 0 300000',
+    { attempts: 1e9 },
+  ],
+  ['a longer first pause stays', 'error error', 'retry 2 0 900000', { backoffMs: 900_000 }],
+  ['jitter adds up to a quarter', 'error', 'retry 1 0 1250', { jitter: 1 }],
+  ['a final error fails the job at once', 'final', 'fail 1 0'],
+  ['a stored step resets the attempts', 'error error error error error+', 'retry 1 0 1000'],
+  ['ten errors of the store are free', 'store '.repeat(10), 'delay 0 0 300000', { attempts: 1 }],
+  ['each further one counts', 'store '.repeat(12), 'retry 2 0 2000'],
+  ['they must come in a row', `${'store '.repeat(10)}error store`, 'delay 1 0 1000'],
+  ['a crash is free', 'death death', 'delay 0 2 0', { attempts: 1 }],
+  ['a crash alone makes all three count', 'death death alone', 'retry 3 3 4000'],
+  ['they count no more than there are', 'death death alone', 'fail 1 3', { attempts: 1 }],
+  ['a crash after a stored step is free', 'death death alone+', 'delay 0 1 0'],
+  ['a sleep is free, and ends a row of crashes', 'error death sleep', 'delay 1 0 77'],
+  ['a stop changes no counter', 'error death stop', 'delay 1 1 0'],
+])('%s', (_, story, expected, options = {}) => {
+  expect(after(story, options)).toBe(expected);
+});
