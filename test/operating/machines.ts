@@ -159,7 +159,9 @@ export class Machines {
     } else if (program !== 'quorate') return bash(mapped, shell);
     else if (words.includes('|')) {
       const piped = [...quorateCommand().map(quoted), ...words].join(' ');
-      return bash(`set -o pipefail; ${piped}`, shell);
+      const result = bash(`set -o pipefail; ${piped}`, shell);
+      // The pipe takes standard output, so the summary of a snapshot goes to standard error.
+      return { ...result, errors: result.errors.replace(/^- {2}revision=.*\n/, '') };
     } else if (words[0] === 'serve') this.#start(host, { words, shell, settings: mapped });
     else {
       await this.#ready();
