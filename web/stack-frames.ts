@@ -1,6 +1,8 @@
-/** Frames of Node, and of Quorate as a package or as a checkout. */
-const LIBRARY_FRAME =
-  /[ (]node:|\((<anonymous>|index \d+)\)$|node_modules\/quorate\/|\/(src|dist)\/(recipes\/(queue\/worker\/|runner\.)|client\/(atomically\.|attempt\.|telemetry\.|coordination\/))/;
+/** A frame of Node, or of Quorate as an installed package. */
+const LIBRARY_FRAME = /[ (]node:|\((<anonymous>|index \d+)\)$|node_modules\/quorate\//;
+/** Elsewhere, a frame of the queue shows the folder of Quorate's modules. */
+const QUEUE_FRAME = /\/[^/\n]*\/(?:src|dist)\/(?=recipes\/queue\/)/;
+const OWN_FOLDERS = ['recipes/queue/', 'recipes/runner.', 'client/', 'io/', 'lib/'];
 
 export interface StackPart {
   readonly isFolded: boolean;
@@ -10,8 +12,11 @@ export interface StackPart {
 /** Divides a stack into runs of the application's lines and runs of library frames. */
 export function partsOfStack(stack: string): StackPart[] {
   const parts: StackPart[] = [];
+  const root = QUEUE_FRAME.exec(stack.replaceAll('\\', '/'))?.[0];
+  const isOfLibrary = (frame: string): boolean =>
+    LIBRARY_FRAME.test(frame) || (root !== undefined && OWN_FOLDERS.some((folder) => frame.includes(root + folder)));
   for (const line of stack.split('\n')) {
-    const isFolded = /^\s+at /.test(line) && LIBRARY_FRAME.test(line.replaceAll('\\', '/'));
+    const isFolded = /^\s+at /.test(line) && isOfLibrary(line.replaceAll('\\', '/'));
     const last = parts.at(-1);
     if (last?.isFolded === isFolded) last.lines.push(line);
     else parts.push({ isFolded, lines: [line] });
