@@ -12,7 +12,7 @@ const BULK_MS_MAX = 3_600_000;
 const OF_JOB = {
   retry: ['Retry', 'gets new attempts, and keeps its finished steps.'],
   discard: ['Discard', 'is deleted with its data, and its id becomes free.'],
-  promote: ['Run now', 'stops waiting for its time.'],
+  promote: ['Run now', 'stops waiting for its time. A wait for an event goes on.'],
   cancel: ['Cancel', 'is deleted, and commits nothing more. Its effects so far stay.'],
 } as const;
 
@@ -33,7 +33,8 @@ interface Editor {
 
 export function JobButtons({ place: { key, name }, begin, job }: Editor & { job: JobRow }): VNode {
   const { id, state } = job;
-  const buttons = BY_STATE[state].map((type) => {
+  const types = BY_STATE[state].filter((type) => type !== 'promote' || job.dueMs !== null);
+  const buttons = types.map((type) => {
     const [verb, effect] = OF_JOB[type];
     const shown = (
       <p>

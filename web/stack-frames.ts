@@ -14,7 +14,8 @@ export function partsOfStack(stack: string): StackPart[] {
   const parts: StackPart[] = [];
   const root = QUEUE_FRAME.exec(stack.replaceAll('\\', '/'))?.[0];
   const isOfLibrary = (frame: string): boolean =>
-    LIBRARY_FRAME.test(frame) || (root !== undefined && OWN_FOLDERS.some((folder) => frame.includes(root + folder)));
+    LIBRARY_FRAME.test(frame) ||
+    (root !== undefined && OWN_FOLDERS.some((folder) => frame.includes(root + folder)));
   for (const line of stack.split('\n')) {
     const isFolded = /^\s+at /.test(line) && isOfLibrary(line.replaceAll('\\', '/'));
     const last = parts.at(-1);

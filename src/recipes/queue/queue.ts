@@ -139,7 +139,8 @@ export function queue<Data = unknown, Result = unknown>(
       checkOptions(`${keys.what}: work`, given, WORK_RULES);
       if (given.rate !== undefined)
         checkOptions(`${keys.what}: work: rate`, given.rate, RATE_RULES);
-      const watched = simulator.worker({ ...untyped, what: keys.what, root: keys.root }, handler);
+      const { what, root, notices } = keys;
+      const watched = simulator.worker({ ...untyped, what, root, notices }, handler);
       await work({ clerk, keys, handler: watched, options: { ...given } });
     },
     async result(id, given = {}) {

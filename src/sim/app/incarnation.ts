@@ -217,7 +217,7 @@ export class Incarnation {
   worker(queue: WatchedQueue, handler: (...given: unknown[]) => unknown): typeof handler {
     const { journal, backlog } = this.#scene;
     backlog.addWorker(queue, this);
-    journal.queues.set(queue.root, queue.what);
+    journal.queues.set(queue.root, queue);
     const told = journal.isRecording ? toldJob(journal, this.process.name, handler) : handler;
     return this.watched(queue.what, told);
   }

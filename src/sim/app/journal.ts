@@ -1,4 +1,5 @@
 import type { Answer, KvError, Operation, Query } from '../../api/index.ts';
+import type { WatchedQueue } from '../../io/index.ts';
 import type { FaultRecord } from '../faults/faults.ts';
 import type { Harm } from '../faults/inject.ts';
 import type { FaultKind } from '../plan.ts';
@@ -64,7 +65,7 @@ export class Journal {
   /** Whether each handler that was given to a recipe has run. */
   readonly handlers = new Map<string, boolean>();
   /** The queues that have a worker, by the prefix of their keys. */
-  readonly queues = new Map<string, string>();
+  readonly queues = new Map<string, WatchedQueue>();
   /** Describes the first work that ended because its process returned. */
   cutShort: string | null = null;
   readonly #lastCallsMs = new Map<string, number>();

@@ -106,6 +106,18 @@ test('time skips to the timeout of a wait, but not past an event that comes soon
   expect(String(warn.mock.calls)).toContain('job a of queue "jobs" (waits for an event)');
 });
 
+test('the story names an event', async () => {
+  const options = worker(
+    () =>
+      (_, { waitFor }) =>
+        waitFor('paid'),
+  );
+  const bank = async ({ clerk }: ProcessContext<unknown[]>) =>
+    assert.ifError(await wait(500).then(() => queue(clerk, 'jobs').send('a', 'paid', 5)));
+  const failed = run({ ...options, processes: { ...options.processes, bank } });
+  await expect(failed).rejects.toThrow('sends job a the event paid');
+});
+
 test('a process that needs more than the usual time gets it', async () => {
   const a = async ({ state, signal }: ProcessContext<unknown[]>) =>
     state.push(await wait(90_000, 1, { signal }));

@@ -1,4 +1,5 @@
 import type { Answer, Operation, Query, TxnOperation } from '../../api/index.ts';
+import type { WatchedQueue } from '../../io/index.ts';
 import { bytesKey } from '../../lib/index.ts';
 import { APP_LIMITS } from './limits.ts';
 
@@ -20,11 +21,11 @@ export function errorText(error: unknown): string {
 /** A worker's call without the queue's own keys. Null for a call that has none of them. */
 export function queueText(
   request: Operation | Query,
-  queues: ReadonlyMap<string, string>,
+  queues: ReadonlyMap<string, WatchedQueue>,
 ): string | null {
   const part = 'type' in request ? request : request.query;
   const steps = part.type === 'txn' ? part.success : [part];
-  const queueOf = (step: (typeof steps)[number]): string | undefined => {
+  const queueOf = (step: (typeof steps)[number]): WatchedQueue | undefined => {
     const key = 'key' in step ? step.key : 'range' in step ? step.range.from : [];
     return [...queues].find(([root]) => Buffer.from(key).includes(root))?.[1];
   };
@@ -32,7 +33,12 @@ export function queueText(
   if (queue === undefined) return null;
   const own = steps.filter((step) => queueOf(step) === undefined && step.type !== 'txn');
   if (own.length > 0) return `commit ${stepsText(own)}`;
-  return `${'type' in request ? 'updates' : 'reads'} ${queue}`;
+  for (const step of steps) {
+    const [, notice] =
+      step.type === 'put' ? Buffer.from(step.key).toString().split(queue.notices) : [];
+    if (notice !== undefined) return `sends job ${notice.replace('/', ' the event ')}`;
+  }
+  return `${'type' in request ? 'updates' : 'reads'} ${queue.what}`;
 }
 
 function stepsText(steps: readonly (Operation | TxnOperation | Query['query'])[]): string {
