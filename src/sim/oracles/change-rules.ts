@@ -1,6 +1,7 @@
 import { decodeMemberCommand } from '../../api/index.ts';
 import type { MemberId, RequestVote } from '../../raft/index.ts';
 import { Violation } from '../violation.ts';
+import { isQuorum } from './configuration.ts';
 import type { ShadowEntry, ShadowLog } from './shadow-log.ts';
 
 /** The durable part of a log. */
@@ -20,6 +21,7 @@ export interface Standing {
  * @throws Violation
  */
 export function checkChange(log: Log, index: number, { applied, shadowOf }: Standing): void {
+  if (leavesCommittedJoint(log, index, shadowOf)) return;
   const { term } = (log.at(index) as ShadowEntry).entry;
   const before = log.configurationAt(index - 1);
   if ((applied?.entry.term ?? 0) < term) {
@@ -59,6 +61,18 @@ export function checkCandidacy(
   if (voters.includes(asked) || outgoing.includes(asked)) return;
   const what = `${log.name} asks member ${asked.toString(16)}, which is not a voter`;
   throw new Violation('only voters are asked for votes', what);
+}
+
+/** The core leaves a joint configuration at its commit, which nobody may have applied yet. */
+function leavesCommittedJoint(log: Log, index: number, shadowOf: Standing['shadowOf']): boolean {
+  const joint = log.configurationAt(index - 1);
+  if (joint.outgoing.length === 0) return false;
+  for (let at = lastChange(log, index - 1); at < index; at++) {
+    const held = log.at(at);
+    if (held === null || held.entry.term !== log.at(index)?.entry.term) continue;
+    return isQuorum(joint, (id) => shadowOf(id)?.hasHeld(at, held.chain) === true);
+  }
+  return false;
 }
 
 /** Index of the last membership change up to `index`, or 0 if there is none. */

@@ -74,6 +74,20 @@ test('changes of the members come one after the other, behind an entry of the te
   check([ADDED, PROMOTED], 2);
 });
 
+test('a leader may leave a joint configuration that a quorum holds, and nobody has applied', () => {
+  const changes = [
+    {
+      type: 'enterJoint',
+      changes: [{ action: 'remove', memberId: 3n }],
+      autoLeave: true,
+      context: NOTHING,
+    },
+    { type: 'leaveJoint', context: NOTHING },
+  ] as const;
+  check(changes, 0);
+  expect(() => check(changes, 1, false)).toThrow('one change of the members at a time');
+});
+
 test('a new voter holds the entry that added it, unless a learner is promoted by hand', () => {
   expect(() => check([ADDED, PROMOTED], 2, false)).toThrow('a new voter has caught up');
   check([simple({ action: 'addLearner', memberId: 4n }, 'learner'), PROMOTED], 2, false);
