@@ -302,8 +302,8 @@ class SessionWrite implements Write {
       this.#context.member.service.read({ serializable: false, query }, resolve);
     });
     const found = decodeAnswer(bytes);
-    const answer = found.type === 'resolve' ? found.answer : null;
-    return answer === null ? null : decodeAnswer(answer);
+    if (found.type !== 'resolve' || found.state === 'notExecuted') return null;
+    return found.answer === null ? errorResult(forgotten(seq)) : decodeAnswer(found.answer);
   }
 
   /** Whether to retry on the client's behalf: only while it waits, and for a limited time. */

@@ -77,6 +77,15 @@ test.each(['SESSION_EXPIRED', 'SESSION_FENCED', 'PERMISSION_DENIED'] as const)(
   },
 );
 
+test('the repeat of a write that ran is not called notApplied if its right returns', async () => {
+  const { world, clerk } = await restarted();
+  const denials = [{ code: 'PERMISSION_DENIED' } as const];
+  world.cluster.fate = () => denials.pop() ?? 'serve';
+  const error = await world.refusal(clerk.put('ann', '', { seq: 1 }));
+  expect(error.outcome).toBe('unknown');
+  expect((await world.run(clerk.resolve(error))).state).toBe('executed');
+});
+
 test('a failed lookup leaves the write in doubt, and its error can be resolved', async () => {
   const { world, clerk } = await restarted();
   world.cluster.fate = () => 'mute';

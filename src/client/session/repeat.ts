@@ -52,9 +52,11 @@ async function withTrueOutcome(repeat: Repeat, error: KvError): Promise<KvError>
     return new KvError('SESSION_LOST_UNKNOWN', error.message, { cause: error, place });
   }
   if (error.code !== 'PERMISSION_DENIED') return error;
-  // It is the kept answer only if this user may still use the session.
-  return await repeat.resolve().then(
-    () => error,
-    (cause: KvError) => deniedError({ what, error: cause, inDoubt: true, place }),
-  );
+  // The denial may be the kept answer, or may concern only this repeat. Rights can change between
+  // two requests, so a successful lookup does not tell which.
+  const doubt = (cause: KvError) => deniedError({ what, error: cause, inDoubt: true, place });
+  return await repeat.resolve().then((found) => {
+    const { type } = unmarked(found).answer;
+    return type === 'error' || type === 'skip' ? error : doubt(error);
+  }, doubt);
 }
