@@ -52,7 +52,8 @@ export function briefKeyRange(key: Uint8Array, rangeEnd: Uint8Array = EMPTY_BYTE
   if (rangeEnd.length > 0 || key.length < HEAP_BYTES_MAX) return keyRange(key, rangeEnd);
   const to = briefBytes(key.length + 1);
   to.set(key);
-  return { from: key, to };
+  // `isSingleKey` need not compare bounds that share their bytes.
+  return { from: to.subarray(0, key.length), to };
 }
 
 /** The `rangeEnd` for the wire; the inverse of `keyRange`. */
@@ -81,6 +82,8 @@ export function withPrefix(prefix: Uint8Array, { from, to }: KeyRange): KeyRange
 export function isSingleKey(range: KeyRange): boolean {
   const { from, to } = range;
   if (to === null || to.length !== from.length + 1 || to[from.length] !== 0) return false;
+  const isLong = from.length > HEAP_BYTES_MAX;
+  if (isLong && from.byteOffset === to.byteOffset && from.buffer === to.buffer) return true;
   // A view of a small array would move its bytes off the heap, which costs far more than the loop.
   for (let i = 0; i < from.length; i++) if (to[i] !== from[i]) return false;
   return true;

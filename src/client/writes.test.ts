@@ -1,4 +1,5 @@
 import { expect, test, vi } from 'vitest';
+import { CLERK_LIMITS } from './limits.ts';
 import { MachineWorld } from './testing/machine-world.ts';
 
 test('a key lives its ttlMs and little longer, and frequent puts share leases', async () => {
@@ -11,6 +12,19 @@ test('a key lives its ttlMs and little longer, and frequent puts share leases', 
   expect(await world.run(clerk.get('k'))).toBe('v');
   await world.clock.advanceAsync(450);
   expect(await world.run(clerk.get('k'))).toBeNull();
+});
+
+test('writes without a timeout share a lease whose grant is still pending', async () => {
+  const world = new MachineWorld();
+  const clerk = await world.clerk();
+  const options = { ttlMs: 600_000, timeoutMs: CLERK_LIMITS.timeoutMsMax };
+  const puts = [];
+  for (let n = 0; n < 10; n++) {
+    puts.push(clerk.put(`${n}`, '', options));
+    await world.clock.advanceAsync(0.01);
+  }
+  await world.run(Promise.all(puts));
+  expect(world.backend.machine.leases).toBe(1);
 });
 
 test('a put with ttlMs keeps its place in the order of the calls', async () => {

@@ -10,7 +10,7 @@ import {
   type ProtoWriter,
   type ValuesOf,
 } from '../../lib/index.ts';
-import { type KeyRange, keyRange } from '../key-range.ts';
+import { briefKeyRange, type KeyRange } from '../key-range.ts';
 import { writeKeyRange } from './writing.ts';
 
 /*
@@ -114,7 +114,7 @@ export function ranged<const Type extends string, F extends Fields>(
   return {
     read(reader) {
       const { key, rangeEnd, ...values } = whole.read(reader);
-      return { type, range: keyRange(key, rangeEnd), ...(values as ValuesOf<F>) };
+      return { type, range: briefKeyRange(key, rangeEnd), ...(values as ValuesOf<F>) };
     },
     write(writer, value) {
       writeKeyRange(writer, value.range);

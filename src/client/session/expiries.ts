@@ -9,7 +9,7 @@ interface Shared {
   /** Its deadline on the wall clock. Unlike the clerk's clock, that runs on during a suspend. */
   readonly wallMs: number;
   keys: number;
-  /** Deadline for retrying the grant, on the clerk's clock; null once granted. */
+  /** Deadline for retrying the grant, on the clerk's clock; null once granted, or for none. */
   triedUntilMs: number | null;
 }
 
@@ -85,7 +85,9 @@ export class Expiries {
     const timeoutMs = Math.min(2 * times.timeoutMs, CLERK_LIMITS.timeoutMsMax);
     const id = randomLeaseId(this.#core.random);
     const wallMs = this.#core.clock.wallMs() + deadlineMs - nowMs;
-    const shared: Shared = { id, wallMs, keys: 0, triedUntilMs: nowMs + timeoutMs };
+    // The longest timeout stands for none. Otherwise each such write would need a lease of its own.
+    const triedUntilMs = timeoutMs === CLERK_LIMITS.timeoutMsMax ? null : nowMs + timeoutMs;
+    const shared: Shared = { id, wallMs, keys: 0, triedUntilMs };
     if (this.#byDeadlineMs.size >= CLERK_LIMITS.expiriesKept) this.forget();
     this.#byDeadlineMs.set(deadlineMs, shared);
     const ttlMs = Math.min(Math.ceil(deadlineMs - nowMs), API_LIMITS.leaseTtlMsMax);
