@@ -122,7 +122,7 @@ test('the counter of EMBEDDING.md runs, and a closed replica lets its process en
 
 test('the tests of TESTING.md and of the README pass', async () => {
   const programs = [...blocksOf('docs/manual/TESTING.md', 'js'), readmeSimulation()];
-  expect(programs).toHaveLength(4);
+  expect(programs).toHaveLength(5);
   expect(readmeSimulation().trimEnd().split('\n').length).toBeLessThanOrEqual(15);
   for (const program of programs) {
     const { lines, code } = await install(program)([]);

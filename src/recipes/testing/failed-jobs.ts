@@ -33,8 +33,8 @@ export async function failAfterCheckpoint(jobs: Queue, id: string, text: string)
 }
 
 /**
- * Works until the job is `delayed`, `failed` or `done`. Its step `charge` fails once with `text`. It
- * then waits for the event `paid`, and ships. If the event is false, shipping fails, and it refunds.
+ * Works until the job is `delayed`, `failed` or `done`. Its step `charge` fails once with `text`.
+ * It waits for the event `paid`, and ships. If the event is false, shipping fails, and it refunds.
  */
 export async function runOrder(
   jobs: Queue,

@@ -17,8 +17,8 @@ interface Failure {
 }
 
 /**
- * A page of failed jobs, the newest first. It reads the key of every failed job, but only the values
- * of the page. The caller must have checked the right to read those keys.
+ * A page of failed jobs, the newest first. It reads the key of every failed job, but only the
+ * values of the page. The caller must have checked the right to read those keys.
  * @throws KvError
  */
 export async function newestFailures(
