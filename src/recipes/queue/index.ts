@@ -41,7 +41,7 @@ export { addToFamily, classify, type Family, groupRepair, markOf } from './group
 export { JOB_STATES, type JobState, type QueueStore } from './lookup.ts';
 export { woken } from './moves.ts';
 export type { AddOptions, AddOutcome } from './producer/producer.ts';
-export { type SendOptions, type SendOutcome, sendEvent } from './producer/send.ts';
+export type { SendOptions, SendOutcome } from './producer/send.ts';
 export { type Queue, type QueueOptions, queue } from './queue.ts';
 export { StepError } from './steps/step-error.ts';
 export type { TimelineEntry } from './timeline.ts';
