@@ -1,3 +1,4 @@
+import { drawShortcuts } from '../../src/recipes/testing/shortcuts.ts';
 import assert from 'node:assert/strict';
 import { setTimeout as wait } from 'node:timers/promises';
 import { type Clerk, KvError } from '../../src/client/index.ts';
@@ -199,13 +200,12 @@ async function service({
   clerk,
   state,
   signal,
-  seed,
 }: Omit<ProcessContext<State>, 'name' | 'incarnation'>): Promise<void> {
   const jobs = queue<Program>(clerk, 'jobs');
   const options = {
     signal,
     concurrency: state.programs.length,
-    prefetch: seed % 2 === 0 ? 20 : 0,
+    ...drawShortcuts(clerk, Math.random),
     attempts: 1_000,
     leaseTtlMs: 3_000,
     graceMs: pick(100, 2_000),
