@@ -33,7 +33,11 @@ export async function recordStart(context: WorkerContext, taken: Located): Promi
   const key = context.keys.id(job.id);
   await write(context, {
     compares: [fenceOf(taken), { key, is: 'less', modRevision: entry.modRevision + 1 }],
-    success: [{ put: key, value: pendingStatus(job, orderOf(entry.key)) }],
+    success: [
+      { put: key, value: pendingStatus(job, orderOf(entry.key)) },
+      // This key never exists. It lets a full store of any release recognise a worker's write.
+      { delete: context.keys.takenBy(context.worker) },
+    ],
   });
 }
 
