@@ -44,7 +44,10 @@ export const WAITING = {
       return burst(1_000, () => ({ delayMs: dueMs - Date.now() }))(jobs, workers);
     });
     await each('a job below its rate', { rate: { jobs: 100_000, perMs: 1_000 } }, burst(60));
-    await each('a job at its rate', { rate: { jobs: 10, perMs: 500 } }, burst(60));
+    /** Each idle worker looks whenever the rate allows more. @param {number} size */
+    const atRate = (size) =>
+      withWorkers(scene, size, { rate: { jobs: 20, perMs: 1_000 } }, burst(60));
+    await row('a job that waits for its rate, by workers', WORKERS, atRate, { mayGrow: true });
     await each(
       'a job of one group',
       {},

@@ -141,12 +141,21 @@ export type JobStatus<Result = unknown> = {
 /** The jobs that were taken up to a wall time. */
 export type Take = readonly [wallMs: number, jobs: number];
 
+/** See `queue/worker/rate.ts`. Release 0.3.0 writes only `takes`. */
+export interface StoredRate {
+  readonly takes: readonly Take[];
+  /** The first two takes describe a block. */
+  readonly hasBlock?: true;
+  /** No block may begin before this wall time. */
+  readonly blocksFromMs?: number;
+}
+
 type Mark =
   | { readonly holder?: string }
   | { readonly pausedMs: number }
   | { readonly sentMs: number }
   | ({ readonly cancelledFrom: string | null } & Kept)
-  | { readonly takes: readonly Take[] };
+  | StoredRate;
 
 /** The value of any key of a queue. */
 export function encode(
@@ -242,9 +251,9 @@ export function historyOf(keys: Keys, row: Row): StoredHistory | null {
 }
 
 /** @throws KvError as `jobOf`. */
-export function takesOf(keys: Keys, row: Row): readonly Take[] {
+export function rateOf(keys: Keys, row: Row): StoredRate {
   const isTake = ([wallMs, jobs]: Take): boolean => Number.isFinite(wallMs) && jobs > 0;
-  return decode<{ takes: Take[] }>(keys, row, ({ takes }) => takes.every(isTake)).takes;
+  return decode<StoredRate>(keys, row, ({ takes }) => takes.every(isTake));
 }
 
 /** @throws KvError as `jobOf`. */

@@ -86,6 +86,12 @@ export const QUEUE_LIMITS = {
   clockSkewMs: 5_000,
   /** A rate's key has at most about so many entries. */
   rateEntries: 20,
+  /** The share of a rate that one block reserves. */
+  rateBlockShare: 0.1,
+  /** An older worker wastes the rest of a block, so none begins for this long after its take. */
+  rateBlockPauseMs: 60_000,
+  /** A take tries so many blocks before its worker pauses. */
+  rateBlockTriesMax: 3,
   /** A take is late after this time, or after a tenth of the rate's period if that is longer. */
   lateTakeMsMin: 250,
   /** Pause between two searches for damage. It grows with the keys and bytes to read. */

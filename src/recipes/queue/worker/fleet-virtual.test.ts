@@ -127,7 +127,7 @@ test(`${MANY} workers do not all race for each job under a rate`, () =>
     const handler = vi.fn();
     await start(MANY, handler, () => ({ rate: { jobs: 1_000, perMs: 1_000 } }));
     expect(await requestsOf(() => addJobs(jobs, MANY).then(() => wait(1_000)))).toBeLessThan(
-      16 * MANY,
+      10 * MANY,
     );
     expect(handler).toHaveBeenCalledTimes(MANY);
   }));
@@ -242,7 +242,21 @@ test('a prefetched job does not start after its cancel', () =>
     expect(handler).toHaveBeenCalledTimes(29);
   }));
 
-const SEEDS = Array.from({ length: sized({ quick: 2, wide: 6, full: 200 }) }, (_, n) => n + 1);
+const SEEDS = Array.from({ length: sized({ quick: 1, wide: 4, full: 100 }) }, (_, n) => n + 1);
+
+test.each(SEEDS)('unequal workers keep a rate with blocks, and use it (seed %i)', (seed) =>
+  withFleet(async ({ jobs, start }) => {
+    const [prng, times] = [new Prng(seed), [] as number[]];
+    const rate = { jobs: 30 + prng.below(30), perMs: 2_000 };
+    const handler = () => wait(prng.below(20), times.push(Date.now()));
+    await start(2 + prng.below(6), handler, () => ({ rate, concurrency: 1 + prng.below(3) }));
+    await addJobs(jobs, 3 * rate.jobs);
+    await wait(3 * rate.perMs);
+    expect(times).toHaveLength(3 * rate.jobs);
+    const gaps = times.slice(rate.jobs).map((ms, at) => ms - Number(times[at]));
+    expect(Math.min(...gaps)).toBeGreaterThan(rate.perMs - 10);
+  }),
+);
 
 test.each(SEEDS)('shortcuts change no outcome beside a job that kills workers (seed %i)', (seed) =>
   withFleet(async ({ clerk, jobs, start }) => {

@@ -79,41 +79,51 @@ export class JobFetcher {
   async #takeAtRate(room: number, rate: Rate): Promise<readonly Entry[]> {
     const context = this.#context;
     const { keys } = context;
-    const plan = await this.#unlessDraining(this.#planTake(room, rate));
+    const plan = await this.#unlessDraining(this.#planTake(rate));
     if (plan === null) return [];
-    const { allowance, limit } = plan;
-    const { compares, success } = this.#requestFor(limit);
-    const startMs = performance.now();
-    const {
-      results: [first, open],
-      revision,
-    } = await write(context, {
-      compares: [...compares, allowance.condition],
-      success: [...success, allowance.record(limit)],
-      failure: [{ range: { prefix: keys.workers }, countOnly: true }, { txn: { compares } }],
-    });
-    if (first?.type !== 'move') {
-      if (first?.type === 'range' && open?.type === 'txn' && open.succeeded)
-        this.#backoff.noteLoss({ workers: first.count, takeMs: performance.now() - startMs });
-      else await this.#unlessDraining(this.#untilResumed());
-      return [];
+    let { allowance } = plan;
+    let booking = allowance.book({ ready: plan.ready, room });
+    for (let tries = 0; ; tries++) {
+      const { compares, success } = this.#requestFor(booking.jobs);
+      const startMs = performance.now();
+      const { results, revision } = await write(context, {
+        compares: [...compares, ...booking.compares],
+        success: [...success, booking.step],
+        failure: [
+          { txn: { compares } },
+          { range: keys.rate },
+          { range: { prefix: keys.workers }, countOnly: true },
+        ],
+      });
+      const [first, present, workers] = results;
+      if (first?.type === 'move') {
+        const { entries } = first;
+        this.#backoff.reset();
+        this.#noteTake(entries, { limit: booking.jobs, revision });
+        if (await allowance.confirm(booking, { jobs: entries.length, revision })) return entries;
+        await makeReady(context, entries);
+        return [];
+      }
+      const hasLostRace = first?.type === 'txn' && first.succeeded;
+      if (!hasLostRace || present?.type !== 'range' || workers?.type !== 'range') {
+        await this.#unlessDraining(this.#untilResumed());
+        return [];
+      }
+      allowance = new Allowance(context, rate, present.entries[0] ?? null);
+      const next = allowance.bookFromBlock(booking.jobs);
+      if (next === null || tries === QUEUE_LIMITS.rateBlockTriesMax) {
+        this.#backoff.noteLoss({ workers: workers.count, takeMs: performance.now() - startMs });
+        return [];
+      }
+      booking = next;
     }
-    const { entries } = first;
-    this.#backoff.reset();
-    this.#noteTake(entries, { limit, revision });
-    if (await allowance.confirm({ jobs: entries.length, revision })) return entries;
-    await makeReady(context, entries);
-    return [];
   }
 
   /** Waits until the rate allows a take. Null if no job is ready. */
-  async #planTake(
-    room: number,
-    rate: Rate,
-  ): Promise<{ allowance: Allowance; limit: number } | null> {
+  async #planTake(rate: Rate): Promise<{ allowance: Allowance; ready: number } | null> {
     const { draining } = this.#listener;
     await this.#backoff.pause(draining);
-    let ready: number | null = await this.#countReady(room);
+    let ready: number | null = await this.#countReady();
     while (ready !== 0) {
       const allowance = await Allowance.next(this.#context, rate, draining);
       if (allowance === null) {
@@ -121,19 +131,19 @@ export class JobFetcher {
         await this.#backoff.pause(draining);
         continue;
       }
-      ready ??= await this.#countReady(room);
-      if (ready > 0) return { allowance, limit: Math.min(ready, allowance.jobs) };
+      ready ??= await this.#countReady();
+      if (ready > 0) return { allowance, ready };
     }
     return null;
   }
 
   /** A rate must not count jobs that are not there. */
-  async #countReady(limit: number): Promise<number> {
+  async #countReady(): Promise<number> {
     const { clerk, keys, signal } = this.#context;
-    const options = { ...withoutTimeout(signal), keysOnly: true, limit };
-    const { entries, revision } = await clerk.range({ prefix: keys.ready }, options);
-    if (entries.length === 0) this.#watchAfter(revision);
-    return entries.length;
+    const options = { ...withoutTimeout(signal), countOnly: true };
+    const { count, revision } = await clerk.range({ prefix: keys.ready }, options);
+    if (count === 0) this.#watchAfter(revision);
+    return count;
   }
 
   async #untilResumed(): Promise<void> {

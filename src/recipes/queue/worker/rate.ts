@@ -1,13 +1,21 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Condition, Step } from '../../../client/index.ts';
-import { encode, type Take, takesOf } from '../../format/index.ts';
+import type { Condition, Entry, Step } from '../../../client/index.ts';
+import { encode, rateOf, type StoredRate, type Take } from '../../format/index.ts';
 import { withoutTimeout } from '../../holding.ts';
 import { RECIPE_LIMITS } from '../../limits.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
 import { type WorkerContext, type WorkOptions, write } from './context.ts';
 import { untilWallTime } from './upkeep.ts';
 
-/* One key lists the takes of the last period. Each take compares it and writes it. */
+/*
+ * One key lists the takes of the last period. Each take compares it and writes it, so only one of
+ * several workers succeeds. If more jobs are ready, it also reserves a block of equal takes:
+ *
+ *   takes: [[version before the block, jobs of each take], [last time, reserved jobs], ...others]
+ *
+ * Takes from a block do not conflict, because the key's version counts them. The next ordinary take
+ * frees the unused rest. Release 0.3.0 ignores the first entry as too old, and respects the second.
+ */
 
 const WINDOW_GROWTH = 16;
 
@@ -35,22 +43,50 @@ export class RaceBackoff {
   }
 }
 
-/** The right to take some jobs, unless another worker is faster. */
-export class Allowance {
-  /** The most jobs that the rate allows now; at least 1. */
+/** The conditions and the step with which a take of `jobs` counts for the rate. */
+export interface Booking {
   readonly jobs: number;
-  readonly condition: Condition;
+  readonly compares: readonly Condition[];
+  readonly step: Step;
+  readonly stampedMs: number;
+  readonly isFromBlock: boolean;
+}
+
+interface Block {
+  readonly baseVersion: number;
+  readonly size: number;
+  readonly reserved: number;
+  readonly used: number;
+  readonly lastMs: number;
+}
+
+/** The rate's key at one moment. */
+export class Allowance {
+  /** The most jobs that the rate allows now. */
+  readonly jobs: number;
   readonly #context: WorkerContext;
   readonly #rate: Rate;
+  readonly #entry: Entry | null;
+  readonly #stored: StoredRate;
+  readonly #block: Block | null;
+  /** A block counts here with its used part. */
   readonly #recent: readonly Take[];
-  #stampedMs = 0;
 
-  constructor(context: WorkerContext, rate: Rate, recent: readonly Take[], modRevision: number) {
+  constructor(context: WorkerContext, rate: Rate, entry: Entry | null) {
+    const stored = entry === null ? { takes: [], blocksFromMs: 0 } : rateOf(context.keys, entry);
+    const block = blockOf(stored, entry?.version ?? 0);
+    const sinceMs = Date.now() - rate.perMs;
+    const takes =
+      block === null
+        ? stored.takes
+        : withTake(stored.takes.slice(2), [block.lastMs, block.used], rate);
     this.#context = context;
     this.#rate = rate;
-    this.#recent = recent;
-    this.jobs = recent.reduce((left, [, jobs]) => left - jobs, rate.jobs);
-    this.condition = { key: context.keys.rate, modRevision };
+    this.#entry = entry;
+    this.#stored = stored;
+    this.#block = block !== null && block.lastMs > sinceMs ? block : null;
+    this.#recent = takes.filter(([wallMs]) => wallMs > sinceMs);
+    this.jobs = this.#recent.reduce((left, [, jobs]) => left - jobs, rate.jobs);
   }
 
   /** If the rate allows no job, it waits until that may have changed, and returns null. */
@@ -59,42 +95,113 @@ export class Allowance {
     rate: Rate,
     signal: AbortSignal,
   ): Promise<Allowance | null> {
-    const { clerk, keys } = context;
-    const entry = await clerk.getEntry(keys.rate, withoutTimeout(signal));
-    const nowMs = Date.now();
-    const takes = entry === null ? [] : takesOf(keys, entry);
-    const recent = takes.filter(([wallMs]) => wallMs + rate.perMs > nowMs);
-    const allowance = new Allowance(context, rate, recent, entry?.modRevision ?? 0);
+    const entry = await context.clerk.getEntry(context.keys.rate, withoutTimeout(signal));
+    const allowance = new Allowance(context, rate, entry);
     if (allowance.jobs > 0) return allowance;
     // The entry of a clock that is far ahead ends with the key's time to live.
-    await untilWallTime(Math.min(nowMs, ...recent.map(([wallMs]) => wallMs)) + rate.perMs, signal);
+    const oldestMs = Math.min(Date.now(), ...allowance.#recent.map(([wallMs]) => wallMs));
+    await untilWallTime(oldestMs + rate.perMs, signal);
     return null;
   }
 
-  /** The step that records a take now. Close takes share an entry, which has the later time. */
-  record(jobs: number): Step {
-    const { perMs } = this.#rate;
-    const nowMs = Date.now();
-    const slotOf = (wallMs: number): number =>
-      Math.floor((wallMs * QUEUE_LIMITS.rateEntries) / perMs);
-    const close = this.#recent.find(([wallMs]) => slotOf(wallMs) === slotOf(nowMs));
-    const [closeMs, closeJobs] = close ?? [nowMs, 0];
-    const own: Take = [Math.max(closeMs, nowMs), closeJobs + jobs];
-    const value = encode({ takes: [...this.#recent.filter((take) => take !== close), own] });
-    this.#stampedMs = nowMs;
-    return { put: this.#context.keys.rate, value, ttlMs: perMs + RECIPE_LIMITS.ttlMsMin };
+  /** Books as many of the `ready` jobs as the rate and the worker's `room` allow. */
+  book({ ready, room }: { ready: number; room: number }): Booking {
+    const jobs = Math.min(ready, room, this.jobs);
+    const fromBlock = this.bookFromBlock(jobs);
+    if (fromBlock?.jobs === jobs) return fromBlock;
+    const share = Math.min(this.jobs, this.#rate.jobs * QUEUE_LIMITS.rateBlockShare);
+    const reserved = ready > jobs ? jobs * Math.floor(share / jobs) : 0;
+    const compares = [{ key: this.#context.keys.rate, modRevision: this.#entry?.modRevision ?? 0 }];
+    const stampedMs = Date.now();
+    return {
+      jobs,
+      compares,
+      step: this.#record({ jobs, reserved }),
+      stampedMs,
+      isFromBlock: false,
+    };
+  }
+
+  /** Null if no block has a take of at most so many jobs left. */
+  bookFromBlock(jobsMax: number): Booking | null {
+    if (this.#block === null || this.#entry === null) return null;
+    const { baseVersion, size, reserved, used } = this.#block;
+    // The last condition fails if a worker with a higher rate has begun the block.
+    if (size > jobsMax || used === reserved || reserved - used > this.jobs) return null;
+    const [{ key, createRevision }, stampedMs] = [this.#entry, Date.now()];
+    const takes: Take[] = [
+      [baseVersion, size],
+      [stampedMs, reserved],
+      ...this.#stored.takes.slice(2),
+    ];
+    const value = encode({ ...this.#stored, takes });
+    const start = value.slice(0, value.indexOf(']') + 1);
+    const compares: Condition[] = [
+      { key, createRevision },
+      { key, is: 'greater', value: start },
+      { key, is: 'less', value: `${start}~`, version: baseVersion + reserved / size },
+    ];
+    // The values of a block differ only in the time, which must not go back.
+    const txn = {
+      compares: [{ key, is: 'less', value } as const],
+      success: [this.#put(value)],
+      failure: [{ append: key, value: '' }],
+    };
+    return { jobs: size, compares, step: { txn }, stampedMs, isFromBlock: true };
   }
 
   /**
    * A take that an outage has delayed bears an old time, so the next jobs would follow at once.
    * This corrects the time. False if another worker has relied on it: the jobs must then go back.
    */
-  async confirm({ jobs, revision }: { jobs: number; revision: number }): Promise<boolean> {
+  async confirm(
+    booking: Booking,
+    { jobs, revision }: { jobs: number; revision: number },
+  ): Promise<boolean> {
+    const context = this.#context;
     const lateMs = Math.max(QUEUE_LIMITS.lateTakeMsMin, this.#rate.perMs / 10);
-    if (jobs === 0 || Date.now() - this.#stampedMs < lateMs) return true;
-    const compares = [
-      { key: this.#context.keys.rate, is: 'less', modRevision: revision + 1 } as const,
-    ];
-    return (await write(this.#context, { compares, success: [this.record(jobs)] })).succeeded;
+    if (jobs === 0 || Date.now() - booking.stampedMs < lateMs) return true;
+    const { compares, step } = (booking.isFromBlock ? this.bookFromBlock(booking.jobs) : null) ?? {
+      compares: [{ key: context.keys.rate, is: 'less', modRevision: revision + 1 } as const],
+      step: this.#record({ jobs, reserved: 0 }),
+    };
+    return (await write(context, { compares, success: [step] })).succeeded;
   }
+
+  /** Records a take now. It begins a block if `reserved` leaves room for another take. */
+  #record({ jobs, reserved }: { jobs: number; reserved: number }): Step {
+    const nowMs = Date.now();
+    const { blocksFromMs = nowMs + QUEUE_LIMITS.rateBlockPauseMs } = this.#stored;
+    if (reserved <= jobs || nowMs < blocksFromMs) {
+      const takes = withTake(this.#recent, [nowMs, jobs], this.#rate);
+      return this.#put(encode({ takes, blocksFromMs }));
+    }
+    const takes: Take[] = [[this.#entry?.version ?? 0, jobs], [nowMs, reserved], ...this.#recent];
+    return this.#put(encode({ takes, blocksFromMs, hasBlock: true }));
+  }
+
+  #put(value: string): Step {
+    return {
+      put: this.#context.keys.rate,
+      value,
+      ttlMs: this.#rate.perMs + RECIPE_LIMITS.ttlMsMin,
+    };
+  }
+}
+
+function blockOf({ takes: [first, second], hasBlock }: StoredRate, version: number): Block | null {
+  if (hasBlock !== true || first === undefined || second === undefined) return null;
+  const [[baseVersion, size], [lastMs, reserved]] = [first, second];
+  // After an undo or an import, the version may no longer fit.
+  const used =
+    version > baseVersion ? Math.min((version - baseVersion) * size, reserved) : reserved;
+  return { baseVersion, size, reserved, used, lastMs };
+}
+
+/** Close takes share an entry, which has the later time. */
+function withTake(takes: readonly Take[], [wallMs, jobs]: Take, { perMs }: Rate): Take[] {
+  const slotOf = (ms: number): number => Math.floor((ms * QUEUE_LIMITS.rateEntries) / perMs);
+  const close = takes.find(([ms]) => slotOf(ms) === slotOf(wallMs));
+  const [closeMs, closeJobs] = close ?? [wallMs, 0];
+  return [...takes.filter((take) => take !== close), [Math.max(closeMs, wallMs), closeJobs + jobs]];
 }
