@@ -63,7 +63,7 @@ export const PART_PREFIX = 13;
 /** The key of the deletions' holds, and the prefix of each lease's hold. */
 export const DELETION_HOLDS_KEY = Uint8Array.of(0x21);
 export const LEASE_HOLD_PREFIX = 0x22;
-/** Key prefix of the bitmap of the names whose sessions have ended. */
+/** Key prefix of the fingerprints of names whose sessions have ended. */
 export const ENDED_NAMES_PREFIX = 0x23;
 
 /**

@@ -133,9 +133,8 @@ export function sessionCases(store: () => Store): void {
   test('a script that numbers its commands may be run again', async () => {
     const script = async () => {
       const clerk = await connect(store(), { session: 'script' });
-      const first = await clerk.append('k', 'a', { seq: 1 });
       expect(await codeOf(clerk.append('k', 'x', { seq: 9 }))).toBe('OUT_OF_ORDER');
-      return [first, await clerk.append('k', 'b', { seq: 2 })];
+      return [await clerk.append('k', 'a', { seq: 1 }), await clerk.append('k', 'b', { seq: 2 })];
     };
     expect(await script()).toEqual(await script());
     expect(await contentOf(await connect(store()))).toEqual({ k: 'ab' });

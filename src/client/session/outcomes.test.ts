@@ -135,3 +135,17 @@ test.each([
   const own = { sessionId: third.session?.id ?? 0 };
   expect(await world.run(third.resolve(seq, own))).toEqual({ state: 'notExecuted' });
 });
+
+test('a first run gets only a warning if the store keeps no ended names', async () => {
+  const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+  onTestFinished(() => warn.mockRestore());
+  const world = new MachineWorld();
+  const clerk = await world.clerk(NAMED);
+  await world.run(clerk.resolve(1));
+  expect(warn).not.toHaveBeenCalled();
+  world.cluster.fate = () => ({
+    answer: encodeAnswer({ type: 'resolve', state: 'notExecuted', answer: null }),
+  });
+  expect(await world.run(clerk.resolve(1))).toEqual({ state: 'notExecuted' });
+  expect(warn.mock.calls).toMatchObject([[expect.any(String), { code: 'QUORATE_EMPTY_SESSION' }]]);
+});

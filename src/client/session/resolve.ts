@@ -1,11 +1,4 @@
-import {
-  type CommandPlace,
-  decodeAnswer,
-  ERRORS,
-  forgotten,
-  forgottenWithName,
-  KvError,
-} from '../../api/index.ts';
+import { type CommandPlace, decodeAnswer, ERRORS, forgotten, KvError } from '../../api/index.ts';
 import { sharedTimeLimit } from '../../lib/index.ts';
 import { expected } from '../arguments.ts';
 import type { Core } from '../core.ts';
@@ -86,6 +79,10 @@ const IN_DOUBT: Partial<Record<KvError['code'], KvError['code']>> = {
   SESSION_LOST_UNKNOWN: 'SESSION_LOST_UNKNOWN',
 };
 
+const EMPTY_SESSION =
+  'resolve: this session has no commands; if its name has expired before, earlier ones may have ' +
+  'run: resolve the error, or give its sessionId';
+
 async function lookUp(
   core: Core,
   place: CommandPlace & { readonly byName?: true },
@@ -110,8 +107,12 @@ async function lookUp(
     const found = expectType(answer, 'resolve', { what: 'resolve', repeatedSeq: null });
     const { state, answer: kept } = found;
     if (state === 'notExecuted') {
-      // Older clusters and etcd keep no trace of an expired name.
-      if (place.byName && !found.isVerified && core.answeredSeq === 0) throw forgottenWithName(seq);
+      // The store may have no trace of an expired name. An error would stop every first run too.
+      if (place.byName && !found.isVerified && core.answeredSeq === 0)
+        process.emitWarning(EMPTY_SESSION, {
+          type: 'QuorateWarning',
+          code: 'QUORATE_EMPTY_SESSION',
+        });
       return { state };
     }
     const needsHistory = state === 'acknowledged' || (incarnation !== undefined && !isOwn);

@@ -2,30 +2,40 @@ import { nameHashOf } from '../../api/index.ts';
 import { ENDED_NAMES_PREFIX, type Tables } from '../tables.ts';
 
 /*
- * The name of an ended session opens a new one, which knows nothing of the earlier commands. A
- * bitmap of 256 rows remembers such names by their hash, so its size is bounded. A collision only
- * turns "not executed" into "unknown".
+ * The name of an ended session opens a new one, which knows nothing of the earlier commands. So 256
+ * rows keep fingerprints of the latest such names, the newest first. A full row drops its oldest.
+ * A Bloom filter would forget none, but would in time take every new name for a used one.
  */
 
-const ROW_BYTES = 512;
+const FINGERPRINT_BYTES = 8;
+const ROW_BYTES_MAX = 64 * FINGERPRINT_BYTES;
 
 /** Notes that a session of this name has ended after it had executed commands. */
 export function noteEnded(tables: Tables, nameKey: Uint8Array): void {
-  const { key, offset, mask } = bitOf(nameKey);
-  const was = tables.get('counters', key);
-  const row = was === null ? new Uint8Array(ROW_BYTES) : new Uint8Array(was);
-  row[offset] = (row[offset] ?? 0) | mask;
-  tables.put('counters', key, row, was);
+  const { key, fingerprint, row, isFound } = lookUp(tables, nameKey);
+  if (isFound) return;
+  const next = Uint8Array.from([...fingerprint, ...(row ?? [])].slice(0, ROW_BYTES_MAX));
+  tables.put('counters', key, next, row);
 }
 
-/** False only if `noteEnded` never got this name. */
-export function mayHaveEnded(tables: Tables, nameKey: Uint8Array): boolean {
-  const { key, offset, mask } = bitOf(nameKey);
-  return ((tables.get('counters', key)?.[offset] ?? 0) & mask) !== 0;
+/** True if `noteEnded` got this name. Null if it may have been dropped since. */
+export function hasEnded(tables: Tables, nameKey: Uint8Array): boolean | null {
+  const { row, isFound } = lookUp(tables, nameKey);
+  return isFound || (row?.length === ROW_BYTES_MAX ? null : false);
 }
 
-function bitOf(nameKey: Uint8Array): { key: Uint8Array; offset: number; mask: number } {
-  const hash = nameHashOf(nameKey);
-  const key = Uint8Array.of(ENDED_NAMES_PREFIX, hash >>> 24);
-  return { key, offset: (hash >>> 3) % ROW_BYTES, mask: 1 << (hash & 7) };
+function lookUp(
+  tables: Tables,
+  nameKey: Uint8Array,
+): { key: Uint8Array; fingerprint: Uint8Array; row: Uint8Array | null; isFound: boolean } {
+  const fingerprint = new Uint8Array(FINGERPRINT_BYTES);
+  const view = new DataView(fingerprint.buffer);
+  view.setUint32(0, nameHashOf(nameKey));
+  view.setUint32(4, nameHashOf(nameKey.toReversed()));
+  const key = Uint8Array.of(ENDED_NAMES_PREFIX, view.getUint8(0));
+  const row = tables.get('counters', key);
+  let isFound = false;
+  for (let at = 0; row !== null && at < row.length && !isFound; at += FINGERPRINT_BYTES)
+    isFound = fingerprint.every((byte, offset) => byte === row[at + offset]);
+  return { key, fingerprint, row, isFound };
 }

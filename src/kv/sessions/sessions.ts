@@ -32,7 +32,7 @@ import type { KvLimits } from '../limits.ts';
 import { answerKey, sessionKey } from '../rows.ts';
 import type { StateTime } from '../state-time.ts';
 import type { Tables } from '../tables.ts';
-import { mayHaveEnded, noteEnded } from './ended-names.ts';
+import { hasEnded, noteEnded } from './ended-names.ts';
 import { Histories } from './histories.ts';
 import {
   answerRow,
@@ -366,9 +366,9 @@ export class Sessions {
     const known = resolveByHistory(this.#histories.of(session), session, query);
     if (query.byName && known?.state === 'notExecuted' && this.#notesNames) {
       const isNext = session.lastSeq > 0 && query.seq === session.lastSeq + 1;
-      if (!isNext && mayHaveEnded(this.#tables, session.nameKey))
-        throw forgottenWithName(query.seq);
-      return { ...known, isVerified: true };
+      const wasUsed = !isNext && hasEnded(this.#tables, session.nameKey);
+      if (wasUsed) throw forgottenWithName(query.seq);
+      if (wasUsed === false) return { ...known, isVerified: true };
     }
     if (known !== null) return known;
     const kept = this.#answer(session.id, query.seq, rights);
