@@ -110,7 +110,10 @@ export class JobFetcher {
         return [];
       }
       allowance = new Allowance(context, rate, present.entries[0] ?? null);
-      const next = allowance.bookFromBlock(booking.jobs);
+      // Only about as many losers try again as the block can serve.
+      const rivals = Math.min(plan.ready, workers.count);
+      const hasChance = Math.random() * rivals < allowance.blockTakes;
+      const next = hasChance ? allowance.bookFromBlock(booking.jobs) : null;
       if (next === null || tries === QUEUE_LIMITS.rateBlockTriesMax) {
         this.#backoff.noteLoss({ workers: workers.count, takeMs: performance.now() - startMs });
         return [];

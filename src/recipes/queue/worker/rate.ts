@@ -122,6 +122,12 @@ export class Allowance {
     };
   }
 
+  /** The takes that the block has left. */
+  get blockTakes(): number {
+    const block = this.#block;
+    return block === null ? 0 : (block.reserved - block.used) / block.size;
+  }
+
   /** Null if no block has a take of at most so many jobs left. */
   bookFromBlock(jobsMax: number): Booking | null {
     if (this.#block === null || this.#entry === null) return null;
