@@ -8,13 +8,19 @@ import { ManualClock } from '../../io/testing/manual-clock.ts';
 import { scheduleCollections } from './regular-collections.ts';
 
 /** Times of the collections that a process starts in 1,000 s. V8 collects at `ownSeconds`. */
-function startedSeconds(busyShare: number, random: number, ownSeconds: number[] = []): number[] {
+function startedSeconds(
+  busyShare: number,
+  random: number,
+  ownSeconds: number[] = [],
+  bytesPerMs = 0,
+): number[] {
   const clock = new ManualClock();
   const started: number[] = [];
   const onCollected = scheduleCollections({
     clock,
     random: () => random,
     busyMs: () => busyShare * clock.nowMs(),
+    bufferBytes: () => bytesPerMs * clock.nowMs(),
     collect: () => started.push(clock.nowMs() / 1000),
   });
   for (const second of ownSeconds) clock.setTimer(second * 1000, onCollected);
@@ -46,6 +52,10 @@ test('members that start together collect at different times', () => {
 
 test('an idle process is left to V8', () => {
   expect(startedSeconds(0.02, 0.5)).toEqual([]);
+});
+
+test('a nearly idle process collects once its buffers have grown', () => {
+  expect(startedSeconds(0.02, 0.5, [241], 20).slice(0, 2)).toEqual([240, 481]);
 });
 
 test('a real process collects in the background, notices it, logs nothing, and ends', async () => {

@@ -4,6 +4,7 @@ import {
   PerformanceObserver,
   performance,
 } from 'node:perf_hooks';
+import { getHeapStatistics } from 'node:v8';
 import vm from 'node:vm';
 import type { Clock, Timer } from '../../io/index.ts';
 
@@ -12,6 +13,8 @@ const INTERVAL_MS_MIN = 70_000;
 const INTERVAL_MS_MAX = 90_000;
 /** A process counts as idle if its event loop works for less than this share of the time. */
 const BUSY_SHARE_MIN = 0.05;
+/** A light load leaves buffers that only a full collection frees. So many bytes are worth one. */
+const BUFFER_GROWTH_BYTES = 4 * 1024 * 1024;
 
 /** The process whose heap is collected. */
 export interface Collected {
@@ -20,6 +23,8 @@ export interface Collected {
   readonly random: () => number;
   /** Time that the event loop has worked so far, milliseconds. */
   readonly busyMs: () => number;
+  /** Memory of buffers, alive or not. */
+  readonly bufferBytes: () => number;
   /** Starts a full collection. */
   readonly collect: () => void;
 }
@@ -31,7 +36,9 @@ export interface Collected {
  * members do not collect together.
  * @returns a function to call after every full collection
  */
-export function scheduleCollections({ clock, random, busyMs, collect }: Collected): () => void {
+export function scheduleCollections(collected: Collected): () => void {
+  const { clock, random, busyMs, bufferBytes, collect } = collected;
+  let collectedBytes = bufferBytes();
   let timer: Timer | null = null;
   const restart = (): void => {
     const since = { nowMs: clock.nowMs(), busyMs: busyMs() };
@@ -39,11 +46,17 @@ export function scheduleCollections({ clock, random, busyMs, collect }: Collecte
     timer = clock.setTimer(INTERVAL_MS_MIN + random() * (INTERVAL_MS_MAX - INTERVAL_MS_MIN), () => {
       const busyShare = (busyMs() - since.busyMs) / (clock.nowMs() - since.nowMs);
       restart();
-      if (busyShare >= BUSY_SHARE_MIN) collect();
+      const hasGarbage = bufferBytes() - collectedBytes >= BUFFER_GROWTH_BYTES;
+      // V8 frees buffers a little after the collection.
+      collectedBytes = Math.min(collectedBytes, bufferBytes());
+      if (busyShare >= BUSY_SHARE_MIN || hasGarbage) collect();
     });
   };
   restart();
-  return restart;
+  return () => {
+    collectedBytes = bufferBytes();
+    restart();
+  };
 }
 
 /** Its timers do not keep the process alive. */
@@ -63,6 +76,7 @@ export function collectRegularly(clock: Collected['clock'] = backgroundClock): v
     clock,
     random: Math.random,
     busyMs: () => performance.eventLoopUtilization().active,
+    bufferBytes: () => getHeapStatistics().external_memory,
     // Node has no other way to start a collection that marks in the background.
     collect: () => void vm.measureMemory({ execution: 'eager' }),
   });
