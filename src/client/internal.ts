@@ -8,7 +8,14 @@ export { untilChange, withoutTimeout } from './coordination/holder.ts';
 export { acquire, type Entrant } from './coordination/key-queue.ts';
 export { LeasedKey } from './coordination/leased-key.ts';
 export { Renewal } from './coordination/renewal.ts';
-export { markScopes, runInScope, type Scope, scopesSince } from './coordination/scopes.ts';
+export {
+  abandonScope,
+  locksSince,
+  markScopes,
+  runInScope,
+  type Scope,
+  scopesSince,
+} from './coordination/scopes.ts';
 export { warnOfSelfWait } from './coordination/waiters.ts';
 export { ClerkCore } from './core.ts';
 export { eitherOf } from './either-signal.ts';

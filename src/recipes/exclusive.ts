@@ -74,7 +74,7 @@ export async function holdOnce<T>(
       clearTimeout(timer);
       either?.release();
     });
-  const result = await inScope(what, () => holding(clerk, key, options.signal, work));
+  const result = await inScope(what, key, () => holding(clerk, key, options.signal, work));
   // A rejection would hide the result of finished work, and its caller might repeat that.
   if (key.loss !== null && onLost !== undefined) await onLost(key.loss);
   else if (key.loss !== null) warn(`${what} was lost before its release`, key.loss);

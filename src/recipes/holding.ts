@@ -109,9 +109,9 @@ export async function holding<T>(
 }
 
 /** Runs `hold` so that the steps and sleeps inside it know of it. See `Scope`. */
-export async function inScope<T>(what: string, hold: () => Promise<T>): Promise<T> {
+export async function inScope<T>(what: string, key: LeasedKey, hold: () => Promise<T>): Promise<T> {
   let isOpen = true;
-  const scope: Scope = { what, isOpen: () => isOpen };
+  const scope: Scope = { what, key, isOpen: () => isOpen };
   try {
     return await runInScope(scope, hold);
   } finally {

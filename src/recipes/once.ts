@@ -85,7 +85,7 @@ export async function once<T>(
       const found = await claimOrAnswer(clerk, task, signal);
       if (found.state === 'done') return found.answer as T;
       try {
-        return (await inScope(task.what, () =>
+        return (await inScope(task.what, found.key, () =>
           holding(clerk, found.key, signal, async (held) => {
             const answer = await commit(held);
             found.key.replaced();

@@ -19,7 +19,11 @@ export function stepsSuite(fresh: () => Clerk): void {
       vi.fn(),
       vi.fn(() => true),
     ];
-    const response = { status: 402, config: { token: 'secret' } };
+    const response = {
+      status: 402,
+      config: { headers: { token: 'secret' } },
+      'x-api-key': 'secret',
+    };
     const original = Object.assign(new TypeError('declined'), { response });
     const stop = start(jobs, async (_, { step, waitFor, progress }) => {
       const date: string = await step('date', () => new Date(0));
@@ -101,6 +105,18 @@ export function stepsSuite(fresh: () => Clerk): void {
       ['first', null, 'end'],
       'done',
     ]);
+  });
+
+  test('a transaction sends to the job that has the id at its commit', async () => {
+    const clerk = fresh();
+    const jobs = queue(clerk, 'q');
+    await jobs.add(1, { id: 'a' });
+    let runs = 0;
+    await clerk.atomically(async (tx) => {
+      await jobs.send('a', 'paid', 1, { tx });
+      if (++runs === 1) await jobs.cancel('a').then(() => jobs.add(2, { id: 'a' }));
+    });
+    expect(await jobs.inspect('a')).toMatchObject({ data: 2, timeline: [{ name: 'paid' }] });
   });
 
   test('children tell their parent in their own commits, without a conflict', async () => {

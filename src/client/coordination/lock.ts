@@ -4,8 +4,7 @@ import type { CallOptions } from '../options.ts';
 import { Candidacy, type CandidacyOptions, entrantOf } from './candidacy.ts';
 import type { Holder } from './holder.ts';
 import { acquire, acquireIfFree } from './key-queue.ts';
-import type { LeasedKey } from './leased-key.ts';
-import { enterScope } from './scopes.ts';
+import { enterLock } from './scopes.ts';
 
 /** Options of `clerk.lock`. */
 export interface LockOptions extends CandidacyOptions {
@@ -34,7 +33,7 @@ export class Lock extends Candidacy {
 /** Waits for a lock. @throws KvError as `acquire`. */
 export async function acquireLock(from: Holder, name: string, options: LockOptions): Promise<Lock> {
   const entrant = entrantOf('lock', name, noteOf(options.holder), options);
-  return new Lock(from, name, await scoped(from, name, acquire(from, entrant)));
+  return new Lock(from, name, await enterLock(from, name, acquire(from, entrant)));
 }
 
 /** Takes a free lock. @throws KvError as `acquire`, and as a write. */
@@ -45,23 +44,8 @@ export async function takeLock(
 ): Promise<Lock | null> {
   const { holder, ttlMs: _ttlMs, lease: _lease, ...calls } = options;
   const entrant = entrantOf('lock', name, noteOf(holder), options);
-  const held = await scoped(from, name, acquireIfFree(from, entrant, calls));
+  const held = await enterLock(from, name, acquireIfFree(from, entrant, calls));
   return held && new Lock(from, name, held);
-}
-
-/** Lets a job's handler know that it holds this lock. */
-function scoped<Key extends LeasedKey | null>(
-  { core }: Holder,
-  name: string,
-  acquiring: Promise<Key>,
-): Promise<Key> {
-  let isHeld = (): boolean => true;
-  const settle = (key: LeasedKey | null): void => {
-    isHeld = () => key !== null && core.waiters.held.has(key);
-  };
-  acquiring.then(settle, () => settle(null));
-  enterScope({ what: `lock "${name}"`, isOpen: () => isHeld() });
-  return acquiring;
 }
 
 /** The default must stay empty, because `withLock` of version 0.1 expects that of any clerk. */

@@ -1,4 +1,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
+import { KvError } from '../../api/index.ts';
+import type { Holder } from './holder.ts';
+import type { LeasedKey } from './leased-key.ts';
 
 /*
  * Tells a job's handler which locks and steps enclose the running code. A suspended run never
@@ -10,13 +13,16 @@ export interface Scope {
   readonly what: string;
   /** A callback can have the context of a scope that ended long ago. */
   readonly isOpen: () => boolean;
-  /** Its job's run has ended. The scope must release its key, and must never return. */
+  /** Null for a step, and for a lock that is not granted yet. */
+  key: LeasedKey | null;
+  /** Its job's run has ended, so it must never return to the handler. */
   isAbandoned?: boolean;
 }
 
 type Entered = { readonly scope: Scope; readonly serial: number };
 
 const storage = new AsyncLocalStorage<readonly Entered[]>();
+const locks = new WeakMap<object, Entered>();
 /** It stays 0 in a process without jobs, because the storage slows every promise on Node 20. */
 let serial = 0;
 
@@ -34,9 +40,41 @@ export function runInScope<T>(scope: Scope, work: () => T): T {
   return serial === 0 ? work() : storage.run([...openScopes(), { scope, serial }], work);
 }
 
-/** The scope covers the rest of the calling function. Call this before the first `await`. */
-export function enterScope(scope: Scope): void {
-  if (serial > 0) storage.enterWith([...openScopes(), { scope, serial }]);
+/** Covers the rest of the function that calls `clerk.lock`. Call this before the first `await`. */
+export function enterLock<Key extends LeasedKey | null>(
+  { core }: Holder,
+  name: string,
+  acquiring: Promise<Key>,
+): Promise<Key> {
+  if (serial === 0) return acquiring;
+  let isAcquiring = true;
+  const isOpen = (): boolean =>
+    scope.key === null ? isAcquiring : core.waiters.held.has(scope.key);
+  const scope: Scope = { what: `lock "${name}"`, key: null, isOpen };
+  const entered = { scope, serial };
+  const settle = (key: LeasedKey | null): void => {
+    [isAcquiring, scope.key] = [false, key];
+    if (key !== null) locks.set(key, entered);
+  };
+  acquiring.then(settle, () => settle(null));
+  storage.enterWith([...openScopes(), entered]);
+  return acquiring;
+}
+
+/** All held results of `clerk.lock` since the mark. A helper may have returned one to a handler. */
+export function locksSince({ core }: Holder, mark: number): Scope[] {
+  return [...core.waiters.held.keys()].flatMap((key) => {
+    const entered = locks.get(key);
+    return entered !== undefined && entered.serial >= mark ? entered.scope : [];
+  });
+}
+
+/** Releases the key of a scope whose code will never go on. */
+export function abandonScope(scope: Scope): void {
+  if (scope.isAbandoned === true) return;
+  scope.isAbandoned = true;
+  scope.key?.lose(new KvError('LEASE_LOST', `${scope.what}: the run of its job has ended`));
+  void scope.key?.abandon();
 }
 
 function openScopes(): Entered[] {

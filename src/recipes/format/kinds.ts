@@ -46,6 +46,8 @@ type Folder = (typeof FOLDERS)[number];
 
 const JOB = { value: /^\{"v":\d+,"id":/, reserve: null, undo: 'requeue' } as const;
 const WORKER = /^[0-9a-f]{15}(\/|$)/;
+/** Senders could use up the reserve with events that no job awaits. */
+const NO_EVENT = /^(?![^/]*\/[^/]*\.events\/)/;
 const ANY = /^/;
 
 export const KEY_KINDS: Readonly<Record<Folder, KeyKind>> = {
@@ -61,14 +63,14 @@ export const KEY_KINDS: Readonly<Record<Folder, KeyKind>> = {
   checkpoint: {
     state: null,
     value: /^\{"v":\d+,"atMs":/,
-    reserve: { writes: ['put'], rest: ANY },
+    reserve: { writes: ['put'], rest: NO_EVENT },
     undo: 'withJob',
   },
   // A returning job that waits for events becomes ready, so it needs no notice.
   'later-notice': {
     state: null,
     value: /^\{"v":\d+,"sentMs":/,
-    reserve: { writes: ['put', 'delete'], rest: ANY },
+    reserve: { writes: ['delete'], rest: ANY },
     undo: 'never',
   },
   control: {

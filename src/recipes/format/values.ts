@@ -71,6 +71,8 @@ export interface StoredCheckpoint {
   readonly errors?: readonly StoredError[];
   /** The handler began another step after it saw this step's failure. */
   readonly isHandled?: true;
+  /** The outermost step around this one. `retry` reopens them together. */
+  readonly outer?: string | undefined;
 }
 
 interface StoredError {

@@ -36,6 +36,11 @@ export function woken(job: StoredJob): StoredJob {
   return { ...job, dueMs, sleep: undefined, retryingStep: undefined, waitsFor: undefined };
 }
 
+/** Deletes a key that never exists. A full store then accepts the command, as a worker's. */
+export function useReserve(keys: Keys, id: string): Step {
+  return { delete: keys.noticesOf(id) };
+}
+
 /** Deletes a prefix. A plain deletion would hold the history for an hour (decision 0024). */
 export function tidy(prefix: string): Step {
   return {

@@ -14,7 +14,7 @@ import {
 } from '../../format/index.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
 import { type Found, findJob, type QueueStore, stateOf } from '../lookup.ts';
-import { advance, dueAfter, enter, fenceOf, requeue, tidy } from '../moves.ts';
+import { advance, dueAfter, enter, fenceOf, requeue, tidy, useReserve } from '../moves.ts';
 import { type JobRows, readHistory, readRows } from '../timeline.ts';
 
 /* Changes by an operator. The recipe, the command and the dashboard share this code. */
@@ -39,6 +39,7 @@ export function cancelJob(
     if (place === null) return steps;
     const [{ key }, { group }] = [place.entry, place.job];
     steps.push({ delete: key });
+    if (history !== undefined) steps.push(useReserve(keys, id));
     if (group === null || stateOf(keys, key) === 'waiting') return steps;
     return [...steps, advance(keys, group, { stem: orderOf(key), inGroup: null })];
   });
@@ -192,7 +193,8 @@ function reopenSteps(
   force: boolean,
 ): Step[][] {
   const isReopened = (name: string): boolean => {
-    if (isHandled(rows, name)) return force && (failedSteps?.includes(name) ?? true);
+    const { outer = name } = rows.retries.get(name) ?? {};
+    if (isHandled(rows, name)) return force && (failedSteps?.includes(outer) ?? true);
     return !rows.steps.has(name) || rows.steps.get(name)?.caught !== undefined;
   };
   return [...new Map([...rows.steps, ...rows.retries])]

@@ -14,6 +14,7 @@ import { jsonOf, refuseLoss } from '../../json.ts';
 import { HandlerTx } from '../handler-tx.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
 import { findJob, type QueueStore } from '../lookup.ts';
+import { useReserve } from '../moves.ts';
 
 /** Options of `send`. */
 export interface SendOptions extends CallOptions {
@@ -41,6 +42,13 @@ interface JobEvent {
   readonly data: unknown;
 }
 
+interface Target {
+  readonly order: string;
+  /** Tells the job from a later one with its id. */
+  readonly createRevision: number;
+  readonly isAwaited: boolean;
+}
+
 type Refusal = NonNullable<SendOutcome['reason']>;
 
 /** The events of each transaction, because a command may write a key only once. */
@@ -57,9 +65,13 @@ export async function sendEvent(
   for (let retries = 0; retries < QUEUE_LIMITS.retriesMax; retries++) {
     const target = await targetOf(store, keys, event, calls);
     // A repeated event also repairs a notice that was deleted by hand.
-    if (target === 'duplicate') await store.txn({ success: [noticeOf(keys, event)] }, calls);
+    if (target === 'duplicate')
+      await store.txn({ success: [noticeOf(keys, event), useReserve(keys, event.id)] }, calls);
     if (typeof target === 'string') return { sent: false, reason: target };
-    const { succeeded } = await store.txn(requestOf(keys, event, target.order, value), calls);
+    const request = requestOf(keys, event, target, value);
+    if (target.isAwaited && Buffer.byteLength(value) <= QUEUE_LIMITS.reserveEventBytesMax)
+      request.success.push(useReserve(keys, event.id));
+    const { succeeded } = await store.txn(request, calls);
     if (succeeded) return { sent: true, reason: null };
   }
   throw new KvError(
@@ -83,7 +95,7 @@ export async function sendEventIn(
   if (typeof target === 'string') return { sent: false, reason: target };
   if (sent.has(key)) return { sent: false, reason: 'duplicate' };
   sent.add(key);
-  const txn = requestOf(into.keys, event, target.order, value);
+  const txn = requestOf(into.keys, event, target, value);
   tx.step({ txn }, { as: 'text' });
   // As with `added`, a handler that never looks at the outcome need not run again if it changes.
   const [handler, unchecked] = [HandlerTx.of(tx), [...txn.compares]];
@@ -112,7 +124,7 @@ function rowOf(keys: Keys, { data = true }: JobEvent): string {
 function requestOf(
   keys: Keys,
   event: JobEvent,
-  order: string,
+  { order, createRevision }: Target,
   value: string,
 ): { compares: Condition[]; success: Step[] } {
   const [status, key] = [
@@ -121,7 +133,7 @@ function requestOf(
   ];
   return {
     compares: [
-      { key: status, is: 'greater', version: 0 },
+      { key: status, createRevision },
       { key: status, lease: 0n },
       { key, version: 0 },
     ],
@@ -138,7 +150,7 @@ async function targetOf(
   keys: Keys,
   { id, name }: JobEvent,
   calls: CallOptions,
-): Promise<Refusal | { order: string }> {
+): Promise<Refusal | Target> {
   const read = async (key: string) => (await store.range(key, calls)).entries[0];
   const claim = await read(keys.id(id));
   if (claim === undefined) return 'unknown';
@@ -157,7 +169,8 @@ async function targetOf(
   ]);
   if (earlier !== undefined) return checkpointOf(keys, earlier).isTimeout ? 'late' : 'duplicate';
   if (wait !== undefined && Number(checkpointOf(keys, wait).dueMs) < Date.now()) return 'late';
-  if (wait !== undefined || count < QUEUE_LIMITS.checkpointsMax) return { order };
+  if (wait !== undefined || count < QUEUE_LIMITS.checkpointsMax)
+    return { order, createRevision: claim.createRevision, isAwaited: wait !== undefined };
   const most = grouped(QUEUE_LIMITS.checkpointsMax);
   const said = `job ${JSON.stringify(id)} has reached its limit of ${most} events`;
   throw new KvError('TOO_LARGE', `${keys.what}: send: ${said}: split the job`);

@@ -1,6 +1,7 @@
 import { untilChange } from '../../../client/internal.ts';
 import { checkpointOf, encode, type StoredCheckpoint } from '../../format/index.ts';
 import { withoutTimeout } from '../../holding.ts';
+import { useReserve } from '../moves.ts';
 import type { Call, CheckpointStore } from './checkpoint-store.ts';
 
 type Arrived = StoredCheckpoint & { readonly modRevision: number };
@@ -44,7 +45,10 @@ export class Events {
   async timeOut(name: string, atMs: number): Promise<void> {
     const key = this.#prefix + name;
     await this.#store.write(
-      [{ put: key, value: encode({ atMs, isTimeout: true }) }],
+      [
+        { put: key, value: encode({ atMs, isTimeout: true }) },
+        useReserve(this.#call.context.keys, this.#call.taken.job.id),
+      ],
       [{ key, version: 0 }],
     );
   }

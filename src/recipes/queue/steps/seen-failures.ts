@@ -36,6 +36,11 @@ export class SeenFailures {
       this.#unwritten.set(this.#store.keyOf('steps', failure.name), failure.row);
   }
 
+  /** The handler has let these errors through. Later work of other branches is no reaction. */
+  forgetSteps(names: readonly string[]): void {
+    for (const name of names) this.#unwritten.delete(this.#store.keyOf('retries', name));
+  }
+
   /** Await this before new work begins. */
   markHandled(): Promise<unknown> {
     const writes = Array.from(this.#unwritten, ([key, row]) => this.#store.put({ [key]: row }));

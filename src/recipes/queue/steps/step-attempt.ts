@@ -27,10 +27,13 @@ export class StepScope implements Scope {
   readonly what: string;
   readonly call: Call;
   readonly tx: HandlerTx;
+  readonly name: string;
+  readonly key = null;
   hasEnded = false;
 
-  constructor(what: string, call: Call, tx: HandlerTx) {
+  constructor({ what, name, call }: OpenStep, tx: HandlerTx) {
     this.what = what;
+    this.name = name;
     this.call = call;
     this.tx = tx;
   }
@@ -52,6 +55,8 @@ export interface OpenStep {
   readonly options: StepOptions;
   readonly startedMs: number;
   readonly isOptional: true | undefined;
+  /** The name of the outermost step around it. */
+  readonly outer: string | undefined;
   readonly checkUse: (tx: HandlerTx) => void;
 }
 
@@ -103,7 +108,7 @@ async function callWork(step: OpenStep, tx: HandlerTx): Promise<unknown> {
   const [{ timeoutMs }, { signal }] = [step.options, call.stop];
   const attempt = (store.get(store.keyOf('retries', name))?.attempts ?? 0) + 1;
   const given = { tx: tx.shown, key: `${orderOf(call.taken.entry.key)}:${name}`, attempt };
-  const scope = new StepScope(what, call, tx);
+  const scope = new StepScope(step, tx);
   const run = async (): Promise<unknown> =>
     timeoutMs === undefined
       ? await work({ ...given, signal })
@@ -142,6 +147,7 @@ export async function recordAttempt(step: OpenStep, error: unknown): Promise<voi
     errors: [...errors, ...last].slice(-QUEUE_LIMITS.stepErrorsMax),
     stack: action === 'delay' ? undefined : stackOf(error),
     dueMs,
+    outer: step.outer,
   };
   if (action === 'fail') {
     const outcome = {

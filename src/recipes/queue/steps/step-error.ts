@@ -1,7 +1,8 @@
 import { QUEUE_LIMITS } from '../limits.ts';
 
 /** HTTP clients keep the request in such fields, with its credentials. */
-const UNSTORED = /^(_.*|config|options|request|req|authorization|(set-)?cookie|password|stack)$/i;
+const UNSTORED =
+  /^(_.*|config|options|req(uest)?|authorization|(set-)?cookie|password|stack)$|secret|api.?key/i;
 /** Classes often have these as getters, or hide them. */
 const USUAL = ['name', 'message', 'code', 'status', 'statusCode', 'cause', 'errors'];
 

@@ -1,7 +1,15 @@
 import { KvError } from '../../../api/index.ts';
 import type { Transaction } from '../../../client/index.ts';
-import { markScopes, type Scope, scopesSince, traitsOf } from '../../../client/internal.ts';
+import {
+  abandonScope,
+  holderOf,
+  locksSince,
+  markScopes,
+  scopesSince,
+  traitsOf,
+} from '../../../client/internal.ts';
 import { check, checkOptions, FUNCTION, NAME } from '../../arguments.ts';
+import { warn } from '../../failures.ts';
 import { NEVER_MS, type StoredCheckpoint } from '../../format/index.ts';
 import { HandlerTx } from '../handler-tx.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
@@ -12,7 +20,7 @@ import { Postponement } from '../worker/failed-runs.ts';
 import { type Call, CheckpointStore } from './checkpoint-store.ts';
 import { SeenFailures } from './seen-failures.ts';
 import { attemptStep, type OpenStep, recordAttempt, StepScope } from './step-attempt.ts';
-import { fieldsOf, StepError } from './step-error.ts';
+import { failedStepsOf, fieldsOf, StepError } from './step-error.ts';
 import { type Wait, Waits } from './waits.ts';
 
 /** A handler without steps or waits makes none of these, and reads nothing. */
@@ -26,15 +34,15 @@ interface Parts {
   readonly nested: Map<string, Promise<Outcome>>;
 }
 
+type Surroundings = Pick<Wait, 'scopes' | 'possibleLocks'>;
 type Kind = 'step' | 'checkpoint' | 'sleep' | 'waitFor';
 
 /** One call of a function of `JobRun`. */
-interface Request extends Parts {
+interface Request extends Parts, Surroundings {
   readonly name: string;
   readonly what: string;
   /** The key of its outcome. */
   readonly key: string;
-  readonly scopes: readonly Scope[];
   /** It is inside a step, which a later run may skip. */
   readonly isNested: boolean;
 }
@@ -57,6 +65,10 @@ export class StepRunner {
   #view: 'none' | 'fixed' | 'read' | 'stale' = 'none';
   #isClosed = false;
   #rejections = 0;
+  /** False while the handler has called only functions of release 0.3.0. */
+  #usesSteps = false;
+  /** True if the handler has failed, and its other branches may still undo their work. */
+  #isUnwinding = false;
 
   constructor(call: Call) {
     this.#call = call;
@@ -81,18 +93,19 @@ export class StepRunner {
   async run(handler: () => unknown): Promise<unknown> {
     try {
       const result = await handler();
-      this.#noteReturn(false);
+      this.#noteReturn(null);
       return result;
     } catch (error) {
-      this.#noteReturn(true);
+      this.#noteReturn({ error });
       if (this.#parts !== null && !this.#isClosed)
         await this.#parts.failures.reopenCheckpoints(error, !(error instanceof Postponement));
       throw error;
     } finally {
-      if (this.#running > 0) {
+      while (this.#running > 0 || (this.#isUnwinding && this.#parts?.waits.hasShortBackoff)) {
         await new Promise<void>((resolve) => {
           this.#onIdle = resolve;
         });
+        if (this.#isUnwinding) await this.#call.scheduler.turn();
       }
       this.#isClosed = true;
     }
@@ -158,15 +171,18 @@ export class StepRunner {
     name: string,
     prepare: (request: Request) => () => Promise<Outcome>,
   ): Promise<unknown> {
-    const scopes = scopesSince(this.#mark).filter(
-      (scope) => !(scope instanceof StepScope) || scope.call === this.#call,
+    const scopes = scopesSince(this.#mark).filter((scope) =>
+      scope instanceof StepScope ? scope.call === this.#call : scope.key !== null,
     );
+    const locks = locksSince(holderOf(this.#call.context.clerk), this.#mark);
+    const around = { scopes, possibleLocks: locks.filter((lock) => !scopes.includes(lock)) };
     const settle = async (): Promise<unknown> => {
       // A released handler can catch a wrong call of `checkpoint` or `sleep`.
       let mustEndRun = kind === 'step' || kind === 'waitFor';
+      this.#usesSteps ||= mustEndRun;
       let outcome: Outcome;
       try {
-        const request = this.#claim(kind, name, scopes);
+        const request = this.#claim(kind, name, around);
         const perform = prepare(request);
         mustEndRun = true;
         const { store, nested, key, isNested } = request;
@@ -175,7 +191,7 @@ export class StepRunner {
         outcome = await this.#busy(task);
       } catch (error) {
         if (mustEndRun && !this.#isClosed) this.#call.interrupt(error);
-        return await this.#abandon(kind, scopes, error);
+        return await this.#abandon(kind, around, error);
       }
       if ('error' in outcome) throw outcome.error;
       return outcome.value;
@@ -187,8 +203,8 @@ export class StepRunner {
     return settled;
   }
 
-  /** Rejects if the error is final, or if a lock or an outer step must end. Hangs otherwise. */
-  #abandon(kind: Kind, scopes: readonly Scope[], error: unknown): Promise<never> {
+  /** Rejects if the error is final, or if an outer step must end. Hangs otherwise. */
+  #abandon(kind: Kind, { scopes, possibleLocks }: Surroundings, error: unknown): Promise<never> {
     const { aborted, reason } = this.#call.stop.signal;
     // A loop that catches every error would otherwise block the event loop for ever.
     if (aborted && ++this.#rejections > 2 * QUEUE_LIMITS.checkpointsMax)
@@ -198,13 +214,15 @@ export class StepRunner {
       ? traitsOf(cause).blame === 'input' || Object(cause).code === 'JOB_CANCELLED'
       : !this.#isClosed;
     if (isFinal || (kind === 'checkpoint' && !(cause instanceof Postponement))) throw cause;
-    const outermost = scopes.find((scope) => scope.isOpen());
-    if (outermost === undefined) return new Promise(() => {});
-    outermost.isAbandoned = true;
-    throw cause;
+    const open = scopes.filter((scope) => scope.isOpen());
+    if (open.some((scope) => scope instanceof StepScope)) throw cause;
+    // Only the handler's `finally` can release a lock whose owner is not known.
+    if (aborted && possibleLocks.some((lock) => lock.isOpen())) throw cause;
+    for (const scope of open) abandonScope(scope);
+    return new Promise(() => {});
   }
 
-  #claim(kind: Kind, name: string, scopes: readonly Scope[]): Request {
+  #claim(kind: Kind, name: string, around: Surroundings): Request {
     check(`${this.#call.context.keys.what}: ${kind}: name`, name, NAME);
     const what = `${kind} ${JSON.stringify(name)}`;
     this.#resumeIfSuspended();
@@ -215,7 +233,7 @@ export class StepRunner {
     // The next attempt of an outer step uses the same names again.
     const [before, outer = null] = [
       used.get(key),
-      scopes.findLast((scope) => scope instanceof StepScope),
+      around.scopes.findLast((scope) => scope instanceof StepScope),
     ];
     if (before !== undefined && !(before?.hasEnded === true && before.what === outer?.what)) {
       const advice =
@@ -223,7 +241,7 @@ export class StepRunner {
       throw this.#invalid(`${what}: this run has used the name already: ${advice}`);
     }
     used.set(key, outer);
-    return { ...this.#parts, name, what, key, scopes, isNested: outer !== null };
+    return { ...this.#parts, name, what, key, ...around, isNested: outer !== null };
   }
 
   #makeParts(): Parts {
@@ -250,7 +268,18 @@ export class StepRunner {
     const startedMs = store.get(store.keyOf('retries', name))?.atMs ?? Date.now();
     const isOptional = isNested || given.kind === 'checkpoint' || undefined;
     const checkUse = (tx: HandlerTx): void => this.#checkUse(tx);
-    return { ...given, call: this.#call, store, name, what, startedMs, isOptional, checkUse };
+    const outer = request.scopes.find((scope) => scope instanceof StepScope)?.name;
+    return {
+      ...given,
+      outer,
+      call: this.#call,
+      store,
+      name,
+      what,
+      startedMs,
+      isOptional,
+      checkUse,
+    };
   }
 
   async #step(request: Request, step: OpenStep): Promise<Outcome> {
@@ -315,12 +344,14 @@ export class StepRunner {
 
   /** Resolves when an attempt may begin. A stopping worker leaves it to the next one. */
   async #begin(request: Request, isFirst: boolean): Promise<void> {
-    const { store, waits, failures, key, isNested } = request;
+    const { store, waits, failures, key, isNested, scopes, possibleLocks } = request;
     this.#checkOpen(request.what);
-    if (waits.isStopping && !isNested && !waits.hasReturned)
+    const mustGoOn =
+      isNested || possibleLocks.length > 0 || (scopes.length > 0 && !this.#usesSteps);
+    if (waits.isStopping && !mustGoOn && !waits.hasReturned)
       await this.#idle(request, 'held', NEVER_MS);
     store.reserve(key, '');
-    if (isFirst && !waits.hasReturned) await failures.markHandled();
+    if (isFirst && (this.#usesSteps || !waits.hasReturned)) await failures.markHandled();
   }
 
   async #deliver({ store, key, what }: Request, row: StoredCheckpoint): Promise<void> {
@@ -331,13 +362,13 @@ export class StepRunner {
 
   /** Waits inside `#busy`, and does not count as running meanwhile. */
   async #idle(
-    { waits, name, what, scopes }: Request,
+    { waits, name, what, scopes, possibleLocks }: Request,
     kind: Wait['kind'],
     dueMs: number,
   ): Promise<void> {
     this.#checkOpen(what);
     this.#endTask();
-    await waits.until({ kind, name, dueMs, scopes });
+    await waits.until({ kind, name, dueMs, scopes, possibleLocks });
     this.#running++;
     this.#checkOpen(what);
   }
@@ -358,15 +389,18 @@ export class StepRunner {
 
   #endTask(): void {
     if (--this.#running > 0 || this.#onIdle === null) return;
-    this.#isClosed = true;
+    this.#isClosed ||= !this.#isUnwinding;
     this.#onIdle();
   }
 
-  #noteReturn(hasThrown: boolean): void {
+  #noteReturn(thrown: { readonly error: unknown } | null): void {
     if (this.#parts === null) return;
     this.#parts.waits.hasReturned = true;
-    // A handler may throw only because its signal has aborted. It would do that each time.
-    if (!hasThrown || this.#call.taken.job.lingerMs === undefined) this.#resumeIfSuspended();
+    this.#parts.failures.forgetSteps(failedStepsOf(thrown?.error));
+    this.#isUnwinding =
+      this.#usesSteps && thrown !== null && !(thrown.error instanceof Postponement);
+    // A released handler may have a watchdog, whose error a suspended run has always ignored.
+    if (thrown === null || this.#usesSteps) this.#resumeIfSuspended();
   }
 
   /** The handler was not idle after all: it awaited something of its own beside a wait. */
@@ -376,7 +410,13 @@ export class StepRunner {
     const { min, max } = QUEUE_LIMITS.resumedLingerMs;
     const lingerMs = Math.min(min + 2 * (Date.now() - waits.suspendedSinceMs), max);
     waits.suspendedSinceMs = null;
-    if (lingerMs > (this.#call.taken.job.lingerMs ?? 0)) this.#call.resume(lingerMs);
+    const { context, taken, resume } = this.#call;
+    if (lingerMs > (taken.job.lingerMs ?? 0)) resume(lingerMs);
+    else {
+      const said = `it awaited other work beside a wait for over ${max / 60_000} minutes`;
+      const advice = 'it goes on only after that wait, so put the work into a step';
+      warn(`${context.keys.what}: job ${JSON.stringify(taken.job.id)}`, `${said}; ${advice}`);
+    }
   }
 
   async #aroundRead<T>(read: () => Promise<T>, isOwn: boolean): Promise<T> {

@@ -142,6 +142,40 @@ test.each<[string, unknown, (run: JobRun, scene: Scene) => Promise<unknown>, Wor
     },
   ],
   [
+    'a lost wait does not end a slow call',
+    'yes',
+    async ({ waitFor, signal }, { jobs }) => {
+      await jobs.send('a', 'approve', 'yes');
+      return await wait(4_000, await Promise.race([waitFor('approve'), waitFor('reject')]), {
+        signal,
+      });
+    },
+  ],
+  [
+    "a released handler's watchdog does not see a sleep",
+    undefined,
+    ({ sleep }) => Promise.race([sleep('night', 5_000), wait(1_000).then(down)]),
+    { attempts: 1 },
+  ],
+  [
+    "a sleep beside a helper's lock stays in memory",
+    undefined,
+    async ({ sleep }, { clerk }) => {
+      const lock = await wait(1).then(() => clerk.lock('l'));
+      await sleep('night', 3_000).finally(() => lock.release());
+    },
+  ],
+  [
+    "another branch's lock does not forbid a sleep",
+    undefined,
+    async ({ sleep }, { clerk }) => {
+      await Promise.all([
+        clerk.lock('l').then((lock) => wait(2_000).then(() => lock.release())),
+        sleep('night', 3_000),
+      ]);
+    },
+  ],
+  [
     'a sleep may follow a lock',
     undefined,
     async ({ sleep }, { clerk }) => {
@@ -200,6 +234,44 @@ test('a cancel ends a loop that catches every error', () =>
     expect(rounds).toBeLessThan(10_000);
   }));
 
+test('a branch refunds after another has failed, and only force reopens nested steps', () =>
+  withJob(async ({ jobs, work, end }) => {
+    const log: string[] = [];
+    work(
+      ({ run }, { step }) =>
+        Promise.all(
+          [100, 900].map(async (ms) => {
+            const ship = () => wait(ms).then(() => (run === 1 ? down() : log.push(`ship ${ms}`)));
+            await step(`outer ${ms}`, () => step(`ship ${ms}`, ship)).catch(async (error) => {
+              await step(`refund ${ms}`, ({ attempt }) =>
+                attempt === 1 ? down() : log.push(`refund ${ms}`),
+              );
+              throw error;
+            });
+          }),
+        ),
+      { attempts: 2, backoffMs: 10 },
+    );
+    await end();
+    await jobs.retry('a', { force: true });
+    expect(await end()).toContain('outer 900');
+    await expect(jobs.retry('a')).rejects.toThrow('force');
+    expect(log).toEqual(['refund 100', 'refund 900', 'ship 100']);
+  }));
+
+test.each(['withLock', 'a helper'])('a stop lets checkpoints end inside the lock of %s', (how) =>
+  withJob(async ({ clerk, jobs, work }) => {
+    const stop = work(async (_, { checkpoint }) => {
+      const both = () => checkpoint('a', () => wait(1_000)).then(() => checkpoint('b', () => 1));
+      if (how === 'withLock') return await withLock(clerk, 'l', both);
+      const lock = await wait(1).then(() => clerk.lock('l'));
+      return await both().finally(() => lock.release());
+    });
+    await wait(500).then(stop);
+    expect(await jobs.status('a')).toEqual({ state: 'done', attempts: 1, result: 1 });
+  }),
+);
+
 test('a lock around the worker does not forbid a sleep', () =>
   withJob(({ clerk, work, end }) =>
     withLock(clerk, 'l', async () => {
@@ -214,7 +286,7 @@ test('stops repeat no step, and neither they nor a lost lease reach a catch', ()
     const handler: JobHandler = (_, { step }) =>
       withLock(clerk, 'l', async () => {
         for (let n = 0; n < 6; n++)
-          await step(`${n}`, ({ signal }) => wait(1_000, mails.push(n), { signal }));
+          await step(`${n}`, ({ signal }) => wait(1_000, mails.push(n), { signal })).catch(caught);
       }).catch(caught);
     for (const _ of [1, 2]) await (await wait(1_500, work(handler)))();
     await wait(500, work(handler));

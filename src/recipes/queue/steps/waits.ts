@@ -13,6 +13,8 @@ export interface Wait {
   readonly dueMs: number;
   /** The locks and steps around it. */
   readonly scopes: readonly Scope[];
+  /** Further locks that the handler may hold. They keep the run in memory. */
+  readonly possibleLocks: readonly Scope[];
 }
 
 interface Pending extends Wait {
@@ -60,6 +62,13 @@ export class Waits {
   /** True if the run stays in memory only for its waits. That time is not the handler's. */
   get isIdle(): boolean {
     return this.#pending.size > 0 && !this.#isBusy();
+  }
+
+  /** True if a step's next attempt begins without a suspension. */
+  get hasShortBackoff(): boolean {
+    return [...this.#pending].some(
+      (wait) => wait.kind === 'backoff' && wait.staysUntilMs >= wait.dueMs,
+    );
   }
 
   /** Resolves when the wait or the run is over. */
@@ -145,8 +154,12 @@ export class Waits {
       (latest, { staysUntilMs }) => Math.max(latest, staysUntilMs),
       Math.max(this.#lingersUntilMs, idleMs === 0 ? 0 : this.#activeMs + idleMs),
     );
-    const isRetrying = locked.some(({ kind }) => kind === 'backoff');
-    const mustStay = this.#isBusy() || this.hasReturned || (isRetrying && !this.isStopping);
+    const mayHoldLock = waits.some(({ possibleLocks }) =>
+      possibleLocks.some((lock) => lock.isOpen()),
+    );
+    const keepsLock =
+      locked.some(({ kind }) => kind === 'backoff') || (mayHoldLock && locked.length === 0);
+    const mustStay = this.#isBusy() || this.hasReturned || (keepsLock && !this.isStopping);
     const hasMoreWork =
       nowMs < untilMs || locked.length > 0 || waits.some(({ kind }) => kind === 'held');
     if (mustStay || (nowMs < untilMs && !this.isStopping)) {
