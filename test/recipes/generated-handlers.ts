@@ -1,8 +1,8 @@
-import { drawShortcuts } from '../../src/recipes/testing/shortcuts.ts';
 import assert from 'node:assert/strict';
 import { setTimeout as wait } from 'node:timers/promises';
 import { type Clerk, KvError } from '../../src/client/index.ts';
 import { type JobRun, queue, StepError, withLock } from '../../src/recipes/index.ts';
+import { drawShortcuts } from '../../src/recipes/testing/shortcuts.ts';
 import type { ProcessContext, SimulateOptions } from '../../src/sim/app/index.ts';
 
 /*
@@ -286,15 +286,18 @@ export function generatedHandlers(length: number): SimulateOptions<State> {
     calmMs: 1_000,
     async check(context) {
       const [{ clerk, state }, stop] = [context, new AbortController()];
-      const working = service({ ...context, signal: stop.signal });
-      // A fault of a clock can move a sleep's end by some minutes.
-      for (let looks = 0, pending = 1; looks < 60 + length && pending > 0; looks++) {
+      // After two crashes, jobs run one at a time in each clerk.
+      const working = Array.from({ length: Math.ceil(length / 50) }, () =>
+        service({ ...context, clerk: clerk.within(''), signal: stop.signal }),
+      );
+      // A check may take five minutes.
+      for (let looks = 0, pending = 1; looks < 45 && pending > 0; looks++) {
         await wait(5_000);
         const { ready, delayed, running } = await queue(clerk, 'jobs').counts();
         pending = ready + delayed + running;
       }
       stop.abort();
-      await working;
+      await Promise.all(working);
       await compare(clerk, state);
     },
   };
