@@ -29,6 +29,8 @@ async function verdictOf(seed: number): Promise<string> {
     ...world,
     seeds: [seed],
     async check(context) {
+      // A seed also has rehearsals. The first failure counts.
+      if (verdict !== 'right' && verdict !== 'not checked') return;
       verdict = await Promise.resolve(check?.(context)).then(() => 'right', String);
     },
   });
