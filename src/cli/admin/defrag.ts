@@ -58,7 +58,8 @@ async function defragment(flags: DefragFlags, host: Host): Promise<ExitCode> {
       const before = await fileBytes();
       await call('defragment');
       const after = await fileBytes();
-      const note = after < before ? '' : '  (little of the file was free; compact first)';
+      const note =
+        after < before ? '' : '  (less than 16 MiB was free; a compaction may free more)';
       const text = `${endpoint}  bytes_before=${before}  bytes_after=${after}${note}\n`;
       await print(flags, host, {
         text,
