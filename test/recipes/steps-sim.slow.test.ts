@@ -4,13 +4,15 @@ import { FULL, GIVEN_SEEDS, seedsOr } from '../../src/io/testing/variables.ts';
 import { CheckpointStore } from '../../src/recipes/queue/steps/checkpoint-store.ts';
 import { OutcomeOrder } from '../../src/recipes/queue/steps/outcome-order.ts';
 import * as failedRuns from '../../src/recipes/queue/worker/failed-runs.ts';
-import { simulate } from '../../src/sim/app/index.ts';
+import { withVirtualGlobals } from '../../src/sim/app/globals.ts';
+import { applicationOf } from '../../src/sim/app/options.ts';
+import { runApp } from '../../src/sim/app/run.ts';
+import type { SimulateOptions } from '../../src/sim/app/types.ts';
 import { generatedHandlers } from './generated-handlers.ts';
 
 /** `SEED=1-20` runs 5,000 handlers. The seed chooses the size, so that a failure replays. */
 const SMALL_SEED = 1_000;
-const TINY_SEED = 2_000;
-const seeds = FULL ? seedsOr(20) : seedsOr(1, TINY_SEED);
+const seeds = FULL ? seedsOr(20) : seedsOr(2, SMALL_SEED);
 
 beforeEach(() => void vi.spyOn(process, 'emitWarning').mockImplementation(() => {}));
 afterEach(() => void vi.clearAllMocks().restoreAllMocks());
@@ -19,22 +21,12 @@ test.each(seeds)('generated handlers end like their plain function with SEED=%i'
   expect(await verdictOf(seed)).toBe('right');
 });
 
-/** A failed check would have its faults shortened, which takes minutes. */
+/** One run with random faults. `simulate` would add the same rehearsals for each seed. */
 async function verdictOf(seed: number): Promise<string> {
-  const { check, ...world } = generatedHandlers(
-    seed < SMALL_SEED ? 250 : seed < TINY_SEED ? 50 : 20,
-  );
-  let verdict = 'not checked';
-  await simulate({
-    ...world,
-    seeds: [seed],
-    async check(context) {
-      // A seed also has rehearsals. The first failure counts.
-      if (verdict !== 'right' && verdict !== 'not checked') return;
-      verdict = await Promise.resolve(check?.(context)).then(() => 'right', String);
-    },
-  });
-  return verdict;
+  const world = generatedHandlers(seed < SMALL_SEED ? 250 : 50) as SimulateOptions<unknown>;
+  const app = applicationOf(world);
+  const { failure } = await withVirtualGlobals('handlers', () => runApp(app, seed));
+  return failure?.message ?? 'right';
 }
 
 const { postpone, Postponement } = failedRuns;
