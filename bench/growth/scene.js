@@ -44,9 +44,9 @@ export function inTurn(items, n) {
 /** Starts a worker on each queue. @param {Queue[]} queues @param {Options} options */
 export function startWorkers(queues, { handler, ...options } = {}) {
   let [ended, wanted, wake] = [0, 0, () => {}];
-  /** @type {JobHandler} */
-  const counted = async (job, run) => {
-    await handler?.(job, run);
+  /** @param {Parameters<JobHandler>} given */
+  const counted = async (...given) => {
+    await handler?.(...given);
     if (++ended >= wanted) wake();
   };
   const stopping = new AbortController();

@@ -29,7 +29,7 @@ export async function work(queue, { handlers, jobs }, handle) {
   const startMs = performance.now();
   let runs = 0;
   /** @type {() => Promise<unknown>} */
-  let stop = async () => {};
+  let stop = async () => null;
   await new Promise((resolve) => {
     stop = queue.work(handlers, () => {
       if (++runs === jobs) resolve(null);
