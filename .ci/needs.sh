@@ -64,7 +64,11 @@ conda_packages() {
   done
 }
 
+# They are copied out of npm's cache, because some tests start Node as another user.
 other_nodes() {
-  local version
-  for version in 24 $(needed nodes); do on_node "$version" node --version; done
+  local version node
+  for version in 24 $(needed nodes); do
+    node=$(cd "$report" && npx --yes -p "node@$version" node -p process.execPath)
+    install -D "$node" "$report/node-$version/node"
+  done
 }

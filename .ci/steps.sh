@@ -74,11 +74,7 @@ collect() {
 }
 
 # on_node VERSION COMMAND…: runs the command with that Node first in the PATH.
-on_node() {
-  local node
-  node=$(cd "$report" && npx --yes -p "node@$1" node -p process.execPath) || return
-  PATH="$(dirname "$node"):$PATH" "${@:2}"
-}
+on_node() { PATH="$report/node-$1:$PATH" "${@:2}"; }
 
 # as_newcomer COMMAND…: runs it in a copy without .git, whose path has spaces and non-ASCII letters,
 # in another time zone and locale, and not as root.
