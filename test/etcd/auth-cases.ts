@@ -122,6 +122,8 @@ const WATCHES: readonly Case[] = [
 const CLUSTER: readonly Case[] = [
   ['MemberList', unary(call.MEMBER_LIST, {})],
   ['MemberRemove', unary(call.MEMBER_REMOVE, unknownMember)],
+  // etcd 3.5 may drop a change of members that directly follows another.
+  ['Range after MemberRemove', unary(call.RANGE, { key: key('r1') })],
   ['MemberUpdate', unary(call.MEMBER_UPDATE, { ...unknownMember, peerURLs: ['http://b:1'] })],
   ['MemberPromote', unary(call.MEMBER_PROMOTE, unknownMember)],
 ];

@@ -158,15 +158,19 @@ test('leases', () =>
     ['kv/range', { key: b64('leased') }],
   ]));
 
-test('members', () =>
-  compare([
+// etcd 3.5 may drop a change that directly follows another, and then never answers (its issue 14040).
+// A linearizable read between them prevents that.
+test('members', () => {
+  const changes: readonly Step[] = [
     ['cluster/member/add', { peerURLs: ['nowhere'] }],
     ['cluster/member/add', {}],
     ['cluster/member/remove', { ID: '31' }],
     ['cluster/member/update', { ID: 31, peerURLs: ['http://127.0.0.1:1'] }],
     ['cluster/member/promote', { ID: '31' }],
     ['cluster/member/promote', {}],
-  ]));
+  ];
+  return compare(changes.flatMap((change): Step[] => [['kv/range', { key: a }], change]));
+});
 
 test('the member', () =>
   compare([
