@@ -20,6 +20,8 @@ const UNKNOWN_CALLS = [
 /** File changes that bypass lossy.c. LMDB's reader table is exempt. */
 function unseenChanges(trace: string, dataDir: string): string[] {
   return trace.split('\n').filter((line) => {
+    // Newer versions of libuv batch `epoll_ctl` in this ring. Their ring for files has 64 entries.
+    if (line.includes('io_uring_setup(256,') && !line.includes('SETUP_SQPOLL')) return false;
     if (line.includes('io_uring_setup(') || line.includes('io_submit(')) return true;
     if (!line.includes(dataDir) || line.includes('-lock>')) return false;
     return !line.includes('mmap(') || (line.includes('MAP_SHARED') && line.includes('PROT_WRITE'));
