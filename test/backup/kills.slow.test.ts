@@ -48,7 +48,11 @@ test(`twenty marks restore to their hash after kills of leaders and backups (SEE
   stop.abort();
   expect(await loaded).toMatchObject([{ status: 'fulfilled' }]);
   await clerk.put('the last write', '');
-  for (const backup of backups) expect(await backup.end('SIGTERM')).toMatchObject({ code: 0 });
+  for (const backup of backups) {
+    // A backup that is stopped during its start has stored nothing, and rightly fails.
+    await expect.poll(() => backup.stderr).toContain('backing up');
+    expect(await backup.end('SIGTERM'), backup.stderr).toMatchObject({ code: 0 });
+  }
   const marks = await marksOf(archive);
   expect(new Set(marks.map(({ term }) => term)).size).toBeGreaterThan(3);
   for (let count = 0; count < 20; count++) {
