@@ -2,8 +2,13 @@ import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync }
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
+import { silentLog, systemClock, systemDisk } from '../../io/index.ts';
+import { assert } from '../../lib/index.ts';
 import { firstRootHash } from '../../server/access/root-password.ts';
 import { testMember } from '../../server/calls/testing/member.ts';
+import { MemberState } from '../../server/internal.ts';
+import { lmdbEngines } from '../../store/index.ts';
+import { openWal, readWalOwner } from '../../wal/index.ts';
 import { run } from '../program.ts';
 import { TestHost } from '../testing/host.ts';
 
@@ -55,6 +60,28 @@ test('--once restores a founder until that has succeeded, and never after that',
     rmSync(gone, { recursive: true });
     expect(await restore()).toBe('skipped');
   }
+});
+
+test('--once lets a founder start that lost its disk and has not caught up yet', async () => {
+  const { data, restore } = await pod();
+  await restore();
+  const owner = await readWalOwner(systemDisk, data);
+  assert(owner?.confState != null, 'a restore makes a log');
+  const { identity, confState } = owner;
+  for (const name of ['wal', 'state']) rmSync(join(data, name), { recursive: true });
+  const place = { clock: systemClock, disk: systemDisk, log: silentLog, directory: data };
+  await (await MemberState.open({ ...place, ...identity, engines: lmdbEngines() })).close();
+  const open = () =>
+    openWal({ ...place, identity, confState, onFailure: ({ message }) => expect.fail(message) });
+  await (await open()).close();
+  expect(await restore()).toBe('skipped');
+  // Only a cluster that was not restored has a first entry.
+  const wal = await open();
+  const entries = [{ kind: 'command', index: 1, term: 1, data: Uint8Array.of(0) }] as const;
+  const hardState = { term: 1, vote: null, commitIndex: 0 };
+  await new Promise<void>((done) => wal.append({ hardState, entries }, done));
+  await wal.close();
+  expect(await restore()).toContain('holds other data');
 });
 
 test('--once fails over other data, whatever marks exist', async () => {

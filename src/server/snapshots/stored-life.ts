@@ -1,6 +1,7 @@
 import { silentLog, systemDisk } from '../../io/index.ts';
 import type { ClusterLife } from '../../kv/index.ts';
 import { lmdbEngines, StoreError } from '../../store/index.ts';
+import { salvageWal } from '../../wal/index.ts';
 import { hasState, namesIn, readMembership } from '../membership/members-file.ts';
 import { MemberState } from '../state/state.ts';
 import { RESTORE_MARK } from './restore-folder.ts';
@@ -10,20 +11,25 @@ export type StoredLife =
   | { readonly type: 'empty' | 'unusable' }
   | { readonly type: 'data'; readonly life: ClusterLife | null };
 
-/** Reads the life of a stopped member. @throws DiskError, StoreError */
+/** Reads the life of a stopped member. @throws DiskError, StoreError, WalError */
 export async function readStoredLife(directory: string): Promise<StoredLife> {
   const disk = systemDisk;
   const isUnfinished = (await namesIn(disk, directory)).includes(RESTORE_MARK);
   const stored = isUnfinished ? null : await readMembership(disk, directory);
   if (stored === null) return { type: 'empty' };
   if (!(await hasState(disk, directory))) return { type: 'unusable' };
-  const { clusterId, noted } = stored;
+  const { clusterId, memberId, noted } = stored;
   try {
     const place = { disk, directory, log: silentLog, engines: lmdbEngines() };
     const state = await MemberState.open({ ...place, clusterId });
     const { life } = state.machine;
-    const isJoining = state.durable.index === 0 && noted?.firstVoters !== undefined;
+    const { index } = state.durable;
     await state.close();
+    if (index > 0) return { type: 'data', life };
+    // A founder that returns under its old id has only its flags and an empty log.
+    const isJoining =
+      noted?.firstVoters !== undefined ||
+      (await salvageWal({ ...place, identity: { clusterId, memberId } })).entries.length === 0;
     return isJoining ? { type: 'unusable' } : { type: 'data', life };
   } catch (error) {
     if (error instanceof StoreError && error.code === 'CORRUPT') return { type: 'unusable' };
