@@ -51,6 +51,8 @@ export interface FakeMember {
   clusterId: bigint;
   limits?: RequestLimits;
   manyPolls?: true;
+  /** With a life, its hello also says that it leads. */
+  life?: string;
   /** Requests that arrived. */
   requests: number;
   /** Messages that arrived: a coalesced turn is one. */
@@ -263,6 +265,7 @@ class FakeChannel implements ClerkChannel {
         handlers.onHello({
           ...(member.limits && { limits: member.limits }),
           ...(member.manyPolls && { manyPolls: true }),
+          ...(member.life && { life: member.life, part: 'leads' }),
           clusterId: member.clusterId,
           memberId: member.id,
         });

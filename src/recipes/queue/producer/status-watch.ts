@@ -1,4 +1,5 @@
 import type { Clerk, WatchEvent } from '../../../client/index.ts';
+import { hasCode } from '../../../client/internal.ts';
 import { onAbort } from '../../../io/index.ts';
 import { deferred } from '../../../lib/index.ts';
 import { withoutTimeout } from '../../holding.ts';
@@ -48,22 +49,27 @@ export async function untilStatus(
   }
 }
 
-/** After any trouble its callers go on alone, so that each gets the error of its own watch. */
+/**
+ * After trouble its callers go on alone, so that each gets the error of its own watch. They fail if
+ * the cluster was replaced, because a new watch would wait for a revision of the old one.
+ */
 class SharedWatch {
   readonly #closing = new AbortController();
+  /** The reason is the watch's error. */
+  readonly #ended = new AbortController();
   readonly #listeners = new Map<string, Set<(event: WatchEvent) => void>>();
   /** The listeners have got all changes up to this revision. */
   #revision: number;
 
   constructor(clerk: Clerk, prefix: string, after: number) {
     this.#revision = after;
-    const close = (): void => this.close();
-    this.#follow(clerk, prefix).then(close, close);
+    const end = (error: unknown): void => this.#ended.abort(error);
+    this.#follow(clerk, prefix).then(end, end);
   }
 
   /** Null after a wanted change. Otherwise the revision after which the caller must watch. */
   async until({ span, after, signal }: Wait, isWanted: IsWanted): Promise<number | null> {
-    const signals = [signal, this.#closing.signal];
+    const signals = [signal, this.#ended.signal];
     if (after < this.#revision || signals.some((each) => each?.aborted)) return after;
     const { promise, resolve, reject } = deferred<number | null>();
     const listeners = this.#listeners.get(span) ?? new Set();
@@ -77,7 +83,11 @@ class SharedWatch {
       listeners.delete(listener);
     };
     this.#listeners.set(span, listeners.add(listener));
-    const leave = (): void => resolve(Math.max(after, this.#revision));
+    const leave = (): void => {
+      const { reason } = this.#ended.signal;
+      if (hasCode(reason, 'CLUSTER_REPLACED')) reject(reason);
+      else resolve(Math.max(after, this.#revision));
+    };
     const forgets = signals.map((each) => onAbort(each, leave));
     try {
       return await promise;

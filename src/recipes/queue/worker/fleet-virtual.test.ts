@@ -28,6 +28,7 @@ interface Fleet {
   readonly clerk: Clerk;
   readonly jobs: Queue;
   readonly backend: MachineBackend;
+  readonly cluster: FakeCluster;
   /** Starts workers, each on its own clerk. Returns them in the order of their roles. */
   start(
     count: number,
@@ -74,7 +75,7 @@ function withFleet<T>(use: (fleet: Fleet) => Promise<T>): Promise<T> {
     };
     const requestsOf = requestCounter(backend);
     try {
-      return await use({ clerk, jobs: queue(clerk, 'q'), backend, start, requestsOf });
+      return await use({ clerk, jobs: queue(clerk, 'q'), backend, cluster, start, requestsOf });
     } finally {
       await Promise.all(all.map(({ stop }) => stop()));
     }
@@ -180,6 +181,18 @@ test('callers of result share a watch, and each gets its own end', () =>
     await start(1, handler, () => ({ concurrency: ids.length, attempts: 1 }));
     const done = [...ids.keys()].slice(0, -3);
     expect(await Promise.all(ends)).toEqual([...done, 'JOB_FAILED', 'JOB_CANCELLED', 'left']);
+  }));
+
+test('all callers of result learn that the cluster was replaced', () =>
+  withFleet(async ({ jobs, cluster }) => {
+    const ids = await addJobs(jobs, QUEUE_LIMITS.ownWatchesMax + 2);
+    const codes: string[] = [];
+    for (const id of ids) jobs.result(id).catch(({ code }) => codes.push(code));
+    await wait(100);
+    Object.assign(cluster.member(0), { clusterId: 8n, life: 'restored' });
+    cluster.cutAll();
+    await wait(2_000);
+    expect(codes).toEqual(ids.map(() => 'CLUSTER_REPLACED'));
   }));
 
 /** Starts a prefetching worker whose one handler hangs in job 20 of 30. */
