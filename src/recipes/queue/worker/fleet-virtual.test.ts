@@ -271,6 +271,18 @@ test.each(SEEDS)('unequal workers keep a rate with blocks, and use it (seed %i)'
   }),
 );
 
+test.each(SEEDS)('a rate counts only the jobs that were taken (seed %i)', (seed) =>
+  withFleet(async ({ jobs, start }) => {
+    const [prng, rate] = [new Prng(seed), { jobs: 100, perMs: 3_600_000 }];
+    const handler = vi.fn(() => wait(prng.below(10)));
+    await start(6, handler, () => ({ rate, concurrency: 2 }));
+    for (let added = 0; added <= rate.jobs; await wait(prng.below(30)))
+      added += (await addJobs(jobs, 1 + prng.below(6))).length;
+    await wait(2_000);
+    expect(handler).toHaveBeenCalledTimes(rate.jobs);
+  }),
+);
+
 test.each(SEEDS)('shortcuts change no outcome beside a job that kills workers (seed %i)', (seed) =>
   withFleet(async ({ clerk, jobs, start }) => {
     const prng = new Prng(seed);

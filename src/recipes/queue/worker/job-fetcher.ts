@@ -15,6 +15,8 @@ interface Listener {
   readonly onError: (error: unknown) => void;
 }
 
+type ReadyCount = { readonly count: number; readonly revision: number };
+
 /** Takes jobs for one worker. It watches an empty queue, because an empty take costs a sync. */
 export class JobFetcher {
   mayHaveJobs = true;
@@ -111,7 +113,7 @@ export class JobFetcher {
       }
       allowance = new Allowance(context, rate, present.entries[0] ?? null);
       // Only about as many losers try again as the block can serve.
-      const rivals = Math.min(plan.ready, workers.count);
+      const rivals = Math.min(plan.ready, workers.count) - 1;
       const hasChance = Math.random() * rivals < allowance.blockTakes;
       const next = hasChance ? allowance.bookFromBlock(booking.jobs) : null;
       if (next === null || tries === QUEUE_LIMITS.rateBlockTriesMax) {
@@ -126,27 +128,28 @@ export class JobFetcher {
   async #planTake(rate: Rate): Promise<{ allowance: Allowance; ready: number } | null> {
     const { draining } = this.#listener;
     await this.#backoff.pause(draining);
-    let ready: number | null = await this.#countReady();
-    while (ready !== 0) {
+    let ready: ReadyCount | null = await this.#countReady();
+    while (ready?.count !== 0) {
       const allowance = await Allowance.next(this.#context, rate, draining);
       if (allowance === null) {
         ready = null;
         await this.#backoff.pause(draining);
         continue;
       }
-      ready ??= await this.#countReady();
-      if (ready > 0) return { allowance, ready };
+      // A take since the count may have got the counted jobs.
+      if (ready === null || ready.revision < allowance.revision) ready = await this.#countReady();
+      if (ready.count > 0) return { allowance, ready: ready.count };
     }
     return null;
   }
 
   /** A rate must not count jobs that are not there. */
-  async #countReady(): Promise<number> {
+  async #countReady(): Promise<ReadyCount> {
     const { clerk, keys, signal } = this.#context;
     const options = { ...withoutTimeout(signal), countOnly: true };
     const { count, revision } = await clerk.range({ prefix: keys.ready }, options);
     if (count === 0) this.#watchAfter(revision);
-    return count;
+    return { count, revision };
   }
 
   async #untilResumed(): Promise<void> {

@@ -15,6 +15,7 @@ import { untilWallTime } from './upkeep.ts';
  *
  * Takes from a block do not conflict, because the key's version counts them. The next ordinary take
  * frees the unused rest. Release 0.3.0 ignores the first entry as too old, and respects the second.
+ * A take counts in full even if it finds no job, so a block reserves only jobs that are ready.
  */
 
 const WINDOW_GROWTH = 16;
@@ -109,9 +110,9 @@ export class Allowance {
     const jobs = Math.min(ready, room, this.jobs);
     const fromBlock = this.bookFromBlock(jobs);
     if (fromBlock?.jobs === jobs) return fromBlock;
-    const share = Math.min(this.jobs, this.#rate.jobs * QUEUE_LIMITS.rateBlockShare);
-    const reserved = ready > jobs ? jobs * Math.floor(share / jobs) : 0;
-    const compares = [{ key: this.#context.keys.rate, modRevision: this.#entry?.modRevision ?? 0 }];
+    const share = Math.min(ready, this.jobs, this.#rate.jobs * QUEUE_LIMITS.rateBlockShare);
+    const reserved = jobs * Math.floor(share / jobs);
+    const compares = [{ key: this.#context.keys.rate, modRevision: this.revision }];
     const stampedMs = Date.now();
     return {
       jobs,
@@ -120,6 +121,11 @@ export class Allowance {
       stampedMs,
       isFromBlock: false,
     };
+  }
+
+  /** The revision of the last take; 0 if there is none. */
+  get revision(): number {
+    return this.#entry?.modRevision ?? 0;
   }
 
   /** The takes that the block has left. */
