@@ -52,6 +52,7 @@ test('--once restores a founder until that has succeeded, and never after that',
   expect([await restore(), existsSync(mark)]).toEqual(['skipped', true]);
   const member = await testMember({ dataDir: data });
   await (await member.clerk()).put('later', '');
+  expect(await restore()).toBe('skipped');
   await member.server.close();
   expect(await restore()).toBe('skipped');
   writeFileSync(join(data, 'state', 'DAMAGED'), 'a checksum differs');

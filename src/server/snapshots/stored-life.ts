@@ -6,7 +6,7 @@ import { hasState, namesIn, readMembership } from '../membership/members-file.ts
 import { MemberState } from '../state/state.ts';
 import { RESTORE_MARK } from './restore-folder.ts';
 
-/** The contents of a data directory. An `unusable` state must first be fetched or rebuilt. */
+/** The contents of a data directory. An `unusable` state is missing, damaged or in use. */
 export type StoredLife =
   | { readonly type: 'empty' | 'unusable' }
   | { readonly type: 'data'; readonly life: ClusterLife | null };
@@ -32,7 +32,8 @@ export async function readStoredLife(directory: string): Promise<StoredLife> {
       (await salvageWal({ ...place, identity: { clusterId, memberId } })).entries.length === 0;
     return isJoining ? { type: 'unusable' } : { type: 'data', life };
   } catch (error) {
-    if (error instanceof StoreError && error.code === 'CORRUPT') return { type: 'unusable' };
+    if (error instanceof StoreError && ['CORRUPT', 'LOCKED'].includes(error.code))
+      return { type: 'unusable' };
     throw error;
   }
 }
