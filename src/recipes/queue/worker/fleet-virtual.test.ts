@@ -8,7 +8,7 @@ import { coreOf } from '../../../client/internal.ts';
 import { FakeCluster } from '../../../client/testing/fake-cluster.ts';
 import { MachineBackend } from '../../../client/testing/machine-backend.ts';
 import { sized } from '../../../io/testing/variables.ts';
-import { Prng } from '../../../lib/index.ts';
+import { deferred, Prng } from '../../../lib/index.ts';
 import { withVirtualCluster } from '../../../sim/app/index.ts';
 import { type JobHandler, type Queue, queue, type WorkOptions } from '../../index.ts';
 import { drawShortcuts } from '../../testing/shortcuts.ts';
@@ -159,6 +159,31 @@ test('the jobs of a lost worker run again within a second, although the keeper i
     for (const each of [keeper, lost]) each?.freeze();
     await Promise.all([clerk.delete(lost?.key ?? ''), wait(1_000)]);
     expect((await jobs.list('ready')).jobs).toMatchObject([{ runs: 1 }]);
+  }));
+
+test('a worker that becomes the keeper again starts no search beside its last one', () =>
+  withFleet(async ({ clerk, jobs, start }) => {
+    const slowScan = deferred<void>();
+    let searches = 0;
+    await start(1, hang, (own) => {
+      const scan = own.scan.bind(own);
+      vi.spyOn(own, 'scan').mockImplementation(async function* (span, options) {
+        if (Object(span).from === 'queue/q/' && ++searches === 1) await slowScan.promise;
+        yield* scan(span, options);
+      });
+      return {};
+    });
+    await jobs.add(null);
+    await wait(2 * QUEUE_LIMITS.healPauseMs);
+    const rival = `queue/q/worker/${'0'.repeat(15)}`;
+    await clerk.put(rival, '');
+    await wait(100);
+    await clerk.delete(rival);
+    await wait(2 * QUEUE_LIMITS.healPauseMs);
+    expect.soft(searches).toBe(1);
+    slowScan.resolve();
+    await wait(2 * QUEUE_LIMITS.healPauseMs);
+    expect(searches).toBe(2);
   }));
 
 test('callers of result share a watch, and each gets its own end', () =>

@@ -45,6 +45,8 @@ export class Healer {
   #isSound = false;
   /** The values that the last search has read. */
   #readBytes = 0;
+  /** A search can outlast the role that began it. Two at once would mix their revisions. */
+  #lastSearch = Promise.resolve();
 
   constructor(context: WorkerContext) {
     this.#context = context;
@@ -60,12 +62,13 @@ export class Healer {
     const { clerk, keys } = this.#context;
     const span = { prefix: keys.root };
     for (;;) {
+      await this.#lastSearch;
       await sleep(QUEUE_LIMITS.healPauseMs, null, { signal });
       if (this.#isSound)
         await untilChange(clerk, { span, after: this.#searched, signal }, () => true);
       await this.#pauseForSize(signal);
       this.#isSound = false;
-      await this.#heal(Number.MAX_SAFE_INTEGER);
+      this.#lastSearch = this.#heal(Number.MAX_SAFE_INTEGER);
     }
   }
 
