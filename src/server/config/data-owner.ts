@@ -8,7 +8,8 @@ import type { ServerOptions } from '../settings/options.ts';
 import { resolveDataDir } from './config.ts';
 
 /** The entries of a data directory that a member or an offline command writes. */
-const OUR_NAME = /^(DISCARD|FORCED|LOCK|MEMBERS|RESTORING|TIMELINE|TIMES|state|wal)(\.new)?$/;
+const OUR_NAME =
+  /^(DISCARD|DUAL_STACK|FORCED|LOCK|MEMBERS|RESTORING|TIMELINE|TIMES|state|wal)(\.new)?$/;
 const ROOT = 0;
 
 /**
