@@ -182,27 +182,6 @@ export class Lab {
   }
 }
 
-/** Notes how long calls take. */
-export class Stopwatch {
-  readonly #tookMs: number[] = [];
-
-  async time<T>(call: () => Promise<T>): Promise<T> {
-    const startMs = performance.now();
-    const result = await call();
-    this.#tookMs.push(performance.now() - startMs);
-    return result;
-  }
-
-  /**
-   * The 25th percentile in milliseconds. It shows protocol delays, but not the noise of a busy
-   * machine.
-   */
-  get quickMs(): number {
-    const sorted = [...this.#tookMs].sort((a, b) => a - b);
-    return sorted[Math.floor(sorted.length / 4)] ?? Number.NaN;
-  }
-}
-
 export function sleep(ms: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, ms));
 }

@@ -9,7 +9,7 @@ import {
 } from '../../src/client/index.ts';
 import { systemClock } from '../../src/io/index.ts';
 import { FULL } from '../../src/io/testing/variables.ts';
-import { Lab, Stopwatch, sleep } from './lab.ts';
+import { Lab, sleep } from './lab.ts';
 
 /** Shared by all tests. Each uses its own keys. */
 let lab: Lab;
@@ -32,12 +32,11 @@ function watch<T>(promise: Promise<T>): { promise: Promise<T>; ended: boolean } 
 async function appendTokens(
   clerk: Clerk,
   { key, id, count }: { key: string; id: number; count: number },
-  stopwatch = new Stopwatch(),
 ): Promise<TokenAppend[]> {
   const done: TokenAppend[] = [];
   for (let n = 0; n < count; n++) {
     const token = `x ${id} ${n} y`;
-    await stopwatch.time(() => clerk.append(key, token));
+    await clerk.append(key, token);
     done.push({ clerk: `c${id}`, token, outcome: 'acknowledged' });
   }
   return done;
@@ -47,16 +46,14 @@ async function appendTokens(
 const APPENDS = FULL ? 1_000 : 200;
 
 describe('lab 3A, scripted', () => {
-  test('Speed: sequential appends to one key, in order, take well below 33.3 ms each', {
+  // test/virtual checks the lab's limit of time, where a busy machine cannot affect it.
+  test('Speed: sequential appends to one key stay in order', {
     timeout: 60_000,
   }, async () => {
     const clerk = await lab.clerk('c');
-    await clerk.get('speed');
-    const stopwatch = new Stopwatch();
     const which = { key: 'speed', id: 0, count: APPENDS };
-    const appends = await appendTokens(clerk, which, stopwatch);
+    const appends = await appendTokens(clerk, which);
     expect(checkAppends((await clerk.get('speed')) ?? '', appends)).toEqual([]);
-    expect(stopwatch.quickMs).toBeLessThan(100 / 3);
   });
 
   test('UnreliableOneKey: 5 clerks append 10 times each to one key, each token once and in order', {
