@@ -60,7 +60,7 @@ describe('an application finds a bug that is planted in', () => {
       name: 'move, which leaves the old key',
       program: MOVING,
       file: 'kv/operations/steps.js',
-      find: 'mvcc.deleteKey(from);',
+      find: 'mvcc.deleteKey(from, old);',
       put: '',
       said: 'an item was taken twice',
     },
