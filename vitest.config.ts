@@ -55,11 +55,12 @@ const PROJECTS = [
   { name: 'real', include: ['{src,test}/**/*.test.ts'] },
 ];
 
+const { filter, options } = parseCLI(['vitest', ...process.argv.slice(2)], {
+  allowUnknownOptions: true,
+});
+
 function omittedTiers(): string[] {
   const names = Object.keys(TIERS);
-  const { filter, options } = parseCLI(['vitest', ...process.argv.slice(2)], {
-    allowUnknownOptions: true,
-  });
   const isFiltered = filter.length > 0 || options.testNamePattern !== undefined;
   const given = process.env['QUORATE_TEST_TIERS'];
   const chosen = given ? given.split(/[ ,]+/) : isFiltered ? names : ['quick'];
@@ -91,7 +92,12 @@ export default defineConfig({
       extends: true as const,
       test: {
         ...project,
-        exclude: [...omittedTiers(), ...PROJECTS.slice(0, at).flatMap(({ include }) => include)],
+        exclude: [
+          ...omittedTiers(),
+          ...PROJECTS.slice(0, at).flatMap(({ include }) => include),
+          // Projects do not inherit `--exclude`.
+          ...[options.exclude ?? []].flat(),
+        ],
       },
     })),
   },

@@ -104,7 +104,7 @@ finish() {
     passed=$((passed + good))
     failed=$((failed + bad))
   done < <(sort -s -n -k 3,3 "$report/steps")
-  cut -c 1-2000 "$report/failures"
+  sed -E '/^ +at .*(node_modules|node:|<anonymous>)/d' "$report/failures" | cut -c 1-2000
   echo "$passed passed, $failed failed"
   exit $((failed > 0))
 }

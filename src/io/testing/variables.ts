@@ -33,8 +33,8 @@ export const UPDATE_GOLDEN: boolean = process.env['UPDATE_GOLDEN'] === '1';
 export const FULL: boolean = scale === 'full';
 
 /**
- * Chooses a size by `QUORATE_TEST_SCALE`. `npm test` takes `quick`, and CI takes `wide`.
- * CI finds the test files that call this function, and runs them again with their wide sizes.
+ * Chooses a size by `QUORATE_TEST_SCALE`. `npm test` takes `quick`.
+ * `.ci/run full` finds the test files that call this function, and runs them with their wide sizes.
  */
 export function sized<T>(sizes: { readonly quick: T; readonly wide: T; readonly full?: T }): T {
   if (FULL) return sizes.full ?? sizes.wide;
