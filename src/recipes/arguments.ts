@@ -80,9 +80,9 @@ export function segment(name: string): string {
   return name.replace(/[%/]/g, encodeURIComponent);
 }
 
-/** A number with thousands separators. */
+/** A number with thousands separators. `toLocaleString` would cost each process 5 MiB. */
 export function grouped(value: number): string {
-  return value.toLocaleString('en-US');
+  return String(value).replace(/\d+/, (whole) => whole.replace(/\B(?=(\d{3})+$)/g, ','));
 }
 
 function ofType(type: string, expected: string): Rule {
