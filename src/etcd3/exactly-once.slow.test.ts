@@ -250,6 +250,12 @@ describe('an error', () => {
     });
   });
 
+  test('does not come from a timeoutMs of 0, which allows one whole attempt', async () => {
+    const etcd = await once(plain(), { timeoutMs: 0 });
+    for (let n = 0; n < 20; n++) await etcd.put('no retries').value('x');
+    expect(await versionOf('no retries')).toBe(20);
+  });
+
   test('comes to a client that was closed', async () => {
     const etcd = await once(plain());
     etcd.close();

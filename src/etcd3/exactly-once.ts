@@ -13,8 +13,9 @@ export interface ExactlyOnceOptions {
   /** Idle lifetime of the session in ms, rounded up to whole seconds. Default: 24 hours. */
   readonly sessionTtlMs?: number;
   /**
-   * How long a write is retried, in milliseconds. Default: 60,000. The write's own deadline may end
-   * it sooner. At most 50 writes are in flight, and the others wait.
+   * The time limit of a write with its retries, in milliseconds. Default: 60,000. With 0, a write
+   * gets one attempt. Its own deadline may end it sooner. At most 50 writes are in flight, and the
+   * others wait.
    */
   readonly timeoutMs?: number;
 }
@@ -144,10 +145,11 @@ class SessionWriter {
     deadlineMs: number,
     giveUp: (place: Place) => void,
   ): Promise<unknown> {
-    let place = await this.#take(deadlineMs);
+    const endMs = deadlineMs + (this.#options.timeoutMs === 0 ? TIMEOUT_MS : 0);
+    let place = await this.#take(endMs);
     let isInDoubt = false;
     for (let pauseMs = PAUSE_MS_MIN; ; pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX)) {
-      const attempt = await until(deadlineMs, this.#attempt(call, place));
+      const attempt = await until(endMs, this.#attempt(call, place));
       if (attempt === null) {
         giveUp(place);
         throw new ExactlyOnceError(`${call.method}: no answer within timeoutMs`, 'unknown', {});
@@ -161,7 +163,7 @@ class SessionWriter {
       isInDoubt ||= ends.some(mayHaveHappened);
       const next = this.#next(attempt);
       if (next === 'reopen' && !isInDoubt) {
-        place = await this.#take(deadlineMs, place.numbers);
+        place = await this.#take(endMs, place.numbers);
         continue;
       }
       if (next === 'again' && performance.now() + pauseMs < deadlineMs) {
