@@ -30,7 +30,7 @@ import {
   withoutTimeout,
 } from './holding.ts';
 import { RECIPE_LIMITS } from './limits.ts';
-import { Attempts, runInTime } from './runner.ts';
+import { Attempts, runInTime, warnIfStopped } from './runner.ts';
 
 /** Options of `once`. */
 export interface OnceOptions extends HoldOptions {
@@ -78,6 +78,7 @@ export async function once<T>(
     atomically(async (tx) => {
       const run = { tx, fencingToken, run: ++attempts.runs };
       const answer = await runInTime(limit, held, run, simulator.watched('once', work));
+      warnIfStopped(task.what, held);
       return putAnswer(tx, task, answer);
     });
   try {

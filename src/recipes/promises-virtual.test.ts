@@ -1,5 +1,6 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import { beforeAll, expect, test, vi } from 'vitest';
+import { KvError } from '../api/index.ts';
 import type { Clerk } from '../client/index.ts';
 import { withVirtualCluster } from '../sim/app/index.ts';
 import {
@@ -102,4 +103,39 @@ test('a wait that ends inside once is a failure of the work, and no reason to ru
     const work = vi.fn(() => withLock(clerk, 'busy', () => {}, { waitMs: 100 }));
     await expect(once(clerk, 'k', work)).rejects.toMatchObject({ code: 'DEADLINE_NOT_APPLIED' });
     expect(work).toHaveBeenCalledOnce();
+  }));
+
+test('a schedule reports errors of the store that outlast its period', () =>
+  withVirtualCluster(async ({ clerk }) => {
+    const stop = new AbortController();
+    const error = new KvError('CONFLICT', 'a key keeps changing');
+    const work = vi.fn(async (_: { dueAt: Date }) => {
+      await wait(1_000);
+      if (work.mock.calls.length === 20) stop.abort();
+      throw error;
+    });
+    const onError = vi.fn(() => stop.abort());
+    await schedule(clerk, 'n', '* * * * * *', work, { signal: stop.signal, onError });
+    expect(work).toHaveBeenCalledTimes(10);
+    expect(onError.mock.calls).toEqual([[error, work.mock.lastCall?.[0].dueAt]]);
+  }));
+
+test('once warns if it stores work that may have obeyed a stop through another signal', () =>
+  withVirtualCluster(async ({ clerk }) => {
+    const stop = new AbortController();
+    await once(clerk, 'half', () => stop.abort(), { signal: stop.signal });
+    const warnings = vi.mocked(process.emitWarning).mock.calls.join('\n');
+    expect(warnings).toContain('once "half": the work returned after a stop');
+  }));
+
+test('a transaction runs again if the job that its send missed is added before the commit', () =>
+  withVirtualCluster(async ({ clerk }) => {
+    const jobs = queue(clerk, 'q');
+    const reasons: unknown[] = [];
+    await clerk.atomically(async (tx) => {
+      reasons.push((await jobs.send('a', 'paid', 1, { tx })).reason);
+      tx.put('seen', 'paid');
+      await jobs.add(null, { id: 'a' });
+    });
+    expect(reasons).toEqual(['unknown', null]);
   }));

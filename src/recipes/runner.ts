@@ -2,6 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { KvError } from '../api/index.ts';
 import { eitherOf, hasCode, traitsOf } from '../client/internal.ts';
 import { grouped } from './arguments.ts';
+import { warn } from './failures.ts';
 import { RECIPE_LIMITS } from './limits.ts';
 
 /* The time limit of a run, and the bounds on its repetition, for `once`, `schedule` and jobs. */
@@ -68,6 +69,14 @@ export async function runInTime<Given extends object, T>(
     clearTimeout(timer);
     release();
   }
+}
+
+/** Work that has returned may have obeyed the stop through the caller's own signal. */
+export function warnIfStopped(what: string, { aborted, reason }: AbortSignal): void {
+  // After a loss, the fence prevents the commit.
+  if (!aborted || reason instanceof KvError) return;
+  const advice = 'work that can stop halfway must use the signal of its argument';
+  warn(what, `the work returned after a stop, and counts as done; ${advice}`);
 }
 
 /** True if a read after a timeout is so slow that the run probably waited for the store. */

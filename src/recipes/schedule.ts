@@ -20,7 +20,7 @@ import { lead } from './exclusive.ts';
 import { warn, whenThereIsRoom } from './failures.ts';
 import { type Held, HOLD_RULES, type HoldOptions, type Run } from './holding.ts';
 import { RECIPE_LIMITS } from './limits.ts';
-import { Attempts, isStoreSilent, runInTime } from './runner.ts';
+import { Attempts, isStoreSilent, runInTime, warnIfStopped } from './runner.ts';
 
 /** Options of `schedule`. */
 export interface ScheduleOptions extends HoldOptions {
@@ -51,8 +51,15 @@ interface Job {
   readonly work: (run: ScheduledRun) => unknown;
   readonly onError: NonNullable<ScheduleOptions['onError']>;
   readonly catchUp: NonNullable<ScheduleOptions['catchUp']>;
-  /** The due time that this process began last. `final` is set if it must not run again. */
-  begun: { readonly dueMs: number; readonly attempts: Attempts; final: KvError | null } | null;
+  /** The run that this process began last. */
+  begun: BegunRun | null;
+}
+
+interface BegunRun {
+  readonly dueMs: number;
+  readonly attempts: Attempts;
+  /** Set if it must not run again. */
+  final: KvError | null;
 }
 
 /** The state that a leader finds. */
@@ -180,11 +187,10 @@ async function runOverdue(
 ): Promise<Date> {
   const { atomically, signal, fencingToken } = held;
   const { what, work, onError } = job;
-  const dueAt = job.catchUp === 'all' ? overdue.first : latestDue(times, overdue);
-  const dueMs = dueAt.getTime();
-  if (job.begun?.dueMs !== dueMs) job.begun = { dueMs, attempts: new Attempts(), final: null };
-  const { begun } = job;
-  const { attempts } = begun;
+  const begun = nextRun(job, times, overdue);
+  job.begun = begun;
+  const { attempts, dueMs } = begun;
+  const dueAt = new Date(dueMs);
   const finish = (tx: Transaction): void => tx.put(job.lastKey, dueAt.toISOString());
   const fail = async (error: unknown): Promise<Date> => {
     await onError(error, new Date(dueAt));
@@ -197,6 +203,7 @@ async function runOverdue(
     await atomically(async (tx) => {
       const run = { tx, fencingToken, run: ++attempts.runs, dueAt: new Date(dueAt) };
       await runInTime(job, signal, run, work);
+      warnIfStopped(what, signal);
       finish(tx);
     });
     return dueAt;
@@ -226,6 +233,21 @@ async function runOverdue(
     tx.put(job.lastKey, last);
     return new Date(last);
   });
+}
+
+/** A run that replaces an unfinished one inherits its faults, so that they reach `onError`. */
+function nextRun(
+  { catchUp, begun }: Job,
+  times: Cron,
+  overdue: { first: Date; now: Date },
+): BegunRun {
+  const firstMs = overdue.first.getTime();
+  const dueMs = catchUp === 'all' ? firstMs : latestDue(times, overdue).getTime();
+  if (begun === null || begun.dueMs < firstMs || begun.dueMs > dueMs)
+    return { dueMs, attempts: new Attempts(), final: null };
+  if (begun.dueMs === dueMs || begun.final !== null) return begun;
+  begun.attempts.runs = 0;
+  return { ...begun, dueMs };
 }
 
 /** A transaction on the schedule's own keys. */

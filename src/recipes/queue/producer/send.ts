@@ -49,7 +49,11 @@ interface Target {
   readonly isAwaited: boolean;
 }
 
-type Refusal = NonNullable<SendOutcome['reason']>;
+interface Refusal {
+  readonly reason: NonNullable<SendOutcome['reason']>;
+  /** That of the job's status; 0 if there is none. */
+  readonly createRevision: number;
+}
 
 /** The events of each transaction, because a command may write a key only once. */
 const keysByTx = new WeakMap<object, Set<string>>();
@@ -64,10 +68,12 @@ export async function sendEvent(
   const value = rowOf(keys, event);
   for (let retries = 0; retries < QUEUE_LIMITS.retriesMax; retries++) {
     const target = await targetOf(store, keys, event, calls);
-    // A repeated event also repairs a notice that was deleted by hand.
-    if (target === 'duplicate')
-      await store.txn({ success: [noticeOf(keys, event), useReserve(keys, event.id)] }, calls);
-    if (typeof target === 'string') return { sent: false, reason: target };
+    if ('reason' in target) {
+      // A repeated event also repairs a notice that was deleted by hand.
+      if (target.reason === 'duplicate')
+        await store.txn({ success: [noticeOf(keys, event), useReserve(keys, event.id)] }, calls);
+      return { sent: false, reason: target.reason };
+    }
     const request = requestOf(keys, event, target, value);
     if (target.isAwaited && Buffer.byteLength(value) <= QUEUE_LIMITS.reserveEventBytesMax)
       request.success.push(useReserve(keys, event.id));
@@ -92,25 +98,39 @@ export async function sendEventIn(
   ];
   keysByTx.set(tx, sent);
   const target = await targetOf(store, keys, event, calls);
-  if (typeof target === 'string') return { sent: false, reason: target };
+  if ('reason' in target) {
+    const { reason, createRevision } = target;
+    // A refusal holds until another job gets the id.
+    return checked(tx, reason, [
+      { key: into.keys.id(event.id), is: 'less', createRevision: createRevision + 1 },
+    ]);
+  }
   if (sent.has(key)) return { sent: false, reason: 'duplicate' };
   sent.add(key);
   const txn = requestOf(into.keys, event, target, value);
   tx.step({ txn }, { as: 'text' });
-  // As with `added`, a handler that never looks at the outcome need not run again if it changes.
-  const [handler, unchecked] = [HandlerTx.of(tx), [...txn.compares]];
+  return checked(tx, null, txn.compares);
+}
+
+/** As with `added`, a handler that never looks at the outcome need not run again if it changes. */
+function checked(
+  tx: Transaction<ValueAs>,
+  reason: SendOutcome['reason'],
+  conditions: readonly Condition[],
+): SendOutcome {
+  const [handler, unchecked, sent] = [HandlerTx.of(tx), [...conditions], reason === null];
   const look = <T>(field: T): T => {
     if (handler?.isOpen !== false)
       for (const condition of unchecked.splice(0)) tx.require(condition);
     return field;
   };
-  if (handler === null) return look({ sent: true, reason: null });
+  if (handler === null) return look({ sent, reason });
   return {
     get sent() {
-      return look(true);
+      return look(sent);
     },
     get reason() {
-      return look(null);
+      return look(reason);
     },
   };
 }
@@ -153,12 +173,14 @@ async function targetOf(
 ): Promise<Refusal | Target> {
   const read = async (key: string) => (await store.range(key, calls)).entries[0];
   const claim = await read(keys.id(id));
-  if (claim === undefined) return 'unknown';
+  const createRevision = claim?.createRevision ?? 0;
+  const refusal = (reason: Refusal['reason']): Refusal => ({ reason, createRevision });
+  if (claim === undefined) return refusal('unknown');
   let { state, order } = storedStatusOf(keys, claim);
-  if (state === 'done') return 'done';
+  if (state === 'done') return refusal('done');
   if (order === undefined) {
     const entry = (await findJob(store, keys, id, calls))?.place?.entry;
-    if (entry === undefined) return 'unknown';
+    if (entry === undefined) return refusal('unknown');
     order = entry.key.startsWith(keys.failed) ? failureOf(keys, entry).order : orderOf(entry.key);
   }
   const prefix = keys.checkpointsOf(id, order, 'events');
@@ -167,10 +189,12 @@ async function targetOf(
     read(keys.checkpointsOf(id, order, 'waits') + name),
     store.range({ prefix }, { ...calls, countOnly: true }),
   ]);
-  if (earlier !== undefined) return checkpointOf(keys, earlier).isTimeout ? 'late' : 'duplicate';
-  if (wait !== undefined && Number(checkpointOf(keys, wait).dueMs) < Date.now()) return 'late';
+  if (earlier !== undefined)
+    return refusal(checkpointOf(keys, earlier).isTimeout ? 'late' : 'duplicate');
+  if (wait !== undefined && Number(checkpointOf(keys, wait).dueMs) < Date.now())
+    return refusal('late');
   if (wait !== undefined || count < QUEUE_LIMITS.checkpointsMax)
-    return { order, createRevision: claim.createRevision, isAwaited: wait !== undefined };
+    return { order, createRevision, isAwaited: wait !== undefined };
   const most = grouped(QUEUE_LIMITS.checkpointsMax);
   const said = `job ${JSON.stringify(id)} has reached its limit of ${most} events`;
   throw new KvError('TOO_LARGE', `${keys.what}: send: ${said}: split the job`);
