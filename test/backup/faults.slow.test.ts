@@ -57,6 +57,8 @@ test('two backups share an archive, a restored cluster uses it too, and both liv
   await members.start('m1', { ...member, listenPeerUrls: [members.peerUrl('m1')] });
   await members.use((other) => other.put('only-new', ''));
   await expect.poll(() => ends(archive)).toEqual([revision, revision]);
+  // A backup that is stopped before it has found the new life rightly fails.
+  await Promise.all(backups.map(({ says }) => says('works again')));
   await Promise.all(backups.map(({ stop }) => stop()));
   await expect(restored({ archive })).rejects.toThrow('2 lives: choose one');
   const life = members.server('m1').status().life?.slice(0, 8);
