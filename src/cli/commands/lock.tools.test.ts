@@ -11,10 +11,14 @@ function worker(first = ':'): string {
   return `sh -c '${first}; echo pids $$ $0.; exec sleep 100' $PPID`;
 }
 
-async function lock(script: string, { onTerminal }: { readonly onTerminal: boolean }) {
+interface Setting {
+  readonly onTerminal: boolean;
+  readonly killAfter?: string;
+}
+
+async function lock(script: string, { onTerminal, killAfter = '300ms' }: Setting) {
   const member = await testMember();
-  const line =
-    'exec "$NODE" "$MAIN" lock l --ttl 6 --kill-after 300ms --timeout 5s -- sh -c "$RUN"';
+  const line = `exec "$NODE" "$MAIN" lock l --ttl 6 --kill-after ${killAfter} --timeout 5s -- sh -c "$RUN"`;
   const programs = { SHELL: '/bin/sh', NODE: process.execPath, MAIN: inject('quorateMain') };
   const env = { ...process.env, ...programs, RUN: script, QUORATE_ENDPOINTS: member.url };
   const child: ChildProcess = onTerminal
@@ -77,6 +81,15 @@ test('the command can prompt on the terminal, and handles Ctrl-C', async () => {
   await expect.poll(run.output).toContain('got secret');
   run.type('\x03');
   expect([await run.exited, run.isWorking()]).toEqual([5, false]);
+});
+
+test('a lock that is lost while only a background process runs is a failure', async () => {
+  const script = `(while kill -0 $$ 2>/dev/null; do sleep 0.05; done; ${worker()}) &`;
+  const run = await lock(script, { onTerminal: false, killAfter: '90s' });
+  const { leases } = await run.member.clerk();
+  for (const id of await leases.list()) await leases.revoke(id);
+  expect([await run.exited, run.isWorking()]).toEqual([1, false]);
+  await expect.poll(run.output).toContain('the lock was lost');
 });
 
 test("a release that fails does not hide the command's success", async () => {

@@ -107,19 +107,18 @@ async function runUnder(
   // If this process dies, its lease has at least two thirds of its time left.
   const orphanGraceMs = Math.min(graceMs, ttlMs / 3);
   const group = new ProcessGroup(command, { env, marker: 'QUORATE_LOCK_KEY', orphanGraceMs });
-  const outcome = group.exited.then(
-    (code) => (lock.signal.aborted ? lossOf(lock) : code),
-    (cause: unknown) => {
-      const said = `cannot run '${oneLine(command[0] ?? '')}': ${reasonOf(cause)}`;
-      return new CliError(EXIT.usage, said, { cause });
-    },
-  );
+  const outcome = group.exited.catch((cause: unknown) => {
+    const said = `cannot run '${oneLine(command[0] ?? '')}': ${reasonOf(cause)}`;
+    return new CliError(EXIT.usage, said, { cause });
+  });
   await Promise.race([outcome, firstOf([lock.signal, stop])]);
   await endAll(group, { ...options, stop, lost: lock.signal });
   group.close();
   process.off('SIGHUP', onHangUp);
   const code = await outcome;
   if (code instanceof CliError) throw code;
+  // The command's background processes may have been cut short, even if it has succeeded itself.
+  if (lock.signal.aborted) throw lossOf(lock);
   return code;
 }
 
