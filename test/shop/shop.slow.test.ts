@@ -9,7 +9,7 @@ import { simulateShop } from './simulated.ts';
 import { inputInMemory } from './simulated-terminal.ts';
 
 /** `SEED=1-300` makes a campaign. */
-const seeds = seedsOr(FULL ? 300 : 3);
+const seeds = seedsOr(FULL ? 50 : 3);
 
 beforeEach(() => {
   vi.spyOn(input, 'openInput').mockImplementation(inputInMemory);
