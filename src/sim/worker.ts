@@ -13,5 +13,6 @@ process.on('disconnect', () => process.exit());
 for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, () => {});
 
 function answer(message: WorkerAnswer): void {
-  if (process.connected) process.send?.(message);
+  // A failure can be ignored, because 'disconnect' follows.
+  if (process.connected) process.send?.(message, undefined, undefined, () => {});
 }

@@ -7,8 +7,8 @@ import {
   type Operation,
   type Query,
 } from '../../api/index.ts';
-import { type CommandBatch, isClusterCommand, KvStateMachine } from '../../kv/index.ts';
-import { atOnce } from '../../lib/index.ts';
+import { type CommandBatch, KvStateMachine } from '../../kv/index.ts';
+import { atOnce, DecodeError, nullOn } from '../../lib/index.ts';
 import { type Bug, everyNth, replacing } from './bug.ts';
 
 /** Mistakes of a state machine. */
@@ -74,11 +74,17 @@ function changingApply(change: ApplyChange): () => void {
   );
 }
 
-/** Transforms every command of a batch. */
+/** Null for the other kinds of commands in a log, such as those that members propose. */
+function plainCommandOf(bytes: Uint8Array): Command | null {
+  return nullOn(DecodeError, () => decodeCommand(bytes));
+}
+
+/** Transforms every plain command of a batch. */
 function mapping(batch: CommandBatch, map: (command: Command) => Command): CommandBatch {
-  const commands = batch.commands.map((bytes) =>
-    isClusterCommand(bytes) ? bytes : encodeCommand(map(decodeCommand(bytes))),
-  );
+  const commands = batch.commands.map((bytes) => {
+    const command = plainCommandOf(bytes);
+    return command === null ? bytes : encodeCommand(map(command));
+  });
   return { ...batch, commands };
 }
 
@@ -178,9 +184,8 @@ const droppingAnswers: ApplyChange = (_, batch, apply) =>
 const halvingTransactions: ApplyChange = (_, batch, apply) => {
   const halved = new Set<number>();
   const commands = batch.commands.map((bytes, i) => {
-    if (isClusterCommand(bytes)) return bytes;
-    const command = decodeCommand(bytes);
-    if (command.type !== 'operation' || command.operation.type !== 'txn') return bytes;
+    const command = plainCommandOf(bytes);
+    if (command?.type !== 'operation' || command.operation.type !== 'txn') return bytes;
     const { success } = command.operation;
     if (success.length < 2 || batch.index % 10 !== 0) return bytes;
     halved.add(i);
