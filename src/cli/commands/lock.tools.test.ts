@@ -18,7 +18,8 @@ interface Setting {
 
 async function lock(script: string, { onTerminal, killAfter = '300ms' }: Setting) {
   const member = await testMember();
-  const line = `exec "$NODE" "$MAIN" lock l --ttl 6 --kill-after ${killAfter} --timeout 5s -- sh -c "$RUN"`;
+  const flags = `--ttl 6 --kill-after ${killAfter} --timeout 5s`;
+  const line = `exec "$NODE" "$MAIN" lock l ${flags} -- sh -c "$RUN"`;
   const programs = { SHELL: '/bin/sh', NODE: process.execPath, MAIN: inject('quorateMain') };
   const env = { ...process.env, ...programs, RUN: script, QUORATE_ENDPOINTS: member.url };
   const child: ChildProcess = onTerminal

@@ -1,4 +1,5 @@
 import { KvError } from '../../api/index.ts';
+import { warnOnce } from '../../io/index.ts';
 import { expected, expectSignal } from '../arguments.ts';
 import type { Condition } from '../request.ts';
 import type { Bytes } from '../text.ts';
@@ -73,6 +74,11 @@ export class Candidacy {
 export function checkQueueName(name: string): void {
   // Allow numbers and the like. They convert to distinct text, and existing programs may pass them.
   if (name == null || String(name).startsWith('[object ')) throw expected('name', 'a string', name);
+  // Redlock takes a list of resources here. Released programs may use one as a compound name.
+  if (Array.isArray(name) && name.length > 1) {
+    const said = 'an array is joined into a single name, so its elements are not locked';
+    warnOnce('QUORATE_ARRAY_NAME', `name: ${said}; take one lock for each, or pass a string`);
+  }
 }
 
 /** @throws KvError INVALID_ARGUMENT */
