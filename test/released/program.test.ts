@@ -15,6 +15,19 @@ beforeAll(async () => {
   maybeRecord('exports.json', present);
 });
 
+function expectAllUsed(exports: Exports, folders: readonly string[]): void {
+  const programs = folders.flatMap(programsOf);
+  for (const [entry, file] of ENTRIES) {
+    const used = programs.flatMap((program) => importedBy(program, file));
+    const unused = Object.keys(exports[entry] ?? {}).filter((name) => !used.includes(name));
+    expect(unused, `${entry}: use them in test/released/next/program`).toEqual([]);
+  }
+}
+
+test('the programs for the next release use each new export', () => {
+  expectAllUsed(present, [...COMMITS, 'next']);
+});
+
 describe.each(COMMITS)('release %s:', (commit) => {
   test('every entry of the package still exports its values and types', () => {
     for (const [entry, names] of Object.entries(readGolden<Exports>(commit, 'exports.json'))) {
@@ -28,13 +41,8 @@ describe.each(COMMITS)('release %s:', (commit) => {
 
   /* `npm run verify` tests the types by compiling the programs. */
   test('its programs and the earlier ones use each of its exports', () => {
-    const programs = COMMITS.slice(0, COMMITS.indexOf(commit) + 1).flatMap(programsOf);
-    const released = readGolden<Exports>(commit, 'exports.json');
-    for (const [entry, file] of ENTRIES) {
-      const used = programs.flatMap((program) => importedBy(program, file));
-      const unused = Object.keys(released[entry] ?? {}).filter((name) => !used.includes(name));
-      expect(unused, `${entry}: use them in test/released/next/program`).toEqual([]);
-    }
+    const commits = COMMITS.slice(0, COMMITS.indexOf(commit) + 1);
+    expectAllUsed(readGolden<Exports>(commit, 'exports.json'), commits);
   });
 
   test('programs written for it run', async () => {
