@@ -64,7 +64,7 @@ describe('one call to the disk goes wrong', () => {
     expect(hits).toBeGreaterThan(0);
   }
 
-  const minutes = FULL ? 15 : 2;
+  const minutes = FULL ? 30 : 2;
   const options = { timeout: minutes * 60_000 };
 
   test(

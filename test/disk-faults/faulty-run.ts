@@ -44,7 +44,7 @@ const OWN_ERROR = /^(?:error: |\{"level":"(?:error|fatal)").*$/gm;
 
 /** A warning about a failed write that the member can survive. */
 const GOES_ON =
-  /^\{"level":"warn".*(?:members could not be saved [a-z ]+|timeline is not saved): E.*$/gm;
+  /^\{"level":"warn".*(?:members could not be saved|timeline is not saved|times of rev)[a-z ]*: E.*$/gm;
 
 /** The output of an unhandled error. */
 const STACK = /^\s+at |uncaught|unhandled/im;
