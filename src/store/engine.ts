@@ -60,8 +60,13 @@ export async function openEngine(raw: RawStore, options: EngineOptions): Promise
 /** Adds tables, checksums and commit handling to a raw store. */
 class StoredEngine implements Engine {
   readonly #raw: MovableStore;
-  /** Tables that have a number; only grows, and only by finished commits. */
+  /**
+   * Tables that have a number; only grows. A table enters before its first commit, because a new
+   * view can see that commit before its `done` is called.
+   */
   readonly #tables = new Map<string, Table>();
+  /** Those that the file's catalog lacks. Each commit writes them, until one succeeds. */
+  readonly #unlisted = new Map<string, Table>();
   /** How new tables are packed. */
   #packed: ReadonlyMap<string, Packing>;
   readonly #views = new Set<StoredView>();
@@ -148,8 +153,7 @@ class StoredEngine implements Engine {
   commit(changes: Iterable<Change>, done: Done, options?: CommitOptions): void {
     assert(this.#closing === null, 'engine is closed');
     assert(this.#busy === null, 'a commit is under way');
-    const added = new Map<string, Table>();
-    let rows: Iterable<RawChange> = this.#rowsOf(changes, added);
+    let rows: Iterable<RawChange> = this.#rowsOf(changes);
     try {
       if (Array.isArray(changes)) rows = [...rows];
     } catch (damage) {
@@ -157,7 +161,7 @@ class StoredEngine implements Engine {
       this.#failure = damage;
     }
     const committed: Done = (error) => {
-      if (error === null) for (const [name, table] of added) this.#tables.set(name, table);
+      if (error === null) this.#unlisted.clear();
       done(error);
     };
     this.#commit(rows, committed, options);
@@ -178,13 +182,13 @@ class StoredEngine implements Engine {
    * The changes as they are stored, those of the catalog included.
    * @throws StoreError if a block that they change is damaged.
    */
-  *#rowsOf(changes: Iterable<Change>, added: Map<string, Table>): Generator<RawChange> {
+  *#rowsOf(changes: Iterable<Change>): Generator<RawChange> {
     const encoder = new RowEncoder(this.#current);
     const packers = new Map<number, Packer>();
     /** The packers' output. A block is encoded at once, because its buffer is reused. */
     const rows: (RawChange | SlotChange)[] = [];
     for (const { table, key, value } of changes) {
-      const { number, packing } = this.#tableOf(table, added);
+      const { number, packing } = this.#tableOf(table);
       if (packing === null) {
         const row = encoder.ordinary(number, key, value);
         if (row === null) yield* encoder.oversized({ table: number, key, value });
@@ -204,7 +208,7 @@ class StoredEngine implements Engine {
     for (const packer of packers.values()) packer.finish();
     yield* encoded(rows, encoder);
     yield* encoder.finish();
-    yield* encoder.pack(catalogChanges(added, encoder));
+    yield* encoder.pack(catalogChanges(this.#unlisted, encoder));
   }
 
   close(removal?: Removal): Promise<void> {
@@ -278,15 +282,16 @@ class StoredEngine implements Engine {
     return view;
   }
 
-  #tableOf(name: string, added: Map<string, Table>): Table {
-    const known = this.#tables.get(name) ?? added.get(name);
+  #tableOf(name: string): Table {
+    const known = this.#tables.get(name);
     if (known !== undefined) return known;
-    const number = this.#tables.size + added.size + 1;
+    const number = this.#tables.size + 1;
     const nameBytes = utf8Bytes(name).length;
     assert(number <= TABLES_MAX, 'too many tables', { name });
     assert(nameBytes > 0 && nameBytes <= TABLE_NAME_BYTES_MAX, 'bad name of a table', { name });
     const table = { number, packing: this.#packed.get(name) ?? null };
-    added.set(name, table);
+    this.#tables.set(name, table);
+    this.#unlisted.set(name, table);
     return table;
   }
 

@@ -45,7 +45,7 @@ export interface RawImage {
 export interface RawStore {
   /** For error messages. */
   readonly path: string;
-  /** The state after the last finished commit. */
+  /** The state after the last finished commit, whose `done` may not have been called yet. */
   view(): RawView;
   /** The same as a file; null when there is none. Called while no commit is under way. */
   image(): RawImage | null;

@@ -71,7 +71,7 @@ export interface Engine {
    * `target` only after a failure.
    */
   moveTo(target: Engine, options: MoveOptions): Promise<Moved>;
-  /** A snapshot of the current rows. Later commits do not affect it. */
+  /** A snapshot of the current rows, with all of a running commit or nothing, and no later one. */
   view(): EngineView;
   /**
    * The state after the last finished commit as a file; null when this engine has none, and while a
