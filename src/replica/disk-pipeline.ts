@@ -1,11 +1,6 @@
 import type { HardState, Ready, SnapshotMeta } from '../raft/index.ts';
 import type { Wal } from '../wal/index.ts';
 
-/** Writes Readies to disk, and reports them in order once they are durable. */
-export interface DiskPipeline {
-  write(ready: Ready): void;
-}
-
 /** Dependencies of the pipeline. */
 export interface DiskPipelineOptions {
   readonly wal: Wal;
@@ -16,8 +11,10 @@ export interface DiskPipelineOptions {
 }
 
 /**
+ * Writes Readies to disk, and reports them in order once they are durable.
+ *
  * A Ready with nothing to sync still waits for earlier ones, because its messages may refer to
- * their writes. A commit index alone is not worth a sync, and is saved with the next write.
+ * their writes. A commit index alone is seldom worth a sync, and is saved with the next write.
  *
  * A Ready with a snapshot takes three steps. Later Readies wait for the second:
  *
@@ -27,65 +24,78 @@ export interface DiskPipelineOptions {
  * the old log, or the new state with a log that ends too early. `openWal` resets such a log. The
  * term comes first, because the log's term must never be lower than the state's.
  */
-export function openDiskPipeline({ wal, install, onDurable }: DiskPipelineOptions): DiskPipeline {
+export class DiskPipeline {
+  readonly #options: DiskPipelineOptions;
   /** Readies with nothing to write, which wait for the newest write. */
-  let followers: Ready[] = [];
-  let writesInFlight = 0;
+  #followers: Ready[] = [];
+  #writesInFlight = 0;
+  #savesInFlight = 0;
   /** The newest hard state, and whether the log has been given it. */
-  let hardState: HardState | null = wal.recovery.hardState;
-  let unwritten = false;
-  /** Readies that wait for an installation to finish; null while there is none. */
-  let blocked: Ready[] | null = null;
+  #hardState: HardState | null;
+  #unwritten = false;
+  /** During an installation: the Readies that wait for it, and the old log's hard state. */
+  #installing: { readonly waiting: Ready[]; readonly hardState: HardState | null } | null = null;
 
-  function write(ready: Ready): void {
-    if (blocked !== null) blocked.push(ready);
-    else if (ready.snapshot !== null) writeSnapshot(ready, ready.snapshot);
-    else if (ready.mustSync || writesInFlight === 0) writeNow(ready);
-    else {
-      noteHardState(ready);
-      followers.push(ready);
-    }
+  constructor(options: DiskPipelineOptions) {
+    this.#options = options;
+    this.#hardState = options.wal.recovery.hardState;
   }
 
-  function writeNow(ready: Ready): void {
-    noteHardState(ready);
-    if (!ready.mustSync) return onDurable(ready);
-    append(ready, null);
+  write(ready: Ready): void {
+    if (this.#installing !== null) return void this.#installing.waiting.push(ready);
+    if (ready.snapshot !== null) return this.#writeSnapshot(ready, ready.snapshot);
+    this.#noteHardState(ready);
+    if (ready.mustSync) this.#append(ready, null);
+    else if (this.#writesInFlight > 0) this.#followers.push(ready);
+    else this.#options.onDurable(ready);
   }
 
-  function append(ready: Ready, base: SnapshotMeta | null): void {
+  /** Calls `done` when the log durably marks all applied entries as committed. */
+  saveCommitIndex(done: () => void): void {
+    const isIdle = this.#installing === null && this.#writesInFlight + this.#savesInFlight === 0;
+    if (isIdle && !this.#unwritten) return done();
+    this.#savesInFlight++;
+    const hardState = this.#installing === null ? this.#hardState : this.#installing.hardState;
+    this.#options.wal.append({ hardState, entries: [], base: null }, () => {
+      this.#savesInFlight--;
+      done();
+    });
+  }
+
+  #append(ready: Ready, base: SnapshotMeta | null): void {
+    const { wal, onDurable } = this.#options;
     const behind: Ready[] = [];
-    followers = behind;
-    writesInFlight++;
-    const batch = { hardState: unwritten ? hardState : null, entries: ready.entries, base };
-    unwritten = false;
-    wal.append(batch, () => {
-      writesInFlight--;
+    this.#followers = behind;
+    this.#writesInFlight++;
+    const hardState = this.#unwritten ? this.#hardState : null;
+    this.#unwritten = false;
+    wal.append({ hardState, entries: ready.entries, base }, () => {
+      this.#writesInFlight--;
       onDurable(ready);
       for (const each of behind) onDurable(each);
     });
   }
 
-  function writeSnapshot(ready: Ready, snapshot: SnapshotMeta): void {
-    blocked = [];
-    const commitIndex = hardState?.commitIndex ?? 0;
-    noteHardState(ready);
-    const promises = hardState === null ? null : { ...hardState, commitIndex };
-    wal.append({ hardState: promises, entries: [], base: null }, () => {
+  #writeSnapshot(ready: Ready, snapshot: SnapshotMeta): void {
+    const { wal, install } = this.#options;
+    // The new commit index lies beyond the old log.
+    const commitIndex = this.#hardState?.commitIndex ?? 0;
+    this.#noteHardState(ready);
+    const hardState = this.#hardState && { ...this.#hardState, commitIndex };
+    const waiting: Ready[] = [];
+    this.#installing = { waiting, hardState };
+    wal.append({ hardState, entries: [], base: null }, () => {
       install(snapshot, () => {
-        append(ready, snapshot);
-        const waiting = blocked ?? [];
-        blocked = null;
-        for (const each of waiting) write(each);
+        this.#append(ready, snapshot);
+        this.#installing = null;
+        for (const each of waiting) this.write(each);
       });
     });
   }
 
-  function noteHardState(ready: Ready): void {
+  #noteHardState(ready: Ready): void {
     if (ready.hardState === null) return;
-    hardState = ready.hardState;
-    unwritten = true;
+    this.#hardState = ready.hardState;
+    this.#unwritten = true;
   }
-
-  return { write };
 }

@@ -17,7 +17,7 @@ import { Applier } from './applier.ts';
 import { entryWork } from './apply.ts';
 import { type Backlog, isCongested } from './backlog.ts';
 import { encodeBatch } from './batch.ts';
-import { type DiskPipeline, openDiskPipeline } from './disk-pipeline.ts';
+import { DiskPipeline } from './disk-pipeline.ts';
 import { DiskWatch } from './disk-watch.ts';
 import { REPLICA_LIMITS, type ReplicaLimits } from './limits.ts';
 import { LogTime } from './log-time.ts';
@@ -88,7 +88,7 @@ export class Replica {
     this.#logTime = new LogTime(() => this.#awake.nowMs(), stateMachine.logTimeMs);
     this.#diskWatch = new DiskWatch(options, this.#raft, this.#limits.diskStalledMs);
     this.#keeper = this.#openKeeper();
-    this.#disk = openDiskPipeline({
+    this.#disk = new DiskPipeline({
       wal,
       install: (snapshot, done) =>
         this.#applier.whenIdle(() => this.#keeper.install(snapshot, done)),
@@ -169,6 +169,11 @@ export class Replica {
     if (full) return done({ type: 'overloaded' });
     this.#proposals.add(command, done, needsNewerBuild);
     this.#schedule();
+  }
+
+  /** See `DiskPipeline.saveCommitIndex`. A replica that stops does not call `done`. */
+  saveCommitIndex(done: () => void): void {
+    if (!this.#stopped) this.#disk.saveCommitIndex(() => this.#stopped || this.#guard(done));
   }
 
   /** See `Raft.entries`. */

@@ -193,6 +193,11 @@ export class KvLab extends Lab {
     for (const i of members) this.#machine(i).start();
   }
 
+  /** Makes the state of a member that is down unreadable. Its log stays whole. */
+  damageState(i: number): void {
+    if (this.#machine(i).damage('current') === null) throw new Error(`member ${i} has no state`);
+  }
+
   /** Snapshot receivers lose power with this probability per chunk, then restart. */
   killReceivers(fatality: number): void {
     this.#fatality = fatality;

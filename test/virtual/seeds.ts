@@ -34,6 +34,6 @@ export function onSeeds(
 
 function replay(title: string, seed: number): string {
   const file = relative(process.cwd(), expect.getState().testPath ?? '');
-  const [name] = title.split(':');
-  return `SEED=${seed} npx vitest run ${file} -t '${name}:'`;
+  const name = title.replace(/:.*/, ':');
+  return `SEED=${seed} npx vitest run ${file} -t '${name}'`;
 }

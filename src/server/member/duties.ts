@@ -171,6 +171,7 @@ function openFounding(parts: DutyParts, disk: DiskSpace): Founding {
     others: () => membersOf(replica.confState).filter((id) => id !== memberId),
     voters: () => reportedVoters(replica.confState, memberId),
     isEmpty: mayJoinAnyLife(recovery, { memberId, durableIndex: state.durable.index }),
+    saveCommitIndex: (done) => replica.saveCommitIndex(done),
     revision: () => state.machine.revision,
     isDiskShort: () => disk.isAtReserve,
     givenUp,

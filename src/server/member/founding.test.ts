@@ -33,6 +33,7 @@ class Scene {
       others: () => this.others,
       voters: () => [1n, 2n, 3n],
       isEmpty: false,
+      saveCommitIndex: (done) => done(),
       revision: () => 7,
       isDiskShort: () => false,
       isDiskFull: () => false,

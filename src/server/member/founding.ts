@@ -53,6 +53,8 @@ export interface FoundingParts {
     readonly machine: ClusterState;
     flush(done: (error: Error | null) => void): void;
   };
+  /** Calls `done` when the log alone can rebuild the present state. */
+  readonly saveCommitIndex: (done: () => void) => void;
   readonly revision: () => number;
   /** All members but this one. */
   readonly others: () => readonly MemberId[];
@@ -118,11 +120,17 @@ export class Founding {
 
   /** A batch was applied, or the state of another member installed. */
   afterApply(): void {
-    const { state, tell } = this.#parts;
+    const { state, saveCommitIndex } = this.#parts;
     const { level, life } = state.machine;
     if (level === this.#seen.level && life === this.#seen.life) return;
     const cluster = { level, life };
     this.#seen = cluster;
+    // A state that is rebuilt from the log must get this far unaided, or its peers refuse it.
+    saveCommitIndex(() => this.#flushAndTell(cluster));
+  }
+
+  #flushAndTell(cluster: ClusterState): void {
+    const { state, tell } = this.#parts;
     state.flush((error) => {
       // The replica gets the error at its own next flush, and stops.
       if (error !== null) return;
