@@ -47,15 +47,6 @@ async function damage(name: string, value: string): Promise<void> {
   await writeFile(path, bytes);
 }
 
-/** Resolves when all members have applied the same and their states are equal. */
-async function agreed(): Promise<void> {
-  const states = (): number => {
-    const all = [...members.servers.values()].map((server) => server.status());
-    return new Set(all.map((each) => `${each.appliedIndex} ${each.stateHash}`)).size;
-  };
-  await expect.poll(states, { timeout: 10_000 }).toBe(1);
-}
-
 /** The alarms that an etcd client sees. */
 async function alarmsOf(name: string): Promise<unknown> {
   const [url] = members.servers.get(name)?.clientUrls ?? [];
@@ -72,7 +63,7 @@ async function startedAgain(): Promise<void> {
   await members.stop('m3');
   await members.start('m3');
   await put(20, 'after');
-  await agreed();
+  await members.agreed();
   expect(said('m3', 'coming back') || said('m3', 'the state is rebuilt from the log')).toBe(true);
   expect(members.servers.size).toBe(3);
 }
@@ -81,7 +72,7 @@ describe('a member with another state than a majority', () => {
   test('stops within seconds, the others say so and go on, and it comes back well', async () => {
     members = await Members.start(3, { corruptCheckTimeMs: 0 });
     await put(20);
-    await agreed();
+    await members.agreed();
     await members.stop('m3');
     await alter('m3');
     const { stopped } = await members.start('m3');
@@ -102,7 +93,7 @@ describe('a member with another state than a majority', () => {
   test('stops before anybody reads it, when it walks over all that it has stored', async () => {
     members = await Members.start(3, { corruptCheckTimeMs: 100 });
     await put(20);
-    await agreed();
+    await members.agreed();
     await members.stop('m3');
     await alter('m3');
     const { stopped } = await members.start('m3');
@@ -148,7 +139,7 @@ test('two of three marked as damaged wait, and one note less brings all back', a
   // Write enough that the log no longer holds the first entry.
   members = await Members.start(3, { snapshotCount: 4, maxLogBytes: 8 * 1024 * 1024 });
   await put(18, 'v'.repeat(1_000_000));
-  await agreed();
+  await members.agreed();
   const { revision } = members.server('m1').status();
   for (const name of ['m1', 'm2', 'm3']) await members.stop(name);
   await mark('m2');
@@ -159,7 +150,7 @@ test('two of three marked as damaged wait, and one note less brings all back', a
     ['m2', 'm3'].map((name) => members.start(name, { signal: stop.signal })),
   );
   const isAsking = (name: string): boolean => said(name, 'asking the other members');
-  await expect.poll(() => isAsking('m2') && isAsking('m3'), { timeout: 10_000 }).toBe(true);
+  await expect.poll(() => isAsking('m2') && isAsking('m3')).toBe(true);
   expect(members.server('m1').status()).toMatchObject({ revision, leader: null });
   stop.abort(new Error('the operator stops them'));
   expect((await waiting).map(({ status }) => status)).toEqual(['rejected', 'rejected']);
@@ -168,7 +159,7 @@ test('two of three marked as damaged wait, and one note less brings all back', a
   await members.start('m2');
   await members.start('m3');
   await put(1, 'after');
-  await agreed();
+  await members.agreed();
   expect(members.server('m3').status().revision).toBe(revision + 1);
   expect(said('m3', 'coming back after damage')).toBe(true);
 });

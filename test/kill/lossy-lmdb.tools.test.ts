@@ -69,9 +69,7 @@ describe('LMDB, as a member uses it, on a disk that forgets', () => {
     return { told, found: reader.status === 0 ? JSON.parse(String(reader.stdout)) : null };
   }
 
-  test('a commit that was reported is there as a whole, and no commit is there in part', {
-    timeout: 5_000 * RUNS,
-  }, () => {
+  test('a commit that was reported is there as a whole, and no commit is there in part', () => {
     for (let seed = SEED; seed < SEED + RUNS; seed++) {
       const { told, found } = run(seed, 'sync');
       const replay = `SEED=${seed} npx vitest run test/kill/lossy-lmdb.tools.test.ts, told ${told}`;
@@ -80,7 +78,7 @@ describe('LMDB, as a member uses it, on a disk that forgets', () => {
     }
   });
 
-  test('without syncs, commits that were reported are lost', { timeout: 60_000 }, () => {
+  test('without syncs, commits that were reported are lost', () => {
     const seeds = Array.from({ length: RUNS }, (_, at) => SEED + at);
     const isLost = seeds.some((seed) => {
       const { told, found } = run(seed, 'noSync');

@@ -28,7 +28,7 @@ const AWAY_MS = 200;
 let lab: Lab;
 beforeAll(async () => {
   lab = await Lab.start(3, SEED, FLAGS);
-}, 30_000);
+});
 afterEach(() => lab.renew(SEED));
 afterAll(() => lab.close(), 30_000);
 

@@ -15,7 +15,7 @@ import { Lab, sleep } from './lab.ts';
 let lab: Lab;
 beforeAll(async () => {
   lab = await Lab.start(5);
-}, 30_000);
+});
 afterEach(() => lab.renew(1));
 afterAll(() => lab?.close(), 30_000);
 

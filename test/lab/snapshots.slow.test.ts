@@ -51,7 +51,7 @@ describe('lab 3B, scripted', () => {
   let lab: Lab;
   beforeAll(async () => {
     lab = await Lab.start(3, SEED, SHORT_LOG);
-  }, 30_000);
+  });
   afterEach(() => lab.renew(SEED));
   afterAll(() => lab?.close(), 30_000);
 

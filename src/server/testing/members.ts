@@ -1,7 +1,7 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { expect } from 'vitest';
+import { expect, vi } from 'vitest';
 import { findFreePorts } from '../../cli/cluster/index.ts';
 import { Clerk, fetchMembers } from '../../client/index.ts';
 import type { Log, LogFields } from '../../io/index.ts';
@@ -160,11 +160,13 @@ export class Members {
 
   /** Resolves when all running members have the same applied index and state. */
   async agreed(): Promise<void> {
-    const states = (): number => {
+    const difference = (): string => {
       const all = [...this.servers.values()].map((server) => server.status());
-      return new Set(all.map((each) => `${each.appliedIndex} ${each.stateHash}`)).size;
+      const states = all.map((each) => `${each.appliedIndex} ${each.stateHash}`);
+      // A member that has stopped gives the reason in its log.
+      return new Set(states).size === 1 ? '' : [...states, ...new Set(this.lines)].join('\n');
     };
-    await expect.poll(states, WITHIN).toBe(1);
+    await vi.waitFor(() => expect(difference() === '', difference()).toBe(true), WITHIN);
   }
 
   /** Resolves when the member has logged such a line. */
