@@ -12,9 +12,9 @@ import {
   readPasswordFile,
 } from './password-input.ts';
 
-export const PASSWORD_WARNING =
-  'warning: other users of this machine can read a password on the command line: ' +
-  'use --password-file, or QUORATE_PASSWORD';
+export const PASSWORD_IS_VISIBLE =
+  'warning: other users of this machine can read a password on the command line';
+export const PASSWORD_WARNING = `${PASSWORD_IS_VISIBLE}: use --password-file, or QUORATE_PASSWORD`;
 
 /** Adds the login to a client command's flags before it runs. */
 export async function addLogin(command: Command, host: Host): Promise<void> {

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { type Server, startServer } from '../../server/internal.ts';
 import { EXIT, type ExitCode } from '../exit.ts';
-import { PASSWORD_WARNING } from '../login.ts';
+import { PASSWORD_IS_VISIBLE, PASSWORD_WARNING } from '../login.ts';
 import { run } from '../program.ts';
 import { TestHost } from '../testing/host.ts';
 
@@ -95,13 +95,14 @@ test('quotas of prefixes are set, held, listed and deleted', async () => {
 });
 
 test("etcdctl's ways to name a new password work, with a warning", async () => {
-  for (const args of [
-    ['user', 'add', 'eve:a:b'],
-    ['user', 'add', 'both', '--no-password', '--user', 'root', '--password', 'x'],
-    ['user', 'add', 'e:f', '--new-user-password=x'],
+  const ofNew = `${PASSWORD_IS_VISIBLE}: use --new-user-password-file`;
+  for (const [warning, ...args] of [
+    [ofNew, 'user', 'add', 'eve:a:b'],
+    [PASSWORD_WARNING, 'user', 'add', 'both', '--no-password', '--user', 'root', '--password', 'x'],
+    [ofNew, 'user', 'add', 'e:f', '--new-user-password=x'],
   ]) {
     const { code, errors } = await at(args);
-    expect({ code, errors }).toEqual({ code: EXIT.ok, errors: [PASSWORD_WARNING] });
+    expect({ code, errors }).toEqual({ code: EXIT.ok, errors: [warning] });
   }
   expect(await says('user list')).toMatch(/^e:f\neve$/m);
 });

@@ -32,7 +32,7 @@ export class Shortages {
     registry.registerMetric(this.#calls);
     const gauge: Gauge = new Gauge({
       name: 'quorate_calls_budget_exhausted',
-      help: '1 if the budget had no room for a call within the last minute.',
+      help: '1 if the budget could not admit a call within the last minute.',
       labelNames: ['budget'],
       registers: [registry],
       collect: () => {

@@ -304,7 +304,7 @@ export const SETTINGS = {
   }),
   'peer-key-file': kind.file('peerTls.keyFile', { help: 'the key of --peer-cert-file' }),
   'peer-trusted-ca-file': kind.file('peerTls.trustedCaFile', {
-    help: "the authority that signs members' certificates; required for https peer URLs",
+    help: "the CA that signs members' certificates; required for https peer URLs",
   }),
   'peer-auto-tls': kind.boolean('peerTls.auto', {
     help: 'encrypt with a self-signed certificate, without authenticating members',
