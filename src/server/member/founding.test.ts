@@ -12,7 +12,7 @@ const LIFE = { id: 'a'.repeat(32), previous: null, isProvisional: false };
 /** Member 1 of three. Its proposals are recorded, and applied when the test says so. */
 class Scene {
   readonly clock = new ManualClock();
-  readonly state = { machine: BLANK, flush: (done: (error: null) => void) => done(null) };
+  readonly state = { machine: BLANK, flush: (done: (error: Error | null) => void) => done(null) };
   readonly peers = new Map<bigint, Lineage>();
   readonly proposed: string[] = [];
   readonly told: Lineage[] = [];
@@ -204,4 +204,16 @@ test("a life that awaits its revision gets it before a client's command", () => 
   const { founding, proposed } = new Scene({ level: 5, life });
   founding.beforeCommand();
   expect(proposed).toEqual([expect.stringMatching(/^000508/)]);
+});
+
+test('a step whose flush failed is reported when the disk has space again', () => {
+  scene = new Scene();
+  scene.leads = false;
+  scene.state.flush = (done) => done(new Error('the disk is full'));
+  scene.apply({ level: LEVEL_MAX, life: null });
+  for (let round = 0; round < 20; round++) scene.next();
+  expect(scene.told).toEqual([]);
+  scene.state.flush = (done) => done(null);
+  for (let round = 0; round < 20; round++) scene.next();
+  expect(scene.told).toMatchObject([{ level: LEVEL_MAX }]);
 });

@@ -36,6 +36,8 @@ import { raisedRevision } from './raised-revision.ts';
 const PATIENCE_MS = 30_000;
 /** Between two such lines, milliseconds. */
 const REPORT_EVERY_MS = 3_600_000;
+/** Before a failed flush is tried again, milliseconds. */
+const RETRY_MS = 1_000;
 
 const LIFE_BYTES = 16;
 
@@ -85,6 +87,8 @@ export class Founding {
   #awaited: readonly Awaited[] = [];
   #waitsSinceMs: number | null = null;
   #reportedMs: number | null = null;
+  /** When the flush of an unreported step failed; null if none has. */
+  #failedMs: number | null = null;
   #isProposing = false;
 
   constructor(parts: FoundingParts) {
@@ -120,19 +124,23 @@ export class Founding {
 
   /** A batch was applied, or the state of another member installed. */
   afterApply(): void {
-    const { state, saveCommitIndex } = this.#parts;
-    const { level, life } = state.machine;
+    const { level, life } = this.#parts.state.machine;
     if (level === this.#seen.level && life === this.#seen.life) return;
-    const cluster = { level, life };
-    this.#seen = cluster;
+    this.#seen = { level, life };
+    this.#report(this.#seen);
+  }
+
+  #report(cluster: ClusterState): void {
+    this.#failedMs = null;
     // A state that is rebuilt from the log must get this far unaided, or its peers refuse it.
-    saveCommitIndex(() => this.#flushAndTell(cluster));
+    this.#parts.saveCommitIndex(() => this.#flushAndTell(cluster));
   }
 
   #flushAndTell(cluster: ClusterState): void {
-    const { state, tell } = this.#parts;
+    const { state, tell, clock } = this.#parts;
     state.flush((error) => {
-      // The replica gets the error at its own next flush, and stops.
+      // A full disk can pass. The replica gets any other error at its own next flush, and stops.
+      this.#failedMs = error === null ? null : clock.nowMs();
       if (error !== null) return;
       // A replayed first step would admit other lives until the second one is flushed.
       if (cluster.life === null && this.#seen.life !== null) return;
@@ -158,6 +166,8 @@ export class Founding {
 
   /** Called periodically. */
   look(): void {
+    const isDue = this.#failedMs !== null && this.#parts.clock.nowMs() >= this.#failedMs + RETRY_MS;
+    if (isDue) this.#report(this.#seen);
     this.#step();
   }
 
