@@ -13,6 +13,8 @@ export interface Place {
   readonly configured: boolean;
   /** Known only from the member list, so it may be unreachable for this clerk. */
   isSpare: boolean;
+  /** Whether a member list or hint names it. `former`: the latest list no longer does. */
+  listing: 'never' | 'present' | 'former';
   /** The member that last said hello there; null before any hello. */
   memberId: bigint | null;
   /** True once a member has said hello there. */
@@ -73,7 +75,8 @@ export class Roster {
 
   /**
    * Chooses a member when no leader is known. Prefers members without a recent failure, then the
-   * least recently used. Chooses a spare only if all others failed recently, or on a detour.
+   * least recently used. Chooses a spare, and after it a former member, only if all others failed
+   * recently, or on a detour.
    */
   next(nowMs: number, isDetour = false): Place {
     let best: Place | null = null;
@@ -101,13 +104,18 @@ export class Roster {
     return null;
   }
 
-  /** Records the members' current addresses. */
+  /** Records the members' current addresses. Former ones stay, because the list may be stale. */
   learn(urls: readonly string[]): void {
-    if (!this.#discover) return;
+    if (!this.#discover || urls.length === 0) return;
+    for (const place of this.#places.values()) {
+      if (place.listing === 'present') place.listing = 'former';
+    }
     for (const url of urls) {
       const endpoint = tryParseEndpoint(url);
       if (endpoint === null || (this.#tlsOnly && !endpoint.tls)) continue;
-      if (!this.#places.has(endpointText(endpoint))) this.#add(endpoint, false).isSpare = true;
+      const place = this.#places.get(endpointText(endpoint));
+      if (place === undefined) this.#add(endpoint, false).isSpare = true;
+      else place.listing = 'present';
     }
   }
 
@@ -125,6 +133,8 @@ export class Roster {
     place.wasReached = true;
     place.failures = 0;
     if (!place.configured) this.#learnt = 'reached';
+    // The member advertises another address now, but the application's endpoint still works.
+    else if (place.listing === 'former') place.listing = 'never';
   }
 
   /** Records that the member was unreachable, silent, or sent invalid data. */
@@ -168,7 +178,7 @@ export class Roster {
     }
     const healthyA = this.#healthy(a, nowMs);
     if (healthyA !== this.#healthy(b, nowMs)) return healthyA;
-    if (healthyA && !isDetour && a.isSpare !== b.isSpare) return b.isSpare;
+    if (healthyA && !isDetour && rankOf(a) !== rankOf(b)) return rankOf(a) < rankOf(b);
     return (a.usedAt ?? 0) < (b.usedAt ?? 0);
   }
 
@@ -180,6 +190,7 @@ export class Roster {
       text,
       configured,
       isSpare: false,
+      listing: configured ? 'never' : 'present',
       memberId: null,
       wasReached: false,
       failures: 0,
@@ -198,4 +209,10 @@ export class Roster {
       return;
     }
   }
+}
+
+/** Lower ranks are tried first. */
+function rankOf({ listing, isSpare }: Place): number {
+  if (listing === 'former') return 2;
+  return isSpare ? 1 : 0;
 }
