@@ -2,7 +2,7 @@ import { type Clock, type LogFields, type Network, type Random, RepeatGate } fro
 import { type Deferred, deferred, unreachable } from '../lib/index.ts';
 import type { MemberId } from '../raft/index.ts';
 import { FrameWriter } from './frame.ts';
-import { type Lane, REJECT_ADVICE, type Speaker } from './handshake.ts';
+import { isPlain, type Lane, REJECT_ADVICE, type Speaker } from './handshake.ts';
 import type { TransportLimits } from './limits.ts';
 import { FIRST_LINEAGE, type Lineage } from './lineage.ts';
 import { newCounters, type TransportCounters } from './metrics.ts';
@@ -21,6 +21,7 @@ export class TransportContext {
   /** Whether this member has left or is being replaced. Another may answer at its address. */
   readonly isLeaving: (memberId: MemberId) => boolean;
   #self: Speaker;
+  readonly #firstUrls: readonly string[];
 
   constructor(
     options: TransportOptions,
@@ -32,6 +33,7 @@ export class TransportContext {
     this.clock = options.clock;
     this.random = options.random;
     this.#self = { ...options.self, lineage: options.lineage ?? FIRST_LINEAGE };
+    this.#firstUrls = options.self.info.peerUrls ?? [];
     this.limits = limits;
     this.log = new RepeatGate(options.log, options.clock);
   }
@@ -39,6 +41,13 @@ export class TransportContext {
   /** As this member presents itself now. */
   get self(): Speaker {
     return this.#self;
+  }
+
+  /** The first URLs stay, because an address may be recorded before the member moves there. */
+  setRecordedUrl(url: string): void {
+    // Peers would refuse a handshake with a control character.
+    const peerUrls = [...new Set([url, ...this.#firstUrls])].filter(isPlain);
+    this.#self = { ...this.#self, info: { ...this.#self.info, peerUrls } };
   }
 
   setLineage(lineage: Lineage): void {

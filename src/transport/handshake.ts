@@ -354,7 +354,7 @@ function text(
 }
 
 /** No control characters: the text goes into logs and terminals. */
-function isPlain(value: string): boolean {
+export function isPlain(value: string): boolean {
   for (let i = 0; i < value.length; i++) {
     const code = value.charCodeAt(i);
     if (code < 0x20 || (code >= 0x7f && code < 0xa0)) return false;

@@ -145,6 +145,10 @@ class NetworkTransport implements PeerTransport {
     return this.#members.get(memberId)?.lineage ?? null;
   }
 
+  setRecordedUrl(url: string): void {
+    this.#context.setRecordedUrl(url);
+  }
+
   setLineage(lineage: Lineage): void {
     if (this.#closed || sameLineage(lineage, this.#context.self.lineage)) return;
     this.#context.setLineage(lineage);

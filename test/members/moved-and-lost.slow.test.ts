@@ -5,6 +5,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { findFreePorts } from '../../src/cli/cluster/index.ts';
 import { changeMembers } from '../../src/client/index.ts';
 import { type Server, startServer } from '../../src/server/index.ts';
+import { Members } from '../../src/server/testing/members.ts';
 
 test('two members that moved and lost their disks find each other through a third', async () => {
   const root = await mkdtemp(join(tmpdir(), 'quorate-moved-'));
@@ -49,3 +50,30 @@ test('two members that moved and lost their disks find each other through a thir
     await expect.poll(() => back.status().life, { timeout: 20_000 }).toBe(life);
   }
 }, 90_000);
+
+test('an empty member with old flags learns from its callers where they have moved', async () => {
+  const names = ['a', 'b', 'c'];
+  const members = await Members.open({ names: [...names, 'b2', 'c2'], founders: names });
+  onTestFinished(() => members.close());
+  await members.startAll(names);
+  await members.append('kept');
+  await members.haveVoters(...names);
+  for (const name of ['b', 'c']) {
+    const { memberId } = members.server(name).status();
+    const peerUrls = [members.peerUrl(`${name}2`)];
+    await members.stop(name);
+    // The process begins while its record has the old address.
+    await members.start(name, { listenPeerUrls: peerUrls });
+    const options = { endpoints: members.urls(...names), timeoutMs: 60_000 };
+    await changeMembers(options, { type: 'update', memberId, peerUrls });
+    await members.agreed();
+  }
+  await members.loseDisk('a');
+  const stop = new AbortController();
+  // Another list gives other ids, so the member must ask its callers.
+  const initialCluster = [...members.founders, { name: 'd', peerUrls: members.urls('b2') }];
+  const waiting = members.start('a', { initialCluster, signal: stop.signal }).catch(String);
+  await members.says('a', /a running cluster .* uses these addresses.*--join/);
+  stop.abort(new Error('stopped'));
+  expect(await waiting).toMatch('stopped');
+});

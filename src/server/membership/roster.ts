@@ -92,6 +92,8 @@ export class Roster {
     if (peerOf === undefined || removed.includes(memberId)) return;
     const others = this.members.filter((member) => member.memberId !== memberId);
     this.#transport?.setPeers(others.map(peerOf), removed);
+    const url = this.members.find((member) => member.memberId === memberId)?.peerUrls[0];
+    if (url !== undefined) this.#transport?.setRecordedUrl?.(url);
   }
 }
 
