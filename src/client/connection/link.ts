@@ -221,7 +221,7 @@ export class Link {
       this.#fail(place, stranger);
       return;
     }
-    this.#roster.learn(hello.memberUrls ?? []);
+    this.#roster.learn(hello.memberUrls ?? [], hello.part === 'leads');
     if (hello.part === 'leads') this.#unreached = null;
     if (isNews) return;
     this.#ungreeted = 0;

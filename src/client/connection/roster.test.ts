@@ -104,40 +104,31 @@ describe('the roster', () => {
     expect(roster.next(0).text).toBe('new:5');
   });
 
-  it.each([1, 5, 100])('asks the present members first after %i replacements', (count) => {
-    const roster = rosterOf(3);
+  it.each([5, 100])('asks its endpoint and the present members after %i replacements', (count) => {
+    const roster = rosterOf(1);
     const listFrom = (first: number): string[] => [0, 1, 2].map((n) => `m${first + n}:1`);
     for (let first = 0; first <= count; first++) {
-      roster.learn(listFrom(first));
+      roster.learn(listFrom(first), true);
       const memberId = BigInt(first + 1);
       const leader = roster.find({ memberId, clientUrls: listFrom(first) }, 0);
       if (leader !== null) roster.met(leader, memberId);
     }
-    const fail = (): string => {
+    const asked = Array.from({ length: 5 }, () => {
       const place = roster.next(0);
       roster.used(place);
       roster.failed(place, 0);
       return place.text;
-    };
-    expect(new Set([fail(), fail(), fail()])).toEqual(new Set(listFrom(count)));
-    // The list may have come from a member that lags.
-    expect(fail()).toBe('m0:1');
+    });
+    expect(asked.slice(0, 4)).toEqual(['m0:1', ...listFrom(count)]);
+    // The former members come last.
+    expect(new Set(asked).size).toBe(5);
   });
 
-  it('keeps its place for an endpoint that no list has named, such as a balancer', () => {
-    const roster = rosterOf(1);
-    roster.learn(['http://a:1']);
-    roster.learn(['http://b:1']);
-    expect(rounds(roster, 2, 0)).toEqual(['m0:1', 'm0:1']);
-  });
-
-  it('prefers an endpoint that still answers after its member advertises another', () => {
-    const roster = rosterOf(1);
-    const place = roster.next(0);
+  it('keeps asking the members that a lagging follower does not list', () => {
+    const roster = rosterOf(2);
+    roster.find({ memberId: 9n, clientUrls: ['http://new:5'] }, 0);
     roster.learn(['http://m0:1']);
-    roster.learn(['http://inner:1']);
-    roster.met(place, 1n);
-    expect(rounds(roster, 2, 0)).toEqual(['m0:1', 'm0:1']);
+    expect(rounds(roster, 3, 0)).toEqual(['m0:1', 'm1:1', 'new:5']);
   });
 
   it('forgets learnt members rather than growing without bound, never configured ones', () => {

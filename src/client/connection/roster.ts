@@ -13,8 +13,8 @@ export interface Place {
   readonly configured: boolean;
   /** Known only from the member list, so it may be unreachable for this clerk. */
   isSpare: boolean;
-  /** Whether a member list or hint names it. `former`: the latest list no longer does. */
-  listing: 'never' | 'present' | 'former';
+  /** A learnt address that a leader's list no longer names. */
+  isFormer: boolean;
   /** The member that last said hello there; null before any hello. */
   memberId: bigint | null;
   /** True once a member has said hello there. */
@@ -104,18 +104,18 @@ export class Roster {
     return null;
   }
 
-  /** Records the members' current addresses. Former ones stay, because the list may be stale. */
-  learn(urls: readonly string[]): void {
-    if (!this.#discover || urls.length === 0) return;
-    for (const place of this.#places.values()) {
-      if (place.listing === 'present') place.listing = 'former';
+  /** Records the members' addresses. A follower's list may be stale, so it only adds some. */
+  learn(urls: readonly string[], isOfLeader = false): void {
+    if (!this.#discover) return;
+    if (isOfLeader && urls.length > 0) {
+      for (const place of this.#places.values()) place.isFormer = !place.configured;
     }
     for (const url of urls) {
       const endpoint = tryParseEndpoint(url);
       if (endpoint === null || (this.#tlsOnly && !endpoint.tls)) continue;
       const place = this.#places.get(endpointText(endpoint));
       if (place === undefined) this.#add(endpoint, false).isSpare = true;
-      else place.listing = 'present';
+      else place.isFormer = false;
     }
   }
 
@@ -133,8 +133,6 @@ export class Roster {
     place.wasReached = true;
     place.failures = 0;
     if (!place.configured) this.#learnt = 'reached';
-    // The member advertises another address now, but the application's endpoint still works.
-    else if (place.listing === 'former') place.listing = 'never';
   }
 
   /** Records that the member was unreachable, silent, or sent invalid data. */
@@ -178,7 +176,8 @@ export class Roster {
     }
     const healthyA = this.#healthy(a, nowMs);
     if (healthyA !== this.#healthy(b, nowMs)) return healthyA;
-    if (healthyA && !isDetour && rankOf(a) !== rankOf(b)) return rankOf(a) < rankOf(b);
+    if (healthyA && !isDetour && a.isFormer !== b.isFormer) return b.isFormer;
+    if (healthyA && !isDetour && a.isSpare !== b.isSpare) return b.isSpare;
     return (a.usedAt ?? 0) < (b.usedAt ?? 0);
   }
 
@@ -190,7 +189,7 @@ export class Roster {
       text,
       configured,
       isSpare: false,
-      listing: configured ? 'never' : 'present',
+      isFormer: false,
       memberId: null,
       wasReached: false,
       failures: 0,
@@ -209,10 +208,4 @@ export class Roster {
       return;
     }
   }
-}
-
-/** Lower ranks are tried first. */
-function rankOf({ listing, isSpare }: Place): number {
-  if (listing === 'former') return 2;
-  return isSpare ? 1 : 0;
 }
