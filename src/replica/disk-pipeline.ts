@@ -55,6 +55,7 @@ export class DiskPipeline {
     const isIdle = this.#installing === null && this.#writesInFlight + this.#savesInFlight === 0;
     if (isIdle && !this.#unwritten) return done();
     this.#savesInFlight++;
+    if (this.#installing === null) this.#unwritten = false;
     const hardState = this.#installing === null ? this.#hardState : this.#installing.hardState;
     this.#options.wal.append({ hardState, entries: [], base: null }, () => {
       this.#savesInFlight--;
