@@ -43,10 +43,10 @@ export class TransportContext {
     return this.#self;
   }
 
-  /** The first URLs stay, because an address may be recorded before the member moves there. */
+  /** The URLs of the start stay first, because a record can change before or after the move. */
   setRecordedUrl(url: string): void {
     // Peers would refuse a handshake with a control character.
-    const peerUrls = [...new Set([url, ...this.#firstUrls])].filter(isPlain);
+    const peerUrls = [...new Set([...this.#firstUrls, url])].filter(isPlain);
     this.#self = { ...this.#self, info: { ...this.#self.info, peerUrls } };
   }
 

@@ -184,7 +184,7 @@ export interface Transport {
    * After that, any removed member that calls is told of its removal.
    */
   setPeers(peers: readonly Peer[], removed?: readonly MemberId[]): void;
-  /** Later handshakes name this URL of this member first, and then the one from its start. */
+  /** Later handshakes name this URL of this member too, after those from its start. */
   setRecordedUrl?(url: string): void;
   /** Closes all connections and stops listening. Safe to call twice. */
   close(): Promise<void>;

@@ -92,10 +92,12 @@ async function join(parts: StartParts, known: KnownMembers | null, self: MemberR
 }
 
 /** The members that a caller knows; null if it does not tell. */
-export async function askCaller(parts: StartParts, { info }: Caller): Promise<KnownMembers | null> {
+export async function askCaller(parts: StartParts, caller: Caller): Promise<KnownMembers | null> {
+  const { info, clusterId } = caller;
   for (const url of info.peerUrls ?? []) {
     const known = await askPeer(parts, url);
-    if (known !== null) return known;
+    // A former address may belong to another cluster by now.
+    if (known?.clusterId === clusterId) return known;
   }
   // Older builds name only their client port. It gets no login, because the caller is unproven.
   if (info.peerUrls !== undefined || info.clientUrls.length === 0) return null;
