@@ -126,7 +126,7 @@ export class SecureAgent extends Agent {
     });
     try {
       const socket = await agent.connect(request, { ...target, secureEndpoint: false });
-      if (status === 200) return socket;
+      if (status === 200) return connectingForOneTurn(socket);
     } catch (error) {
       throw late.signal.reason ?? error;
     } finally {
@@ -134,4 +134,15 @@ export class SecureAgent extends Agent {
     }
     throw new BucketError(`the proxy answers HTTP ${status}`, { isTransient: status >= 500 });
   }
+}
+
+/**
+ * Makes TLS wait with its handshake until the request has the socket, as on a direct connection.
+ * Node 24 drops a connected socket with unread bytes, even if they are a quick store's TLS hello.
+ */
+function connectingForOneTurn(tunnel: Duplex): Duplex {
+  setImmediate(() => {
+    if (!tunnel.destroyed) Object.assign(tunnel, { connecting: false }).emit('connect');
+  });
+  return Object.assign(tunnel, { connecting: true });
 }

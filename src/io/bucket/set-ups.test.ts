@@ -1,11 +1,13 @@
 import { createHash } from 'node:crypto';
+import { once } from 'node:events';
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { get } from 'node:https';
 import { afterAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { scratch } from '../../backup/testing/rig.ts';
 import { Authority } from '../testing/authority.ts';
 import type { S3Flags } from './aws-settings.ts';
 import { findS3Options, s3Bucket, withRepeatablePuts } from './index.ts';
-import { type Environment, proxyFor } from './proxy.ts';
+import { type Environment, proxyFor, proxyUrlOf, SecureAgent } from './proxy.ts';
 import { KEYS, mockProxy, mockStore, type StoreCall } from './testing/mock-store.ts';
 import { namesIn } from './testing/suite.ts';
 
@@ -111,6 +113,17 @@ describe('the way to a store', () => {
     const [host, flags] = [`localhost:${proxy.port}`, { addressing: 'virtual' }] as const;
     await (await bucketAt(`http://${host}`, { HTTP_PROXY: proxy.url }, flags)).put('a', DATA);
     expect(proxy.calls).toMatchObject([{ key: 'a', headers: { host: `b.${host}` } }]);
+  });
+
+  test("a request gets its tunnel as connecting, so Node cannot mistake the store's hello", async () => {
+    const store = await mockStore(authority.issue());
+    const proxy = proxyUrlOf((await mockProxy(store.port)).place);
+    const route = { proxyFor: () => proxy, caFile: authority.caFile, silenceMs: 60_000 };
+    const request = get(store.url, { agent: new SecureAgent(route) });
+    const states: boolean[] = [];
+    request.on('socket', ({ connecting }) => states.push(connecting));
+    const [response] = await once(request, 'response');
+    expect([states, response.resume().statusCode]).toEqual([[true], 200]);
   });
 
   test.each([0, 1])('TLS through %i proxies checks authority and name', async (count) => {
