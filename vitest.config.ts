@@ -82,6 +82,8 @@ export default defineConfig({
     testTimeout: 300_000,
     hookTimeout: 300_000,
     expect: { poll: { timeout: 60_000 } },
+    // CI's summary shows only a failure's message, where values would end after 40 characters.
+    chaiConfig: { truncateThreshold: 400 },
     // Two cores: one file at a time per core; real processes of one file must not starve another.
     maxWorkers: 2,
     // Files share a process and its modules: starting anew would take half of their time.
