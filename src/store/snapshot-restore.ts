@@ -18,22 +18,25 @@ export interface SnapshotRestore {
 
 /**
  * Restores into a new engine. After an error (`CORRUPT`, `VERSION`, or the engine's), the engine is
- * incomplete and must be discarded. Every later call fails with the same error.
+ * incomplete and must be discarded. Every later call fails with the same error. `onRow` sees each
+ * row that passed its checksum.
  */
-export function restoreSnapshot(engine: Engine): SnapshotRestore {
-  return new Restore(engine);
+export function restoreSnapshot(engine: Engine, onRow?: (row: Row) => void): SnapshotRestore {
+  return new Restore(engine, onRow);
 }
 
 class Restore implements SnapshotRestore {
   readonly #engine: Engine;
+  readonly #onRow: ((row: Row) => void) | undefined;
   readonly #parser = new SnapshotParser();
   /** Rows checked and not yet committed. */
   #rows: Row[] = [];
   #error: Error | null = null;
   #isBusy = false;
 
-  constructor(engine: Engine) {
+  constructor(engine: Engine, onRow?: (row: Row) => void) {
     this.#engine = engine;
+    this.#onRow = onRow;
   }
 
   get meta(): Uint8Array | null {
@@ -42,7 +45,10 @@ class Restore implements SnapshotRestore {
 
   write(chunk: Uint8Array, done: Done): void {
     this.#run(done, (finished) => {
-      for (const row of this.#parser.push(chunk)) this.#rows.push(row);
+      for (const row of this.#parser.push(chunk)) {
+        this.#onRow?.(row);
+        this.#rows.push(row);
+      }
       this.#commitRows(RESTORE_COMMIT_BYTES, finished);
     });
   }

@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { memoryDisk, silentLog } from '../../io/index.ts';
 import type { CommandBatch, SnapshotWriter } from '../../replica/index.ts';
 import { type MemoryEngines, memoryEngines } from '../../store/index.ts';
@@ -106,6 +106,20 @@ test('a state is not replaced during a flush, and not flushed while it is replac
   await slow.release();
   await expect.poll(() => events).toHaveLength(3);
   expect(events).toEqual(['flushed 1', 'installed 9', 'flushed 9']);
+  await state.close();
+  await source.close();
+});
+
+test('a snapshot with good checksums is refused if its rows are not those of its state', async () => {
+  const [source, state] = [await open(new SlowEngines()), await open(new SlowEngines())];
+  source.apply(batch(1));
+  await settled((done) => source.flush(done));
+  const view = source.store.view();
+  const stale = { table: 'keys', key: Uint8Array.of(1), value: Uint8Array.of(1) };
+  const rows = [...view.rows(), stale].sort((a, b) => a.table.localeCompare(b.table));
+  vi.spyOn(view, 'rows').mockReturnValue(rows.values());
+  vi.spyOn(source.store, 'view').mockReturnValue(view);
+  await expect(received(source, state)).rejects.toThrow('do not add up to its hash');
   await state.close();
   await source.close();
 });

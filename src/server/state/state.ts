@@ -15,6 +15,7 @@ import {
   type PauseLimits,
   positionOf,
   type RowLookup,
+  StateCensus,
 } from '../../kv/index.ts';
 import { assert, atOnce, ByteReader, ByteWriter, type Work } from '../../lib/index.ts';
 import { type ConfState, decodeConfState, encodeConfState, membersOf } from '../../raft/index.ts';
@@ -357,19 +358,24 @@ export class MemberState implements StateMachine {
 
   #writer(fresh: FreshState): SnapshotWriter {
     let restore: SnapshotRestore | null = null;
+    let census: StateCensus | null = null;
+    const restoreRows = (): SnapshotRestore => {
+      census = new StateCensus();
+      return restoreSnapshot(fresh.engine, census.add.bind(census));
+    };
     const receiving = new Receiving(this.#options.log);
     return {
       write: (chunk, done) => {
-        restore ??= isImage(chunk) ? restoreImage(fresh) : restoreSnapshot(fresh.engine);
+        restore ??= isImage(chunk) ? restoreImage(fresh) : restoreRows();
         receiving.push(chunk);
         const write = restore.write.bind(restore, chunk, done);
         if (this.#options.pacer === undefined) write();
         else this.#options.pacer.schedule('urgent', write);
       },
       finish: (done) => {
-        restore ??= restoreSnapshot(fresh.engine);
+        restore ??= restoreRows();
         const { meta } = restore;
-        restore.finish((error) => done(error ?? this.#problemOf(fresh, meta)));
+        restore.finish((error) => done(error ?? this.#problemOf(fresh, meta, census)));
       },
       install: (done) => {
         this.#exclusively((finished) => {
@@ -387,7 +393,7 @@ export class MemberState implements StateMachine {
   }
 
   /** An error if the snapshot's rows contradict its header, or it is from another cluster. */
-  #problemOf(fresh: FreshState, meta: Uint8Array | null): Error | null {
+  #problemOf(fresh: FreshState, meta: Uint8Array | null, census: StateCensus | null): Error | null {
     if (meta === null) return new Error('the snapshot has no head');
     const claimed = decodeSnapshotMeta(meta);
     if (claimed.clusterId !== this.#options.clusterId) {
@@ -396,6 +402,10 @@ export class MemberState implements StateMachine {
     const get: RowLookup = (table, key) => fresh.engine.get(table, key);
     if (!isStateOf(claimed, positionOf(get))) {
       return new Error('the snapshot does not match its header');
+    }
+    // Checksums cannot show that the sender left rows out. An image is left to the scrub.
+    if (census !== null && census.finish().stateHash !== claimed.position.stateHash) {
+      return new Error('the rows of the snapshot do not add up to its hash');
     }
     return this.#isOfThisLife(clusterOf(get))
       ? null
