@@ -115,7 +115,7 @@ describe('the way to a store', () => {
     expect(proxy.calls).toMatchObject([{ key: 'a', headers: { host: `b.${host}` } }]);
   });
 
-  test("a request gets its tunnel as connecting, so Node cannot mistake the store's hello", async () => {
+  test('a request gets its tunnel before the handshake of TLS begins', async () => {
     const store = await mockStore(authority.issue());
     const proxy = proxyUrlOf((await mockProxy(store.port)).place);
     const route = { proxyFor: () => proxy, caFile: authority.caFile, silenceMs: 60_000 };

@@ -110,7 +110,7 @@ test('a state is not replaced during a flush, and not flushed while it is replac
   await source.close();
 });
 
-test('a snapshot with good checksums is refused if its rows are not those of its state', async () => {
+test('a snapshot with good checksums is refused if its rows have another hash', async () => {
   const [source, state] = [await open(new SlowEngines()), await open(new SlowEngines())];
   source.apply(batch(1));
   await settled((done) => source.flush(done));

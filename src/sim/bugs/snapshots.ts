@@ -4,12 +4,12 @@ import type { Bug } from './bug.ts';
 export const SNAPSHOT_BUGS: readonly Bug[] = [
   {
     name: 'the table of sessions is missing from the snapshot',
-    patches: [leavingOut('sessions')],
+    patches: leavingOut('sessions'),
   },
   {
     name: "the state's position is not part of the snapshot",
     patches: [
-      leavingOut('position'),
+      ...leavingOut('position'),
       {
         file: 'server/state/state.js',
         find: 'if (!isStateOf(claimed, positionOf(get)))',
@@ -68,11 +68,14 @@ export const SNAPSHOT_BUGS: readonly Bug[] = [
   },
 ];
 
-/** The stream of a snapshot lacks a table. */
-function leavingOut(table: string): NonNullable<Bug['patches']>[number] {
-  return {
-    file: 'store/snapshot-writer.js',
-    find: 'if (table !== null && (row.table !== table',
-    put: `if (row.table === '${table}') continue; if (table !== null && (row.table !== table`,
-  };
+/** The stream of a snapshot lacks a table, and the receiver does not compare hashes. */
+function leavingOut(table: string): NonNullable<Bug['patches']> {
+  return [
+    {
+      file: 'store/snapshot-writer.js',
+      find: 'if (table !== null && (row.table !== table',
+      put: `if (row.table === '${table}') continue; if (table !== null && (row.table !== table`,
+    },
+    { file: 'server/state/state.js', find: 'census !== null &&', put: 'false &&' },
+  ];
 }
