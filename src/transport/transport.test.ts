@@ -67,6 +67,20 @@ describe('delivery', () => {
     await world.close(one, two);
   });
 
+  test.each([
+    ['http://moved', ['http://moved']],
+    ['http://moved\n', []],
+  ])('the recorded URL %j reaches a peer as %j', async (url, heard) => {
+    const world = new World();
+    const one = await world.start(1n, [2n]);
+    one.transport.setRecordedUrl?.(url);
+    const two = await world.start(2n, [1n]);
+    world.clock.advance(2000);
+    expect(two.transport.connectedPeers()).toEqual([1n]);
+    expect(two.transport.peerInfo(1n)?.peerUrls ?? []).toEqual(heard);
+    await world.close(one, two);
+  });
+
   test('a handler may send, change peers and close from inside onMessage', async () => {
     const world = new World();
     const two = await world.start(2n, [1n], {
