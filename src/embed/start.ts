@@ -1,6 +1,6 @@
 import { onAbort, RepeatGate } from '../io/index.ts';
 import { deferred } from '../lib/index.ts';
-import { Closers, FindingNote, sharesAddress } from '../server/shared.ts';
+import { Closers, FindingNote, Shutdown, sharesAddress } from '../server/shared.ts';
 import { findingPlaceOf, openDirectory } from './directory.ts';
 import { reasonOf } from './error.ts';
 import { EmbeddedMember } from './member.ts';
@@ -58,24 +58,14 @@ async function open<M extends Machine>(
   { machine, signal, tls }: StartReplicaOptions<M>,
   { config, closers, sessions }: Parts,
 ): Promise<RunningReplica<M>> {
-  const stopped = deferred<Error | null>();
+  const shutdown = new Shutdown(closers, config.log);
+  const { stopped, close } = shutdown;
   let running: EmbeddedMember<M> | null = null;
-  let failure: Error | null = null;
-  const close = async (): Promise<void> => {
-    try {
-      await closers.close();
-    } catch (error) {
-      failure ??= error as Error;
-      throw error;
-    } finally {
-      stopped.resolve(failure);
-    }
-  };
   const onFailure = (error: Error): void => {
-    failure ??= error;
+    shutdown.failure ??= error;
     if (running === null) return;
-    running.stop(failure);
-    close().catch((cause: Error) => config.log.error(`closing failed too: ${cause.message}`));
+    running.stop(shutdown.failure);
+    shutdown.fail(error);
   };
   const peers = { config, network: await openNetwork(tls, config, closers) };
   const directory = await openDirectory({
@@ -101,7 +91,7 @@ async function open<M extends Machine>(
   );
   closers.add(() => transport.close());
   signal?.throwIfAborted();
-  if (failure !== null) throw failure;
+  if (shutdown.failure !== null) throw shutdown.failure;
   const note = new FindingNote(findingPlaceOf(config), onFailure);
   closers.add(() => note.written);
   const parts = { config, directory, transport, machine, sessions };
@@ -110,15 +100,15 @@ async function open<M extends Machine>(
   closers.add(() => member.replica.close());
   const watch = watchFiles({ config, directory, replica: member.replica }, (loss) => {
     // The loss explains an earlier failure, and says where the state is.
-    failure = loss;
+    shutdown.failure = loss;
     onFailure(loss);
   });
-  closers.add(async () => await (await watch).close({ hasFailed: failure !== null }));
+  closers.add(async () => await (await watch).close({ hasFailed: shutdown.failure !== null }));
   closers.add(async () => member.stop(null));
   closers.add(() => member.drain());
   await watch;
-  if (directory.hasJoined) await waitForVote(member, { config, signal, stopped: stopped.promise });
-  return faceOf(member, stopped.promise, close);
+  if (directory.hasJoined) await waitForVote(member, { config, signal, stopped });
+  return faceOf(member, stopped, close);
 }
 
 /** @throws the signal's reason, or the error that stopped the member. */

@@ -26,6 +26,7 @@ export { forceNewCluster } from './recovery/force-new-cluster.ts';
 export { LOCAL_FILE, layoutOf, wrongLayout } from './recovery/foreign-data.ts';
 export { openStoredSurvivor, openSurvivor, type Survivor } from './recovery/recover.ts';
 export { type OpenMemberOptions, openMember } from './recovery/rejoin.ts';
+export { type LaunchedServer, launchServer } from './server.ts';
 export type { FoundingRule } from './settings/options.ts';
 export { restoreWithLife } from './snapshots/restore.ts';
 export { readStoredLife, type StoredLife } from './snapshots/stored-life.ts';

@@ -10,7 +10,6 @@ import {
   systemRandom,
 } from '../io/index.ts';
 import type { Members } from '../kv/index.ts';
-import { deferred } from '../lib/index.ts';
 import type { MemberId } from '../raft/index.ts';
 import { type Engines, lmdbEngines, loadLmdb, memoryEngines } from '../store/index.ts';
 import type { PeerTransport } from '../transport/index.ts';
@@ -18,6 +17,7 @@ import { type Audit, openAudit } from './access/audit.ts';
 import { firstRootHash } from './access/root-password.ts';
 import { startAccess } from './access/start.ts';
 import { Closers } from './base/closers.ts';
+import { Shutdown } from './base/shutdown.ts';
 import { Defects } from './calls/defects.ts';
 import { readConfig, type ServerConfig } from './config/config.ts';
 import { refuseOthersFiles } from './config/data-owner.ts';
@@ -71,8 +71,8 @@ export interface Server {
   /** Resolves when a leader is known for the first time. */
   readonly ready: Promise<void>;
   /**
-   * Settles when the member has stopped: null after `close`, otherwise what ended it (a failed
-   * disk, a bug).
+   * Resolves when the member has closed everything, so the process may exit: with null after
+   * `close`, otherwise with what ended it (a failed disk, a bug).
    */
   readonly stopped: Promise<Error | null>;
   /**
@@ -84,6 +84,12 @@ export interface Server {
   [Symbol.asyncDispose](): Promise<void>;
 }
 
+export interface LaunchedServer {
+  readonly server: Server;
+  /** Resolves at the first failure, before the member has closed. */
+  readonly failed: Promise<Error>;
+}
+
 /**
  * Starts a member, and resolves when it listens. In a cluster of three or more, the first start
  * waits for the others, so start the members together. A member with a damaged directory waits too.
@@ -91,6 +97,11 @@ export interface Server {
  *   EADDRINUSE etc., each with one clear line.
  */
 export async function startServer(wanted: ServerOptions = {}): Promise<Server> {
+  return (await launchServer(wanted)).server;
+}
+
+/** `startServer` for a caller that reports a failure at once, because closing can take long. */
+export async function launchServer(wanted: ServerOptions): Promise<LaunchedServer> {
   let options = meantOptions(wanted);
   const [outOfBounds] = boundErrors(options);
   if (outOfBounds !== undefined) throw outOfBounds;
@@ -181,7 +192,7 @@ async function checkPlaces(config: ServerConfig, io: Io): Promise<void> {
   }
 }
 
-async function openEmpty(parts: Parts): Promise<Server> {
+async function openEmpty(parts: Parts): Promise<LaunchedServer> {
   const { options, io, choices } = parts;
   const { dataDir } = parts.config;
   if (options.dualStackIfNew === true && dataDir !== null) await allowDualStack(io.disk, dataDir);
@@ -208,17 +219,10 @@ async function maybeAlone(
   return (await forceNewCluster(forcing)) ? await readConfig(options, parts.io.disk) : parts.config;
 }
 
-async function openServer(parts: Parts): Promise<Server> {
+async function openServer(parts: Parts): Promise<LaunchedServer> {
   const { config, secured, io, closers } = parts;
-  const stopped = deferred<Error | null>();
-  let failure: Error | null = null;
-  const fail = (error: Error): void => {
-    failure ??= error;
-    stopped.resolve(error);
-    closers.close().catch((cause: Error) => {
-      io.log.error(`closing after a failure failed too: ${cause.message}`);
-    });
-  };
+  const shutdown = new Shutdown(closers, io.log);
+  const { fail, failed, close, stopped } = shutdown;
   let toldUrls = config.advertiseClientUrls ?? [];
   const clientUrls = (): readonly string[] => toldUrls;
   const note = new MembersNote({ ...config, ...io });
@@ -228,6 +232,7 @@ async function openServer(parts: Parts): Promise<Server> {
   const opening = { ...memberOptions(parts), clientUrls, onMembers, onDefect };
   const member = await openMember(opening, fail);
   closers.add(async () => {
+    const { failure } = shutdown;
     if (failure instanceof EmptyLifeError) await discardLife(opening, failure.membership);
   });
   closers.add(() => note.close());
@@ -258,14 +263,13 @@ async function openServer(parts: Parts): Promise<Server> {
   // Closed first, so that pending requests are answered while the doors are still open.
   closers.add(() => member.close());
   closers.add(closeTimes);
-  addFarewell(closers, { member, transport, drain: doors.drain, stopped: stopped.promise });
+  addFarewell(closers, { member, transport, drain: doors.drain, failed });
   const { dataDir } = config;
-  const watch = dataDir === null ? null : watchFiles({ io, dataDir, member }, fail);
-  closers.add(async () => await (await watch)?.close({ hasFailed: failure !== null }));
+  const watch = dataDir === null ? null : watchFiles({ io, dataDir, member }, shutdown);
+  closers.add(async () => await (await watch)?.close({ hasFailed: shutdown.failure !== null }));
   await watch;
 
-  const close = (): Promise<void> => closers.close().then(() => stopped.resolve(null));
-  return {
+  const server: Server = {
     memberId: config.memberId,
     clusterId: config.clusterId,
     clientUrls: doors.urls,
@@ -273,10 +277,11 @@ async function openServer(parts: Parts): Promise<Server> {
     status: () => member.status(),
     clerk: ownClerks(doors.urls, closers),
     ready: member.ready,
-    stopped: stopped.promise,
+    stopped,
     close,
     [Symbol.asyncDispose]: close,
   };
+  return { server, failed };
 }
 
 /** The first steps of closing, which keep clients and peers working. They run in reverse. */
@@ -286,7 +291,7 @@ function addFarewell(
     member: Member;
     transport: PeerTransport;
     drain: () => Promise<void>;
-    stopped: Server['stopped'];
+    failed: Promise<Error>;
   },
 ): void {
   const { member, transport } = parts;
@@ -294,7 +299,7 @@ function addFarewell(
   const drain = (): Promise<void> => (drained ??= parts.drain());
   // A removed member refuses calls at once, so their retries must not wait for earlier closers.
   // The closer below reports a failure.
-  void parts.stopped.then((reason) => {
+  void parts.failed.then((reason) => {
     if (reason instanceof MemberRemovedError) void Promise.allSettled([drain()]);
   });
   closers.add(() => member.administration.sayFarewell(transport.connectedPeers()));

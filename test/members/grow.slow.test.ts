@@ -70,6 +70,8 @@ test('the only member is replaced by another one', async () => {
   const before = members.server('m1');
   await join('d', { replace: 'm1' });
   expect(await before.stopped).toMatchObject({ name: 'MemberRemovedError' });
+  // Its ports and its directory are free by now.
+  expect(await (await members.start('m1')).stopped).toMatchObject({ name: 'MemberRemovedError' });
   members.servers.delete('m1');
   expect(await roles()).toEqual(['d voter']);
   const after = await members.clerk();

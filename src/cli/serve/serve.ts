@@ -1,5 +1,5 @@
 import { type Command, Option } from 'commander';
-import type { Server } from '../../server/internal.ts';
+import type { LaunchedServer, Server } from '../../server/internal.ts';
 import { type Flag, SETTING_GROUPS, SETTINGS } from '../../server/settings/index.ts';
 import { EXIT, type ExitCode, reasonOf } from '../exit.ts';
 import type { Host } from '../host.ts';
@@ -53,7 +53,7 @@ async function serve(command: ServeArguments, host: Host): Promise<ExitCode> {
   const resolved = await gatherSettings(command, host);
   const { settings } = resolved;
   // Loaded here, so that the other commands start without it.
-  const { MemberRemovedError, startServer } = await import('../../server/internal.ts');
+  const { MemberRemovedError, launchServer } = await import('../../server/internal.ts');
   const { processLog } = await import('./log.ts');
   const { openLogOutputs } = await import('./log-outputs.ts');
   const { endOfLifeWarning, guardProcess } = await import('../runtime.ts');
@@ -78,10 +78,10 @@ async function serve(command: ServeArguments, host: Host): Promise<ExitCode> {
   const manager = serviceManager(host.environment, log);
   const signal = AbortSignal.any([host.signal, stopByParent(), heedSignals(log)]);
   const instance = Instance.of(settings, log);
-  let server: Server;
+  let launched: LaunchedServer;
   try {
     const audit = auditOptions(settings['audit-log'], log);
-    server = await startServer({ ...serverOptions(settings), ...audit, log, signal });
+    launched = await launchServer({ ...serverOptions(settings), ...audit, log, signal });
   } catch (error) {
     const isRemoved = error instanceof MemberRemovedError;
     if (isRemoved) log.warn(reasonOf(error));
@@ -92,6 +92,7 @@ async function serve(command: ServeArguments, host: Host): Promise<ExitCode> {
     const { startFailure } = await import('./start-failure.ts');
     throw startFailure(error, resolved);
   }
+  const { server, failed } = launched;
   log.info('serving', { member: settings.name ?? SETTINGS.name.default, ...factsOf(server) });
   reportToParent(server);
   void server.ready.then(() => {
@@ -100,7 +101,7 @@ async function serve(command: ServeArguments, host: Host): Promise<ExitCode> {
     manager.ready();
   });
 
-  const reason = await Promise.race([server.stopped, interruption(signal)]);
+  const reason = await Promise.race([failed, interruption(signal)]);
   manager.stopping();
   const isRemoved = reason instanceof MemberRemovedError;
   if (typeof reason === 'string') log.info(`stopping: ${reason}`);

@@ -33,10 +33,12 @@ async function open(...args: Parameters<typeof Members.start>): Promise<Members>
 
 /** Waits until the member has ended, and returns the file that it has named. */
 async function savedBy(members: Members, name: string): Promise<string> {
-  await members.server(name).stopped;
-  await members.stop(name);
+  const reason = await members.server(name).stopped;
+  // An application may exit at this moment.
   const line = members.lines.find((each) => each.startsWith(`${name}: Its state`)) ?? '';
+  await members.stop(name);
   expect(line).toContain('is saved in');
+  expect(reason?.message).toContain('is saved in');
   return line.split("'")[1] ?? '';
 }
 
@@ -56,6 +58,37 @@ test.each(Object.entries(LOSSES))('a sole member whose %s saves every write', as
   await restoreMember({ file, member: { name: 'm1', dataDir, initialCluster: members.founders } });
   await members.start('m1');
   expect(Number(await members.read())).toBeGreaterThanOrEqual(acknowledged);
+});
+
+test('a member whose log fails first has saved its state when `stopped` resolves', async () => {
+  let isBlind = false;
+  const disk: Disk = {
+    ...systemDisk,
+    async identify(path, end) {
+      if (isBlind) throw new DiskError('EIO', path);
+      return String(await systemDisk.identify?.(path, end));
+    },
+    async open(path, options) {
+      return await systemDisk.open(path, options).catch((error: unknown) => {
+        if (path.includes('/wal/')) isBlind = false;
+        throw error;
+      });
+    },
+  };
+  const members = await open(1, { io: { disk } });
+  const server = members.server('m1');
+  const clerk = await server.clerk();
+  // The timer must not notice the loss before the log needs a new file.
+  isBlind = true;
+  remove(`${members.directory('m1')}/wal`);
+  let acknowledged = 0;
+  const fill = async (): Promise<void> => {
+    for (; acknowledged < 100; acknowledged++) await clerk.put(`${acknowledged}`, 'x'.repeat(1e6));
+  };
+  const refused = expect(fill()).rejects.toThrow();
+  const { keys } = await checkSnapshotFile(await savedBy(members, 'm1'));
+  await refused;
+  expect(keys).toBeGreaterThan(acknowledged);
 });
 
 test('a member ends if an older copy is written over its log', async () => {

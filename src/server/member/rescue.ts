@@ -2,6 +2,8 @@ import type { Disk, Io } from '../../io/index.ts';
 import type { WalRecovery } from '../../wal/index.ts';
 import { FileWatch } from '../base/file-watch.ts';
 import { findSaved, isOlderThan, type SavedState, saveSomewhere } from '../base/rescue-place.ts';
+import type { Shutdown } from '../base/shutdown.ts';
+import { MemberRemovedError } from '../membership/removed.ts';
 import { ConfigError } from '../settings/options.ts';
 import type { Member } from './member.ts';
 
@@ -15,11 +17,13 @@ interface RescueParts {
 }
 
 /** Ends the member if its files are gone. It first saves its state as a snapshot. */
-export function watchFiles(
-  parts: RescueParts,
-  onFailure: (error: Error) => void,
-): Promise<FileWatch> {
+export function watchFiles(parts: RescueParts, shutdown: Shutdown): Promise<FileWatch> {
   const { files } = parts.member.administration;
+  const onFailure = (loss: Error): void => {
+    // The loss explains an earlier failure, and says where the state is.
+    if (!(shutdown.failure instanceof MemberRemovedError)) shutdown.failure = loss;
+    shutdown.fail(loss);
+  };
   return FileWatch.open({ ...parts.io, files, rescue: () => rescue(parts), onFailure });
 }
 
