@@ -116,7 +116,7 @@ test('wrong input gets one line, and writes nothing', async () => {
     [`run ${empty} --keep 6m`, 2, 'from 1h on'],
     [`run ${empty} --recipient age1x`, 2, 'recipient 1 is not'],
     [`run ${empty} --recipients-file ${saved('# none\n')}`, 2, 'holds no key'],
-    [`run ${saved('')}`, 1, 'ENOTDIR'],
+    [`run ${saved('')}`, 1, 'an archive is a directory'],
     ['status s3:/bucket', 2, 'not a directory or'],
     [`status s3://bucket --s3-endpoint ${endpoints}`, 2, 'needs credentials'],
     [`verify ${empty}`, 1, 'holds no backup'],

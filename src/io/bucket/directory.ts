@@ -11,6 +11,7 @@ const INCOMING = '.incoming';
 const INCOMING_NAME = /^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/;
 /** A file that stays incomplete for this long was left by a killed writer. */
 const ABANDONED_MS = 3_600_000;
+const NOT_A_FILE = "; an archive is a directory, and 'quorate snapshot restore' reads a snapshot";
 
 /** One file for each object, which only its owner may read. The first put makes the directory. */
 export function directoryBucket(
@@ -99,5 +100,6 @@ function nullIfMissing(cause: unknown): null {
 }
 
 function fail(cause: unknown): never {
-  throw new BucketError(oneLine(asError(cause).message), { cause });
+  const advice = codeOf(cause) === 'ENOTDIR' ? NOT_A_FILE : '';
+  throw new BucketError(`${oneLine(asError(cause).message)}${advice}`, { cause });
 }

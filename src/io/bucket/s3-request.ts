@@ -100,7 +100,10 @@ function start(
 function failureOf(cause: Error, { origin }: URL, { proxy }: Sender): BucketError {
   const code = codeOf(cause) ?? '';
   const way = proxy ? `${origin} through the proxy ${proxy.host}` : origin;
-  const advice = UNTRUSTED.test(code) ? "; name the store's authority in AWS_CA_BUNDLE" : '';
+  const ofProxy = proxy?.protocol === 'https:' ? ", and the proxy's in NODE_EXTRA_CA_CERTS" : '';
+  const advice = UNTRUSTED.test(code)
+    ? `; name the store's authority in AWS_CA_BUNDLE${ofProxy}`
+    : '';
   const isTransient =
     cause instanceof BucketError ? cause.isTransient : !advice && !WRONG_TLS.test(code);
   return new BucketError(`${way}: ${oneLine(cause.message) || code}${advice}`, {

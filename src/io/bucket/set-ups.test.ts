@@ -160,6 +160,13 @@ describe('the way to a store', () => {
     await expect((await bucketAt(url, more, {}, silenceMs)).get('a')).rejects.toThrow(said);
   });
 
+  test('the error of an untrusted proxy names the variable for its authority', async () => {
+    // The handshake fails, so any TLS server can stand for the proxy.
+    const { url } = await mockStore(authority.issue());
+    const bucket = await bucketAt(url, { HTTPS_PROXY: url, AWS_CA_BUNDLE: authority.caFile });
+    await expect(bucket.get('a')).rejects.toThrow('NODE_EXTRA_CA_CERTS');
+  });
+
   test('a store that is silent in a tunnel ends in an error', async () => {
     const { url, port } = Object.assign(await mockStore(authority.issue()), { rule: () => true });
     const more = { HTTPS_PROXY: (await mockProxy(port)).place, AWS_CA_BUNDLE: authority.caFile };
