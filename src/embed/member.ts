@@ -39,6 +39,7 @@ export class EmbeddedMember<M> {
   #timer: Timer | null = null;
   #isScheduled = false;
   #isStopped = false;
+  #rescued: Promise<void> | undefined;
 
   constructor(parts: MemberParts<M>) {
     const { config, directory, transport, sessions, onFailure } = parts;
@@ -87,11 +88,15 @@ export class EmbeddedMember<M> {
 
   async execute(command: unknown, options: ReplicaCallOptions = {}): Promise<unknown> {
     const bytes = checkedCommand(command, this.#parts.config);
-    const call = this.#calls.begin('execute', options, bytes.length);
-    this.#watch(call, command);
-    this.#commands.add(call, bytes);
-    this.#schedule();
-    return await resultOf(call);
+    try {
+      const call = this.#calls.begin('execute', options, bytes.length);
+      this.#watch(call, command);
+      this.#commands.add(call, bytes);
+      this.#schedule();
+      return await resultOf(call);
+    } catch (error) {
+      return await this.#throwAfterRescue(error);
+    }
   }
 
   async read<T>(query: (machine: M) => T, options: ReplicaCallOptions = {}): Promise<T> {
@@ -99,12 +104,16 @@ export class EmbeddedMember<M> {
       const message = `read: query is ${shown(query)}: give a function that reads the machine`;
       throw new ReplicaError('INVALID_ARGUMENT', message);
     }
-    const call = this.#calls.begin('read', options, 0);
-    this.#watch(call, undefined);
-    this.#queries.set(call, () => query(this.#parts.machine));
-    call.onEnd = () => this.#queries.delete(call);
-    this.#confirm(call);
-    return (await resultOf(call)) as T;
+    try {
+      const call = this.#calls.begin('read', options, 0);
+      this.#watch(call, undefined);
+      this.#queries.set(call, () => query(this.#parts.machine));
+      call.onEnd = () => this.#queries.delete(call);
+      this.#confirm(call);
+      return (await resultOf(call)) as T;
+    } catch (error) {
+      return await this.#throwAfterRescue(error);
+    }
   }
 
   async removeMember(name: string, options: ReplicaCallOptions = {}): Promise<void> {
@@ -112,10 +121,14 @@ export class EmbeddedMember<M> {
       const message = `removeMember: name is ${shown(name)}: give the name of a member`;
       throw new ReplicaError('INVALID_ARGUMENT', message);
     }
-    const call = this.#calls.begin('removeMember', options, 0);
-    this.#watch(call, name);
-    this.membership.remove(name, call);
-    await resultOf(call);
+    try {
+      const call = this.#calls.begin('removeMember', options, 0);
+      this.#watch(call, name);
+      this.membership.remove(name, call);
+      await resultOf(call);
+    } catch (error) {
+      return await this.#throwAfterRescue(error);
+    }
   }
 
   members(): ReplicaMember[] {
@@ -180,11 +193,18 @@ export class EmbeddedMember<M> {
   }
 
   /** Ends all calls. `cause`: the failure; null if the member is closed. */
-  stop(cause: Error | null): void {
+  stop(cause: Error | null, rescued?: Promise<void>): void {
+    this.#rescued ??= rescued;
     this.#isStopped = true;
     this.#timer?.cancel();
     this.#calls.stop(cause);
     this.membership.stop();
+  }
+
+  /** An uncaught rejection ends the process, which may still be saving the state. */
+  async #throwAfterRescue(error: unknown): Promise<never> {
+    await this.#rescued;
+    throw error;
   }
 
   #watch({ method, promise: answer }: Call, argument: unknown): void {

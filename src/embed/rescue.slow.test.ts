@@ -14,6 +14,8 @@ test.each([10_000, 8])('a sole replica saves all that it acknowledged (%i)', asy
     }
   };
   await expect(write()).rejects.toMatchObject({ code: 'STOPPED' });
+  // An uncaught rejection would end the application now.
+  expect(lines.join()).toContain('saved in');
   const [, path = ''] = /saved in '(.*?)'/.exec(String(await replica.stopped)) ?? [];
   expect(lines.join()).toContain(`saved in '${path}'`);
   await expect(start('a')).rejects.toThrow(path);

@@ -58,13 +58,13 @@ async function open<M extends Machine>(
   { machine, signal, tls }: StartReplicaOptions<M>,
   { config, closers, sessions }: Parts,
 ): Promise<RunningReplica<M>> {
-  const shutdown = new Shutdown(closers, config.log);
+  const shutdown = new Shutdown(closers, { ...config.io, log: config.log });
   const { stopped, close } = shutdown;
   let running: EmbeddedMember<M> | null = null;
   const onFailure = (error: Error): void => {
     shutdown.failure ??= error;
     if (running === null) return;
-    running.stop(shutdown.failure);
+    running.stop(shutdown.failure, shutdown.rescued);
     shutdown.fail(error);
   };
   const peers = { config, network: await openNetwork(tls, config, closers) };
@@ -103,7 +103,7 @@ async function open<M extends Machine>(
     shutdown.failure = loss;
     onFailure(loss);
   });
-  closers.add(async () => await (await watch).close({ hasFailed: shutdown.failure !== null }));
+  shutdown.addWatch(watch);
   closers.add(async () => member.stop(null));
   closers.add(() => member.drain());
   await watch;

@@ -1,18 +1,30 @@
 import { Clerk, type ClerkOptions, KvError, type ValueAs } from '../client/index.ts';
 import type { Closers } from './base/closers.ts';
+import type { Shutdown } from './base/shutdown.ts';
 
 /** Connects a clerk that is closed with its member. @throws KvError as `Clerk.connect`. */
 export type ConnectClerk = <D extends ValueAs = 'text'>(
   options?: Omit<ClerkOptions<D>, 'endpoints' | 'store'>,
 ) => Promise<Clerk<D>>;
 
-/** Call it after all other parts were added to `closers`, so that the clerks are closed first. */
-export function ownClerks(endpoints: readonly string[], closers: Closers): ConnectClerk {
+/**
+ * Call it after all other parts were added to `closers`, so that the clerks are closed first.
+ * After a failure they are closed last, because their rejected calls can end the application.
+ */
+export function ownClerks(
+  endpoints: readonly string[],
+  closers: Closers,
+  shutdown: Shutdown,
+): ConnectClerk {
   const clerks: Pick<Clerk, 'close'>[] = [];
   let isClosed = false;
-  closers.add(async () => {
+  const closeAll = async (): Promise<void> => {
     isClosed = true;
     await Promise.all(clerks.map((clerk) => clerk.close()));
+  };
+  closers.add(async () => {
+    if (shutdown.failure === null) await closeAll();
+    else void shutdown.stopped.then(closeAll);
   });
   return async (options) => {
     if (!isClosed) {

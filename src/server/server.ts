@@ -221,7 +221,7 @@ async function maybeAlone(
 
 async function openServer(parts: Parts): Promise<LaunchedServer> {
   const { config, secured, io, closers } = parts;
-  const shutdown = new Shutdown(closers, io.log);
+  const shutdown = new Shutdown(closers, io);
   const { fail, failed, close, stopped } = shutdown;
   let toldUrls = config.advertiseClientUrls ?? [];
   const clientUrls = (): readonly string[] => toldUrls;
@@ -266,7 +266,7 @@ async function openServer(parts: Parts): Promise<LaunchedServer> {
   addFarewell(closers, { member, transport, drain: doors.drain, failed });
   const { dataDir } = config;
   const watch = dataDir === null ? null : watchFiles({ io, dataDir, member }, shutdown);
-  closers.add(async () => await (await watch)?.close({ hasFailed: shutdown.failure !== null }));
+  shutdown.addWatch(watch);
   await watch;
 
   const server: Server = {
@@ -275,7 +275,7 @@ async function openServer(parts: Parts): Promise<LaunchedServer> {
     clientUrls: doors.urls,
     peerUrls: peerUrlsOf(config, transport),
     status: () => member.status(),
-    clerk: ownClerks(doors.urls, closers),
+    clerk: ownClerks(doors.urls, closers, shutdown),
     ready: member.ready,
     stopped,
     close,

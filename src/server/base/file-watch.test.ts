@@ -10,6 +10,7 @@ async function watching(rescue = async (): Promise<string> => 'Saved') {
   const onDisk: Record<string, string> = { log: '1', note: '2' };
   const needed = new Set(Object.keys(onDisk));
   const failures: string[] = [];
+  const warnings: string[] = [];
   const identify = async (path: string): Promise<string> => {
     const found = onDisk[path] ?? 'ENOENT';
     if (found.startsWith('E')) throw new DiskError(found, path);
@@ -17,7 +18,7 @@ async function watching(rescue = async (): Promise<string> => 'Saved') {
   };
   const watch = await FileWatch.open({
     clock,
-    log: silentLog,
+    log: { ...silentLog, warn: (message) => warnings.push(message) },
     disk: { identify },
     files: () => [...needed].map((path) => ({ path, isOpen: path === 'log' })),
     rescue,
@@ -28,7 +29,7 @@ async function watching(rescue = async (): Promise<string> => 'Saved') {
     clock.advance(500);
     await setImmediate();
   };
-  return { clock, onDisk, needed, failures, watch, change };
+  return { clock, onDisk, needed, failures, warnings, watch, change };
 }
 
 test.each([
@@ -55,11 +56,12 @@ test('a rewritten note, a passing error and a removal by the owner are no loss',
   expect(failures).toHaveLength(1);
 });
 
-test.each([true, false])('closing looks once more only after a failure: %s', async (hasFailed) => {
-  const { failures, onDisk, watch, clock } = await watching();
+test.each([true, false])('closing rescues after a failure, or warns: %s', async (hasFailed) => {
+  const { failures, warnings, onDisk, watch, clock } = await watching();
   onDisk['log'] = 'ENOENT';
   await watch.close({ hasFailed });
   expect([failures.length, clock.timers]).toEqual([Number(hasFailed), 0]);
+  expect(warnings).toEqual(hasFailed ? [] : [expect.stringContaining('is not saved')]);
 });
 
 test('the member also ends if its state cannot be saved', async () => {

@@ -8,7 +8,7 @@ import { asError } from '../../lib/index.ts';
  */
 
 const LOOK_EVERY_MS = 400;
-/** A member that has failed does not wait longer for a dead disk. */
+/** A closing member does not wait longer for a dead disk. */
 const LAST_LOOK_MS = 1_000;
 /** A directory that was mounted over ours may be closed to this user. */
 const GONE_CODES: readonly string[] = ['ENOENT', 'ENOTDIR', 'ESTALE', 'EACCES'];
@@ -40,6 +40,7 @@ export class FileWatch {
   #timer: Timer | null = null;
   #rescue: Promise<void> | null = null;
   #isClosed = false;
+  #wasAskedToStop = false;
 
   private constructor(parts: FileWatchParts) {
     this.#parts = parts;
@@ -53,10 +54,14 @@ export class FileWatch {
     return watch;
   }
 
-  /** Waits for a rescue. After a failure it looks once more, because a loss may be the cause. */
+  /**
+   * Looks once more, and waits for a rescue. Without a failure, a loss only gets a warning: scripts
+   * delete a directory right after a stop, and a saved state would block the next start.
+   */
   async close({ hasFailed }: { readonly hasFailed: boolean }): Promise<void> {
     const { clock, disk } = this.#parts;
-    if (hasFailed && this.#rescue === null && disk.identify !== undefined) {
+    this.#wasAskedToStop = !hasFailed;
+    if (this.#rescue === null && disk.identify !== undefined) {
       await new Promise<void>((resolve) => {
         const timer = clock.setTimer(LAST_LOOK_MS, resolve);
         void this.#look().then(() => resolve(timer.cancel()));
@@ -74,7 +79,7 @@ export class FileWatch {
   }
 
   async #look(): Promise<void> {
-    const { files } = this.#parts;
+    const { files, log } = this.#parts;
     const sights = new Map<string, Sight>();
     const findings = await Promise.all(
       files().map(async (file) => ({ ...file, loss: await this.#lossOf(file, sights) })),
@@ -83,7 +88,10 @@ export class FileWatch {
     const isNeeded = (path: string): boolean => files().some((file) => file.path === path);
     const lost = findings.find(({ path, loss }) => loss !== null && isNeeded(path));
     if (lost === undefined || this.#isClosed) return;
-    this.#rescue ??= this.#end(`the files of this member are gone: '${lost.path}' ${lost.loss}`);
+    const finding = `the files of this member are gone: '${lost.path}' ${lost.loss}`;
+    if (this.#wasAskedToStop)
+      log.warn(`${finding}; it was asked to stop, so its state is not saved`);
+    else this.#rescue ??= this.#end(finding);
   }
 
   /** Null if the file is in its place, or if the disk does not tell. */

@@ -85,7 +85,10 @@ test('a member whose log fails first has saved its state when `stopped` resolves
   const fill = async (): Promise<void> => {
     for (; acknowledged < 100; acknowledged++) await clerk.put(`${acknowledged}`, 'x'.repeat(1e6));
   };
-  const refused = expect(fill()).rejects.toThrow();
+  // An uncaught rejection would end the application before it hears the reason.
+  const filling = fill();
+  await Promise.race([filling, server.stopped]);
+  const refused = expect(filling).rejects.toThrow();
   const { keys } = await checkSnapshotFile(await savedBy(members, 'm1'));
   await refused;
   expect(keys).toBeGreaterThan(acknowledged);

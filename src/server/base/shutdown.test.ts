@@ -1,0 +1,38 @@
+import { setImmediate } from 'node:timers/promises';
+import { expect, test } from 'vitest';
+import { silentLog } from '../../io/index.ts';
+import { ManualClock } from '../../io/testing/manual-clock.ts';
+import { deferred } from '../../lib/index.ts';
+import { Closers } from './closers.ts';
+import { Shutdown } from './shutdown.ts';
+
+function open(lastCloser: () => Promise<void>) {
+  const [clock, closers, rescue] = [new ManualClock(), new Closers(), deferred<void>()];
+  const shutdown = new Shutdown(closers, { clock, log: silentLog });
+  closers.add(lastCloser);
+  shutdown.addWatch(Promise.resolve({ close: () => rescue.promise }));
+  const reasonAfter = async (ms: number): Promise<unknown> => {
+    await setImmediate();
+    clock.advance(ms);
+    return await Promise.race([shutdown.stopped, setImmediate('pending')]);
+  };
+  return { clock, shutdown, rescue, reasonAfter };
+}
+
+const failure = new Error('EIO');
+
+test('a failure waits for any rescue, but not for a closer that hangs', async () => {
+  const { shutdown, rescue, reasonAfter } = open(() => new Promise(() => {}));
+  shutdown.fail(failure);
+  expect(await reasonAfter(3_600_000)).toBe('pending');
+  rescue.resolve();
+  expect(await reasonAfter(14_000)).toBe('pending');
+  expect(await reasonAfter(1_000)).toBe(failure);
+});
+
+test('a closer that fails hides no earlier failure, and leaves no timer', async () => {
+  const { clock, shutdown, rescue, reasonAfter } = open(() => Promise.reject(new Error('later')));
+  rescue.resolve();
+  shutdown.fail(failure);
+  expect([await reasonAfter(0), clock.timers]).toEqual([failure, 0]);
+});
