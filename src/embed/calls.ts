@@ -30,6 +30,8 @@ export class Calls {
   readonly #clock: Clock;
   #bytes = 0;
   #stop: Failure | null = null;
+  /** Set when the member may be saving its state. */
+  rescued: Promise<void> | null = null;
 
   /** `diagnose` gives the likely cause of a timeout. */
   constructor(clock: Clock, diagnose: () => string) {
@@ -79,6 +81,25 @@ export class Calls {
     }
     this.#stop ??= CLOSED;
     for (const call of this.#pending) fail(call, this.#stop);
+  }
+
+  /** An uncaught rejection would end the process in the rescue. Deadline and signal still hold. */
+  async throwAfterRescue(
+    error: unknown,
+    options: ReplicaCallOptions,
+    startMs: number,
+  ): Promise<never> {
+    const isStop = error instanceof ReplicaError && error.code === 'STOPPED';
+    if (this.rescued === null || !isStop || options.signal?.aborted) throw error;
+    const { timeoutMs = EMBED_DEFAULTS.timeoutMs, signal } = options;
+    const { promise, resolve } = deferred<void>();
+    const restMs = Math.max(0, startMs + timeoutMs - this.#clock.nowMs());
+    const timer = this.#clock.setTimer(restMs, resolve);
+    const unwatch = signal && onAbort(signal, () => resolve());
+    await Promise.race([this.rescued, promise]);
+    timer.cancel();
+    unwatch?.();
+    throw error;
   }
 
   #overload(bytes: number): Failure | null {

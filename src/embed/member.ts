@@ -39,7 +39,6 @@ export class EmbeddedMember<M> {
   #timer: Timer | null = null;
   #isScheduled = false;
   #isStopped = false;
-  #rescued: Promise<void> | undefined;
 
   constructor(parts: MemberParts<M>) {
     const { config, directory, transport, sessions, onFailure } = parts;
@@ -88,6 +87,7 @@ export class EmbeddedMember<M> {
 
   async execute(command: unknown, options: ReplicaCallOptions = {}): Promise<unknown> {
     const bytes = checkedCommand(command, this.#parts.config);
+    const startMs = this.#clock.nowMs();
     try {
       const call = this.#calls.begin('execute', options, bytes.length);
       this.#watch(call, command);
@@ -95,7 +95,7 @@ export class EmbeddedMember<M> {
       this.#schedule();
       return await resultOf(call);
     } catch (error) {
-      return await this.#throwAfterRescue(error);
+      return await this.#calls.throwAfterRescue(error, options, startMs);
     }
   }
 
@@ -104,6 +104,7 @@ export class EmbeddedMember<M> {
       const message = `read: query is ${shown(query)}: give a function that reads the machine`;
       throw new ReplicaError('INVALID_ARGUMENT', message);
     }
+    const startMs = this.#clock.nowMs();
     try {
       const call = this.#calls.begin('read', options, 0);
       this.#watch(call, undefined);
@@ -112,7 +113,7 @@ export class EmbeddedMember<M> {
       this.#confirm(call);
       return (await resultOf(call)) as T;
     } catch (error) {
-      return await this.#throwAfterRescue(error);
+      return await this.#calls.throwAfterRescue(error, options, startMs);
     }
   }
 
@@ -121,13 +122,14 @@ export class EmbeddedMember<M> {
       const message = `removeMember: name is ${shown(name)}: give the name of a member`;
       throw new ReplicaError('INVALID_ARGUMENT', message);
     }
+    const startMs = this.#clock.nowMs();
     try {
       const call = this.#calls.begin('removeMember', options, 0);
       this.#watch(call, name);
       this.membership.remove(name, call);
       await resultOf(call);
     } catch (error) {
-      return await this.#throwAfterRescue(error);
+      return await this.#calls.throwAfterRescue(error, options, startMs);
     }
   }
 
@@ -193,18 +195,16 @@ export class EmbeddedMember<M> {
   }
 
   /** Ends all calls. `cause`: the failure; null if the member is closed. */
-  stop(cause: Error | null, rescued?: Promise<void>): void {
-    this.#rescued ??= rescued;
+  stop(cause: Error | null): void {
     this.#isStopped = true;
     this.#timer?.cancel();
     this.#calls.stop(cause);
     this.membership.stop();
   }
 
-  /** An uncaught rejection ends the process, which may still be saving the state. */
-  async #throwAfterRescue(error: unknown): Promise<never> {
-    await this.#rescued;
-    throw error;
+  /** Calls are told of a stop only after this. */
+  awaitRescue(rescued: Promise<void>): void {
+    this.#calls.rescued = rescued;
   }
 
   #watch({ method, promise: answer }: Call, argument: unknown): void {

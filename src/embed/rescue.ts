@@ -14,6 +14,7 @@ interface RescueParts {
   readonly config: Config;
   readonly directory: Directory;
   readonly replica: Replica;
+  readonly onLoss: () => void;
 }
 
 /** Ends the member if its files are gone. It first saves a new data directory. */
@@ -21,14 +22,14 @@ export function watchFiles(
   parts: RescueParts,
   onFailure: (error: Error) => void,
 ): Promise<FileWatch> {
-  const { config, directory } = parts;
+  const { config, directory, onLoss } = parts;
   const { dataDir, io, log } = config;
   const saved = ['owner', 'machine'].map((name) => ({
     path: `${dataDir}/${name}/state`,
     isOpen: false,
   }));
   const files = () => [...(directory.wal.files?.() ?? []), ...saved];
-  return FileWatch.open({ ...io, log, files, rescue: () => rescue(parts), onFailure });
+  return FileWatch.open({ ...io, log, files, onLoss, rescue: () => rescue(parts), onFailure });
 }
 
 async function rescue(parts: RescueParts): Promise<string> {

@@ -64,7 +64,8 @@ async function open<M extends Machine>(
   const onFailure = (error: Error): void => {
     shutdown.failure ??= error;
     if (running === null) return;
-    running.stop(shutdown.failure, shutdown.rescued);
+    running.awaitRescue(shutdown.rescued);
+    running.stop(shutdown.failure);
     shutdown.fail(error);
   };
   const peers = { config, network: await openNetwork(tls, config, closers) };
@@ -98,7 +99,8 @@ async function open<M extends Machine>(
   const member = new EmbeddedMember({ ...parts, onFailure: note.onFailure });
   running = member;
   closers.add(() => member.replica.close());
-  const watch = watchFiles({ config, directory, replica: member.replica }, (loss) => {
+  const onLoss = (): void => member.awaitRescue(shutdown.rescued);
+  const watch = watchFiles({ config, directory, replica: member.replica, onLoss }, (loss) => {
     // The loss explains an earlier failure, and says where the state is.
     shutdown.failure = loss;
     onFailure(loss);

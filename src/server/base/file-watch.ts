@@ -18,6 +18,8 @@ export interface FileWatchParts extends Pick<Io, 'clock' | 'log'> {
   readonly disk: Pick<Io['disk'], 'identify'>;
   /** A file must leave this list before its owner removes it. */
   readonly files: () => readonly NeededFile[];
+  /** Called before `rescue`. */
+  readonly onLoss?: (error: Error) => void;
   /** Stops acknowledging at once, and saves the state. Resolves with advice for the operator. */
   readonly rescue: () => Promise<string>;
   /** Called after `rescue`. The member must close. */
@@ -119,8 +121,9 @@ export class FileWatch {
   }
 
   async #end(finding: string): Promise<void> {
-    const { log, rescue, onFailure } = this.#parts;
+    const { log, onLoss, rescue, onFailure } = this.#parts;
     log.error(`${finding}; it takes no more requests`);
+    onLoss?.(new Error(finding));
     const advice = await rescue().catch(
       (error: unknown) => `Its state could not be saved: ${asError(error).message}`,
     );

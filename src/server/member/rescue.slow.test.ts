@@ -94,6 +94,23 @@ test('a member whose log fails first has saved its state when `stopped` resolves
   expect(keys).toBeGreaterThan(acknowledged);
 });
 
+test('a close during the rescue rejects no call before the state is saved', async () => {
+  const disk: Disk = {
+    ...systemDisk,
+    async open(path, options) {
+      if (path.includes('.rescued')) void members.server('m1').close();
+      return await systemDisk.open(path, options);
+    },
+  };
+  const members = await open(1, { io: { disk } });
+  const clerk = await members.server('m1').clerk();
+  await clerk.lock('held');
+  const waiting = (await members.server('m1').clerk()).lock('held');
+  remove(members.directory('m1'));
+  await expect(waiting).rejects.toThrow();
+  expect(members.lines.join()).toContain('is saved in');
+});
+
 test('a member ends if an older copy is written over its log', async () => {
   const members = await open(1);
   const folder = `${members.directory('m1')}/wal`;

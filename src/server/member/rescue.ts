@@ -19,12 +19,15 @@ interface RescueParts {
 /** Ends the member if its files are gone. It first saves its state as a snapshot. */
 export function watchFiles(parts: RescueParts, shutdown: Shutdown): Promise<FileWatch> {
   const { files } = parts.member.administration;
+  const onLoss = (loss: Error): void => {
+    shutdown.failure ??= loss;
+  };
   const onFailure = (loss: Error): void => {
     // The loss explains an earlier failure, and says where the state is.
     if (!(shutdown.failure instanceof MemberRemovedError)) shutdown.failure = loss;
     shutdown.fail(loss);
   };
-  return FileWatch.open({ ...parts.io, files, rescue: () => rescue(parts), onFailure });
+  return FileWatch.open({ ...parts.io, files, onLoss, rescue: () => rescue(parts), onFailure });
 }
 
 /**
