@@ -19,6 +19,7 @@ import {
   OtherVotersError,
   rejoinOlderCopy,
   type SavedState,
+  unfinishedText,
 } from '../server/shared.ts';
 import { hasWal, openWal, readFinding, replaceWal, type Wal, WalError } from '../wal/index.ts';
 import { reasonOf } from './error.ts';
@@ -67,8 +68,10 @@ export async function openDirectory(parts: DirectoryParts): Promise<Directory> {
     if (saved?.hasLog === false) {
       if (saved.kind === 'rescued') throw behindSaved(config, saved);
       config.log.warn(
-        `this member has saved its state in ${saved.path}, so it founds no new cluster. If the ` +
-          `others cannot refill it, put that directory in place of ${config.dataDir}`,
+        saved.isComplete
+          ? `this member has saved its state in ${saved.path}, so it founds no new cluster. ` +
+              `If the others cannot refill it, put that directory in place of ${config.dataDir}`
+          : unfinishedText(saved),
       );
     }
     const rule = saved?.hasLog === false ? 'never' : config.rule;
@@ -91,10 +94,12 @@ export async function openDirectory(parts: DirectoryParts): Promise<Directory> {
 }
 
 /** A supervisor restarts the program, which must not begin with less than it has saved. */
-function behindSaved({ dataDir }: Config, { path, hasLog }: SavedState): Error {
+function behindSaved({ dataDir }: Config, saved: SavedState): Error {
+  const finding = `${dataDir} has ${saved.hasLog ? 'an older' : 'no'} log`;
+  if (!saved.isComplete) return refusal(`${finding}, and ${unfinishedText(saved)}`);
   return refusal(
-    `${dataDir} has ${hasLog ? 'an older' : 'no'} log, and its member has saved its state in ` +
-      `${path}: put that directory in its place, or move it away to start without its data`,
+    `${finding}, and its member has saved its state in ` +
+      `${saved.path}: put that directory in its place, or move it away to start without its data`,
   );
 }
 

@@ -23,6 +23,12 @@ export interface MemberParts<M> {
   readonly onFailure: (error: Error) => void;
 }
 
+interface CallStart {
+  readonly method: Call['method'];
+  readonly options: ReplicaCallOptions;
+  readonly bytes: number;
+}
+
 /** A `Replica` that takes commands and reads whether it leads or not. */
 export class EmbeddedMember<M> {
   readonly replica: Replica;
@@ -87,16 +93,11 @@ export class EmbeddedMember<M> {
 
   async execute(command: unknown, options: ReplicaCallOptions = {}): Promise<unknown> {
     const bytes = checkedCommand(command, this.#parts.config);
-    const startMs = this.#clock.nowMs();
-    try {
-      const call = this.#calls.begin('execute', options, bytes.length);
+    return await this.#call({ method: 'execute', options, bytes: bytes.length }, (call) => {
       this.#watch(call, command);
       this.#commands.add(call, bytes);
       this.#schedule();
-      return await resultOf(call);
-    } catch (error) {
-      return await this.#calls.throwAfterRescue(error, options, startMs);
-    }
+    });
   }
 
   async read<T>(query: (machine: M) => T, options: ReplicaCallOptions = {}): Promise<T> {
@@ -104,17 +105,12 @@ export class EmbeddedMember<M> {
       const message = `read: query is ${shown(query)}: give a function that reads the machine`;
       throw new ReplicaError('INVALID_ARGUMENT', message);
     }
-    const startMs = this.#clock.nowMs();
-    try {
-      const call = this.#calls.begin('read', options, 0);
+    return (await this.#call({ method: 'read', options, bytes: 0 }, (call) => {
       this.#watch(call, undefined);
       this.#queries.set(call, () => query(this.#parts.machine));
       call.onEnd = () => this.#queries.delete(call);
       this.#confirm(call);
-      return (await resultOf(call)) as T;
-    } catch (error) {
-      return await this.#calls.throwAfterRescue(error, options, startMs);
-    }
+    })) as T;
   }
 
   async removeMember(name: string, options: ReplicaCallOptions = {}): Promise<void> {
@@ -122,15 +118,10 @@ export class EmbeddedMember<M> {
       const message = `removeMember: name is ${shown(name)}: give the name of a member`;
       throw new ReplicaError('INVALID_ARGUMENT', message);
     }
-    const startMs = this.#clock.nowMs();
-    try {
-      const call = this.#calls.begin('removeMember', options, 0);
+    await this.#call({ method: 'removeMember', options, bytes: 0 }, (call) => {
       this.#watch(call, name);
       this.membership.remove(name, call);
-      await resultOf(call);
-    } catch (error) {
-      return await this.#calls.throwAfterRescue(error, options, startMs);
-    }
+    });
   }
 
   members(): ReplicaMember[] {
@@ -205,6 +196,19 @@ export class EmbeddedMember<M> {
   /** Calls are told of a stop only after this. */
   awaitRescue(rescued: Promise<void>): void {
     this.#calls.rescued = rescued;
+  }
+
+  async #call({ method, options, bytes }: CallStart, send: (call: Call) => void): Promise<unknown> {
+    const startMs = this.#clock.nowMs();
+    try {
+      const call = this.#calls.begin(method, options, bytes);
+      send(call);
+      return await call.promise;
+    } catch (error) {
+      // An error that a timer made gets the stack of the caller.
+      if (error instanceof ReplicaError) Error.captureStackTrace(error);
+      return await this.#calls.throwAfterRescue(error, options, startMs);
+    }
   }
 
   #watch({ method, promise: answer }: Call, argument: unknown): void {
@@ -300,15 +304,5 @@ function checkedCommand(command: unknown, { validate }: Config): Uint8Array {
   } catch (cause) {
     const message = `execute: validate refused the command (${reasonOf(cause)})`;
     throw new ReplicaError('INVALID_COMMAND', message, { cause });
-  }
-}
-
-/** An error that a timer made gets the stack of the caller. */
-async function resultOf(call: Call): Promise<unknown> {
-  try {
-    return await call.promise;
-  } catch (error) {
-    if (error instanceof ReplicaError) Error.captureStackTrace(error);
-    throw error;
   }
 }

@@ -1,6 +1,6 @@
 import { cpSync, renameSync } from 'node:fs';
-import { expect, test } from 'vitest';
-import { cluster, itemsOf } from './testing/cluster.ts';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { cluster, itemsOf, listWith } from './testing/cluster.ts';
 
 // With the small count, a save of the state fails before the timer notices the loss.
 test.each([10_000, 8])('a sole replica saves all that it acknowledged (%i)', async (count) => {
@@ -23,6 +23,25 @@ test.each([10_000, 8])('a sole replica saves all that it acknowledged (%i)', asy
   const again = await start('a');
   await again.execute('later');
   expect((await itemsOf(again)).slice(0, acknowledged.length)).toEqual(acknowledged);
+});
+
+test('a sole replica that could not save does not start empty', async () => {
+  const { start, dirOf } = await cluster(['a']);
+  vi.stubEnv('TMPDIR', dirOf('temporary'));
+  onTestFinished(() => void vi.unstubAllEnvs());
+  const machine = listWith({
+    save() {
+      if (this.items.length > 0) throw new Error('too large');
+      return [];
+    },
+  });
+  const replica = await start('a', { machine });
+  await replica.execute(1);
+  renameSync(dirOf('a'), dirOf('moved'));
+  expect(String(await replica.stopped)).toContain('could not be saved');
+  await expect(start('a')).rejects.toThrow('.unfinished');
+  renameSync(dirOf('moved'), dirOf('a'));
+  expect(await itemsOf(await start('a'))).toEqual([1]);
 });
 
 test('one replica of three stops when its directory is deleted, and returns empty', async () => {

@@ -36,10 +36,10 @@ async function rescue(parts: RescueParts): Promise<string> {
   const { config, directory, replica } = parts;
   replica.halt();
   const isSole = votersOf(replica.confState).every((id) => id === directory.place.memberId);
-  const { dataDir, io } = config;
+  const { dataDir, io, log } = config;
   const index = replica.status().applied;
   const naming = { dataDir, kind: isSole ? 'rescued' : 'spare', index } as const;
-  const path = await saveSomewhere(io, naming, (to) => save(parts, to));
+  const path = await saveSomewhere({ ...io, log }, naming, (to) => save(parts, to));
   return `Its state is saved in '${path}': replace '${dataDir}' by that directory, and start again`;
 }
 

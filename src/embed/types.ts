@@ -138,7 +138,10 @@ export interface RunningReplica<M extends Machine = Machine> {
    * @throws ReplicaError; `REFUSED` if there is no such member, or the rest would have no majority.
    */
   removeMember(name: string, options?: ReplicaCallOptions): Promise<void>;
-  /** Resolves when directory and port are free: with null after `close`, else with the failure. */
+  /**
+   * Resolves when directory and port are free: with null after `close`, else with the failure.
+   * After a failure and any saving of the state, it waits at most 15 seconds for that.
+   */
   readonly stopped: Promise<Error | null>;
   /** Lets pending calls finish, hands leadership over, and saves the state. Safe to call twice. */
   close(): Promise<void>;

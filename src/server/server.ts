@@ -72,7 +72,8 @@ export interface Server {
   readonly ready: Promise<void>;
   /**
    * Resolves when the member has closed everything, so the process may exit: with null after
-   * `close`, otherwise with what ended it (a failed disk, a bug).
+   * `close`, otherwise with what ended it (a failed disk, a bug). After a failure and any saving of
+   * the state, it waits at most 15 seconds for the closing.
    */
   readonly stopped: Promise<Error | null>;
   /**

@@ -14,7 +14,13 @@ export {
 export { Closers } from './base/closers.ts';
 export { FileWatch } from './base/file-watch.ts';
 export { divergedText, FindingNote, type FindingPlace } from './base/finding-note.ts';
-export { findSaved, isOlderThan, type SavedState, saveSomewhere } from './base/rescue-place.ts';
+export {
+  findSaved,
+  isOlderThan,
+  type SavedState,
+  saveSomewhere,
+  unfinishedText,
+} from './base/rescue-place.ts';
 export { Shutdown } from './base/shutdown.ts';
 export { handOver } from './member/hand-over.ts';
 export { addSelf, isAttempt, isNameTaken, type Newcomer } from './membership/add-self.ts';

@@ -6,8 +6,11 @@ import { type Disk, DiskError, type Io } from '../../io/index.ts';
 import { asError } from '../../lib/index.ts';
 import type { WalRecovery } from '../../wal/index.ts';
 
-/** A member whose files are gone saves its state as `DIR.KIND-TIME-INDEX`. */
-const NAME = /^(.*)\.(rescued|spare)-(\d+T\d+Z)-(\d+)$/;
+/**
+ * A member whose files are gone saves its state as `DIR.KIND-TIME-INDEX`. Until that has succeeded,
+ * an empty marker has the same name with `.unfinished`, so that a restart knows of the loss.
+ */
+const NAME = /^(.*)\.(rescued|spare)-(\d+T\d+Z)-(\d+)(\.unfinished)?$/;
 
 /** `rescued` is a sole voter's state, and so the only copy. Other members also hold a `spare`. */
 export type RescueKind = 'rescued' | 'spare';
@@ -37,18 +40,42 @@ function isForeign(path: string): boolean {
  * @throws Error (rejects) with the reason of each place.
  */
 export async function saveSomewhere(
-  { disk, clock }: Pick<Io, 'disk' | 'clock'>,
+  { disk, clock, log }: Pick<Io, 'disk' | 'clock' | 'log'>,
   { dataDir, kind, index }: Pick<SavedState, 'kind' | 'index'> & { readonly dataDir: string },
   write: (path: string) => Promise<void>,
 ): Promise<string> {
   const time = new Date(clock.wallMs()).toISOString().replace(/[-:.]/g, '');
+  const name = `${basename(dataDir)}.${kind}-${time}-${index}`;
+  const marker = await inFirstPlace(disk, { dataDir, name: `${name}.unfinished` }, async (path) => {
+    const file = await disk.open(path, { create: true });
+    await file.close();
+  }).catch((error: unknown) => {
+    log.warn('the loss could not be recorded for the next start', { error });
+    return null;
+  });
+  const saved = await inFirstPlace(disk, { dataDir, name }, async (path) => {
+    await write(`${path}.part`);
+    await disk.rename(`${path}.part`, path);
+  });
+  try {
+    if (marker !== null) await disk.remove(marker);
+  } catch (error) {
+    log.warn(`'${marker}' is out of date: delete it`, { error });
+  }
+  return saved;
+}
+
+async function inFirstPlace(
+  disk: Disk,
+  { dataDir, name }: { readonly dataDir: string; readonly name: string },
+  create: (path: string) => Promise<void>,
+): Promise<string> {
   const reasons = new Set<string>();
   for (const place of placesOf(dataDir)) {
-    const path = join(place, `${basename(dataDir)}.${kind}-${time}-${index}`);
+    const path = join(place, name);
     try {
       if (place === temporaryOf(dataDir)) await disk.makeDirectory(place);
-      await write(`${path}.part`);
-      await disk.rename(`${path}.part`, path);
+      await create(path);
       await disk.syncDirectory(place);
       return path;
     } catch (error) {
@@ -60,13 +87,15 @@ export async function saveSomewhere(
 
 /** Whether `saveSomewhere` has given this name. */
 export function isSavedState(name: string): boolean {
-  return NAME.test(name);
+  return NAME.test(name.replace(/\.part$/, ''));
 }
 
-/** A state that an earlier run of a member has saved. */
+/** A state that an earlier run of a member has saved, or tried to save. */
 export interface SavedState {
   readonly path: string;
   readonly kind: RescueKind;
+  /** If false, `path` is only a marker. */
+  readonly isComplete: boolean;
   /** The member had applied the log up to here. */
   readonly index: number;
   /** Whether the data directory holds a log now. */
@@ -83,13 +112,24 @@ export async function findSaved(
   let newest: (SavedState & { readonly time: string }) | null = null;
   for (const place of placesOf(dataDir)) {
     for (const name of await namesIn(disk, place)) {
-      const [, owner, kind, time = '', index] = NAME.exec(name) ?? [];
+      const [, owner, kind, time = '', index, suffix] = NAME.exec(name) ?? [];
       if (owner !== basename(dataDir) || (newest !== null && time < newest.time)) continue;
-      const path = join(place, name);
-      newest = { path, kind: kind as RescueKind, index: Number(index), hasLog, time };
+      if (newest !== null && time === newest.time && newest.isComplete) continue;
+      const [path, isComplete] = [join(place, name), suffix === undefined];
+      newest = { path, kind: kind as RescueKind, isComplete, index: Number(index), hasLog, time };
     }
   }
   return newest;
+}
+
+/** Why a member does not start, or founds no cluster, beside the marker at `path`. */
+export function unfinishedText({ path, kind }: SavedState): string {
+  const remedy = kind === 'spare' ? 'let the other members refill an empty one, or else ' : '';
+  return (
+    `this member lost its files and could not save its state, as '${path}' records: if the ` +
+    `directory was only moved or hidden, bring it back; otherwise ${remedy}restore a backup. ` +
+    'Then, or to begin anew, delete that file'
+  );
 }
 
 /** True if the log is an older copy. A log that is still being fetched from the others is none. */

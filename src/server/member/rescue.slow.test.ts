@@ -111,6 +111,34 @@ test('a close during the rescue rejects no call before the state is saved', asyn
   expect(members.lines.join()).toContain('is saved in');
 });
 
+test.each([1, 3])('%i members that could not save found no empty cluster', async (size) => {
+  const disk: Disk = {
+    ...systemDisk,
+    async open(path, options) {
+      if (/\.(rescued|spare).*part$/.test(path)) throw new DiskError('ENOSPC', path);
+      return await systemDisk.open(path, options);
+    },
+  };
+  const members = await open(size, { io: { disk } });
+  vi.stubEnv('TMPDIR', dirname(members.directory('m1')));
+  onTestFinished(() => void vi.unstubAllEnvs());
+  const names = ['m1', 'm2', 'm3'].slice(0, size);
+  await members.agreed();
+  for (const name of names) renameSync(members.directory(name), members.directory(`${name}.own`));
+  for (const name of names) {
+    expect((await members.server(name).stopped)?.message).toContain('could not be saved');
+    await members.stop(name);
+  }
+  if (size === 1) await expect(members.start('m1')).rejects.toThrow('.unfinished');
+  const starts = Promise.allSettled(names.map((name) => members.start(name)));
+  if (size > 1) for (const name of names) await members.says(name, /\.unfinished.*waiting: /s);
+  await members.loseDisk(...names);
+  expect((await starts).map(({ status }) => status)).not.toContain('fulfilled');
+  for (const name of names) renameSync(members.directory(`${name}.own`), members.directory(name));
+  await members.startAll();
+  expect(await members.read()).toBe('x');
+});
+
 test('a member ends if an older copy is written over its log', async () => {
   const members = await open(1);
   const folder = `${members.directory('m1')}/wal`;
@@ -162,6 +190,7 @@ test('an emptied volume takes the restore of a state that is saved in it', async
   renameSync(saved, file);
   // The member may have noted its members once more, just after the deletion.
   writeFileSync(join(dataDir, 'MEMBERS'), '');
+  for (const suffix of ['part', 'unfinished']) writeFileSync(`${file}.${suffix}`, '');
   await expect(members.start('m1')).rejects.toThrow(file);
   await restoreMember({ file, member: { name: 'm1', dataDir, initialCluster: members.founders } });
   await members.start('m1');

@@ -1,7 +1,13 @@
 import type { Disk, Io } from '../../io/index.ts';
 import type { WalRecovery } from '../../wal/index.ts';
 import { FileWatch } from '../base/file-watch.ts';
-import { findSaved, isOlderThan, type SavedState, saveSomewhere } from '../base/rescue-place.ts';
+import {
+  findSaved,
+  isOlderThan,
+  type SavedState,
+  saveSomewhere,
+  unfinishedText,
+} from '../base/rescue-place.ts';
 import type { Shutdown } from '../base/shutdown.ts';
 import { MemberRemovedError } from '../membership/removed.ts';
 import { ConfigError } from '../settings/options.ts';
@@ -44,8 +50,10 @@ export async function checkSaved(
   if (saved === null || saved.hasLog) return saved;
   if (saved.kind === 'rescued') throw refusal(saved, dataDir, 'has no log');
   log.warn(
-    `this member has saved its state in '${saved.path}', so it founds no new cluster: ` +
-      `${ALL_LOST}. To begin anew, move the file away`,
+    saved.isComplete
+      ? `this member has saved its state in '${saved.path}', so it founds no new cluster: ` +
+          `${ALL_LOST}. To begin anew, move the file away`
+      : unfinishedText(saved),
   );
   return saved;
 }
@@ -59,6 +67,9 @@ export function refusingOlder(saved: SavedState | null, dataDir: string | null) 
 }
 
 function refusal(saved: SavedState, dataDir: string, finding: string): ConfigError {
+  if (!saved.isComplete) {
+    return new ConfigError(`--data-dir: '${dataDir}' ${finding}, and ${unfinishedText(saved)}`);
+  }
   return new ConfigError(
     `--data-dir: '${dataDir}' ${finding}, and its member has saved its state in ` +
       `'${saved.path}': ${adviceOf(saved, dataDir)}. To give that data up, move the file away`,
