@@ -38,6 +38,7 @@ import { lookAround, type Seeker } from './seek.ts';
  */
 
 const START_EMPTY = 'move it away and start again while all other members run';
+const RESTORE = 'restore a backup';
 
 export interface DirectoryParts extends Seeker {
   readonly closers: Closers;
@@ -71,7 +72,7 @@ export async function openDirectory(parts: DirectoryParts): Promise<Directory> {
         saved.isComplete
           ? `this member has saved its state in ${saved.path}, so it founds no new cluster. ` +
               `If the others cannot refill it, put that directory in place of ${config.dataDir}`
-          : unfinishedText(saved),
+          : unfinishedText(saved, RESTORE),
       );
     }
     const rule = saved?.hasLog === false ? 'never' : config.rule;
@@ -96,7 +97,7 @@ export async function openDirectory(parts: DirectoryParts): Promise<Directory> {
 /** A supervisor restarts the program, which must not begin with less than it has saved. */
 function behindSaved({ dataDir }: Config, saved: SavedState): Error {
   const finding = `${dataDir} has ${saved.hasLog ? 'an older' : 'no'} log`;
-  if (!saved.isComplete) return refusal(`${finding}, and ${unfinishedText(saved)}`);
+  if (!saved.isComplete) return refusal(`${finding}, and ${unfinishedText(saved, RESTORE)}`);
   return refusal(
     `${finding}, and its member has saved its state in ` +
       `${saved.path}: put that directory in its place, or move it away to start without its data`,

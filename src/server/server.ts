@@ -68,7 +68,7 @@ export interface Server {
   status(): MemberStatus;
   /** Connects a new clerk to this member. It is closed with the member. */
   readonly clerk: ConnectClerk;
-  /** Resolves when a leader is known for the first time. */
+  /** Resolves when a leader is known for the first time. Stays pending if it stops before. */
   readonly ready: Promise<void>;
   /**
    * Resolves when the member has closed everything, so the process may exit: with null after
@@ -77,9 +77,9 @@ export interface Server {
    */
   readonly stopped: Promise<Error | null>;
   /**
-   * Hands leadership over, finishes running calls, and then closes everything. New calls are served
-   * meanwhile, or refused so that clients move to another member. Takes a few seconds at most. Safe
-   * to call twice.
+   * Closes the clerks from `clerk`, which reject their pending calls. Then hands leadership over,
+   * finishes the calls of other clients, and closes everything. New calls are served meanwhile, or
+   * refused so that clients go elsewhere. Takes a few seconds at most. Safe to call twice.
    */
   close(): Promise<void>;
   [Symbol.asyncDispose](): Promise<void>;

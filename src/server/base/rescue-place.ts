@@ -46,23 +46,36 @@ export async function saveSomewhere(
 ): Promise<string> {
   const time = new Date(clock.wallMs()).toISOString().replace(/[-:.]/g, '');
   const name = `${basename(dataDir)}.${kind}-${time}-${index}`;
-  const marker = await inFirstPlace(disk, { dataDir, name: `${name}.unfinished` }, async (path) => {
-    const file = await disk.open(path, { create: true });
-    await file.close();
-  }).catch((error: unknown) => {
-    log.warn('the loss could not be recorded for the next start', { error });
-    return null;
-  });
+  const markers = new Set<string>();
+  const mark = (): Promise<unknown> =>
+    inFirstPlace(disk, { dataDir, name: `${name}.unfinished` }, async (path) => {
+      if (await exists(disk, path)) return;
+      const file = await disk.open(path, { create: true });
+      markers.add(path);
+      await file.close();
+    }).catch((error: unknown) => log.warn('the next start may not learn of the loss', { error }));
+  await mark();
   const saved = await inFirstPlace(disk, { dataDir, name }, async (path) => {
-    await write(`${path}.part`);
-    await disk.rename(`${path}.part`, path);
+    try {
+      await write(`${path}.part`);
+      await disk.rename(`${path}.part`, path);
+    } catch (error) {
+      // The deletion may have reached this place, and the marker in it.
+      await mark();
+      throw error;
+    }
   });
-  try {
-    if (marker !== null) await disk.remove(marker);
-  } catch (error) {
-    log.warn(`'${marker}' is out of date: delete it`, { error });
+  for (const marker of markers) {
+    if (!(await exists(disk, marker))) continue;
+    await disk.remove(marker).catch((error: unknown) => {
+      log.warn(`'${marker}' is out of date: delete it`, { error });
+    });
   }
   return saved;
+}
+
+async function exists(disk: Disk, path: string): Promise<boolean> {
+  return (await namesIn(disk, dirname(path))).includes(basename(path));
 }
 
 async function inFirstPlace(
@@ -122,13 +135,15 @@ export async function findSaved(
   return newest;
 }
 
-/** Why a member does not start, or founds no cluster, beside the marker at `path`. */
-export function unfinishedText({ path, kind }: SavedState): string {
-  const remedy = kind === 'spare' ? 'let the other members refill an empty one, or else ' : '';
+/** Advice for a member that finds a marker. `restore` is the last remedy. */
+export function unfinishedText({ path, kind, hasLog }: SavedState, restore: string): string {
+  const others =
+    'let the other members refill an empty one, or use the states that they saved, or ';
   return (
-    `this member lost its files and could not save its state, as '${path}' records: if the ` +
-    `directory was only moved or hidden, bring it back; otherwise ${remedy}restore a backup. ` +
-    'Then, or to begin anew, delete that file'
+    `this member lost its files and did not finish saving its state, as '${path}' records: if ` +
+    'the directory was only moved or hidden, bring it back; otherwise ' +
+    `${kind === 'spare' ? others : ''}${restore}. ` +
+    `${hasLog ? 'To go on with this copy' : 'Then, or to begin anew'}, delete that file`
   );
 }
 

@@ -15,6 +15,8 @@ import type { Member } from './member.ts';
 
 const ALL_LOST =
   'if all members have lost their files, restore them from the file with the highest last number';
+/** A restore verifies its file, and the member may have died just before the renaming. */
+const RESTORE = 'try to restore the .part file of the same name, and else a backup';
 
 interface RescueParts {
   readonly io: Io;
@@ -53,7 +55,7 @@ export async function checkSaved(
     saved.isComplete
       ? `this member has saved its state in '${saved.path}', so it founds no new cluster: ` +
           `${ALL_LOST}. To begin anew, move the file away`
-      : unfinishedText(saved),
+      : unfinishedText(saved, RESTORE),
   );
   return saved;
 }
@@ -68,7 +70,9 @@ export function refusingOlder(saved: SavedState | null, dataDir: string | null) 
 
 function refusal(saved: SavedState, dataDir: string, finding: string): ConfigError {
   if (!saved.isComplete) {
-    return new ConfigError(`--data-dir: '${dataDir}' ${finding}, and ${unfinishedText(saved)}`);
+    return new ConfigError(
+      `--data-dir: '${dataDir}' ${finding}, and ${unfinishedText(saved, RESTORE)}`,
+    );
   }
   return new ConfigError(
     `--data-dir: '${dataDir}' ${finding}, and its member has saved its state in ` +
