@@ -93,6 +93,11 @@ function report(name, { seconds, peakMib }) {
 async function startBackup(archive, url, flags) {
   const { child, ended, log } = command(['backup', 'run', archive, '--endpoints', url, ...flags]);
   await until('a base', async () => log().includes('stored a base'), 600);
+  // A backup that stops between a long first base and its receipt reports a failure.
+  await until('a receipt', async () => {
+    const metrics = await (await fetch(`${url}/metrics`)).text();
+    return Number(/^quorate_backup_age_seconds\S* (.*)$/m.exec(metrics)?.[1]) > 0;
+  });
   return {
     async stop() {
       child.kill('SIGTERM');
