@@ -1,7 +1,7 @@
 import { equalBytes } from '../lib/index.ts';
 import { brief, firstDifference } from './difference.ts';
-import { ReplicaError, reasonOf } from './error.ts';
-import { GuardedMachine } from './guarded-machine.ts';
+import { ReplicaError } from './error.ts';
+import { GuardedMachine, withoutAdvice } from './guarded-machine.ts';
 import { checkMachineProblem, machineProblem } from './options.ts';
 import { Surroundings } from './surroundings.ts';
 import type { CheckMachineOptions, Machine } from './types.ts';
@@ -125,8 +125,7 @@ class MachineCheck {
     try {
       return surroundings.run(this.#step, work);
     } catch (error) {
-      // The guard's advice is for a running member.
-      const text = reasonOf(error).replace(/ at log entry \d+|\. No data is lost.*/g, '');
+      const text = withoutAdvice(error).replace(/ at log entry \d+/g, '');
       throw this.#failure(text, { cause: (error as Error).cause ?? error });
     }
   }

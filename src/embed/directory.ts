@@ -1,3 +1,4 @@
+import { dirname } from 'node:path';
 import { promisify } from 'node:util';
 import { DiskError } from '../io/index.ts';
 import { DecodeError } from '../lib/index.ts';
@@ -71,7 +72,7 @@ export async function openDirectory(parts: DirectoryParts): Promise<Directory> {
       config.log.warn(
         saved.isComplete
           ? `this member has saved its state in ${saved.path}, so it founds no new cluster. ` +
-              `If the others cannot refill it, put that directory in place of ${config.dataDir}`
+              `If the others cannot refill it, ${replacingAdvice(config.dataDir, saved.path)}`
           : unfinishedText(saved, RESTORE),
       );
     }
@@ -99,9 +100,16 @@ function behindSaved({ dataDir }: Config, saved: SavedState): Error {
   const finding = `${dataDir} has ${saved.hasLog ? 'an older' : 'no'} log`;
   if (!saved.isComplete) return refusal(`${finding}, and ${unfinishedText(saved, RESTORE)}`);
   return refusal(
-    `${finding}, and its member has saved its state in ` +
-      `${saved.path}: put that directory in its place, or move it away to start without its data`,
+    `${finding}, and its member has saved its state in ${saved.path}: ` +
+      `${replacingAdvice(dataDir, saved.path)}, or move it away to start without its data`,
   );
+}
+
+/** A state may be saved inside the data directory, and must not be deleted with it. */
+export function replacingAdvice(dataDir: string, saved: string): string {
+  return dirname(saved) === dataDir
+    ? `first move that directory out of '${dataDir}', then replace '${dataDir}' by it`
+    : `replace '${dataDir}' by that directory`;
 }
 
 async function openLocked(parts: DirectoryParts): Promise<Directory> {

@@ -98,6 +98,11 @@ export class GuardedMachine {
 const ADVICE = 'No data is lost: correct the machine and start again';
 const SKIP_ADVICE = `${ADVICE}, or start all members with onApplyError: 'reject'`;
 
+/** A machine's failure without the advice, which holds only for a running member with its files. */
+export function withoutAdvice(error: unknown): string {
+  return reasonOf(error).split(`. ${ADVICE}`)[0] ?? '';
+}
+
 /** @throws Error if `save` returns something that `restore` would not get back. */
 export function encodeState(machine: Machine): Uint8Array {
   const state = machine.save();

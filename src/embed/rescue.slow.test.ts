@@ -1,5 +1,6 @@
 import { cpSync, renameSync } from 'node:fs';
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { replacingAdvice } from './directory.ts';
 import { cluster, itemsOf, listWith } from './testing/cluster.ts';
 
 // With the small count, a save of the state fails before the timer notices the loss.
@@ -38,10 +39,15 @@ test('a sole replica that could not save does not start empty', async () => {
   const replica = await start('a', { machine });
   await replica.execute(1);
   renameSync(dirOf('a'), dirOf('moved'));
-  expect(String(await replica.stopped)).toContain('could not be saved');
+  expect(String(await replica.stopped)).toMatch(/could not be saved: .*too large$/);
   await expect(start('a')).rejects.toThrow('.unfinished');
   renameSync(dirOf('moved'), dirOf('a'));
   expect(await itemsOf(await start('a'))).toEqual([1]);
+});
+
+test('a state that is saved inside the data directory must first be moved out', () => {
+  expect(replacingAdvice('/data/a', '/data/a/a.rescued-1')).toMatch(/^first move .* out of/);
+  expect(replacingAdvice('/data/a', '/data/a.rescued-1')).toMatch(/^replace '\/data\/a'/);
 });
 
 test('one replica of three stops when its directory is deleted, and returns empty', async () => {

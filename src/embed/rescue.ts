@@ -5,7 +5,8 @@ import { votersOf } from '../raft/index.ts';
 import { type Replica, stateFile } from '../replica/index.ts';
 import { FileWatch, saveSomewhere } from '../server/shared.ts';
 import { openWal, replaceWal } from '../wal/index.ts';
-import { type Directory, logPlaceOf } from './directory.ts';
+import { type Directory, logPlaceOf, replacingAdvice } from './directory.ts';
+import { withoutAdvice } from './guarded-machine.ts';
 import type { Config } from './options.ts';
 import { encodeOwner } from './owner.ts';
 import { firstConfOf } from './place.ts';
@@ -39,8 +40,12 @@ async function rescue(parts: RescueParts): Promise<string> {
   const { dataDir, io, log } = config;
   const index = replica.status().applied;
   const naming = { dataDir, kind: isSole ? 'rescued' : 'spare', index } as const;
-  const path = await saveSomewhere({ ...io, log }, naming, (to) => save(parts, to));
-  return `Its state is saved in '${path}': replace '${dataDir}' by that directory, and start again`;
+  const path = await saveSomewhere({ ...io, log }, naming, (to) =>
+    save(parts, to).catch((cause: unknown) => {
+      throw new Error(withoutAdvice(cause), { cause });
+    }),
+  );
+  return `Its state is saved in '${path}': ${replacingAdvice(dataDir, path)}, and start again`;
 }
 
 /** The copy keeps all promises of this member, so it may vote beside the others. */

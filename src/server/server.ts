@@ -32,7 +32,7 @@ import { hastenFirstElection } from './member/first-election.ts';
 import type { Member } from './member/member.ts';
 import { EmptyLifeError } from './member/older-life.ts';
 import { askLinks, type OnCaller, openPeerTransport } from './member/peer-links.ts';
-import { checkSaved, refusingOlder, watchFiles } from './member/rescue.ts';
+import { checkSaved, lossLog, refusingOlder, watchFiles } from './member/rescue.ts';
 import { reportWaiting } from './member/waiting.ts';
 import { JoinProgress } from './membership/join-progress.ts';
 import { MembersNote } from './membership/members-file.ts';
@@ -116,7 +116,7 @@ export async function launchServer(wanted: ServerOptions): Promise<LaunchedServe
   };
   await refuseOthersFiles(options);
   let config = await readConfig(options, given.disk);
-  const saved = await checkSaved(given, config.dataDir);
+  const saved = await checkSaved({ ...given, log: lossLog(options, given.log) }, config.dataDir);
   if (saved?.hasLog === false) {
     options = { ...options, founding: 'never' };
     config = await readConfig(options, given.disk);
@@ -266,7 +266,8 @@ async function openServer(parts: Parts): Promise<LaunchedServer> {
   closers.add(closeTimes);
   addFarewell(closers, { member, transport, drain: doors.drain, failed });
   const { dataDir } = config;
-  const watch = dataDir === null ? null : watchFiles({ io, dataDir, member }, shutdown);
+  const watchIo = { ...io, log: lossLog(parts.options, io.log) };
+  const watch = dataDir === null ? null : watchFiles({ io: watchIo, dataDir, member }, shutdown);
   shutdown.addWatch(watch);
   await watch;
 

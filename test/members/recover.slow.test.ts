@@ -51,6 +51,9 @@ test('one survivor of three goes on with all it had, and others join it', async 
     expect.stringContaining('error: --yes: is needed'),
   ]);
   expect(asked.stdout.toString()).toContain(`b=${cluster.place('b').peerUrl}`);
+  expect(asked.stdout.toString()).toContain("Look for '.spare' files");
+  // Each start changes the files, so their time says nothing about the last entry.
+  expect(asked.stdout.toString()).toMatch(/Its log ends with entry \d+ of term \d+\.\n/);
   const done = await quorate(['recover', '--data-dir', cluster.directory('a'), '--yes']);
   expect([done.code, done.stderr]).toEqual([0, '']);
   expect(done.stdout.toString()).toContain('It holds 50 keys at revision 51.');

@@ -26,6 +26,12 @@ Example:
   quorate serve --data-dir /var/lib/quorate ...
   quorate serve --name m4 --data-dir EMPTY --join http://10.0.0.1:2379 ...     on other machines`;
 
+const SPARE_FILES = [
+  "  Look for '.spare' files first, which members save if their directories are deleted. If",
+  "  'quorate snapshot status FILE' shows a later term, or the same term and a higher index,",
+  '  restore that file instead.',
+];
+
 interface Flags {
   readonly dataDir?: string;
   readonly yes?: boolean;
@@ -93,7 +99,7 @@ async function recover(
 function described(survivor: Survivor, raisesRevision: boolean): string[] {
   const { name, memberId, clusterId, dataDir, revision, keys, uncertain, doubts } = survivor;
   const { lastTerm, lastIndex, written, others } = survivor;
-  const end = `entry ${lastIndex} of term ${lastTerm}, written ${written.toISOString()}`;
+  const end = `entry ${lastIndex} of term ${lastTerm}`;
   return [
     `${oneLine(dataDir)}: member '${oneLine(name)}' (${id(memberId)}) of cluster ${id(clusterId)}`,
     `  It holds ${keys} keys at revision ${revision}. Its log ends with ${end}.`,
@@ -102,7 +108,9 @@ function described(survivor: Survivor, raisesRevision: boolean): string[] {
       : [
           `  It cannot tell whether its last ${uncertain} entries were acknowledged; all are kept.`,
         ]),
-    '  Writes that other members acknowledged after that are missing.',
+    `  Its files last changed at ${written.toISOString()}, but its data may be much older.`,
+    '  Writes that other members acknowledged after that entry are missing.',
+    ...(others.length === 0 ? [] : SPARE_FILES),
     raisesRevision
       ? '  The revision will rise above theirs, and the history will be compacted.'
       : '  The revision is kept, so their fencing tokens may repeat.',

@@ -5,16 +5,21 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { type Disk, silentLog, systemClock, systemDisk } from '../../io/index.ts';
 import { findSaved, saveSomewhere } from './rescue-place.ts';
 
+/** A new directory that also serves as the temporary one. */
+function newRoot(): string {
+  const root = mkdtempSync(join(tmpdir(), 'quorate-rescue-'));
+  vi.stubEnv('TMPDIR', root);
+  onTestFinished(() => {
+    vi.unstubAllEnvs();
+    rmSync(root, { recursive: true });
+  });
+  return root;
+}
+
 test.each(['stays', 'goes'])(
   'each step of a rescue shows the loss (the parent %s)',
   async (fate) => {
-    const root = mkdtempSync(join(tmpdir(), 'quorate-rescue-'));
-    vi.stubEnv('TMPDIR', root);
-    onTestFinished(() => {
-      vi.unstubAllEnvs();
-      rmSync(root, { recursive: true });
-    });
-    const parent = join(root, 'parent');
+    const parent = join(newRoot(), 'parent');
     mkdirSync(parent);
     const dataDir = join(parent, 'data');
     const isComplete: Record<string, boolean | undefined> = {};
@@ -41,3 +46,18 @@ test.each(['stays', 'goes'])(
     expect(readdirSync(dirname(path))).toEqual([basename(path)]);
   },
 );
+
+test('a loss stays recorded if the temporary directory loses the saved state', async () => {
+  const dataDir = join(newRoot(), 'data');
+  const find = () => findSaved(systemDisk, { dataDir, logFolder: `${dataDir}/wal` });
+  const warn = vi.fn();
+  const io = { disk: systemDisk, clock: systemClock, log: { ...silentLog, warn } };
+  const path = await saveSomewhere(io, { dataDir, kind: 'rescued', index: 7 }, async (to) => {
+    if (!to.includes('quorate-saved-')) throw new Error('the volume is full');
+    writeFileSync(to, 'state');
+  });
+  expect(await find()).toMatchObject({ path, isComplete: true });
+  rmSync(dirname(path), { recursive: true });
+  expect(await find()).toMatchObject({ isComplete: false });
+  expect(warn).toHaveBeenCalledExactlyOnceWith(expect.stringContaining('copy it'));
+});

@@ -65,7 +65,11 @@ export async function saveSomewhere(
       throw error;
     }
   });
+  const isTemporary = dirname(saved) === temporaryOf(dataDir);
+  if (isTemporary) log.warn(`'${saved}' may not outlast this container or a reboot: copy it now`);
   for (const marker of markers) {
+    // A marker elsewhere must record the loss if the temporary directory is emptied.
+    if (isTemporary && dirname(marker) !== dirname(saved)) continue;
     if (!(await exists(disk, marker))) continue;
     await disk.remove(marker).catch((error: unknown) => {
       log.warn(`'${marker}' is out of date: delete it`, { error });
@@ -140,7 +144,7 @@ export function unfinishedText({ path, kind, hasLog }: SavedState, restore: stri
   const others =
     'let the other members refill an empty one, or use the states that they saved, or ';
   return (
-    `this member lost its files and did not finish saving its state, as '${path}' records: if ` +
+    `this member lost its files, as '${path}' records, and finds no complete saved state: if ` +
     'the directory was only moved or hidden, bring it back; otherwise ' +
     `${kind === 'spare' ? others : ''}${restore}. ` +
     `${hasLog ? 'To go on with this copy' : 'Then, or to begin anew'}, delete that file`

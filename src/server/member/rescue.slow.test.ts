@@ -1,8 +1,9 @@
 import { cpSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { type Disk, DiskError, systemDisk } from '../../io/index.ts';
-import { restoreMember } from '../internal.ts';
+import { type Disk, DiskError, silentLog, systemDisk } from '../../io/index.ts';
+import { startServer } from '../index.ts';
+import { openSurvivor, restoreMember } from '../internal.ts';
 import { checkSnapshotFile } from '../snapshots/file.ts';
 import { Members } from '../testing/members.ts';
 
@@ -246,4 +247,60 @@ test('members that have all lost their files found no empty cluster', async () =
   }
   await members.startAll();
   expect(await members.read()).toBe('x');
+});
+
+test('the saved states of a lost majority hold the writes that the survivor lacks', async () => {
+  const members = await open(3);
+  await members.agreed();
+  await members.stop('m1');
+  await members.append('y');
+  const lost = ['m2', 'm3'];
+  for (const name of lost) remove(members.directory(name));
+  const files = await Promise.all(lost.map((name) => savedBy(members, name)));
+  expect(members.lines.join()).toMatch(/if a majority has lost its files.*quorate recover/);
+  const opened = await openSurvivor({
+    dataDir: members.directory('m1'),
+    disk: systemDisk,
+    log: silentLog,
+  });
+  await opened.close();
+  const ends = await Promise.all(
+    files.map(async (file) => ({ ...(await checkSnapshotFile(file)).position, file })),
+  );
+  const { lastTerm: term, lastIndex: index } = opened.survivor;
+  const [latest] = [...ends, { term, index, file: 'the survivor' }].toSorted(
+    (a, b) => b.term - a.term || b.index - a.index,
+  );
+  await members.loseDisk('m1', ...lost);
+  for (const name of ['m1', ...lost]) {
+    const member = { name, dataDir: members.directory(name), initialCluster: members.founders };
+    await restoreMember({ file: latest?.file ?? '', member });
+  }
+  await members.startAll();
+  expect(await members.read()).toBe('xy');
+});
+
+test('a member without a log warns of a loss that `stopped` does not report', async () => {
+  const members = await Members.open({ names: [] });
+  onTestFinished(() => members.close());
+  const emitWarning = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+  onTestFinished(() => emitWarning.mockRestore());
+  let isGone = false;
+  const disk: Disk = {
+    ...systemDisk,
+    async identify(path, end) {
+      if (isGone) throw new DiskError('ENOENT', path);
+      return String(await systemDisk.identify?.(path, end));
+    },
+  };
+  const anyPort = ['http://127.0.0.1:0'];
+  const urls = { listenClientUrls: anyPort, listenPeerUrls: anyPort };
+  const server = await startServer({ ...urls, dataDir: members.directory('m1'), io: { disk } });
+  isGone = true;
+  await server.close();
+  expect(await server.stopped).toBeNull();
+  expect(emitWarning).toHaveBeenCalledWith(
+    expect.stringContaining('its state is not saved'),
+    expect.objectContaining({ code: 'QUORATE_DATA_DIR' }),
+  );
 });

@@ -1,4 +1,4 @@
-import type { Disk, Io } from '../../io/index.ts';
+import type { Disk, Io, Log } from '../../io/index.ts';
 import type { WalRecovery } from '../../wal/index.ts';
 import { FileWatch } from '../base/file-watch.ts';
 import {
@@ -10,11 +10,13 @@ import {
 } from '../base/rescue-place.ts';
 import type { Shutdown } from '../base/shutdown.ts';
 import { MemberRemovedError } from '../membership/removed.ts';
-import { ConfigError } from '../settings/options.ts';
+import { ConfigError, type ServerOptions } from '../settings/options.ts';
 import type { Member } from './member.ts';
 
-const ALL_LOST =
-  'if all members have lost their files, restore them from the file with the highest last number';
+const MAJORITY_LOST =
+  "if a majority has lost its files, run 'quorate recover' only on a survivor whose log reaches " +
+  'further than all such files. Otherwise restore all members from the file with the highest ' +
+  'last number';
 /** A restore verifies its file, and the member may have died just before the renaming. */
 const RESTORE = 'try to restore the .part file of the same name, and else a backup';
 
@@ -22,6 +24,16 @@ interface RescueParts {
   readonly io: Io;
   readonly dataDir: string;
   readonly member: Member;
+}
+
+/** The log for a loss of files. A member without a log must not keep that quiet. */
+export function lossLog({ log, io }: ServerOptions, own: Log): Log {
+  if (log !== undefined || io?.log !== undefined) return own;
+  const warn: Log['warn'] = (message, fields) => {
+    own.warn(message, fields);
+    process.emitWarning(message, { type: 'QuorateWarning', code: 'QUORATE_DATA_DIR' });
+  };
+  return { ...own, warn };
 }
 
 /** Ends the member if its files are gone. It first saves its state as a snapshot. */
@@ -54,7 +66,7 @@ export async function checkSaved(
   log.warn(
     saved.isComplete
       ? `this member has saved its state in '${saved.path}', so it founds no new cluster: ` +
-          `${ALL_LOST}. To begin anew, move the file away`
+          `${MAJORITY_LOST}. To begin anew, move the file away`
       : unfinishedText(saved, RESTORE),
   );
   return saved;
@@ -94,11 +106,12 @@ async function rescue({ io, dataDir, member }: RescueParts): Promise<string> {
 
 function adviceOf({ path, kind }: Pick<SavedState, 'path' | 'kind'>, dataDir: string): string {
   if (kind === 'spare') {
-    return `start it with an empty directory, and keep that file until it is ready; ${ALL_LOST}`;
+    return `keep that file, and start the member with an empty directory; ${MAJORITY_LOST}`;
   }
   return (
     'if the directory was only moved or hidden, bring it back; otherwise run ' +
-    `'quorate snapshot restore ${path} --data-dir ${dataDir}' with this member's settings`
+    `'quorate snapshot restore ${path} --data-dir ${dataDir}' with this member's --name and ` +
+    '--initial-advertise-peer-urls. Delete that file afterwards, because it lacks all later writes'
   );
 }
 

@@ -43,7 +43,7 @@ export interface Survivor {
   readonly lastTerm: number;
   /** Index of the last entry. It decides between survivors with equal terms. */
   readonly lastIndex: number;
-  /** When its log or state was last written. */
+  /** When its files last changed. Opening them does that too, so its data may be much older. */
   readonly written: Date;
   /** Entries at the end of its log that it does not know to be committed. */
   readonly uncertain: number;
