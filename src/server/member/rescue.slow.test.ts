@@ -257,7 +257,7 @@ test('the saved states of a lost majority hold the writes that the survivor lack
   const lost = ['m2', 'm3'];
   for (const name of lost) remove(members.directory(name));
   const files = await Promise.all(lost.map((name) => savedBy(members, name)));
-  expect(members.lines.join()).toMatch(/if a majority has lost its files.*quorate recover/);
+  expect(members.lines.join()).toMatch(/delete that file only when.*a majority.*quorate recover/);
   const opened = await openSurvivor({
     dataDir: members.directory('m1'),
     disk: systemDisk,

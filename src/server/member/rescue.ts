@@ -88,7 +88,8 @@ function refusal(saved: SavedState, dataDir: string, finding: string): ConfigErr
   }
   return new ConfigError(
     `--data-dir: '${dataDir}' ${finding}, and its member has saved its state in ` +
-      `'${saved.path}': ${adviceOf(saved, dataDir)}. To give that data up, move the file away`,
+      `'${saved.path}': ${adviceOf(saved, dataDir)}. To give that data up, or if the cluster ` +
+      'was restored or recovered since, move the file away',
   );
 }
 
@@ -106,7 +107,10 @@ async function rescue({ io, dataDir, member }: RescueParts): Promise<string> {
 
 function adviceOf({ path, kind }: Pick<SavedState, 'path' | 'kind'>, dataDir: string): string {
   if (kind === 'spare') {
-    return `keep that file, and start the member with an empty directory; ${MAJORITY_LOST}`;
+    return (
+      'start the member with an empty directory, and delete that file only when the member is ' +
+      `ready again; ${MAJORITY_LOST}`
+    );
   }
   return (
     'if the directory was only moved or hidden, bring it back; otherwise run ' +
