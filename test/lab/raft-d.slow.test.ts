@@ -23,7 +23,11 @@ const FLAGS = [
 ];
 /** More than the log keeps for an absent member, plus enough for a flush and truncation. */
 const PUTS_AWAY = 2 * SNAPSHOT_COUNT + 5;
-const AWAY_MS = 200;
+/**
+ * A leader truncates only flushed entries, and may still have others in a spool. So a member can
+ * rightly catch up without a snapshot. It then stays away again, for longer.
+ */
+const AWAY_MS = [200, 1_000, 5_000];
 
 let lab: Lab;
 beforeAll(async () => {
@@ -54,24 +58,15 @@ describe('lab 3D, on real processes', () => {
         const followers = lab.members.filter((name) => name !== leader);
         const victim =
           round % 3 === 1 ? leader : (followers[lab.prng.below(followers.length)] ?? leader);
-        const others = lab.members.filter((name) => name !== victim);
         const stateBefore = newestState(victim);
-        if (crash) await lab.cluster.kill(victim);
-        else lab.cluster.links.partition([others, [victim]]);
-        const endMs = performance.now() + AWAY_MS;
-        for (let n = 0; n < PUTS_AWAY || performance.now() < endMs; n++) await put();
-        await expectShortLogs(others);
-        if (crash) await lab.cluster.restart(victim);
-        else {
-          lab.loseUnderWay(victim);
-          lab.cluster.links.heal();
+        for (const awayMs of AWAY_MS) {
+          await stayAway(victim, { awayMs, crash, put });
+          expect(await clerk.get(title)).toBe(String(puts));
+          if (newestState(victim) > stateBefore) break;
         }
-        await put();
-        await lab.agreement();
         expect(newestState(victim), `round ${round}: no snapshot came`).toBeGreaterThan(
           stateBefore,
         );
-        expect(await clerk.get(title)).toBe(String(puts));
       }
       await expectShortLogs(lab.members);
     },
@@ -108,6 +103,26 @@ describe('lab 3D, on real processes', () => {
     await lab.agreement();
   });
 });
+
+/** Kills or isolates a member while the others write, and waits until it has caught up. */
+async function stayAway(
+  victim: string,
+  { awayMs, crash, put }: { awayMs: number; crash: boolean; put: () => Promise<unknown> },
+): Promise<void> {
+  const others = lab.members.filter((name) => name !== victim);
+  if (crash) await lab.cluster.kill(victim);
+  else lab.cluster.links.partition([others, [victim]]);
+  const endMs = performance.now() + awayMs;
+  for (let n = 0; n < PUTS_AWAY || performance.now() < endMs; n++) await put();
+  await expectShortLogs(others);
+  if (crash) await lab.cluster.restart(victim);
+  else {
+    lab.loseUnderWay(victim);
+    lab.cluster.links.heal();
+  }
+  await put();
+  await lab.agreement();
+}
 
 /** The generation of a member's state: each snapshot that it installs is a new one. */
 function newestState(member: string): number {
