@@ -1,4 +1,4 @@
-import { cpSync, renameSync } from 'node:fs';
+import { cpSync, renameSync, rmSync } from 'node:fs';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { replacingAdvice } from './directory.ts';
 import { cluster, itemsOf, listWith } from './testing/cluster.ts';
@@ -48,6 +48,24 @@ test('a sole replica that could not save does not start empty', async () => {
 test('a state that is saved inside the data directory must first be moved out', () => {
   expect(replacingAdvice('/data/a', '/data/a/a.rescued-1')).toMatch(/^first move .* out of/);
   expect(replacingAdvice('/data/a', '/data/a.rescued-1')).toMatch(/^replace '\/data\/a'/);
+});
+
+// A state may be saved inside the data directory, where the deletion can still reach it.
+test.each([
+  [['machine']],
+  [['log']],
+  [['machine', 'owner']],
+  [['machine', 'log']],
+  [['owner', 'log']],
+])('a saved state without %j is refused', async (folders) => {
+  const { start, dirOf, wipe } = await cluster(['a']);
+  const replica = await start('a');
+  await replica.execute(1);
+  wipe('a');
+  const [, path = ''] = /saved in '(.*?)'/.exec(String(await replica.stopped)) ?? [];
+  for (const folder of folders) rmSync(`${path}/${folder}`, { recursive: true });
+  renameSync(path, dirOf('a'));
+  await expect(start('a')).rejects.toThrow('is damaged');
 });
 
 test('one replica of three stops when its directory is deleted, and returns empty', async () => {
