@@ -17,7 +17,7 @@ export function askLinks(
   { world, network, ports, config }: MemberParts,
 ): OpenAskLink {
   const { id, process } = host;
-  return async (onMessage, lineage) => {
+  return async (onMessage, lineage, onRemoved) => {
     const endpoint: PeerEndpoint = {
       process,
       asks: true,
@@ -30,6 +30,10 @@ export function askLinks(
         },
         onBulk: () => {},
         onUnreachable: () => {},
+        onRemoved: () => {
+          world.movePromises();
+          onRemoved();
+        },
       },
     };
     network.attach(id, endpoint);
