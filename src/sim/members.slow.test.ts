@@ -18,4 +18,4 @@ test('an empty founder that learns of its removal founds no second cluster', asy
   // Two of three founders lose their disks, and one of them is removed while it is down.
   const { failure } = await simulate(671_515);
   expect(failure, 'seed 671515').toBeNull();
-}, 60_000);
+});
