@@ -50,6 +50,7 @@ export { keepSelfSigned } from './tls/self-signed.ts';
 export { createTlsServer } from './tls/server.ts';
 export { Turns } from './turns.ts';
 export { type OptionNames, screenOptions, unknownOptions, warnOnce } from './unknown-options.ts';
+export { readWholeFile, replaceFile } from './whole-file.ts';
 
 /** The outside world, as one value. */
 export interface Io {

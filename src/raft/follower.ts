@@ -1,6 +1,5 @@
 import { assert, unreachable } from '../lib/index.ts';
 import { campaignForTransfer } from './election.ts';
-import { TERM_BOUNDARIES_MAX } from './log.ts';
 import type { AppendEntries, Heartbeat, InstallSnapshot, Message } from './message.ts';
 import { handleReadIndex, handleReadIndexReply } from './read-index.ts';
 import { becomeFollower, restartElectionTimer } from './roles.ts';
@@ -51,7 +50,6 @@ function hearLeader(state: State, role: FollowerRole, leader: MemberId): void {
 function handleAppendEntries(state: State, message: AppendEntries): void {
   const { log } = state;
   const { from, prevLogIndex, prevLogTerm, entries, leaderCommit } = message;
-  if (entries.length === 0 && leaderCommit === 0) noteProbe(state, message);
   const committed = Math.max(0, log.commitIndex - prevLogIndex);
   if (committed === 0 && !log.matches({ index: prevLogIndex, term: prevLogTerm })) {
     const hintIndex = log.lastNotAfter({ index: prevLogIndex, term: prevLogTerm });
@@ -66,13 +64,6 @@ function handleAppendEntries(state: State, message: AppendEntries): void {
   const type = 'appendEntriesReply';
   const { id, term } = state;
   state.outbox.send({ type, from: id, to: from, term, accepted: true, matchIndex });
-}
-
-/** A snapshot may follow. If this member leads later, it sends the same history probes. */
-function noteProbe({ role }: State, { prevLogIndex, prevLogTerm }: AppendEntries): void {
-  if (role.name !== 'follower') return;
-  const position = { index: prevLogIndex, term: prevLogTerm };
-  role.probed = [...role.probed, position].slice(-TERM_BOUNDARIES_MAX);
 }
 
 function rejectAppend(
@@ -96,10 +87,9 @@ function handleHeartbeat(state: State, { from, commitIndex, readAttempt }: Heart
 
 /** Raft §7, Fig. 13. The state itself was transferred outside the core. */
 function handleInstallSnapshot(state: State, { from, snapshot }: InstallSnapshot): void {
-  const { log, role } = state;
-  const probed = role.name === 'follower' ? role.probed : [];
+  const { log } = state;
   if (log.matches(snapshot)) log.commitTo(snapshot.index);
-  else if (snapshot.index > log.commitIndex) log.restore(snapshot, probed);
+  else if (snapshot.index > log.commitIndex) log.restore(snapshot);
   replyInstallSnapshot(state, from);
 }
 

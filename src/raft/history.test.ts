@@ -1,6 +1,14 @@
 import { describe, expect, test } from 'vitest';
 import { Prng } from '../lib/index.ts';
-import { type Entry, HistoryError, type Message, RAFT_LIMITS, Raft } from './index.ts';
+import {
+  type Entry,
+  HistoryError,
+  type InstallSnapshot,
+  type Message,
+  RAFT_LIMITS,
+  Raft,
+  startsWithEntry,
+} from './index.ts';
 import {
   accepted,
   appendEntries,
@@ -47,6 +55,8 @@ describe.each<[string, Message]>([
   ['a longer, older term', appendEntries({ term: 3, prevLogIndex: 9, prevLogTerm: 1 })],
   ['other contents', appendEntries({ term: 3, entries: [{ kind: 'empty', index: 1, term: 1 }] })],
   ['a snapshot', installSnapshot({ index: 2, term: 3, confState }, { term: 3 })],
+  ['a later snapshot', snapshotOf([1, 3, 3, 3, 3])],
+  ['a snapshot with a longer, older term', snapshotOf([1, 1, 1, 1, 3])],
 ])('a leader that contradicts committed entries by %s', (_, message) => {
   const disputing = (): Solo => {
     const solo = new Solo({ terms: [1, 2, 2], commitIndex: 3 });
@@ -89,15 +99,37 @@ describe('a leader', () => {
     const sent = solo.receive(rejected({ term: 2, prevLogIndex: 4, hintIndex: 3, hintTerm: 1 }));
     expect(only(sent, 'appendEntries')).toMatchObject([{ prevLogIndex: 2 }]);
   });
+});
 
-  test('names changes of the term that it knows only from before its snapshot', () => {
-    const solo = new Solo();
-    const position = { prevLogIndex: 5, prevLogTerm: 2 };
-    solo.receive(appendEntries({ term: 2, ...position }));
-    solo.receive(installSnapshot({ index: 9, term: 2, confState }, { term: 2 }));
-    solo.becomeLeader();
-    expect(solo.raft.historyProbes(3n)[0]).toMatchObject(position);
-  });
+test('a snapshot is confirmed if it has the committed entries, and else disputed', () => {
+  const seen = new Set<string>();
+  for (let seed = 1; seed <= 2_000; seed++) {
+    const prng = new Prng(seed);
+    // After their common part, one history has even terms, and the other has odd ones.
+    const grow = (terms: readonly number[], step: (last: number) => number): number[] => {
+      const grown = [...terms];
+      for (let more = prng.below(6); more > 0; more--) {
+        const last = grown.at(-1) ?? 1;
+        grown.push(prng.chance(0.5) ? last : step(last) + 2 * prng.below(3));
+      }
+      return grown;
+    };
+    const common = grow([1], (last) => last + 1);
+    const own = grow(common, (last) => last + 2 - (last % 2));
+    const other = grow(common, (last) => last + 1 + (last % 2));
+    const commitIndex = prng.below(Math.min(own.length, other.length) + 1);
+    const forgotten = prng.chance(0.3) ? prng.below(other.length) : 0;
+    const message = snapshotOf(other, { term: 99, forgotten });
+    const { raft } = new Solo({ terms: own, commitIndex, term: 99 });
+    const confirms = raft.confirmsCommitted(message);
+    const verdict = raft.admitSnapshot(message) ? (confirms ? 'confirmed' : 'unknown') : 'disputed';
+    const isSame = own.slice(0, commitIndex).every((term, i) => term === other[i]);
+    const allowed = [isSame ? 'confirmed' : 'disputed'];
+    if (forgotten >= commitIndex && forgotten > 0) allowed.push('unknown');
+    expect(allowed, `seed ${seed}`).toContain(verdict);
+    seen.add(verdict);
+  }
+  expect(seen.size).toBe(3);
 });
 
 test.each([
@@ -128,6 +160,13 @@ test('no message that the codec accepts reaches an assertion', () => {
   }
   expect([...seen]).toEqual(expect.arrayContaining(['leader', 'olderCopy', 'diverged']));
 });
+
+/** The snapshot of a log with these terms, whose sender knows nothing of its first entries. */
+function snapshotOf(terms: readonly number[], { term = 3, forgotten = 0 } = {}): InstallSnapshot {
+  const snapshot = { index: terms.length, term: terms.at(-1) ?? 0, confState };
+  const termStarts = entries(terms).slice(forgotten).reduce(startsWithEntry, []);
+  return { type: 'installSnapshot', from: 2n, to: 1n, term, snapshot, termStarts };
+}
 
 function openCore(skippedTerms: number): Raft {
   return new Raft({

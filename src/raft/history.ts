@@ -1,10 +1,17 @@
 import { equalBytes } from '../lib/index.ts';
 import { applyConfChange, confProblem } from './conf.ts';
-import type { LogPosition, RaftLog } from './log.ts';
-import type { AppendEntries, Heartbeat, Message, PreVote, RequestVote } from './message.ts';
+import type { RaftLog } from './log.ts';
+import type {
+  AppendEntries,
+  Heartbeat,
+  InstallSnapshot,
+  Message,
+  PreVote,
+  RequestVote,
+} from './message.ts';
 import { becomeFollower } from './roles.ts';
-import { envelope, leaderOf, type State, type Writable } from './state.ts';
-import type { Entry, MemberId } from './types.ts';
+import { leaderOf, type State, type Writable } from './state.ts';
+import type { Entry, LogPosition, MemberId } from './types.ts';
 
 /*
  * Raft assumes that no disk goes back in time. This file finds the messages that are impossible
@@ -51,11 +58,13 @@ export function fitsHistory(state: State, message: Message): boolean {
       if (!mayFollow(state, message.from)) return false;
       if (message.commitIndex > log.lastIndex) throw olderCopy(message.commitIndex);
       return true;
-    case 'installSnapshot':
+    case 'installSnapshot': {
       if (!mayFollow(state, message.from)) return false;
       if (confProblem(message.snapshot.confState) !== null) return false;
-      if (!excludesCommitted(log, message.snapshot)) return true;
-      return dispute(state, message.from, `its log differs at entry ${message.snapshot.index}`);
+      const position = nearCommit(log, message);
+      if (!excludesCommitted(log, position)) return true;
+      return dispute(state, message.from, `its log differs at entry ${position.index}`);
+    }
     case 'readIndexReply': {
       if (role.name !== 'follower' || message.readIndex === null) return true;
       const round = role.reads.rounds.find(({ id }) => id === message.requestId);
@@ -89,19 +98,19 @@ export function isDisputed({ dispute, log }: State, request: PreVote | RequestVo
 }
 
 /**
- * Empty appends that name where this log changes its term. A snapshot alone cannot show its
- * receiver that it would replace another history.
+ * True if the snapshot is known to hold all entries that are committed here. If its term starts do
+ * not reach back that far, it can neither be confirmed nor disputed.
  */
-export function historyProbes(state: State, to: MemberId): readonly AppendEntries[] {
-  if (state.role.name !== 'leader') return [];
-  return state.log.termBoundaries.map(({ index, term }) => ({
-    type: 'appendEntries',
-    ...envelope(state, to),
-    prevLogIndex: index,
-    prevLogTerm: term,
-    entries: [],
-    leaderCommit: 0,
-  }));
+export function confirmsCommitted({ log }: State, message: InstallSnapshot): boolean {
+  const { commitIndex } = log;
+  return commitIndex === 0 || nearCommit(log, message).term === log.termAt(commitIndex);
+}
+
+/** The known position of the snapshot's log that is nearest to this log's commit index. */
+function nearCommit(log: RaftLog, { snapshot, termStarts = [] }: InstallSnapshot): LogPosition {
+  const index = Math.min(log.commitIndex, snapshot.index);
+  const start = termStarts.findLast((each) => each.index <= index);
+  return start === undefined ? (termStarts[0] ?? snapshot) : { index, term: start.term };
 }
 
 function mayFollow(state: State, sender: MemberId): boolean {

@@ -13,6 +13,7 @@
  *   log.ts          entries and their indexes       writes.ts     pending disk writes
  *   quorum.ts       simple and joint majorities     outbox.ts     outgoing messages
  *   history.ts      messages that show a reverted or copied disk
+ *   term-starts.ts  the terms of compacted entries, which accompany a snapshot
  */
 export {
   decodeConfState,
@@ -30,4 +31,11 @@ export { RAFT_LIMITS, type RaftLimits, type RaftOptions } from './options.ts';
 export { type MemberProgress, Raft } from './raft.ts';
 export type * from './ready.ts';
 export type { ProposeRefusal } from './replication.ts';
+export {
+  areTermStarts,
+  joinStarts,
+  startsUpTo,
+  startsWithEntry,
+  type TermStarts,
+} from './term-starts.ts';
 export type * from './types.ts';

@@ -1,7 +1,7 @@
 import { assert } from '../lib/index.ts';
 import { entryBytes } from './codec.ts';
 import { ConfHistory } from './conf.ts';
-import type { ConfState, Entry, SnapshotMeta } from './types.ts';
+import type { ConfState, Entry, LogPosition, SnapshotMeta } from './types.ts';
 import { PendingWrites } from './writes.ts';
 
 /*
@@ -17,15 +17,6 @@ import { PendingWrites } from './writes.ts';
  * commit and durable may stand in either order. While a snapshot waits to become durable,
  * it replaces all earlier entries. Then durable < snapshot, and nothing is handed out.
  */
-
-/** Positions in `termBoundaries`, two for each term. */
-export const TERM_BOUNDARIES_MAX = 32;
-
-/** A place in the log. Two logs that share one are equal up to it: Log Matching, Raft §5.3. */
-export interface LogPosition {
-  readonly index: number;
-  readonly term: number;
-}
 
 /** The log's initial state; see RaftOptions. */
 export interface LogOptions {
@@ -50,7 +41,6 @@ export class RaftLog {
   #applied: number;
   /** A received snapshot that no Ready has carried yet. */
   #unwrittenSnapshot: SnapshotMeta | null = null;
-  #termBoundaries: readonly LogPosition[] = [];
   readonly #writes = new PendingWrites();
 
   constructor({ snapshot, entries, commitIndex, applied }: LogOptions) {
@@ -102,11 +92,6 @@ export class RaftLog {
   /** The snapshot that the entries follow; index 0 and term 0 if there is none. */
   get snapshot(): SnapshotMeta {
     return this.#snapshot;
-  }
-
-  /** The positions before and after the latest changes of the term, ascending; also compacted. */
-  get termBoundaries(): readonly LogPosition[] {
-    return this.#termBoundaries;
   }
 
   /** True while a received snapshot is not durable yet. */
@@ -196,9 +181,6 @@ export class RaftLog {
       lastIndex: this.lastIndex,
     });
     assert(entry.term >= this.lastTerm, 'terms descend in the log', { index: entry.index });
-    if (entry.term > this.lastTerm && entry.index > 1) {
-      this.#noteBoundaries([{ index: this.lastIndex, term: this.lastTerm }, entry]);
-    }
     this.#entries.push(entry);
     this.#bytes += entryBytes(entry);
     if (entry.kind === 'confChange') this.#confs.push(entry.index, entry.change);
@@ -229,15 +211,7 @@ export class RaftLog {
     this.#unwriteFrom(from);
   }
 
-  #noteBoundaries(more: readonly LogPosition[]): void {
-    const all = [...this.#termBoundaries, ...more];
-    const byIndex = new Map(all.map(({ index, term }) => [index, { index, term }]));
-    const ascending = [...byIndex.values()].sort((a, b) => a.index - b.index);
-    this.#termBoundaries = ascending.slice(-TERM_BOUNDARIES_MAX);
-  }
-
   #unwriteFrom(from: number): void {
-    this.#termBoundaries = this.#termBoundaries.filter(({ index }) => index < from);
     this.#writes.truncate(from - 1);
     this.#writtenIndex = Math.min(this.#writtenIndex, from - 1);
     this.#durableIndex = Math.min(this.#durableIndex, from - 1);
@@ -254,17 +228,13 @@ export class RaftLog {
     return true;
   }
 
-  /**
-   * Replaces everything by a snapshot that is ahead of the commit index.
-   * @param boundaries the known `termBoundaries` of the snapshot's sender
-   */
-  restore(snapshot: SnapshotMeta, boundaries: readonly LogPosition[] = []): void {
+  /** Replaces everything by a snapshot that is ahead of the commit index. */
+  restore(snapshot: SnapshotMeta): void {
     assert(snapshot.index > this.#commitIndex, 'snapshot would roll back', {
       index: snapshot.index,
       commitIndex: this.#commitIndex,
     });
     this.#unwriteFrom(this.#commitIndex + 1);
-    this.#noteBoundaries(boundaries.filter(({ index }) => index <= snapshot.index));
     this.#snapshot = snapshot;
     this.#entries = [];
     this.#bytes = 0;

@@ -1,3 +1,4 @@
+import type { TermStarts } from './term-starts.ts';
 import type { Entry, MemberId, SnapshotMeta } from './types.ts';
 
 interface Envelope {
@@ -83,6 +84,8 @@ export interface HeartbeatReply extends Envelope {
 export interface InstallSnapshot extends Envelope {
   readonly type: 'installSnapshot';
   readonly snapshot: SnapshotMeta;
+  /** Of the log that the snapshot replaces. They come with its data; older builds send none. */
+  readonly termStarts?: TermStarts | undefined;
 }
 
 /** The follower has everything up to `matchIndex` durably. */

@@ -1,10 +1,10 @@
 import { assert } from '../lib/index.ts';
 import { campaign, countOwnVote, noteVoteHandedOut, tickElection } from './election.ts';
-import { historyProbes } from './history.ts';
+import { confirmsCommitted, fitsHistory } from './history.ts';
 import { quietTicksOfLeader, settle, tickLeader } from './leader.ts';
 import { RaftLog } from './log.ts';
 import { proposeConfChange } from './membership.ts';
-import type { Message } from './message.ts';
+import type { InstallSnapshot, Message } from './message.ts';
 import type { RaftOptions } from './options.ts';
 import { Outbox } from './outbox.ts';
 import {
@@ -140,9 +140,18 @@ export class Raft {
     return isMatched && hasCommittedInTerm(this.#state);
   }
 
-  /** Messages to send before a snapshot, with which its receiver compares its history. */
-  historyProbes(to: MemberId): readonly Message[] {
-    return historyProbes(this.#state, to);
+  /**
+   * Checks a snapshot before its transfer, as `step` does afterwards. False if it has another
+   * history; its sender is then disputed.
+   * @throws HistoryError like `step`.
+   */
+  admitSnapshot(message: InstallSnapshot): boolean {
+    return message.term !== this.term || fitsHistory(this.#state, message);
+  }
+
+  /** True if the snapshot is known to hold all entries that are committed here. */
+  confirmsCommitted(message: InstallSnapshot): boolean {
+    return confirmsCommitted(this.#state, message);
   }
 
   /**

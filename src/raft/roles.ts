@@ -34,7 +34,7 @@ export function becomeFollower(
 }
 
 export function followerOf(leader: MemberId | null): FollowerRole {
-  return { name: 'follower', leader, acknowledgedIndex: 0, probed: [], reads: new ReadQueue() };
+  return { name: 'follower', leader, acknowledgedIndex: 0, reads: new ReadQueue() };
 }
 
 /** Asks before campaigning; term and vote stay as they are. */

@@ -1,4 +1,4 @@
-import type { LogPosition, RaftLog } from './log.ts';
+import type { RaftLog } from './log.ts';
 import type { RaftOptions } from './options.ts';
 import type { Outbox } from './outbox.ts';
 import type { Progress } from './progress.ts';
@@ -12,8 +12,6 @@ export interface FollowerRole {
   readonly leader: MemberId | null;
   /** Acknowledged by this member, according to the heartbeats (written by follower.ts). */
   acknowledgedIndex: number;
-  /** The positions that the leader's latest history probes named (written by follower.ts). */
-  probed: readonly LogPosition[];
   /** Reads forwarded to the leader. */
   readonly reads: ReadQueue;
 }

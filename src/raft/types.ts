@@ -4,6 +4,12 @@ export type MemberId = bigint;
 /** A member's role in its term. Raft §5.1; `preCandidate` is PreVote, thesis §9.6. */
 export type Role = 'follower' | 'preCandidate' | 'candidate' | 'leader';
 
+/** A place in the log. Two logs that share one are equal up to it: Log Matching, Raft §5.3. */
+export interface LogPosition {
+  readonly index: number;
+  readonly term: number;
+}
+
 /** Commands of the state machine, opaque to Raft. */
 export interface CommandEntry {
   readonly kind: 'command';

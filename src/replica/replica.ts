@@ -57,6 +57,7 @@ export class Replica {
   /** The configuration in force at the last Ready. */
   #confState: ConfState;
   #leads = false;
+  #loggedDispute: string | null = null;
   #lateHeartbeats = 0;
   #turnScheduled = false;
   #stopped = false;
@@ -223,9 +224,7 @@ export class Replica {
     this.#guard(() => {
       this.#ticker.catchUp();
       const admitted = this.#keeper.admit(message);
-      const wasDisputed = this.#raft.dispute !== null;
       if (admitted !== null) this.#raft.step(admitted);
-      if (!wasDisputed) logDispute(this.#options.log, this.#raft);
       if (this.#isAlone(message)) this.#turn();
       else this.#schedule();
     });
@@ -332,6 +331,7 @@ export class Replica {
 
   #turn(): void {
     this.#ticker.catchUp();
+    this.#loggedDispute = logDispute(this.#options.log, this.#raft, this.#loggedDispute);
     for (const proposal of this.#proposals.take()) this.#proposeEntry(proposal);
     const requestId = this.#reads.startRound(this.#awake.nowMs());
     if (requestId !== null) this.#raft.readIndex(requestId);

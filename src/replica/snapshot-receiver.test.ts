@@ -52,6 +52,7 @@ beforeEach(() => {
     clock,
     log: silentLog,
     limits: { ...SNAPSHOT_LIMITS, receivedBytesMax: 2 },
+    admit: () => true,
     open: (done) => step('open')((error) => done(error, error === null ? writer : null)),
     send: (reply) => replies.push(reply),
     onReceived: (snapshot) => received.push(snapshot),
@@ -176,7 +177,7 @@ describe('the end of a transfer', () => {
     receiveAll();
     expect(received).toEqual([]);
     end('finish');
-    expect(received).toMatchObject([{ from: 1n, term: 1, position: { index: 10 } }]);
+    expect(received).toMatchObject([{ message: { from: 1n, term: 1, snapshot: { index: 10 } } }]);
     answers();
     receiver.release('installed');
     expect(answers()).toEqual(['1:2 installed']);

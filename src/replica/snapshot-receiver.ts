@@ -1,6 +1,6 @@
 import type { Clock, Log } from '../io/index.ts';
 import { assert } from '../lib/index.ts';
-import type { MemberId, SnapshotMeta } from '../raft/index.ts';
+import type { InstallSnapshot, MemberId } from '../raft/index.ts';
 import type { SnapshotChunk, SnapshotChunkReply } from '../transport/index.ts';
 import type { SnapshotLimits } from './limits.ts';
 import type { Done, SnapshotWriter, StateMachine } from './state-machine.ts';
@@ -8,7 +8,8 @@ import type { Done, SnapshotWriter, StateMachine } from './state-machine.ts';
 /*
  * The receiving side of a transfer. Chunks are accepted in any order, and written one at a time, in
  * order. A chunk is acknowledged once it is written, so a slow disk slows the sender down. The core
- * learns of the snapshot only when it is complete and verified.
+ * compares its history with the first chunk, but takes the snapshot only when it is complete and
+ * verified.
  *
  *   (none) ─first chunk─▶ opening ─▶ receiving ⇄ writing ─last─▶ finishing ─▶ installing
  *     ▲                                   │          (verified)                  │  │
@@ -31,8 +32,7 @@ interface TransferKey {
 }
 
 interface Transfer extends TransferKey {
-  readonly from: MemberId;
-  readonly position: SnapshotMeta;
+  readonly message: InstallSnapshot;
   phase: Phase;
   writer: SnapshotWriter | null;
   /** Chunks written: the sequence of the next one to write. */
@@ -49,9 +49,8 @@ interface Transfer extends TransferKey {
 
 /** A state that has arrived as a whole and is verified. */
 export interface ReceivedSnapshot {
-  readonly from: MemberId;
-  readonly term: number;
-  readonly position: SnapshotMeta;
+  /** Describes it to the core. */
+  readonly message: InstallSnapshot;
   install(done: Done): void;
 }
 
@@ -61,6 +60,8 @@ export interface SnapshotReceiverOptions {
   readonly clock: Pick<Clock, 'nowMs'>;
   readonly log: Log;
   readonly limits: SnapshotLimits;
+  /** See `Raft.admitSnapshot`. */
+  readonly admit: (message: InstallSnapshot) => boolean;
   readonly open: StateMachine['receiveSnapshot'];
   readonly send: (reply: SnapshotChunkReply) => void;
   /** Everything is here; `release` must follow. */
@@ -106,9 +107,12 @@ export class SnapshotReceiver {
     if (order < 0) return this.#answer(chunk, 0, 'refused');
     if (ended !== null && order === 0) return this.#answer(chunk, 0, ended.status);
     if (chunk.sequence > 0) return this.#answer(chunk, 0, 'more');
+    const { from, to, term, position: snapshot, termStarts } = chunk;
+    const message = { type: 'installSnapshot', from, to, term, snapshot, termStarts } as const;
+    if (!this.#options.admit(message)) return this.#answer(chunk, 0, 'refused');
     // The log already covers this snapshot, so the leader only needs to probe again.
-    if (chunk.position.index <= core.commitIndex) return this.#answer(chunk, 0, 'installed');
-    this.#open(chunk);
+    if (snapshot.index <= core.commitIndex) return this.#answer(chunk, 0, 'installed');
+    this.#open(chunk, message);
   }
 
   /** Reports whether the received snapshot was installed or ignored. */
@@ -116,7 +120,7 @@ export class SnapshotReceiver {
     const transfer = this.#transfer;
     assert(transfer?.phase === 'installing', 'no snapshot to release');
     if (fate === 'ignored') return this.#discard(transfer, 'installed');
-    this.#options.log.info('snapshot: installed', { index: transfer.position.index });
+    this.#options.log.info('snapshot: installed', { index: transfer.message.snapshot.index });
     this.#end(transfer, 'installed');
     this.#reply(transfer, 'installed');
   }
@@ -138,13 +142,12 @@ export class SnapshotReceiver {
     this.#cancel(transfer, 'the replica stops');
   }
 
-  #open(chunk: SnapshotChunk): void {
+  #open(chunk: SnapshotChunk, message: InstallSnapshot): void {
     const { from, term, transferId, position } = chunk;
     const transfer: Transfer = {
-      from,
       term,
       transferId,
-      position,
+      message,
       phase: 'opening',
       writer: null,
       written: 0,
@@ -205,11 +208,11 @@ export class SnapshotReceiver {
   }
 
   #received(transfer: Transfer): void {
-    const { writer, from, term, position } = transfer;
+    const { writer, message } = transfer;
     assert(writer !== null, 'a snapshot without a writer');
     transfer.phase = 'installing';
     const install = (done: Done): void => writer.install(done);
-    this.#options.onReceived({ from, term, position, install });
+    this.#options.onReceived({ message, install });
   }
 
   /** Continues after a step of the writer, unless the transfer failed or was cancelled. */
@@ -256,8 +259,8 @@ export class SnapshotReceiver {
     for (const done of this.#onIdle.splice(0)) done();
   }
 
-  #reply({ from, transferId, written }: Transfer, status: Status): void {
-    this.#answer({ from, transferId }, written, status);
+  #reply({ message, transferId, written }: Transfer, status: Status): void {
+    this.#answer({ from: message.from, transferId }, written, status);
   }
 
   #answer(

@@ -58,6 +58,7 @@ beforeEach(() => {
         close: () => open--,
       };
     },
+    termStarts: () => [],
     firstConf: CONF,
     send: (message) => {
       if (takes) sent.push(shown(message));

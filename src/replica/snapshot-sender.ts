@@ -1,5 +1,12 @@
 import type { Clock, Log } from '../io/index.ts';
-import type { ConfState, InstallSnapshot, MemberId, SnapshotMeta } from '../raft/index.ts';
+import {
+  type ConfState,
+  type InstallSnapshot,
+  type MemberId,
+  type SnapshotMeta,
+  startsUpTo,
+  type TermStarts,
+} from '../raft/index.ts';
 import type { SnapshotChunk, SnapshotChunkReply, SnapshotMessage } from '../transport/index.ts';
 import type { SnapshotLimits } from './limits.ts';
 import type { SnapshotReader } from './state-machine.ts';
@@ -27,6 +34,8 @@ export interface SnapshotSenderOptions {
   readonly limits: SnapshotLimits;
   /** The state as it is durable now, see `StateMachine.readSnapshot`. */
   readonly read: (plain: boolean) => SnapshotReader | null;
+  /** Of this member's log. */
+  readonly termStarts: () => TermStarts;
   /** For a state that knows of no configuration. */
   readonly firstConf: ConfState;
   /** False: not taken, try again later. */
@@ -42,6 +51,7 @@ interface Transfer {
   readonly term: number;
   readonly id: number;
   readonly position: SnapshotMeta;
+  readonly termStarts: TermStarts;
   readonly reader: SnapshotReader;
   /** In order of their sequence. */
   unacked: SnapshotChunk[];
@@ -201,7 +211,7 @@ export class SnapshotSender {
   }
 
   #begin({ to, term }: Waiting, reader: SnapshotReader): void {
-    const { clock, limits, log, firstConf } = this.#options;
+    const { clock, limits, log, firstConf, termStarts } = this.#options;
     const { index, term: indexTerm, confState } = reader.position;
     const position = { index, term: indexTerm, confState: confState ?? firstConf };
     this.#lastId++;
@@ -211,6 +221,7 @@ export class SnapshotSender {
       term,
       id: this.#lastId,
       position,
+      termStarts: startsUpTo(termStarts(), position),
       reader,
       unacked: [],
       unackedBytes: 0,
@@ -240,6 +251,7 @@ export class SnapshotSender {
       transferId: transfer.id,
       term: transfer.term,
       position: transfer.position,
+      ...(transfer.nextSequence === 0 && { termStarts: transfer.termStarts }),
       sequence: transfer.nextSequence++,
       last: data === null,
       data: data ?? new Uint8Array(0),

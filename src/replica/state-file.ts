@@ -1,4 +1,4 @@
-import { type Disk, DiskError, openScratchFile } from '../io/index.ts';
+import { type Disk, DiskError, openScratchFile, readWholeFile, replaceFile } from '../io/index.ts';
 import type { StateStorage } from './saved-machine.ts';
 
 const FILE = 'state';
@@ -15,7 +15,7 @@ export async function stateFile(disk: Disk, directory: string): Promise<StateSto
   if (names.includes(NEW_FILE)) await disk.remove(`${directory}/${NEW_FILE}`);
   const path = `${directory}/${FILE}`;
   return {
-    initial: names.includes(FILE) ? await readAll(disk, path) : null,
+    initial: names.includes(FILE) ? await readWholeFile(disk, path) : null,
     openScratch: () => openScratchFile(disk, `${directory}/SPOOL`),
     write: (bytes, done) => {
       replace(disk, directory, bytes).then(
@@ -26,25 +26,8 @@ export async function stateFile(disk: Disk, directory: string): Promise<StateSto
   };
 }
 
-async function readAll(disk: Disk, path: string): Promise<Uint8Array> {
-  const file = await disk.open(path, { create: false });
-  try {
-    return await file.read({ offset: 0, length: await file.size() });
-  } finally {
-    await file.close();
-  }
-}
-
 async function replace(disk: Disk, directory: string, bytes: Uint8Array): Promise<void> {
-  const path = `${directory}/${NEW_FILE}`;
-  const file = await disk.open(path, { create: true });
-  try {
-    await file.write(0, [bytes]);
-    await file.sync();
-  } finally {
-    await file.close();
-  }
-  await disk.rename(path, `${directory}/${FILE}`);
+  await replaceFile(disk, { directory, name: FILE, temporary: NEW_FILE }, bytes);
   await disk.syncDirectory(directory);
 }
 

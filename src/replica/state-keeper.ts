@@ -9,6 +9,7 @@ import {
   type Message,
   type Raft,
   type SnapshotMeta,
+  startsUpTo,
 } from '../raft/index.ts';
 import type { SnapshotMessage } from '../transport/index.ts';
 import type { Wal } from '../wal/index.ts';
@@ -22,6 +23,9 @@ import { SerialTasks } from './tasks.ts';
 
 /** Between two attempts to flush while the disk is full. */
 const ROOM_RETRY_MS = 500;
+const UNCONFIRMED =
+  "snapshot: the leader cannot show that it has this member's writes; " +
+  'if machines were reverted, some may be lost';
 
 /** Dependencies of the keeper. */
 export interface StateKeeperOptions {
@@ -79,12 +83,8 @@ export class StateKeeper {
       firstConf,
       schedule,
       read: (plain) => machine.readSnapshot({ plain, wake: schedule }),
-      send: (chunk) => {
-        const isSent = options.sendBulk(chunk);
-        // The member may have been down when its snapshot was ordered.
-        if (isSent && chunk.type === 'snapshotChunk' && chunk.sequence === 0) this.#probe(chunk.to);
-        return isSent;
-      },
+      termStarts: () => wal.termStarts ?? [],
+      send: options.sendBulk,
       onEnd: (to, delivered, index) => {
         if (delivered) this.#spool.delivered(to, index);
         options.raft.reportSnapshot(to, delivered);
@@ -97,6 +97,7 @@ export class StateKeeper {
       log,
       limits,
       guard,
+      admit: (message) => options.raft.admitSnapshot(message),
       open: (done) => machine.receiveSnapshot(done),
       send: options.sendBulk,
       onReceived: (snapshot) => this.#offer(snapshot),
@@ -186,14 +187,7 @@ export class StateKeeper {
 
   /** The core wants a member to have a snapshot. */
   send(message: InstallSnapshot): void {
-    if (this.#spool.serve(message)) return;
-    this.#probe(message.to);
-    this.#sender.start(message);
-  }
-
-  #probe(to: MemberId): void {
-    const probes = this.#options.raft.historyProbes(to);
-    if (probes.length > 0) this.#options.send(probes);
+    if (!this.#spool.serve(message)) this.#sender.start(message);
   }
 
   leadershipLost(): void {
@@ -212,8 +206,14 @@ export class StateKeeper {
   #offer(received: ReceivedSnapshot): void {
     if (this.#stopped) return;
     this.#received = received;
-    const { from, term, position: snapshot } = received;
-    this.#options.step({ type: 'installSnapshot', from, to: this.#options.id, term, snapshot });
+    const { raft, log, step } = this.#options;
+    const { message } = received;
+    const { commitIndex } = raft;
+    const isConfirmed = raft.confirmsCommitted(message);
+    step(message);
+    if (this.#accepted && !isConfirmed) {
+      log.warn(UNCONFIRMED, { from: message.from.toString(16), commitIndex });
+    }
     if (this.#accepted || this.#stopped) return;
     this.#received = null;
     this.#receiver.release('ignored');
@@ -221,15 +221,28 @@ export class StateKeeper {
 
   /** A Ready carries the snapshot, so the core's log now starts after it. */
   accept(snapshot: SnapshotMeta): void {
-    assert(this.#received?.position === snapshot, 'a snapshot that never arrived', { snapshot });
+    assert(this.#received?.message.snapshot === snapshot, 'a snapshot that never arrived', {
+      snapshot,
+    });
     this.#accepted = true;
   }
 
   /** Installs the received state. All earlier writes are durable. */
   install(snapshot: SnapshotMeta, done: () => void): void {
-    const { guard, machine } = this.#options;
+    const { guard, wal } = this.#options;
     const received = this.#received;
     if (this.#stopped || received === null) return;
+    const install = (): void => {
+      if (!this.#stopped) guard(() => this.#installState(received, done));
+    };
+    if (wal.adoptTermStarts === undefined) return install();
+    // They come first, because a crash must not leave the new state without them.
+    wal.adoptTermStarts(received.message.termStarts ?? startsUpTo([], snapshot), install);
+  }
+
+  #installState(received: ReceivedSnapshot, done: () => void): void {
+    const { guard, machine } = this.#options;
+    const { snapshot } = received.message;
     this.#tasks.run((finished) => {
       received.install((error) => {
         finished();

@@ -48,8 +48,11 @@ export function statusOf(
   };
 }
 
-export function logDispute(log: Log, { dispute }: Raft): void {
-  if (dispute !== null) log.error(`ignoring a leader with another history: ${dispute}`);
+/** Logs the core's dispute if it is new, and returns it. */
+export function logDispute(log: Log, { dispute }: Raft, logged: string | null): string | null {
+  const isNew = dispute !== null && dispute !== logged;
+  if (isNew) log.error(`ignoring a leader with another history: ${dispute}`);
+  return dispute;
 }
 
 export function logFailure(log: Log, error: Error): void {

@@ -1,5 +1,5 @@
 import { crc32 } from 'node:zlib';
-import { type Disk, DiskError } from '../io/index.ts';
+import { type Disk, DiskError, replaceFile } from '../io/index.ts';
 import { utf8Bytes, utf8String } from '../lib/index.ts';
 import { corruptState, storeError } from './error.ts';
 
@@ -49,20 +49,12 @@ export async function readCurrent({ disk, directory }: Place): Promise<number | 
  * @throws StoreError (rejects) `FULL`, `IO`.
  */
 export async function writeCurrent({ disk, directory }: Place, generation: number): Promise<void> {
-  const path = `${directory}/${NEW_NAME}`;
   try {
-    if ((await disk.list(directory)).includes(NEW_NAME)) await disk.remove(path);
-    const file = await disk.open(path, { create: true });
-    try {
-      await file.write(0, [utf8Bytes(encode(generation))]);
-      await file.sync();
-    } finally {
-      await file.close();
-    }
-    await disk.rename(path, currentPath(directory));
+    const place = { directory, name: NAME, temporary: NEW_NAME };
+    await replaceFile(disk, place, utf8Bytes(encode(generation)));
     await disk.syncDirectory(directory);
   } catch (cause) {
-    throw storeError(cause, path);
+    throw storeError(cause, `${directory}/${NEW_NAME}`);
   }
 }
 

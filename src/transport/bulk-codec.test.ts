@@ -1,13 +1,14 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { ByteReader, ByteWriter, DecodeError, hex } from '../lib/index.ts';
+import { startsWithEntry } from '../raft/index.ts';
 import {
   BULK_KIND_MIN,
   bulkMessageBytes,
   decodeBulkMessage,
   encodeBulkMessage,
 } from './bulk-codec.ts';
-import { WIRE_LIMITS } from './limits.ts';
+import { TRANSPORT_LIMITS, WIRE_LIMITS } from './limits.ts';
 import { anyBulkMessage, chunk } from './testing/index.ts';
 import type { BulkMessage, SnapshotChunk } from './types.ts';
 
@@ -71,7 +72,7 @@ test('a bulk message cut short anywhere is refused', () => {
 });
 
 test('bytes of any kind decode to a bulk message or to a DecodeError', () => {
-  const kind = fc.integer({ min: BULK_KIND_MIN - 1, max: BULK_KIND_MIN + 3 });
+  const kind = fc.integer({ min: BULK_KIND_MIN - 1, max: BULK_KIND_MIN + 7 });
   fc.assert(
     fc.property(kind, fc.uint8Array({ maxLength: 200 }), (first, rest) => {
       try {
@@ -101,6 +102,39 @@ test('a snapshot of a later term than its sender’s is refused', () => {
   const sent = chunk(1n, 2n);
   const later = { ...sent, position: { ...sent.position, term: sent.term + 1 } };
   expect(() => decode(encode(later))).toThrow('position of term 2 above 1');
+});
+
+describe('a first chunk', () => {
+  const first = (...starts: [number, number][]): SnapshotChunk => {
+    const sent = chunk(1n, 2n, 0, 1);
+    const termStarts = starts.map(([index, term]) => ({ index, term }));
+    return { ...sent, term: 4, position: { ...sent.position, term: 3 }, termStarts };
+  };
+
+  test('has a kind of its own, and its term starts before the sequence', () => {
+    expect(hex(encode(first([1, 1], [5, 3])))).toMatch(/^15.*020101050300000100$/);
+  });
+
+  test.each([
+    ['are none', first()],
+    ['end in another term', first([1, 1], [5, 2])],
+    ['end after the snapshot', first([8, 3])],
+    ['do not ascend', first([5, 1], [5, 3])],
+  ])('is refused if its term starts %s', (_, message) => {
+    expect(() => decode(encode(message))).toThrow('the term starts do not lead');
+  });
+
+  test('fits into a frame with the most and longest term starts', () => {
+    const end = { index: Number.MAX_SAFE_INTEGER, term: Number.MAX_SAFE_INTEGER };
+    const termStarts = Array.from({ length: 3_000 }, (_, i) => end.index - 2_999 + i)
+      .map((index) => ({ index, term: index }))
+      .reduce(startsWithEntry, []);
+    const sent = chunk(1n, 2n, 0, WIRE_LIMITS.chunkBytesMax);
+    const message = { ...sent, term: end.term, position: { ...sent.position, ...end }, termStarts };
+    expect((decode(encode(message)) as SnapshotChunk).termStarts).toHaveLength(2_048);
+    expect(encode(message).length).toBeLessThanOrEqual(bulkMessageBytes(message));
+    expect(bulkMessageBytes(message)).toBeLessThan(TRANSPORT_LIMITS.bulkFrameBytesMax);
+  });
 });
 
 test('an unknown status is refused', () => {

@@ -1,5 +1,11 @@
 import { type ByteReader, type ByteWriter, DecodeError, unreachable } from '../lib/index.ts';
-import { decodeConfState, encodeConfState } from '../raft/index.ts';
+import {
+  areTermStarts,
+  decodeConfState,
+  encodeConfState,
+  type LogPosition,
+  type TermStarts,
+} from '../raft/index.ts';
 import { WIRE_LIMITS } from './limits.ts';
 import type { BulkMessage, SnapshotChunk, SnapshotChunkReply } from './types.ts';
 
@@ -14,7 +20,8 @@ import type { BulkMessage, SnapshotChunk, SnapshotChunkReply } from './types.ts'
  *   appliedReply:= appliedIndex:varint forwardReply
  *
  * The last one takes the place of a forwardReply from feature level 2 on: the first builds do not
- * know it.
+ * know it. From protocol version 2 on, a first chunk has a kind of its own, and after its confState
+ * count:varint (index:varint term:varint)*, the term starts.
  *
  * The kinds continue those of Raft's messages (message-codec.ts).
  */
@@ -27,13 +34,14 @@ const KIND = {
   forward: 18,
   forwardReply: 19,
   appliedReply: 20,
+  firstChunk: 21,
 } as const;
 
 const HASH_BYTES = 16;
 
 const STATUSES = ['more', 'installed', 'refused'] as const satisfies SnapshotChunkReply['status'][];
 
-/** Everything but members and data: at most 17 + 6 × 8 + 4 × 8 + 2 = 99. */
+/** Everything but members, term starts and data: at most 17 + 6 × 8 + 4 × 8 + 4 = 101. */
 const FIXED_BYTES_MAX = 104;
 
 /** Upper bound of the encoded size, without encoding. */
@@ -45,7 +53,8 @@ export function bulkMessageBytes(message: BulkMessage): number {
   if (message.type !== 'snapshotChunk') return FIXED_BYTES_MAX;
   const { voters, outgoingVoters, learners, learnersNext } = message.position.confState;
   const members = voters.length + outgoingVoters.length + learners.length + learnersNext.length;
-  return FIXED_BYTES_MAX + members * 8 + message.data.length;
+  const starts = message.termStarts?.length ?? 0;
+  return FIXED_BYTES_MAX + members * 8 + starts * 16 + message.data.length;
 }
 
 /** Id, flag and length of a command or an answer, at most. */
@@ -96,14 +105,28 @@ export function encodeChunkHead(writer: ByteWriter, chunk: SnapshotChunk): void 
   writer.varint(chunk.position.index);
   writer.varint(chunk.position.term);
   encodeConfState(writer, chunk.position.confState);
+  if (chunk.termStarts !== undefined) encodeTermStarts(writer, chunk.termStarts);
   writer.varint(chunk.sequence);
   writer.bool(chunk.last);
   writer.varint(chunk.data.length);
 }
 
+function encodeTermStarts(writer: ByteWriter, starts: TermStarts): void {
+  writer.varint(starts.length);
+  for (const { index, term } of starts) {
+    writer.varint(index);
+    writer.varint(term);
+  }
+}
+
+function kindOf(message: BulkMessage): number {
+  if (message.type === 'forwardReply' && message.appliedIndex !== null) return KIND.appliedReply;
+  if (message.type === 'snapshotChunk' && message.termStarts !== undefined) return KIND.firstChunk;
+  return KIND[message.type];
+}
+
 function encodeHead(writer: ByteWriter, message: BulkMessage): void {
-  const tellsApplied = message.type === 'forwardReply' && message.appliedIndex !== null;
-  writer.u8(tellsApplied ? KIND.appliedReply : KIND[message.type]);
+  writer.u8(kindOf(message));
   writer.u64(message.from);
   writer.u64(message.to);
 }
@@ -116,22 +139,9 @@ export function decodeBulkMessage(reader: ByteReader): BulkMessage {
   const kind = reader.u8();
   const head = { from: reader.u64(), to: reader.u64() };
   switch (kind) {
-    case KIND.snapshotChunk: {
-      const transferId = reader.varint();
-      const term = reader.varint();
-      const index = reader.varint();
-      const indexTerm = reader.varint();
-      const position = { index, term: indexTerm, confState: decodeConfState(reader) };
-      if (indexTerm > term) {
-        throw new DecodeError(`position of term ${indexTerm} above ${term}`, reader.offset);
-      }
-      const piece = { sequence: reader.varint(), last: reader.bool() };
-      const data = reader.bytes();
-      if (data.length > WIRE_LIMITS.chunkBytesMax) {
-        throw new DecodeError(`chunk of ${data.length} bytes`, reader.offset);
-      }
-      return { type: 'snapshotChunk', ...head, transferId, term, position, ...piece, data };
-    }
+    case KIND.snapshotChunk:
+    case KIND.firstChunk:
+      return { type: 'snapshotChunk', ...head, ...decodeChunk(reader, kind === KIND.firstChunk) };
     case KIND.snapshotChunkReply: {
       const transferId = reader.varint();
       const nextSequence = reader.varint();
@@ -161,6 +171,36 @@ export function decodeBulkMessage(reader: ByteReader): BulkMessage {
     default:
       throw new DecodeError(`unknown bulk kind ${kind}`, 0);
   }
+}
+
+function decodeChunk(
+  reader: ByteReader,
+  hasStarts: boolean,
+): Omit<SnapshotChunk, 'type' | 'from' | 'to'> {
+  const transferId = reader.varint();
+  const term = reader.varint();
+  const position = { ...decodePosition(reader), confState: decodeConfState(reader) };
+  if (position.term > term) {
+    throw new DecodeError(`position of term ${position.term} above ${term}`, reader.offset);
+  }
+  const history = hasStarts ? { termStarts: decodeTermStarts(reader, position) } : {};
+  const piece = { sequence: reader.varint(), last: reader.bool() };
+  const data = reader.bytes();
+  if (data.length > WIRE_LIMITS.chunkBytesMax) {
+    throw new DecodeError(`chunk of ${data.length} bytes`, reader.offset);
+  }
+  return { transferId, term, position, ...history, ...piece, data };
+}
+
+function decodeTermStarts(reader: ByteReader, end: LogPosition): TermStarts {
+  const starts = readItems(reader, () => decodePosition(reader));
+  const last = starts.at(-1);
+  if (areTermStarts(starts) && last?.term === end.term && last.index <= end.index) return starts;
+  throw new DecodeError('the term starts do not lead to the position', reader.offset);
+}
+
+function decodePosition(reader: ByteReader): LogPosition {
+  return { index: reader.varint(), term: reader.varint() };
 }
 
 function readItems<T>(reader: ByteReader, read: () => T): T[] {

@@ -33,6 +33,27 @@ describe('the bulk lane', () => {
     await world.close(one, two);
   });
 
+  test.each([
+    [1, {}],
+    [2, { termStarts: [{ index: 1, term: 1 }] }],
+  ])('gives a peer of version %i only what it can read', async (versionMax, arriving) => {
+    const world = new World();
+    const one = await world.start(1n, [2n]);
+    const [control, bulk] = [world.call(1n, host(2n)), world.call(1n, host(2n))];
+    world.clock.advance(5);
+    control.hello({ versionMax });
+    bulk.hello({ versionMax, lane: 'bulk' });
+    world.clock.advance(5);
+    one.transport.sendBulk({ ...chunk(1n, 2n), termStarts: [{ index: 1, term: 1 }] });
+    world.clock.advance(5);
+    const message = { ...chunk(1n, 2n), ...arriving };
+    expect(bulk.frames).toEqual([
+      expect.objectContaining({ version: versionMax }),
+      { kind: 'message', message },
+    ]);
+    await world.close(one);
+  });
+
   test('takes chunks in order; what the receiver says comes on the control lane', async () => {
     const { world, one, two } = await bulkPair();
     const chunks = [1, 2, 3].map((i) => chunk(1n, 2n, i, 1000));

@@ -52,7 +52,7 @@ describe('golden bytes:', () => {
 
   test('hello', () => {
     const ids = `${u64('c1')}${u64('01')}${u64('02')}${u64('11')}`;
-    expect(hex(encode(HELLO))).toBe(`81${'51525450'}010102${ids}026e31${url}${lineage}`);
+    expect(hex(encode(HELLO))).toBe(`81${'51525450'}010202${ids}026e31${url}${lineage}`);
   });
 
   test.each([
@@ -65,7 +65,7 @@ describe('golden bytes:', () => {
 
   test('welcome', () => {
     const ids = `${u64('c1')}${u64('02')}${u64('01')}${u64('22')}`;
-    expect(hex(encode(WELCOME))).toBe(`82${'51525450'}01${ids}026e32${url}${lineage}`);
+    expect(hex(encode(WELCOME))).toBe(`82${'51525450'}02${ids}026e32${url}${lineage}`);
   });
 
   test('reject', () => {
@@ -87,7 +87,7 @@ describe('golden bytes:', () => {
   test('a hello of the first builds ends with the URLs: they know level 1 and no lives', () => {
     const ids = `${u64('c1')}${u64('01')}${u64('02')}${u64('11')}`;
     const bytes = Buffer.from(`8151525450010102${ids}026e31${url}`, 'hex');
-    expect(decode(bytes)).toEqual({ ...HELLO, lineage: FIRST_LINEAGE });
+    expect(decode(bytes)).toEqual({ ...HELLO, versionMax: 1, lineage: FIRST_LINEAGE });
   });
 });
 
@@ -204,7 +204,7 @@ describe('a hello is answered', () => {
   test('with a welcome when everything fits', () => {
     expect(reply({})).toEqual({
       kind: 'welcome',
-      version: 1,
+      version: 2,
       clusterId: 0xc1n,
       from: 2n,
       to: 1n,
@@ -216,11 +216,12 @@ describe('a hello is answered', () => {
   });
 
   test('with the highest version that both speak', () => {
-    expect(reply({ versionMin: 1, versionMax: 9 })).toMatchObject({ version: 1 });
+    expect(reply({ versionMin: 1, versionMax: 9 })).toMatchObject({ version: 2 });
+    expect(reply({ versionMin: 1, versionMax: 1 })).toMatchObject({ version: 1 });
   });
 
   test.each<[RejectCode, Partial<Hello>, Parameters<typeof answerHello>[2]]>([
-    ['version', { versionMin: 2, versionMax: 9 }, 'known'],
+    ['version', { versionMin: 3, versionMax: 9 }, 'known'],
     ['version', { versionMin: 0, versionMax: 0 }, 'known'],
     ['wrongCluster', { clusterId: 0xc2n }, 'known'],
     ['wrongMember', { to: 3n }, 'known'],
@@ -238,7 +239,7 @@ describe('a hello is answered', () => {
 test.each<[RejectCode | null, Partial<Welcome>]>([
   [null, {}],
   ['version', { version: 0 }],
-  ['version', { version: 2 }],
+  ['version', { version: 3 }],
   ['wrongCluster', { clusterId: 0xc2n }],
   ['wrongMember', { from: 3n }],
   ['wrongMember', { to: 3n }],

@@ -32,7 +32,9 @@ export const MEMBERS_KIND = 0x86;
 const MAGIC = 0x50545251;
 
 /** Protocol versions this program speaks. */
-export const VERSIONS = { min: 1, max: 1 } as const;
+export const VERSIONS = { min: 1, max: 2 } as const;
+/** The first version in which a snapshot's chunk may carry term starts. */
+export const TERM_STARTS_VERSION = 2;
 
 /** The purpose of a connection. */
 export type Lane = keyof typeof LANE_CODE;

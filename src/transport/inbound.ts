@@ -146,7 +146,7 @@ export class Inbound {
       return this.#logReject(hello, answer);
     }
     this.#state = 'open';
-    this.#framed.greeted(this.#context.frameBytesMax(hello.lane));
+    this.#framed.greeted(this.#context.frameBytesMax(hello.lane), answer.version);
     this.#context.counters.handshakesCompleted++;
     this.#events.onOpen(hello);
   }

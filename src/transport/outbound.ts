@@ -276,7 +276,7 @@ export class Outbound {
 
   #handleWelcome(framed: FramedConnection, welcome: Welcome): void {
     const { counters, log, clock } = this.#context;
-    framed.greeted(this.#context.frameBytesMax(this.lane));
+    framed.greeted(this.#context.frameBytesMax(this.lane), welcome.version);
     this.#state = 'open';
     this.#openedAtMs = clock.nowMs();
     this.incarnation = welcome.incarnation;

@@ -28,7 +28,7 @@ describe('the handshake', () => {
     const caller = call();
     caller.hello();
     advance(5);
-    expect(caller.frames[0]).toMatchObject({ kind: 'welcome', version: 1, from: 1n, to: 2n });
+    expect(caller.frames[0]).toMatchObject({ kind: 'welcome', version: 2, from: 1n, to: 2n });
     caller.send(heartbeat(2n, 1n));
     advance(5);
     expect(one.received).toEqual([heartbeat(2n, 1n)]);
@@ -40,7 +40,7 @@ describe('the handshake', () => {
     ['wrongCluster', { clusterId: 0xc2n }],
     ['wrongMember', { to: 3n }],
     ['wrongMember', { from: 1n }],
-    ['version', { versionMin: 2, versionMax: 3 }],
+    ['version', { versionMin: 3, versionMax: 4 }],
   ] as const)('is rejected as %s for %o, logged once and counted', async (code, changes) => {
     const { world, one, call, advance } = await listening();
     for (let i = 0; i < 3; i++) {

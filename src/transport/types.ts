@@ -1,5 +1,5 @@
 import type { Address, Clock, Log, Network, Random } from '../io/index.ts';
-import type { MemberId, Message, SnapshotMeta } from '../raft/index.ts';
+import type { MemberId, Message, SnapshotMeta, TermStarts } from '../raft/index.ts';
 import type { TransportLimits } from './limits.ts';
 import type { Lineage } from './lineage.ts';
 import type { TransportMetrics } from './metrics.ts';
@@ -68,6 +68,8 @@ export interface SnapshotChunk {
   readonly term: number;
   /** The snapshot's log position; the same in every chunk of a transfer. */
   readonly position: SnapshotMeta;
+  /** Of the log up to `position`. Only in the first chunk, from protocol version 2 on. */
+  readonly termStarts?: TermStarts | undefined;
   /** Position of the chunk in its transfer; the first has 0. */
   readonly sequence: number;
   /** No chunk follows. */

@@ -106,6 +106,7 @@ test('an error at any call while a log starts anew behind the state refuses open
 test('after the first error nothing is written or synced, and no done is called', async () => {
   const { wal, disk, failures, clock } = await open(undefined, { segmentBytes: 1024 * 1024 });
   await append(wal, { hardState: null, entries: [command(1, 1, filler(10, 1))] });
+  await quiescence();
   const calls: string[] = [];
   disk.intercept = ({ kind, path }) => {
     calls.push(kind);
@@ -165,7 +166,7 @@ test('a log on a full disk waits for room, and then goes on without a loss', asy
     await quiescence();
   }
   expect({ acked, failures }).toEqual({ acked: before, failures: [] });
-  expect((await disk.list('/data/wal')).filter((name) => name.endsWith('.new'))).toEqual([]);
+  expect((await disk.list('/data/wal')).filter((name) => name.endsWith('.wal.new'))).toEqual([]);
   isFull = false;
   for (let i = 0; i < 10; i++) {
     clock.advance(1_000);

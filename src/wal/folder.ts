@@ -9,6 +9,7 @@ import {
   segmentName,
 } from './format.ts';
 import { READ_BYTES_MAX } from './limits.ts';
+import { TERMS_FILES } from './terms-file.ts';
 
 /** Suffix of a segment that is being created. */
 export const TEMPORARY_SUFFIX = '.new';
@@ -72,7 +73,7 @@ export async function listFolder(disk: Disk, directory: string): Promise<WalFold
   let highest = 0;
   // Names have a fixed width, so text order is numeric order.
   for (const name of await disk.list(directory)) {
-    if (Object.values(FINDING_FILES).includes(name)) continue;
+    if (Object.values(FINDING_FILES).includes(name) || TERMS_FILES.includes(name)) continue;
     const [segment, suffix] = parseName(name);
     if (segment === null) foreign.push(name);
     else if (suffix === TEMPORARY_SUFFIX) unfinished.push(name);

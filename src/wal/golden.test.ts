@@ -133,6 +133,7 @@ test('a log of version 1 goes on in version 2 and can be cut, whatever crashes u
     return 'run';
   };
   wal.compact(8);
+  await quiescence();
   await wal.close();
   expect(removals).toEqual([1, 1, 1]);
   for (const cut of [...cuts, disk.afterPowerCut(() => false)]) {

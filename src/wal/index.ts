@@ -12,12 +12,14 @@
  *   reconcile.ts        aligns the log with the state machine
  *   repair.ts           truncates the tail and finishes a rotation after a crash
  *   segmented-wal.ts    group commit, marks, segment rotation
+ *   next-segment.ts     prepares the next segment, also on a full disk
  *   sealed-segments.ts  removes obsolete segments
  *   group.ts            a batch being built
  *   segment-files.ts    creates and activates segments
  *   owner.ts            reads a log's identity without opening it
  *   salvage.ts          reads a damaged log, and replaces it
  *   findings.ts         records that a log does not fit its cluster's history
+ *   terms-file.ts       keeps the start of each term beyond its segment
  *   records.ts          the records in batches, and Raft's rules for them
  *   format.ts           headers, checksums, mask
  */

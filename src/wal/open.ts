@@ -1,6 +1,6 @@
 import { type Clock, DiskError, type Log } from '../io/index.ts';
 import { assert } from '../lib/index.ts';
-import type { ConfState } from '../raft/index.ts';
+import { type ConfState, startsUpTo } from '../raft/index.ts';
 import { corrupt, ioError } from './error.ts';
 import { listFolder, lockDirectory, readSegment, tidyFolder, type WalFolder } from './folder.ts';
 import { segmentName } from './format.ts';
@@ -10,6 +10,7 @@ import { reconcile } from './reconcile.ts';
 import { repair } from './repair.ts';
 import { createSegment, firstBlocks } from './segment-files.ts';
 import { SegmentedWal, type WalParts } from './segmented-wal.ts';
+import { readTerms } from './terms-file.ts';
 import type { LogPosition, Wal, WalPlace, WalTail } from './types.ts';
 
 /** A log's location, identity and dependencies. */
@@ -60,6 +61,10 @@ async function openLocked(
   const found = await readSegments(options, folder);
   const reading = found ?? (await create(options, folder, segmentBytes));
   const { hardState, entries, earlierEntries, reset } = reconcile(reading, base, directory);
+  const termStarts = {
+    saved: await readTerms({ disk, log, directory }),
+    found: reset && base !== null ? startsUpTo([], base) : reading.content.termStarts(base),
+  };
   // The first modification comes only after the whole log was verified.
   if (found !== null) await tidyFolder(disk, folder);
   const { confState, content, head, tail } = reading;
@@ -75,8 +80,8 @@ async function openLocked(
     reset,
     rejoinFloorTerm: head.rejoinFloorTerm,
   };
-  const { firstIndex } = content;
-  return start({ ...options, directory, limits, recovery, head, firstIndex, release, ...repaired });
+  const parts = { directory, limits, recovery, head, firstIndex: content.firstIndex, termStarts };
+  return start({ ...options, ...parts, release, ...repaired });
 }
 
 /**

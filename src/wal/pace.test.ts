@@ -21,6 +21,7 @@ async function chunksKib(meanwhile: (wal: Wal) => unknown): Promise<number[]> {
   const openFile = disk.open.bind(disk);
   disk.open = async (path, options): Promise<DiskFile> => {
     const file = await openFile(path, options);
+    if (path.includes('/TERMS')) return file;
     const write = file.write.bind(file);
     file.write = async (offset, parts) => {
       if (chunks.push((parts[0]?.length ?? 0) / KIB) === 1) await meanwhile(wal);
@@ -34,7 +35,7 @@ async function chunksKib(meanwhile: (wal: Wal) => unknown): Promise<number[]> {
   await wal.close();
   expect(failures).toEqual([]);
   const after = disk.afterPowerCut(() => false);
-  const made = after.peek(after.paths().at(-1) ?? '');
+  const made = after.peek(after.paths().findLast((path) => path.endsWith('.wal')) ?? '');
   expect(Buffer.alloc(LIMITS.segmentBytes).equals(made)).toBe(true);
   return chunks;
 }

@@ -16,6 +16,8 @@ import {
   encodeEntry,
   encodeHardState,
   type HardState,
+  startsWithEntry,
+  type TermStarts,
 } from '../raft/index.ts';
 import { PREAMBLE_BYTES_MAX } from './limits.ts';
 import type { LogPosition, WalBatch } from './types.ts';
@@ -267,6 +269,16 @@ export class LogContent implements LogHead {
   termAt(index: number): number | null {
     if (index === this.#before.index) return this.#before.term;
     return this.entries[index - this.firstIndex]?.term ?? null;
+  }
+
+  /**
+   * The term starts from the position before the entries on. That position is committed, so a list
+   * of earlier terms can be joined there. If no file has its term, the state may end there.
+   */
+  termStarts(state: LogPosition | null): TermStarts {
+    const { index, term } = state?.index === this.#before.index ? state : this.#before;
+    const before: TermStarts = index === 0 || term === null ? [] : [{ index, term }];
+    return this.entries.reduce(startsWithEntry, before);
   }
 
   /** Lowest index replaced since the last call; 1 if a base replaced all; null for none. */

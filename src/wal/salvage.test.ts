@@ -189,6 +189,7 @@ describe('replaceWal', () => {
       await append(wal, { hardState: null, entries: [command(index, 4, filler(9000, index))] });
     }
     wal.compact(11);
+    await quiescence();
     await wal.close();
     const base = { index: 11, term: 4 };
     ({ wal } = await open(disk, LIMITS, { base }));

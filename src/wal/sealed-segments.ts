@@ -1,6 +1,7 @@
 import type { Disk } from '../io/index.ts';
 import { segmentName } from './format.ts';
 import type { Pace } from './pace.ts';
+import type { TermsFile } from './terms-file.ts';
 
 /** A segment before the active one. */
 export interface SealedSegment {
@@ -24,6 +25,7 @@ export class SealedSegments {
   readonly #disk: Disk;
   readonly #directory: string;
   readonly #pace: Pace;
+  readonly #terms: TermsFile;
   readonly #onFailure: (error: unknown) => void;
   /** Oldest first. */
   readonly #sealed: SealedSegment[];
@@ -34,13 +36,19 @@ export class SealedSegments {
   #stopped = false;
 
   constructor(
-    { disk, directory, pace }: { disk: Disk; directory: string; pace: Pace },
+    {
+      disk,
+      directory,
+      pace,
+      terms,
+    }: { disk: Disk; directory: string; pace: Pace; terms: TermsFile },
     found: { sealed: readonly SealedSegment[]; firstIndex: number },
     onFailure: (error: unknown) => void,
   ) {
     this.#disk = disk;
     this.#directory = directory;
     this.#pace = pace;
+    this.#terms = terms;
     this.#sealed = found.sealed.map((each) => ({ ...each }));
     this.#firstIndex = found.firstIndex;
     this.#onFailure = onFailure;
@@ -130,10 +138,13 @@ export class SealedSegments {
   async #remove(): Promise<void> {
     const isGentle = this.#pace.begin();
     for (let next = this.#removable(); next !== null; next = this.#removable()) {
+      if (!(await this.#terms.save())) return;
       await this.#disk.remove(`${this.#directory}/${segmentName(next.segment)}`, { isGentle });
       await this.#disk.syncDirectory(this.#directory);
       this.#sealed.shift();
       this.#firstIndex = Math.max(this.#firstIndex, next.lastIndex + 1);
     }
+    // A full disk may have room for them now.
+    await this.#terms.save();
   }
 }

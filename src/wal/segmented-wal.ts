@@ -8,11 +8,20 @@ import {
   type Timer,
 } from '../io/index.ts';
 import { assert, type Deferred, deferred } from '../lib/index.ts';
-import { type Entry, entryBytes, type HardState } from '../raft/index.ts';
+import {
+  type Entry,
+  entryBytes,
+  type HardState,
+  joinStarts,
+  startsUpTo,
+  startsWithEntry,
+  type TermStarts,
+} from '../raft/index.ts';
 import { ioError } from './error.ts';
 import { type BatchKind, BLOCK_BYTES, batchBytes, sealBatch, segmentName } from './format.ts';
 import { Group, WriterPool } from './group.ts';
 import { payloadBytesMax, type WalLimits } from './limits.ts';
+import { NextSegment } from './next-segment.ts';
 import { Pace } from './pace.ts';
 import {
   batchProblem,
@@ -26,18 +35,10 @@ import {
 } from './records.ts';
 import type { Position } from './scan.ts';
 import { type SealedSegment, SealedSegments } from './sealed-segments.ts';
-import {
-  type ActiveSegment,
-  activateSegment,
-  createSegment,
-  type NewSegment,
-  NoRoomError,
-  writeSeal,
-} from './segment-files.ts';
+import { type ActiveSegment, activateSegment, NoRoomError, writeSeal } from './segment-files.ts';
+import { TermsFile } from './terms-file.ts';
 import type { LogPosition, Wal, WalBatch, WalIdentity, WalRecovery } from './types.ts';
 
-/** Delay between attempts to create the next segment on a full disk. */
-const ROOM_RETRY_MS = 500;
 /** A longer gap between two checks of the disk's delay counts as a process pause. */
 const PAUSE_MS = 1_000;
 
@@ -61,15 +62,10 @@ export interface WalParts {
   /** The segments before the active one, and the first entry in all of them. */
   readonly sealed: readonly SealedSegment[];
   readonly firstIndex: number;
+  /** The term starts in their file, and those of the entries in the segments. */
+  readonly termStarts: { readonly saved: TermStarts; readonly found: TermStarts };
   /** Unlocks the directory. */
   readonly release: () => Promise<void>;
-}
-
-/** The next segment's file, made while the present one is filled. */
-interface Preparation {
-  readonly segmentBytes: number;
-  /** Resolves when the file is durable. */
-  readonly made: Promise<void>;
 }
 
 /**
@@ -90,16 +86,14 @@ export class SegmentedWal implements Wal {
   #written: LogHead;
   #active: ActiveSegment;
   readonly #sealed: SealedSegments;
+  readonly #terms: TermsFile;
   readonly #pace: Pace;
-  #preparation: Preparation | null;
+  readonly #next: NextSegment;
   #lastKind: BatchKind | 'header';
   #lastWriteMs: number;
   readonly #awake: Clock;
   #markTimer: Timer | null = null;
   #failure: Error | null = null;
-  #lacksRoom = false;
-  /** Ends the delay before the next attempt to create a segment. */
-  #tryAgain: () => void = () => {};
   #closed: Promise<void> | null = null;
   /** Settled when nothing is queued or being written; exists while `close` waits for that. */
   #idle: Deferred<void> | null = null;
@@ -107,7 +101,7 @@ export class SegmentedWal implements Wal {
   constructor(parts: WalParts) {
     // Keep only one reference to the recovered entries, so that they can be freed later.
     const { recovery, ...others } = parts;
-    const { limits, preparedBytes } = parts;
+    const { limits } = parts;
     this.#parts = others;
     this.#pool = new WriterPool(2 * limits.batchBytesMax);
     this.#groupBytesMax = Math.min(limits.batchBytesMax, payloadBytesMax(limits.segmentBytes));
@@ -116,15 +110,18 @@ export class SegmentedWal implements Wal {
     this.#written = parts.head;
     this.#active = parts.active;
     this.#pace = new Pace(limits.segmentBytes);
-    this.#sealed = new SealedSegments({ ...others, pace: this.#pace }, parts, (error) =>
-      this.#fail(error),
-    );
-    this.#preparation =
-      preparedBytes === null ? null : { segmentBytes: preparedBytes, made: Promise.resolve() };
+    const fail = (error: unknown): void => this.#fail(error);
+    const { saved, found } = parts.termStarts;
+    const terms = new TermsFile(others, saved, fail);
+    this.#terms = terms;
+    this.#sealed = new SealedSegments({ ...others, pace: this.#pace, terms }, parts, fail);
+    const hasEnded = (): boolean => this.#closed !== null || this.#failure !== null;
+    this.#next = new NextSegment({ ...others, pace: this.#pace, hasEnded });
     this.#lastKind = parts.lastKind;
     this.#awake = awakeClock(parts.clock, PAUSE_MS);
     this.#lastWriteMs = parts.clock.nowMs();
     this.#armMark();
+    terms.set(joinStarts(saved, found));
   }
 
   get recovery(): WalRecovery {
@@ -147,13 +144,17 @@ export class SegmentedWal implements Wal {
     return this.#sealed.firstIndex;
   }
 
+  get termStarts(): TermStarts {
+    return this.#terms.starts;
+  }
+
   waitingMs(): number | null {
     const oldest = this.#writing ?? this.#queue[0];
     return oldest === undefined ? null : this.#awake.nowMs() - oldest.sinceMs;
   }
 
   get lacksRoom(): boolean {
-    return this.#lacksRoom;
+    return this.#next.lacksRoom;
   }
 
   files(): readonly NeededFile[] {
@@ -179,6 +180,12 @@ export class SegmentedWal implements Wal {
     const group = this.#encode(batch);
     group.dones.push(done);
     this.#kick();
+  }
+
+  adoptTermStarts(starts: TermStarts, done: () => void): void {
+    assert(this.#closed === null, 'term starts for a closed log');
+    this.#terms.set(joinStarts(this.#terms.starts, starts));
+    void this.#terms.save().then((isWell) => isWell && done());
   }
 
   compact(index: number): void {
@@ -239,6 +246,7 @@ export class SegmentedWal implements Wal {
 
   #encodeBase(group: Group, base: LogPosition): void {
     writeBase(group.writer, base);
+    this.#terms.set(startsUpTo(this.#terms.starts, base));
     this.#head = headBehind(this.#head, { base, entries: [], hardState: null });
     group.head = this.#head;
     group.replacedFrom = 1;
@@ -252,6 +260,7 @@ export class SegmentedWal implements Wal {
 
   #encodeEntry(group: Group, entry: Entry): void {
     writeEntry(group.writer, entry);
+    this.#terms.set(startsWithEntry(this.#terms.starts, entry));
     if (entry.index <= this.#head.lastIndex) {
       group.replacedFrom = Math.min(group.replacedFrom ?? entry.index, entry.index);
     }
@@ -359,7 +368,7 @@ export class SegmentedWal implements Wal {
   async #rotate(): Promise<void> {
     const { directory, log } = this.#parts;
     const { file, segment } = this.#active;
-    const { segmentBytes, made } = this.#prepare();
+    const { segmentBytes, made } = this.#next.prepare(segment + 1);
     this.#pace.hurry();
     await made;
     const { offset, sequence, chain } = await writeSeal(file, this.#active);
@@ -377,7 +386,7 @@ export class SegmentedWal implements Wal {
       },
       { confState: this.#recovery.confState, ...this.#written },
     );
-    this.#preparation = null;
+    this.#next.taken();
     this.#active = next;
     this.#sealed.add({ segment, usedBytes: offset, lastIndex });
     log.debug('log segment full', { directory, segment });
@@ -386,57 +395,15 @@ export class SegmentedWal implements Wal {
 
   /** Creates the next segment early, so that a rotation finds it ready. */
   #maybePrepare(): void {
-    const { position, segmentBytes } = this.#active;
-    if (this.#preparation !== null || this.#closed !== null) return;
+    const { position, segment, segmentBytes } = this.#active;
+    if (this.#next.preparation !== null || this.#closed !== null) return;
     if (position.offset * 4 <= segmentBytes) return;
-    this.#prepare().made.catch((error) => this.#preparationFailed(error));
+    this.#next.prepare(segment + 1).made.catch((error) => this.#preparationFailed(error));
   }
 
   /** A log that is closed while the disk is full needs no next segment. */
   #preparationFailed(error: unknown): void {
     if (!(error instanceof NoRoomError)) this.#fail(error);
-  }
-
-  #prepare(): Preparation {
-    if (this.#preparation === null) {
-      const { disk, directory, limits } = this.#parts;
-      const { segmentBytes } = limits;
-      const segment = this.#active.segment + 1;
-      const head = new Uint8Array(0);
-      const isGentle = this.#pace.begin();
-      const made = this.#makeSegment(disk, { directory, segment, segmentBytes, head, isGentle });
-      this.#preparation = { segmentBytes, made };
-    }
-    return this.#preparation;
-  }
-
-  /**
-   * Retries while the disk is full. The log stays safe, and the active segment still takes writes.
-   * @throws NoRoomError (rejects) if the log is closed meanwhile.
-   */
-  async #makeSegment(disk: Disk, wanted: NewSegment): Promise<void> {
-    const { clock, log } = this.#parts;
-    for (;;) {
-      try {
-        await createSegment(disk, wanted);
-        if (this.#lacksRoom) log.info('the disk has room for the log again');
-        this.#lacksRoom = false;
-        return;
-      } catch (error) {
-        if (!(error instanceof NoRoomError)) throw error;
-        if (this.#closed !== null || this.#failure !== null) throw error;
-        const { message } = error;
-        if (!this.#lacksRoom) log.error('the disk is full: the log waits', { error: message });
-        this.#lacksRoom = true;
-      }
-      await new Promise<void>((resolve) => {
-        const timer = clock.setTimer(ROOM_RETRY_MS, resolve);
-        this.#tryAgain = () => {
-          timer.cancel();
-          resolve();
-        };
-      });
-    }
   }
 
   /** Schedules a mark after an idle period, to prove that the last batch was synced. */
@@ -460,6 +427,7 @@ export class SegmentedWal implements Wal {
     this.#failure = failure;
     this.#queue.length = 0;
     this.#markTimer?.cancel();
+    this.#terms.stop();
     void this.#sealed.stop();
     this.#parts.log.error('the log has failed', { error: failure.message });
     this.#parts.onFailure(failure);
@@ -467,7 +435,7 @@ export class SegmentedWal implements Wal {
 
   async #close(): Promise<void> {
     this.#markTimer?.cancel();
-    this.#tryAgain();
+    this.#next.tryAgain();
     this.#pace.close();
     if (this.#failure === null) {
       const last = this.#queue.at(-1) ?? this.#writing;
@@ -479,8 +447,9 @@ export class SegmentedWal implements Wal {
       this.#kick();
       await this.#idle.promise;
     }
-    await this.#preparation?.made.catch((error: unknown) => this.#preparationFailed(error));
+    await this.#next.preparation?.made.catch((error: unknown) => this.#preparationFailed(error));
     await this.#sealed.stop();
+    await this.#terms.save();
     try {
       await this.#active.file.close();
       await this.#parts.release();

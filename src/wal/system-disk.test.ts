@@ -40,7 +40,8 @@ test('on the real disk a log keeps its content, its files private, and others ou
     await again.close();
     for (const name of await systemDisk.list(join(directory, 'wal'))) {
       const { mode, size } = await stat(join(directory, 'wal', name));
-      expect({ mode: mode & 0o777, size }).toEqual({ mode: 0o600, size: 32 * 1024 });
+      expect(mode & 0o777).toBe(0o600);
+      if (name !== 'TERMS') expect(size).toBe(32 * 1024);
     }
     expect((await stat(join(directory, 'wal'))).mode & 0o777).toBe(0o700);
   } finally {

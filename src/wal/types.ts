@@ -1,5 +1,5 @@
 import type { Disk, Log, NeededFile } from '../io/index.ts';
-import type { ConfState, Entry, HardState } from '../raft/index.ts';
+import type { ConfState, Entry, HardState, LogPosition, TermStarts } from '../raft/index.ts';
 
 /** The log's owner. Written into every segment and checked at every start. */
 export interface WalIdentity {
@@ -16,11 +16,7 @@ export interface WalPlace {
   readonly identity: WalIdentity;
 }
 
-/** A position of the replicated log: an entry's index and term, both from 1. */
-export interface LogPosition {
-  readonly index: number;
-  readonly term: number;
-}
+export type { LogPosition };
 
 /** The records that one `append` makes durable together. */
 export interface WalBatch {
@@ -95,6 +91,11 @@ export interface Wal {
   /** Lowest index that an entry in the files may have; grows with `compact` and `base`. */
   readonly firstIndex: number;
   /**
+   * Of all appended entries, also of compacted ones and those before an installed snapshot. If
+   * absent, the receiver of a snapshot cannot check that it continues its own history.
+   */
+  readonly termStarts?: TermStarts;
+  /**
    * Milliseconds that the oldest write has been waiting for the disk; null: none. For the watchdog.
    */
   waitingMs(): number | null;
@@ -117,6 +118,11 @@ export interface Wal {
    *   written then.
    */
   append(batch: WalBatch, done: () => void): void;
+  /**
+   * Takes the term starts of a snapshot before it is installed; its `base` must be the next change
+   * of the entries. `done` is called as for `append`.
+   */
+  adoptTermStarts?(starts: TermStarts, done: () => void): void;
   /**
    * Declares that the state machine holds the entries up to `index` durably. Sealed segments
    * without later entries are removed in the background, oldest first. A lower index than before

@@ -37,11 +37,11 @@ async function refusal(opening: Promise<unknown>): Promise<WalError> {
   throw new Error('not refused with a WalError', { cause: error });
 }
 
-/** Records the calls from here on. */
+/** Records the calls to segments from here on. */
 function recordCalls(disk: MemoryDisk): string[] {
   const calls: string[] = [];
   disk.intercept = ({ kind, path }) => {
-    calls.push(`${kind} ${path.slice(path.lastIndexOf('/') + 1)}`);
+    if (path.endsWith('.wal')) calls.push(`${kind} ${path.slice(path.lastIndexOf('/') + 1)}`);
     return 'run';
   };
   return calls;

@@ -66,6 +66,8 @@ export interface GroupOptions {
 
 /** Replicas on virtual time, with links that can be cut and machines that can lose power. */
 export class Group {
+  /** The warnings of all members. */
+  readonly warnings: string[] = [];
   readonly clock = new ManualClock();
   readonly members: TestMember[];
   readonly #options: GroupOptions;
@@ -232,7 +234,7 @@ export class Group {
       },
       clock,
       random: { uint32: () => this.#prng.uint32() },
-      log: silentLog,
+      log: { ...silentLog, warn: (line) => void this.warnings.push(line) },
       timing: { tickMs: 10, heartbeatMs: 50, electionTimeoutMs: 200, requestTimeoutMs: 2_000 },
       compaction,
       snapshotLimits,

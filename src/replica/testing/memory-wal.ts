@@ -1,6 +1,15 @@
 import type { Clock } from '../../io/index.ts';
 import { assert } from '../../lib/index.ts';
-import { type ConfState, type Entry, entryBytes, type HardState } from '../../raft/index.ts';
+import {
+  type ConfState,
+  type Entry,
+  entryBytes,
+  type HardState,
+  joinStarts,
+  startsUpTo,
+  startsWithEntry,
+  type TermStarts,
+} from '../../raft/index.ts';
 import type { LogPosition, Wal, WalBatch, WalRecovery } from '../../wal/index.ts';
 
 interface Waiting {
@@ -26,6 +35,7 @@ export class MemoryWal implements Wal {
   /** The time for that sync has elapsed. */
   #isDue = false;
   #closed = false;
+  termStarts: TermStarts = [];
   syncMs = 1;
   stalled = false;
   /** Sees each batch as it becomes durable. */
@@ -38,6 +48,7 @@ export class MemoryWal implements Wal {
       this.#base = before.#base;
       this.#entries = [...before.#entries];
       this.#hardState = before.#hardState;
+      this.termStarts = before.termStarts;
     }
     const reset = this.#reachesOnly(state);
     if (reset) this.#startBehind(state);
@@ -92,6 +103,11 @@ export class MemoryWal implements Wal {
   append(batch: WalBatch, done: () => void): void {
     this.#waiting.push({ batch, done, sinceMs: this.#clock.nowMs() });
     if (this.#syncing === 0) this.#begin();
+  }
+
+  adoptTermStarts(starts: TermStarts, done: () => void): void {
+    this.termStarts = joinStarts(this.termStarts, starts);
+    done();
   }
 
   compact(index: number): void {
@@ -155,6 +171,7 @@ export class MemoryWal implements Wal {
       assert(first.index > commitIndex, 'a committed entry replaced', { index: first.index });
       this.#entries.length = first.index - 1 - this.#base.index;
       this.#entries.push(...entries);
+      this.termStarts = entries.reduce(startsWithEntry, this.termStarts);
     }
     if (hardState === null) return;
     assert(hardState.term >= (this.#hardState?.term ?? 0), 'term went back', { ...hardState });
@@ -165,6 +182,7 @@ export class MemoryWal implements Wal {
   #startBehind({ index, term }: LogPosition): void {
     this.#base = { index, term };
     this.#entries = [];
+    this.termStarts = startsUpTo(this.termStarts, this.#base);
   }
 
   /** True when the state is ahead of the log or of another history. */

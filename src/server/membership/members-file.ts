@@ -1,5 +1,5 @@
 import { crc32 } from 'node:zlib';
-import { type Disk, DiskError, type Log } from '../../io/index.ts';
+import { type Disk, DiskError, type Log, replaceFile } from '../../io/index.ts';
 import type { Members } from '../../kv/index.ts';
 import { utf8Bytes, utf8String } from '../../lib/index.ts';
 import { readWalOwner } from '../../wal/index.ts';
@@ -91,16 +91,8 @@ export async function writeNote(
   name: string,
   membership: Membership | null,
 ): Promise<void> {
-  const path = `${directory}/${NEW_NAME}`;
-  if ((await disk.list(directory)).includes(NEW_NAME)) await disk.remove(path);
-  const file = await disk.open(path, { create: true });
-  try {
-    if (membership !== null) await file.write(0, [utf8Bytes(encode(membership))]);
-    await file.sync();
-  } finally {
-    await file.close();
-  }
-  await disk.rename(path, `${directory}/${name}`);
+  const bytes = utf8Bytes(membership === null ? '' : encode(membership));
+  await replaceFile(disk, { directory, name, temporary: NEW_NAME }, bytes);
   await disk.syncDirectory(directory);
 }
 

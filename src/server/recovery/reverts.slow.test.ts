@@ -1,4 +1,4 @@
-import { cp } from 'node:fs/promises';
+import { cp, readdir } from 'node:fs/promises';
 import { afterEach, expect, test } from 'vitest';
 import { silentLog, systemDisk } from '../../io/index.ts';
 import { readFinding, writeFinding } from '../../wal/index.ts';
@@ -62,6 +62,43 @@ test('a member that has more than a reverted majority keeps it, and the advice w
   await opened.close();
   await cluster.start('copy', { name: 'c' });
   expect(await cluster.use((clerk) => clerk.get('k'), ['copy'])).toBe('12');
+});
+
+test('a newer copy that wins with a truncated log does not replace later writes', async () => {
+  cluster = await Members.start(3, { maxLogBytes: 8 * 1024 * 1024 });
+  await cluster.append('1');
+  await cluster.agreed();
+  await cluster.stop('m1', 'm2', 'm3');
+  for (const name of ['m1', 'm2']) await copy(name, `${name}.old`);
+  // Each restart skips terms. The reverted majority will not skip that many.
+  for (let term = 0; term < 30_000; term = cluster.server('m3').status().term) {
+    await cluster.stop('m1', 'm2', 'm3');
+    await cluster.startAll();
+    await cluster.append('lost');
+    await cluster.agreed();
+  }
+  // The log drops the segment in which the histories part.
+  await cluster.use(async (clerk) => {
+    for (let i = 0; i < 30; i++) await clerk.put('large', 'x'.repeat(1024 * 1024));
+  });
+  await cluster.agreed();
+  const segments = () => readdir(`${cluster.directory('m3')}/wal`);
+  await expect.poll(segments, { timeout: 60_000 }).not.toContain('0000000000000001.wal');
+  await cluster.stop('m3');
+  await cluster.loseDisk('m1', 'm2');
+  for (const name of ['m1', 'm2']) await copy(`${name}.old`, name);
+  await cluster.startAll(['m1', 'm2']);
+  await cluster.append('2');
+  await cluster.append('3');
+  await cluster.agreed();
+  await cluster.stop('m1', 'm2');
+
+  await cluster.startAll(['m2', 'm3']);
+  await cluster.says('m2', /ignoring a leader with another history|snapshot: installed/);
+  expect(cluster.lines).not.toContain('m2: snapshot: installed');
+  await cluster.start('m1');
+  expect((await cluster.server('m3').stopped)?.message).toContain('has another history');
+  expect(await cluster.use((clerk) => clerk.get('k'), ['m1', 'm2'])).toBe('123');
 });
 
 test('a copy beside its member is refused, and the metrics name both addresses', async () => {

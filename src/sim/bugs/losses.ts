@@ -160,7 +160,7 @@ export const LOSS_BUGS: readonly Bug[] = [
   },
   {
     name: 'a snapshot replaces another history unchecked',
-    patches: [{ file: 'replica/state-keeper.js', find: 'probes.length > 0', put: 'false' }],
+    patches: [{ file: 'replica/state-keeper.js', find: 'wal.termStarts ?? []', put: '[]' }],
     run: after('all'),
   },
   {

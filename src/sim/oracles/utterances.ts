@@ -18,6 +18,7 @@ const COUNTED: readonly (readonly [words: string, counter: string])[] = [
   ['is empty but the cluster has a history', 'member found its directory empty'],
   ['serves no client while', 'second life suspended'],
   ['is cut off', 'torn tail cut off'],
+  ['the leader cannot show', 'snapshot installed unconfirmed'],
   ['stepping down', 'leader with a stalled disk stepped down'],
 ];
 

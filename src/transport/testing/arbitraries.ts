@@ -127,10 +127,16 @@ export const anyBulkMessage: fc.Arbitrary<BulkMessage> = fc.oneof(
       sequence: anyIndex,
       last: fc.boolean(),
       data: bytes,
+      starts: fc.nat(3),
     })
-    .map(({ terms, index, confState, ...message }) => {
+    .map(({ terms, index, confState, starts, ...message }) => {
       const position = { index, term: Math.min(...terms), confState };
-      return { ...message, term: Math.max(...terms), position };
+      const length = Math.min(starts, index, position.term);
+      const termStarts = Array.from({ length }, (_, i) => ({
+        index: index - i,
+        term: position.term - i,
+      })).reverse();
+      return { ...message, term: Math.max(...terms), position, ...(length > 0 && { termStarts }) };
     }),
   fc.record({
     type: fc.constant('snapshotChunkReply'),
