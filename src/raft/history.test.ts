@@ -56,6 +56,7 @@ describe.each<[string, Message]>([
   ['other contents', appendEntries({ term: 3, entries: [{ kind: 'empty', index: 1, term: 1 }] })],
   ['a snapshot', installSnapshot({ index: 2, term: 3, confState }, { term: 3 })],
   ['a later snapshot', snapshotOf([1, 3, 3, 3, 3])],
+  ['a snapshot whose last term starts later', snapshotOf([1, 1, 2, 2, 2])],
   ['a snapshot with a longer, older term', snapshotOf([1, 1, 1, 1, 3])],
 ])('a leader that contradicts committed entries by %s', (_, message) => {
   const disputing = (): Solo => {
@@ -130,6 +131,12 @@ test('a snapshot is confirmed if it has the committed entries, and else disputed
     seen.add(verdict);
   }
   expect(seen.size).toBe(3);
+});
+
+test('a snapshot of an older build is taken, but never confirmed', () => {
+  const { raft } = new Solo({ terms: [1, 2, 2], commitIndex: 3, term: 3 });
+  const message = { ...snapshotOf([1, 2, 2, 2]), termStarts: undefined };
+  expect([raft.admitSnapshot(message), raft.confirmsCommitted(message)]).toEqual([true, false]);
 });
 
 test.each([

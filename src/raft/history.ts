@@ -61,9 +61,9 @@ export function fitsHistory(state: State, message: Message): boolean {
     case 'installSnapshot': {
       if (!mayFollow(state, message.from)) return false;
       if (confProblem(message.snapshot.confState) !== null) return false;
-      const position = nearCommit(log, message);
-      if (!excludesCommitted(log, position)) return true;
-      return dispute(state, message.from, `its log differs at entry ${position.index}`);
+      const differing = knownPositions(message).find((each) => excludesCommitted(log, each));
+      if (differing === undefined) return true;
+      return dispute(state, message.from, `its log differs at entry ${differing.index}`);
     }
     case 'readIndexReply': {
       if (role.name !== 'follower' || message.readIndex === null) return true;
@@ -98,19 +98,24 @@ export function isDisputed({ dispute, log }: State, request: PreVote | RequestVo
 }
 
 /**
- * True if the snapshot is known to hold all entries that are committed here. If its term starts do
- * not reach back that far, it can neither be confirmed nor disputed.
+ * True if the snapshot's log names the term of this log's last committed entry, at or after that
+ * entry. Older builds name no terms, and use them again after a revert.
  */
 export function confirmsCommitted({ log }: State, message: InstallSnapshot): boolean {
   const { commitIndex } = log;
-  return commitIndex === 0 || nearCommit(log, message).term === log.termAt(commitIndex);
+  if (commitIndex === 0) return true;
+  if (message.termStarts === undefined) return false;
+  const term = log.termAt(commitIndex);
+  return knownPositions(message).some((each) => each.term === term && each.index >= commitIndex);
 }
 
-/** The known position of the snapshot's log that is nearest to this log's commit index. */
-function nearCommit(log: RaftLog, { snapshot, termStarts = [] }: InstallSnapshot): LogPosition {
-  const index = Math.min(log.commitIndex, snapshot.index);
-  const start = termStarts.findLast((each) => each.index <= index);
-  return start === undefined ? (termStarts[0] ?? snapshot) : { index, term: start.term };
+/** The first and last position of each term that the snapshot's sender knows. */
+function knownPositions({ snapshot, termStarts = [] }: InstallSnapshot): readonly LogPosition[] {
+  const bounds = termStarts.flatMap((start, i) => {
+    const next = termStarts[i + 1];
+    return next === undefined ? [start] : [start, { index: next.index - 1, term: start.term }];
+  });
+  return [...bounds, snapshot];
 }
 
 function mayFollow(state: State, sender: MemberId): boolean {

@@ -13,6 +13,7 @@ const CONF = {
   learnersNext: [],
   autoLeave: false,
 };
+const OTHER_HISTORY = [{ index: 2, term: 1 }];
 const CORE = { term: 1, commitIndex: 3 };
 
 let clock: ManualClock;
@@ -52,7 +53,7 @@ beforeEach(() => {
     clock,
     log: silentLog,
     limits: { ...SNAPSHOT_LIMITS, receivedBytesMax: 2 },
-    admit: () => true,
+    admit: ({ termStarts }) => termStarts !== OTHER_HISTORY,
     open: (done) => step('open')((error) => done(error, error === null ? writer : null)),
     send: (reply) => replies.push(reply),
     onReceived: (snapshot) => received.push(snapshot),
@@ -163,6 +164,15 @@ describe('chunks', () => {
     expect(answers()).toEqual(['1:0 installed']);
     expect(receiver.active).toBe(false);
   });
+});
+
+test.each([
+  ['a first chunk of another history', { termStarts: OTHER_HISTORY }, 'refused'],
+  ['an offer of another history', { termStarts: OTHER_HISTORY, sequence: 1 }, 'refused'],
+  ['an offer', { transferId: 0, sequence: 1 }, 'more'],
+])('%s opens no transfer', (_, changes, status) => {
+  chunk(0, changes);
+  expect([receiver.active, replies]).toMatchObject([false, [{ status }]]);
 });
 
 describe('the end of a transfer', () => {

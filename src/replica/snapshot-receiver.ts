@@ -8,7 +8,7 @@ import type { Done, SnapshotWriter, StateMachine } from './state-machine.ts';
 /*
  * The receiving side of a transfer. Chunks are accepted in any order, and written one at a time, in
  * order. A chunk is acknowledged once it is written, so a slow disk slows the sender down. The core
- * compares its history with the first chunk, but takes the snapshot only when it is complete and
+ * compares its history with each chunk, but takes the snapshot only when it is complete and
  * verified.
  *
  *   (none) ─first chunk─▶ opening ─▶ receiving ⇄ writing ─last─▶ finishing ─▶ installing
@@ -95,6 +95,9 @@ export class SnapshotReceiver {
   handleChunk(chunk: SnapshotChunk, core: { term: number; commitIndex: number }): void {
     if (this.#stopped) return;
     if (chunk.term < core.term) return this.#answer(chunk, 0, 'refused');
+    const { from, to, term, position: snapshot, termStarts } = chunk;
+    const message = { type: 'installSnapshot', from, to, term, snapshot, termStarts } as const;
+    if (!this.#options.admit(message)) return this.#answer(chunk, 0, 'refused');
     const transfer = this.#transfer;
     if (transfer !== null) {
       const order = compare(chunk, transfer);
@@ -107,9 +110,6 @@ export class SnapshotReceiver {
     if (order < 0) return this.#answer(chunk, 0, 'refused');
     if (ended !== null && order === 0) return this.#answer(chunk, 0, ended.status);
     if (chunk.sequence > 0) return this.#answer(chunk, 0, 'more');
-    const { from, to, term, position: snapshot, termStarts } = chunk;
-    const message = { type: 'installSnapshot', from, to, term, snapshot, termStarts } as const;
-    if (!this.#options.admit(message)) return this.#answer(chunk, 0, 'refused');
     // The log already covers this snapshot, so the leader only needs to probe again.
     if (snapshot.index <= core.commitIndex) return this.#answer(chunk, 0, 'installed');
     this.#open(chunk, message);

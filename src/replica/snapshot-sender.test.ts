@@ -221,6 +221,18 @@ test('a member that left gets nothing more, and nobody waits for it', () => {
   expect(run()).toEqual([]);
 });
 
+test('a member that waits for its turn is offered the snapshot, again and again', () => {
+  for (const to of [2n, 3n, 4n]) start(to);
+  const offers = (): string[] => sent.filter((each) => each.startsWith('4/'));
+  run();
+  expect(offers()).toEqual(['4/0.1']);
+  run();
+  expect(offers()).toEqual([]);
+  pass(SNAPSHOT_LIMITS.resendMs);
+  run();
+  expect(offers()).toEqual(['4/0.1']);
+});
+
 test('with the leadership everything ends, unreported', () => {
   start(2n);
   start(3n);
@@ -234,7 +246,7 @@ test('with the leadership everything ends, unreported', () => {
 test('a state that is being flushed is sent when it can be read', () => {
   flushing = true;
   start();
-  expect(run()).toEqual([]);
+  expect(run(), 'only the offer').toEqual(['2/0.1']);
   expect(sender.active).toBe(0);
   flushing = false;
   expect(run()).toHaveLength(3);

@@ -26,6 +26,13 @@ import type { SnapshotReader } from './state-machine.ts';
  * then told, and asks for a new transfer.
  */
 
+/**
+ * A member that waits for its turn gets an offer: an empty chunk with the term starts. It compares
+ * the histories at once, so its heartbeat replies do not keep a leader of another one in office.
+ * No build opens a transfer for this chunk, and no transfer has its id.
+ */
+const OFFER = { transferId: 0, sequence: 1, last: false, data: new Uint8Array(0) } as const;
+
 /** Dependencies of the sender. */
 export interface SnapshotSenderOptions {
   readonly id: MemberId;
@@ -78,6 +85,9 @@ interface Waiting {
   readonly to: MemberId;
   readonly term: number;
   readonly notBeforeMs: number;
+  /** Where the leader's log begins. */
+  readonly position: SnapshotMeta;
+  offerAtMs: number;
 }
 
 /** All transfers of one leadership. */
@@ -116,7 +126,8 @@ export class SnapshotSender {
       this.#close(running);
     }
     this.#waiting = this.#waiting.filter((each) => each.to !== to);
-    this.#waiting.push({ to, term, notBeforeMs: this.#notBeforeMs.get(to) ?? 0 });
+    const notBeforeMs = this.#notBeforeMs.get(to) ?? 0;
+    this.#waiting.push({ to, term, notBeforeMs, position: snapshot, offerAtMs: notBeforeMs });
     this.#options.schedule();
   }
 
@@ -155,6 +166,7 @@ export class SnapshotSender {
     if (this.#isIdle) return;
     this.#startWaiting();
     const nowMs = this.#options.clock.nowMs();
+    for (const each of this.#waiting) if (each.offerAtMs <= nowMs) this.#offer(each, nowMs);
     let more = false;
     for (const transfer of this.#transfers.values()) {
       if (transfer.pausedUntilMs > nowMs) continue;
@@ -208,6 +220,14 @@ export class SnapshotSender {
       this.#waiting = this.#waiting.filter((each) => each !== next);
       this.#begin(next, reader);
     }
+  }
+
+  #offer(waiting: Waiting, nowMs: number): void {
+    const { id: from, limits, send } = this.#options;
+    const { to, term, position } = waiting;
+    const termStarts = startsUpTo(this.#options.termStarts(), position);
+    waiting.offerAtMs = nowMs + limits.resendMs;
+    send({ type: 'snapshotChunk', from, to, term, position, termStarts, ...OFFER });
   }
 
   #begin({ to, term }: Waiting, reader: SnapshotReader): void {

@@ -20,8 +20,8 @@ import type { BulkMessage, SnapshotChunk, SnapshotChunkReply } from './types.ts'
  *   appliedReply:= appliedIndex:varint forwardReply
  *
  * The last one takes the place of a forwardReply from feature level 2 on: the first builds do not
- * know it. From protocol version 2 on, a first chunk has a kind of its own, and after its confState
- * count:varint (index:varint term:varint)*, the term starts.
+ * know it. From protocol version 2 on, a chunk with term starts has a kind of its own, and after
+ * its confState count:varint (index:varint term:varint)*.
  *
  * The kinds continue those of Raft's messages (message-codec.ts).
  */
@@ -34,7 +34,7 @@ const KIND = {
   forward: 18,
   forwardReply: 19,
   appliedReply: 20,
-  firstChunk: 21,
+  chunkWithTerms: 21,
 } as const;
 
 const HASH_BYTES = 16;
@@ -121,7 +121,8 @@ function encodeTermStarts(writer: ByteWriter, starts: TermStarts): void {
 
 function kindOf(message: BulkMessage): number {
   if (message.type === 'forwardReply' && message.appliedIndex !== null) return KIND.appliedReply;
-  if (message.type === 'snapshotChunk' && message.termStarts !== undefined) return KIND.firstChunk;
+  if (message.type === 'snapshotChunk' && message.termStarts !== undefined)
+    return KIND.chunkWithTerms;
   return KIND[message.type];
 }
 
@@ -140,8 +141,12 @@ export function decodeBulkMessage(reader: ByteReader): BulkMessage {
   const head = { from: reader.u64(), to: reader.u64() };
   switch (kind) {
     case KIND.snapshotChunk:
-    case KIND.firstChunk:
-      return { type: 'snapshotChunk', ...head, ...decodeChunk(reader, kind === KIND.firstChunk) };
+    case KIND.chunkWithTerms:
+      return {
+        type: 'snapshotChunk',
+        ...head,
+        ...decodeChunk(reader, kind === KIND.chunkWithTerms),
+      };
     case KIND.snapshotChunkReply: {
       const transferId = reader.varint();
       const nextSequence = reader.varint();

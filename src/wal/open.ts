@@ -13,6 +13,9 @@ import { SegmentedWal, type WalParts } from './segmented-wal.ts';
 import { readTerms } from './terms-file.ts';
 import type { LogPosition, Wal, WalPlace, WalTail } from './types.ts';
 
+const RESET_ADVICE =
+  'harmless after a crash; if wal/ and state/ are copies of different age, writes may be missing';
+
 /** A log's location, identity and dependencies. */
 export interface OpenWalOptions extends WalPlace {
   readonly clock: Clock;
@@ -93,7 +96,10 @@ async function start(parts: WalParts & { base?: LogPosition | null }): Promise<W
   let onFailure = (error: Error): void => parts.onFailure(error);
   const wal = new SegmentedWal({ ...parts, onFailure: (error) => onFailure(error) });
   if (!recovery.reset) return wal;
-  log.warn('the log ends before the state machine: the log restarts after the state', { ...base });
+  log.warn('the log ends before the state machine: the log restarts after the state', {
+    ...base,
+    advice: RESET_ADVICE,
+  });
   const { hardState } = recovery;
   try {
     await new Promise<void>((resolve, reject) => {

@@ -103,6 +103,18 @@ test.each(['ENOSPC', 'EMFILE'])('after %s, the log goes on, and saves later', as
   expect(after.wal.termStarts).toEqual(startsOf(terms));
 });
 
+test('without a descriptor for its directory, the log goes on, and saves later', async () => {
+  const { wal, disk, failures } = await open(memoryDisk(), { segmentBytes: 1024 * 1024 });
+  disk.intercept = ({ kind, path }) =>
+    kind === 'syncDirectory' ? new DiskError('EMFILE', path) : 'run';
+  await write(wal, [1]);
+  await quiescence();
+  disk.intercept = () => 'run';
+  await wal.close();
+  expect(failures).toEqual([]);
+  expect(utf8String(disk.afterPowerCut(() => false).peek(PATH))).toContain('\n1 1\n');
+});
+
 test('a power cut at any call leaves every term that the state contains', async () => {
   for (let seed = 1; seed <= sized({ quick: 12, wide: 100 }); seed++) {
     const prng = new Prng(seed);

@@ -16,8 +16,9 @@ import { areTermStarts, type TermStarts } from '../raft/index.ts';
 const NAMES = { name: 'TERMS', temporary: 'TERMS.new' } as const;
 export const TERMS_FILES: readonly string[] = Object.values(NAMES);
 
-/** No sign of a broken disk: it is full, descriptors ran out, or the directory was deleted. */
-const HARMLESS_CODES: readonly string[] = ['ENOSPC', 'EDQUOT', 'EMFILE', 'ENFILE', 'ENOENT'];
+/** No sign of a broken disk: descriptors ran out, or the directory was deleted. */
+const NOT_OPENED: readonly string[] = ['EMFILE', 'ENFILE', 'ENOENT'];
+const NOT_WRITTEN: readonly string[] = [...NOT_OPENED, 'ENOSPC', 'EDQUOT'];
 
 interface Place {
   readonly disk: Disk;
@@ -55,8 +56,8 @@ export class TermsFile {
   readonly #place: Place;
   readonly #onFailure: (error: unknown) => void;
   #starts: TermStarts;
-  /** What the file holds, encoded. */
-  #savedText: string;
+  /** What the file holds durably; null if that is uncertain. */
+  #savedText: string | null;
   #saving: Promise<void> | null = null;
   #isPutOff = false;
   #stopped = false;
@@ -102,9 +103,13 @@ export class TermsFile {
     try {
       do {
         const text = encode(this.#starts);
-        if (!(await this.#replace(text)) || this.#stopped) return;
-        await disk.syncDirectory(directory);
+        this.#savedText = null;
+        const replaced = replaceFile(disk, { directory, ...NAMES }, utf8Bytes(text));
+        if (!(await this.#succeeds(replaced, NOT_WRITTEN)) || this.#stopped) return;
+        // A failed sync is final, because it may have dropped the name of a segment too.
+        if (!(await this.#succeeds(disk.syncDirectory(directory), NOT_OPENED))) return;
         this.#savedText = text;
+        this.#isPutOff = false;
       } while (this.#isDue());
     } catch (error) {
       this.#stopped = true;
@@ -114,18 +119,17 @@ export class TermsFile {
     }
   }
 
-  /** False after a harmless failure. */
-  async #replace(text: string): Promise<boolean> {
-    const { disk, log, directory } = this.#place;
+  /** False after a failure with one of these codes. */
+  async #succeeds(step: Promise<void>, harmless: readonly string[]): Promise<boolean> {
     try {
-      await replaceFile(disk, { directory, ...NAMES }, utf8Bytes(text));
-      this.#isPutOff = false;
+      await step;
+      return true;
     } catch (error) {
-      if (!(error instanceof DiskError && HARMLESS_CODES.includes(error.code))) throw error;
+      if (!(error instanceof DiskError && harmless.includes(error.code))) throw error;
       const fields = { error: error.message };
-      if (!this.#isPutOff) log.warn('the list of earlier terms will be saved later', fields);
+      if (!this.#isPutOff) this.#place.log.warn('the list of earlier terms is saved later', fields);
       this.#isPutOff = true;
+      return false;
     }
-    return !this.#isPutOff;
   }
 }

@@ -83,7 +83,7 @@ export class SnapshotWatch {
     return {
       ...handlers,
       onBulk: (message) => {
-        if (message.type === 'snapshotChunk')
+        if (message.type === 'snapshotChunk' && message.transferId > 0)
           this.#arriving(`${message.term}:${message.transferId}`);
         handlers.onBulk(message);
       },
