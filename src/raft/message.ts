@@ -84,7 +84,7 @@ export interface HeartbeatReply extends Envelope {
 export interface InstallSnapshot extends Envelope {
   readonly type: 'installSnapshot';
   readonly snapshot: SnapshotMeta;
-  /** Of the log that the snapshot replaces. They come with its data; older builds send none. */
+  /** The term starts of the sender's log, up to the snapshot. Older builds send none. */
   readonly termStarts?: TermStarts | undefined;
 }
 

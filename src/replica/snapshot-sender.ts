@@ -41,7 +41,7 @@ export interface SnapshotSenderOptions {
   readonly limits: SnapshotLimits;
   /** The state as it is durable now, see `StateMachine.readSnapshot`. */
   readonly read: (plain: boolean) => SnapshotReader | null;
-  /** Of this member's log. */
+  /** Returns the term starts of this member's log. */
   readonly termStarts: () => TermStarts;
   /** For a state that knows of no configuration. */
   readonly firstConf: ConfState;

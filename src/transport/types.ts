@@ -68,7 +68,7 @@ export interface SnapshotChunk {
   readonly term: number;
   /** The snapshot's log position; the same in every chunk of a transfer. */
   readonly position: SnapshotMeta;
-  /** Of the log up to `position`. Only in a first chunk or an offer, and from protocol 2 on. */
+  /** The term starts up to `position`. From protocol 2 on, a first chunk or an offer has them. */
   readonly termStarts?: TermStarts | undefined;
   /** Position of the chunk in its transfer; the first has 0. */
   readonly sequence: number;

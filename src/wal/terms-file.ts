@@ -56,7 +56,7 @@ export class TermsFile {
   readonly #place: Place;
   readonly #onFailure: (error: unknown) => void;
   #starts: TermStarts;
-  /** What the file holds durably; null if that is uncertain. */
+  /** The file's durable text; null if that is uncertain. */
   #savedText: string | null;
   #saving: Promise<void> | null = null;
   #isPutOff = false;

@@ -91,7 +91,7 @@ export interface Wal {
   /** Lowest index that an entry in the files may have; grows with `compact` and `base`. */
   readonly firstIndex: number;
   /**
-   * Of all appended entries, also of compacted ones and those before an installed snapshot. If
+   * The first index of each term, also for entries that were compacted or came in a snapshot. If
    * absent, the receiver of a snapshot cannot check that it continues its own history.
    */
   readonly termStarts?: TermStarts;
