@@ -57,7 +57,8 @@ export class Oracle {
   /** True if reverted disks may give one life of the cluster several histories. */
   readonly allowsForks: boolean = false;
   readonly #members = new Map<MemberId, Observed>();
-  readonly #parts = new ReplayParts(() => {});
+  /** Unbounded: it also sees the parts of denied callers, which take no room in a member. */
+  readonly #parts = new ReplayParts(() => {}, Number.POSITIVE_INFINITY);
   readonly #counters: Counters;
   readonly #leaders = new Map<number, MemberId>();
   /** Index 1 first. */

@@ -15,10 +15,12 @@ interface Staged {
 export class ReplayParts {
   readonly #staged = new Map<bigint, Staged>();
   readonly #count: (name: string) => void;
+  readonly #commandsMax: number;
   #nowMs = 0;
 
-  constructor(count: (name: string) => void) {
+  constructor(count: (name: string) => void, commandsMax = COMMANDS_MAX) {
     this.#count = count;
+    this.#commandsMax = commandsMax;
   }
 
   advanceTo(logMs: number): void {
@@ -41,7 +43,7 @@ export class ReplayParts {
       this.#count('sometimes: staged command ran');
       return before;
     }
-    const hasRoom = known !== undefined || this.#staged.size < COMMANDS_MAX;
+    const hasRoom = known !== undefined || this.#staged.size < this.#commandsMax;
     if (hasRoom && raised.offset === before.length) {
       const { id, totalBytes } = raised;
       this.#staged.set(id, {
