@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, test } from 'vitest';
-import type { MemberStatus } from '../../api/index.ts';
+import { encodeCommand, encodeRaisedCommand, type MemberStatus } from '../../api/index.ts';
 import { memoryDisk } from '../../io/index.ts';
 import type { ConfState, Entry, HardState } from '../../raft/index.ts';
 import { encodeBatch } from '../../replica/index.ts';
@@ -103,6 +103,23 @@ test('an entry that a member applies in its last event counts, if a majority has
   await write(await logOf(2n), [entry(1, 1)]);
   oracle.died(1n, last);
   expect(oracle.committedIndex).toBe(1);
+});
+
+test('a staged command counts as committed, however many others never ran', async () => {
+  const session = { sessionId: 7, incarnation: 1, seq: 1, ackedSeq: 0 };
+  const bytes = encodeCommand({ type: 'operation', session, operation: { type: 'skip' } });
+  const part = { type: 'part', offset: 0, totalBytes: bytes.length, mayAdd: false, bytes } as const;
+  const limits = { requestBytesMax: 1_024, txnOperationsMax: 128 };
+  const commands = [
+    ...Array.from({ length: 100 }, (_, id) => encodeRaisedCommand({ ...part, id: BigInt(id) })),
+    encodeRaisedCommand({ type: 'staged', limits, id: 99n }),
+  ];
+  const data = encodeBatch({ timeMs: 0, commands });
+  for (const id of [1n, 2n]) {
+    await write(await logOf(id), [{ kind: 'command', index: 1, term: 1, data }]);
+  }
+  oracle.died(1n, status({ commitIndex: 1, appliedIndex: 1 }));
+  expect(oracle.hasCommitted(7, 1)).toBe(true);
 });
 
 describe('a promise that is broken is found', () => {
