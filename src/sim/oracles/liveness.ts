@@ -1,5 +1,6 @@
 import { type Clerk, createClerk } from '../../client/index.ts';
 import { asError } from '../../lib/index.ts';
+import { SNAPSHOT_LIMITS } from '../../replica/index.ts';
 import type { Stage } from '../stage.ts';
 import { Violation } from '../violation.ts';
 import type { SimMember } from '../world/sim-member.ts';
@@ -53,11 +54,7 @@ export async function proveLiveness(stage: Stage): Promise<ReadonlyMap<string, s
   await endLeases(stage, ENDS_WITHIN * electionMs);
   const values = await readEverything(stage, ENDS_WITHIN * electionMs);
   await catchUpAll(stage, ENDS_WITHIN * electionMs + CATCH_UP_MS / (1 - plan.skewMax));
-  const slowestMs = Math.max(...core.map(({ stateDevice }) => stateDevice.commitMs));
-  const agreeMs = ENDS_WITHIN * electionMs + TRANSFER_COMMITS * slowestMs;
-  if (!(await world.run(agreeMs, () => agree(core)))) {
-    throw new Violation('members agree in the end', describe(core));
-  }
+  await proveAgreement(stage, core, ENDS_WITHIN * electionMs);
   await replaceLost(stage);
   await proveRest(stage, core);
   const changes = stage.oracle.leaders.size - leadersBefore;
@@ -228,6 +225,34 @@ export async function readEverything(stage: Stage, limitMs: number): Promise<Map
   }
   process.kill();
   return values;
+}
+
+/**
+ * The states must become equal within `limitMs` plus the time for snapshots.
+ * @throws Violation
+ */
+export async function proveAgreement(
+  { world, oracle }: Stage,
+  core: readonly SimMember[],
+  limitMs: number,
+): Promise<void> {
+  const behind = core
+    .filter(isStill)
+    .filter(({ member }) => (member?.status().commitIndex ?? 0) < oracle.committedIndex);
+  const snapshotsMs = Math.max(...core.map(transferMs)) + queueingMs(behind);
+  if (await world.run(limitMs + snapshotsMs, () => agree(core))) return;
+  throw new Violation('members agree in the end', describe(core));
+}
+
+function transferMs({ stateDevice }: SimMember): number {
+  return TRANSFER_COMMITS * stateDevice.commitMs;
+}
+
+/** A member waits for its snapshot only while the leader runs as many transfers as it may. */
+function queueingMs(receivers: readonly SimMember[]): number {
+  const { transfersMax } = SNAPSHOT_LIMITS;
+  if (receivers.length <= transfersMax) return 0;
+  return receivers.reduce((sum, member) => sum + transferMs(member), 0) / transfersMax;
 }
 
 function agree(core: readonly SimMember[]): boolean {
