@@ -1,4 +1,5 @@
 import type { Call, KvOperation, TokenAppend } from '../../checker/index.ts';
+import { Counters } from '../counters.ts';
 import type { Recording } from '../recording.ts';
 import { Violation } from '../violation.ts';
 import type { World } from '../world/world.ts';
@@ -6,6 +7,8 @@ import type { World } from '../world/world.ts';
 /** Calls and tokens per key before the next key is used. */
 const REGISTER_CALLS_MAX = 60;
 const REGISTER_UNKNOWN_MAX = 4;
+/** Unknown and pending writes together. Those of a killed clerk stay pending for ever. */
+const REGISTER_OPEN_MAX = 8;
 const APPENDS_MAX = 60;
 
 interface MutableAppend extends TokenAppend {
@@ -30,7 +33,9 @@ export class History {
   readonly #recording: Recording | null;
   readonly #appendKeys = new Map<string, AppendKey>();
   readonly #calls: { call: Call; kept: boolean }[] = [];
-  readonly #unknown = new Map<string, number>();
+  /** Writes by register. Each one without an outcome multiplies the checker's search. */
+  readonly #unknown = new Counters();
+  readonly #open = new Counters();
   readonly #pairs = new Map<string, string>();
   #registers: { key: string; calls: number }[] = [];
   #registersMade = 0;
@@ -80,7 +85,8 @@ export class History {
     const spent =
       used === undefined ||
       used.calls >= REGISTER_CALLS_MAX ||
-      (this.#unknown.get(used.key) ?? 0) >= REGISTER_UNKNOWN_MAX;
+      this.#unknown.get(used.key) >= REGISTER_UNKNOWN_MAX ||
+      this.#open.get(used.key) >= REGISTER_OPEN_MAX;
     const register = spent ? { key: `r${++this.#registersMade}`, calls: 0 } : used;
     this.#registers[index] = register;
     register.calls++;
@@ -125,16 +131,18 @@ export class History {
     const called = this.#world.events;
     const entry = { call: { clerk, key, operation, called, returned: null } as Call, kept: true };
     this.#calls.push(entry);
+    const isGet = operation.type === 'get';
+    if (!isGet) this.#open.add(key);
     return (end) => {
       ended(end.ending);
-      const isGet = operation.type === 'get';
+      if (!isGet && end.ending !== 'unknown') this.#open.add(key, -1);
       if (end.ending === 'acknowledged') {
         const told = toldBy(end, operation);
         entry.call = { ...entry.call, operation: told, returned: this.#world.events };
       } else if (isGet || end.ending === 'notApplied') {
         entry.kept = false;
       } else {
-        this.#unknown.set(key, (this.#unknown.get(key) ?? 0) + 1);
+        this.#unknown.add(key);
       }
     };
   }
