@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { Clerk } from '../../client/index.ts';
+import { silentLog } from '../../io/index.ts';
 import { type ServerOptions, startServer } from '../index.ts';
 
 const ANY = ['http://127.0.0.1:0'];
@@ -88,4 +89,16 @@ test('a new name that leads to an empty default directory is warned of', async (
   const log = { debug() {}, info() {}, warn, error: warn };
   await withMember(undefined, async () => {}, { ...urls, name: 'n', log });
   expect(lines[0]).toMatch(/^--name: 'n' begins .* add --data-dir default\.quorate to use/);
+});
+
+test('a sole member warns if it starts empty where it has run before', async () => {
+  const warnings: string[] = [];
+  const log = { ...silentLog, warn: (line: string) => void warnings.push(line) };
+  const losses = (): string[] => warnings.filter((line) => line.includes('has lost its log'));
+  await withMember('data', (clerk) => clerk.put('k', 'v'), { log });
+  await withMember('data', (clerk) => clerk.get('k'), { log });
+  expect(losses()).toEqual([]);
+  for (const folder of ['wal', 'state']) rmSync(join('data', folder), { recursive: true });
+  await withMember('data', (clerk) => clerk.get('k'), { log });
+  expect(losses()).toEqual([expect.stringContaining('restore a backup')]);
 });

@@ -1,3 +1,4 @@
+import { advise } from '../../advice/index.ts';
 import { decodeMembers, type KnownMembers, type MemberRecord } from '../../api/index.ts';
 import { KvError, parseEndpoint } from '../../client/index.ts';
 import { hostLookup, type Io } from '../../io/index.ts';
@@ -6,6 +7,7 @@ import { type Caller, overhear } from '../../transport/index.ts';
 import type { ServerConfig } from '../config/config.ts';
 import type { SecuredPorts } from '../config/secured-ports.ts';
 import { askPeerForMembers, networkOf } from '../member/peer-links.ts';
+import { lossLog } from '../member/rescue.ts';
 import { advertisedUrls, askClientPorts, JoinError, joinCluster } from '../membership/join.ts';
 import { findInCluster } from '../membership/join-existing.ts';
 import { keepNote, readNote } from '../membership/members-file.ts';
@@ -68,13 +70,30 @@ export async function startEmpty<T>(
     seeker,
     signal: options.signal,
     note,
-    open,
+    open: (opening) => {
+      if (beginsAgain(seeker.noted, opening.membership)) warnOfLoss(parts);
+      return open(opening);
+    },
     askJoin: () => askClientPorts(options, options.join ?? []),
     askPeer: (url) => askPeer(parts, url),
     askCaller: (caller) => askCaller(parts, caller),
     overhear: isCallable ? overhear.bind(null, networkOf(secured, io), listenPeers) : null,
     join: join.bind(null, parts),
   });
+}
+
+/** True for a sole member that has run in this directory. No peer can give it its data back. */
+function beginsAgain(noted: Membership | null, { memberId, members }: Membership): boolean {
+  return noted?.memberId === memberId && members.length === 1;
+}
+
+/** The start goes on, because the deletion may be intended. */
+function warnOfLoss({ options, config, io }: StartParts): void {
+  lossLog(options, io.log).warn(
+    `'${config.dataDir}' has lost its log and its state, so this sole member starts empty. ` +
+      'If that is not intended, stop it, move the directory away, and ' +
+      advise('restoreBackup', {}),
+  );
 }
 
 /** Asks at the client ports. A voter that must not keep its id also tries the peer ports. */
