@@ -42,5 +42,8 @@ export function keeperOptionsOf(options: ReplicaOptions) {
   const { id, stateMachine: machine, wal, log, send, sendBulk } = options;
   const limits = { ...COMPACTION_LIMITS, ...options.compaction };
   const snapshotLimits = { ...SNAPSHOT_LIMITS, ...options.snapshotLimits };
-  return { id, machine, wal, log, send, sendBulk, limits, snapshotLimits };
+  // Members that dispute a leader stop after five election timeouts, and it may need three to step
+  // down. Several offers must fit into the rest, because some may be lost.
+  const offerMs = options.timing.electionTimeoutMs / 2;
+  return { id, machine, wal, log, send, sendBulk, limits, snapshotLimits, offerMs };
 }

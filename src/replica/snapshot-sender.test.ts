@@ -13,6 +13,7 @@ const CONF = {
   autoLeave: false,
 };
 const PIECES = 5;
+const OFFER_MS = 250;
 
 let clock: ManualClock;
 let sender: SnapshotSender;
@@ -46,6 +47,7 @@ beforeEach(() => {
     clock,
     log: silentLog,
     limits: { ...SNAPSHOT_LIMITS, windowBytesMax: 3, resendsMax: 2 },
+    offerMs: OFFER_MS,
     read: (plain) => {
       plains.push(plain);
       if (flushing) return null;
@@ -228,9 +230,20 @@ test('a member that waits for its turn is offered the snapshot, again and again'
   expect(offers()).toEqual(['4/0.1']);
   run();
   expect(offers()).toEqual([]);
-  pass(SNAPSHOT_LIMITS.resendMs);
+  pass(OFFER_MS);
   run();
   expect(offers()).toEqual(['4/0.1']);
+});
+
+test('offers go on until the first chunk is acknowledged', () => {
+  start();
+  run();
+  reply(0);
+  pass(OFFER_MS);
+  expect(run()).toEqual(['2/0.1']);
+  reply(1);
+  pass(OFFER_MS);
+  expect(run()).toEqual(['2/1.3']);
 });
 
 test('with the leadership everything ends, unreported', () => {

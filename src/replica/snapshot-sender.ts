@@ -27,9 +27,9 @@ import type { SnapshotReader } from './state-machine.ts';
  */
 
 /**
- * A member that waits for its turn gets an offer: an empty chunk with the term starts. It compares
- * the histories at once, so its heartbeat replies do not keep a leader of another one in office.
- * No build opens a transfer for this chunk, and no transfer has its id.
+ * Until it acknowledges its first chunk, a member gets offers: empty chunks with the term starts.
+ * It compares the histories at once, so its heartbeat replies do not keep a leader of another one
+ * in office. No build opens a transfer for this chunk, and no transfer has its id.
  */
 const OFFER = { transferId: 0, sequence: 1, last: false, data: new Uint8Array(0) } as const;
 
@@ -39,6 +39,8 @@ export interface SnapshotSenderOptions {
   readonly clock: Pick<Clock, 'nowMs'>;
   readonly log: Log;
   readonly limits: SnapshotLimits;
+  /** The time between two offers to a member. */
+  readonly offerMs: number;
   /** The state as it is durable now, see `StateMachine.readSnapshot`. */
   readonly read: (plain: boolean) => SnapshotReader | null;
   /** Returns the term starts of this member's log. */
@@ -53,11 +55,18 @@ export interface SnapshotSenderOptions {
   readonly schedule: () => void;
 }
 
-interface Transfer {
+/** A member that needs a snapshot. */
+interface Receiver {
   readonly to: MemberId;
   readonly term: number;
-  readonly id: number;
+  /** That of its snapshot; before the transfer, where the leader's log begins. */
   readonly position: SnapshotMeta;
+  /** Null once it has acknowledged the first chunk. */
+  offerAtMs: number | null;
+}
+
+interface Transfer extends Receiver {
+  readonly id: number;
   readonly termStarts: TermStarts;
   readonly reader: SnapshotReader;
   /** In order of their sequence. */
@@ -80,14 +89,9 @@ interface Transfer {
   vainResends: number;
 }
 
-/** A member that needs a snapshot and waits for its turn. */
-interface Waiting {
-  readonly to: MemberId;
-  readonly term: number;
+/** A member that waits for its turn. */
+interface Waiting extends Receiver {
   readonly notBeforeMs: number;
-  /** Where the leader's log begins. */
-  readonly position: SnapshotMeta;
-  offerAtMs: number;
 }
 
 /** All transfers of one leadership. */
@@ -157,6 +161,7 @@ export class SnapshotSender {
     }
     transfer.sent = Math.max(0, transfer.sent - count);
     transfer.vainResends = 0;
+    transfer.offerAtMs = null;
     transfer.resendAtMs = this.#options.clock.nowMs() + this.#options.limits.resendMs;
     this.#options.schedule();
   }
@@ -166,9 +171,10 @@ export class SnapshotSender {
     if (this.#isIdle) return;
     this.#startWaiting();
     const nowMs = this.#options.clock.nowMs();
-    for (const each of this.#waiting) if (each.offerAtMs <= nowMs) this.#offer(each, nowMs);
+    for (const each of this.#waiting) this.#offerIfDue(each, nowMs);
     let more = false;
     for (const transfer of this.#transfers.values()) {
+      this.#offerIfDue(transfer, nowMs);
       if (transfer.pausedUntilMs > nowMs) continue;
       const chunk = transfer.unacked[transfer.sent] ?? this.#read(transfer);
       if (chunk === null) continue;
@@ -222,16 +228,18 @@ export class SnapshotSender {
     }
   }
 
-  #offer(waiting: Waiting, nowMs: number): void {
-    const { id: from, limits, send } = this.#options;
-    const { to, term, position } = waiting;
+  /** An offer that the transport refuses counts as lost: the next one follows soon. */
+  #offerIfDue(receiver: Receiver, nowMs: number): void {
+    const { to, term, position, offerAtMs } = receiver;
+    if (offerAtMs === null || offerAtMs > nowMs) return;
+    const { id: from, offerMs, send } = this.#options;
     const termStarts = startsUpTo(this.#options.termStarts(), position);
-    waiting.offerAtMs = nowMs + limits.resendMs;
+    receiver.offerAtMs = nowMs + offerMs;
     send({ type: 'snapshotChunk', from, to, term, position, termStarts, ...OFFER });
   }
 
   #begin({ to, term }: Waiting, reader: SnapshotReader): void {
-    const { clock, limits, log, firstConf, termStarts } = this.#options;
+    const { clock, limits, log, firstConf, termStarts, offerMs } = this.#options;
     const { index, term: indexTerm, confState } = reader.position;
     const position = { index, term: indexTerm, confState: confState ?? firstConf };
     this.#lastId++;
@@ -242,6 +250,7 @@ export class SnapshotSender {
       id: this.#lastId,
       position,
       termStarts: startsUpTo(termStarts(), position),
+      offerAtMs: clock.nowMs() + offerMs,
       reader,
       unacked: [],
       unackedBytes: 0,

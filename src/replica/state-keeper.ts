@@ -37,6 +37,8 @@ export interface StateKeeperOptions {
   readonly log: Log;
   readonly limits: CompactionLimits;
   readonly snapshotLimits: SnapshotLimits;
+  /** See `SnapshotSenderOptions.offerMs`. */
+  readonly offerMs: number;
   /** A flush that takes longer than this ends the replica. */
   readonly flushStalledMs: number;
   readonly send: (messages: readonly Message[]) => void;
@@ -82,6 +84,7 @@ export class StateKeeper {
       limits,
       firstConf,
       schedule,
+      offerMs: options.offerMs,
       read: (plain) => machine.readSnapshot({ plain, wake: schedule }),
       termStarts: () => wal.termStarts ?? [],
       send: options.sendBulk,

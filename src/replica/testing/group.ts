@@ -62,6 +62,8 @@ export interface GroupOptions {
   readonly chunkBytesMax?: number;
   /** Messages are lost, copied and reordered. */
   readonly lossy?: boolean;
+  /** The test reverts disks, so members may apply different commands at one index. */
+  readonly allowsForks?: boolean;
 }
 
 /** Replicas on virtual time, with links that can be cut and machines that can lose power. */
@@ -219,7 +221,7 @@ export class Group {
     const storage = new MemoryStorage(clock, before?.storage ?? null);
     const { compaction = {}, snapshotLimits = {}, chunkBytesMax = 100 } = this.#options;
     const state = savedMachine(machine, { storage, clock, chunkBytesMax });
-    this.#watch(machine);
+    if (!this.#options.allowsForks) this.#watch(machine);
     const wal = new MemoryWal(clock, this.#confState, before?.wal ?? null, state.durable);
     const replica = new Replica({
       id,
