@@ -81,7 +81,7 @@ export interface SnapshotLimits {
   readonly windowBytesMax: number;
   /** Bytes that a receiver buffers while its disk is busy. Further chunks must be resent. */
   readonly receivedBytesMax: number;
-  /** Chunks without a reply are sent again after this long. */
+  /** Chunks without a reply are sent again after this long; see `resendDelayMs`. */
   readonly resendMs: number;
   /** A chunk that the transport did not take is tried again after this long. */
   readonly pauseMs: number;
@@ -106,6 +106,14 @@ export const SNAPSHOT_LIMITS: SnapshotLimits = {
   idleMs: 30_000,
   spoolBytesMax: 4 * 1024 ** 3,
 };
+
+/**
+ * How long to wait for a reply before resending, if the last one took `gapMs`. With a fixed time,
+ * the copies on a slow link would delay later replies, and so cause ever more copies.
+ */
+export function resendDelayMs({ resendMs }: SnapshotLimits, gapMs: number): number {
+  return Math.min(Math.max(resendMs, 2 * gapMs), 4 * resendMs);
+}
 
 /** See `RaftOptions.skippedTerms`. `min` exceeds the elections between the copies of a backup. */
 export const SKIPPED_TERMS = { min: 100, max: 10_000 } as const;

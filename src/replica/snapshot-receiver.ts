@@ -169,7 +169,10 @@ export class SnapshotReceiver {
     });
   }
 
-  /** Accepts a new chunk if there is room. Answers a duplicate with the expected sequence. */
+  /**
+   * Accepts a new chunk if there is room. Answers a duplicate, or a chunk after a gap, with the
+   * expected sequence, so that the sender knows that its link still delivers.
+   */
   #take(transfer: Transfer, chunk: SnapshotChunk): void {
     transfer.heardMs = this.#options.clock.nowMs();
     if (transfer.cancelled || transfer.phase === 'discarding') return;
@@ -180,7 +183,9 @@ export class SnapshotReceiver {
     if (!fits && chunk.sequence !== written) return;
     taken.set(chunk.sequence, { ...chunk, data: copied(chunk.data, transfer.spare) });
     transfer.takenBytes += chunk.data.length;
-    if (transfer.phase === 'receiving') this.#write(transfer);
+    if (transfer.phase !== 'receiving') return;
+    if (chunk.sequence === written) this.#write(transfer);
+    else this.#reply(transfer, 'more');
   }
 
   #write(transfer: Transfer): void {

@@ -8,7 +8,7 @@ import {
   type TermStarts,
 } from '../raft/index.ts';
 import type { SnapshotChunk, SnapshotChunkReply, SnapshotMessage } from '../transport/index.ts';
-import type { SnapshotLimits } from './limits.ts';
+import { resendDelayMs, type SnapshotLimits } from './limits.ts';
 import type { SnapshotReader } from './state-machine.ts';
 
 /*
@@ -80,6 +80,8 @@ interface Transfer extends Receiver {
   nextSequence: number;
   /** The last chunk was read. */
   readAll: boolean;
+  /** When the receiver last replied, or the transfer began. */
+  heardMs: number;
   resendAtMs: number;
   /** Sending pauses until then, because the transport refused a chunk. */
   pausedUntilMs: number;
@@ -138,7 +140,7 @@ export class SnapshotSender {
   handleReply(reply: SnapshotChunkReply): void {
     const transfer = this.#transfers.get(reply.from);
     if (transfer === undefined || transfer.id !== reply.transferId) return;
-    transfer.silentResends = 0;
+    this.#heard(transfer);
     if (reply.status === 'installed') return this.#end(transfer, true);
     if (reply.status === 'refused') {
       this.#refusals.add(transfer.to);
@@ -162,8 +164,15 @@ export class SnapshotSender {
     transfer.sent = Math.max(0, transfer.sent - count);
     transfer.vainResends = 0;
     transfer.offerAtMs = null;
-    transfer.resendAtMs = this.#options.clock.nowMs() + this.#options.limits.resendMs;
     this.#options.schedule();
+  }
+
+  /** Even the reply to a copy shows that the link is still delivering what was sent. */
+  #heard(transfer: Transfer): void {
+    const nowMs = this.#options.clock.nowMs();
+    transfer.resendAtMs = nowMs + resendDelayMs(this.#options.limits, nowMs - transfer.heardMs);
+    transfer.heardMs = nowMs;
+    transfer.silentResends = 0;
   }
 
   /** End of a turn: every transfer sends at most one chunk, so that nothing else waits for long. */
@@ -258,6 +267,7 @@ export class SnapshotSender {
       resentBelow: 0,
       nextSequence: 0,
       readAll: false,
+      heardMs: clock.nowMs(),
       resendAtMs: clock.nowMs() + limits.resendMs,
       pausedUntilMs: 0,
       silentResends: 0,

@@ -1,6 +1,6 @@
 import type { Clock, Log } from '../io/index.ts';
 import type { InstallSnapshot, MemberId, Message, Raft } from '../raft/index.ts';
-import type { CompactionLimits, SnapshotLimits } from './limits.ts';
+import { type CompactionLimits, resendDelayMs, type SnapshotLimits } from './limits.ts';
 import { Spool } from './spool.ts';
 import type { StateMachine } from './state-machine.ts';
 
@@ -33,6 +33,8 @@ interface Receiver {
   index: number;
   /** When `index` last rose. */
   advancedMs: number;
+  /** How long that rise took. */
+  gapMs: number;
   /** Earliest time of the next message. */
   sendAtMs: number;
   /** The core's request that the spool serves; null while the core sends the entries. */
@@ -56,7 +58,7 @@ export class SpoolSender {
   /** A member has installed the snapshot at `index`. */
   delivered(to: MemberId, index: number): void {
     const advancedMs = this.#options.clock.nowMs();
-    this.#receivers.set(to, { index, advancedMs, sendAtMs: 0, order: null });
+    this.#receivers.set(to, { index, advancedMs, gapMs: 0, sendAtMs: 0, order: null });
   }
 
   /** Call before the log is cut up to `index`. */
@@ -126,6 +128,7 @@ export class SpoolSender {
     if (progress === null) return false;
     const nowMs = clock.nowMs();
     if (progress.matchIndex > receiver.index) {
+      receiver.gapMs = nowMs - receiver.advancedMs;
       Object.assign(receiver, { index: progress.matchIndex, advancedMs: nowMs, sendAtMs: 0 });
     }
     const { index, advancedMs, sendAtMs, order } = receiver;
@@ -136,7 +139,7 @@ export class SpoolSender {
       raft.reportSnapshot(to, true);
       return true;
     }
-    receiver.sendAtMs = nowMs + resendMs;
+    receiver.sendAtMs = nowMs + resendDelayMs(snapshotLimits, receiver.gapMs);
     const isKept = this.#spool?.read(index, (run) => {
       const leaderCommit = index + run.entries.length;
       send([{ type: 'appendEntries', from, to, term: order.term, leaderCommit, ...run }]);

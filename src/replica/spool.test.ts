@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { memoryDisk, openScratchFile, type ScratchFile } from '../io/index.ts';
 import type { SnapshotLimits } from './limits.ts';
-import { LIVE_BYTES_MAX, lagging } from './testing/catch-up.ts';
+import { LIVE_BYTES_MAX, lagging, narrowLink } from './testing/catch-up.ts';
 
 interface Conditions {
   readonly seed?: number;
@@ -52,6 +52,22 @@ test.each([1, 2, 3])(
     expect(laggard.machine.applied).toEqual(leader.machine.applied);
   },
 );
+
+test('copies of entries from the spool do not fill a slow link', async () => {
+  const { group, leader, laggard, run, transfers } = slowTransfer();
+  const sent: number[] = [];
+  narrowLink(group, (message) => {
+    if (message.type !== 'appendEntries' || message.to !== laggard.id) return null;
+    if (message.entries.length === 0) return null;
+    sent.push(message.prevLogIndex);
+    return 35;
+  });
+  await run(400, { writes: true });
+  await run(3_000, { writes: false });
+  expect(sent.length).toBeLessThan(1.5 * new Set(sent).size);
+  expect(transfers()).toBe(1);
+  expect(laggard.machine.applied).toEqual(leader.machine.applied);
+});
 
 test.each<[string, Conditions]>([
   ['exceeds its bound', { limits: { spoolBytesMax: 500 } }],

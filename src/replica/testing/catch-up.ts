@@ -1,4 +1,4 @@
-import { Group, type GroupOptions, type TestMember } from './group.ts';
+import { Group, type GroupMessage, type GroupOptions, type TestMember } from './group.ts';
 
 /** Bounds so small that a few commands overstep them. */
 export const TIGHT = { bytesMax: 300, entriesMax: 1_000, unflushedBytesMax: 10_000 };
@@ -41,4 +41,19 @@ export function converge(group: Group, limitMs = 60_000): boolean {
     return new Set(up.map((member) => member.machine.applied.join())).size === 1;
   };
   return group.clock.advanceUntil(same, limitMs);
+}
+
+/** Messages with a duration share one link, and wait for each other. Null: it takes another. */
+export function narrowLink(
+  group: Group,
+  durationMs: (message: GroupMessage) => number | null,
+): void {
+  let freeAtMs = 0;
+  group.delayMs = (message) => {
+    const ms = durationMs(message);
+    if (ms === null) return 0;
+    const nowMs = group.clock.nowMs();
+    freeAtMs = Math.max(freeAtMs, nowMs) + ms;
+    return freeAtMs - nowMs;
+  };
 }

@@ -80,6 +80,8 @@ export class Group {
   readonly #history = new Map<string, string>();
   /** Looks at every message about to leave; false: it is lost. */
   filter: (message: GroupMessage) => boolean = () => true;
+  /** Adds to the latency of a message, unless the group is lossy. */
+  delayMs: (message: GroupMessage) => number = () => 0;
   /** Bulk messages delivered. */
   readonly bulk: SnapshotMessage[] = [];
   lossy: boolean;
@@ -265,7 +267,7 @@ export class Group {
 
   #send(message: GroupMessage): void {
     if (!this.filter(message)) return;
-    if (!this.lossy) return this.#deliver(message, LATENCY_MS);
+    if (!this.lossy) return this.#deliver(message, LATENCY_MS + this.delayMs(message));
     if (this.#prng.chance(LOSS)) return;
     const copies = this.#prng.chance(0.05) ? 2 : 1;
     for (let i = 0; i < copies; i++) this.#deliver(message, this.#prng.below(LATENCY_MAX_MS + 1));
