@@ -81,7 +81,9 @@ function missingMembers({ present, missing }: Examination): readonly Problem[] {
   }));
   const counts = { running, voters, majority };
   if (running < majority) return [majorityLost(lost, present, counts), ...problems];
-  const spare = running - majority;
+  // A voter that still receives its snapshot acknowledges no write.
+  const late = present.filter(({ role, unready }) => role === 'voter' && unready !== null);
+  const spare = running - late.length - majority;
   return [...lost.map((member) => lostMember(member, spare, joinUrlOf(present))), ...problems];
 }
 
@@ -127,22 +129,24 @@ function bestOf(present: readonly Present[]): Present | undefined {
 
 function lostMember(member: Missing, spare: number, url: string): Problem {
   if (member.role === 'joining') return neverStarted(member, url);
-  const { name, role } = member;
-  const effect =
-    role !== 'voter'
-      ? 'It does not vote, so writes go on'
-      : spare === 0
-        ? 'Writes go on, but stop if one more member fails'
-        : `Writes go on, also if ${spare} more ${spare === 1 ? 'fails' : 'fail'}`;
+  const { name } = member;
   return {
     kind: 'member-missing',
     members: [name],
-    text: `Member ${name} does not answer${silenceOf(member)} ${effect}.`,
+    text: `Member ${name} does not answer${silenceOf(member)} ${effectOfLoss(member, spare)}.`,
     next:
       scaledDown([member]) +
       `${sentence(advise('startMember', { name }))} If it runs, its log says why it waits. ` +
       `If its machine is lost: ${advise('replaceMember', { name, url })}.`,
   };
+}
+
+/** `spare`: the ready voters beyond a majority. */
+function effectOfLoss({ role }: Missing, spare: number): string {
+  if (spare < 0) return 'Writes may wait, because no majority of the voters is ready';
+  if (role !== 'voter') return 'It does not vote, so writes go on';
+  if (spare === 0) return 'Writes go on, but stop if one more member fails';
+  return `Writes go on, also if ${spare} more ${spare === 1 ? 'fails' : 'fail'}`;
 }
 
 function neverStarted({ name, peerUrls }: Missing, url: string): Problem {

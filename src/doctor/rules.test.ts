@@ -436,6 +436,17 @@ test('a voter that is not ready is a problem, and a learner is never ready', () 
   expect(problem(missing('a'), missing('b'), slow).kind).toBe('majority-lost');
 });
 
+test('a voter that is not ready does not count for the majority that writes need', () => {
+  const late = { ...c, unready: 'this member did not catch up in time' };
+  const texts = (...members: readonly (Present | Missing)[]): string =>
+    String(judge(examination([present('a'), late, ...members])).map(({ text }) => text));
+  expect(texts(missing('b'))).toContain('Writes may wait');
+  expect(texts(missing('b', { role: 'learner' }))).not.toMatch(/writes go on/i);
+  expect(texts(b, present('d'), missing('e'))).toContain('stop if one more member fails');
+  const full = present('b', { metrics: 'quorate_disk_room_bytes 0\n' });
+  expect(texts(full)).toContain('until a majority of the voters is ready and has room');
+});
+
 test('voters that are far apart get timeouts, and no more advice once they use them', () => {
   const a = (timeoutSeconds: number): Present =>
     present('a', {
