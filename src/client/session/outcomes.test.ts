@@ -92,6 +92,7 @@ test('a failed lookup leaves the write in doubt, and its error can be resolved',
   const lost = await world.refusal(clerk.put('k', '', { timeoutMs: 50 }));
   const still = await world.refusal(clerk.resolve(lost, { timeoutMs: 50 }));
   expect(still).toMatchObject({ outcome: 'unknown', seq: 2, sessionId: clerk.session?.id });
+  expect(still.message).not.toContain('not applied');
   world.cluster.fate = () => 'serve';
   expect((await world.run(clerk.resolve(still))).state).toBe('executed');
   const foreign = await world.refusal(clerk.resolve(new Error() as KvError));

@@ -64,7 +64,8 @@ async function resolveError(
   } catch (cause) {
     if (!(cause instanceof KvError) || cause.code === 'INVALID_ARGUMENT') throw cause;
     if (error.outcome === 'applied') return { state: 'acknowledged' };
-    const said = `${cause.message}; the write stays in doubt`;
+    // Only the lookup was not applied, but a reader would take that for the write's outcome.
+    const said = `${cause.message.replace(', not applied', '')}; the write stays in doubt`;
     throw new KvError(IN_DOUBT[cause.code] ?? 'CONNECTION_LOST', said, { cause, place });
   }
 }
