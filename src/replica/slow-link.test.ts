@@ -1,10 +1,30 @@
 import fc from 'fast-check';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 import { sized } from '../io/testing/variables.ts';
 import { converge, lagging, narrowLink } from './testing/catch-up.ts';
 
 const WINDOW = 16;
 const CHUNK_BYTES = 8;
+
+/** The laggard's snapshot begins, over a link that takes `chunkMs` for each chunk. */
+function slowTransfer(chunkMs: number) {
+  const snapshotLimits = { windowBytesMax: WINDOW * CHUNK_BYTES };
+  const { group, laggard } = lagging({ seed: 1, snapshotLimits, chunkBytesMax: CHUNK_BYTES });
+  onTestFinished(() => group.close());
+  narrowLink(group, (message) =>
+    message.type === 'snapshotChunk' ? (message.data.length / CHUNK_BYTES) * chunkMs : null,
+  );
+  group.heal();
+  return { group, laggard };
+}
+
+test('a transfer may wait behind the chunks of a failed one', () => {
+  const { group, laggard } = slowTransfer(1_000);
+  group.clock.advance(5_000);
+  expect(laggard.replica.status().snapshotReceiving).toBe(true);
+  group.restart(laggard);
+  expect(converge(group, 300_000)).toBe(true);
+});
 
 test('a loss on a slow link costs a few windows, however long the snapshot is', () => {
   const link = fc.record({
@@ -13,21 +33,14 @@ test('a loss on a slow link costs a few windows, however long the snapshot is', 
     lost: fc.integer({ min: 1, max: WINDOW }),
   });
   const property = fc.property(link, ({ chunkMs, lostFrom, lost }) => {
-    const snapshotLimits = { windowBytesMax: WINDOW * CHUNK_BYTES };
-    const { group } = lagging({ seed: 1, snapshotLimits, chunkBytesMax: CHUNK_BYTES });
+    const { group } = slowTransfer(chunkMs);
     const sent: number[] = [];
     group.filter = (message) => {
       if (message.type !== 'snapshotChunk' || message.data.length === 0) return true;
       const count = sent.push(message.sequence);
       return count <= lostFrom || count > lostFrom + lost;
     };
-    narrowLink(group, (message) =>
-      message.type === 'snapshotChunk' ? (message.data.length / CHUNK_BYTES) * chunkMs : null,
-    );
-    group.heal();
-    const hasArrived = converge(group, 30_000 + 300 * chunkMs);
-    group.close();
-    expect(hasArrived).toBe(true);
+    expect(converge(group, 30_000 + 300 * chunkMs)).toBe(true);
     const chunks = new Set(sent).size;
     expect(chunks).toBeGreaterThan(8 * WINDOW);
     expect(sent.length - chunks).toBeLessThanOrEqual(6 * WINDOW);

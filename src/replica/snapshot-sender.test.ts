@@ -202,7 +202,7 @@ test('a transfer goes on when the core asks again, unless it brings too little',
   expect([ended, open]).toEqual([[], 1]);
 });
 
-test('answers about another transfer, or of somebody else, change nothing', () => {
+test('answers about another transfer, or of somebody else, acknowledge nothing', () => {
   start();
   run();
   reply(3, { transferId: 7 });

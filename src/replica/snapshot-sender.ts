@@ -139,8 +139,9 @@ export class SnapshotSender {
 
   handleReply(reply: SnapshotChunkReply): void {
     const transfer = this.#transfers.get(reply.from);
-    if (transfer === undefined || transfer.id !== reply.transferId) return;
+    if (transfer === undefined || reply.transferId === OFFER.transferId) return;
     this.#heard(transfer);
+    if (transfer.id !== reply.transferId) return;
     if (reply.status === 'installed') return this.#end(transfer, true);
     if (reply.status === 'refused') {
       this.#refusals.add(transfer.to);
@@ -167,7 +168,7 @@ export class SnapshotSender {
     this.#options.schedule();
   }
 
-  /** Even the reply to a copy shows that the link is still delivering what was sent. */
+  /** Even a reply to a copy, or to an earlier transfer, shows that the link still delivers. */
   #heard(transfer: Transfer): void {
     const nowMs = this.#options.clock.nowMs();
     transfer.resendAtMs = nowMs + resendDelayMs(this.#options.limits, nowMs - transfer.heardMs);

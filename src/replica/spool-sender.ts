@@ -123,7 +123,7 @@ export class SpoolSender {
   /** False once the receiver has caught up, or the spool cannot help it. */
   #advance(to: MemberId, receiver: Receiver): boolean {
     const { id: from, raft, machine, clock, send, snapshotLimits } = this.#options;
-    const { resendMs, resendsMax } = snapshotLimits;
+    const { resendsMax } = snapshotLimits;
     const progress = raft.progressOf(to);
     if (progress === null) return false;
     const nowMs = clock.nowMs();
@@ -131,7 +131,8 @@ export class SpoolSender {
       receiver.gapMs = nowMs - receiver.advancedMs;
       Object.assign(receiver, { index: progress.matchIndex, advancedMs: nowMs, sendAtMs: 0 });
     }
-    const { index, advancedMs, sendAtMs, order } = receiver;
+    const { index, advancedMs, gapMs, sendAtMs, order } = receiver;
+    const resendMs = resendDelayMs(snapshotLimits, gapMs);
     if (index >= machine.durable.index || nowMs - advancedMs > resendsMax * resendMs) return false;
     if (order === null || nowMs < sendAtMs) return true;
     if (index + 1 >= raft.firstIndex) {
@@ -139,7 +140,7 @@ export class SpoolSender {
       raft.reportSnapshot(to, true);
       return true;
     }
-    receiver.sendAtMs = nowMs + resendDelayMs(snapshotLimits, receiver.gapMs);
+    receiver.sendAtMs = nowMs + resendMs;
     const isKept = this.#spool?.read(index, (run) => {
       const leaderCommit = index + run.entries.length;
       send([{ type: 'appendEntries', from, to, term: order.term, leaderCommit, ...run }]);

@@ -53,9 +53,12 @@ test.each([1, 2, 3])(
   },
 );
 
-test('copies of entries from the spool do not fill a slow link', async () => {
+test.each([0, 4])('the spool serves a slow link that loses %i messages', async (lost) => {
   const { group, leader, laggard, run, transfers } = slowTransfer();
   const sent: number[] = [];
+  let toLose = lost;
+  group.filter = ({ type, to }) =>
+    type !== 'appendEntries' || to !== laggard.id || sent.length < 5 || toLose-- <= 0;
   narrowLink(group, (message) => {
     if (message.type !== 'appendEntries' || message.to !== laggard.id) return null;
     if (message.entries.length === 0) return null;
