@@ -88,11 +88,12 @@ function roomOf({ metrics }: Present): number {
 /** New data needs a leader and a majority of voters with room. Older builds do not hand over. */
 function effectOfFullDisks({ present, missing }: Examination, name: string): string {
   const voters = [...present, ...missing].filter(({ role }) => role === 'voter');
-  const able = present.filter(
-    (member) => member.role === 'voter' && member.unready === null && roomOf(member) > 0,
-  );
+  const able = present.filter((member) => member.role === 'voter' && roomOf(member) > 0);
   if (able.length * 2 <= voters.length) {
-    return 'Writes that add data are refused until a majority of the voters is ready and has room.';
+    return 'Writes that add data are refused until a majority of the voters runs and has room.';
+  }
+  if (able.filter(({ unready }) => unready === null).length * 2 <= voters.length) {
+    return 'Writes may wait until a majority of the voters is ready and has room.';
   }
   const leader = present.find((member) => member.status.role === 'leader' && roomOf(member) === 0);
   return leader === undefined
