@@ -59,6 +59,10 @@ const SILENT =
   `${advise('addJoin', { url: 'URL' })}. To begin a new one, stop its members and empty ` +
   'this directory';
 
+const SOLE_LOSS =
+  'this sole member has lost its log and its state. Stop it, move its directory away, and ' +
+  `${advise('restoreBackup', {})}. To begin without data, empty the directory instead`;
+
 /** The next step of a member with an empty directory. */
 export function decide(seeker: Seeker, heard: Heard): Plan {
   const { noted, mayJoin, isPatient, isReplica } = seeker;
@@ -72,6 +76,9 @@ export function decide(seeker: Seeker, heard: Heard): Plan {
   const isMember = isExpected || noted !== null;
   const asks = isReplica || isLocked || (mayJoin && !isMember && !isPatient);
   if (asks) return { type: 'join', self: null };
+  if (noted?.members.length === 1 && !isExpected) {
+    return { type: 'wait', line: SOLE_LOSS, membership: null };
+  }
   const where = mayJoin ? ' at the URLs of --join' : '';
   const line = isMember ? SILENT : `no member answers${where}, and these flags found no cluster`;
   return { type: 'wait', line, membership: null };
