@@ -32,6 +32,17 @@ groups:
             members that are missing or cut off. Start these again with their data.
           runbook: The majority is lost
 
+      - alert: QuorateWritesStalled
+        expr: max by (job) (quorate_writes_stalled_seconds) > 0
+        for: 30s
+        labels: { severity: critical }
+        annotations:
+          summary: 'Writes of {{ $labels.job }} time out, although it has a leader'
+          description: >-
+            No majority stores the leader's log entries in time. Run `quorate doctor`: it names the
+            members that are missing or catching up. If there are none, check the disks.
+          runbook: Writes are stalled
+
       - alert: QuorateMemberMissing
         expr: |
           max by (job, Remote) (

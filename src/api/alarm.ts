@@ -25,6 +25,12 @@ export interface AlarmCommand {
   readonly isRaised: boolean;
 }
 
+/** etcd's names for the kinds among these alarms, without repetition. */
+export function alarmNames(alarms: readonly Alarm[]): readonly string[] {
+  const kinds = KINDS.filter((kind) => alarms.some((alarm) => alarm.kind === kind));
+  return kinds.map((kind) => kind.toUpperCase());
+}
+
 export function encodeAlarmCommand({ alarm, isRaised }: AlarmCommand): Uint8Array {
   const writer = new ByteWriter();
   writer.u8(ALARM_COMMAND);

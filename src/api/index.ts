@@ -10,6 +10,7 @@ export {
   type Alarm,
   type AlarmCommand,
   type AlarmKind,
+  alarmNames,
   decodeAlarmCommand,
   decodeAlarms,
   encodeAlarmCommand,

@@ -97,4 +97,11 @@ export interface MemberStatus {
     /** Some prefixes have quotas of their own. */
     readonly hasQuotas: boolean;
   };
+  /** The raised alarms: `NOSPACE`, `CORRUPT`. Absent if there are none, and on older members. */
+  readonly alarms?: readonly string[];
+  /**
+   * How long a write has waited for a majority to store it. Only the leader sends this, once the
+   * wait has reached its request timeout.
+   */
+  readonly stalledMs?: number;
 }

@@ -209,10 +209,13 @@ export function statusLine(endpoint: string, status: MemberStatus): string {
   ].join('  ');
 }
 
-/** The cluster's level as a member reports it. Empty for the first builds. */
-function clusterWords({ level, life = null, awaited = [] }: MemberStatus): string[] {
+/** The cluster's level and health as a member reports them. Empty for the first builds. */
+function clusterWords(status: MemberStatus): string[] {
+  const { level, life = null, awaited = [], alarms, stalledMs } = status;
   if (level === undefined) return [];
   const words = [`level=${level}`, `life=${life === null ? 'none' : oneLine(life)}`];
+  if (alarms !== undefined) words.push(`alarms=${oneLine(alarms.join(','))}`);
+  if (stalledMs !== undefined) words.push(`stalled=${seconds(stalledMs)}s`);
   return awaited.length === 0 ? words : [...words, `waits for: ${oneLine(awaited.join('; '))}`];
 }
 
@@ -236,6 +239,8 @@ export function statusJson(status: MemberStatus): object {
       ? {}
       : { level: status.level, life: status.life ?? null, awaited: status.awaited ?? [] }),
     ...(status.founding && { founding: status.founding }),
+    ...(status.alarms && { alarms: status.alarms }),
+    ...(status.stalledMs !== undefined && { stalled_ms: status.stalledMs }),
   };
 }
 

@@ -5,6 +5,7 @@ import {
   counted,
   type Examination,
   ended,
+  isStalled,
   isSuspended,
   joinUrlOf,
   linkOf,
@@ -24,6 +25,7 @@ export const CLUSTER_RULES: readonly Rule[] = [
   wrongEndpoints,
   missingMembers,
   leadership,
+  stalledWrites,
   links,
   lag,
   states,
@@ -83,7 +85,7 @@ function missingMembers({ present, missing }: Examination): readonly Problem[] {
   if (running < majority) return [majorityLost(lost, present, counts), ...problems];
   // A voter that still receives its snapshot acknowledges no write.
   const late = present.filter(({ role, unready }) => role === 'voter' && unready !== null);
-  const spare = running - late.length - majority;
+  const spare = present.some(isStalled) ? -1 : running - late.length - majority;
   return [...lost.map((member) => lostMember(member, spare, joinUrlOf(present))), ...problems];
 }
 
@@ -186,6 +188,20 @@ function leadership({ present, missing }: Examination): readonly Problem[] {
         `each other at their peer URLs (${listed(peerUrlsOf(present))}).`,
     },
   ];
+}
+
+/** Heartbeats and reads need no disk, so every member can be ready meanwhile. */
+function stalledWrites({ present }: Examination): readonly Problem[] {
+  return present.filter(isStalled).map(({ name, status: { stalledMs = 0 } }) => ({
+    kind: 'writes-stalled',
+    members: [name],
+    text:
+      `Writes are stalled: the leader ${name} has waited ${Math.ceil(stalledMs / 1000)} s ` +
+      'for a majority to store one.',
+    next:
+      'Start any voter that is down. If one is catching up, wait, because a restart of the ' +
+      "leader begins its snapshot again. Otherwise check the voters' disks and links.",
+  }));
 }
 
 /** Both directions are one problem. */

@@ -91,6 +91,7 @@ export type ProblemKind =
   | 'member-missing'
   | 'member-unreachable'
   | 'no-leader'
+  | 'writes-stalled'
   | 'no-link'
   | 'not-ready'
   | 'far-apart'
@@ -127,6 +128,11 @@ export function linkOf({ metrics }: Present, id: string): boolean | null {
 /** Whether a member serves no client, because an older cluster lists it. */
 export function isSuspended({ metrics }: Present | Stray): boolean {
   return metrics?.value('quorate_life_suspended') === 1;
+}
+
+/** Whether this member leads, but no majority stores its writes in time. */
+export function isStalled({ status }: Present): boolean {
+  return status.stalledMs !== undefined;
 }
 
 /** A value for `--join`: the endpoint of a member that knows a leader. */

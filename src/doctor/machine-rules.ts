@@ -4,6 +4,7 @@ import {
   counted,
   type Examination,
   ended,
+  isStalled,
   listed,
   type Present,
   type Problem,
@@ -92,7 +93,8 @@ function effectOfFullDisks({ present, missing }: Examination, name: string): str
   if (able.length * 2 <= voters.length) {
     return 'Writes that add data are refused until a majority of the voters runs and has room.';
   }
-  if (able.filter(({ unready }) => unready === null).length * 2 <= voters.length) {
+  const ready = able.filter(({ unready }) => unready === null);
+  if (ready.length * 2 <= voters.length || present.some(isStalled)) {
     return 'Writes may wait until a majority of the voters is ready and has room.';
   }
   const leader = present.find((member) => member.status.role === 'leader' && roomOf(member) === 0);
@@ -187,7 +189,8 @@ function certificates({ present, nowMs }: Examination): readonly Problem[] {
 
 /** Reports alarms raised by hand. Other rules explain the automatic ones better. */
 function alarms(examination: Examination): readonly Problem[] {
-  const { present } = examination;
+  const { present, missing } = examination;
+  const unseen = [...missing, ...present.filter(({ metrics }) => metrics === null)];
   const causes: Readonly<Record<string, readonly Rule[]>> = {
     NOSPACE: [room, quotas],
     CORRUPT: [states],
@@ -201,6 +204,13 @@ function alarms(examination: Examination): readonly Problem[] {
       raised.filter((alarm) => alarm.kind === kind).map((alarm) => alarm.memberId),
     );
     const members = [...ids].map((id) => present.find((member) => member.id === id)?.name ?? id);
+    if (kind === 'NOSPACE' && unseen.length > 0) {
+      const text = `The alarm NOSPACE is raised for ${listed(members)}: writes may be refused.`;
+      const next =
+        `Check the quota and the disk of ${listed(unseen.map(({ name }) => name))}. If the ` +
+        'alarm was raised by hand, lift it with `etcdctl alarm disarm`.';
+      return { kind: 'alarm', members, text, next };
+    }
     return {
       kind: 'alarm',
       members,

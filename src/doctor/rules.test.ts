@@ -447,6 +447,18 @@ test('a voter that is not ready does not count for the majority that writes need
   expect(texts(full)).toContain('until a majority of the voters is ready and has room');
 });
 
+test('no problem says that writes go on while they are stalled', () => {
+  const leader = present('a', { status: { stalledMs: 7_000 } });
+  for (const other of [missing('c'), present('c', { metrics: 'quorate_disk_room_bytes 0\n' })]) {
+    expect(JSON.stringify(judge(examination([leader, b, other])))).not.toMatch(/writes go on/i);
+  }
+});
+
+test('NOSPACE may come from a disk that was not examined', () => {
+  const leader = present('a', { alarms: [{ memberId: 'a', kind: 'NOSPACE' }] });
+  expect(judge(examination([leader, b, missing('c')])).at(-1)?.next).toContain('the disk of c');
+});
+
 test('voters that are far apart get timeouts, and no more advice once they use them', () => {
   const a = (timeoutSeconds: number): Present =>
     present('a', {

@@ -40,22 +40,8 @@ export const ALARM = unary(ALARM_REQUEST, ALARM_RESPONSE, async (context, reques
   return { header, alarms: isRaised || wasRaised ? [{ memberID, alarm }] : [] };
 });
 
-/** This member's automatic alarms, then the manual ones. */
 export function alarmsOf(member: EtcdMember): readonly AlarmMember[] {
-  const { memberId } = member;
-  const own: Alarm[] = member.disagreeing().map((id) => ({ memberId: id, kind: 'corrupt' }));
-  if (member.isOutOfSpace()) own.unshift({ memberId, kind: 'noSpace' });
-  const raised = raisedAlarms(member).filter(
-    (alarm) => !own.some((each) => each.memberId === alarm.memberId && each.kind === alarm.kind),
-  );
-  return [...own, ...raised].map(alarmMemberOf);
-}
-
-/** The kinds of the raised alarms, without repetition. */
-export function alarmNames(alarms: readonly AlarmMember[]): readonly ('NOSPACE' | 'CORRUPT')[] {
-  const kinds = new Set(alarms.map(({ alarm }) => alarm));
-  const names = [ALARM_TYPE.NOSPACE, ALARM_TYPE.CORRUPT].filter((kind) => kinds.has(kind));
-  return names.map((kind) => (kind === ALARM_TYPE.NOSPACE ? 'NOSPACE' : 'CORRUPT'));
+  return member.alarms().map(alarmMemberOf);
 }
 
 function raisedAlarms(member: EtcdMember): readonly Alarm[] {

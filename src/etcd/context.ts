@@ -1,6 +1,7 @@
 import type { ResponseHeader } from '../api/etcd/common.ts';
 import {
   type AccessNeed,
+  type Alarm,
   type Answer,
   type AuthState,
   areRaised,
@@ -71,10 +72,8 @@ export interface EtcdMember {
   verifyPassword(password: string, hash: string, remote: string): Promise<boolean | null>;
   /** Size of the state: bytes in use, file size and quota (0: unlimited). */
   usage(): { readonly usedBytes: number; readonly fileBytes: number; readonly quotaBytes: number };
-  /** True if the quota is reached. Writes are then accepted only if they free space. */
-  isOutOfSpace(): boolean;
-  /** Members whose state differs at the same index. They stop by themselves. */
-  disagreeing(): readonly bigint[];
+  /** This member's automatic alarms, then the manual ones. */
+  alarms(): readonly Alarm[];
   /** Starts a leadership transfer. False if this member cannot transfer to that target. */
   transferLeadership(to: bigint): boolean;
 }

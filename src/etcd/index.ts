@@ -17,7 +17,7 @@
  *   *-service.ts            members, maintenance, health; users and roles
  */
 
-export { alarmNames, alarmsOf } from './alarm-service.ts';
+export { alarmsOf } from './alarm-service.ts';
 export { AUTH, accessRefusal, changeAccess } from './auth-service.ts';
 export { CLUSTER } from './cluster-service.ts';
 export type { EtcdMember, WatchCount } from './context.ts';

@@ -143,6 +143,7 @@ export class Replica {
       flushedIndex: this.#options.stateMachine.durable.index,
       lateHeartbeats: this.#lateHeartbeats,
       parked: this.#parked.count + this.#proposals.count,
+      stalledMs: this.#diskWatch.stalledMs,
     });
   }
 
@@ -451,7 +452,7 @@ export class Replica {
     const deadlineMs = this.#awake.nowMs() - this.#options.timing.requestTimeoutMs;
     this.#parked.refuseOlderThan(deadlineMs);
     this.#reads.refuseOlderThan(deadlineMs, this.#applied);
-    this.#diskWatch.tick(this.#parked.backlog(this.#awake.nowMs()));
+    this.#diskWatch.tick(this.#parked.backlog(this.#awake.nowMs()), this.#awake.nowMs());
     this.#keeper.tick();
     if (this.#applier.behindMs >= this.#limits.behindMs) this.#options.onBehind?.(this.#reads);
     this.#turn();

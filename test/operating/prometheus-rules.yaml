@@ -13,8 +13,10 @@ tests:
       - { series: 'quorate_raft_applied_index{job="q",instance="b"}', values: '0+590x30' }
       - { series: 'quorate_clock_seconds{job="q",instance="a"}', values: '0+60x30' }
       - { series: 'quorate_clock_seconds{job="q",instance="b"}', values: '0.5+60x30' }
+      - { series: 'quorate_writes_stalled_seconds{job="q",instance="a"}', values: '0x30' }
       - { series: 'quorate_disk_room_bytes{job="q",instance="a"}', values: '50e9x30' }
     alert_rule_test:
+      - { eval_time: 30m, alertname: QuorateWritesStalled }
       - { eval_time: 30m, alertname: QuorateAllMembersDown }
       - { eval_time: 30m, alertname: QuorateNoLeader }
       - { eval_time: 30m, alertname: QuorateMemberMissing }
@@ -103,6 +105,17 @@ tests:
           - { labels: '{alertname="QuorateCertificateEnds"}', value: 1 }
           - { labels: '{alertname="QuorateMemberBusy"}', value: 1 }
           - { labels: '{alertname="QuorateOpenFiles"}', value: 1 }
+
+  - name: writes stay stalled across a change of leader
+    interval: 1m
+    input_series:
+      - { series: 'quorate_writes_stalled_seconds{job="q",instance="a"}', values: '0 10 70 0 0' }
+      - { series: 'quorate_writes_stalled_seconds{job="q",instance="b"}', values: '0 0 0 20 80' }
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 3m
+        exp_samples:
+          - { labels: '{alertname="QuorateWritesStalled"}', value: 1 }
 
   - name: a backup stops; in another cluster, only a member that is cut off believes so
     interval: 1m

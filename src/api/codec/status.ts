@@ -26,6 +26,8 @@ const STATUS = new MessageType('StatusResult', {
     25,
     new MessageType('Room', { bytes: uint(1), isMeasuring: flag(2), hasQuotas: flag(3) }),
   ),
+  alarms: list(string(26)),
+  stalledMs: uint(27),
 });
 
 export function encodeStatus(status: MemberStatus): Uint8Array {
@@ -42,9 +44,16 @@ export function decodeStatus(input: Uint8Array): MemberStatus {
     foundingRule: rule,
     founders,
     room,
+    alarms,
+    stalledMs,
     ...first
   } = STATUS.decode(input);
-  const rest = room === null ? first : { ...first, room };
+  const rest = {
+    ...first,
+    ...(room !== null && { room }),
+    ...(alarms.length > 0 && { alarms }),
+    ...(stalledMs > 0 && { stalledMs }),
+  };
   const isOlder = rule === '' && founders.length === 0;
   const status = isOlder ? rest : { ...rest, founding: { rule, founders } };
   // The first release sends none of these three.

@@ -406,9 +406,17 @@ const arbOwnStatus = fc.record({
 });
 
 /** Includes the status of a build without levels. */
+const arbHealth = withSome(
+  {},
+  {
+    alarms: fc.subarray(['NOSPACE', 'CORRUPT'], { minLength: 1 }),
+    stalledMs: fc.integer({ min: 1 }),
+  },
+);
+
 export const arbMemberStatus: fc.Arbitrary<MemberStatus> = fc
-  .tuple(arbOwnStatus, fc.oneof(fc.constant({}), arbClusterStatus))
-  .map(([own, cluster]) => ({ ...own, ...cluster }));
+  .tuple(arbOwnStatus, fc.oneof(fc.constant({}), arbClusterStatus), arbHealth)
+  .map(([own, cluster, health]) => ({ ...own, ...cluster, ...health }));
 
 /** A record with a random subset of the `optional` fields. */
 function withSome<T extends object, O extends object>(

@@ -13,11 +13,12 @@ import { pastDeadMembers } from '../doctor/balancer.ts';
 import { findMembers, placeOf, withBalanced } from '../doctor/examine.ts';
 import { CliError, EXIT, type ExitCode, oneLine } from '../exit.ts';
 import type { Host } from '../host.ts';
-import { id, statusJson, statusLine } from '../output.ts';
+import { id, seconds, statusJson, statusLine } from '../output.ts';
 
 const EXAMPLES = `
 One line for each endpoint. An endpoint that does not answer is listed with the reason, and the
 exit code is 1. It is also 1 if the endpoints belong to different clusters.
+Alarms and stalled writes are shown, but change no exit code: 'quorate doctor' judges health.
 On a terminal the lines are a table of all members, as with --cluster.
 
 Example:
@@ -142,7 +143,8 @@ export function asTable(reports: readonly Report[]): string {
   const lines = rows.map((row) =>
     row.map((cell, at) => cell.padEnd(at === 0 ? widest : (widths[at] ?? 0))).join('  '),
   );
-  return `${[...lines.map((line) => line.trimEnd()), '', ...levelWords(reports)].join('\n')}\n`;
+  const notes = [...levelWords(reports), ...warnings(reports)];
+  return `${[...lines.map((line) => line.trimEnd()), '', ...notes].join('\n')}\n`;
 }
 
 function cellsOf({ endpoint, status }: Report): readonly string[] {
@@ -150,6 +152,19 @@ function cellsOf({ endpoint, status }: Report): readonly string[] {
   const { name, role, version, level = 1, term, appliedIndex, revision } = status;
   const numbers = [level, term, appliedIndex, revision].map(String);
   return [endpoint, oneLine(name), role, oneLine(version), ...numbers];
+}
+
+/** Lines about alarms and stalled writes. */
+function warnings(reports: readonly Report[]): readonly string[] {
+  const lines = reports.flatMap(({ status }) => {
+    if (status instanceof KvError) return [];
+    const { name, alarms = [], stalledMs } = status;
+    const texts = alarms.map((alarm) => `the alarm ${alarm} is raised`);
+    if (stalledMs !== undefined) texts.push(`writes have been stalled for ${seconds(stalledMs)} s`);
+    return texts.map((text) => oneLine(`${name}: ${text}.`));
+  });
+  if (lines.length === 0) return [];
+  return [...lines, "Run 'quorate doctor' for the cause and the next step."];
 }
 
 /** The level of the cluster, and what holds it back, which only the leader knows. */

@@ -43,13 +43,12 @@ export function etcdMember(member: Member, { keys, passwords }: Threads): EtcdMe
     pastCounts: state.pastCounts,
     members: state.members,
     usage: state.usage,
-    isOutOfSpace: state.isOutOfSpace,
+    alarms: state.alarms,
     async openState() {
       const members = state.members();
       const opened = await state.openRows();
       return opened && { state: { rows: opened.rows, members }, close: opened.close };
     },
-    disagreeing: () => member.disagreeing,
     transferLeadership: administration.transferLeadership,
     defragment: () => administration.defragment().catch(notDefragmented),
     openDatabase: (asked) => administration.openDatabase(asked).catch(notExported),

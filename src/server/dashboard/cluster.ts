@@ -18,6 +18,7 @@ const CRITICAL: readonly ProblemKind[] = [
   'two-lives',
   'majority-lost',
   'no-leader',
+  'writes-stalled',
   'states-differ',
   'disk-full',
   'alarm',

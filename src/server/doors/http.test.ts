@@ -31,8 +31,7 @@ async function ask(
   const defects: string[] = [];
   const status = options.leaderless ? { ...testStatus(), leader: null } : testStatus();
   const handler = createHttpHandler({
-    status: () => status,
-    alarms: () => (options.isFull === true ? ['NOSPACE'] : []),
+    status: () => (options.isFull === true ? { ...status, alarms: ['NOSPACE'] } : status),
     read: async () => options.readFailure ?? null,
     hasVote: () => true,
     version: '1.2.3',

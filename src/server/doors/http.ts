@@ -16,8 +16,6 @@ export interface HttpHandlerOptions {
   readonly read: () => Promise<string | null>;
   /** False for a learner, and for a member that is still joining. */
   readonly hasVote: () => boolean;
-  /** The kinds of alarms that are raised. Default: none. */
-  readonly alarms?: () => readonly string[];
   /** Counts the results of `/health`. */
   readonly health?: HealthTally;
   /** Gets the result of each check of `/livez` and `/readyz`. */
@@ -103,14 +101,16 @@ async function health(options: HttpHandlerOptions, query: URLSearchParams): Prom
 
 /** As in etcd, `?serializable=true` checks only this member; `?exclude=NOSPACE` skips an alarm. */
 async function sickness(
-  { status, alarms, read }: HttpHandlerOptions,
+  { status, read }: HttpHandlerOptions,
   query: URLSearchParams,
 ): Promise<string | null> {
   const excluded = query.getAll('exclude');
-  const alarm = alarms?.().find((name) => !excluded.includes(name));
+  const { alarms, leader, stalledMs } = status();
+  const alarm = alarms?.find((name) => !excluded.includes(name));
   if (alarm !== undefined) return `ALARM ${alarm}`;
   if (query.get('serializable') === 'true') return null;
-  if (status().leader === null) return 'RAFT NO LEADER';
+  if (leader === null) return 'RAFT NO LEADER';
+  if (stalledMs !== undefined) return 'WRITES STALLED';
   const failure = await read();
   return failure === null ? null : `RANGE ERROR:${failure}`;
 }
@@ -123,8 +123,8 @@ type Checks = readonly (readonly [
 
 const LIVENESS: Checks = [['serializable_read', () => null]];
 
-function readiness({ status, alarms, read, hasVote }: HttpHandlerOptions): Checks {
-  const isCorrupt = alarms?.().includes('CORRUPT') === true;
+function readiness({ status, read, hasVote }: HttpHandlerOptions): Checks {
+  const isCorrupt = status().alarms?.includes('CORRUPT') === true;
   return [
     ['data_corruption', () => (isCorrupt ? 'the alarm CORRUPT is raised' : null)],
     ['serializable_read', () => null],

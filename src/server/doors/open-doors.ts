@@ -1,6 +1,5 @@
 import { setMaxListeners } from 'node:events';
 import type { RequestListener } from 'node:http';
-import { alarmNames } from '../../etcd/index.ts';
 import {
   createGateway,
   http2Exchange,
@@ -160,7 +159,7 @@ function pagesOf(
   const ofMember = createMetrics({ ...metricSources(parts, calls), ...live, health, checks });
   const ofQueues = queueMetrics(parts, parts.defects.report);
   return {
-    ...probeSources(parts.member, parts.access, calls),
+    ...probeSources(parts.member, parts.access),
     health,
     onChecked: checks.record,
     version: VERSION,
@@ -170,13 +169,12 @@ function pagesOf(
 }
 
 /** Sources that `/health` and `/readyz` read. */
-function probeSources(member: Member, { isSettled }: Access, calls: Calls) {
+function probeSources(member: Member, { isSettled }: Access) {
   const read = readProbe(member.service);
   const isOwnVote = ({ memberId, role }: Members['members'][number]): boolean =>
     memberId === member.requests.memberId && role === 'voter';
   return {
     status: () => member.status(),
-    alarms: () => alarmNames(calls.alarms()),
     read: async () => (isSettled() ? await read() : UNSETTLED),
     hasVote: () => member.members.members.some(isOwnVote),
   };

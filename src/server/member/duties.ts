@@ -1,4 +1,4 @@
-import type { Reply } from '../../api/index.ts';
+import type { Alarm, Reply } from '../../api/index.ts';
 import type { Pace } from '../../io/index.ts';
 import { type MemberId, membersOf } from '../../raft/index.ts';
 import type { Replica } from '../../replica/index.ts';
@@ -46,8 +46,10 @@ export class Duties {
   readonly founding: Founding;
   readonly room: Room;
   readonly olderLife: OlderLife;
+  readonly #parts: DutyParts;
 
   constructor(parts: DutyParts) {
+    this.#parts = parts;
     this.divergence = openDivergence(parts);
     this.disk = openDiskSpace(parts, () => {
       parts.state.lacksRoom = this.disk.isFull;
@@ -63,6 +65,20 @@ export class Duties {
     };
     this.founding = openFounding(parts, this.disk);
     this.olderLife = openOlderLife(parts);
+  }
+
+  /** This member's automatic alarms, then the manual ones. */
+  get alarms(): readonly Alarm[] {
+    const { options, state } = this.#parts;
+    const own = this.divergence.disagreeing.map((id): Alarm => ({ memberId: id, kind: 'corrupt' }));
+    // A leader with room also refuses new data if too many other disks are full.
+    if (this.housekeeping.isOutOfSpace || this.room.refusal !== null) {
+      own.unshift({ memberId: options.config.memberId, kind: 'noSpace' });
+    }
+    const manual = state.machine.alarms.filter(
+      (alarm) => !own.some((each) => each.memberId === alarm.memberId && each.kind === alarm.kind),
+    );
+    return [...own, ...manual];
   }
 
   /** The state holds the entry at `index` now. */

@@ -1,4 +1,5 @@
 import type {
+  Alarm,
   AuthState,
   ClusterMember,
   KvService,
@@ -58,8 +59,8 @@ export interface LocalState {
   members(): readonly ClusterMember[];
   /** Bytes in use, also unflushed ones; the file's size; and the quota (0: unlimited). */
   usage(): EngineUsage & { readonly quotaBytes: number };
-  /** True if the quota is reached. Writes are then accepted only if they free space. */
-  isOutOfSpace(): boolean;
+  /** This member's automatic alarms, then the manual ones. */
+  alarms(): readonly Alarm[];
   /** True if it hears a leader, and has applied its whole log. Only a voter notices silence. */
   isQuiet(): boolean;
   /** One read barrier, which is neither retried nor counted as a client's read. */
@@ -96,7 +97,7 @@ export interface FaceParts {
   readonly forwarder: Forwarder;
   readonly feed: StateFeed;
   readonly state: MemberState;
-  readonly isOutOfSpace: () => boolean;
+  readonly alarms: () => readonly Alarm[];
   /** Null while there is none. */
   readonly transport: () => Transport | null;
 }
@@ -130,7 +131,7 @@ export function requestsOf({ options, members, service, forwarder }: FaceParts):
 }
 
 export function localStateOf(parts: FaceParts): LocalState {
-  const { options, service, feed, state, isOutOfSpace } = parts;
+  const { options, service, feed, state, alarms } = parts;
   const { memberId, name, quotaBytes = 0 } = options.config;
   const infoOf = (id: bigint): MemberInfo | null => {
     if (id === memberId) return { name, clientUrls: options.clientUrls() };
@@ -170,7 +171,7 @@ export function localStateOf(parts: FaceParts): LocalState {
       const usedBytes = stored.usedBytes + state.unflushedBytes;
       return { usedBytes, fileBytes: Math.max(stored.fileBytes, usedBytes), quotaBytes };
     },
-    isOutOfSpace,
+    alarms,
     isQuiet() {
       const { leader, applied, lastIndex } = service.replica.status();
       const isVoter = service.replica.confState.voters.includes(memberId);

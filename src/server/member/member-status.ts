@@ -1,4 +1,4 @@
-import type { LeaderHint, MemberStatus } from '../../api/index.ts';
+import { type Alarm, alarmNames, type LeaderHint, type MemberStatus } from '../../api/index.ts';
 import type { MemberId } from '../../raft/index.ts';
 import type { Replica } from '../../replica/index.ts';
 import { VERSION } from '../base/version.ts';
@@ -13,6 +13,7 @@ export interface MemberStatusParts {
   readonly state: MemberState;
   readonly logBytes: number;
   readonly room: MemberStatus['room'];
+  readonly alarms: readonly Alarm[];
   readonly hintOf: (leader: MemberId) => LeaderHint;
   /** The members that delay raising the feature level. */
   readonly awaited: readonly Awaited[];
@@ -28,7 +29,7 @@ export function memberStatus(parts: MemberStatusParts): MemberStatus {
   const { config, state, logBytes, awaited, hintOf, nameOf } = parts;
   const { clusterId, memberId, name } = config;
   const { machine, appliedTerm, appliedIndex } = state;
-  const { term, commitIndex, ...soft } = parts.replica.status();
+  const { term, commitIndex, stalledMs, ...soft } = parts.replica.status();
   const { role, leader } = parts.isSuspended ? LEADERLESS : soft;
   return {
     clusterId,
@@ -49,5 +50,7 @@ export function memberStatus(parts: MemberStatusParts): MemberStatus {
     awaited: awaited.map((each) => `${nameOf(each.memberId)}: ${each.reason}`),
     ...(parts.room && { room: parts.room }),
     ...(config.founding && { founding: config.founding }),
+    ...(parts.alarms.length > 0 && { alarms: alarmNames(parts.alarms) }),
+    ...(stalledMs > 0 && { stalledMs }),
   };
 }

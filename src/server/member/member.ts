@@ -286,7 +286,7 @@ export class Member {
       forwarder: this.#forwarder,
       feed,
       state: this.#state,
-      isOutOfSpace: () => this.#duties.housekeeping.isOutOfSpace,
+      alarms: () => this.#duties.alarms,
       transport: () => this.#transport,
     };
   }
@@ -420,6 +420,7 @@ export class Member {
       state: this.#state,
       logBytes: this.#wal.sizeBytes,
       room: this.#duties.housekeeping.space.room,
+      alarms: this.#duties.alarms,
       hintOf: (leader) => this.#hintOf(leader),
       awaited: this.#duties.founding.awaited,
       isSuspended: this.isSuspended,

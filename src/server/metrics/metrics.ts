@@ -157,6 +157,11 @@ function ownGauges(sources: MetricSources): Readings {
     ['quorate_wal_bytes', 'Bytes of the log on disk.', (s) => s.logBytes],
     ['quorate_proposals_pending', 'Commands waiting for their answer.', parked],
     [
+      'quorate_writes_stalled_seconds',
+      'Time that a write has waited for a majority at this leader; 0 below --request-timeout.',
+      (s) => (s.stalledMs ?? 0) / 1000,
+    ],
+    [
       'quorate_calls_held_bytes',
       'Memory counted for open calls and their input.',
       sources.heldBytes,

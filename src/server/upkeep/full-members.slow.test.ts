@@ -123,6 +123,8 @@ describe.skipIf(!canMount())('a cluster of three', () => {
     for (const name of followers) await fill(name);
     await expect.poll(put, within).toBe('NO_SPACE');
     expect(await doctor()).toContain('is full. Writes that add data are refused');
+    const health = await fetch(`${urls[NAMES.indexOf(first ?? '')]}/health`);
+    expect(await health.text()).toContain('ALARM NOSPACE');
     await clerk.delete('first');
     await clerk.compact((await clerk.range('first')).revision);
     rmSync(join(root, `${followers[0]}`, 'full'));
