@@ -101,7 +101,7 @@ export interface MemberStatus {
   readonly alarms?: readonly string[];
   /**
    * How long a write has waited for a majority to store it. Only the leader sends this, once the
-   * wait has reached its request timeout.
+   * wait has reached its request timeout, and for two such timeouts after the last late write.
    */
   readonly stalledMs?: number;
 }

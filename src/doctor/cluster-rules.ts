@@ -5,7 +5,6 @@ import {
   counted,
   type Examination,
   ended,
-  isStalled,
   isSuspended,
   joinUrlOf,
   linkOf,
@@ -17,6 +16,7 @@ import {
   type Stray,
 } from './examination.ts';
 import { isLocked, lockedMembers } from './locked.ts';
+import { isLoginStalled, isStalled, stalledWrites } from './stalled.ts';
 import { CLOCK_DRIFT_MS_MAX, ENTRIES_BEHIND_MAX } from './thresholds.ts';
 
 /** Rules about the whole cluster, the most serious first. */
@@ -35,7 +35,7 @@ export const CLUSTER_RULES: readonly Rule[] = [
 
 function wrongEndpoints({ strays, present, missing }: Examination): readonly Problem[] {
   const isKnown = present.length + missing.length > 0;
-  const wrong = strays.filter((stray) => !isLocked(stray));
+  const wrong = strays.filter((stray) => !isLocked(stray) && !isLoginStalled(stray));
   return wrong.map(({ endpoint, reason, needsLogin }) => ({
     kind: isKnown ? 'wrong-endpoint' : 'no-answer',
     members: [],
@@ -85,8 +85,8 @@ function missingMembers({ present, missing }: Examination): readonly Problem[] {
   if (running < majority) return [majorityLost(lost, present, counts), ...problems];
   // A voter that still receives its snapshot acknowledges no write.
   const late = present.filter(({ role, unready }) => role === 'voter' && unready !== null);
-  const spare = present.some(isStalled) ? -1 : running - late.length - majority;
-  return [...lost.map((member) => lostMember(member, spare, joinUrlOf(present))), ...problems];
+  const spare = running - late.length - majority;
+  return [...lost.map((member) => lostMember(member, spare, present)), ...problems];
 }
 
 function majorityLost(
@@ -129,13 +129,15 @@ function bestOf(present: readonly Present[]): Present | undefined {
   return present.toSorted((a, b) => b.status.appliedIndex - a.status.appliedIndex)[0];
 }
 
-function lostMember(member: Missing, spare: number, url: string): Problem {
+function lostMember(member: Missing, spare: number, present: readonly Present[]): Problem {
+  const url = joinUrlOf(present);
   if (member.role === 'joining') return neverStarted(member, url);
   const { name } = member;
+  const effect = present.some(isStalled) ? 'Writes time out' : effectOfLoss(member, spare);
   return {
     kind: 'member-missing',
     members: [name],
-    text: `Member ${name} does not answer${silenceOf(member)} ${effectOfLoss(member, spare)}.`,
+    text: `Member ${name} does not answer${silenceOf(member)} ${effect}.`,
     next:
       scaledDown([member]) +
       `${sentence(advise('startMember', { name }))} If it runs, its log says why it waits. ` +
@@ -188,20 +190,6 @@ function leadership({ present, missing }: Examination): readonly Problem[] {
         `each other at their peer URLs (${listed(peerUrlsOf(present))}).`,
     },
   ];
-}
-
-/** Heartbeats and reads need no disk, so every member can be ready meanwhile. */
-function stalledWrites({ present }: Examination): readonly Problem[] {
-  return present.filter(isStalled).map(({ name, status: { stalledMs = 0 } }) => ({
-    kind: 'writes-stalled',
-    members: [name],
-    text:
-      `Writes are stalled: the leader ${name} has waited ${Math.ceil(stalledMs / 1000)} s ` +
-      'for a majority to store one.',
-    next:
-      'Start any voter that is down. If one is catching up, wait, because a restart of the ' +
-      "leader begins its snapshot again. Otherwise check the voters' disks and links.",
-  }));
 }
 
 /** Both directions are one problem. */

@@ -55,6 +55,7 @@ export interface Stray {
   readonly reason: string;
   /** A member answered, and refused the caller. */
   readonly needsLogin?: boolean | undefined;
+  readonly hasTimedOut?: boolean;
   /** The metrics of a member that took no login. They need none. */
   readonly metrics?: Metrics;
 }
@@ -128,11 +129,6 @@ export function linkOf({ metrics }: Present, id: string): boolean | null {
 /** Whether a member serves no client, because an older cluster lists it. */
 export function isSuspended({ metrics }: Present | Stray): boolean {
   return metrics?.value('quorate_life_suspended') === 1;
-}
-
-/** Whether this member leads, but no majority stores its writes in time. */
-export function isStalled({ status }: Present): boolean {
-  return status.stalledMs !== undefined;
 }
 
 /** A value for `--join`: the endpoint of a member that knows a leader. */

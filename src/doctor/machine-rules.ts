@@ -4,12 +4,12 @@ import {
   counted,
   type Examination,
   ended,
-  isStalled,
   listed,
   type Present,
   type Problem,
   type Rule,
 } from './examination.ts';
+import { isStalled } from './stalled.ts';
 import {
   CERTIFICATE_DAYS_MIN,
   DISK_ROOM_BYTES_MIN,
@@ -187,7 +187,7 @@ function certificates({ present, nowMs }: Examination): readonly Problem[] {
   );
 }
 
-/** Reports alarms raised by hand. Other rules explain the automatic ones better. */
+/** Reports the alarms that no other rule explains. Most of them were raised by hand. */
 function alarms(examination: Examination): readonly Problem[] {
   const { present, missing } = examination;
   const unseen = [...missing, ...present.filter(({ metrics }) => metrics === null)];
@@ -204,11 +204,13 @@ function alarms(examination: Examination): readonly Problem[] {
       raised.filter((alarm) => alarm.kind === kind).map((alarm) => alarm.memberId),
     );
     const members = [...ids].map((id) => present.find((member) => member.id === id)?.name ?? id);
-    if (kind === 'NOSPACE' && unseen.length > 0) {
-      const text = `The alarm NOSPACE is raised for ${listed(members)}: writes may be refused.`;
+    // A leader also raises it for the full disks of others.
+    const isOfLeader = present.some(({ id, status }) => status.role === 'leader' && ids.has(id));
+    if (kind === 'NOSPACE' && isOfLeader && unseen.length > 0) {
+      const text = `The alarm NOSPACE is raised for ${listed(members)}: writes are refused.`;
       const next =
-        `Check the quota and the disk of ${listed(unseen.map(({ name }) => name))}. If the ` +
-        'alarm was raised by hand, lift it with `etcdctl alarm disarm`.';
+        'If it was raised by hand, lift it with `etcdctl alarm disarm`. Otherwise check the ' +
+        `quota, and the disk of ${listed(unseen.map(({ name }) => name))}.`;
       return { kind: 'alarm', members, text, next };
     }
     return {

@@ -455,7 +455,7 @@ test('no problem says that writes go on while they are stalled', () => {
 });
 
 test('NOSPACE may come from a disk that was not examined', () => {
-  const leader = present('a', { alarms: [{ memberId: 'a', kind: 'NOSPACE' }] });
+  const leader = present('a', { alarms: [{ memberId: identity('a').id, kind: 'NOSPACE' }] });
   expect(judge(examination([leader, b, missing('c')])).at(-1)?.next).toContain('the disk of c');
 });
 

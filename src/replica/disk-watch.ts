@@ -11,23 +11,15 @@ const BURST_BYTES = 2 * 1024 * 1024;
 /** Saturated disks take turns at being the slowest, so a slow commit counts for this long. */
 const SLOW_KEPT_MS = 10_000;
 
-/** An uncommitted entry whose commit is timed, by the real clock and by that of timeouts. */
-interface Probe {
-  readonly index: number;
-  readonly sinceMs: number;
-  readonly sinceAwakeMs: number;
-}
-
-/** Makes a leader with a stalled disk step down. Reports a dead disk, and stalled commits. */
+/** Makes a leader with a stalled disk step down, and reports a dead disk. */
 export class DiskWatch {
   readonly #parts: Parts;
   readonly #raft: Raft;
   readonly #deadMs: number;
   /** When the last process pause ended. No write could be seen to finish during it. */
   #awokeMs: number;
-  #probe: Probe | null = null;
-  /** The time of the last tick, without process pauses. */
-  #tickAwakeMs = 0;
+  /** An uncommitted entry whose commit is timed; null if there is none. */
+  #probe: { readonly index: number; readonly sinceMs: number } | null = null;
   /** When the disks last seemed saturated; null if they never did. */
   #slowMs: number | null = null;
 
@@ -52,20 +44,11 @@ export class DiskWatch {
     return isStalled ? Math.min(commitIndex, durableIndex) : commitIndex;
   }
 
-  /** See `ReplicaStatus.stalledMs`. */
-  get stalledMs(): number {
-    const { role, commitIndex } = this.#raft;
-    if (role !== 'leader' || this.#probe === null || this.#probe.index <= commitIndex) return 0;
-    const waitedMs = Math.floor(this.#tickAwakeMs - this.#probe.sinceAwakeMs);
-    return waitedMs >= this.#parts.timing.requestTimeoutMs ? waitedMs : 0;
-  }
-
   /**
    * @param parked The commands that wait for the log.
-   * @param awakeMs The time by the clock of request timeouts.
    * @throws Error when the disk is dead. One that is only full is not.
    */
-  tick(parked: Backlog, awakeMs: number): void {
+  tick(parked: Backlog): void {
     const { id, wal, clock, log, timing } = this.#parts;
     const raft = this.#raft;
     const nowMs = clock.nowMs();
@@ -73,7 +56,6 @@ export class DiskWatch {
     if (waitingMs >= this.#deadMs && wal.lacksRoom !== true) {
       throw new Error(`the disk has not finished a write for ${waitingMs} ms`);
     }
-    this.#tickAwakeMs = awakeMs;
     this.#timeCommits(nowMs);
     if (parked.bytes >= BURST_BYTES) this.#slowMs = nowMs;
     if (raft.role !== 'leader' || waitingMs < timing.electionTimeoutMs) return;
@@ -90,7 +72,7 @@ export class DiskWatch {
     const { role, commitIndex, lastIndex: index } = this.#raft;
     if (role !== 'leader' || commitIndex === index) this.#probe = null;
     else if (this.#probe === null || this.#probe.index <= commitIndex) {
-      this.#probe = { index, sinceMs: nowMs, sinceAwakeMs: this.#tickAwakeMs };
+      this.#probe = { index, sinceMs: nowMs };
     } else if (nowMs - this.#probe.sinceMs >= SLOW_SHARE * this.#parts.timing.electionTimeoutMs) {
       this.#slowMs = nowMs;
     }

@@ -11,6 +11,7 @@
  *   notices.ts            delays messages that only carry the commit index
  *   disk-pipeline.ts      writes Readies and installs snapshots, in order
  *   disk-watch.ts         judges a slow disk; backlog.ts: judges the waiting requests
+ *   commit-watch.ts       notices commits that take longer than callers wait
  *   state-keeper.ts       flushes, cuts, transfers; compaction.ts: when, and how much
  *   snapshot-sender.ts    the leader's side of a transfer
  *   snapshot-receiver.ts  the other side

@@ -17,6 +17,7 @@ import { Applier } from './applier.ts';
 import { entryWork } from './apply.ts';
 import { type Backlog, isCongested } from './backlog.ts';
 import { encodeBatch } from './batch.ts';
+import { CommitWatch } from './commit-watch.ts';
 import { DiskPipeline } from './disk-pipeline.ts';
 import { DiskWatch } from './disk-watch.ts';
 import { REPLICA_LIMITS, type ReplicaLimits } from './limits.ts';
@@ -48,6 +49,7 @@ export class Replica {
   /** Clock for timeouts and log time. Process pauses and costly entries must expire nothing. */
   readonly #awake: Clock;
   readonly #diskWatch: DiskWatch;
+  readonly #commitWatch: CommitWatch;
   readonly #logTime: LogTime;
   readonly #notices: CommitNotices;
   readonly #parked = new ParkedCommands();
@@ -68,15 +70,11 @@ export class Replica {
     this.#options = options;
     this.#limits = { ...REPLICA_LIMITS, ...options.limits };
     this.#proposals = new Proposals(this.#limits);
-    const { timing, wal, clock, stateMachine } = options;
+    const { timing, wal, clock, stateMachine, send } = options;
     this.#applied = stateMachine.durable.index;
     this.#raft = openRaft(options);
     this.#confState = this.#raft.confState;
-    this.#notices = new CommitNotices({
-      clock,
-      delayMs: this.#limits.noticeDelayMs,
-      send: options.send,
-    });
+    this.#notices = new CommitNotices({ clock, delayMs: this.#limits.noticeDelayMs, send });
     const catchUpTicksMax = Math.floor(electionTicksOf(timing) / 2);
     const gapMaxMs = (catchUpTicksMax + 1) * timing.tickMs;
     this.#applier = new Applier({
@@ -88,6 +86,7 @@ export class Replica {
     this.#awake = awakeClock(clock, gapMaxMs, () => this.#applier.stalledMs > gapMaxMs);
     this.#logTime = new LogTime(() => this.#awake.nowMs(), stateMachine.logTimeMs);
     this.#diskWatch = new DiskWatch(options, this.#raft, this.#limits.diskStalledMs);
+    this.#commitWatch = new CommitWatch(this.#raft, timing.requestTimeoutMs);
     this.#keeper = this.#openKeeper();
     this.#disk = new DiskPipeline({
       wal,
@@ -143,7 +142,7 @@ export class Replica {
       flushedIndex: this.#options.stateMachine.durable.index,
       lateHeartbeats: this.#lateHeartbeats,
       parked: this.#parked.count + this.#proposals.count,
-      stalledMs: this.#diskWatch.stalledMs,
+      overdueMs: this.#commitWatch.overdueMs,
     });
   }
 
@@ -452,7 +451,8 @@ export class Replica {
     const deadlineMs = this.#awake.nowMs() - this.#options.timing.requestTimeoutMs;
     this.#parked.refuseOlderThan(deadlineMs);
     this.#reads.refuseOlderThan(deadlineMs, this.#applied);
-    this.#diskWatch.tick(this.#parked.backlog(this.#awake.nowMs()), this.#awake.nowMs());
+    this.#diskWatch.tick(this.#parked.backlog(this.#awake.nowMs()));
+    this.#commitWatch.tick(this.#awake.nowMs());
     this.#keeper.tick();
     if (this.#applier.behindMs >= this.#limits.behindMs) this.#options.onBehind?.(this.#reads);
     this.#turn();

@@ -24,14 +24,14 @@ export interface ReplicaStatus {
   readonly lateHeartbeats: number;
   /** Commands that wait for their answer. */
   readonly parked: number;
-  /** How long a leader's entry has waited for a majority; 0 below the request timeout. */
-  readonly stalledMs: number;
+  /** See `CommitWatch.overdueMs`. */
+  readonly overdueMs: number;
 }
 
 export function statusOf(
   raft: Raft,
   transfers: { readonly sending: number; readonly receiving: boolean },
-  own: Pick<ReplicaStatus, 'applied' | 'flushedIndex' | 'lateHeartbeats' | 'parked' | 'stalledMs'>,
+  own: Pick<ReplicaStatus, 'applied' | 'flushedIndex' | 'lateHeartbeats' | 'parked' | 'overdueMs'>,
 ): ReplicaStatus {
   return {
     role: raft.role,
@@ -47,7 +47,7 @@ export function statusOf(
     snapshotReceiving: transfers.receiving,
     lateHeartbeats: own.lateHeartbeats,
     parked: own.parked,
-    stalledMs: own.stalledMs,
+    overdueMs: own.overdueMs,
   };
 }
 

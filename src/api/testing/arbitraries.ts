@@ -405,7 +405,6 @@ const arbOwnStatus = fc.record({
   logBytes: arbUint,
 });
 
-/** Includes the status of a build without levels. */
 const arbHealth = withSome(
   {},
   {
@@ -414,6 +413,7 @@ const arbHealth = withSome(
   },
 );
 
+/** Includes the status of a build without levels. */
 export const arbMemberStatus: fc.Arbitrary<MemberStatus> = fc
   .tuple(arbOwnStatus, fc.oneof(fc.constant({}), arbClusterStatus), arbHealth)
   .map(([own, cluster, health]) => ({ ...own, ...cluster, ...health }));

@@ -72,7 +72,7 @@ test('alarms and stalled writes stand below the table', () => {
   const leader = report('a', { role: 'leader', level: 5, stalledMs: 7_000 });
   const table = asTable([leader, report('b', { alarms: ['NOSPACE', 'CORRUPT'] }), GONE]);
   expect(table.split('\n').slice(-5)).toEqual([
-    'a: writes have been stalled for 7 s.',
+    'a: writes are stalled (7 s).',
     'b: the alarm NOSPACE is raised.',
     'b: the alarm CORRUPT is raised.',
     "Run 'quorate doctor' for the cause and the next step.",

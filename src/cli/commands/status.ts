@@ -160,7 +160,7 @@ function warnings(reports: readonly Report[]): readonly string[] {
     if (status instanceof KvError) return [];
     const { name, alarms = [], stalledMs } = status;
     const texts = alarms.map((alarm) => `the alarm ${alarm} is raised`);
-    if (stalledMs !== undefined) texts.push(`writes have been stalled for ${seconds(stalledMs)} s`);
+    if (stalledMs !== undefined) texts.push(`writes are stalled (${seconds(stalledMs)} s)`);
     return texts.map((text) => oneLine(`${name}: ${text}.`));
   });
   if (lines.length === 0) return [];

@@ -160,7 +160,9 @@ async function ask(endpoint: string, options: ExamineOptions): Promise<Answer | 
   } catch (error) {
     if (!(error instanceof KvError) || error.code === 'INVALID_ARGUMENT') throw error;
     const reason = withoutPlace(oneLine(error.message));
-    const stray = { endpoint, reason, needsLogin: OF_LOGIN.includes(error.code) };
+    // A member reports the timeout of a login in etcd's words, without a code of ours.
+    const hasTimedOut = error.code.startsWith('DEADLINE_') || reason.endsWith('request timed out');
+    const stray = { endpoint, reason, hasTimedOut, needsLogin: OF_LOGIN.includes(error.code) };
     return options.auth === undefined ? stray : await withMetrics(stray, options);
   }
 }

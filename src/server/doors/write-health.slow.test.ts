@@ -6,7 +6,7 @@ import { Members } from '../testing/members.ts';
 
 /* A cluster that answers reads, but takes no writes, must not look healthy. */
 
-const WITHIN = { timeout: 10_000 };
+const WITHIN = { timeout: 30_000 };
 
 async function page(url: string): Promise<string> {
   const response = await fetch(url);
@@ -36,20 +36,26 @@ function hangingDisks(): { readonly directories: string[]; resume(): void } {
   return { directories, resume: () => resumed.resolve() };
 }
 
-test('a leader reports that writes are stalled, until they commit again', async () => {
+/** Three members whose followers' disks hang after `prepare`. `url` is the leader's. */
+async function withHungFollowers(prepare: (members: Members) => Promise<unknown>) {
   const disks = hangingDisks();
   const members = await Members.start(3, { electionTimeoutMs: 2_000, requestTimeoutMs: 2_000 });
   onTestFinished(() => {
     disks.resume();
     return members.close();
   });
-  await members.append('a');
+  await prepare(members);
   await members.agreed();
   let url = '';
   for (const [name, server] of members.servers) {
     if (server.status().role === 'leader') url = members.clientUrl(name);
     else disks.directories.push(members.directory(name));
   }
+  return { url, disks, members };
+}
+
+test('a leader reports that writes are stalled, until they commit again', async () => {
+  const { url, disks } = await withHungFollowers((members) => members.append('a'));
   const put = await fetch(`${url}/v3/kv/put`, { method: 'POST', body: '{"key":"eA=="}' });
   expect(await put.text()).toContain('timed out');
 
@@ -71,6 +77,36 @@ test('a leader reports that writes are stalled, until they commit again', async 
   disks.resume();
   await expect.poll(() => page(`${url}/health`), WITHIN).toMatch(/^200/);
   expect(await output(url, 'status')).not.toContain('stalled');
+});
+
+test('doctor explains a login that times out because writes are stalled', async () => {
+  const { url, members } = await withHungFollowers(async (started) => {
+    await started.append('a');
+    for (const [path, body] of [
+      ['user/add', '{"name":"root","password":"secret"}'],
+      ['user/grant', '{"user":"root","role":"root"}'],
+      ['enable', '{}'],
+    ] as const) {
+      const route = `${started.clientUrl('m1')}/v3/auth/${path}`;
+      expect((await fetch(route, { method: 'POST', body })).ok).toBe(true);
+    }
+  });
+  const [follower = ''] = members.urls('m1', 'm2').filter((each) => each !== url);
+  const doctor = (at: string) => output(at, 'doctor', '--user', 'root:secret');
+  expect(await Promise.all([doctor(url), doctor(follower)])).toEqual([
+    expect.stringMatching(/^1 Writes (are|may be) stalled.*certificate/),
+    expect.stringMatching(/^1 Writes may be stalled.*certificate/),
+  ]);
+});
+
+test('a member that has stopped for a hung disk no longer counts as a running peer', async () => {
+  const { url, members } = await withHungFollowers((started) => started.append('a'));
+  await fetch(`${url}/v3/kv/put`, { method: 'POST', body: '{"key":"eA=="}' });
+  const hung = [...members.servers.values()].filter(({ clientUrls }) => !clientUrls.includes(url));
+  for (const { stopped } of hung) expect((await stopped)?.message).toContain('has not finished');
+  const links = async () => (await page(`${url}/metrics`)).match(/active_peers\{.*\} 1/g);
+  await expect.poll(links, WITHIN).toBeNull();
+  expect(await output(url, 'doctor')).toContain('Only 1 of 3 voting members runs');
 });
 
 test('status shows the alarm of a full quota, until there is room again', async () => {

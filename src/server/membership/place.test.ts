@@ -43,11 +43,14 @@ test('a founder that left no record asks for a new id once the others have had a
   expect(decide(seeker, { known, hasHistory: true }).type).toBe('join');
 });
 
-test('a restored sole member without data names its loss, unless another member has called', () => {
+test('a restored sole member without data names its loss, unless it may have peers', () => {
   const noted = membershipIn({ clusterId: 8n, members: [FOUNDER], firstVoters: [1n] }, 1n);
   const waits = (words: RegExp) => ({ type: 'wait', line: expect.stringMatching(words) });
   expect(decide({ ...SOLE, noted }, { known: null })).toMatchObject(
     waits(/has lost its log and its state.*restore a backup/),
+  );
+  expect(decide({ ...SOLE, noted, mayJoin: true }, { known: null })).toMatchObject(
+    waits(/cluster that does not answer/),
   );
   expect(decide({ ...SOLE, noted }, { known: null, isExpected: true })).toMatchObject(
     waits(/cluster that does not answer/),

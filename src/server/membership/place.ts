@@ -76,7 +76,7 @@ export function decide(seeker: Seeker, heard: Heard): Plan {
   const isMember = isExpected || noted !== null;
   const asks = isReplica || isLocked || (mayJoin && !isMember && !isPatient);
   if (asks) return { type: 'join', self: null };
-  if (noted?.members.length === 1 && !isExpected) {
+  if (noted?.members.length === 1 && !isExpected && !mayJoin) {
     return { type: 'wait', line: SOLE_LOSS, membership: null };
   }
   const where = mayJoin ? ' at the URLs of --join' : '';
