@@ -33,8 +33,9 @@ groups:
           runbook: The majority is lost
 
       - alert: QuorateWritesStalled
-        expr: max by (job) (quorate_writes_stalled_seconds) > 0
-        for: 30s
+        # On a quiet cluster, the metric returns to 0 between two late writes.
+        expr: max by (job) (max_over_time(quorate_writes_stalled_seconds[1m])) > 0
+        for: 2m
         labels: { severity: critical }
         annotations:
           summary: 'Writes of {{ $labels.job }} time out, although it has a leader'

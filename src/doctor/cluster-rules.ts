@@ -133,7 +133,7 @@ function lostMember(member: Missing, spare: number, present: readonly Present[])
   const url = joinUrlOf(present);
   if (member.role === 'joining') return neverStarted(member, url);
   const { name } = member;
-  const effect = present.some(isStalled) ? 'Writes time out' : effectOfLoss(member, spare);
+  const effect = effectOfLoss(member, spare, present);
   return {
     kind: 'member-missing',
     members: [name],
@@ -146,8 +146,12 @@ function lostMember(member: Missing, spare: number, present: readonly Present[])
 }
 
 /** `spare`: the ready voters beyond a majority. */
-function effectOfLoss({ role }: Missing, spare: number): string {
+function effectOfLoss({ role }: Missing, spare: number, present: readonly Present[]): string {
+  if (present.some(isStalled)) return 'Writes time out';
   if (spare < 0) return 'Writes may wait, because no majority of the voters is ready';
+  if (present.some(({ status, alarms }) => status.role === 'leader' && alarms.length > 0)) {
+    return 'A majority runs, but an alarm is raised';
+  }
   if (role !== 'voter') return 'It does not vote, so writes go on';
   if (spare === 0) return 'Writes go on, but stop if one more member fails';
   return `Writes go on, also if ${spare} more ${spare === 1 ? 'fails' : 'fail'}`;

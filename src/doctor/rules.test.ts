@@ -456,7 +456,8 @@ test('no problem says that writes go on while they are stalled', () => {
 
 test('NOSPACE may come from a disk that was not examined', () => {
   const leader = present('a', { alarms: [{ memberId: identity('a').id, kind: 'NOSPACE' }] });
-  expect(judge(examination([leader, b, missing('c')])).at(-1)?.next).toContain('the disk of c');
+  const said = JSON.stringify(judge(examination([leader, b, missing('c')])));
+  expect(said).toMatch(/but an alarm is raised.*the disk of c/);
 });
 
 test('voters that are far apart get timeouts, and no more advice once they use them', () => {

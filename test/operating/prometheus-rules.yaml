@@ -106,11 +106,11 @@ tests:
           - { labels: '{alertname="QuorateMemberBusy"}', value: 1 }
           - { labels: '{alertname="QuorateOpenFiles"}', value: 1 }
 
-  - name: writes stay stalled across a change of leader
-    interval: 1m
+  - name: writes stall again and again, across a change of leader
+    interval: 30s
     input_series:
-      - { series: 'quorate_writes_stalled_seconds{job="q",instance="a"}', values: '0 10 70 0 0' }
-      - { series: 'quorate_writes_stalled_seconds{job="q",instance="b"}', values: '0 0 0 20 80' }
+      - { series: 'quorate_writes_stalled_seconds{job="q",instance="a"}', values: '0 6 0 6 0 0 0' }
+      - { series: 'quorate_writes_stalled_seconds{job="q",instance="b"}', values: '0 0 0 0 0 6 0' }
     promql_expr_test:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 3m
