@@ -90,7 +90,7 @@ async function open<M extends Machine>(
       members: (question) => running?.membership.answer(question) ?? null,
     },
   );
-  closers.add(() => transport.close());
+  shutdown.addLinks(transport);
   signal?.throwIfAborted();
   if (shutdown.failure !== null) throw shutdown.failure;
   const note = new FindingNote(findingPlaceOf(config), onFailure);

@@ -260,7 +260,7 @@ async function openServer(parts: Parts): Promise<LaunchedServer> {
   transport = await openPeerTransport(reach, { ...watched.handlers, ...listHandlers(member) });
   member.connect(transport);
   awaitPeers(member, transport, parts);
-  closeLinksWith(shutdown, closers, transport);
+  shutdown.addLinks(transport);
   // Closed first, so that pending requests are answered while the doors are still open.
   closers.add(() => member.close());
   closers.add(closeTimes);
@@ -284,13 +284,6 @@ async function openServer(parts: Parts): Promise<LaunchedServer> {
     [Symbol.asyncDispose]: close,
   };
   return { server, failed };
-}
-
-/** A hung disk blocks earlier closers, and open links would hide the failure from the peers. */
-function closeLinksWith({ stopped }: Shutdown, closers: Closers, transport: PeerTransport): void {
-  closers.add(() => transport.close());
-  // The closer reports a failure.
-  void stopped.then(() => Promise.allSettled([transport.close()]));
 }
 
 /** The first steps of closing, which keep clients and peers working. They run in reverse. */

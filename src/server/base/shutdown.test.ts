@@ -1,5 +1,5 @@
 import { setImmediate } from 'node:timers/promises';
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { silentLog } from '../../io/index.ts';
 import { ManualClock } from '../../io/testing/manual-clock.ts';
 import { deferred } from '../../lib/index.ts';
@@ -16,7 +16,7 @@ function open(lastCloser: () => Promise<void>) {
     clock.advance(ms);
     return await Promise.race([shutdown.stopped, setImmediate('pending')]);
   };
-  return { clock, shutdown, rescue, reasonAfter };
+  return { clock, closers, shutdown, rescue, reasonAfter };
 }
 
 const failure = new Error('EIO');
@@ -28,6 +28,20 @@ test('a failure waits for any rescue, but not for a closer that hangs', async ()
   rescue.resolve();
   expect(await reasonAfter(14_000)).toBe('pending');
   expect(await reasonAfter(1_000)).toBe(failure);
+});
+
+test('peer links close although an earlier closer hangs', async () => {
+  const { closers, shutdown, rescue, reasonAfter } = open(async () => {});
+  const links = { close: vi.fn(async () => {}) };
+  shutdown.addLinks(links);
+  closers.add(() => new Promise(() => {}));
+  shutdown.addWatch(null);
+  rescue.resolve();
+  shutdown.fail(failure);
+  await reasonAfter(14_000);
+  expect(links.close).not.toHaveBeenCalled();
+  await reasonAfter(1_000);
+  expect(links.close).toHaveBeenCalled();
 });
 
 test('a closer that fails hides no earlier failure, and leaves no timer', async () => {

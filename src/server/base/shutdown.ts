@@ -46,6 +46,16 @@ export class Shutdown {
     });
   }
 
+  /**
+   * Adds the closer of the peer links, and also runs it if a hung disk blocks an earlier one. Open
+   * links would hide the failure from the peers. Their `close` must be safe to call twice.
+   */
+  addLinks(links: { close(): Promise<void> }): void {
+    this.#closers.add(() => links.close());
+    // The closer reports a failure.
+    void this.stopped.then(() => Promise.allSettled([links.close()]));
+  }
+
   readonly close = async (): Promise<void> => {
     try {
       await this.#closers.close();
