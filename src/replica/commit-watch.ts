@@ -5,7 +5,7 @@ type Core = Pick<Raft, 'role' | 'commitIndex' | 'lastIndex'>;
 /** A report lasts for this many request timeouts. Slow disks commit in bursts, so it would flap. */
 const KEPT_TIMEOUTS = 2;
 
-/** Notices that a leader's entries wait longer for their commit than callers do. */
+/** Notices that a leader's writes wait longer for their commit than callers do. */
 export class CommitWatch {
   readonly #raft: Core;
   readonly #timeoutMs: number;
@@ -23,8 +23,11 @@ export class CommitWatch {
     return this.#raft.role === 'leader' ? (this.#overdue?.waitedMs ?? 0) : 0;
   }
 
-  /** @param atMs The time by the clock of request timeouts, which skips process pauses. */
-  tick(atMs: number): void {
+  /**
+   * @param atMs The time by the clock of request timeouts, which skips process pauses.
+   * @param blockedMs How long writes have been kept out of the log.
+   */
+  tick(atMs: number, blockedMs: number): void {
     const { role, commitIndex, lastIndex: index } = this.#raft;
     if (role !== 'leader') {
       this.#ends.length = 0;
@@ -35,7 +38,7 @@ export class CommitWatch {
       this.#ends = this.#ends.filter((end) => end.index > commitIndex);
     }
     if (index > (this.#ends.at(-1)?.index ?? commitIndex)) this.#ends.push({ index, atMs });
-    const waitedMs = Math.floor(atMs - (this.#ends[0]?.atMs ?? atMs));
+    const waitedMs = Math.floor(Math.max(blockedMs, atMs - (this.#ends[0]?.atMs ?? atMs)));
     if (waitedMs >= this.#timeoutMs) this.#overdue = { waitedMs, atMs };
     else if (
       this.#overdue !== null &&

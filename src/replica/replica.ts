@@ -452,7 +452,7 @@ export class Replica {
     this.#parked.refuseOlderThan(deadlineMs);
     this.#reads.refuseOlderThan(deadlineMs, this.#applied);
     this.#diskWatch.tick(this.#parked.backlog(this.#awake.nowMs()));
-    this.#commitWatch.tick(this.#awake.nowMs());
+    this.#commitWatch.tick(this.#awake.nowMs(), this.#keeper.blockedMs);
     this.#keeper.tick();
     if (this.#applier.behindMs >= this.#limits.behindMs) this.#options.onBehind?.(this.#reads);
     this.#turn();

@@ -65,6 +65,8 @@ export class StateKeeper {
   #unflushed = { entries: 0, logBytes: 0 };
   #appliedIndex = 0;
   #flushBeganMs: number | null = null;
+  /** Since when the running flush has held writes up; null if it has not. */
+  #blockedSinceMs: number | null = null;
   /** Earliest time of the next flush if the last one found the disk full; otherwise null. */
   #fullUntilMs: number | null = null;
   /** Received and verified, on its way through the core and the disk. */
@@ -128,9 +130,20 @@ export class StateKeeper {
     return this.#flushBeganMs !== null && this.#unflushed.logBytes >= limits.unflushedBytesMax;
   }
 
-  /** True when the log can't take `bytes` more before a flush has made room. */
+  /** True when the log can't take `bytes` more before a flush has made room. Starts `blockedMs`. */
   isFull(bytes: number): boolean {
-    return isFull({ log: this.#options.raft.logBytes, more: bytes }, this.#options.limits);
+    const full = isFull({ log: this.#options.raft.logBytes, more: bytes }, this.#options.limits);
+    if (full) this.#noteBlocked();
+    return full;
+  }
+
+  /** How long the running flush has made this member refuse writes, or slow them down. */
+  get blockedMs(): number {
+    return this.#blockedSinceMs === null ? 0 : this.#options.clock.nowMs() - this.#blockedSinceMs;
+  }
+
+  #noteBlocked(): void {
+    if (this.#flushBeganMs !== null) this.#blockedSinceMs ??= this.#options.clock.nowMs();
   }
 
   /**
@@ -175,6 +188,7 @@ export class StateKeeper {
     this.#receiver.tick();
     const { voters, outgoingVoters, learners } = raft.confState;
     this.#sender.tick((id) => [...voters, ...outgoingVoters, ...learners].includes(id));
+    if (this.isBehind) this.#noteBlocked();
     const flushingMs = this.#flushBeganMs === null ? 0 : clock.nowMs() - this.#flushBeganMs;
     if (flushingMs < flushStalledMs) return;
     throw new Error(`the state was not flushed within ${Math.round(flushingMs)} ms`);
@@ -307,6 +321,7 @@ export class StateKeeper {
     this.#tasks.run((finished) => {
       machine.flush((error) => {
         this.#flushBeganMs = null;
+        this.#blockedSinceMs = null;
         finished();
         guard(() => {
           if (error === null) this.#fullUntilMs = null;
