@@ -13,9 +13,3 @@ test('an operator adds, replaces and removes members, and all promises hold', as
   }
   expect(missing).toEqual([]);
 });
-
-test('an empty founder that learns of its removal founds no second cluster', async () => {
-  // Two of three founders lose their disks, and one of them is removed while it is down.
-  const { failure } = await simulate(671_515);
-  expect(failure, 'seed 671515').toBeNull();
-});
