@@ -34,8 +34,8 @@ groups:
 
       - alert: QuorateWritesStalled
         # On a quiet cluster, the metric returns to 0 between two late writes.
-        expr: max by (job) (max_over_time(quorate_writes_stalled_seconds[1m])) > 0
-        for: 2m
+        expr: max by (job) (max_over_time(quorate_writes_stalled_seconds[2m])) > 0
+        for: 3m
         labels: { severity: critical }
         annotations:
           summary: 'Writes of {{ $labels.job }} time out, although it has a leader'
@@ -43,6 +43,17 @@ groups:
             No majority stores the leader's log entries in time. Run `quorate doctor`: it names the
             members that are missing or catching up. If there are none, check the disks.
           runbook: Writes are stalled
+
+      - alert: QuorateDiskStalled
+        expr: max_over_time(quorate_disk_stalled_seconds[2m]) > 0
+        for: 3m
+        labels: { severity: warning }
+        annotations:
+          summary: 'The disk of {{ $labels.instance }} stalls again and again'
+          description: >-
+            Writes to it take longer than the request timeout, so calls at this member may fail.
+            Check the disk with `iostat -x 5` and `dmesg`.
+          runbook: A slow disk
 
       - alert: QuorateMemberMissing
         expr: |

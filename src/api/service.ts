@@ -104,4 +104,9 @@ export interface MemberStatus {
    * wait has reached its request timeout, and for two such timeouts after the last late write.
    */
   readonly stalledMs?: number;
+  /**
+   * How long this member has waited for its own disk: for a write to its log, or for a flush that
+   * limits new writes. Any member sends this, with the same threshold and duration as `stalledMs`.
+   */
+  readonly diskStalledMs?: number;
 }

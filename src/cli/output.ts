@@ -211,11 +211,12 @@ export function statusLine(endpoint: string, status: MemberStatus): string {
 
 /** The cluster's level and health as a member reports them. Empty for the first builds. */
 function clusterWords(status: MemberStatus): string[] {
-  const { level, life = null, awaited = [], alarms, stalledMs } = status;
+  const { level, life = null, awaited = [], alarms, stalledMs, diskStalledMs } = status;
   if (level === undefined) return [];
   const words = [`level=${level}`, `life=${life === null ? 'none' : oneLine(life)}`];
   if (alarms !== undefined) words.push(`alarms=${oneLine(alarms.join(','))}`);
   if (stalledMs !== undefined) words.push(`stalled=${seconds(stalledMs)}s`);
+  if (diskStalledMs !== undefined) words.push(`disk_stalled=${seconds(diskStalledMs)}s`);
   return awaited.length === 0 ? words : [...words, `waits for: ${oneLine(awaited.join('; '))}`];
 }
 
@@ -241,6 +242,7 @@ export function statusJson(status: MemberStatus): object {
     ...(status.founding && { founding: status.founding }),
     ...(status.alarms && { alarms: status.alarms }),
     ...(status.stalledMs !== undefined && { stalled_ms: status.stalledMs }),
+    ...(status.diskStalledMs !== undefined && { disk_stalled_ms: status.diskStalledMs }),
   };
 }
 

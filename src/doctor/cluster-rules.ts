@@ -16,7 +16,7 @@ import {
   type Stray,
 } from './examination.ts';
 import { isLocked, lockedMembers } from './locked.ts';
-import { isLoginStalled, isStalled, stalledWrites } from './stalled.ts';
+import { isLoginStalled, isStalled, stalledDisks, stalledWrites } from './stalled.ts';
 import { CLOCK_DRIFT_MS_MAX, ENTRIES_BEHIND_MAX } from './thresholds.ts';
 
 /** Rules about the whole cluster, the most serious first. */
@@ -26,6 +26,7 @@ export const CLUSTER_RULES: readonly Rule[] = [
   missingMembers,
   leadership,
   stalledWrites,
+  stalledDisks,
   links,
   lag,
   states,
@@ -78,7 +79,8 @@ function missingMembers({ present, missing }: Examination): readonly Problem[] {
     members: [member.name],
     text: `Member ${member.name} runs, but does not answer${silenceOf(member)}`,
     next:
-      'Check its --advertise-client-urls, and the firewall between here and its client port. ' +
+      'Read its log, because it may be stopping. Otherwise check its --advertise-client-urls, ' +
+      'and the firewall between here and its client port. ' +
       'Through tunnels, name one for each member in --endpoints.',
   }));
   const counts = { running, voters, majority };

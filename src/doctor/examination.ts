@@ -93,6 +93,7 @@ export type ProblemKind =
   | 'member-unreachable'
   | 'no-leader'
   | 'writes-stalled'
+  | 'disk-stalled'
   | 'no-link'
   | 'not-ready'
   | 'far-apart'

@@ -9,8 +9,8 @@ export function withUnready(
   found: readonly Problem[],
 ): readonly Problem[] {
   if (found.some(({ kind }) => CAUSES.includes(kind))) return found;
-  const problems = present.flatMap(({ name, role, unready }): Problem[] => {
-    if (role !== 'voter' || unready === null) return [];
+  const problems = present.flatMap(({ name, role, unready, status }): Problem[] => {
+    if (role !== 'voter' || unready === null || status.diskStalledMs !== undefined) return [];
     const text = `Member ${name} runs, but is not ready for clients: ${ended(unready)}`;
     const next =
       'Ask again, because it may be catching up. If it stays so, read its log, and check its ' +

@@ -1,87 +1,17 @@
 import { describe, expect, test } from 'vitest';
-import type { MemberStatus } from '../client/index.ts';
 import { summary } from './cluster-rules.ts';
-import type { Examination, Missing, Present, Problem } from './examination.ts';
+import type { Missing, Present, Problem } from './examination.ts';
 import { problemsOf as judge, noticesOf } from './index.ts';
 import { Metrics } from './metrics.ts';
-
-const NOW_MS = Date.UTC(2030, 0, 1);
-const LEADER = { memberId: 0xan, clientUrls: [] };
-const GIB = 1024 ** 3;
-const WELL = `
-quorate_members_disagreeing 0
-quorate_disk_room_bytes ${100 * GIB}
-quorate_wal_write_recent_seconds{quantile="0.5"} 0.001
-quorate_wal_write_recent_seconds{quantile="1"} 0.05
-quorate_tls_certificate_expires_seconds{port="client"} ${NOW_MS / 1000 + 90 * 86_400}
-etcd_mvcc_db_total_size_in_use_in_bytes 1000
-etcd_server_quota_backend_bytes ${2 * GIB}
-`;
-
-interface Changes {
-  readonly status?: Partial<MemberStatus>;
-  /** Lines that precede a healthy member's lines, and so override them. */
-  readonly metrics?: string;
-  readonly offsetMs?: number;
-  readonly alarms?: Present['alarms'];
-}
-
-function identity(name: string): Pick<Present, 'id' | 'name' | 'role' | 'peerUrls'> {
-  return {
-    id: name.padStart(16, '0'),
-    name,
-    role: 'voter',
-    peerUrls: [`http://${name}.example:2380`],
-  };
-}
-
-/** A healthy member, with `changes` applied. Member `a` is the leader. */
-function present(name: string, changes: Changes = {}): Present {
-  const status: MemberStatus = {
-    clusterId: 1n,
-    memberId: BigInt(`0x${name}`),
-    name,
-    version: '1.0.0',
-    role: name === 'a' ? 'leader' : 'follower',
-    leader: LEADER,
-    term: 2,
-    commitIndex: 50_000,
-    appliedIndex: 50_000,
-    revision: 9,
-    stateHash: 'aa',
-    sessions: 0,
-    logBytes: 4096,
-    level: 2,
-    life: 'f00d',
-    awaited: [],
-    ...changes.status,
-  };
-  return {
-    ...identity(name),
-    endpoint: `http://${name}.example:2379`,
-    status,
-    metrics: new Metrics((changes.metrics ?? '') + WELL),
-    unread: null,
-    unready: null,
-    clock: { offsetMs: changes.offsetMs ?? 0, uncertaintyMs: 5 },
-    alarms: changes.alarms ?? [],
-  };
-}
-
-function missing(name: string, more: Partial<Missing> = {}): Missing {
-  const endpoints = [`http://${name}.example:2379`];
-  return { ...identity(name), endpoints, reason: 'connection refused', ...more };
-}
-
-function examination(members: readonly (Present | Missing)[]): Examination {
-  return {
-    present: members.filter((member) => 'status' in member),
-    missing: members.filter((member) => 'reason' in member),
-    strays: [],
-    unlisted: null,
-    nowMs: NOW_MS,
-  };
-}
+import {
+  type Changes,
+  examination,
+  GIB,
+  identity,
+  missing,
+  NOW_MS,
+  present,
+} from './testing/examinations.ts';
 
 /** The only problem of these members. */
 function problem(...members: readonly (Present | Missing)[]): Problem {
@@ -445,13 +375,6 @@ test('a voter that is not ready does not count for the majority that writes need
   expect(texts(b, present('d'), missing('e'))).toContain('stop if one more member fails');
   const full = present('b', { metrics: 'quorate_disk_room_bytes 0\n' });
   expect(texts(full)).toContain('until a majority of the voters is ready and has room');
-});
-
-test('no problem says that writes go on while they are stalled', () => {
-  const leader = present('a', { status: { stalledMs: 7_000 } });
-  for (const other of [missing('c'), present('c', { metrics: 'quorate_disk_room_bytes 0\n' })]) {
-    expect(JSON.stringify(judge(examination([leader, b, other])))).not.toMatch(/writes go on/i);
-  }
 });
 
 test('NOSPACE may come from a disk that was not examined', () => {

@@ -94,11 +94,11 @@ async function open<M extends Machine>(
   signal?.throwIfAborted();
   if (shutdown.failure !== null) throw shutdown.failure;
   const note = new FindingNote(findingPlaceOf(config), onFailure);
-  closers.add(() => note.written);
+  shutdown.addDiskCloser(() => note.written);
   const parts = { config, directory, transport, machine, sessions };
   const member = new EmbeddedMember({ ...parts, onFailure: note.onFailure });
   running = member;
-  closers.add(() => member.replica.close());
+  shutdown.addDiskCloser(() => member.replica.close());
   const onLoss = (): void => member.awaitRescue(shutdown.rescued);
   const watch = watchFiles({ config, directory, replica: member.replica, onLoss }, (loss) => {
     // The loss explains an earlier failure, and says where the state is.

@@ -2,7 +2,6 @@ import fc from 'fast-check';
 import { expect, onTestFinished, test } from 'vitest';
 import { sized } from '../io/testing/variables.ts';
 import { CommitWatch } from './commit-watch.ts';
-import { TIGHT } from './testing/catch-up.ts';
 import { Group } from './testing/group.ts';
 
 function open(size: number, seed: number): Group {
@@ -35,27 +34,6 @@ test('only the leader reports hung disks, and only if they make a write time out
   fc.assert(property, { numRuns: sized({ quick: 12, wide: 200 }) });
 });
 
-test.each([
-  ['fills the log', TIGHT, true],
-  ['slows the clients down', { bytesMax: 1e6, entriesMax: 10, unflushedBytesMax: 300 }, true],
-  ['holds nothing up', { bytesMax: 1e6, entriesMax: 10, unflushedBytesMax: 1e6 }, false],
-])('a hung flush is a stall only if writes wait for it: one that %s', (_, compaction, isStall) => {
-  const group = new Group({ size: 3, seed: 15, compaction });
-  onTestFinished(() => group.close());
-  const leader = group.leader();
-  leader.storage.stalled = true;
-  for (let count = 0; count < 60; count++) {
-    group.propose(leader, `c${count}`);
-    group.clock.advance(5);
-  }
-  expect(leader.replica.status().overdueMs).toBe(0);
-  group.clock.advance(2_200);
-  expect(leader.replica.status().overdueMs > 0).toBe(isStall);
-  leader.storage.resume();
-  group.clock.advance(4_300);
-  expect(leader.replica.status().overdueMs).toBe(0);
-});
-
 test('a pause of the process is no stall', () => {
   const group = open(1, 1);
   const alone = group.leader();
@@ -64,7 +42,7 @@ test('a pause of the process is no stall', () => {
   group.clock.advance(50);
   group.clock.sleep(30_000);
   group.clock.advance(50);
-  expect(alone.replica.status().overdueMs).toBe(0);
+  expect(alone.replica.status()).toMatchObject({ overdueMs: 0, diskStalledMs: 0 });
   alone.wal.resume();
 });
 
@@ -96,7 +74,7 @@ test.each([
   for (let tick = 1; tick < 100; tick++) {
     raft.lastIndex = tick;
     raft.commitIndex = Math.max(0, tick - lagMs / 100);
-    watch.tick(100 * tick, 0);
+    watch.tick(100 * tick);
     if (tick > 30) expect(watch.overdueMs).toBe(overdueMs);
   }
 });

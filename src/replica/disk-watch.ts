@@ -1,6 +1,7 @@
 import type { Raft } from '../raft/index.ts';
 import type { Backlog } from './backlog.ts';
 import type { ReplicaOptions } from './options.ts';
+import { StallReport } from './stall-report.ts';
 
 type Parts = Pick<ReplicaOptions, 'id' | 'wal' | 'clock' | 'log' | 'timing'>;
 
@@ -11,11 +12,12 @@ const BURST_BYTES = 2 * 1024 * 1024;
 /** Saturated disks take turns at being the slowest, so a slow commit counts for this long. */
 const SLOW_KEPT_MS = 10_000;
 
-/** Makes a leader with a stalled disk step down, and reports a dead disk. */
+/** Reports a stalled or dead disk, and makes a leader with a stalled one step down. */
 export class DiskWatch {
   readonly #parts: Parts;
   readonly #raft: Raft;
   readonly #deadMs: number;
+  readonly #report: StallReport;
   /** When the last process pause ended. No write could be seen to finish during it. */
   #awokeMs: number;
   /** An uncommitted entry whose commit is timed; null if there is none. */
@@ -28,12 +30,18 @@ export class DiskWatch {
     this.#parts = parts;
     this.#raft = raft;
     this.#deadMs = deadMs;
+    this.#report = new StallReport(parts.timing.requestTimeoutMs);
     this.#awokeMs = parts.clock.nowMs();
   }
 
   /** The process was paused until now. */
   awoke(): void {
     this.#awokeMs = this.#parts.clock.nowMs();
+  }
+
+  /** The latest wait for this disk that reached the request timeout; 0 if there was none lately. */
+  get stalledMs(): number {
+    return this.#report.waitedMs;
   }
 
   /** The highest index that this member will apply soon, even without a leader. */
@@ -46,16 +54,19 @@ export class DiskWatch {
 
   /**
    * @param parked The commands that wait for the log.
+   * @param blockedMs See `StateKeeper.blockedMs`.
    * @throws Error when the disk is dead. One that is only full is not.
    */
-  tick(parked: Backlog): void {
+  tick(parked: Backlog, blockedMs: number): void {
     const { id, wal, clock, log, timing } = this.#parts;
     const raft = this.#raft;
     const nowMs = clock.nowMs();
     const waitingMs = Math.floor(Math.min(wal.waitingMs() ?? 0, nowMs - this.#awokeMs));
-    if (waitingMs >= this.#deadMs && wal.lacksRoom !== true) {
-      throw new Error(`the disk has not finished a write for ${waitingMs} ms`);
+    const hungMs = wal.lacksRoom === true ? 0 : waitingMs;
+    if (hungMs >= this.#deadMs) {
+      throw new Error(`the disk has not finished a write for ${hungMs} ms`);
     }
+    this.#report.note(Math.max(hungMs, blockedMs), nowMs);
     this.#timeCommits(nowMs);
     if (parked.bytes >= BURST_BYTES) this.#slowMs = nowMs;
     if (raft.role !== 'leader' || waitingMs < timing.electionTimeoutMs) return;

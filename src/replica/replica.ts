@@ -114,10 +114,9 @@ export class Replica {
 
   #openKeeper(): StateKeeper {
     return new StateKeeper({
-      ...keeperOptionsOf(this.#options),
+      ...keeperOptionsOf(this.#options, this.#limits),
       raft: this.#raft,
       clock: this.#awake,
-      flushStalledMs: this.#limits.flushStalledMs,
       step: (message) => {
         this.#raft.step(message);
         this.#handleReadies();
@@ -143,6 +142,7 @@ export class Replica {
       lateHeartbeats: this.#lateHeartbeats,
       parked: this.#parked.count + this.#proposals.count,
       overdueMs: this.#commitWatch.overdueMs,
+      diskStalledMs: this.#diskWatch.stalledMs,
     });
   }
 
@@ -451,8 +451,8 @@ export class Replica {
     const deadlineMs = this.#awake.nowMs() - this.#options.timing.requestTimeoutMs;
     this.#parked.refuseOlderThan(deadlineMs);
     this.#reads.refuseOlderThan(deadlineMs, this.#applied);
-    this.#diskWatch.tick(this.#parked.backlog(this.#awake.nowMs()));
-    this.#commitWatch.tick(this.#awake.nowMs(), this.#keeper.blockedMs);
+    this.#diskWatch.tick(this.#parked.backlog(this.#awake.nowMs()), this.#keeper.blockedMs);
+    this.#commitWatch.tick(this.#awake.nowMs());
     this.#keeper.tick();
     if (this.#applier.behindMs >= this.#limits.behindMs) this.#options.onBehind?.(this.#reads);
     this.#turn();

@@ -1,5 +1,5 @@
 import { membersOf, RAFT_LIMITS, Raft } from '../raft/index.ts';
-import { COMPACTION_LIMITS, SKIPPED_TERMS, SNAPSHOT_LIMITS } from './limits.ts';
+import { COMPACTION_LIMITS, type ReplicaLimits, SKIPPED_TERMS, SNAPSHOT_LIMITS } from './limits.ts';
 import type { ReplicaOptions, ReplicaTiming } from './options.ts';
 import { type RaftStart, raftStart } from './recovery.ts';
 
@@ -38,12 +38,12 @@ function drawSkippedTerms(random: ReplicaOptions['random']): number {
   return min + (random.uint32() % (max - min));
 }
 
-export function keeperOptionsOf(options: ReplicaOptions) {
+export function keeperOptionsOf(options: ReplicaOptions, { flushStalledMs }: ReplicaLimits) {
   const { id, stateMachine: machine, wal, log, send, sendBulk } = options;
   const limits = { ...COMPACTION_LIMITS, ...options.compaction };
   const snapshotLimits = { ...SNAPSHOT_LIMITS, ...options.snapshotLimits };
   // Members that dispute a leader stop after five election timeouts, and it may need three to step
   // down. Several offers must fit into the rest, because some may be lost.
   const offerMs = options.timing.electionTimeoutMs / 2;
-  return { id, machine, wal, log, send, sendBulk, limits, snapshotLimits, offerMs };
+  return { id, machine, wal, log, send, sendBulk, limits, snapshotLimits, offerMs, flushStalledMs };
 }

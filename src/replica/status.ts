@@ -26,12 +26,17 @@ export interface ReplicaStatus {
   readonly parked: number;
   /** See `CommitWatch.overdueMs`. */
   readonly overdueMs: number;
+  /** See `DiskWatch.stalledMs`. */
+  readonly diskStalledMs: number;
 }
 
 export function statusOf(
   raft: Raft,
   transfers: { readonly sending: number; readonly receiving: boolean },
-  own: Pick<ReplicaStatus, 'applied' | 'flushedIndex' | 'lateHeartbeats' | 'parked' | 'overdueMs'>,
+  own: Pick<
+    ReplicaStatus,
+    'applied' | 'flushedIndex' | 'lateHeartbeats' | 'parked' | 'overdueMs' | 'diskStalledMs'
+  >,
 ): ReplicaStatus {
   return {
     role: raft.role,
@@ -48,6 +53,7 @@ export function statusOf(
     lateHeartbeats: own.lateHeartbeats,
     parked: own.parked,
     overdueMs: own.overdueMs,
+    diskStalledMs: own.diskStalledMs,
   };
 }
 

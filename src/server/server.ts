@@ -262,8 +262,8 @@ async function openServer(parts: Parts): Promise<LaunchedServer> {
   awaitPeers(member, transport, parts);
   shutdown.addLinks(transport);
   // Closed first, so that pending requests are answered while the doors are still open.
-  closers.add(() => member.close());
-  closers.add(closeTimes);
+  shutdown.addDiskCloser(() => member.close());
+  shutdown.addDiskCloser(closeTimes);
   addFarewell(closers, { member, transport, drain: doors.drain, failed });
   const { dataDir } = config;
   const watchIo = { ...io, log: lossLog(parts.options, io.log) };

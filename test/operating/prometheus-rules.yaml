@@ -14,6 +14,7 @@ tests:
       - { series: 'quorate_clock_seconds{job="q",instance="a"}', values: '0+60x30' }
       - { series: 'quorate_clock_seconds{job="q",instance="b"}', values: '0.5+60x30' }
       - { series: 'quorate_writes_stalled_seconds{job="q",instance="a"}', values: '0x30' }
+      - { series: 'quorate_disk_stalled_seconds{job="q",instance="a"}', values: '0x30' }
       - { series: 'quorate_disk_room_bytes{job="q",instance="a"}', values: '50e9x30' }
     alert_rule_test:
       - { eval_time: 30m, alertname: QuorateWritesStalled }
@@ -106,16 +107,20 @@ tests:
           - { labels: '{alertname="QuorateMemberBusy"}', value: 1 }
           - { labels: '{alertname="QuorateOpenFiles"}', value: 1 }
 
-  - name: writes stall again and again, across a change of leader
-    interval: 30s
+  - name: writes stall again and again, across a change of leader, at Prometheus's default interval
+    # Real scrapes do not coincide with evaluations.
+    interval: 61s
     input_series:
-      - { series: 'quorate_writes_stalled_seconds{job="q",instance="a"}', values: '0 6 0 6 0 0 0' }
-      - { series: 'quorate_writes_stalled_seconds{job="q",instance="b"}', values: '0 0 0 0 0 6 0' }
+      - { series: 'quorate_writes_stalled_seconds{job="q",instance="a"}', values: '0 6 6 0 0 0 0' }
+      - { series: 'quorate_writes_stalled_seconds{job="q",instance="b"}', values: '0 0 0 0 6 6 0' }
+      - { series: 'quorate_disk_stalled_seconds{job="q",instance="c"}', values: '0 6 6 0 6 6 0' }
+      - { series: 'quorate_disk_stalled_seconds{job="q",instance="d"}', values: '0 0 0 0 6 0 0' }
     promql_expr_test:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
-        eval_time: 3m
+        eval_time: 6m
         exp_samples:
           - { labels: '{alertname="QuorateWritesStalled"}', value: 1 }
+          - { labels: '{alertname="QuorateDiskStalled"}', value: 1 }
 
   - name: a backup stops; in another cluster, only a member that is cut off believes so
     interval: 1m

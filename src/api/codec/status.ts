@@ -28,6 +28,7 @@ const STATUS = new MessageType('StatusResult', {
   ),
   alarms: list(string(26)),
   stalledMs: uint(27),
+  diskStalledMs: uint(28),
 });
 
 export function encodeStatus(status: MemberStatus): Uint8Array {
@@ -46,6 +47,7 @@ export function decodeStatus(input: Uint8Array): MemberStatus {
     room,
     alarms,
     stalledMs,
+    diskStalledMs,
     ...first
   } = STATUS.decode(input);
   const rest = {
@@ -53,6 +55,7 @@ export function decodeStatus(input: Uint8Array): MemberStatus {
     ...(room !== null && { room }),
     ...(alarms.length > 0 && { alarms }),
     ...(stalledMs > 0 && { stalledMs }),
+    ...(diskStalledMs > 0 && { diskStalledMs }),
   };
   const isOlder = rule === '' && founders.length === 0;
   const status = isOlder ? rest : { ...rest, founding: { rule, founders } };

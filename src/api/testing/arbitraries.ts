@@ -410,6 +410,7 @@ const arbHealth = withSome(
   {
     alarms: fc.subarray(['NOSPACE', 'CORRUPT'], { minLength: 1 }),
     stalledMs: fc.integer({ min: 1 }),
+    diskStalledMs: fc.integer({ min: 1 }),
   },
 );
 

@@ -69,10 +69,11 @@ test.each<[string, boolean, Partial<MemberStatus>]>([
 });
 
 test('alarms and stalled writes stand below the table', () => {
-  const leader = report('a', { role: 'leader', level: 5, stalledMs: 7_000 });
+  const leader = report('a', { role: 'leader', level: 5, stalledMs: 7_000, diskStalledMs: 8_000 });
   const table = asTable([leader, report('b', { alarms: ['NOSPACE', 'CORRUPT'] }), GONE]);
-  expect(table.split('\n').slice(-5)).toEqual([
+  expect(table.split('\n').slice(-6)).toEqual([
     'a: writes are stalled (7 s).',
+    'a: its disk is stalled (8 s).',
     'b: the alarm NOSPACE is raised.',
     'b: the alarm CORRUPT is raised.',
     "Run 'quorate doctor' for the cause and the next step.",

@@ -154,13 +154,15 @@ function cellsOf({ endpoint, status }: Report): readonly string[] {
   return [endpoint, oneLine(name), role, oneLine(version), ...numbers];
 }
 
-/** Lines about alarms and stalled writes. */
+/** Lines about alarms and stalls. */
 function warnings(reports: readonly Report[]): readonly string[] {
   const lines = reports.flatMap(({ status }) => {
     if (status instanceof KvError) return [];
-    const { name, alarms = [], stalledMs } = status;
+    const { name, alarms = [], stalledMs, diskStalledMs } = status;
     const texts = alarms.map((alarm) => `the alarm ${alarm} is raised`);
     if (stalledMs !== undefined) texts.push(`writes are stalled (${seconds(stalledMs)} s)`);
+    if (diskStalledMs !== undefined)
+      texts.push(`its disk is stalled (${seconds(diskStalledMs)} s)`);
     return texts.map((text) => oneLine(`${name}: ${text}.`));
   });
   if (lines.length === 0) return [];

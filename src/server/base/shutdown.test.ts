@@ -44,6 +44,22 @@ test('peer links close although an earlier closer hangs', async () => {
   expect(links.close).toHaveBeenCalled();
 });
 
+test('a requested stop closes the links if the disk hangs, and is no failure', async () => {
+  const { clock, shutdown, rescue, reasonAfter } = open(async () => {});
+  const [links, written] = [{ close: vi.fn(async () => {}) }, deferred<void>()];
+  shutdown.addLinks(links);
+  shutdown.addDiskCloser(() => written.promise);
+  rescue.resolve();
+  const closed = shutdown.close();
+  await reasonAfter(14_000);
+  expect(links.close).not.toHaveBeenCalled();
+  expect(await reasonAfter(1_000)).toBe('pending');
+  expect(links.close).toHaveBeenCalled();
+  written.resolve();
+  await closed;
+  expect([await shutdown.stopped, clock.timers]).toEqual([null, 0]);
+});
+
 test('a closer that fails hides no earlier failure, and leaves no timer', async () => {
   const { clock, shutdown, rescue, reasonAfter } = open(() => Promise.reject(new Error('later')));
   rescue.resolve();

@@ -1,10 +1,17 @@
-import type { Io, Log } from '../../io/index.ts';
+import type { Clock, Io, Log } from '../../io/index.ts';
 import { asError, deferred } from '../../lib/index.ts';
 import type { Closers } from './closers.ts';
 import type { FileWatch } from './file-watch.ts';
 
-/** A failure is reported this long after the rescue at the latest, because a dead disk can hang. */
+/**
+ * The patience with a disk, which can hang for ever. A failure is reported this long after the
+ * rescue at the latest.
+ */
 const CLOSING_MS_MAX = 15_000;
+
+interface Links {
+  close(): Promise<void>;
+}
 
 /**
  * Closes a member, and only then reports why. An application may exit on that report, and some
@@ -12,7 +19,9 @@ const CLOSING_MS_MAX = 15_000;
  */
 export class Shutdown {
   readonly #closers: Closers;
+  readonly #clock: Clock;
   readonly #log: Log;
+  #links: Links | null = null;
   readonly #failed = deferred<Error>();
   readonly #rescued = deferred<void>();
   readonly #stopped = deferred<Error | null>();
@@ -27,6 +36,7 @@ export class Shutdown {
 
   constructor(closers: Closers, { clock, log }: Pick<Io, 'clock' | 'log'>) {
     this.#closers = closers;
+    this.#clock = clock;
     this.#log = log;
     void Promise.all([this.failed, this.rescued]).then(async () => {
       const timer = clock.setTimer(CLOSING_MS_MAX, () => this.#stopped.resolve(this.failure));
@@ -50,10 +60,33 @@ export class Shutdown {
    * Adds the closer of the peer links, and also runs it if a hung disk blocks an earlier one. Open
    * links would hide the failure from the peers. Their `close` must be safe to call twice.
    */
-  addLinks(links: { close(): Promise<void> }): void {
+  addLinks(links: Links): void {
+    this.#links = links;
     this.#closers.add(() => links.close());
-    // The closer reports a failure.
-    void this.stopped.then(() => Promise.allSettled([links.close()]));
+    void this.stopped.then(() => this.#closeLinks());
+  }
+
+  /**
+   * Adds a closer that waits for the disk. A closing replica no longer watches its disk, so without
+   * this, a hang would go unnoticed. The disk may only be slow, so the stop does not fail.
+   */
+  addDiskCloser(close: () => Promise<void>): void {
+    this.#closers.add(async () => {
+      const timer = this.#clock.setTimer(CLOSING_MS_MAX, () => {
+        this.#log.warn('the stop still waits for the disk', { waitingMs: CLOSING_MS_MAX });
+        this.#closeLinks();
+      });
+      try {
+        await close();
+      } finally {
+        timer.cancel();
+      }
+    });
+  }
+
+  #closeLinks(): void {
+    // Their closer reports a failure.
+    void Promise.allSettled([this.#links?.close()]);
   }
 
   readonly close = async (): Promise<void> => {

@@ -105,7 +105,8 @@ function rowsOf(member: Member, survey: Survey, { present, missing }: Examinatio
         commitIndex,
         appliedIndex,
         lag: committed - appliedIndex,
-        diskMs: seconds ? seconds * 1000 : null,
+        // The median counts only finished writes.
+        diskMs: found.status.diskStalledMs ?? (seconds ? seconds * 1000 : null),
         networkMs: tripsMs[0] ?? null,
         memoryBytes: found.metrics?.value('process_resident_memory_bytes') ?? null,
       },

@@ -105,12 +105,13 @@ async function sickness(
   query: URLSearchParams,
 ): Promise<string | null> {
   const excluded = query.getAll('exclude');
-  const { alarms, leader, stalledMs } = status();
+  const { alarms, leader, stalledMs, diskStalledMs } = status();
   const alarm = alarms?.find((name) => !excluded.includes(name));
   if (alarm !== undefined) return `ALARM ${alarm}`;
   if (query.get('serializable') === 'true') return null;
   if (leader === null) return 'RAFT NO LEADER';
   if (stalledMs !== undefined) return 'WRITES STALLED';
+  if (diskStalledMs !== undefined) return 'DISK STALLED';
   const failure = await read();
   return failure === null ? null : `RANGE ERROR:${failure}`;
 }

@@ -36,8 +36,8 @@ function hangingDisks(): { readonly directories: string[]; resume(): void } {
   return { directories, resume: () => resumed.resolve() };
 }
 
-/** Three members whose followers' disks hang after `prepare`. `url` is the leader's. */
-async function withHungFollowers(prepare: (members: Members) => Promise<unknown>) {
+/** Three members. After `prepare`, the disks of `count` followers hang. `url` is the leader's. */
+async function withHungFollowers(prepare: (members: Members) => Promise<unknown>, count = 2) {
   const disks = hangingDisks();
   const members = await Members.start(3, { electionTimeoutMs: 2_000, requestTimeoutMs: 2_000 });
   onTestFinished(() => {
@@ -47,11 +47,13 @@ async function withHungFollowers(prepare: (members: Members) => Promise<unknown>
   await prepare(members);
   await members.agreed();
   let url = '';
+  const hung: string[] = [];
   for (const [name, server] of members.servers) {
     if (server.status().role === 'leader') url = members.clientUrl(name);
-    else disks.directories.push(members.directory(name));
+    else if (hung.length < count) hung.push(name);
   }
-  return { url, disks, members };
+  disks.directories.push(...hung.map((name) => members.directory(name)));
+  return { url, disks, members, hung };
 }
 
 test('a leader reports that writes are stalled, until they commit again', async () => {
@@ -107,6 +109,41 @@ test('a member that has stopped for a hung disk no longer counts as a running pe
   const links = async () => (await page(`${url}/metrics`)).match(/active_peers\{.*\} 1/g);
   await expect.poll(links, WITHIN).toBeNull();
   expect(await output(url, 'doctor')).toContain('Only 1 of 3 voting members runs');
+});
+
+test('a follower reports its own stalled disk, while the others take writes', async () => {
+  const { url, disks, members, hung } = await withHungFollowers((all) => all.append('a'), 1);
+  const [name = ''] = hung;
+  const own = members.clientUrl(name);
+  expect(await output(url, 'put', 'k', 'v')).toMatch(/^0/);
+  const metrics = expect.poll(() => page(`${own}/metrics`), WITHIN);
+  await metrics.toMatch(/^quorate_disk_stalled_seconds [1-9]/m);
+
+  const [doctor, line, json] = await Promise.all([
+    output(url, 'doctor', '--timeout', '2s'),
+    output(own, 'status'),
+    output(own, 'status', '-w', 'json'),
+  ]);
+  expect.soft(doctor).toContain(`1 The disk of ${name} is stalled`);
+  expect.soft(line).toMatch(/^0 .* disk_stalled=\d+s/);
+  expect.soft(json).toMatch(/"disk_stalled_ms":\d{4}/);
+  expect.soft(await page(`${own}/health`)).toMatch(/^503 .*DISK STALLED/);
+  for (const path of [`${url}/health`, `${own}/livez`]) expect(await page(path)).toMatch(/^200/);
+
+  disks.resume();
+  await expect.poll(() => page(`${own}/health`), WITHIN).toMatch(/^200/);
+});
+
+test('a member that is stopped while its disk hangs closes its links', async () => {
+  const { url, disks, members, hung } = await withHungFollowers((all) => all.append('a'), 1);
+  expect(await output(url, 'put', 'k', 'v')).toMatch(/^0/);
+  const server = members.servers.get(hung[0] ?? '');
+  const closed = server?.close();
+  const links = async () => (await page(`${url}/metrics`)).match(/active_peers\{.*\} 1/g);
+  await expect.poll(links, WITHIN).toHaveLength(1);
+  disks.resume();
+  await closed;
+  expect(await server?.stopped).toBeNull();
 });
 
 test('status shows the alarm of a full quota, until there is room again', async () => {

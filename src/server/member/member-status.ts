@@ -29,7 +29,7 @@ export function memberStatus(parts: MemberStatusParts): MemberStatus {
   const { config, state, logBytes, awaited, hintOf, nameOf } = parts;
   const { clusterId, memberId, name } = config;
   const { machine, appliedTerm, appliedIndex } = state;
-  const { term, commitIndex, overdueMs, ...soft } = parts.replica.status();
+  const { term, commitIndex, overdueMs, diskStalledMs, ...soft } = parts.replica.status();
   const { role, leader } = parts.isSuspended ? LEADERLESS : soft;
   return {
     clusterId,
@@ -52,5 +52,6 @@ export function memberStatus(parts: MemberStatusParts): MemberStatus {
     ...(config.founding && { founding: config.founding }),
     ...(parts.alarms.length > 0 && { alarms: alarmNames(parts.alarms) }),
     ...(overdueMs > 0 && { stalledMs: overdueMs }),
+    ...(diskStalledMs > 0 && { diskStalledMs }),
   };
 }

@@ -144,6 +144,19 @@ export function createMetrics(sources: MetricSources): () => Promise<string> {
   };
 }
 
+const STALL_GAUGES: Readings = [
+  [
+    'quorate_writes_stalled_seconds',
+    'Time that a write has waited for a majority at this leader; 0 below --request-timeout.',
+    (s) => (s.stalledMs ?? 0) / 1000,
+  ],
+  [
+    'quorate_disk_stalled_seconds',
+    'Time that this member has waited for its own disk; 0 below --request-timeout.',
+    (s) => (s.diskStalledMs ?? 0) / 1000,
+  ],
+];
+
 function ownGauges(sources: MetricSources): Readings {
   const { parked, peers, disagreeingMembers, scrubs, wallMs, roomBytes } = sources;
   return [
@@ -156,11 +169,7 @@ function ownGauges(sources: MetricSources): Readings {
     ['quorate_sessions', 'Live sessions.', (s) => s.sessions],
     ['quorate_wal_bytes', 'Bytes of the log on disk.', (s) => s.logBytes],
     ['quorate_proposals_pending', 'Commands waiting for their answer.', parked],
-    [
-      'quorate_writes_stalled_seconds',
-      'Time that a write has waited for a majority at this leader; 0 below --request-timeout.',
-      (s) => (s.stalledMs ?? 0) / 1000,
-    ],
+    ...STALL_GAUGES,
     [
       'quorate_calls_held_bytes',
       'Memory counted for open calls and their input.',

@@ -1,0 +1,58 @@
+import fc from 'fast-check';
+import { expect, onTestFinished, test } from 'vitest';
+import { sized } from '../io/testing/variables.ts';
+import { TIGHT } from './testing/catch-up.ts';
+import { Group } from './testing/group.ts';
+
+function open(options: ConstructorParameters<typeof Group>[0]) {
+  const group = new Group(options);
+  onTestFinished(() => group.close());
+  const reporters = () =>
+    group.members.filter(({ replica }) => replica.status().diskStalledMs > 0).map(({ id }) => id);
+  return { group, leader: group.leader(), reporters };
+}
+
+test('exactly the members whose log hangs report their disk, in any role', () => {
+  const cases = fc.record({ places: fc.subarray([0, 1, 2, 3, 4]), seed: fc.nat() });
+  const property = fc.property(cases, ({ places, seed }) => {
+    const { group, leader, reporters } = open({ size: 5, seed });
+    group.clock.advance(500);
+    const hung = group.members.filter((_, place) => places.includes(place));
+    for (const { wal } of hung) wal.stalled = true;
+    group.propose(leader, 'x');
+    group.clock.advance(1_500);
+    expect(reporters()).toEqual([]);
+    group.clock.advance(1_000);
+    expect(reporters()).toEqual(hung.map(({ id }) => id));
+    for (const { wal } of hung) wal.resume();
+    group.clock.advance(4_300);
+    expect(reporters()).toEqual([]);
+  });
+  fc.assert(property, { numRuns: sized({ quick: 12, wide: 200 }) });
+});
+
+const FLUSHES = [
+  ['fills the log', TIGHT, true],
+  ['slows the clients down', { bytesMax: 1e6, entriesMax: 10, unflushedBytesMax: 300 }, true],
+  ['holds nothing up', { bytesMax: 1e6, entriesMax: 10, unflushedBytesMax: 1e6 }, false],
+] as const;
+
+test.each(FLUSHES)('a hung flush counts only if it limits writes: one that %s', (...row) => {
+  const [, compaction, isStall] = row;
+  for (const role of ['leader', 'follower']) {
+    const { group, leader, reporters } = open({ size: 3, seed: 15, compaction });
+    const hung = role === 'leader' ? [leader] : group.followers().slice(0, 1);
+    for (const { storage } of hung) storage.stalled = true;
+    for (let count = 0; count < 60; count++) {
+      group.propose(leader, `c${count}`);
+      group.clock.advance(5);
+    }
+    expect(reporters(), role).toEqual([]);
+    group.clock.advance(2_200);
+    expect(reporters(), role).toEqual(isStall ? hung.map(({ id }) => id) : []);
+    expect(leader.replica.status().overdueMs, role).toBe(0);
+    for (const { storage } of hung) storage.resume();
+    group.clock.advance(4_300);
+    expect(reporters(), role).toEqual([]);
+  }
+});
