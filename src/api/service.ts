@@ -105,8 +105,9 @@ export interface MemberStatus {
    */
   readonly stalledMs?: number;
   /**
-   * How long this member has waited for its own disk: for a write to its log, or for a flush that
-   * limits new writes. Any member sends this, with the same threshold and duration as `stalledMs`.
+   * How long this member has waited for its own disk: for a write of its log or of an incoming
+   * snapshot, or for a flush that limits new writes. Any member sends this, with the same threshold
+   * and duration as `stalledMs`.
    */
   readonly diskStalledMs?: number;
 }

@@ -149,7 +149,8 @@ function lostMember(member: Missing, spare: number, present: readonly Present[])
 
 /** `spare`: the ready voters beyond a majority. */
 function effectOfLoss({ role }: Missing, spare: number, present: readonly Present[]): string {
-  if (present.some(isStalled)) return 'Writes time out';
+  if (present.some(({ status }) => status.stalledMs !== undefined)) return 'Writes time out';
+  if (present.some(isStalled)) return 'Writes may time out';
   if (spare < 0) return 'Writes may wait, because no majority of the voters is ready';
   if (present.some(({ status, alarms }) => status.role === 'leader' && alarms.length > 0)) {
     return 'A majority runs, but an alarm is raised';

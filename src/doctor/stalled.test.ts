@@ -29,3 +29,17 @@ test('a stalled disk is named although the login has timed out', () => {
     { kind: 'disk-stalled', text: expect.stringMatching(/disk of http:..c:2379 .* 8 s/) },
   ]);
 });
+
+test("a leader's stalled disk affects all members, but writes may still work", () => {
+  const leader = present('a', { status: { diskStalledMs: 7_000 } });
+  const texts = problemsOf(examination([leader, present('b'), missing('c')])).map((p) => p.text);
+  expect(texts).toEqual([
+    expect.stringContaining('Writes may time out'),
+    expect.stringContaining('writes at all members'),
+  ]);
+});
+
+test('a sole voter with a stalled disk waits for nobody else', () => {
+  const sole = present('a', { status: { stalledMs: 7_000, diskStalledMs: 7_000 } });
+  expect(problemsOf(examination([sole]))).toMatchObject([{ kind: 'disk-stalled' }]);
+});

@@ -5,8 +5,8 @@ const NEXT =
   "leader begins its snapshot again. Otherwise check the voters' disks and links.";
 
 const NEXT_FOR_DISK =
-  'Check that disk (`iostat -x 5`, `dmesg`). If the write does not end, the member stops by ' +
-  'itself. Start it again once the disk works, or replace it.';
+  'Check that disk (`iostat -x 5`, `dmesg`). The member may stop by itself: start it again once ' +
+  'the disk works, or replace it.';
 
 /** Whether this member leads, but its writes wait for a majority or for its own disk. */
 export function isStalled({ status: { role, stalledMs, diskStalledMs } }: Present): boolean {
@@ -19,9 +19,11 @@ export function isLoginStalled({ metrics, hasTimedOut }: Stray): boolean {
 }
 
 /** Heartbeats and reads need no disk, so every member can be ready while no write commits. */
-export function stalledWrites({ present, strays }: Examination): readonly Problem[] {
-  const reported = present.flatMap(({ name, status: { stalledMs } }): Problem[] => {
-    if (stalledMs === undefined) return [];
+export function stalledWrites({ present, missing, strays }: Examination): readonly Problem[] {
+  const isSole = [...present, ...missing].filter(({ role }) => role === 'voter').length === 1;
+  const reported = present.flatMap(({ name, status: { stalledMs, diskStalledMs } }): Problem[] => {
+    // A sole voter is its own majority, so `stalledDisks` has the cause.
+    if (stalledMs === undefined || (isSole && diskStalledMs !== undefined)) return [];
     const text =
       `Writes are stalled: the leader ${name} has waited ${Math.ceil(stalledMs / 1000)} s ` +
       'for a majority to store one.';
@@ -43,22 +45,25 @@ function stalledLogins(strays: readonly Stray[]): Problem {
 
 /** A member that took no login still shows its metrics. */
 export function stalledDisks({ present, strays }: Examination): readonly Problem[] {
-  const waits = [
-    ...present.map(({ name, status }) => {
-      return { name, members: [name], seconds: (status.diskStalledMs ?? 0) / 1000 };
-    }),
-    ...strays.filter(isLoginStalled).map(({ endpoint: name, metrics }) => {
-      return { name, members: [], seconds: metrics?.value('quorate_disk_stalled_seconds') ?? 0 };
-    }),
-  ];
-  return waits
-    .filter(({ seconds }) => seconds > 0)
-    .map(({ name, members, seconds }) => ({
-      kind: 'disk-stalled',
-      members,
-      text:
-        `The disk of ${name} is stalled: a write to it has waited ${Math.ceil(seconds)} s. ` +
-        'Calls at that member may be slow, or fail.',
-      next: NEXT_FOR_DISK,
-    }));
+  const reported = present.flatMap(({ name, status: { role, diskStalledMs = 0 } }) =>
+    stalledDisk({ name, members: [name], leads: role === 'leader' }, diskStalledMs / 1000),
+  );
+  const scraped = strays.filter(isLoginStalled).flatMap(({ endpoint: name, metrics }) => {
+    const leads = metrics?.value('quorate_server_is_leader') === 1;
+    const seconds = metrics?.value('quorate_disk_stalled_seconds') ?? 0;
+    return stalledDisk({ name, members: [], leads }, seconds);
+  });
+  return [...reported, ...scraped];
+}
+
+function stalledDisk(
+  { name, members, leads }: { name: string; members: readonly string[]; leads: boolean },
+  seconds: number,
+): Problem[] {
+  if (seconds === 0) return [];
+  const calls = leads ? 'It leads, so writes at all members' : 'Calls at that member';
+  const text =
+    `The disk of ${name} is stalled: a write to it has waited ${Math.ceil(seconds)} s. ` +
+    `${calls} may be slow, or fail.`;
+  return [{ kind: 'disk-stalled', members, text, next: NEXT_FOR_DISK }];
 }

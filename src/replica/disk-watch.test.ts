@@ -1,7 +1,8 @@
 import fc from 'fast-check';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { sized } from '../io/testing/variables.ts';
-import { TIGHT } from './testing/catch-up.ts';
+import type { SnapshotWriter } from './state-machine.ts';
+import { lagging, TIGHT } from './testing/catch-up.ts';
 import { Group } from './testing/group.ts';
 
 function open(options: ConstructorParameters<typeof Group>[0]) {
@@ -55,4 +56,32 @@ test.each(FLUSHES)('a hung flush counts only if it limits writes: one that %s', 
     group.clock.advance(4_300);
     expect(reporters(), role).toEqual([]);
   }
+});
+
+test('a disk that hangs while a snapshot arrives is reported', () => {
+  const { group, laggard } = lagging({ seed: 14 });
+  onTestFinished(() => group.close());
+  /** Ends the first write, which hangs. */
+  let resume: (() => void) | undefined;
+  const receive = laggard.state.receiveSnapshot.bind(laggard.state);
+  vi.spyOn(laggard.state, 'receiveSnapshot').mockImplementationOnce((done) => {
+    receive((error, writer) => {
+      const write: SnapshotWriter['write'] = (...args) => {
+        if (resume === undefined) resume = () => writer?.write(...args);
+        else writer?.write(...args);
+      };
+      done(error, writer && { ...writer, write });
+    });
+  });
+  group.heal();
+  expect(group.clock.advanceUntil(() => resume !== undefined, 2_000)).toBe(true);
+  const stalledAfter = (ms: number): number => {
+    group.clock.advance(ms);
+    return laggard.replica.status().diskStalledMs;
+  };
+  expect(stalledAfter(1_500)).toBe(0);
+  expect(stalledAfter(1_000)).toBeGreaterThanOrEqual(2_000);
+  expect(stalledAfter(60_000)).toBeGreaterThanOrEqual(62_000);
+  resume?.();
+  expect(stalledAfter(4_300)).toBe(0);
 });

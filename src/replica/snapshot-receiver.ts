@@ -45,6 +45,8 @@ interface Transfer extends TransferKey {
   /** To be discarded as soon as the writer is free. */
   cancelled: boolean;
   heardMs: number;
+  /** When the opening or the latest write began. */
+  stepMs: number;
 }
 
 /** A state that has arrived as a whole and is verified. */
@@ -86,6 +88,13 @@ export class SnapshotReceiver {
   /** True while a transfer is under way. */
   get active(): boolean {
     return this.#transfer !== null;
+  }
+
+  /** The current wait for the disk. Later phases do not count, because they grow with the state. */
+  get waitingMs(): number {
+    const transfer = this.#transfer;
+    if (transfer?.phase !== 'opening' && transfer?.phase !== 'writing') return 0;
+    return this.#options.clock.nowMs() - transfer.stepMs;
   }
 
   /**
@@ -156,6 +165,7 @@ export class SnapshotReceiver {
       spare: [],
       cancelled: false,
       heardMs: 0,
+      stepMs: this.#options.clock.nowMs(),
     };
     this.#transfer = transfer;
     this.#options.log.info('snapshot: receiving', {
@@ -194,6 +204,7 @@ export class SnapshotReceiver {
     if (chunk === undefined) return;
     if (chunk.data.length === 0) return this.#written(transfer, chunk);
     transfer.phase = 'writing';
+    transfer.stepMs = this.#options.clock.nowMs();
     transfer.writer?.write(chunk.data, (error) =>
       this.#proceed(transfer, error, () => this.#written(transfer, chunk)),
     );

@@ -137,9 +137,11 @@ export class StateKeeper {
     return full;
   }
 
-  /** How long the running flush has made this member refuse writes, or slow them down. */
+  /** How long the state's disk has held up an incoming snapshot, or limited new writes. */
   get blockedMs(): number {
-    return this.#blockedSinceMs === null ? 0 : this.#options.clock.nowMs() - this.#blockedSinceMs;
+    const sinceMs = this.#blockedSinceMs;
+    const flushMs = sinceMs === null ? 0 : this.#options.clock.nowMs() - sinceMs;
+    return Math.max(flushMs, this.#receiver.waitingMs);
   }
 
   #noteBlocked(): void {

@@ -19,6 +19,7 @@ const CRITICAL: readonly ProblemKind[] = [
   'majority-lost',
   'no-leader',
   'writes-stalled',
+  'disk-stalled',
   'states-differ',
   'disk-full',
   'alarm',
