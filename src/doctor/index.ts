@@ -8,7 +8,7 @@
  *   addresses.ts       finds members that run at another address than recorded
  *   duplicates.ts      finds second processes with a member's id
  *   readiness.ts       finds voters that answer, but cannot serve
- *   stalled.ts         finds writes that time out although there is a leader
+ *   stalled.ts         finds writes that time out although there is a leader, and stalled disks
  *   distance.ts        advises timeouts for members that are far apart
  *   names.ts           finds a slow name server
  *   founding.ts        finds settings that could found a second cluster
