@@ -1,5 +1,3 @@
-import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { fetchSnapshot } from './harness/build.js';
 import {
   closeCluster,
@@ -10,12 +8,13 @@ import {
   NO_QUOTA,
   startCluster,
 } from './harness/clusters.js';
-import { fill, leaderOf, post } from './harness/etcd-api.js';
+import { fill, leaderOf } from './harness/etcd-api.js';
 import { alternate, print, printColumns } from './harness/figures.js';
 import { clerkLoad } from './harness/load.js';
 import { keyOf, repeat, scatter, timeMs, until, VALUE } from './harness/loops.js';
 import { countCpu, memoryMib } from './harness/machine.js';
 import { count, define, sized, someOf } from './harness/options.js';
+import { hasRevision, transferMs } from './harness/transfer.js';
 
 /** @typedef {{ mib: number, keys: number, rounds: number, seconds: number }} Sizes */
 
@@ -112,29 +111,15 @@ async function snapshot({ mib, seconds }) {
   const put = (n) => clerk.put(keyOf('key', n % 10_000), VALUE);
   const alone = await repeat({ ...writers, seconds }, put);
   const { revision } = await leaderOf(cluster);
-  const isBack = async () =>
-    (await post(url, 'maintenance/status', {})).header.revision >= revision;
+  const isBack = () => hasRevision(url, revision);
   const during = member.start().then(() => until('the third member', isBack, 90 + mib));
   const beside = await repeat({ ...writers, during }, put);
   print("from the member's start until it has all, s", beside.ms / 1_000);
-  print('the transfer alone, MB/s', (1_000 * mb) / transferMs(cluster.directory), {
+  print('the transfer alone, MB/s', (1_000 * mb) / (await transferMs(cluster, 'm3')), {
     goal: '≥ 100',
   });
   printColumns('meanwhile', 'before');
   print('p99 of puts, ms', beside.p99, { baseline: alone.p99, goal: '≤ 3 ×' });
-}
-
-/** From the first chunk to the installation, by the member's log. @param {string} directory */
-function transferMs(directory) {
-  const lines = readFileSync(join(directory, 'm3.log'), 'utf8').match(/^\{.*$/gm) ?? [];
-  const entries = lines.map((line) => JSON.parse(line));
-  /** @param {string} text */
-  const timeOf = (text) => {
-    const entry = entries.find(({ msg }) => msg === text);
-    if (entry === undefined) throw new Error(`the third member did not log '${text}'`);
-    return Date.parse(entry.time);
-  };
-  return timeOf('snapshot: installed') - timeOf('snapshot: receiving');
 }
 
 /** Keys of 16 bytes in scattered order, with values of 128. @param {number} keys */
