@@ -104,6 +104,57 @@ test.each([
   expect(promotedAt).toEqual([commits.length - 1]);
 });
 
+/** Sends `requests` at once. Returns the reason of each refusal so far, or else null. */
+function askAll(changes: MemberChanges, requests: readonly MemberRequest[]): (string | null)[] {
+  const reasons: (string | null)[] = requests.map(() => null);
+  for (const [at, request] of requests.entries()) {
+    changes.request(encodeMemberRequest(request), (bytes) => {
+      const reply = bytes && decodeMemberReply(bytes);
+      if (reply?.type === 'refused') reasons[at] = reply.reason;
+    });
+  }
+  return reasons;
+}
+
+const REMOVAL: MemberRequest = { type: 'remove', memberId: 3n };
+
+test.each([
+  { behind: 'a change that does not commit', problem: null, first: null },
+  { behind: 'one that the core does not take', problem: 'confChangePending', first: 'changing' },
+] as const)('requests behind $behind are refused at the request timeout', ({ problem, first }) => {
+  const clock = new ManualClock();
+  const parts = partsOf(clock, new Set([2n, 3n]));
+  const changes = new MemberChanges({ ...parts, isStrict: false, change: () => problem });
+  const reasons = askAll(changes, [REMOVAL, REMOVAL, REMOVAL]);
+  clock.advance(999);
+  changes.look();
+  expect(reasons).toEqual([null, null, null]);
+  clock.advance(1);
+  changes.look();
+  expect(reasons).toEqual([first, 'changing', 'changing']);
+  expect(changes.hasRequests).toBe(false);
+});
+
+test('a request whose address is being tried gets that result, also after the timeout', () => {
+  const clock = new ManualClock();
+  // A quorum of two voters needs m2, so its new address is tried.
+  const parts = partsOf(clock, new Set([2n]));
+  const probes: ((isReached: boolean) => void)[] = [];
+  const changes = new MemberChanges({
+    ...parts,
+    known: () => ({ firstVoters: [LEADER, 2n], members: parts.first().slice(0, 2), removed: [] }),
+    trial: { ...parts.trial, probe: (_member, done) => void probes.push(done) },
+  });
+  const move: MemberRequest = { type: 'update', memberId: 2n, peerUrls: ['http://new:2380'] };
+  const reasons = askAll(changes, [move, REMOVAL]);
+  clock.advance(1_000);
+  changes.look();
+  expect(reasons).toEqual([null, 'changing']);
+  for (const done of probes) done(false);
+  changes.look();
+  expect(reasons).toEqual(['unhealthy', 'changing']);
+});
+
 /** A cluster at level 1 whose leader waits for m2 and m3. Quorums are not checked. */
 function unfounded(causeOfSecond: Awaited['cause'], connected = new Set<MemberId>()) {
   const clock = new ManualClock();

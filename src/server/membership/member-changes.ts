@@ -90,6 +90,8 @@ interface Waiting {
   readonly deadlineMs: number;
   /** Whether the address that the request depends on has answered; absent until it was tried. */
   isReached?: boolean;
+  /** Set once its address is tried. That trial has its own time limit. */
+  isOnTrial?: boolean;
 }
 
 /** Maintains the member records and executes change requests while this member leads. */
@@ -160,6 +162,7 @@ export class MemberChanges {
     const members = this.#parts.known()?.members ?? [];
     this.#catchUp.check(members.filter(({ role }) => role === 'joining'));
     this.#next();
+    this.#refuse((waiting) => (waiting.isOnTrial ? null : this.#refusalIfOverdue(waiting)));
   }
 
   close(): void {
@@ -225,7 +228,8 @@ export class MemberChanges {
 
   #refusalIfOverdue({ deadlineMs }: Waiting): Refused {
     if (this.#parts.clock.nowMs() < deadlineMs) return null;
-    return { reason: 'changing', text: 'the leader is not ready yet: ask again later' };
+    const why = this.#isBusy ? 'another change is not finished' : 'the leader is not ready yet';
+    return { reason: 'changing', text: `${why}: ask again later` };
   }
 
   /** Also names the missing member that the request removes or replaces, if the checks allow it. */
@@ -395,6 +399,7 @@ export class MemberChanges {
   #try(waiting: Waiting, moved: MemberRecord): void {
     this.#isBusy = true;
     this.#waiting.unshift(waiting);
+    waiting.isOnTrial = true;
     this.#parts.trial.probe(moved, (isReached) => {
       waiting.isReached = isReached;
       this.#free();
@@ -405,6 +410,7 @@ export class MemberChanges {
   #tryOwn(waiting: Waiting, own: MemberRecord): void {
     this.#isBusy = true;
     this.#waiting.unshift(waiting);
+    waiting.isOnTrial = true;
     findOwnAddress(own, this.#parts.trial, (member) => {
       this.#free();
       if (member === null || member === own) waiting.isReached = member === own;
