@@ -8,6 +8,7 @@ import {
 import { silentLog } from '../../io/index.ts';
 import { ManualClock } from '../../io/testing/manual-clock.ts';
 import type { MemberId, MemberProgress } from '../../raft/index.ts';
+import type { ProposeDone } from '../../replica/index.ts';
 import { MemberChanges, type MemberChangesParts } from './member-changes.ts';
 import type { Awaited } from './missing-founders.ts';
 
@@ -153,6 +154,57 @@ test('a request whose address is being tried gets that result, also after the ti
   for (const done of probes) done(false);
   changes.look();
   expect(reasons).toEqual(['unhealthy', 'changing']);
+});
+
+test('a request that is overdue when its turn comes is refused, and changes nothing', () => {
+  const clock = new ManualClock();
+  const proposed: ProposeDone[] = [];
+  const changes = new MemberChanges({
+    ...partsOf(clock, new Set([2n, 3n])),
+    isStrict: false,
+    change: (_change, done) => {
+      proposed.push(done);
+      return null;
+    },
+  });
+  const reasons = askAll(changes, [REMOVAL, { type: 'remove', memberId: 2n }]);
+  clock.advance(1_000);
+  proposed[0]?.({ type: 'notLeader', leader: null });
+  changes.look();
+  expect(reasons).toEqual([null, 'changing']);
+  expect(proposed).toHaveLength(1);
+});
+
+test('the timeout of a request runs again after its trial', () => {
+  const clock = new ManualClock();
+  const parts = partsOf(clock, new Set());
+  const probes: ((isReached: boolean) => void)[] = [];
+  // A restored member corrects its own address before it adds another. That entry never commits.
+  const changes = new MemberChanges({
+    ...parts,
+    cluster: () => ({ level: 2, life: { id: 'b', previous: 'a', isProvisional: false } }),
+    known: () => ({ firstVoters: [LEADER], members: parts.first().slice(0, 1), removed: [] }),
+    trial: {
+      ...parts.trial,
+      ownUrls: ['http://copy:2380'],
+      probe: (_member, done) => void probes.push(done),
+    },
+    propose: () => {},
+  });
+  const peerUrls = ['http://new:2380'];
+  const reasons = askAll(changes, [
+    { type: 'add', name: 'new', peerUrls, isLearner: false, replaces: null },
+  ]);
+  clock.advance(3_000);
+  changes.look();
+  probes[0]?.(false);
+  probes[1]?.(true);
+  clock.advance(999);
+  changes.look();
+  expect(reasons).toEqual([null]);
+  clock.advance(1);
+  changes.look();
+  expect(reasons).toEqual(['changing']);
 });
 
 /** A cluster at level 1 whose leader waits for m2 and m3. Quorums are not checked. */

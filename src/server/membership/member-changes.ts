@@ -8,7 +8,6 @@ import {
   isCall,
   type KvError,
   type MemberRecord,
-  type MemberRefusal,
   type MemberRequest,
 } from '../../api/index.ts';
 import type { Log } from '../../io/index.ts';
@@ -27,13 +26,11 @@ import {
   unansweredText,
 } from './address-trial.ts';
 import { CatchUp } from './catch-up.ts';
+import { type AttemptDone, ChangeQueue, refusal, type Waiting } from './change-queue.ts';
 import { newIdOf } from './ids.ts';
 import { type Refused, refusalOfChange, type Standing } from './member-checks.ts';
 import { MissingFounders, type MissingFoundersParts } from './missing-founders.ts';
 import { withBothFounders } from './two-founders.ts';
-
-/** Gets the encoded answer; null if nothing happened for lack of a leader. */
-type AttemptDone = (answer: Uint8Array | null) => void;
 
 /*
  * The leader's part in membership changes. It handles one at a time, so a decision based on the
@@ -50,10 +47,12 @@ const LOOK_MS = 50;
 const REST_MS = 250;
 /** A request waits this long for the first members, which may be starting. */
 const FOUNDERS_MS = 2_000;
-/** Requests that wait for their turn. */
-const WAITING_MAX = 64;
 /** The part of the log that a learner must have before somebody promotes it by hand. */
 const NEAR_SHARE = 0.9;
+
+/** Why a request has waited until its deadline. */
+const UNFINISHED = 'the previous change is not finished';
+const NOT_READY = 'the leader is not ready yet';
 
 export interface MemberChangesParts extends MissingFoundersParts {
   readonly memberId: MemberId;
@@ -83,21 +82,10 @@ export interface MemberChangesParts extends MissingFoundersParts {
   readonly encodeOutcome: (outcome: Exclude<ProposeOutcome, { type: 'applied' }>) => Uint8Array;
 }
 
-interface Waiting {
-  readonly request: MemberRequest;
-  readonly done: AttemptDone;
-  readonly sinceMs: number;
-  readonly deadlineMs: number;
-  /** Whether the address that the request depends on has answered; absent until it was tried. */
-  isReached?: boolean;
-  /** Set once its address is tried. That trial has its own time limit. */
-  isOnTrial?: boolean;
-}
-
 /** Maintains the member records and executes change requests while this member leads. */
 export class MemberChanges {
   readonly #parts: MemberChangesParts;
-  #waiting: Waiting[] = [];
+  readonly #queue: ChangeQueue;
   #isBusy = false;
   /** Since when a member is connected without a break. */
   readonly #connectedMs = new Map<MemberId, number>();
@@ -107,6 +95,7 @@ export class MemberChanges {
 
   constructor(parts: MemberChangesParts) {
     this.#parts = parts;
+    this.#queue = new ChangeQueue(parts.clock, parts.requestTimeoutMs);
     this.#catchUp = new CatchUp(parts);
     this.#missing = new MissingFounders(parts);
   }
@@ -116,8 +105,7 @@ export class MemberChanges {
    * error; null: this member does not lead, and nothing happened.
    */
   request(bytes: Uint8Array, done: AttemptDone): void {
-    const { clock, requestTimeoutMs, leads } = this.#parts;
-    if (!leads()) return done(null);
+    if (!this.#parts.leads()) return done(null);
     const { caller, command } = isCall(bytes)
       ? decodeCall(bytes)
       : { caller: undefined, command: bytes };
@@ -125,20 +113,18 @@ export class MemberChanges {
     if (denial !== null) return done(errorAnswer(denial));
     const request = nullOn(DecodeError, () => decodeMemberRequest(command));
     if (request === null) return done(refusal('invalidUrls', 'not a request'));
-    if (this.#waiting.length >= WAITING_MAX) return done(refusal('changing', 'too many requests'));
-    const sinceMs = clock.nowMs();
-    this.#waiting.push({ request, done, sinceMs, deadlineMs: sinceMs + requestTimeoutMs });
+    if (!this.#queue.add(request, done)) return done(refusal('changing', 'too many requests'));
     this.#next();
   }
 
   get hasRequests(): boolean {
-    return this.#waiting.length > 0;
+    return this.#queue.waiting.length > 0;
   }
 
   /** Missing members for which the level need not wait. Empty unless a request waits for that. */
   get givenUp(): readonly MemberId[] {
     const { named } = this.#missing;
-    const leavers = this.#waiting.map(({ request }) => this.#missing.leaverOf(request));
+    const leavers = this.#queue.waiting.map(({ request }) => this.#missing.leaverOf(request));
     return named.some((id) => leavers.includes(id)) ? named : [];
   }
 
@@ -149,7 +135,7 @@ export class MemberChanges {
       ({ memberId, role }) =>
         role !== 'joining' && (memberId === self || this.#connectedMs.has(memberId)),
     );
-    return isAtRest === true && !this.#isBusy && this.#waiting.length === 0 ? REST_MS : LOOK_MS;
+    return isAtRest === true && !this.#isBusy && !this.hasRequests ? REST_MS : LOOK_MS;
   }
 
   /** Called periodically on every member. */
@@ -157,21 +143,15 @@ export class MemberChanges {
     this.#noteConnections();
     if (!this.#parts.leads()) {
       this.#catchUp.check([]);
-      return this.#dismiss();
+      return this.#queue.dismiss();
     }
     const members = this.#parts.known()?.members ?? [];
     this.#catchUp.check(members.filter(({ role }) => role === 'joining'));
     this.#next();
-    this.#refuse((waiting) => (waiting.isOnTrial ? null : this.#refusalIfOverdue(waiting)));
   }
 
   close(): void {
-    this.#dismiss();
-  }
-
-  /** Redirects the waiting requests, because another member leads or soon will. */
-  #dismiss(): void {
-    for (const { done } of this.#waiting.splice(0)) done(null);
+    this.#queue.dismiss();
   }
 
   #noteConnections(): void {
@@ -183,16 +163,17 @@ export class MemberChanges {
     }
   }
 
-  /** The next thing to do, unless one is under way. */
+  /** Refuses overdue requests. Then starts the next thing to do, unless one is under way. */
   #next(): void {
-    if (this.#isBusy) return;
+    if (this.#isBusy) return this.#queue.refuseOverdue(UNFINISHED);
     const { mayDecide, known } = this.#parts;
-    if (!mayDecide()) return this.#refuse((waiting) => this.#refusalIfOverdue(waiting));
-    if (!this.#isReady()) this.#refuse((waiting) => this.#refusalBeforeLife(waiting));
+    if (!mayDecide()) return this.#queue.refuseOverdue(NOT_READY);
+    if (this.#isReady()) this.#queue.refuseOverdue(UNFINISHED);
+    else this.#queue.refuse((waiting) => this.#refusalBeforeLife(waiting));
     if (!this.#isReady()) return;
     const present = known();
     if (present === null) return this.#found();
-    const waiting = this.#waiting.shift();
+    const waiting = this.#queue.take();
     if (waiting !== undefined) return this.#decide(waiting, present);
     if (this.#keepRecords(present) || this.#finishReplacing(present)) return;
     const abandoned = this.#abandonedIn(present);
@@ -218,20 +199,6 @@ export class MemberChanges {
     return this.#parts.known() !== null || this.givenUp.length > 0;
   }
 
-  #refuse(refusalOf: (waiting: Waiting) => Refused): void {
-    const judged = this.#waiting.map((waiting) => ({ waiting, refused: refusalOf(waiting) }));
-    this.#waiting = judged.filter(({ refused }) => refused === null).map(({ waiting }) => waiting);
-    for (const { waiting, refused } of judged) {
-      if (refused !== null) waiting.done(refusal(refused.reason, refused.text));
-    }
-  }
-
-  #refusalIfOverdue({ deadlineMs }: Waiting): Refused {
-    if (this.#parts.clock.nowMs() < deadlineMs) return null;
-    const why = this.#isBusy ? 'another change is not finished' : 'the leader is not ready yet';
-    return { reason: 'changing', text: `${why}: ask again later` };
-  }
-
   /** Also names the missing member that the request removes or replaces, if the checks allow it. */
   #refusalBeforeLife(waiting: Waiting): Refused {
     const { clock, first } = this.#parts;
@@ -245,7 +212,7 @@ export class MemberChanges {
       this.#missing.name(leaver);
     }
     if (clock.nowMs() < Math.min(sinceMs + FOUNDERS_MS, deadlineMs)) return null;
-    return this.#missing.refusalOf(request) ?? this.#refusalIfOverdue(waiting);
+    return this.#missing.refusalOf(request) ?? this.#queue.refusalIfOverdue(waiting, NOT_READY);
   }
 
   // ── records ──────────────────────────────────────────────────────────────────────────────────
@@ -398,9 +365,9 @@ export class MemberChanges {
   /** The request keeps its turn, and is decided again with the result. */
   #try(waiting: Waiting, moved: MemberRecord): void {
     this.#isBusy = true;
-    this.#waiting.unshift(waiting);
-    waiting.isOnTrial = true;
+    const resume = this.#queue.pause(waiting);
     this.#parts.trial.probe(moved, (isReached) => {
+      resume();
       waiting.isReached = isReached;
       this.#free();
     });
@@ -409,12 +376,12 @@ export class MemberChanges {
   /** Like `#try`. A corrected record is tried again, because its entry may be lost. */
   #tryOwn(waiting: Waiting, own: MemberRecord): void {
     this.#isBusy = true;
-    this.#waiting.unshift(waiting);
-    waiting.isOnTrial = true;
+    const resume = this.#queue.pause(waiting);
     findOwnAddress(own, this.#parts.trial, (member) => {
+      resume();
       this.#free();
       if (member === null || member === own) waiting.isReached = member === own;
-      else if (this.#waiting.includes(waiting)) {
+      else if (this.#queue.waiting.includes(waiting)) {
         this.#parts.log.info(`${own.name} is now listed at ${member.peerUrls.join(',')}`);
         this.#propose(encodeMemberCommand({ type: 'put', member }));
       }
@@ -423,13 +390,12 @@ export class MemberChanges {
 
   /** The core does not take the change now. */
   #retry(waiting: Waiting, problem: ProposeRefusal): void {
-    const { done, deadlineMs } = waiting;
+    const { done } = waiting;
     if (problem === 'notLeader' || problem === 'transferring') return done(null);
     if (problem === 'confChangeInvalid') {
       return done(refusal('changing', 'the members have just changed: list them, then retry'));
     }
-    if (this.#parts.clock.nowMs() < deadlineMs) this.#waiting.unshift(waiting);
-    else done(refusal('changing', 'the previous change is not finished: ask again later'));
+    this.#queue.putBack(waiting);
   }
 
   #carryOut(
@@ -492,7 +458,3 @@ function replacedBy({ replaces }: MemberRecord, members: readonly MemberRecord[]
 }
 
 const NO_SUCCESSOR = refusal('unhealthy', 'it leads, and no other voter can take over now');
-
-function refusal(reason: MemberRefusal, text: string): Uint8Array {
-  return encodeMemberReply({ type: 'refused', reason, text });
-}
