@@ -83,7 +83,10 @@ export const STAGING_LIMITS = {
   partBytes: 1024 * 1024,
   /** Bytes of the commands that wait for their turn; more are OVERLOADED. */
   waitingBytesMax: 512 * 1024 * 1024,
-  /** A refused or lost part is sent again after `retryMs`, for `patienceMs`. */
+  /**
+   * A refused or lost part is sent again after `retryMs`, for `patienceMs`. A command that has
+   * waited that long, while none before it advanced, is refused at its turn.
+   */
   retryMs: 50,
   patienceMs: 5_000,
   /** A command waits this long for a new cluster to reach its feature level. */

@@ -20,15 +20,23 @@ import { type DenialOf, Stager } from './stager.ts';
 /** Three parts, and the command that runs them. */
 const LONG = append('key', 'x'.repeat(40));
 
-/** `faults` replace the answers to the first commands. All but OVERLOADED ones run anyway. */
-function rig({ level = 3, faults = [] as (ErrorCode | null)[] } = {}, denialOf?: DenialOf) {
+/**
+ * `faults` replace the answers to the first commands. All but OVERLOADED ones run anyway.
+ * Each answer takes `delayMs`.
+ */
+function rig(
+  { level = 3, faults = [] as (ErrorCode | null)[], delayMs = 0 } = {},
+  denialOf?: DenialOf,
+) {
   const [kv, clock] = [new Harness(), new ManualClock()];
   kv.applyBytes(encodeClusterCommand({ level, life: null, isProvisional: false }));
   const sent: Uint8Array[] = [];
   const execute: KvService['execute'] = (command, reply) => {
     const code = faults[sent.push(command) - 1] ?? null;
     const [answer] = code === 'OVERLOADED' ? [] : kv.applyBytes(command);
-    reply(code === null ? (answer as Uint8Array) : errorAnswer({ code, message: '' }));
+    const told = code === null ? (answer as Uint8Array) : errorAnswer({ code, message: '' });
+    if (delayMs === 0) reply(told);
+    else clock.setTimer(delayMs, () => reply(told));
   };
   const service = new Stager({
     limits: HIGHEST_LIMITS,
@@ -39,13 +47,15 @@ function rig({ level = 3, faults = [] as (ErrorCode | null)[] } = {}, denialOf?:
     onDefect: rethrow,
     partBytes: 20,
   }).around({ execute } as KvService, denialOf);
-  const run = (operation: Operation) => {
+  const start = (operation: Operation) => {
     const command = encodeCommand({ type: 'operation', session: null, operation });
-    return clock.until(
-      new Promise<Uint8Array>((resolve) => service.execute(command, resolve)).then(decodeAnswer),
+    return new Promise<Uint8Array>((resolve) => service.execute(command, resolve)).then(
+      decodeAnswer,
     );
   };
-  return { kv, sent, run };
+  const run = (operation: Operation) => clock.until(start(operation));
+  const runAll = (operations: Operation[]) => clock.until(Promise.all(operations.map(start)));
+  return { kv, sent, run, runAll };
 }
 
 test('parts are sent again after a leader change or a refusal', async () => {
@@ -59,6 +69,26 @@ test('a staged command whose outcome is unknown is not sent again', async () => 
   const { kv, run } = rig({ faults: [null, null, null, 'LEADERSHIP_LOST'] });
   expect(await run(LONG)).toMatchObject({ code: 'LEADERSHIP_LOST' });
   expect(kv.value('key')).toHaveLength(40);
+});
+
+test.each(['NOT_LEADER', 'REQUEST_TIMEOUT'] as const)(
+  'commands that wait behind one that ends with %s are refused with it, and never sent',
+  async (code) => {
+    const { sent, run, runAll } = rig({ faults: [code], delayMs: 5_000 });
+    const answers = await runAll([LONG, LONG, LONG]);
+    expect(answers).toMatchObject([{ code }, { code: 'OVERLOADED' }, { code: 'OVERLOADED' }]);
+    expect(sent).toHaveLength(1);
+    expect(await run(LONG)).toMatchObject({ type: 'append' });
+  },
+);
+
+test('commands wait while those before them advance, also across a leader change', async () => {
+  const { runAll } = rig({ faults: [null, null, null, 'LEADERSHIP_LOST'], delayMs: 4_000 });
+  expect(await runAll([LONG, LONG, LONG])).toMatchObject([
+    { code: 'LEADERSHIP_LOST' },
+    { valueBytes: 80 },
+    { valueBytes: 120 },
+  ]);
 });
 
 test('the quota judges a command by its first part, and lets deletes pass', async () => {

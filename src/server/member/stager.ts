@@ -53,6 +53,10 @@ const TOO_MANY = errorAnswer({
   code: 'OVERLOADED',
   message: 'too many large requests are waiting',
 });
+const STALLED = errorAnswer({
+  code: 'OVERLOADED',
+  message: 'the large request before this one was not decided in time',
+});
 const TOO_NEW = errorAnswer({
   code: 'OVERLOADED',
   message:
@@ -71,10 +75,12 @@ const FOR_ROOT_ONLY: Operation = { type: 'compact', revision: Number.MAX_SAFE_IN
 /** A part may enter the log twice. A command is repeated only if it has certainly not run. */
 const PART_RETRIES: readonly ErrorCode[] = ['OVERLOADED', 'LEADERSHIP_LOST', 'REQUEST_TIMEOUT'];
 const COMMAND_RETRIES: readonly ErrorCode[] = ['OVERLOADED'];
+const UNDECIDED: readonly ErrorCode[] = [...PART_RETRIES, 'NOT_LEADER'];
 
 /**
  * Gives each command this member's raised limits, and sends long ones in parts (decision 0019).
- * One part is under way at a time, so other commands wait for at most one.
+ * One part is under way at a time, so other commands wait for at most one. Long commands wait for
+ * each other while they advance. In an outage they are refused, or their timeouts would add up.
  */
 export class Stager {
   readonly #parts: StagerParts;
@@ -86,6 +92,8 @@ export class Stager {
   /** Resolves when the last long command has its answer. */
   #last: Promise<void> = Promise.resolve();
   #waitingBytes = 0;
+  /** When a long command or one of its parts was last decided. */
+  #advancedMs = Number.NEGATIVE_INFINITY;
 
   constructor(parts: StagerParts) {
     this.#parts = parts;
@@ -134,19 +142,29 @@ export class Stager {
     if (this.#waitingBytes + command.length > STAGING_LIMITS.waitingBytesMax)
       return reply(TOO_MANY);
     this.#waitingBytes += command.length;
-    const untilMs = clock.nowMs() + STAGING_LIMITS.levelWaitMs;
+    const sinceMs = clock.nowMs();
     const run = async (): Promise<void> => {
       let answer = INTERNAL;
       try {
-        answer = (await this.#reachesLevel(untilMs))
-          ? await this.#stage(service, command)
-          : TOO_NEW;
+        if (!(await this.#reachesLevel(sinceMs + STAGING_LIMITS.levelWaitMs))) answer = TOO_NEW;
+        else answer = this.#isStalled(sinceMs) ? STALLED : await this.#stage(service, command);
+        this.#note(answer);
       } finally {
         this.#waitingBytes -= command.length;
         reply(answer);
       }
     };
     this.#last = this.#last.then(run).catch(onDefect);
+  }
+
+  /** Whether a command that came at `sinceMs` has waited too long without any advance. */
+  #isStalled(sinceMs: number): boolean {
+    const idleMs = this.#parts.clock.nowMs() - Math.max(sinceMs, this.#advancedMs);
+    return idleMs >= STAGING_LIMITS.patienceMs;
+  }
+
+  #note(answer: Uint8Array): void {
+    if (!isOneOf(UNDECIDED, answer)) this.#advancedMs = this.#parts.clock.nowMs();
   }
 
   async #reachesLevel(untilMs: number): Promise<boolean> {
@@ -174,6 +192,7 @@ export class Stager {
       const bytes = command.subarray(offset, offset + this.#partBytes);
       const answer = await this.#send(service, { ...part, offset, bytes });
       if (isErrorAnswer(answer)) return answer;
+      this.#note(answer);
     }
     return await this.#send(service, { type: 'staged', limits: this.#limits, id });
   }
@@ -185,9 +204,7 @@ export class Stager {
     const untilMs = clock.nowMs() + STAGING_LIMITS.patienceMs;
     for (;;) {
       const answer = await new Promise<Uint8Array>((resolve) => service.execute(command, resolve));
-      const error = isErrorAnswer(answer) ? decodeAnswer(answer) : null;
-      const mayRetry = error?.type === 'error' && retries.includes(error.code);
-      if (!mayRetry || clock.nowMs() >= untilMs) return answer;
+      if (!isOneOf(retries, answer) || clock.nowMs() >= untilMs) return answer;
       await this.#pause();
     }
   }
@@ -195,6 +212,11 @@ export class Stager {
   #pause(): Promise<void> {
     return new Promise((resolve) => this.#parts.clock.setTimer(STAGING_LIMITS.retryMs, resolve));
   }
+}
+
+function isOneOf(codes: readonly ErrorCode[], answer: Uint8Array): boolean {
+  const error = isErrorAnswer(answer) ? decodeAnswer(answer) : null;
+  return error?.type === 'error' && codes.includes(error.code);
 }
 
 function fitsDefaults(bytes: Uint8Array): boolean {
