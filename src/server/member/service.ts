@@ -101,6 +101,12 @@ const LARGE_REVISION_WAIT_MS = 200;
 
 const NO_LEADER = { type: 'notLeader', leader: null } as const;
 
+/** A member that forwards need not lead, so its refusal names the real cause. */
+const NO_LEADER_REACHED = errorAnswer({
+  code: 'NOT_LEADER',
+  message: 'this member reaches no leader: check that a majority of the members runs',
+});
+
 const WITHDRAWN = errorAnswer({
   code: 'CANCELLED_NOT_APPLIED',
   message: 'the query was withdrawn',
@@ -203,7 +209,7 @@ export function createForwarder(parts: ServiceParts, peers: ForwarderPeers): For
     },
     read: readerOf(parts, refuse),
     refusals: {
-      noLeader: encoded(NO_LEADER),
+      noLeader: NO_LEADER_REACHED,
       leadershipLost: encoded({ type: 'leadershipLost', leader: null }),
       timeout: encoded({ type: 'timeout' }),
       overloaded: encoded({ type: 'overloaded' }),
