@@ -147,6 +147,7 @@ describe('protobufjs on the .proto file', () => {
     const arbResult: fc.Arbitrary<ChangeMembersResult> = fc.oneof(
       fc.record({ type: fc.constant('changed' as const), memberId: id }),
       fc.record({ type: fc.constant('refused' as const), text }),
+      fc.record({ type: fc.constant('refused' as const), text, isTemporary: fc.constant(true) }),
       fc.record({ type: fc.constant('failed' as const), answer: arbAnswer.map(encodeAnswer) }),
     );
     const arbMoved: fc.Arbitrary<MoveLeaderResult> = fc.oneof(
@@ -159,7 +160,9 @@ describe('protobufjs on the .proto file', () => {
       expect(decodeChangeMembersResult(bytes)).toEqual(result);
       const read = understood(messageType('ChangeMembersResult'), bytes);
       if (result.type === 'changed') expect(read).toEqual({ memberId: String(result.memberId) });
-      if (result.type === 'refused') expect(read).toEqual({ refusal: result.text });
+      if (result.type === 'refused') {
+        expect(read).toEqual({ refusal: result.text, isTemporary: result.isTemporary });
+      }
       if (result.type === 'failed') expect(Object.keys(read as object)).toEqual(['error']);
 
       const movedBytes = encodeMoveLeaderResult(moved);

@@ -1,5 +1,6 @@
 /** Parts that only other folders of this package use. They are not public. */
 export { fetchEntries, sendReceipt } from './admin/backup.ts';
+export { MembersChangingError } from './admin/members.ts';
 export { expected, expectFunction, expectObject } from './arguments.ts';
 export { coreOf, holderOf } from './clerk.ts';
 export { loadTls } from './connection/client-tls.ts';

@@ -1,5 +1,7 @@
+import { once } from 'node:events';
 import { existsSync, rmSync } from 'node:fs';
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { type AddressInfo, createServer } from 'node:net';
+import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
 import { eventually, quorate } from '../../src/cli/testing/process.ts';
 import { changeMembers } from '../../src/client/index.ts';
 import { FULL } from '../../src/io/testing/variables.ts';
@@ -111,6 +113,31 @@ test('a member that cannot be added gets one line, and nothing changes', async (
   expect([code, stderr.match(/^error: /gm)]).toEqual([2, ['error: ']]);
   expect(existsSync(dataDir)).toBe(false);
   expect(await cluster.roles()).toEqual(['a voter']);
+});
+
+test('a member that joins behind a slow change asks again', async () => {
+  const timing = ['--request-timeout', '500ms', '--election-timeout', '10000'];
+  await cluster.start(await cluster.make('a', [...timing, '--strict-reconfig-check=true']));
+  await cluster.join('b', ...timing);
+  await expect.poll(() => cluster.roles(), within).toEqual(['a voter', 'b voter']);
+  // The leader tries this address until the test closes the connection.
+  const silent = createServer().listen(0, '127.0.0.1');
+  onTestFinished(() => void silent.close());
+  await once(silent, 'listening');
+  const peerUrls = [`http://127.0.0.1:${(silent.address() as AddressInfo).port}`];
+  const move = { type: 'update', memberId: await cluster.idOf('b'), peerUrls } as const;
+  const options = { endpoints: [cluster.place('a').clientUrl], timeoutMs: 60_000 };
+  const moved = changeMembers(options, move).catch(String);
+  const [trial] = await once(silent, 'connection');
+  const joined = cluster.join('c', ...timing);
+  await Promise.race([
+    joined,
+    expect.poll(() => cluster.timeline(), within).toContain('joining: trying again'),
+  ]).finally(() => trial.destroy());
+  await joined;
+  expect(await moved).toContain('b does not answer');
+  expect(cluster.lines('c').join()).toContain('joining: trying again');
+  await expect.poll(() => cluster.roles(), within).toEqual(['a voter', 'b voter', 'c voter']);
 });
 
 test('a removed member says so and exits with 0, at every start', async () => {

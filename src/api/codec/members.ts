@@ -17,7 +17,8 @@ export interface KnownMembers {
 /** The outcome of a change of the members. */
 export type ChangeMembersResult =
   | { readonly type: 'changed'; readonly memberId: bigint }
-  | { readonly type: 'refused'; readonly text: string }
+  /** `isTemporary`: the members or the leader are changing, so the request may be repeated. */
+  | { readonly type: 'refused'; readonly text: string; readonly isTemporary?: boolean }
   /** An encoded `Answer`: the request came to no decision. */
   | { readonly type: 'failed'; readonly answer: Uint8Array };
 
@@ -59,6 +60,7 @@ const CHANGED = new MessageType('ChangeMembersResult', {
   memberId: fixed64(1),
   text: member(string(2)),
   answer: member(bytes(3)),
+  isTemporary: flag(4),
 });
 
 /** `to` is 0 for the member that can take over best. */
@@ -97,9 +99,10 @@ export function encodeChangeMembersResult(result: ChangeMembersResult): Uint8Arr
 
 /** @throws DecodeError */
 export function decodeChangeMembersResult(input: Uint8Array): ChangeMembersResult {
-  const { memberId, text, answer } = CHANGED.decode(input);
+  const { memberId, text, answer, isTemporary } = CHANGED.decode(input);
   if (answer !== null) return { type: 'failed', answer };
-  return text === null ? { type: 'changed', memberId } : { type: 'refused', text };
+  if (text === null) return { type: 'changed', memberId };
+  return { type: 'refused', text, ...(isTemporary && { isTemporary }) };
 }
 
 export function encodeMoveLeader(to: bigint): Uint8Array {

@@ -24,6 +24,13 @@ export type MemberChange = MemberRequest;
 
 export type MembersOptions = UnaryOptions;
 
+/** A refusal that ends by itself, because its cause is another change or a new leader. */
+export class MembersChangingError extends KvError {
+  constructor(message: string) {
+    super('MEMBERS_UNCHANGED', message);
+  }
+}
+
 const CHANGES: Readonly<Record<MemberChange['type'], Fields>> = {
   add: { name: 'text', peerUrls: 'texts', isLearner: 'boolean', replaces: 'idOrNull' },
   remove: { memberId: 'id' },
@@ -71,6 +78,7 @@ export async function changeMembers(
 function readChange(bytes: Uint8Array): bigint {
   const result = decodeChangeMembersResult(bytes);
   if (result.type === 'changed') return result.memberId;
+  if (result.type === 'refused' && result.isTemporary) throw new MembersChangingError(result.text);
   if (result.type === 'refused') throw new KvError('MEMBERS_UNCHANGED', result.text);
   const answer = decodeAnswer(result.answer);
   if (answer.type !== 'error') throw new KvError('BAD_PEER', `the answer is a ${answer.type}`);

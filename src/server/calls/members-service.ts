@@ -66,7 +66,9 @@ async function change(
   const answer = await new Promise<Uint8Array>((resolve) => {
     member.service.execute(encodeMemberRequest(asked), resolve);
   });
-  return decodeMemberReply(answer) ?? { type: 'failed', answer };
+  const reply = decodeMemberReply(answer);
+  if (reply?.type !== 'refused') return reply ?? { type: 'failed', answer };
+  return { type: 'refused', text: reply.text, isTemporary: reply.reason === 'changing' };
 }
 
 async function moveLeader(scope: MembersScope, to: bigint): Promise<MoveLeaderResult> {

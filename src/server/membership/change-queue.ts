@@ -1,11 +1,13 @@
 import { encodeMemberReply, type MemberRefusal, type MemberRequest } from '../../api/index.ts';
-import type { Clock } from '../../io/index.ts';
+import { awakeClock, type Clock } from '../../io/index.ts';
 import type { Refused } from './member-checks.ts';
 
 /** Gets the encoded answer; null if nothing happened for lack of a leader. */
 export type AttemptDone = (answer: Uint8Array | null) => void;
 
 const WAITING_MAX = 64;
+/** Time between two checks while requests wait. A much longer gap is a pause of the process. */
+export const LOOK_MS = 50;
 
 export interface Waiting {
   readonly request: MemberRequest;
@@ -18,18 +20,23 @@ export interface Waiting {
 
 /** Requests for a change of members that wait for their turn, each with its deadline. */
 export class ChangeQueue {
-  readonly #clock: Pick<Clock, 'nowMs'>;
+  readonly #clock: Clock;
   readonly #timeoutMs: number;
   #waiting: Waiting[] = [];
 
-  constructor(clock: Pick<Clock, 'nowMs'>, timeoutMs: number) {
-    this.#clock = clock;
+  constructor(clock: Clock, timeoutMs: number) {
+    this.#clock = awakeClock(clock, 2 * LOOK_MS);
     this.#timeoutMs = timeoutMs;
   }
 
   /** The next one comes first. */
   get waiting(): readonly Waiting[] {
     return this.#waiting;
+  }
+
+  /** The time that `sinceMs` and `deadlineMs` refer to. Pauses of the process do not count. */
+  nowMs(): number {
+    return this.#clock.nowMs();
   }
 
   /** False if the queue is full. */

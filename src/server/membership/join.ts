@@ -11,6 +11,7 @@ import {
   Login,
   type MembersOptions,
 } from '../../client/index.ts';
+import { MembersChangingError } from '../../client/internal.ts';
 import type { Log } from '../../io/index.ts';
 import { recognizeCopies } from '../../lib/index.ts';
 import { SERVER_DEFAULTS } from '../settings/derived.ts';
@@ -39,7 +40,7 @@ const PASSING: readonly ErrorCode[] = [
 
 /** The cluster cannot be asked, or does not take this member now. */
 export class JoinError extends Error {
-  /** A leader change or a lost connection ended the attempt, so another may succeed. */
+  /** A leader change, a lost connection or another change ended the attempt. It may be repeated. */
   readonly isPassing: boolean;
 
   constructor(message: string, cause?: KvError, isPassing = false) {
@@ -105,7 +106,8 @@ export async function joinCluster(
     if (!(cause instanceof KvError)) throw cause;
     const advice = ADVICE[cause.code];
     const said = advice === undefined ? cause.message : `${cause.message}: ${advice}`;
-    throw new JoinError(`--join: '${name}' was not added: ${said}`, cause);
+    const isPassing = cause instanceof MembersChangingError;
+    throw new JoinError(`--join: '${name}' was not added: ${said}`, cause, isPassing);
   }
 }
 

@@ -117,6 +117,14 @@ function askAll(changes: MemberChanges, requests: readonly MemberRequest[]): (st
   return reasons;
 }
 
+/** Lets time pass for a process that runs. */
+function pass(ms: number, clock: ManualClock, changes: MemberChanges): void {
+  for (let leftMs = ms; leftMs > 0; leftMs -= 50) {
+    clock.advance(Math.min(leftMs, 50));
+    changes.look();
+  }
+}
+
 const REMOVAL: MemberRequest = { type: 'remove', memberId: 3n };
 
 test.each([
@@ -127,11 +135,9 @@ test.each([
   const parts = partsOf(clock, new Set([2n, 3n]));
   const changes = new MemberChanges({ ...parts, isStrict: false, change: () => problem });
   const reasons = askAll(changes, [REMOVAL, REMOVAL, REMOVAL]);
-  clock.advance(999);
-  changes.look();
+  pass(999, clock, changes);
   expect(reasons).toEqual([null, null, null]);
-  clock.advance(1);
-  changes.look();
+  pass(1, clock, changes);
   expect(reasons).toEqual([first, 'changing', 'changing']);
   expect(changes.hasRequests).toBe(false);
 });
@@ -148,8 +154,7 @@ test('a request whose address is being tried gets that result, also after the ti
   });
   const move: MemberRequest = { type: 'update', memberId: 2n, peerUrls: ['http://new:2380'] };
   const reasons = askAll(changes, [move, REMOVAL]);
-  clock.advance(1_000);
-  changes.look();
+  pass(1_000, clock, changes);
   expect(reasons).toEqual([null, 'changing']);
   for (const done of probes) done(false);
   changes.look();
@@ -168,11 +173,24 @@ test('a request that is overdue when its turn comes is refused, and changes noth
     },
   });
   const reasons = askAll(changes, [REMOVAL, { type: 'remove', memberId: 2n }]);
-  clock.advance(1_000);
+  pass(999, clock, changes);
+  clock.advance(1);
   proposed[0]?.({ type: 'notLeader', leader: null });
   changes.look();
   expect(reasons).toEqual([null, 'changing']);
   expect(proposed).toHaveLength(1);
+});
+
+test('time in which the process was suspended does not count against a request', () => {
+  const clock = new ManualClock();
+  const parts = partsOf(clock, new Set([2n, 3n]));
+  const changes = new MemberChanges({ ...parts, isStrict: false, change: () => null });
+  const reasons = askAll(changes, [REMOVAL, REMOVAL]);
+  clock.advance(60_000);
+  changes.look();
+  expect(reasons).toEqual([null, null]);
+  pass(1_000, clock, changes);
+  expect(reasons).toEqual([null, 'changing']);
 });
 
 test('the timeout of a request runs again after its trial', () => {
@@ -195,15 +213,12 @@ test('the timeout of a request runs again after its trial', () => {
   const reasons = askAll(changes, [
     { type: 'add', name: 'new', peerUrls, isLearner: false, replaces: null },
   ]);
-  clock.advance(3_000);
-  changes.look();
+  pass(3_000, clock, changes);
   probes[0]?.(false);
   probes[1]?.(true);
-  clock.advance(999);
-  changes.look();
+  pass(999, clock, changes);
   expect(reasons).toEqual([null]);
-  clock.advance(1);
-  changes.look();
+  pass(1, clock, changes);
   expect(reasons).toEqual(['changing']);
 });
 
@@ -228,8 +243,7 @@ function unfounded(causeOfSecond: Awaited['cause'], connected = new Set<MemberId
       if (reply?.type === 'refused') text = reply.text;
     });
     const { givenUp } = changes;
-    clock.advance(2_000);
-    changes.look();
+    pass(2_000, clock, changes);
     return { givenUp, text };
   };
   return { clock, changes, ask };

@@ -26,7 +26,7 @@ import {
   unansweredText,
 } from './address-trial.ts';
 import { CatchUp } from './catch-up.ts';
-import { type AttemptDone, ChangeQueue, refusal, type Waiting } from './change-queue.ts';
+import { type AttemptDone, ChangeQueue, LOOK_MS, refusal, type Waiting } from './change-queue.ts';
 import { newIdOf } from './ids.ts';
 import { type Refused, refusalOfChange, type Standing } from './member-checks.ts';
 import { MissingFounders, type MissingFoundersParts } from './missing-founders.ts';
@@ -42,8 +42,7 @@ import { withBothFounders } from './two-founders.ts';
  */
 
 const CONNECTED_MS = 5_000;
-/** Time between two checks for work, with and without a change in progress. */
-const LOOK_MS = 50;
+/** Time between two checks for work while nothing is in progress. */
 const REST_MS = 250;
 /** A request waits this long for the first members, which may be starting. */
 const FOUNDERS_MS = 2_000;
@@ -211,7 +210,7 @@ export class MemberChanges {
       if (refused !== null) return refused;
       this.#missing.name(leaver);
     }
-    if (clock.nowMs() < Math.min(sinceMs + FOUNDERS_MS, deadlineMs)) return null;
+    if (this.#queue.nowMs() < Math.min(sinceMs + FOUNDERS_MS, deadlineMs)) return null;
     return this.#missing.refusalOf(request) ?? this.#queue.refusalIfOverdue(waiting, NOT_READY);
   }
 
