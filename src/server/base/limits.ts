@@ -85,7 +85,7 @@ export const STAGING_LIMITS = {
   waitingBytesMax: 512 * 1024 * 1024,
   /**
    * A refused or lost part is sent again after `retryMs`, for `patienceMs`. A command that has
-   * waited that long, while none before it advanced, is refused at its turn.
+   * waited that long, while those before it kept failing, is refused at its turn.
    */
   retryMs: 50,
   patienceMs: 5_000,

@@ -72,15 +72,23 @@ test('a staged command whose outcome is unknown is not sent again', async () => 
 });
 
 test.each(['NOT_LEADER', 'REQUEST_TIMEOUT'] as const)(
-  'commands that wait behind one that ends with %s are refused with it, and never sent',
+  'commands that wait behind two that end with %s are refused, and never sent',
   async (code) => {
-    const { sent, run, runAll } = rig({ faults: [code], delayMs: 5_000 });
-    const answers = await runAll([LONG, LONG, LONG]);
-    expect(answers).toMatchObject([{ code }, { code: 'OVERLOADED' }, { code: 'OVERLOADED' }]);
-    expect(sent).toHaveLength(1);
+    const { sent, run, runAll } = rig({ faults: [code, code], delayMs: 5_000 });
+    const answers = await runAll([LONG, LONG, LONG, LONG]);
+    const refused = { code: 'OVERLOADED' };
+    expect(answers).toMatchObject([{ code }, { code }, refused, refused]);
+    expect(sent).toHaveLength(2);
     expect(await run(LONG)).toMatchObject({ type: 'append' });
   },
 );
+
+test('one failure refuses nothing, however long it took, as across a pause', async () => {
+  const { run, runAll } = rig({ faults: ['NOT_LEADER', 'NOT_LEADER'], delayMs: 8_000 });
+  // A failure that no command waited for is forgotten.
+  await run(LONG);
+  expect(await runAll([LONG, LONG])).toMatchObject([{ code: 'NOT_LEADER' }, { type: 'append' }]);
+});
 
 test('commands wait while those before them advance, also across a leader change', async () => {
   const { runAll } = rig({ faults: [null, null, null, 'LEADERSHIP_LOST'], delayMs: 4_000 });

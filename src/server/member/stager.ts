@@ -55,7 +55,7 @@ const TOO_MANY = errorAnswer({
 });
 const STALLED = errorAnswer({
   code: 'OVERLOADED',
-  message: 'the large request before this one was not decided in time',
+  message: 'the large requests before this one were not decided in time',
 });
 const TOO_NEW = errorAnswer({
   code: 'OVERLOADED',
@@ -92,8 +92,8 @@ export class Stager {
   /** Resolves when the last long command has its answer. */
   #last: Promise<void> = Promise.resolve();
   #waitingBytes = 0;
-  /** When a long command or one of its parts was last decided. */
-  #advancedMs = Number.NEGATIVE_INFINITY;
+  /** When a command failed, if nothing was decided since then and commands still wait. */
+  #failedMs: number | null = null;
 
   constructor(parts: StagerParts) {
     this.#parts = parts;
@@ -151,20 +151,26 @@ export class Stager {
         this.#note(answer);
       } finally {
         this.#waitingBytes -= command.length;
+        if (this.#waitingBytes === 0) this.#failedMs = null;
         reply(answer);
       }
     };
     this.#last = this.#last.then(run).catch(onDefect);
   }
 
-  /** Whether a command that came at `sinceMs` has waited too long without any advance. */
+  /**
+   * Whether a command that came at `sinceMs` has waited too long behind failures. The time of the
+   * first failure does not count: a pause of the process or one lost message can cause it.
+   */
   #isStalled(sinceMs: number): boolean {
-    const idleMs = this.#parts.clock.nowMs() - Math.max(sinceMs, this.#advancedMs);
+    if (this.#failedMs === null) return false;
+    const idleMs = this.#parts.clock.nowMs() - Math.max(sinceMs, this.#failedMs);
     return idleMs >= STAGING_LIMITS.patienceMs;
   }
 
   #note(answer: Uint8Array): void {
-    if (!isOneOf(UNDECIDED, answer)) this.#advancedMs = this.#parts.clock.nowMs();
+    if (isOneOf(UNDECIDED, answer)) this.#failedMs ??= this.#parts.clock.nowMs();
+    else this.#failedMs = null;
   }
 
   async #reachesLevel(untilMs: number): Promise<boolean> {
