@@ -115,9 +115,27 @@ test('every folder is entered through an index.ts whose header tells its story',
   expect(silent).toEqual([]);
 });
 
-test(`no file has more than ${FILE_LINES_MAX} lines`, () => {
+test('comments and blank lines are not lines of code', () => {
+  const text = [
+    '/** A header',
+    ' * of two lines. */',
+    'function f() { // with a remark',
+    '',
+    '  // A remark alone.',
+    '  return `',
+    '  // This is text.',
+    '  `;',
+    '}',
+  ].join('\n');
+  const ast = ts.createSourceFile('f.ts', text, ts.ScriptTarget.ESNext, true);
+  expect(linesOfCode(ast)).toBe(5);
+  expect(ast.statements.map(linesOfCode)).toEqual([5]);
+});
+
+test(`no file has more than ${FILE_LINES_MAX} lines of code`, () => {
   const long = files
-    .map((file) => ({ path: file.path, lines: file.text.split('\n').length - 1 }))
+    .filter((file) => file.ast.getLineStarts().length > FILE_LINES_MAX)
+    .map((file) => ({ path: file.path, lines: linesOfCode(file.ast) }))
     .filter((file) => file.lines > FILE_LINES_MAX);
   expect(long).toEqual([]);
 });
@@ -132,8 +150,8 @@ test(`no line has more than ${LINE_CHARACTERS_MAX} characters`, () => {
   expect(long).toEqual([]);
 });
 
-test(`no function of production code has more than ${FUNCTION_LINES_MAX} lines`, () => {
-  const long = production.flatMap((file) => functions(file.ast)).filter(isLong);
+test(`no function of production code has more than ${FUNCTION_LINES_MAX} lines of code`, () => {
+  const long = production.flatMap((file) => longFunctions(file.ast));
   const others = long.filter(({ at }) => !WITH_LONG_FUNCTION.some((path) => at.startsWith(path)));
   expect(others).toEqual([]);
   expect(long).toHaveLength(WITH_LONG_FUNCTION.length);
@@ -269,22 +287,35 @@ interface FunctionSize {
   readonly lines: number;
 }
 
-function isLong(size: FunctionSize): boolean {
-  return size.lines > FUNCTION_LINES_MAX;
-}
-
-function functions(ast: ts.SourceFile): FunctionSize[] {
+function longFunctions(ast: ts.SourceFile): FunctionSize[] {
   const sizes: FunctionSize[] = [];
   const visit = (node: ts.Node): void => {
     if (ts.isFunctionLike(node) && 'body' in node && node.body !== undefined) {
       const start = ast.getLineAndCharacterOfPosition(node.getStart()).line;
       const end = ast.getLineAndCharacterOfPosition(node.getEnd()).line;
-      sizes.push({ at: `${ast.fileName}:${start + 1}`, lines: end - start + 1 });
+      // Counting is slow, so short functions are not counted.
+      const lines = end - start < FUNCTION_LINES_MAX ? 0 : linesOfCode(node);
+      if (lines > FUNCTION_LINES_MAX) sizes.push({ at: `${ast.fileName}:${start + 1}`, lines });
     }
     ts.forEachChild(node, visit);
   };
   visit(ast);
   return sizes;
+}
+
+/** Counts the lines that hold a token of the node, so comments and blank lines are free. */
+function linesOfCode(root: ts.Node): number {
+  const ast = root.getSourceFile();
+  const lineOf = (position: number) => ast.getLineAndCharacterOfPosition(position).line;
+  const lines = new Set<number>();
+  const visit = (node: ts.Node): void => {
+    if (ts.isJSDoc(node) || node.getWidth(ast) === 0) return;
+    const [first, last] = [lineOf(node.getStart(ast)), lineOf(node.getEnd())];
+    if (first < last && !ts.isToken(node)) node.getChildren(ast).forEach(visit);
+    else for (let line = first; line <= last; line++) lines.add(line);
+  };
+  visit(root);
+  return lines.size;
 }
 
 /** Identifiers, keywords and strings of a file: everything but comments. */
