@@ -35,7 +35,9 @@ const keepUrls = {
     filter: { code: 'import.meta.url' },
     handler(code, id) {
       if (!id.startsWith(sources)) throw new Error(`${id} needs its own URL: do not bundle it`);
-      const path = JSON.stringify(`/../${relative(sources, id).replace(/ts$/, 'js')}`);
+      // A build that was made on Windows must also run elsewhere.
+      const name = relative(sources, id).replaceAll(sep, '/');
+      const path = JSON.stringify(`/../${name.replace(/ts$/, 'js')}`);
       const url = `require('node:url').pathToFileURL(__dirname + ${path}).href`;
       return code.replaceAll('import.meta.url', url);
     },

@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
-import { dirname, join } from 'node:path';
+import { dirname, join, sep } from 'node:path';
 import type TypeScript from 'typescript';
 
 const require = createRequire(import.meta.url);
@@ -83,7 +83,7 @@ function outputOf(outDir: string, name: string): string {
 
 function sourcesOf(folder: string): string[] {
   const isShipped = (name: string): boolean =>
-    !name.endsWith('.test.ts') && !name.split('/').includes('testing');
+    !name.endsWith('.test.ts') && !name.split(sep).includes('testing');
   const names = readdirSync(folder, { recursive: true, encoding: 'utf8' });
   return names.filter((name) => /\.c?ts$/.test(name) && isShipped(name));
 }

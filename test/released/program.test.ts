@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
+import { realTmpdir } from '../../src/io/testing/files.ts';
 import { ENTRIES, type Exports, importedBy, presentExports } from './exports.ts';
 import { maybeRecord } from './recording.ts';
 import { programsOf, RELEASES, readGolden } from './releases.ts';
@@ -46,8 +46,11 @@ describe.each(COMMITS)('release %s:', (commit) => {
   });
 
   test('programs written for it run', async () => {
-    const directory = mkdtempSync(join(tmpdir(), 'quorate-program-'));
+    const directory = mkdtempSync(join(realTmpdir(), 'quorate-program-'));
     onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
+    // One program makes its own directory, and compares it with the real path that a member reports.
+    for (const name of ['TMPDIR', 'TEMP']) vi.stubEnv(name, directory);
+    onTestFinished(() => void vi.unstubAllEnvs());
     const { PROGRAMS } = await import(`./${commit}/run.ts`);
     for (const program of PROGRAMS) await program(directory);
   });
