@@ -1,4 +1,4 @@
-import { constants, fstatSync, openSync, type Stats } from 'node:fs';
+import { type BigIntStats, constants, fstatSync, openSync } from 'node:fs';
 import { type FileHandle, lstat, open, realpath, rename, rm, stat } from 'node:fs/promises';
 import { Socket } from 'node:net';
 import { dirname } from 'node:path';
@@ -54,9 +54,9 @@ export async function openTarget(path: string, options: TargetOptions): Promise<
 }
 
 /** The path's stats, following links; null if it does not exist. */
-async function look(path: string): Promise<Stats | null> {
+async function look(path: string): Promise<BigIntStats | null> {
   try {
-    return await stat(path);
+    return await stat(path, { bigint: true });
   } catch (cause) {
     if (codeOf(cause) === 'ENOENT') return null;
     throw new CliError(EXIT.usage, `${oneLine(path)}: ${reasonOf(cause)}`, { cause });
@@ -64,12 +64,12 @@ async function look(path: string): Promise<Stats | null> {
 }
 
 /** True for any path that leads to standard output, such as `/dev/stdout`. */
-function isStandardOutput({ dev, ino }: Stats): boolean {
-  const own = fstatSync(process.stdout.fd);
+function isStandardOutput({ dev, ino }: BigIntStats): boolean {
+  const own = fstatSync(process.stdout.fd, { bigint: true });
   return own.dev === dev && own.ino === ino;
 }
 
-function kindOf(found: Stats): string {
+function kindOf(found: BigIntStats): string {
   if (found.isDirectory()) return 'a directory';
   if (found.isSocket()) return 'a socket';
   if (found.isBlockDevice()) return 'a block device';

@@ -1,7 +1,8 @@
-import { mkdtemp, readFile, rm, symlink, writeFile } from 'node:fs/promises';
+import promises, { mkdtemp, readFile, rm, symlink, writeFile } from 'node:fs/promises';
+import { syncBuiltinESMExports } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { EXIT } from '../exit.ts';
 import { run } from '../program.ts';
 import { TestHost } from '../testing/host.ts';
@@ -45,12 +46,28 @@ test('a bad one ends with 1, tells the contradiction, and is drawn', async () =>
 });
 
 test('is never drawn over the history itself', async () => {
-  const link = join(directory, 'link');
-  await symlink('history.jsonl', link);
+  await symlink(directory, join(directory, 'link'), 'junction');
+  const link = join(directory, 'link', 'history.jsonl');
   const { code, errors, path } = await check([HEADER, PUT], '--html', link);
   expect(code).toBe(EXIT.usage);
   expect(errors).toEqual([expect.stringMatching(/^error: --html: .* is the history itself/)]);
   expect(await readFile(path, 'utf8')).toBe([HEADER, PUT].join('\n'));
+});
+
+test('is drawn over a file whose number on Windows differs only in the last of 64 bits', async () => {
+  const page = join(directory, 'out.html');
+  await writeFile(page, '');
+  const { stat } = promises;
+  const spy = vi.spyOn(promises, 'stat').mockImplementation(async (path, options) => {
+    const ino = 2n ** 60n + (path === page ? 1n : 0n);
+    return Object.assign(await stat(path, options), { ino: options?.bigint ? ino : Number(ino) });
+  });
+  syncBuiltinESMExports();
+  onTestFinished(() => {
+    spy.mockRestore();
+    syncBuiltinESMExports();
+  });
+  expect((await check([HEADER, PUT], '--html', page)).errors).toEqual([]);
 });
 
 test('undecided ends with 1', async () => {

@@ -94,7 +94,9 @@ function stepsOf(text: string): number {
 
 /** Whether both paths name the same existing file. */
 async function isSameFile(a: string, b: string): Promise<boolean> {
-  const [one, other] = await Promise.all([a, b].map((path) => stat(path).catch(() => null)));
+  // Windows numbers files with 64 bits, so two of them may round to the same `number`.
+  const statOf = (path: string) => stat(path, { bigint: true }).catch(() => null);
+  const [one, other] = await Promise.all([a, b].map(statOf));
   return one?.isFile() === true && one.dev === other?.dev && one.ino === other.ino;
 }
 

@@ -154,9 +154,10 @@ export class AuditFile {
 
   /** Whether the path no longer names the open file. */
   async #wasMoved(): Promise<boolean> {
-    const own = await this.#file.stat();
+    // Windows numbers files with 64 bits, so two of them may round to the same `number`.
+    const own = await this.#file.stat({ bigint: true });
     try {
-      const named = await stat(this.#parts.path);
+      const named = await stat(this.#parts.path, { bigint: true });
       return named.ino !== own.ino || named.dev !== own.dev;
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code === 'ENOENT') return true;
