@@ -1,4 +1,4 @@
-import { execFileSync } from 'node:child_process';
+import { execSync } from 'node:child_process';
 import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, posix } from 'node:path';
@@ -22,8 +22,11 @@ beforeAll(() => {
   ]) {
     cpSync(join(ROOT, path), join(copy, path), { recursive: true });
   }
-  const pack = ['pack', '--ignore-scripts', '--dry-run', '--json'];
-  const output = execFileSync('npm', pack, { cwd: copy, encoding: 'utf8' });
+  // On Windows, npm is a batch file, which only a shell can start.
+  const output = execSync('npm pack --ignore-scripts --dry-run --json', {
+    cwd: copy,
+    encoding: 'utf8',
+  });
   rmSync(copy, { recursive: true });
   const [packed] = JSON.parse(output) as [{ files: { path: string }[] }];
   files = packed.files.map(({ path }) => path);

@@ -110,7 +110,7 @@ describe('one line says what is wrong, without the password', () => {
     ['a missing file', ['--user', 'a', '--password-file', '/no/file'], EXIT.usage, /-file: ENOENT/],
     ['a directory', ['--user', 'a', '--password-file', '/'], EXIT.usage, /-file: EISDIR/],
     ['an empty file', ['--user', 'a', '--password-file', 'EMPTY'], EXIT.usage, /is empty/],
-    ['an endless file', ['--user', 'a', '--password-file', '/dev/zero'], EXIT.usage, /4096 bytes/],
+    ['a long file', ['--user', 'a', '--password-file', 'LONG'], EXIT.usage, /4096 bytes/],
     ['no text', ['--user', 'a', '--password-file', 'BYTES'], EXIT.usage, /is not UTF-8/],
     ['both', ['--user', 'a', '--password', 'x', '--password-file', 'y'], EXIT.usage, /one of them/],
     ['no name', ['--user', ':hunter2'], EXIT.usage, /a name is needed/],
@@ -118,6 +118,7 @@ describe('one line says what is wrong, without the password', () => {
     const contents: Readonly<Record<string, string | Uint8Array>> = {
       WRONG: 'hunter2',
       EMPTY: '\n',
+      LONG: 'x'.repeat(4_097),
       BYTES: Uint8Array.of(0xff, 0xfe, 0x00),
     };
     const args = flags.map((flag) => {

@@ -1,21 +1,21 @@
 import { mkdirSync, mkdtempSync, realpathSync, rmSync, symlinkSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import fc from 'fast-check';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Prng } from '../lib/index.ts';
 import { absolutePath, realPath } from './index.ts';
+import { realTmpdir } from './testing/files.ts';
 import { respelled } from './testing/spelling.ts';
 
 let root: string;
 
 beforeAll(() => {
-  root = realpathSync(mkdtempSync(join(tmpdir(), 'quorate-path-')));
+  root = mkdtempSync(join(realTmpdir(), 'quorate-path-'));
   mkdirSync(join(root, 'a', 'b', 'c'), { recursive: true });
   mkdirSync(join(root, 'd'));
-  symlinkSync('a/b', join(root, 'link'));
-  symlinkSync(join(root, 'd'), join(root, 'a', 'b', 'd'));
-  symlinkSync('..', join(root, 'a', 'up'));
+  symlinkSync('a/b', join(root, 'link'), 'junction');
+  symlinkSync(join(root, 'd'), join(root, 'a', 'b', 'd'), 'junction');
+  symlinkSync('..', join(root, 'a', 'up'), 'junction');
 });
 
 afterAll(() => rmSync(root, { recursive: true }));
@@ -48,7 +48,7 @@ test('all spellings of a directory have one real path, also before it is made', 
 });
 
 test('a relative path means the working directory of now', async () => {
-  expect(absolutePath('x')).toBe(`${process.cwd()}/x`);
+  expect(absolutePath('x')).toBe(join(process.cwd(), 'x'));
   expect(absolutePath('/x/../y')).toBe('/x/../y');
-  expect(await realPath('./x/')).toBe(join(realpathSync(process.cwd()), 'x'));
+  expect(await realPath('./x/')).toBe(join(realpathSync.native(process.cwd()), 'x'));
 });

@@ -5,6 +5,8 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { systemDisk } from './system-disk.ts';
 
+// These tests need POSIX: on Windows, a file is removed at once.
+
 const KIB = 1024;
 const CONTENT = Buffer.alloc(2048 * KIB, 'segment');
 const GENTLY = { isGentle: () => true };
@@ -52,14 +54,6 @@ test('a file stays whole if its removal cannot be synced', async () => {
   );
   await expect(systemDisk.remove(path, GENTLY)).rejects.toMatchObject({ code: 'EIO' });
   expect(lengthsKib()).toEqual([]);
-});
-
-test('a hard link of a backup keeps all bytes', async () => {
-  const backup = join(root, 'backup');
-  fs.linkSync(path, backup);
-  await systemDisk.remove(path, GENTLY);
-  expect(fs.readdirSync(root)).toEqual(['backup']);
-  expect(fs.readFileSync(backup).equals(CONTENT)).toBe(true);
 });
 
 test.each([0, 1, 2])('the rest is freed at once if haste begins after %i steps', async (steps) => {

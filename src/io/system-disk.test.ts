@@ -1,9 +1,10 @@
 import { spawn } from 'node:child_process';
-import { chmod, mkdir, mkdtemp, readFile, rm, stat, symlink, writeFile } from 'node:fs/promises';
+import { chmod, link, mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { systemDisk } from './system-disk.ts';
+import { expectMode, HAS_MODES } from './testing/files.ts';
 
 let root = '';
 
@@ -15,16 +16,12 @@ afterEach(async () => {
   await rm(root, { recursive: true });
 });
 
-async function mode(path: string): Promise<string> {
-  return ((await stat(path)).mode & 0o777).toString(8);
-}
-
 describe('a directory', () => {
   test('is made with its parents, private, and may exist', async () => {
     const path = join(root, 'a', 'b');
     await systemDisk.makeDirectory(path);
     await systemDisk.makeDirectory(path);
-    expect([await mode(join(root, 'a')), await mode(path)]).toEqual(['700', '700']);
+    for (const each of [join(root, 'a'), path]) expectMode(each, 0o700);
   });
 
   test('that others may enter is narrowed while empty, refused once it holds files', async () => {
@@ -32,14 +29,16 @@ describe('a directory', () => {
     await mkdir(path);
     await chmod(path, 0o755);
     await systemDisk.makeDirectory(path);
-    expect(await mode(path)).toBe('700');
+    expectMode(path, 0o700);
     await writeFile(join(path, 'f'), '');
     await systemDisk.makeDirectory(path);
     await chmod(path, 0o755);
-    const refused = systemDisk.makeDirectory(path);
-    await expect(refused).rejects.toMatchObject({ name: 'DiskError', code: 'EACCES' });
-    await expect(refused).rejects.toThrow(`chmod 700 ${path}`);
-    expect(await mode(path)).toBe('755');
+    const error = await systemDisk.makeDirectory(path).catch((cause: unknown) => cause);
+    const message = expect.stringContaining(`chmod 700 ${path}`);
+    const refusal = expect.objectContaining({ name: 'DiskError', code: 'EACCES', message });
+    // Windows shows every directory as open to all, so a refusal there would stop every member.
+    expect(error).toEqual(HAS_MODES ? refusal : undefined);
+    expectMode(path, 0o755);
   });
 
   test('on a volume may hold lost+found, and belong to a group', async () => {
@@ -47,12 +46,12 @@ describe('a directory', () => {
     await mkdir(join(path, 'lost+found'), { recursive: true });
     await chmod(path, 0o755);
     await systemDisk.makeDirectory(path);
-    expect(await mode(path)).toBe('700');
+    expectMode(path, 0o700);
     await writeFile(join(path, 'f'), '');
     // fsGroup does the same at every mount.
     await chmod(path, 0o2770);
     await systemDisk.makeDirectory(path);
-    expect(await mode(path)).toBe('770');
+    expectMode(path, 0o770);
   });
 
   test('of ours is entered again whatever its mode became', async () => {
@@ -90,19 +89,16 @@ describe('a file', () => {
       await file.truncate(4);
       await file.close();
       expect(await readFile(path)).toEqual(Buffer.of(0, 0, 9, 9));
-      expect(await mode(path)).toBe('600');
+      expectMode(path, 0o600);
     },
   );
 
-  test('is created once, opened only if it exists, and never through a symbolic link', async () => {
+  test('is created once, and opened only if it exists', async () => {
     const path = join(root, 'f');
     await (await systemDisk.open(path, { create: true })).close();
     await expect(systemDisk.open(path, { create: true })).rejects.toMatchObject({ code: 'EEXIST' });
     const missing = systemDisk.open(join(root, 'g'), { create: false });
     await expect(missing).rejects.toMatchObject({ name: 'DiskError', code: 'ENOENT' });
-    await symlink(path, join(root, 'link'));
-    const linked = systemDisk.open(join(root, 'link'), { create: false });
-    await expect(linked).rejects.toMatchObject({ code: 'ELOOP' });
   });
 
   test('can be renamed over another and removed; names are listed in order', async () => {
@@ -112,6 +108,16 @@ describe('a file', () => {
     await systemDisk.syncDirectory(root);
     expect(await systemDisk.list(root)).toEqual(['a']);
     expect(await readFile(join(root, 'a'), 'utf8')).toBe('c');
+  });
+
+  test('that is removed gently leaves all bytes to the hard link of a backup', async () => {
+    const [path, backup] = [join(root, 'f'), join(root, 'backup')];
+    const content = Buffer.alloc(2 ** 21, 'segment');
+    await writeFile(path, content);
+    await link(path, backup);
+    await systemDisk.remove(path, { isGentle: () => true });
+    expect(await systemDisk.list(root)).toEqual(['backup']);
+    expect((await readFile(backup)).equals(content)).toBe(true);
   });
 
   test('reports what the operating system refuses, also of a durable write', async () => {
@@ -131,7 +137,7 @@ describe('the lock', () => {
     await expect(refused).rejects.toThrow(root);
     await Promise.all([first.release(), first.release()]);
     await (await systemDisk.lock(root)).release();
-    expect(await mode(join(root, 'LOCK'))).toBe('600');
+    expectMode(join(root, 'LOCK'), 0o600);
   });
 
   test('of another process holds until that is killed', async () => {

@@ -2,6 +2,7 @@ import { chmod, mkdtemp, readdir, rm, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
+import { expectMode } from '../io/testing/files.ts';
 import { fencedFile } from './fenced-file.ts';
 
 async function newPath(): Promise<string> {
@@ -28,7 +29,8 @@ test('a write keeps the permissions', async () => {
   await file.write('a');
   await chmod(path, 0o600);
   await file.write(Uint8Array.of(98));
-  expect([await file.read(), (await stat(path)).mode & 0o777]).toEqual(['b', 0o600]);
+  expect(await file.read()).toBe('b');
+  expectMode(path, 0o600);
 });
 
 test('a write in flight never lands after the next holder has opened the file', async () => {

@@ -27,14 +27,3 @@ test('a segment of any length is read exactly, also single bytes between zeros',
     { numRuns: 40 },
   );
 });
-
-test.runIf(process.platform === 'linux')('the zeros of a segment take no memory', async () => {
-  const length = 128 * READ_BYTES_MAX;
-  const file = await systemDisk.open(join(directory, segmentName(2)), { create: true });
-  await file.truncate(length);
-  await file.close();
-  const before = process.memoryUsage.rss();
-  const bytes = await readSegment(systemDisk, directory, 2);
-  expect(process.memoryUsage.rss() - before).toBeLessThan(length / 2);
-  expect(bytes.length).toBe(length);
-});

@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { silentLog, systemClock, systemDisk } from '../io/index.ts';
+import { expectMode } from '../io/testing/files.ts';
 import { openWal, type Wal } from './index.ts';
 import {
   append,
@@ -39,11 +40,11 @@ test('on the real disk a log keeps its content, its files private, and others ou
     expect(fingerprint(again.recovery)).toBe(fingerprint(expected));
     await again.close();
     for (const name of await systemDisk.list(join(directory, 'wal'))) {
-      const { mode, size } = await stat(join(directory, 'wal', name));
-      expect(mode & 0o777).toBe(0o600);
-      if (name !== 'TERMS') expect(size).toBe(32 * 1024);
+      const path = join(directory, 'wal', name);
+      expectMode(path, 0o600);
+      if (name !== 'TERMS') expect((await stat(path)).size).toBe(32 * 1024);
     }
-    expect((await stat(join(directory, 'wal'))).mode & 0o777).toBe(0o700);
+    expectMode(join(directory, 'wal'), 0o700);
   } finally {
     await rm(root, { recursive: true });
   }

@@ -1,5 +1,5 @@
 import { readdirSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { join, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
 import { readPage } from './page.ts';
@@ -9,7 +9,7 @@ const SRC = fileURLToPath(new URL('../../src', import.meta.url));
 /** The strings of the production code, concatenated, with `…` for interpolated values. */
 function source(): string {
   const files = readdirSync(SRC, { recursive: true, encoding: 'utf8' }).filter(
-    (path) => path.endsWith('.ts') && !path.endsWith('.test.ts') && !path.includes('testing/'),
+    (path) => path.endsWith('.ts') && !path.endsWith('.test.ts') && !path.includes(`testing${sep}`),
   );
   return files
     .map((path) => readFileSync(join(SRC, path), 'utf8'))

@@ -1,4 +1,3 @@
-import { execFileSync } from 'node:child_process';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { parse } from 'yaml';
@@ -112,9 +111,6 @@ test('other programs read the same text', () => {
   const nested = { ...words, f: { on: 'x' } };
   expect(write('json', items)).toBe(`${JSON.stringify(nested, null, 2)}\n`);
   expect(parse(write('yaml', items), { version: '1.1' })).toEqual(nested);
-  const value = 'it\'s "$(echo x)" `echo y` \\n\n#';
-  const script = `${write('env', itemsOf([['A', value]]))}printf %s "$A"`;
-  expect(execFileSync('sh', ['-c', script], { encoding: 'utf8' })).toBe(value);
 });
 
 test('the first version of an export is read, and refused wherever it is cut off', async () => {

@@ -39,5 +39,5 @@ test('every line goes to all outputs, behind what a file has already', async () 
 
 test('a file that cannot be written is an error that names flag and file', () => {
   const path = join(directory, 'none', 'log');
-  expect(() => openLogOutputs([path])).toThrow(/^--log-outputs: ENOENT: .*none\/log/);
+  expect(() => openLogOutputs([path])).toThrow(/^--log-outputs: ENOENT: .*none.log/);
 });

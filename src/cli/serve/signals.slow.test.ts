@@ -1,6 +1,8 @@
 import { execFile } from 'node:child_process';
 import { expect, inject, test } from 'vitest';
 
+// These tests need POSIX: Windows cannot send these signals.
+
 /** A process with the handlers of the command; it sends itself every signal, then says so. */
 const PROGRAM = `
 const [{ processHost }, { heedSignals }] = await Promise.all([import(HOST), import(SIGNALS)]);

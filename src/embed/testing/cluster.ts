@@ -1,9 +1,9 @@
-import { mkdtempSync, realpathSync, renameSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { mkdtempSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { onTestFinished } from 'vitest';
 import { findFreePorts } from '../../cli/cluster/index.ts';
 import { silentLog } from '../../io/index.ts';
+import { realTmpdir } from '../../io/testing/files.ts';
 import { type RunningReplica, type StartReplicaOptions, startReplica } from '../index.ts';
 
 /** Keeps all commands, and answers with their number. */
@@ -36,7 +36,7 @@ type Changes = Partial<StartReplicaOptions<List>>;
 
 /** Members on real disks and sockets. The end of the test closes and removes them. */
 export async function cluster(names: readonly string[], shared: Changes = {}) {
-  const root = realpathSync(mkdtempSync(join(tmpdir(), 'quorate-embed-')));
+  const root = mkdtempSync(join(realTmpdir(), 'quorate-embed-'));
   const ports = names.length === 1 ? [0] : await findFreePorts(names.length);
   const members = Object.fromEntries(names.map((name, i) => [name, `127.0.0.1:${ports[i]}`]));
   const ending = new AbortController();

@@ -1,10 +1,11 @@
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
-import { readdirSync, statSync, utimesSync, writeFileSync } from 'node:fs';
+import { readdirSync, utimesSync, writeFileSync } from 'node:fs';
 import { createServer, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { scratch } from '../../backup/testing/rig.ts';
+import { expectMode } from '../testing/files.ts';
 import { directoryBucket, memoryBucket, s3Bucket } from './index.ts';
 import { s3PlaceOf } from './s3-settings.ts';
 import { bucketSuite, namesIn } from './testing/suite.ts';
@@ -26,7 +27,7 @@ test("a directory's files are private, and leftovers go, but not by their date",
   nowMs += 3_600_000;
   await bucket.put('c', Uint8Array.of(1));
   expect(readdirSync(`${root}/.incoming`)).toEqual(['foreign']);
-  expect(statSync(`${root}/b`).mode & 0o777).toBe(0o600);
+  expectMode(`${root}/b`, 0o600);
 });
 
 type Answer = (response: ServerResponse) => void;

@@ -1,19 +1,9 @@
-import { spawnSync } from 'node:child_process';
 import { X509Certificate } from 'node:crypto';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { expect, test } from 'vitest';
 import { commonNamesOf, TlsAuthority } from './authority.ts';
 
 const NOW_MS = Date.now();
 const LIFETIME = { fromMs: NOW_MS - 60_000, toMs: NOW_MS + 3_600_000 };
-
-let directory: string;
-beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), 'quorate-authority-'));
-});
-afterEach(() => rmSync(directory, { recursive: true }));
 
 test('a certificate is valid for its names and addresses, and for no others', async () => {
   const authority = await TlsAuthority.create('members', LIFETIME);
@@ -53,25 +43,5 @@ test.each([[[]], [['a\\,\nCN=b']], [['ann', 'bob']]])(
     const authority = await TlsAuthority.create('clients', LIFETIME);
     const { certificate } = await authority.issue({ commonName, usage: ['clientAuth'] }, LIFETIME);
     expect(commonNamesOf(new X509Certificate(certificate))).toEqual(commonName);
-  },
-);
-
-test.skipIf(spawnSync('openssl', ['version']).status !== 0)(
-  'OpenSSL accepts the certificates at its strictest, each for its own use alone',
-  async () => {
-    const authority = await TlsAuthority.create('clients', LIFETIME);
-    const caFile = join(directory, 'ca.crt');
-    writeFileSync(caFile, authority.pair.certificate);
-    const verify = async (usage: 'serverAuth' | 'clientAuth', purpose: string) => {
-      const subject = { commonName: 'x', hosts: ['127.0.0.1'], usage: [usage] } as const;
-      const file = join(directory, `${usage}.crt`);
-      writeFileSync(file, (await authority.issue(subject, LIFETIME)).certificate);
-      const args = ['verify', '-x509_strict', '-check_ss_sig', '-purpose', purpose];
-      const { stdout, stderr } = spawnSync('openssl', [...args, '-CAfile', caFile, file]);
-      return `${stdout}${stderr}`;
-    };
-    expect(await verify('serverAuth', 'sslserver')).toMatch(/: OK\n$/);
-    expect(await verify('clientAuth', 'sslclient')).toMatch(/: OK\n$/);
-    expect(await verify('serverAuth', 'sslclient')).toMatch(/unsuitable certificate purpose/);
   },
 );

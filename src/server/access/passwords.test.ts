@@ -35,7 +35,7 @@ function programWithoutNative(): URL {
   writeFileSync(join(directory, 'package.json'), '{ "type": "module" }');
   mkdirSync(join(directory, 'node_modules'));
   const installed = fileURLToPath(new URL('../../../node_modules/bcryptjs', import.meta.url));
-  symlinkSync(installed, join(directory, 'node_modules', 'bcryptjs'));
+  symlinkSync(installed, join(directory, 'node_modules', 'bcryptjs'), 'junction');
   return pathToFileURL(join(directory, 'access/passwords-worker.js'));
 }
 

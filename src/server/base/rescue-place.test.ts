@@ -8,7 +8,7 @@ import { findSaved, saveSomewhere } from './rescue-place.ts';
 /** A new directory that also serves as the temporary one. */
 function newRoot(): string {
   const root = mkdtempSync(join(tmpdir(), 'quorate-rescue-'));
-  vi.stubEnv('TMPDIR', root);
+  for (const name of ['TMPDIR', 'TEMP']) vi.stubEnv(name, root);
   onTestFinished(() => {
     vi.unstubAllEnvs();
     rmSync(root, { recursive: true });

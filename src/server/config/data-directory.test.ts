@@ -1,9 +1,9 @@
-import { mkdirSync, mkdtempSync, realpathSync, rmSync, symlinkSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { mkdirSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs';
+import { join, parse, sep } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { Clerk } from '../../client/index.ts';
 import { silentLog } from '../../io/index.ts';
+import { realTmpdir } from '../../io/testing/files.ts';
 import { type ServerOptions, startServer } from '../index.ts';
 
 const ANY = ['http://127.0.0.1:0'];
@@ -11,9 +11,9 @@ const before = process.cwd();
 let root: string;
 
 beforeEach(() => {
-  root = realpathSync(mkdtempSync(join(tmpdir(), 'quorate-data-')));
+  root = mkdtempSync(join(realTmpdir(), 'quorate-data-'));
   mkdirSync(join(root, 'deep', 'er'), { recursive: true });
-  symlinkSync('deep/er', join(root, 'link'));
+  symlinkSync('deep/er', join(root, 'link'), 'junction');
   process.chdir(root);
 });
 
@@ -47,14 +47,14 @@ async function withMember<T>(
 
 test('a data directory keeps its contents under every spelling, and after chdir', async () => {
   await withMember('./deep/a', (clerk) => clerk.put('k', 'v'));
-  const { length } = root.split('/');
+  const { length } = root.split(sep);
   const spellings = [
     'deep/a/',
     './deep//a',
     'link/../a',
     'deep/er/../a/.',
     `${root}/deep/a`,
-    `${'../'.repeat(length - 1)}${root}/deep/a`,
+    `${'../'.repeat(length - 1)}${root.slice(parse(root).root.length)}/deep/a`,
   ];
   for (const dataDir of spellings) {
     expect(await withMember(dataDir, (clerk) => clerk.get('k')), dataDir).toBe('v');

@@ -1,6 +1,6 @@
 import { X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { get as getPlain, type IncomingMessage } from 'node:http';
 import { connect as connectHttp2 } from 'node:http2';
 import { get } from 'node:https';
@@ -18,6 +18,7 @@ import {
   type Timer,
 } from '../../io/index.ts';
 import { Authority } from '../../io/testing/authority.ts';
+import { expectMode } from '../../io/testing/files.ts';
 import { TLS_LIMITS } from '../../io/tls/limits.ts';
 import { type Server, startServer } from '../server.ts';
 import {
@@ -361,7 +362,7 @@ describe('--auto-tls', () => {
     const first = await run();
     expect(first.checkHost('localhost')).toBe('localhost');
     expect(first.checkIP('::1')).toBe('::1');
-    expect(statSync(join(dataDir, 'tls', 'client.key')).mode & 0o777).toBe(0o600);
+    expectMode(join(dataDir, 'tls', 'client.key'), 0o600);
     await run();
     expect(fingerprints[1]).toBe(fingerprints[0]);
     const advertised = await run({ advertiseClientUrls: ['https://db1.example:2379'] });

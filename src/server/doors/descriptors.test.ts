@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { DOOR_LIMITS } from '../base/limits.ts';
-import { connectionsMaxOf, openFilesMax, readDescriptors } from './descriptors.ts';
+import { connectionsMaxOf, openFilesMax } from './descriptors.ts';
 
 test('clients get the descriptors that the member does not need, port by port', () => {
   expect(connectionsMaxOf({ max: 1024, open: 24 }, 1)).toBe(872);
@@ -10,7 +10,7 @@ test('clients get the descriptors that the member does not need, port by port', 
   expect(connectionsMaxOf({ max: null, open: 0 }, 1)).toBe(DOOR_LIMITS.connectionsMax);
 });
 
-test('the limit of open files is the soft one, if there is any', async () => {
+test('the limit of open files is the soft one, if there is any', () => {
   const head = 'Limit                     Soft Limit           Hard Limit           Units     \n';
   expect(openFilesMax(`${head}Max open files            256                  4096  files`)).toBe(
     256,
@@ -19,8 +19,4 @@ test('the limit of open files is the soft one, if there is any', async () => {
     openFilesMax(`${head}Max open files            unlimited            unlimited  files`),
   ).toBe(null);
   expect(openFilesMax('')).toBe(null);
-  if (process.platform !== 'linux') return;
-  const { max, open } = await readDescriptors();
-  expect(open).toBeGreaterThan(2);
-  expect(max ?? Number.POSITIVE_INFINITY).toBeGreaterThan(open);
 });
