@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { FULL } from '../io/testing/variables.ts';
+import { sized } from '../io/testing/variables.ts';
 import { Prng } from '../lib/index.ts';
 import { checkTimedAppends, type TimedAppend, type TimedRead } from './appends.ts';
 import type { Operation, RecordedCall } from './history.ts';
@@ -8,7 +8,7 @@ import { checkRevisions } from './revisions.ts';
 import { goodHistory, MUTATIONS, type Recipe } from './testing/histories.ts';
 import { isLinearizableByBruteForce } from './testing/oracle.ts';
 
-const SEEDS = FULL ? 10_000 : 500;
+const SEEDS = sized({ quick: 500, full: 10_000 });
 const MIXED: readonly Operation['type'][] = ['get', 'get', 'put', 'append', 'delete'];
 
 describe('against a checker that tries every order', () => {

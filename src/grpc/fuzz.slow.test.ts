@@ -1,7 +1,7 @@
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { describe, expect, test } from 'vitest';
-import { FULL, seedsOr } from '../io/testing/variables.ts';
+import { seedsOr, sized } from '../io/testing/variables.ts';
 import { assert, Prng } from '../lib/index.ts';
 import { HpackDecoder, HpackEncoder, HpackError, headerList } from './hpack/index.ts';
 import { GrpcError } from './index.ts';
@@ -16,7 +16,7 @@ import { settled } from './testing/memory-wire.ts';
  */
 
 /** Inputs per parser. A full run has more than a million in total. */
-const INPUTS = FULL ? Number(process.env['INPUTS'] ?? 400_000) : 7_000;
+const INPUTS = Number(process.env['INPUTS'] ?? sized({ quick: 7_000, full: 400_000 }));
 const FULL_MS = 1_800_000;
 /** CPU time of one input; most take a thousandth of it. */
 const INPUT_CPU_MS_MAX = 500;

@@ -1,12 +1,12 @@
 import { describe, expect, test } from 'vitest';
-import { FULL, seedsOr } from '../io/testing/variables.ts';
+import { seedsOr, sized } from '../io/testing/variables.ts';
 import { Prng } from '../lib/index.ts';
 import type { ProposeOutcome } from './index.ts';
 import { converge, LIVE_BYTES_MAX, TIGHT } from './testing/catch-up.ts';
 import { Group, type Pending, type TestMember } from './testing/group.ts';
 
 /** About one seed in a hundred resets a log at a start. This range must hold such a seed. */
-const SEEDS = seedsOr(FULL ? 1_000 : 40, 40);
+const SEEDS = seedsOr(sized({ quick: 40, full: 1_000 }), 40);
 const STEPS = 150;
 
 /** Faults and load at random; then everything is mended, and the members must agree. */

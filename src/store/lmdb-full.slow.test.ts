@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { dirname } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { expect, inject, test } from 'vitest';
-import { FULL, seedsOr } from '../io/testing/variables.ts';
+import { seedsOr, sized } from '../io/testing/variables.ts';
 import { canMount, OWN_MOUNTS, tempDirectory } from './testing/index.ts';
 
 /*
@@ -81,7 +81,7 @@ const SCRIPT = `
   await engine.close();
   console.log(JSON.stringify(counts));`;
 
-const SEEDS = seedsOr(FULL ? 3 : 1).map(String);
+const SEEDS = seedsOr(sized({ quick: 1, full: 3 })).map(String);
 
 test.skipIf(!canMount()).each(SEEDS)(
   'a write that fails on a full volume changes nothing, and later commits work (SEED=%s)',

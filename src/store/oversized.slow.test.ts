@@ -1,7 +1,7 @@
 import { readFile, writeFile } from 'node:fs/promises';
 import { crc32, gunzipSync } from 'node:zlib';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { FULL } from '../io/testing/variables.ts';
+import { sized } from '../io/testing/variables.ts';
 import { assert, concatBytes, EMPTY_BYTES, Prng, settled } from '../lib/index.ts';
 import { openEngine } from './engine.ts';
 import {
@@ -130,7 +130,7 @@ describe('long keys', () => {
       .sort((a, b) => (reverse === true ? -1 : 1) * Buffer.compare(a.key, b.key));
   }
 
-  const seeds = FULL ? 120 : 6;
+  const seeds = sized({ quick: 6, full: 120 });
 
   test.each([...Array(seeds).keys()])('behave as in a sorted map (seed %i)', async (seed) => {
     const prng = new Prng(seed);

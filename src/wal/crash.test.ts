@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { type MemoryDisk, memoryDisk } from '../io/memory-disk.ts';
-import { FULL, SEED, sized } from '../io/testing/variables.ts';
+import { SEED, sized } from '../io/testing/variables.ts';
 import { Prng } from '../lib/index.ts';
 import type { LogPosition, WalBatch } from './index.ts';
 import {
@@ -27,7 +27,7 @@ const CUTS: CutLimits = sized({
   quick: { singlesMax: 2, randomSubsets: 2 },
   wide: { singlesMax: Number.POSITIVE_INFINITY, randomSubsets: 32 },
 });
-const RECOVERY_CUTS: CutLimits = FULL ? CUTS : { singlesMax: 2, randomSubsets: 1 };
+const RECOVERY_CUTS: CutLimits = sized({ quick: { singlesMax: 2, randomSubsets: 1 }, full: CUTS });
 /** Share of the states after one and two crashes in which a further one is tried. */
 const SAMPLED = sized({ quick: [0.3, 0.3], wide: [1, 0.3], full: [1, 1] });
 const FULL_TIMEOUT_MS = 30 * 60_000;

@@ -1,5 +1,5 @@
 import { beforeAll, describe, expect, test } from 'vitest';
-import { FULL } from '../io/testing/variables.ts';
+import { sized } from '../io/testing/variables.ts';
 import {
   BLOCK_BYTES,
   decodeSegmentHeader,
@@ -90,7 +90,7 @@ describe('a 64 KiB log whose content is covered by a mark', () => {
   });
 
   test('never loses anything silently, whichever single bit is flipped', () => {
-    const step = FULL ? 1 : 3;
+    const step = sized({ quick: 3, full: 1 });
     const counts = { header: 0, batch: 0, unused: 0 };
     segments.forEach((original, i) => {
       const bytes = original.slice();
@@ -123,12 +123,13 @@ describe('a 64 KiB log whose content is covered by a mark', () => {
     expect(counts.header * step).toBeGreaterThanOrEqual(all.header);
     expect(counts.batch * step).toBeGreaterThanOrEqual(all.batch - step);
     expect(counts.unused * step).toBeGreaterThanOrEqual(all.unused - step);
-    if (FULL) expect(counts).toEqual(all);
+    if (step === 1) expect(counts).toEqual(all);
   });
 
   function verdictsOnTheWhole() {
     const counts = { same: 0, refused: 0 };
-    for (let bit = 0; bit < 524_288; bit += FULL ? 1 : 61) {
+    const step = sized({ quick: 61, full: 1 });
+    for (let bit = 0; bit < 524_288; bit += step) {
       const segment = Math.floor(bit / 8 / SEGMENT_BYTES);
       const at = (bit >> 3) % SEGMENT_BYTES;
       const changed = damaged(segments, segment, (bytes) => {
@@ -153,7 +154,7 @@ describe('a 64 KiB log whose content is covered by a mark', () => {
       expect(entries.length).toBeGreaterThan(2);
       expect(expected.entries.slice(-entries.length)).toEqual(entries);
       let refused = 0;
-      const step = FULL ? 1 : 31;
+      const step = sized({ quick: 31, full: 1 });
       for (let bit = 0; bit < second.length * 8; bit += step) {
         const changed = second.slice();
         changed[bit >> 3] = (changed[bit >> 3] ?? 0) ^ (1 << (bit & 7));
@@ -174,7 +175,7 @@ describe('a 64 KiB log whose content is covered by a mark', () => {
   test('is refused at each length to which a segment is cut', () => {
     let refused = 0;
     // A step of 5 does not divide 512, so cuts also fall inside sectors and blocks.
-    const step = FULL ? 1 : 5;
+    const step = sized({ quick: 5, full: 1 });
     segments.forEach((original, i) => {
       for (let length = 0; length < SEGMENT_BYTES; length += step) {
         const cut = segments.map((bytes) =>

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Caller, type Exchange } from '../../src/etcd/testing/caller.ts';
 import * as call from '../../src/etcd/testing/exchanges.ts';
-import { FULL, SEED } from '../../src/io/testing/variables.ts';
+import { SEED, sized } from '../../src/io/testing/variables.ts';
 import type { Draft } from '../../src/lib/index.ts';
 import { Prng } from '../../src/lib/index.ts';
 import { type Server, startServer } from '../../src/server/index.ts';
@@ -17,10 +17,10 @@ import { KEYS, Model, type Right, type Span } from './model.ts';
  *   QUORATE_TEST_SCALE=full npx vitest run test/access/random.slow.test.ts   a million requests
  */
 
-const REQUESTS = FULL ? 1_000_000 : 6_000;
-const BATCH = FULL ? 5_000 : 300;
+const REQUESTS = sized({ quick: 6_000, full: 1_000_000 });
+const BATCH = sized({ quick: 300, full: 5_000 });
 /** Shares of each batch for gRPC, JSON and the clerk's stream, which is ten times as fast. */
-const SHARES = FULL ? [0.04, 0.02, 0.94] : [0.2, 0.1, 0.7];
+const SHARES = sized({ quick: [0.2, 0.1, 0.7], full: [0.04, 0.02, 0.94] });
 
 const USERS = ['root', 'u1', 'u2', 'u3', 'u4', 'u5', 'u6'];
 const ROLES = ['r1', 'r2', 'r3', 'r4', 'r5'];

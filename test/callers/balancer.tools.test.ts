@@ -1,7 +1,7 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { quorate } from '../../src/cli/testing/process.ts';
 import { requireTools } from '../../src/io/testing/tools.ts';
-import { FULL } from '../../src/io/testing/variables.ts';
+import { sized } from '../../src/io/testing/variables.ts';
 import { conformance } from '../conformance/suite.ts';
 import { connect, PATIENCE_MS, until, upTo } from '../conformance/world.ts';
 import { startBalanced } from './haproxy.ts';
@@ -39,7 +39,7 @@ test('doctor and status get past a dead member, wherever the balancer begins', a
 });
 
 describe.each(['TCP', 'gRPC'] as const)('behind HAProxy in %s mode', (mode) => {
-  if (FULL) conformance('a clerk', () => startBalanced(mode));
+  if (sized({ quick: false, full: true })) conformance('a clerk', () => startBalanced(mode));
 
   test('a rolling restart and a killed leader fail no call and lose no lock', async () => {
     const store = await startBalanced(mode);

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { FULL, SEED } from '../../src/io/testing/variables.ts';
+import { SEED, sized } from '../../src/io/testing/variables.ts';
 import { StateCensus } from '../../src/kv/index.ts';
 import { Prng } from '../../src/lib/index.ts';
 import type { SnapshotChunk } from '../../src/transport/index.ts';
@@ -109,7 +109,10 @@ describe('a follower that crashes at any step', () => {
       const whole = await subject.live(Number.POSITIVE_INFINITY);
       expect(whole.known.matchIndex).toBe(LAST_INDEX);
       judgeRows(whole.life.machine.leftWhole());
-      const result = await campaign(subject, { full: FULL, random: new Prng(SEED) });
+      const result = await campaign(subject, {
+        full: sized({ quick: false, full: true }),
+        random: new Prng(SEED),
+      });
       expect(result.steps).toBeGreaterThan(150);
       expect(result.states).toBeGreaterThan(120);
       expect(result.midInstall).toBeGreaterThan(4);

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { type Command, decodeAnswer, encodeCommand, type Query } from '../../src/api/index.ts';
-import { FULL, SEED, sized } from '../../src/io/testing/variables.ts';
+import { SEED, sized } from '../../src/io/testing/variables.ts';
 import {
   append,
   closeSession,
@@ -114,10 +114,14 @@ describe('a member on its own that crashes at any step', () => {
       const subject: Subject<Told> = { live, restart: start, recover };
       // Consecutive steps are similar, and follower.test.ts always tries all of them.
       const stepsApart = sized({ quick: 3, wide: 1 });
-      const thoroughness = { full: FULL, stepsApart, random: new Prng(SEED) };
+      const thoroughness = {
+        full: sized({ quick: false, full: true }),
+        stepsApart,
+        random: new Prng(SEED),
+      };
       const result = await campaign(subject, thoroughness);
       expect(result.steps).toBeGreaterThan(150);
-      expect(result.states).toBeGreaterThan(FULL ? 100 : 50);
+      expect(result.states).toBeGreaterThan(sized({ quick: 50, full: 100 }));
     },
     FULL_TIMEOUT_MS,
   );

@@ -3,10 +3,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, inject, test } from 'vitest';
 import { requireTools } from '../../src/io/testing/tools.ts';
-import { FULL, SEED } from '../../src/io/testing/variables.ts';
+import { SEED, sized } from '../../src/io/testing/variables.ts';
 import { Prng } from '../../src/lib/index.ts';
 import { compileLossy } from '../kill/lossy.ts';
-import { cyclesOf, teller } from '../kill/scale.ts';
+import { teller } from '../kill/teller.ts';
 import { type Fault, type FaultyRun, faultyRun } from './faulty-run.ts';
 
 requireTools('cc');
@@ -15,7 +15,9 @@ requireTools('cc');
  * Calls per fault in a short run. A full run tries every call. With more than one (`CYCLES=n`),
  * they are also tried after a power cut.
  */
-const SHORT_CALLS = cyclesOf({ full: Number.POSITIVE_INFINITY, short: 1 });
+const SHORT_CALLS = Number(
+  process.env['CYCLES'] ?? sized({ quick: 1, full: Number.POSITIVE_INFINITY }),
+);
 
 /** The call count varies slightly between runs, so try this many after the last. */
 const BEYOND = 5;
@@ -64,7 +66,7 @@ describe('one call to the disk goes wrong', () => {
     expect(hits).toBeGreaterThan(0);
   }
 
-  const minutes = FULL ? 30 : 2;
+  const minutes = sized({ quick: 2, full: 30 });
   const options = { timeout: minutes * 60_000 };
 
   test(
@@ -96,7 +98,7 @@ describe('one call to the disk goes wrong', () => {
  */
 function callsToTry(calls: number, fault: Fault): number[] {
   if (CALL !== undefined) return [Number(CALL)];
-  if (FULL) return Array.from({ length: calls + BEYOND }, (_, at) => at + 1);
+  if (SHORT_CALLS >= calls) return Array.from({ length: calls + BEYOND }, (_, at) => at + 1);
   const prng = new Prng(SEED);
   const last = fault === 'ENOSPC' ? Math.floor(calls / 2) : calls;
   return Array.from({ length: SHORT_CALLS }, () => 1 + prng.below(last));

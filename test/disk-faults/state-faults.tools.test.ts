@@ -6,7 +6,7 @@ import { pathToFileURL } from 'node:url';
 import { afterAll, beforeAll, beforeEach, describe, expect, inject, test } from 'vitest';
 import { silentLog, systemDisk } from '../../src/io/index.ts';
 import { requireTools } from '../../src/io/testing/tools.ts';
-import { FULL, SEED } from '../../src/io/testing/variables.ts';
+import { SEED, sized } from '../../src/io/testing/variables.ts';
 import { Prng } from '../../src/lib/index.ts';
 import { lmdbEngines, openStateHome } from '../../src/store/index.ts';
 import { compileLossy, lossyEnvironment } from '../kill/lossy.ts';
@@ -176,7 +176,7 @@ describe.each(WORKLOADS)(
         const calls = Array.from({ length: sound.calls }, (_, at) => at + 1);
         const prng = new Prng(SEED);
         const some = calls.slice(0, SHORT_CALLS).map(() => 1 + prng.below(sound.calls));
-        for (const call of FULL ? calls : some) await tryCall(fault, call);
+        for (const call of sized({ quick: some, full: calls })) await tryCall(fault, call);
       },
     );
   },

@@ -4,7 +4,7 @@ import type { WatchCreateRequest } from '../../src/api/etcd/watch.ts';
 import type { Caller, Exchange, Outcome } from '../../src/etcd/testing/caller.ts';
 import * as call from '../../src/etcd/testing/exchanges.ts';
 import { requireTools } from '../../src/io/testing/tools.ts';
-import { FULL, SEED } from '../../src/io/testing/variables.ts';
+import { SEED, sized } from '../../src/io/testing/variables.ts';
 import type { Draft } from '../../src/lib/index.ts';
 import { utf8Bytes } from '../../src/lib/index.ts';
 import { comparable, shown, withoutNewFields } from './comparable.ts';
@@ -19,7 +19,7 @@ requireTools('etcd', 'etcdctl');
  * Deliberate differences (docs/reference/ETCD.md) are not tested here.
  */
 
-const STEPS = Number(process.env['QUORATE_TEST_STEPS'] ?? (FULL ? 20_000 : 2_000));
+const STEPS = Number(process.env['QUORATE_TEST_STEPS'] ?? sized({ quick: 2_000, full: 20_000 }));
 
 let sides: Sides;
 

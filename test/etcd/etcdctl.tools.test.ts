@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { requireTools } from '../../src/io/testing/tools.ts';
-import { FULL } from '../../src/io/testing/variables.ts';
+import { sized } from '../../src/io/testing/variables.ts';
 import { type Cluster, ourCluster, realCluster } from './clusters.ts';
 import { withoutPatch } from './comparable.ts';
 import { Etcdctl, plain } from './etcdctl-process.ts';
@@ -305,7 +305,7 @@ async function roles(ctl: Etcdctl): Promise<{ leader: string | null; followers: 
 }
 
 // It takes a minute and judges speed, so it needs the quiet machine of a release.
-if (FULL) {
+if (sized({ quick: false, full: true })) {
   test('check perf: the load s for a minute', { timeout: 120_000 }, async () => {
     const [cluster] = clusters;
     const { code, stdout } = (await cluster?.ctl().run(['check', 'perf', '--load=s'])) ?? {};

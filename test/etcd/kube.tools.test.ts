@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, inject, test, vi } from 'vitest';
 import { ProcessCluster } from '../../src/cli/cluster/index.ts';
 import { requireTools } from '../../src/io/testing/tools.ts';
-import { FULL } from '../../src/io/testing/variables.ts';
+import { sized } from '../../src/io/testing/variables.ts';
 import { Members } from '../../src/server/testing/members.ts';
 import { buildGo, type GoProgram } from './go-build.ts';
 
@@ -16,7 +16,7 @@ requireTools('etcd', 'go');
 /* Imitates a Kubernetes API server with etcd's own client. See kube-client/main.go. */
 
 const SOURCES = new URL('kube-client/', import.meta.url);
-const OBJECTS = FULL ? 10_000 : 2_000;
+const OBJECTS = sized({ quick: 2_000, full: 10_000 });
 /** As kubeadm sets it (5 s there): a quiet watch must not fall behind the next compaction. */
 const PROGRESS_MS = 1_000;
 
@@ -71,7 +71,7 @@ const CASES = [
 /** These two have a killed leader, TLS and expiring leases between them. */
 const SHORT_CASES = [{ ...CASES[0], leaseSeconds: 5, loadMs: 12_000 }, CASES[3]];
 
-test.each([...(FULL ? CASES : SHORT_CASES)])(
+test.each([...sized<typeof SHORT_CASES | typeof CASES>({ quick: SHORT_CASES, full: CASES })])(
   'Kubernetes on $title: lists, watches and updates are right over restarts',
   {
     timeout: 300_000,

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { FULL, sized } from '../../src/io/testing/variables.ts';
+import { sized } from '../../src/io/testing/variables.ts';
 import { votersOf } from '../../src/raft/index.ts';
 import type { Plan } from '../../src/server/membership/place.ts';
 import type { SeekEvent, SeekStep } from '../../src/server/membership/seek-step.ts';
@@ -54,7 +54,7 @@ for (const shape of sized({ quick: SAMPLE, wide: [...shapesOf(3)] })) {
 }
 
 // A fourth machine costs more than a step.
-for (const shape of FULL ? shapesOf(4) : []) {
+for (const shape of sized({ quick: [], full: [...shapesOf(4)] })) {
   test(`nor does a shorter one: ${JSON.stringify(shape)}`, PATIENT, () =>
     expectSafe(shape, DEPTH - 1),
   );

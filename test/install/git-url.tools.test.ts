@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { beforeAll, describe, test } from 'vitest';
 import { requireTools } from '../../src/io/testing/tools.ts';
-import { FULL } from '../../src/io/testing/variables.ts';
+import { sized } from '../../src/io/testing/variables.ts';
 import { expectToWork, install, NODE_VERSIONS, placeFor, ROOT, useDirectory } from './places.ts';
 
 requireTools('git');
@@ -18,7 +18,7 @@ describe('the repository, installed by its git URL on the oldest Node', () => {
   });
 
   // The same code has already run on each Node, from the packed file.
-  test.each(FULL ? NODE_VERSIONS : NODE_VERSIONS.slice(0, 1))(
+  test.each(sized({ quick: NODE_VERSIONS.slice(0, 1), full: NODE_VERSIONS }))(
     'works on Node %s',
     async (version) => {
       await expectToWork(await placeFor(version, cloned));

@@ -3,7 +3,7 @@ import { basename, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { beforeAll, describe, expect, test } from 'vitest';
 import { requireTools } from '../../src/io/testing/tools.ts';
-import { FULL } from '../../src/io/testing/variables.ts';
+import { sized } from '../../src/io/testing/variables.ts';
 import { blocksOf, readmeSimulation } from '../examples/pages.ts';
 import { programsOf, RELEASES } from '../released/releases.ts';
 import {
@@ -70,7 +70,7 @@ describe('the packed package, installed on', () => {
 
   test.concurrent.each(NODE_VERSIONS)('Node %s, works there', async (version) => {
     // npm chooses packages by their engines, so the oldest and the newest Node differ the most.
-    const installsAnew = FULL || version === NODE_VERSIONS.at(-1);
+    const installsAnew = sized({ quick: version === NODE_VERSIONS.at(-1), full: true });
     const place = await placeFor(version, installsAnew ? join(directory, 'own') : shared);
     if (installsAnew) await install(tarball, place);
     await expectToWork(place);

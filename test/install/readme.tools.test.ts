@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { expect, onTestFinished, test } from 'vitest';
 import { requireTools } from '../../src/io/testing/tools.ts';
-import { FULL } from '../../src/io/testing/variables.ts';
+import { sized } from '../../src/io/testing/variables.ts';
 
 requireTools('git', 'unshare', 'ip');
 
@@ -45,7 +45,7 @@ test("the README's first screen works in a fresh clone and an empty shell", asyn
     expect(await type(command)).toBe('hello, world\n');
   });
   expect(output).toContain('stopped; the data stays in');
-  if (!FULL) {
+  if (sized({ quick: true, full: false })) {
     // CI has just run all tests, so those of one folder are enough here.
     execFileSync('git', ['rm', '--quiet', '*.test.ts', ':!src/lib'], { cwd });
   }

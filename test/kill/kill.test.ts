@@ -1,11 +1,11 @@
 import { expect, inject, test } from 'vitest';
-import { SEED } from '../../src/io/testing/variables.ts';
+import { SEED, sized } from '../../src/io/testing/variables.ts';
 import { runCampaign } from './campaign.ts';
 import { evidenceLine } from './evidence.ts';
-import { cyclesOf, teller } from './scale.ts';
+import { teller } from './teller.ts';
 import { sleep, type World } from './world.ts';
 
-const CYCLES = cyclesOf({ full: 200, short: 1 });
+const CYCLES = Number(process.env['CYCLES'] ?? sized({ quick: 1, full: 200 }));
 const REPLAY = `SEED=${SEED} CYCLES=${CYCLES} npx vitest run test/kill/kill.test.ts`;
 
 /** Maximum downtime of a member. */

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { requireTools } from '../../src/io/testing/tools.ts';
-import { FULL, SEED } from '../../src/io/testing/variables.ts';
+import { SEED, sized } from '../../src/io/testing/variables.ts';
 import { Prng } from '../../src/lib/index.ts';
 import { compileLossy, lossyEnvironment } from './lossy.ts';
 import { cutPower } from './power-cut.ts';
@@ -13,7 +13,7 @@ import { cutPower } from './power-cut.ts';
 requireTools('cc');
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
-const RUNS = FULL ? 60 : 4;
+const RUNS = sized({ quick: 4, full: 60 });
 /** Calls after which a run is killed: from the creation of the file to some dozen commits. */
 const CALLS_MAX = 80;
 

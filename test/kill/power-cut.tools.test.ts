@@ -3,18 +3,18 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, inject, test } from 'vitest';
 import { requireTools } from '../../src/io/testing/tools.ts';
-import { SEED } from '../../src/io/testing/variables.ts';
+import { SEED, sized } from '../../src/io/testing/variables.ts';
 import { Prng } from '../../src/lib/index.ts';
 import { type CampaignReport, runCampaign } from './campaign.ts';
 import { evidenceLine } from './evidence.ts';
 import { compileLossy, lossyEnvironment } from './lossy.ts';
 import { cutPower } from './power-cut.ts';
-import { cyclesOf, teller } from './scale.ts';
+import { teller } from './teller.ts';
 import { sleep, type World } from './world.ts';
 
 requireTools('cc');
 
-const CYCLES = cyclesOf({ full: 100, short: 1 });
+const CYCLES = Number(process.env['CYCLES'] ?? sized({ quick: 1, full: 100 }));
 const REPLAY = `SEED=${SEED} CYCLES=${CYCLES} npx vitest run test/kill/power-cut.tools.test.ts`;
 
 /** A lying disk must be detected within this many power cuts. */

@@ -5,7 +5,7 @@ import { connect } from 'node:tls';
 import { expect, test } from 'vitest';
 import { Clerk } from '../../src/client/index.ts';
 import { requireTools } from '../../src/io/testing/tools.ts';
-import { FULL } from '../../src/io/testing/variables.ts';
+import { sized } from '../../src/io/testing/variables.ts';
 import { render, template, type Values } from './helm.ts';
 import { PATIENCE, Release } from './release.ts';
 
@@ -92,12 +92,12 @@ async function underWrites(release: Release, work: () => Promise<void>, from = 0
 
 test('a cluster grows, shrinks, and grows again on the old volumes', async () => {
   const release = await Release.prepare();
-  const [few, many] = FULL ? [3, 5] : [1, 2];
+  const [few, many] = sized({ quick: [1, 2], full: [3, 5] });
   // Otherwise a member has to be connected for 5 s before it counts.
   await release.apply({
     founders: few,
     replicas: few,
-    'args[0]': `--strict-reconfig-check=${FULL}`,
+    'args[0]': `--strict-reconfig-check=${sized({ quick: false, full: true })}`,
   });
   await expect
     .poll(
@@ -120,7 +120,7 @@ test('a cluster grows, shrinks, and grows again on the old volumes', async () =>
   });
 });
 
-if (FULL) {
+if (sized({ quick: false, full: true })) {
   test('a cluster survives kills, a lost volume, zero replicas and new certificates', async () => {
     const release = await Release.prepare();
     await release.apply({});

@@ -1,5 +1,5 @@
 import { afterAll, describe, test } from 'vitest';
-import { FULL, SEED } from '../../src/io/testing/variables.ts';
+import { SEED, sized } from '../../src/io/testing/variables.ts';
 import { LabKeeper, type Scenario } from './workload.ts';
 
 /**
@@ -34,7 +34,7 @@ describe('lab 3A, generic', () => {
   const keeper = new LabKeeper();
   afterAll(() => keeper.close(), 30_000);
 
-  test.each([...SCENARIOS, ...(FULL ? MORE_SCENARIOS : [])])(
+  test.each([...SCENARIOS, ...sized({ quick: [], full: MORE_SCENARIOS })])(
     '%s',
     { timeout: 120_000 },
     (_title, scenario) => keeper.run(scenario, SEED),

@@ -1,7 +1,7 @@
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
-import { FULL, SEED } from '../../src/io/testing/variables.ts';
+import { SEED, sized } from '../../src/io/testing/variables.ts';
 import { Lab } from './lab.ts';
 
 /*
@@ -9,7 +9,7 @@ import { Lab } from './lab.ts';
  * until it needs a snapshot to catch up. Every third victim is the leader. (On virtual time:
  * test/virtual/raft-d-snapshots.test.ts.)
  */
-const ROUNDS = FULL ? 30 : 2;
+const ROUNDS = sized({ quick: 2, full: 30 });
 const MEBIBYTE = 1024 * 1024;
 /** The smallest value that a server accepts. */
 const LOG_BYTES_MAX = 8 * MEBIBYTE;
@@ -45,7 +45,7 @@ const INSTALLS = [
 ];
 
 describe('lab 3D, on real processes', () => {
-  test.each(INSTALLS.filter(({ always }) => FULL || always))(
+  test.each(sized({ quick: INSTALLS.filter(({ always }) => always), full: INSTALLS }))(
     '$title: whoever comes back goes on from a snapshot',
     { timeout: 30_000 * ROUNDS },
     async ({ title, crash, unreliable }) => {
@@ -77,7 +77,7 @@ describe('lab 3D, on real processes', () => {
   }, async () => {
     const clerk = await lab.clerk('c');
     let puts = 0;
-    for (let round = 0; round < (FULL ? 5 : 1); round++) {
+    for (let round = 0; round < sized({ quick: 1, full: 5 }); round++) {
       const count = 5 + lab.prng.below(10);
       for (let n = 0; n < count; n++) await clerk.put('all', String(++puts));
       const before = await appliedByAll();

@@ -8,7 +8,7 @@ import {
   parseEndpoint,
 } from '../../src/client/index.ts';
 import { systemClock } from '../../src/io/index.ts';
-import { FULL } from '../../src/io/testing/variables.ts';
+import { sized } from '../../src/io/testing/variables.ts';
 import { Lab, sleep } from './lab.ts';
 
 /** Shared by all tests. Each uses its own keys. */
@@ -43,7 +43,7 @@ async function appendTokens(
 }
 
 /** Full scale uses the lab's 1,000. */
-const APPENDS = FULL ? 1_000 : 200;
+const APPENDS = sized({ quick: 200, full: 1_000 });
 
 describe('lab 3A, scripted', () => {
   // test/virtual checks the lab's limit of time, where a busy machine cannot affect it.

@@ -2,7 +2,7 @@ import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import type { Clerk } from '../../src/client/index.ts';
-import { FULL, SEED } from '../../src/io/testing/variables.ts';
+import { SEED, sized } from '../../src/io/testing/variables.ts';
 import { Lab, sleep } from './lab.ts';
 import { LabKeeper, type Scenario } from './workload.ts';
 
@@ -40,7 +40,7 @@ describe('lab 3B, generic', () => {
   const keeper = new LabKeeper();
   afterAll(() => keeper.close(), 30_000);
 
-  test.each([...SCENARIOS, ...(FULL ? MORE_SCENARIOS : [])])(
+  test.each([...SCENARIOS, ...sized({ quick: [], full: MORE_SCENARIOS })])(
     '%s',
     { timeout: 120_000 },
     (_title, scenario) => keeper.run({ ...scenario, flags: SHORT_LOG }, SEED),
@@ -88,7 +88,7 @@ describe('lab 3B, scripted', () => {
     timeout: 60_000,
   }, async () => {
     const clerk = await lab.clerk('c');
-    const rounds = FULL ? 200 : 50;
+    const rounds = sized({ quick: 50, full: 200 });
     for (let round = 0; round < rounds; round++) {
       for (const value of ['0', '1']) {
         await clerk.put('x', value);
@@ -132,7 +132,7 @@ describe('lab 3B, scripted', () => {
       expect(bytes, `log of ${name}`).toBeLessThanOrEqual(2 * LOG_BYTES_MAX + SEGMENT_BYTES);
     }
   };
-  if (FULL) {
+  if (sized({ quick: false, full: true })) {
     const title =
       'KilledReceiver: a member is killed in the middle of its snapshot, again and again';
     test(title, { timeout: 60_000 }, killedReceiver);

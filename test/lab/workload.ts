@@ -7,13 +7,13 @@ import {
   type TokenAppend,
 } from '../../src/checker/index.ts';
 import type { Clerk } from '../../src/client/index.ts';
-import { FULL } from '../../src/io/testing/variables.ts';
+import { sized } from '../../src/io/testing/variables.ts';
 import { Lab, sleep } from './lab.ts';
 
-const ITERATIONS = FULL ? 3 : 1;
-const LOAD_MS = FULL ? 5_000 : 1_500;
-const QUIET_BEFORE_PARTITIONS_MS = FULL ? 1_000 : 300;
-const DOWN_MS = FULL ? 1_000 : 200;
+const ITERATIONS = sized({ quick: 1, full: 3 });
+const LOAD_MS = sized({ quick: 1_500, full: 5_000 });
+const QUIET_BEFORE_PARTITIONS_MS = sized({ quick: 300, full: 1_000 });
+const DOWN_MS = sized({ quick: 200, full: 1_000 });
 /** Calls for each clerk before an iteration ends, on a busy machine too. */
 const CALLS_MIN = 2;
 

@@ -1,11 +1,11 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { Clerk, changeMembers } from '../../src/client/index.ts';
-import { FULL } from '../../src/io/testing/variables.ts';
+import { sized } from '../../src/io/testing/variables.ts';
 import { Load } from './load.ts';
 import { Processes } from './processes.ts';
 
 /** Members that are killed and replaced; `QUORATE_TEST_SCALE=full`: many. */
-const REPLACED = FULL ? 20 : 4;
+const REPLACED = sized({ quick: 4, full: 20 });
 
 /** No writer may wait longer, milliseconds. */
 const PAUSE_MAX_MS = 500;

@@ -4,7 +4,7 @@ import { cpSync, rmSync } from 'node:fs';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { eventually, quorate, quorateCommand } from '../../src/cli/testing/process.ts';
 import { Clerk } from '../../src/client/index.ts';
-import { FULL } from '../../src/io/testing/variables.ts';
+import { sized } from '../../src/io/testing/variables.ts';
 import { type Place, Processes } from './processes.ts';
 
 let cluster: Processes;
@@ -14,7 +14,7 @@ beforeEach(() => {
 afterEach(() => cluster.close());
 
 /** Each kill comes a few milliseconds later than the previous one. */
-const KILLS = FULL ? 30 : 3;
+const KILLS = sized({ quick: 3, full: 30 });
 
 const within = { timeout: 15_000 };
 

@@ -4,7 +4,7 @@ import { type AddressInfo, createServer } from 'node:net';
 import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
 import { eventually, quorate } from '../../src/cli/testing/process.ts';
 import { changeMembers } from '../../src/client/index.ts';
-import { FULL } from '../../src/io/testing/variables.ts';
+import { sized } from '../../src/io/testing/variables.ts';
 import { type ServerOptions, startServer } from '../../src/server/index.ts';
 import { Processes } from './processes.ts';
 
@@ -46,7 +46,11 @@ test('serve --join adds a member, tells how far it is, and goes on at the next s
 test('a new member that is killed on its way in goes on at the next start', async () => {
   await cluster.found('a');
   const flags = ['--join', cluster.place('a').clientUrl];
-  const moments = ['joining: added', 'serving', ...(FULL ? ['log created', 'all earlier'] : [])];
+  const moments = [
+    'joining: added',
+    'serving',
+    ...sized({ quick: [], full: ['log created', 'all earlier'] }),
+  ];
   for (const [at, moment] of moments.entries()) {
     const place = await cluster.make(`n${at}`, flags);
     const started = place.process.start().catch(() => {});

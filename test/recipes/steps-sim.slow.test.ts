@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import * as scopes from '../../src/client/coordination/scopes.ts';
-import { FULL, GIVEN_SEEDS, seedsOr } from '../../src/io/testing/variables.ts';
+import { GIVEN_SEEDS, seedsOr, sized } from '../../src/io/testing/variables.ts';
 import { CheckpointStore } from '../../src/recipes/queue/steps/checkpoint-store.ts';
 import { OutcomeOrder } from '../../src/recipes/queue/steps/outcome-order.ts';
 import * as failedRuns from '../../src/recipes/queue/worker/failed-runs.ts';
@@ -12,7 +12,7 @@ import { generatedHandlers } from './generated-handlers.ts';
 
 /** `SEED=1-20` runs 5,000 handlers. The seed chooses the size, so that a failure replays. */
 const SMALL_SEED = 1_000;
-const seeds = FULL ? seedsOr(20) : seedsOr(2, SMALL_SEED);
+const seeds = sized({ quick: seedsOr(2, SMALL_SEED), full: seedsOr(20) });
 
 beforeEach(() => void vi.spyOn(process, 'emitWarning').mockImplementation(() => {}));
 afterEach(() => void vi.clearAllMocks().restoreAllMocks());
@@ -83,10 +83,13 @@ const BUGS: [name: string, verdict: RegExp, plant: () => void][] = [
   ],
 ];
 
-test.each(FULL || GIVEN_SEEDS ? BUGS : [])('they reveal %s', async (_, verdict, plant) => {
-  plant();
-  let found = '';
-  for (let seed = SMALL_SEED; seed < SMALL_SEED + 20 && !verdict.test(found); seed++)
-    found = await verdictOf(seed);
-  expect(found).toMatch(verdict);
-});
+test.each(sized({ quick: GIVEN_SEEDS ? BUGS : [], full: BUGS }))(
+  'they reveal %s',
+  async (_, verdict, plant) => {
+    plant();
+    let found = '';
+    for (let seed = SMALL_SEED; seed < SMALL_SEED + 20 && !verdict.test(found); seed++)
+      found = await verdictOf(seed);
+    expect(found).toMatch(verdict);
+  },
+);

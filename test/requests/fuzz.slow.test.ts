@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { FULL, SEED } from '../../src/io/testing/variables.ts';
+import { SEED, sized } from '../../src/io/testing/variables.ts';
 import { Campaign, NEVER_SUCCEED } from './campaign.ts';
 import { allMethods } from './shapes.ts';
 
@@ -19,7 +19,7 @@ const numberIn = (name: string): number | null =>
 
 const ROUND = numberIn('ROUND');
 const SECONDS = numberIn('SECONDS_OF_REQUESTS');
-const REQUESTS = numberIn('REQUESTS') ?? (FULL ? 1_000_000 : 2_000);
+const REQUESTS = numberIn('REQUESTS') ?? sized({ quick: 2_000, full: 1_000_000 });
 
 test('generated requests stop no member, meet no exception and leave nothing behind', {
   timeout: 300_000 + (SECONDS === null ? 5 * REQUESTS : 1_000 * SECONDS),

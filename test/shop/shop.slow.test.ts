@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import * as input from '../../src/cli/data/input.ts';
 import * as buckets from '../../src/io/bucket/repeatable.ts';
-import { FULL, SEED, seedsOr } from '../../src/io/testing/variables.ts';
+import { SEED, seedsOr, sized } from '../../src/io/testing/variables.ts';
 import { Holds } from '../../src/kv/holds.ts';
 import * as recipeKeys from '../../src/recipes/format/kinds.ts';
 import { type Point, pointsOf } from '../../src/sim/app/points.ts';
@@ -9,7 +9,7 @@ import { simulateShop } from './simulated.ts';
 import { inputInMemory } from './simulated-terminal.ts';
 
 /** `SEED=1-300` makes a campaign. */
-const seeds = seedsOr(FULL ? 50 : 3);
+const seeds = seedsOr(sized({ quick: 3, full: 50 }));
 
 beforeEach(() => {
   vi.spyOn(input, 'openInput').mockImplementation(inputInMemory);

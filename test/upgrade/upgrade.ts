@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, inject, test } from 'vitest';
 import { ProcessCluster } from '../../src/cli/cluster/index.ts';
-import { FULL, SEED } from '../../src/io/testing/variables.ts';
+import { SEED, sized } from '../../src/io/testing/variables.ts';
 import { LEVEL_MAX } from '../../src/kv/index.ts';
 import { Prng } from '../../src/lib/index.ts';
 import { VERSION } from '../../src/server/base/version.ts';
@@ -27,7 +27,7 @@ import { StateComparison } from './state-comparison.ts';
  */
 
 /** How long a mix of builds is under load, seconds. */
-const SECONDS_PER_MIX = Number(process.env['SECONDS_PER_MIX'] ?? (FULL ? 60 : 4));
+const SECONDS_PER_MIX = Number(process.env['SECONDS_PER_MIX'] ?? sized({ quick: 4, full: 60 }));
 /** Load on the present build alone, after the level rose. */
 const SECONDS_AFTER = Math.ceil(SECONDS_PER_MIX / 6);
 const LEVEL_MS_MAX = 30_000;
@@ -47,7 +47,7 @@ export function testUpgradeFrom(commit: string): void {
   const release = RELEASES.find((each) => each.commit === commit);
   if (release === undefined) throw new Error(`releases.json does not list ${commit}`);
   // Only a full run gives the longest tests to the older releases too.
-  const isThorough = FULL || release === RELEASES.at(-1);
+  const isThorough = sized({ quick: release === RELEASES.at(-1), full: true });
   let directory: string;
   let builds: Builds;
 

@@ -1,6 +1,7 @@
 import { describe, expect } from 'vitest';
+import { sized } from '../../src/io/testing/variables.ts';
 import { runScenario, type Scenario } from './kv-workload.ts';
-import { FULL, onSeeds } from './seeds.ts';
+import { onSeeds } from './seeds.ts';
 
 /*
  * The generic tests of the course lab's key/value part A, with the lab's sizes and durations.
@@ -37,7 +38,7 @@ const MORE_SCENARIOS: readonly (readonly [string, Scenario])[] = [
 ];
 
 describe('lab 4B, generic', () => {
-  for (const [title, scenario] of [...SCENARIOS, ...(FULL ? MORE_SCENARIOS : [])]) {
+  for (const [title, scenario] of [...SCENARIOS, ...sized({ quick: [], wide: MORE_SCENARIOS })]) {
     onSeeds(title, 1, async (seed) => {
       await runScenario(scenario, seed);
     });

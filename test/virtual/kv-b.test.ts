@@ -1,10 +1,11 @@
 import { describe, expect } from 'vitest';
 import { checkAppends, type TokenAppend } from '../../src/checker/index.ts';
+import { sized } from '../../src/io/testing/variables.ts';
 import { inLab, watch } from './in-lab.ts';
 import type { KvLab, KvLabOptions } from './kv-lab.ts';
 import { runScenario, type Scenario } from './kv-workload.ts';
 import { others } from './lab.ts';
-import { FULL, onSeeds } from './seeds.ts';
+import { onSeeds } from './seeds.ts';
 
 /*
  * The course lab's key/value part B, snapshots, on virtual time. The lab's log bound is 1000 bytes,
@@ -28,7 +29,7 @@ const CLUSTER_BYTES = 16 + 3 * 44;
 const OUTCOMES_BYTES = 40;
 
 /** Full scale uses the lab's 1,000. */
-const APPENDS = FULL ? 1_000 : 200;
+const APPENDS = sized({ quick: 200, wide: 1_000 });
 
 const ALL_FAULTS = { unreliable: true, crash: true, partitions: true } as const;
 
@@ -61,7 +62,7 @@ const KILLED_RECEIVERS: readonly [string, Scenario] = [
   { clerks: 5, members: 5, partitions: true, killReceivers: 0.3, randomKeys: true },
 ];
 const TOUGHER: readonly (readonly [string, Scenario])[] = [
-  ...(FULL ? [KILLED_RECEIVERS] : []),
+  ...sized({ quick: [], wide: [KILLED_RECEIVERS] }),
   [
     'KilledReceiversUnreliable: the same with every other fault',
     { clerks: 5, members: 5, killReceivers: 0.3, randomKeys: true, ...ALL_FAULTS },
@@ -73,7 +74,7 @@ const TOUGHER: readonly (readonly [string, Scenario])[] = [
 ];
 
 for (const [suite, scenarios] of [
-  ['lab 4C, generic', [...SCENARIOS, ...(FULL ? MORE_SCENARIOS : [])]],
+  ['lab 4C, generic', [...SCENARIOS, ...sized({ quick: [], wide: MORE_SCENARIOS })]],
   ['beyond the lab: snapshots', TOUGHER],
 ] as const) {
   describe(suite, () => {

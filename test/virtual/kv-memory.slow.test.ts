@@ -1,16 +1,17 @@
 import { describe, expect, test } from 'vitest';
 import { type Command, decodeAnswer, encodeCommand, type Query } from '../../src/api/index.ts';
+import { sized } from '../../src/io/testing/variables.ts';
 import { KvStateMachine } from '../../src/kv/index.ts';
 import { memoryStore, type OrderedStore } from '../../src/store/index.ts';
 import { KvLab } from './kv-lab.ts';
-import { FULL, onSeeds } from './seeds.ts';
+import { onSeeds } from './seeds.ts';
 
 /*
  * The course lab's memory tests for the session table. They count the replicated rows and bytes
  * that 100,000 clients leave behind, independent of timing and garbage collection.
  */
 /** A tenth of the lab's in a short run. */
-const CLERKS = FULL ? 100_000 : 10_000;
+const CLERKS = sized({ quick: 10_000, wide: 100_000 });
 const BATCH = 500;
 const TTL_MS = 5 * 60_000;
 const SESSION_TABLES = ['sessions', 'names', 'answers'] as const;

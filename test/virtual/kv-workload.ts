@@ -7,13 +7,13 @@ import {
   type TokenAppend,
 } from '../../src/checker/index.ts';
 import type { Clerk } from '../../src/client/index.ts';
+import { sized } from '../../src/io/testing/variables.ts';
 import { KvLab, type KvLabOptions, type Transfers } from './kv-lab.ts';
-import { FULL } from './seeds.ts';
 
 /** Each iteration is load, then a pause or a crash of all members. The lab has three. */
-const ITERATIONS = FULL ? 3 : 1;
+const ITERATIONS = sized({ quick: 1, wide: 3 });
 /** Fewer calls per iteration mean that a clerk hung. A single iteration may be unlucky. */
-const CALLS_MIN = FULL ? 7 : 1;
+const CALLS_MIN = sized({ quick: 1, wide: 7 });
 /** The lab's figures, milliseconds. */
 const LOAD_MS = 5_000;
 const QUIET_BEFORE_PARTITIONS_MS = 1_000;

@@ -2,9 +2,6 @@ import { relative } from 'node:path';
 import { expect, test } from 'vitest';
 import { seedsOr, sized } from '../../src/io/testing/variables.ts';
 
-/** `QUORATE_TEST_SCALE=full`, or `wide`: all scenarios, and those of the lab's full length. */
-export const FULL = sized({ quick: false, wide: true });
-
 /** Runs one seed in this many, and at least one. */
 const SEEDS_SHARE = sized({ quick: 20, wide: 5, full: 1 });
 

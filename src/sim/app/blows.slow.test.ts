@@ -1,6 +1,6 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import { expect, test } from 'vitest';
-import { FULL } from '../../io/testing/variables.ts';
+import { sized } from '../../io/testing/variables.ts';
 import { once, queue, schedule, whileLeader, withLock } from '../../recipes/index.ts';
 import { type Fault, type ProcessContext, type SimulateOptions, simulate } from './index.ts';
 import { pageDirectory } from './testing/directory.ts';
@@ -182,5 +182,8 @@ function optionsOf(mistake: Mistake, isRight: boolean): SimulateOptions<Database
 test.each(Object.entries(MISTAKES))('simulate finds that %s', async (_, mistake) => {
   const failure = await simulate(optionsOf(mistake, false)).catch((error) => error);
   expect(failure.message).toMatch(mistake.story);
-  await simulate({ ...optionsOf(mistake, true), ...(!FULL && { seeds: [failure.seed] }) });
+  await simulate({
+    ...optionsOf(mistake, true),
+    ...sized({ quick: { seeds: [failure.seed] }, full: {} }),
+  });
 });

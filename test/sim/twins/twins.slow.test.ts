@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { FULL } from '../../../src/io/testing/variables.ts';
+import { sized } from '../../../src/io/testing/variables.ts';
 import { simulate } from '../../../src/sim/app/index.ts';
 import { pageDirectory } from '../../../src/sim/app/testing/directory.ts';
 import { FURTHER } from './further.ts';
@@ -13,6 +13,6 @@ test.each(PROGRAMS)('simulate finds that %s', async (_, make) => {
 });
 
 test.each(PROGRAMS)('the correction passes: %s', async (_, make) => {
-  const { points } = await simulate({ ...make(true), ...(!FULL && { seeds: 1 }) });
+  const { points } = await simulate({ ...make(true), ...sized({ quick: { seeds: 1 }, full: {} }) });
   expect(points.reached).toBeGreaterThan(0);
 });
