@@ -6,6 +6,7 @@ import { gunzipSync } from 'node:zlib';
 import { expect } from 'vitest';
 import { findFreePorts } from '../../src/cli/cluster/index.ts';
 import { Clerk, type Entry, Login } from '../../src/client/index.ts';
+import { silentLog } from '../../src/io/index.ts';
 import {
   type InitialMember,
   type Server,
@@ -125,6 +126,30 @@ export async function startCluster(
     }),
   );
   return await Promise.all(started);
+}
+
+interface ClusterCheck {
+  readonly options?: ServerOptions;
+  readonly check: (cluster: { readonly clientUrls: readonly string[] }) => Promise<void>;
+}
+
+/** Starts the members, checks them and stops them. Expects that none needed a repair. */
+export async function checkCluster(
+  members: readonly string[],
+  directory: string,
+  { options, check }: ClusterCheck,
+): Promise<void> {
+  const lines: string[] = [];
+  const note = (line: string): void => void lines.push(line);
+  const log = { ...silentLog, warn: note, error: note };
+  const servers = await startCluster({ members }, directory, { ...options, log });
+  try {
+    await check({ clientUrls: servers.flatMap(({ clientUrls }) => clientUrls) });
+  } finally {
+    await Promise.all(servers.map((server) => server.close()));
+  }
+  // The others would refill a member that cannot read its directory, and so hide that.
+  expect(lines.join('\n')).not.toMatch(/damaged|coming back|rebuilt|older copy|another history/);
 }
 
 /** Expects everything that the release had, on every member. */

@@ -1,8 +1,6 @@
 import { join } from 'node:path';
-import { expect, onTestFinished } from 'vitest';
-import { silentLog } from '../../../src/io/index.ts';
 import { copyTests, storedSample } from '../sample/stored.ts';
-import { type Stored, startCluster, unpack } from '../stored.ts';
+import { checkCluster, type Stored, unpack } from '../stored.ts';
 import { expectLongJobs } from './long-jobs.ts';
 
 /*
@@ -26,16 +24,10 @@ export const STORED: Stored = {
     }),
     async 'keep holds and long jobs in the directories of three members'(directory) {
       unpack('dc74b17', 'three.tar.gz', directory);
-      const lines: string[] = [];
-      const note = (line: string): void => void lines.push(line);
-      const more = { ...options, log: { ...silentLog, warn: note, error: note } };
-      const servers = await startCluster({ members: [...'abc'] }, join(directory, 'three'), more);
-      for (const server of servers) onTestFinished(() => server.close());
-      const clientUrls = servers.flatMap((server) => server.clientUrls);
-      await expectLongJobs({ clientUrls }, { hasHistory: true });
-      await Promise.all(servers.map((server) => server.close()));
-      // The others would refill a member that cannot read its directory, and so hide that.
-      expect(lines.join('\n')).not.toMatch(/damaged|coming back|rebuilt/);
+      await checkCluster([...'abc'], join(directory, 'three'), {
+        options,
+        check: (cluster) => expectLongJobs(cluster, { hasHistory: true }),
+      });
     },
   },
 };

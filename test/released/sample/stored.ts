@@ -12,12 +12,14 @@ import {
   type ServerOptions,
   startServer,
 } from '../../../src/server/index.ts';
+import { RELEASES } from '../releases.ts';
 import { ANY, type Stored, unpack, unpackSnapshot } from '../stored.ts';
 import { expectSample } from './contents.ts';
 import { expectReplicas } from './replicas.ts';
+import { expectSteps } from './steps.ts';
 
 /*
- * Since 0.2.0, each release stores the same sample (record.js):
+ * Since 0.2.0, each release stores the same sample (record.js), and since 0.4.0 with steps:
  *
  *   solo.tar.gz      the data directory of a sole member, ended by kill -9
  *   solo.snap.gz     its `snapshot save`
@@ -31,6 +33,13 @@ const SOLO = { name: 'solo', initialAdvertisePeerUrls: ['http://127.0.0.1:2380']
 /** `url` is that of a file in the release's folder. */
 export function storedSample(url: string): Stored {
   const commit = basename(dirname(fileURLToPath(url)));
+  const hasSteps = (RELEASES.find((each) => each.commit === commit)?.level ?? 0) >= 5;
+  const check: Copies['check'] = async (server, copy) => {
+    await expectSample(server, copy);
+    if (!hasSteps) return;
+    await using clerk = await server.clerk();
+    await expectSteps(clerk);
+  };
   const others: Stored['others'] = {
     async 'are complete in the directory of a member'(directory) {
       unpack(commit, 'solo.tar.gz', directory);
@@ -38,12 +47,12 @@ export function storedSample(url: string): Stored {
       await using server = await start(directory);
       const { marks } = await fetchRevisionTimes({ endpoints: server.clientUrls });
       expect(marks[0]?.seenMs).toBeLessThan(startMs);
-      await expectSample(server, { hasHistory: true });
+      await check(server, { hasHistory: true });
     },
     ...copyTests(commit, {
       title: 'are complete',
       files: { snapshot: 'solo.snap', backup: 'archive.tar.gz', export: 'all.jsonl' },
-      check: expectSample,
+      check,
     }),
     async 'are complete in the directories of replicas'(directory) {
       unpack(commit, 'replica.tar.gz', directory);
