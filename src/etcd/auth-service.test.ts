@@ -128,10 +128,13 @@ test('a password is in no answer, error, log line, metric or file', async () => 
   }
 });
 
-/** The contents of every file in a folder. Rejects if the member renames one meanwhile. */
+/** The contents of a folder's data files. Rejects if the member renames one meanwhile. */
 async function contents(path: string): Promise<Buffer[]> {
   const names = await readdir(path, { recursive: true });
-  const paths = names.map((name) => join(path, name));
+  // Windows refuses to read a locked file.
+  const paths = names
+    .filter((name) => !/(^LOCK|-lock)$/.test(name))
+    .map((name) => join(path, name));
   const files = await Promise.all(paths.map(async (each) => (await stat(each)).isFile()));
   return Promise.all(paths.filter((_, i) => files[i]).map((each) => readFile(each)));
 }

@@ -3,7 +3,8 @@ import { dirname } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { expect, inject, test } from 'vitest';
 import { seedsOr, sized } from '../io/testing/variables.ts';
-import { canMount, OWN_MOUNTS, tempDirectory } from './testing/index.ts';
+import { tempDirectory } from './testing/index.ts';
+import { canMount, OWN_MOUNTS } from './testing/private-volume.ts';
 
 /*
  * The file has many scattered free pages, so commits pass the engine's own check for space. A

@@ -2,7 +2,7 @@ import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync } from 'node:fs';
 import { promisify } from 'node:util';
-import { canMount } from '../../src/store/testing/index.ts';
+import { canMount } from '../../src/store/testing/private-volume.ts';
 
 /** Far above what a member needs, so that only a step can fill a volume. */
 export const VOLUME_BYTES = 256 * 1024 * 1024;

@@ -195,6 +195,7 @@ describe('a caller is refused, and the log says why:', () => {
 
 describe('a caller says why it does not trust the listener:', () => {
   test.each<[string, () => Issued, RegExp]>([
+    // Portable, because the address is only a name in the certificate.
     ['another host', () => authority.issue({ names: ['127.0.0.2', 'b'] }), /does not cover/],
     ['no names', () => authority.issue({ commonName: '127.0.0.1', names: [] }), /does not cover/],
     ['for clients only', () => authority.issue({ usage: 'clientAuth' }), /purpose/],

@@ -7,7 +7,7 @@ import { afterEach, beforeEach, expect, onTestFailed, test } from 'vitest';
 import { findFreePorts } from '../../cli/cluster/index.ts';
 import { eventually, quorateCommand } from '../../cli/testing/process.ts';
 import { Clerk } from '../../client/index.ts';
-import { canMount, OWN_MOUNTS } from '../../store/testing/index.ts';
+import { canMount, OWN_MOUNTS } from '../../store/testing/private-volume.ts';
 
 /*
  * Runs a member on a private volume, in namespaces that end with it. The test signals each step

@@ -7,7 +7,7 @@ import { afterEach, beforeEach, describe, expect, onTestFailed, test } from 'vit
 import { findFreePorts } from '../../cli/cluster/index.ts';
 import { quorate, quorateCommand } from '../../cli/testing/process.ts';
 import { Clerk } from '../../client/index.ts';
-import { canMount, OWN_MOUNTS } from '../../store/testing/index.ts';
+import { canMount, OWN_MOUNTS } from '../../store/testing/private-volume.ts';
 
 /* Runs a member on a private volume. Another process keeps it full while the file `full` exists. */
 const SCRIPT = `

@@ -2,5 +2,4 @@
 export { commit, put, rowsOf, testEngine } from './engine.ts';
 export { fragileStore } from './fragile-store.ts';
 export { testOrderedStore } from './ordered-store.ts';
-export { canMount, OWN_MOUNTS } from './private-volume.ts';
 export { tempDirectory } from './temp-directory.ts';
