@@ -1,4 +1,4 @@
-import { isAbsolute, relative } from 'node:path';
+import { isAbsolute, normalize, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 /* Finds the application's code on the stack. */
@@ -9,8 +9,10 @@ const FRAME = /^ +at (?:async )?(?:.*? \()?(.+):(\d+):\d+\)?$/;
 const OWN = fileURLToPath(new URL('../../', import.meta.url));
 const SIMULATOR = fileURLToPath(new URL('.', import.meta.url));
 
+/** On Windows, Vitest names files with slashes. */
 function pathOf(place: string): string {
-  return place.startsWith('file:') ? fileURLToPath(place) : place;
+  if (place.startsWith('file:')) return fileURLToPath(place);
+  return isAbsolute(place) ? normalize(place) : place;
 }
 
 function isBelow(folder: string, path: string): boolean {
