@@ -24,6 +24,7 @@ export { onAbort } from './on-abort.ts';
 export { type Pace, Pacer, type Work } from './pace.ts';
 export { adaptedLog } from './plain-fields.ts';
 export { type Random, systemRandom } from './random.ts';
+export { renameWithRetries } from './rename.ts';
 export { RepeatGate } from './repeat-gate.ts';
 export { openScratchFile, type ScratchFile } from './scratch-file.ts';
 export {

@@ -2,6 +2,7 @@ import * as fs from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join, resolve } from 'node:path';
 import { type Disk, DiskError, type DiskFile, type DiskLock } from './disk.ts';
+import { renameWithRetries } from './rename.ts';
 
 const { O_CREAT, O_DIRECTORY, O_DSYNC, O_EXCL, O_NOFOLLOW, O_RDONLY, O_RDWR } = fs.constants;
 const DIRECTORY_MODE = 0o700;
@@ -53,7 +54,8 @@ export const systemDisk: Disk = {
     return new SystemFile(fd, path, oneCall);
   },
 
-  rename: (from, to) => call<void>(from, (done) => fs.rename(from, to, done)),
+  rename: (from, to) =>
+    renameWithRetries(from, to).catch((error) => Promise.reject(diskError(error, from))),
   remove: (path, options) =>
     options?.isGentle() && CAN_REMOVE_OPEN_FILES
       ? removeInSteps(path, options.isGentle)

@@ -1,8 +1,8 @@
 import { randomUUID } from 'node:crypto';
-import { mkdir, open, readdir, readFile, rename, rm, stat, statfs } from 'node:fs/promises';
+import { mkdir, open, readdir, readFile, rm, stat, statfs } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { KvError } from '../api/index.ts';
-import { warnOnce } from '../io/index.ts';
+import { renameWithRetries, warnOnce } from '../io/index.ts';
 import { isBytes } from '../lib/index.ts';
 import { check, integer, type Rule } from './arguments.ts';
 import { RECIPE_LIMITS } from './limits.ts';
@@ -67,7 +67,7 @@ export async function fencedFile(path: string, fencingToken: number): Promise<Fe
       const draft = join(own, randomUUID());
       try {
         await writeDraft(draft, content, target);
-        await rename(draft, target);
+        await renameWithRetries(draft, target);
       } catch (error) {
         await rm(draft, { force: true });
         refuseIfReplaced(await readdir(fence));

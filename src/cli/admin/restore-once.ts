@@ -1,9 +1,9 @@
 import { createHash } from 'node:crypto';
 import { createReadStream, existsSync } from 'node:fs';
-import { readFile, rename, stat, writeFile } from 'node:fs/promises';
+import { readFile, stat, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { buffer } from 'node:stream/consumers';
-import { systemDisk } from '../../io/index.ts';
+import { renameWithRetries, systemDisk } from '../../io/index.ts';
 import type { StoredLife } from '../../server/internal.ts';
 import { SETTINGS, type SettingValues } from '../../server/settings/index.ts';
 import { CliError, EXIT, reasonOf } from '../exit.ts';
@@ -70,7 +70,7 @@ export class RestoreMark {
   }
 
   finish(): Promise<void> {
-    return this.#durably(() => rename(this.#begun, this.#path));
+    return this.#durably(() => renameWithRetries(this.#begun, this.#path));
   }
 
   #durably(change: () => Promise<void>): Promise<void> {

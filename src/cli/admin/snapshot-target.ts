@@ -1,10 +1,10 @@
 import { type BigIntStats, constants, fstatSync, openSync } from 'node:fs';
-import { type FileHandle, lstat, open, realpath, rename, rm, stat } from 'node:fs/promises';
+import { type FileHandle, lstat, open, realpath, rm, stat } from 'node:fs/promises';
 import { Socket } from 'node:net';
 import { dirname } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isatty } from 'node:tty';
-import { systemDisk } from '../../io/index.ts';
+import { renameWithRetries, systemDisk } from '../../io/index.ts';
 import { codeOf, settled } from '../../lib/index.ts';
 import { CliError, EXIT, oneLine, orExit, reasonOf, usageError } from '../exit.ts';
 import type { Host } from '../host.ts';
@@ -127,7 +127,7 @@ class FileTarget implements Target {
     await onDisk(this.#part, () => this.#handle.sync());
     await this.#handle.close();
     await refuseToReplace(this.#path, this.#force);
-    await onDisk(this.#path, () => rename(this.#part, this.#path));
+    await onDisk(this.#path, () => renameWithRetries(this.#part, this.#path));
     await onDisk(this.#path, () => systemDisk.syncDirectory(dirname(this.#path)));
   }
 

@@ -1,8 +1,9 @@
 import { randomUUID } from 'node:crypto';
-import { opendir, readFile, rename, rm, rmdir, stat, writeFile } from 'node:fs/promises';
+import { opendir, readFile, rm, rmdir, stat, writeFile } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { asError, codeOf, oneLine } from '../../lib/index.ts';
 import { type Clock, systemClock } from '../clock.ts';
+import { renameWithRetries } from '../rename.ts';
 import { systemDisk } from '../system-disk.ts';
 import { type Bucket, BucketError, isListed, type ListCall, OBJECT_BYTES_MAX } from './bucket.ts';
 
@@ -44,7 +45,7 @@ async function put(root: string, name: string, data: Uint8Array): Promise<void> 
   try {
     await writeFile(part, data, { flag: 'wx', mode: 0o600, flush: true });
     await makeFolder(dirname(path));
-    await rename(part, path);
+    await renameWithRetries(part, path);
   } catch (error) {
     await rm(part, { force: true });
     throw error;

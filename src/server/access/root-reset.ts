@@ -1,7 +1,7 @@
-import { chown, readFile, rename, stat, writeFile } from 'node:fs/promises';
+import { chown, readFile, stat, writeFile } from 'node:fs/promises';
 import { decodeAuthReply, encodeAuthCommand, encodeCall } from '../../api/index.ts';
 import { isBcryptHash } from '../../etcd/file/index.ts';
-import { type Io, sleep } from '../../io/index.ts';
+import { type Io, renameWithRetries, sleep } from '../../io/index.ts';
 import { codeOf } from '../../lib/index.ts';
 import type { Member } from '../member/member.ts';
 import { newRootPassword } from './root-password.ts';
@@ -22,7 +22,7 @@ export async function requestRootReset(dataDir: string): Promise<string> {
   const draft = `${dataDir}/${FILE}.${process.pid}`;
   await writeFile(draft, hash, { flag: 'wx', mode: 0o600, flush: true });
   if (process.geteuid?.() === 0) await chown(draft, uid, gid);
-  await rename(draft, `${dataDir}/${FILE}`);
+  await renameWithRetries(draft, `${dataDir}/${FILE}`);
   return password;
 }
 

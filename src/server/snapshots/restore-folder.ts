@@ -1,6 +1,6 @@
-import { mkdir, readdir, rename, rm } from 'node:fs/promises';
+import { mkdir, readdir, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { DiskError, type DiskLock, systemDisk } from '../../io/index.ts';
+import { DiskError, type DiskLock, renameWithRetries, systemDisk } from '../../io/index.ts';
 import { asError, codeOf } from '../../lib/index.ts';
 import { DUAL_STACK_FILE, TIMELINE_FILE, TIMES_FILE } from '../base/file-names.ts';
 import { isSavedState } from '../base/rescue-place.ts';
@@ -71,7 +71,7 @@ async function beginNew(directory: string): Promise<UnfinishedFolder> {
       await lock.release();
       await rm(mark, { recursive: true });
       await systemDisk.syncDirectory(path);
-      await rename(path, directory);
+      await renameWithRetries(path, directory);
       await systemDisk.syncDirectory(dirname(directory));
     },
     async discard() {
@@ -100,7 +100,7 @@ async function beginInside(directory: string): Promise<UnfinishedFolder> {
     async finish() {
       await systemDisk.syncDirectory(mark);
       for (const name of await systemDisk.list(path)) {
-        await rename(`${path}/${name}`, `${directory}/${name}`);
+        await renameWithRetries(`${path}/${name}`, `${directory}/${name}`);
       }
       await systemDisk.syncDirectory(directory);
       await lock.release();

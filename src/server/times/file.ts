@@ -1,6 +1,6 @@
-import { appendFile, readFile, rename, writeFile } from 'node:fs/promises';
+import { appendFile, readFile, writeFile } from 'node:fs/promises';
 import type { TimeMark } from '../../api/index.ts';
-import { checksumOf, type Log } from '../../io/index.ts';
+import { checksumOf, type Log, renameWithRetries } from '../../io/index.ts';
 import { asError, codeOf } from '../../lib/index.ts';
 import { TIMES_FILE } from '../base/file-names.ts';
 import { TIME_LIMITS } from './limits.ts';
@@ -85,7 +85,7 @@ export class TimesFile {
     }
     this.#written = { marks, length, records: length };
     await writeFile(`${this.#path}.new`, Buffer.concat([header, encode(header, marks)]), PRIVATE);
-    await rename(`${this.#path}.new`, this.#path);
+    await renameWithRetries(`${this.#path}.new`, this.#path);
   }
 
   #warn(error: unknown): void {
