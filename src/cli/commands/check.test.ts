@@ -1,4 +1,4 @@
-import promises, { mkdtemp, readFile, rm, symlink, writeFile } from 'node:fs/promises';
+import promises, { link, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { syncBuiltinESMExports } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -46,15 +46,16 @@ test('a bad one ends with 1, tells the contradiction, and is drawn', async () =>
 });
 
 test('is never drawn over the history itself', async () => {
-  await symlink(directory, join(directory, 'link'), 'junction');
-  const link = join(directory, 'link', 'history.jsonl');
-  const { code, errors, path } = await check([HEADER, PUT], '--html', link);
+  const alias = join(directory, 'alias');
+  await writeFile(alias, '');
+  await link(alias, join(directory, 'history.jsonl'));
+  const { code, errors, path } = await check([HEADER, PUT], '--html', alias);
   expect(code).toBe(EXIT.usage);
   expect(errors).toEqual([expect.stringMatching(/^error: --html: .* is the history itself/)]);
   expect(await readFile(path, 'utf8')).toBe([HEADER, PUT].join('\n'));
 });
 
-test('is drawn over a file whose number on Windows differs only in the last of 64 bits', async () => {
+test('is drawn over a file whose 64-bit number is next to that of the history', async () => {
   const page = join(directory, 'out.html');
   await writeFile(page, '');
   const { stat } = promises;

@@ -1,4 +1,4 @@
-import { cpSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
@@ -33,9 +33,8 @@ function programWithoutNative(): URL {
     cpSync(join(COMPILED, '..', file), join(directory, file));
   }
   writeFileSync(join(directory, 'package.json'), '{ "type": "module" }');
-  mkdirSync(join(directory, 'node_modules'));
   const installed = fileURLToPath(new URL('../../../node_modules/bcryptjs', import.meta.url));
-  symlinkSync(installed, join(directory, 'node_modules', 'bcryptjs'), 'junction');
+  cpSync(installed, join(directory, 'node_modules', 'bcryptjs'), { recursive: true });
   return pathToFileURL(join(directory, 'access/passwords-worker.js'));
 }
 

@@ -1,4 +1,4 @@
-import { mkdirSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync } from 'node:fs';
 import { join, parse, sep } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { Clerk } from '../../client/index.ts';
@@ -13,7 +13,6 @@ let root: string;
 beforeEach(() => {
   root = mkdtempSync(join(realTmpdir(), 'quorate-data-'));
   mkdirSync(join(root, 'deep', 'er'), { recursive: true });
-  symlinkSync('deep/er', join(root, 'link'), 'junction');
   process.chdir(root);
 });
 
@@ -51,7 +50,6 @@ test('a data directory keeps its contents under every spelling, and after chdir'
   const spellings = [
     'deep/a/',
     './deep//a',
-    'link/../a',
     'deep/er/../a/.',
     `${root}/deep/a`,
     `${'../'.repeat(length - 1)}${root.slice(parse(root).root.length)}/deep/a`,
@@ -59,6 +57,12 @@ test('a data directory keeps its contents under every spelling, and after chdir'
   for (const dataDir of spellings) {
     expect(await withMember(dataDir, (clerk) => clerk.get('k')), dataDir).toBe('v');
   }
+});
+
+test('dots after a link lead where the operating system goes', async () => {
+  symlinkSync('deep/er', join(root, 'link'), 'junction');
+  await withMember('link/../a', (clerk) => clerk.put('k', 'v'));
+  expect(readdirSync('link/../a')).toContain('wal');
 });
 
 test('a member keeps its data and ids when its initial flags change, and says so', async () => {

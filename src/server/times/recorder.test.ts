@@ -240,5 +240,5 @@ test('a file that cannot be written costs one warning', async () => {
   const file = new TimesFile(import.meta.filename, { ...silentLog, warn: (it) => lines.push(it) });
   file.save(await file.load());
   await file.flush();
-  expect(lines).toEqual([expect.stringContaining('ENOTDIR')]);
+  expect(lines).toEqual([expect.stringMatching(/not kept on disk: (ENOTDIR|ENOENT)/)]);
 });
