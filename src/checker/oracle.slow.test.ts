@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { sized } from '../io/testing/variables.ts';
+import { seedsOr, sized } from '../io/testing/variables.ts';
 import { Prng } from '../lib/index.ts';
 import { checkTimedAppends, type TimedAppend, type TimedRead } from './appends.ts';
 import type { Operation, RecordedCall } from './history.ts';
@@ -8,7 +8,7 @@ import { checkRevisions } from './revisions.ts';
 import { goodHistory, MUTATIONS, type Recipe } from './testing/histories.ts';
 import { isLinearizableByBruteForce } from './testing/oracle.ts';
 
-const SEEDS = sized({ quick: 500, full: 10_000 });
+const SEEDS = seedsOr(sized({ quick: 500, full: 3_000, exhaustive: 10_000 }));
 const MIXED: readonly Operation['type'][] = ['get', 'get', 'put', 'append', 'delete'];
 
 describe('against a checker that tries every order', () => {
@@ -21,7 +21,7 @@ describe('against a checker that tries every order', () => {
     '%s: the verdict is the same for good and for spoilt histories',
     (_t, recipe) => {
       let bad = 0;
-      for (let seed = 1; seed <= SEEDS; seed++) {
+      for (const seed of SEEDS) {
         const prng = new Prng(seed);
         const good = goodHistory(prng, recipe);
         expect(linearize(good).type, `seed ${seed}`).toBe('linearizable');
@@ -34,7 +34,7 @@ describe('against a checker that tries every order', () => {
           if (!isGood) bad++;
         }
       }
-      expect(bad).toBeGreaterThan(SEEDS);
+      expect(bad).toBeGreaterThan(SEEDS.length);
     },
   );
 
@@ -107,7 +107,7 @@ describe('linear checkers agree with the search', () => {
 
   test('on append-only histories, good and spoilt', () => {
     const verdicts = { good: 0, bad: 0 };
-    for (let seed = 1; seed <= SEEDS / 3; seed++) {
+    for (const seed of SEEDS.slice(0, SEEDS.length / 3)) {
       const prng = new Prng(seed);
       const good = withFinalRead(withoutLengths(goodHistory(prng, recipe)));
       for (const mutate of [null, ...Object.values(MUTATIONS)]) {
@@ -136,7 +136,7 @@ describe('linear checkers agree with the search', () => {
       withRevisions: true,
     };
     let bad = 0;
-    for (let seed = 1; seed <= SEEDS; seed++) {
+    for (const seed of SEEDS) {
       const prng = new Prng(seed);
       const good = goodHistory(prng, own);
       expect(checkRevisions(good, 1).type, `seed ${seed}`).toBe('linearizable');
@@ -147,7 +147,7 @@ describe('linear checkers agree with the search', () => {
         bad++;
       }
     }
-    expect(bad).toBeGreaterThan(SEEDS);
+    expect(bad).toBeGreaterThan(SEEDS.length);
   });
 });
 

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import type { ErrorCode, KvError } from '../api/index.ts';
-import { seedsOr, sized } from '../io/testing/variables.ts';
+import { onFixedSeeds, seedsOr, sized } from '../io/testing/variables.ts';
 import { Prng } from '../lib/index.ts';
 import type { Clerk } from './clerk.ts';
 import type { Arrival, Fate } from './testing/fake-cluster.ts';
@@ -104,7 +104,9 @@ it(`commands run once and in order, outcomes are told truly (${SEEDS} seeds)`, a
   }
   // The runs must cover every outcome.
   for (const outcome of ['applied', 'notApplied', 'unknown']) {
-    expect(seen.get(outcome) ?? 0, outcome).toBeGreaterThan(sized({ quick: 10, wide: 50 }));
+    onFixedSeeds(() =>
+      expect(seen.get(outcome) ?? 0, outcome).toBeGreaterThan(sized({ quick: 10, wide: 50 })),
+    );
   }
 });
 
@@ -129,6 +131,6 @@ it('what resolve says of an unknown outcome is what happened', async () => {
     }
     await world.run(clerk.close());
   }
-  expect(seen.get('executed') ?? 0).toBeGreaterThan(20);
-  expect(seen.get('skipped') ?? 0).toBeGreaterThan(20);
+  onFixedSeeds(() => expect(seen.get('executed') ?? 0).toBeGreaterThan(20));
+  onFixedSeeds(() => expect(seen.get('skipped') ?? 0).toBeGreaterThan(20));
 });

@@ -15,8 +15,10 @@ import { settled } from './testing/memory-wire.ts';
  * then damaged. A failure prints the input's seed, and SEED replays it alone.
  */
 
-/** Inputs per parser. A full run has more than a million in total. */
-const INPUTS = Number(process.env['INPUTS'] ?? sized({ quick: 7_000, full: 400_000 }));
+/** Inputs per parser. The scale `exhaustive` has more than a million in total. */
+const INPUTS = Number(
+  process.env['INPUTS'] ?? sized({ quick: 7_000, full: 70_000, exhaustive: 400_000 }),
+);
 const FULL_MS = 1_800_000;
 /** CPU time of one input; most take a thousandth of it. */
 const INPUT_CPU_MS_MAX = 500;

@@ -7,7 +7,7 @@ import {
   encodeAuthCommand,
   isAuthCommand,
 } from '../api/index.ts';
-import { seedsOr, sized } from '../io/testing/variables.ts';
+import { onFixedSeeds, seedsOr, sized } from '../io/testing/variables.ts';
 import { equalBytes, hex, type OrderedStore, Prng } from '../lib/index.ts';
 import {
   type DurableStore,
@@ -34,7 +34,7 @@ import { HostileInputs } from './testing/hostile-inputs.ts';
  */
 
 const INPUTS_PER_SEED = 5_000;
-const SEEDS = seedsOr(sized({ quick: 1, wide: 6, full: 240 }));
+const SEEDS = seedsOr(sized({ quick: 1, wide: 6, full: 25, exhaustive: 240 }));
 
 /** Low enough that the inputs reach them. */
 const LOW_LIMITS: KvLimits = {
@@ -149,7 +149,7 @@ async function fuzz(seed: number, saved: Saved): Promise<void> {
   restarted = open(await saved.reopen());
   const hashes = [steady.recomputeStateHash(), restarted.recomputeStateHash()];
   expect(hashes).toEqual([steady.stateHash(), restarted.stateHash()]);
-  expect(steady.revision).toBeGreaterThan(100);
+  onFixedSeeds(() => expect(steady.revision).toBeGreaterThan(100));
 }
 
 test.each(SEEDS)('no input makes the machine throw, or two differ (seed %i)', async (seed) => {

@@ -10,7 +10,7 @@ import {
   type Operation,
   type TxnOperation,
 } from '../api/index.ts';
-import { sized } from '../io/testing/variables.ts';
+import { onFixedSeeds, sized } from '../io/testing/variables.ts';
 import { compareBytes } from '../lib/index.ts';
 import type { OrderedStore } from '../store/index.ts';
 import { encodeClusterCommand, KV_LIMITS, KvStateMachine } from './index.ts';
@@ -121,7 +121,9 @@ test('random batches: answers, reads of every revision and hashes are those of t
     { numRuns: sized({ quick: 30, wide: 220 }) },
   );
   const timesMin = sized({ quick: 1, wide: 11 });
-  expect(REACHED.filter((name) => (reached.get(name) ?? 0) < timesMin)).toEqual([]);
+  onFixedSeeds(() =>
+    expect(REACHED.filter((name) => (reached.get(name) ?? 0) < timesMin)).toEqual([]),
+  );
 });
 
 function count(reached: Map<string, number>, name: string): void {

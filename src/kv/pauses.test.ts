@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { decodeAnswer, encodeCommand, type Operation, type Query } from '../api/index.ts';
-import { seedsOr, sized } from '../io/testing/variables.ts';
+import { onFixedSeeds, seedsOr, sized } from '../io/testing/variables.ts';
 import { hex, Prng } from '../lib/index.ts';
 import { durableStore, memoryEngines, memoryStore, StoreError } from '../store/index.ts';
 import { type CommandBatch, KV_LIMITS, KvStateMachine, PACKED_TABLES } from './index.ts';
@@ -108,7 +108,7 @@ test('a sorted range of many keys keeps ties in key order', async () => {
 test.each(seedsOr(sized({ quick: 1, wide: 3 })))(
   'pauses and failed flushes change no result: seed %i',
   async (seed) => {
-    const pair = await twins(SMALL_LIMITS, { rowsAtOnce: seed - 1, rowsPerStep: 1 });
+    const pair = await twins(SMALL_LIMITS, { rowsAtOnce: (seed + 2) % 3, rowsPerStep: 1 });
     const [workload, prng] = [new Workload(seed), new Prng(seed)];
     pair.disk.intercept = () => (prng.chance(0.3) ? new StoreError('FULL', 'no space') : null);
     let pauses = 0;
@@ -121,7 +121,7 @@ test.each(seedsOr(sized({ quick: 1, wide: 3 })))(
       });
       pair.expectSameReads();
     }
-    expect(pauses).toBeGreaterThan(100);
+    onFixedSeeds(() => expect(pauses).toBeGreaterThan(100));
     expect(pair.pausing.recomputeStateHash()).toBe(pair.plain.stateHash());
   },
 );

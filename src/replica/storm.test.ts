@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { seedsOr, sized } from '../io/testing/variables.ts';
+import { onFixedSeeds, seedsOr, sized } from '../io/testing/variables.ts';
 import { Prng } from '../lib/index.ts';
 import type { ProposeOutcome } from './index.ts';
 import { converge, LIVE_BYTES_MAX, TIGHT } from './testing/catch-up.ts';
@@ -123,7 +123,7 @@ describe('storms: power cuts, cut links, stalled disks, lost messages', () => {
 
   test('they come into the corners that matter', () => {
     expect(reached.installed).toBeGreaterThan(SEEDS.length / 2);
-    expect(reached.reset).toBeGreaterThan(0);
+    onFixedSeeds(() => expect(reached.reset).toBeGreaterThan(0));
     expect(reached.lostPower).toBeGreaterThan(SEEDS.length / 2);
   });
 });

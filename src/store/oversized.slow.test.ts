@@ -1,7 +1,7 @@
 import { readFile, writeFile } from 'node:fs/promises';
 import { crc32, gunzipSync } from 'node:zlib';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { sized } from '../io/testing/variables.ts';
+import { seedsOr, sized } from '../io/testing/variables.ts';
 import { assert, concatBytes, EMPTY_BYTES, Prng, settled } from '../lib/index.ts';
 import { openEngine } from './engine.ts';
 import {
@@ -130,9 +130,9 @@ describe('long keys', () => {
       .sort((a, b) => (reverse === true ? -1 : 1) * Buffer.compare(a.key, b.key));
   }
 
-  const seeds = sized({ quick: 6, full: 120 });
+  const seeds = seedsOr(sized({ quick: 6, full: 30, exhaustive: 120 }), 0);
 
-  test.each([...Array(seeds).keys()])('behave as in a sorted map (seed %i)', async (seed) => {
+  test.each(seeds)('behave as in a sorted map (seed %i)', async (seed) => {
     const prng = new Prng(seed);
     const isOnDisk = seed % 2 === 0;
     const engine = await (isOnDisk ? open('a') : memoryEngines().open('a', { create: true }));

@@ -27,9 +27,12 @@ const CUTS: CutLimits = sized({
   quick: { singlesMax: 2, randomSubsets: 2 },
   wide: { singlesMax: Number.POSITIVE_INFINITY, randomSubsets: 32 },
 });
-const RECOVERY_CUTS: CutLimits = sized({ quick: { singlesMax: 2, randomSubsets: 1 }, full: CUTS });
+const RECOVERY_CUTS: CutLimits = sized({
+  quick: { singlesMax: 2, randomSubsets: 1 },
+  exhaustive: CUTS,
+});
 /** Share of the states after one and two crashes in which a further one is tried. */
-const SAMPLED = sized({ quick: [0.3, 0.3], wide: [1, 0.3], full: [1, 1] });
+const SAMPLED = sized({ quick: [0.3, 0.3], wide: [1, 0.3], exhaustive: [1, 1] });
 const FULL_TIMEOUT_MS = 30 * 60_000;
 
 /** The disk of a process that died at call `at`, and the acknowledgements it had received. */

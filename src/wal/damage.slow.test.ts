@@ -1,5 +1,5 @@
-import { beforeAll, describe, expect, test } from 'vitest';
-import { sized } from '../io/testing/variables.ts';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { SEED, sized } from '../io/testing/variables.ts';
 import {
   BLOCK_BYTES,
   decodeSegmentHeader,
@@ -34,7 +34,12 @@ const BATCHES: readonly WalBatch[] = [
 const EXPECTED = fingerprint(contents(BATCHES).at(-1) ?? { hardState: null, entries: [] });
 const FULL_TIMEOUT_MS = 20 * 60_000;
 // Hundreds of thousands of errors are made here; nobody looks at their stacks.
-Error.stackTraceLimit = 0;
+const { stackTraceLimit } = Error;
+beforeAll(() => void Object.assign(Error, { stackTraceLimit: 0 }));
+afterAll(() => void Object.assign(Error, { stackTraceLimit }));
+
+/** The first bit of a sample that takes one in `step`. Other seeds take the bits in between. */
+const firstBit = (step: number): number => (SEED + step - 1) % step;
 let segments: Segments = [];
 /** Where the batches of each segment begin, and where the last one ends. */
 let positions: Position[][] = [];
@@ -128,8 +133,8 @@ describe('a 64 KiB log whose content is covered by a mark', () => {
 
   function verdictsOnTheWhole() {
     const counts = { same: 0, refused: 0 };
-    const step = sized({ quick: 61, full: 1 });
-    for (let bit = 0; bit < 524_288; bit += step) {
+    const step = sized({ quick: 61, full: 7, exhaustive: 1 });
+    for (let bit = firstBit(step); bit < 524_288; bit += step) {
       const segment = Math.floor(bit / 8 / SEGMENT_BYTES);
       const at = (bit >> 3) % SEGMENT_BYTES;
       const changed = damaged(segments, segment, (bytes) => {
@@ -154,8 +159,8 @@ describe('a 64 KiB log whose content is covered by a mark', () => {
       expect(entries.length).toBeGreaterThan(2);
       expect(expected.entries.slice(-entries.length)).toEqual(entries);
       let refused = 0;
-      const step = sized({ quick: 31, full: 1 });
-      for (let bit = 0; bit < second.length * 8; bit += step) {
+      const step = sized({ quick: 31, full: 7, exhaustive: 1 });
+      for (let bit = firstBit(step); bit < second.length * 8; bit += step) {
         const changed = second.slice();
         changed[bit >> 3] = (changed[bit >> 3] ?? 0) ^ (1 << (bit & 7));
         let content: string | null = null;

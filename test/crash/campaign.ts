@@ -1,5 +1,5 @@
-import { SEED } from '../../src/io/testing/variables.ts';
-import type { Prng } from '../../src/lib/index.ts';
+import { SEED, sized } from '../../src/io/testing/variables.ts';
+import { Prng } from '../../src/lib/index.ts';
 import type { CutLimits } from '../../src/wal/testing/crash-states.ts';
 import type { Life } from './life.ts';
 import { digest, type Left } from './machine.ts';
@@ -18,20 +18,20 @@ export interface Subject<K> {
 const DEPTH = 3;
 const ALL: CutLimits = { singlesMax: Number.POSITIVE_INFINITY, randomSubsets: 16 };
 const FEW: CutLimits = { singlesMax: 1, randomSubsets: 1 };
-/**
- * In a short run, the share of states after one and two crashes whose recovery is crashed too.
- * States with a snapshot in transfer are always tried.
- */
-const SAMPLED = [0.015, 0.03];
+const SOME: CutLimits = { singlesMax: 2, randomSubsets: 2 };
 
-/** How thoroughly a life is crashed. */
-export interface Thoroughness {
-  /** Every state after every crash, and every crash of its recoveries. */
-  readonly full: boolean;
-  /** Otherwise, the distance between crashed steps. Default: 1. */
-  readonly stepsApart?: number;
-  readonly random: Prng;
-}
+/** The power cuts of a life. */
+const CUTS = sized({ quick: FEW, full: ALL });
+/** The power cuts of a recovery. */
+const RECOVERY_CUTS = sized({ quick: FEW, full: SOME, exhaustive: ALL });
+/**
+ * The share of states after one and two crashes whose recovery is crashed too. States with a
+ * snapshot in transfer are always tried after the first crash.
+ */
+const SAMPLED = sized({ quick: [0.015, 0.03], full: [0.05, 0.05], exhaustive: [1, 1] });
+
+/** The scale `exhaustive` takes almost an hour on a slow processor. */
+export const TIMEOUT_MS = 2 * 60 * 60_000;
 
 interface Found<K> {
   readonly left: Left;
@@ -41,15 +41,15 @@ interface Found<K> {
 }
 
 /**
- * Crashes a life at every step and tries the states that a power cut can leave. It crashes their
+ * Crashes a life at steps `stepsApart` apart, and tries the states that a power cut can leave. It crashes their
  * recovery in the same way. Each distinct state is judged once. `midInstall` counts states with a
  * second engine, from a snapshot in transfer.
  */
 export async function campaign<K>(
   subject: Subject<K>,
-  { full, stepsApart = 1, random }: Thoroughness,
+  { stepsApart = 1 } = {},
 ): Promise<{ steps: number; states: number; midInstall: number }> {
-  const cuts = full ? ALL : FEW;
+  const random = new Prng(SEED);
   const seen = new Set<string>();
   const waiting: Found<K>[] = [];
   let midInstall = 0;
@@ -64,19 +64,19 @@ export async function campaign<K>(
     waiting.push({ left, known, crashes });
   };
   const { steps } = (await subject.live(Number.POSITIVE_INFINITY)).life.machine;
-  for (let dieAt = 1; dieAt <= steps + 1; dieAt += full ? 1 : stepsApart) {
+  for (let dieAt = 1; dieAt <= steps + 1; dieAt += stepsApart) {
     const { life, known } = await subject.live(dieAt);
-    for (const left of life.machine.left(cuts, random)) await visit({ left, known, crashes: 1 });
+    for (const left of life.machine.left(CUTS, random)) await visit({ left, known, crashes: 1 });
   }
   for (let next = waiting.pop(); next !== undefined; next = waiting.pop()) {
     const { left, known, crashes } = next;
     if (crashes === DEPTH) continue;
     const isMidInstall = left.engines.length > 1 && crashes === 1;
-    if (!full && !isMidInstall && !random.chance(SAMPLED[crashes - 1] ?? 0)) continue;
+    if (!isMidInstall && !random.chance(SAMPLED[crashes - 1] ?? 0)) continue;
     const whole = await subject.restart(left, Number.POSITIVE_INFINITY);
     for (let dieAt = 1; dieAt <= whole.machine.steps; dieAt++) {
       const { machine } = await subject.restart(left, dieAt);
-      for (const again of machine.left(full ? ALL : FEW, random)) {
+      for (const again of machine.left(RECOVERY_CUTS, random)) {
         const name = `${left.name}; recovery ${again.name}`;
         await visit({ left: { ...again, name }, known, crashes: crashes + 1 });
       }

@@ -1,9 +1,7 @@
 import { describe, expect, test } from 'vitest';
-import { SEED, sized } from '../../src/io/testing/variables.ts';
 import { StateCensus } from '../../src/kv/index.ts';
-import { Prng } from '../../src/lib/index.ts';
 import type { SnapshotChunk } from '../../src/transport/index.ts';
-import { campaign, type Subject } from './campaign.ts';
+import { campaign, type Subject, TIMEOUT_MS } from './campaign.ts';
 import {
   appendOf,
   HASHES,
@@ -15,7 +13,6 @@ import {
 } from './leader.ts';
 import { Life } from './life.ts';
 import { type Left, NOTHING } from './machine.ts';
-import { FULL_TIMEOUT_MS } from './scale.ts';
 
 /** A follower's promises to its leaders. */
 interface Promised {
@@ -109,14 +106,11 @@ describe('a follower that crashes at any step', () => {
       const whole = await subject.live(Number.POSITIVE_INFINITY);
       expect(whole.known.matchIndex).toBe(LAST_INDEX);
       judgeRows(whole.life.machine.leftWhole());
-      const result = await campaign(subject, {
-        full: sized({ quick: false, full: true }),
-        random: new Prng(SEED),
-      });
+      const result = await campaign(subject);
       expect(result.steps).toBeGreaterThan(150);
       expect(result.states).toBeGreaterThan(120);
       expect(result.midInstall).toBeGreaterThan(4);
     },
-    FULL_TIMEOUT_MS,
+    TIMEOUT_MS,
   );
 });

@@ -124,18 +124,22 @@ export class Machine {
   }
 }
 
+/** All power cuts of a step share their engines, so these are hashed once. */
+const engineDigests = new WeakMap<readonly EngineLeft[], string[]>();
+
 /** A hash that identifies the state as the next process sees it. */
 export function digest({ disk, engines }: Left): string {
   const files = disk.paths().map((path) => {
     const bytes = disk.peek(path);
     return `${path}:${bytes.length}:${crc32(bytes)}`;
   });
-  const states = engines.map(({ path, rows }) => {
-    let sum = 0;
-    for (const { table, key, value } of rows ?? []) {
-      sum = crc32(value, crc32(key, crc32(table, sum)));
-    }
-    return `${path}:${rows?.length}:${sum}`;
-  });
+  const states = engineDigests.get(engines) ?? engines.map(digestOfEngine);
+  engineDigests.set(engines, states);
   return [...files, ...states].join(' ');
+}
+
+function digestOfEngine({ path, rows }: EngineLeft): string {
+  let sum = 0;
+  for (const { table, key, value } of rows ?? []) sum = crc32(value, crc32(key, crc32(table, sum)));
+  return `${path}:${rows?.length}:${sum}`;
 }

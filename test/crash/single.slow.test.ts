@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { type Command, decodeAnswer, encodeCommand, type Query } from '../../src/api/index.ts';
-import { SEED, sized } from '../../src/io/testing/variables.ts';
+import { sized } from '../../src/io/testing/variables.ts';
 import {
   append,
   closeSession,
@@ -12,11 +12,9 @@ import {
   readable,
   span,
 } from '../../src/kv/testing/harness.ts';
-import { Prng } from '../../src/lib/index.ts';
-import { campaign, type Subject } from './campaign.ts';
+import { campaign, type Subject, TIMEOUT_MS } from './campaign.ts';
 import { Life, SELF } from './life.ts';
 import { type Left, NOTHING } from './machine.ts';
-import { FULL_TIMEOUT_MS } from './scale.ts';
 
 const FILLER = 'x'.repeat(3_000);
 const EVERYTHING: Query = { serializable: false, query: rangeOf(span('\x01', null)) };
@@ -112,17 +110,12 @@ describe('a member on its own that crashes at any step', () => {
       };
 
       const subject: Subject<Told> = { live, restart: start, recover };
-      // Consecutive steps are similar, and follower.test.ts always tries all of them.
+      // Consecutive steps are similar, and follower.slow.test.ts always tries all of them.
       const stepsApart = sized({ quick: 3, wide: 1 });
-      const thoroughness = {
-        full: sized({ quick: false, full: true }),
-        stepsApart,
-        random: new Prng(SEED),
-      };
-      const result = await campaign(subject, thoroughness);
+      const result = await campaign(subject, { stepsApart });
       expect(result.steps).toBeGreaterThan(150);
       expect(result.states).toBeGreaterThan(sized({ quick: 50, full: 100 }));
     },
-    FULL_TIMEOUT_MS,
+    TIMEOUT_MS,
   );
 });

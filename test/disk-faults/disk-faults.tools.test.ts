@@ -4,19 +4,16 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, inject, test } from 'vitest';
 import { requireTools } from '../../src/io/testing/tools.ts';
 import { SEED, sized } from '../../src/io/testing/variables.ts';
-import { Prng } from '../../src/lib/index.ts';
 import { compileLossy } from '../kill/lossy.ts';
 import { teller } from '../kill/teller.ts';
 import { type Fault, type FaultyRun, faultyRun } from './faulty-run.ts';
+import { sampleOfCalls } from './sample.ts';
 
 requireTools('cc');
 
-/**
- * Calls per fault in a short run. A full run tries every call. With more than one (`CYCLES=n`),
- * they are also tried after a power cut.
- */
-const SHORT_CALLS = Number(
-  process.env['CYCLES'] ?? sized({ quick: 1, full: Number.POSITIVE_INFINITY }),
+/** Calls per fault. With more than one (`CYCLES=n`), they are also tried after a power cut. */
+const CALLS = Number(
+  process.env['CYCLES'] ?? sized({ quick: 1, full: 16, exhaustive: Number.POSITIVE_INFINITY }),
 );
 
 /** The call count varies slightly between runs, so try this many after the last. */
@@ -81,7 +78,7 @@ describe('one call to the disk goes wrong', () => {
     tryCalls('kill'),
   );
 
-  if (SHORT_CALLS > 1) {
+  if (CALLS > 1) {
     test('EIO when it starts again after a power cut: likewise', options, () =>
       tryCalls('EIO', BEFORE),
     );
@@ -98,8 +95,6 @@ describe('one call to the disk goes wrong', () => {
  */
 function callsToTry(calls: number, fault: Fault): number[] {
   if (CALL !== undefined) return [Number(CALL)];
-  if (SHORT_CALLS >= calls) return Array.from({ length: calls + BEYOND }, (_, at) => at + 1);
-  const prng = new Prng(SEED);
-  const last = fault === 'ENOSPC' ? Math.floor(calls / 2) : calls;
-  return Array.from({ length: SHORT_CALLS }, () => 1 + prng.below(last));
+  if (CALLS >= calls) return sampleOfCalls({ count: CALLS, last: calls + BEYOND });
+  return sampleOfCalls({ count: CALLS, last: fault === 'ENOSPC' ? Math.floor(calls / 2) : calls });
 }

@@ -12,11 +12,12 @@ import { lmdbEngines, openStateHome } from '../../src/store/index.ts';
 import { compileLossy, lossyEnvironment } from '../kill/lossy.ts';
 import { cutPower } from '../kill/power-cut.ts';
 import { readUndoLogs } from '../kill/undo-log.ts';
+import { sampleOfCalls } from './sample.ts';
 
 requireTools('cc');
 
-/** Calls per fault in a short run. A full run tries every call. */
-const SHORT_CALLS = 3;
+/** Calls per fault. */
+const CALLS = sized({ quick: 3, full: 12, exhaustive: Number.POSITIVE_INFINITY });
 
 const KEY = Uint8Array.of(7);
 /** Rows that no step changes. A defragmentation copies them in several slices. */
@@ -173,10 +174,8 @@ describe.each(WORKLOADS)(
       async (_name, fault) => {
         const sound = run(null);
         expect(sound, sound.error).toMatchObject({ code: 0, told: LAST_STEP });
-        const calls = Array.from({ length: sound.calls }, (_, at) => at + 1);
-        const prng = new Prng(SEED);
-        const some = calls.slice(0, SHORT_CALLS).map(() => 1 + prng.below(sound.calls));
-        for (const call of sized({ quick: some, full: calls })) await tryCall(fault, call);
+        for (const call of sampleOfCalls({ count: CALLS, last: sound.calls }))
+          await tryCall(fault, call);
       },
     );
   },

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import * as call from '../../src/etcd/testing/exchanges.ts';
 import { requireTools } from '../../src/io/testing/tools.ts';
-import { SEED } from '../../src/io/testing/variables.ts';
+import { onFixedSeeds, SEED } from '../../src/io/testing/variables.ts';
 import { utf8Bytes } from '../../src/lib/index.ts';
 import { casesOf, LEASES, STORED } from './auth-cases.ts';
 import { compare, unmet, type Who } from './auth-differences.ts';
@@ -89,7 +89,7 @@ test(`${STEPS} changes and questions in any order`, { timeout: 300_000 }, async 
     const answer = await open.agree(null, unary(...each), `step ${i} of seed ${SEED}`);
     if (!isRefusal(answer)) succeeded.add(each[0]);
   }
-  expect(succeeded.size).toBe(12);
+  onFixedSeeds(() => expect(succeeded.size).toBe(12));
 });
 
 // ── while clients have to log in ───────────────────────────────────────────────────────────────

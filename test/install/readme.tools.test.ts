@@ -45,7 +45,7 @@ test("the README's first screen works in a fresh clone and an empty shell", asyn
     expect(await type(command)).toBe('hello, world\n');
   });
   expect(output).toContain('stopped; the data stays in');
-  if (sized({ quick: true, full: false })) {
+  if (sized({ quick: true, exhaustive: false })) {
     // CI has just run all tests, so those of one folder are enough here.
     execFileSync('git', ['rm', '--quiet', '*.test.ts', ':!src/lib'], { cwd });
   }

@@ -14,7 +14,7 @@ beforeEach(() => {
 afterEach(() => cluster.close());
 
 /** Each kill comes a few milliseconds later than the previous one. */
-const KILLS = sized({ quick: 3, full: 30 });
+const KILLS = sized({ quick: 3, full: 10, exhaustive: 30 });
 
 const within = { timeout: 15_000 };
 

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { seedsOr } from '../../src/io/testing/variables.ts';
+import { onFixedSeeds, seedsOr } from '../../src/io/testing/variables.ts';
 import { Run } from '../../src/recipes/queue/worker/run.ts';
 import { simulate } from '../../src/sim/app/index.ts';
 import { application } from './queue-application.ts';
@@ -14,7 +14,8 @@ afterEach(() => void vi.restoreAllMocks());
 test('jobs and checkpoints commit once, in order and never after a cancel, and no key leaks', {
   timeout: 600_000 + 120_000 * seeds.length,
 }, async () => {
-  expect((await simulate({ ...application(true), seeds })).faults).toBeGreaterThan(0);
+  const { faults } = await simulate({ ...application(true), seeds });
+  onFixedSeeds(() => expect(faults).toBeGreaterThan(0));
   // A repair would hide a step that breaks the queue.
   expect(String(vi.mocked(process.emitWarning).mock.calls)).not.toContain('repaired');
 });

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { SEED, sized } from '../../src/io/testing/variables.ts';
+import { onFixedSeeds, SEED, sized } from '../../src/io/testing/variables.ts';
 import { Campaign, NEVER_SUCCEED } from './campaign.ts';
 import { allMethods } from './shapes.ts';
 
@@ -35,7 +35,9 @@ test('generated requests stop no member, meet no exception and leave nothing beh
   await campaign.run(SECONDS === null && REQUESTS < 50_000 ? 1 : 2, isDone);
   const total = `${tally.requests} requests in ${tally.calls} calls, ${seconds().toFixed(1)} s`;
   console.log(`${tally.table()}\nseed ${SEED}: ${total}`);
-  expect(campaign.unreached(), `these never succeeded with SEED=${SEED}`).toEqual([]);
+  onFixedSeeds(() =>
+    expect(campaign.unreached(), `these never succeeded with SEED=${SEED}`).toEqual([]),
+  );
 });
 
 test('every method that is excused from succeeding exists', () => {

@@ -10,7 +10,7 @@ import {
   startReplica,
 } from '../../src/embed/index.ts';
 import { List, listWith } from '../../src/embed/testing/cluster.ts';
-import { seedsOr } from '../../src/io/testing/variables.ts';
+import { onFixedSeeds, seedsOr } from '../../src/io/testing/variables.ts';
 import { type ProcessContext, simulate } from '../../src/sim/app/index.ts';
 
 /** A longer campaign: SEED=1-200 npx vitest run test/sim/replicas */
@@ -96,7 +96,7 @@ test('under faults, members join and replace one, and commands run once', TIMEOU
     f: member({ replace: 'c' }),
   };
   const { faults, calls } = await run({ ...founders, ...later }, 'abdef');
-  expect(Math.min(faults, calls)).toBeGreaterThan(0);
+  onFixedSeeds(() => expect(Math.min(faults, calls)).toBeGreaterThan(0));
   expect(existsSync('simulated-data')).toBe(false);
 });
 

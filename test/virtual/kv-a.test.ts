@@ -10,7 +10,7 @@ import { onSeeds } from './seeds.ts';
  */
 const ALL_FAULTS = { unreliable: true, crash: true, partitions: true } as const;
 
-/** Every run has the hardest scenarios. Full scale has all of the lab's. */
+/** Every run has the hardest scenarios. The scale `wide` has all of the lab's. */
 const SCENARIOS: readonly (readonly [string, Scenario])[] = [
   [
     'PersistPartitionUnreliableLinearizable: 15 clerks on shared keys, seven members',

@@ -7,7 +7,7 @@ import {
   type TokenAppend,
 } from '../../src/checker/index.ts';
 import type { Clerk } from '../../src/client/index.ts';
-import { sized } from '../../src/io/testing/variables.ts';
+import { onFixedSeeds, sized } from '../../src/io/testing/variables.ts';
 import { KvLab, type KvLabOptions, type Transfers } from './kv-lab.ts';
 
 /** Each iteration is load, then a pause or a crash of all members. The lab has three. */
@@ -88,7 +88,9 @@ async function runIn(lab: KvLab, scenario: Scenario): Promise<Summary> {
       expect(checkAppends((await reader.get(key)) ?? '', appends), `key ${key}`).toEqual([]);
     }
   }
-  expect(run.history.length).toBeGreaterThan(ITERATIONS * CALLS_MIN * scenario.clerks);
+  onFixedSeeds(() =>
+    expect(run.history.length).toBeGreaterThan(ITERATIONS * CALLS_MIN * scenario.clerks),
+  );
   expect(checkLinearizable(run.history)).toEqual({ type: 'linearizable' });
   await lab.agreement();
   const { nowMs: endMs, transfers, logBytesMost } = lab;

@@ -1,4 +1,5 @@
 import { describe, expect } from 'vitest';
+import { onFixedSeeds } from '../../src/io/testing/variables.ts';
 import { others } from './lab.ts';
 import { RaftLab, T } from './raft-lab.ts';
 import { onSeeds } from './seeds.ts';
@@ -69,7 +70,7 @@ function installRounds(
     lab.agree({ servers: 3 });
   }
   expectGoodEnd(lab);
-  expect(lab.installed).toBeGreaterThan(ROUNDS / 3);
+  onFixedSeeds(() => expect(lab.installed).toBeGreaterThan(ROUNDS / 3));
 }
 
 /** The phases in which victims died, over all seeds of a test. */
@@ -162,8 +163,8 @@ describe('beyond the lab: snapshots', () => {
       const made = lab(3, seed, unreliable);
       const deaths: Deaths = { receiving: 0, writing: 0 };
       installRounds(made, 'crash', killWhileReceiving(made, deaths));
-      expect(deaths.receiving).toBeGreaterThan(3);
-      expect(deaths.writing).toBeGreaterThan(3);
+      onFixedSeeds(() => expect(deaths.receiving).toBeGreaterThan(3));
+      onFixedSeeds(() => expect(deaths.writing).toBeGreaterThan(3));
     });
   }
 
@@ -182,7 +183,7 @@ describe('beyond the lab: snapshots', () => {
       made.run(2 * T);
       made.restart(leader);
     });
-    expect(deaths).toBeGreaterThan(5);
+    onFixedSeeds(() => expect(deaths).toBeGreaterThan(5));
   });
 
   onSeeds('OneWay: chunks arrive and no answer comes back, for a while', SEEDS, (seed) => {
@@ -222,7 +223,7 @@ describe('beyond the lab: snapshots', () => {
       made.agree({ servers: 5 });
     }
     expectGoodEnd(made);
-    expect(made.installed).toBeGreaterThan(10);
+    onFixedSeeds(() => expect(made.installed).toBeGreaterThan(10));
   });
 
   onSeeds('Figure8Snapshots: leaders crash 1000 times on logs of seven entries', SEEDS, (seed) => {
@@ -238,8 +239,8 @@ describe('beyond the lab: snapshots', () => {
     made.restart(...made.all.filter((i) => !made.isUp(i)));
     made.agree({ servers: 5 });
     expectGoodEnd(made);
-    expect(made.oracle.leaders.size).toBeGreaterThan(10);
-    expect(made.installed).toBeGreaterThan(0);
+    onFixedSeeds(() => expect(made.oracle.leaders.size).toBeGreaterThan(10));
+    onFixedSeeds(() => expect(made.installed).toBeGreaterThan(0));
   });
 
   onSeeds('Blackouts: all lose power under load, flushes and transfers included', SEEDS, (seed) => {
@@ -265,6 +266,6 @@ describe('beyond the lab: snapshots', () => {
     expectGoodEnd(made);
     const applied = new Set(made.appliedBy(0));
     expect(answered.filter((command) => !applied.has(command))).toEqual([]);
-    expect(answered.length).toBeGreaterThan(50);
+    onFixedSeeds(() => expect(answered.length).toBeGreaterThan(50));
   });
 });

@@ -1,4 +1,5 @@
 import { describe, expect } from 'vitest';
+import { onFixedSeeds } from '../../src/io/testing/variables.ts';
 import { others } from './lab.ts';
 import { RaftLab, type Submission } from './raft-lab.ts';
 import type { Application } from './raft-server.ts';
@@ -232,7 +233,7 @@ describe('beyond the lab: answers', () => {
     for (const submission of done) {
       expect(applied[numberOf(submission) - 1]).toBe(submission.command);
     }
-    expect(done.length).toBeGreaterThan(20);
+    onFixedSeeds(() => expect(done.length).toBeGreaterThan(20));
     expect(new Set(applied).size).toBe(applied.length);
   });
 });

@@ -3,14 +3,14 @@ import { expect, test } from 'vitest';
 import { seedsOr, sized } from '../../src/io/testing/variables.ts';
 
 /** Runs one seed in this many, and at least one. */
-const SEEDS_SHARE = sized({ quick: 20, wide: 5, full: 1 });
+const SEEDS_SHARE = sized({ quick: 20, wide: 5, exhaustive: 1 });
 
 /** Real time a test may take for each of its seeds. CI runs it at a low priority. */
 const LIMIT_MS_PER_SEED = 600_000;
 
 /**
- * Runs a test on seeds 1 … `count`, or on the first share of them, and prints how to replay a
- * failure. The variable `SEED` names other seeds.
+ * Runs a test on `count` seeds, or on a share of them, and prints how to replay a failure. The
+ * variables `SEED` and `FIRST_SEED` name other seeds.
  */
 export function onSeeds(
   title: string,
@@ -32,5 +32,6 @@ export function onSeeds(
 function replay(title: string, seed: number): string {
   const file = relative(process.cwd(), expect.getState().testPath ?? '');
   const name = title.replace(/:.*/, ':');
-  return `SEED=${seed} npx vitest run ${file} -t '${name}'`;
+  const scale = process.env['QUORATE_TEST_SCALE'];
+  return `${scale ? `QUORATE_TEST_SCALE=${scale} ` : ''}SEED=${seed} npx vitest run ${file} -t '${name}'`;
 }

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import type { ErrorCode } from '../../api/index.ts';
-import { seedsOr, sized } from '../../io/testing/variables.ts';
+import { onFixedSeeds, seedsOr, sized } from '../../io/testing/variables.ts';
 import { Prng } from '../../lib/index.ts';
 import type { Clerk } from '../clerk.ts';
 import { asRefusal } from '../error-traits.ts';
@@ -136,5 +136,5 @@ it(`what is guarded by a lock is done by one at a time (${SEEDS / 2} seeds)`, as
     for (const clerk of clerks) await world.run(clerk.close());
   }
   // Leases are lost too, or the runs prove little.
-  expect(lost.count).toBeGreaterThan(SEEDS / 6);
+  onFixedSeeds(() => expect(lost.count).toBeGreaterThan(SEEDS / 6));
 });

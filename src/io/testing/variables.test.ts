@@ -31,6 +31,15 @@ test.each([
 });
 
 test.each([
+  [{}, 1],
+  [{ FIRST_SEED: '900' }, 0],
+])('with %j, a check of rare cases runs %i times', async (variables, times) => {
+  const check = vi.fn();
+  (await loadWith(variables)).onFixedSeeds(check);
+  expect(check).toHaveBeenCalledTimes(times);
+});
+
+test.each([
   ['', [1, 1]],
   ['wide', [2, 1]],
   ['full', [2, 0]],

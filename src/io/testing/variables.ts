@@ -39,9 +39,17 @@ export function seedsOr(count: number, first = 1): readonly number[] {
   return GIVEN_SEEDS ?? fixedSeeds(count, FIRST_SEED ?? first);
 }
 
-/** Seeds that no variable changes, for a test that must reach a rare case or find a planted bug. */
+/** Seeds that no variable changes, for a test that must find a planted bug. */
 export function fixedSeeds(count: number, first = 1): readonly number[] {
   return Array.from({ length: count }, (_, at) => first + at);
+}
+
+/**
+ * Runs a check that a random test has reached its rare cases. `FIRST_SEED` leaves it out, because
+ * other seeds may miss such a case although the product is right.
+ */
+export function onFixedSeeds(check: () => void): void {
+  if (FIRST_SEED === null) check();
 }
 
 /** `UPDATE_GOLDEN=1` lets tests rewrite their golden files. */

@@ -7,7 +7,7 @@ import {
   type Role,
   singleKey,
 } from '../../api/index.ts';
-import { sized } from '../../io/testing/variables.ts';
+import { onFixedSeeds, sized } from '../../io/testing/variables.ts';
 import { compareBytes } from '../../lib/index.ts';
 import { text } from '../testing/harness.ts';
 import { isAllowed, isKeyAllowed, rightsOf } from './permissions.ts';
@@ -59,7 +59,7 @@ test('a range is allowed when some permission of some role allows each key of it
     expect(isAllowed(rightsOf([], all), what, keyRange(from, end))).toBe(expected);
   });
   fc.assert(isAsModel, { numRuns: sized({ quick: 4_000, wide: 20_000 }) });
-  expect(allowed).toBeGreaterThan(sized({ quick: 100, wide: 500 }));
+  onFixedSeeds(() => expect(allowed).toBeGreaterThan(sized({ quick: 100, wide: 500 })));
 });
 
 test('the role root allows everything, the user or an empty role of another name nothing', () => {

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
-import { GIVEN_SEEDS } from '../../io/testing/variables.ts';
+import { GIVEN_SEEDS, onFixedSeeds, seedsOr } from '../../io/testing/variables.ts';
 import { CORNERS, type Corner, Schedule } from './schedule.ts';
 
-const SEEDS = 100;
+const SEEDS = seedsOr(100, 0);
 const STEPS = 2000;
 const SEEDS_PER_TEST = 50;
 /** The default seeds must reach every corner case this often, or the schedule is biased. */
@@ -27,10 +27,11 @@ if (GIVEN_SEEDS !== null) {
   });
 } else {
   const corners = new Map<Corner, number>(CORNERS.map((corner) => [corner, 0]));
-  for (let first = 0; first < SEEDS; first += SEEDS_PER_TEST) {
-    const last = Math.min(first + SEEDS_PER_TEST, SEEDS) - 1;
+  for (let at = 0; at < SEEDS.length; at += SEEDS_PER_TEST) {
+    const seeds = SEEDS.slice(at, at + SEEDS_PER_TEST);
+    const [first, last] = [seeds[0], seeds.at(-1)];
     test(`any schedule keeps the invariants and recovers, seeds ${first} to ${last}`, () => {
-      for (let seed = first; seed <= last; seed++) {
+      for (const seed of seeds) {
         const { cluster, corners: reached } = run(seed);
         expect(cluster.oracle.commitIndex).toBeGreaterThan(0);
         for (const [corner, count] of reached) {
@@ -42,7 +43,8 @@ if (GIVEN_SEEDS !== null) {
 
   test('the schedules reach every corner', () => {
     const rare = [...corners].filter(([, count]) => count < CORNER_MIN);
-    expect(rare).toEqual([]);
+    expect([...corners.values()]).not.toContain(0);
+    onFixedSeeds(() => expect(rare).toEqual([]));
   });
 
   test('the same seed gives the same history', () => {

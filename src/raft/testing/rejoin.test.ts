@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { seedsOr, sized } from '../../io/testing/variables.ts';
+import { fixedSeeds, seedsOr, sized } from '../../io/testing/variables.ts';
 import { Prng } from '../../lib/index.ts';
 import type { Answer } from '../../server/membership/ask-terms.ts';
 import { floorOf } from '../../server/recovery/floor.ts';
@@ -180,9 +180,10 @@ function run(seed: number, rule: Rule): Storm {
   return storm;
 }
 
-const seeds = seedsOr(sized({ quick: 15, wide: 60 }), 0);
+const STORMS = sized({ quick: 15, wide: 60 });
 
 test('members that lose their disks and rejoin by the rule never cost a committed entry', () => {
+  const seeds = seedsOr(STORMS, 0);
   let committed = 0;
   let rejoined = 0;
   for (const seed of seeds) {
@@ -195,7 +196,7 @@ test('members that lose their disks and rejoin by the rule never cost a committe
 });
 
 test('a member that does not ask breaks what was promised in the same storms', () => {
-  const broken = seeds.filter((seed) => {
+  const broken = fixedSeeds(STORMS, 0).filter((seed) => {
     try {
       new Storm(seed, forgetful).run(STEPS);
       return false;
@@ -206,7 +207,7 @@ test('a member that does not ask breaks what was promised in the same storms', (
       );
     }
   });
-  expect(broken.length).toBeGreaterThan(seeds.length / 10);
+  expect(broken.length).toBeGreaterThan(STORMS / 10);
 });
 
 /** Member 2 loses its disk, with it an entry that 3 never had, and comes back when 1 is gone. */

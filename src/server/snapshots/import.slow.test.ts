@@ -8,7 +8,7 @@ import { databaseOf } from '../../bbolt/testing/tables.ts';
 import { hashKeys } from '../../etcd/hash-kv.ts';
 import { ETCD_LIMITS, type EtcdMember } from '../../etcd/index.ts';
 import { Pacer, systemClock } from '../../io/index.ts';
-import { SEED } from '../../io/testing/variables.ts';
+import { onFixedSeeds, SEED } from '../../io/testing/variables.ts';
 import { StateView } from '../../kv/index.ts';
 import { Prng } from '../../lib/index.ts';
 import { MachineWorld, randomOperation } from '../testing/database.ts';
@@ -267,8 +267,8 @@ describe('a file is refused', () => {
       if (made === null) refused++;
       else expectSound(made, `file ${n}: SEED=${SEED}`);
     }
-    expect(refused).toBeGreaterThan(10);
-    expect(refused).toBeLessThan(140);
+    onFixedSeeds(() => expect(refused).toBeGreaterThan(10));
+    onFixedSeeds(() => expect(refused).toBeLessThan(140));
   });
 
   test('when it is left by the signal', async () => {

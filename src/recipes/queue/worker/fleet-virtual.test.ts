@@ -7,7 +7,7 @@ import { type ChannelFactory, type Clerk, createClerk } from '../../../client/in
 import { coreOf } from '../../../client/internal.ts';
 import { FakeCluster } from '../../../client/testing/fake-cluster.ts';
 import { MachineBackend } from '../../../client/testing/machine-backend.ts';
-import { sized } from '../../../io/testing/variables.ts';
+import { seedsOr, sized } from '../../../io/testing/variables.ts';
 import { deferred, Prng } from '../../../lib/index.ts';
 import { withVirtualCluster } from '../../../sim/app/index.ts';
 import { type JobHandler, type Queue, queue, type WorkOptions } from '../../index.ts';
@@ -280,7 +280,7 @@ test('a prefetched job does not start after its cancel', () =>
     expect(handler).toHaveBeenCalledTimes(29);
   }));
 
-const SEEDS = Array.from({ length: sized({ quick: 1, wide: 4, full: 100 }) }, (_, n) => n + 1);
+const SEEDS = seedsOr(sized({ quick: 1, wide: 4, full: 25, exhaustive: 100 }));
 
 test.each(SEEDS)('unequal workers keep a rate with blocks, and use it (seed %i)', (seed) =>
   withFleet(async ({ jobs, start }) => {
