@@ -52,7 +52,7 @@ const PROJECTS = [
       'test/{crash,founding,virtual}/*.test.ts',
     ],
   },
-  { name: 'real', include: ['{src,test}/**/*.test.ts'] },
+  { name: 'real', include: ['{src,test,.ci}/**/*.test.ts'] },
 ];
 
 const { filter, options } = parseCLI(['vitest', ...process.argv.slice(2)], {

@@ -6,8 +6,9 @@ declare -A debian=(
   [etcd]='golang-go golang-etcd-server-dev gcc libc6-dev'
   [faults]='gcc libc6-dev strace'
   [system]='haproxy procps postgresql'
-  [exhaustive]='haproxy gcc libc6-dev strace'
   [image]='buildah debootstrap iproute2'
+  [platforms]='wine wine64 musl musl-tools qemu-user libc6-arm64-cross libstdc++6-arm64-cross
+    gcc libc6-dev binutils'
   [dashboard]='chromium fonts-dejavu-core'
 )
 if [ -n "${CHROMIUM:-}" ]; then debian[dashboard]='fonts-dejavu-core'; fi

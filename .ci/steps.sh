@@ -16,17 +16,20 @@ failure() { printf '\nFAILED: %s\n' "$*" | tee -a "$report/failures"; }
 record() { echo "$3 $2 $((SECONDS - $2)) ${lane:+meanwhile: }$1" >>"$report/steps"; }
 
 # count FILE: prints the passed and failed tests of a vitest JSON report; no report is a failure.
+# If `replay` is set, each failed file is noted after that command.
 count() {
   node -e '
     const { appendFileSync, readFileSync } = require("node:fs");
+    const path = require("node:path");
     const r = JSON.parse(readFileSync(process.argv[1], "utf8"));
     console.log([r.numPassedTests, r.numTotalTests - r.numPassedTests + (r.success || r.numFailedTests > 0 ? 0 : 1)].join(" "));
     for (const file of r.testResults.filter(({ status }) => status !== "passed")) {
       const failed = file.assertionResults.filter(({ status }) => status !== "passed");
       const texts = failed.map((test) => `${test.fullName} (${test.status})\n${test.failureMessages.join("\n")}`);
-      appendFileSync(process.argv[2], `\n${file.name}\n${file.message}\n${texts.join("\n")}\n`);
+      const replay = process.argv[3] && `replay: ${process.argv[3]} ${path.relative(".", file.name)}\n`;
+      appendFileSync(process.argv[2], `\n${file.name}\n${replay}${file.message}\n${texts.join("\n")}\n`);
     }
-  ' "$1" "$report/failures" || echo '0 1'
+  ' "$1" "$report/failures" "${replay:-}" || echo '0 1'
 }
 
 # vitest NAME COMMAND…: counts the tests of one run of vitest.
@@ -76,14 +79,29 @@ collect() {
 # on_node VERSION COMMAND…: runs the command with that Node first in the PATH.
 on_node() { PATH="$report/node-$1:$PATH" "${@:2}"; }
 
-# as_newcomer COMMAND…: runs it in a copy without .git, whose path has spaces and non-ASCII letters,
-# in another time zone and locale, and not as root.
+# clone_as_on_windows DIR: checks out the working tree's files, committed or not, as Git for Windows
+# does. It uses a repository of its own, so it needs no history and changes none.
+clone_as_on_windows() {
+  local origin=$report/origin.git
+  local git=(git --git-dir="$origin" --work-tree=. -c user.name=CI -c user.email=ci@localhost)
+  git init --quiet --bare --initial-branch=main "$origin" &&
+    "${git[@]}" add --all &&
+    "${git[@]}" commit --quiet --no-verify --no-gpg-sign --message 'The working tree' &&
+    git clone --quiet -c core.autocrlf=true "$origin" "$1" &&
+    rm -rf "$1/.git" "$origin"
+}
+
+# as_newcomer COMMAND…: runs it in such a clone without .git, whose path has spaces and non-ASCII
+# letters, in another time zone and locale, and not as root. As on a Mac, TMPDIR lies behind a link.
 as_newcomer() (
   home=$report/home
   copy="$home/My Projects/Größe 日本"
   trap 'rm -rf "$home"' EXIT
-  mkdir -p "$copy" "$home/bin"
-  tar -c --exclude=./.git . | tar -x -C "$copy"
+  mkdir -p "$copy" "$home/bin" "$home/private/var/T"
+  ln -s private/var "$home/var"
+  clone_as_on_windows "$copy" || exit
+  # The build for the tests is in node_modules, and stays valid because it goes by content.
+  tar -c node_modules/ dist | tar -x -C "$copy"
   if [ "$EUID" = 0 ]; then
     # Node may be installed where only root can read.
     cp "$(node -p process.execPath)" "$home/bin/node"
@@ -92,7 +110,8 @@ as_newcomer() (
     chown -R nobody "$home"
     set -- setpriv --reuid=nobody --regid="$(id -g nobody)" --clear-groups "$@"
   fi
-  cd "$copy" && env -i HOME="$home" PATH="$home/bin:$PATH" TZ=Asia/Kathmandu LANG=tr_TR.UTF-8 "$@"
+  cd "$copy" && env -i HOME="$home" TMPDIR="$home/var/T/" PATH="$home/bin:$PATH" \
+    TZ=Asia/Kathmandu LANG=tr_TR.UTF-8 "$@"
 )
 
 finish() {

@@ -52,7 +52,7 @@ jobs:
       matrix:
         system: [macos-latest, windows-latest]
     runs-on: ${{ matrix.system }}
-    timeout-minutes: 20
+    timeout-minutes: 30
     steps:
       - uses: actions/checkout@v5
       - uses: actions/setup-node@v5
@@ -61,6 +61,16 @@ jobs:
       - run: npm ci
       - run: node test/install/program.mjs
       - run: npm run demo
+      - run: npm test
+
+  alpine:
+    runs-on: ubuntu-latest
+    timeout-minutes: 20
+    container: node:24-alpine
+    steps:
+      - uses: actions/checkout@v5
+      - run: npm ci
+      - run: node test/platforms/tour.mjs
 
   image:
     runs-on: ubuntu-latest

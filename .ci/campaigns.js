@@ -1,0 +1,237 @@
+/*
+ * The long campaigns. `.ci/run full` runs all of them, and `.ci/run since COMMIT` those that guard a
+ * changed path. They run at the scale `full`, with seeds from `FIRST_SEED` on.
+ */
+
+/**
+ * @typedef {object} Campaign
+ * @property {string} name Its name as a stage of `.ci/run full`, and in `needs.sh`.
+ * @property {Phase} phase
+ * @property {readonly string[]} guards Folders, with a final `/`, and files. A change in one selects
+ *   the campaign. So does a change of its tests, or of the helpers that they import.
+ * @property {readonly string[]} [files] Test files, and folders. A folder stands for the slow and
+ *   tools tests below it. The longest entry of the table decides, so each file runs only once.
+ * @property {readonly string[]} [commands] Lines of bash. Each is a check.
+ * @property {number} [workers] Files that run at the same time. Default: 2.
+ * @property {number} [node] The version of Node for its files. Default: that of the machine.
+ * @property {Readonly<Record<string, string>>} [variables] More variables for its files.
+ */
+
+/**
+ * - `first`: may rebuild dist/, so nothing else runs meanwhile.
+ * - `background`: only computes. It runs on Node 24, in the time that the next phase leaves idle.
+ * - `foreground`: has real clocks, and often waits.
+ * - `last`: needs both cores, or rebuilds dist/.
+ *
+ * @typedef {'first' | 'background' | 'foreground' | 'last'} Phase
+ */
+
+/** @type {(names: string) => string[]} */
+const src = (names) => names.split(' ').map((name) => `src/${name}/`);
+
+/** @type {(folder: string, names: string) => string[]} */
+const tests = (folder, names) => names.split(' ').map((name) => `${folder}/${name}.test.ts`);
+
+/** The code that a member runs between a request and its disk. */
+const MEMBER = src('lib io api raft store kv wal transport replica server');
+const SIMULATED = [...MEMBER, ...src('client checker sim')];
+/** Members that the command starts, and their clerks. */
+const PROCESSES = [...MEMBER, ...src('client grpc cli')];
+
+/** @type {readonly Campaign[]} */
+export const CAMPAIGNS = [
+  {
+    name: 'install',
+    phase: 'first',
+    files: ['test/install/'],
+    workers: 3,
+    guards: [...src('io cli client recipes server'), 'package.json', 'proto/'],
+  },
+  {
+    name: 'crash',
+    phase: 'background',
+    files: ['test/crash/', 'src/wal/', ...tests('src/wal', 'crash disk-error terms-file wal')],
+    guards: MEMBER,
+  },
+  {
+    name: 'consensus',
+    phase: 'background',
+    files: [
+      'src/raft/',
+      'test/virtual/',
+      ...tests('src/raft/testing', 'rejoin'),
+      ...tests('test/founding', 'search'),
+      ...tests('test/virtual', 'kv-a kv-b kv-scripted rebuilt-state rsm'),
+      ...tests('test/virtual', 'raft-a-election raft-b-log raft-c-persistence raft-d-snapshots'),
+    ],
+    guards: SIMULATED,
+  },
+  {
+    name: 'data',
+    phase: 'background',
+    files: [
+      ...src('api checker kv'),
+      ...tests('src', 'api/codec bbolt/reader grpc/fuzz.slow lib/int-map'),
+      ...tests('src/kv', 'counts fuzz model pauses read-cost sessions/histories'),
+      ...tests('src/kv/access', 'guard-cost permissions'),
+      ...tests('src/store', 'draft durable-store.slow first-state.slow movable-store.slow'),
+      ...tests('src/store', 'oversized.slow packing.slow snapshot.slow'),
+    ],
+    guards: [...src('lib io api store kv bbolt checker grpc'), 'proto/'],
+  },
+  {
+    name: 'simulator',
+    phase: 'background',
+    files: ['src/sim/', 'src/cli/commands/sim.slow.test.ts'],
+    guards: [...SIMULATED, 'src/cli/commands/sim.ts'],
+  },
+  {
+    name: 'apps',
+    phase: 'background',
+    files: [
+      'test/shop/',
+      'test/sim/',
+      'src/sim/app/blows.slow.test.ts',
+      ...tests('src/recipes/queue/worker', 'fleet-virtual'),
+      ...tests('test', 'holding/table-virtual recipes/queue-sim.slow recipes/steps-sim.slow'),
+    ],
+    guards: [...SIMULATED, ...src('recipes undo backup cli')],
+  },
+  {
+    name: 'sim',
+    phase: 'background',
+    commands: ['npm run sim -- --from "$FIRST_SEED" --seeds 60'],
+    guards: SIMULATED,
+  },
+  {
+    // Each bug has its own seeds, which are known to find it.
+    name: 'planted',
+    phase: 'background',
+    commands: ['npm run sim -- --planted'],
+    guards: SIMULATED,
+  },
+  {
+    name: 'upgrade',
+    phase: 'foreground',
+    files: ['test/upgrade/'],
+    workers: 3,
+    variables: { SECONDS_PER_MIX: '12' },
+    guards: [...PROCESSES, ...src('recipes embed')],
+  },
+  {
+    name: 'backup',
+    phase: 'foreground',
+    files: ['test/backup/'],
+    workers: 3,
+    guards: [...PROCESSES, ...src('backup')],
+  },
+  {
+    name: 'faults',
+    phase: 'foreground',
+    files: ['test/disk-faults/', 'test/kill/', 'test/kill/kill.test.ts'],
+    guards: PROCESSES,
+  },
+  {
+    name: 'demo',
+    phase: 'foreground',
+    commands: ['npm run demo -- --seconds 25', 'npm run bench -- --short'],
+    guards: [...PROCESSES, ...src('checker recipes'), 'bench/'],
+  },
+  {
+    name: 'embed',
+    phase: 'foreground',
+    files: [
+      'src/embed/',
+      'test/released/',
+      ...tests('src/server/member', 'replaced.slow'),
+      ...tests('test', 'in-an-application.slow replica.slow replica-members.slow'),
+      ...tests('test/sim', 'replicas.slow'),
+    ],
+    workers: 3,
+    guards: [...PROCESSES, ...src('embed recipes backup etcd3 sim'), 'package.json'],
+  },
+  {
+    // All slow and tools tests that no other campaign names. They often wait for elections.
+    name: 'system',
+    phase: 'foreground',
+    files: ['src/', 'test/', 'src/sim/app/simulate.slow.test.ts'],
+    workers: 3,
+    guards: [
+      ...PROCESSES,
+      ...src(
+        'advice backup bbolt checker dashboard doctor etcd etcd3 gateway recipes sim undo watch',
+      ),
+      'examples/',
+      'packaging/',
+    ],
+  },
+  {
+    // Quick tests with a larger size, which use real clocks or sockets.
+    name: 'wide',
+    phase: 'foreground',
+    files: [
+      ...tests('src', 'etcd/codec gateway/json-codec gateway/websocket undo/undo'),
+      ...tests('src/cli/formats', 'formats yaml'),
+      ...tests('src/client', 'clerk-property coordination/following-property'),
+      ...tests('src/replica', 'commit-watch disk-watch slow-link storm'),
+      ...tests('src/server', 'access/jwt-tokens access/passwords member/service snapshots/file'),
+    ],
+    node: 24,
+    guards: [...PROCESSES, ...src('etcd gateway undo recipes watch'), 'proto/'],
+  },
+  {
+    // `etcdctl check perf` measures speed.
+    name: 'etcd',
+    phase: 'last',
+    files: ['test/etcd/'],
+    workers: 1,
+    guards: [...PROCESSES, ...src('etcd etcd3 gateway watch bbolt recipes'), 'proto/', '.ci/etcd'],
+  },
+  {
+    name: 'requests',
+    phase: 'last',
+    files: ['test/access/', 'test/requests/'],
+    variables: { SECONDS_OF_REQUESTS: '60' },
+    guards: [...src('lib io api kv server client grpc etcd gateway watch dashboard'), 'proto/'],
+  },
+  {
+    name: 'dashboard',
+    phase: 'last',
+    files: ['test/dashboard/'],
+    guards: [...src('dashboard gateway server client doctor advice recipes undo'), 'web/'],
+  },
+  {
+    name: 'kubernetes',
+    phase: 'last',
+    files: ['test/kubernetes/'],
+    workers: 1,
+    guards: [...src('api kv server cli grpc etcd watch'), 'packaging/'],
+  },
+  {
+    name: 'operator',
+    phase: 'last',
+    files: ['test/operator/', 'test/members/move.slow.test.ts'],
+    workers: 1,
+    variables: { PARALLEL: '3' },
+    guards: [...PROCESSES, ...src('advice doctor backup')],
+  },
+  {
+    // Sockets, TLS, native code and the timers of `quorate/sim` differ between versions of Node.
+    name: 'nodes',
+    phase: 'last',
+    commands: ['tests_on_node 24', 'tests_on_node 26'],
+    guards: src('io store transport grpc gateway client server sim'),
+  },
+  {
+    name: 'image',
+    phase: 'last',
+    commands: ['on_node 24 .ci/image'],
+    guards: [...src('cli'), 'packaging/', 'package.json', '.ci/image', '.dockerignore'],
+  },
+  {
+    name: 'platforms',
+    phase: 'last',
+    commands: ['windows', 'musl', 'arm64'].map((name) => `on_node 24 .ci/platforms ${name}`),
+    guards: [...src('io store wal transport server cli'), 'package.json'],
+  },
+];
