@@ -42,7 +42,7 @@ export function obstaclesIn(root, { isTrial }) {
   );
   const pages = ['README.md', 'docs/manual/START.md', 'packaging/helm/values.yaml'];
   for (const path of [...pages, ...packaging.map((name) => `packaging/${name}`)]) {
-    const names = [...read(path).matchAll(/\bquorate[:-](latest|\d+\.\d+\.\d+)/g)];
+    const names = [...read(path).matchAll(/\bquorate(?:-client)?[:-](latest|\d+\.\d+\.\d+)/g)];
     const stale = names.find(([, named]) => named !== version);
     if (stale !== undefined) obstacles.push(`${path}: names ${stale[0]}; change it to ${version}`);
   }

@@ -58,23 +58,23 @@ async function main() {
 async function release(clone) {
   const commit = git('rev-parse', '--short=7', 'HEAD');
   const { version } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
-  const tarball = `quorate-${version}.tgz`;
+  const tarballs = [`quorate-${version}.tgz`, `quorate-client-${version}.tgz`];
   git('-c', 'advice.detachedHead=false', 'clone', '--quiet', '.', clone);
   run(clone, 'npm ci');
   const recorded = await record(clone, { commit, version });
-  run(clone, 'npm pack --ignore-scripts --loglevel=warn');
-  run(clone, 'npm test -- test/install/install -t packed', {
-    QUORATE_TEST_PACKAGE: join(clone, tarball),
+  run(clone, 'node scripts/pack.js', { INIT_CWD: clone });
+  run(clone, 'npm test -- test/install/install test/install/client -t packed', {
+    QUORATE_TEST_PACKAGES: clone,
   });
   if (flag === '--dry-run') return console.log(`\n${commit} can be released as ${version}.`);
 
-  for (const path of [...recorded, tarball]) {
+  for (const path of [...recorded, ...tarballs]) {
     cpSync(join(clone, path), join(ROOT, path), { recursive: true });
   }
   rmSync(join(ROOT, NEXT, 'program'), { recursive: true, force: true });
   writeFileSync(join(ROOT, NEXT, 'run.ts'), NO_PROGRAMS);
   console.log(`
-${tarball} is ready, and nothing was published. Next:
+${tarballs.join(' and ')} are ready, and nothing was published. Next:
 
   git tag v${version} ${commit}
   npm version --no-git-tag-version minor

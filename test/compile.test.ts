@@ -19,7 +19,9 @@ test.each([
     utimesSync(path, time, time);
   };
   for (const name of ['tsconfig', 'tsconfig.build', 'package-lock']) write(`${name}.json`, '{}');
-  for (const name of ['bundle', 'licenses']) write(`scripts/${name}.js`, '');
+  for (const name of ['bundle', 'bundle-client', 'licenses', 'shared-parts']) {
+    write(`scripts/${name}.js`, '');
+  }
   write('src/a.ts', "export const a: string = 'source';");
   write('node_modules/.package-lock.json', '{}', installed);
   write('dist/a.js', "export const a = 'built';", built);

@@ -8,15 +8,19 @@ import type TypeScript from 'typescript';
 const require = createRequire(import.meta.url);
 
 const CONFIGS = ['tsconfig.json', 'tsconfig.build.json'];
-/** The bundle depends on these files, beside the sources. */
-const BUNDLE_INPUTS = ['package-lock.json', 'scripts/bundle.js', 'scripts/licenses.js'];
+const BUNDLERS = ['scripts/bundle.js', 'scripts/bundle-client.js'];
+/** The bundles depend on these files, beside the sources. */
+const BUNDLE_INPUTS = [
+  ...BUNDLERS,
+  ...['package-lock.json', 'scripts/licenses.js', 'scripts/shared-parts.js'],
+];
 
 /** Hash of each compiled file's source, by its path below `src`; `bundle` covers all inputs. */
 type Hashes = Readonly<Record<string, string>>;
 type Transpile = (source: string, fileName: string) => string;
 
 /**
- * Compiles `src` file by file into `outDir`, without checking types, and bundles the command. Files
+ * Compiles `src` file by file into `outDir`, without checking types, and makes the bundles. Files
  * whose source has not changed are left alone: most calls then take a tenth of a second.
  */
 export function compile({
@@ -52,9 +56,9 @@ export function compile({
     .update(JSON.stringify([after, inputs]))
     .digest('hex');
   if (after['bundle'] !== before['bundle']) {
-    execFileSync(process.execPath, [join(root, 'scripts', 'bundle.js'), outDir], {
-      stdio: 'inherit',
-    });
+    for (const script of BUNDLERS) {
+      execFileSync(process.execPath, [join(root, script), outDir], { stdio: 'inherit' });
+    }
   }
   for (const name of Object.keys(before)) {
     if (after[name] === undefined) rmSync(outputOf(outDir, name), { force: true });

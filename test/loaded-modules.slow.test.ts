@@ -10,7 +10,7 @@ import { ProcessCluster } from '../src/cli/cluster/index.ts';
 const DIST = new URL('..', pathToFileURL(inject('quorateMain'))).href;
 const SHARED = ['api', 'client', 'io', 'lib'];
 
-/** The package's modules that a new process loads for a clerk, as paths below `dist`. */
+/** The sources of the files that a new process loads for a clerk, as paths below `src`. */
 async function loadedFor(store: string): Promise<string[]> {
   // A clerk without a session name connects only for its first call.
   const program = `
@@ -24,7 +24,10 @@ async function loadedFor(store: string): Promise<string[]> {
     session.post('Debugger.enable');`;
   const words = ['--input-type=module', '--eval', program];
   const { stdout } = await promisify(execFile)(process.execPath, words);
-  return stdout.split('\n').flatMap((url) => (url.startsWith(DIST) ? url.slice(DIST.length) : []));
+  const files = stdout.split('\n').filter((url) => url.startsWith(DIST));
+  expect(files.length).toBeLessThan(10);
+  const texts = files.map((url) => readFileSync(new URL(url), 'utf8'));
+  return texts.join('\n').match(/(?<=^\/\/ src\/).*/gm) ?? [];
 }
 
 function foldersOf(paths: readonly string[]): string[] {
@@ -35,13 +38,13 @@ test("a plain clerk loads no server module, and of etcd's messages only those of
   const loaded = await loadedFor('quorate');
   expect(foldersOf(loaded)).toEqual(SHARED);
   const ofEtcd = loaded.filter((path) => path.includes('etcd/'));
-  expect(ofEtcd.sort()).toEqual(['api/etcd/auth.js', 'api/etcd/common.js']);
+  expect(ofEtcd.sort()).toEqual(['api/etcd/auth.ts', 'api/etcd/common.ts']);
 });
 
 test('a clerk on etcd loads no server module', async () => {
   const loaded = await loadedFor('etcd');
   expect(foldersOf(loaded)).toEqual(SHARED);
-  expect(loaded).toContain('api/etcd/kv.js');
+  expect(loaded).toContain('api/etcd/kv.ts');
 });
 
 /** Prints each file and each module of Node that was required, at the exit. */

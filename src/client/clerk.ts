@@ -1,5 +1,5 @@
 import { KvError, type MemberStatus } from '../api/index.ts';
-import { systemClock, systemRandom } from '../io/index.ts';
+import { simulator, systemClock, systemRandom } from '../io/index.ts';
 import { assert, EMPTY_BYTES } from '../lib/index.ts';
 import {
   type AtomicOptions,
@@ -132,6 +132,8 @@ export class Clerk<D extends ValueAs = 'text'> {
    *   user or password; DEADLINE_* or CANCELLED_* if the session did not open in time.
    */
   static async connect<D extends ValueAs = 'text'>(options: ClerkOptions<D>): Promise<Clerk<D>> {
+    const simulated = simulator().connect(options) as Promise<Clerk<D>> | null;
+    if (simulated !== null) return await simulated;
     checkOptions(options);
     const system = { clock: systemClock, random: systemRandom };
     const [dial, login] = [dialer(options.tls), loginOf(options.auth)];

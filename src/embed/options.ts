@@ -96,7 +96,7 @@ export interface Config extends Listed {
 /** @throws ConfigError */
 export async function readConfig(options: StartReplicaOptions): Promise<Config> {
   checkOptions(options);
-  const simulated = simulator.currentProcess();
+  const simulated = simulator().currentProcess();
   const { dataDir, io } = await storageOf(options.dataDir, simulated);
   const localhost = simulated === null ? await localhostAddress() : '127.0.0.1';
   const members = membersOf(options.members, localhost);

@@ -28,6 +28,8 @@ export { renameWithRetries } from './rename.ts';
 export { RepeatGate } from './repeat-gate.ts';
 export { openScratchFile, type ScratchFile } from './scratch-file.ts';
 export {
+  NO_SIMULATOR,
+  SIMULATOR,
   type SimulatedProcess,
   simulator,
   type WatchedQueue,

@@ -38,25 +38,37 @@ export interface WatchedSchedule {
   nextDueMs(afterMs: number): number | null;
 }
 
-/**
- * Lets a public entry that takes no `Io` run unchanged in `quorate/sim`, without loading it. A
- * running simulation replaces these functions.
- */
-export const simulator = {
+type Handler = (...given: never[]) => unknown;
+
+/** What a running simulation offers. Each function leaves code outside its processes alone. */
+export interface Simulator {
   /** The process to which the running code belongs; null in the real world. */
-  currentProcess(): SimulatedProcess | null {
-    return null;
-  },
+  currentProcess(): SimulatedProcess | null;
+  /** Replaces `Clerk.connect` with a clerk of the virtual cluster; null in the real world. */
+  connect(options: unknown): Promise<unknown> | null;
   /** Lets a simulation see the runs and errors of a handler, which a recipe may catch. */
-  watched<F extends (...given: never[]) => unknown>(_what: string, handler: F): F {
-    return handler;
-  },
+  watched<F extends Handler>(what: string, handler: F): F;
   /** The same for a schedule, to whose due times the simulation skips. */
-  scheduled<F extends (...given: never[]) => unknown>(_schedule: WatchedSchedule, work: F): F {
-    return work;
-  },
+  scheduled<F extends Handler>(schedule: WatchedSchedule, work: F): F;
   /** The same for a worker, whose jobs the simulation also waits for. */
-  worker<F extends (...given: never[]) => unknown>(_queue: WatchedQueue, handler: F): F {
-    return handler;
-  },
+  worker<F extends Handler>(queue: WatchedQueue, handler: F): F;
+}
+
+/**
+ * The property of `globalThis` that holds the running simulation. Every copy of the client finds it
+ * there, also that of another version. So `Simulator` may only grow, by optional functions.
+ */
+export const SIMULATOR = Symbol.for('quorate.simulator');
+
+export const NO_SIMULATOR: Simulator = {
+  currentProcess: () => null,
+  connect: () => null,
+  watched: (_, handler) => handler,
+  scheduled: (_, work) => work,
+  worker: (_, handler) => handler,
 };
+
+/** Lets a public entry that takes no `Io` run unchanged in `quorate/sim`, without loading it. */
+export function simulator(): Simulator {
+  return Reflect.get(globalThis, SIMULATOR) ?? NO_SIMULATOR;
+}

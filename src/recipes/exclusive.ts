@@ -97,7 +97,7 @@ export async function whileLeader(
   check('whileLeader: name', name, NAME);
   check('whileLeader: work', work, FUNCTION);
   checkOptions('whileLeader', options, { ...HOLD_RULES, value: STRING });
-  await lead(clerk, name, simulator.watched('whileLeader', work), options);
+  await lead(clerk, name, simulator().watched('whileLeader', work), options);
 }
 
 /** `whileLeader` for arguments that are already checked. */

@@ -28,7 +28,7 @@ export async function respondWith<R extends HttpRequest>(
 ): Promise<HttpResponse> {
   const { what, request, earlier } = exchange;
   const respond = async (run: Run): Promise<HttpResponse> => {
-    const result = await simulator.watched(what, handler)(request, run);
+    const result = await simulator().watched(what, handler)(request, run);
     check(`${what}: the result of the handler`, result, RESPONSE);
     return await responseOf({ status: result.status, headers: earlier }, result);
   };

@@ -1,4 +1,3 @@
-import { STATUS_CODES } from 'node:http';
 import { KvError } from '../api/index.ts';
 import { isBytes } from '../lib/index.ts';
 import { grouped } from './arguments.ts';
@@ -59,13 +58,23 @@ export function replayOf({ status, headers, body }: StoredResponse): HttpRespons
   return { status, headers: marked, body: Buffer.from(body, 'base64') };
 }
 
+/** Node has these too, but an import of `node:http` doubles the time to load the recipes. */
+const TITLES = {
+  400: 'Bad Request',
+  409: 'Conflict',
+  415: 'Unsupported Media Type',
+  422: 'Unprocessable Entity',
+  500: 'Internal Server Error',
+  503: 'Service Unavailable',
+};
+
 /** A refusal as problem details. 409 and 503 ask the client to retry. */
-export function problem(status: number, detail: string): HttpResponse {
+export function problem(status: keyof typeof TITLES, detail: string): HttpResponse {
   const retry = status === 409 || status === 503 ? { 'retry-after': '1' } : {};
   return {
     status,
     headers: { 'content-type': 'application/problem+json', ...retry },
-    body: Buffer.from(JSON.stringify({ title: STATUS_CODES[status], status, detail })),
+    body: Buffer.from(JSON.stringify({ title: TITLES[status], status, detail })),
   };
 }
 

@@ -77,7 +77,7 @@ export async function once<T>(
   const commit = ({ atomically, signal: held, fencingToken }: Held): Promise<unknown> =>
     atomically(async (tx) => {
       const run = { tx, fencingToken, run: ++attempts.runs };
-      const answer = await runInTime(limit, held, run, simulator.watched('once', work));
+      const answer = await runInTime(limit, held, run, simulator().watched('once', work));
       warnIfStopped(task.what, held);
       return putAnswer(tx, task, answer);
     });

@@ -112,7 +112,7 @@ export async function schedule(
     lastKey: `${prefix}last`,
     patternKey: `${prefix}pattern`,
     pattern: JSON.stringify({ cron, timezone }),
-    work: simulator.scheduled({ what, nextDueMs }, work),
+    work: simulator().scheduled({ what, nextDueMs }, work),
     onError: options.onError ?? report,
     catchUp,
     begun: null,

@@ -26,10 +26,16 @@ export function clerkExamples(): { readonly story: string; readonly login: strin
   return { story, login };
 }
 
+/** The page's programs, for a cluster at these endpoints. */
+export function programsFor(page: string, endpoints: string): string[] {
+  return blocksOf(page, 'js').map((block) =>
+    block.replace(/'127\.0\.0\.1:2379.*?'/, `'${endpoints}'`),
+  );
+}
+
 /** The queue of the README, for a cluster at these endpoints. */
 export function readmeQueue(endpoints: string): string {
-  const program = blocksOf('README.md', 'js').find((block) => block.includes('payments.work'));
-  return (program ?? '').replace(/'127\.0\.0\.1:2379.*?'/, `'${endpoints}'`);
+  return programsFor('README.md', endpoints).find((block) => block.includes('payments.work')) ?? '';
 }
 
 /** The simulated test of the README. */

@@ -16,6 +16,7 @@ import {
   placeFor,
   ROOT,
   run,
+  typeErrors,
   useDirectory,
   withoutNpm,
 } from './places.ts';
@@ -62,8 +63,7 @@ describe('the packed package, installed on', () => {
   let tarball: string;
 
   beforeAll(async () => {
-    // `npm run release` names the file that it has packed.
-    tarball = process.env['QUORATE_TEST_PACKAGE'] || (await pack(directory));
+    tarball = (await pack(directory)).whole;
     const [oldest = ''] = NODE_VERSIONS;
     await install(tarball, { ...(await placeFor(oldest, shared)), cwd: shared });
   });
@@ -172,19 +172,6 @@ describe('the packed package, installed on', () => {
     });
   });
 });
-
-/** Writes the programs, given by file name, and returns the compiler's complaints. */
-async function typeErrors(
-  programs: Readonly<Record<string, string>>,
-  flags: string,
-  place: Place,
-): Promise<string> {
-  for (const [name, text] of Object.entries(programs)) writeFileSync(join(place.cwd, name), text);
-  const tsc = join(ROOT, 'node_modules', 'typescript', 'bin', 'tsc');
-  const all = `--noEmit --strict --target es2023 --types node ${flags}`.split(' ');
-  const ended = run('node', [tsc, ...all, ...Object.keys(programs)], place);
-  return await ended.catch((error: Error & { stdout: string }) => error.stdout || error.message);
-}
 
 /** Turns the source's index into the name by which a user imports it. */
 function entryPoint(_: string, folder: string): string {

@@ -1,14 +1,14 @@
 import { execFile, spawn } from 'node:child_process';
-import { randomBytes } from 'node:crypto';
-import { copyFileSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { copyFileSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { delimiter, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { afterAll, beforeAll, expect } from 'vitest';
+import { expect } from 'vitest';
 import { readmeQueue } from '../examples/pages.ts';
+import { ROOT } from './directory.ts';
 
-export const ROOT = fileURLToPath(new URL('../..', import.meta.url));
+export { ROOT, useDirectory } from './directory.ts';
+
 const PROGRAM = fileURLToPath(new URL('program.mjs', import.meta.url));
 
 /** The oldest Node that package.json allows, and the current lines. */
@@ -22,14 +22,6 @@ const SERVING_MS_MAX = 200_000;
 export interface Place {
   readonly cwd: string;
   readonly env: Readonly<Record<string, string | undefined>>;
-}
-
-/** A folder that is removed after the tests of the calling file. */
-export function useDirectory(): string {
-  const directory = join(tmpdir(), `quorate-install-${randomBytes(6).toString('hex')}`);
-  beforeAll(() => mkdirSync(directory));
-  afterAll(() => rmSync(directory, { recursive: true, force: true }));
-  return directory;
 }
 
 /** An empty folder in `parent`, with that version of Node first in the PATH. */
@@ -124,10 +116,30 @@ export function withoutNpm(): Place['env'] {
   );
 }
 
-/** Packs this checkout, and returns the file. */
-export async function pack(directory: string): Promise<string> {
-  const words = ['pack', '--pack-destination', directory, '--json'];
-  if (process.env['QUORATE_TEST_BUILT'] !== undefined) words.push('--ignore-scripts');
-  const packed = await run('npm', words, { cwd: ROOT, env: withoutNpm() });
-  return join(directory, String(/"filename": "([^"]+)"/.exec(packed)?.[1]));
+/** Packs this checkout, and returns the files of both packages. */
+export async function pack(directory: string): Promise<Record<'whole' | 'client', string>> {
+  const { version } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
+  // `npm run release` names the folder into which it has packed.
+  const given = process.env['QUORATE_TEST_PACKAGES'];
+  if (!given) {
+    const place = { cwd: ROOT, env: withoutNpm() };
+    if (process.env['QUORATE_TEST_BUILT'] !== undefined) {
+      await run('node', ['scripts/pack.js', directory], place);
+    } else await run('npm', ['run', 'pack', '--', directory], place);
+  }
+  const fileOf = (name: string): string => join(given || directory, `${name}-${version}.tgz`);
+  return { whole: fileOf('quorate'), client: fileOf('quorate-client') };
+}
+
+/** Writes the programs, given by file name, and returns the compiler's complaints. */
+export async function typeErrors(
+  programs: Readonly<Record<string, string>>,
+  flags: string,
+  place: Place,
+): Promise<string> {
+  for (const [name, text] of Object.entries(programs)) writeFileSync(join(place.cwd, name), text);
+  const tsc = join(ROOT, 'node_modules', 'typescript', 'bin', 'tsc');
+  const all = `--noEmit --strict --target es2023 --types node ${flags}`.split(' ');
+  const ended = run('node', [tsc, ...all, ...Object.keys(programs)], place);
+  return await ended.catch((error: Error & { stdout: string }) => error.stdout || error.message);
 }

@@ -23,8 +23,8 @@ const WORK = `
   await Promise.all([count(), count()]);
   const counted = await clerk.get('n');
   await clerk.close();`;
-const IMPORTS =
-  "import { Clerk } from 'quorate'; import { once, withLock } from 'quorate/recipes';";
+const IMPORTS = `import { Clerk } from 'quorate'; import { once } from 'quorate/recipes';
+  import { withLock } from 'quorate-client/recipes';`;
 
 beforeAll(async () => {
   write('package.json', '{ "private": true }');
@@ -36,7 +36,7 @@ beforeAll(async () => {
     `${BUN}@1`,
     `${DENO}@2`,
   ];
-  await run('npm', ['install', '--no-audit', await pack(cwd), ...tools], place);
+  await run('npm', ['install', '--no-audit', ...Object.values(await pack(cwd)), ...tools], place);
 });
 
 test('Jest with ts-jest needs no flag, and gets a member as the reference says', async () => {

@@ -140,7 +140,7 @@ export function queue<Data = unknown, Result = unknown>(
       if (given.rate !== undefined)
         checkOptions(`${keys.what}: work: rate`, given.rate, RATE_RULES);
       const { what, root, notices } = keys;
-      const watched = simulator.worker({ ...untyped, what, root, notices }, handler);
+      const watched = simulator().worker({ ...untyped, what, root, notices }, handler);
       await work({ clerk, keys, handler: watched, options: { ...given } });
     },
     async result(id, given = {}) {

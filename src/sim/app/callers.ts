@@ -9,6 +9,9 @@ const FRAME = /^ +at (?:async )?(?:.*? \()?(.+):(\d+):\d+\)?$/;
 const OWN = fileURLToPath(new URL('../../', import.meta.url));
 const SIMULATOR = fileURLToPath(new URL('.', import.meta.url));
 
+/** The client and the recipes can come from either package. */
+const INSTALLED = /[\\/]node_modules[\\/]quorate(-client)?[\\/]dist[\\/]/;
+
 /** On Windows, Vitest names files with slashes. */
 function pathOf(place: string): string {
   if (place.startsWith('file:')) return fileURLToPath(place);
@@ -51,7 +54,7 @@ export function placeOfCaller(): string | null {
   for (const site of sites) {
     const path = pathOf(site.getFileName() ?? 'node:');
     if (path.startsWith('node:') || isBelow(SIMULATOR, path)) continue;
-    if (isBelow(OWN, path)) break;
+    if (isBelow(OWN, path) || INSTALLED.test(path)) break;
     place = `${place ?? 'at'} ${path}:${site.getLineNumber()}:${site.getColumnNumber()}`;
   }
   return place;

@@ -2,9 +2,14 @@ import nodeCrypto from 'node:crypto';
 import { syncBuiltinESMExports } from 'node:module';
 import os from 'node:os';
 import { KvError } from '../../api/index.ts';
-import { Clerk, type ClerkOptions } from '../../client/index.ts';
+import type { ClerkOptions } from '../../client/index.ts';
 import { ClerkCore } from '../../client/internal.ts';
-import { simulator, type WatchedQueue, type WatchedSchedule } from '../../io/index.ts';
+import {
+  NO_SIMULATOR,
+  SIMULATOR,
+  type WatchedQueue,
+  type WatchedSchedule,
+} from '../../io/index.ts';
 import { together } from '../bugs/bug.ts';
 import { context, outside } from './context.ts';
 import type { Incarnation } from './incarnation.ts';
@@ -48,7 +53,7 @@ export async function withVirtualGlobals<T>(what: string, work: () => Promise<T>
   }
 }
 
-function define(target: object, name: string, descriptor: PropertyDescriptor): Restore {
+function define(target: object, name: PropertyKey, descriptor: PropertyDescriptor): Restore {
   const before = Object.getOwnPropertyDescriptor(target, name);
   const enumerable = before?.enumerable ?? false;
   Object.defineProperty(target, name, { configurable: true, enumerable, ...descriptor });
@@ -169,8 +174,10 @@ function clerks(): Restore[] {
     own.expectAlive(core);
     return own.call({ what: given[0], request: given[1] }, () => real(...given) as Call['answer']);
   };
+  const simulator = { ...NO_SIMULATOR };
   return [
-    route(Clerk, 'connect', (own, [options]: [ClerkOptions]) => own.connect(options)),
+    define(globalThis, SIMULATOR, { value: simulator }),
+    route(simulator, 'connect', (own, [options]: [ClerkOptions]) => own.connect(options)),
     route(ClerkCore.prototype, 'write', observed),
     route(ClerkCore.prototype, 'ask', observed),
     route(simulator, 'currentProcess', hostOfReplicas),

@@ -2,7 +2,9 @@ import {
   cpSync,
   existsSync,
   mkdtempSync,
+  readdirSync,
   readFileSync,
+  renameSync,
   rmSync,
   symlinkSync,
   writeFileSync,
@@ -41,6 +43,7 @@ export function patchedCopy(worker: string, patches: readonly Patch[]): PatchedC
     cpSync(compiled, copy, { recursive: true, filter: (path) => !/\.(d\.ts|map)$/.test(path) });
     cpSync(join(dirname(compiled), 'package.json'), join(root, 'package.json'));
     symlinkSync(packagesOf(compiled), join(root, 'node_modules'), 'dir');
+    unbundle(copy);
     for (const patch of patches) {
       const path = join(copy, patch.file);
       writeFileSync(path, patched(readFileSync(path, 'utf8'), patch));
@@ -60,6 +63,14 @@ export function patched(text: string, { file, find, put }: Patch): string {
     throw new Error(`a planted bug does not fit ${file} any more: ${JSON.stringify(find)}`);
   }
   return before + put + after;
+}
+
+/** The build replaces the client's entries by a bundle, which a patch would not reach. */
+function unbundle(dist: string): void {
+  for (const name of readdirSync(dist, { recursive: true, encoding: 'utf8' })) {
+    const entry = name.replace(/\.unbundled\.js$/, '.js');
+    if (entry !== name) renameSync(join(dist, name), join(dist, entry));
+  }
 }
 
 /** The packages that modules in `directory` find. */

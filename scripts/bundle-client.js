@@ -1,0 +1,122 @@
+// Bundles the client and the recipes, for both packages. Usage: bundle-client.js [DIST [PACKAGE]]
+//
+// Node loads a few large files much faster than hundreds of modules. The bundle's entries replace
+// the compiled ones in DIST, so members and simulations use the same classes as the application.
+// DIST/cjs serves loaders that cannot require an ES module, such as Jest's. Node itself takes the
+// condition `module-sync`, and so loads one copy.
+import { createHash } from 'node:crypto';
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { build } from 'rolldown';
+import { transformSync } from 'rolldown/utils';
+import { sharingModule } from './shared-parts.js';
+
+const root = fileURLToPath(new URL('..', import.meta.url));
+const [dist = join(root, 'dist'), name = 'quorate'] = process.argv.slice(2);
+const { version, dependencies, peerDependencies } = JSON.parse(
+  readFileSync(join(root, 'package.json'), 'utf8'),
+);
+
+/** Other folders enter the client through these modules. Benchmarks count the calls of the core. */
+const ENTRIES = ['client/index', 'client/internal', 'client/core', 'recipes/index'];
+/** These define the errors that cross the bundle's border, and must exist only once. */
+const ERRORS = ['api/errors', 'lib/assert', 'lib/reader'];
+/** It stays a CommonJS file, so that an application's bundler follows its `require`. */
+const RATE_LIBRARY = 'recipes/rate-library';
+
+const sourceOf = (module) => join(root, 'src', `${module}.ts`);
+const moduleOf = (id) => /[\\/]src[\\/](?!.*[\\/]src[\\/])(.*)\.c?ts$/.exec(id)?.[1] ?? '';
+
+/** A module joins the first part that needs it. The channel to etcd loads on first use. */
+const PARTS = [
+  ['errors', (module) => ERRORS.includes(module)],
+  ['client', (module) => /^client\/(?!on-etcd)/.test(module)],
+  ['recipes', (module) => module.startsWith('recipes/')],
+];
+
+const keepRateLibrary = {
+  name: 'keep-rate-library',
+  resolveId: {
+    filter: { id: /rate-library\.cts$/ },
+    handler: () => ({ id: `../${RATE_LIBRARY}.cjs`, external: true }),
+  },
+};
+
+/** Returns the files of one format, by their paths in DIST. */
+async function bundle({ input, plugins, format, entryFileNames, chunkFileNames }) {
+  const groups = PARTS.map(([part, has], at) => ({
+    name: part,
+    priority: PARTS.length - at,
+    test: (id) => has(moduleOf(id).replaceAll('\\', '/')),
+  }));
+  const { output } = await build({
+    cwd: root,
+    input,
+    plugins,
+    platform: 'node',
+    transform: { target: 'node20.19' },
+    external: Object.keys({ ...dependencies, ...peerDependencies }),
+    makeAbsoluteExternalsRelative: false,
+    // Our modules do nothing on import, so an `index.ts` brings only the names that are used.
+    treeshake: { moduleSideEffects: false },
+    write: false,
+    output: {
+      format,
+      entryFileNames,
+      chunkFileNames,
+      strict: format === 'cjs',
+      comments: false,
+      dynamicImportInCjs: false,
+      minifyInternalExports: false,
+      codeSplitting: { groups },
+    },
+  });
+  const hash = createHash('sha256');
+  for (const { code } of output) hash.update(code);
+  const origin = { name, version, build: hash.digest('hex').slice(0, 16) };
+  return output.flatMap((chunk) => {
+    const isPart = !chunk.isEntry && PARTS.some(([part]) => part === chunk.name);
+    if (!isPart) return [[chunk.fileName, chunk.code]];
+    const own = chunk.fileName.replace('part-', 'own-');
+    const part = { ...origin, part: chunk.name };
+    return [
+      [own, chunk.code],
+      [chunk.fileName, sharingModule(part, { format, own, names: chunk.exports })],
+    ];
+  });
+}
+
+/** A planted bug edits single modules, so src/sim/bugs/patch.ts puts these back. */
+function unbundled(module) {
+  const file = sourceOf(module);
+  const options = { typescript: { rewriteImportExtensions: true, onlyRemoveTypeImports: true } };
+  const { code, errors } = transformSync(file, readFileSync(file, 'utf8'), options);
+  if (errors.length > 0) throw errors[0];
+  return [`${module}.unbundled.js`, code];
+}
+
+const replaced = [...ENTRIES, ...ERRORS];
+const files = [
+  ...(await bundle({
+    input: Object.fromEntries(replaced.map((module) => [module, sourceOf(module)])),
+    plugins: [keepRateLibrary],
+    format: 'esm',
+    entryFileNames: '[name].js',
+    chunkFileNames: 'esm/part-[name].js',
+  })),
+  ...(await bundle({
+    input: { client: sourceOf('client/index'), recipes: sourceOf('recipes/index') },
+    format: 'cjs',
+    entryFileNames: 'cjs/[name].cjs',
+    chunkFileNames: 'cjs/part-[name].cjs',
+  })),
+  [`${RATE_LIBRARY}.cjs`, readFileSync(join(root, 'src', `${RATE_LIBRARY}.cts`))],
+  ...(name === 'quorate' ? replaced.map(unbundled) : []),
+];
+
+for (const folder of ['esm', 'cjs']) rmSync(join(dist, folder), { recursive: true, force: true });
+for (const [path, code] of files) {
+  mkdirSync(dirname(join(dist, path)), { recursive: true });
+  writeFileSync(join(dist, path), code);
+}

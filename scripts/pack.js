@@ -1,0 +1,53 @@
+// Packs the present build as `quorate` and `quorate-client`. Usage: npm run pack [-- DIRECTORY]
+//
+// `quorate-client` has the entries `.` and `./recipes` of `quorate`, and only their dependencies.
+import { execFileSync, execSync } from 'node:child_process';
+import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join, resolve } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { declarationsOf } from './declarations.js';
+
+const CLIENT = 'quorate-client';
+
+const root = fileURLToPath(new URL('..', import.meta.url));
+const destination = resolve(process.env.INIT_CWD ?? '.', process.argv[2] ?? '.');
+process.chdir(root);
+const whole = JSON.parse(readFileSync('package.json', 'utf8'));
+
+/** @param {object} from @param {...string} names */
+const pick = (from, ...names) => Object.fromEntries(names.map((name) => [name, from[name]]));
+
+const manifest = {
+  name: CLIENT,
+  description: 'The client and the recipes of Quorate, without native code',
+  ...pick(whole, 'version', 'license', 'type', 'engines', 'types'),
+  sideEffects: false,
+  typesVersions: { '*': pick(whole.typesVersions['*'], 'recipes') },
+  exports: pick(whole.exports, '.', './recipes', './package.json'),
+  dependencies: pick(whole.dependencies, '@opentelemetry/api', 'croner'),
+  peerDependencies: pick(whole.peerDependencies, 'rate-limiter-flexible'),
+  peerDependenciesMeta: pick(whole.peerDependenciesMeta, 'rate-limiter-flexible'),
+};
+
+/** @param {string} cwd The folder of a package. */
+function pack(cwd) {
+  // npm is a batch file on Windows, so it needs a shell. The path stays out of the command line.
+  const env = { ...process.env, npm_config_pack_destination: destination };
+  execSync('npm pack --ignore-scripts --loglevel=warn', { cwd, env, stdio: 'inherit' });
+}
+
+mkdirSync(destination, { recursive: true });
+const folder = mkdtempSync(join(tmpdir(), `${CLIENT}-`));
+try {
+  execFileSync(process.execPath, ['scripts/bundle-client.js', join(folder, 'dist'), CLIENT]);
+  for (const file of [...declarationsOf(manifest.exports), 'dist/types/package.json', 'LICENSE']) {
+    cpSync(file, join(folder, file));
+  }
+  cpSync('packaging/client/README.md', join(folder, 'README.md'));
+  writeFileSync(join(folder, 'package.json'), `${JSON.stringify(manifest, null, 2)}\n`);
+  pack(root);
+  pack(folder);
+} finally {
+  rmSync(folder, { recursive: true, force: true });
+}

@@ -1,0 +1,69 @@
+import { execFile } from 'node:child_process';
+import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { beforeAll, expect, inject, test } from 'vitest';
+import { ROOT, useDirectory } from './directory.ts';
+
+/* The bundles of `quorate` and `quorate-client` in one process. client.tools.test.ts installs them. */
+
+const cwd = useDirectory();
+const modules = join(cwd, 'node_modules');
+const node = (...words: string[]) => promisify(execFile)(process.execPath, words, { cwd });
+const evaluate = (program: string) => node('--input-type=module', '--eval', program);
+
+beforeAll(async () => {
+  const client = join(modules, 'quorate-client');
+  await node(join(ROOT, 'scripts', 'bundle-client.js'), join(client, 'dist'), 'quorate-client');
+  const { type, exports } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
+  writeFileSync(join(client, 'package.json'), JSON.stringify({ type, exports }));
+  symlinkSync(join(inject('quorateMain'), '../../..'), join(modules, 'quorate'), 'junction');
+  mkdirSync(join(modules, '@opentelemetry'));
+  for (const name of ['@opentelemetry/api', 'croner']) {
+    symlinkSync(join(ROOT, 'node_modules', name), join(modules, name), 'junction');
+  }
+
+  const later = join(modules, 'later-client');
+  cpSync(client, later, { recursive: true });
+  for (const part of ['errors', 'client', 'recipes']) {
+    const file = join(later, 'dist', 'esm', `part-${part}.js`);
+    const origin = '"version":"9.0.0","build":"other"';
+    writeFileSync(file, readFileSync(file, 'utf8').replace(/"version":.*?"build":"\w+"/, origin));
+  }
+  cpSync(new URL('both-packages.mjs', import.meta.url), join(cwd, 'both.mjs'));
+});
+
+test('both packages share one client, also in a simulation, whichever loads first', async () => {
+  const one = await node('both.mjs', 'quorate', 'quorate-client');
+  expect(one).toEqual({ stdout: expect.stringMatching(/^[\da-f]{8}\n$/), stderr: '' });
+  expect(await node('both.mjs', 'quorate-client', 'quorate')).toEqual(one);
+});
+
+test('a client of another version warns, and still joins a simulation', async () => {
+  const { stdout, stderr } = await evaluate(`
+    import { Clerk } from 'later-client';
+    import { once } from 'later-client/recipes';
+    import { withVirtualCluster } from 'quorate/sim';
+    await withVirtualCluster(async ({ clerk }) => {
+      const own = await Clerk.connect({ endpoints: '127.0.0.1:1' });
+      await once(own, 'key', ({ tx }) => tx.increment('count'));
+      console.log(await clerk.get('count'), own instanceof Clerk);
+    });`);
+  expect(stdout).toBe('1 false\n');
+  expect(stderr).toMatch(/QUORATE_MIXED_VERSIONS.* quorate-client 9.0.0 and quorate \d/);
+});
+
+test('the entries of `quorate` share their classes, and a reset of modules gives new ones', async () => {
+  const { stdout } = await evaluate(`
+    import { createRequire } from 'node:module';
+    import { Clerk, KvError } from 'quorate';
+    import { simulate } from 'quorate/sim';
+    const error = await simulate({}).catch((error) => error);
+    const require = createRequire(import.meta.resolve('quorate'));
+    const loads = [0, 1].map(() => {
+      for (const file in require.cache) if (file.includes('cjs')) delete require.cache[file];
+      return require('../cjs/client.cjs').Clerk;
+    });
+    console.log(error.constructor === KvError, new Set([Clerk, ...loads]).size);`);
+  expect(stdout).toBe('true 3\n');
+});
