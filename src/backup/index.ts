@@ -12,6 +12,8 @@
  *   player.ts     feeds it the log, and compares it with the marks
  *   restore.ts    the state of a time or revision; status.ts and verify.ts: reports
  */
+import './check-require.ts';
+
 export {
   type Bucket,
   BucketError,

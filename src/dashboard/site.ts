@@ -85,7 +85,8 @@ async function serveFile(exchange: HttpExchange): Promise<void> {
   const takesGzip = /\bgzip\b/.test(exchange.header('accept-encoding') ?? '');
   const body = await bodyOf(name, takesGzip);
   if (body === null) {
-    return refuse(exchange, 404, "the dashboard's page is not built: run `npm run build`");
+    const advice = "run `npm run build`, or mark the package 'quorate' as external in your bundler";
+    return refuse(exchange, 404, `the dashboard's page is not built: ${advice}`);
   }
   exchange.respond(200, {
     ...ANSWER_HEADERS,
@@ -109,6 +110,8 @@ function bodyOf(name: string, isPacked: boolean): Promise<Buffer | null> {
 }
 
 async function load(name: string, isPacked: boolean): Promise<Buffer | null> {
+  // An application's bundle in CommonJS may have no URL.
+  if (import.meta.url === undefined) return null;
   try {
     const packed = await readFile(new URL(`page/${name}.gz`, import.meta.url));
     return isPacked ? packed : await promisify(gunzip)(packed);

@@ -10,6 +10,7 @@ import type { Network } from './network.ts';
 import type { Random } from './random.ts';
 
 export { awakeClock } from './awake-clock.ts';
+export { checkRequire, isBundled, KEEP_EXTERNAL } from './bundled.ts';
 export { checksumOf } from './checksum.ts';
 export { type Clock, sleep, systemClock, type Timer } from './clock.ts';
 export { decodeText, encodingOf } from './decode-text.ts';
@@ -65,5 +66,5 @@ export interface Io {
 }
 export { hostLookup } from './host-lookup.ts';
 export { processName } from './process-name.ts';
-export { listenHost } from './socket-connection.ts';
+export { listenOptions } from './socket-connection.ts';
 export { Thread } from './thread.ts';

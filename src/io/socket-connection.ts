@@ -1,4 +1,4 @@
-import { type Server, Socket } from 'node:net';
+import { type ListenOptions, type Server, Socket } from 'node:net';
 import { systemClock } from './clock.ts';
 import type { Address, Connection, ConnectionHandlers, Listener } from './network.ts';
 
@@ -79,16 +79,19 @@ export function remoteOf(socket: Socket): string {
   return remoteAddress === undefined ? 'unknown' : `${remoteAddress}:${remotePort}`;
 }
 
-/** Without a host, Node listens on `::`, or on `0.0.0.0` if the kernel has no IPv6. */
-export function listenHost(host: string): string | undefined {
-  return host === '::' ? undefined : host;
+/**
+ * Options for `listen`. Without a host, Node listens on `::`, or on `0.0.0.0` if the kernel has no
+ * IPv6. Without `exclusive`, the workers of `node:cluster` would share one port, even for port 0.
+ */
+export function listenOptions({ host, port }: Address): ListenOptions {
+  return { host: host === '::' ? undefined : host, port, exclusive: true };
 }
 
 /** Lets a server listen; rejects with the system's error. Closing it leaves connections alone. */
 export function startListening(server: Server, address: Address): Promise<Listener> {
   return new Promise((resolve, reject) => {
     server.once('error', reject);
-    server.listen({ host: listenHost(address.host), port: address.port }, () => {
+    server.listen(listenOptions(address), () => {
       server.off('error', reject);
       // A failed accept (out of descriptors) affects one connection, whose caller dials again.
       server.on('error', () => {});

@@ -1,8 +1,10 @@
 import { spawn } from 'node:child_process';
+import fs from 'node:fs';
 import { chmod, link, mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { syncBuiltinESMExports } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { systemDisk } from './system-disk.ts';
 import { expectMode, HAS_MODES } from './testing/files.ts';
 
@@ -17,6 +19,23 @@ afterEach(async () => {
 });
 
 describe('a directory', () => {
+  test('on a read-only file system is refused with EROFS', async () => {
+    const fail = (_: string, options: unknown, done: (error: Error) => void): void => {
+      // Node's recursive call loses the real code.
+      const code = typeof options === 'object' ? 'ENOENT' : 'EROFS';
+      done(Object.assign(new Error(code), { code }));
+    };
+    const mock = vi.spyOn(fs, 'mkdir').mockImplementation(fail as typeof fs.mkdir);
+    syncBuiltinESMExports();
+    onTestFinished(() => {
+      mock.mockRestore();
+      syncBuiltinESMExports();
+    });
+    const refused = systemDisk.makeDirectory(join(root, 'a', 'b'));
+    await expect(refused).rejects.toMatchObject({ name: 'DiskError', code: 'EROFS' });
+    expect(mock.mock.lastCall?.[0]).toBe(join(root, 'a'));
+  });
+
   test('is made with its parents, private, and may exist', async () => {
     const path = join(root, 'a', 'b');
     await systemDisk.makeDirectory(path);

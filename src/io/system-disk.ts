@@ -1,6 +1,8 @@
 import * as fs from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join, resolve } from 'node:path';
+import { codeOf } from '../lib/index.ts';
+import { isBundled, KEEP_EXTERNAL } from './bundled.ts';
 import { type Disk, DiskError, type DiskFile, type DiskLock } from './disk.ts';
 import { renameWithRetries } from './rename.ts';
 
@@ -33,7 +35,7 @@ export const systemDisk: Disk = {
   async makeDirectory(path) {
     const made = await call<string | undefined>(path, (done) =>
       fs.mkdir(path, { recursive: true, mode: DIRECTORY_MODE }, done),
-    );
+    ).catch((error: unknown) => explainMkdir(path, error));
     if (made === undefined) return checkPrivate(path);
     // A new directory's name is stored in its parent.
     for (let each = resolve(path); each.length >= resolve(made).length; each = dirname(each)) {
@@ -193,6 +195,15 @@ function withoutFirst(parts: readonly Uint8Array[], length: number): Uint8Array[
   return rest;
 }
 
+/** Node's recursive `mkdir` reports a read-only or full file system as ENOENT. A plain one does not. */
+async function explainMkdir(path: string, error: unknown): Promise<never> {
+  if (codeOf(error) !== 'ENOENT') throw error;
+  let first = resolve(path);
+  while (dirname(first) !== first && !fs.existsSync(dirname(first))) first = dirname(first);
+  await call<void>(path, (done) => fs.mkdir(first, DIRECTORY_MODE, done));
+  throw error;
+}
+
 /**
  * An existing directory must be ours, private, or empty. An empty one is made private if that is
  * permitted. Our own files are private in any case. CVE-2020-15113.
@@ -278,11 +289,17 @@ function nativeLocks(path: string): NativeLocks {
     // Webpack warns about a direct call, also in applications that use only the client.
     return Reflect.apply(createRequire, undefined, [import.meta.url])(file);
   } catch (cause) {
-    throw new DiskError('ENOSYS', path, {
-      message: `${name} can't be loaded: files can't be locked on this platform`,
-      cause,
-    });
+    const message = `${name} can't be loaded, so files can't be locked: ${lockAdvice(cause)}`;
+    throw new DiskError('ENOSYS', path, { message, cause });
   }
+}
+
+function lockAdvice(cause: unknown): string {
+  if (isBundled()) return KEEP_EXTERNAL;
+  const platform = `${process.platform}-${process.arch}`;
+  return codeOf(cause) === 'MODULE_NOT_FOUND'
+    ? `its binary for ${platform} is missing; deploy all files of that package`
+    : 'this runtime refuses its binary; run the member on Node.js';
 }
 
 /** Turns a callback of `node:fs` into a promise that rejects with `DiskError`. */

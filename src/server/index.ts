@@ -6,6 +6,8 @@
  * The command and the simulator enter by internal.ts, and `embed` by shared.ts.
  */
 
+import './base/check-require.ts';
+
 export { newRootPassword } from './access/root-password.ts';
 export { checkOptions } from './config/check-options.ts';
 export * from './deprecated.ts';

@@ -1,6 +1,6 @@
 import type { Bug } from './bugs/all.ts';
 import { patchedCopy } from './bugs/patch.ts';
-import { forkRunner, type ReportedFailure, type Runner, WORKER } from './runner.ts';
+import { forkRunner, ownWorker, type ReportedFailure, type Runner } from './runner.ts';
 
 /** Options of the search for planted bugs. */
 export interface HuntOptions {
@@ -54,7 +54,7 @@ export async function hunt(options: HuntOptions): Promise<Caught[]> {
 
 async function catchBug(bug: Bug, runner: Runner, options: HuntOptions): Promise<Caught> {
   if (bug.patches === undefined) return await search(bug, runner, options);
-  const copy = patchedCopy(options.worker ?? WORKER, bug.patches);
+  const copy = patchedCopy(options.worker ?? ownWorker(), bug.patches);
   const patchedRunner = forkRunner(copy.worker);
   try {
     return await search(bug, patchedRunner, options);

@@ -50,13 +50,15 @@ export interface Runner {
 }
 
 /** The program that `forkRunner` starts; it exists only where the sources have been compiled. */
-export const WORKER = fileURLToPath(new URL('./worker.js', import.meta.url));
+export function ownWorker(): string {
+  return fileURLToPath(new URL('./worker.js', import.meta.url));
+}
 
 /** Runs in this process. */
 export const runHere: Runner = { run: runTask, close() {} };
 
 /** Runs in a process of its own, started from the compiled `worker`. */
-export function forkRunner(worker: string = WORKER): Runner {
+export function forkRunner(worker: string = ownWorker()): Runner {
   const child = fork(worker, { stdio: ['ignore', 'inherit', 'inherit', 'ipc'] });
   return {
     run: (task) => ask(child, task),

@@ -1,5 +1,5 @@
 import { existsSync } from 'node:fs';
-import { Thread } from '../io/index.ts';
+import { isBundled, Thread } from '../io/index.ts';
 import { ByteWriter, compareBytes } from '../lib/index.ts';
 import type { RawChange } from './raw-store.ts';
 
@@ -26,7 +26,7 @@ const program = (): URL => new URL('./lmdb-commit-worker.js', import.meta.url);
 
 /** False in an application's bundle, and in tests that run the source. */
 export function hasCommitThread(): boolean {
-  return existsSync(program());
+  return !isBundled() && existsSync(program());
 }
 
 /**

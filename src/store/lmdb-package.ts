@@ -1,3 +1,4 @@
+import { isBundled, KEEP_EXTERNAL } from '../io/index.ts';
 import { StoreError } from './error.ts';
 
 export type LmdbPackage = typeof import('lmdb');
@@ -7,13 +8,17 @@ export const GLIBC_MIN = '2.34';
 
 /**
  * Loads the `lmdb` package at its first use, so that everything else also runs on an older glibc.
- * @throws StoreError if glibc is too old; else the loader's error.
+ * @throws StoreError if glibc is too old, or a bundle lacks the binary; else the loader's error.
  */
 export async function loadLmdb(): Promise<LmdbPackage> {
   try {
     return await import('lmdb');
   } catch (cause) {
-    if (!/GLIBC_[\d.]+' not found/.test(String(cause))) throw cause;
+    if (!/GLIBC_[\d.]+' not found/.test(String(cause))) {
+      if (!isBundled()) throw cause;
+      const said = "a member on disk needs LMDB's binary, which this bundle cannot load";
+      throw new StoreError('IO', `${said}: ${KEEP_EXTERNAL}`, { cause });
+    }
     throw new StoreError(
       'IO',
       `a member needs glibc ${GLIBC_MIN} or later, and this system has an older one: run it on ` +

@@ -38,6 +38,9 @@ export async function lockDirectory({
     };
   } catch (error) {
     if (!(error instanceof DiskError)) throw error;
+    // The lock's binary did not load. The disk is not at fault, and the message has its own advice.
+    if (error.code === 'ENOSYS')
+      throw new WalError('IO', error.message, { file: directory, cause: error });
     if (error.code !== 'ELOCKED') throw ioError(error, directory);
     throw new WalError(
       'LOCKED',

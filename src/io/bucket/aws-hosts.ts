@@ -12,6 +12,8 @@ export function amazonHost(service: string, region: string): string {
 
 /** Null if AWS's optional packages are not installed. */
 function domainByAws(region: string): string | null {
+  // A bundle in CommonJS may have no URL to resolve packages from.
+  if (import.meta.url === undefined) return null;
   for (const table of TABLES) {
     try {
       const providers = createRequire(import.meta.url).resolve('@aws-sdk/credential-providers');

@@ -24,6 +24,11 @@ export function loadBcrypt(): Bcrypt {
   return createRequire(import.meta.url)('bcryptjs');
 }
 
+/** For the main thread. An application's bundler follows `import()`, but not `createRequire`. */
+export async function importBcrypt(): Promise<Bcrypt> {
+  return await import('bcryptjs');
+}
+
 /** Null if the optional package is missing, or has no binary for this platform. */
 export function loadNativeBcrypt(): SyncBcrypt | null {
   try {

@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { GrpcError } from '../../grpc/index.ts';
 import { Thread } from '../../io/index.ts';
-import { loadBcrypt } from './bcrypt.ts';
+import { importBcrypt } from './bcrypt.ts';
 import { stopped, tooCostly } from './login-errors.ts';
 
 /** A password for the thread to hash or check. */
@@ -16,8 +16,8 @@ export interface PasswordTask {
 export type PasswordResult = string | boolean;
 
 export interface PasswordThreadOptions {
-  /** The program of the thread: compiled code. */
-  readonly program: URL;
+  /** The program of the thread: compiled code. Null in an application's bundle. */
+  readonly program: URL | null;
   /** The thread is terminated if a task takes longer, because it blocks other logins. */
   readonly taskMsMax: number;
 }
@@ -34,9 +34,10 @@ export class PasswordThread {
   /** One task at a time. Rejects with a GrpcError if the thread ends or takes too long. */
   async run(task: PasswordTask): Promise<PasswordResult> {
     try {
-      // Only tests run uncompiled source, where the thread's program does not exist.
-      const isCompiled = existsSync(fileURLToPath(this.#options.program));
-      return await (isCompiled ? this.#runOnThread(task) : runHere(task));
+      const { program } = this.#options;
+      // The program is also missing in tests that run uncompiled source.
+      const hasProgram = program !== null && existsSync(fileURLToPath(program));
+      return await (hasProgram ? this.#runOnThread(task, program) : runHere(task));
     } catch (cause) {
       if (cause instanceof GrpcError) throw cause;
       const text = 'etcdserver: the thread for passwords has failed: try again';
@@ -48,8 +49,8 @@ export class PasswordThread {
     this.#thread?.end(stopped());
   }
 
-  async #runOnThread(task: PasswordTask): Promise<PasswordResult> {
-    const { program, taskMsMax } = this.#options;
+  async #runOnThread(task: PasswordTask, program: URL): Promise<PasswordResult> {
+    const { taskMsMax } = this.#options;
     if (this.#thread === null || this.#thread.isOver) this.#thread = new Thread(program);
     const thread = this.#thread;
     const timer = setTimeout(() => {
@@ -64,8 +65,8 @@ export class PasswordThread {
   }
 }
 
-function runHere({ password, work }: PasswordTask): Promise<PasswordResult> {
-  const bcrypt = loadBcrypt();
+async function runHere({ password, work }: PasswordTask): Promise<PasswordResult> {
+  const bcrypt = await importBcrypt();
   return work.type === 'hash'
     ? bcrypt.hash(password, work.cost)
     : bcrypt.compare(password, work.hash);

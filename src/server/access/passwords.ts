@@ -1,4 +1,5 @@
 import { isBcryptHash } from '../../etcd/file/index.ts';
+import { isBundled } from '../../io/index.ts';
 import { type Deferred, deferred } from '../../lib/index.ts';
 import { PASSWORD_COST } from '../base/password-cost.ts';
 import { costOf, decoyHash, significantPart } from './bcrypt.ts';
@@ -26,7 +27,6 @@ const HASHES = { eachMax: 32, allMax: 32 } as const;
 /** Passwords that wait to be checked. One address can queue a few seconds of work. */
 const CHECKS = { eachMax: 64, allMax: 1_024 } as const;
 const TASK_MS_MAX = 60_000;
-const PROGRAM = new URL('./passwords-worker.js', import.meta.url);
 
 /** True if a password can be checked against this hash in time. */
 export function isCheckable(hash: string): boolean {
@@ -48,7 +48,7 @@ export class PasswordHasher {
   constructor({
     cost = PASSWORD_COST.default,
     taskMsMax = TASK_MS_MAX,
-    program = PROGRAM,
+    program = isBundled() ? null : new URL('./passwords-worker.js', import.meta.url),
   }: PasswordOptions = {}) {
     this.#cost = cost;
     this.#quick = new Lane({ program, taskMsMax });

@@ -1,7 +1,7 @@
 import { randomInt } from 'node:crypto';
 import { PASSWORD_COST } from '../base/password-cost.ts';
 import { ConfigError, type ServerOptions } from '../settings/options.ts';
-import { loadBcrypt } from './bcrypt.ts';
+import { importBcrypt } from './bcrypt.ts';
 import { readRootFile, readRootHash } from './first-root.ts';
 
 /** Letters and digits that nobody mixes up; no shell and no URL treats them in a special way. */
@@ -18,7 +18,7 @@ export async function newRootPassword(): Promise<{
 }> {
   const letters = Array.from({ length: LENGTH }, () => ALPHABET[randomInt(ALPHABET.length)]);
   const password = letters.join('');
-  return { password, hash: await loadBcrypt().hash(password, PASSWORD_COST.default) };
+  return { password, hash: await (await importBcrypt()).hash(password, PASSWORD_COST.default) };
 }
 
 /** The hash of root's first password; null if the options give none. @throws ConfigError */
@@ -33,5 +33,5 @@ export async function firstRootHash(options: ServerOptions): Promise<string | nu
   if (!/^.+$/.test(password) || Buffer.byteLength(password) > BYTES_MAX) {
     throw new ConfigError(`${flag}: ${file} must hold one line of 1 to ${BYTES_MAX} bytes`);
   }
-  return await loadBcrypt().hash(password, bcryptCost ?? PASSWORD_COST.default);
+  return await (await importBcrypt()).hash(password, bcryptCost ?? PASSWORD_COST.default);
 }

@@ -1,8 +1,2 @@
-import { readFileSync } from 'node:fs';
-
-const manifest = JSON.parse(
-  readFileSync(new URL('../../../package.json', import.meta.url), 'utf8'),
-) as { version: string };
-
-/** Version of this package, as in its package.json. */
-export const VERSION: string = manifest.version;
+/** The version in package.json, which an application's bundle cannot read. A test compares them. */
+export const VERSION: string = '0.5.0';

@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import type { HistorySpan } from '../../etcd/file/index.ts';
 import type { Log } from '../../io/index.ts';
-import { Thread } from '../../io/index.ts';
+import { isBundled, Thread } from '../../io/index.ts';
 import { StateView } from '../../kv/index.ts';
 import type { PageTree } from '../../store/index.ts';
 import type { LocalState } from '../member/faces.ts';
@@ -13,8 +13,10 @@ export interface KeysHashTask {
   readonly span: HistorySpan;
 }
 
-/** Exists only in compiled code. Only tests run the source directly. */
-const PROGRAM = new URL('./keys-hash-worker.js', import.meta.url);
+/** The file is missing in an application's bundle, and in tests that run the source. */
+function ownProgram(): URL | null {
+  return isBundled() ? null : new URL('./keys-hash-worker.js', import.meta.url);
+}
 
 /**
  * Hashes the keys of a member's state, one request at a time. A gibibyte takes seconds, so a
@@ -22,14 +24,14 @@ const PROGRAM = new URL('./keys-hash-worker.js', import.meta.url);
  */
 export class KeysHasher {
   readonly #state: Pick<LocalState, 'openImage'>;
-  readonly #program: URL;
+  readonly #program: URL | null;
   #last: Promise<unknown> = Promise.resolve();
   readonly #log: Log;
   #thread: Thread<KeysHashTask, number> | null = null;
   #isClosed = false;
 
   /** `program`: the thread's script. */
-  constructor(state: Pick<LocalState, 'openImage'>, log: Log, program = PROGRAM) {
+  constructor(state: Pick<LocalState, 'openImage'>, log: Log, program = ownProgram()) {
     this.#state = state;
     this.#log = log;
     this.#program = program;
@@ -57,22 +59,23 @@ export class KeysHasher {
   }
 
   async #hash(span: HistorySpan): Promise<number | null> {
-    if (this.#isClosed || !existsSync(fileURLToPath(this.#program))) return null;
+    const program = this.#program;
+    if (this.#isClosed || program === null || !existsSync(fileURLToPath(program))) return null;
     const image = await this.#state.openImage();
     if (image === null) return null;
     try {
       const { tree, view } = image;
       const { compactRevision, compacting } = new StateView(view).span;
       if (tree === null || compacting || compactRevision !== span.compactRevision) return null;
-      return this.#isClosed ? null : await this.#run({ tree, span });
+      return this.#isClosed ? null : await this.#run({ tree, span }, program);
     } finally {
       image.close();
     }
   }
 
   /** Each task gets a new thread, so that none holds memory in between. */
-  async #run(task: KeysHashTask): Promise<number> {
-    this.#thread = new Thread(this.#program);
+  async #run(task: KeysHashTask, program: URL): Promise<number> {
+    this.#thread = new Thread(program);
     try {
       return await this.#thread.run(task);
     } finally {

@@ -15,7 +15,7 @@ import {
   createTlsServer,
   Intake,
   type Log,
-  listenHost,
+  listenOptions,
   systemClock,
   type Timer,
 } from '../../io/index.ts';
@@ -236,7 +236,7 @@ class SniffingDoor implements Door {
       });
       // Beyond the backlog, the kernel ignores a caller, which tries again only after a second.
       this.#listener.listen(
-        { host: listenHost(host), port, backlog: DOOR_LIMITS.connectionsMax },
+        { ...listenOptions({ host, port }), backlog: DOOR_LIMITS.connectionsMax },
         resolve,
       );
     });

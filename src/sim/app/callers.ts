@@ -1,13 +1,14 @@
 import { isAbsolute, normalize, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { isBundled, KEEP_EXTERNAL, warnOnce } from '../../io/index.ts';
 
 /* Finds the application's code on the stack. */
 
 const FRAMES_MAX = 40;
 const FRAME = /^ +at (?:async )?(?:.*? \()?(.+):(\d+):\d+\)?$/;
-/** The folder of this package's modules. */
-const OWN = fileURLToPath(new URL('../../', import.meta.url));
-const SIMULATOR = fileURLToPath(new URL('.', import.meta.url));
+/** The folder of this package's modules. In a bundle, all code counts as ours. */
+const OWN = isBundled() ? '' : fileURLToPath(new URL('../../', import.meta.url));
+const SIMULATOR = isBundled() ? '' : fileURLToPath(new URL('.', import.meta.url));
 
 /** The client and the recipes can come from either package. */
 const INSTALLED = /[\\/]node_modules[\\/]quorate(-client)?[\\/]dist[\\/]/;
@@ -24,6 +25,11 @@ function isBelow(folder: string, path: string): boolean {
 
 /** The application's files and lines that led here, the nearest first. */
 export function callerLines(): string[] {
+  if (OWN === '') {
+    const said =
+      'in a bundle, simulate names no lines of your code, and aims no faults at its timers';
+    warnOnce('QUORATE_BUNDLED', `${said}: ${KEEP_EXTERNAL}`);
+  }
   const { stackTraceLimit } = Error;
   Error.stackTraceLimit = FRAMES_MAX;
   const { stack = '' } = new Error();

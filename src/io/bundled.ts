@@ -1,0 +1,25 @@
+/** The next step in every error that an application's bundle causes. */
+export const KEEP_EXTERNAL = "mark the package 'quorate' as external in your bundler";
+
+/**
+ * True if an application's bundler has moved this code away from the package's other files.
+ * `import.meta.url` then names the bundle, or is undefined.
+ */
+export function isBundled(): boolean {
+  return !/\/io\/bundled\.[jt]s(\?|$)/.test(import.meta.url);
+}
+
+/**
+ * In an ES module from esbuild, `require` exists but always throws. A CommonJS package then fails
+ * on import, with a message that names no remedy. So this check runs before such a package loads.
+ * @throws Error
+ */
+export function checkRequire(): void {
+  if (typeof require !== 'function') return;
+  try {
+    require('node:util');
+  } catch (cause) {
+    const said = "Quorate needs a working 'require', and this bundle has none";
+    throw new Error(`${said}: ${KEEP_EXTERNAL}`, { cause });
+  }
+}
