@@ -8,6 +8,7 @@ import { CliError, EXIT, type ExitCode, oneLine, orExit, reasonOf, usageError } 
 import { SHARED_FLAGS } from './help.ts';
 import type { Host } from './host.ts';
 import type { OutputFormat } from './output.ts';
+import { quotedHere } from './shell-words.ts';
 
 const DEFAULT_ENDPOINT = '127.0.0.1:2379';
 
@@ -298,7 +299,7 @@ function writeFailure(error: KvError, session: string | null, seq: number | null
       const advice =
         session === null
           ? 'read before you repeat it; with --session NAME a repetition runs it at most once'
-          : `repeat it with --session ${quoted(session)} --seq ${seq}: it runs at most once`;
+          : `repeat it with --session ${quotedHere(session)} --seq ${seq}: it runs at most once`;
       return new CliError(EXIT.unknown, `${message} (outcome unknown: ${advice})`, {
         cause: error,
       });
@@ -314,11 +315,6 @@ export function positiveFlag(flag: string, text: string | undefined): number | n
   const value = /^\d{1,16}$/.test(text) ? Number(text) : Number.NaN;
   if (Number.isSafeInteger(value) && value >= 1) return value;
   throw usageError(`${flag}: '${oneLine(text)}' is not a whole number from 1 on`);
-}
-
-/** Quotes a word for a shell. */
-export function quoted(word: string): string {
-  return /^[\w./:@,=+-]+$/.test(word) ? word : `'${oneLine(word).replaceAll("'", "'\\''")}'`;
 }
 
 function limitOf({ code }: KvError): string {

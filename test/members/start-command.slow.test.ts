@@ -5,8 +5,8 @@ import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, onTestFailed, test } from 'vitest';
-import { quoted } from '../../src/cli/client-command.ts';
 import { findFreePorts } from '../../src/cli/cluster/index.ts';
+import { quoted } from '../../src/cli/shell-words.ts';
 import { eventually, quorate, quorateCommand } from '../../src/cli/testing/process.ts';
 
 const within = { timeout: 30_000, interval: 200 };

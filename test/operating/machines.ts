@@ -1,9 +1,9 @@
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { quoted } from '../../src/cli/client-command.ts';
 import { findFreePorts, MemberProcess } from '../../src/cli/cluster/index.ts';
 import { run } from '../../src/cli/program.ts';
+import { quoted } from '../../src/cli/shell-words.ts';
 import { TestHost } from '../../src/cli/testing/host.ts';
 import { eventually, quorateCommand } from '../../src/cli/testing/process.ts';
 import { parseEndpoint } from '../../src/client/index.ts';

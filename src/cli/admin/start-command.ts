@@ -6,7 +6,7 @@ import {
   type MembersOptions,
   parseEndpoint,
 } from '../../client/index.ts';
-import { quoted } from '../client-command.ts';
+import { quoted } from '../shell-words.ts';
 import { idText } from './member-words.ts';
 
 /* The command that `quorate member add` prints. Words in capitals stand for files. */

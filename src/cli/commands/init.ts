@@ -1,11 +1,12 @@
 import { resolve } from 'node:path';
 import { Command } from 'commander';
-import { quoted } from '../client-command.ts';
 import { EXIT, type ExitCode, usageError } from '../exit.ts';
 import type { Host } from '../host.ts';
 import type { ClusterPlan } from '../init/config-text.ts';
 import type { MemberPlan } from '../init/member-plan.ts';
+import { resolvePlaces } from '../init/places.ts';
 import { expectTwoPorts, USUAL } from '../init/usual.ts';
+import { quotedHere } from '../shell-words.ts';
 
 const EXAMPLES = `
 Makes what a cluster needs to be safe from its first start: certificates for both ports of each
@@ -72,23 +73,26 @@ async function init(given: string, flags: InitFlags, host: Host): Promise<ExitCo
   const { planBalancers, planMembers } = await import('../init/member-plan.ts');
   const { CLUSTER_FILES, makeFiles } = await import('../init/make-files.ts');
   const { lookInto, writeFiles } = await import('../init/directory.ts');
-  const { report, rootEnvText } = await import('../init/report.ts');
+  const { report, rootScripts } = await import('../init/report.ts');
   const { addUsers, checkUserNames } = await import('../init/certificates.ts');
   const members = planMembers(flags.host);
   const balancers = planBalancers(flags.balancer);
-  const { directoryOf, dataDir } = placesOf(directory, members, flags);
+  checkPlaceFlags(flags);
   const clientPort = portIn('--client-port', flags.clientPort ?? `${USUAL.clientPort}`);
   const peerPort = portIn('--peer-port', flags.peerPort ?? `${USUAL.peerPort}`);
   expectTwoPorts(clientPort, peerPort);
   checkUserNames(flags.user);
-  const cluster = { members, clientPort, peerPort, dataDir };
+  const wanted = { members, clientPort, peerPort };
   if ((await lookInto(directory, CLUSTER_FILES.clientCa)) === 'made') {
     if (flags.renew === true) return await renew(directory, balancers, host);
-    return await extend(directory, cluster, { ...flags, balancer: balancers }, host);
+    return await extend(directory, wanted, { ...flags, balancer: balancers }, host);
   }
-  if (flags.renew === true) throw usageError(`--renew: ${quoted(directory)} holds no certificates`);
+  if (flags.renew === true)
+    throw usageError(`--renew: ${quotedHere(directory)} holds no certificates`);
+  const { directoryOf, dataDir } = placesOf(directory, members, flags);
+  const cluster = { ...wanted, dataDir };
   const made = await makeFiles(cluster, directoryOf, balancers);
-  const texts = new Map(made.texts).set(CLUSTER_FILES.rootEnv, rootEnvText(directory, cluster));
+  const texts = new Map([...made.texts, ...rootScripts(directory, cluster)]);
   await writeFiles(directory, texts, CLUSTER_FILES.clientCa);
   await addUsers(directory, flags.user);
   await host.out(report({ directory, cluster, directoryOf, made }));
@@ -110,7 +114,7 @@ async function renew(
 /** Adds members and users that are not there yet, and changes nothing else. */
 async function extend(
   directory: string,
-  cluster: Omit<ClusterPlan, 'token'>,
+  cluster: Omit<ClusterPlan, 'token' | 'dataDir'>,
   flags: InitFlags,
   host: Host,
 ): Promise<ExitCode> {
@@ -129,10 +133,17 @@ async function extend(
     ...(flags.user.length === 0 ? [] : await addUsers(directory, flags.user)),
   ];
   if (lines.length === 0) {
-    lines.push(`${quoted(directory)} was prepared before: nothing was changed`);
+    lines.push(`${quotedHere(directory)} was prepared before: nothing was changed`);
   }
   await host.out(`${lines.join('\n')}\n`);
   return EXIT.ok;
+}
+
+function checkPlaceFlags({ installDir, dataDir }: InitFlags): void {
+  const paths = { '--install-dir': installDir, '--data-dir': dataDir };
+  for (const [flag, path] of Object.entries(paths)) {
+    if (path === '') throw usageError(`${flag}: is empty; name a directory or leave it out`);
+  }
 }
 
 /** Where the files and the data of members will lie on their machines. */
@@ -142,19 +153,12 @@ function placesOf(
   { installDir, dataDir }: InitFlags,
 ): { readonly directoryOf: (member: MemberPlan) => string; readonly dataDir: string } {
   const [only, ...others] = members;
-  for (const [flag, path] of Object.entries({
-    '--install-dir': installDir,
-    '--data-dir': dataDir,
-  })) {
-    if (path === '') throw usageError(`${flag}: is empty; name a directory or leave it out`);
-  }
   const staysHere = installDir === undefined && others.length === 0 && only !== undefined;
   const here = (member: MemberPlan): string => resolve(directory, member.name);
-  const installed = resolve(installDir ?? USUAL.files);
-  return {
-    directoryOf: staysHere ? here : () => installed,
-    dataDir: resolve(dataDir ?? (staysHere ? resolve(here(only), 'data') : USUAL.data)),
-  };
+  if (staysHere)
+    return { directoryOf: here, dataDir: resolve(dataDir ?? resolve(here(only), 'data')) };
+  const places = resolvePlaces(installDir ?? USUAL.files, dataDir ?? USUAL.data);
+  return { directoryOf: () => places.files, dataDir: places.dataDir };
 }
 
 function portIn(flag: string, text: string): number {

@@ -106,11 +106,19 @@ async function runUnder(
   const stop = AbortSignal.any([host.signal, hangUp.signal]);
   // If this process dies, its lease has at least two thirds of its time left.
   const orphanGraceMs = Math.min(graceMs, ttlMs / 3);
-  const group = new ProcessGroup(command, { env, marker: 'QUORATE_LOCK_KEY', orphanGraceMs });
-  const outcome = group.exited.catch((cause: unknown) => {
+  const cannotRun = (cause: unknown): CliError => {
     const said = `cannot run '${oneLine(command[0] ?? '')}': ${reasonOf(cause)}`;
     return new CliError(EXIT.usage, said, { cause });
-  });
+  };
+  let group: ProcessGroup;
+  try {
+    const warn = (line: string): void => host.err(line);
+    group = new ProcessGroup(command, { env, marker: 'QUORATE_LOCK_KEY', orphanGraceMs, warn });
+  } catch (cause) {
+    process.off('SIGHUP', onHangUp);
+    throw cannotRun(cause);
+  }
+  const outcome = group.exited.catch(cannotRun);
   await Promise.race([outcome, firstOf([lock.signal, stop])]);
   await endAll(group, { ...options, stop, lost: lock.signal });
   group.close();
@@ -135,7 +143,8 @@ async function endAll(
   const isEnding = !stop.aborted || (stop.reason === 'SIGINT' && group.sharesTerminal);
   if (await endsWithin(isEnding ? graceMs : 0, lost)) return;
   if (!stop.aborted && !lost.aborted) {
-    host.err('warning: ending the processes that the command has left; start a daemon with setsid');
+    const how = process.platform === 'win32' ? 'outside the lock' : 'with setsid';
+    host.err(`warning: ending the processes that the command has left; start a daemon ${how}`);
   }
   group.kill('SIGTERM');
   if (await endsWithin(graceMs)) return;

@@ -3,12 +3,15 @@ import { once } from 'node:events';
 import { closeSync, existsSync, openSync, readdirSync, readFileSync } from 'node:fs';
 import { constants } from 'node:os';
 import type { ExitCode } from '../exit.ts';
+import { windowsLaunch } from './windows-command.ts';
+import { joinNewJob } from './windows-job.ts';
 
 /*
  * A command with all the processes that it starts, except daemons that begin a session of their
  * own. Node can give a child a process group only together with a new session, which has no
  * terminal for `sudo` or `ssh` to prompt on. So on a terminal the command stays in our session,
- * and its processes are known by their parents or by a variable that they inherit.
+ * and its processes are known by their parents or by a variable that they inherit. On Windows, a
+ * job object knows them, and replaces the watchdog. Every signal there kills at once.
  */
 
 /** Ends the targets of the last line when its input closes, as after `kill -9` of this process. */
@@ -25,6 +28,7 @@ interface GroupOptions {
   readonly marker: string;
   /** Time between the watchdog's SIGTERM and SIGKILL. */
   readonly orphanGraceMs: number;
+  readonly warn: (line: string) => void;
 }
 
 interface ProcessRow {
@@ -41,26 +45,32 @@ export class ProcessGroup {
   readonly sharesTerminal = process.platform === 'win32' || hasTerminal();
   readonly #child: ChildProcess;
   readonly #marker: string;
-  readonly #watchdog: ChildProcess;
-  readonly #tracker: NodeJS.Timeout;
+  readonly #watchdog: ChildProcess | null = null;
+  readonly #tracker: NodeJS.Timeout | undefined;
+  /** Lists the command's processes on Windows. Null elsewhere. */
+  readonly #listJob: (() => number[]) | null = null;
   #known: ReadonlySet<number | undefined>;
 
+  /** @throws Error if the system refuses the command's words. */
   constructor([program = '', ...args]: readonly string[], options: GroupOptions) {
     const { env, marker, orphanGraceMs } = options;
     this.#marker = `${marker}=${env[marker]}\0`;
-    this.#watchdog = spawn('/bin/sh', ['-c', WATCHDOG, 'watchdog', `${orphanGraceMs / 1_000}`], {
-      stdio: ['pipe', 'ignore', 'ignore'],
-      detached: true,
-    });
-    // Without a shell there is no watchdog. Everything else still works.
-    for (const source of [this.#watchdog, this.#watchdog.stdin]) source?.on('error', () => {});
-    if (!this.sharesTerminal) process.on('SIGTSTP', this.#suspend);
-    this.#child = spawn(program, args, { stdio: 'inherit', env, detached: !this.sharesTerminal });
+    if (process.platform === 'win32') {
+      const { program: file, args: words, ...quoting } = windowsLaunch(program, args, env);
+      this.#listJob = this.#joinJob(options.warn);
+      this.#child = spawn(file, words, { stdio: 'inherit', env, ...quoting });
+    } else {
+      this.#watchdog = startWatchdog(orphanGraceMs);
+      if (!this.sharesTerminal) process.on('SIGTSTP', this.#suspend);
+      this.#child = spawn(program, args, { stdio: 'inherit', env, detached: !this.sharesTerminal });
+    }
     this.#known = new Set([this.#child.pid]);
     this.exited = once(this.#child, 'exit').then(
       ([code, signal]) => code ?? 128 + constants.signals[signal as NodeJS.Signals],
     );
-    const track = (): void => void this.#watchdog.stdin?.write(`${this.#targets().join(' ')}\n`);
+    const input = this.#watchdog?.stdin;
+    if (!input) return;
+    const track = (): void => void input.write(`${this.#targets().join(' ')}\n`);
     track();
     this.#tracker = setInterval(track, TRACK_EVERY_MS);
   }
@@ -77,7 +87,20 @@ export class ProcessGroup {
   close(): void {
     clearInterval(this.#tracker);
     process.off('SIGTSTP', this.#suspend);
-    this.#watchdog.kill('SIGKILL');
+    this.#watchdog?.kill('SIGKILL');
+  }
+
+  #joinJob(warn: GroupOptions['warn']): () => number[] {
+    try {
+      return joinNewJob();
+    } catch (error) {
+      const reason = (error as Error).message;
+      warn(`warning: processes that the command starts may outlive the lock, because ${reason}`);
+      return () => {
+        const { pid, exitCode, signalCode } = this.#child;
+        return pid === undefined || (exitCode ?? signalCode) !== null ? [] : [pid];
+      };
+    }
   }
 
   /** Job control does not reach another session, so this process passes it on. */
@@ -91,6 +114,7 @@ export class ProcessGroup {
   #targets(): number[] {
     const { pid } = this.#child;
     if (pid === undefined) return [];
+    if (this.#listJob !== null) return this.#listJob();
     if (!existsSync('/proc/self/stat')) {
       return [this.sharesTerminal ? pid : -pid].filter((target) => send(target, 0));
     }
@@ -105,6 +129,16 @@ export class ProcessGroup {
     this.#known = ours;
     return [...ours];
   }
+}
+
+function startWatchdog(graceMs: number): ChildProcess {
+  const watchdog = spawn('/bin/sh', ['-c', WATCHDOG, 'watchdog', `${graceMs / 1_000}`], {
+    stdio: ['pipe', 'ignore', 'ignore'],
+    detached: true,
+  });
+  // Without a shell there is no watchdog. Everything else still works.
+  for (const source of [watchdog, watchdog.stdin]) source?.on('error', () => {});
+  return watchdog;
 }
 
 /** Zombies do not count, because a container may have nobody who reaps them. */

@@ -21,7 +21,6 @@ import {
   clientCommand,
   positiveFlag,
   print,
-  quoted,
   read,
 } from '../client-command.ts';
 import { jobsText, jobText, queuesText, snakeCased, table, word } from '../data/job-text.ts';
@@ -29,6 +28,7 @@ import { brief, counted } from '../data/shown.ts';
 import { CliError, EXIT, oneLine, usageError } from '../exit.ts';
 import { didYouMean } from '../hints.ts';
 import type { Host } from '../host.ts';
+import { quotedHere } from '../shell-words.ts';
 
 const HELP = `
 These are the queues of the recipe "queue". Waiting jobs wait for an earlier job of their group.
@@ -296,7 +296,7 @@ function changeCommand(host: Host, verb: keyof typeof CHANGES): Command {
     const text = `${counted(count, 'job')} ${done}\n`;
     await print(flags, host, { text, value: { [done]: count } });
     if (missing.length === 0) return;
-    const advice = `see quorate queue show ${quoted(name)} ID`;
+    const advice = `see quorate queue show ${quotedHere(name)} ID`;
     throw new CliError(EXIT.failed, `not among the ${needs} jobs: ${missing.join(' ')}; ${advice}`);
   });
 }

@@ -1,5 +1,6 @@
+import { randomUUID } from 'node:crypto';
 import { constants, openSync } from 'node:fs';
-import { type FileHandle, mkdtemp, open, rm, stat } from 'node:fs/promises';
+import { type FileHandle, open, stat, unlink } from 'node:fs/promises';
 import { Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -58,11 +59,11 @@ async function openFile(path: string, { stdin, signal }: Host): Promise<FileHand
 
 /** The copy has no name, so even a killed process leaves no data behind. */
 async function copyOf(stream: Readable, signal: AbortSignal): Promise<FileHandle> {
-  const directory = await mkdtemp(join(tmpdir(), 'quorate-import-'));
-  const file = await open(join(directory, 'input'), 'wx+', 0o600).finally(() =>
-    rm(directory, { recursive: true }),
-  );
+  // It gets no folder of its own, because Windows may keep the name of an open file.
+  const path = join(tmpdir(), `quorate-import-${randomUUID()}`);
+  const file = await open(path, 'wx+', 0o600);
   try {
+    await unlink(path);
     for await (const chunk of addAbortSignal(signal, stream)) await file.writeFile(chunk);
     return file;
   } catch (cause) {

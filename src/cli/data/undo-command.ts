@@ -1,8 +1,8 @@
-import { quoted } from '../client-command.ts';
+import { quotedHere } from '../shell-words.ts';
 
 /** A command line for a shell. `words` name the keys. */
 export function undoCommand(words: readonly string[], options: readonly string[]): string {
   const hasDash = words.some((word) => word.startsWith('-'));
   const all = hasDash ? [...options, '--', ...words] : [...words, ...options];
-  return `quorate undo ${all.map(quoted).join(' ')}`;
+  return `quorate undo ${all.map(quotedHere).join(' ')}`;
 }

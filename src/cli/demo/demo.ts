@@ -1,5 +1,6 @@
 import { randomInt } from 'node:crypto';
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, readdirSync } from 'node:fs';
+import { rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Command } from 'commander';
@@ -70,7 +71,8 @@ async function demo(flags: DemoFlags, host: Host): Promise<ExitCode> {
     const message = `the demo could not go on; data and logs stay in ${directory}`;
     throw new CliError(EXIT.failed, `${reasonOf(error)} (${message})`, { cause: error });
   } finally {
-    if (!keep) rmSync(directory, { recursive: true, force: true });
+    // On Windows, a virus scanner may hold a file for a moment after its member has ended.
+    if (!keep) await rm(directory, { recursive: true, force: true, maxRetries: 10 });
   }
 }
 

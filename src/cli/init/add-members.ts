@@ -1,13 +1,14 @@
 import { readdir } from 'node:fs/promises';
-import { dirname, isAbsolute, join, resolve, sep } from 'node:path';
-import { quoted } from '../client-command.ts';
+import { dirname, isAbsolute, join, sep } from 'node:path';
 import { usageError } from '../exit.ts';
 import { readConfigFile } from '../serve/config-file.ts';
+import { quotedHere } from '../shell-words.ts';
 import { openAuthorities, sharedHosts } from './certificates.ts';
 import { configText, MEMBER_FILES } from './config-text.ts';
 import { addFiles } from './directory.ts';
 import { memberFiles } from './make-files.ts';
 import type { MemberPlan } from './member-plan.ts';
+import { fileIn, quotedThere, resolvePlaces } from './places.ts';
 import { copying } from './report.ts';
 import { expectTwoPorts, USUAL } from './usual.ts';
 
@@ -45,17 +46,17 @@ export async function addMembers(
   const urls = earlier.flatMap((each) => each('advertise-client-urls').split(',')).filter(Boolean);
   if (urls.some((url) => url.startsWith('https://localhost:'))) {
     const said = 'is a cluster for one machine, which others cannot reach';
-    throw usageError(`--host: ${quoted(directory)} ${said}: name another directory`);
+    throw usageError(`--host: ${quotedHere(directory)} ${said}: name another directory`);
   }
   const authorities = await openAuthorities(directory);
   const { files, ...common } = completed(choices, earlier[0] ?? (() => ''), directory);
   const plan = { ...common, join: urls };
-  const config = join(files, MEMBER_FILES.config);
+  const config = fileIn(files, MEMBER_FILES.config);
   const starts: string[] = [];
   for (const member of added) {
     const text = configText(member, plan, files);
     await addFiles(directory, await memberFiles(member, text, authorities, balancers));
-    const start = `quorate serve --config-file ${quoted(config)}`;
+    const start = `quorate serve --config-file ${quotedThere(config)}`;
     starts.push(`  ${start} --join-user root --join-password-file FILE    # on ${member.hosts[0]}`);
   }
   return [
@@ -74,11 +75,11 @@ function completed(choices: Choices, first: Settings, directory: string) {
   const clientPort = choices.clientPort ?? (portOf('advertise-client-urls') || USUAL.clientPort);
   const peerPort = choices.peerPort ?? (portOf('initial-advertise-peer-urls') || USUAL.peerPort);
   expectTwoPorts(clientPort, peerPort);
-  const files = resolve(
+  const places = resolvePlaces(
     choices.installDir ?? installed(dirname(first('cert-file'))) ?? USUAL.files,
+    choices.dataDir ?? installed(first('data-dir')) ?? USUAL.data,
   );
-  const dataDir = resolve(choices.dataDir ?? installed(first('data-dir')) ?? USUAL.data);
-  return { clientPort, peerPort, files, dataDir };
+  return { clientPort, peerPort, ...places };
 }
 
 async function settingsIn(directory: string, names: readonly string[]): Promise<Settings[]> {

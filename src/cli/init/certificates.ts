@@ -6,6 +6,7 @@ import { commonNamesOf, type KeyPair, type Subject, TlsAuthority } from '../../i
 import { EXIT, oneLine, orExit, usageError } from '../exit.ts';
 import { MEMBER_FILES } from './config-text.ts';
 import { type Authorities, CLUSTER_FILES, certificateLifetime } from './make-files.ts';
+import { isFileName } from './places.ts';
 
 /* Certificates that the authorities of an earlier `quorate init` sign. */
 
@@ -25,7 +26,7 @@ export function checkUserNames(names: readonly string[]): void {
     if (name.length > NAME_CHARACTERS_MAX) {
       throw usageError(`${said} is longer than the ${NAME_CHARACTERS_MAX} characters of a name`);
     }
-    if (/[\p{C}/\\]|^\./u.test(name)) {
+    if (/[\p{C}/\\]|^\./u.test(name) || !isFileName(name)) {
       throw usageError(`${said} cannot be the name of a file: use a password for that user`);
     }
   }

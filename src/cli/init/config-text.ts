@@ -1,5 +1,5 @@
-import { join } from 'node:path';
 import { listenHosts, type MemberPlan } from './member-plan.ts';
+import { fileIn } from './places.ts';
 
 /** The settings that all members share. */
 export interface CommonPlan {
@@ -43,7 +43,7 @@ export function configText(
   const { clientPort, peerPort } = cluster;
   const [host] = member.hosts;
   const file = (name: keyof typeof MEMBER_FILES): string =>
-    quoted(join(directory, MEMBER_FILES[name]));
+    quoted(fileIn(directory, MEMBER_FILES[name]));
   const listen = (port: number): string =>
     quoted(
       listenHosts(member)

@@ -1,6 +1,7 @@
 import { isIP } from 'node:net';
 import { domainToASCII } from 'node:url';
 import { oneLine, usageError } from '../exit.ts';
+import { isFileName } from './places.ts';
 
 /** A member that gets certificates and a configuration. */
 export interface MemberPlan {
@@ -25,10 +26,11 @@ export function planMembers(texts: readonly string[]): readonly MemberPlan[] {
   const members = texts.map((text) => {
     const hosts = text.split(',').map((host) => hostIn(host.trim(), text));
     const [first = ''] = hosts;
-    return {
-      name: first.replaceAll(':', '-'),
-      hosts: [first, ...new Set(hosts.slice(1))],
-    } as const;
+    const name = first.replaceAll(':', '-');
+    if (!isFileName(name)) {
+      throw usageError(`--host: '${name}' cannot name a folder on Windows: give its address first`);
+    }
+    return { name, hosts: [first, ...new Set(hosts.slice(1))] } as const;
   });
   const seen = new Set<string>();
   for (const { hosts } of members) {

@@ -1,8 +1,9 @@
 import { join } from 'node:path';
-import { quoted } from '../client-command.ts';
+import { quoted, quotedForPowerShell, quotedHere } from '../shell-words.ts';
 import { type ClusterPlan, MEMBER_FILES, urlOf } from './config-text.ts';
 import { CLUSTER_FILES, type MadeFiles } from './make-files.ts';
 import type { MemberPlan } from './member-plan.ts';
+import { fileIn, losesModes, quotedThere } from './places.ts';
 
 export interface ReportParts {
   readonly directory: string;
@@ -12,17 +13,25 @@ export interface ReportParts {
   readonly made: MadeFiles;
 }
 
-/** A file for `.` of a shell. Later commands then reach the cluster, and log in as root. */
-export function rootEnvText(directory: string, cluster: ReportParts['cluster']): string {
+/** Files for `.` of a shell, by name. Later commands then reach the cluster, and log in as root. */
+export function rootScripts(
+  directory: string,
+  cluster: ReportParts['cluster'],
+): Map<string, string> {
   const variables = {
     ENDPOINTS: endpointsOf(cluster),
     CACERT: join(directory, CLUSTER_FILES.clientCa),
     CERT: join(directory, CLUSTER_FILES.rootCert),
     KEY: join(directory, CLUSTER_FILES.rootKey),
   };
-  return Object.entries(variables)
-    .map(([name, value]) => `export QUORATE_${name}=${quoted(value)}\n`)
-    .join('');
+  const lines = (prefix: string, quote: (word: string) => string): string =>
+    Object.entries(variables)
+      .map(([name, value]) => `${prefix}QUORATE_${name}=${quote(value)}\n`)
+      .join('');
+  const scripts = new Map<string, string>([[CLUSTER_FILES.rootEnv, lines('export ', quoted)]]);
+  if (process.platform !== 'win32') return scripts;
+  // Without a byte order mark, Windows PowerShell does not read the file as UTF-8.
+  return scripts.set(CLUSTER_FILES.rootPowerShell, `\uFEFF${lines('$env:', quotedForPowerShell)}`);
 }
 
 function endpointsOf({ members, clientPort }: ReportParts['cluster']): string {
@@ -33,12 +42,13 @@ function endpointsOf({ members, clientPort }: ReportParts['cluster']): string {
 export function report({ directory, cluster, directoryOf, made }: ReportParts): string {
   const { members } = cluster;
   const file = (name: keyof typeof CLUSTER_FILES): string =>
-    quoted(join(directory, CLUSTER_FILES[name]));
+    quotedHere(join(directory, CLUSTER_FILES[name]));
   const moved = members.filter((member) => directoryOf(member) !== join(directory, member.name));
-  const endpoints = endpointsOf(cluster);
+  const isWindows = process.platform === 'win32';
+  const endpoints = isWindows ? quotedHere(endpointsOf(cluster)) : endpointsOf(cluster);
   const call = `quorate put greeting hello --endpoints ${endpoints} --cacert ${file('clientCa')}`;
   const starts = members.map((member) => {
-    const config = quoted(join(directoryOf(member), MEMBER_FILES.config));
+    const config = quotedThere(fileIn(directoryOf(member), MEMBER_FILES.config));
     const where = moved.length === 0 ? '' : `    # on ${member.hosts[0]}`;
     return `  quorate serve --config-file ${config}${where}`;
   });
@@ -62,6 +72,7 @@ export function report({ directory, cluster, directoryOf, made }: ReportParts): 
     `  ${call} --user root`,
     '',
     `To leave out these flags, run this in each new shell:  . ${file('rootEnv')}`,
+    ...(isWindows ? [`In PowerShell:  . ${file('rootPowerShell')}`] : []),
     '',
   ].join('\n');
 }
@@ -75,14 +86,19 @@ export function copying(
   if (moved.length === 0) return [];
   const copies = moved.map((member) => {
     const host = member.hosts[0].includes(':') ? `[${member.hosts[0]}]` : member.hosts[0];
-    const from = quoted(join(directory, member.name));
-    return `  scp -rp ${from} ${quoted(`${host}:${directoryOf(member)}`)}`;
+    const from = quotedHere(join(directory, member.name));
+    return `  scp -rp ${from} ${quotedHere(`${host}:${directoryOf(member)}`)}`;
   });
+  const chmods = moved
+    .filter((member) => losesModes(directoryOf(member)))
+    .map((member) => `  chmod -R go= ${quoted(directoryOf(member))}    # on ${member.hosts[0]}`);
+  const hiding = ['Windows has no file modes, so hide the copied keys from other users:', ''];
   return [
     'Copy the files of each member to its machine, for the user that will run it:',
     '',
     ...copies,
     '',
+    ...(chmods.length === 0 ? [] : [...hiding, ...chmods, '']),
   ];
 }
 

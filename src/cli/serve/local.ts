@@ -4,6 +4,7 @@ import { sleep, systemClock } from '../../io/index.ts';
 import { ownLaunch, ProcessCluster } from '../cluster/index.ts';
 import { CliError, EXIT, type ExitCode, reasonOf, usageError } from '../exit.ts';
 import type { Host } from '../host.ts';
+import { quotedHere } from '../shell-words.ts';
 import { LOCAL_MEMBERS_MAX, prepareLocal } from './local-state.ts';
 import { Supervisor } from './supervisor.ts';
 
@@ -102,6 +103,7 @@ function welcome(cluster: ProcessCluster, directory: string): string {
   const [first = ''] = endpoints;
   const quorate = ownName();
   const at = first === '127.0.0.1:2379' ? '' : ` --endpoints ${first}`;
+  const pid = members[0]?.pid;
   const serve = members.length === 1 ? '1 member serves' : `${members.length} members serve`;
   return [
     `${serve}; data and logs are in ${directory}`,
@@ -113,8 +115,10 @@ function welcome(cluster: ProcessCluster, directory: string): string {
     'Try, in another terminal:',
     `  ${quorate} put greeting hello${at}`,
     `  ${quorate} get greeting${at}`,
-    `  ${quorate} status --endpoints ${endpoints.join(',')}`,
-    `  kill -9 ${members[0]?.pid}        # a member dies and comes back`,
+    `  ${quorate} status --endpoints ${quotedHere(endpoints.join(','))}`,
+    process.platform === 'win32'
+      ? `\nA member dies and comes back after:  taskkill /F /PID ${pid}`
+      : `  kill -9 ${pid}        # a member dies and comes back`,
     '',
     'Ctrl-C stops all members and keeps the data.',
     '',
