@@ -195,7 +195,7 @@ function withoutFirst(parts: readonly Uint8Array[], length: number): Uint8Array[
   return rest;
 }
 
-/** Node's recursive `mkdir` reports a read-only or full file system as ENOENT. A plain one does not. */
+/** Node's recursive `mkdir` reports a read-only file system as ENOENT. A plain one does not. */
 async function explainMkdir(path: string, error: unknown): Promise<never> {
   if (codeOf(error) !== 'ENOENT') throw error;
   let first = resolve(path);

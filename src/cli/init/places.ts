@@ -16,7 +16,7 @@ export function resolvePlaces(
 ): { readonly files: string; readonly dataDir: string } {
   if (!isPosix(files)) return { files: win32.resolve(files), dataDir: win32.resolve(data) };
   if (!isPosix(data)) {
-    const said = `'${oneLine(data)}' is a Windows path, but the members' files go to ${oneLine(files)}`;
+    const said = `'${oneLine(data)}' is a Windows path, but the files go to ${oneLine(files)}`;
     const advice = 'start it with a slash, or give a Windows path as --install-dir too';
     throw usageError(`--data-dir: ${said}: ${advice}`);
   }
