@@ -143,7 +143,7 @@ test('reads, locks, members and the status log in, too', async () => {
     ['status'],
     ['put', 'k', 'v', '--session', 's'],
     ['resolve', '--session', 's', '--seq', '1'],
-    ['lock', 'name', '--', 'true'],
+    ['lock', 'name', '--', process.execPath, '-e', ''],
   ]) {
     const before = server.logins;
     const { code, errors } = await at(args, { environment });

@@ -21,10 +21,15 @@ function change(n: number, value: Uint8Array | null): Change {
   return { table: 't', key: Uint8Array.of(n >> 16, n >> 8, n), value };
 }
 
-async function makeFile(commits: readonly (readonly Change[])[]): Promise<void> {
+/** Returns the file's length. On Windows, LMDB adds room after the last page, which is cut off. */
+async function makeFile(commits: readonly (readonly Change[])[]): Promise<number> {
   const engine: Engine = await lmdbEngines().open(path, { create: true });
   for (const changes of commits) await commit(engine, changes);
+  const { fileBytes } = engine.usage();
   await engine.close();
+  const size = Math.min(fileBytes, (await stat(path)).size);
+  await truncate(path, size);
+  return size;
 }
 
 /** Leaves two rows followed by freed pages. LMDB then reuses the pages in the middle. */
@@ -48,8 +53,7 @@ async function reopened(): Promise<'CORRUPT' | number> {
 }
 
 test('a file without its last pages is whole if they are free, and else not', async () => {
-  await makeFile(withFreeTail(400));
-  const { size } = await stat(path);
+  const size = await makeFile(withFreeTail(400));
   const found: ('CORRUPT' | number)[] = [];
   for (let bytes = size - PAGE_BYTES; bytes > 2 * PAGE_BYTES; bytes -= PAGE_BYTES) {
     await truncate(path, bytes);
@@ -62,8 +66,8 @@ test('a file without its last pages is whole if they are free, and else not', as
 });
 
 test('such a file takes further commits', async () => {
-  await makeFile(withFreeTail(400));
-  await truncate(path, (await stat(path)).size - 50 * PAGE_BYTES);
+  const size = await makeFile(withFreeTail(400));
+  await truncate(path, size - 50 * PAGE_BYTES);
   const engine = await lmdbEngines().open(path);
   const values = Array.from({ length: 600 }, (_, i) => new Uint8Array(1_000).fill(i));
   await commit(
@@ -120,8 +124,7 @@ async function freePages(): Promise<number[]> {
 }
 
 test('a damaged table of free pages is CORRUPT, or a file is too short by it', async () => {
-  await makeFile(withFreeTail(400));
-  const { size } = await stat(path);
+  const size = await makeFile(withFreeTail(400));
   const bytes = size - 20 * PAGE_BYTES;
   const root = metaPage(await readFile(path))?.freeRoot ?? 0;
   const prng = new Prng(7);

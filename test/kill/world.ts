@@ -1,6 +1,7 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
 import { HistoryRecorder } from '../../src/checker/testing/recorder.ts';
 import { ProcessCluster } from '../../src/cli/cluster/index.ts';
 import { Clerk, type WatchEvent } from '../../src/client/index.ts';
@@ -76,7 +77,7 @@ export class World {
       onExit: (member, { code, signal }) => world?.onExit(member, `${code ?? signal}`),
     });
     const recorder = new HistoryRecorder({ title: `seed ${seed}`, unit: 'us' });
-    const clientModule = join(dirname(main), '..', 'client', 'index.js');
+    const clientModule = new URL('../client/index.js', pathToFileURL(main)).href;
     const clerks = Array.from({ length: options.clerks }, (_, at) => {
       const name = `c${at + 1}`;
       const workload = new Workload(name, new Prng(seed * 1_000 + at));

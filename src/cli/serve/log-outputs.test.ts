@@ -1,4 +1,4 @@
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { closeSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
@@ -32,6 +32,7 @@ test('every line goes to all outputs, behind what a file has already', async () 
   log.info('hello', { id: 255n });
   log.debug('not this one');
   await log.flush(5_000);
+  for (const { fd } of outputs) closeSync(fd);
   const [first = '', second = ''] = paths.map((path) => readFileSync(path, 'utf8'));
   expect(first).toBe(`earlier\n${second}`);
   expect(JSON.parse(second)).toMatchObject({ level: 'info', msg: 'hello', id: 'ff' });

@@ -84,9 +84,9 @@ describe('a snapshot in a file', () => {
     const path = join(directory, 'damaged');
     for (const bytes of ['', 'something else', made.bytes.subarray(0, 100)]) {
       writeFileSync(path, bytes);
-      await expect(checkSnapshotFile(path)).rejects.toThrow(/^\S+\/damaged: snapshot: [^\n]+$/);
+      await expect(checkSnapshotFile(path)).rejects.toThrow(/^.+[/\\]damaged: snapshot: [^\n]+$/);
     }
-    await expect(checkSnapshotFile(join(directory, 'none'))).rejects.toThrow(/\/none: ENOENT/);
+    await expect(checkSnapshotFile(join(directory, 'none'))).rejects.toThrow(/[/\\]none: ENOENT/);
     await expect(checkSnapshotFile(directory)).rejects.toThrow(SnapshotError);
   });
 
