@@ -41,9 +41,9 @@ interface Found<K> {
 }
 
 /**
- * Crashes a life at steps `stepsApart` apart, and tries the states that a power cut can leave. It crashes their
- * recovery in the same way. Each distinct state is judged once. `midInstall` counts states with a
- * second engine, from a snapshot in transfer.
+ * Crashes a life at steps `stepsApart` apart, and tries the states that a power cut can leave. It
+ * crashes a sample of their recoveries in the same way. Each distinct state is judged once.
+ * `midInstall` counts states with a second engine, from a snapshot in transfer.
  */
 export async function campaign<K>(
   subject: Subject<K>,

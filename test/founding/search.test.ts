@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { sized } from '../../src/io/testing/variables.ts';
+import { SEED, sized } from '../../src/io/testing/variables.ts';
 import { votersOf } from '../../src/raft/index.ts';
 import type { Plan } from '../../src/server/membership/place.ts';
 import type { SeekEvent, SeekStep } from '../../src/server/membership/seek-step.ts';
@@ -45,7 +45,8 @@ function expectSafe(shape: Shape, depth: number, reached = new Set<string>()): v
   expect(worlds).toBeGreaterThan(20);
 }
 
-const PATIENT = { timeout: 60 * 10 ** DEPTH };
+/** Long campaigns run at a low priority. */
+const PATIENT = { timeout: 360 * 10 ** DEPTH };
 
 for (const shape of sized({ quick: SAMPLE, wide: [...shapesOf(3)] })) {
   test(`no history breaks a promise: ${JSON.stringify(shape)}`, PATIENT, () =>
@@ -53,8 +54,10 @@ for (const shape of sized({ quick: SAMPLE, wide: [...shapesOf(3)] })) {
   );
 }
 
-// A fourth machine costs more than a step.
-for (const shape of sized({ quick: [], full: [...shapesOf(4)] })) {
+// A fourth machine costs more than a step. The seed chooses a fifth of its shapes.
+const OF_FOUR = [...shapesOf(4)];
+const SOME_OF_FOUR = OF_FOUR.filter((_, at) => (at + SEED) % 5 === 0);
+for (const shape of sized({ quick: [], full: SOME_OF_FOUR, exhaustive: OF_FOUR })) {
   test(`nor does a shorter one: ${JSON.stringify(shape)}`, PATIENT, () =>
     expectSafe(shape, DEPTH - 1),
   );

@@ -76,4 +76,4 @@ test('a session stays small after any number of skips and refusals, and leaves n
   kv.one(closeSession(id));
   expect(rows()).toEqual([]);
   expect(kv.machine.stateHash()).toBe(kv.machine.recomputeStateHash());
-}, 300_000);
+});

@@ -1,6 +1,6 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import { expect, test } from 'vitest';
-import { sized } from '../../io/testing/variables.ts';
+import { seedsOr, sized } from '../../io/testing/variables.ts';
 import { once, queue, schedule, whileLeader, withLock } from '../../recipes/index.ts';
 import { type Fault, type ProcessContext, type SimulateOptions, simulate } from './index.ts';
 import { pageDirectory } from './testing/directory.ts';
@@ -182,8 +182,9 @@ function optionsOf(mistake: Mistake, isRight: boolean): SimulateOptions<Database
 test.each(Object.entries(MISTAKES))('simulate finds that %s', async (_, mistake) => {
   const failure = await simulate(optionsOf(mistake, false)).catch((error) => error);
   expect(failure.message).toMatch(mistake.story);
+  const seeds = [failure.seed, ...sized({ quick: [], full: seedsOr(2) })];
   await simulate({
     ...optionsOf(mistake, true),
-    ...sized({ quick: { seeds: [failure.seed] }, full: {} }),
+    ...sized<object>({ quick: { seeds }, exhaustive: {} }),
   });
 });

@@ -1,11 +1,20 @@
 import { expect, test } from 'vitest';
-import { sized } from '../../../src/io/testing/variables.ts';
+import { SEED, seedsOr, sized } from '../../../src/io/testing/variables.ts';
 import { simulate } from '../../../src/sim/app/index.ts';
 import { pageDirectory } from '../../../src/sim/app/testing/directory.ts';
 import { FURTHER } from './further.ts';
 import { KNOWN } from './known.ts';
 
 const PROGRAMS = Object.entries({ ...KNOWN, ...FURTHER });
+/**
+ * Small seeds aim faults at some points of a program, and large ones only draw random faults.
+ * Without `seeds`, `simulate` aims at every point.
+ */
+const SEEDS = sized<{ seeds?: readonly number[] }>({
+  quick: { seeds: [1] },
+  full: { seeds: [1, 2 + (SEED % 5), ...seedsOr(2)] },
+  exhaustive: {},
+});
 
 test.each(PROGRAMS)('simulate finds that %s', async (_, make) => {
   const run = simulate({ ...make(false), timelineDir: pageDirectory() });
@@ -13,6 +22,6 @@ test.each(PROGRAMS)('simulate finds that %s', async (_, make) => {
 });
 
 test.each(PROGRAMS)('the correction passes: %s', async (_, make) => {
-  const { points } = await simulate({ ...make(true), ...sized({ quick: { seeds: 1 }, full: {} }) });
+  const { points } = await simulate({ ...make(true), ...SEEDS });
   expect(points.reached).toBeGreaterThan(0);
 });
