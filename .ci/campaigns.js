@@ -45,7 +45,7 @@ export const CAMPAIGNS = [
     phase: 'first',
     files: ['test/install/'],
     workers: 3,
-    guards: [...src('io cli client recipes server'), 'package.json', 'proto/'],
+    guards: [...src('io cli client recipes server'), 'package.json', 'packaging/client/', 'proto/'],
   },
   {
     name: 'crash',
@@ -232,6 +232,11 @@ export const CAMPAIGNS = [
     name: 'platforms',
     phase: 'last',
     commands: ['windows', 'musl', 'arm64'].map((name) => `on_node 24 .ci/platforms ${name}`),
-    guards: [...src('io store wal transport server cli'), 'package.json'],
+    guards: [
+      ...src('io store wal transport server cli'),
+      'package.json',
+      'test/platforms/',
+      '.ci/platforms',
+    ],
   },
 ];
