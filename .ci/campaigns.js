@@ -145,7 +145,7 @@ export const CAMPAIGNS = [
       'test/released/',
       ...tests('src/server/member', 'replaced.slow'),
       ...tests('test', 'in-an-application.slow replica.slow replica-members.slow'),
-      ...tests('test/sim', 'replicas.slow'),
+      ...tests('test', 'platforms/bundled sim/replicas.slow'),
     ],
     workers: 3,
     guards: [...PROCESSES, ...src('embed recipes backup etcd3 sim'), 'package.json'],
