@@ -1,3 +1,4 @@
+import { resolve } from 'node:path';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { HIGHEST_LIMITS } from '../api/index.ts';
 import { findFreePorts } from './cluster/index.ts';
@@ -152,8 +153,8 @@ describe('a wrong command line ends with one line and exit code 2', () => {
     ],
     [['resolve', '--session', 's'], 'error: --seq is missing: give the number of the command'],
     [
-      ['txn', '--file', '/nonexistent/script'],
-      "error: --file: ENOENT: no such file or directory, open '/nonexistent/script'",
+      ['txn', '--file', resolve('/nonexistent/script')],
+      `error: --file: ENOENT: no such file or directory, open '${resolve('/nonexistent/script')}'`,
     ],
     [['local', '--members', '0'], "error: --members: '0' is not a whole number from 1 to 9"],
     [['local', '--members', '-1'], "error: --members: '-1' is not a whole number from 1 to 9"],

@@ -281,8 +281,8 @@ describe('the door', () => {
     const http = await dial(port);
     http.write('GET / HTTP/1.1\r\n');
     await new Promise((resolve) => setImmediate(resolve));
-    await Promise.all([door.close(), door.close()]);
-    await Promise.all([rest(undecided), rest(http)]);
+    // The hang-up may arrive before `close` resolves.
+    await Promise.all([rest(undecided), rest(http), door.close(), door.close()]);
     const again = createHttpServer().listen(port, '127.0.0.1');
     await once(again, 'listening');
     await new Promise((resolve) => again.close(resolve));
