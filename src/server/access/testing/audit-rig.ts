@@ -3,8 +3,8 @@ import { join } from 'node:path';
 import { onTestFinished } from 'vitest';
 import { scratch } from '../../../backup/testing/rig.ts';
 import { type Log, silentLog, systemClock } from '../../../io/index.ts';
-import type { AuditEntry, AuditOutput } from '../../settings/audit-entry.ts';
-import { type Audit, type AuditRecord, openAudit } from '../audit.ts';
+import type { AuditEntry, AuditOutput, AuditRecord } from '../../settings/audit-entry.ts';
+import { type Audit, openAudit } from '../audit.ts';
 
 interface AuditRig {
   /** The path of an audit log, which does not exist yet. */
