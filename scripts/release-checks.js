@@ -37,6 +37,9 @@ export function obstaclesIn(root, { isTrial }) {
   if (!read('packaging/helm/Chart.yaml').includes(`version: ${version}\nappVersion: ${version}`)) {
     obstacles.push(`packaging/helm/Chart.yaml: change version and appVersion to ${version}`);
   }
+  if (!read('src/server/base/version.ts').includes(`'${version}'`)) {
+    obstacles.push(`src/server/base/version.ts: change VERSION to ${version}`);
+  }
   const packaging = readdirSync(join(root, 'packaging')).filter((name) =>
     /yaml$|^Docker/.test(name),
   );

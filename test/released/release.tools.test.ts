@@ -9,7 +9,7 @@ requireTools('git');
 
 const FILES = [
   ...['scripts', 'packaging', 'package.json', 'package-lock.json', 'CHANGELOG.md', 'README.md'],
-  ...['docs/manual/START.md', 'test/released/releases.json'],
+  ...['docs/manual/START.md', 'test/released/releases.json', 'src/server/base/version.ts'],
 ];
 
 type Edit = readonly [file: string, from: RegExp, to: string];
