@@ -1,0 +1,63 @@
+import { afterAll, beforeAll, onTestFinished, vi } from 'vitest';
+import type { Clerk } from '../../client/index.ts';
+import { Members } from '../../server/testing/members.ts';
+import { jobOf, Keys, type Located } from '../format/index.ts';
+import { queue } from '../index.ts';
+import type { WorkerContext } from '../queue/worker/context.ts';
+
+/** Starts one member for the file. The result returns a clerk in an empty namespace. */
+export function sharedMember(): () => Clerk {
+  let members: Members;
+  let clerk: Clerk;
+  let count = 0;
+  beforeAll(async () => {
+    members = await Members.inMemory(1);
+    clerk = await members.clerk();
+  });
+  afterAll(async () => {
+    await clerk.close();
+    await members.close();
+  });
+  return () => clerk.within(`${++count}/`);
+}
+
+/** Runs `rival` once, after the reads of a call and just before its next `txn`. */
+export function beforeTxn(clerk: Clerk, rival: () => Promise<unknown>): void {
+  const spy = vi.spyOn(clerk, 'txn').mockImplementation(async (...given) => {
+    spy.mockRestore();
+    await rival();
+    return await clerk.txn(...given);
+  });
+  onTestFinished(() => spy.mockRestore());
+}
+
+export type QueueScene = Awaited<ReturnType<typeof queueScene>>;
+
+/** A queue with the ready job `a`, and the context of a worker that does nothing by itself. */
+export async function queueScene(clerk: Clerk) {
+  const [keys, jobs] = [new Keys('q'), queue(clerk, 'q', { keepHistory: true })];
+  const { signal } = new AbortController();
+  const options = { onError() {} };
+  const context: WorkerContext = { clerk, keys, handler() {}, options, worker: 'w', signal };
+  const keysIn = async (prefix: string): Promise<string[]> =>
+    (await clerk.range({ prefix })).entries.map(({ key }) => key);
+  await jobs.add('first', { id: 'a' });
+  return {
+    clerk,
+    keys,
+    jobs,
+    context,
+    keysIn,
+    revision: async (): Promise<number> => (await clerk.range('any')).revision,
+    /** Gives a key a new revision, which breaks every fence on it. */
+    touch: (key: string): Promise<unknown> => clerk.append(key, ''),
+    /** Takes the first ready job for the worker. */
+    async take(): Promise<Located> {
+      const move = { move: { prefix: keys.ready }, to: keys.takenBy('w'), limit: 1 };
+      const [moved] = (await clerk.txn({ success: [move] })).results;
+      const [entry] = moved?.type === 'move' ? moved.entries : [];
+      if (entry === undefined) throw new Error('no job is ready');
+      return { entry, job: jobOf(keys, entry) };
+    },
+  };
+}
