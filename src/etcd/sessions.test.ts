@@ -85,6 +85,7 @@ test('a token holds for one life of the cluster, and the provisional one before 
   world.lives = [other];
   const restored = world.member(1n);
   expect(codeOf(await client.write(restored, exchange.PUT, put))).toBe('SESSION_EXPIRED');
+  await send(restored, exchange.LEASES, {}, { 'quorate-session-close': client.token });
   // Older builds issue tokens without a life. Only their session is checked.
   expect((await old.write(restored, exchange.PUT, put)).error).toBe(null);
 });

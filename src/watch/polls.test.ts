@@ -244,6 +244,8 @@ describe('a poll', () => {
     const answers = [follow(one('a'), 2), follow(one('quiet'), 2)];
     denial = new KvError('PERMISSION_DENIED', 'permission denied');
     answers.push(follow(one('a'), 2));
+    // A poll without rights takes no place among the waiting ones.
+    expect(answers[2]).toHaveLength(1);
     apply(put('a'));
     await timeOut();
     expect(answers).toMatchObject(answers.map(() => [{ code: 'PERMISSION_DENIED' }]));

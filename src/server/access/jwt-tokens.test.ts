@@ -232,3 +232,12 @@ test('a key whose parameters forbid the method fails only the call', async () =>
   await expect(member.authenticate(ann)).rejects.toBeInstanceOf(GrpcError);
   await expect(firstUse(member, forged({ alg: 'PS256' }, {}))).rejects.toThrow(INVALID);
 });
+
+test('a password that changes while it is checked gives no token', async () => {
+  const verify = async (password: string, hash: string): Promise<boolean> => {
+    users.setPassword('ann', 'new');
+    return password === hash;
+  };
+  const refused = login(HS256, { passwords: { verify } }).authenticate(ann);
+  await expect(refused).rejects.toThrow('invalid user ID or password');
+});

@@ -262,3 +262,9 @@ describe.each(['with', 'without'])('%s the native library', (kind) => {
     }
   });
 });
+
+test('a wrong password does not share the check of the right one', async () => {
+  const hash = loadBcrypt().hashSync('right', 4);
+  const checks = ['right', 'wrong'].map((password) => hasher.verify(password, hash, HERE));
+  expect(await Promise.all(checks)).toEqual([true, false]);
+});

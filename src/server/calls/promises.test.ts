@@ -74,6 +74,7 @@ describe('a token', () => {
     let aheadMs = 0;
     const member = await testMember({
       authToken: { signMethod: 'HS256', privateKeyFile, ttlMs: 600_000 },
+      maxRequestBytes: 2 ** 22,
       io: { clock: { ...systemClock, wallMs: () => Date.now() + aheadMs } },
     });
     const expire = (): void => {
@@ -92,6 +93,15 @@ describe('a token', () => {
     await expect(withToken.put('ann/a', 'x')).rejects.toMatchObject({ code: 'TOKEN_INVALID' });
     await withPassword.append('ann/a', '3');
     expect(await withPassword.get('ann/a')).toBe('123');
+  });
+
+  test('that has expired makes no large write either', async () => {
+    const [member, token, expire] = await signing();
+    const clerk = await member.clerk({ auth: { token } });
+    await clerk.put('ann/a', '1');
+    expire();
+    const large = clerk.put('ann/a', new Uint8Array(100_000));
+    await expect(large).rejects.toMatchObject({ code: 'TOKEN_INVALID' });
   });
 
   test('that has expired starts no watcher, but still renews a lease on its stream', async () => {

@@ -7,6 +7,7 @@ import {
   encodeAuthCommand,
   encodeCall,
   encodeCommand,
+  encodeReceipt,
 } from '../../api/index.ts';
 import { Pacer } from '../../io/index.ts';
 import { ManualClock } from '../../io/testing/manual-clock.ts';
@@ -19,7 +20,7 @@ import type { Replica } from '../../replica/index.ts';
 import { memoryStore } from '../../store/index.ts';
 import { WatchHub } from '../../watch/index.ts';
 import { testStatus } from '../testing/service.ts';
-import { createForwarder, createService, type ServiceParts } from './service.ts';
+import { createForwarder, createService, type ServiceParts, supportClerks } from './service.ts';
 
 const SKIPPED = encodeAnswer({ type: 'skip' });
 
@@ -88,7 +89,8 @@ function doors({ leads = true } = {}) {
     onDefect: rethrow,
   });
   const service = createService(parts, hub);
-  return { proposed, forwarded, service, forwarder, clock, machine };
+  const { forwarding } = supportClerks(parts, service, forwarder);
+  return { proposed, forwarded, service, forwarding, forwarder, clock, machine };
 }
 
 test('only a leader itself proposes a cluster command: no door lets one through', () => {
@@ -114,18 +116,21 @@ test('only a leader itself proposes a cluster command: no door lets one through'
   expect(proposed).toEqual([skip, skip, skip]);
 });
 
-test("alarms and users are changed by etcd's clients only", () => {
-  const { proposed, service, forwarder } = doors();
+test("alarms, users and the age of backups are not changed through a clerk's stream", () => {
+  const { proposed, service, forwarding, forwarder } = doors();
   const ofEtcd = [
     encodeAlarmCommand({ alarm: { memberId: 1n, kind: 'corrupt' }, isRaised: true }),
     encodeAuthCommand({ type: 'roleAdd', name: 'r' }),
+    encodeReceipt(1),
   ];
   const answers: unknown[] = [];
   for (const command of ofEtcd) {
-    service.execute(command, (answer) => void answers.push(decodeAnswer(answer)));
+    for (const door of [service, forwarding]) {
+      door.execute(command, (answer) => void answers.push(decodeAnswer(answer)));
+    }
   }
   const refusal = { code: 'INVALID_ARGUMENT', message: 'not a command' };
-  expect(answers).toMatchObject([refusal, refusal]);
+  expect(answers).toMatchObject(ofEtcd.flatMap(() => [refusal, refusal]));
   expect(proposed).toEqual([]);
   for (const command of ofEtcd) forwarder.execute(command, () => {});
   expect(proposed).toEqual(ofEtcd);
