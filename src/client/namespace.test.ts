@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { MachineWorld } from './testing/machine-world.ts';
 
-test("a namespace keeps both branches of a transaction, and a lease's keys, to itself", async () => {
+test("a namespace covers a transaction's second branch and a lease's keys", async () => {
   const world = new MachineWorld();
   const clerk = await world.clerk();
   const inner = clerk.within('in/');

@@ -1,10 +1,12 @@
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { systemDisk } from '../io/index.ts';
 import { stateFile } from '../replica/index.ts';
+import * as shared from '../server/shared.ts';
 import { decodeOwner, encodeOwner, type Owner } from './owner.ts';
+import * as peers from './seek.ts';
 import { cluster } from './testing/cluster.ts';
 
 test("a member refuses a key/value member's directory", async () => {
@@ -25,5 +27,27 @@ test.each<[string, Partial<Owner>, RegExp]>([
   const file = await stateFile(systemDisk, `${dirOf('a')}/owner`);
   const owner = decodeOwner(file.initial ?? new Uint8Array());
   await promisify(file.write)(encodeOwner({ ...owner, ...changes }));
+  // A third cluster answers at the addresses of the options.
+  const contact = { list: { ...without, clusterId: 3n } } as unknown as peers.Contact;
+  const looked = vi.spyOn(peers, 'lookAround').mockResolvedValue([contact]);
+  onTestFinished(() => looked.mockRestore());
   await expect(start('a')).rejects.toThrow(reason);
+});
+
+test('an empty member does not ask a caller of another cluster for the members', async () => {
+  const { start } = await cluster(['a']);
+  const asked = vi.spyOn(peers, 'ask').mockResolvedValue(null);
+  const sought = vi.spyOn(shared, 'seek').mockImplementation(async ({ askCaller, seeker }) => {
+    for (const [port, clusterId] of [3n, seeker.founding?.clusterId].entries()) {
+      const info = { peerUrls: [`http://127.0.0.1:${port + 1}`] };
+      await askCaller({ clusterId, info } as unknown as Parameters<typeof askCaller>[0]);
+    }
+    throw new Error('the search has ended');
+  });
+  onTestFinished(() => {
+    asked.mockRestore();
+    sought.mockRestore();
+  });
+  await expect(start('a')).rejects.toThrow('the search has ended');
+  expect(asked.mock.calls).toMatchObject([[{}, { port: 2 }]]);
 });

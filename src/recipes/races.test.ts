@@ -5,6 +5,7 @@ import { holderOf, LeasedKey } from '../client/internal.ts';
 import { deferred } from '../lib/index.ts';
 import { type Held, once, semaphore, withLock } from './index.ts';
 import { addToWindow } from './rate-windows.ts';
+import { SessionCopies } from './session-copies.ts';
 import { beforeTxn, sharedMember } from './testing/races.ts';
 
 /* A rival changes a recipe's key, and nothing tells the recipe in time. */
@@ -60,6 +61,21 @@ test('once does not begin its work if a claim was replaced before its late answe
   expect(work).not.toHaveBeenCalled();
 });
 
+test('a lock whose key was deleted before its late answer is taken again', async () => {
+  const clerk = newClerk();
+  const [txn, { clock }] = [clerk.txn.bind(clerk), holderOf(clerk).core];
+  const time = vi.spyOn(clock, 'nowMs');
+  onTestFinished(() => time.mockRestore());
+  vi.spyOn(clerk, 'txn').mockImplementationOnce(async (...given) => {
+    const outcome = await txn(...given);
+    await clerk.delete({ prefix: 'lock/' });
+    time.mockReturnValueOnce(clock.nowMs() + 60_000);
+    return outcome;
+  });
+  const check = ({ condition }: Held) => txn({ compares: [condition] });
+  expect(await withLock(clerk, 'lock', check)).toMatchObject({ succeeded: true });
+});
+
 test('a waiter that wakes its successor does not put its deleted key again', async () => {
   const [clerk, released, done] = [newClerk(), deferred<void>(), deferred<void>()];
   const works = [
@@ -106,4 +122,22 @@ test.each([
   await addToWindow(clerk, 'k', usage);
   await (value === null ? clerk.delete(key) : clerk.put(key, value));
   expect(await addToWindow(clerk, 'k', usage)).toMatchObject({ points: 1, isNew: true });
+});
+
+test("a slow request's change does not enter a new session with the same id", async () => {
+  const clerk = newClerk();
+  const copies = new SessionCopies(clerk, 60_000);
+  await copies.save('k', {});
+  const slow = (await copies.load('k')) ?? {};
+  await clerk.delete('k');
+  await copies.save('k', { user: 'bob' });
+  await copies.save('k', Object.assign(slow, { isAdmin: true }));
+  expect(await copies.load('k')).toEqual({ user: 'bob' });
+});
+
+test('a session that is saved under another id leaves its former key alone', async () => {
+  const copies = new SessionCopies(newClerk(), 60_000);
+  await copies.save('old', {});
+  await copies.save('new', Object.assign((await copies.load('old')) ?? {}, { user: 'ann' }));
+  expect([await copies.load('old'), await copies.load('new')]).toEqual([{}, { user: 'ann' }]);
 });

@@ -1,4 +1,4 @@
-import { beforeEach, describe, expect, test } from 'vitest';
+import { beforeEach, describe, expect, test, vi } from 'vitest';
 import {
   type Answer,
   type ChangesRequest,
@@ -238,6 +238,13 @@ describe('a poll', () => {
     const again = follow(many('a'), 2);
     await clock.advanceAsync(0);
     expect(told(again).keys).toEqual(['a1', 'a2']);
+  });
+
+  test("without rights takes no room among the hub's quiet ranges", () => {
+    denial = new KvError('PERMISSION_DENIED', 'permission denied');
+    const noted = vi.spyOn(hub, 'noteQuiet');
+    polls.expect(one('a'));
+    expect(noted).not.toHaveBeenCalled();
   });
 
   test('learns nothing more after it has lost its rights', async () => {

@@ -44,11 +44,12 @@ function client() {
       return { sessionId: answer.sessionId, incarnation: answer.incarnation, seq: 1, ackedSeq: 0 };
     },
     execute: sessions.execute.bind(sessions),
-    /** Runs `rival` once, just before the next transaction with conditions is sent. */
+    /** Runs `rival` once, just before the next transaction that writes is sent. */
     beforeCommit(rival: () => Promise<unknown>): void {
       const call = etcd.call.bind(etcd);
       const spy = vi.spyOn(etcd, 'call').mockImplementation(async (method, request) => {
-        if (method.path === METHODS.txn.path && Object(request).compare.length > 0) {
+        const steps: object[] = method.path === METHODS.txn.path ? Object(request).success : [];
+        if (steps.some((step) => !('request_range' in step))) {
           spy.mockRestore();
           await rival();
         }
@@ -138,6 +139,7 @@ test('commands cannot touch the keys of sessions', async () => {
   const key = nameKey(text('reserved'), nonce(1));
   const refused = await own.execute(session, { ...put('', 'other'), key });
   expect(refused).toMatchObject({ code: 'INVALID_ARGUMENT' });
-  await own.execute({ ...session, seq: 2 }, del(span('a', null)));
+  const deleted = await own.execute({ ...session, seq: 2 }, del(span('a', null)));
+  expect(deleted).toMatchObject({ type: 'delete' });
   expect(await clerk.get(key)).toBe(String(session.sessionId));
 });

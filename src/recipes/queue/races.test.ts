@@ -136,6 +136,13 @@ test.each(['mark', 'line'])('a group whose %s exists lets a new job wait', async
   expect(await keysIn(keys.ready)).toHaveLength(2);
 });
 
+test("the end of a group's job makes the next one ready", async () => {
+  const { jobs, keys, keysIn } = await queueScene(newClerk());
+  for (const id of ['b', 'c']) await jobs.add(1, { id, group: 'g' });
+  await jobs.cancel('b');
+  expect(await keysIn(keys.ready)).toHaveLength(2);
+});
+
 const [MARK, FIRST, READY] = ['busy/g', 'line/g/1', 'ready/2'];
 const ROLES: Record<string, Role> = { [MARK]: 'claim', [FIRST]: 'dependent', [READY]: 'holder' };
 

@@ -241,3 +241,10 @@ test('a password that changes while it is checked gives no token', async () => {
   const refused = login(HS256, { passwords: { verify } }).authenticate(ann);
   await expect(refused).rejects.toThrow('invalid user ID or password');
 });
+
+test('a signed token ends when access control was off in between', async () => {
+  const member = login();
+  const token = await member.authenticate(ann);
+  for (const type of ['disable', 'enable'] as const) users.run({ type, name: '' });
+  await expect(firstUse(member, token)).rejects.toThrow(OLD);
+});

@@ -13,7 +13,7 @@ import { GRPC_ROWS, PAGE_ROWS } from './methods.ts';
 import type { Row } from './row.ts';
 import { b64, type TestMember, testMember } from './testing/member.ts';
 
-/** The methods that do not need the role root, by service. A new method is for root until listed. */
+/** The methods that need no role root, by service. A new method is for root until listed. */
 const FOR_USERS: Readonly<Record<string, string>> = {
   'etcdserverpb.KV': 'Range RangeStream Put DeleteRange Txn',
   'etcdserverpb.Lease': 'LeaseGrant LeaseRevoke LeaseKeepAlive LeaseTimeToLive LeaseLeases',
@@ -149,4 +149,16 @@ test('a WebSocket needs a host name of the whitelist', async () => {
     return JSON.stringify(await socket.message());
   }, String);
   expect(other).toMatch(/421|host-whitelist/);
+});
+
+test("a former leader's resignation spares its successor with the same lease", async () => {
+  const { json } = await testMember();
+  await json('lease/grant', { ID: 7, TTL: 60 });
+  const campaign = async (): Promise<object> =>
+    Object((await json('election/campaign', { name: b64('job'), lease: 7 })).body).leader;
+  const former = await campaign();
+  await json('election/resign', { leader: former });
+  await campaign();
+  await json('election/resign', { leader: former });
+  expect((await json('election/leader', { name: b64('job') })).body).toHaveProperty('kv');
 });

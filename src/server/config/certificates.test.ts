@@ -13,6 +13,7 @@ import {
   tlsNetwork,
 } from '../../io/index.ts';
 import { Authority, type Issued } from '../../io/testing/authority.ts';
+import { isRevoked, type ShownCertificate } from '../../io/tls/rules.ts';
 import { deferred } from '../../lib/index.ts';
 import { Closers } from '../base/closers.ts';
 import { testMember } from '../calls/testing/member.ts';
@@ -117,4 +118,9 @@ test("an embedded member checks its peers' authority and address", async () => {
   expect(await verdictOf(network, good)).toBe('proven');
   expect(await verdictOf(network, foreign)).toBe('refused');
   expect(await verdictOf(network, elsewhere)).toBe('unproven');
+});
+
+test('a certificate is revoked together with any of its issuers', () => {
+  const shown = { serials: [1n, 2n] } as unknown as ShownCertificate;
+  expect([isRevoked(shown, new Set([2n])), isRevoked(shown, new Set([3n]))]).toEqual([true, false]);
 });

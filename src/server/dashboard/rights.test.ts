@@ -1,11 +1,14 @@
 import { expect, onTestFinished, test } from 'vitest';
+import { KvError } from '../../api/index.ts';
 import { post } from '../../gateway/testing/post.ts';
 import { systemClock } from '../../io/index.ts';
+import { StateView } from '../../kv/index.ts';
 import { utf8String } from '../../lib/index.ts';
 import { queue } from '../../recipes/index.ts';
 import { b64, testMember } from '../calls/testing/member.ts';
 import { DASHBOARD_LIMITS } from './limits.ts';
 import { type LiveParts, newsOf } from './live.ts';
+import { Reader, type Seen } from './reader.ts';
 
 const JSON_TYPE = { 'content-type': 'application/json' };
 const ALL = { key: '', from: '' };
@@ -129,7 +132,7 @@ test('two users never share a live view, and it ends when rights change', async 
   expect(await ofAnn(/ann\/later/)).not.toContain('ann/later');
 });
 
-test('a live view ends when logins are switched on, and when its login must be checked', async () => {
+test('a live view ends when logins are switched on, and when its login is old', async () => {
   let aheadMs = 0;
   const clock = { ...systemClock, nowMs: () => systemClock.nowMs() + aheadMs };
   const member = await testMember({ dashboard: true, io: { clock } });
@@ -180,4 +183,46 @@ test('the dashboard takes calls only from its own page', async () => {
   expect(await statusOf({ 'content-type': 'text/plain' })).toBe(403);
   expect(await statusOf({ host: 'other.example' })).toBe(421);
   expect(await statusOf({}, 'PUT')).toBe(405);
+});
+
+test('a lock or a queue is shown only to a user who may read all of it', async () => {
+  const { member, clerk, ann, root, call, follow } = await scene();
+  for (const key of ['partial/', 'queue/partial/']) {
+    const perm = { permType: 'READ', key: b64(key), range_end: b64(`${key}z`) };
+    await member.json('auth/role/grant', { name: 'ann', perm }, root);
+  }
+  await clerk.lock('partial');
+  await queue(clerk, 'partial').add(1);
+  expect(await call(ann, 'Queues', ALL)).toMatch(/^200 (?!.*partial)/);
+  const read = await follow(ann, { type: 'locks', key: '' });
+  expect(await read(/"locks":\{/)).not.toContain('partial');
+});
+
+test('a new live view does not begin with what the user could see before', async () => {
+  const { member, clerk, ann, root, follow } = await scene();
+  await clerk.lock('ann/lock');
+  const [view, news] = [{ type: 'locks', key: '' }, /"locks":\{/];
+  expect(await (await follow(ann, view))(news)).toContain('ann/lock');
+  await member.json('auth/user/revoke', { name: 'ann', role: 'ann' }, root);
+  expect(await (await follow(ann, view))(news)).not.toContain('ann/lock');
+});
+
+test('a deletion does not reveal that it had keys which the user may not read', async () => {
+  const { clerk, ann, call } = await scene();
+  // With so many deleted keys, the search skips some and then looks for the end of each deletion.
+  for (let batch = 0; batch * 100 < DASHBOARD_LIMITS.scannedMax / 10; batch++) {
+    const keys = Array.from({ length: 101 }, (_, at) => `ann/many/${batch}-${at}`);
+    await clerk.txn({ success: keys.map((put) => ({ put, value: '' })) });
+  }
+  await clerk.delete({ prefix: 'ann/many/' });
+  for (const key of ['ann/one', 'hidden']) await clerk.put(key, '');
+  await clerk.delete({ from: 'ann/one', to: 'i' });
+  const listed = await call(ann, 'Deletions', { key: '' });
+  expect(listed).toMatch(/"key":"ann\/one","isFolder":false.*"isPartial":true/);
+});
+
+test('a login that has ended during a call reads nothing more', () => {
+  const rows = Object.assign(Object.create(StateView.prototype), { rights: () => ({}) });
+  const seen = { rows: () => rows, refusalOf: () => new KvError('TOKEN_OLD', '') };
+  expect(() => new Reader(seen as unknown as Seen, {} as never)).toThrow('is old');
 });
