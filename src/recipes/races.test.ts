@@ -130,9 +130,10 @@ test("a slow request's change does not enter a new session with the same id", as
   await copies.save('k', {});
   const slow = (await copies.load('k')) ?? {};
   await clerk.delete('k');
-  await copies.save('k', { user: 'bob' });
+  const ofBob = { user: 'bob', cookie: {} };
+  await copies.save('k', ofBob);
   await copies.save('k', Object.assign(slow, { isAdmin: true }));
-  expect(await copies.load('k')).toEqual({ user: 'bob' });
+  expect(await copies.load('k')).toEqual(ofBob);
 });
 
 test('a session that is saved under another id leaves its former key alone', async () => {

@@ -10,6 +10,7 @@ import {
   openTlsMaterial,
   silentLog,
   systemClock,
+  systemNetwork,
   tlsNetwork,
 } from '../../io/index.ts';
 import { Authority, type Issued } from '../../io/testing/authority.ts';
@@ -30,7 +31,7 @@ const { caFile, crlFile } = authority;
 const [good, revoked, foreign] = [authority.issue(), authority.issue(), stranger.issue()];
 const elsewhere = authority.issue({ commonName: 'elsewhere', names: ['elsewhere.example'] });
 authority.revoke(revoked);
-const io = { clock: systemClock, log: silentLog } as Io;
+const io = { clock: systemClock, log: silentLog, network: systemNetwork } as Io;
 
 afterAll(() => {
   authority.remove();

@@ -8,7 +8,7 @@ import {
 } from 'node:crypto';
 import { expect, test } from 'vitest';
 import { keyPair } from '../access/testing/key-pair.ts';
-import { SIGN_METHODS, type SignMethod, signJwt, verifyJwt } from './jwt.ts';
+import { hasJwtForm, SIGN_METHODS, type SignMethod, signJwt, verifyJwt } from './jwt.ts';
 
 /* The other side signs and verifies with Node's functions, as the released builds do. */
 
@@ -87,4 +87,9 @@ test('the key of one method does not verify the tokens of another', async () => 
 test('spare bits after the signature are ignored', async () => {
   const keys = { method: 'HS384', ...keyPair('HS384') } as const;
   expect(await verifyJwt(keys, `${theirToken(keys)}A`)).toEqual(CLAIMS);
+});
+
+test('a token whose header names another method is refused before its signature is checked', () => {
+  const token = `${Buffer.from('{"alg":"PS256"}').toString('base64url')}.e30.AA`;
+  expect([hasJwtForm(token, 'PS256'), hasJwtForm(token, 'PS512')]).toEqual([true, false]);
 });
