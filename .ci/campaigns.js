@@ -93,6 +93,7 @@ export const CAMPAIGNS = [
       'test/sim/',
       'src/sim/app/blows.slow.test.ts',
       ...tests('src/recipes/queue/worker', 'fleet-virtual'),
+      ...tests('test', 'outcomes/outcomes-virtual'),
       ...tests('test', 'holding/table-virtual recipes/queue-sim.slow recipes/steps-sim.slow'),
     ],
     guards: [...SIMULATED, ...src('recipes undo backup cli')],

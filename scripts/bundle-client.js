@@ -32,7 +32,8 @@ const moduleOf = (id) => /[\\/]src[\\/](?!.*[\\/]src[\\/])(.*)\.c?ts$/.exec(id)?
 const PARTS = [
   ['errors', (module) => ERRORS.includes(module)],
   ['client', (module) => /^client\/(?!on-etcd)/.test(module)],
-  ['recipes', (module) => module.startsWith('recipes/')],
+  // Each copy keeps its own rate limiter, which finds an optional package from its own folder.
+  ['recipes', (module) => /^recipes\/(?!index$|rate-(limiter|library)$)/.test(module)],
 ];
 
 const keepRateLibrary = {

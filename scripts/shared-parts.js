@@ -1,5 +1,5 @@
 /*
- * `quorate` and `quorate-client` hold the same client and recipes. Two copies in one process would
+ * `quorate`, `quorate-client` and an application's bundle hold the same client. Two copies would
  * not know of each other's locks and transactions. So a small module stands before each part of
  * the bundle, and exports the copy that was loaded first.
  */
@@ -15,8 +15,7 @@ import { basename } from 'node:path';
 
 /**
  * Returns the exports of the copy to use. Its text is copied into the package, so it must use no
- * name from this file. `quorate` never takes an earlier copy of itself: a test that resets its
- * modules expects new ones.
+ * name from this file.
  * @param {Part} own
  * @param {object} exports
  * @returns {object}
@@ -24,9 +23,11 @@ import { basename } from 'node:path';
 function chosenCopy(own, exports) {
   const key = Symbol.for('quorate.parts');
   globalThis[key] ??= new Map();
-  const others = [...globalThis[key].values()].filter(
-    ({ name, part }) => part === own.part && (name !== 'quorate' || own.name !== 'quorate'),
-  );
+  // The stack names this file in every format, and also inside an application's bundle.
+  const place = String(new Error().stack).split('\n')[1];
+  const loaded = globalThis[key].get(own.part) ?? [];
+  // A file loads twice only after a test has reset its modules, and then expects new ones.
+  const others = loaded.some((copy) => copy.place === place) ? [] : loaded;
   const chosen = others.find(({ build }) => build === own.build)?.exports ?? exports;
   const other = others.find(({ version }) => version !== own.version);
   if (other !== undefined && own.part === 'client') {
@@ -35,7 +36,7 @@ function chosenCopy(own, exports) {
     const options = { type: 'QuorateWarning', code: 'QUORATE_MIXED_VERSIONS' };
     process.emitWarning(`${both} ${risk}; install the same version of both`, options);
   }
-  globalThis[key].set(`${own.name} ${own.build} ${own.part}`, { ...own, exports: chosen });
+  globalThis[key].set(own.part, [...others, { ...own, place, exports: chosen }]);
   return chosen;
 }
 

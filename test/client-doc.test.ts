@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { compileFunction } from 'node:vm';
 import ts from 'typescript';
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import * as quorate from '../src/client/index.ts';
 import { MachineWorld } from '../src/client/testing/machine-world.ts';
 import { startServer } from '../src/server/index.ts';
@@ -24,7 +24,8 @@ test('the examples for the clerk give the results that stand beside them', async
     .replaceAll(/^import (.*) from 'quorate';$/gm, 'const $1 = quorate;')
     .replaceAll('127.0.0.1:2379', member.clientUrls.join())
     .replaceAll(/^(.*); \/\/ → (.*)$/gm, 'expect([$1]).toMatchObject([$2]);');
-  expect.assertions(PAGES.split('// →').length - 1);
+  expect.assertions(PAGES.split('// →').length);
+  using warned = vi.spyOn(process, 'emitWarning');
   const script = ts.transpile(code, { target: ts.ScriptTarget.ES2022 });
   const run = compileFunction(`return (async () => {${script}})()`, [
     'quorate',
@@ -32,6 +33,7 @@ test('the examples for the clerk give the results that stand beside them', async
     'console',
   ]);
   await run(quorate, expect, { log: () => undefined });
+  expect(warned.mock.calls).toEqual([]);
 });
 
 test.each([

@@ -191,6 +191,15 @@ export interface CommandPlace {
   readonly seq: number;
   /** Absent if the seq alone identifies the write. */
   readonly incarnation?: number;
+  /** The life of the cluster. A restored one gives out its later incarnations again. */
+  readonly life?: string;
+  /**
+   * Absent if the write is its whole call.
+   * - `commit`: the call takes effect only if the conditions of this transaction hold.
+   * - `preparation`: the call has ended before the write that would have taken effect.
+   * - `part`: earlier writes of the call have run.
+   */
+  readonly phase?: 'commit' | 'preparation' | 'part';
 }
 
 /** A request that was refused or whose outcome is not known; `outcome` says whether it happened. */
@@ -205,6 +214,9 @@ export class KvError extends Error {
   declare readonly sessionId?: number;
   /** Tells a named session's write from a successor's write that got the same number. */
   declare readonly incarnation?: number;
+  /** `resolve` needs these two as well, so keep them with a saved error. */
+  declare readonly life?: string;
+  declare readonly phase?: NonNullable<CommandPlace['phase']>;
 
   constructor(
     code: ErrorCode,
@@ -212,13 +224,20 @@ export class KvError extends Error {
     {
       compactRevision = null,
       place = null,
+      isOutcomeUnknown = false,
       ...options
-    }: { cause?: unknown; compactRevision?: number | null; place?: CommandPlace | null } = {},
+    }: {
+      cause?: unknown;
+      compactRevision?: number | null;
+      place?: CommandPlace | null;
+      /** The code describes only the last request of a call whose earlier ones may have run. */
+      isOutcomeUnknown?: boolean;
+    } = {},
   ) {
     super(message, options);
     this.name = 'KvError';
     this.code = code;
-    this.outcome = ERRORS[code].outcome;
+    this.outcome = isOutcomeUnknown ? 'unknown' : ERRORS[code].outcome;
     this.compactRevision = compactRevision;
     Object.assign(this, place);
   }

@@ -1,6 +1,19 @@
 import type { MembersOptions } from '../client/index.ts';
 import type { Bucket, S3Options } from '../io/bucket/index.ts';
-import { type Log, type OptionNames, unknownOptions } from '../io/index.ts';
+import {
+  BOOLEAN,
+  FUNCTION,
+  integer,
+  type Log,
+  type OptionNames,
+  optionsProblemOf,
+  problemOf,
+  type Rule,
+  type Rules,
+  SIGNAL,
+  unknownOptions,
+  warnOfTilde,
+} from '../io/index.ts';
 import { BackupError } from './error.ts';
 
 export interface ArchiveOptions {
@@ -44,21 +57,22 @@ export interface RestoreOptions extends ReplayOptions {
   readonly revision?: number | undefined;
 }
 
-type Kind = readonly [wanted: string, fits: (value: unknown) => boolean];
-
 const isText = (value: unknown): boolean => typeof value === 'string' && value !== '';
 const isCount = (value: unknown): boolean => Number.isSafeInteger(value) && Number(value) > 0;
 const hasMethods = (value: unknown, names: readonly string[]): boolean =>
   names.every((name) => typeof Reflect.get(Object(value), name) === 'function');
 
-const TEXT: Kind = ['a text', isText];
-const KEYS: Kind = [
-  'a list of keys',
-  (all) => Array.isArray(all) && all.length > 0 && all.every(isText),
-];
-const FUNCTION: Kind = ['a function', (value) => typeof value === 'function'];
-const DATE: Kind = ['a Date', (value) => value instanceof Date && !Number.isNaN(value.getTime())];
-const CHECKED_BY_CLIENT: Kind = ['', () => true];
+const TEXT: Rule = { expected: 'a text', accepts: isText };
+const KEYS: Rule = {
+  expected: 'a list of keys',
+  accepts: (all) => Array.isArray(all) && all.length > 0 && all.every(isText),
+  isSecret: true,
+};
+const DATE: Rule = {
+  expected: 'a Date',
+  accepts: (value) => value instanceof Date && !Number.isNaN(value.getTime()),
+};
+const CHECKED_BY_CLIENT: Rule = { expected: '', accepts: () => true };
 const S3_NAMES: OptionNames<S3Options> = {
   endpoint: true,
   region: true,
@@ -69,58 +83,59 @@ const S3_NAMES: OptionNames<S3Options> = {
   proxy: true,
 };
 
-export const ARCHIVE_KINDS: Record<keyof ArchiveOptions, Kind> = {
-  archive: [
-    'a directory, an s3:// URL or a bucket',
-    (value) => isText(value) || hasMethods(value, ['put', 'get', 'list', 'delete']),
-  ],
-  s3: [
-    'an object of endpoint, region, credentials, addressing, headers, caFile and proxy',
-    (value) => Object(value) === value && unknownOptions(value, S3_NAMES).length === 0,
-  ],
-  signal: ['an AbortSignal', (value) => hasMethods(value, ['throwIfAborted'])],
+export const ARCHIVE_RULES: Rules<ArchiveOptions> = {
+  archive: {
+    expected: 'a directory, an s3:// URL or a bucket',
+    accepts: (value) => isText(value) || hasMethods(value, ['put', 'get', 'list', 'delete']),
+  },
+  s3: {
+    expected: 'an object of endpoint, region, credentials, addressing, headers, caFile and proxy',
+    accepts: (value) => Object(value) === value && unknownOptions(value, S3_NAMES).length === 0,
+    isSecret: true,
+  },
+  signal: SIGNAL,
 };
 
-export const BACKUP_KINDS: Record<keyof BackupOptions, Kind> = {
-  ...ARCHIVE_KINDS,
+export const BACKUP_RULES: Rules<BackupOptions> = {
+  ...ARCHIVE_RULES,
   endpoints: CHECKED_BY_CLIENT,
   tls: CHECKED_BY_CLIENT,
   auth: CHECKED_BY_CLIENT,
   timeoutMs: CHECKED_BY_CLIENT,
-  keepMs: [
-    "a whole number above 0, or 'forever'",
-    (value) => isCount(value) || value === 'forever',
-  ],
+  keepMs: {
+    expected: "an integer from 1, or 'forever'",
+    accepts: (value) => isCount(value) || value === 'forever',
+  },
   recipients: KEYS,
-  newBase: ['true or false', (value) => typeof value === 'boolean'],
-  log: ['an object with info and warn', (value) => hasMethods(value, ['info', 'warn'])],
+  newBase: BOOLEAN,
+  log: {
+    expected: 'an object with info and warn',
+    accepts: (value) => hasMethods(value, ['info', 'warn']),
+  },
   onProgress: FUNCTION,
   onStored: FUNCTION,
 };
 
-const REPLAY_KINDS: Record<keyof ReplayOptions, Kind> = {
-  ...ARCHIVE_KINDS,
+const REPLAY_RULES: Rules<ReplayOptions> = {
+  ...ARCHIVE_RULES,
   life: TEXT,
   identities: KEYS,
   workDir: TEXT,
   onProgress: FUNCTION,
 };
 
-export const VERIFY_KINDS = { ...REPLAY_KINDS, since: DATE };
+export const VERIFY_RULES = { ...REPLAY_RULES, since: DATE };
 
-export const RESTORE_KINDS: Record<keyof RestoreOptions, Kind> = {
-  ...REPLAY_KINDS,
+export const RESTORE_RULES: Rules<RestoreOptions> = {
+  ...REPLAY_RULES,
   at: DATE,
-  revision: ['a whole number above 0', isCount],
+  revision: integer(1),
 };
 
 /** Also refuses unknown options: a misspelled one could leave a backup unencrypted. */
-export function checkOptions(given: ArchiveOptions, kinds: Record<string, Kind>): void {
-  const [unknown] = unknownOptions(given, kinds);
-  if (unknown !== undefined) throw new BackupError('INVALID_ARGUMENT', unknown);
-  for (const [name, [wanted, fits]] of Object.entries(kinds)) {
-    const value: unknown = Reflect.get(Object(given), name);
-    if ((value === undefined && name !== 'archive') || fits(value)) continue;
-    throw new BackupError('INVALID_ARGUMENT', `${name} must be ${wanted}`);
-  }
+export function checkOptions(given: ArchiveOptions, rules: Readonly<Record<string, Rule>>): void {
+  const problem =
+    optionsProblemOf(given, rules) ?? problemOf('archive', given.archive, ARCHIVE_RULES.archive);
+  if (problem !== null) throw new BackupError('INVALID_ARGUMENT', problem);
+  warnOfTilde('archive', given.archive);
 }

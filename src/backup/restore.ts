@@ -7,7 +7,7 @@ import { BackupError, findingOf, timeText } from './error.ts';
 import { type BackupIo, systemBackupIo } from './io.ts';
 import { type Base, Life, type Point } from './life.ts';
 import { KEYS_PER_PAGE, MARK_INTERVAL_MS_MAX } from './limits.ts';
-import { checkOptions, RESTORE_KINDS, type RestoreOptions } from './options.ts';
+import { checkOptions, RESTORE_RULES, type RestoreOptions } from './options.ts';
 import { type Goal, Player } from './player.ts';
 import { Replay } from './replay.ts';
 
@@ -39,7 +39,7 @@ export function openBackup(options: RestoreOptions): Promise<BackupState> {
 
 /** `openBackup` in a real or simulated world. */
 export async function openBackupOn(io: BackupIo, options: RestoreOptions): Promise<BackupState> {
-  checkOptions(options, RESTORE_KINDS);
+  checkOptions(options, RESTORE_RULES);
   if (options.at !== undefined && options.revision !== undefined) {
     throw new BackupError('INVALID_ARGUMENT', 'give either a time or a revision');
   }

@@ -2,7 +2,7 @@ import { KvError, NOTHING_ARCHIVED_MS } from '../api/index.ts';
 import type { MembersOptions } from '../client/index.ts';
 import { sendReceipt } from '../client/internal.ts';
 import { BucketError } from '../io/bucket/index.ts';
-import { onAbort, sleep, type Timer } from '../io/index.ts';
+import { backoffMs, onAbort, sleep, type Timer } from '../io/index.ts';
 import { asError, InvariantViolation } from '../lib/index.ts';
 import { Archive } from './archive.ts';
 import { Chain } from './chain.ts';
@@ -11,7 +11,7 @@ import { BackupError } from './error.ts';
 import { type BackupIo, systemBackupIo } from './io.ts';
 import { Life } from './life.ts';
 import { RUN_LIMITS, type RunLimits } from './limits.ts';
-import { BACKUP_KINDS, type BackupOptions, checkOptions } from './options.ts';
+import { BACKUP_RULES, type BackupOptions, checkOptions } from './options.ts';
 import { Recording, type Resumption, type Run } from './recording.ts';
 import { fetchMark, Source } from './source.ts';
 
@@ -22,7 +22,7 @@ import { fetchMark, Source } from './source.ts';
  *   The first backup to an archive also fails if it reaches no member.
  */
 export async function runBackup(options: BackupOptions): Promise<void> {
-  checkOptions(options, BACKUP_KINDS);
+  checkOptions(options, BACKUP_RULES);
   await new Backup(options, RUN_LIMITS).run();
 }
 
@@ -136,7 +136,7 @@ export class Backup implements Run {
     this.source.rotate();
     const { retryMs, retryMsMax } = this.limits;
     const rounds = Math.floor(this.#failures / this.source.count);
-    await sleep(this.io.clock, Math.min(retryMs * 2 ** rounds, retryMsMax), signal);
+    await sleep(this.io.clock, backoffMs(rounds, { firstMs: retryMs, maxMs: retryMsMax }), signal);
   }
 
   #isLasting(error: unknown): boolean {

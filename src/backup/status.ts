@@ -1,7 +1,7 @@
 import { Archive } from './archive.ts';
 import { Chain } from './chain.ts';
 import { Life, type Point } from './life.ts';
-import { ARCHIVE_KINDS, type ArchiveOptions, checkOptions } from './options.ts';
+import { ARCHIVE_RULES, type ArchiveOptions, checkOptions } from './options.ts';
 
 interface Moment {
   readonly time: Date;
@@ -27,7 +27,7 @@ export interface LifeStatus {
  * @throws BackupError, BucketError; the signal's reason.
  */
 export async function backupStatus(options: ArchiveOptions): Promise<LifeStatus[]> {
-  checkOptions(options, ARCHIVE_KINDS);
+  checkOptions(options, ARCHIVE_RULES);
   const lives: LifeStatus[] = [];
   for (const life of await Life.all(await Archive.open(options))) lives.push(await statusOf(life));
   const endMs = ({ periods }: LifeStatus): number => periods.at(-1)?.to.time.getTime() ?? 0;

@@ -2,7 +2,7 @@ import { Archive } from './archive.ts';
 import { findingOf } from './error.ts';
 import { type BackupIo, systemBackupIo } from './io.ts';
 import { Life, type WholeBase } from './life.ts';
-import { checkOptions, type ReplayOptions, VERIFY_KINDS } from './options.ts';
+import { checkOptions, type ReplayOptions, VERIFY_RULES } from './options.ts';
 import { type Goal, Player } from './player.ts';
 import { Replay } from './replay.ts';
 
@@ -42,7 +42,7 @@ export async function verifyBackupOn(
   io: BackupIo,
   options: VerifyOptions,
 ): Promise<Verification[]> {
-  checkOptions(options, VERIFY_KINDS);
+  checkOptions(options, VERIFY_RULES);
   const reports: Verification[] = [];
   for (const life of await Life.all(await Archive.open(options, io), options.life)) {
     reports.push(await verifyLife(life, options));

@@ -1,24 +1,13 @@
 import { KvError } from '../api/index.ts';
-import { withoutLogin } from '../lib/index.ts';
+import { shown } from '../io/index.ts';
 
 /* Argument checks for untyped callers. */
 
-const SHOWN_CHARACTERS_MAX = 40;
+export { shown };
 
 /** The error for a wrong argument. */
 export function expected(what: string, wanted: string, given: unknown): KvError {
   return new KvError('INVALID_ARGUMENT', `${what}: expected ${wanted}, got ${shown(given)}`);
-}
-
-/** Formats a value for a message. Objects are only named, because they may hold secrets. */
-export function shown(value: unknown): string {
-  if (typeof value === 'string')
-    return JSON.stringify(withoutLogin(value).slice(0, SHOWN_CHARACTERS_MAX));
-  if (typeof value === 'bigint') return `${value}n`;
-  if (typeof value === 'function') return 'a function';
-  if (typeof value !== 'object' || value === null) return String(value);
-  if (value instanceof Promise) return 'a promise (await it first)';
-  return Array.isArray(value) ? 'an array' : 'an object';
 }
 
 /** @throws KvError INVALID_ARGUMENT */

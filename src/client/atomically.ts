@@ -115,7 +115,7 @@ export async function atomically<T, D extends ValueAs>(
       throw new KvError('INVALID_ARGUMENT', 'tx was used after its function ended: await all work');
     };
     try {
-      return await work(transactionOf(core, open));
+      return await work(transactionOf(core, core.as, open));
     } finally {
       isOver = true;
     }
@@ -123,28 +123,50 @@ export async function atomically<T, D extends ValueAs>(
   return result;
 }
 
-function transactionOf<D extends ValueAs>(core: Core, open: () => Attempt): Transaction<D> {
+/** The parts of a transaction that only recipes use. */
+interface Internals {
+  /** The same transaction with another default format. */
+  inFormat<A extends ValueAs>(as: A): Transaction<A>;
+  hasWrites(): boolean;
+}
+
+const INTERNALS = Symbol('internals');
+
+/** Null for a transaction of another copy of the package. */
+export function internalsOf(tx: Transaction): Internals | null {
+  return Reflect.get(tx, INTERNALS) ?? null;
+}
+
+function transactionOf<D extends ValueAs>(
+  core: Core,
+  as: ValueAs,
+  open: () => Attempt,
+): Transaction<D> {
+  const view = { as };
   const checkRoom = (what: string): void => {
     const { txnOperationsMax } = core.limits;
     if (open().writes <= txnOperationsMax) return;
     const said = `${what}: a transaction makes at most ${txnOperationsMax} writes: split the work`;
     throw new KvError('INVALID_ARGUMENT', said);
   };
-  return {
+  const tx: Transaction<D> = {
     async get(key: Bytes, options: Format<ValueAs> = {}) {
       refuseOf('tx.get', options, { as: true });
       const [row] = await open().read(rangeOf(bytesOf(key, 'key'), {}));
-      return row === undefined ? null : valueFrom(row, formatOf(core, options));
+      return row === undefined ? null : valueFrom(row, formatOf(view, options));
     },
     async range(span, options = {}) {
       refuseOf('tx.range', options, { as: true, limit: true });
-      const as = formatOf(core, options);
+      const format = formatOf(view, options);
       const rows = await open().read(rangeOf(span, options));
-      return rows.map((row) => ({ key: outOf(row.key, as, 'the key'), value: valueFrom(row, as) }));
+      return rows.map((row) => ({
+        key: outOf(row.key, format, 'the key'),
+        value: valueFrom(row, format),
+      }));
     },
     put(key, value, options = {}) {
       refuseOf('tx.put', options, { as: true, ...EXPIRING_NAMES });
-      open().put(putOf(key, value, options, formatOf(core, options)));
+      open().put(putOf(key, value, options, formatOf(view, options)));
       checkRoom('tx.put');
     },
     delete(span) {
@@ -167,16 +189,21 @@ function transactionOf<D extends ValueAs>(core: Core, open: () => Attempt): Tran
       const { name = null } = options;
       if (name !== null && typeof name !== 'string') throw expected('name', 'a string', name);
       expectObject(step, 'tx.step');
-      open().step(stepOf(step, formatOf(core, options)), name);
+      open().step(stepOf(step, formatOf(view, options)), name);
       checkRoom('tx.step');
     },
     require(condition) {
       expectObject(condition, 'tx.require');
-      open().require(comparesOf(condition, core.as));
+      open().require(comparesOf(condition, as));
     },
     // A getter of its own would keep each transaction until a full collection.
     prefix: core.prefix.slice(),
   };
+  const internals: Internals = {
+    inFormat: (other) => transactionOf(core, other, open),
+    hasWrites: () => open().writes > 0,
+  };
+  return Object.defineProperty(tx, INTERNALS, { value: internals });
 }
 
 /** See `clerk.update`. */

@@ -22,6 +22,7 @@ import { bytesKey, compareBytes, concatBytes, EMPTY_BYTES } from '../lib/index.t
 import { keyText } from './clarify.ts';
 import type { Commit } from './coordination/rivals.ts';
 import type { Core } from './core.ts';
+import { asRefusal } from './error-traits.ts';
 import { CLERK_LIMITS } from './limits.ts';
 import type { CallOptions } from './options.ts';
 import { pagesOf } from './scan.ts';
@@ -244,6 +245,40 @@ export class Attempt {
       if (!isCompacted(error)) throw error;
       return await this.#moveFrom(revision);
     }
+  }
+
+  /** Call after a conflict. Names a key that has changed since it was read; empty if none is found. */
+  async contendedKey(): Promise<string> {
+    const [revision, seen] = [
+      this.#revision ?? 0,
+      this.#seen.slice(0, CLERK_LIMITS.searchedReadsMax),
+    ];
+    const changed = async ({ range, count }: Seen): Promise<Uint8Array | undefined> => {
+      const bounds = {
+        minModRevision: revision + 1,
+        maxModRevision: null,
+        minCreateRevision: null,
+        maxCreateRevision: null,
+      };
+      const query: Range = {
+        type: 'range',
+        range,
+        keysOnly: true,
+        countOnly: false,
+        revision: null,
+        limit: 1,
+        bounds,
+      };
+      const found = await this.#core.ask(this.#what, { serializable: false, query }, this.#options);
+      if (found.type !== 'range') return undefined;
+      return (
+        found.kvs[0]?.key ?? (isSingleKey(range) && found.count < count ? range.from : undefined)
+      );
+    };
+    // The conflict is the caller's error. A failed search only leaves the key unnamed.
+    const keys = await Promise.all(seen.map((each) => changed(each).catch(asRefusal)));
+    const key = keys.find((each) => each instanceof Uint8Array);
+    return key === undefined ? '' : keyText(key);
   }
 
   async #readMoving(asked: Range, hidden: KeySet): Promise<Row[]> {

@@ -26,11 +26,19 @@ import {
 import { type FollowOptions, LiveMap } from './coordination/follow.ts';
 import type { Holder } from './coordination/holder.ts';
 import { type GrantOptions, holdLease, type Lease, Leases } from './coordination/lease.ts';
-import { acquireLock, type Lock, type LockOptions, takeLock } from './coordination/lock.ts';
+import {
+  acquireLock,
+  LOCK_NAMES,
+  type Lock,
+  type LockOptions,
+  TRY_LOCK_NAMES,
+  takeLock,
+} from './coordination/lock.ts';
 import { newWaiters } from './coordination/waiters.ts';
 import { openWatch, WATCH_NAMES, type Watch, type WatchOptions } from './coordination/watch.ts';
 import { ClerkCore, type ClerkIo, type Core } from './core.ts';
 import type { ClerkEvents } from './events.ts';
+import { CLERK_LIMITS } from './limits.ts';
 import { namespaced } from './namespace.ts';
 import { RISKY, refuseOf, screenOf } from './option-names.ts';
 import {
@@ -88,6 +96,8 @@ export function holderOf<D extends ValueAs>(given: Clerk<D>): Holder {
   // A clerk of another copy of the package hides its core. Its calls tell when it is closed.
   const core = own ?? {
     clock: systemClock,
+    random: systemRandom,
+    requestTimeoutMs: CLERK_LIMITS.requestTimeoutMs,
     waiters: newWaiters(),
     isClosed: false,
     onClose: () => () => {},
@@ -385,16 +395,20 @@ export class Clerk<D extends ValueAs = 'text'> {
    * Waits for a lock, and holds it until `release` or its loss; see `Lock`. Waiters,
    * including etcd's clients, are served in order. As in etcd, lock `a` also waits for holders of
    * `a/b`.
-   * @throws KvError LEASE_LOST if `options.lease` ends; CANCELLED_* if the signal aborts.
+   * @throws KvError LEASE_LOST if `options.lease` ends; CANCELLED_* if the signal aborts;
+   *   DEADLINE_NOT_APPLIED after `waitMs`.
    */
   async lock(name: string, options: LockOptions = {}): Promise<Lock> {
-    screenOf('lock', options, { ...ENTER_NAMES, holder: true }, RISKY.expiry);
+    screenOf('lock', options, LOCK_NAMES, RISKY.expiry);
     return await acquireLock(holderOf(this), name, options);
   }
 
   /** Takes a lock if nobody holds it or waits for it; null otherwise. */
-  async tryLock(name: string, options: LockOptions & CallOptions = {}): Promise<Lock | null> {
-    refuseOf('tryLock', options, { ...ENTER_NAMES, ...CALL_NAMES, holder: true });
+  async tryLock(
+    name: string,
+    options: Omit<LockOptions, 'waitMs'> & CallOptions = {},
+  ): Promise<Lock | null> {
+    refuseOf('tryLock', options, { ...TRY_LOCK_NAMES, ...CALL_NAMES });
     return await takeLock(holderOf(this), name, options);
   }
 
@@ -424,8 +438,9 @@ export class Clerk<D extends ValueAs = 'text'> {
   }
 
   /**
-   * Rejects pending calls and releases all sockets and timers. Ends an anonymous session if that is
-   * possible at once. A named session stays for the next clerk. Safe to call twice.
+   * Rejects pending calls, withdraws those that wait for a lock, and releases all sockets and timers.
+   * Ends an anonymous session if that is possible at once. A named session stays for the next
+   * clerk, and a held lock until its lease ends. Safe to call twice.
    */
   close(): Promise<void> {
     return this.#core.close();

@@ -36,6 +36,7 @@ import type { Resolution } from './result.ts';
 import { Call, type Patience } from './session/call.ts';
 import { Expiries } from './session/expiries.ts';
 import { SessionKeeper } from './session/keeper.ts';
+import { errorOfRepeat, NameCheck } from './session/numbered.ts';
 import type { OpenedSession } from './session/opening.ts';
 import { Reads } from './session/reads.ts';
 import { givenUpError, isSessionLoss } from './session/refusals.ts';
@@ -79,6 +80,7 @@ export class ClerkCore {
   readonly #channels: ChannelFactory;
   readonly #link: Link;
   readonly #session: ClientSession;
+  readonly #nameCheck: NameCheck;
   readonly #reads: Reads;
   /** Kept separate, because a lease is lost if its keep-alive waits behind other calls. */
   readonly #keepAlives: Reads;
@@ -107,7 +109,14 @@ export class ClerkCore {
     this.#clock = clock;
     this.#random = random;
     this.#channels = channels;
-    this.#session = new ClientSession(options.session, random, trouble, () => this.limits);
+    this.#session = new ClientSession(options.session, {
+      clock,
+      random,
+      trouble,
+      limits: () => this.limits,
+      life: () => this.life,
+    });
+    this.#nameCheck = new NameCheck(this, options.refuseExpiredSession);
     const [readsMax, pollsMax] = [() => CLERK_LIMITS.readsInFlightMax, () => this.#link.pollsMax];
     const withdraw = (id: number) => this.#link.withdraw(id);
     const asking = { trouble, withdraw };
@@ -133,6 +142,11 @@ export class ClerkCore {
 
   get session(): OpenedSession | null {
     return this.#session.opened;
+  }
+
+  /** See `ClusterIdentity`. */
+  get life(): string | null {
+    return this.#link.life;
   }
 
   /** See `Link.limits`. */
@@ -168,22 +182,28 @@ export class ClerkCore {
     asked: Operation,
     options: CallOptions & { readonly seq?: number },
   ): Promise<Written> {
-    const patience = this.#patience(what, options);
-    const clarified = (message: string): string => clarify(message, asked, this.limits);
-    refuse(what, validateOperation(asked, this.limitsOf(options.seq)), clarified);
-    const operation = this.#expiries.withLeases(asked, options);
     const { seq } = options;
-    const written =
-      seq === undefined
-        ? this.#enqueue({ what, operation, wantedSeq: null }, patience)
-        : this.#writeAt(what, operation, seq, patience);
+    const earlier = seq === undefined ? null : this.#session.usedPlace(seq);
+    const clarified = (message: string): string => clarify(message, asked, this.limits);
+    let written: Promise<Written>;
+    try {
+      const patience = this.#patience(what, options);
+      refuse(what, validateOperation(asked, this.limitsOf(seq)), clarified);
+      const operation = this.#expiries.withLeases(asked, options);
+      written =
+        seq === undefined
+          ? this.#enqueue({ what, operation, wantedSeq: null }, patience)
+          : this.#writeAt(what, operation, seq, patience);
+    } catch (error) {
+      throw earlier === null ? error : errorOfRepeat(error, earlier);
+    }
     try {
       return await measured(what, written);
     } catch (error) {
       // A shared lease may be gone, or hold keys that this user may no longer write.
       const code = error instanceof KvError ? error.code : null;
       if (code === 'LEASE_NOT_FOUND' || code === 'PERMISSION_DENIED') this.#expiries.forget();
-      throw forCaller(error, clarified);
+      throw forCaller(earlier === null ? error : errorOfRepeat(error, earlier), clarified);
     }
   }
 
@@ -331,14 +351,19 @@ export class ClerkCore {
       throw new KvError('INVALID_ARGUMENT', `${what}: seq needs a named session`);
     }
     const rest = sharedTimeLimit(patience, this.#clock);
-    if (this.#session.opened === null) await this.#open(patience);
-    this.#checkUsable(what, patience.signal);
-    const { opened } = this.#session;
     const { signal } = patience;
     const lookup = () => ({ timeoutMs: rest().timeoutMs, ...(signal && { signal }) });
+    if (this.#session.isGivenUp(seq)) await this.ending(seq, lookup());
+    if (this.#session.opened === null) await this.#open(patience);
+    const checked = this.#session.opened && this.#nameCheck.of(this.#session.opened, lookup());
+    if (this.#nameCheck.isStrict) await checked;
+    this.#checkUsable(what, signal);
+    const { opened } = this.#session;
     if (opened === null || seq > this.#session.answeredSeq) {
       try {
-        return await this.#enqueue({ what, operation, wantedSeq: seq }, rest());
+        const written = await this.#enqueue({ what, operation, wantedSeq: seq }, rest());
+        await checked;
+        return written;
       } catch (error) {
         const isGap = error instanceof KvError && error.code === 'OUT_OF_ORDER';
         throw isGap ? await gapError(this, { seq, error }, lookup()) : error;
@@ -391,8 +416,15 @@ export class ClerkCore {
     this.#polls.giveUpAll('closed');
     this.#session.giveUpAll('closed');
     for (const call of [...this.#statuses]) call.giveUp('closed');
+    if (this.waiters.withdrawals.size > 0) await this.#withdraw();
     if (this.#link.isOpen) await this.#endSession();
     this.#link.close();
+  }
+
+  /** Removes the keys of waiters. They must begin their writes before `#closing` is set. */
+  async #withdraw(): Promise<void> {
+    const timeoutMs = Math.min(this.requestTimeoutMs, CLERK_LIMITS.withdrawalTimeoutMs);
+    await Promise.all(Array.from(this.waiters.withdrawals, (withdraw) => withdraw({ timeoutMs })));
   }
 
   /** Best effort. If this fails, the session expires by itself. */

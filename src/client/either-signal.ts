@@ -8,7 +8,7 @@ export interface EitherSignal {
 
 /** Aborts when the first of the signals does, with the same reason. */
 export function eitherOf(...signals: readonly (AbortSignal | undefined)[]): EitherSignal {
-  const given = signals.filter((signal) => signal !== undefined);
+  const given = signals.filter((signal) => signal != null);
   const [first] = given;
   if (first !== undefined && given.length === 1) return { signal: first, release() {} };
   const either = new AbortController();

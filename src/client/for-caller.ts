@@ -6,9 +6,14 @@ import { type CommandPlace, KvError } from '../api/index.ts';
  */
 export function forCaller(error: unknown, clarify = unchanged): unknown {
   if (!(error instanceof KvError)) return error;
-  const { code, message, compactRevision } = error;
+  const { code, message, compactRevision, outcome } = error;
   const cause = Object.hasOwn(error, 'cause') ? { cause: error.cause } : {};
-  return new KvError(code, clarify(message), { compactRevision, place: placeIn(error), ...cause });
+  return new KvError(code, clarify(message), {
+    compactRevision,
+    place: placeIn(error),
+    isOutcomeUnknown: outcome === 'unknown',
+    ...cause,
+  });
 }
 
 /** The place of the write that an error is about; null if it never got one. */
@@ -16,9 +21,17 @@ export function placeIn({
   sessionId,
   seq,
   incarnation,
+  life,
+  phase,
 }: Partial<CommandPlace>): CommandPlace | null {
   if (sessionId === undefined || seq === undefined) return null;
-  return { sessionId, seq, ...(incarnation !== undefined && { incarnation }) };
+  return {
+    sessionId,
+    seq,
+    ...(incarnation !== undefined && { incarnation }),
+    ...(life !== undefined && { life }),
+    ...(phase !== undefined && { phase }),
+  };
 }
 
 function unchanged(message: string): string {

@@ -37,10 +37,13 @@ export const CLERK_LIMITS = {
   /** The cluster keeps a session at least this long. */
   sessionTtlMsMin: 1_000,
   /** First and longest pause before a refused removal of a released key is repeated. */
-  removalPauseMs: 50,
-  removalPauseMsMax: 2_000,
+  removalPause: { firstMs: 50, maxMs: 2_000 },
   /** A waiter warns after this time if its own clerk is the holder. */
   selfWaitMs: 60_000,
+  /** A stopped holder without `graceMs` may commit for this long. */
+  graceMs: 20_000,
+  /** After `waitMs`, a caller waits this long for the removal of its key. */
+  leaveMs: 500,
   /** A waiter reads so many keys before its own, and searches so many of the oldest ones once. */
   nearKeysMax: 8,
   searchedKeysMax: 100,
@@ -73,6 +76,12 @@ export const CLERK_LIMITS = {
   quickRunMs: 30,
   /** A transaction reserves its reads after so many lost runs. */
   lossesToReserve: { slow: 2, quick: 5 },
+  /** It reserves again only when it has lost so many times as often. */
+  reservationSpacing: 3,
+  /** A commit waits for reservations for this share of its time limit. */
+  yieldedShare: 0.9,
+  /** Reads that a transaction searches for the key that defeated it. */
+  searchedReadsMax: 100,
   /** Reservations of one clerk at a time. Each commit is compared with all of them. */
   reservationsMax: 64,
   /** Compactions that one read or commit of a transaction outlives. */
@@ -124,6 +133,8 @@ export const CLERK_LIMITS = {
   detourMs: 2_000,
   /** Best-effort end of an anonymous session when the clerk is closed. */
   closeTimeoutMs: 500,
+  /** Before that, the clerk tries this long to remove the keys of its waiters. */
+  withdrawalTimeoutMs: 2_000,
 
   /** How long a member may take for a login: after wrong passwords it waits up to 10 seconds. */
   loginTimeoutMs: 12_000,

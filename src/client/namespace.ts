@@ -40,6 +40,9 @@ export function namespaced(core: Core, prefix: Uint8Array, as: ValueAs): Core {
     get session() {
       return core.session;
     },
+    get life() {
+      return core.life;
+    },
     get limits() {
       return core.limits;
     },

@@ -40,6 +40,8 @@ export interface ClerkOptions<D extends ValueAs = 'text'> {
   readonly sessionTtlMs?: number;
   /** Refuse a write whose `seq` was used with other keys. Default: false, which only warns. */
   readonly strictSeq?: boolean;
+  /** Refuse numbered writes if the session's name has expired before. Default: false, which warns. */
+  readonly refuseExpiredSession?: boolean;
   /** Timeout of calls that set none, in milliseconds. Default: 5000. */
   readonly requestTimeoutMs?: number;
   /**
@@ -61,6 +63,7 @@ export const CONNECT_NAMES: OptionNames<ClerkOptions> = {
   session: true,
   sessionTtlMs: true,
   strictSeq: true,
+  refuseExpiredSession: true,
   requestTimeoutMs: true,
   discover: true,
   as: true,
@@ -86,6 +89,7 @@ export interface CheckedOptions {
   readonly requestTimeoutMs: number;
   readonly discover: boolean;
   readonly strictSeq: boolean;
+  readonly refuseExpiredSession: boolean;
   readonly as: ValueAs;
 }
 
@@ -115,6 +119,7 @@ export function checkOptions(options: ClerkOptions<ValueAs>): CheckedOptions {
       'requestTimeoutMs',
     ),
     strictSeq: flagOf(options.strictSeq, 'strictSeq'),
+    refuseExpiredSession: flagOf(options.refuseExpiredSession, 'refuseExpiredSession'),
     discover: options.discover ?? true,
     as: options.as ?? 'text',
   };

@@ -1,15 +1,27 @@
-import { type KeyRange, KvError, rangeWithin } from '../api/index.ts';
+import { type KeyRange, KvError, rangeWithin, type Txn } from '../api/index.ts';
+import { backoffMs } from '../io/index.ts';
 import { Attempt } from './attempt.ts';
 import type { Reservation } from './coordination/reservations.ts';
 import { type Commit, Turn } from './coordination/rivals.ts';
 import type { Core } from './core.ts';
 import { eitherOf } from './either-signal.ts';
+import { hasCode } from './error-traits.ts';
+import { failCommit } from './in-doubt.ts';
 import { CLERK_LIMITS } from './limits.ts';
 import type { CallOptions } from './options.ts';
 import { pause } from './pause.ts';
 import { integer } from './request.ts';
 import { expectType } from './result.ts';
 import { TurnRequests } from './session/turn-requests.ts';
+import type { Written } from './session/write-queue.ts';
+
+/** An option for recipes. It waits for space, and then the same commit is sent again. */
+export const ON_NO_SPACE: unique symbol = Symbol('onNoSpace');
+
+export interface RetryOptions extends CallOptions {
+  readonly retryForMs?: number;
+  readonly [ON_NO_SPACE]?: (error: KvError) => Promise<void>;
+}
 
 interface Committed<T> {
   readonly result: T;
@@ -25,7 +37,7 @@ export class Retries {
   readonly #core: Core;
   readonly #requests: TurnRequests;
   readonly #what: string;
-  readonly #options: CallOptions;
+  readonly #options: RetryOptions;
   readonly #retryForMs: number;
   /** A caller's own limit counts all time. The default spares the first run and the lines. */
   readonly #isStrict: boolean;
@@ -34,10 +46,14 @@ export class Retries {
   #runMs = 0;
   #turn: Turn | null = null;
   #reservation: Reservation | null = null;
+  /** The lost runs at the last reservation. */
+  #reservedAt = 0;
+  /** The time that it may still wait for the reservations of others. */
+  #yieldsMs: number;
   /** The commit that has just beaten the last attempt. */
   #winner: Commit | null = null;
 
-  constructor(core: Core, what: string, options: CallOptions & { readonly retryForMs?: number }) {
+  constructor(core: Core, what: string, options: RetryOptions) {
     this.#core = core;
     this.#requests = new TurnRequests(core);
     this.#what = what;
@@ -45,6 +61,9 @@ export class Retries {
     this.#retryForMs = integer(options.retryForMs ?? CLERK_LIMITS.retryForMs, 'retryForMs', 0);
     this.#isStrict = options.retryForMs !== undefined;
     this.#untilMs = core.clock.nowMs() + this.#retryForMs;
+    const { timeoutMs = CLERK_LIMITS.timeoutMsMax } = options;
+    const limitMs = timeoutMs < CLERK_LIMITS.timeoutMsMax ? timeoutMs : core.requestTimeoutMs;
+    this.#yieldsMs = limitMs * CLERK_LIMITS.yieldedShare;
   }
 
   /** @throws the error of `run`; KvError CONFLICT, or as a write. */
@@ -75,15 +94,18 @@ export class Retries {
     const restMs = this.#restMs;
     if (restMs <= 0) {
       const tries = `${attempts} in ${this.#retryForMs} ms`;
-      const said = `others changed its keys in each attempt (${tries})`;
-      throw new KvError('CONFLICT', `${this.#what}: ${said}: read fewer keys, or raise retryForMs`);
+      const key = await attempt.contendedKey();
+      const said = `others changed its keys in each attempt (${tries})${key && `, last ${key}`}`;
+      const advice = 'let all writers take a lock, read fewer keys, or raise retryForMs';
+      throw new KvError('CONFLICT', `${this.#what}: ${said}: ${advice}`);
     }
     const { conflictPauseMsMax, conflictPauseRunsMax } = CLERK_LIMITS;
     const hasTurn = this.#turn !== null;
     if (attempts === 1 && hasTurn) return;
-    const byRunsMs = hasTurn ? this.#runMs * Math.min(2 ** attempts, conflictPauseRunsMax) : 0;
+    const runMs = hasTurn ? this.#runMs : 0;
+    const byRunsMs = backoffMs(attempts, { firstMs: runMs, maxMs: runMs * conflictPauseRunsMax });
     const wantedMs = Math.max(
-      Math.min(2 ** attempts, conflictPauseMsMax),
+      backoffMs(attempts, { firstMs: 1, maxMs: conflictPauseMsMax }),
       Math.min(byRunsMs, restMs / 4),
     );
     const pauseMs = 1 + (core.random.uint32() % Math.min(Math.ceil(wantedMs), restMs));
@@ -95,10 +117,14 @@ export class Retries {
   async #maybeReserve(lost: Attempt, losses: number): Promise<void> {
     const [{ reservations, clock }, { lossesToReserve, quickRunMs }] = [this.#core, CLERK_LIMITS];
     if (losses < lossesToReserve[this.#runMs > quickRunMs ? 'slow' : 'quick']) return;
+    // A reserved run has lost to writers that do not wait, so the next one would delay others in vain.
+    if (losses < CLERK_LIMITS.reservationSpacing * this.#reservedAt) return;
     const ranges = this.#inNamespace(lost.toTxn().compares.map(({ range }) => range));
     this.#reservation = reservations.add(clock, ranges, this.#runMs);
     if (this.#reservation === null) return;
-    await this.#awaitRivals([Promise.race([reservations.lastCommit, this.#reservation.ended])]);
+    this.#reservedAt = losses;
+    const before = Promise.race([reservations.lastCommit, this.#reservation.ended]);
+    await this.#awaitRivals([before], CLERK_LIMITS.timeoutMsMax);
   }
 
   #inNamespace(ranges: readonly KeyRange[]): KeyRange[] {
@@ -106,15 +132,36 @@ export class Retries {
   }
 
   /** Waits as for a turn. The rivals' own callers get their errors. */
-  async #awaitRivals(ends: readonly Promise<unknown>[]): Promise<void> {
-    const [core, over, { timeoutMsMax }] = [this.#core, new AbortController(), CLERK_LIMITS];
+  async #awaitRivals(ends: readonly Promise<unknown>[], waitMsMax: number): Promise<void> {
+    const [core, over] = [this.#core, new AbortController()];
     void Promise.allSettled(ends).then(() => over.abort());
-    const limitMs = this.#isStrict ? Math.min(this.#restMs, timeoutMsMax) : timeoutMsMax;
+    const limitMs = this.#isStrict ? Math.min(this.#restMs, waitMsMax) : waitMsMax;
     if (limitMs <= 0 || core.isClosed) return;
     const [either, sinceMs] = [eitherOf(over.signal, this.#options.signal), core.clock.nowMs()];
     const waited = pause(core, limitMs, either.signal).then(either.release);
     await this.#requests.awaitTurn(this.#what, waited, this.#options);
     if (!this.#isStrict) this.#untilMs += core.clock.nowMs() - sinceMs;
+  }
+
+  /** Lets reserved runs finish, but only within this call's own time limit. */
+  async #yieldTo(ends: readonly Promise<unknown>[]): Promise<void> {
+    const sinceMs = this.#core.clock.nowMs();
+    await this.#awaitRivals(ends, Math.floor(this.#yieldsMs));
+    this.#yieldsMs -= this.#core.clock.nowMs() - sinceMs;
+  }
+
+  async #commit(txn: Txn, isOutdated: () => boolean): Promise<Written> {
+    for (const onNoSpace = this.#options[ON_NO_SPACE]; ; ) {
+      const commit = this.#requests.write(this.#what, txn, this.#options);
+      this.#core.reservations.lastCommit = commit;
+      try {
+        return await commit;
+      } catch (error) {
+        if (onNoSpace === undefined || !hasCode(error, 'NO_SPACE')) failCommit(error);
+        await onNoSpace(error);
+        if (isOutdated()) throw error;
+      }
+    }
   }
 
   /** Returns true if the attempt has lost meanwhile. */
@@ -169,13 +216,11 @@ export class Retries {
     const ends = reservations.brokenBy(this.#reservation, () =>
       this.#inNamespace(attempt.written()),
     );
-    if (ends.length > 0) await this.#awaitRivals(ends);
+    if (ends.length > 0) await this.#yieldTo(ends);
     if (isOutdated()) return null;
     for (let moves = 0; moves <= CLERK_LIMITS.revisionMovesMax; moves++) {
       const txn = attempt.toTxn();
-      const commit = this.#requests.write(what, txn, this.#options);
-      reservations.lastCommit = commit;
-      const { answer } = await commit;
+      const { answer } = await this.#commit(txn, isOutdated);
       const { succeeded, revision } = expectType(answer, 'txn', { what, repeatedSeq: null });
       if (succeeded) {
         this.#turn?.end({ updates: attempt.updates(), revision });

@@ -1,6 +1,6 @@
 import { inspect } from 'node:util';
 import { isNativeError } from 'node:util/types';
-import { errorFields, recognizeCopies } from '../lib/index.ts';
+import { errorFields, recognizeCopies, withoutLogin } from '../lib/index.ts';
 
 /** Why a call failed; docs/reference/EMBEDDING.md has the table. */
 export type ReplicaErrorCode =
@@ -42,13 +42,11 @@ export function shown(value: unknown): string {
   if (typeof value === 'function') return 'a function';
   if (Array.isArray(value)) return 'an array';
   if (typeof value === 'object' && value !== null) return 'an object';
-  return inspect(value, { maxStringLength: 80, breakLength: Number.POSITIVE_INFINITY });
+  const safe = typeof value === 'string' ? withoutLogin(value) : value;
+  return inspect(safe, { maxStringLength: 80, breakLength: Number.POSITIVE_INFINITY });
 }
 
-/** 1234 as `1,234`. */
-export function grouped(count: number): string {
-  return count.toLocaleString('en-US');
-}
+export { grouped } from '../io/index.ts';
 
 /** The first line of anything that was thrown. */
 export function reasonOf(cause: unknown): string {

@@ -5,11 +5,15 @@ import {
   type Address,
   adaptedLog,
   type Io,
+  integer,
   type Log,
   type LogFields,
   memoryDisk,
+  numberIn,
   type OptionNames,
+  type Rule,
   realPath,
+  SIGNAL,
   type SimulatedProcess,
   silentLog,
   simulator,
@@ -17,6 +21,7 @@ import {
   systemDisk,
   systemNetwork,
   systemRandom,
+  tildeProblemOf,
   unknownOptions,
 } from '../io/index.ts';
 import type { ReplicaTiming } from '../replica/index.ts';
@@ -28,7 +33,7 @@ import {
   localhostAddress,
   parseUrl,
 } from '../server/shared.ts';
-import { grouped, ReplicaError, reasonOf, shown } from './error.ts';
+import { ReplicaError, reasonOf, shown } from './error.ts';
 import { encodeState } from './guarded-machine.ts';
 import { EMBED_DEFAULTS, EMBED_LIMITS } from './limits.ts';
 import { Names, namedLog } from './named-log.ts';
@@ -94,7 +99,8 @@ export interface Config extends Listed {
 }
 
 /** @throws ConfigError */
-export async function readConfig(options: StartReplicaOptions): Promise<Config> {
+export async function readConfig(given: StartReplicaOptions): Promise<Config> {
+  const options = withNumbers(given);
   checkOptions(options);
   const simulated = simulator().currentProcess();
   const { dataDir, io } = await storageOf(options.dataDir, simulated);
@@ -139,6 +145,15 @@ export async function readConfig(options: StartReplicaOptions): Promise<Config> 
     names: known,
     log: namedLog(adaptedLog(log), known),
   };
+}
+
+/** As in `startServer`, a number may be text from a variable. */
+function withNumbers(given: StartReplicaOptions): StartReplicaOptions {
+  const texts = (['electionTimeoutMs', 'snapshotCount'] as const).filter(
+    (name) => typeof given?.[name] === 'string',
+  );
+  if (texts.length === 0) return given;
+  return { ...given, ...Object.fromEntries(texts.map((name) => [name, numberIn(given[name])])) };
 }
 
 async function storageOf(
@@ -252,23 +267,26 @@ function onApplyErrorProblem(given: OnApplyError | undefined): string | null {
 }
 
 function pathProblem(what: string, path: unknown): string | null {
-  const said = `${what} is ${shown(path)}`;
-  if (typeof path !== 'string' || path.trim() === '') return `${said}: give a path as a string`;
-  return /^~(\/|$)/.test(path) ? `${said}: only a shell expands ~, so give the full path` : null;
+  const isPath = typeof path === 'string' && path.trim() !== '';
+  return isPath ? tildeProblemOf(what, path) : `${what} is ${shown(path)}: give a path as a string`;
 }
 
 function integerProblem(
   what: string,
-  value: number | undefined,
+  value: unknown,
   { min, max }: { min: number; max: number },
 ): string | null {
-  if (value === undefined || (Number.isInteger(value) && value >= min && value <= max)) return null;
-  return `${what} is ${shown(value)}: give an integer from ${min} to ${grouped(max)}`;
+  return ruleProblem(what, value, integer(min, max));
 }
 
-function signalProblem(signal: AbortSignal | undefined): string | null {
-  if (signal === undefined || typeof signal?.throwIfAborted === 'function') return null;
-  return `signal is ${shown(signal)}: give an AbortSignal`;
+function signalProblem(signal: unknown): string | null {
+  return ruleProblem('signal', signal, SIGNAL);
+}
+
+function ruleProblem(what: string, value: unknown, { expected, accepts }: Rule): string | null {
+  return value === undefined || accepts(value)
+    ? null
+    : `${what} is ${shown(value)}: give ${expected}`;
 }
 
 function tlsProblem(tls: ReplicaTls | undefined): string | null {

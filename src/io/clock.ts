@@ -1,14 +1,20 @@
 import { performance } from 'node:perf_hooks';
 import timers from 'node:timers';
-import { onAbort } from './on-abort.ts';
 
 // Kept from the start, because the fake timers of an application's tests would stop every call.
 const { setTimeout, clearTimeout, setImmediate, clearImmediate } = timers;
 const { now: wallMs } = Date;
 
+/** Node's own `process.nextTick`, which Jest fakes too. */
+export const { nextTick } = process;
+/** Node's own `setTimeout`. */
+export const realSetTimeout: unknown = setTimeout;
+
 /** A timer that can be cancelled. Cancelling it twice, or after it fired, does nothing. */
 export interface Timer {
   cancel(): void;
+  /** Lets the process end before the timer fires. Only a real timer needs this. */
+  unref?(): void;
 }
 
 /** Time as the program sees it. Decisions use monotonic time only. */
@@ -45,27 +51,10 @@ export const systemClock: Clock = {
         clearTimeout(timer);
         clearImmediate(late);
       },
+      unref: () => void timer.unref(),
     };
   },
   defer(run) {
     setImmediate(run);
   },
 };
-
-/** Resolves after the delay, or as soon as the signal has aborted. */
-export function sleep(
-  clock: Pick<Clock, 'setTimer'>,
-  delayMs: number,
-  signal?: AbortSignal,
-): Promise<void> {
-  return new Promise((resolve) => {
-    const end = (): void => {
-      timer.cancel();
-      forget();
-      resolve();
-    };
-    const timer = clock.setTimer(delayMs, end);
-    const forget = onAbort(signal, end);
-    if (signal?.aborted === true) end();
-  });
-}

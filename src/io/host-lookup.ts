@@ -1,6 +1,7 @@
 import { type LookupAddress, type LookupAllOptions, type LookupOptions, lookup } from 'node:dns';
 import { isIP, type LookupFunction } from 'node:net';
-import { type Clock, sleep, systemClock } from './clock.ts';
+import { type Clock, systemClock } from './clock.ts';
+import { sleep } from './wait.ts';
 
 /** Node resolves names on the four threads that also write to the disk, which keeps two of them. */
 const IN_FLIGHT_MAX = 2;

@@ -12,7 +12,7 @@ import type { Random } from './random.ts';
 export { awakeClock } from './awake-clock.ts';
 export { checkRequire, isBundled, KEEP_EXTERNAL } from './bundled.ts';
 export { checksumOf } from './checksum.ts';
-export { type Clock, sleep, systemClock, type Timer } from './clock.ts';
+export { type Clock, nextTick, systemClock, type Timer } from './clock.ts';
 export { decodeText, encodingOf } from './decode-text.ts';
 export { type Disk, DiskError, type DiskFile, type DiskLock, type NeededFile } from './disk.ts';
 export { absolutePath, realPath } from './disk-path.ts';
@@ -27,6 +27,23 @@ export { adaptedLog } from './plain-fields.ts';
 export { type Random, systemRandom } from './random.ts';
 export { renameWithRetries } from './rename.ts';
 export { RepeatGate } from './repeat-gate.ts';
+export {
+  BOOLEAN,
+  FUNCTION,
+  grouped,
+  integer,
+  numberIn,
+  optionsProblemOf,
+  problemOf,
+  type Rule,
+  type Rules,
+  SIGNAL,
+  STRING,
+  shown,
+  tildeProblemOf,
+  warnOfTilde,
+  withMethod,
+} from './rules.ts';
 export { openScratchFile, type ScratchFile } from './scratch-file.ts';
 export {
   NO_SIMULATOR,
@@ -54,6 +71,15 @@ export { keepSelfSigned } from './tls/self-signed.ts';
 export { createTlsServer } from './tls/server.ts';
 export { Turns } from './turns.ts';
 export { type OptionNames, screenOptions, unknownOptions, warnOnce } from './unknown-options.ts';
+export {
+  abortable,
+  backoffMs,
+  repeatEvery,
+  setApplicationTimer,
+  sleep,
+  sleepOrThrow,
+  sleepUntil,
+} from './wait.ts';
 export { readWholeFile, replaceFile } from './whole-file.ts';
 
 /** The outside world, as one value. */

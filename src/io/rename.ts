@@ -1,6 +1,7 @@
 import { rename } from 'node:fs/promises';
 import { codeOf } from '../lib/index.ts';
-import { sleep, systemClock } from './clock.ts';
+import { systemClock } from './clock.ts';
+import { sleep } from './wait.ts';
 
 /** The codes of a file that is in use on Windows. */
 const IN_USE_CODES: readonly string[] = ['EPERM', 'EACCES', 'EBUSY'];

@@ -1,10 +1,11 @@
-import type { CallOptions, Clerk, Lease } from '../client/index.ts';
+import type { CallOptions, Lease } from '../client/index.ts';
 import { asRefusal } from '../client/internal.ts';
-import { onAbort } from '../io/index.ts';
+import { abortable, type Clock, onAbort } from '../io/index.ts';
+import type { RecipeContext } from './context.ts';
 import { RECIPE_LIMITS } from './limits.ts';
 
 /** The leases that take new claims, by clerk, and by time to live and timeout. */
-const open = new WeakMap<Clerk, Map<string, ClaimLease>>();
+const open = new WeakMap<RecipeContext, Map<string, ClaimLease>>();
 
 /**
  * A lease for the claims that begin at about the same time. That saves each a grant and a revoke.
@@ -21,7 +22,12 @@ export class ClaimLease {
   /** Its claims, and one more while it is open. */
   #users = 1;
 
-  private constructor(granting: Promise<Lease>, leases: Map<string, ClaimLease>, name: string) {
+  private constructor(
+    clock: Clock,
+    granting: Promise<Lease>,
+    leases: Map<string, ClaimLease>,
+    name: string,
+  ) {
     leases.get(name)?.close();
     leases.set(name, this);
     this.#granting = granting;
@@ -31,29 +37,30 @@ export class ClaimLease {
     granting.then(({ ttlMs, signal }) => {
       const { claimLeaseShare, claimLeaseOpenMsMax } = RECIPE_LIMITS;
       const openMs = Math.min(Math.floor(ttlMs * claimLeaseShare), claimLeaseOpenMsMax);
-      this.#openUntilMs = performance.now() + openMs;
-      setTimeout(this.close, openMs).unref();
+      this.#openUntilMs = clock.nowMs() + openMs;
+      clock.setTimer(openMs, this.close).unref?.();
       onAbort(signal, this.close);
     }, this.close);
   }
 
   /** The clerk's young lease, or a new one. Call `enter` at once. */
-  static of(clerk: Clerk, ttlMs: number, { signal: _, ...calls }: CallOptions): ClaimLease {
-    const [leases, name] = [open.get(clerk) ?? new Map(), `${ttlMs} ${calls.timeoutMs}`];
-    open.set(clerk, leases);
-    const [found, nowMs]: [ClaimLease | undefined, number] = [leases.get(name), performance.now()];
+  static of(
+    context: RecipeContext,
+    ttlMs: number,
+    { signal: _, ...calls }: CallOptions,
+  ): ClaimLease {
+    const { clerk, clock } = context;
+    const [leases, name] = [open.get(context) ?? new Map(), `${ttlMs} ${calls.timeoutMs}`];
+    open.set(context, leases);
+    const [found, nowMs]: [ClaimLease | undefined, number] = [leases.get(name), clock.nowMs()];
     if (found !== undefined && nowMs <= (found.#openUntilMs ?? nowMs)) return found;
-    return new ClaimLease(clerk.lease({ ttlMs, ...calls }), leases, name);
+    return new ClaimLease(clock, clerk.lease({ ttlMs, ...calls }), leases, name);
   }
 
   /** The caller must `leave`, unless this rejects. Its signal does not end the others' grant. */
   enter(signal: AbortSignal | undefined): Promise<Lease> {
     this.#users++;
-    return new Promise<Lease>((resolve, reject) => {
-      signal?.throwIfAborted();
-      const forget = onAbort(signal, () => reject(signal?.reason));
-      void this.#granting.then(resolve, reject).then(forget);
-    }).catch((error: unknown) => {
+    return abortable(this.#granting, signal).catch((error: unknown) => {
       this.leave();
       throw error;
     });

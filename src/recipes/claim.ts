@@ -1,7 +1,8 @@
 import { KvError } from '../api/index.ts';
-import type { CallOptions, Clerk, Entry, Transaction } from '../client/index.ts';
-import { holderOf, LeasedKey, mayEnterAgain } from '../client/internal.ts';
+import type { CallOptions, Entry, Transaction } from '../client/index.ts';
+import { LeasedKey, mayEnterAgain } from '../client/internal.ts';
 import { ClaimLease } from './claim-lease.ts';
+import type { RecipeContext } from './context.ts';
 import { hasCode, messageOf } from './failures.ts';
 import { warnOfLoss } from './json.ts';
 
@@ -38,26 +39,31 @@ export type Claim =
   | { readonly state: 'mismatch' };
 
 /** Claims a task unless its key exists. The caller must pass the key to `holding`. */
-export async function claim(clerk: Clerk, task: Task, calls: CallOptions): Promise<Claim> {
-  const read = await clerk.range(task.key, calls);
+export async function claim(
+  context: RecipeContext,
+  task: Task,
+  calls: CallOptions,
+): Promise<Claim> {
+  const read = await context.clerk.range(task.key, calls);
   if (read.entries[0] !== undefined) return claimOf(task, read.entries[0], read.revision);
   try {
-    return await putClaim(clerk, task, calls);
+    return await putClaim(context, task, calls);
   } catch (error) {
     // The shared lease has ended, or it has a key that this user may no longer write.
     if (!mayEnterAgain(error) && !hasCode(error, 'PERMISSION_DENIED')) throw error;
-    return await putClaim(clerk, task, calls);
+    return await putClaim(context, task, calls);
   }
 }
 
-async function putClaim(clerk: Clerk, task: Task, calls: CallOptions): Promise<Claim> {
-  const shared = ClaimLease.of(clerk, task.leaseTtlMs, calls);
+async function putClaim(context: RecipeContext, task: Task, calls: CallOptions): Promise<Claim> {
+  const { clerk, clock } = context;
+  const shared = ClaimLease.of(context, task.leaseTtlMs, calls);
   const lease = await shared.enter(calls.signal);
   const owner = `${lease.id.toString(16)}-${++shared.claims}`;
   const running: Stored = { state: 'running', owner, fingerprint: task.fingerprint };
   const [uniqueValue, onGone] = [JSON.stringify(running), () => shared.leave()];
   const options = { key: task.key, lease, ownsLease: false, uniqueValue, onGone };
-  const [key, sentMs] = [new LeasedKey(holderOf(clerk), options), performance.now()];
+  const [key, sentMs] = [new LeasedKey(context, options).wait(), clock.nowMs()];
   try {
     const put = () => clerk.putIfAbsent(task.key, uniqueValue, { lease: lease.id, ...calls });
     const { current, revision } = await key.put(put, calls);
@@ -65,7 +71,7 @@ async function putClaim(clerk: Clerk, task: Task, calls: CallOptions): Promise<C
       await key.abandon();
       return claimOf(task, current, revision);
     }
-    const isLate = performance.now() - sentMs > lease.ttlMs / 2;
+    const isLate = clock.nowMs() - sentMs > lease.ttlMs / 2;
     if (isLate && (await clerk.get(task.key, calls)) !== uniqueValue) key.lose();
     return { state: 'claimed', key: key.hold() };
   } catch (error) {

@@ -1,24 +1,26 @@
-import { setTimeout as sleep } from 'node:timers/promises';
-import { encodeHolder, KvError } from '../api/index.ts';
-import type { Clerk } from '../client/index.ts';
+import { encodeHolder } from '../api/index.ts';
+import type { Clerk, ValueAs } from '../client/index.ts';
 import {
   acquire,
+  asPartial,
   type Entrant,
-  eitherOf,
   hasCode,
-  holderOf,
   type LeasedKey,
+  leaseTtlOf,
   traitsOf,
 } from '../client/internal.ts';
-import { processName, simulator } from '../io/index.ts';
-import { check, checkClerk, checkOptions, FUNCTION, grouped, NAME, STRING } from './arguments.ts';
+import { processName, simulator, sleep } from '../io/index.ts';
+import { check, checkOptions, FUNCTION, NAME, STRING } from './arguments.ts';
+import { contextOf, type RecipeContext } from './context.ts';
 import { warn, whenThereIsRoom } from './failures.ts';
 import {
   type Held,
   HOLD_RULES,
   HOLDER_RULES,
+  type Hold,
   type HolderOptions,
   type HoldOptions,
+  heldOf,
   holding,
   inScope,
 } from './holding.ts';
@@ -35,46 +37,50 @@ export interface WhileLeaderOptions extends HoldOptions {
  * @throws the work's error; KvError LEASE_LOST if the work failed after the lock was lost; the
  *   reason of an aborted signal; KvError DEADLINE_NOT_APPLIED after `waitMs`.
  */
-export async function withLock<T>(
-  clerk: Clerk,
+export async function withLock<T, D extends ValueAs = 'text'>(
+  clerk: Clerk<D>,
   name: string,
-  work: (held: Held) => T | Promise<T>,
+  work: (held: Held<D>) => T | Promise<T>,
   options: HolderOptions = {},
 ): Promise<T> {
-  checkClerk('withLock', clerk);
+  const context = contextOf('withLock', clerk);
   check('withLock: name', name, NAME);
   check('withLock: work', work, FUNCTION);
   checkOptions('withLock', options, HOLDER_RULES);
-  return await holdOnce(clerk, { what: `lock ${JSON.stringify(name)}`, name }, work, options);
+  return await holdOnce(context, { what: `lock ${JSON.stringify(name)}`, name }, work, options);
 }
 
 /** `withLock` and `semaphore`, for arguments that are already checked. */
-export async function holdOnce<T>(
-  clerk: Clerk,
+export async function holdOnce<T, D extends ValueAs>(
+  context: RecipeContext,
   { what, name }: { readonly what: string; readonly name: string },
-  work: (held: Held) => T | Promise<T>,
+  work: (held: Held<D>) => T | Promise<T>,
   options: HolderOptions & { readonly permits?: number },
 ): Promise<T> {
-  const { permits = 1, holder = processName(), waitMs, onLost } = options;
-  const late = waitMs === undefined ? null : new AbortController();
-  const giveUp = (afterMs: number): void => {
-    const said = `${what}: not acquired within its waitMs of ${grouped(afterMs)}`;
-    const cause = new KvError('CONFLICT', said);
-    late?.abort(new KvError('DEADLINE_NOT_APPLIED', `${said}, so the work did not run`, { cause }));
-  };
-  const timer = waitMs === undefined ? undefined : setTimeout(giveUp, waitMs, waitMs);
-  const either = late && eitherOf(options.signal, late.signal);
-  const signal = either?.signal ?? options.signal;
+  const { permits = 1, holder = processName(), lease, signal, waitMs, graceMs, onLost } = options;
   const value = encodeHolder({ ...options, holder });
-  const ttlMs = options.leaseTtlMs ?? RECIPE_LIMITS.leaseTtlMs;
-  const leaving = late === null ? {} : { timeoutMs: RECIPE_LIMITS.leaveMs };
-  const key = await acquire(holderOf(clerk), { what, name, value, permits, ttlMs, signal, leaving })
-    .catch((error: unknown) => Promise.reject(signal?.aborted ? signal.reason : error))
-    .finally(() => {
-      clearTimeout(timer);
-      either?.release();
-    });
-  const result = await inScope(what, key, () => holding(clerk, key, options.signal, work));
+  const ttlMs = leaseTtlOf(what, options) ?? RECIPE_LIMITS.leaseTtlMs;
+  const key = await acquire(context, {
+    what,
+    name,
+    value,
+    permits,
+    ttlMs,
+    lease,
+    signal,
+    waitMs,
+  }).catch((error: unknown) => Promise.reject(signal?.aborted ? signal.reason : error));
+  let own: Hold | undefined;
+  const run = (hold: Hold): T | Promise<T> => {
+    own = hold;
+    return work(heldOf<D>(context, hold));
+  };
+  const result = await inScope(what, key, () =>
+    holding(context, key, { what, signal, graceMs }, run),
+  ).catch((error: unknown) => {
+    if (own?.hasCommitted !== true) throw error;
+    throw asPartial(error, 'earlier transactions of the work have committed', { isLast: true });
+  });
   // A rejection would hide the result of finished work, and its caller might repeat that.
   if (key.loss !== null && onLost !== undefined) await onLost(key.loss);
   else if (key.loss !== null) warn(`${what} was lost before its release`, key.loss);
@@ -87,44 +93,50 @@ export async function holdOnce<T>(
  * `options.signal` is aborted, or when the work returns while it still leads.
  * @throws the error of work that failed while it led; KvError if the clerk is closed or refused.
  */
-export async function whileLeader(
-  clerk: Clerk,
+export async function whileLeader<D extends ValueAs = 'text'>(
+  clerk: Clerk<D>,
   name: string,
-  work: (held: Held) => unknown,
+  work: (held: Held<D>) => unknown,
   options: WhileLeaderOptions = {},
 ): Promise<void> {
-  checkClerk('whileLeader', clerk);
+  const context = contextOf('whileLeader', clerk);
   check('whileLeader: name', name, NAME);
   check('whileLeader: work', work, FUNCTION);
   checkOptions('whileLeader', options, { ...HOLD_RULES, value: STRING });
-  await lead(clerk, name, simulator().watched('whileLeader', work), options);
+  const watched = simulator().watched('whileLeader', work);
+  await lead(context, name, (hold) => watched(heldOf<D>(context, hold)), options);
 }
 
 /** `whileLeader` for arguments that are already checked. */
 export async function lead(
-  clerk: Clerk,
+  context: RecipeContext,
   name: string,
-  work: (held: Held) => unknown,
+  work: (hold: Hold) => unknown,
   options: WhileLeaderOptions,
 ): Promise<void> {
-  const { signal, value = processName(), leaseTtlMs: ttlMs = RECIPE_LIMITS.leaseTtlMs } = options;
+  const {
+    signal,
+    graceMs,
+    value = processName(),
+    leaseTtlMs: ttlMs = RECIPE_LIMITS.leaseTtlMs,
+  } = options;
   const what = `leader of ${JSON.stringify(name)}`;
   const entrant: Entrant = { what: null, name, value, permits: 1, ttlMs, signal };
-  const term = async (held: Held): Promise<void> => {
+  const term = async (hold: Hold): Promise<void> => {
     try {
-      await work(held);
+      await work(hold);
     } catch (error) {
       const { name: kind, cause } = Object(error);
       const isEcho = kind === 'AbortError' || [error, cause].includes(signal?.reason);
       if (signal?.aborted && !isEcho) warn(`${what} failed while it stopped`, error);
       throw error;
     }
-    held.signal.throwIfAborted();
+    hold.signal.throwIfAborted();
   };
   for (let key: LeasedKey | null = null; ; key = null) {
     try {
-      key = await whenThereIsRoom(what, signal, () => acquire(holderOf(clerk), entrant));
-      await holding(clerk, key, signal, term);
+      key = await whenThereIsRoom(context, what, signal, () => acquire(context, entrant));
+      await holding(context, key, { what, signal, graceMs }, term);
       if (key.loss !== null) warn(`${what} was lost before its release`, key.loss);
       return;
     } catch (error) {
@@ -133,7 +145,10 @@ export async function lead(
       const isLost = blame === 'lease' && key?.lost.aborted === true;
       if (!isLost && (blame !== 'store' || retry === 'never')) throw error;
       if (!isLost || hasCode(error, 'CLUSTER_REPLACED')) warn(`${what} campaigns again`, error);
-      await sleep(isLost ? RECIPE_LIMITS.campaignPauseMs : RECIPE_LIMITS.spacePauseMs);
+      await sleep(
+        context.clock,
+        isLost ? RECIPE_LIMITS.campaignPauseMs : RECIPE_LIMITS.spacePauseMs,
+      );
     }
   }
 }

@@ -1,5 +1,6 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import type { Clerk } from '../client/index.ts';
+import type { Clerk, ValueAs } from '../client/index.ts';
+import { contextOf, type RecipeContext } from './context.ts';
 import { observeErrors, wrapLayers } from './express-errors.ts';
 import { unknownInternals, warn } from './failures.ts';
 import { type HttpHandler, respondWith } from './http-handler.ts';
@@ -31,24 +32,28 @@ const what = 'expressOnce';
  * middleware, and later handlers get their transaction from `onceOf(request)`.
  * @throws KvError INVALID_ARGUMENT
  */
-export function expressOnce<R extends HttpRequest = HttpRequest & Express.Request>(
-  clerk: Clerk,
+export function expressOnce<
+  R extends HttpRequest = HttpRequest & Express.Request,
+  D extends ValueAs = 'text',
+>(
+  clerk: Clerk<D>,
   options: HttpOnceOptions<R>,
-  ...wrapped: [] | [handler: HttpHandler<R>]
+  ...wrapped: [] | [handler: HttpHandler<R, D>]
 ): ExpressOnce {
-  checkHttpArguments(what, clerk, options, wrapped);
+  const context = contextOf(what, clerk);
+  checkHttpArguments(what, options, wrapped);
   const [handler] = wrapped;
-  if (handler === undefined) return middlewareOf(clerk, options);
+  if (handler === undefined) return middlewareOf(context, options);
   return (message, response, next) => {
     const request = message as IncomingMessage & R;
-    respondWith<R>(clerk, { what, request, options, earlier: response.getHeaders() }, handler)
+    respondWith<R, D>(context, { what, request, options, earlier: response.getHeaders() }, handler)
       .then((final) => send(response, final))
       .catch((error) => next(error || new Error(`the handler threw ${error}`)));
   };
 }
 
 function middlewareOf<R extends HttpRequest>(
-  clerk: Clerk,
+  context: RecipeContext,
   options: HttpOnceOptions<R>,
 ): ExpressOnce {
   let isWarned = false;
@@ -68,7 +73,7 @@ function middlewareOf<R extends HttpRequest>(
       return buffer.ended;
     };
     const earlier = response.getHeaders();
-    respondOnce<R>(clerk, { what, request, options, earlier, handle, isRepeatable: false })
+    respondOnce<R>(context, { what, request, options, earlier, handle, isRepeatable: false })
       .finally(async () => {
         // A late handler must end first: Express throws if it sets a header after the response.
         await Promise.allSettled([buffer?.ended]);

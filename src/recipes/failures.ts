@@ -1,6 +1,6 @@
-import { setTimeout as sleep } from 'node:timers/promises';
 import { KvError } from '../api/index.ts';
 import { traitsOf } from '../client/internal.ts';
+import { type Clock, sleepOrThrow } from '../io/index.ts';
 import { RECIPE_LIMITS } from './limits.ts';
 
 export { hasCode } from '../client/internal.ts';
@@ -10,6 +10,7 @@ export { hasCode } from '../client/internal.ts';
  * often comes back by itself, and a rejection would end the recipe for good.
  */
 export async function whenThereIsRoom<T>(
+  { clock }: { readonly clock: Clock },
   what: string,
   signal: AbortSignal | undefined,
   write: () => Promise<T>,
@@ -21,7 +22,7 @@ export async function whenThereIsRoom<T>(
       if (traitsOf(error).retry !== 'space') throw error;
       if (!isTold) warn(`${what} waits for space`, error);
     }
-    await sleep(RECIPE_LIMITS.spacePauseMs, undefined, { signal });
+    await sleepOrThrow(clock, RECIPE_LIMITS.spacePauseMs, signal);
   }
 }
 

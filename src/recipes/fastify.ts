@@ -1,7 +1,8 @@
 import type { ServerResponse } from 'node:http';
 import { Socket } from 'node:net';
-import type { Clerk } from '../client/index.ts';
+import type { Clerk, ValueAs } from '../client/index.ts';
 import { deferred } from '../lib/index.ts';
+import { contextOf, type RecipeContext } from './context.ts';
 import { unknownInternals } from './failures.ts';
 import { type HttpHandler, respondWith } from './http-handler.ts';
 import { needsOnce, respondOnce } from './http-once.ts';
@@ -55,33 +56,37 @@ const what = 'fastifyOnce';
  * handlers get their transaction from `onceOf(request)`.
  * @throws KvError INVALID_ARGUMENT
  */
-export function fastifyOnce<R extends HttpRequest = HttpRequest>(
-  clerk: Clerk,
+export function fastifyOnce<R extends HttpRequest = HttpRequest, D extends ValueAs = 'text'>(
+  clerk: Clerk<D>,
   options: HttpOnceOptions<R>,
-  handler: HttpHandler<R>,
+  handler: HttpHandler<R, D>,
 ): FastifyOnceHandler;
-export function fastifyOnce<R extends HttpRequest = HttpRequest>(
-  clerk: Clerk,
+export function fastifyOnce<R extends HttpRequest = HttpRequest, D extends ValueAs = 'text'>(
+  clerk: Clerk<D>,
   options: HttpOnceOptions<R>,
 ): FastifyOnce;
-export function fastifyOnce<R extends HttpRequest>(
-  clerk: Clerk,
+export function fastifyOnce<R extends HttpRequest, D extends ValueAs>(
+  clerk: Clerk<D>,
   options: HttpOnceOptions<R>,
-  ...wrapped: [] | [HttpHandler<R>]
+  ...wrapped: [] | [HttpHandler<R, D>]
 ): FastifyOnce | FastifyOnceHandler {
-  checkHttpArguments(what, clerk, options, wrapped);
+  const context = contextOf(what, clerk);
+  checkHttpArguments(what, options, wrapped);
   const [handler] = wrapped;
-  if (handler === undefined) return hooksOf(clerk, options);
+  if (handler === undefined) return hooksOf(context, options);
   return async (request, reply) => {
     const exchange = { what, request: request as R, options, earlier: headOf(reply).headers };
-    const final = await respondWith(clerk, exchange, handler);
+    const final = await respondWith(context, exchange, handler);
     setHead(reply, final);
     // Fastify would give an empty buffer a content type.
     return final.body.length === 0 ? undefined : final.body;
   };
 }
 
-function hooksOf<R extends HttpRequest>(clerk: Clerk, options: HttpOnceOptions<R>): FastifyOnce {
+function hooksOf<R extends HttpRequest>(
+  context: RecipeContext,
+  options: HttpOnceOptions<R>,
+): FastifyOnce {
   /** Requests whose response is not decided yet. */
   const pending = new WeakMap<object, HeldReply>();
 
@@ -99,7 +104,7 @@ function hooksOf<R extends HttpRequest>(clerk: Clerk, options: HttpOnceOptions<R
     let proceed: () => void;
     try {
       const exchange = { what, request, options, earlier: headOf(reply).headers, handle };
-      const final = await respondOnce(clerk, { ...exchange, isRepeatable: false });
+      const final = await respondOnce(context, { ...exchange, isRepeatable: false });
       if (!isHandled) reply.send();
       const { finish } = await held.sent;
       proceed = () => finish(final);

@@ -1,33 +1,70 @@
 import { KvError } from '../api/index.ts';
-import type { Clerk, Condition, Transaction } from '../client/index.ts';
+import type { Condition, Lease, Transaction, ValueAs } from '../client/index.ts';
 import {
   eitherOf,
+  Grace,
   hasCode,
+  internalsOf,
   type LeasedKey,
+  noteHolder,
+  ON_NO_SPACE,
+  placeIn,
   runInScope,
   type Scope,
+  type Stop,
   traitsOf,
   withoutTimeout,
 } from '../client/internal.ts';
-import { FUNCTION, LEASE_TTL, type Rules, SIGNAL, STRING, TIMEOUT } from './arguments.ts';
+import { abortable } from '../io/index.ts';
+import {
+  DURATION,
+  FUNCTION,
+  LEASE_TTL,
+  type Rules,
+  SIGNAL,
+  STRING,
+  TIMEOUT,
+  withMethod,
+} from './arguments.ts';
+import type { RecipeContext } from './context.ts';
 
 export { withoutTimeout };
+
+/** Errors can be each other's cause. */
+const CAUSES_MAX = 5;
 
 /** Options of every recipe that holds a key on a lease. */
 export interface HoldOptions {
   /** Another process takes over if this one is silent for so long. From 2,000; default 10,000. */
   readonly leaseTtlMs?: number;
-  /** Ends the waiting, and aborts the signal of running work, which keeps its key. */
+  /** Ends the waiting, and stops running work. */
   readonly signal?: AbortSignal;
+  /**
+   * After a stop, running work has so long to end and commit. Then its key is given up, and the call
+   * ends without it. Default: the call waits for the work, whose `tx` commits nothing, and whose
+   * `atomically` commits for 20 seconds.
+   */
+  readonly graceMs?: number;
 }
 
-export const HOLD_RULES: Rules<HoldOptions> = { leaseTtlMs: LEASE_TTL, signal: SIGNAL };
+export const HOLD_RULES: Rules<HoldOptions> = {
+  leaseTtlMs: LEASE_TTL,
+  signal: SIGNAL,
+  graceMs: DURATION,
+};
 
-/** Options of `withLock` and `semaphore`. */
+/** Options of `withLock` and `semaphore`. `clerk.lock` takes the same. */
 export interface HolderOptions extends HoldOptions {
+  /** The same as `leaseTtlMs`, under the name that `clerk.lock` uses. */
+  readonly ttlMs?: number;
+  /** An existing lease to use instead, which is not revoked. It can hold one place for each name. */
+  readonly lease?: Lease;
   /** The dashboard shows this name while the caller waits or holds. Default: `HOST:PID`. */
   readonly holder?: string;
-  /** Rejects with DEADLINE_NOT_APPLIED if the work has not begun by then. Default: no limit. */
+  /**
+   * Rejects with DEADLINE_NOT_APPLIED if it is still busy so long after it was found busy; 0 tries
+   * once. The code of that error's `cause` is CONFLICT, or UNREACHABLE. Default: no limit.
+   */
   readonly waitMs?: number;
   /** Called if the work returns after a loss. Its error rejects the call. Default: a warning. */
   readonly onLost?: (error: KvError) => unknown;
@@ -35,50 +72,117 @@ export interface HolderOptions extends HoldOptions {
 
 export const HOLDER_RULES: Rules<HolderOptions> = {
   ...HOLD_RULES,
+  ttlMs: TIMEOUT,
+  lease: withMethod('revoke', 'the result of await clerk.lease()'),
   holder: STRING,
-  waitMs: TIMEOUT,
+  waitMs: DURATION,
   onLost: FUNCTION,
 };
 
 interface Fenced {
-  /** Aborted if the work must stop: its key is lost, or the caller's signal is aborted. */
+  /** Aborted if the work must stop: its key is lost, or the caller has stopped it. */
   readonly signal: AbortSignal;
   /** Larger for each later holder. An external resource should refuse a smaller one. */
   readonly fencingToken: number;
 }
 
 /** The argument of work that holds a lock, a leadership or a permit. */
-export interface Held extends Fenced {
+export interface Held<D extends ValueAs = 'text'> extends Fenced {
   /** For the `compares` of `clerk.txn`: true while this process is the holder. */
   readonly condition: Condition;
   /** Like `clerk.atomically`, but commits only while this process is the holder. */
-  readonly atomically: <T>(body: (tx: Transaction) => T | Promise<T>) => Promise<T>;
+  readonly atomically: <T>(body: (tx: Transaction<D>) => T | Promise<T>) => Promise<T>;
 }
 
 /** The argument of work whose writes are stored exactly once. */
-export interface Run extends Fenced {
+export interface Run<D extends ValueAs = 'text'> extends Fenced {
   /** Commits together with the record that the work is done. */
-  readonly tx: Transaction;
+  readonly tx: Transaction<D>;
   /** Counts this caller's runs of the work from 1. A conflict or a lost lease causes another. */
   readonly run: number;
 }
 
+type Body<T> = (tx: Transaction) => T | Promise<T>;
+
+/** A held key as its recipe sees it. Its transactions are in text. */
+export interface Hold extends Held {
+  /** `onNoSpace` waits for space. The same commit is then sent again, without another run. */
+  readonly atomically: <T>(
+    body: Body<T>,
+    onNoSpace?: (error: KvError) => Promise<void>,
+  ) => Promise<T>;
+  /** The signal of work that has a `tx`. Its return counts as done only while this is not aborted. */
+  readonly runSignal: AbortSignal;
+  /** True once a transaction with writes has committed. */
+  hasCommitted: boolean;
+}
+
+/** The argument of the application's work. */
+export function heldOf<D extends ValueAs>({ shown }: RecipeContext, hold: Hold): Held<D> {
+  const { signal, fencingToken, condition } = hold;
+  return {
+    signal,
+    fencingToken,
+    condition,
+    atomically: (body) => hold.atomically((tx) => body(shown(tx))),
+  };
+}
+
 /**
- * Runs work with fenced transactions, and then releases the key. `stop` only aborts the work's
- * signal. Its transactions go on until the key is lost.
+ * Runs work with fenced transactions, and then releases the key. `Grace` explains a stop.
  * @throws the work's error; the reason of the abort instead, if its signal was aborted.
  */
 export async function holding<T>(
-  clerk: Clerk,
+  context: RecipeContext,
   key: LeasedKey,
-  stop: AbortSignal | undefined,
-  work: (held: Held) => T | Promise<T>,
+  stop: Stop,
+  work: (hold: Hold) => T | Promise<T>,
 ): Promise<T> {
-  const { signal, release } = eitherOf(stop, key.lost);
+  const { signal, release } = eitherOf(stop.signal, key.lost);
+  noteHolder(signal, key, stop.signal);
+  const grace = stop.signal && new Grace(context.clock, key, { ...stop, signal: stop.signal });
+  const late = stop.graceMs === undefined ? null : eitherOf(grace?.over, key.lost);
+  const hold: Hold = {
+    signal,
+    runSignal: late?.signal ?? signal,
+    fencingToken: key.token,
+    condition: key.fence,
+    hasCommitted: false,
+    atomically: fencedBy(context, key, {
+      over: grace?.over,
+      onCommit: () => {
+        hold.hasCommitted = true;
+      },
+    }),
+  };
+  try {
+    signal.throwIfAborted();
+    return await abortable(Promise.resolve(work(hold)), grace?.expired);
+  } catch (error) {
+    // One pause can end several leases. The fence tells whether this key is among them.
+    if (traitsOf(error).blame === 'lease' && !signal.aborted) await hold.atomically(() => {});
+    throw explained(error, signal);
+  } finally {
+    release();
+    late?.release();
+    grace?.close();
+    await key.abandon();
+  }
+}
+
+/** `over` lets no commit begin. One that is in flight goes on, so that its outcome gets known. */
+function fencedBy(
+  { clerk }: RecipeContext,
+  key: LeasedKey,
+  { over, onCommit }: { readonly over: AbortSignal | undefined; readonly onCommit: () => void },
+): Hold['atomically'] {
   // A claim was put just now, so its first transaction need not read it.
   let isFresh = key.uniqueValue !== null;
-  const fenced = <R>(body: (tx: Transaction) => R | Promise<R>): Promise<R> =>
-    clerk.atomically(async (tx) => {
+  const fenced: Hold['atomically'] = async (body, onNoSpace) => {
+    let hasWrites = false;
+    const options = { ...withoutTimeout(key.lost), [ON_NO_SPACE]: onNoSpace };
+    const result = await clerk.atomically(async (tx) => {
+      over?.throwIfAborted();
       if (isFresh) tx.require(key.fence);
       else {
         // This read is the fence: the transaction commits only if the key is unchanged.
@@ -87,25 +191,20 @@ export async function holding<T>(
       }
       isFresh = false;
       key.lost.throwIfAborted();
-      return await body(tx);
-    }, withoutTimeout(key.lost));
-  const atomically: Held['atomically'] = (body) =>
-    fenced(body)
+      const returned = await body(tx);
+      over?.throwIfAborted();
+      hasWrites = internalsOf(tx)?.hasWrites() ?? true;
+      return returned;
+    }, options);
+    if (hasWrites) onCommit();
+    return result;
+  };
+  return (...given) =>
+    fenced(...given)
       .catch((error) =>
-        traitsOf(error).retry === 'request' ? fenced(body) : Promise.reject(error),
+        traitsOf(error).retry === 'request' ? fenced(...given) : Promise.reject(error),
       )
       .catch((error) => Promise.reject(explained(error, key.lost)));
-  try {
-    signal.throwIfAborted();
-    return await work({ signal, fencingToken: key.token, condition: key.fence, atomically });
-  } catch (error) {
-    // One pause can end several leases. The fence tells whether this key is among them.
-    if (traitsOf(error).blame === 'lease' && !signal.aborted) await atomically(() => {});
-    throw explained(error, signal);
-  } finally {
-    release();
-    await key.abandon();
-  }
 }
 
 /** Runs `hold` so that the steps and sleeps inside it know of it. See `Scope`. */
@@ -120,10 +219,22 @@ export async function inScope<T>(what: string, key: LeasedKey, hold: () => Promi
   }
 }
 
-/** LEASE_LOST says "not applied", which is not certain of a commit in flight. */
-function explained(error: unknown, signal: AbortSignal): unknown {
-  const isInDoubt = hasCode(error, 'CANCELLED_UNKNOWN') && error.cause === signal.reason;
-  return signal.aborted && !isInDoubt ? signal.reason : error;
+/** LEASE_LOST says "not applied", so it must not replace the error of a write that may have run. */
+function explained(error: unknown, { aborted, reason }: AbortSignal): unknown {
+  if (!aborted || (hasCode(error, 'CANCELLED_UNKNOWN') && error.cause === reason)) return error;
+  const write =
+    reason instanceof KvError && reason.outcome === 'notApplied' ? writeIn(error) : null;
+  if (write === null) return reason;
+  const said = `${reason.message}; before that, ${write.message}`;
+  return new KvError('CANCELLED_UNKNOWN', said, { cause: reason, place: placeIn(write) });
+}
+
+/** The error of a write that may have run, also if the work has wrapped it. */
+function writeIn(error: unknown, depth = 0): KvError | null {
+  if (error instanceof KvError) return error.outcome === 'notApplied' ? null : error;
+  if (!(error instanceof Error) || depth === CAUSES_MAX) return null;
+  const inner: unknown[] = error instanceof AggregateError ? error.errors : [error.cause];
+  return inner.map((each) => writeIn(each, depth + 1)).find((each) => each !== null) ?? null;
 }
 
 /** The error of a holder whose key is gone. */

@@ -1,6 +1,7 @@
-import type { Clerk } from '../client/index.ts';
+import type { ValueAs } from '../client/index.ts';
 import { simulator } from '../io/index.ts';
 import { check, type Rule } from './arguments.ts';
+import type { RecipeContext } from './context.ts';
 import type { Run } from './holding.ts';
 import { type Exchange, HandlerError, respondOnce, runOf } from './http-once.ts';
 import type { HttpRequest } from './http-request.ts';
@@ -10,7 +11,10 @@ import { type HttpResponse, isWebResponse, responseOf } from './http-response.ts
  * Handles a request in a transaction. It runs again after a conflict. If it throws, nothing is
  * committed and the framework's error handler gets the error.
  */
-export type HttpHandler<R = HttpRequest> = (request: R, run: Run) => Response | Promise<Response>;
+export type HttpHandler<R = HttpRequest, D extends ValueAs = 'text'> = (
+  request: R,
+  run: Run<D>,
+) => Response | Promise<Response>;
 
 const RESPONSE: Rule = {
   expected: 'a Response, such as Response.json(value)',
@@ -21,14 +25,14 @@ const RESPONSE: Rule = {
  * The response to send for a wrapped handler.
  * @throws errors of the handler and of the functions in the options.
  */
-export async function respondWith<R extends HttpRequest>(
-  clerk: Clerk,
+export async function respondWith<R extends HttpRequest, D extends ValueAs = 'text'>(
+  context: RecipeContext,
   exchange: Omit<Exchange<R>, 'handle' | 'isRepeatable'>,
-  handler: HttpHandler<R>,
+  handler: HttpHandler<R, D>,
 ): Promise<HttpResponse> {
   const { what, request, earlier } = exchange;
   const respond = async (run: Run): Promise<HttpResponse> => {
-    const result = await simulator().watched(what, handler)(request, run);
+    const result = await simulator().watched(what, handler)(request, run as Run<ValueAs> as Run<D>);
     check(`${what}: the result of the handler`, result, RESPONSE);
     return await responseOf({ status: result.status, headers: earlier }, result);
   };
@@ -42,5 +46,5 @@ export async function respondWith<R extends HttpRequest>(
       throw new HandlerError('the handler failed', { cause });
     }
   };
-  return await respondOnce(clerk, { ...exchange, handle, isRepeatable: true });
+  return await respondOnce(context, { ...exchange, handle, isRepeatable: true });
 }

@@ -1,11 +1,12 @@
 import { KvError } from '../api/index.ts';
-import type { Clerk } from '../client/index.ts';
 import { type LeasedKey, traitsOf } from '../client/internal.ts';
+import { setApplicationTimer } from '../io/index.ts';
 import { assert, type Deferred, deferred, unreachable } from '../lib/index.ts';
 import { check, grouped, type Rule } from './arguments.ts';
 import { claim, putAnswer, type Task } from './claim.ts';
+import type { RecipeContext } from './context.ts';
 import { hasCode, warn } from './failures.ts';
-import { type Held, holding, type Run } from './holding.ts';
+import { type Hold, holding, type Run } from './holding.ts';
 import { type HttpOnceOptions, type HttpRequest, isRead, taskOf } from './http-request.ts';
 import {
   type Handled,
@@ -71,7 +72,7 @@ export function needsOnce(request: HttpRequest): boolean {
  * @throws errors of the functions in the options; the cause of a `HandlerError`.
  */
 export async function respondOnce<R extends HttpRequest>(
-  clerk: Clerk,
+  context: RecipeContext,
   exchange: Exchange<R>,
 ): Promise<HttpResponse> {
   const { what, request, options, earlier } = exchange;
@@ -79,10 +80,10 @@ export async function respondOnce<R extends HttpRequest>(
   const task = await taskOf(what, request, options);
   if ('status' in task) return complete(task);
   try {
-    const found = await claim(clerk, task, {});
+    const found = await claim(context, task, {});
     switch (found.state) {
       case 'claimed':
-        return await handleInTime(clerk, found.key, task, exchange);
+        return await handleInTime(context, found.key, task, exchange);
       case 'done':
         return complete(replayOf(found.answer as StoredResponse));
       case 'running':
@@ -116,27 +117,30 @@ function failureOf(error: unknown): HttpResponse {
 
 /** Without the time limit, a handler that never responds would hold its key forever. */
 async function handleInTime<R extends HttpRequest>(
-  clerk: Clerk,
+  context: RecipeContext,
   key: LeasedKey,
   task: Task,
   exchange: Exchange<R>,
 ): Promise<HttpResponse> {
   const { timeoutMs = RECIPE_LIMITS.handlerTimeoutMs } = exchange.options;
-  const timer = setTimeout(() => {
+  const timer = setApplicationTimer(context.clock, timeoutMs, () => {
     const said = `no response was stored within ${grouped(timeoutMs)} ms; raise timeoutMs`;
     key.lose(new KvError('DEADLINE_UNKNOWN', `${task.what}: ${said}`));
-  }, timeoutMs);
+  });
   try {
-    return await holding(clerk, key, undefined, (held) =>
-      handleAndCommit(held, key, task, exchange),
+    return await holding(
+      context,
+      key,
+      { what: task.what, signal: undefined, graceMs: undefined },
+      (hold) => handleAndCommit({ ...hold, shown: context.shown }, key, task, exchange),
     );
   } finally {
-    clearTimeout(timer);
+    timer.cancel();
   }
 }
 
 async function handleAndCommit<R extends HttpRequest>(
-  { atomically, signal, fencingToken }: Held,
+  { atomically, signal, fencingToken, shown }: Hold & Pick<RecipeContext, 'shown'>,
   key: LeasedKey,
   task: Task,
   { request, earlier, handle, isRepeatable }: Exchange<R>,
@@ -148,7 +152,7 @@ async function handleAndCommit<R extends HttpRequest>(
       if (!isRepeatable && runOf(request) !== null) {
         throw new KvError('CONFLICT', `${task.what}: a read key changed`);
       }
-      const run: Run = { tx, signal, fencingToken, run: (runOf(request)?.run ?? 0) + 1 };
+      const run: Run = { tx: shown(tx), signal, fencingToken, run: (runOf(request)?.run ?? 0) + 1 };
       Object.defineProperty(request, RUN, { value: run, configurable: true });
       handled = deferred();
       handle(run).then(handled.resolve, handled.reject);

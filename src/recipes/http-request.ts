@@ -4,7 +4,6 @@ import { isBytes } from '../lib/index.ts';
 import {
   BOOLEAN,
   check,
-  checkClerk,
   checkOptions,
   FUNCTION,
   integer,
@@ -59,11 +58,9 @@ const SAFE_METHODS = ['GET', 'HEAD', 'OPTIONS', 'TRACE'];
 /** @throws KvError INVALID_ARGUMENT */
 export function checkHttpArguments<R>(
   what: string,
-  clerk: unknown,
   options: HttpOnceOptions<R>,
   wrapped: readonly unknown[],
 ): void {
-  checkClerk(what, clerk);
   checkOptions(what, options ?? {}, {
     scope: SCOPE,
     required: BOOLEAN,

@@ -14,14 +14,11 @@ export const RECIPE_LIMITS = {
   /** Faults that end a `once` call or a due time. An outage is a loss by the store, or NO_SPACE. */
   faultsMax: { loss: 5, error: 10, outage: 100 },
   /** The pause after an error of the store doubles between these bounds. */
-  retryPauseMs: 100,
-  retryPauseMsMax: 60_000,
+  retryPause: { firstMs: 100, maxMs: 60_000 },
   /** A run without a time limit is reported after this time. */
   stallMs: 15 * 60_000,
   /** The store is to blame for a run's timeout if a read then takes this long. */
   outageMsMin: 2_000,
-  /** After `waitMs`, a caller waits this long for the removal of its key. */
-  leaveMs: 500,
   /** A lease takes new claims for this share of its time to live, and at most so long. */
   claimLeaseShare: 1 / 20,
   claimLeaseOpenMsMax: 500,
@@ -31,8 +28,6 @@ export const RECIPE_LIMITS = {
   campaignPauseMs: 100,
   /** Pause before an unattended recipe repeats a write that got NO_SPACE. */
   spacePauseMs: 1_000,
-  /** A schedule reads the wall clock at least this often, because that clock can jump. */
-  clockCheckMs: 10_000,
   /** Characters of an Idempotency-Key header. */
   headerCharactersMax: 255,
   /** Bytes of a stored HTTP body. Its base64 text shares one command with the handler's writes. */

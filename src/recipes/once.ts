@@ -1,28 +1,23 @@
 import { createHash } from 'node:crypto';
 import { KvError } from '../api/index.ts';
-import type { Clerk } from '../client/index.ts';
+import type { Clerk, ValueAs } from '../client/index.ts';
 import {
-  holderOf,
+  failPreparation,
+  inDoubt,
+  type LeasedKey,
   mayEnterAgain,
+  placeIn,
   traitsOf,
   untilChange,
   warnOfSelfWait,
 } from '../client/internal.ts';
 import { simulator, type Timer } from '../io/index.ts';
-import {
-  check,
-  checkClerk,
-  checkOptions,
-  FUNCTION,
-  KEEP,
-  NAME,
-  STRING,
-  TIMEOUT,
-} from './arguments.ts';
+import { check, checkOptions, FUNCTION, KEEP, NAME, STRING, TIMEOUT } from './arguments.ts';
 import { type Claim, claim, putAnswer, type Task } from './claim.ts';
+import { contextOf, type RecipeContext } from './context.ts';
 import {
-  type Held,
   HOLD_RULES,
+  type Hold,
   type HoldOptions,
   holding,
   inScope,
@@ -30,7 +25,7 @@ import {
   withoutTimeout,
 } from './holding.ts';
 import { RECIPE_LIMITS } from './limits.ts';
-import { Attempts, runInTime, warnIfStopped } from './runner.ts';
+import { Attempts, runInTime } from './runner.ts';
 
 /** Options of `once`. */
 export interface OnceOptions extends HoldOptions {
@@ -49,13 +44,13 @@ export interface OnceOptions extends HoldOptions {
  * @throws the work's error, and stores nothing; KvError INVALID_ARGUMENT for another fingerprint;
  *   KvError LEASE_LOST after five interrupted attempts; the reason of an aborted signal.
  */
-export async function once<T>(
-  clerk: Clerk,
+export async function once<T, D extends ValueAs = 'text'>(
+  clerk: Clerk<D>,
   key: string,
-  work: (run: Run) => T | Promise<T>,
+  work: (run: Run<D>) => T | Promise<T>,
   options: OnceOptions = {},
 ): Promise<T> {
-  checkClerk('once', clerk);
+  const context = contextOf('once', clerk);
   check('once: key', key, NAME);
   check('once: work', work, FUNCTION);
   checkOptions('once', options, {
@@ -64,7 +59,7 @@ export async function once<T>(
     fingerprint: STRING,
     timeoutMs: TIMEOUT,
   });
-  const { fingerprint, signal, timeoutMs } = options;
+  const { fingerprint } = options;
   const task: Task = {
     what: `once ${JSON.stringify(key)}`,
     key: `once/${key}`,
@@ -73,52 +68,80 @@ export async function once<T>(
     leaseTtlMs: options.leaseTtlMs ?? RECIPE_LIMITS.leaseTtlMs,
     keepMs: options.keepMs ?? RECIPE_LIMITS.keepMs,
   };
-  const [attempts, limit] = [new Attempts(), { what: task.what, timeoutMs }];
-  const commit = ({ atomically, signal: held, fencingToken }: Held): Promise<unknown> =>
-    atomically(async (tx) => {
-      const run = { tx, fencingToken, run: ++attempts.runs };
-      const answer = await runInTime(limit, held, run, simulator().watched('once', work));
-      warnIfStopped(task.what, held);
-      return putAnswer(tx, task, answer);
-    });
+  return (await runUntilDone(context, task, simulator().watched('once', work), options)) as T;
+}
+
+async function runUntilDone<D extends ValueAs>(
+  context: RecipeContext,
+  task: Task,
+  work: (run: Run<D>) => unknown,
+  { signal, graceMs, timeoutMs }: OnceOptions,
+): Promise<unknown> {
+  const [{ clock }, { what }, attempts] = [context, task, new Attempts()];
+  /** The error of a commit that may have run. The next look at the key settles it. */
+  let doubt: KvError | null = null;
+  let isCommitting = false;
+  const commit = async (hold: Hold, key: LeasedKey): Promise<unknown> => {
+    const answer = await hold
+      .atomically(async (tx) => {
+        isCommitting = false;
+        const run = {
+          tx: context.shown<D>(tx),
+          fencingToken: hold.fencingToken,
+          run: ++attempts.runs,
+        };
+        const returned = await runInTime({ clock, what, timeoutMs }, hold.runSignal, run, work);
+        isCommitting = true;
+        return putAnswer(tx, task, returned);
+      })
+      .catch((error: unknown) => {
+        if (isCommitting && error instanceof KvError && error.outcome === 'unknown') doubt = error;
+        throw error;
+      });
+    key.replaced();
+    return answer;
+  };
   try {
     for (;;) {
-      const found = await claimOrAnswer(clerk, task, signal);
-      if (found.state === 'done') return found.answer as T;
+      const found = await claimOrAnswer(context, task, signal).catch(failPreparation);
+      if (found.state === 'done') return found.answer;
+      const { key } = found;
+      [doubt, isCommitting] = [null, false];
       try {
-        return (await inScope(task.what, found.key, () =>
-          holding(clerk, found.key, signal, async (held) => {
-            const answer = await commit(held);
-            found.key.replaced();
-            return answer;
-          }),
-        )) as T;
+        return await inScope(what, key, () =>
+          holding(context, key, { what, signal, graceMs }, (hold) => commit(hold, key)),
+        );
       } catch (error) {
         const { blame, retry } = traitsOf(error);
-        const isLost = blame === 'lease' && found.key.lost.aborted;
+        const isLost = blame === 'lease' && key.lost.aborted;
         // Unlike a schedule, this recipe has a caller, who learns of a full store or of conflicts.
         if (!isLost && (blame !== 'store' || retry === 'space' || retry === 'never')) throw error;
-        const final = attempts.count(task.what, error);
+        const final = attempts.count(what, error);
         if (final !== null) throw final;
-        if (!isLost) await attempts.pause(signal);
+        if (!isLost) await attempts.pause(clock, signal);
       }
     }
   } catch (error) {
-    signal?.throwIfAborted();
-    throw error;
+    const thrown: unknown = signal?.aborted === true ? signal.reason : error;
+    if (doubt === null || thrown === doubt || !(thrown instanceof KvError)) throw thrown;
+    throw inDoubt(
+      thrown,
+      'its commit may have been applied: call again to find out',
+      placeIn(doubt),
+    );
   }
 }
 
 /** Waits while another caller has the claim. */
 async function claimOrAnswer(
-  clerk: Clerk,
+  context: RecipeContext,
   task: Task,
   signal: AbortSignal | undefined,
 ): Promise<Extract<Claim, { state: 'claimed' | 'done' }>> {
-  const { core } = holderOf(clerk);
+  const { clerk, core } = context;
   for (let stall: Timer | null = null; ; ) {
     try {
-      const found = await claim(clerk, task, withoutTimeout(signal));
+      const found = await claim(context, task, withoutTimeout(signal));
       if (found.state === 'done' || found.state === 'claimed') return found;
       if (found.state === 'mismatch') {
         const said = 'the key was used with another fingerprint; give new input a new key';

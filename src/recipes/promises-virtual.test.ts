@@ -105,27 +105,18 @@ test('a wait that ends inside once is a failure of the work, and no reason to ru
     expect(work).toHaveBeenCalledOnce();
   }));
 
-test('a schedule reports errors of the store that outlast its period', () =>
+test('a schedule reports a conflict, and does not repeat the run', () =>
   withVirtualCluster(async ({ clerk }) => {
     const stop = new AbortController();
     const error = new KvError('CONFLICT', 'a key keeps changing');
     const work = vi.fn(async (_: { dueAt: Date }) => {
       await wait(1_000);
-      if (work.mock.calls.length === 20) stop.abort();
       throw error;
     });
     const onError = vi.fn(() => stop.abort());
     await schedule(clerk, 'n', '* * * * * *', work, { signal: stop.signal, onError });
-    expect(work).toHaveBeenCalledTimes(10);
+    expect(work).toHaveBeenCalledOnce();
     expect(onError.mock.calls).toEqual([[error, work.mock.lastCall?.[0].dueAt]]);
-  }));
-
-test('once warns if it stores work that may have obeyed a stop through another signal', () =>
-  withVirtualCluster(async ({ clerk }) => {
-    const stop = new AbortController();
-    await once(clerk, 'half', () => stop.abort(), { signal: stop.signal });
-    const warnings = vi.mocked(process.emitWarning).mock.calls.join('\n');
-    expect(warnings).toContain('once "half": the work returned after a stop');
   }));
 
 test('a transaction runs again if the job that its send missed is added before the commit', () =>

@@ -13,7 +13,9 @@ exports.loadClasses = () => {
       Result: require('rate-limiter-flexible/lib/RateLimiterRes.js'),
     };
   } catch (error) {
-    if (!/^(MODULE_NOT_FOUND|ERR_PACKAGE_PATH_NOT_EXPORTED)$/.test(Object(error).code)) throw error;
+    // The last form is that of an ES module from esbuild.
+    const missing = /^(MODULE_NOT_FOUND|ERR_PACKAGE_PATH_NOT_EXPORTED)$|^Dynamic require/;
+    if (!missing.test(Object(error).code ?? Object(error).message)) throw error;
     return { missing: error };
   }
 };

@@ -1,9 +1,8 @@
 import { KvError } from '../api/index.ts';
-import type { Clerk } from '../client/index.ts';
+import type { Clerk, ValueAs } from '../client/index.ts';
 import {
   BOOLEAN,
   check,
-  checkClerk,
   checkOptions,
   integer,
   type Rule,
@@ -11,6 +10,7 @@ import {
   STRING,
   withMethod,
 } from './arguments.ts';
+import { contextOf } from './context.ts';
 import * as commonJs from './rate-library.cts';
 import {
   addToWindow,
@@ -110,8 +110,11 @@ const RULES: Rules<RateLimiterOptions> = {
  * Makes a limiter of rate-limiter-flexible that counts in the cluster.
  * @throws KvError INVALID_ARGUMENT for wrong options, or if the library is not installed.
  */
-export function rateLimiter(clerk: Clerk, options: RateLimiterOptions): RateLimiter {
-  checkClerk('rateLimiter', clerk);
+export function rateLimiter<D extends ValueAs = 'text'>(
+  given: Clerk<D>,
+  options: RateLimiterOptions,
+): RateLimiter {
+  const { clerk } = contextOf('rateLimiter', given);
   checkOptions('rateLimiter', options, RULES);
   check('rateLimiter: points', options.points, RULES.points);
   check('rateLimiter: duration', options.duration, RULES.duration);

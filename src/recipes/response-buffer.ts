@@ -1,5 +1,6 @@
 import type { ServerResponse } from 'node:http';
 import { Socket } from 'node:net';
+import { nextTick, systemClock } from '../io/index.ts';
 import { deferred } from '../lib/index.ts';
 import type { Handled, HttpHeaders, HttpResponse } from './http-response.ts';
 import { RECIPE_LIMITS } from './limits.ts';
@@ -112,7 +113,7 @@ export class ResponseBuffer {
     this.#revealHangUp = () => {
       restore();
       socket.destroy();
-      setImmediate(() => response.emit('close'));
+      systemClock.defer(() => response.emit('close'));
     };
   }
 
@@ -134,7 +135,7 @@ export class ResponseBuffer {
   #write(chunk: unknown, ...rest: unknown[]): boolean {
     this.#collect(chunk, rest[0]);
     const callback = rest.at(-1);
-    if (typeof callback === 'function') process.nextTick(callback);
+    if (typeof callback === 'function') nextTick(callback);
     return true;
   }
 

@@ -1,14 +1,20 @@
-import { setTimeout as sleep } from 'node:timers/promises';
 import { KvError } from '../api/index.ts';
 import { eitherOf, hasCode, traitsOf } from '../client/internal.ts';
+import {
+  backoffMs,
+  type Clock,
+  setApplicationTimer,
+  sleepOrThrow,
+  type Timer,
+} from '../io/index.ts';
 import { grouped } from './arguments.ts';
-import { warn } from './failures.ts';
 import { RECIPE_LIMITS } from './limits.ts';
 
 /* The time limit of a run, and the bounds on its repetition, for `once`, `schedule` and jobs. */
 
 /** The time limit of one run. */
 interface RunLimit {
+  readonly clock: Clock;
   /** Names the run in the warning. */
   readonly what: string;
   readonly timeoutMs: number | undefined;
@@ -18,10 +24,10 @@ interface RunLimit {
 
 /** Calls `onTimeout` at the limit. A run without one is reported if it seems to hang. */
 export function startRunTimer(
-  { what, timeoutMs, subject = 'the handler' }: RunLimit,
+  { clock, what, timeoutMs, subject = 'the handler' }: RunLimit,
   onTimeout: (reason: Error) => void,
-): NodeJS.Timeout {
-  return setTimeout(() => {
+): Timer {
+  const timer = setApplicationTimer(clock, timeoutMs ?? RECIPE_LIMITS.stallMs, () => {
     if (timeoutMs === undefined) {
       const said = `${what}: still runs after ${RECIPE_LIMITS.stallMs / 60_000} minutes`;
       const kind = { type: 'QuorateWarning', code: 'QUORATE_STALL' };
@@ -29,13 +35,15 @@ export function startRunTimer(
     }
     const said = `${subject} took longer than its timeoutMs of ${grouped(timeoutMs)}`;
     onTimeout(new DOMException(said, 'TimeoutError'));
-  }, timeoutMs ?? RECIPE_LIMITS.stallMs).unref();
+  });
+  timer.unref?.();
+  return timer;
 }
 
 /**
  * Calls `work` with `given` and a signal. At the limit, it aborts that signal and rejects at once,
  * because the work may hang.
- * @throws the reason of an abort, if the work has taken the signal: it may have returned early.
+ * @throws the reason of an abort, also if the work returns: it may have been cut short.
  */
 export async function runInTime<Given extends object, T>(
   limit: RunLimit,
@@ -46,44 +54,28 @@ export async function runInTime<Given extends object, T>(
   outer.throwIfAborted();
   const late = limit.timeoutMs === undefined ? undefined : new AbortController();
   const { signal, release } = eitherOf(outer, late?.signal);
-  let timer: NodeJS.Timeout | undefined;
-  let isSignalTaken = false;
-  const run = {
-    ...given,
-    get signal(): AbortSignal {
-      isSignalTaken = true;
-      return signal;
-    },
-  };
+  let timer: Timer | undefined;
   try {
     const result = await new Promise<T>((resolve, reject) => {
       timer = startRunTimer(limit, (reason) => {
         reject(reason);
         late?.abort(reason);
       });
-      Promise.resolve(work(run)).then(resolve, reject);
+      Promise.resolve(work({ ...given, signal })).then(resolve, reject);
     });
-    if (isSignalTaken) outer.throwIfAborted();
+    outer.throwIfAborted();
     return result;
   } finally {
-    clearTimeout(timer);
+    timer?.cancel();
     release();
   }
 }
 
-/** Work that has returned may have obeyed the stop through the caller's own signal. */
-export function warnIfStopped(what: string, { aborted, reason }: AbortSignal): void {
-  // After a loss, the fence prevents the commit.
-  if (!aborted || reason instanceof KvError) return;
-  const advice = 'work that can stop halfway must use the signal of its argument';
-  warn(what, `the work returned after a stop, and counts as done; ${advice}`);
-}
-
 /** True if a read after a timeout is so slow that the run probably waited for the store. */
-export async function isStoreSilent(read: () => Promise<unknown>): Promise<boolean> {
-  const askedMs = performance.now();
+export async function isStoreSilent(clock: Clock, read: () => Promise<unknown>): Promise<boolean> {
+  const askedMs = clock.nowMs();
   await read();
-  return performance.now() - askedMs >= RECIPE_LIMITS.outageMsMin;
+  return clock.nowMs() - askedMs >= RECIPE_LIMITS.outageMsMin;
 }
 
 /** True if the store has caused this error or loss, and not a pause or a deletion. */
@@ -112,10 +104,9 @@ export class Attempts {
     return new KvError(isInDoubt ? cause.code : 'LEASE_LOST', said, { cause });
   }
 
-  /** The pause after an error of the store. @throws AbortError */
-  async pause(signal: AbortSignal | undefined): Promise<void> {
-    const { retryPauseMs, retryPauseMsMax } = RECIPE_LIMITS;
-    const pauseMs = retryPauseMs * 2 ** (this.#counts.error + this.#counts.outage);
-    await sleep(Math.min(pauseMs, retryPauseMsMax), null, { signal });
+  /** The pause after an error of the store. @throws the reason of an aborted signal. */
+  pause(clock: Clock, signal: AbortSignal | undefined): Promise<void> {
+    const faults = this.#counts.error + this.#counts.outage;
+    return sleepOrThrow(clock, backoffMs(faults, RECIPE_LIMITS.retryPause), signal);
   }
 }

@@ -1,12 +1,10 @@
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { Cron } from 'croner';
 import { KvError } from '../api/index.ts';
-import type { Clerk, Transaction } from '../client/index.ts';
+import type { Clerk, Transaction, ValueAs } from '../client/index.ts';
 import { traitsOf } from '../client/internal.ts';
-import { simulator } from '../io/index.ts';
+import { simulator, sleepUntil } from '../io/index.ts';
 import {
   check,
-  checkClerk,
   checkOptions,
   FUNCTION,
   NAME,
@@ -15,12 +13,13 @@ import {
   segment,
   TIMEOUT,
 } from './arguments.ts';
+import { contextOf, type RecipeContext } from './context.ts';
 import { latestDue, parseCron } from './due-times.ts';
 import { lead } from './exclusive.ts';
 import { warn, whenThereIsRoom } from './failures.ts';
-import { type Held, HOLD_RULES, type HoldOptions, type Run } from './holding.ts';
+import { HOLD_RULES, type Hold, type HoldOptions, type Run } from './holding.ts';
 import { RECIPE_LIMITS } from './limits.ts';
-import { Attempts, isStoreSilent, runInTime, warnIfStopped } from './runner.ts';
+import { Attempts, isStoreSilent, runInTime } from './runner.ts';
 
 /** Options of `schedule`. */
 export interface ScheduleOptions extends HoldOptions {
@@ -30,17 +29,20 @@ export interface ScheduleOptions extends HoldOptions {
   readonly catchUp?: 'latest' | 'all';
   /** A slower run fails with a TimeoutError, and the schedule goes on. Default: no limit. */
   readonly timeoutMs?: number;
-  /** Gets the error of a failed run, which is not repeated. Default: a process warning. */
+  /**
+   * Gets the error of a failed run. It is repeated only after an outage or an expired session.
+   * Default: a process warning.
+   */
   readonly onError?: (error: unknown, dueAt: Date) => unknown;
 }
 
 /** The argument of scheduled work. */
-export interface ScheduledRun extends Run {
+export interface ScheduledRun<D extends ValueAs = 'text'> extends Run<D> {
   /** The time that the pattern names. It is the same if the run is repeated. */
   readonly dueAt: Date;
 }
 
-interface Job {
+interface Job extends RecipeContext {
   readonly what: string;
   readonly timeoutMs: number | undefined;
   /** Holds the due time of the last finished run as ISO text, or the pattern's start if later. */
@@ -49,7 +51,7 @@ interface Job {
   readonly patternKey: string;
   readonly pattern: string;
   readonly work: (run: ScheduledRun) => unknown;
-  readonly onError: NonNullable<ScheduleOptions['onError']>;
+  readonly onError: ScheduleOptions['onError'];
   readonly catchUp: NonNullable<ScheduleOptions['catchUp']>;
   /** The run that this process began last. */
   begun: BegunRun | null;
@@ -85,14 +87,14 @@ const RULES: Rules<ScheduleOptions> = {
  * to `tx` commit once for a due time. Resolves when the signal is aborted or no due time is left.
  * @throws KvError if the clerk is closed or refused; an error that `onError` throws.
  */
-export async function schedule(
-  clerk: Clerk,
+export async function schedule<D extends ValueAs = 'text'>(
+  clerk: Clerk<D>,
   name: string,
   cron: string,
-  work: (run: ScheduledRun) => unknown,
+  work: (run: ScheduledRun<D>) => unknown,
   options: ScheduleOptions = {},
 ): Promise<void> {
-  checkClerk('schedule', clerk);
+  const context = contextOf('schedule', clerk);
   check('schedule: name', name, NAME);
   check('schedule: cron', cron, { ...STRING, expected: 'a pattern such as "0 3 * * *"' });
   check('schedule: work', work, FUNCTION);
@@ -101,31 +103,31 @@ export async function schedule(
   const times = parseCron(cron, timezone);
   const prefix = `schedule/${segment(name)}/`;
   const what = `schedule ${JSON.stringify(name)}`;
-  const report: Job['onError'] = (error, dueAt) =>
-    warn(`${what}: the run of ${dueAt.toISOString()} failed`, error);
   let hasEnded = false;
   const nextDueMs = (afterMs: number): number | null =>
     hasEnded ? null : (times.nextRun(new Date(afterMs))?.getTime() ?? null);
+  const watched = simulator().scheduled({ what, nextDueMs }, work);
   const job: Job = {
+    ...context,
     what,
     timeoutMs: options.timeoutMs,
     lastKey: `${prefix}last`,
     patternKey: `${prefix}pattern`,
     pattern: JSON.stringify({ cron, timezone }),
-    work: simulator().scheduled({ what, nextDueMs }, work),
-    onError: options.onError ?? report,
+    work: (run) => watched({ ...run, tx: context.shown<D>(run.tx) }),
+    onError: options.onError,
     catchUp,
     begun: null,
   };
-  const runAll = async (held: Held): Promise<void> => {
+  const runAll = async (held: Hold): Promise<void> => {
     let last = await takeOver(held, job);
     for (let first = times.nextRun(last); first !== null; first = times.nextRun(last)) {
-      await sleepUntil(first, held.signal);
+      await sleepUntil(context.clock, first.getTime(), held.signal);
       last = await runOverdue(held, job, times, { first, now: new Date() });
     }
   };
   try {
-    await lead(clerk, `${prefix}leader`, runAll, options);
+    await lead(context, `${prefix}leader`, runAll, options);
   } finally {
     hasEnded = true;
   }
@@ -135,9 +137,9 @@ export async function schedule(
  * Returns the time after which the job's pattern counts. A changed pattern begins now, because its
  * earlier times were never due. The overdue runs of the former pattern are made first.
  */
-async function takeOver(held: Held, job: Job): Promise<Date> {
+async function takeOver(held: Hold, job: Job): Promise<Date> {
   const now = new Date();
-  const { last, former } = await record(held, (tx) => readOrStart(tx, job, now));
+  const { last, former } = await record(held, job, (tx) => readOrStart(tx, job, now));
   if (last.getTime() > Date.now() + RECIPE_LIMITS.futureRunMsMax) {
     const said = `the key ${JSON.stringify(job.lastKey)} is in the future`;
     const advice = 'check the clocks, then delete it and restart this process';
@@ -149,7 +151,7 @@ async function takeOver(held: Held, job: Job): Promise<Date> {
     first = former.nextRun(await runOverdue(held, job, former, { first, now }));
   }
   const start = last > now ? last : now;
-  await record(held, (tx) => {
+  await record(held, job, (tx) => {
     tx.put(job.lastKey, start.toISOString());
     tx.put(job.patternKey, job.pattern);
   });
@@ -180,32 +182,45 @@ function foreignKey(key: string, expected: string, options: ErrorOptions = {}): 
 
 /** Makes one of the runs from `first` to `now`, and returns the last finished due time. */
 async function runOverdue(
-  held: Held,
+  held: Hold,
   job: Job,
   times: Cron,
   overdue: { first: Date; now: Date },
 ): Promise<Date> {
-  const { atomically, signal, fencingToken } = held;
-  const { what, work, onError } = job;
+  const { atomically, signal, runSignal, fencingToken } = held;
+  const { clock, what, work } = job;
+  signal.throwIfAborted();
   const begun = nextRun(job, times, overdue);
   job.begun = begun;
   const { attempts, dueMs } = begun;
   const dueAt = new Date(dueMs);
+  const subject = `${what}: the run of ${dueAt.toISOString()}`;
+  const report = (error: unknown, end: string): unknown =>
+    job.onError === undefined
+      ? warn(`${subject} ${end}`, error)
+      : job.onError(error, new Date(dueAt));
   const finish = (tx: Transaction): void => tx.put(job.lastKey, dueAt.toISOString());
   const fail = async (error: unknown): Promise<Date> => {
-    await onError(error, new Date(dueAt));
-    await record(held, finish);
+    await report(error, 'failed');
+    await record(held, job, finish);
     return dueAt;
   };
   if (begun.final !== null) return await fail(begun.final);
+  let isWaiting = false;
+  const awaitSpace = async (error: KvError): Promise<void> => {
+    if (!isWaiting) warn(`${subject} waits for space`, error);
+    isWaiting = true;
+    begun.final = attempts.count(what, error);
+    if (begun.final !== null) throw error;
+    await attempts.pause(clock, runSignal);
+  };
   let failure: unknown;
   try {
     await atomically(async (tx) => {
       const run = { tx, fencingToken, run: ++attempts.runs, dueAt: new Date(dueAt) };
-      await runInTime(job, signal, run, work);
-      warnIfStopped(what, signal);
+      await runInTime(job, runSignal, run, work);
       finish(tx);
-    });
+    }, awaitSpace);
     return dueAt;
   } catch (error) {
     failure = error;
@@ -213,7 +228,7 @@ async function runOverdue(
   try {
     // The next leader repeats an interrupted run. The fence throws if the leadership is lost.
     if (signal.aborted) throw failure;
-    const isSilent = await isStoreSilent(() => atomically(() => {}));
+    const isSilent = await isStoreSilent(clock, () => atomically(() => {}));
     if (isSilent && Object(failure).name === 'TimeoutError') {
       failure = new KvError('DEADLINE_UNKNOWN', 'the run timed out in an outage', {
         cause: failure,
@@ -223,12 +238,14 @@ async function runOverdue(
     begun.final = attempts.count(what, error);
     throw error;
   }
-  if (traitsOf(failure).blame !== 'store') return await fail(failure);
-  begun.final = attempts.count(what, failure);
-  warn(`${what}: the run of ${dueAt.toISOString()} stays due`, failure);
-  await attempts.pause(signal);
+  const { blame, retry } = traitsOf(failure);
+  if (blame !== 'store' || retry === 'never') return await fail(failure);
+  begun.final ??= attempts.count(what, failure);
+  // The next turn reports a final error, unless the run turns out to have committed.
+  if (begun.final === null) await report(failure, 'stays due');
+  await attempts.pause(clock, signal);
   // This write waits until the store takes writes again, and tells whether the run has committed.
-  return await record(held, async (tx) => {
+  return await record(held, job, async (tx) => {
     const last = (await tx.get(job.lastKey)) ?? new Date(dueMs - 1).toISOString();
     tx.put(job.lastKey, last);
     return new Date(last);
@@ -251,15 +268,6 @@ function nextRun(
 }
 
 /** A transaction on the schedule's own keys. */
-function record<T>(held: Held, body: (tx: Transaction) => T | Promise<T>): Promise<T> {
-  return whenThereIsRoom('schedule', held.signal, () => held.atomically(body));
-}
-
-async function sleepUntil(time: Date, signal: AbortSignal): Promise<void> {
-  for (;;) {
-    signal.throwIfAborted();
-    const restMs = time.getTime() - Date.now();
-    if (restMs <= 0) return;
-    await sleep(Math.min(restMs, RECIPE_LIMITS.clockCheckMs), undefined, { signal });
-  }
+function record<T>(held: Hold, job: Job, body: (tx: Transaction) => T | Promise<T>): Promise<T> {
+  return whenThereIsRoom(job, 'schedule', held.signal, () => held.atomically(body));
 }

@@ -1,5 +1,6 @@
-import type { Clerk } from '../client/index.ts';
-import { check, checkClerk, checkOptions, FUNCTION, integer, NAME, segment } from './arguments.ts';
+import type { Clerk, ValueAs } from '../client/index.ts';
+import { check, checkOptions, FUNCTION, integer, NAME, segment } from './arguments.ts';
+import { contextOf } from './context.ts';
 import { holdOnce } from './exclusive.ts';
 import { type Held, HOLDER_RULES, type HolderOptions } from './holding.ts';
 
@@ -15,17 +16,17 @@ const PERMITS = integer(1);
  * Waits for a permit in order of arrival, runs `work` one time and returns the permit.
  * @throws as `withLock`.
  */
-export async function semaphore<T>(
-  clerk: Clerk,
+export async function semaphore<T, D extends ValueAs = 'text'>(
+  clerk: Clerk<D>,
   name: string,
-  work: (held: Held) => T | Promise<T>,
+  work: (held: Held<D>) => T | Promise<T>,
   options: SemaphoreOptions,
 ): Promise<T> {
-  checkClerk('semaphore', clerk);
+  const context = contextOf('semaphore', clerk);
   check('semaphore: name', name, NAME);
   check('semaphore: work', work, FUNCTION);
   checkOptions('semaphore', options ?? {}, { ...HOLDER_RULES, permits: PERMITS });
   check('semaphore: permits', options?.permits, PERMITS);
   const what = `semaphore ${JSON.stringify(name)}`;
-  return await holdOnce(clerk, { what, name: `semaphore/${segment(name)}` }, work, options);
+  return await holdOnce(context, { what, name: `semaphore/${segment(name)}` }, work, options);
 }

@@ -1,5 +1,6 @@
 import { KvError } from '../api/index.ts';
 import type { Clerk } from '../client/index.ts';
+import { failCommit } from '../client/internal.ts';
 import { warnOfLoss } from './json.ts';
 import { RECIPE_LIMITS } from './limits.ts';
 import { type Edit, merged, type Session, type Stored } from './session-merge.ts';
@@ -92,7 +93,9 @@ export class SessionCopies {
       if (stored === null) return;
       const put = { put: key, ...encode(stored) };
       const compares = [{ key, modRevision: row.modRevision }];
-      const { succeeded, revision } = await this.#clerk.txn({ compares, success: [put] });
+      const { succeeded, revision } = await this.#clerk
+        .txn({ compares, success: [put] })
+        .catch(failCommit);
       if (succeeded) {
         origin.seen = { row: { modRevision: revision, value: put.value }, session: after };
         return;

@@ -1,5 +1,7 @@
-import type { Clerk } from '../client/index.ts';
-import { check, checkClerk, checkOptions, KEEP, withMethod } from './arguments.ts';
+import type { Clerk, ValueAs } from '../client/index.ts';
+import { nextTick } from '../io/index.ts';
+import { check, checkOptions, KEEP, withMethod } from './arguments.ts';
+import { contextOf } from './context.ts';
 import { warn } from './failures.ts';
 import { RECIPE_LIMITS } from './limits.ts';
 import { type Copy, liveSessionOf, PREFIX, SessionCopies } from './session-copies.ts';
@@ -20,12 +22,12 @@ const LIBRARY = withMethod('Store', 'the default export of express-session');
  * its class.
  * @throws KvError INVALID_ARGUMENT
  */
-export function sessionStore<S extends object>(
-  clerk: Clerk,
+export function sessionStore<S extends object, D extends ValueAs = 'text'>(
+  given: Clerk<D>,
   library: { readonly Store: abstract new () => S },
   options: SessionStoreOptions = {},
 ): Required<S> {
-  checkClerk('sessionStore', clerk);
+  const { clerk } = contextOf('sessionStore', given);
   check('sessionStore: session', library, LIBRARY);
   checkOptions('sessionStore', options, { ttlMs: KEEP });
   const { ttlMs = RECIPE_LIMITS.keepMs } = options;
@@ -76,8 +78,8 @@ function nothing(): void {}
 /** The callback runs outside the promise, so that its exception does not become a rejection. */
 function answer<T>(callback: Callback<T> | undefined, result: Promise<T>): void {
   result.then(
-    (value) => callback && process.nextTick(callback, null, value),
-    (error) => (callback ? process.nextTick(callback, error) : warn('sessionStore', error)),
+    (value) => callback && nextTick(callback, null, value),
+    (error) => (callback ? nextTick(callback, error) : warn('sessionStore', error)),
   );
 }
 

@@ -1,4 +1,4 @@
-import type { Address, Connection, Timer } from '../io/index.ts';
+import { type Address, backoffMs, type Connection, type Timer } from '../io/index.ts';
 import { assert } from '../lib/index.ts';
 import type { MemberId } from '../raft/index.ts';
 import { idText, type TransportContext } from './context.ts';
@@ -353,7 +353,7 @@ export class Outbound {
   /** Doubles from `backoffMinMs` to `backoffMaxMs`. Jitter scales it by 0.5 to 1. */
   #backoffMs(): number {
     const { backoffMinMs, backoffMaxMs } = this.#context.limits;
-    const whole = Math.min(backoffMaxMs, backoffMinMs * 2 ** Math.min(this.#losses, 30));
+    const whole = backoffMs(this.#losses, { firstMs: backoffMinMs, maxMs: backoffMaxMs });
     return whole * (0.5 + this.#context.random.uint32() / 2 ** 33);
   }
 

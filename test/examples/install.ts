@@ -4,7 +4,7 @@ import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { inject, onTestFinished } from 'vitest';
+import { expect, inject, onTestFinished } from 'vitest';
 
 /** Puts a program beside the compiled package, and returns the function that starts it. */
 export function install(program: string, packages: readonly string[] = []) {
@@ -19,14 +19,17 @@ export function install(program: string, packages: readonly string[] = []) {
   }
   writeFileSync(join(cwd, 'main.mjs'), program);
   const kills: (() => Promise<unknown>)[] = [];
+  const said: Promise<unknown[]>[] = [];
   onTestFinished(async () => {
     await Promise.all(kills.map((kill) => kill()));
     rmSync(cwd, { recursive: true });
+    expect((await Promise.all(said)).join('')).not.toContain('QuorateWarning');
   });
   return async (args: readonly string[], env: Record<string, string> = {}) => {
     const child = spawn(process.execPath, ['main.mjs', ...args], { cwd, env });
     const closed = once(child, 'close');
     const errors = child.stderr.toArray();
+    said.push(errors);
     const kill = async (signal: NodeJS.Signals = 'SIGKILL'): Promise<unknown> => {
       child.kill(signal);
       return (await closed)[0];

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { compileFunction } from 'node:vm';
 import express from 'express';
 import Fastify from 'fastify';
-import { expect, onTestFinished, test, vi } from 'vitest';
+import { beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { findFreePorts } from '../../src/cli/cluster/index.ts';
 import { fetchMembers } from '../../src/client/index.ts';
 import * as recipes from '../../src/recipes/index.ts';
@@ -18,6 +18,15 @@ import { blocksOf, readmeQueue, readmeSimulation } from './pages.ts';
 vi.setConfig({ testTimeout: 180_000 });
 const PATIENT = { timeout: 60_000 };
 const [APP = '', COUNTER = ''] = blocksOf('docs/manual/EMBEDDING.md', 'js');
+
+beforeEach(() => {
+  const warned = vi.spyOn(process, 'emitWarning');
+  return () => {
+    const { calls } = warned.mock;
+    warned.mockRestore();
+    expect(calls).toEqual([]);
+  };
+});
 
 async function memberInMemory() {
   const any = ['http://127.0.0.1:0'];

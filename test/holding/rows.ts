@@ -8,6 +8,7 @@ import {
   type Transaction,
 } from '../../src/client/index.ts';
 import { eitherOf, withoutTimeout } from '../../src/client/internal.ts';
+import { contextOf } from '../../src/recipes/context.ts';
 import { respondWith } from '../../src/recipes/http-handler.ts';
 import {
   type Held,
@@ -26,7 +27,11 @@ import { setHints } from '../../src/recipes/testing/shortcuts.ts';
 export interface Program {
   readonly clerk: Clerk;
   readonly name: string;
-  readonly options: { readonly leaseTtlMs: number; readonly signal: AbortSignal };
+  readonly options: {
+    readonly leaseTtlMs: number;
+    readonly signal: AbortSignal;
+    readonly graceMs: number;
+  };
   readonly limit: { readonly timeoutMs?: number };
   readonly work: (run: Pick<Held, 'signal'>) => Promise<void>;
   /** Called just before the release. */
@@ -57,8 +62,11 @@ const queueOf = (name: string): string => `${name}/`;
 export const ROWS = {
   lock: plain(({ clerk, name }, options) => clerk.lock(name, options)),
   elect: plain(({ clerk, name }, options) => clerk.elect(name, 'me', options)),
-  "lock on a caller's lease": plain(async ({ clerk, name }, { ttlMs, signal }) =>
-    clerk.lock(name, { signal, lease: await clerk.lease({ ttlMs, ...withoutTimeout(signal) }) }),
+  "lock on a caller's lease": plain(async ({ clerk, name }, { leaseTtlMs: ttlMs, ...options }) =>
+    clerk.lock(name, {
+      ...options,
+      lease: await clerk.lease({ ttlMs, ...withoutTimeout(options.signal) }),
+    }),
   ),
   withLock: {
     kind: 'lock',
@@ -116,7 +124,7 @@ function worker({ prefetch, hasHints }: { prefetch: boolean; hasHints: boolean }
     blockers: (name) => [`queue/${name}/control/paused`],
     prepare: (clerk, name) => queue(clerk, name).add(null),
     run(p) {
-      const own = { attempts: 1, graceMs: 10 * p.options.leaseTtlMs, onError: p.onError, prefetch };
+      const own = { attempts: 1, onError: p.onError, prefetch };
       setHints(p.clerk, hasHints);
       return queue(p.clerk, p.name).work((_, run) => inTx(p, run), {
         ...p.options,
@@ -127,11 +135,9 @@ function worker({ prefetch, hasHints }: { prefetch: boolean; hasHints: boolean }
   };
 }
 
-function plain(
-  take: (p: Program, options: { ttlMs: number; signal: AbortSignal }) => Promise<Lock | Leadership>,
-): Row {
+function plain(take: (p: Program, options: Program['options']) => Promise<Lock | Leadership>): Row {
   const run = async (p: Program): Promise<void> => {
-    const held = await take(p, { ttlMs: p.options.leaseTtlMs, signal: p.options.signal });
+    const held = await take(p, p.options);
     try {
       await p.work(eitherOf(held.signal, p.options.signal));
       const request = { compares: [held.condition], success: [{ increment: 'effect' }] };
@@ -171,7 +177,7 @@ async function post(p: Program): Promise<void> {
   for (;;) {
     const request = { method: 'POST', originalUrl: '/', headers: { 'idempotency-key': p.name } };
     const exchange = { what: 'http', request, options, earlier: {} };
-    const { status } = await respondWith(p.clerk, exchange, (_, run) =>
+    const { status } = await respondWith(contextOf('http', p.clerk), exchange, (_, run) =>
       inTx(p, run).then(
         () => new Response(null),
         (error) =>

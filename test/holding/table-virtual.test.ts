@@ -21,6 +21,9 @@ const SAMPLE = [
   'schedule, an outage beyond a request, working',
   'schedule, a hang, working',
   'worker, a restore, working',
+  'once, a stop that work obeys by an outer signal, working',
+  'whileLeader, a stop that work ignores, working',
+  'withLock, the loss of an outer lock, working',
 ];
 const cells = sized({ quick: CELLS.filter(({ title }) => SAMPLE.includes(title)), wide: CELLS });
 

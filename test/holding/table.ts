@@ -15,6 +15,8 @@ interface Fault {
   readonly lasts?: number;
   /** `none`: work must run once. `calls`: they may fail. `key`: the holder loses its key. */
   readonly costs: 'none' | 'calls' | 'key';
+  /** The program's `graceMs`, if its stop cuts the work short. Nothing must commit then. */
+  readonly grace?: number;
 }
 
 const FAULTS = {
@@ -31,6 +33,9 @@ const FAULTS = {
   'a revoked lease': { costs: 'key' },
   'a restore': { costs: 'key' },
   'a stop': { costs: 'none' },
+  'a stop that work obeys by an outer signal': { costs: 'none', grace: 0 },
+  'a stop that work ignores': { costs: 'none', grace: 1 / 2 },
+  'the loss of an outer lock': { costs: 'none', grace: 10 },
   'a hang': { costs: 'calls' },
 } satisfies Record<string, Fault>;
 const MOMENTS = ['waiting', 'working', 'committing', 'releasing'] as const;
@@ -44,14 +49,15 @@ export interface Cell {
   readonly title: string;
 }
 
-/** Only work can hang, and a leader may work for ever. */
+/** Only work can hang or be cut short. A leader may work for ever, and a request has no stop. */
 export const CELLS: readonly Cell[] = (Object.keys(ROWS) as Cell['recipe'][])
   .flatMap((recipe) =>
     (Object.keys(FAULTS) as Cell['fault'][]).flatMap((fault) =>
       MOMENTS.map((moment) => ({ recipe, fault, moment, title: `${recipe}, ${fault}, ${moment}` })),
     ),
   )
-  .filter((c) => c.fault !== 'a hang' || (c.moment === 'working' && c.recipe !== 'whileLeader'));
+  .filter((c) => c.fault !== 'a hang' || (c.moment === 'working' && c.recipe !== 'whileLeader'))
+  .filter((c) => !('grace' in FAULTS[c.fault]) || (c.moment === 'working' && c.recipe !== 'http'));
 
 /** The store of a cell. */
 export interface Ground {
@@ -109,7 +115,11 @@ class Trial {
     this.#program = {
       clerk: setup.clerk,
       name: setup.name,
-      options: { leaseTtlMs: setup.ttlMs, signal: this.#stop.signal },
+      options: {
+        leaseTtlMs: setup.ttlMs,
+        signal: this.#stop.signal,
+        graceMs: (this.#fault.grace ?? 10) * setup.ttlMs,
+      },
       limit: setup.fault === 'a hang' ? { timeoutMs: setup.ttlMs } : {},
       work: (run) => this.#work(run),
       releasing: () => this.#strikeAt('releasing'),
@@ -172,6 +182,7 @@ class Trial {
     if (moment !== 'working') return;
     await this.#strikeAt('working');
     if (fault === 'a hang') return await this.#hang();
+    if (this.#fault.grace !== undefined) return await this.#beCutShort(this.#fault.grace);
     if (this.#fault.costs !== 'key') {
       await Promise.all([clerk.get('input'), this.#healed]);
       return;
@@ -179,6 +190,26 @@ class Trial {
     const { signal } = run;
     await Promise.allSettled([sleep(isVirtual ? ttlMs + 10 : 120_000, null, { signal })]);
     this.#wasAborted = signal.aborted;
+  }
+
+  /** The work never looks at the signal of its argument, and returns as if it had finished. */
+  async #beCutShort(grace: number): Promise<void> {
+    const { admin, fault, ttlMs } = this.#setup;
+    if (fault === 'the loss of an outer lock') {
+      const outer = await admin.lock('outer', { ttlMs });
+      outer.signal.addEventListener('abort', () => this.#stop.abort(outer.signal.reason));
+      await admin.leases.revoke(outer.lease.id);
+      await this.#until('the outer holder learns of its loss', 1, () => outer.signal.aborted);
+      return;
+    }
+    this.#stop.abort();
+    if (grace === 0) return;
+    this.#healed = this.#until(
+      'rule 3: the key goes',
+      grace + 1 / 4,
+      async () => (await this.#keys()).length === 0,
+    );
+    await this.#healed;
   }
 
   /** A lock waits for itself. Other work ignores even its signal. */
@@ -220,6 +251,10 @@ class Trial {
     if (fault === 'a hang') {
       if (kind === 'lock') rule('rule 6', warnings()).toContain(`"${name}": has waited`);
       else rule('rule 6', told).toContain('timeoutMs');
+      return;
+    }
+    if (this.#fault.grace !== undefined) {
+      rule('rule 3: work that was cut short commits nothing', effects).toBe(0);
       return;
     }
     if (moment === 'working' && costs === 'key') rule('rule 1', this.#wasAborted).toBe(true);

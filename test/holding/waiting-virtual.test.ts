@@ -79,7 +79,7 @@ test('waitMs limits the wait, and not the work', () =>
       waitMs: 300,
     });
     await expect(withLock(clerk, 'l', () => expect.fail(), { waitMs: 300 })).rejects.toThrow(
-      'lock "l": not acquired within its waitMs of 300, so the work did not run',
+      'lock "l": not acquired within its waitMs of 300, because it is busy',
     );
     expect([await first, (await clerk.range({ prefix: '' })).count]).toEqual(['done', 0]);
   }));
@@ -118,14 +118,15 @@ test('a burst of claims shares one grant, which no single caller can cancel', ()
     expect(grants).toHaveBeenCalledOnce();
   }));
 
-test('a schedule gives a run up after ten errors of a store that works', () =>
+test('a schedule reports each error of a store that works, and gives the run up after ten', () =>
   withVirtualCluster(async ({ clerk }) => {
     using _quiet = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
     const [error, onError] = [new KvError('DEADLINE_NOT_APPLIED', 'of another cluster'), vi.fn()];
     const work = vi.fn(() => Promise.reject(error));
     await clerk.put('schedule/s/last', new Date(0).toISOString());
     await schedule(clerk, 's', '0 0 0 1 1 * 2001', work, { ...LONG, onError });
-    expect([work.mock.calls.length, onError.mock.calls]).toEqual([10, [[error, new Date('2001')]]]);
+    expect(work).toHaveBeenCalledTimes(10);
+    expect(onError.mock.calls).toEqual(Array(10).fill([error, new Date('2001')]));
   }));
 
 test.each<[string, (clerk: Clerk) => Promise<unknown>]>([

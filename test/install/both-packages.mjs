@@ -7,7 +7,9 @@ const first = await load(process.argv[2]);
 const second = await load(process.argv[3]);
 const { startServer } = await import('quorate/server');
 const { simulate } = await import('quorate/sim');
-assert.deepEqual(second, first);
+// Each rate limiter finds its optional package from its own folder.
+assert.notEqual(second.rateLimiter, first.rateLimiter);
+assert.deepEqual({ ...second, rateLimiter: null }, { ...first, rateLimiter: null });
 
 const ANY = ['http://127.0.0.1:0'];
 const options = { dataDir: { memory: true }, listenClientUrls: ANY, listenPeerUrls: ANY };

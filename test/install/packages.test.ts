@@ -54,15 +54,16 @@ test('a client of another version warns, and still joins a simulation', async ()
 });
 
 test('the entries of `quorate` share their classes, and a reset of modules gives new ones', async () => {
+  const other = JSON.stringify(join(modules, 'quorate-client', 'dist', 'cjs', 'client.cjs'));
   const { stdout } = await evaluate(`
     import { createRequire } from 'node:module';
     import { Clerk, KvError } from 'quorate';
     import { simulate } from 'quorate/sim';
     const error = await simulate({}).catch((error) => error);
     const require = createRequire(import.meta.resolve('quorate'));
-    const loads = [0, 1].map(() => {
+    const loads = [0, 1].flatMap(() => {
       for (const file in require.cache) if (file.includes('cjs')) delete require.cache[file];
-      return require('../cjs/client.cjs').Clerk;
+      return [require('../cjs/client.cjs').Clerk, require(${other}).Clerk];
     });
     console.log(error.constructor === KvError, new Set([Clerk, ...loads]).size);`);
   expect(stdout).toBe('true 3\n');

@@ -129,7 +129,10 @@ describe('withLock and whileLeader', () => {
   });
 });
 
-test.each([once, whileLeader])("%o rejects with the error of the work's own lease", async (run) => {
+type Runner = (clerk: Clerk, name: string, work: () => unknown, options: object) => unknown;
+const RUNNERS: Runner[] = [once, whileLeader];
+
+test.each(RUNNERS)("%o rejects with the error of the work's own lease", async (run) => {
   const clerk = newClerk();
   const work = vi.fn(() => clerk.leases.keepAlive(12_345n));
   const call = run(clerk, 'name', work, { signal: AbortSignal.timeout(10_000) });

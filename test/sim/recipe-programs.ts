@@ -3,6 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import session from 'express-session';
 import type { Clerk, Transaction } from '../../src/client/index.ts';
+import { contextOf } from '../../src/recipes/context.ts';
 import { respondWith } from '../../src/recipes/http-handler.ts';
 import {
   type Held,
@@ -107,8 +108,10 @@ export const RECIPES: Readonly<Record<string, Program>> = {
         const headers = { 'idempotency-key': `${key}` };
         const request = { method: 'POST', originalUrl: '/orders', headers, body: {} };
         const exchange = { what: 'expressOnce', request, options, earlier: {} };
-        const { status, body } = await respondWith(clerk, exchange, async (_, { tx }) =>
-          Response.json(await runFor(tx, key)),
+        const { status, body } = await respondWith(
+          contextOf('http', clerk),
+          exchange,
+          async (_, { tx }) => Response.json(await runFor(tx, key)),
         );
         assert.ok([200, 409, 503].includes(status), `status ${status}`);
         if (status === 200) state.push(`${key++}=${Buffer.from(body)}`);

@@ -14,11 +14,12 @@ function worker(first = ':'): string {
 interface Setting {
   readonly onTerminal: boolean;
   readonly killAfter?: string;
+  readonly flag?: string;
 }
 
-async function lock(script: string, { onTerminal, killAfter = '300ms' }: Setting) {
+async function lock(script: string, { onTerminal, killAfter = '300ms', flag = '' }: Setting) {
   const member = await testMember();
-  const flags = `--ttl 6 --kill-after ${killAfter} --timeout 5s`;
+  const flags = `--ttl 6 --kill-after ${killAfter} --timeout 5s ${flag}`;
   const line = `exec "$NODE" "$MAIN" lock l ${flags} -- sh -c "$RUN"`;
   const programs = { SHELL: '/bin/sh', NODE: process.execPath, MAIN: inject('quorateMain') };
   const env = { ...process.env, ...programs, RUN: script, QUORATE_ENDPOINTS: member.url };
@@ -40,7 +41,7 @@ async function lock(script: string, { onTerminal, killAfter = '300ms' }: Setting
 }
 
 describe.each([{ onTerminal: false }, { onTerminal: true }])('terminal: $onTerminal,', (where) => {
-  test.each(['SIGTERM', 'SIGHUP'])('%s ends all processes before the next holder', async (name) => {
+  test.each(['SIGTERM', 'SIGHUP'])('%s kills a shell, so its processes end too', async (name) => {
     const run = await lock(`${worker('trap "" HUP')}; :`, where);
     const next = (await run.member.clerk()).lock('l');
     process.kill(run.holder, name);
@@ -55,16 +56,38 @@ describe.each([{ onTerminal: false }, { onTerminal: true }])('terminal: $onTermi
     expect([await run.exited, run.isWorking()]).toEqual([1, false]);
   });
 
-  test('a background process ends with the command, whose exit code stays', async () => {
-    const run = await lock(`(${worker('trap "" HUP')} &); read code; exit $code`, where);
-    run.type('7\n');
-    expect([await run.exited, run.isWorking()]).toEqual([7, false]);
-  });
-
-  test('a daemon in its own session outlives the command', async () => {
-    const run = await lock(`setsid ${worker()} & read code`, where);
+  test('a background process outlives the command, and a warning names it', async () => {
+    const run = await lock(`(${worker('trap "" HUP')} &); read code`, where);
     run.type('\n');
     expect([await run.exited, run.isWorking()]).toEqual([0, true]);
+    await expect.poll(run.output).toMatch(/pids (\d+) .*\(\1\) run on without the lock/s);
+  });
+
+  test.each([
+    [7, 7],
+    [0, 1],
+  ])('--kill-group ends it, and makes exit code %i into %i', async (own, code) => {
+    const script = `(${worker('trap "" HUP')} &); read code; exit $code`;
+    const run = await lock(script, { ...where, flag: '--kill-group' });
+    run.type(`${own}\n`);
+    expect([await run.exited, run.isWorking()]).toEqual([code, false]);
+  });
+
+  test('a daemon in its own session outlives --kill-group', async () => {
+    const run = await lock(`setsid ${worker()} & read code`, { ...where, flag: '--kill-group' });
+    run.type('\n');
+    expect([await run.exited, run.isWorking()]).toEqual([0, true]);
+  });
+
+  test('a script that traps SIGTERM finishes its step under the lock', async () => {
+    const step = `sh -c 'echo pids $$ $0.; read line; echo finished' $PPID`;
+    const run = await lock(`trap : TERM; ${step}; exit 0`, where);
+    process.kill(run.holder, 'SIGTERM');
+    await expect.poll(run.output).toContain('the lock is held until the command has ended');
+    expect(await (await run.member.clerk()).tryLock('l')).toBeNull();
+    run.type('\n');
+    expect(await run.exited).toBe(0);
+    await expect.poll(run.output).toContain('finished');
   });
 
   test('the command does not outlive kill -9 of the holder', async () => {
@@ -77,7 +100,7 @@ describe.each([{ onTerminal: false }, { onTerminal: true }])('terminal: $onTermi
 test('the command can prompt on the terminal, and handles Ctrl-C', async () => {
   const prompt = 'read word </dev/tty; echo "got $word"';
   const script = `trap "exit 5" INT; ${worker('trap "" HUP')} & ${prompt}; wait`;
-  const run = await lock(script, { onTerminal: true });
+  const run = await lock(script, { onTerminal: true, flag: '--kill-group' });
   run.type('secret\n');
   await expect.poll(run.output).toContain('got secret');
   run.type('\x03');

@@ -1,4 +1,3 @@
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from 'commander';
 import { KvError, type Lock } from '../../client/index.ts';
 import { processName } from '../../io/index.ts';
@@ -8,6 +7,7 @@ import { CliError, EXIT, type ExitCode, oneLine, reasonOf, usageError } from '..
 import type { Host } from '../host.ts';
 import { bytesJson, id, type OutputFormat } from '../output.ts';
 import { ttlMsOf } from './lease.ts';
+import { Ending } from './lock-ending.ts';
 import { ProcessGroup } from './process-group.ts';
 
 const EXAMPLES = `
@@ -17,19 +17,18 @@ exit code; the command finds the key in QUORATE_LOCK_KEY and the fencing token, 
 every holder, in QUORATE_LOCK_TOKEN. Give the token to what you protect: a stopped holder may go on
 after its lease has ended.
 
-All processes of the command end before the lock is released; start a daemon with setsid. When the
-lock is lost, they get SIGTERM and then SIGKILL, and the exit code is 1.
+SIGTERM goes to the command alone, which keeps the lock until it ends. Processes that it leaves
+behind run on without the lock, unless you give --kill-group. When the lock is lost, all of them
+get SIGTERM and then SIGKILL. The exit code is never 0 if one of them was killed.
 
 Examples:
   quorate lock backup
   quorate lock backup --ttl 30 -- rsync -a data/ store:/backup/`;
 
-/** Time between two looks at processes that are about to end. */
-const POLL_MS = 25;
-
 interface LockFlags extends ClientFlags {
   readonly ttl: string;
   readonly killAfter: string;
+  readonly killGroup?: true;
 }
 
 /** `quorate lock NAME [COMMAND…]`. */
@@ -39,6 +38,7 @@ export function makeCommand(host: Host, finish: (code: ExitCode) => void): Comma
     .argument('[command...]', 'the command to run under the lock, after --')
     .option('--ttl <TTL>', 'how long the lock outlives its holder: seconds, or 1500ms, 1m', '10')
     .option('--kill-after <TIME>', 'how long the command may take to end after a lost lock', '3s')
+    .option('--kill-group', 'end all processes of the command before the lock is released')
     .addHelpText('after', EXAMPLES)
     .action(async (name: string, command: string[], flags: LockFlags) => {
       finish(await hold(name, command, flags, host));
@@ -56,11 +56,13 @@ async function hold(
   const ttlMs = ttlMsOf('--ttl', flags.ttl);
   const graceMs = ttlMsOf('--kill-after', flags.killAfter);
   const { signal } = host;
+  const killsGroup = flags.killGroup === true;
   return await last(flags, host, async (clerk, options) => {
     await findCluster(clerk, options);
     const lock = await clerk.lock(name, { ttlMs, signal, holder: processName() });
     try {
-      if (command.length > 0) return await runUnder(lock, command, { host, graceMs, ttlMs });
+      if (command.length > 0)
+        return await runUnder(lock, command, { host, graceMs, ttlMs, killsGroup });
       await host.out(
         `${flags.writeOut !== 'simple' ? lockJson(lock, flags.writeOut) : lock.key}\n`,
       );
@@ -87,9 +89,9 @@ interface RunOptions {
   readonly ttlMs: number;
   /** The time that processes get to end, before the next harsher step. */
   readonly graceMs: number;
+  readonly killsGroup: boolean;
 }
 
-/** Runs the command until all its processes have ended. */
 async function runUnder(
   lock: Lock,
   command: readonly string[],
@@ -120,40 +122,18 @@ async function runUnder(
   }
   const outcome = group.exited.catch(cannotRun);
   await Promise.race([outcome, firstOf([lock.signal, stop])]);
-  await endAll(group, { ...options, stop, lost: lock.signal });
+  const hasKilled = await new Ending(group, { ...options, stop, lost: lock.signal }).run();
   group.close();
   process.off('SIGHUP', onHangUp);
   const code = await outcome;
   if (code instanceof CliError) throw code;
   // The command's background processes may have been cut short, even if it has succeeded itself.
   if (lock.signal.aborted) throw lossOf(lock);
-  return code;
-}
-
-async function endAll(
-  group: ProcessGroup,
-  { host, graceMs, stop, lost }: RunOptions & Record<'stop' | 'lost', AbortSignal>,
-): Promise<void> {
-  const endsWithin = async (ms: number, signal?: AbortSignal): Promise<boolean> => {
-    const endMs = performance.now() + ms;
-    while (group.isRunning && performance.now() < endMs && !signal?.aborted) await sleep(POLL_MS);
-    return !group.isRunning;
-  };
-  // The command may be handling Ctrl-C, or a pipe's reader may be writing its last lines.
-  const isEnding = !stop.aborted || (stop.reason === 'SIGINT' && group.sharesTerminal);
-  if (await endsWithin(isEnding ? graceMs : 0, lost)) return;
-  if (!stop.aborted && !lost.aborted) {
-    const how = process.platform === 'win32' ? 'outside the lock' : 'with setsid';
-    host.err(`warning: ending the processes that the command has left; start a daemon ${how}`);
-  }
-  group.kill('SIGTERM');
-  if (await endsWithin(graceMs)) return;
-  if (stop.aborted && !lost.aborted) {
-    host.err('the lock is held until the command has ended; a second Ctrl-C or SIGTERM kills it');
-    if (await endsWithin(Infinity, lost)) return;
-  }
-  do group.kill('SIGKILL');
-  while (!(await endsWithin(POLL_MS)));
+  if (code !== EXIT.ok || !hasKilled) return code;
+  throw new CliError(
+    EXIT.failed,
+    'the command has succeeded, but some of its processes were killed',
+  );
 }
 
 function lossOf(lock: Lock): CliError {

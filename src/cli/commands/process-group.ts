@@ -4,7 +4,7 @@ import { closeSync, existsSync, openSync, readdirSync, readFileSync } from 'node
 import { constants } from 'node:os';
 import type { ExitCode } from '../exit.ts';
 import { windowsLaunch } from './windows-command.ts';
-import { joinNewJob } from './windows-job.ts';
+import { type Job, joinNewJob } from './windows-job.ts';
 
 /*
  * A command with all the processes that it starts, except daemons that begin a session of their
@@ -47,8 +47,8 @@ export class ProcessGroup {
   readonly #marker: string;
   readonly #watchdog: ChildProcess | null = null;
   readonly #tracker: NodeJS.Timeout | undefined;
-  /** Lists the command's processes on Windows. Null elsewhere. */
-  readonly #listJob: (() => number[]) | null = null;
+  /** Has the command's processes on Windows. Null elsewhere. */
+  readonly #job: Job | null = null;
   #known: ReadonlySet<number | undefined>;
 
   /** @throws Error if the system refuses the command's words. */
@@ -57,7 +57,7 @@ export class ProcessGroup {
     this.#marker = `${marker}=${env[marker]}\0`;
     if (process.platform === 'win32') {
       const { program: file, args: words, ...quoting } = windowsLaunch(program, args, env);
-      this.#listJob = this.#joinJob(options.warn);
+      this.#job = this.#joinJob(options.warn);
       this.#child = spawn(file, words, { stdio: 'inherit', env, ...quoting });
     } else {
       this.#watchdog = startWatchdog(orphanGraceMs);
@@ -79,6 +79,28 @@ export class ProcessGroup {
     return this.#targets().length > 0;
   }
 
+  /** True if a signal has ended the command itself, so that it could not end its own processes. */
+  get wasKilled(): boolean {
+    return this.#child.signalCode !== null;
+  }
+
+  /** The ids of the processes beside the command itself. Empty where the system does not list them. */
+  get others(): number[] {
+    const targets = this.#targets();
+    const isListed = targets.some((target) => target < 0) && existsSync('/proc/self/stat');
+    const inGroups = isListed
+      ? runningProcesses().filter(({ group }) => targets.includes(-group))
+      : [];
+    return [...targets, ...inGroups.map(({ pid }) => pid)].filter(
+      (pid) => pid > 0 && pid !== this.#child.pid,
+    );
+  }
+
+  /** Signals only the command itself. */
+  killCommand(signal: NodeJS.Signals): void {
+    this.#child.kill(signal);
+  }
+
   kill(signal: NodeJS.Signals): void {
     for (const target of this.#targets()) send(target, signal);
   }
@@ -88,18 +110,20 @@ export class ProcessGroup {
     clearInterval(this.#tracker);
     process.off('SIGTSTP', this.#suspend);
     this.#watchdog?.kill('SIGKILL');
+    this.#job?.release();
   }
 
-  #joinJob(warn: GroupOptions['warn']): () => number[] {
+  #joinJob(warn: GroupOptions['warn']): Job {
     try {
       return joinNewJob();
     } catch (error) {
       const reason = (error as Error).message;
       warn(`warning: processes that the command starts may outlive the lock, because ${reason}`);
-      return () => {
+      const list = (): number[] => {
         const { pid, exitCode, signalCode } = this.#child;
         return pid === undefined || (exitCode ?? signalCode) !== null ? [] : [pid];
       };
+      return { list, release() {} };
     }
   }
 
@@ -114,7 +138,7 @@ export class ProcessGroup {
   #targets(): number[] {
     const { pid } = this.#child;
     if (pid === undefined) return [];
-    if (this.#listJob !== null) return this.#listJob();
+    if (this.#job !== null) return this.#job.list();
     if (!existsSync('/proc/self/stat')) {
       return [this.sharesTerminal ? pid : -pid].filter((target) => send(target, 0));
     }

@@ -16,12 +16,18 @@ const LIMITS = { kind: 9, bytes: 144, flagsAt: 16, killOnClose: 0x2000 } as cons
 /** JobObjectBasicProcessIdList: two counts of 4 bytes, and then ids of 8 bytes. */
 const LIST = { kind: 3, countAt: 4, idsAt: 8, idBytes: 8, idsMax: 65_536 } as const;
 
+export interface Job {
+  /** The ids of its other processes. */
+  list(): number[];
+  /** Lets them outlive this process. */
+  release(): void;
+}
+
 /**
  * Puts this process into a new job.
- * @returns a function that lists the ids of the job's other processes.
  * @throws Error if `koffi` is missing, or Windows refuses.
  */
-export function joinNewJob(): () => number[] {
+export function joinNewJob(): Job {
   const kernel = loadKoffi().load('kernel32.dll');
   const lastError = kernel.func('uint32_t GetLastError()');
   const checked = (declaration: string) => {
@@ -42,12 +48,14 @@ export function joinNewJob(): () => number[] {
   set(job, LIMITS.kind, limits, limits.length);
   assign(job, kernel.func('void *GetCurrentProcess()')());
   const list = Buffer.alloc(LIST.idsAt + LIST.idBytes * LIST.idsMax);
-  return () => {
+  const release = (): void => void set(job, LIMITS.kind, Buffer.alloc(LIMITS.bytes), LIMITS.bytes);
+  const others = (): number[] => {
     query(job, LIST.kind, list, list.length, null);
     const idAt = (_: unknown, at: number) => list.readUInt32LE(LIST.idsAt + LIST.idBytes * at);
     const ids = Array.from({ length: list.readUInt32LE(LIST.countAt) }, idAt);
     return ids.filter((id) => id !== process.pid);
   };
+  return { list: others, release };
 }
 
 function loadKoffi(): ForeignFunctions {

@@ -1,3 +1,4 @@
+import { backoffMs } from '../../io/index.ts';
 import type { MemberExit, MemberProcess } from '../cluster/index.ts';
 import { reasonOf } from '../exit.ts';
 
@@ -57,7 +58,10 @@ export class Supervisor {
       );
       return;
     }
-    const pauseMs = Math.min(LIMITS.pauseMaxMs, LIMITS.pauseFirstMs * 2 ** (shortLives - 1));
+    const pauseMs = backoffMs(shortLives - 1, {
+      firstMs: LIMITS.pauseFirstMs,
+      maxMs: LIMITS.pauseMaxMs,
+    });
     this.#say(`${name} ${how}; starting it again in ${pauseMs} ms`);
     this.#timers.set(
       name,

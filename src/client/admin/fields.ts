@@ -1,4 +1,5 @@
 import { KvError, PERMISSION_TYPES, USER_LIMIT_MAX } from '../../api/index.ts';
+import { BOOLEAN, problemOf, type Rule, STRING } from '../../io/index.ts';
 import { isBytes } from '../../lib/index.ts';
 import { expected, expectObject } from '../arguments.ts';
 import { refuseUnknown } from '../option-names.ts';
@@ -11,37 +12,46 @@ const isId = (value: unknown): boolean =>
 const isCount = (value: unknown): value is number =>
   Number.isSafeInteger(value) && Number(value) > 0;
 
-/** Each kind of field: its description for messages, and its test. */
 const KINDS = {
-  text: ['a string', isText],
-  textOrNull: ['a string or null', (value) => value === null || isText(value)],
-  texts: ['an array of strings', (value) => Array.isArray(value) && value.every(isText)],
-  bytes: ['a Uint8Array', isBytes],
-  boolean: ['true or false', (value) => typeof value === 'boolean'],
-  object: ['an object', (value) => typeof value === 'object' && value !== null],
-  id: ['a member id (a bigint)', isId],
-  idOrNull: ['a member id (a bigint) or null', (value) => value === null || isId(value)],
-  size: ['a positive integer or null', (value) => value === null || isCount(value)],
-  limit: [
-    `an integer from 1 to ${USER_LIMIT_MAX}, or null`,
-    (value) => value == null || (isCount(value) && value <= USER_LIMIT_MAX),
-  ],
-  access: [
-    `one of ${PERMISSION_TYPES.join(', ')}`,
-    (value) => PERMISSION_TYPES.some((type) => type === value),
-  ],
-} as const satisfies Record<string, readonly [string, (value: unknown) => boolean]>;
+  text: STRING,
+  textOrNull: { expected: 'a string or null', accepts: (value) => value === null || isText(value) },
+  texts: {
+    expected: 'an array of strings',
+    accepts: (value) => Array.isArray(value) && value.every(isText),
+  },
+  bytes: { expected: 'a Uint8Array', accepts: isBytes },
+  boolean: BOOLEAN,
+  object: {
+    expected: 'an object',
+    accepts: (value) => typeof value === 'object' && value !== null,
+  },
+  id: { expected: 'a member id (a bigint)', accepts: isId },
+  idOrNull: {
+    expected: 'a member id (a bigint) or null',
+    accepts: (value) => value === null || isId(value),
+  },
+  size: {
+    expected: 'a positive integer or null',
+    accepts: (value) => value === null || isCount(value),
+  },
+  limit: {
+    expected: `an integer from 1 to ${USER_LIMIT_MAX}, or null`,
+    accepts: (value) => value == null || (isCount(value) && value <= USER_LIMIT_MAX),
+  },
+  access: {
+    expected: `one of ${PERMISSION_TYPES.join(', ')}`,
+    accepts: (value) => PERMISSION_TYPES.some((type) => type === value),
+  },
+} as const satisfies Record<string, Rule>;
 
 /** The fields of a record, by name. */
 export type Fields = Readonly<Record<string, keyof typeof KINDS>>;
 
 /** @throws KvError INVALID_ARGUMENT */
 export function expectKind(value: unknown, what: string, kind: keyof typeof KINDS): void {
-  const [description, holds] = KINDS[kind];
-  if (holds(value)) return;
   // A password of digits may come as a number, and must not be shown.
-  if (!what.endsWith('password')) throw expected(what, description, value);
-  throw new KvError('INVALID_ARGUMENT', `${what}: expected ${description}`);
+  const problem = problemOf(what, value, { ...KINDS[kind], isSecret: what.endsWith('password') });
+  if (problem !== null) throw new KvError('INVALID_ARGUMENT', problem);
 }
 
 /** @throws KvError INVALID_ARGUMENT for a field that is unknown, missing or of another kind. */

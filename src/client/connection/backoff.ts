@@ -1,4 +1,4 @@
-import type { Clock, Random } from '../../io/index.ts';
+import { backoffMs, type Clock, type Random } from '../../io/index.ts';
 import { CLERK_LIMITS } from '../limits.ts';
 import type { Urgency } from '../session/source.ts';
 
@@ -39,10 +39,10 @@ export class Backoff {
     const fullMs =
       doublings < 0
         ? 0
-        : Math.min(
-            CLERK_LIMITS.backoffFirstMs * 2 ** Math.min(doublings, 30),
-            longestMs(nowMs - this.#sinceMs, urgency),
-          );
+        : backoffMs(doublings, {
+            firstMs: CLERK_LIMITS.backoffFirstMs,
+            maxMs: longestMs(nowMs - this.#sinceMs, urgency),
+          });
     // Jitter of 50 to 100%, so clerks that failed together do not retry together.
     const jitter = 0.5 + this.#random.uint32() / 2 ** 33;
     this.#notBeforeMs = nowMs + fullMs * jitter;

@@ -20,6 +20,11 @@ export class ClusterIdentity {
     this.#onReplaced = onReplaced;
   }
 
+  /** Null until a member reports it. */
+  get life(): string | null {
+    return this.#life;
+  }
+
   /** Checks a member's hello. Null if the clerk may use this member. */
   problemOf(place: Place, hello: Hello): KvError | null {
     const { clusterId, life = null } = hello;

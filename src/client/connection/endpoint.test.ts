@@ -73,6 +73,7 @@ describe('options', () => {
     expect(checkOptions({ endpoints: 'a:1, b:2,http://a:1,' })).toEqual({
       as: 'text',
       strictSeq: false,
+      refuseExpiredSession: false,
       endpoints: [
         { host: 'a', port: 1, tls: false },
         { host: 'b', port: 2, tls: false },

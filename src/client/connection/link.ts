@@ -118,6 +118,11 @@ export class Link {
     return this.#trouble;
   }
 
+  /** See `ClusterIdentity`. */
+  get life(): string | null {
+    return this.#identity.life;
+  }
+
   /** The member that is connected or being connected; otherwise null. */
   get place(): Place | null {
     const { type } = this.#state;

@@ -1,8 +1,11 @@
 import { KvError } from '../../api/index.ts';
-import { warnOnce } from '../../io/index.ts';
-import { expected, expectSignal } from '../arguments.ts';
-import type { Condition } from '../request.ts';
+import { type Clock, onAbort, warnOnce } from '../../io/index.ts';
+import { expected, expectFunction, expectSignal } from '../arguments.ts';
+import { asPartial, failCommit } from '../in-doubt.ts';
+import { CLERK_LIMITS } from '../limits.ts';
+import { type Condition, integer } from '../request.ts';
 import type { Bytes } from '../text.ts';
+import { Grace } from './grace.ts';
 import type { Holder } from './holder.ts';
 import type { Entrant } from './key-queue.ts';
 import type { Lease } from './lease.ts';
@@ -12,12 +15,23 @@ import type { LeasedKey } from './leased-key.ts';
 export interface CandidacyOptions {
   /** Time to live, in milliseconds, of a lease that is granted for this and revoked with it. */
   readonly ttlMs?: number;
+  /** The same as `ttlMs`, under the name that recipes use. */
+  readonly leaseTtlMs?: number;
   /**
    * An existing lease to use instead, which is not revoked. A lease can hold one place per queue.
    */
   readonly lease?: Lease;
-  /** Cancels the wait, and has no effect afterwards. Default: wait indefinitely. */
+  /** Cancels the wait. Afterwards it has an effect only with `graceMs`. */
   readonly signal?: AbortSignal;
+  /**
+   * Rejects with DEADLINE_NOT_APPLIED if it is still busy so long after it was found busy; 0 tries
+   * once. The code of that error's `cause` is CONFLICT, or UNREACHABLE. Default: no limit.
+   */
+  readonly waitMs?: number;
+  /** So long after `signal` has aborted, the place is given up, and counts as lost. Default: never. */
+  readonly graceMs?: number;
+  /** The release calls it if the place was lost before, and rejects if it throws. */
+  readonly onLost?: (error: KvError) => unknown;
 }
 
 /** The front place in a queue. Base class of `Lock` and `Leadership`. */
@@ -29,16 +43,22 @@ export class Candidacy {
   readonly fencingToken: number;
   readonly lease: Lease;
   readonly #clerk: Holder['clerk'];
+  readonly #core: Holder['core'];
   readonly #held: LeasedKey;
+  readonly #grace: Grace | null;
+  #onLost: CandidacyOptions['onLost'];
 
   /** Use `clerk.lock` and `clerk.elect`. */
-  constructor({ clerk }: Holder, name: string, held: LeasedKey) {
+  constructor({ clerk, core }: Holder, name: string, held: LeasedKey, options: CandidacyOptions) {
     this.name = name;
     this.key = held.key;
     this.fencingToken = held.token;
     this.lease = held.lease;
     this.#clerk = clerk;
+    this.#core = core;
     this.#held = held;
+    this.#grace = graceOf(core.clock, name, held, options);
+    this.#onLost = options.onLost;
   }
 
   /** A transaction condition that is true while this place is held. */
@@ -56,16 +76,46 @@ export class Candidacy {
   }
 
   /** Releases the place. Safe to call twice. @throws KvError if the release is not confirmed. */
-  protected leave(): Promise<void> {
-    return this.#held.release();
+  protected async leave(): Promise<void> {
+    this.#grace?.close();
+    await this.#held.release().catch((error: unknown) => {
+      throw this.#core.isClosed
+        ? error
+        : asPartial(error, 'the clerk keeps trying', { isLast: true });
+    });
+    const onLost = this.#onLost;
+    this.#onLost = undefined;
+    if (this.#held.loss !== null) await onLost?.(this.#held.loss);
   }
 
   /** Puts another value on the key. @throws KvError LEASE_LOST when the place is lost. */
   protected async change(value: Bytes): Promise<void> {
     const put = { put: this.key, value, lease: this.lease.id };
-    const { succeeded } = await this.#clerk.txn({ compares: [this.condition], success: [put] });
+    const { succeeded } = await this.#clerk
+      .txn({ compares: [this.condition], success: [put] })
+      .catch(failCommit);
     if (!succeeded) throw this.#held.lose();
   }
+}
+
+/** The holder has no `atomically` that could refuse a commit, so only its signal can tell it. */
+function graceOf(
+  clock: Clock,
+  name: string,
+  held: LeasedKey,
+  { signal, graceMs }: CandidacyOptions,
+): Grace | null {
+  if (signal == null || graceMs == null) return null;
+  const what = `"${name}"`;
+  const grace = new Grace(clock, held, { what, signal, graceMs });
+  const follow = (): void => {
+    const cause = grace.over.reason;
+    if (grace.over.aborted) held.lose(new KvError('LEASE_LOST', `${what}: was stopped`, { cause }));
+    if (grace.expired.aborted) void held.abandon();
+  };
+  for (const each of [grace.over, grace.expired]) onAbort(each, follow);
+  follow();
+  return grace;
 }
 
 /**
@@ -86,8 +136,9 @@ export function entrantOf(
   kind: 'lock' | 'election',
   name: string,
   value: Bytes,
-  { ttlMs, lease, signal }: CandidacyOptions,
+  options: CandidacyOptions,
 ): Entrant {
+  const { lease, signal, waitMs } = options;
   checkQueueName(name);
   expectSignal(signal);
   if (lease != null && lease.signal === undefined) {
@@ -95,5 +146,30 @@ export function entrantOf(
     throw new KvError('INVALID_ARGUMENT', said);
   }
   const what = `${kind} "${name}"`;
-  return { name, value, permits: 1, what, ttlMs, lease: lease ?? undefined, signal };
+  if (waitMs != null) integer(waitMs, 'waitMs', 0);
+  if (options.graceMs != null) integer(options.graceMs, 'graceMs', 0);
+  if (options.onLost != null) expectFunction(options.onLost, 'onLost');
+  const times = {
+    ttlMs: leaseTtlOf(what, options),
+    waitMs: waitMs == null ? undefined : Math.min(waitMs, CLERK_LIMITS.timeoutMsMax),
+  };
+  return {
+    name,
+    value,
+    permits: 1,
+    what,
+    ...times,
+    lease: lease ?? undefined,
+    signal: signal ?? undefined,
+  };
+}
+
+/** The time to live under either name. @throws KvError INVALID_ARGUMENT if they differ. */
+export function leaseTtlOf(
+  what: string,
+  { ttlMs, leaseTtlMs }: Pick<CandidacyOptions, 'ttlMs' | 'leaseTtlMs'>,
+): number | undefined {
+  if (ttlMs === undefined || leaseTtlMs === undefined || ttlMs === leaseTtlMs)
+    return leaseTtlMs ?? ttlMs;
+  throw new KvError('INVALID_ARGUMENT', `${what}: ttlMs and leaseTtlMs are one option: give one`);
 }

@@ -13,7 +13,15 @@ import { acquire } from './key-queue.ts';
 /** Options of `clerk.elect`. */
 export type ElectOptions = CandidacyOptions;
 
-export const ENTER_NAMES: OptionNames<ElectOptions> = { ttlMs: true, lease: true, signal: true };
+export const ENTER_NAMES: OptionNames<ElectOptions> = {
+  ttlMs: true,
+  leaseTtlMs: true,
+  lease: true,
+  signal: true,
+  waitMs: true,
+  graceMs: true,
+  onLost: true,
+};
 
 /** Options of `clerk.observe`. */
 export interface ObserveOptions<A extends ValueAs> {
@@ -50,7 +58,7 @@ export async function campaign(
   options: ElectOptions,
 ): Promise<Leadership> {
   const held = await acquire(holder, entrantOf('election', name, value, options));
-  return new Leadership(holder, name, held);
+  return new Leadership(holder, name, held, options);
 }
 
 /**

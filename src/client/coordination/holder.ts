@@ -10,7 +10,10 @@ import { HINTS, type Watch, type WatchEvent, type WatchHints, type WatchOptions 
 
 /** The parts of a clerk that hold keys. A recipe's clerk may come from another release. */
 export interface Holder {
-  readonly core: Pick<Core, 'clock' | 'waiters' | 'isClosed' | 'onClose'>;
+  readonly core: Pick<
+    Core,
+    'clock' | 'random' | 'requestTimeoutMs' | 'waiters' | 'isClosed' | 'onClose'
+  >;
   readonly clerk: {
     readonly leases: Leases;
     lease(options: GrantOptions): Promise<Lease>;
@@ -26,7 +29,7 @@ export interface Holder {
 /** Options of a call that waits through an outage, until the signal. */
 export function withoutTimeout(signal: AbortSignal | undefined): CallOptions {
   const timeoutMs = CLERK_LIMITS.timeoutMsMax;
-  return signal === undefined ? { timeoutMs } : { timeoutMs, signal };
+  return signal == null ? { timeoutMs } : { timeoutMs, signal };
 }
 
 interface Awaited<A extends ValueAs> extends Pick<WatchOptions<A>, 'as' | 'progress'> {

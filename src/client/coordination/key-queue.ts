@@ -2,7 +2,8 @@ import { KvError, wakesSuccessor } from '../../api/index.ts';
 import { sharedTimeLimit } from '../../lib/index.ts';
 import { keyText } from '../clarify.ts';
 import { eitherOf } from '../either-signal.ts';
-import { hasCode, mayEnterAgain } from '../error-traits.ts';
+import { asRefusal, hasCode, mayEnterAgain } from '../error-traits.ts';
+import { failPreparation } from '../in-doubt.ts';
 import { CLERK_LIMITS } from '../limits.ts';
 import type { CallOptions } from '../options.ts';
 import type { RangeOptions } from '../request.ts';
@@ -11,6 +12,7 @@ import type { Bytes } from '../text.ts';
 import { type Holder, untilChange, withoutTimeout } from './holder.ts';
 import type { Lease } from './lease.ts';
 import { LeasedKey } from './leased-key.ts';
+import { WaitLimit } from './wait-limit.ts';
 import { warnOfSelfWait } from './waiters.ts';
 
 /*
@@ -31,28 +33,58 @@ export interface Entrant {
   readonly ttlMs?: number | undefined;
   readonly lease?: Lease | undefined;
   readonly signal?: AbortSignal | undefined;
-  /** Limits the wait for the removal of its key, after it has given up. */
-  readonly leaving?: CallOptions;
+  /** See `WaitLimit`. 0 tries once. */
+  readonly waitMs?: number | undefined;
 }
+
+/** A caller during its wait. Its signal also aborts at the end of `waitMs`. */
+type Waiter = Entrant & { readonly limit: WaitLimit | null };
 
 const OLDEST = { limit: CLERK_LIMITS.searchedKeysMax };
 
 /**
  * Waits until the caller holds. If it loses its place before that, it enters again.
  * @throws KvError LEASE_LOST if the caller's lease ends; CANCELLED_* if the signal aborts;
- *   INVALID_ARGUMENT if the queue already has this lease, or has a key without a lease.
+ *   DEADLINE_NOT_APPLIED after `waitMs`; INVALID_ARGUMENT if the queue already has this lease, or
+ *   has a key without a lease.
  */
 export async function acquire(holder: Holder, entrant: Entrant): Promise<LeasedKey> {
-  const { lease, signal } = entrant;
+  const { what, name, waitMs, signal } = entrant;
+  const limit =
+    waitMs === undefined
+      ? null
+      : new WaitLimit(holder.core, { what: what ?? name, waitMs, signal });
+  try {
+    return await enterUntilHeld(holder, { ...entrant, limit, signal: limit?.signal ?? signal });
+  } catch (error) {
+    return failPreparation(error);
+  } finally {
+    limit?.close();
+  }
+}
+
+async function enterUntilHeld(holder: Holder, waiter: Waiter): Promise<LeasedKey> {
+  const { name, lease, signal, limit } = waiter;
+  const calls = withoutTimeout(signal);
+  // A single try never joins the line, where it could stand before another single try.
+  const triesOnce = waiter.waitMs === 0 && waiter.permits === 1;
+  const refuse = (): never => {
+    limit?.foundBusy();
+    throw signal?.reason;
+  };
   for (;;) {
     let key: LeasedKey | null = null;
     try {
-      key = await newKey(holder, entrant, withoutTimeout(signal));
-      if (!(await enter(holder, entrant, key))) await awaitTurn(holder, entrant, key);
+      if (triesOnce && (await isTaken(holder, name, calls))) refuse();
+      key = await newKey(holder, waiter, calls);
+      if (triesOnce && !(await putIfFree(holder, waiter, key, calls))) refuse();
+      if (!triesOnce && !(await enter(holder, waiter, key))) await awaitTurn(holder, waiter, key);
       return key.hold();
     } catch (error) {
       const cause = signal?.aborted === true ? error : (key?.loss ?? error);
-      await key?.abandon(entrant.leaving);
+      const leaving = limit === null ? {} : { timeoutMs: CLERK_LIMITS.leaveMs };
+      const unconfirmed = await key?.release(leaving).catch(asRefusal);
+      if (limit?.isOver === true) throw limit.errorOf(unconfirmed?.cause);
       const isLeaseOver = key?.token === 0 && hasCode(cause, 'LEASE_LOST', 'CLUSTER_REPLACED');
       if (!mayEnterAgain(cause) || (lease !== undefined && isLeaseOver)) throw cause;
     }
@@ -65,15 +97,12 @@ export async function acquireIfFree(
   entrant: Entrant,
   options: CallOptions,
 ): Promise<LeasedKey | null> {
-  const [{ name, value }, calls] = [entrant, sharedTimeLimit(options, holder.core.clock)];
-  if ((await read(holder, name, { ...OLDEST, ...calls() })).entries.length > 0) return null;
-  const key = await newKey(holder, entrant, calls());
-  const compares = [{ key: { prefix: `${name}/` }, createRevision: 0 }];
-  const success = [{ put: key.key, value, lease: key.lease.id }];
+  const calls = sharedTimeLimit(options, holder.core.clock);
+  if (await isTaken(holder, entrant.name, calls())) return null;
+  const key = await newKey(holder, entrant, calls()).catch(failPreparation);
   let held: LeasedKey | null = null;
   try {
-    await key.put(() => holder.clerk.txn({ compares, success }, calls()), calls());
-    if (key.token !== 0) held = key.hold();
+    if (await putIfFree(holder, entrant, key, calls()).catch(failPreparation)) held = key.hold();
     return held;
   } finally {
     const { signal: _, ...rest } = calls();
@@ -81,11 +110,30 @@ export async function acquireIfFree(
   }
 }
 
+async function isTaken(holder: Holder, name: string, calls: CallOptions): Promise<boolean> {
+  return (await read(holder, name, { ...OLDEST, ...calls })).entries.length > 0;
+}
+
+async function putIfFree(
+  { clerk }: Holder,
+  { name, value }: Entrant,
+  key: LeasedKey,
+  calls: CallOptions,
+): Promise<boolean> {
+  const compares = [{ key: { prefix: `${name}/` }, createRevision: 0 }];
+  const success = [{ put: key.key, value, lease: key.lease.id }];
+  return (await key.put(() => clerk.txn({ compares, success }, calls), calls)).succeeded;
+}
+
 async function newKey(holder: Holder, entrant: Entrant, calls: CallOptions): Promise<LeasedKey> {
   const { name, ttlMs = CLERK_LIMITS.leaseTtlMs } = entrant;
   const lease = entrant.lease ?? (await holder.clerk.lease({ ttlMs, ...calls }));
   const ownsLease = lease !== entrant.lease;
-  return new LeasedKey(holder, { key: `${name}/${lease.id.toString(16)}`, lease, ownsLease });
+  return new LeasedKey(holder, {
+    key: `${name}/${lease.id.toString(16)}`,
+    lease,
+    ownsLease,
+  }).wait();
 }
 
 /** Puts the key. Returns true if the queue was empty just now, which saves a read. */
@@ -112,8 +160,8 @@ async function enter({ clerk, core }: Holder, entrant: Entrant, key: LeasedKey):
   throw new KvError('INVALID_ARGUMENT', said);
 }
 
-async function awaitTurn(holder: Holder, entrant: Entrant, key: LeasedKey): Promise<void> {
-  const [{ clerk, core }, { name, value, permits, what }] = [holder, entrant];
+async function awaitTurn(holder: Holder, entrant: Waiter, key: LeasedKey): Promise<void> {
+  const [{ clerk, core }, { name, value, permits, what, limit }] = [holder, entrant];
   const { signal, release } = eitherOf(entrant.signal, key.lost);
   const [calls, queue] = [withoutTimeout(signal), `${core.waiters.scope}${name}/`];
   const stall = what === null ? null : warnOfSelfWait(core, what, (held) => held.startsWith(queue));
@@ -121,7 +169,9 @@ async function awaitTurn(holder: Holder, entrant: Entrant, key: LeasedKey): Prom
   const look = async (): Promise<Place | null> => {
     const place = await placeOf(holder, entrant, key, calls);
     hasSuccessor ||= place.near.count > place.ahead + 1;
-    return place.ahead < permits ? null : place;
+    if (place.ahead < permits) return null;
+    limit?.foundBusy();
+    return place;
   };
   const wait = async (): Promise<void> => {
     let place = await look();
@@ -131,7 +181,7 @@ async function awaitTurn(holder: Holder, entrant: Entrant, key: LeasedKey): Prom
     for (; place !== null; place = await look()) await untilMove(holder, entrant, place, signal);
   };
   try {
-    if (permits === 1 || (await look()) !== null)
+    if ((permits === 1 && limit === null) || (await look()) !== null)
       await core.waiters.turns.inTurn({ queue: queue + permits, rank: key.token }, signal, wait);
     if (permits === 1 || !hasSuccessor) return;
     const success = [{ put: key.key, value, lease: key.lease.id }];

@@ -1,5 +1,5 @@
 import { KvError } from '../../api/index.ts';
-import type { Timer } from '../../io/index.ts';
+import { backoffMs, type Timer } from '../../io/index.ts';
 import { sharedTimeLimit } from '../../lib/index.ts';
 import { asRefusal, hasCode, traitsOf } from '../error-traits.ts';
 import { CLERK_LIMITS } from '../limits.ts';
@@ -90,10 +90,17 @@ export class LeasedKey {
     }
   }
 
+  /** Until it is held, no work runs behind the key. So the clerk's `close` removes it. */
+  wait(): this {
+    this.#holder.core.waiters.withdrawals.add(this.#withdraw);
+    return this;
+  }
+
   /** Begins the checks. A short hold ends before the first one. @throws KvError if it is lost. */
   hold(): this {
     if (this.loss !== null) throw this.loss;
     const { waiters, clock } = this.#holder.core;
+    waiters.withdrawals.delete(this.#withdraw);
     waiters.held.set(this, clock.nowMs());
     this.#checkLater(false);
     return this;
@@ -119,7 +126,7 @@ export class LeasedKey {
    * @throws KvError if that is not confirmed. The removal then goes on in the background.
    */
   release(calls: CallOptions = {}): Promise<void> {
-    if (this.#state === 'wanted') this.#state = 'released';
+    if (this.#state === 'wanted') this.wait().#state = 'released';
     this.#endHold();
     this.#forgetLease();
     if (this.#options.ownsLease) Lease.stop(this.lease, null);
@@ -135,6 +142,19 @@ export class LeasedKey {
   async abandon(calls: CallOptions = {}): Promise<void> {
     await this.release(calls).catch(asRefusal);
   }
+
+  /** One request, because a closing clerk takes no later one. If it fails, the lease expires. */
+  readonly #withdraw = async (calls: CallOptions): Promise<unknown> => {
+    const { clerk } = this.#holder;
+    if (!this.#mayExist && this.#state === 'wanted') return null;
+    if (this.#options.ownsLease)
+      return await clerk.leases.revoke(this.lease.id, calls).catch(asRefusal);
+    // A put in doubt has no token. Its key is this caller's unless another call wants it too.
+    const isInDoubt = this.token === 0 && this.uniqueValue === null;
+    if (!this.#mayExist || (isInDoubt && this.#namesakes().length > 0)) return null;
+    const request = { compares: isInDoubt ? [] : [this.fence], success: [{ delete: this.key }] };
+    return await clerk.txn(request, calls).catch(asRefusal);
+  };
 
   #endHold(): void {
     this.#timer?.cancel();
@@ -196,18 +216,19 @@ export class LeasedKey {
   /** Ends when the key is gone, or when its lease must have expired in a reachable cluster. */
   async #keepRemoving(): Promise<void> {
     this.#state = 'retrying';
-    const { removalPauseMs, removalPauseMsMax } = CLERK_LIMITS;
-    let [pauseMs, restMs, hasEnded] = [Number(removalPauseMs), this.lease.ttlMs, false];
+    let [restMs, hasEnded] = [this.lease.ttlMs, false];
     const forgetLease = Lease.onEnd(this.lease, () => {
       hasEnded = true;
     });
-    for (; restMs > 0; pauseMs = Math.min(2 * pauseMs, removalPauseMsMax)) {
+    for (let failures = 0; restMs > 0; failures++) {
+      const pauseMs = backoffMs(failures, CLERK_LIMITS.removalPause);
       const error = await this.#remove(withoutTimeout(undefined)).catch(asRefusal);
       if (error === undefined || hasCode(error, 'CLOSED', 'SESSION_FENCED')) break;
       if (!this.#holder.core.isClosed) await pause(this.#holder.core, pauseMs, undefined);
       if (hasEnded || this.#options.ownsLease) restMs -= pauseMs;
     }
     forgetLease();
+    this.#holder.core.waiters.withdrawals.delete(this.#withdraw);
     // A lock that may still exist stays known, so that another clerk's put can remove it.
     if (this.uniqueValue !== null) this.#forget();
   }
@@ -215,6 +236,7 @@ export class LeasedKey {
   #forget(): void {
     if (this.#state !== 'gone') this.#options.onGone?.();
     this.#state = 'gone';
+    this.#holder.core.waiters.withdrawals.delete(this.#withdraw);
     const [keys, others] = [keysByLease.get(this.lease), this.#namesakes()];
     if (others.length > 0) keys?.set(this.fullKey, others);
     else keys?.delete(this.fullKey);

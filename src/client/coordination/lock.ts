@@ -1,16 +1,22 @@
 import { encodeHolder } from '../../api/index.ts';
+import type { OptionNames } from '../../io/index.ts';
 import { expected } from '../arguments.ts';
 import type { CallOptions } from '../options.ts';
 import { Candidacy, type CandidacyOptions, entrantOf } from './candidacy.ts';
+import { ENTER_NAMES } from './election.ts';
 import type { Holder } from './holder.ts';
 import { acquire, acquireIfFree } from './key-queue.ts';
 import { enterLock } from './scopes.ts';
 
-/** Options of `clerk.lock`. */
+/** Options of `clerk.lock`. `withLock` takes the same. */
 export interface LockOptions extends CandidacyOptions {
   /** The dashboard shows this name. Default: none. */
   readonly holder?: string;
 }
+
+export const LOCK_NAMES: OptionNames<LockOptions> = { ...ENTER_NAMES, holder: true };
+const { waitMs: _, ...WITHOUT_WAIT } = LOCK_NAMES;
+export const TRY_LOCK_NAMES: OptionNames<Omit<LockOptions, 'waitMs'>> = WITHOUT_WAIT;
 
 /**
  * A held lock. Its key stays first in the lock's queue while its lease lives.
@@ -33,7 +39,8 @@ export class Lock extends Candidacy {
 /** Waits for a lock. @throws KvError as `acquire`. */
 export async function acquireLock(from: Holder, name: string, options: LockOptions): Promise<Lock> {
   const entrant = entrantOf('lock', name, noteOf(options.holder), options);
-  return new Lock(from, name, await enterLock(from, name, acquire(from, entrant)));
+  const held = await enterLock(from, name, acquire(from, entrant));
+  return new Lock(from, name, held, options);
 }
 
 /** Takes a free lock. @throws KvError as `acquire`, and as a write. */
@@ -42,10 +49,11 @@ export async function takeLock(
   name: string,
   options: LockOptions & CallOptions,
 ): Promise<Lock | null> {
-  const { holder, ttlMs: _ttlMs, lease: _lease, ...calls } = options;
-  const entrant = entrantOf('lock', name, noteOf(holder), options);
+  const { signal, timeoutMs } = options;
+  const calls = { ...(signal && { signal }), ...(timeoutMs !== undefined && { timeoutMs }) };
+  const entrant = entrantOf('lock', name, noteOf(options.holder), options);
   const held = await enterLock(from, name, acquireIfFree(from, entrant, calls));
-  return held && new Lock(from, name, held);
+  return held && new Lock(from, name, held, options);
 }
 
 /** The default must stay empty, because `withLock` of version 0.1 expects that of any clerk. */

@@ -1,6 +1,7 @@
 import { type Clock, type Timer, Turns, warnOnce } from '../../io/index.ts';
 import { bytesKey } from '../../lib/index.ts';
 import { CLERK_LIMITS } from '../limits.ts';
+import type { CallOptions } from '../options.ts';
 
 /** The waits and holds of a clerk. Its namespaces share them, so each name begins with a scope. */
 export interface Waiters {
@@ -11,10 +12,18 @@ export interface Waiters {
   readonly entering: Set<string>;
   /** The held keys, each with the start of its hold. */
   readonly held: Map<{ readonly fullKey: string }, number>;
+  /** Each removes a key behind which no work runs. `close` calls them. They never reject. */
+  readonly withdrawals: Set<(calls: CallOptions) => Promise<unknown>>;
 }
 
 export function newWaiters(): Waiters {
-  return { scope: '', turns: new Turns(), entering: new Set(), held: new Map() };
+  return {
+    scope: '',
+    turns: new Turns(),
+    entering: new Set(),
+    held: new Map(),
+    withdrawals: new Set(),
+  };
 }
 
 export function waitersWithin(waiters: Waiters, prefix: Uint8Array): Waiters {

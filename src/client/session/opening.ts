@@ -39,9 +39,12 @@ export interface SessionOptions {
 
 /**
  * One logical attempt to open a session. All retries share one nonce, even as callers come and go.
- * So the attempt never fences itself or opens two sessions.
+ * So the attempt never fences itself or opens two sessions. Sent again later, it renews an anonymous
+ * session, or opens its successor.
  */
 export class Opening {
+  /** The idle timeout that the cluster has granted; before that, the requested one. */
+  ttlMs: number;
   readonly #options: SessionOptions;
   readonly #trouble: () => KvError | null;
   readonly #nonce: Uint8Array;
@@ -51,6 +54,7 @@ export class Opening {
   #doubt = false;
 
   constructor(options: SessionOptions, random: Random, trouble: () => KvError | null) {
+    this.ttlMs = options.ttlMs;
     this.#options = options;
     this.#trouble = trouble;
     this.#nonce = random.bytes(API_LIMITS.sessionNonceBytes);
@@ -135,6 +139,7 @@ export class Opening {
   }
 
   #openedBy(result: OpenSessionResult): OpenedSession | KvError {
+    this.ttlMs = result.ttlMs;
     try {
       return {
         id: result.sessionId,

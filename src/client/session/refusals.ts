@@ -13,19 +13,18 @@ import {
   validateOperation,
 } from '../../api/index.ts';
 import type { Call, GiveUpReason } from './call.ts';
+import type { OpenedSession } from './opening.ts';
 import type { Write } from './write-queue.ts';
 
 /** The place of a write, for its error. A successor may reuse a number that the clerk chose. */
 export function placeOf(
-  {
-    id,
-    name,
-    incarnation,
-  }: { readonly id: number; readonly name: string | null; readonly incarnation: number },
+  { info, life }: { readonly info: OpenedSession; readonly life: string | null },
   seq: number,
   { wantedSeq }: Pick<Write, 'wantedSeq'>,
 ): CommandPlace {
-  return { sessionId: id, seq, ...(name !== null && wantedSeq === null && { incarnation }) };
+  const { id: sessionId, name, incarnation } = info;
+  if (name === null || wantedSeq !== null) return { sessionId, seq };
+  return { sessionId, seq, incarnation, ...(life !== null && { life }) };
 }
 
 /**

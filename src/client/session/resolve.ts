@@ -3,13 +3,15 @@ import { sharedTimeLimit } from '../../lib/index.ts';
 import { expected } from '../arguments.ts';
 import type { Core } from '../core.ts';
 import { placeIn } from '../for-caller.ts';
+import { inDoubt } from '../in-doubt.ts';
 import { refuseOf, screenOf } from '../option-names.ts';
 import { CALL_NAMES, type CallOptions } from '../options.ts';
 import { integer } from '../request.ts';
 import { expectType, type Resolution, resolutionOf } from '../result.ts';
 
 /** The error of a write, or its JSON after `JSON.parse`. */
-export type WriteError = Pick<KvError, 'code' | 'message' | 'seq' | 'sessionId' | 'incarnation'>;
+export type WriteError = Pick<KvError, 'code' | 'message' | keyof CommandPlace> &
+  Partial<Pick<KvError, 'outcome'>>;
 
 /** See `clerk.resolve`. */
 export async function resolve(
@@ -40,8 +42,8 @@ export async function gapError(
     return error;
   } catch (cause) {
     if (!(cause instanceof KvError)) throw cause;
-    const said = `${error.message}; ${cause.message}`;
-    return new KvError(IN_DOUBT[cause.code] ?? 'CONNECTION_LOST', said, { cause });
+    const { code } = inDoubt(cause, '', null);
+    return new KvError(code, `${error.message}; ${cause.message}`, { cause });
   }
 }
 
@@ -54,31 +56,45 @@ async function resolveError(
   refuseOf('resolve', options, CALL_NAMES);
   if (!Object.hasOwn(ERRORS, given.code)) throw expected('resolve', 'a seq or a KvError', given);
   const place = placeIn(given);
-  for (const [name, value] of Object.entries(place ?? {})) integer(value, name, 1);
+  for (const name of ['sessionId', 'seq', 'incarnation'] as const) {
+    if (place?.[name] !== undefined) integer(place[name], name, 1);
+  }
   const error =
-    given instanceof KvError ? given : new KvError(given.code, given.message, { place });
+    given instanceof KvError
+      ? given
+      : new KvError(given.code, given.message, {
+          place,
+          isOutcomeUnknown: given.outcome === 'unknown',
+        });
   if (error.outcome === 'notApplied') return { state: 'refused', error };
   if (place === null) throw error;
+  if (place.phase === 'preparation') return { state: 'skipped' };
   try {
-    return await lookUp(core, place, options);
+    const found = await lookUp(core, place, options);
+    if (place.phase === undefined) return found;
+    const end = resolutionOfCommit(found, place.seq);
+    if (place.phase === 'commit' || end.state === 'executed' || end.state === 'notExecuted')
+      return end;
+    throw new KvError(
+      'SESSION_LOST_UNKNOWN',
+      'resolve: only a part of the call has run: read its keys',
+    );
   } catch (cause) {
     if (!(cause instanceof KvError) || cause.code === 'INVALID_ARGUMENT') throw cause;
     if (error.outcome === 'applied') return { state: 'acknowledged' };
     // Only the lookup was not applied, but a reader would take that for the write's outcome.
-    const said = `${cause.message.replace(', not applied', '')}; the write stays in doubt`;
-    throw new KvError(IN_DOUBT[cause.code] ?? 'CONNECTION_LOST', said, { cause, place });
+    throw inDoubt(cause, 'the write stays in doubt', place);
   }
 }
 
-/** The code with an unknown outcome that is closest to that of a failed lookup. */
-const IN_DOUBT: Partial<Record<KvError['code'], KvError['code']>> = {
-  DEADLINE_NOT_APPLIED: 'DEADLINE_UNKNOWN',
-  CANCELLED_NOT_APPLIED: 'CANCELLED_UNKNOWN',
-  CLOSED: 'CANCELLED_UNKNOWN',
-  SESSION_EXPIRED: 'SESSION_LOST_UNKNOWN',
-  SESSION_UNKNOWN: 'SESSION_LOST_UNKNOWN',
-  SESSION_LOST_UNKNOWN: 'SESSION_LOST_UNKNOWN',
-};
+/** A commit whose conditions failed has run as a command, but its call has changed nothing. */
+function resolutionOfCommit(found: Resolution, seq: number): Resolution {
+  if (found.state === 'acknowledged') throw forgotten(seq);
+  if (found.state !== 'executed' || found.result.type !== 'txn' || found.result.succeeded)
+    return found;
+  const said = `the commit with seq ${seq} came after another change of its keys, not applied`;
+  return { state: 'refused', error: new KvError('CONFLICT', said) };
+}
 
 const EMPTY_SESSION =
   'resolve: this session has no commands; if its name has expired before, earlier ones may have ' +
@@ -91,8 +107,10 @@ async function lookUp(
 ): Promise<Resolution> {
   const { session } = core;
   const { sessionId, seq, incarnation } = place;
+  const isOfThisLife = (): boolean => place.life === undefined || place.life === core.life;
   const isOwn =
     session !== null &&
+    isOfThisLife() &&
     sessionId === session.id &&
     (incarnation ?? session.incarnation) === session.incarnation;
   const wasApplied = isOwn && core.hasApplied(seq);
@@ -107,6 +125,11 @@ async function lookUp(
     const answer = await core.ask('resolve', { serializable: false, query }, rest());
     const found = expectType(answer, 'resolve', { what: 'resolve', repeatedSeq: null });
     const { state, answer: kept } = found;
+    // The restored session may have given the same incarnation and seq to another write.
+    if (!isOfThisLife()) {
+      const said = 'resolve: the cluster was restored or recreated: read the keys to find out';
+      throw new KvError('SESSION_LOST_UNKNOWN', said);
+    }
     if (state === 'notExecuted') {
       // The store may have no trace of an expired name. An error would stop every first run too.
       if (place.byName && !found.isVerified && core.answeredSeq === 0)

@@ -1,5 +1,6 @@
 import {
   type Answer,
+  type CommandPlace,
   ERRORS,
   type ErrorResult,
   encodeCommand,
@@ -9,10 +10,11 @@ import {
   type RequestLimits,
   type SessionRef,
 } from '../../api/index.ts';
-import type { Random } from '../../io/index.ts';
+import type { Clock, Random } from '../../io/index.ts';
 import { assert } from '../../lib/index.ts';
 import { CLERK_LIMITS } from '../limits.ts';
 import { type Resolution, resolutionOf } from '../result.ts';
+import { type Moment, mayHaveExpired, momentOf } from './activity.ts';
 import { Call, type GiveUpReason, type Patience } from './call.ts';
 import { Endings } from './endings.ts';
 import { type OpenedSession, Opening, type SessionOptions } from './opening.ts';
@@ -36,6 +38,10 @@ import { type Write, WriteQueue, type Written } from './write-queue.ts';
 /** A session that is open, and its commands under way. */
 interface Live {
   readonly info: OpenedSession;
+  readonly life: string | null;
+  readonly opening: Opening;
+  /** The sending of the last request that the session has answered. */
+  activeAt: Moment;
   readonly window: SeqWindow<Write>;
   readonly endings: Endings;
   /** A seq whose final answer this version could not decode. The seq may still be unused. */
@@ -61,6 +67,16 @@ type State =
   | { readonly type: 'fenced'; readonly error: KvError }
   | { readonly type: 'ending'; readonly live: Live; readonly done: () => void; sent: boolean };
 
+/** The clerk around a session. */
+interface Surroundings {
+  readonly clock: Clock;
+  readonly random: Random;
+  /** Why the last try to reach a member failed, for messages. */
+  readonly trouble: () => KvError | null;
+  readonly limits: () => RequestLimits;
+  readonly life: () => string | null;
+}
+
 const SKIP: Operation = { type: 'skip' };
 /** Framing and fields of a command without its keys and values, estimated. */
 const COMMAND_BYTES = 64;
@@ -72,27 +88,19 @@ const COMMAND_BYTES = 64;
  */
 export class ClientSession implements Source {
   readonly #options: SessionOptions;
-  readonly #random: Random;
-  readonly #trouble: () => KvError | null;
-  readonly #limits: () => RequestLimits;
+  readonly #clerk: Surroundings;
   readonly #queue = new WriteQueue();
   #state: State = { type: 'none' };
   /** Writes in the window whose caller still waits. */
   #windowCount = 0;
   /** Their bytes. */
   #windowBytes = 0;
+  /** The highest seq that a named session has used. It stays known after the session's end. */
+  #lastUsed: CommandPlace | null = null;
 
-  /** `trouble`: why the last try to reach a member failed, for messages. */
-  constructor(
-    options: SessionOptions,
-    random: Random,
-    trouble: () => KvError | null,
-    limits: () => RequestLimits,
-  ) {
-    this.#limits = limits;
+  constructor(options: SessionOptions, clerk: Surroundings) {
     this.#options = options;
-    this.#random = random;
-    this.#trouble = trouble;
+    this.#clerk = clerk;
   }
 
   /** The session in use; null while there is none. */
@@ -134,6 +142,20 @@ export class ClientSession implements Source {
   /** The commands up to this seq were executed, and answered to this clerk or an earlier one. */
   get answeredSeq(): number {
     return this.#state.type === 'open' ? this.#state.live.window.answeredSeq : 0;
+  }
+
+  /** The place of a seq that this clerk or an earlier one has used; otherwise null. */
+  usedPlace(seq: number): CommandPlace | null {
+    return this.#lastUsed !== null && seq <= this.#lastUsed.seq ? { ...this.#lastUsed, seq } : null;
+  }
+
+  /** True if the caller of this seq has stopped waiting, and its outcome is not known yet. */
+  isGivenUp(seq: number): boolean {
+    const state = this.#state;
+    return (
+      (state.type === 'open' || state.type === 'losing') &&
+      state.live.window.get(seq)?.item === null
+    );
   }
 
   /** True if this clerk saw the command of this seq succeed. */
@@ -180,11 +202,11 @@ export class ClientSession implements Source {
     if (state.type === 'opening') state.opening.rejectAll(error);
     if (state.type === 'ending') state.done();
     if (state.type === 'open' || state.type === 'losing') {
-      const { endings, info, window } = state.live;
+      const { endings, window } = state.live;
       for (const slot of window.slots()) {
         const { item, seq, doubt } = slot;
         if (item === null) continue;
-        const place = placeOf(info, seq, item);
+        const place = placeOf(state.live, seq, item);
         this.#detach(slot);
         item.call.reject(deniedError({ what: item.what, error, inDoubt: doubt, place }));
       }
@@ -214,10 +236,16 @@ export class ClientSession implements Source {
         this.#startOpening();
         return this.next();
       case 'opening':
-        return state.opening.next((end) => this.#endOpening(end));
+        return this.#sendOpening(state.opening);
       case 'open': {
         if (state.live.window.blocked) return null;
-        const slot = state.live.window.nextToSend() ?? this.#admit(state.live);
+        const again = state.live.window.nextToSend();
+        if (again !== null) return this.#send(state.live, again);
+        if (this.#needsRenewal(state.live)) {
+          // The answer to a pending command tells as much as a renewal.
+          return state.live.window.size > 0 ? null : this.#sendOpening(state.live.opening);
+        }
+        const slot = this.#admit(state.live);
         return slot === null ? null : this.#send(state.live, slot);
       }
       case 'ending':
@@ -254,18 +282,36 @@ export class ClientSession implements Source {
   }
 
   #newOpening(): Opening {
-    return new Opening(this.#options, this.#random, this.#trouble);
+    return new Opening(this.#options, this.#clerk.random, this.#clerk.trouble);
   }
 
-  #endOpening(end: OpenedSession | KvError): void {
+  /**
+   * A write that is sent into an expired session stays in doubt for ever if its connection is lost
+   * too, as after a freeze. So an anonymous session is renewed first.
+   */
+  #needsRenewal({ info, activeAt, opening }: Live): boolean {
+    if (info.name !== null || this.#queue.count === 0) return false;
+    return mayHaveExpired(this.#clerk.clock, activeAt, opening.ttlMs);
+  }
+
+  #sendOpening(opening: Opening): Outgoing | null {
+    const [state, sentAt] = [this.#state, momentOf(this.#clerk.clock)];
+    return opening.next((end) => this.#state === state && this.#endOpening(opening, end, sentAt));
+  }
+
+  #endOpening(opening: Opening, end: OpenedSession | KvError, sentAt: Moment): void {
+    const renewed = this.#state.type === 'open' ? this.#state.live : null;
     if (end instanceof KvError) {
       this.#state = { type: 'none' };
       this.#queue.rejectAll((write) => refused(write.what, end.code, end));
-      return;
+    } else if (renewed?.info.id === end.id) {
+      renewed.activeAt = sentAt;
+    } else {
+      const [window, endings] = [new SeqWindow<Write>(end.lastSeq), new Endings()];
+      const session = { info: end, life: this.#clerk.life(), opening, activeAt: sentAt };
+      this.#state = { type: 'open', live: { ...session, window, endings, unreadableSeq: null } };
+      if (end.lastSeq > 0) this.#lastUsed = { sessionId: end.id, seq: end.lastSeq };
     }
-    const window = new SeqWindow<Write>(end.lastSeq);
-    const live: Live = { info: end, window, endings: new Endings(), unreadableSeq: null };
-    this.#state = { type: 'open', live };
   }
 
   // ── one command ──────────────────────────────────────────────────────────────────────────────
@@ -291,7 +337,7 @@ export class ClientSession implements Source {
           : CLERK_LIMITS.windowBytesMax - this.#windowBytes;
       const write = this.#queue.take(roomBytes);
       if (write === null) return null;
-      const error = unfitError(write, window.nextSeq, this.#limits());
+      const error = unfitError(write, window.nextSeq, this.#clerk.limits());
       if (error !== null) {
         write.call.reject(error);
         continue;
@@ -299,6 +345,8 @@ export class ClientSession implements Source {
       this.#windowCount++;
       this.#windowBytes += write.bytes;
       write.slot = window.add(write);
+      if (live.info.name !== null)
+        this.#lastUsed = { sessionId: live.info.id, seq: write.slot.seq };
       return write.slot;
     }
     return null;
@@ -310,16 +358,19 @@ export class ClientSession implements Source {
     const wanted = slot.item !== null && slot.item.wantedSeq !== null;
     const ackedSeq = ackedSeqFor(slot.seq, wanted, window.answeredSeq);
     // An earlier attempt may have run with higher limits or more room. A skip fetches its answer.
-    const excess = slot.item && (slot.refusal ?? excessOf(slot.item.operation, this.#limits()));
+    const excess =
+      slot.item && (slot.refusal ?? excessOf(slot.item.operation, this.#clerk.limits()));
     const operation = slot.item === null || excess !== null ? SKIP : slot.item.operation;
     const session = refOf(live, slot.seq, ackedSeq);
     const command = encodeCommand({ type: 'operation', session, operation });
+    const sentAt = momentOf(this.#clerk.clock);
     window.markSent(slot);
     return {
       body: { type: 'command', command },
       bytes: command.length,
       answered: (given) => {
         if (given.type === 'skip' && slot.refusal !== null) slot.doubt = false;
+        if (given.type !== 'error') live.activeAt = sentAt;
         const answer = given.type === 'skip' ? (excess ?? given) : given;
         const verdict =
           answer.type === 'error'
@@ -388,7 +439,7 @@ export class ClientSession implements Source {
     this.#detach(slot);
     const inDoubt = hidesOutcome(slot, answer);
     const error = new KvError(answer.code, answer.message);
-    const place = item && placeOf(live.info, seq, item);
+    const place = item && placeOf(live, seq, item);
     item?.call.reject(deniedError({ what: item.what, error, inDoubt, place }));
     return 'done';
   }
@@ -396,14 +447,14 @@ export class ClientSession implements Source {
   /** Gives a write up. It is dropped if it was never sent, and otherwise becomes a skip. */
   #giveUp(write: Write, reason: GiveUpReason): KvError {
     const { slot, call, what } = write;
-    const facts = { what, reason, call, trouble: this.#trouble() };
+    const facts = { what, reason, call, trouble: this.#clerk.trouble() };
     const state = this.#state;
     if (slot === null) {
       this.#queue.forget(write);
       return givenUpError({ ...facts, inDoubt: false, place: null });
     }
     assert(state.type === 'open' || state.type === 'losing', 'a place without a session');
-    const place = placeOf(state.live.info, slot.seq, write);
+    const place = placeOf(state.live, slot.seq, write);
     this.#detach(slot);
     return givenUpError({ ...facts, inDoubt: slot.sent || slot.doubt, place });
   }
@@ -451,7 +502,7 @@ export class ClientSession implements Source {
     for (const write of writes) {
       const { what, call, slot } = write;
       const code = slot?.doubt === true ? 'SESSION_LOST_UNKNOWN' : definiteCode(error);
-      call.reject(refused(what, code, error, slot && placeOf(live.info, slot.seq, write)));
+      call.reject(refused(what, code, error, slot && placeOf(live, slot.seq, write)));
     }
     this.#queue.rejectAll(({ what }) => refused(what, definiteCode(error), error));
   }

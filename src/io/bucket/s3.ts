@@ -1,5 +1,6 @@
 import { asError, equalBytes } from '../../lib/index.ts';
-import { sleep, systemClock } from '../clock.ts';
+import { systemClock } from '../clock.ts';
+import { backoffMs, sleep } from '../wait.ts';
 import { type Bucket, type BucketCall, BucketError, isListed } from './bucket.ts';
 import { proxyUrlOf, SecureAgent } from './proxy.ts';
 import { type S3Request, type S3Response, sendSigned } from './s3-request.ts';
@@ -105,7 +106,9 @@ function senderOf(
   let hasWorked = false;
   return async (name, request, read) => {
     for (let attempt = 1; ; attempt++) {
-      let pauseMs = firstPauseMs * 2 ** (attempt - 1) * (0.5 + Math.random());
+      let pauseMs =
+        backoffMs(attempt - 1, { firstMs: firstPauseMs, maxMs: Number.POSITIVE_INFINITY }) *
+        (0.5 + Math.random());
       let response: S3Response | null = null;
       try {
         const credentials = await keys.read();

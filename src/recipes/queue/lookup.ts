@@ -1,4 +1,5 @@
 import type { CallOptions, Entry, Span, TxnRequest } from '../../client/index.ts';
+import { systemClock } from '../../io/index.ts';
 import { sharedTimeLimit } from '../../lib/index.ts';
 import {
   type JobStatus,
@@ -35,7 +36,7 @@ export interface QueueStore {
 
 /** See `sharedTimeLimit`. */
 export function withinLimit(calls: CallOptions): () => CallOptions {
-  return sharedTimeLimit(calls, { nowMs: () => performance.now() });
+  return sharedTimeLimit(calls, systemClock);
 }
 
 /** The store for one call, whose requests share its `timeoutMs`. */

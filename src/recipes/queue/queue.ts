@@ -1,15 +1,7 @@
-import type { CallOptions, Clerk } from '../../client/index.ts';
+import type { CallOptions, Clerk, ValueAs } from '../../client/index.ts';
 import { simulator } from '../../io/index.ts';
-import {
-  BOOLEAN,
-  check,
-  checkClerk,
-  checkOptions,
-  FUNCTION,
-  KEEP,
-  NAME,
-  SIGNAL,
-} from '../arguments.ts';
+import { BOOLEAN, check, checkOptions, FUNCTION, KEEP, NAME, SIGNAL } from '../arguments.ts';
+import { contextOf } from '../context.ts';
 import { type JobStatus, Keys, statusOf } from '../format/index.ts';
 import {
   cancelJob,
@@ -63,7 +55,7 @@ export interface QueueOptions {
 }
 
 /** A queue whose jobs carry `Data` and return `Result`, both as JSON. The types are not checked. */
-export interface Queue<Data = unknown, Result = unknown> {
+export interface Queue<Data = unknown, Result = unknown, D extends ValueAs = 'text'> {
   /** Adds a job. Calls on one object keep their order, whether awaited or not. */
   add(data: Data, options?: AddOptions): Promise<AddOutcome>;
   /** Gives a job an event for its `waitFor`. The first of a name counts. Default data: true. */
@@ -72,7 +64,7 @@ export interface Queue<Data = unknown, Result = unknown> {
    * Runs jobs until `options.signal` is aborted, also through outages.
    * @throws KvError if the clerk is closed or refused; an error of `onError`.
    */
-  work(handler: JobHandler<Data, Result>, options?: WorkOptions<Data>): Promise<void>;
+  work(handler: JobHandler<Data, Result, D>, options?: WorkOptions<Data>): Promise<void>;
   /**
    * Waits until a job is done, and returns its handler's result.
    * @throws an Error with the `code` JOB_FAILED, JOB_CANCELLED or JOB_UNKNOWN; the signal's reason.
@@ -112,9 +104,23 @@ export interface Queue<Data = unknown, Result = unknown> {
 export function queue<Data = unknown, Result = unknown>(
   clerk: Clerk,
   name: string,
-  options: QueueOptions = {},
-): Queue<Data, Result> {
-  checkClerk('queue', clerk);
+  options?: QueueOptions,
+): Queue<Data, Result>;
+/** The `tx` of its handlers has the clerk's format. The jobs are stored alike for every format. */
+export function queue<Data = unknown, Result = unknown, D extends ValueAs = 'json'>(
+  clerk: Clerk<D>,
+  name: string,
+  options?: QueueOptions,
+): Queue<Data, Result, D>;
+// `ReturnType<typeof queue>` takes the last signature, and must go on meaning a queue in text.
+export function queue<Data = unknown, Result = unknown>(
+  clerk: Clerk,
+  name: string,
+  options?: QueueOptions,
+): Queue<Data, Result>;
+export function queue(owner: Clerk, name: string, options: QueueOptions = {}): Queue {
+  const context = contextOf('queue', owner);
+  const { clerk } = context;
   check('queue: clerk', clerk, WITH_PREFIX);
   check('queue: name', name, NAME);
   checkOptions('queue', options, { keepMs: KEEP, keepHistory: BOOLEAN });
@@ -141,7 +147,7 @@ export function queue<Data = unknown, Result = unknown>(
         checkOptions(`${keys.what}: work: rate`, given.rate, RATE_RULES);
       const { what, root, notices } = keys;
       const watched = simulator().worker({ ...untyped, what, root, notices }, handler);
-      await work({ clerk, keys, handler: watched, options: { ...given } });
+      await work({ ...context, keys, handler: watched, options: { ...given } });
     },
     async result(id, given = {}) {
       check(`${keys.what}: result: id`, id, NAME);
@@ -153,7 +159,7 @@ export function queue<Data = unknown, Result = unknown>(
     },
     ...operatorsMethods(clerk, keys),
   };
-  return untyped as Queue<Data, Result>;
+  return untyped;
 }
 
 function operatorsMethods(

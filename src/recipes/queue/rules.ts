@@ -72,7 +72,6 @@ export const WORK_RULES: Rules<WorkOptions> = {
   rate: RATE,
   ...STEP_RULES,
   onError: FUNCTION,
-  graceMs: integer(0, timerMsMax),
 };
 export const FAILED_RULES: Rules<FailedOptions> = {
   ...CALL_RULES,

@@ -1,6 +1,7 @@
 import { afterAll, beforeAll, onTestFinished, vi } from 'vitest';
 import type { Clerk } from '../../client/index.ts';
 import { Members } from '../../server/testing/members.ts';
+import { contextOf } from '../context.ts';
 import { jobOf, Keys, type Located } from '../format/index.ts';
 import { queue } from '../index.ts';
 import type { WorkerContext } from '../queue/worker/context.ts';
@@ -38,7 +39,14 @@ export async function queueScene(clerk: Clerk) {
   const [keys, jobs] = [new Keys('q'), queue(clerk, 'q', { keepHistory: true })];
   const { signal } = new AbortController();
   const options = { onError() {} };
-  const context: WorkerContext = { clerk, keys, handler() {}, options, worker: 'w', signal };
+  const context: WorkerContext = {
+    ...contextOf('queue', clerk),
+    keys,
+    handler() {},
+    options,
+    worker: 'w',
+    signal,
+  };
   const keysIn = async (prefix: string): Promise<string[]> =>
     (await clerk.range({ prefix })).entries.map(({ key }) => key);
   await jobs.add('first', { id: 'a' });

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import type { Clock, Timer } from '../../io/index.ts';
+import { backoffMs, type Clock, type Timer } from '../../io/index.ts';
 import { type Deferred, deferred } from '../../lib/index.ts';
 import { stopped } from './login-errors.ts';
 import { LOGIN_LIMITS } from './login-limits.ts';
@@ -96,7 +96,7 @@ export class LoginDelays {
 function delayMsAfter(failures: number): number {
   const further = failures - LOGIN_LIMITS.freeFailuresMax;
   if (further < 0) return 0;
-  return Math.min(LOGIN_LIMITS.delayMsMin * 2 ** further, LOGIN_LIMITS.delayMsMax);
+  return backoffMs(further, { firstMs: LOGIN_LIMITS.delayMsMin, maxMs: LOGIN_LIMITS.delayMsMax });
 }
 
 function keyOf({ name, remote }: Visitor): string {

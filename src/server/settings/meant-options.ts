@@ -1,4 +1,4 @@
-import { adaptedLog, screenOptions } from '../../io/index.ts';
+import { adaptedLog, numberIn, screenOptions } from '../../io/index.ts';
 import { OPTION_ROWS } from './derived.ts';
 import type { Section, Setting } from './kinds.ts';
 import { ConfigError, FOUNDING_RULES, type InitialMember, type ServerOptions } from './options.ts';
@@ -84,8 +84,7 @@ function inShape(what: string, value: unknown, shape: Shape): unknown {
       if (Array.isArray(value) && value.every((item) => typeof item === 'string')) return value;
       throw wrongShape(what, 'a list of strings, or one string with commas');
     case 'number':
-      if (typeof value === 'number') return value;
-      if (typeof value === 'string' && /^-?\d+$/.test(value)) return Number(value);
+      if (typeof numberIn(value) === 'number') return numberIn(value);
       throw wrongShape(what, 'a number without a unit');
     case 'boolean':
       if (typeof value !== 'string') return value;

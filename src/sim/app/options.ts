@@ -1,6 +1,6 @@
 import { KvError } from '../../api/index.ts';
 import { expected, expectFunction, expectObject, refuseUnknown } from '../../client/internal.ts';
-import type { OptionNames } from '../../io/index.ts';
+import { integer, type OptionNames } from '../../io/index.ts';
 import { APP_LIMITS } from './limits.ts';
 import { KINDS_OF } from './plan.ts';
 import type { Fault, ProcessContext, SimulateOptions } from './types.ts';
@@ -110,8 +110,7 @@ function seedsOf(given: Options['seeds']): readonly number[] {
 
 /** @throws KvError INVALID_ARGUMENT */
 export function wholeNumber(what: string, value: unknown, min: number, max: number): number {
-  if (typeof value === 'number' && Number.isInteger(value) && value >= min && value <= max) {
-    return value;
-  }
-  throw expected(what, `a whole number from ${min} to ${max.toLocaleString('en-US')}`, value);
+  const rule = integer(min, max);
+  if (rule.accepts(value)) return Number(value);
+  throw expected(what, rule.expected, value);
 }

@@ -1,5 +1,6 @@
 import { KvError } from '../../../api/index.ts';
-import type { CallOptions, Condition, Step } from '../../../client/index.ts';
+import type { CallOptions, Condition, Step, TxnRequest } from '../../../client/index.ts';
+import { asPartial, failCommit, failPreparation } from '../../../client/internal.ts';
 import { hasCode } from '../../failures.ts';
 import {
   checkpointOf,
@@ -96,7 +97,7 @@ async function changePending(
         is: 'less',
         modRevision: found.revision + 1,
       });
-    if ((await store.txn({ compares, success }, calls)).succeeded) return true;
+    if (await commit(store, { compares, success }, calls)) return true;
   }
   const said = `job ${JSON.stringify(id)} moved on in each of ${retriesMax} tries`;
   throw new KvError('CONFLICT', `${keys.what}: ${said}: pause the queue first`);
@@ -111,7 +112,7 @@ export async function setPaused(
 ): Promise<boolean> {
   const compares = [{ key, is: isPaused ? 'equal' : 'greater', version: 0 } as const];
   const step = isPaused ? { put: key, value: encode({ pausedMs: Date.now() }) } : { delete: key };
-  return (await store.txn({ compares, success: [step] }, calls)).succeeded;
+  return await commit(store, { compares, success: [step] }, calls);
 }
 
 /** Options of `retry`. */
@@ -152,7 +153,8 @@ async function tryRetry(
   const reopened = reopenSteps(keys, failure, rows, force);
   while (reopened.length > QUEUE_LIMITS.largeJobsMax) {
     const success = reopened.splice(-QUEUE_LIMITS.largeJobsMax).flat();
-    if (!(await store.txn({ compares, success }, calls)).succeeded) return false;
+    if (!(await store.txn({ compares, success }, calls).catch(failPreparation)).succeeded)
+      return false;
   }
   const { order, group, addedMs, keepMs, data, deaths, keepHistory, trace, lingerMs } = failure;
   const counts = { attempts: 0, runs: runsOf(failure), deaths };
@@ -174,7 +176,7 @@ async function tryRetry(
     enter(keys, group, [{ order, value: encode(job) }]),
     ...reopened.flat(),
   ];
-  return (await store.txn({ compares, success }, calls)).succeeded;
+  return await commit(store, { compares, success }, calls);
 }
 
 /** A checkpoint stores a failure only after the handler has acted on it. */
@@ -226,7 +228,7 @@ export async function discardJob(
   ];
   // After the deletion of its status, a newer job may have the id.
   const success = [{ delete: key }, ...((state ?? 'failed') === 'failed' ? forget(keys, id) : [])];
-  return (await store.txn({ compares, success }, calls)).succeeded;
+  return await commit(store, { compares, success }, calls);
 }
 
 /** Retries each failed job once unless it needs `force`, and returns their number. */
@@ -246,16 +248,40 @@ async function changeAllFailed(
   change: typeof tryRetry,
 ): Promise<number> {
   const options = { ...calls, keysOnly: true, limit: QUEUE_LIMITS.movedJobsMax };
-  for (let [count, from] = [0, keys.failed]; ; ) {
+  let count = 0;
+  const failWith = (error: unknown, mayHaveChanged = false): never => {
+    const done = `at least ${count} jobs were changed: call again for the others`;
+    throw count > 0 || mayHaveChanged ? asPartial(error, done) : error;
+  };
+  for (let from = keys.failed; ; ) {
     const ids: string[] = [];
-    for await (const { key } of store.scan({ prefix: keys.failed, from }, options)) {
-      ids.push(key.slice(keys.failed.length));
-      from = `${key}\0`;
+    try {
+      for await (const { key } of store.scan({ prefix: keys.failed, from }, options)) {
+        ids.push(key.slice(keys.failed.length));
+        from = `${key}\0`;
+      }
+    } catch (error) {
+      failWith(error);
     }
-    const changed = await Promise.all(ids.map((id) => change(store, keys, id, calls)));
-    count += changed.filter((outcome) => outcome === true).length;
+    const ends = await Promise.allSettled(ids.map((id) => change(store, keys, id, calls)));
+    count += ends.filter((end) => end.status === 'fulfilled' && end.value === true).length;
+    const errors: unknown[] = ends.flatMap((end) =>
+      end.status === 'rejected' ? [end.reason] : [],
+    );
+    // The fate of one request does not tell that of the others, so no error can be resolved.
+    const doubt = errors.find((error) => Object(error).outcome === 'unknown');
+    if (errors.length > 0) failWith(doubt ?? errors[0], doubt !== undefined);
     if (ids.length < options.limit) return count;
   }
+}
+
+/** Sends the write that does a call's work. False if its conditions fail. */
+async function commit(
+  store: QueueStore,
+  request: TxnRequest,
+  calls: CallOptions,
+): Promise<boolean> {
+  return (await store.txn(request, calls).catch(failCommit)).succeeded;
 }
 
 function forget(keys: Keys, id: string): Step[] {

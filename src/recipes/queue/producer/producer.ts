@@ -1,5 +1,6 @@
 import { KvError } from '../../../api/index.ts';
 import type { CallOptions, Clerk, Step, Transaction, ValueAs } from '../../../client/index.ts';
+import { nextTick } from '../../../io/index.ts';
 import { equalBytes, utf8String } from '../../../lib/index.ts';
 import { hasCode } from '../../failures.ts';
 import { encode, Keys, pendingStatus, rankOf, withField } from '../../format/index.ts';
@@ -141,7 +142,7 @@ export class Producer {
       }
       this.#endTurn();
       this.#turn = { calls, requests: [request] };
-      process.nextTick(() => this.#endTurn());
+      nextTick(() => this.#endTurn());
     });
   }
 

@@ -1,5 +1,6 @@
 import { KvError } from '../../../api/index.ts';
 import type { CallOptions, Condition, Step, Transaction, ValueAs } from '../../../client/index.ts';
+import { failCommit, failPreparation } from '../../../client/internal.ts';
 import { grouped } from '../../arguments.ts';
 import {
   checkpointOf,
@@ -71,13 +72,15 @@ export async function sendEvent(
     if ('reason' in target) {
       // A repeated event also repairs a notice that was deleted by hand.
       if (target.reason === 'duplicate')
-        await store.txn({ success: [noticeOf(keys, event), useReserve(keys, event.id)] }, calls);
+        await store
+          .txn({ success: [noticeOf(keys, event), useReserve(keys, event.id)] }, calls)
+          .catch(failPreparation);
       return { sent: false, reason: target.reason };
     }
     const request = requestOf(keys, event, target, value);
     if (target.isAwaited && Buffer.byteLength(value) <= QUEUE_LIMITS.reserveEventBytesMax)
       request.success.push(useReserve(keys, event.id));
-    const { succeeded } = await store.txn(request, calls);
+    const { succeeded } = await store.txn(request, calls).catch(failCommit);
     if (succeeded) return { sent: true, reason: null };
   }
   throw new KvError(

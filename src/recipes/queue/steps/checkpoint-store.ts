@@ -54,7 +54,7 @@ export class CheckpointStore {
 
   constructor(call: Call) {
     this.#call = call;
-    this.order = new OutcomeOrder(call.scheduler);
+    this.order = new OutcomeOrder(call.context.clock, call.scheduler);
     this.loaded = this.#load();
   }
 

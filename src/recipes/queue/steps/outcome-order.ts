@@ -1,3 +1,4 @@
+import type { Clock, Timer } from '../../../io/index.ts';
 import type { StoredCheckpoint } from '../../format/index.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
 import type { HandlerScheduler } from '../worker/handler-scheduler.ts';
@@ -15,15 +16,17 @@ interface Slot {
  * An outcome takes its position before it is written. It waits for all earlier ones.
  */
 export class OutcomeOrder {
+  readonly #clock: Clock;
   readonly #scheduler: HandlerScheduler;
   /** By key, in the order of delivery. */
   readonly #slots = new Map<string, Slot>();
   #position = 0;
   /** Set while an outcome waits for a stored one, for which changed code may never ask. */
-  #timer: NodeJS.Timeout | undefined;
+  #timer: Timer | undefined;
   #replayed = 0;
 
-  constructor(scheduler: HandlerScheduler) {
+  constructor(clock: Clock, scheduler: HandlerScheduler) {
+    this.#clock = clock;
     this.#scheduler = scheduler;
   }
 
@@ -65,7 +68,7 @@ export class OutcomeOrder {
 
   /** Ends all waiting, because the run is over. */
   close(): void {
-    clearTimeout(this.#timer);
+    this.#timer?.cancel();
     for (const { asked } of this.#slots.values()) asked?.deliver();
     this.#slots.clear();
   }
@@ -84,7 +87,7 @@ export class OutcomeOrder {
       }
       if (missing.size > 0) this.#timer ??= this.#skipLater(missing, asked.startedMs);
       else {
-        clearTimeout(this.#timer);
+        this.#timer?.cancel();
         this.#timer = undefined;
         if (stored !== null) this.#replayed--;
         this.release(key);
@@ -95,7 +98,7 @@ export class OutcomeOrder {
   }
 
   /** The handler may await something of its own first. It gets as long as it once had. */
-  #skipLater(missing: Map<string, StoredCheckpoint>, sinceMs: number): NodeJS.Timeout {
+  #skipLater(missing: Map<string, StoredCheckpoint>, sinceMs: number): Timer {
     const { min, max } = QUEUE_LIMITS.replayWaitMs;
     const [first] = missing.values();
     const overlapMs = Math.max(0, (first?.endedMs ?? first?.atMs ?? 0) - sinceMs);
@@ -105,6 +108,6 @@ export class OutcomeOrder {
         if (this.#slots.get(key)?.asked === null) this.#slots.delete(key);
       this.#deliverSoon();
     };
-    return setTimeout(skip, Math.min(min + overlapMs, max));
+    return this.#clock.setTimer(Math.min(min + overlapMs, max), skip);
   }
 }

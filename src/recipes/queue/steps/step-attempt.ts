@@ -75,7 +75,11 @@ export async function attemptStep(step: OpenStep): Promise<{ error: unknown } | 
     store.order.release(key);
     if (runs++ > 0) await call.checkFence();
     signal.throwIfAborted();
-    const tx = new HandlerTx(inner, (read) => call.scheduler.inTurn(read()), step.checkUse);
+    const tx = new HandlerTx(
+      call.context.shown(inner),
+      (read) => call.scheduler.inTurn(read()),
+      step.checkUse,
+    );
     isInWork = true;
     const returned = await callWork(step, tx);
     isInWork = false;
@@ -112,7 +116,12 @@ async function callWork(step: OpenStep, tx: HandlerTx): Promise<unknown> {
   const run = async (): Promise<unknown> =>
     timeoutMs === undefined
       ? await work({ ...given, signal })
-      : await runInTime({ what, timeoutMs, subject: what }, signal, given, work);
+      : await runInTime(
+          { clock: call.context.clock, what, timeoutMs, subject: what },
+          signal,
+          given,
+          work,
+        );
   call.stalls.count('steps', 1);
   try {
     return await traceStep(call.stop, name, attempt, () => runInScope(scope, run));
@@ -174,7 +183,9 @@ async function endOf(
   const isLate = options.timeoutMs !== undefined && Object(error).name === 'TimeoutError';
   if (
     isLate &&
-    (await isStoreSilent(() => clerk.get(keys.paused, withoutTimeout(call.stop.signal))))
+    (await isStoreSilent(call.context.clock, () =>
+      clerk.get(keys.paused, withoutTimeout(call.stop.signal)),
+    ))
   )
     return { type: 'postponed', dueMs: Date.now(), hasProgress };
   const isFinal = blame === 'input' || failedStepsOf(error).length > 0 || !(await retryIf());

@@ -1,6 +1,6 @@
 import { KvError } from '../../../api/index.ts';
 import type { Scope } from '../../../client/internal.ts';
-import { onAbort } from '../../../io/index.ts';
+import { onAbort, setApplicationTimer, type Timer } from '../../../io/index.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
 import { Postponement } from '../worker/failed-runs.ts';
 import type { Call, CheckpointStore } from './checkpoint-store.ts';
@@ -39,7 +39,7 @@ export class Waits {
   readonly #pending = new Set<Pending>();
   readonly #closing = new AbortController();
   readonly #forgetStop: () => void;
-  #timer: NodeJS.Timeout | undefined;
+  #timer: Timer | undefined;
   #activeMs = Date.now();
   /** The handler may be in an `await` of its own until this wall time. */
   #lingersUntilMs = 0;
@@ -89,7 +89,7 @@ export class Waits {
   }
 
   close(): void {
-    clearTimeout(this.#timer);
+    this.#timer?.cancel();
     this.#forgetStop();
     if (this.#isWatching) this.#closing.abort();
     for (const { wake } of this.#pending) wake();
@@ -105,8 +105,9 @@ export class Waits {
 
   #lookAfter(delayMs: number): void {
     if (this.#pending.size === 0) return;
-    clearTimeout(this.#timer);
-    this.#timer = setTimeout(() => this.#look(), Math.min(delayMs, QUEUE_LIMITS.clockSkewMs));
+    this.#timer?.cancel();
+    const pauseMs = Math.min(Math.max(1, delayMs), QUEUE_LIMITS.clockSkewMs);
+    this.#timer = setApplicationTimer(this.#call.context.clock, pauseMs, () => this.#look());
   }
 
   #look(): void {

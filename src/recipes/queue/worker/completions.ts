@@ -42,10 +42,13 @@ export class Completions {
 
   #flushSoon(): void {
     if (this.#inFlight > 0 || this.#waiting.length === 0) return;
-    setImmediate(() => this.#inFlight === 0 && this.flush());
+    this.#context.clock.defer(() => this.#inFlight === 0 && this.flush());
   }
 
-  /** After any failure each job tries alone. Its fence makes that safe, also after a doubt. */
+  /**
+   * If the shared transaction fails, each job sends its own. This is safe even if the first one
+   * committed, because the job's fence then fails.
+   */
   async #send(shares: readonly Waiting[]): Promise<void> {
     const context = this.#context;
     const compares = shares.map(({ fence }) => fence);

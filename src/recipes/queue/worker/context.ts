@@ -1,5 +1,6 @@
-import type { Clerk, Transaction, TxnOutcome, TxnRequest } from '../../../client/index.ts';
+import type { Transaction, TxnOutcome, TxnRequest, ValueAs } from '../../../client/index.ts';
 import { traitsOf } from '../../../client/internal.ts';
+import type { RecipeContext } from '../../context.ts';
 import { hasCode, whenThereIsRoom } from '../../failures.ts';
 import { type Keys, orderOf } from '../../format/index.ts';
 import { withoutTimeout } from '../../holding.ts';
@@ -19,9 +20,9 @@ export interface Job<Data = unknown> {
 }
 
 /** The argument of a checkpoint's function. */
-export interface CheckpointRun {
+export interface CheckpointRun<D extends ValueAs = 'text'> {
   /** Commits once, together with the function's value. */
-  readonly tx: Transaction;
+  readonly tx: Transaction<D>;
   /** An idempotency key for external services. It is the same in each attempt. */
   readonly key: string;
   /** Aborted with the handler's signal, and after a step's `timeoutMs`. */
@@ -29,7 +30,7 @@ export interface CheckpointRun {
 }
 
 /** The argument of a step's function. */
-export interface StepRun extends CheckpointRun {
+export interface StepRun<D extends ValueAs = 'text'> extends CheckpointRun<D> {
   /** Counts from 1. An attempt that a crash or a conflict cuts short is repeated. */
   readonly attempt: number;
 }
@@ -48,9 +49,9 @@ export interface WaitOptions {
 }
 
 /** The second argument of a handler. */
-export interface JobRun {
+export interface JobRun<D extends ValueAs = 'text'> {
   /** Commits once, together with the job's completion. */
-  readonly tx: Transaction;
+  readonly tx: Transaction<D>;
   /** Aborted by `cancel`, a suspension, `timeoutMs`, `graceMs`, or the loss of the lease. */
   readonly signal: AbortSignal;
   /** Larger for each later attempt, and for each later job of the group. */
@@ -64,7 +65,7 @@ export interface JobRun {
    */
   readonly step: <T>(
     name: string,
-    work: (run: StepRun) => T | Promise<T>,
+    work: (run: StepRun<D>) => T | Promise<T>,
     options?: StepOptions,
   ) => Promise<Jsonified<T>>;
   /** Suspends the job until this event is sent. Returns its data, or null at the timeout. */
@@ -75,7 +76,7 @@ export interface JobRun {
   /** @deprecated Use `step`. A checkpoint throws at its first error, which may be temporary. */
   readonly checkpoint: <T>(
     name: string,
-    work: (run: CheckpointRun) => T | Promise<T>,
+    work: (run: CheckpointRun<D>) => T | Promise<T>,
   ) => Promise<T>;
   /** Frees the worker. After this time the handler runs again, and then this call returns. */
   readonly sleep: (name: string, ms: number) => Promise<void>;
@@ -84,9 +85,9 @@ export interface JobRun {
 }
 
 /** Does a job, and returns its result. It may run more than once. */
-export type JobHandler<Data = unknown, Result = unknown> = (
+export type JobHandler<Data = unknown, Result = unknown, D extends ValueAs = 'text'> = (
   job: Job<Data>,
-  run: JobRun,
+  run: JobRun<D>,
 ) => Result | Promise<Result>;
 
 /** Options of `work`. */
@@ -121,8 +122,7 @@ export interface WorkOptions<Data = unknown> {
 }
 
 /** A worker during the life of one lease. */
-export interface WorkerContext {
-  readonly clerk: Clerk;
+export interface WorkerContext extends RecipeContext {
   readonly keys: Keys;
   readonly handler: JobHandler;
   readonly options: WorkOptions;
@@ -157,12 +157,12 @@ export async function makeReady(
 
 /** Writes through an outage, a full store or the expiry of an idle session. */
 export async function write(
-  { clerk, keys, signal }: Pick<WorkerContext, 'clerk' | 'keys' | 'signal'>,
+  { clerk, clock, keys, signal }: Pick<WorkerContext, 'clerk' | 'clock' | 'keys' | 'signal'>,
   request: TxnRequest,
 ): Promise<TxnOutcome> {
   for (;;) {
     try {
-      return await whenThereIsRoom(keys.what, signal, () =>
+      return await whenThereIsRoom({ clock }, keys.what, signal, () =>
         clerk.txn(request, withoutTimeout(signal)),
       );
     } catch (error) {

@@ -41,8 +41,8 @@ export class Postponement extends Error {
   }
 }
 
-export function policyOf({ options }: WorkerContext): Parameters<typeof nextState>[2] {
-  return { ...options, nowMs: Date.now(), jitter: Math.random() };
+export function policyOf({ options, random }: WorkerContext): Parameters<typeof nextState>[2] {
+  return { ...options, nowMs: Date.now(), jitter: random() };
 }
 
 /** The job after further calls of its handler. */

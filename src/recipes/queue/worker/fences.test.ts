@@ -22,7 +22,7 @@ const newClerk = sharedMember();
 const HOUR_MS = 3_600_000;
 
 function servicesOf(context: WorkerContext): RunServices {
-  const scheduler = new HandlerScheduler(HOUR_MS, async () => {});
+  const scheduler = new HandlerScheduler(context.clock, HOUR_MS, async () => {});
   onTestFinished(() => scheduler.close());
   const stalls = { count() {} } as unknown as RunServices['stalls'];
   const completions = new Completions(context);

@@ -1,4 +1,4 @@
-import { setTimeout as sleep } from 'node:timers/promises';
+import { type Clock, nextTick, repeatEvery, sleep, type Timer } from '../../../io/index.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
 
 /** A stall is long if it takes this share of the lease. */
@@ -10,19 +10,22 @@ const BEATS_PER_LEASE = 4;
  * would hold it for the sum of their times. No keep-alive and no commit would pass meanwhile.
  */
 export class HandlerScheduler {
+  readonly #clock: Clock;
   readonly #leaseTtlMs: number;
   readonly #roundTrip: () => Promise<unknown>;
-  readonly #pulse: NodeJS.Timeout;
+  readonly #pulse: Timer;
   /** Null while nobody waits for a turn or has one. */
   #line: (() => void)[] | null = null;
-  #beatMs = performance.now();
+  #beatMs: number;
   #stalledMs: number | null = null;
 
   /** `roundTrip` waits for an answer of the store, and never rejects. */
-  constructor(leaseTtlMs: number, roundTrip: () => Promise<unknown>) {
+  constructor(clock: Clock, leaseTtlMs: number, roundTrip: () => Promise<unknown>) {
+    this.#clock = clock;
+    this.#beatMs = clock.nowMs();
     this.#leaseTtlMs = leaseTtlMs;
     this.#roundTrip = roundTrip;
-    this.#pulse = setInterval(() => this.#beat(), Math.ceil(leaseTtlMs / BEATS_PER_LEASE));
+    this.#pulse = repeatEvery(clock, Math.ceil(leaseTtlMs / BEATS_PER_LEASE), () => this.#beat());
   }
 
   /** Resolves when the caller may run a handler's code. */
@@ -50,28 +53,28 @@ export class HandlerScheduler {
   }
 
   close(): void {
-    clearInterval(this.#pulse);
+    this.#pulse.cancel();
   }
 
   #beat(): void {
-    const nowMs = performance.now();
+    const nowMs = this.#clock.nowMs();
     const longMs = this.#leaseTtlMs * (1 / BEATS_PER_LEASE + LONG_SHARE);
     if (nowMs - this.#beatMs > longMs) this.#stalledMs = nowMs;
     this.#beatMs = nowMs;
   }
 
   async #serve(line: (() => void)[]): Promise<void> {
-    let sinceMs = performance.now();
+    let sinceMs = this.#clock.nowMs();
     await afterPromises();
     while (line.length > 0) {
       line.shift()?.();
       await afterPromises();
-      const heldMs = performance.now() - sinceMs;
+      const heldMs = this.#clock.nowMs() - sinceMs;
       if (heldMs > QUEUE_LIMITS.sliceMs) {
-        await sleep(1);
+        await sleep(this.#clock, 1);
         // A keep-alive takes several turns of the loop, and more after a lost connection.
         if (heldMs > (this.#leaseTtlMs * LONG_SHARE) / 4) await this.#roundTrip();
-        sinceMs = performance.now();
+        sinceMs = this.#clock.nowMs();
       }
     }
     this.#line = null;
@@ -80,5 +83,5 @@ export class HandlerScheduler {
 
 /** Lets all code run that waits for no timer and no I/O. */
 function afterPromises(): Promise<void> {
-  return new Promise((resolve) => process.nextTick(resolve));
+  return new Promise((resolve) => nextTick(resolve));
 }

@@ -1,7 +1,7 @@
-import { setTimeout as sleep } from 'node:timers/promises';
 import { crc32 } from 'node:zlib';
 import type { Clerk, TxnRequest } from '../../../client/index.ts';
 import { traitsOf } from '../../../client/internal.ts';
+import { sleepOrThrow } from '../../../io/index.ts';
 import { hasCode, warn } from '../../failures.ts';
 import { statusFor, statusOf } from '../../format/index.ts';
 import { withoutTimeout } from '../../holding.ts';
@@ -63,7 +63,7 @@ export class Healer {
     const span = { prefix: keys.root };
     for (;;) {
       await this.#lastSearch;
-      await sleep(QUEUE_LIMITS.healPauseMs, null, { signal });
+      await sleepOrThrow(this.#context.clock, QUEUE_LIMITS.healPauseMs, signal);
       if (this.#isSound)
         await untilChange(clerk, { span, after: this.#searched, signal }, () => true);
       await this.#pauseForSize(signal);
@@ -86,7 +86,7 @@ export class Healer {
     try {
       let restMs = costMs - healPauseMs / pausing.size;
       for (let pauseMs = 0; restMs > 0 && pauseMs < pauseMsMax; pauseMs += healPauseMs) {
-        await sleep(healPauseMs, null, { signal });
+        await sleepOrThrow(this.#context.clock, healPauseMs, signal);
         restMs -= healPauseMs / pausing.size;
       }
     } finally {

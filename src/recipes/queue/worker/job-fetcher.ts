@@ -87,7 +87,7 @@ export class JobFetcher {
     let booking = allowance.book({ ready: plan.ready, room });
     for (let tries = 0; ; tries++) {
       const { compares, success } = this.#requestFor(booking.jobs);
-      const startMs = performance.now();
+      const startMs = context.clock.nowMs();
       const { results, revision } = await write(context, {
         compares: [...compares, ...booking.compares],
         success: [...success, booking.step],
@@ -114,10 +114,10 @@ export class JobFetcher {
       allowance = new Allowance(context, rate, present.entries[0] ?? null);
       // Only about as many losers try again as the block can serve.
       const rivals = Math.min(plan.ready, workers.count) - 1;
-      const hasChance = Math.random() * rivals < allowance.blockTakes;
+      const hasChance = context.random() * rivals < allowance.blockTakes;
       const next = hasChance ? allowance.bookFromBlock(booking.jobs) : null;
       if (next === null || tries === QUEUE_LIMITS.rateBlockTriesMax) {
-        this.#backoff.noteLoss({ workers: workers.count, takeMs: performance.now() - startMs });
+        this.#backoff.noteLoss({ workers: workers.count, takeMs: context.clock.nowMs() - startMs });
         return [];
       }
       booking = next;
@@ -127,13 +127,13 @@ export class JobFetcher {
   /** Waits until the rate allows a take. Null if no job is ready. */
   async #planTake(rate: Rate): Promise<{ allowance: Allowance; ready: number } | null> {
     const { draining } = this.#listener;
-    await this.#backoff.pause(draining);
+    await this.#backoff.pause(this.#context, draining);
     let ready: ReadyCount | null = await this.#countReady();
     while (ready?.count !== 0) {
       const allowance = await Allowance.next(this.#context, rate, draining);
       if (allowance === null) {
         ready = null;
-        await this.#backoff.pause(draining);
+        await this.#backoff.pause(this.#context, draining);
         continue;
       }
       // A take since the count may have got the counted jobs.

@@ -1,5 +1,5 @@
 import type { Clerk } from '../../../client/index.ts';
-import { onAbort } from '../../../io/index.ts';
+import { type Clock, onAbort } from '../../../io/index.ts';
 import { deferred } from '../../../lib/index.ts';
 import { encode, type Located } from '../../format/index.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
@@ -29,30 +29,31 @@ export async function runAlone(
   taken: Located,
   { others, draining, start }: Stage,
 ): Promise<void> {
-  await forAWhile(others, draining);
+  await forAWhile(context.clock, others, draining);
   const [before, turn] = [lastTurns.get(context.clerk), deferred<void>()];
   lastTurns.set(context.clerk, turn.promise);
   try {
-    if (before !== undefined) await forAWhile(before, draining);
+    if (before !== undefined) await forAWhile(context.clock, before, draining);
     if (draining.aborted) return;
     const { key } = taken.entry;
     // Only from now on is the job to blame for a death.
     const job = { ...taken.job, aloneIn: context.worker };
     const request = { compares: [fenceOf(taken)], success: [{ put: key, value: encode(job) }] };
     const { succeeded, revision: modRevision } = await write(context, request);
-    if (succeeded) await forAWhile(start({ entry: { key, modRevision }, job }), draining);
+    if (succeeded)
+      await forAWhile(context.clock, start({ entry: { key, modRevision }, job }), draining);
   } finally {
     turn.resolve();
   }
 }
 
 /** Waits for the task, the signal or `aloneMsMax`. */
-async function forAWhile(task: Promise<unknown>, signal: AbortSignal): Promise<void> {
+async function forAWhile(clock: Clock, task: Promise<unknown>, signal: AbortSignal): Promise<void> {
   if (signal.aborted) return;
   const { promise, resolve } = deferred<void>();
-  const timer = setTimeout(resolve, QUEUE_LIMITS.aloneMsMax);
+  const timer = clock.setTimer(QUEUE_LIMITS.aloneMsMax, resolve);
   const forget = onAbort(signal, resolve);
   await Promise.race([task, promise]);
-  clearTimeout(timer);
+  timer.cancel();
   forget();
 }

@@ -1,3 +1,4 @@
+import type { Clock } from '../../../io/index.ts';
 import { type Located, orderOf, pendingStatus } from '../../format/index.ts';
 import { withoutTimeout } from '../../holding.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
@@ -56,6 +57,7 @@ export async function countsAsBegun(
 
 /** The taken jobs that wait for a handler, the oldest first. */
 export class JobBuffer {
+  readonly #clock: Clock;
   readonly #sizeMax: number;
   readonly #jobs: Located[] = [];
   /** So many of them were here at the last `removeStale`. */
@@ -64,7 +66,8 @@ export class JobBuffer {
   #recentRuns = 0;
   #countedMs = 0;
 
-  constructor(sizeMax: number) {
+  constructor(clock: Clock, sizeMax: number) {
+    this.#clock = clock;
     this.#sizeMax = sizeMax;
   }
 
@@ -74,12 +77,12 @@ export class JobBuffer {
 
   /** The jobs that the handlers will need soon. Slow handlers and rare jobs need none. */
   wantedSize(): number {
-    this.#decay(performance.now());
+    this.#decay(this.#clock.nowMs());
     return Math.min(this.#sizeMax, Math.max(0, Math.floor(this.#recentRuns) - 1));
   }
 
   noteEndOfRun(startMs: number): void {
-    const nowMs = performance.now();
+    const nowMs = this.#clock.nowMs();
     this.#decay(nowMs);
     if (nowMs - startMs < QUEUE_LIMITS.prefetchMs) this.#recentRuns++;
   }

@@ -1,11 +1,10 @@
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { Condition, Entry, Step } from '../../../client/index.ts';
+import { sleepOrThrow, sleepUntil } from '../../../io/index.ts';
 import { encode, rateOf, type StoredRate, type Take } from '../../format/index.ts';
 import { withoutTimeout } from '../../holding.ts';
 import { RECIPE_LIMITS } from '../../limits.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
 import { type WorkerContext, type WorkOptions, write } from './context.ts';
-import { untilWallTime } from './upkeep.ts';
 
 /*
  * One key lists the takes of the last period. Each take compares it and writes it, so only one of
@@ -38,9 +37,9 @@ export class RaceBackoff {
     this.#windowMs = 0;
   }
 
-  /** @throws AbortError */
-  async pause(signal: AbortSignal): Promise<void> {
-    if (this.#windowMs > 0) await sleep(Math.random() * this.#windowMs, null, { signal });
+  /** @throws the reason of an aborted signal. */
+  async pause({ clock, random }: WorkerContext, signal: AbortSignal): Promise<void> {
+    if (this.#windowMs > 0) await sleepOrThrow(clock, random() * this.#windowMs, signal);
   }
 }
 
@@ -101,7 +100,7 @@ export class Allowance {
     if (allowance.jobs > 0) return allowance;
     // The entry of a clock that is far ahead ends with the key's time to live.
     const oldestMs = Math.min(Date.now(), ...allowance.#recent.map(([wallMs]) => wallMs));
-    await untilWallTime(oldestMs + rate.perMs, signal);
+    await sleepUntil(context.clock, oldestMs + rate.perMs, signal);
     return null;
   }
 

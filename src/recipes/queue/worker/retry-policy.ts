@@ -1,3 +1,4 @@
+import { backoffMs } from '../../../io/index.ts';
 import type { StoredJob } from '../../format/index.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
 
@@ -71,8 +72,8 @@ export function nextState(before: Counters, end: RunEnd, policy: Policy): NextSt
 }
 
 function backoffAfter(failures: number, policy: Policy): number {
-  const { backoffMs = QUEUE_LIMITS.backoffMs, jitter } = policy;
-  const { backoffMsMax = Math.max(backoffMs, QUEUE_LIMITS.backoffMsMax) } = policy;
-  const pauseMs = Math.min(backoffMs * 2 ** Math.min(failures - 1, 64), backoffMsMax);
+  const { backoffMs: firstMs = QUEUE_LIMITS.backoffMs, jitter } = policy;
+  const { backoffMsMax: maxMs = Math.max(firstMs, QUEUE_LIMITS.backoffMsMax) } = policy;
+  const pauseMs = backoffMs(failures - 1, { firstMs, maxMs });
   return Math.round(pauseMs * (1 + QUEUE_LIMITS.jitterShare * jitter));
 }

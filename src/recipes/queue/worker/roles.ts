@@ -62,5 +62,5 @@ export async function followRole(
 /** True if the error only says that the role has ended. */
 export function isEndOf({ signal }: Assignment, error: unknown): boolean {
   const isAbort = hasCode(error, 'CANCELLED_NOT_APPLIED') || Object(error).name === 'AbortError';
-  return signal.aborted && isAbort;
+  return signal.aborted && (isAbort || error === signal.reason);
 }

@@ -1,5 +1,6 @@
 import type { Step, Transaction } from '../../../client/index.ts';
 import { traitsOf } from '../../../client/internal.ts';
+import type { Timer } from '../../../io/index.ts';
 import { warn } from '../../failures.ts';
 import { countsOf, encode, type Located, runsOf, withField } from '../../format/index.ts';
 import { lostError, withoutTimeout } from '../../holding.ts';
@@ -184,7 +185,7 @@ export class Run {
   async #callHandler(inner: Transaction): Promise<{ returned: unknown; tx: HandlerTx }> {
     const { context, scheduler, stalls, fail: failWorker } = this.#services;
     const [{ taken }, calls, stop] = [this, this.#calls, new AbortController()];
-    let timer: NodeJS.Timeout | undefined;
+    let timer: Timer | undefined;
     let reject: ((reason: unknown) => void) | null = null;
     const interrupt = (reason: unknown): void => {
       if (reject === null) return;
@@ -192,13 +193,16 @@ export class Run {
       stop.abort(reason);
     };
     const restartTimer = (): void => {
-      clearTimeout(timer);
+      timer?.cancel();
       const what = `${context.keys.what}: job "${taken.job.id}"`;
-      timer = startRunTimer({ what, timeoutMs: context.options.timeoutMs }, (reason) => {
-        if (steps.isWaiting) return restartTimer();
-        this.#stage = 'late';
-        interrupt(reason);
-      });
+      timer = startRunTimer(
+        { clock: context.clock, what, timeoutMs: context.options.timeoutMs },
+        (reason) => {
+          if (steps.isWaiting) return restartTimer();
+          this.#stage = 'late';
+          interrupt(reason);
+        },
+      );
     };
     const steps = new StepRunner({
       context,
@@ -213,7 +217,7 @@ export class Run {
       checkFence: () => this.#checkFence(),
       resume: (lingerMs) => void this.#resume(lingerMs),
     });
-    const tx = steps.handlerTx(inner);
+    const tx = steps.handlerTx(context.shown(inner));
     const call = (): Promise<unknown> =>
       new Promise((resolve, fail) => {
         reject = fail;
@@ -234,7 +238,7 @@ export class Run {
     } finally {
       reject = null;
       this.#interrupt = null;
-      clearTimeout(timer);
+      timer?.cancel();
       stalls.count('handlers', -1);
       steps.close();
       this.#hasProgress ||= steps.hasProgress;
@@ -278,7 +282,7 @@ export class Run {
     // Another run would repeat the handler's effects, and meet the same refusal.
     if (this.#stage === 'result' || blame === 'input' || failedStepsOf(error).length > 0)
       return 'final';
-    if (this.#stage === 'late' && (await isStoreSilent(read))) return 'store';
+    if (this.#stage === 'late' && (await isStoreSilent(context.clock, read))) return 'store';
     if (this.#stage !== 'handler' && blame === 'store') return 'store';
     if (!(await mayRetry(context, shownJob(this.taken.job, this.#calls), error))) return 'final';
     return blame === 'store' ? 'store' : 'job';

@@ -1,13 +1,16 @@
+import { type Clock, repeatEvery, type Timer } from '../../../io/index.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
 
 /** Warns once if all handlers of a worker stand still after it has suspended a run. */
 export class StallMonitor {
+  readonly #clock: Clock;
   readonly #what: string;
   readonly #running = { handlers: 0, steps: 0 };
   #quietMinutes = 0;
-  #timer: NodeJS.Timeout | undefined;
+  #timer: Timer | undefined;
 
-  constructor(what: string) {
+  constructor(clock: Clock, what: string) {
+    this.#clock = clock;
     this.#what = what;
   }
 
@@ -18,11 +21,13 @@ export class StallMonitor {
   }
 
   noteSuspension(): void {
-    this.#timer ??= setInterval(() => this.#look(), 60_000).unref();
+    this.#timer ??= repeatEvery(this.#clock, 60_000, () => this.#look());
   }
 
   close(): void {
-    clearInterval(this.#timer);
+    // A run that is suspended later must not start it again.
+    this.#timer?.cancel();
+    this.#timer = { cancel() {} };
   }
 
   #look(): void {

@@ -1,10 +1,8 @@
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { WatchEvent } from '../../../client/index.ts';
 import { hasCode } from '../../../client/internal.ts';
-import { onAbort } from '../../../io/index.ts';
+import { onAbort, sleepOrThrow, sleepUntil } from '../../../io/index.ts';
 import { afterFolder, jobOf } from '../../format/index.ts';
 import { withoutTimeout } from '../../holding.ts';
-import { RECIPE_LIMITS } from '../../limits.ts';
 import { keysLeftBy, revisionOf, untilChange } from '../changes.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
 import { makeReady, type WorkerContext } from './context.ts';
@@ -33,7 +31,11 @@ export async function promoteDueJobs(context: WorkerContext, own: Assignment): P
     if (woken + moved > 0 || (role === 'keeper' && notices.length > 0)) continue;
     if (role === 'other' || (role === 'backup' && entries.length > 0)) {
       // With squares, all these workers together read about once a second.
-      await sleep(Math.min(backupDelayMs * own.rank ** 2, overdueCheckMsMax), null, { signal });
+      await sleepOrThrow(
+        context.clock,
+        Math.min(backupDelayMs * own.rank ** 2, overdueCheckMsMax),
+        signal,
+      );
       continue;
     }
     let next: FirstDelayed | null = { first: null, after: revision };
@@ -56,13 +58,13 @@ interface FirstDelayed {
 
 /** Returns null when the first delayed job may be due, or an earlier one that has arrived. */
 async function untilDue(
-  { clerk, keys }: WorkerContext,
+  { clerk, clock, keys }: WorkerContext,
   own: Assignment,
   { first, after }: FirstDelayed,
 ): Promise<FirstDelayed | null> {
   own.signal.throwIfAborted();
   if (first?.startsWith(keys.later) === false)
-    return await sleep(delayMsOf(own), null, { signal: own.signal });
+    return await sleepOrThrow(clock, delayMsOf(own), own.signal).then(() => null);
   const dueMs = first === null ? null : keys.dueMsOf(first) + delayMsOf(own);
   if (dueMs !== null && dueMs <= Date.now()) return null;
   const ended = new AbortController();
@@ -76,20 +78,13 @@ async function untilDue(
     return earlier !== null;
   };
   const waits = [untilChange(clerk, { span, after, signal }, hasEarlier)];
-  if (dueMs !== null) waits.push(untilWallTime(dueMs, signal));
+  if (dueMs !== null) waits.push(sleepUntil(clock, dueMs, signal));
   try {
     await Promise.race(waits);
     return earlier;
   } finally {
     forget();
     ended.abort();
-  }
-}
-
-/** @throws AbortError */
-export async function untilWallTime(wallMs: number, signal: AbortSignal): Promise<void> {
-  for (let restMs = wallMs - Date.now(); restMs > 0; restMs = wallMs - Date.now()) {
-    await sleep(Math.min(restMs, RECIPE_LIMITS.clockCheckMs), null, { signal });
   }
 }
 
@@ -104,7 +99,8 @@ export async function recoverJobs(context: WorkerContext, own: Assignment): Prom
       const options = { fromRevision, ...withoutTimeout(signal) };
       for await (const { events } of await clerk.watch({ prefix: keys.workers }, options)) {
         const gone = events.filter((event) => event.type === 'delete');
-        if (role === 'backup' && gone.length > 0) await sleep(delayMsOf(own), null, { signal });
+        if (role === 'backup' && gone.length > 0)
+          await sleepOrThrow(context.clock, delayMsOf(own), signal);
         for (const { key } of gone) await recoverFrom(context, key.slice(keys.workers.length));
       }
     } catch (error) {

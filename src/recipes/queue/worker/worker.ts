@@ -1,8 +1,14 @@
-import { setTimeout as sleep } from 'node:timers/promises';
 import { KvError } from '../../../api/index.ts';
 import type { Entry, WatchEvent } from '../../../client/index.ts';
-import { holderOf, LeasedKey, traitsOf } from '../../../client/internal.ts';
-import { onAbort, processName } from '../../../io/index.ts';
+import { LeasedKey, onLossBehind, traitsOf } from '../../../client/internal.ts';
+import {
+  onAbort,
+  processName,
+  setApplicationTimer,
+  sleep,
+  sleepOrThrow,
+  type Timer,
+} from '../../../io/index.ts';
 import { utf8Bytes } from '../../../lib/index.ts';
 import { hasCode, warn, whenThereIsRoom } from '../../failures.ts';
 import { encode, jobOf, type Located, orderOf } from '../../format/index.ts';
@@ -35,12 +41,12 @@ export async function work(setup: WorkerSetup): Promise<void> {
   while (!isStopped()) {
     let key: LeasedKey | null = null;
     try {
-      const lease = await whenThereIsRoom(keys.what, signal, () =>
+      const lease = await whenThereIsRoom(setup, keys.what, signal, () =>
         clerk.lease({ ttlMs, ...withoutTimeout(signal) }),
       );
       const followsOutage: boolean = worker?.metOutage === true;
       const name = newWorkerName(options);
-      key = new LeasedKey(holderOf(clerk), { key: keys.workers + name, lease, ownsLease: true });
+      key = new LeasedKey(setup, { key: keys.workers + name, lease, ownsLease: true });
       worker = new Worker({ ...setup, worker: name }, key);
       return await worker.work(followsOutage);
     } catch (error) {
@@ -49,7 +55,7 @@ export async function work(setup: WorkerSetup): Promise<void> {
       if (traitsOf(error).retry === 'never') throw error;
       if (hasCode(error, 'CLUSTER_REPLACED')) warn(`${keys.what}: its worker starts again`, error);
     }
-    await sleep(QUEUE_LIMITS.restartPauseMs);
+    await sleep(setup.clock, QUEUE_LIMITS.restartPauseMs);
   }
 }
 
@@ -95,12 +101,12 @@ class Worker {
     this.#context = context;
     this.#key = key;
     this.#prefetch = prefetchOf(setup.options);
-    this.#buffer = new JobBuffer(this.#prefetch);
+    this.#buffer = new JobBuffer(context.clock, this.#prefetch);
     this.#services = {
       context,
-      scheduler: new HandlerScheduler(lease.ttlMs, keepAlive),
+      scheduler: new HandlerScheduler(context.clock, lease.ttlMs, keepAlive),
       completions: new Completions(context),
-      stalls: new StallMonitor(context.keys.what),
+      stalls: new StallMonitor(context.clock, context.keys.what),
       fail: (error) => this.#fail(error),
       onFree: (run) => this.#free(run),
     };
@@ -112,20 +118,24 @@ class Worker {
   }
 
   async work(followsOutage: boolean): Promise<void> {
-    const { options } = this.#context;
+    const { clock, options } = this.#context;
     const { lost } = this.#key;
-    let timer: NodeJS.Timeout | undefined;
+    let timer: Timer | undefined;
     const drain = (): void => {
       this.#draining.abort();
       this.#wake();
-      timer = setTimeout(() => this.#end(), options.graceMs ?? QUEUE_LIMITS.graceMs);
+      const { graceMs = QUEUE_LIMITS.graceMs } = options;
+      // Without grace, a handler that obeys the same signal must not return in time.
+      if (graceMs === 0) this.#end();
+      else timer = setApplicationTimer(clock, graceMs, () => this.#end());
     };
     const forgets = [onAbort(lost, () => this.#fail(lost.reason)), onAbort(options.signal, drain)];
+    if (options.signal) forgets.push(onLossBehind(options.signal, (loss) => this.#end(loss)));
     try {
       if (options.signal?.aborted === true) return await this.#key.abandon();
       await this.#guard(this.#serve(followsOutage));
     } finally {
-      clearTimeout(timer);
+      timer?.cancel();
       this.#services.scheduler.close();
       this.#services.stalls.close();
       for (const forget of forgets) forget();
@@ -161,7 +171,7 @@ class Worker {
   async #keepUp(healer: Healer, followsOutage: boolean): Promise<never> {
     const context = this.#context;
     const recoveryDelay = followsOutage
-      ? this.#guard(sleep(QUEUE_LIMITS.recoveryDelayMs, null, { signal: context.signal }))
+      ? this.#guard(sleepOrThrow(context.clock, QUEUE_LIMITS.recoveryDelayMs, context.signal))
       : Promise.resolve();
     return await followRole(context, (own) => {
       const tasks = [
@@ -189,7 +199,7 @@ class Worker {
       if (limit === 0) {
         await this.#untilWoken();
         // Jobs that end in the same turn share the next command.
-        await new Promise((resolve) => setImmediate(resolve));
+        await new Promise<void>((resolve) => this.#context.clock.defer(resolve));
         continue;
       }
       // Suspects come in rows.
@@ -259,11 +269,11 @@ class Worker {
     const { prefetchCheckMs } = QUEUE_LIMITS;
     const recorded = new WeakSet<Run>();
     for (;;) {
-      await sleep(prefetchCheckMs, null, { signal: context.signal });
+      await sleepOrThrow(context.clock, prefetchCheckMs, context.signal);
       const stale = this.#buffer.removeStale();
       if (stale.length > 0) this.#spawn(this.#release(stale));
       for (const [run, startMs] of this.#busy) {
-        if (recorded.has(run) || performance.now() - startMs < prefetchCheckMs) continue;
+        if (recorded.has(run) || context.clock.nowMs() - startMs < prefetchCheckMs) continue;
         recorded.add(run);
         this.#spawn(recordStart(context, run.taken));
       }
@@ -283,7 +293,7 @@ class Worker {
     const run = new Run(this.#services, taken);
     const running = this.#execute(run);
     this.#runs.set(run, running);
-    this.#busy.set(run, performance.now());
+    this.#busy.set(run, this.#context.clock.nowMs());
     return running;
   }
 
@@ -334,7 +344,7 @@ class Worker {
   /** Finds the runs whose keys somebody has deleted by hand. */
   async #checkRuns(): Promise<never> {
     for (;;) {
-      await sleep(QUEUE_LIMITS.healPauseMs, null, { signal: this.#context.signal });
+      await sleepOrThrow(this.#context.clock, QUEUE_LIMITS.healPauseMs, this.#context.signal);
       if (this.#busy.size > 0) await this.#abortLostRuns();
     }
   }
@@ -358,11 +368,11 @@ class Worker {
 
   /** Returns unfinished jobs without counting an attempt. If this fails, others recover them. */
   async #giveBack(): Promise<void> {
-    const { keys, worker, options } = this.#context;
+    const { clock, keys, worker, options } = this.#context;
     const late = new AbortController();
     const context = { ...this.#context, signal: late.signal };
     const waits = this.metOutage && options.signal?.aborted !== true;
-    const timer = waits ? undefined : setTimeout(() => late.abort(), this.#key.lease.ttlMs / 2);
+    const timer = waits ? undefined : clock.setTimer(this.#key.lease.ttlMs / 2, () => late.abort());
     const forget = onAbort(waits ? options.signal : null, () => late.abort());
     const rest = {
       move: { prefix: keys.takenBy(worker) },
@@ -380,7 +390,7 @@ class Worker {
     } finally {
       // The same limit holds for the revoke, so that an outage delays a stop only once.
       await this.#key.abandon(withoutTimeout(late.signal));
-      clearTimeout(timer);
+      timer?.cancel();
       forget();
       late.abort();
     }

@@ -1,0 +1,96 @@
+import { sleep, systemClock } from '../../io/index.ts';
+import type { Host } from '../host.ts';
+import type { ProcessGroup } from './process-group.ts';
+
+/** Time between two looks at processes that are about to end. */
+const POLL_MS = 25;
+/** Process ids in one warning. */
+const NAMED_MAX = 10;
+
+interface EndingOptions {
+  readonly host: Host;
+  /** The time that processes get to end, before the next harsher step. */
+  readonly graceMs: number;
+  /** No process of the command may outlive the lock. */
+  readonly killsGroup: boolean;
+  readonly stop: AbortSignal;
+  readonly lost: AbortSignal;
+}
+
+/**
+ * The end of a command under a lock, after its exit, a stop or a loss. While the lock is held, the
+ * command decides about its own processes: a script may finish its step, or leave a daemon. They
+ * are ended only if the lock is lost, if the command died of the stop, or on request.
+ */
+export class Ending {
+  readonly #group: ProcessGroup;
+  readonly #options: EndingOptions;
+  #hasExited = false;
+
+  constructor(group: ProcessGroup, options: EndingOptions) {
+    this.#group = group;
+    this.#options = options;
+    const note = (): void => {
+      this.#hasExited = true;
+    };
+    group.exited.then(note, note);
+  }
+
+  /** Resolves when the lock may be released. True if it has signalled other processes. */
+  async run(): Promise<boolean> {
+    const [group, { host, graceMs, killsGroup, stop, lost }] = [this.#group, this.#options];
+    const isOver = (): boolean => !group.isRunning;
+    // The command may be handling Ctrl-C, or a pipe's reader may be writing its last lines.
+    const isEnding = !stop.aborted || (stop.reason === 'SIGINT' && group.sharesTerminal);
+    if (await this.#until(isOver, isEnding ? graceMs : 0, lost)) return false;
+    // Windows has no signal that asks a command to end.
+    const cannotAsk = stop.aborted && !this.#hasExited && process.platform === 'win32';
+    if (killsGroup || lost.aborted || cannotAsk) return await this.#endAll();
+    if (stop.aborted) {
+      group.killCommand('SIGTERM');
+      await this.#awaitDrain(() => this.#hasExited);
+      if (lost.aborted || group.wasKilled) return await this.#endAll();
+      if (await this.#until(isOver, graceMs, lost)) return false;
+      if (lost.aborted) return await this.#endAll();
+    }
+    const { others } = group;
+    const ids = others.length === 0 ? '' : ` (${others.slice(0, NAMED_MAX).join(', ')})`;
+    host.err(
+      `warning: processes of the command${ids} run on without the lock; --kill-group ends them`,
+    );
+    return false;
+  }
+
+  async #endAll(): Promise<boolean> {
+    const [group, { host, graceMs, stop, lost }] = [this.#group, this.#options];
+    const isOver = (): boolean => !group.isRunning;
+    const hasOthers = this.#hasExited ? !isOver() : group.others.length > 0;
+    if (!stop.aborted && !lost.aborted) {
+      host.err('warning: ending the processes that the command has left, as --kill-group asks');
+    }
+    group.kill('SIGTERM');
+    if (stop.aborted && !lost.aborted) await this.#awaitDrain(isOver);
+    await this.#until(isOver, graceMs);
+    while (!isOver()) {
+      group.kill('SIGKILL');
+      await this.#until(isOver, POLL_MS);
+    }
+    return hasOthers;
+  }
+
+  /** After a stop, only the loss of the lock limits the time. */
+  async #awaitDrain(isDone: () => boolean): Promise<void> {
+    const { host, graceMs, lost } = this.#options;
+    if ((await this.#until(isDone, graceMs, lost)) || lost.aborted) return;
+    host.err('the lock is held until the command has ended; a second Ctrl-C or SIGTERM kills it');
+    await this.#until(isDone, Number.POSITIVE_INFINITY, lost);
+  }
+
+  async #until(isDone: () => boolean, limitMs: number, signal?: AbortSignal): Promise<boolean> {
+    const endMs = systemClock.nowMs() + limitMs;
+    while (!isDone() && systemClock.nowMs() < endMs && signal?.aborted !== true) {
+      await sleep(systemClock, POLL_MS);
+    }
+    return isDone();
+  }
+}

@@ -1,0 +1,108 @@
+import { KvError } from '../../api/index.ts';
+import { type Clock, onAbort, setApplicationTimer, type Timer } from '../../io/index.ts';
+import { traitsOf } from '../error-traits.ts';
+import { CLERK_LIMITS } from '../limits.ts';
+import type { LeasedKey } from './leased-key.ts';
+
+/*
+ * The time between a stop and the end of a hold.
+ *
+ *   held ──the caller's signal──▶ stopped, may commit ──graceMs──▶ the key is given up
+ *                                                └──no graceMs: 20 s──▶ commits nothing, keeps the key
+ *
+ * Without `graceMs`, the key stays until the work returns, because work that ignores its signal may
+ * still need the exclusion. A stop that comes from the loss of another key has no grace.
+ */
+
+/** A caller's request to stop. */
+export interface Stop {
+  /** Names the holder in warnings. */
+  readonly what: string;
+  readonly signal: AbortSignal | undefined;
+  readonly graceMs: number | undefined;
+}
+
+/** For the signal of a holder: the losses of its key, and of the keys around it. */
+const lossesBySignal = new WeakMap<AbortSignal, readonly AbortSignal[]>();
+
+/** Notes the key behind a holder's signal, which after a stop can no longer report a loss. */
+export function noteHolder(
+  signal: AbortSignal,
+  key: LeasedKey,
+  stop: AbortSignal | undefined,
+): void {
+  lossesBySignal.set(signal, [key.lost, ...((stop && lossesBySignal.get(stop)) ?? [])]);
+}
+
+/** Calls `run` if the signal stands for a key that is or gets lost. The result unsubscribes. */
+export function onLossBehind(signal: AbortSignal, run: (reason: unknown) => void): () => void {
+  const losses = lossesBySignal.get(signal) ?? [];
+  const look = (): void => {
+    const lost = losses.find(({ aborted }) => aborted);
+    if (lost !== undefined) run(lost.reason);
+    else if (signal.aborted && traitsOf(signal.reason).blame === 'lease') run(signal.reason);
+  };
+  const forgets = [signal, ...losses].map((each) => onAbort(each, look));
+  look();
+  return () => {
+    for (const forget of forgets) forget();
+  };
+}
+
+/** Follows the stop of one held key. Call `close` when the hold ends. */
+export class Grace {
+  readonly #over = new AbortController();
+  readonly #expired = new AbortController();
+  readonly #forgets: (() => void)[];
+  #timer: Timer | null = null;
+
+  constructor(
+    clock: Clock,
+    key: LeasedKey,
+    { what, signal, graceMs }: Stop & { signal: AbortSignal },
+  ) {
+    const limitMs = Math.min(graceMs ?? CLERK_LIMITS.graceMs, CLERK_LIMITS.timeoutMsMax);
+    const end = (): void => {
+      this.#over.abort(signal.reason);
+      const said = `${what}: its work has not ended ${limitMs} ms after the stop`;
+      if (graceMs === undefined) {
+        warn(
+          `${said}, and commits nothing more; it keeps its key until it ends, unless it has graceMs`,
+        );
+        return;
+      }
+      key.lose(new KvError('LEASE_LOST', said));
+      this.#expired.abort(signal.reason);
+      if (graceMs > 0) warn(`${said}, so its key is given up; raise graceMs if it needs longer`);
+    };
+    const begin = (): void => {
+      if (limitMs === 0) end();
+      else this.#timer = setApplicationTimer(clock, limitMs, end);
+      this.#timer?.unref?.();
+    };
+    this.#forgets = [
+      onLossBehind(signal, (loss) => this.#over.abort(loss)),
+      onAbort(signal, begin),
+    ];
+    if (signal.aborted) begin();
+  }
+
+  /** Aborted when the holder must begin no more commits. */
+  get over(): AbortSignal {
+    return this.#over.signal;
+  }
+
+  /** Aborted when `graceMs` has passed. The key counts as lost, and its holder must release it. */
+  get expired(): AbortSignal {
+    return this.#expired.signal;
+  }
+
+  close(): void {
+    this.#timer?.cancel();
+    for (const forget of this.#forgets) forget();
+  }
+}
+
+function warn(said: string): void {
+  process.emitWarning(said, { type: 'QuorateWarning', code: 'QUORATE_STALL' });
+}

@@ -1,0 +1,64 @@
+import { type CommandPlace, type ErrorCode, KvError } from '../api/index.ts';
+import { placeIn } from './for-caller.ts';
+
+/*
+ * An outcome describes the user's call, and not its last request. These functions restate the
+ * error of a request for a call that makes several, or that may have been made before.
+ */
+
+/** The code with an unknown outcome that is closest to one that says "not applied". */
+const IN_DOUBT: Partial<Record<ErrorCode, ErrorCode>> = {
+  DEADLINE_NOT_APPLIED: 'DEADLINE_UNKNOWN',
+  CANCELLED_NOT_APPLIED: 'CANCELLED_UNKNOWN',
+  CLOSED: 'CANCELLED_UNKNOWN',
+  SESSION_EXPIRED: 'SESSION_LOST_UNKNOWN',
+  SESSION_UNKNOWN: 'SESSION_LOST_UNKNOWN',
+  SESSION_FENCED: 'SESSION_LOST_UNKNOWN',
+  SESSION_LOST_UNKNOWN: 'SESSION_LOST_UNKNOWN',
+};
+
+/** The same failure for a call whose outcome it does not tell. `why` ends the message. */
+export function inDoubt(cause: KvError, why: string, place: CommandPlace | null): KvError {
+  const code =
+    IN_DOUBT[cause.code] ?? (cause.outcome === 'unknown' ? cause.code : 'CONNECTION_LOST');
+  const said = cause.message.replace(/, not applied|, it may have been applied[^;]*/, '');
+  return new KvError(code, `${said}; ${why}`, { cause, place });
+}
+
+/** Tells `resolve` which part of its call the failed request was. Other errors pass unchanged. */
+export function inPhase(error: unknown, phase: NonNullable<CommandPlace['phase']>): unknown {
+  if (!(error instanceof KvError) || error.outcome === 'notApplied') return error;
+  const place = placeIn(error);
+  // "Applied" only says that the command ran, and not that its conditions held.
+  if (error.outcome === 'applied') {
+    const said = `${error.message}; its conditions may have failed`;
+    return new KvError('SESSION_LOST_UNKNOWN', said, {
+      cause: error,
+      place: place && { ...place, phase },
+    });
+  }
+  return place === null ? error : Object.assign(error, { phase });
+}
+
+/** For the `catch` of a transaction that does the call's work only if its conditions hold. */
+export function failCommit(error: unknown): never {
+  throw inPhase(error, 'commit');
+}
+
+/** For the `catch` of a request without which the call does not take effect. */
+export function failPreparation(error: unknown): never {
+  throw inPhase(error, 'preparation');
+}
+
+/**
+ * The error of a call that has made some of its writes, or goes on with them. It keeps its code, but
+ * its outcome is unknown. `done` ends the message. `resolve` can tell only that the call's last write
+ * has run, and only if `isLast` says that the error is about that write.
+ */
+export function asPartial(error: unknown, done: string, { isLast = false } = {}): unknown {
+  if (!(error instanceof KvError) || error.outcome === 'applied') return error;
+  const said = `${error.message.replace(', not applied', '')}; ${done}`;
+  const own = isLast && error.phase !== 'preparation' ? placeIn(error) : null;
+  const place = own && ({ ...own, phase: 'part' } as const);
+  return new KvError(error.code, said, { cause: error.cause, place, isOutcomeUnknown: true });
+}

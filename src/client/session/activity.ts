@@ -1,0 +1,19 @@
+import type { Clock } from '../../io/index.ts';
+
+/** A moment on both clocks. Only the wall clock is sure to run on while a machine sleeps. */
+export interface Moment {
+  readonly monotonicMs: number;
+  readonly wallMs: number;
+}
+
+export function momentOf(clock: Clock): Moment {
+  return { monotonicMs: clock.nowMs(), wallMs: clock.wallMs() };
+}
+
+/**
+ * True if a session may have expired, or may expire before a command arrives. `sent` is the moment
+ * at which the last command was sent that the session has answered.
+ */
+export function mayHaveExpired(clock: Clock, sent: Moment, ttlMs: number): boolean {
+  return Math.max(clock.nowMs() - sent.monotonicMs, clock.wallMs() - sent.wallMs) >= ttlMs / 2;
+}

@@ -1,0 +1,76 @@
+import { expect, test, vi } from 'vitest';
+import type { Clerk, KvError } from '../index.ts';
+import { MachineWorld } from '../testing/machine-world.ts';
+
+/* Sessions that have expired or were restored while their clerk was away. */
+
+test('an idle clerk renews its session first, so a lost connection leaves no doubt', async () => {
+  const world = new MachineWorld();
+  const clerk = await world.clerk({ sessionTtlMs: 2_000 });
+  await world.run(clerk.increment('n'));
+  const first = clerk.session?.id;
+  for (const [idleMs, isSame] of [
+    [1_500, true],
+    [7_000, false],
+  ] as const) {
+    await world.clock.advanceAsync(idleMs);
+    const fates = ['cut' as const];
+    world.cluster.fate = () => fates.pop() ?? 'serve';
+    await world.run(clerk.increment('n'));
+    expect(clerk.session?.id === first).toBe(isSame);
+  }
+  expect(await world.run(clerk.get('n'))).toBe('3');
+});
+
+test.each([false, true])(
+  'numbered writes under an expired name are noticed (refused: %s)',
+  async (refuseExpiredSession) => {
+    using warned = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+    const world = new MachineWorld();
+    const pay = async (): Promise<Clerk> => {
+      const clerk = await world.clerk({
+        session: 'payroll',
+        sessionTtlMs: 2_000,
+        refuseExpiredSession,
+      });
+      await world.run(Promise.all([1, 2].map((seq) => clerk.increment('paid', { seq }))));
+      return clerk;
+    };
+    await pay();
+    const clerk = await pay();
+    expect(warned).not.toHaveBeenCalled();
+    await world.clock.advanceAsync(5_000);
+    const ended = await pay().then(
+      () => warned.mock.calls.join('\n'),
+      (error: KvError) => `${error.outcome}: ${error.message}`,
+    );
+    expect(ended).toMatch(
+      refuseExpiredSession
+        ? /^unknown: .* may have run/
+        : /^session "payroll" has expired before[^\n]*$/,
+    );
+    expect(await world.run(clerk.get('paid'))).toBe(refuseExpiredSession ? '2' : '4');
+  },
+);
+
+test('after a restore, resolve does not answer for another write with the same number', async () => {
+  const world = new MachineWorld();
+  const setLife = (life: string): void => {
+    for (const member of world.cluster.members) member.life = life;
+  };
+  setLife('restored');
+  const clerk = await world.clerk({ session: 'shop' });
+  const { seq } = await world.run(clerk.put('other', ''));
+  const { id: sessionId = 0, incarnation = 0 } = clerk.session ?? {};
+  const error = { code: 'DEADLINE_UNKNOWN', message: '', sessionId, seq, incarnation } as const;
+  expect(await world.run(clerk.resolve({ ...error, life: 'restored' }))).toMatchObject({
+    state: 'executed',
+  });
+  expect(await world.refusal(clerk.resolve({ ...error, life: 'first' }))).toMatchObject({
+    outcome: 'unknown',
+  });
+  world.cluster.fate = () => 'mute';
+  expect(await world.refusal(clerk.put('k', '', { timeoutMs: 100 }))).toMatchObject({
+    life: 'restored',
+  });
+});

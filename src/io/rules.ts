@@ -1,0 +1,110 @@
+import { withoutLogin } from '../lib/index.ts';
+import { unknownOptions, warnOnce } from './unknown-options.ts';
+
+/*
+ * The checker of arguments and options. A function lists a rule for each option, and throws its own
+ * class of error with the problem that it gets here. So neighbouring functions accept the same.
+ */
+
+/** A kind of argument, with the words that describe it in an error. */
+export interface Rule {
+  readonly expected: string;
+  readonly accepts: (value: unknown) => boolean;
+  /** No error shows such a value, because even a wrong one may be a key or a password. */
+  readonly isSecret?: boolean;
+}
+
+/** A rule for every option of `T`. */
+export type Rules<T> = Readonly<Record<keyof T, Rule>>;
+
+const SHOWN_BYTES_MAX = 60;
+
+export const FUNCTION = ofType('function', 'a function');
+export const STRING = ofType('string', 'a string');
+export const BOOLEAN = ofType('boolean', 'true or false');
+const OBJECT: Rule = {
+  expected: 'an object',
+  accepts: (value) => typeof value === 'object' && value !== null && !Array.isArray(value),
+};
+/** Null is accepted, as by `fetch`, and stands for none. */
+export const SIGNAL: Rule = {
+  expected: 'an AbortSignal',
+  accepts: (value) => value === null || typeof Object(value).throwIfAborted === 'function',
+};
+
+/** Both bounds are inclusive. */
+export function integer(min: number, max: number | null = null): Rule {
+  return {
+    expected: `an integer from ${grouped(min)}${max === null ? '' : ` to ${grouped(max)}`}`,
+    accepts: (value) =>
+      Number.isSafeInteger(value) && Number(value) >= min && (max === null || Number(value) <= max),
+  };
+}
+
+/** Unlike `instanceof`, this accepts objects from another realm or another copy of a package. */
+export function withMethod(name: string, expected: string): Rule {
+  return { expected, accepts: (value) => typeof Object(value)[name] === 'function' };
+}
+
+/** Null if the rule accepts the value. */
+export function problemOf(what: string, value: unknown, rule: Rule): string | null {
+  if (rule.accepts(value)) return null;
+  return `${what}: expected ${rule.expected}${rule.isSecret ? '' : `, got ${shown(value)}`}`;
+}
+
+/** The first unknown option or wrong value; null if there is none. Each option may be absent. */
+export function optionsProblemOf(
+  options: unknown,
+  rules: Readonly<Record<string, Rule>>,
+): string | null {
+  if (!OBJECT.accepts(options)) return problemOf('options', options, OBJECT);
+  const [unknown] = unknownOptions(options, rules);
+  if (unknown !== undefined) return unknown;
+  for (const [name, rule] of Object.entries(rules)) {
+    const value: unknown = Object(options)[name];
+    const problem = value === undefined ? null : problemOf(name, value, rule);
+    if (problem !== null) return problem;
+  }
+  return null;
+}
+
+/** A setting of a member may come from a variable, so its number may be text. */
+export function numberIn<T>(value: T): T | number {
+  return typeof value === 'string' && /^-?\d+$/.test(value) ? Number(value) : value;
+}
+
+/** The objection to a path that begins with `~`; null for any other. */
+export function tildeProblemOf(what: string, path: unknown): string | null {
+  if (typeof path !== 'string' || !/^~([\\/]|$)/.test(path)) return null;
+  return `${what} is ${shown(path)}: only a shell expands ~, so give the full path`;
+}
+
+/** For a path that released builds have accepted. Their data are in a folder named `~`. */
+export function warnOfTilde(what: string, path: unknown): void {
+  const problem = tildeProblemOf(what, path);
+  const place = 'the data are in a folder named ~ in the working directory';
+  if (problem !== null) warnOnce('QUORATE_TILDE', `${problem}; until then, ${place}`);
+}
+
+/** Formats a value for a message. It names objects only, and hides the login of a URL. */
+export function shown(value: unknown): string {
+  if (typeof value === 'string') {
+    const bytes = Buffer.byteLength(value);
+    const isLong = bytes > SHOWN_BYTES_MAX;
+    return isLong ? `a string of ${grouped(bytes)} bytes` : JSON.stringify(withoutLogin(value));
+  }
+  if (typeof value === 'function') return 'a function';
+  if (typeof value === 'bigint') return `${value}n`;
+  if (typeof value !== 'object' || value === null) return String(value);
+  if (Array.isArray(value)) return 'an array';
+  return 'then' in value ? 'a promise (await it first)' : 'an object';
+}
+
+/** A number with thousands separators. `toLocaleString` would cost each process 5 MiB. */
+export function grouped(value: number): string {
+  return String(value).replace(/\d+/, (whole) => whole.replace(/\B(?=(\d{3})+$)/g, ','));
+}
+
+function ofType(type: string, expected: string): Rule {
+  return { expected, accepts: (value) => typeof value === type };
+}

@@ -1,0 +1,44 @@
+import type { Clerk, Transaction, ValueAs } from '../client/index.ts';
+import { type Holder, holderOf, internalsOf } from '../client/internal.ts';
+import type { Clock } from '../io/index.ts';
+import { check, type Rule, withMethod } from './arguments.ts';
+
+/** Everything that a recipe takes from its clerk. */
+export interface RecipeContext extends Holder {
+  /** A view of the clerk that reads and writes text, which is what recipes store. */
+  readonly clerk: Clerk;
+  /** For the recipe's own waits, which must go on under an application's fake timers. */
+  readonly clock: Clock;
+  /** A random number from 0 to below 1. */
+  readonly random: () => number;
+  /** A transaction of `clerk` as the application gets it: in the format of its own clerk. */
+  readonly shown: <D extends ValueAs = 'text'>(tx: Transaction) => Transaction<D>;
+}
+
+const CLERK = withMethod('atomically', 'the result of await Clerk.connect()');
+/** A clerk of another copy of the package has no text view. That of 0.1.0 names no format. */
+const TEXT_FORMAT: Rule = {
+  expected: `"text", as of clerk.within('', { as: 'text' })`,
+  accepts: (format) => format === undefined || format === 'text',
+};
+
+const contexts = new WeakMap<object, RecipeContext>();
+
+/** Each recipe begins with this. @throws KvError INVALID_ARGUMENT */
+export function contextOf<D extends ValueAs>(what: string, given: Clerk<D>): RecipeContext {
+  const known = contexts.get(given);
+  if (known !== undefined) return known;
+  check(`${what}: clerk`, given, CLERK);
+  const { clerk, core } = holderOf(given);
+  check(`${what}: clerk.format`, Object(clerk).format, TEXT_FORMAT);
+  const context: RecipeContext = {
+    clerk: clerk as Clerk,
+    core,
+    clock: core.clock,
+    random: () => core.random.uint32() / 2 ** 32,
+    shown: <A extends ValueAs>(tx: Transaction) =>
+      (Object.is(clerk, given) ? tx : internalsOf(tx)?.inFormat(given.format)) as Transaction<A>,
+  };
+  contexts.set(given, context);
+  return context;
+}
