@@ -20,8 +20,11 @@ const { version, dependencies, peerDependencies } = JSON.parse(
 
 /** Other folders enter the client through these modules. Benchmarks count the calls of the core. */
 const ENTRIES = ['client/index', 'client/internal', 'client/core', 'recipes/index'];
-/** These define the errors that cross the bundle's border, and must exist only once. */
-const ERRORS = ['api/errors', 'lib/assert', 'lib/reader'];
+/**
+ * These must exist only once. Their errors cross the bundle's border, and the clock keeps the real
+ * timers from the first import, also for a member that loads under fake ones.
+ */
+const BASE = ['api/errors', 'io/clock', 'lib/assert', 'lib/reader'];
 /** It stays a CommonJS file, so that an application's bundler follows its `require`. */
 const RATE_LIBRARY = 'recipes/rate-library';
 
@@ -30,7 +33,7 @@ const moduleOf = (id) => /[\\/]src[\\/](?!.*[\\/]src[\\/])(.*)\.c?ts$/.exec(id)?
 
 /** A module joins the first part that needs it. The channel to etcd loads on first use. */
 const PARTS = [
-  ['errors', (module) => ERRORS.includes(module)],
+  ['base', (module) => BASE.includes(module)],
   ['client', (module) => /^client\/(?!on-etcd)/.test(module)],
   // Each copy keeps its own rate limiter, which finds an optional package from its own folder.
   ['recipes', (module) => /^recipes\/(?!index$|rate-(limiter|library)$)/.test(module)],
@@ -97,7 +100,7 @@ function unbundled(module) {
   return [`${module}.unbundled.js`, code];
 }
 
-const replaced = [...ENTRIES, ...ERRORS];
+const replaced = [...ENTRIES, ...BASE];
 const files = [
   ...(await bundle({
     input: Object.fromEntries(replaced.map((module) => [module, sourceOf(module)])),

@@ -21,14 +21,22 @@ import { basename } from 'node:path';
  * @returns {object}
  */
 function chosenCopy(own, exports) {
+  // Test runners report a property of `globalThis` as a leak. `Symbol` may be frozen.
   const key = Symbol.for('quorate.parts');
-  globalThis[key] ??= new Map();
+  const parts = Symbol[key] ?? new Map();
+  Reflect.set(Symbol, key, parts);
   // The stack names this file in every format, and also inside an application's bundle.
+  const { stackTraceLimit } = Error;
+  Reflect.set(Error, 'stackTraceLimit', 1);
   const place = String(new Error().stack).split('\n')[1];
-  const loaded = globalThis[key].get(own.part) ?? [];
+  Reflect.set(Error, 'stackTraceLimit', stackTraceLimit);
+  const isBundled = !/[\\/]part-\w+\.c?js\b/.test(place);
+  const loaded = parts.get(own.part) ?? [];
   // A file loads twice only after a test has reset its modules, and then expects new ones.
   const others = loaded.some((copy) => copy.place === place) ? [] : loaded;
-  const chosen = others.find(({ build }) => build === own.build)?.exports ?? exports;
+  // A simulation knows our code by its path, so an installed copy never uses that of a bundle.
+  const fits = (copy) => copy.build === own.build && (isBundled || !copy.isBundled);
+  const chosen = others.findLast(fits)?.exports ?? exports;
   const other = others.find(({ version }) => version !== own.version);
   if (other !== undefined && own.part === 'client') {
     const both = `${other.name} ${other.version} and ${own.name} ${own.version}`;
@@ -36,7 +44,7 @@ function chosenCopy(own, exports) {
     const options = { type: 'QuorateWarning', code: 'QUORATE_MIXED_VERSIONS' };
     process.emitWarning(`${both} ${risk}; install the same version of both`, options);
   }
-  globalThis[key].set(own.part, [...others, { ...own, place, exports: chosen }]);
+  parts.set(own.part, [...others, { ...own, place, isBundled, exports: chosen }]);
   return chosen;
 }
 

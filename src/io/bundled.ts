@@ -1,11 +1,14 @@
+declare const __webpack_require__: unknown;
+
 /** The next step in every error that an application's bundle causes. */
 export const KEEP_EXTERNAL = "mark the package 'quorate' as external in your bundler";
 
 /**
  * True if an application's bundler has moved this code away from the package's other files.
- * `import.meta.url` then names the bundle, or is undefined.
+ * `import.meta.url` then names the bundle, or is undefined. Only webpack keeps the original URL.
  */
 export function isBundled(): boolean {
+  if (typeof __webpack_require__ === 'function') return true;
   return !/\/io\/bundled\.[jt]s(\?|$)/.test(import.meta.url);
 }
 

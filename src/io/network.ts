@@ -2,6 +2,8 @@
 export interface Address {
   readonly host: string;
   readonly port: number;
+  /** The workers of `node:cluster` may not share this port. Default: true only for port 0. */
+  readonly isExclusive?: boolean;
 }
 
 /** Byte streams between processes (TCP). */

@@ -81,10 +81,10 @@ export function remoteOf(socket: Socket): string {
 
 /**
  * Options for `listen`. Without a host, Node listens on `::`, or on `0.0.0.0` if the kernel has no
- * IPv6. Without `exclusive`, the workers of `node:cluster` would share one port, even for port 0.
+ * IPv6. Without `exclusive`, the workers of `node:cluster` would share even port 0.
  */
-export function listenOptions({ host, port }: Address): ListenOptions {
-  return { host: host === '::' ? undefined : host, port, exclusive: true };
+export function listenOptions({ host, port, isExclusive = false }: Address): ListenOptions {
+  return { host: host === '::' ? undefined : host, port, exclusive: isExclusive || port === 0 };
 }
 
 /** Lets a server listen; rejects with the system's error. Closing it leaves connections alone. */

@@ -200,8 +200,12 @@ async function explainMkdir(path: string, error: unknown): Promise<never> {
   if (codeOf(error) !== 'ENOENT') throw error;
   let first = resolve(path);
   while (dirname(first) !== first && !fs.existsSync(dirname(first))) first = dirname(first);
-  await call<void>(path, (done) => fs.mkdir(first, DIRECTORY_MODE, done));
-  throw error;
+  const plain = call<void>(path, (done) => fs.mkdir(first, DIRECTORY_MODE, done));
+  // A dangling link gives EEXIST, which would mislead.
+  throw await plain.then(
+    () => error,
+    (cause: unknown) => (codeOf(cause) === 'EEXIST' ? error : cause),
+  );
 }
 
 /**

@@ -25,7 +25,7 @@ beforeAll(async () => {
 
   const later = join(modules, 'later-client');
   cpSync(client, later, { recursive: true });
-  for (const part of ['errors', 'client', 'recipes']) {
+  for (const part of ['base', 'client', 'recipes']) {
     const file = join(later, 'dist', 'esm', `part-${part}.js`);
     const origin = '"version":"9.0.0","build":"other"';
     writeFileSync(file, readFileSync(file, 'utf8').replace(/"version":.*?"build":"\w+"/, origin));
@@ -36,7 +36,7 @@ beforeAll(async () => {
 test('both packages share one client, also in a simulation, whichever loads first', async () => {
   const one = await node('both.mjs', 'quorate', 'quorate-client');
   expect(one).toEqual({ stdout: expect.stringMatching(/^[\da-f]{8}\n$/), stderr: '' });
-  expect(await node('both.mjs', 'quorate-client', 'quorate')).toEqual(one);
+  expect(await node('--stack-trace-limit=0', 'both.mjs', 'quorate-client', 'quorate')).toEqual(one);
 });
 
 test('a client of another version warns, and still joins a simulation', async () => {
@@ -67,4 +67,30 @@ test('the entries of `quorate` share their classes, and a reset of modules gives
     });
     console.log(error.constructor === KvError, new Set([Clerk, ...loads]).size);`);
   expect(stdout).toBe('true 3\n');
+});
+
+test('the client leaks no global, and keeps real timers for a member that loads later', async () => {
+  const { stdout } = await evaluate(`
+    import { mock } from 'node:test';
+    const before = Reflect.ownKeys(globalThis);
+    await import('quorate');
+    console.log(Reflect.ownKeys(globalThis).filter((key) => !before.includes(key)));
+    mock.timers.enable({ apis: ['setTimeout'] });
+    const { systemClock } = await import(new URL('../io/clock.js', import.meta.resolve('quorate')));
+    systemClock.setTimer(1, () => console.log('fired'));`);
+  expect(stdout).toBe('[]\nfired\n');
+});
+
+test("an application's bundle uses an installed client, but never lends its own", async () => {
+  const cjs = join(modules, 'quorate-client', 'dist', 'cjs');
+  const text = readFileSync(join(cjs, 'part-client.cjs'), 'utf8');
+  for (const name of ['early', 'late']) writeFileSync(join(cjs, `${name}.cjs`), text);
+  const { stdout } = await node(
+    '--print',
+    `const load = (name) => require(${JSON.stringify(cjs)} + '/' + name + '.cjs');
+    const early = load('early');
+    delete require.cache[require.resolve(${JSON.stringify(join(cjs, 'own-client.cjs'))})];
+    String([load('part-client') === early, load('late') === load('part-client')]);`,
+  );
+  expect(stdout).toBe('false,true\n');
 });

@@ -51,10 +51,19 @@ const FORMATS = [
   // esbuild gives CommonJS no URL.
   { format: 'cjs', file: 'app.cjs', define: { 'import.meta.url': 'undefined' } },
   { format: 'esm', file: 'app.mjs', define: {} },
+  // webpack writes the URL of the original file, and has a `require` of its own.
+  {
+    format: 'cjs',
+    file: 'webpack.cjs',
+    define: {
+      'import.meta.url': JSON.stringify(pathToFileURL('/absent/io/bundled.js')),
+      __webpack_require__: 'require',
+    },
+  },
 ] as const;
 
-test.each(FORMATS.slice(0, sized({ quick: 1, wide: 2 })))(
-  'in a bundle of format $format, a member in memory works, and one on disk says what to do',
+test.each(FORMATS.slice(0, sized({ quick: 1, wide: 3 })))(
+  'in the bundle $file, a member in memory works, and one on disk says what to do',
   async ({ format, file, define }) => {
     const root = mkdtempSync(join(tmpdir(), 'quorate-bundled-'));
     onTestFinished(() => rmSync(root, { recursive: true }));

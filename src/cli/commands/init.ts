@@ -157,7 +157,7 @@ function placesOf(
   const here = (member: MemberPlan): string => resolve(directory, member.name);
   if (staysHere)
     return { directoryOf: here, dataDir: resolve(dataDir ?? resolve(here(only), 'data')) };
-  const places = resolvePlaces(installDir ?? USUAL.files, dataDir ?? USUAL.data);
+  const places = resolvePlaces(installDir, dataDir);
   return { directoryOf: () => places.files, dataDir: places.dataDir };
 }
 

@@ -76,8 +76,8 @@ function completed(choices: Choices, first: Settings, directory: string) {
   const peerPort = choices.peerPort ?? (portOf('initial-advertise-peer-urls') || USUAL.peerPort);
   expectTwoPorts(clientPort, peerPort);
   const places = resolvePlaces(
-    choices.installDir ?? installed(dirname(first('cert-file'))) ?? USUAL.files,
-    choices.dataDir ?? installed(first('data-dir')) ?? USUAL.data,
+    choices.installDir ?? installed(dirname(first('cert-file'))),
+    choices.dataDir ?? installed(first('data-dir')),
   );
   return { clientPort, peerPort, ...places };
 }

@@ -29,6 +29,11 @@ test.each(['D:\\data', 'data', '//host/share'])(
   },
 );
 
+test('without --install-dir, a Windows path for the data selects Windows members', () => {
+  const { files, dataDir } = resolvePlaces(undefined, 'D:\\data');
+  expect([files, dataDir]).toEqual([expect.stringMatching(/\\etc\\quorate$/), 'D:\\data']);
+});
+
 test('names that Windows refuses for files are refused', () => {
   for (const name of ['a:b', 'NUL', 'com1.x']) {
     expect(() => checkUserNames([name])).toThrow('cannot be the name of a file');

@@ -1,6 +1,7 @@
 import { posix, win32 } from 'node:path';
 import { oneLine, usageError } from '../exit.ts';
 import { quoted, quotedHere } from '../shell-words.ts';
+import { USUAL } from './usual.ts';
 
 /*
  * Paths on the members' machines. They may run another system than this one, so a path's form
@@ -9,12 +10,17 @@ import { quoted, quotedHere } from '../shell-words.ts';
 
 const isPosix = (path: string): boolean => process.platform !== 'win32' || /^\/(?!\/)/.test(path);
 
-/** Resolves the members' directories for files and data. @throws CliError (usage) */
+/**
+ * Resolves the members' directories for files and data. The first given one tells the system.
+ * @throws CliError (usage)
+ */
 export function resolvePlaces(
-  files: string,
-  data: string,
+  givenFiles: string | null | undefined,
+  givenData: string | null | undefined,
 ): { readonly files: string; readonly dataDir: string } {
-  if (!isPosix(files)) return { files: win32.resolve(files), dataDir: win32.resolve(data) };
+  const [files, data] = [givenFiles ?? USUAL.files, givenData ?? USUAL.data];
+  if (!isPosix(givenFiles ?? data))
+    return { files: win32.resolve(files), dataDir: win32.resolve(data) };
   if (!isPosix(data)) {
     const said = `'${oneLine(data)}' is a Windows path, but the files go to ${oneLine(files)}`;
     const advice = 'start it with a slash, or give a Windows path as --install-dir too';

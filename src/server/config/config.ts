@@ -17,6 +17,7 @@ import { ConfigError, type FoundingRule, type ServerOptions } from '../settings/
 import { IPV4_LOOPBACK, isAnyHost, localhostAddress } from '../settings/own-address.ts';
 import { bindAddress, type Place, parseUrl } from '../settings/url.ts';
 import type { AutoCompactionPolicy } from '../upkeep/ages.ts';
+import { withExclusivePorts } from './exclusive-ports.ts';
 import { type AccessConfig, accessWarnings, resolveAccess } from './token-settings.ts';
 
 /** A checked configuration: ids derived, defaults filled in, addresses parsed. */
@@ -171,10 +172,12 @@ export async function readConfig(
 ): Promise<ServerConfig> {
   const localhost = await localhostAddress();
   const named = resolveDataDir(options, options.name ?? SERVER_DEFAULTS.name);
-  if (named === null) return resolveConfig(options, { joined, localhost });
+  if (named === null) return withExclusivePorts(resolveConfig(options, { joined, localhost }));
   const dataDir = await realPath(named);
   const stored = await readMembership(disk, dataDir);
-  const config = resolveConfig({ ...options, dataDir }, { stored, joined, localhost });
+  const config = withExclusivePorts(
+    resolveConfig({ ...options, dataDir }, { stored, joined, localhost }),
+  );
   if (stored !== null || options.dataDir !== undefined) return config;
   const former = await directoryOfFormerName(disk, dataDir, config);
   if (former === null) return config;

@@ -236,7 +236,7 @@ class SniffingDoor implements Door {
       });
       // Beyond the backlog, the kernel ignores a caller, which tries again only after a second.
       this.#listener.listen(
-        { ...listenOptions({ host, port }), backlog: DOOR_LIMITS.connectionsMax },
+        { ...listenOptions(this.address), backlog: DOOR_LIMITS.connectionsMax },
         resolve,
       );
     });

@@ -2,7 +2,7 @@ import nodeCrypto from 'node:crypto';
 import { syncBuiltinESMExports } from 'node:module';
 import os from 'node:os';
 import { KvError } from '../../api/index.ts';
-import type { ClerkOptions } from '../../client/index.ts';
+import { Clerk, type ClerkOptions } from '../../client/index.ts';
 import { ClerkCore } from '../../client/internal.ts';
 import {
   NO_SIMULATOR,
@@ -174,10 +174,13 @@ function clerks(): Restore[] {
     own.expectAlive(core);
     return own.call({ what: given[0], request: given[1] }, () => real(...given) as Call['answer']);
   };
+  const connect = (own: Incarnation, [options]: [ClerkOptions]) => own.connect(options);
   const simulator = { ...NO_SIMULATOR };
   return [
     define(globalThis, SIMULATOR, { value: simulator }),
-    route(simulator, 'connect', (own, [options]: [ClerkOptions]) => own.connect(options)),
+    route(simulator, 'connect', connect),
+    // The virtual cluster also wins over a test's stub of this function.
+    route(Clerk, 'connect', connect),
     route(ClerkCore.prototype, 'write', observed),
     route(ClerkCore.prototype, 'ask', observed),
     route(simulator, 'currentProcess', hostOfReplicas),
