@@ -247,7 +247,7 @@ export class Attempt {
     }
   }
 
-  /** Call after a conflict. Names a key that has changed since it was read; empty if none is found. */
+  /** After a conflict: names a key that has changed since it was read, or is empty. */
   async contendedKey(): Promise<string> {
     const [revision, seen] = [
       this.#revision ?? 0,

@@ -438,9 +438,9 @@ export class Clerk<D extends ValueAs = 'text'> {
   }
 
   /**
-   * Rejects pending calls, withdraws those that wait for a lock, and releases all sockets and timers.
-   * Ends an anonymous session if that is possible at once. A named session stays for the next
-   * clerk, and a held lock until its lease ends. Safe to call twice.
+   * Rejects pending calls, withdraws those that wait for a lock, and releases all sockets and
+   * timers. Ends an anonymous session if that is possible at once. A named session stays for the
+   * next clerk, and a held lock until its lease ends. Safe to call twice.
    */
   close(): Promise<void> {
     return this.#core.close();

@@ -17,6 +17,16 @@ const IN_DOUBT: Partial<Record<ErrorCode, ErrorCode>> = {
   SESSION_LOST_UNKNOWN: 'SESSION_LOST_UNKNOWN',
 };
 
+const ABOUT_OUTCOME = new Set([
+  'message',
+  'outcome',
+  'sessionId',
+  'seq',
+  'incarnation',
+  'life',
+  'phase',
+]);
+
 /** The same failure for a call whose outcome it does not tell. `why` ends the message. */
 export function inDoubt(cause: KvError, why: string, place: CommandPlace | null): KvError {
   const code =
@@ -51,14 +61,23 @@ export function failPreparation(error: unknown): never {
 }
 
 /**
- * The error of a call that has made some of its writes, or goes on with them. It keeps its code, but
- * its outcome is unknown. `done` ends the message. `resolve` can tell only that the call's last write
- * has run, and only if `isLast` says that the error is about that write.
+ * The error of a call that has made some of its writes, or goes on with them. It keeps its class
+ * and fields, but its outcome is unknown. `done` ends the message. `resolve` can tell only that the
+ * call's last write has run, and only if `isLast` says that the error is about that write.
  */
 export function asPartial(error: unknown, done: string, { isLast = false } = {}): unknown {
   if (!(error instanceof KvError) || error.outcome === 'applied') return error;
   const said = `${error.message.replace(', not applied', '')}; ${done}`;
   const own = isLast && error.phase !== 'preparation' ? placeIn(error) : null;
   const place = own && ({ ...own, phase: 'part' } as const);
-  return new KvError(error.code, said, { cause: error.cause, place, isOutcomeUnknown: true });
+  const partial = new KvError(error.code, said, {
+    cause: error.cause,
+    place,
+    isOutcomeUnknown: true,
+  });
+  const kept = Object.entries(error).filter(([name]) => !ABOUT_OUTCOME.has(name));
+  return Object.assign(
+    Object.setPrototypeOf(partial, Object.getPrototypeOf(error)),
+    Object.fromEntries(kept),
+  );
 }

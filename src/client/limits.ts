@@ -40,6 +40,8 @@ export const CLERK_LIMITS = {
   removalPause: { firstMs: 50, maxMs: 2_000 },
   /** A waiter warns after this time if its own clerk is the holder. */
   selfWaitMs: 60_000,
+  /** A silent cluster ends the wait for a lock at most so long after its `waitMs`. */
+  waitSpareMs: 500,
   /** A stopped holder without `graceMs` may commit for this long. */
   graceMs: 20_000,
   /** After `waitMs`, a caller waits this long for the removal of its key. */

@@ -40,7 +40,7 @@ export interface ClerkOptions<D extends ValueAs = 'text'> {
   readonly sessionTtlMs?: number;
   /** Refuse a write whose `seq` was used with other keys. Default: false, which only warns. */
   readonly strictSeq?: boolean;
-  /** Refuse numbered writes if the session's name has expired before. Default: false, which warns. */
+  /** Refuse numbered writes if the session's name has expired before. Default: a warning. */
   readonly refuseExpiredSession?: boolean;
   /** Timeout of calls that set none, in milliseconds. Default: 5000. */
   readonly requestTimeoutMs?: number;

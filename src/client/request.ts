@@ -21,6 +21,7 @@ import {
 import type { OptionNames } from '../io/index.ts';
 import { compareBytes, equalBytes, isBytes } from '../lib/index.ts';
 import { expected, expectObject, flagOf } from './arguments.ts';
+import { noteUse } from './condition-uses.ts';
 import { RISKY, refuseUnknown, screenOf } from './option-names.ts';
 import { type Bytes, briefBytesOf, bytesOf, type ValueAs, valueBytes } from './text.ts';
 
@@ -391,6 +392,7 @@ export function stepOf(step: Step<unknown>, as: ValueAs): TxnOperation {
 /** One compare for each operand, so that none is dropped. */
 export function comparesOf(condition: Condition<unknown>, as: ValueAs): Compare[] {
   screenOf('txn, condition', condition, CONDITION_NAMES, RISKY.condition);
+  noteUse(condition);
   const range = briefRangeOf(condition.key);
   const relation = condition.is ?? 'equal';
   if (!['equal', 'notEqual', 'greater', 'less'].includes(relation)) {

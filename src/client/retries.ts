@@ -117,7 +117,7 @@ export class Retries {
   async #maybeReserve(lost: Attempt, losses: number): Promise<void> {
     const [{ reservations, clock }, { lossesToReserve, quickRunMs }] = [this.#core, CLERK_LIMITS];
     if (losses < lossesToReserve[this.#runMs > quickRunMs ? 'slow' : 'quick']) return;
-    // A reserved run has lost to writers that do not wait, so the next one would delay others in vain.
+    // A reserved run has lost to writers that do not wait, so another would delay others in vain.
     if (losses < CLERK_LIMITS.reservationSpacing * this.#reservedAt) return;
     const ranges = this.#inNamespace(lost.toTxn().compares.map(({ range }) => range));
     this.#reservation = reservations.add(clock, ranges, this.#runMs);

@@ -8,6 +8,7 @@ import {
   type LeasedKey,
   leaseTtlOf,
   traitsOf,
+  wasUsed,
 } from '../client/internal.ts';
 import { processName, simulator, sleep } from '../io/index.ts';
 import { check, checkOptions, FUNCTION, NAME, STRING } from './arguments.ts';
@@ -78,8 +79,9 @@ export async function holdOnce<T, D extends ValueAs>(
   const result = await inScope(what, key, () =>
     holding(context, key, { what, signal, graceMs }, run),
   ).catch((error: unknown) => {
-    if (own?.hasCommitted !== true) throw error;
-    throw asPartial(error, 'earlier transactions of the work have committed', { isLast: true });
+    if (own === undefined || !(own.hasCommitted || wasUsed(own.condition))) throw error;
+    const verb = own.hasCommitted ? 'have' : 'may have';
+    throw asPartial(error, `earlier transactions of the work ${verb} committed`, { isLast: true });
   });
   // A rejection would hide the result of finished work, and its caller might repeat that.
   if (key.loss !== null && onLost !== undefined) await onLost(key.loss);

@@ -12,6 +12,7 @@ import {
   runInScope,
   type Scope,
   type Stop,
+  trackedCopyOf,
   traitsOf,
   withoutTimeout,
 } from '../client/internal.ts';
@@ -40,9 +41,9 @@ export interface HoldOptions {
   /** Ends the waiting, and stops running work. */
   readonly signal?: AbortSignal;
   /**
-   * After a stop, running work has so long to end and commit. Then its key is given up, and the call
-   * ends without it. Default: the call waits for the work, whose `tx` commits nothing, and whose
-   * `atomically` commits for 20 seconds.
+   * After a stop, running work has so long to end and commit. Then its key is given up, and the
+   * call ends without it. Default: the call waits for the work, whose `tx` commits nothing, and
+   * whose `atomically` commits for 20 seconds.
    */
   readonly graceMs?: number;
 }
@@ -57,7 +58,7 @@ export const HOLD_RULES: Rules<HoldOptions> = {
 export interface HolderOptions extends HoldOptions {
   /** The same as `leaseTtlMs`, under the name that `clerk.lock` uses. */
   readonly ttlMs?: number;
-  /** An existing lease to use instead, which is not revoked. It can hold one place for each name. */
+  /** An existing lease to use instead, which is not revoked. It holds one place for each name. */
   readonly lease?: Lease;
   /** The dashboard shows this name while the caller waits or holds. Default: `HOST:PID`. */
   readonly holder?: string;
@@ -103,15 +104,13 @@ export interface Run<D extends ValueAs = 'text'> extends Fenced {
 }
 
 type Body<T> = (tx: Transaction) => T | Promise<T>;
+type OnNoSpace = (error: KvError) => Promise<void>;
 
 /** A held key as its recipe sees it. Its transactions are in text. */
 export interface Hold extends Held {
   /** `onNoSpace` waits for space. The same commit is then sent again, without another run. */
-  readonly atomically: <T>(
-    body: Body<T>,
-    onNoSpace?: (error: KvError) => Promise<void>,
-  ) => Promise<T>;
-  /** The signal of work that has a `tx`. Its return counts as done only while this is not aborted. */
+  readonly atomically: <T>(body: Body<T>, onNoSpace?: OnNoSpace) => Promise<T>;
+  /** The signal of work that has a `tx`. Its return counts as done only before this aborts. */
   readonly runSignal: AbortSignal;
   /** True once a transaction with writes has committed. */
   hasCommitted: boolean;
@@ -142,14 +141,17 @@ export async function holding<T>(
   noteHolder(signal, key, stop.signal);
   const grace = stop.signal && new Grace(context.clock, key, { ...stop, signal: stop.signal });
   const late = stop.graceMs === undefined ? null : eitherOf(grace?.over, key.lost);
+  if (late !== null) noteHolder(late.signal, key, stop.signal);
+  const commits = new Set<Promise<unknown>>();
   const hold: Hold = {
     signal,
     runSignal: late?.signal ?? signal,
     fencingToken: key.token,
-    condition: key.fence,
+    condition: trackedCopyOf(key.fence),
     hasCommitted: false,
     atomically: fencedBy(context, key, {
       over: grace?.over,
+      commits,
       onCommit: () => {
         hold.hasCommitted = true;
       },
@@ -159,6 +161,11 @@ export async function holding<T>(
     signal.throwIfAborted();
     return await abortable(Promise.resolve(work(hold)), grace?.expired);
   } catch (error) {
+    // The end of the grace cancels a commit in flight, whose error alone tells the outcome.
+    const ends = grace?.expired.aborted === true ? await Promise.allSettled(commits) : [];
+    for (const end of ends) {
+      if (end.status === 'rejected' && writeIn(end.reason) !== null) throw end.reason;
+    }
     // One pause can end several leases. The fence tells whether this key is among them.
     if (traitsOf(error).blame === 'lease' && !signal.aborted) await hold.atomically(() => {});
     throw explained(error, signal);
@@ -170,18 +177,26 @@ export async function holding<T>(
   }
 }
 
-/** `over` lets no commit begin. One that is in flight goes on, so that its outcome gets known. */
+interface Fence {
+  /** Lets no commit begin. One that is in flight goes on, so that its outcome gets known. */
+  readonly over: AbortSignal | undefined;
+  /** Has the transactions whose commit is in flight. */
+  readonly commits: Set<Promise<unknown>>;
+  readonly onCommit: () => void;
+}
+
 function fencedBy(
   { clerk }: RecipeContext,
   key: LeasedKey,
-  { over, onCommit }: { readonly over: AbortSignal | undefined; readonly onCommit: () => void },
+  { over, commits, onCommit }: Fence,
 ): Hold['atomically'] {
   // A claim was put just now, so its first transaction need not read it.
   let isFresh = key.uniqueValue !== null;
-  const fenced: Hold['atomically'] = async (body, onNoSpace) => {
+  const fenced = async <T>(body: Body<T>, onNoSpace?: OnNoSpace): Promise<T> => {
     let hasWrites = false;
     const options = { ...withoutTimeout(key.lost), [ON_NO_SPACE]: onNoSpace };
-    const result = await clerk.atomically(async (tx) => {
+    const call: Promise<T> = clerk.atomically(async (tx) => {
+      if (hasWrites) commits.delete(call);
       over?.throwIfAborted();
       if (isFresh) tx.require(key.fence);
       else {
@@ -194,8 +209,10 @@ function fencedBy(
       const returned = await body(tx);
       over?.throwIfAborted();
       hasWrites = internalsOf(tx)?.hasWrites() ?? true;
+      if (hasWrites) commits.add(call);
       return returned;
     }, options);
+    const result = await call.finally(() => commits.delete(call));
     if (hasWrites) onCommit();
     return result;
   };
@@ -219,14 +236,18 @@ export async function inScope<T>(what: string, key: LeasedKey, hold: () => Promi
   }
 }
 
-/** LEASE_LOST says "not applied", so it must not replace the error of a write that may have run. */
+/** LEASE_LOST says "not applied", so its outcome changes if a write of the work may have run. */
 function explained(error: unknown, { aborted, reason }: AbortSignal): unknown {
   if (!aborted || (hasCode(error, 'CANCELLED_UNKNOWN') && error.cause === reason)) return error;
   const write =
     reason instanceof KvError && reason.outcome === 'notApplied' ? writeIn(error) : null;
   if (write === null) return reason;
   const said = `${reason.message}; before that, ${write.message}`;
-  return new KvError('CANCELLED_UNKNOWN', said, { cause: reason, place: placeIn(write) });
+  return new KvError(reason.code, said, {
+    cause: reason,
+    place: placeIn(write),
+    isOutcomeUnknown: true,
+  });
 }
 
 /** The error of a write that may have run, also if the work has wrapped it. */

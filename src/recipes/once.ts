@@ -112,6 +112,9 @@ async function runUntilDone<D extends ValueAs>(
           holding(context, key, { what, signal, graceMs }, (hold) => commit(hold, key)),
         );
       } catch (error) {
+        // At the end of a grace, this runs before the `catch` of the commit.
+        if (isCommitting && error instanceof KvError && error.outcome === 'unknown')
+          doubt ??= error;
         const { blame, retry } = traitsOf(error);
         const isLost = blame === 'lease' && key.lost.aborted;
         // Unlike a schedule, this recipe has a caller, who learns of a full store or of conflicts.
@@ -122,10 +125,13 @@ async function runUntilDone<D extends ValueAs>(
       }
     }
   } catch (error) {
-    const thrown: unknown = signal?.aborted === true ? signal.reason : error;
-    if (doubt === null || thrown === doubt || !(thrown instanceof KvError)) throw thrown;
+    const isStop = signal?.aborted === true;
+    const thrown: unknown = isStop ? signal.reason : error;
+    if (doubt === null || thrown === doubt || !(isStop || thrown instanceof KvError)) throw thrown;
     throw inDoubt(
-      thrown,
+      thrown instanceof KvError
+        ? thrown
+        : new KvError('CANCELLED_UNKNOWN', `${what}: was stopped`, { cause: thrown }),
       'its commit may have been applied: call again to find out',
       placeIn(doubt),
     );

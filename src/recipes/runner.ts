@@ -1,5 +1,5 @@
 import { KvError } from '../api/index.ts';
-import { eitherOf, hasCode, traitsOf } from '../client/internal.ts';
+import { eitherOf, hasCode, inheritLosses, traitsOf } from '../client/internal.ts';
 import {
   backoffMs,
   type Clock,
@@ -54,6 +54,7 @@ export async function runInTime<Given extends object, T>(
   outer.throwIfAborted();
   const late = limit.timeoutMs === undefined ? undefined : new AbortController();
   const { signal, release } = eitherOf(outer, late?.signal);
+  if (late !== undefined) inheritLosses(signal, outer);
   let timer: Timer | undefined;
   try {
     const result = await new Promise<T>((resolve, reject) => {
@@ -100,8 +101,8 @@ export class Attempts {
     if (count < RECIPE_LIMITS.faultsMax[kind]) return null;
     if (cause instanceof KvError && !isLoss) return cause;
     const said = `${what}: interrupted ${count} times; raise leaseTtlMs and call again`;
-    const isInDoubt = cause instanceof KvError && cause.outcome === 'unknown';
-    return new KvError(isInDoubt ? cause.code : 'LEASE_LOST', said, { cause });
+    const isOutcomeUnknown = cause instanceof KvError && cause.outcome === 'unknown';
+    return new KvError('LEASE_LOST', said, { cause, isOutcomeUnknown });
   }
 
   /** The pause after an error of the store. @throws the reason of an aborted signal. */

@@ -30,8 +30,8 @@ export interface ScheduleOptions extends HoldOptions {
   /** A slower run fails with a TimeoutError, and the schedule goes on. Default: no limit. */
   readonly timeoutMs?: number;
   /**
-   * Gets the error of a failed run. It is repeated only after an outage or an expired session.
-   * Default: a process warning.
+   * Gets the error of a failed run. The run is repeated only after an error of the store, a
+   * conflict or a lost lease. Default: a process warning.
    */
   readonly onError?: (error: unknown, dueAt: Date) => unknown;
 }
@@ -194,11 +194,7 @@ async function runOverdue(
   job.begun = begun;
   const { attempts, dueMs } = begun;
   const dueAt = new Date(dueMs);
-  const subject = `${what}: the run of ${dueAt.toISOString()}`;
-  const report = (error: unknown, end: string): unknown =>
-    job.onError === undefined
-      ? warn(`${subject} ${end}`, error)
-      : job.onError(error, new Date(dueAt));
+  const { subject, report, reportRepeat } = reportsOf(job, dueAt);
   const finish = (tx: Transaction): void => tx.put(job.lastKey, dueAt.toISOString());
   const fail = async (error: unknown): Promise<Date> => {
     await report(error, 'failed');
@@ -236,13 +232,13 @@ async function runOverdue(
     }
   } catch (error) {
     begun.final = attempts.count(what, error);
+    if (begun.final === null && traitsOf(error).blame === 'lease') await reportRepeat(error);
     throw error;
   }
-  const { blame, retry } = traitsOf(failure);
-  if (blame !== 'store' || retry === 'never') return await fail(failure);
+  if (traitsOf(failure).blame !== 'store') return await fail(failure);
   begun.final ??= attempts.count(what, failure);
   // The next turn reports a final error, unless the run turns out to have committed.
-  if (begun.final === null) await report(failure, 'stays due');
+  if (begun.final === null) await reportRepeat(failure);
   await attempts.pause(clock, signal);
   // This write waits until the store takes writes again, and tells whether the run has committed.
   return await record(held, job, async (tx) => {
@@ -250,6 +246,22 @@ async function runOverdue(
     tx.put(job.lastKey, last);
     return new Date(last);
   });
+}
+
+/** Passes the errors of one due time to `onError`, or warns of them. */
+function reportsOf({ what, onError }: Job, dueAt: Date) {
+  const subject = `${what}: the run of ${dueAt.toISOString()}`;
+  const report = (error: unknown, end: string): unknown =>
+    onError === undefined ? warn(`${subject} ${end}`, error) : onError(error, new Date(dueAt));
+  // An `onError` that throws at a failed run must not end the schedule at a passing fault.
+  const reportRepeat = async (error: unknown): Promise<void> => {
+    try {
+      await report(error, 'stays due');
+    } catch (thrown) {
+      warn(`${subject} stays due, and onError has thrown`, thrown);
+    }
+  };
+  return { subject, report, reportRepeat };
 }
 
 /** A run that replaces an unfinished one inherits its faults, so that they reach `onError`. */

@@ -20,7 +20,7 @@ interface EndingOptions {
 /**
  * The end of a command under a lock, after its exit, a stop or a loss. While the lock is held, the
  * command decides about its own processes: a script may finish its step, or leave a daemon. They
- * are ended only if the lock is lost, if the command died of the stop, or on request.
+ * are ended only if the lock is lost, if the command died of a signal, or on request.
  */
 export class Ending {
   readonly #group: ProcessGroup;
@@ -45,7 +45,7 @@ export class Ending {
     if (await this.#until(isOver, isEnding ? graceMs : 0, lost)) return false;
     // Windows has no signal that asks a command to end.
     const cannotAsk = stop.aborted && !this.#hasExited && process.platform === 'win32';
-    if (killsGroup || lost.aborted || cannotAsk) return await this.#endAll();
+    if (killsGroup || lost.aborted || group.wasKilled || cannotAsk) return await this.#endAll();
     if (stop.aborted) {
       group.killCommand('SIGTERM');
       await this.#awaitDrain(() => this.#hasExited);
@@ -66,7 +66,8 @@ export class Ending {
     const isOver = (): boolean => !group.isRunning;
     const hasOthers = this.#hasExited ? !isOver() : group.others.length > 0;
     if (!stop.aborted && !lost.aborted) {
-      host.err('warning: ending the processes that the command has left, as --kill-group asks');
+      const why = group.wasKilled ? 'because a signal has killed it' : 'as --kill-group asks';
+      host.err(`warning: ending the processes that the command has left, ${why}`);
     }
     group.kill('SIGTERM');
     if (stop.aborted && !lost.aborted) await this.#awaitDrain(isOver);

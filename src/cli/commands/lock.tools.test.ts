@@ -73,6 +73,12 @@ describe.each([{ onTerminal: false }, { onTerminal: true }])('terminal: $onTermi
     expect([await run.exited, run.isWorking()]).toEqual([code, false]);
   });
 
+  test('the processes of a command that crashes end before the release', async () => {
+    const run = await lock(`(${worker('trap "" HUP')} &); read line; kill -9 $$`, where);
+    run.type('\n');
+    expect([await run.exited, run.isWorking()]).toEqual([137, false]);
+  });
+
   test('a daemon in its own session outlives --kill-group', async () => {
     const run = await lock(`setsid ${worker()} & read code`, { ...where, flag: '--kill-group' });
     run.type('\n');
@@ -114,6 +120,15 @@ test('a lock that is lost while only a background process runs is a failure', as
   for (const id of await leases.list()) await leases.revoke(id);
   expect([await run.exited, run.isWorking()]).toEqual([1, false]);
   await expect.poll(run.output).toContain('the lock was lost');
+});
+
+test('--wait 0 takes a free lock, and fails at a busy one', async () => {
+  const inner = '"$NODE" "$MAIN" lock l --wait 0 -- echo ran';
+  const script = `echo pids $$ $PPID.; read line; ${inner}`;
+  const run = await lock(script, { onTerminal: false, flag: '--wait 0' });
+  run.type('\n');
+  expect(await run.exited).toBe(1);
+  await expect.poll(run.output).toMatch(/\.\n.*because it is busy\n$/);
 });
 
 test("a release that fails does not hide the command's success", async () => {

@@ -23,10 +23,12 @@ get SIGTERM and then SIGKILL. The exit code is never 0 if one of them was killed
 
 Examples:
   quorate lock backup
+  quorate lock nightly --wait 0 -- ./report.sh
   quorate lock backup --ttl 30 -- rsync -a data/ store:/backup/`;
 
 interface LockFlags extends ClientFlags {
   readonly ttl: string;
+  readonly wait?: string;
   readonly killAfter: string;
   readonly killGroup?: true;
 }
@@ -37,6 +39,7 @@ export function makeCommand(host: Host, finish: (code: ExitCode) => void): Comma
     .argument('<name>')
     .argument('[command...]', 'the command to run under the lock, after --')
     .option('--ttl <TTL>', 'how long the lock outlives its holder: seconds, or 1500ms, 1m', '10')
+    .option('--wait <TIME>', 'fail if the lock stays busy so long; 0 tries once')
     .option('--kill-after <TIME>', 'how long the command may take to end after a lost lock', '3s')
     .option('--kill-group', 'end all processes of the command before the lock is released')
     .addHelpText('after', EXAMPLES)
@@ -55,11 +58,12 @@ async function hold(
   argumentBytes('name', name);
   const ttlMs = ttlMsOf('--ttl', flags.ttl);
   const graceMs = ttlMsOf('--kill-after', flags.killAfter);
+  const wait = flags.wait === undefined ? {} : { waitMs: waitMsOf(flags.wait) };
   const { signal } = host;
   const killsGroup = flags.killGroup === true;
   return await last(flags, host, async (clerk, options) => {
     await findCluster(clerk, options);
-    const lock = await clerk.lock(name, { ttlMs, signal, holder: processName() });
+    const lock = await clerk.lock(name, { ttlMs, signal, holder: processName(), ...wait });
     try {
       if (command.length > 0)
         return await runUnder(lock, command, { host, graceMs, ttlMs, killsGroup });
@@ -76,6 +80,10 @@ async function hold(
       });
     }
   });
+}
+
+function waitMsOf(text: string): number {
+  return /^0+(m?s)?$/.test(text) ? 0 : ttlMsOf('--wait', text);
 }
 
 function lockJson(lock: Lock, format: OutputFormat): string {

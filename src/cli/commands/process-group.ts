@@ -70,6 +70,9 @@ export class ProcessGroup {
     );
     const input = this.#watchdog?.stdin;
     if (!input) return;
+    // The search for all targets takes milliseconds, in which this process could be killed.
+    const { pid } = this.#child;
+    if (pid !== undefined) input.write(`${this.sharesTerminal ? pid : -pid}\n`);
     const track = (): void => void input.write(`${this.#targets().join(' ')}\n`);
     track();
     this.#tracker = setInterval(track, TRACK_EVERY_MS);
@@ -84,7 +87,7 @@ export class ProcessGroup {
     return this.#child.signalCode !== null;
   }
 
-  /** The ids of the processes beside the command itself. Empty where the system does not list them. */
+  /** The ids of the processes beside the command itself, where the system lists them. */
   get others(): number[] {
     const targets = this.#targets();
     const isListed = targets.some((target) => target < 0) && existsSync('/proc/self/stat');

@@ -28,7 +28,7 @@ export interface CandidacyOptions {
    * once. The code of that error's `cause` is CONFLICT, or UNREACHABLE. Default: no limit.
    */
   readonly waitMs?: number;
-  /** So long after `signal` has aborted, the place is given up, and counts as lost. Default: never. */
+  /** So long after `signal` has aborted, the place is given up as lost. Default: never. */
   readonly graceMs?: number;
   /** The release calls it if the place was lost before, and rejects if it throws. */
   readonly onLost?: (error: KvError) => unknown;
@@ -138,7 +138,12 @@ export function entrantOf(
   value: Bytes,
   options: CandidacyOptions,
 ): Entrant {
-  const { lease, signal, waitMs } = options;
+  const { lease, signal } = options;
+  // A computed rest of a deadline has fractions, and no deadline is often written as Infinity.
+  const waitMs =
+    typeof options.waitMs === 'number'
+      ? Math.min(Math.ceil(options.waitMs), CLERK_LIMITS.timeoutMsMax)
+      : options.waitMs;
   checkQueueName(name);
   expectSignal(signal);
   if (lease != null && lease.signal === undefined) {
@@ -151,7 +156,7 @@ export function entrantOf(
   if (options.onLost != null) expectFunction(options.onLost, 'onLost');
   const times = {
     ttlMs: leaseTtlOf(what, options),
-    waitMs: waitMs == null ? undefined : Math.min(waitMs, CLERK_LIMITS.timeoutMsMax),
+    waitMs: waitMs ?? undefined,
   };
   return {
     name,

@@ -8,7 +8,7 @@ import type { LeasedKey } from './leased-key.ts';
  * The time between a stop and the end of a hold.
  *
  *   held ──the caller's signal──▶ stopped, may commit ──graceMs──▶ the key is given up
- *                                                └──no graceMs: 20 s──▶ commits nothing, keeps the key
+ *                                       └──no graceMs: 20 s──▶ commits nothing, keeps the key
  *
  * Without `graceMs`, the key stays until the work returns, because work that ignores its signal may
  * still need the exclusion. A stop that comes from the loss of another key has no grace.
@@ -32,6 +32,11 @@ export function noteHolder(
   stop: AbortSignal | undefined,
 ): void {
   lossesBySignal.set(signal, [key.lost, ...((stop && lossesBySignal.get(stop)) ?? [])]);
+}
+
+/** For a signal that follows the signal of a holder, and stands for the same keys. */
+export function inheritLosses(signal: AbortSignal, from: AbortSignal): void {
+  lossesBySignal.set(signal, lossesBySignal.get(from) ?? []);
 }
 
 /** Calls `run` if the signal stands for a key that is or gets lost. The result unsubscribes. */
@@ -66,9 +71,8 @@ export class Grace {
       this.#over.abort(signal.reason);
       const said = `${what}: its work has not ended ${limitMs} ms after the stop`;
       if (graceMs === undefined) {
-        warn(
-          `${said}, and commits nothing more; it keeps its key until it ends, unless it has graceMs`,
-        );
+        const kept = 'it keeps its key until it ends, unless it has graceMs';
+        warn(`${said}, and commits nothing more; ${kept}`);
         return;
       }
       key.lose(new KvError('LEASE_LOST', said));

@@ -77,6 +77,7 @@ async function enterUntilHeld(holder: Holder, waiter: Waiter): Promise<LeasedKey
     try {
       if (triesOnce && (await isTaken(holder, name, calls))) refuse();
       key = await newKey(holder, waiter, calls);
+      limit?.heard();
       if (triesOnce && !(await putIfFree(holder, waiter, key, calls))) refuse();
       if (!triesOnce && !(await enter(holder, waiter, key))) await awaitTurn(holder, waiter, key);
       return key.hold();

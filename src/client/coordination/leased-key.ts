@@ -209,7 +209,8 @@ export class LeasedKey {
       if (others.some(({ token }) => token === 0)) return false;
       fence = { key, createRevision: entry.createRevision };
     }
-    await clerk.txn({ compares: [fence], success: [{ delete: key }] }, calls());
+    const end = await clerk.txn({ compares: [fence], success: [{ delete: key }] }, calls());
+    if (!end.succeeded && this.token !== 0) this.loss ??= this.#deletedError();
     return true;
   }
 

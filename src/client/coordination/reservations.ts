@@ -14,7 +14,8 @@ export interface Reservation {
 /**
  * Quick transactions pass the turns of slow ones, and a key that is only read has no turns. So a
  * transaction that keeps losing reserves its reads for one run. The clerk's other transactions
- * delay their commits to those keys, within their own time limits. They wait only for older reservations, so never in a circle.
+ * delay their commits to those keys, within their own time limits. They wait only for older
+ * reservations, so never in a circle.
  */
 export class Reservations {
   /** A reserved run begins after this commit, because its reads could overtake it. */

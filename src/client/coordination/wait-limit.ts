@@ -1,10 +1,11 @@
 import { KvError } from '../../api/index.ts';
 import { type Clock, setApplicationTimer, type Timer } from '../../io/index.ts';
 import { type EitherSignal, eitherOf } from '../either-signal.ts';
+import { CLERK_LIMITS } from '../limits.ts';
 
 /**
  * The `waitMs` of one caller of a lock. It counts from the moment at which the lock is found busy,
- * so a short wait never refuses a free lock. Until then, the cluster has the time of a request.
+ * so a short wait never refuses a free lock. Until then, it limits the silence of the cluster.
  */
 export class WaitLimit {
   readonly #clock: Clock;
@@ -27,7 +28,9 @@ export class WaitLimit {
     this.#clock = clock;
     this.#what = caller.what;
     this.#waitMs = caller.waitMs;
-    this.#answerMs = Math.max(caller.waitMs, requestTimeoutMs);
+    const { waitMs } = caller;
+    const spareMs = waitMs === 0 ? requestTimeoutMs : waitMs + CLERK_LIMITS.waitSpareMs;
+    this.#answerMs = Math.max(waitMs, Math.min(spareMs, requestTimeoutMs));
     this.#either = eitherOf(caller.signal, this.#late.signal);
     this.#timer = setApplicationTimer(clock, this.#answerMs, () => this.#late.abort());
   }
@@ -40,6 +43,13 @@ export class WaitLimit {
   /** True if the time, and not the caller, has ended the wait. */
   get isOver(): boolean {
     return this.#late.signal.aborted && this.signal.reason === this.#late.signal.reason;
+  }
+
+  /** The cluster has answered, but not yet told whether the lock is free. */
+  heard(): void {
+    if (this.#isBusy) return;
+    this.#timer.cancel();
+    this.#timer = setApplicationTimer(this.#clock, this.#answerMs, () => this.#late.abort());
   }
 
   /** Somebody else holds the lock. Only the first call counts. */

@@ -22,6 +22,17 @@ test('an idle clerk renews its session first, so a lost connection leaves no dou
   expect(await world.run(clerk.get('n'))).toBe('3');
 });
 
+test('on a link that is slower than half of the time to live, renewals end', async () => {
+  const world = new MachineWorld();
+  const clerk = await world.clerk({ sessionTtlMs: 1_000 });
+  const { arrivals } = world.cluster;
+  const startMs = world.clock.wallMs();
+  vi.spyOn(world.clock, 'wallMs').mockImplementation(() => startMs + 600 * arrivals.length);
+  for (const _ of [1, 2]) await world.run(clerk.increment('n'));
+  expect(await world.run(clerk.get('n'))).toBe('2');
+  expect(arrivals.length).toBeLessThan(12);
+});
+
 test.each([false, true])(
   'numbered writes under an expired name are noticed (refused: %s)',
   async (refuseExpiredSession) => {
@@ -53,7 +64,7 @@ test.each([false, true])(
   },
 );
 
-test('after a restore, resolve does not answer for another write with the same number', async () => {
+test('after a restore, resolve does not answer for another write with the same seq', async () => {
   const world = new MachineWorld();
   const setLife = (life: string): void => {
     for (const member of world.cluster.members) member.life = life;

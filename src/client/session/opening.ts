@@ -39,8 +39,8 @@ export interface SessionOptions {
 
 /**
  * One logical attempt to open a session. All retries share one nonce, even as callers come and go.
- * So the attempt never fences itself or opens two sessions. Sent again later, it renews an anonymous
- * session, or opens its successor.
+ * So the attempt never fences itself or opens two sessions. Sent again later, it renews an
+ * anonymous session, or opens its successor.
  */
 export class Opening {
   /** The idle timeout that the cluster has granted; before that, the requested one. */

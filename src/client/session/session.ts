@@ -42,6 +42,8 @@ interface Live {
   readonly opening: Opening;
   /** The sending of the last request that the session has answered. */
   activeAt: Moment;
+  /** True from a renewal until the next command. */
+  isRenewed: boolean;
   readonly window: SeqWindow<Write>;
   readonly endings: Endings;
   /** A seq whose final answer this version could not decode. The seq may still be unused. */
@@ -305,11 +307,16 @@ export class ClientSession implements Source {
       this.#state = { type: 'none' };
       this.#queue.rejectAll((write) => refused(write.what, end.code, end));
     } else if (renewed?.info.id === end.id) {
-      renewed.activeAt = sentAt;
+      // On a link that is slower than half of the time to live, renewals would never end.
+      renewed.activeAt = renewed.isRenewed ? momentOf(this.#clerk.clock) : sentAt;
+      renewed.isRenewed = true;
     } else {
       const [window, endings] = [new SeqWindow<Write>(end.lastSeq), new Endings()];
       const session = { info: end, life: this.#clerk.life(), opening, activeAt: sentAt };
-      this.#state = { type: 'open', live: { ...session, window, endings, unreadableSeq: null } };
+      this.#state = {
+        type: 'open',
+        live: { ...session, window, endings, isRenewed: false, unreadableSeq: null },
+      };
       if (end.lastSeq > 0) this.#lastUsed = { sessionId: end.id, seq: end.lastSeq };
     }
   }
@@ -354,6 +361,7 @@ export class ClientSession implements Source {
 
   #send(live: Live, slot: Slot<Write>): Outgoing {
     const { window } = live;
+    live.isRenewed = false;
     const isSkip = slot.item === null;
     const wanted = slot.item !== null && slot.item.wantedSeq !== null;
     const ackedSeq = ackedSeqFor(slot.seq, wanted, window.answeredSeq);

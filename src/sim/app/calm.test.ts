@@ -62,7 +62,7 @@ test('mistakes get one clear line', async () => {
   const never = withVirtualCluster(() => new Promise(() => {}));
   await expect(never).rejects.toThrow('the test waits, but no timer and no call is pending');
   const backwards = withVirtualCluster(({ clock }) => clock.advance(-1));
-  await expect(backwards).rejects.toThrow('clock.advance: ms: expected a whole number from 0');
+  await expect(backwards).rejects.toThrow('clock.advance: ms: expected an integer from 0');
   const nested = withVirtualCluster(() => withVirtualCluster(() => {}));
   await expect(nested).rejects.toThrow('cannot run inside another simulation');
 });
