@@ -66,7 +66,10 @@ export async function shareQueue(main: string): Promise<void> {
   );
 }
 
-/** A released worker repairs the queue when it starts. It must leave waiting jobs and events alone. */
+/**
+ * A released worker repairs the queue when it starts. One that knows no events must leave them and
+ * their jobs alone. A later one goes on with these jobs.
+ */
 async function waitBeside(present: Queue, old: Queue): Promise<void> {
   const handler: JobHandler = async (_, { step, waitFor }) => [
     await step('charge', () => 1),
@@ -78,8 +81,13 @@ async function waitBeside(present: Queue, old: Queue): Promise<void> {
   for (const id of 'ab') await untilDelayed(present, id);
   await stop();
   await present.send('a', 'paid', 'a');
-  const stopOld = start(old, () => 'old');
+  const hasEvents = 'send' in (old as object);
+  const stopOld = start(old, hasEvents ? handler : () => 'old');
   await present.send('b', 'paid', 'b');
+  if (hasEvents) {
+    for (const id of 'ab') expect(await present.result(id)).toEqual([1, id]);
+    return;
+  }
   expect(await old.result((await old.add(null, { delayMs: 1 })).id)).toBe('old');
   expect(await old.counts()).toMatchObject({ delayed: 2, failed: 0 });
   expect(await old.status('a')).toMatchObject({ state: 'pending' });
