@@ -57,9 +57,9 @@ export function noSubcommand(parent: Command): CliError {
   return usageError(`${parent.name()} ${what}: ${list}; see quorate ${parent.name()} --help`);
 }
 
-/** Omits the value of `--flag=value`, which may be a password. */
+/** Omits the value of `--flag=value` and the end of `-uroot:value`, which may be a password. */
 export function unknownFlag(word: string, command: Command): CliError {
-  const [flag = ''] = word.split('=');
+  const [flag = ''] = word.split(/[=:]/);
   return usageError(`unknown flag '${oneLine(flag)}'${flagHint(flag, command)}`);
 }
 

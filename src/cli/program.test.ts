@@ -20,6 +20,7 @@ test.each(['', 'put', 'member add'])('help %s prints that help and succeeds', as
 describe('a wrong command line ends with one line and exit code 2', () => {
   test.each<[string[], string]>([
     [['--foo'], "error: unknown flag '--foo'"],
+    [['get', 'k', '-uroot:secret'], "error: unknown flag '-uroot'"],
     [['serve', '--foo'], "error: unknown flag '--foo'"],
     [['serve', '--nmae', 'x'], "error: unknown flag '--nmae' (did you mean '--name'?)"],
     [

@@ -1,5 +1,12 @@
-/** Hides everything before the last `@` of addresses, because a password may hold any character. */
+/**
+ * Hides everything before the last `@` of addresses, and after `password=` in a query, because a
+ * password may hold any character.
+ */
 export function withoutLogin(text: string): string {
+  const rest = text.replace(/([?&]password=).*/is, '$1***');
   const at = text.lastIndexOf('@');
-  return at <= 0 ? text : `${/^\w+:\/\//.exec(text)?.[0] ?? ''}***${text.slice(at)}`;
+  if (at <= 0) return rest;
+  // That `@` may belong to the query's password.
+  const end = rest === text || at < rest.length - '***'.length ? rest.slice(at) : '';
+  return `${/^\w+:\/\//.exec(text)?.[0] ?? ''}***${end}`;
 }

@@ -78,7 +78,8 @@ const DENIED = /(authentication failed, |(?=too many wrong passwords))(?<why>.*)
 function failureOf(error: KvError, status: GrpcStatus | null, user: string): KvError {
   const why = DENIED.exec(status?.message ?? '')?.groups?.['why'];
   if (why !== undefined) {
-    const said = `cannot log in as ${JSON.stringify(user)}: ${why}`;
+    // The command line writes USER:PASSWORD, so a caller may have done that here too.
+    const said = `cannot log in as ${JSON.stringify(user.replace(/:.*/s, ':***'))}: ${why}`;
     return new KvError('LOGIN_REQUIRED', said, { cause: error });
   }
   // A lost login leaves no outcome in doubt, because the actual call was not sent.

@@ -117,6 +117,11 @@ describe('a clerk with a password', () => {
     expect(await lease.timeToLive()).not.toBeNull();
   });
 
+  it('hides a password that was written behind the user', async () => {
+    const clerk = await clerkOf({ user: 'ann:hunter2', password: 'x' });
+    expect(inspect(await errorOf(clerk.get('k')), { depth: 9 })).not.toContain('hunter2');
+  });
+
   it('fails at once when the password is wrong, with one login for many calls', async () => {
     const clerk = await clerkOf({ user: 'ann', password: 'hunter2' });
     const calls = Array.from({ length: 50 }, (_, i) => errorOf(clerk.put(`k${i}`, 'v')));
