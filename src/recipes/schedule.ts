@@ -30,8 +30,8 @@ export interface ScheduleOptions extends HoldOptions {
   /** A slower run fails with a TimeoutError, and the schedule goes on. Default: no limit. */
   readonly timeoutMs?: number;
   /**
-   * Gets the error of a failed run. The run is repeated only after an error of the store, a
-   * conflict or a lost lease. Default: a process warning.
+   * Gets the error of a failed run. The run is repeated only after an error of the store or a
+   * conflict. A lost lease only warns. Default: a process warning.
    */
   readonly onError?: (error: unknown, dueAt: Date) => unknown;
 }
@@ -232,7 +232,9 @@ async function runOverdue(
     }
   } catch (error) {
     begun.final = attempts.count(what, error);
-    if (begun.final === null && traitsOf(error).blame === 'lease') await reportRepeat(error);
+    // No release calls `onError` for a loss, so programs do not expect that.
+    const isLost = traitsOf(error).blame === 'lease';
+    if (begun.final === null && isLost) warn(`${subject} stays due`, error);
     throw error;
   }
   if (traitsOf(failure).blame !== 'store') return await fail(failure);

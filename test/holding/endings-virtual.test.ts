@@ -76,17 +76,19 @@ test.each([{ graceMs: 1_000 }, { graceMs: 1_000, timeoutMs: 600_000 }, { timeout
     }),
 );
 
-test.each(['CONFLICT', 'LEASE_LOST'])(
-  'after %s, a schedule calls onError and repeats the run, even if onError throws',
-  (code) =>
+test.each([
+  ['a conflict', ['CONFLICT'], 'onError has thrown'],
+  ['a loss', [], 'stays due'],
+])(
+  'after %s, a schedule says so and repeats the run, even if onError throws',
+  (fault, errors, said) =>
     withVirtualCluster(async ({ clerk }) => {
       const [rival, codes] = [await connect(), [] as string[]];
       await clerk.put('schedule/s/last', new Date(0).toISOString());
-      const work = async ({ tx }: Run): Promise<void> => {
+      const work = async ({ tx, run }: Run): Promise<void> => {
         tx.put('report', `${await tx.get('orders')}`);
-        if (codes.length > 0) return;
-        if (code === 'CONFLICT') await rival.increment('orders');
-        else await rival.delete({ prefix: 'schedule/s/leader/' });
+        if (fault === 'a conflict' && codes.length === 0) await rival.increment('orders');
+        if (fault === 'a loss' && run === 1) await rival.delete({ prefix: 'schedule/s/leader/' });
         await wait(2_000);
       };
       const onError = (error: unknown): never => {
@@ -94,7 +96,8 @@ test.each(['CONFLICT', 'LEASE_LOST'])(
         throw error;
       };
       await schedule(clerk, 's', '0 0 0 1 1 * 2001', work, { onError });
-      expect([codes, await clerk.get('report')]).toEqual([[code], `${await clerk.get('orders')}`]);
+      expect([codes, await clerk.get('report')]).toEqual([errors, `${await clerk.get('orders')}`]);
+      expect(vi.mocked(process.emitWarning).mock.calls.join()).toContain(said);
     }),
 );
 

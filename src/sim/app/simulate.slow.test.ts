@@ -279,8 +279,8 @@ describe('simulate', () => {
 
   test.each<[object, string]>([
     [{ seed: 3 }, 'unknown option "seed" (did you mean "seeds"?)'],
-    [{ seeds: 0 }, 'seeds: expected a whole number from 1 to 1,000,000, got 0'],
-    [{ seeds: ['7'] }, 'seeds: expected a whole number from 0 to 4,294,967,295, got "7"'],
+    [{ seeds: 0 }, 'seeds: expected an integer from 1 to 1,000,000, got 0'],
+    [{ seeds: ['7'] }, 'seeds: expected an integer from 0 to 4,294,967,295, got "7"'],
     [{ processes: {} }, 'processes: expected 1 to 100 processes, got 0'],
     [{ processes: [nothing] }, 'expected functions by name, such as { a: worker }, got an array'],
     [{ processes: { a: Promise.resolve() } }, 'processes.a: expected a function, got a promise'],
@@ -288,7 +288,7 @@ describe('simulate', () => {
       { faults: ['crash'] },
       'a list of kill, pause, network, clock, cluster, stop, downtime, got "crash"',
     ],
-    [{ faultsMs: 1e12 }, 'faultsMs: expected a whole number from 0 to 86,400,000'],
+    [{ faultsMs: 1e12 }, 'faultsMs: expected an integer from 0 to 86,400,000'],
     [{ check: true }, 'check: expected a function, got true'],
   ])('refuses %j', async (options, said) => {
     await expect(simulate({ processes, ...options })).rejects.toThrow(said);
