@@ -30,7 +30,7 @@ import {
   summary,
 } from './sim-words.ts';
 
-const SEED_MAX = 999_999;
+const SEED_MAX = 999_999_999;
 /** The default number of seeds. */
 const SEEDS_DEFAULT = 20;
 /** Runs that a planted bug may survive. */

@@ -132,7 +132,7 @@ export function numberFlag(
   range: { min: number; max: number },
 ): number | null {
   if (text === undefined) return null;
-  const value = /^\d{1,6}$/.test(text) ? Number(text) : Number.NaN;
+  const value = /^\d{1,9}$/.test(text) ? Number(text) : Number.NaN;
   if (value >= range.min && value <= range.max) return value;
   throw usageError(`${flag}: '${text}' is not a whole number from ${range.min} to ${range.max}`);
 }
