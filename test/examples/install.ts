@@ -23,7 +23,9 @@ export function install(program: string, packages: readonly string[] = []) {
   onTestFinished(async () => {
     await Promise.all(kills.map((kill) => kill()));
     rmSync(cwd, { recursive: true });
-    expect((await Promise.all(said)).join('')).not.toContain('QuorateWarning');
+    // A worker rightly reports the jobs of one that a test has killed.
+    const lines = (await Promise.all(said)).flat().join('').split('\n');
+    expect(lines.filter((line) => /QuorateWarning(?!.*its worker died)/.test(line))).toEqual([]);
   });
   return async (args: readonly string[], env: Record<string, string> = {}) => {
     const child = spawn(process.execPath, ['main.mjs', ...args], { cwd, env });

@@ -31,7 +31,7 @@ test('a schedule and a campaign go on when space comes back', async () => {
   await expect.poll(() => clerk.get('n'), PATIENCE).not.toBeNull();
   await alarm('ACTIVATE');
   const leading = whileLeader(clerk, 'boss', () => {});
-  await expect.poll(warnings, PATIENCE).toContain('schedule waits for space');
+  await expect.poll(warnings, PATIENCE).toMatch(/schedule "tick".* waits for space/);
   await expect.poll(warnings, PATIENCE).toContain('leader of "boss" waits for space');
   const runs = await clerk.get('n');
   await alarm('DEACTIVATE');
@@ -39,7 +39,7 @@ test('a schedule and a campaign go on when space comes back', async () => {
   stop.abort();
   await Promise.all([running, leading]);
   expect(errors).toEqual([]);
-  expect(warnings()).toContain('stays due');
+  expect(warnings()).not.toContain('stays due');
 });
 
 test('one signal serves many callers of a semaphore', async () => {
