@@ -40,7 +40,7 @@ export interface WatchedSchedule {
 
 type Handler = (...given: never[]) => unknown;
 
-/** What a running simulation offers. Each function leaves code outside its processes alone. */
+/** The hooks of a running simulation. They have no effect on code outside its processes. */
 export interface Simulator {
   /** The process to which the running code belongs; null in the real world. */
   currentProcess(): SimulatedProcess | null;

@@ -64,6 +64,21 @@ test.each([false, true])(
   },
 );
 
+test('an expired name is still refused after an unnumbered write and a restart', async () => {
+  const world = new MachineWorld();
+  const start = () =>
+    world.clerk({ session: 'pay', sessionTtlMs: 2_000, refuseExpiredSession: true });
+  const first = await start();
+  for (const seq of [1, 2]) await world.run(first.increment('paid', { seq }));
+  await world.run(first.close());
+  await world.clock.advanceAsync(7_000);
+  await world.run((await start()).put('started', '1'));
+  const last = await start();
+  const error = await world.run(last.increment('paid', { seq: 2 }).catch((error) => error));
+  expect(error).toMatchObject({ code: 'SESSION_LOST_UNKNOWN' });
+  expect(await world.run(last.get('paid'))).toBe('2');
+});
+
 test('after a restore, resolve does not answer for another write with the same seq', async () => {
   const world = new MachineWorld();
   const setLife = (life: string): void => {

@@ -43,7 +43,8 @@ export class NameCheck {
 
   /** Null if there is nothing to check. Only a strict check rejects. */
   of(session: OpenedSession, options: CallOptions): Promise<void> | null {
-    if (session.lastSeq > 0) return null;
+    // Unnumbered writes pass no check, so a refusal cannot rely on an earlier clerk's.
+    if (session.lastSeq > 0 && !this.isStrict) return null;
     if (this.#last?.session !== session)
       this.#last = { session, verdict: this.#ask(session, options) };
     return this.#last.verdict;
