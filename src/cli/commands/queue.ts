@@ -240,7 +240,7 @@ interface JobChange {
     id: string,
     calls: CallOptions & Pick<Flags, 'force'>,
   ) => Promise<boolean>;
-  readonly all?: typeof retryAllJobs;
+  readonly all?: typeof discardAllJobs;
 }
 
 const CHANGES = {
@@ -249,7 +249,7 @@ const CHANGES = {
     done: 'retried',
     needs: 'failed',
     one: (jobs, id, calls) => jobs.retry(id, calls),
-    all: retryAllJobs,
+    all: async (...given) => (await retryAllJobs(...given)).retried,
   },
   discard: {
     description: 'Deletes failed jobs, and frees their ids.',

@@ -37,6 +37,13 @@ export class Keys {
   readonly checkpoints: string;
   readonly paused: string;
   readonly rate: string;
+  /** See `queue/worker/long-runs.ts`. */
+  readonly longRuns: string;
+  /** See `queue/worker/stopping-runs.ts`. */
+  readonly stopping: string;
+  /** See `queue/worker/recent-suspensions.ts`. */
+  readonly suspended: string;
+  readonly #namespace: string;
 
   /** `namespace` is put before all keys. */
   constructor(name: string, namespace = '') {
@@ -54,6 +61,15 @@ export class Keys {
     this.checkpoints = `${this.root}checkpoint/`;
     this.paused = `${this.root}control/paused`;
     this.rate = `${this.root}control/rate`;
+    this.longRuns = `${this.root}control/running/`;
+    this.stopping = `${this.root}control/stopping/`;
+    this.suspended = `${this.root}control/suspended/`;
+    this.#namespace = namespace;
+  }
+
+  /** The keys of another queue in the same namespace. */
+  sibling(name: string): Keys {
+    return new Keys(name, this.#namespace);
   }
 
   /** The order keeps a job from inheriting the checkpoints of an earlier one with its id. */

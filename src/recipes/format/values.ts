@@ -19,6 +19,8 @@ export interface StoredJob {
   /** The last failure. */
   readonly error?: string | undefined;
   readonly stack?: string | undefined;
+  /** The other JSON fields of that error, such as `code` or `response`. */
+  readonly errorFields?: Record<string, unknown> | undefined;
   /** Runs in a row that ended with the loss of their worker. */
   readonly deaths?: number | undefined;
   /** Runs in a row that an error of the store ended. */
@@ -38,6 +40,14 @@ export interface StoredJob {
   readonly keepHistory?: true | undefined;
   /** The span of the `add`, as `TRACE-SPAN-FLAGS`. */
   readonly trace?: string | undefined;
+  /** The job that waits for this one, with the name of its call of `child`. */
+  readonly parent?: (JobAddress & { readonly order: string; readonly name: string }) | undefined;
+}
+
+/** A job in any queue of the same namespace. */
+export interface JobAddress {
+  readonly queue: string;
+  readonly id: string;
 }
 
 /** A job under its present key. */
@@ -73,6 +83,8 @@ export interface StoredCheckpoint {
   readonly isHandled?: true;
   /** The outermost step around this one. `retry` reopens them together. */
   readonly outer?: string | undefined;
+  /** In the row of a step's attempts: this step is a call of `child`, and waits for that job. */
+  readonly child?: JobAddress | undefined;
 }
 
 interface StoredError {
@@ -152,7 +164,24 @@ export interface StoredRate {
   readonly blocksFromMs?: number;
 }
 
+/** A run that has lasted for some seconds. Times are those of its worker's wall clock. */
+export interface StoredRun {
+  /** With `revision`, it names the job's key below `taken/`. An entry can outlast its run. */
+  readonly order: string;
+  readonly revision: number;
+  readonly sinceMs: number;
+  /** Its attempts that have lasted for some seconds too, the oldest first. */
+  readonly steps: readonly {
+    readonly name: string;
+    readonly attempt: number;
+    readonly sinceMs: number;
+  }[];
+}
+
 type Mark =
+  | { readonly runs: readonly StoredRun[] }
+  | { readonly group: string }
+  | { readonly suspendedMs: number }
   | { readonly holder?: string }
   | { readonly pausedMs: number }
   | { readonly sentMs: number }
@@ -261,6 +290,13 @@ export function rateOf(keys: Keys, row: Row): StoredRate {
 /** @throws KvError as `jobOf`. */
 export function holderOf(keys: Keys, row: Row): string {
   return decode<{ holder: string }>(keys, row, ({ holder }) => typeof holder === 'string').holder;
+}
+
+/** The oldest runs of one worker, the oldest first. @throws KvError as `jobOf`. */
+export function longRunsOf(keys: Keys, row: Row): readonly StoredRun[] {
+  const isRun = ({ sinceMs, steps }: StoredRun): boolean =>
+    Number.isFinite(sinceMs) && steps.every((step) => Number.isFinite(step.sinceMs));
+  return decode<{ runs: StoredRun[] }>(keys, row, ({ runs }) => runs.every(isRun)).runs;
 }
 
 function isJob({ id, group, attempts, keepMs }: StoredJob): boolean {

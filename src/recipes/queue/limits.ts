@@ -17,6 +17,8 @@ export const QUEUE_LIMITS = {
   stepErrorsMax: 5,
   /** Names of awaited events in a job's own value. */
   storedNamesMax: 20,
+  /** Names of steps in one error. */
+  shownNamesMax: 5,
   /** A step's pause passes in memory up to this length. The default pauses all do. */
   backoffInMemoryMsMax: 10_000,
   /** A run stays in memory so long after one of its parallel branches got an outcome. */

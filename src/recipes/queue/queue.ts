@@ -91,11 +91,12 @@ export interface Queue<Data = unknown, Result = unknown, D extends ValueAs = 'te
   failed(options?: FailedOptions): Promise<FailedJob<Data>[]>;
   /**
    * Gives a failed job and its failed step new attempts. False if no such job has failed.
-   * @throws KvError INVALID_ARGUMENT without `force`, if the handler has acted on that failure.
+   * @throws KvError INVALID_ARGUMENT without `from` or `force`, if the handler may have acted on
+   * that failure.
    */
   retry(id: string, options?: RetryOptions): Promise<boolean>;
-  /** Retries all failed jobs that need no `force`, and returns their number. */
-  retryAll(options?: CallOptions): Promise<number>;
+  /** Retries all failed jobs that `retry` accepts with these options, and returns their number. */
+  retryAll(options?: RetryOptions): Promise<number>;
   /** Deletes a failed job and frees its id. False if no such job has failed. */
   discard(id: string, options?: CallOptions): Promise<boolean>;
 }
@@ -185,8 +186,6 @@ function operatorsMethods(
   return {
     counts: onQueue('counts', countJobs),
     summary: onQueue('summary', summarize),
-    // It takes any number of jobs, so each of its requests has the whole time limit.
-    retryAll: onQueue('retryAll', (_, own, calls) => retryAllJobs(clerk, own, calls)),
     pause: onQueue('pause', (store, own, calls) => setPaused(store, own, true, calls)),
     resume: onQueue('resume', (store, own, calls) => setPaused(store, own, false, calls)),
     inspect: onJob('inspect', inspectJob),
@@ -196,6 +195,11 @@ function operatorsMethods(
       check(`${keys.what}: retry: id`, id, NAME);
       checkOptions(`${keys.what}: retry`, given, RETRY_RULES);
       return await retryJob(limited(clerk, given), keys, id, given);
+    },
+    async retryAll(given = {}) {
+      checkOptions(`${keys.what}: retryAll`, given, RETRY_RULES);
+      // It takes any number of jobs, so each of its requests has the whole time limit.
+      return (await retryAllJobs(clerk, keys, given)).retried;
     },
     async status(id, calls = {}) {
       checkCall('status', id, calls);

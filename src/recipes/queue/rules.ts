@@ -57,7 +57,11 @@ export const ADD_RULES = {
   tx: withMethod('step', 'the tx of a handler, a recipe or clerk.atomically'),
 };
 export const SEND_RULES = { ...CALL_RULES, tx: ADD_RULES.tx };
-export const RETRY_RULES = { ...CALL_RULES, force: BOOLEAN };
+const STEP_NAMES: Rule = {
+  expected: "a step's name, or an array of names",
+  accepts: (given) => [given].flat().length > 0 && [given].flat().every(NAME.accepts),
+};
+export const RETRY_RULES = { ...CALL_RULES, force: BOOLEAN, from: STEP_NAMES };
 export const STEP_RULES: Rules<StepOptions> = {
   attempts: integer(1),
   backoffMs: integer(0, keepMsMax),

@@ -158,7 +158,10 @@ export function changeQueue(asked: Asked): Promise<Done> {
       await setPaused(store, keys, type === 'pause', {});
       return { text: type === 'pause' ? 'The queue is paused.' : 'The queue runs again.' };
     }
-    const count = await (type === 'retryAll' ? retryAllJobs : discardAllJobs)(store, keys, {});
+    const count =
+      type === 'retryAll'
+        ? (await retryAllJobs(store, keys, {})).retried
+        : await discardAllJobs(store, keys, {});
     const jobs = count === 1 ? '1 job is' : `${count} jobs are`;
     return { text: `${jobs} ${type === 'retryAll' ? 'back in the queue' : 'discarded'}.` };
   });

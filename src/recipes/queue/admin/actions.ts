@@ -17,6 +17,7 @@ import { QUEUE_LIMITS } from '../limits.ts';
 import { type Found, findJob, type QueueStore, stateOf } from '../lookup.ts';
 import { advance, dueAfter, enter, fenceOf, requeue, tidy, useReserve } from '../moves.ts';
 import { type JobRows, readHistory, readRows } from '../timeline.ts';
+import { type RetryChoice, RetryPlan } from './retry-plan.ts';
 
 /* Changes by an operator. The recipe, the command and the dashboard share this code. */
 
@@ -115,10 +116,15 @@ export async function setPaused(
   return await commit(store, { compares, success: [step] }, calls);
 }
 
-/** Options of `retry`. */
-export interface RetryOptions extends CallOptions {
-  /** Runs a failed step again although the handler has acted on its failure, as with a refund. */
-  readonly force?: boolean;
+/** Options of `retry` and `retryAll`. */
+export interface RetryOptions extends CallOptions, RetryChoice {}
+
+/** A failed job that `retry` leaves alone. */
+interface Refusal {
+  /** The rest of a sentence about the job. */
+  readonly said: string;
+  /** The steps among which the operator must choose. */
+  readonly steps: readonly string[];
 }
 
 /** See `Queue.retry`. The job gets its old place. */
@@ -130,27 +136,43 @@ export async function retryJob(
 ): Promise<boolean> {
   const outcome = await tryRetry(store, keys, id, options);
   if (typeof outcome === 'boolean') return outcome;
-  const [job, step] = [id, outcome.handled].map((name) => JSON.stringify(name));
-  const said = `job ${job} ran more steps after step ${step} failed`;
-  const advice =
-    'they may have undone its work; inspect the job, then retry it with force or discard it';
-  throw new KvError('INVALID_ARGUMENT', `${keys.what}: ${said}: ${advice}`);
+  throw new KvError('INVALID_ARGUMENT', `${keys.what}: job ${JSON.stringify(id)} ${outcome.said}`);
+}
+
+function refusalOf(plan: RetryPlan, { force, from = [] }: RetryChoice): Refusal | null {
+  const listOf = (names: readonly string[]): string =>
+    names
+      .slice(0, QUEUE_LIMITS.shownNamesMax)
+      .map((name) => JSON.stringify(name))
+      .join(', ') + (names.length > QUEUE_LIMITS.shownNamesMax ? ' and more' : '');
+  const named = [from].flat();
+  const unknown = named.filter((name) => !plan.open.includes(name));
+  if (unknown.length > 0) {
+    const advice = plan.open.length > 0 ? `choose from ${listOf(plan.open)}` : 'leave out from';
+    return { said: `has no failed step ${listOf(unknown)}: ${advice}`, steps: [] };
+  }
+  if (force === true || named.length > 0 || plan.inDoubt.length === 0) return null;
+  const said = `ran more steps after step ${listOf(plan.inDoubt)} failed or fell behind`;
+  const advice = 'inspect the job, then name a step with from, retry it with force, or discard it';
+  return { said: `${said}: they may have undone its work; ${advice}`, steps: plan.inDoubt };
 }
 
 async function tryRetry(
   store: QueueStore,
   keys: Keys,
   id: string,
-  { force = false, ...calls }: RetryOptions,
-): Promise<boolean | { handled: string }> {
+  options: RetryOptions,
+): Promise<boolean | Refusal> {
+  const { force: _force, from: _from, ...calls } = options;
   const [entry] = (await store.range(keys.failed + id, calls)).entries;
   if (entry === undefined) return false;
   const failure = failureOf(keys, entry);
   const rows = await readRows(store, keys, failure, calls);
-  const handled = failure.failedSteps?.find((name) => isHandled(rows, name));
-  if (handled !== undefined && !force) return { handled };
+  const plan = new RetryPlan(failure, rows);
+  const refusal = refusalOf(plan, options);
+  if (refusal !== null) return refusal;
   const compares = [fenceOf({ entry })];
-  const reopened = reopenSteps(keys, failure, rows, force);
+  const reopened = plan.reopened(options).map((name) => reopenStep(keys, failure, rows, name));
   while (reopened.length > QUEUE_LIMITS.largeJobsMax) {
     const success = reopened.splice(-QUEUE_LIMITS.largeJobsMax).flat();
     if (!(await store.txn({ compares, success }, calls).catch(failPreparation)).succeeded)
@@ -168,6 +190,7 @@ async function tryRetry(
     keepHistory,
     trace,
     lingerMs,
+    parent: failure.parent,
     data,
   };
   const success = [
@@ -179,35 +202,16 @@ async function tryRetry(
   return await commit(store, { compares, success }, calls);
 }
 
-/** A checkpoint stores a failure only after the handler has acted on it. */
-function isHandled({ steps, retries }: JobRows, name: string): boolean {
-  return (
-    steps.get(name)?.caught !== undefined &&
-    (!retries.has(name) || retries.get(name)?.isHandled === true)
-  );
-}
-
-/** The writes for each step that gets new attempts. A failure that the handler got over stays. */
-function reopenSteps(
-  keys: Keys,
-  { id, order, failedSteps }: StoredFailure,
-  rows: JobRows,
-  force: boolean,
-): Step[][] {
-  const isReopened = (name: string): boolean => {
-    const { outer = name } = rows.retries.get(name) ?? {};
-    if (isHandled(rows, name)) return force && (failedSteps?.includes(outer) ?? true);
-    return !rows.steps.has(name) || rows.steps.get(name)?.caught !== undefined;
-  };
-  return [...new Map([...rows.steps, ...rows.retries])]
-    .filter(([name]) => isReopened(name))
-    .map(([name, { atMs, errors = [] }]) => [
-      { delete: keys.checkpointsOf(id, order) + name },
-      {
-        put: keys.checkpointsOf(id, order, 'retries') + name,
-        value: encode({ atMs, attempts: 0, errors }),
-      },
-    ]);
+/** The writes that give a step new attempts. */
+function reopenStep(keys: Keys, { id, order }: StoredFailure, rows: JobRows, name: string): Step[] {
+  const { atMs = 0, errors = [], child } = rows.retries.get(name) ?? rows.steps.get(name) ?? {};
+  return [
+    { delete: keys.checkpointsOf(id, order) + name },
+    {
+      put: keys.checkpointsOf(id, order, 'retries') + name,
+      value: encode({ atMs, attempts: 0, errors, child }),
+    },
+  ];
 }
 
 /** Deletes a failed job and frees its id, also if one of its two keys was deleted by hand. */
@@ -231,21 +235,44 @@ export async function discardJob(
   return await commit(store, { compares, success }, calls);
 }
 
-/** Retries each failed job once unless it needs `force`, and returns their number. */
-export function retryAllJobs(store: QueueStore, keys: Keys, calls: CallOptions): Promise<number> {
-  return changeAllFailed(store, keys, calls, tryRetry);
+/** The result of `retryAllJobs`. */
+export interface RetryReport {
+  readonly retried: number;
+  /** Jobs that need the operator's choice, or that lack a step of `from`. */
+  readonly skipped: number;
+  /** Some of the steps that those jobs have in doubt. */
+  readonly steps: readonly string[];
+}
+
+/** Retries each failed job once, unless `retry` would refuse it. */
+export async function retryAllJobs(
+  store: QueueStore,
+  keys: Keys,
+  options: RetryOptions,
+): Promise<RetryReport> {
+  const { force: _force, from: _from, ...calls } = options;
+  const steps = new Set<string>();
+  let skipped = 0;
+  const retried = await changeAllFailed(store, keys, calls, async (id) => {
+    const outcome = await tryRetry(store, keys, id, options);
+    if (typeof outcome === 'boolean') return outcome;
+    skipped++;
+    for (const name of outcome.steps) if (steps.size < QUEUE_LIMITS.storedNamesMax) steps.add(name);
+    return false;
+  });
+  return { retried, skipped, steps: [...steps] };
 }
 
 /** Returns the number of discarded jobs. */
 export function discardAllJobs(store: QueueStore, keys: Keys, calls: CallOptions): Promise<number> {
-  return changeAllFailed(store, keys, calls, discardJob);
+  return changeAllFailed(store, keys, calls, (id) => discardJob(store, keys, id, calls));
 }
 
 async function changeAllFailed(
   store: QueueStore,
   keys: Keys,
   calls: CallOptions,
-  change: typeof tryRetry,
+  change: (id: string) => Promise<boolean>,
 ): Promise<number> {
   const options = { ...calls, keysOnly: true, limit: QUEUE_LIMITS.movedJobsMax };
   let count = 0;
@@ -263,7 +290,7 @@ async function changeAllFailed(
     } catch (error) {
       failWith(error);
     }
-    const ends = await Promise.allSettled(ids.map((id) => change(store, keys, id, calls)));
+    const ends = await Promise.allSettled(ids.map((id) => change(id)));
     count += ends.filter((end) => end.status === 'fulfilled' && end.value === true).length;
     const errors: unknown[] = ends.flatMap((end) =>
       end.status === 'rejected' ? [end.reason] : [],

@@ -1,0 +1,94 @@
+import type { StoredFailure } from '../../format/index.ts';
+import type { JobRows } from '../timeline.ts';
+
+/*
+ * Decides which steps a `retry` runs again, without I/O. A handler may have acted on a step's
+ * failure, for example with a refund. Running that step again would then ship a refunded order.
+ * The rows do not say why a handler began a step, but they say when. So a step is in doubt if the
+ * handler began other work that it may have chosen because this step had no success:
+ *
+ * - after it saw this step's failure, if that failure has ended the job;
+ * - while this step was open, after another failure that it handled;
+ * - while this step was open, after the end of a sleep or wait, as when a deadline wins a race.
+ *
+ * If the handler has let a step's own error through, it has not gone on without that step. If it
+ * has thrown another error, any outcome may have won a race.
+ */
+
+/** The operator's choice. */
+export interface RetryChoice {
+  /** Runs every step again whose failure may have ended the job, also after a refund. */
+  readonly force?: boolean;
+  /** Runs this failed step again, or these, although the handler may have acted on the failure. */
+  readonly from?: string | readonly string[];
+}
+
+/** The steps of a failed job that have not succeeded. */
+export class RetryPlan {
+  /** Steps that have failed, or that had attempts left when the job failed. */
+  readonly open: readonly string[];
+  /** `retry` refuses the job without a choice, unless this is empty. */
+  readonly inDoubt: readonly string[];
+  readonly #rows: JobRows;
+  readonly #thrown: readonly string[] | undefined;
+
+  constructor({ failedSteps }: Pick<StoredFailure, 'failedSteps'>, rows: JobRows) {
+    const { steps, retries } = rows;
+    this.#rows = rows;
+    this.#thrown = failedSteps;
+    this.open = [...new Set([...steps.keys(), ...retries.keys()])].filter(
+      (name) => !steps.has(name) || steps.get(name)?.caught !== undefined,
+    );
+    const lastChoiceMs = this.#lastChoiceMs();
+    this.inDoubt = this.open.filter((name) =>
+      this.#isHandled(name)
+        ? failedSteps?.includes(name)
+        : !this.#isThrown(name) && (retries.get(name)?.atMs ?? 0) <= lastChoiceMs,
+    );
+  }
+
+  /** The steps that get new attempts. A failure that the handler got over stays. */
+  reopened({ force = false, from = [] }: RetryChoice): string[] {
+    const named = [from].flat();
+    return this.open.filter((name) => {
+      if (named.includes(name) || named.includes(this.#outerOf(name))) return true;
+      if (this.#isHandled(name)) return force && (!this.#thrown || this.#isThrown(name));
+      return force || !this.inDoubt.includes(name);
+    });
+  }
+
+  /** A checkpoint stores a failure only after the handler has acted on it. */
+  #isHandled(name: string): boolean {
+    const { steps, retries } = this.#rows;
+    return (
+      steps.get(name)?.caught !== undefined &&
+      (!retries.has(name) || retries.get(name)?.isHandled === true)
+    );
+  }
+
+  #isThrown(name: string): boolean {
+    return this.#thrown?.includes(this.#outerOf(name)) === true;
+  }
+
+  #outerOf(name: string): string {
+    return this.#rows.retries.get(name)?.outer ?? name;
+  }
+
+  /** The time of the last outcome that the handler may have answered with other work. */
+  #lastChoiceMs(): number {
+    const { steps, waits } = this.#rows;
+    const done = [...steps.values()].filter(
+      ({ caught, dueMs }) => caught === undefined && dueMs === undefined,
+    );
+    const startOf = ({ atMs, startedMs = atMs }: (typeof done)[number]): number => startedMs;
+    const [last] = done.toSorted((a, b) => startOf(b) - startOf(a));
+    const lastStartMs = last === undefined ? -1 : startOf(last);
+    const waitEnds = [...steps.values(), ...waits.values()].flatMap(({ endedMs }) => endedMs ?? []);
+    const stepEnds = this.#thrown ? [] : done.flatMap((row) => (row === last ? [] : row.atMs));
+    const handledEnds = this.open.flatMap((name) =>
+      this.#isHandled(name) ? (steps.get(name)?.atMs ?? []) : [],
+    );
+    const followed = [...waitEnds, ...stepEnds].filter((endMs) => endMs <= lastStartMs);
+    return Math.max(-1, ...handledEnds, ...followed);
+  }
+}
