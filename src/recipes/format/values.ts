@@ -79,6 +79,8 @@ export interface StoredCheckpoint {
   /** Failed attempts of a step since the last `retry`, and the last errors. */
   readonly attempts?: number;
   readonly errors?: readonly StoredError[];
+  /** The JSON fields of the last error, while the step has no outcome. */
+  readonly errorFields?: Record<string, unknown> | undefined;
   /** The handler began another step after it saw this step's failure. */
   readonly isHandled?: true;
   /** The outermost step around this one. `retry` reopens them together. */
