@@ -355,7 +355,7 @@ export class ClerkCore {
     const lookup = () => ({ timeoutMs: rest().timeoutMs, ...(signal && { signal }) });
     if (this.#session.isGivenUp(seq)) await this.ending(seq, lookup());
     if (this.#session.opened === null) await this.#open(patience);
-    const checked = this.#session.opened && this.#nameCheck.of(this.#session.opened, lookup());
+    const checked = this.#session.opened && this.#nameCheck.of(this.#session.opened, seq, lookup());
     if (this.#nameCheck.isStrict) await checked;
     this.#checkUsable(what, signal);
     const { opened } = this.#session;

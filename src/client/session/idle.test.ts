@@ -79,6 +79,25 @@ test('an expired name is still refused after an unnumbered write and a restart',
   expect(await world.run(last.get('paid'))).toBe('2');
 });
 
+test('after a restart, only a new numbered write under an expired name warns', async () => {
+  using warned = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+  const world = new MachineWorld();
+  const restart = async (write: (clerk: Clerk) => Promise<unknown>): Promise<number> => {
+    warned.mockClear();
+    const clerk = await world.clerk({ session: 'pay', sessionTtlMs: 2_000 });
+    await world.run(write(clerk));
+    await world.run(clerk.close());
+    return warned.mock.calls.length;
+  };
+  const pay = (seq: number) => (clerk: Clerk) => clerk.increment('paid', { seq });
+  for (const seq of [1, 2, 2, 3]) expect(await restart(pay(seq))).toBe(0);
+  await world.clock.advanceAsync(7_000);
+  expect(await restart((clerk) => clerk.put('started', '1'))).toBe(0);
+  expect(await restart(pay(2))).toBe(1);
+  expect(warned.mock.calls.join()).toContain('session "pay" has expired before');
+  expect(await restart(pay(2))).toBe(0);
+});
+
 test('after a restore, resolve does not answer for another write with the same seq', async () => {
   const world = new MachineWorld();
   const setLife = (life: string): void => {

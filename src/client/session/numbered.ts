@@ -27,8 +27,9 @@ export function errorOfRepeat(error: unknown, place: CommandPlace): unknown {
 }
 
 /**
- * The name of an expired session opens a new one, whose numbers begin at 1 again. So the first
- * numbered write of an empty session asks the cluster whether its name was used before.
+ * The name of an expired session opens a new one, whose numbers begin at 1 again. So a clerk's
+ * first numbered write asks the cluster whether its name was used before. It asks also if the
+ * session has commands, because those may be unnumbered writes, which pass no check.
  */
 export class NameCheck {
   readonly #core: Pick<Core, 'ask'>;
@@ -42,9 +43,9 @@ export class NameCheck {
   }
 
   /** Null if there is nothing to check. Only a strict check rejects. */
-  of(session: OpenedSession, options: CallOptions): Promise<void> | null {
-    // Unnumbered writes pass no check, so a refusal cannot rely on an earlier clerk's.
-    if (session.lastSeq > 0 && !this.isStrict) return null;
+  of(session: OpenedSession, seq: number, options: CallOptions): Promise<void> | null {
+    // A seq that this session has used does not run again, so a warning would be false.
+    if (seq <= session.lastSeq && !this.isStrict) return null;
     if (this.#last?.session !== session)
       this.#last = { session, verdict: this.#ask(session, options) };
     return this.#last.verdict;
@@ -65,6 +66,6 @@ export class NameCheck {
     const advice = 'give each batch its own name, and a sessionTtlMs that outlasts its restarts';
     if (this.isStrict) throw new KvError('SESSION_LOST_UNKNOWN', `${said} may have run; ${advice}`);
     const kind = { type: 'QuorateWarning', code: 'QUORATE_SESSION_EXPIRED' };
-    process.emitWarning(`${said} run again; ${advice}, or set refuseExpiredSession`, kind);
+    process.emitWarning(`${said} may run again; ${advice}, or set refuseExpiredSession`, kind);
   }
 }
