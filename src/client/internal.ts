@@ -30,5 +30,5 @@ export { asPartial, failCommit, failPreparation, inDoubt } from './in-doubt.ts';
 export { refuseUnknown } from './option-names.ts';
 export { rangeOf, txnOf } from './request.ts';
 export { rangeOutcomeOf } from './result.ts';
-export { ON_NO_SPACE } from './retries.ts';
+export { COMMITS_UNTIL, ON_NO_SPACE } from './retries.ts';
 export { randomLeaseId } from './session/expiries.ts';

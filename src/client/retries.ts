@@ -18,9 +18,13 @@ import type { Written } from './session/write-queue.ts';
 /** An option for recipes. It waits for space, and then the same commit is sent again. */
 export const ON_NO_SPACE: unique symbol = Symbol('onNoSpace');
 
+/** An option for recipes. After this signal aborts, no commit is sent. One in flight goes on. */
+export const COMMITS_UNTIL: unique symbol = Symbol('commitsUntil');
+
 export interface RetryOptions extends CallOptions {
   readonly retryForMs?: number;
   readonly [ON_NO_SPACE]?: (error: KvError) => Promise<void>;
+  readonly [COMMITS_UNTIL]?: AbortSignal;
 }
 
 interface Committed<T> {
@@ -152,6 +156,7 @@ export class Retries {
 
   async #commit(txn: Txn, isOutdated: () => boolean): Promise<Written> {
     for (const onNoSpace = this.#options[ON_NO_SPACE]; ; ) {
+      this.#options[COMMITS_UNTIL]?.throwIfAborted();
       const commit = this.#requests.write(this.#what, txn, this.#options);
       this.#core.reservations.lastCommit = commit;
       try {

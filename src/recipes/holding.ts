@@ -1,6 +1,7 @@
 import { KvError } from '../api/index.ts';
 import type { Condition, Lease, Transaction, ValueAs } from '../client/index.ts';
 import {
+  COMMITS_UNTIL,
   eitherOf,
   Grace,
   hasCode,
@@ -194,7 +195,11 @@ function fencedBy(
   let isFresh = key.uniqueValue !== null;
   const fenced = async <T>(body: Body<T>, onNoSpace?: OnNoSpace): Promise<T> => {
     let hasWrites = false;
-    const options = { ...withoutTimeout(key.lost), [ON_NO_SPACE]: onNoSpace };
+    const options = {
+      ...withoutTimeout(key.lost),
+      [ON_NO_SPACE]: onNoSpace,
+      [COMMITS_UNTIL]: over,
+    };
     const call: Promise<T> = clerk.atomically(async (tx) => {
       if (hasWrites) commits.delete(call);
       over?.throwIfAborted();

@@ -1,6 +1,7 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import { beforeEach, expect, test, vi } from 'vitest';
-import { Clerk, type KvError } from '../../src/client/index.ts';
+import { Clerk, type KvError, type Transaction } from '../../src/client/index.ts';
+import { deferred } from '../../src/lib/index.ts';
 import {
   type Held,
   once,
@@ -78,6 +79,34 @@ test('a stopped leader that never looks at its signal commits for 20 seconds', (
     expect([await clerk.get('n'), await clerk.tryLock('l')]).toEqual(['4', expect.anything()]);
     expect(warnings()).toContain('has not ended 20000 ms after the stop');
   }));
+
+test.each([{}, { graceMs: 20_000 }])(
+  'a commit that waits for a reservation does not begin after the grace (%j)',
+  (options) =>
+    withVirtualCluster(async ({ clerk }) => {
+      const [stop, reserved] = [new AbortController(), deferred<void>()];
+      let runs = 0;
+      // After two losses, the third run reserves `k` for 4 seconds.
+      const slow = async (tx: Transaction): Promise<void> => {
+        tx.put('copy', (await tx.get('k')) ?? '');
+        if (++runs < 3) await clerk.put('k', 'early');
+        else reserved.resolve();
+        await wait(4_000);
+      };
+      const work = async ({ atomically }: Held): Promise<void> => {
+        stop.abort();
+        await wait(11_000);
+        const rival = clerk.atomically(slow, { retryForMs: 60_000 });
+        await reserved.promise;
+        expect(warnings()).toBe('');
+        await atomically((tx) => tx.put('k', 'late')).finally(() => rival);
+      };
+      await Promise.allSettled([withLock(clerk, 'l', work, { ...options, signal: stop.signal })]);
+      await wait(10_000);
+      expect(warnings()).toContain('has not ended 20000 ms after the stop');
+      expect([await clerk.get('k'), await clerk.get('copy')]).toEqual(['early', 'early']);
+    }),
+);
 
 test('without graceMs, stopped work keeps its lock until it returns', () =>
   withVirtualCluster(async ({ clerk }) => {
