@@ -1,5 +1,5 @@
 import type { EntriesChunk } from '../api/index.ts';
-import { type Log, onAbort, sleep } from '../io/index.ts';
+import { backoffMs, type Log, onAbort, sleep } from '../io/index.ts';
 import { asError, deferred } from '../lib/index.ts';
 import { writeBase } from './base-writer.ts';
 import { Chain } from './chain.ts';
@@ -204,7 +204,8 @@ export class Recording {
   ): Promise<void> {
     const { source, limits, options, log, failedBases } = this.#run;
     const { signal } = this.#over;
-    const pauseMs = Math.min(limits.baseRetryMs * (2 ** failedBases - 1), limits.baseRetryMsMax);
+    const pauses = { firstMs: limits.baseRetryMs, maxMs: limits.baseRetryMsMax };
+    const pauseMs = failedBases === 0 ? 0 : backoffMs(failedBases - 1, pauses);
     await sleep(this.#run.io.clock, pauseMs, signal);
     const earlierBytes = this.#logBytes;
     this.#run.failedBases++;

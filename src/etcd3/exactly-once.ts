@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { setTimeout as pause } from 'node:timers/promises';
 import { ClientClosedError, type Etcd3 } from 'etcd3';
+import { backoffMs } from '../io/index.ts';
 import { ExactlyOnceError } from './exactly-once-error.ts';
 import { Numbers } from './numbers.ts';
 import { isDenied, renewToken, wantsLogin } from './renew-token.ts';
@@ -75,8 +76,7 @@ const NUMBERED_MAX = 50;
 /** An open gets this much more time than a write, because it makes the first connection. */
 const CONNECT_MS = 5_000;
 const TIMER_MS_MAX = 2 ** 31 - 1;
-const PAUSE_MS_MIN = 10;
-const PAUSE_MS_MAX = 500;
+const PAUSES = { firstMs: 10, maxMs: 500 };
 /** Consecutive token refusals allowed for one call. */
 const LOGINS_MAX = 5;
 
@@ -148,7 +148,8 @@ class SessionWriter {
     const endMs = deadlineMs + (this.#options.timeoutMs === 0 ? TIMEOUT_MS : 0);
     let place = await this.#take(endMs);
     let isInDoubt = false;
-    for (let pauseMs = PAUSE_MS_MIN; ; pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX)) {
+    for (let retries = 0; ; retries++) {
+      const pauseMs = backoffMs(retries, PAUSES);
       const attempt = await until(endMs, this.#attempt(call, place));
       if (attempt === null) {
         giveUp(place);
@@ -244,7 +245,8 @@ class SessionWriter {
 
   /** Retries until the seq is certainly used up, by the original write or by a no-op. */
   async #useUp(place: Place): Promise<void> {
-    for (let pauseMs = PAUSE_MS_MIN; ; pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX)) {
+    for (let retries = 0; ; retries++) {
+      const pauseMs = backoffMs(retries, PAUSES);
       const attempt = await this.#attempt(NOTHING, place);
       if (attempt.ends.some((end) => isUsedUp(end, place.seq))) {
         place.numbers.end(place.seq);
@@ -267,7 +269,8 @@ class SessionWriter {
         ? {}
         : { 'quorate-session-ttl': `${Math.ceil(sessionTtlMs / 1000)}` }),
     };
-    for (let pauseMs = PAUSE_MS_MIN; ; pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX)) {
+    for (let retries = 0; ; retries++) {
+      const pauseMs = backoffMs(retries, PAUSES);
       const attempt = await until(deadlineMs + CONNECT_MS, this.#call(STATUS, metadata));
       if (attempt === null) throw notOpened(session);
       const { error, ends } = attempt;

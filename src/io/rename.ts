@@ -1,12 +1,13 @@
 import { rename } from 'node:fs/promises';
 import { codeOf } from '../lib/index.ts';
 import { systemClock } from './clock.ts';
-import { sleep } from './wait.ts';
+import { backoffMs, sleep } from './wait.ts';
 
 /** The codes of a file that is in use on Windows. */
 const IN_USE_CODES: readonly string[] = ['EPERM', 'EACCES', 'EBUSY'];
-/** The pauses double from 1 ms, so together they take about 4 seconds. */
-const PAUSE_MS_MAX = 2_048;
+const PAUSES = { firstMs: 1, maxMs: 2_048 };
+/** Their pauses together take about 4 seconds. */
+const RETRIES_MAX = 12;
 
 /**
  * Renames a file or directory, and replaces a file at the target. Windows refuses that while anyone
@@ -14,13 +15,13 @@ const PAUSE_MS_MAX = 2_048;
  * @throws The error of `fs.rename`.
  */
 export async function renameWithRetries(from: string, to: string): Promise<void> {
-  for (let pauseMs = 1; ; pauseMs *= 2) {
+  for (let retries = 0; ; retries++) {
     try {
       return await rename(from, to);
     } catch (error) {
       const isInUse = process.platform === 'win32' && IN_USE_CODES.includes(codeOf(error) ?? '');
-      if (!isInUse || pauseMs > PAUSE_MS_MAX) throw error;
+      if (!isInUse || retries === RETRIES_MAX) throw error;
     }
-    await sleep(systemClock, pauseMs);
+    await sleep(systemClock, backoffMs(retries, PAUSES));
   }
 }

@@ -19,7 +19,7 @@ import {
   type SessionRef,
   withSeq,
 } from '../../api/index.ts';
-import type { Random } from '../../io/index.ts';
+import { backoffMs, type Random } from '../../io/index.ts';
 import { answerOf } from './answers.ts';
 import type { Connection } from './connection.ts';
 import { hasCode, isFinal, nullOn, refusalOf } from './errors.ts';
@@ -114,9 +114,12 @@ export class Sessions {
       const startMs = clock.nowMs();
       const answer = await this.#attempt({ session, ackedSeq: ref.ackedSeq }, operation);
       if (answer !== null) return answer;
-      const spreadMs = (1 + clock.nowMs() - startMs) * 2 ** conflicts;
+      const pauses = {
+        firstMs: 1 + clock.nowMs() - startMs,
+        maxMs: ON_ETCD_LIMITS.conflictPauseMsMax,
+      };
       const share = this.#random.uint32() / 2 ** 32;
-      await this.#etcd.pause(share * Math.min(spreadMs, ON_ETCD_LIMITS.conflictPauseMsMax));
+      await this.#etcd.pause(share * backoffMs(conflicts, pauses));
     }
   }
 
