@@ -62,7 +62,7 @@ export class Backup implements Run {
   }
 
   async run(): Promise<void> {
-    const { signal = this.deadline } = this.options;
+    const signal = this.options.signal ?? this.deadline;
     const archive = await Archive.open({ ...this.options, signal: this.deadline }, this.io);
     if (this.options.recipients?.some(isInHardware)) {
       this.log.warn(

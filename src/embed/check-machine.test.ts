@@ -96,11 +96,11 @@ test('wrong arguments are refused', () => {
   const one = new List();
   const make = (): List => new List();
   const calls: [unknown[], string][] = [
-    [[one, COMMANDS], 'make is an object: give a function'],
-    [[List, COMMANDS], 'make is a class: give a function'],
+    [[one, COMMANDS], 'make: expected a function that returns a new machine, got an object'],
+    [[List, COMMANDS], 'got a class'],
     [[() => one, COMMANDS], 'the same machine twice'],
-    [[() => ({}), COMMANDS], 'machine.apply is undefined'],
-    [[make, 'abc'], 'give an array of commands'],
+    [[() => ({}), COMMANDS], 'machine.apply: expected a function, got undefined'],
+    [[make, 'abc'], 'expected an array of commands'],
     [[make, []], 'commands is empty'],
     [[make, [undefined]], 'the command is missing'],
     [[make, COMMANDS, { onApplyEror: 'reject' }], 'onApplyError'],

@@ -37,13 +37,12 @@ export class ReplicaError extends Error {
 }
 recognizeCopies(ReplicaError, 'ReplicaError');
 
-/** A wrong argument, short enough for one line. */
-export function shown(value: unknown): string {
-  if (typeof value === 'function') return 'a function';
-  if (Array.isArray(value)) return 'an array';
-  if (typeof value === 'object' && value !== null) return 'an object';
-  const safe = typeof value === 'string' ? withoutLogin(value) : value;
-  return inspect(safe, { maxStringLength: 80, breakLength: Number.POSITIVE_INFINITY });
+/** The name of a member or of a property, short enough for one line. */
+export function quoted(name: string): string {
+  return inspect(withoutLogin(name), {
+    maxStringLength: 80,
+    breakLength: Number.POSITIVE_INFINITY,
+  });
 }
 
 export { grouped } from '../io/index.ts';

@@ -1,18 +1,21 @@
 import { isPromise } from 'node:util/types';
-import { type Clock, sleep, type Timer } from '../io/index.ts';
+import { type Clock, FUNCTION, type Rule, STRING, shown, sleep, type Timer } from '../io/index.ts';
 import { Replica } from '../replica/index.ts';
 import { handOver } from '../server/shared.ts';
 import type { BulkMessage, Transport } from '../transport/index.ts';
 import { type Call, Calls } from './calls.ts';
 import { Commands } from './commands.ts';
 import type { Directory } from './directory.ts';
-import { ReplicaError, reasonOf, shown } from './error.ts';
+import { ReplicaError, reasonOf } from './error.ts';
 import { Membership } from './membership.ts';
-import type { Config } from './options.ts';
+import { type Config, checkArgument } from './options.ts';
 import { addressTextOf } from './place.ts';
 import { rowNameOf, type SessionMachine } from './sessions.ts';
 import type { ReplicaCallOptions, ReplicaMember, RunningReplicaStatus } from './types.ts';
 import { decodeValue, encodeCommand } from './values.ts';
+
+const QUERY: Rule = { ...FUNCTION, expected: 'a function that reads the machine' };
+const MEMBER_NAME: Rule = { ...STRING, expected: 'the name of a member' };
 
 export interface MemberParts<M> {
   readonly config: Config;
@@ -101,10 +104,7 @@ export class EmbeddedMember<M> {
   }
 
   async read<T>(query: (machine: M) => T, options: ReplicaCallOptions = {}): Promise<T> {
-    if (typeof query !== 'function') {
-      const message = `read: query is ${shown(query)}: give a function that reads the machine`;
-      throw new ReplicaError('INVALID_ARGUMENT', message);
-    }
+    checkArgument('read: query', query, QUERY);
     return (await this.#call({ method: 'read', options, bytes: 0 }, (call) => {
       this.#watch(call, undefined);
       this.#queries.set(call, () => query(this.#parts.machine));
@@ -114,10 +114,7 @@ export class EmbeddedMember<M> {
   }
 
   async removeMember(name: string, options: ReplicaCallOptions = {}): Promise<void> {
-    if (typeof name !== 'string') {
-      const message = `removeMember: name is ${shown(name)}: give the name of a member`;
-      throw new ReplicaError('INVALID_ARGUMENT', message);
-    }
+    checkArgument('removeMember: name', name, MEMBER_NAME);
     await this.#call({ method: 'removeMember', options, bytes: 0 }, (call) => {
       this.#watch(call, name);
       this.membership.remove(name, call);

@@ -12,7 +12,7 @@ import {
 import type { Call } from './calls.ts';
 import { type ChangesParts, openChanges } from './changes.ts';
 import type { Directory } from './directory.ts';
-import { ReplicaError, shown } from './error.ts';
+import { quoted, ReplicaError } from './error.ts';
 import { EMBED_LIMITS } from './limits.ts';
 import { lineageOf } from './peers.ts';
 import { firstConfOf, type MemberList, namesOf, peerOf, urlOf } from './place.ts';
@@ -221,7 +221,7 @@ export class Membership {
     while (!ended.aborted && !(await this.#isCurrent())) await pause();
     const leavers = this.roster.members.filter((member) => member.name === name);
     if (leavers.length === 0) {
-      const text = `there is no member ${shown(name)}, only ${namesOf(this.roster.members)}`;
+      const text = `there is no member ${quoted(name)}, only ${namesOf(this.roster.members)}`;
       throw new ReplicaError('REFUSED', `removeMember: ${text}`);
     }
     const patienceMs = io.clock.nowMs() + timing.requestTimeoutMs;

@@ -25,7 +25,6 @@ test('wrong calls of startReplica get these messages', async () => {
   const changes = [
     { datadir: 'a' },
     { dataDir: '' },
-    { dataDir: '~/data' },
     { members: Object.values(three) },
     { members: { a: three.a, b: three.b } },
     { members: { a: 'http://127.0.0.1:1' } },
@@ -42,6 +41,7 @@ test('wrong calls of startReplica get these messages', async () => {
     { electionTimeoutMs: 5 },
     { snapshotCount: 0 },
     { tls: { certFile: 'a.crt' } },
+    { tls: { certFile: 'a.crt', keyFile: '~/a.key' } },
     { log: true },
     { join: [three.b] },
     { join: true },

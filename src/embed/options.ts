@@ -4,17 +4,25 @@ import { isAsyncFunction } from 'node:util/types';
 import {
   type Address,
   adaptedLog,
+  BOOLEAN,
+  booleanIn,
+  FUNCTION,
   type Io,
   integer,
   type Log,
   type LogFields,
   memoryDisk,
   numberIn,
-  type OptionNames,
+  OBJECT,
+  oneOf,
+  optionsProblemOf,
+  problemOf,
   type Rule,
+  type Rules,
   realPath,
   SIGNAL,
   type SimulatedProcess,
+  shown,
   silentLog,
   simulator,
   systemClock,
@@ -23,6 +31,7 @@ import {
   systemRandom,
   tildeProblemOf,
   unknownOptions,
+  warnOfTilde,
 } from '../io/index.ts';
 import type { ReplicaTiming } from '../replica/index.ts';
 import {
@@ -33,7 +42,7 @@ import {
   localhostAddress,
   parseUrl,
 } from '../server/shared.ts';
-import { ReplicaError, reasonOf, shown } from './error.ts';
+import { ReplicaError, reasonOf } from './error.ts';
 import { encodeState } from './guarded-machine.ts';
 import { EMBED_DEFAULTS, EMBED_LIMITS } from './limits.ts';
 import { Names, namedLog } from './named-log.ts';
@@ -41,35 +50,53 @@ import { foundingPlace, type Listed, type Place } from './place.ts';
 import type {
   CheckMachineOptions,
   Machine,
-  OnApplyError,
   ReplicaCallOptions,
   ReplicaTls,
   StartReplicaOptions,
 } from './types.ts';
 
-const OPTIONS: OptionNames<StartReplicaOptions> = {
-  dataDir: true,
-  members: true,
-  machine: true,
-  validate: true,
-  onApplyError: true,
-  name: true,
-  founding: true,
-  join: true,
-  replace: true,
-  listen: true,
-  tls: true,
-  electionTimeoutMs: true,
-  snapshotCount: true,
-  log: true,
-  signal: true,
-};
-const TLS_OPTIONS: OptionNames<ReplicaTls> = { certFile: true, keyFile: true, trustedCaFile: true };
-const MEMORY_OPTIONS: OptionNames<{ memory: true }> = { memory: true };
-const CHECK_OPTIONS: OptionNames<CheckMachineOptions> = { onApplyError: true };
-const CALL_OPTIONS: OptionNames<ReplicaCallOptions> = { timeoutMs: true, signal: true };
-
 const NAME = /^[\w.:-]{1,128}$/;
+const PATH: Rule = {
+  expected: 'a path as a string',
+  accepts: (value) => typeof value === 'string' && value.trim() !== '',
+};
+const ON_APPLY_ERROR = oneOf(['stop', 'reject']);
+const CHECKED_WITH_MEMBERS: Rule = { expected: '', accepts: () => true };
+
+const RULES: Rules<StartReplicaOptions> = {
+  dataDir: {
+    expected: `${PATH.expected}, or { memory: true }`,
+    accepts: (value) => PATH.accepts(value) || Object(value).memory === true,
+  },
+  members: { ...OBJECT, expected: "addresses by name, as { a: 'HOST:PORT' }" },
+  machine: { ...OBJECT, expected: '{ apply, save, restore }' },
+  validate: { ...FUNCTION, expected: 'a function that returns true for a good command' },
+  onApplyError: ON_APPLY_ERROR,
+  name: CHECKED_WITH_MEMBERS,
+  founding: oneOf(FOUNDING_RULES),
+  join: { ...BOOLEAN, expected: 'true or false (the addresses belong in members)' },
+  replace: {
+    expected: 'the name of a member',
+    accepts: (value) => typeof value === 'string' && NAME.test(value),
+  },
+  listen: CHECKED_WITH_MEMBERS,
+  tls: { ...OBJECT, expected: '{ certFile, keyFile, trustedCaFile }', isSecret: true },
+  electionTimeoutMs: integer(50, 50_000),
+  snapshotCount: integer(1, 1_000_000),
+  log: {
+    expected: 'the functions debug, info, warn and error, as console has them',
+    accepts: (value) =>
+      ['debug', 'info', 'warn', 'error'].every((level) => FUNCTION.accepts(Object(value)[level])),
+  },
+  signal: SIGNAL,
+};
+const TLS_RULES: Rules<ReplicaTls> = { certFile: PATH, keyFile: PATH, trustedCaFile: PATH };
+const CHECK_RULES: Rules<CheckMachineOptions> = { onApplyError: ON_APPLY_ERROR };
+const CALL_RULES: Rules<ReplicaCallOptions> = {
+  timeoutMs: integer(1, EMBED_LIMITS.timeoutMsMax),
+  signal: SIGNAL,
+};
+
 export const MEMORY_DIRECTORY = '/memory';
 
 /** Checked options. */
@@ -98,10 +125,8 @@ export interface Config extends Listed {
   readonly log: Log;
 }
 
-/** @throws ConfigError */
-export async function readConfig(given: StartReplicaOptions): Promise<Config> {
-  const options = withNumbers(given);
-  checkOptions(options);
+/** Takes the result of `checkedOptions`. @throws ConfigError */
+export async function readConfig(options: StartReplicaOptions): Promise<Config> {
   const simulated = simulator().currentProcess();
   const { dataDir, io } = await storageOf(options.dataDir, simulated);
   const localhost = simulated === null ? await localhostAddress() : '127.0.0.1';
@@ -147,15 +172,6 @@ export async function readConfig(given: StartReplicaOptions): Promise<Config> {
   };
 }
 
-/** As in `startServer`, a number may be text from a variable. */
-function withNumbers(given: StartReplicaOptions): StartReplicaOptions {
-  const texts = (['electionTimeoutMs', 'snapshotCount'] as const).filter(
-    (name) => typeof given?.[name] === 'string',
-  );
-  if (texts.length === 0) return given;
-  return { ...given, ...Object.fromEntries(texts.map((name) => [name, numberIn(given[name])])) };
-}
-
 async function storageOf(
   given: StartReplicaOptions['dataDir'],
   simulated: SimulatedProcess | null,
@@ -175,10 +191,7 @@ async function storageOf(
 
 /** @throws ReplicaError */
 export function checkCallOptions(method: string, options: ReplicaCallOptions): void {
-  const problem =
-    objectProblem('options', options, CALL_OPTIONS) ??
-    integerProblem('timeoutMs', options.timeoutMs, { min: 1, max: EMBED_LIMITS.timeoutMsMax }) ??
-    signalProblem(options.signal);
+  const problem = optionsProblemOf(options, CALL_RULES);
   if (problem !== null) throw new ReplicaError('INVALID_ARGUMENT', `${method}: ${problem}`);
 }
 
@@ -188,15 +201,18 @@ export function checkMachineProblem(
   commands: Iterable<unknown>,
   options: CheckMachineOptions,
 ): string | null {
-  if (typeof make !== 'function' || /^class\b/.test(String(make))) {
-    const given = typeof make === 'function' ? 'a class' : shown(make);
-    return `make is ${given}: give a function that returns a new machine`;
+  const wanted = 'a function that returns a new machine';
+  if (typeof make === 'function' && /^class\b/.test(String(make))) {
+    return `make: expected ${wanted}, got a class`;
   }
-  if (typeof commands !== 'object' || typeof commands?.[Symbol.iterator] !== 'function') {
-    return `commands is ${shown(commands)}: give an array of commands`;
-  }
+  const list: Rule = {
+    expected: 'an array of commands',
+    accepts: (value) => typeof value === 'object' && Symbol.iterator in Object(value),
+  };
   return (
-    objectProblem('options', options, CHECK_OPTIONS) ?? onApplyErrorProblem(options.onApplyError)
+    problemOf('make', make, { ...FUNCTION, expected: wanted }) ??
+    problemOf('commands', commands, list) ??
+    optionsProblemOf(options, CHECK_RULES)
   );
 }
 
@@ -205,18 +221,18 @@ export function refusal(problem: string, options: { cause?: unknown } = {}): Con
   return new ConfigError(`startReplica: ${problem}`, options);
 }
 
-function checkOptions(options: StartReplicaOptions): void {
+/** The options as they were meant. @throws ConfigError */
+export function checkedOptions<M extends Machine>(
+  given: StartReplicaOptions<M>,
+): StartReplicaOptions<M> {
+  const options = OBJECT.accepts(given) ? meantOptions(given) : given;
   const problem =
-    objectProblem('options', options, OPTIONS) ??
+    optionsProblemOf(options, RULES) ??
     dataDirProblem(options.dataDir) ??
+    problemOf('members', options.members, RULES.members) ??
     joinProblem(options) ??
-    validateProblem(options.validate) ??
-    onApplyErrorProblem(options.onApplyError) ??
-    integerProblem('electionTimeoutMs', options.electionTimeoutMs, { min: 50, max: 50_000 }) ??
-    integerProblem('snapshotCount', options.snapshotCount, { min: 1, max: 1_000_000 }) ??
-    signalProblem(options.signal) ??
+    asyncProblem('validate', options.validate) ??
     tlsProblem(options.tls) ??
-    logProblem(options.log) ??
     machineProblem(options.machine);
   if (problem !== null) throw refusal(problem);
   try {
@@ -224,95 +240,55 @@ function checkOptions(options: StartReplicaOptions): void {
   } catch (cause) {
     throw refusal(`machine.save failed: ${reasonOf(cause)}`, { cause });
   }
+  warnOfTilde('dataDir', options.dataDir);
+  return options;
 }
 
-function isObject(value: unknown): value is object {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
-}
-
-function objectProblem(what: string, value: unknown, known: object): string | null {
-  if (isObject(value)) return unknownOptions(value, known)[0] ?? null;
-  return `${what} is ${shown(value)}: give { ${Object.keys(known).slice(0, 3).join(', ')} }`;
+/** As in `startServer`, a number or boolean may be text from a variable, and null means absent. */
+function meantOptions<M extends Machine>(given: StartReplicaOptions<M>): StartReplicaOptions<M> {
+  const known = Object.keys(RULES).map((name) => {
+    const value: unknown = Reflect.get(given, name) ?? undefined;
+    if (name === 'electionTimeoutMs' || name === 'snapshotCount') return [name, numberIn(value)];
+    return [name, name === 'join' ? booleanIn(value) : value];
+  });
+  return { ...given, ...Object.fromEntries(known) };
 }
 
 function dataDirProblem(dataDir: StartReplicaOptions['dataDir']): string | null {
-  if (!isObject(dataDir)) return pathProblem('dataDir', dataDir);
-  if (dataDir.memory === true) return objectProblem('dataDir', dataDir, MEMORY_OPTIONS);
-  return 'dataDir is an object: give a path as a string, or { memory: true }';
+  const [unknown = null] = unknownOptions(dataDir, { memory: true });
+  return problemOf('dataDir', dataDir, RULES.dataDir) ?? unknown;
 }
 
-function joinProblem({ founding, join, replace }: StartReplicaOptions): string | null {
-  if (founding !== undefined && !FOUNDING_RULES.includes(founding)) {
-    return `founding is ${shown(founding)}: give 'all', 'majority' or 'never'`;
-  }
-  if (join !== undefined && typeof join !== 'boolean') {
-    return `join is ${shown(join)}: give true, and put the addresses into members`;
-  }
-  if (replace === undefined) return null;
-  if (typeof replace !== 'string' || !NAME.test(replace)) {
-    return `replace is ${shown(replace)}: give the name of a member`;
-  }
-  return join === false ? 'replace needs to join, but join is false: leave one out' : null;
+function joinProblem({ join, replace }: StartReplicaOptions): string | null {
+  const isAtOdds = replace !== undefined && join === false;
+  return isAtOdds ? 'replace needs to join, but join is false: leave one out' : null;
 }
 
-function validateProblem(validate: unknown): string | null {
-  if (isAsyncFunction(validate)) return 'validate is async: make it synchronous';
-  if (validate === undefined || typeof validate === 'function') return null;
-  return `validate is ${shown(validate)}: give a function that returns true for a good command`;
-}
-
-function onApplyErrorProblem(given: OnApplyError | undefined): string | null {
-  if (given === undefined || given === 'stop' || given === 'reject') return null;
-  return `onApplyError is ${shown(given)}: give 'stop' or 'reject'`;
-}
-
-function pathProblem(what: string, path: unknown): string | null {
-  const isPath = typeof path === 'string' && path.trim() !== '';
-  return isPath ? tildeProblemOf(what, path) : `${what} is ${shown(path)}: give a path as a string`;
-}
-
-function integerProblem(
-  what: string,
-  value: unknown,
-  { min, max }: { min: number; max: number },
-): string | null {
-  return ruleProblem(what, value, integer(min, max));
-}
-
-function signalProblem(signal: unknown): string | null {
-  return ruleProblem('signal', signal, SIGNAL);
-}
-
-function ruleProblem(what: string, value: unknown, { expected, accepts }: Rule): string | null {
-  return value === undefined || accepts(value)
-    ? null
-    : `${what} is ${shown(value)}: give ${expected}`;
+function asyncProblem(what: string, given: unknown): string | null {
+  return isAsyncFunction(given) ? `${what} is async: make it synchronous` : null;
 }
 
 function tlsProblem(tls: ReplicaTls | undefined): string | null {
   if (tls === undefined) return null;
-  return (
-    objectProblem('tls', tls, TLS_OPTIONS) ??
-    pathProblem('tls.certFile', tls.certFile) ??
-    pathProblem('tls.keyFile', tls.keyFile) ??
-    pathProblem('tls.trustedCaFile', tls.trustedCaFile)
-  );
-}
-
-function logProblem(log: Log | undefined): string | null {
-  const levels = ['debug', 'info', 'warn', 'error'] as const;
-  if (log === undefined || levels.every((level) => typeof log?.[level] === 'function')) return null;
-  return 'log needs the functions debug, info, warn and error, as console has them';
+  const wrongPaths = Object.entries(TLS_RULES).flatMap(([name, rule]) => {
+    const [what, path] = [`tls.${name}`, Reflect.get(tls, name)];
+    return problemOf(what, path, rule) ?? tildeProblemOf(what, path) ?? [];
+  });
+  return unknownOptions(tls, TLS_RULES)[0] ?? wrongPaths[0] ?? null;
 }
 
 export function machineProblem(machine: Machine): string | null {
-  if (!isObject(machine)) return `machine is ${shown(machine)}: give { apply, save, restore }`;
-  for (const name of ['apply', 'save', 'restore'] as const) {
-    const given = machine[name];
-    if (typeof given !== 'function') return `machine.${name} is ${shown(given)}: give a function`;
-    if (isAsyncFunction(given)) return `machine.${name} is async: make it synchronous`;
-  }
-  return null;
+  const wrongMethods = (['apply', 'save', 'restore'] as const).flatMap((name) => {
+    const [what, given] = [`machine.${name}`, machine?.[name]];
+    return problemOf(what, given, FUNCTION) ?? asyncProblem(what, given) ?? [];
+  });
+  return problemOf('machine', machine, RULES.machine) ?? wrongMethods[0] ?? null;
+}
+
+/** @throws ReplicaError if the rule refuses an argument of a replica's method. */
+export function checkArgument(what: string, value: unknown, rule: Rule): void {
+  const problem = problemOf(what, value, rule);
+  if (problem !== null) throw new ReplicaError('INVALID_ARGUMENT', problem);
 }
 
 /** Two founders survive no failure, and one of them cannot safely refill the other. */
@@ -321,9 +297,6 @@ export function wrongCount(count: number): ConfigError {
 }
 
 function membersOf(given: StartReplicaOptions['members'], localhost: string): Listed[] {
-  if (!isObject(given)) {
-    throw refusal(`members is ${shown(given)}: give addresses by name, as { a: 'HOST:PORT' }`);
-  }
   const names = Object.keys(given).sort();
   if (names.length === 0 || names.length > EMBED_LIMITS.membersMax) throw wrongCount(names.length);
   const owners = new Map<string, string>();

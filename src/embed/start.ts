@@ -4,7 +4,7 @@ import { Closers, FindingNote, Shutdown, sharesAddress } from '../server/shared.
 import { findingPlaceOf, openDirectory } from './directory.ts';
 import { reasonOf } from './error.ts';
 import { EmbeddedMember } from './member.ts';
-import { type Config, readConfig, refusal } from './options.ts';
+import { type Config, checkedOptions, readConfig, refusal } from './options.ts';
 import { lineageOf, openLinks, openNetwork, PATIENCE_MS } from './peers.ts';
 import { watchFiles } from './rescue.ts';
 import { SessionMachine } from './sessions.ts';
@@ -20,8 +20,9 @@ const usedMachines = new WeakSet<Machine>();
  * @throws ConfigError, MemberRemovedError, WalError, the signal's reason, or a system error.
  */
 export async function startReplica<M extends Machine>(
-  options: StartReplicaOptions<M>,
+  given: StartReplicaOptions<M>,
 ): Promise<RunningReplica<M>> {
+  const options = checkedOptions(given);
   const config = await readConfig(options);
   const { machine, signal } = options;
   signal?.throwIfAborted();

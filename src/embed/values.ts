@@ -1,5 +1,5 @@
 import { concatBytes, DecodeError, isBytes, jsonLossOf } from '../lib/index.ts';
-import { grouped, ReplicaError, reasonOf, shown } from './error.ts';
+import { grouped, quoted, ReplicaError, reasonOf } from './error.ts';
 import { EMBED_LIMITS } from './limits.ts';
 import { applyMarks, marksOf } from './marks.ts';
 
@@ -102,5 +102,5 @@ function refuseLoss(this: Record<string, unknown>, key: string): unknown {
   if (value === undefined && !Array.isArray(this)) return value;
   const lost = jsonLossOf(value);
   if (lost === null) return value;
-  throw new TypeError(key === '' ? lost : `${lost} at ${shown(key)}`);
+  throw new TypeError(key === '' ? lost : `${lost} at ${quoted(key)}`);
 }

@@ -326,5 +326,5 @@ test('locks, leases and reads work as they do without a session', async () => {
 
 test('a session without a name is refused at once', async () => {
   const opening = withExactlyOnce({} as Etcd3, {} as ExactlyOnceOptions);
-  await expect(opening).rejects.toThrow("pass { session: 'NAME' }");
+  await expect(opening).rejects.toThrow("as in { session: 'NAME' }");
 });

@@ -4,22 +4,10 @@ import { ClientClosedError, type Etcd3 } from 'etcd3';
 import { backoffMs } from '../io/index.ts';
 import { ExactlyOnceError } from './exactly-once-error.ts';
 import { Numbers } from './numbers.ts';
+import { checkedOptions, type ExactlyOnceOptions } from './options.ts';
 import { isDenied, renewToken, wantsLogin } from './renew-token.ts';
 import { type AttemptEnd, callWith, isKnownPool, type Pool, type PoolCall } from './scoped-call.ts';
 import { Slots } from './slots.ts';
-
-export interface ExactlyOnceOptions {
-  /** Name of the session. The last client to open it fences all earlier ones. */
-  readonly session: string;
-  /** Idle lifetime of the session in ms, rounded up to whole seconds. Default: 24 hours. */
-  readonly sessionTtlMs?: number;
-  /**
-   * The time limit of a write with its retries, in milliseconds. Default: 60,000. With 0, a write
-   * gets one attempt. Its own deadline may end it sooner. At most 50 writes are in flight, and the
-   * others wait.
-   */
-  readonly timeoutMs?: number;
-}
 
 /**
  * Opens the session and sends every write of this client through it: put, delete, transaction,
@@ -28,9 +16,7 @@ export interface ExactlyOnceOptions {
  * @throws ExactlyOnceError if no member answers in time, or the server does not support sessions.
  */
 export async function withExactlyOnce(etcd: Etcd3, options: ExactlyOnceOptions): Promise<Etcd3> {
-  if (typeof options?.session !== 'string') {
-    throw new TypeError("withExactlyOnce needs a session's name: pass { session: 'NAME' }");
-  }
+  const checked = checkedOptions(options);
   // All calls go through the pool. It is protected, but part of the published types.
   const pool = etcd['pool'];
   if (!isKnownPool(pool)) {
@@ -40,7 +26,7 @@ export async function withExactlyOnce(etcd: Etcd3, options: ExactlyOnceOptions):
   }
   if (HAS_SESSION in pool) throw new Error('this client already has a session');
   Object.defineProperty(pool, HAS_SESSION, { value: true });
-  const writer = new SessionWriter(pool, options);
+  const writer = new SessionWriter(pool, checked);
   const { exec } = pool;
   await writer.open();
   pool.exec = <T>(...[service, method, payload, callOptions]: Parameters<Pool['exec']>) => {

@@ -29,10 +29,14 @@ export { renameWithRetries } from './rename.ts';
 export { RepeatGate } from './repeat-gate.ts';
 export {
   BOOLEAN,
+  booleanIn,
   FUNCTION,
   grouped,
   integer,
+  missingSecretFileProblemOf,
   numberIn,
+  OBJECT,
+  oneOf,
   optionsProblemOf,
   problemOf,
   type Rule,

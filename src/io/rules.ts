@@ -1,4 +1,4 @@
-import { withoutLogin } from '../lib/index.ts';
+import { codeOf, withoutLogin } from '../lib/index.ts';
 import { unknownOptions, warnOnce } from './unknown-options.ts';
 
 /*
@@ -22,7 +22,7 @@ const SHOWN_BYTES_MAX = 60;
 export const FUNCTION = ofType('function', 'a function');
 export const STRING = ofType('string', 'a string');
 export const BOOLEAN = ofType('boolean', 'true or false');
-const OBJECT: Rule = {
+export const OBJECT: Rule = {
   expected: 'an object',
   accepts: (value) => typeof value === 'object' && value !== null && !Array.isArray(value),
 };
@@ -38,6 +38,15 @@ export function integer(min: number, max: number | null = null): Rule {
     expected: `an integer from ${grouped(min)}${max === null ? '' : ` to ${grouped(max)}`}`,
     accepts: (value) =>
       Number.isSafeInteger(value) && Number(value) >= min && (max === null || Number(value) <= max),
+  };
+}
+
+/** One of two or more words. */
+export function oneOf(words: readonly string[]): Rule {
+  const quoted = words.map((word) => `'${word}'`);
+  return {
+    expected: `${quoted.slice(0, -1).join(', ')} or ${quoted.at(-1)}`,
+    accepts: (value) => typeof value === 'string' && words.includes(value),
   };
 }
 
@@ -73,6 +82,12 @@ export function numberIn<T>(value: T): T | number {
   return typeof value === 'string' && /^-?\d+$/.test(value) ? Number(value) : value;
 }
 
+/** The same for true and false. An empty variable means false. */
+export function booleanIn<T>(value: T): T | boolean {
+  const isFlag = typeof value === 'string' && /^(true|1|false|0|)$/i.test(value);
+  return isFlag ? /^(true|1)$/i.test(value) : value;
+}
+
 /** The objection to a path that begins with `~`; null for any other. */
 export function tildeProblemOf(what: string, path: unknown): string | null {
   if (typeof path !== 'string' || !/^~([\\/]|$)/.test(path)) return null;
@@ -84,6 +99,13 @@ export function warnOfTilde(what: string, path: unknown): void {
   const problem = tildeProblemOf(what, path);
   const place = 'the data are in a folder named ~ in the working directory';
   if (problem !== null) warnOnce('QUORATE_TILDE', `${problem}; until then, ${place}`);
+}
+
+/** Null unless the file is missing. Node's error shows the path, which may be the secret itself. */
+export function missingSecretFileProblemOf(error: unknown): string | null {
+  const code = codeOf(error) ?? '';
+  if (!['ENOENT', 'ENOTDIR', 'ENAMETOOLONG'].includes(code)) return null;
+  return `${code}: no such file; give the path of a file, not the secret itself`;
 }
 
 /** Formats a value for a message. It names objects only, and hides the login of a URL. */

@@ -1,9 +1,11 @@
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
-import { verifyBackup } from '../../src/backup/index.ts';
+import { runBackup, verifyBackup } from '../../src/backup/index.ts';
 import { type Clerk, changeQuota } from '../../src/client/index.ts';
 import { startReplica } from '../../src/embed/index.ts';
-import { silentLog } from '../../src/io/index.ts';
+import { checkedOptions } from '../../src/embed/options.ts';
+import { withExactlyOnce } from '../../src/etcd3/index.ts';
+import { BucketError } from '../../src/io/bucket/index.ts';
 import {
   once,
   queue,
@@ -14,12 +16,13 @@ import {
 } from '../../src/recipes/index.ts';
 import { resolveDataDir } from '../../src/server/config/config.ts';
 import { type Server, startServer } from '../../src/server/index.ts';
+import { meantOptions } from '../../src/server/settings/meant-options.ts';
 
 /* Neighbouring functions follow the same rules. */
 
 const ANY = ['http://127.0.0.1:0'];
 const DUE_ONCE = '0 0 0 1 1 * 2001';
-const MACHINE = { apply: () => null, save: () => null, restore() {} };
+const MACHINE = { apply: (_command: unknown) => null, save: () => null, restore() {} };
 let member: Server;
 let namespaces = 0;
 
@@ -122,6 +125,17 @@ test('no checker of options shows a password', async () => {
     () => clerk.lock('l', { onLost: url }),
     () => startReplica({ ...replica, members: { a: url } }),
     () => startReplica({ ...replica, snapshotCount: url }),
+    () => startReplica({ ...replica, tls: 'hunter2' as never }),
+    () => startServer({ snapshotCount: url }),
+    () => startServer({ clientTls: 'hunter2' as never }),
+    () =>
+      startServer({
+        dataDir: { memory: true },
+        listenClientUrls: ANY,
+        listenPeerUrls: ANY,
+        initialRootPasswordFile: 'hunter2',
+      }),
+    () => withExactlyOnce(null as never, { session: 's', timeoutMs: url }),
     () => verifyBackup({ archive: 'a', identities: 'hunter2' as never }),
   ];
   for (const call of calls) {
@@ -129,14 +143,53 @@ test('no checker of options shows a password', async () => {
   }
 });
 
-test('both kinds of member take a number as text, and object to a tilde', async () => {
-  const options = { members: { a: '127.0.0.1:0' }, machine: MACHINE, log: silentLog };
-  await (
-    await startReplica({ ...options, dataDir: { memory: true }, electionTimeoutMs: '500' as never })
-  ).close();
-  const dataDir = join('~', 'data');
-  await expect(startReplica({ ...options, dataDir })).rejects.toThrow('only a shell expands ~');
+test('both kinds of member take text from a variable, and null for an absent option', async () => {
+  const loose = { electionTimeoutMs: '500', signal: null, log: null, founding: null } as object;
+  const options = { ...loose, dataDir: { memory: true } } as const;
+  const own = { members: { a: '127.0.0.1:0' }, machine: { ...MACHINE }, join: 'false' as never };
+  await using replica = await startReplica({ ...options, ...own, tls: null as never });
+  expect(await replica.execute(1, { signal: null as never })).toBeNull();
+  expect(await replica.read(() => 1, { signal: null as never })).toBe(1);
+  await using server = await startServer({
+    ...options,
+    listenClientUrls: ANY,
+    listenPeerUrls: ANY,
+  });
+  await server.ready;
+  // A member that looks for others combines its signal with `AbortSignal.any`, which refuses null.
+  expect(meantOptions(options)).not.toHaveProperty('signal');
+});
+
+test('a backup with a null signal gets as far as its bucket', async () => {
+  const refuse = (): never => {
+    throw new BucketError('no access', { isTransient: false });
+  };
+  const archive = { put: refuse, get: refuse, list: refuse, delete: refuse };
+  const options = { archive, endpoints: member.clientUrls, signal: null as never };
+  await expect(runBackup(options)).rejects.toThrow('no access');
+});
+
+test('both kinds of member take a path with a tilde, and warn', () => {
   using warned = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
-  expect(resolveDataDir({ dataDir }, 'a')).toBe(dataDir);
-  expect(warned.mock.calls.join()).toContain('only a shell expands ~');
+  const options = { dataDir: join('~', 'data'), members: { a: '127.0.0.1:0' }, machine: MACHINE };
+  expect(checkedOptions(options).dataDir).toBe(options.dataDir);
+  expect(resolveDataDir(options, 'a')).toBe(options.dataDir);
+  const said = expect.stringContaining('only a shell expands ~');
+  expect(warned.mock.calls.map(([text]) => text)).toEqual([said, said]);
+});
+
+test('each checker shows a wrong value, and suggests a name, in the same words', async () => {
+  using warned = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+  const [clerk, wrong] = [await newClerk(), '5s' as never];
+  const replica = { dataDir: 'unused', members: { a: '127.0.0.1:0' }, machine: MACHINE };
+  const calls = [
+    () => once(clerk, 'k', () => {}, { timeoutMs: wrong }),
+    () => startReplica({ ...replica, electionTimeoutMs: wrong }),
+    () => startServer({ electionTimeoutMs: wrong }),
+    () => withExactlyOnce(null as never, { session: 's', timeoutMs: wrong, timeout: 5 } as never),
+  ];
+  for (const call of calls) await expect(call()).rejects.toThrow(/Ms: expected .*, got "5s"$/);
+  expect(warned.mock.calls.join()).toContain(
+    '"timeout" (did you mean "timeoutMs"?); it is ignored',
+  );
 });

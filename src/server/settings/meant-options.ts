@@ -1,7 +1,17 @@
-import { adaptedLog, numberIn, screenOptions } from '../../io/index.ts';
+import {
+  adaptedLog,
+  BOOLEAN,
+  booleanIn,
+  numberIn,
+  oneOf,
+  problemOf,
+  type Rule,
+  type Rules,
+  screenOptions,
+} from '../../io/index.ts';
 import { OPTION_ROWS } from './derived.ts';
 import type { Section, Setting } from './kinds.ts';
-import { ConfigError, FOUNDING_RULES, type InitialMember, type ServerOptions } from './options.ts';
+import { ConfigError, FOUNDING_RULES, type ServerOptions } from './options.ts';
 import { OPTIONS_WITHOUT_ROW } from './table.ts';
 
 const MEANINGS = new Map([
@@ -23,6 +33,36 @@ const RISKY_IN_SECTION: Readonly<Record<Section, RegExp>> = {
 };
 const SECTIONS = Object.keys(RISKY_IN_SECTION) as Section[];
 
+/** A section that is text may be a key, and a list of members may hold a login. */
+const OPTIONS: Rule = {
+  expected: 'an object of options',
+  accepts: (value) => typeof value === 'object' && value !== null,
+  isSecret: true,
+};
+const RULES: Rules<Pick<ServerOptions, 'dataDir' | 'founding' | 'initialCluster'>> = {
+  dataDir: {
+    expected: 'a path as a string, or { memory: true }',
+    accepts: (value) => typeof value === 'string' || Object(value).memory === true,
+  },
+  founding: oneOf(FOUNDING_RULES),
+  initialCluster: {
+    expected: "[{ name, peerUrls: ['http://HOST:PORT'] }]",
+    accepts: (value) =>
+      Array.isArray(value) && value.every((member) => Array.isArray(member?.peerUrls)),
+    isSecret: true,
+  },
+};
+const LIST: Rule = {
+  expected: 'a list of strings, or one string with commas',
+  accepts: (value) => Array.isArray(value) && value.every((item) => typeof item === 'string'),
+};
+const NUMBER: Rule = {
+  expected: 'a number without a unit',
+  accepts: (value) => typeof value === 'number',
+};
+/** Programs for released builds may pass another truthy or falsy value, such as 1. */
+const FLAG: Rule = { ...BOOLEAN, accepts: (value) => typeof value !== 'string' };
+
 /**
  * The options as they were meant. Harmless unknown options only cause a warning, so programs that
  * pass one keep running.
@@ -30,20 +70,11 @@ const SECTIONS = Object.keys(RISKY_IN_SECTION) as Section[];
  */
 export function meantOptions(given: ServerOptions): ServerOptions {
   const options = shaped(given, null);
-  const { dataDir, initialCluster, log } = options;
-  if (dataDir != null && typeof dataDir !== 'string' && dataDir.memory !== true) {
-    throw wrongShape('startServer: dataDir', 'a path as a string, or { memory: true }');
+  for (const [name, rule] of Object.entries(RULES)) {
+    const value: unknown = Reflect.get(options, name);
+    if (value != null) checked(`startServer: ${name}`, value, rule);
   }
-  if (options.founding != null && !FOUNDING_RULES.includes(options.founding)) {
-    throw wrongShape('startServer: founding', "'all', 'majority' or 'never'");
-  }
-  const isMember = (member: InitialMember): boolean => Array.isArray(member?.peerUrls);
-  if (
-    initialCluster != null &&
-    !(Array.isArray(initialCluster) && initialCluster.every(isMember))
-  ) {
-    throw wrongShape('startServer: initialCluster', "[{ name, peerUrls: ['http://HOST:PORT'] }]");
-  }
+  const { log } = options;
   const sections = SECTIONS.flatMap((name) =>
     options[name] ? [[name, shaped(options[name], name)]] : [],
   );
@@ -64,14 +95,14 @@ function shapesIn(section: Section | null): Record<string, Shape> {
 
 function shaped<T extends object>(given: T, section: Section | null): T {
   const what = section === null ? 'startServer' : `startServer, ${section}`;
-  if (typeof given !== 'object' || given === null) throw wrongShape(what, 'an object of options');
+  checked(what, given, OPTIONS);
   const shapes = shapesIn(section);
   const risky = section === null ? RISKY_IN_SERVER : RISKY_IN_SECTION[section];
   const refusal = screenOptions(what, given, shapes, { meanings: MEANINGS, risky });
   if (refusal !== null) throw new ConfigError(refusal);
   const entries = Object.entries(shapes).flatMap(([name, shape]) => {
     const value: unknown = Reflect.get(given, name);
-    if (value === undefined) return [];
+    if (value === undefined || (value === null && name === 'signal')) return [];
     return [[name, value === null ? value : inShape(`${what}: ${name}`, value, shape)]];
   });
   return Object.fromEntries(entries);
@@ -80,16 +111,11 @@ function shaped<T extends object>(given: T, section: Section | null): T {
 function inShape(what: string, value: unknown, shape: Shape): unknown {
   switch (shape) {
     case 'list':
-      if (typeof value === 'string') return itemsOf(value);
-      if (Array.isArray(value) && value.every((item) => typeof item === 'string')) return value;
-      throw wrongShape(what, 'a list of strings, or one string with commas');
+      return checked(what, typeof value === 'string' ? itemsOf(value) : value, LIST);
     case 'number':
-      if (typeof numberIn(value) === 'number') return numberIn(value);
-      throw wrongShape(what, 'a number without a unit');
+      return checked(what, numberIn(value), NUMBER);
     case 'boolean':
-      if (typeof value !== 'string') return value;
-      if (/^(true|1|false|0|)$/i.test(value)) return /^(true|1)$/i.test(value);
-      throw wrongShape(what, 'true or false');
+      return checked(what, booleanIn(value), FLAG);
     case undefined:
       return value;
   }
@@ -100,7 +126,8 @@ function itemsOf(text: string): string[] {
   return text.includes('@') ? [text] : text.split(/[,\s]+/).filter((item) => item !== '');
 }
 
-/** Does not show the value, because it may hold a secret. */
-function wrongShape(what: string, wanted: string): ConfigError {
-  return new ConfigError(`${what}: expected ${wanted}`);
+function checked(what: string, value: unknown, rule: Rule): unknown {
+  const problem = problemOf(what, value, rule);
+  if (problem !== null) throw new ConfigError(problem);
+  return value;
 }

@@ -1,0 +1,43 @@
+import { problemOf, type Rule, type Rules, STRING, screenOptions } from '../io/index.ts';
+
+export interface ExactlyOnceOptions {
+  /** Name of the session. The last client to open it fences all earlier ones. */
+  readonly session: string;
+  /** Idle lifetime of the session in ms, rounded up to whole seconds. Default: 24 hours. */
+  readonly sessionTtlMs?: number;
+  /**
+   * The time limit of a write with its retries, in milliseconds. Default: 60,000. With 0, a write
+   * gets one attempt. Its own deadline may end it sooner. At most 50 writes are in flight, and the
+   * others wait.
+   */
+  readonly timeoutMs?: number;
+}
+
+/** Programs for released builds may pass a fraction, Infinity, or text from a variable. */
+const MILLISECONDS: Rule = {
+  expected: 'a number of milliseconds',
+  accepts: (value) => value === undefined || !Number.isNaN(Number(value)),
+};
+const RULES: Rules<ExactlyOnceOptions> = {
+  session: { ...STRING, expected: "a session's name, as in { session: 'NAME' }" },
+  sessionTtlMs: MILLISECONDS,
+  timeoutMs: MILLISECONDS,
+};
+
+/**
+ * The options as they were meant. An unknown one only warns, so programs that pass it keep running.
+ * @throws TypeError for a wrong value.
+ */
+export function checkedOptions(given: ExactlyOnceOptions): ExactlyOnceOptions {
+  screenOptions('withExactlyOnce', given, RULES, {});
+  for (const [name, rule] of Object.entries(RULES)) {
+    const problem = problemOf(`withExactlyOnce: ${name}`, Object(given)[name], rule);
+    if (problem !== null) throw new TypeError(problem);
+  }
+  const { session, sessionTtlMs, timeoutMs } = given;
+  return {
+    session,
+    ...(sessionTtlMs != null && { sessionTtlMs: Number(sessionTtlMs) }),
+    ...(timeoutMs != null && { timeoutMs: Number(timeoutMs) }),
+  };
+}
