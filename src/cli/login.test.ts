@@ -107,7 +107,7 @@ describe('one line says what is wrong, without the password', () => {
     ['no login', [], EXIT.failed, /login is needed/],
     ['no password', ['--user', 'ann'], EXIT.usage, /--user: has no password.*--password-file/],
     ['no user', ['--password', 'hunter2'], EXIT.usage, /--password: needs --user NAME/],
-    ['a missing file', ['--user', 'a', '--password-file', '/no/file'], EXIT.usage, /-file: ENOENT/],
+    ['a missing file', ['--user', 'a', '--password-file', 'hunter2'], EXIT.usage, /-file: ENOENT/],
     ['a directory', ['--user', 'a', '--password-file', '/'], EXIT.usage, /-file: EISDIR/],
     ['an empty file', ['--user', 'a', '--password-file', 'EMPTY'], EXIT.usage, /is empty/],
     ['a long file', ['--user', 'a', '--password-file', 'LONG'], EXIT.usage, /4096 bytes/],

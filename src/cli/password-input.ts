@@ -3,6 +3,7 @@ import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline/promises';
 import { type Readable, Writable } from 'node:stream';
+import { missingSecretFileProblemOf } from '../io/index.ts';
 import { CliError, EXIT, oneLine, reasonOf, usageError } from './exit.ts';
 import type { Host } from './host.ts';
 
@@ -16,7 +17,7 @@ export interface PasswordFile {
   readonly source: string;
 }
 
-/** @throws CliError that names the file and does not show what is in it. */
+/** @throws CliError that names the file only if it exists, and does not show what is in it. */
 export async function readPasswordFile(file: PasswordFile, host: Host): Promise<string> {
   const { path, source } = file;
   if (path === '-') {
@@ -32,6 +33,8 @@ export async function passwordIn(file: PasswordFile): Promise<string> {
     return textOf(await readStart(expanded(file.path)), file);
   } catch (cause) {
     if (cause instanceof CliError) throw cause;
+    const missing = missingSecretFileProblemOf(cause);
+    if (missing !== null) throw usageError(`${file.source}: ${missing}`);
     throw new CliError(EXIT.usage, `${file.source}: ${oneLine(reasonOf(cause))}`, { cause });
   }
 }

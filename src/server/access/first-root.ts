@@ -8,7 +8,13 @@ import {
   ROOT_ROLE,
 } from '../../api/index.ts';
 import { isBcryptHash, type StateRows } from '../../etcd/file/index.ts';
-import type { Clock, Log, LogFields, Timer } from '../../io/index.ts';
+import {
+  type Clock,
+  type Log,
+  type LogFields,
+  missingSecretFileProblemOf,
+  type Timer,
+} from '../../io/index.ts';
 import { asError } from '../../lib/index.ts';
 import type { LocalState, MemberRequests } from '../member/faces.ts';
 import { ConfigError } from '../settings/options.ts';
@@ -66,9 +72,10 @@ export async function readRootFile(flag: string, file: string): Promise<string> 
   try {
     return await readFile(file, 'utf8');
   } catch (cause) {
-    const said = asError(cause).message;
     const advice = 'once the cluster has users, the setting can be removed';
-    throw new ConfigError(`${flag}: ${said} (${advice})`, { cause });
+    const missing = missingSecretFileProblemOf(cause);
+    if (missing !== null) throw new ConfigError(`${flag}: ${missing} (${advice})`);
+    throw new ConfigError(`${flag}: ${asError(cause).message} (${advice})`, { cause });
   }
 }
 
