@@ -46,6 +46,8 @@ export {
   encode,
   failedStatus,
   failureOf,
+  graceOf,
+  groupOf,
   historyOf,
   holderOf,
   type JobAddress,

@@ -35,6 +35,10 @@ export interface StoredJob {
   readonly waitsFor?: readonly string[] | undefined;
   /** An idle run stays in memory so long, because an earlier one was suspended too early. */
   readonly lingerMs?: number | undefined;
+  /** `WORKER/MINUTE` of the mark that its suspension has left. */
+  readonly suspendedBy?: string | undefined;
+  /** Such marks have woken the job so often, and it has stored nothing since. */
+  readonly rechecks?: number | undefined;
   /** The last report before the job was suspended. */
   readonly progress?: unknown;
   readonly keepHistory?: true | undefined;
@@ -184,7 +188,7 @@ type Mark =
   | { readonly runs: readonly StoredRun[] }
   | { readonly group: string }
   | { readonly suspendedMs: number }
-  | { readonly holder?: string }
+  | { readonly holder?: string; readonly graceMs?: number }
   | { readonly pausedMs: number }
   | { readonly sentMs: number }
   | ({ readonly cancelledFrom: string | null } & Kept)
@@ -292,6 +296,17 @@ export function rateOf(keys: Keys, row: Row): StoredRate {
 /** @throws KvError as `jobOf`. */
 export function holderOf(keys: Keys, row: Row): string {
   return decode<{ holder: string }>(keys, row, ({ holder }) => typeof holder === 'string').holder;
+}
+
+/** The `graceMs` of a worker; 0 for one of release 0.4.0. @throws KvError as `jobOf`. */
+export function graceOf(keys: Keys, row: Row): number {
+  const isValid = ({ graceMs = 0 }: { graceMs?: number }): boolean => Number.isFinite(graceMs);
+  return decode(keys, row, isValid).graceMs ?? 0;
+}
+
+/** The group that a key below `control/stopping/` holds. @throws KvError as `jobOf`. */
+export function groupOf(keys: Keys, row: Row): string {
+  return decode<{ group: string }>(keys, row, ({ group }) => typeof group === 'string').group;
 }
 
 /** The oldest runs of one worker, the oldest first. @throws KvError as `jobOf`. */

@@ -4,9 +4,10 @@
  *   queue.ts rules.ts    `queue()`: the methods and their checks
  *   producer/            `add`, `send` and `result`
  *   worker/              `work`: takes jobs, runs them, and repairs the queue
- *   steps/               `step`, `sleep` and `waitFor` inside one run
+ *   steps/               `step`, `sleep`, `waitFor` and `child` inside one run
  *   admin/               an operator's calls, also for the command, dashboard and metrics
  *   moves.ts groups.ts   the transaction steps that move jobs and keep a group in order
+ *   parents.ts           the step by which a child tells its parent of its end
  *   timeline.ts          a job's steps as `inspect` shows them; tracing.ts makes their spans
  *   lookup.ts            finds a job by its id
  *
@@ -18,6 +19,7 @@ export {
   cancelJob,
   discardAllJobs,
   discardJob,
+  type RescheduleOptions,
   type RetryOptions,
   rescheduleJob,
   retryAllJobs,
@@ -47,6 +49,7 @@ export { StepError } from './steps/step-error.ts';
 export type { TimelineEntry } from './timeline.ts';
 export type {
   CheckpointRun,
+  ChildOptions,
   Job,
   JobHandler,
   JobRun,

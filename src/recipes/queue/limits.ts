@@ -21,6 +21,38 @@ export const QUEUE_LIMITS = {
   shownNamesMax: 5,
   /** A step's pause passes in memory up to this length. The default pauses all do. */
   backoffInMemoryMsMax: 10_000,
+  /** A shorter pause keeps its slot. */
+  lentPauseMsMin: 50,
+  /** Runs of one worker that stay in memory without a slot. Further pauses suspend their jobs. */
+  lentSlotsMax: 100,
+  /** A run that has waited so long for a slot goes to another worker, if one is idle. */
+  slotWaitMs: 10_000,
+  /** It goes on without a slot if all holders have stood still outside steps for so long. */
+  slotStallMs: 60_000,
+  /** After that, the worker lends no slot for so long. */
+  keepSlotsMs: 10 * 60_000,
+  /** A suspension that ends sooner needs no mark, because its job wakes anyway. */
+  markedWaitMsMin: 10_000,
+  /** Marks wake a job so often in a row. Short-lived workers would otherwise repeat it for ever. */
+  rechecksMax: 10,
+  /** Marks wake so many jobs at a time, with this pause while other jobs are ready. */
+  recheckedJobs: 20,
+  recheckPauseMs: 500,
+  /** A job that returns after so many runs earns a take for the jobs behind it. */
+  pollingRuns: 2,
+  /** A job looks this often whether an aborted function of its group has ended. */
+  groupLookPause: { firstMs: 10, maxMs: 500 },
+  /** An attempt had the worker's whole `timeoutMs` if it had this share. */
+  wholeAttemptShare: 0.9,
+  /** Operators see runs and attempts from this age on: so many of a worker, and of a run. */
+  longRunMs: 2_000,
+  longRunsMax: 200,
+  longAttemptsMax: 3,
+  /** A parent reads its child's status with this pause, which doubles after so many reads. */
+  childReadMs: 5 * 60_000,
+  childReadsPerPause: 6,
+  /** Steps that began within this time were called together. */
+  togetherMs: 5,
   /** A run stays in memory so long after one of its parallel branches got an outcome. */
   lingerMs: 250,
   /** The same for a job that went on after it was suspended. */

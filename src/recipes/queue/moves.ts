@@ -7,6 +7,7 @@ import {
   pendingStatus,
   type StoredJob,
 } from '../format/index.ts';
+import { RECIPE_LIMITS } from '../limits.ts';
 
 /*
  * The steps that move jobs and keep a group in order. The cluster chooses their branches, so
@@ -33,7 +34,33 @@ export function requeue(keys: Keys, from: string, job: StoredJob): Step[] {
 /** A job that no longer waits for anything. */
 export function woken(job: StoredJob): StoredJob {
   const dueMs = job.dueMs === undefined ? undefined : Math.min(job.dueMs, Date.now());
-  return { ...job, dueMs, sleep: undefined, retryingStep: undefined, waitsFor: undefined };
+  const waits = { sleep: undefined, retryingStep: undefined, waitsFor: undefined };
+  return { ...job, dueMs, ...waits, suspendedBy: undefined };
+}
+
+/** The key of the mark that a job's suspension has left. See worker/recent-suspensions.ts. */
+export function markOfSuspension(keys: Keys, { id, suspendedBy }: StoredJob): string | null {
+  return suspendedBy === undefined ? null : `${keys.suspended}${suspendedBy}/${id}`;
+}
+
+/** The step that writes that mark, if there is one. */
+export function markSuspension(keys: Keys, job: StoredJob): Step[] {
+  const put = markOfSuspension(keys, job);
+  return put === null ? [] : [{ put, value: encode({ suspendedMs: Date.now() }) }];
+}
+
+/** The step that deletes that mark, if there is one. */
+export function unmark(keys: Keys, job: StoredJob): Step[] {
+  const key = markOfSuspension(keys, job);
+  return key === null ? [] : [{ delete: key }];
+}
+
+/** Lets the group of a running job wait for its functions. See worker/stopping-runs.ts. */
+export function holdGroup(keys: Keys, { entry, job }: Located, graceMs: number): Step[] {
+  if (job.group === null || graceMs === 0) return [];
+  const put = keys.stopping + entry.key.slice(keys.taken.length);
+  const ttlMs = Math.max(Math.ceil(graceMs), RECIPE_LIMITS.ttlMsMin);
+  return [{ put, value: encode({ group: job.group }), ttlMs }, useReserve(keys, job.id)];
 }
 
 /** Deletes a key that never exists. A full store then accepts the command, as a worker's. */

@@ -6,6 +6,7 @@ import { type JobStatus, Keys, statusOf } from '../format/index.ts';
 import {
   cancelJob,
   discardJob,
+  type RescheduleOptions,
   type RetryOptions,
   rescheduleJob,
   retryAllJobs,
@@ -36,6 +37,7 @@ import {
   FAILED_RULES,
   LIST_RULES,
   RATE_RULES,
+  RESCHEDULE_RULES,
   RETRY_RULES,
   SEND_RULES,
   STATE,
@@ -82,7 +84,7 @@ export interface Queue<Data = unknown, Result = unknown, D extends ValueAs = 'te
   /** Removes a pending job and frees its id. After true, nothing more of the job commits. */
   cancel(id: string, options?: CallOptions): Promise<boolean>;
   /** Lets a ready, delayed or sleeping job start `delayMs` from now. False for any other. */
-  reschedule(id: string, delayMs: number, options?: CallOptions): Promise<boolean>;
+  reschedule(id: string, delayMs: number, options?: RescheduleOptions): Promise<boolean>;
   /** Workers take no more jobs until `resume`. False if the queue was paused already. */
   pause(options?: CallOptions): Promise<boolean>;
   /** False if the queue was not paused. */
@@ -130,7 +132,7 @@ export function queue(owner: Clerk, name: string, options: QueueOptions = {}): Q
   const untyped: Queue = {
     async add(data, given = {}) {
       checkOptions(`${keys.what}: add`, given, ADD_RULES);
-      return await traceAdd(keys, (trace) => producer.add(data, given, trace));
+      return await traceAdd(keys, (trace) => producer.add(data, given, { trace }));
     },
     async send(id, event, data, given = {}) {
       check(`${keys.what}: send: id`, id, NAME);
@@ -207,7 +209,8 @@ function operatorsMethods(
       return entry === null ? null : statusOf(keys, entry);
     },
     async reschedule(id, delayMs, calls = {}) {
-      checkCall('reschedule', id, calls);
+      check(`${keys.what}: reschedule: id`, id, NAME);
+      checkOptions(`${keys.what}: reschedule`, calls, RESCHEDULE_RULES);
       check(`${keys.what}: reschedule: delayMs`, delayMs, DELAY);
       return await rescheduleJob(limited(clerk, calls), keys, id, delayMs, calls);
     },

@@ -17,7 +17,7 @@ import { RECIPE_LIMITS } from '../limits.ts';
 import type { FailedOptions, ListOptions } from './admin/listing.ts';
 import { QUEUE_LIMITS } from './limits.ts';
 import { JOB_STATES } from './lookup.ts';
-import type { StepOptions, WorkOptions } from './worker/context.ts';
+import type { ChildOptions, StepOptions, WorkOptions } from './worker/context.ts';
 
 /* The arguments that the queue accepts. */
 
@@ -56,6 +56,15 @@ export const ADD_RULES = {
   keepHistory: BOOLEAN,
   tx: withMethod('step', 'the tx of a handler, a recipe or clerk.atomically'),
 };
+export const CHILD_RULES: Rules<ChildOptions> = {
+  queue: NAME,
+  group: NAME,
+  delayMs: DELAY,
+  priority: ADD_RULES.priority,
+  keepMs: KEEP,
+  keepHistory: BOOLEAN,
+};
+export const RESCHEDULE_RULES = { ...CALL_RULES, sleep: NAME };
 export const SEND_RULES = { ...CALL_RULES, tx: ADD_RULES.tx };
 const STEP_NAMES: Rule = {
   expected: "a step's name, or an array of names",
@@ -76,6 +85,7 @@ export const WORK_RULES: Rules<WorkOptions> = {
   rate: RATE,
   ...STEP_RULES,
   onError: FUNCTION,
+  keepSlotInBackoff: BOOLEAN,
 };
 export const FAILED_RULES: Rules<FailedOptions> = {
   ...CALL_RULES,

@@ -6,7 +6,9 @@ import {
   checkpointOf,
   encode,
   failureOf,
+  graceOf,
   type Keys,
+  type Located,
   orderOf,
   pendingStatus,
   runsOf,
@@ -15,7 +17,18 @@ import {
 } from '../../format/index.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
 import { type Found, findJob, type QueueStore, stateOf } from '../lookup.ts';
-import { advance, dueAfter, enter, fenceOf, requeue, tidy, useReserve } from '../moves.ts';
+import {
+  advance,
+  dueAfter,
+  enter,
+  fenceOf,
+  holdGroup,
+  requeue,
+  tidy,
+  unmark,
+  useReserve,
+} from '../moves.ts';
+import { tellParent } from '../parents.ts';
 import { type JobRows, readHistory, readRows } from '../timeline.ts';
 import { type RetryChoice, RetryPlan } from './retry-plan.ts';
 
@@ -40,11 +53,35 @@ export function cancelJob(
     ];
     if (place === null) return steps;
     const [{ key }, { group }] = [place.entry, place.job];
-    steps.push({ delete: key });
-    if (history !== undefined) steps.push(useReserve(keys, id));
+    const end = { code: 'JOB_CANCELLED', message: 'the child job was cancelled' } as const;
+    const told = tellParent(keys, place.job, end);
+    const held = await holdIfRunning(store, keys, place, calls);
+    steps.push({ delete: key }, ...unmark(keys, place.job), ...told, ...held);
+    if (held.length === 0 && (history !== undefined || told.length > 0))
+      steps.push(useReserve(keys, id));
     if (group === null || stateOf(keys, key) === 'waiting') return steps;
     return [...steps, advance(keys, group, { stem: orderOf(key), inGroup: null })];
   });
+}
+
+/** The group of a running job waits for its handler, for as long as that worker's `graceMs`. */
+async function holdIfRunning(
+  store: QueueStore,
+  keys: Keys,
+  place: Located,
+  calls: CallOptions,
+): Promise<Step[]> {
+  const { entry, job } = place;
+  if (job.group === null || stateOf(keys, entry.key) !== 'running') return [];
+  const [name] = entry.key.slice(keys.taken.length).split('/');
+  const [worker] = (await store.range(keys.workers + name, calls)).entries;
+  return worker === undefined ? [] : holdGroup(keys, place, graceOf(keys, worker));
+}
+
+/** Options of `reschedule`. */
+export interface RescheduleOptions extends CallOptions {
+  /** The sleep or the paused step whose time changes. Default: the one that `inspect` names. */
+  readonly sleep?: string;
 }
 
 /** See `Queue.reschedule`. */
@@ -53,23 +90,29 @@ export function rescheduleJob(
   keys: Keys,
   id: string,
   delayMs: number,
-  calls: CallOptions,
+  { sleep, ...calls }: RescheduleOptions,
 ): Promise<boolean> {
   const dueMs = dueAfter(delayMs);
   return changePending(store, keys, id, calls, async (place) => {
     if (place === null) return null;
     const { entry, job } = place;
     if (!['ready', 'delayed'].includes(stateOf(keys, entry.key))) return null;
-    const steps = requeue(keys, entry.key, { ...job, dueMs });
-    const name = job.sleep ?? job.retryingStep;
-    if (name === undefined) return steps;
-    const section = job.sleep === undefined ? 'retries' : 'steps';
-    const put = keys.checkpointsOf(id, orderOf(entry.key), section) + name;
-    const [row] = (await store.range(put, calls)).entries;
-    return [
-      ...steps,
-      { put, value: encode({ atMs: Date.now(), ...(row && checkpointOf(keys, row)), dueMs }) },
-    ];
+    const name = sleep ?? job.sleep ?? job.retryingStep;
+    if (name === undefined) return requeue(keys, entry.key, { ...job, dueMs });
+    for (const section of ['steps', 'retries'] as const) {
+      const put = keys.checkpointsOf(id, orderOf(entry.key), section) + name;
+      const [found] = (await store.range(put, calls)).entries;
+      if (found === undefined) continue;
+      const row = checkpointOf(keys, found);
+      if (row.dueMs === undefined || row.isOver === true) break;
+      // Another wait of the job may end sooner.
+      const firstMs = Number(job.dueMs) < row.dueMs ? Math.min(Number(job.dueMs), dueMs) : dueMs;
+      const steps = requeue(keys, entry.key, { ...job, dueMs: firstMs });
+      return [...steps, { put, value: encode({ ...row, dueMs }) }];
+    }
+    if (sleep !== undefined) return null;
+    // Release 0.2.0 leaves the name of an earlier sleep in the job.
+    return requeue(keys, entry.key, { ...job, dueMs });
   });
 }
 

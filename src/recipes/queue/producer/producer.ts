@@ -3,7 +3,14 @@ import type { CallOptions, Clerk, Step, Transaction, ValueAs } from '../../../cl
 import { nextTick } from '../../../io/index.ts';
 import { equalBytes, utf8String } from '../../../lib/index.ts';
 import { hasCode } from '../../failures.ts';
-import { encode, Keys, pendingStatus, rankOf, withField } from '../../format/index.ts';
+import {
+  encode,
+  Keys,
+  pendingStatus,
+  rankOf,
+  type StoredJob,
+  withField,
+} from '../../format/index.ts';
 import { jsonOf, refuseLoss } from '../../json.ts';
 import { packed, type Share } from '../batches.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
@@ -37,6 +44,7 @@ export interface AddOutcome {
   readonly added: boolean;
 }
 
+type Origin = Pick<StoredJob, 'trace' | 'parent'>;
 type Kept = Pick<AddOptions, 'keepMs' | 'keepHistory'>;
 
 /** An `add` outside a transaction. */
@@ -84,7 +92,7 @@ export class Producer {
     this.#defaults = defaults;
   }
 
-  async add(data: unknown, options: AddOptions, trace?: string): Promise<AddOutcome> {
+  async add(data: unknown, options: AddOptions, origin: Origin = {}): Promise<AddOutcome> {
     const {
       id: given,
       group = null,
@@ -119,7 +127,8 @@ export class Producer {
       keepMs,
       dueMs,
       keepHistory: keepHistory || undefined,
-      trace,
+      trace: origin.trace,
+      parent: origin.parent,
       data: undefined,
     };
     const value = withField(encode(job), 'data', json);

@@ -13,8 +13,10 @@ import {
 import { withoutTimeout } from '../../holding.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
 import { fenceOf } from '../moves.ts';
+import type { Activity } from '../worker/activity.ts';
 import { type WorkerContext, write } from '../worker/context.ts';
 import type { HandlerScheduler } from '../worker/handler-scheduler.ts';
+import type { Slot } from '../worker/slots.ts';
 import type { StallMonitor } from '../worker/stall-monitor.ts';
 import { OutcomeOrder } from './outcome-order.ts';
 
@@ -23,6 +25,12 @@ export interface Call {
   readonly context: WorkerContext;
   readonly scheduler: HandlerScheduler;
   readonly stalls: StallMonitor;
+  readonly activity: Activity;
+  readonly slot: Slot;
+  /** Waits until the rate allows a retry, and counts it. False if the signal has aborted. */
+  readonly bookRetry: (signal: AbortSignal) => Promise<boolean>;
+  /** The time on the worker's clock at which it was told to stop; null before. */
+  readonly stoppedMs: () => number | null;
   readonly taken: Located;
   /** Calls of the handler since the job was taken, with this one. */
   readonly calls: number;

@@ -24,6 +24,7 @@ export class OutcomeOrder {
   /** Set while an outcome waits for a stored one, for which changed code may never ask. */
   #timer: Timer | undefined;
   #replayed = 0;
+  #hasSkipped = false;
 
   constructor(clock: Clock, scheduler: HandlerScheduler) {
     this.#clock = clock;
@@ -97,17 +98,24 @@ export class OutcomeOrder {
     }
   }
 
-  /** The handler may await something of its own first. It gets as long as it once had. */
+  /**
+   * The handler may await something of its own first. It gets as long as it once had, and a second
+   * more. But after one outcome was skipped, the code has probably changed, and a removed step of a
+   * loop must not cost that second in each round. A sibling of the waiting call gets no time then.
+   */
   #skipLater(missing: Map<string, StoredCheckpoint>, sinceMs: number): Timer {
     const { min, max } = QUEUE_LIMITS.replayWaitMs;
     const [first] = missing.values();
     const overlapMs = Math.max(0, (first?.endedMs ?? first?.atMs ?? 0) - sinceMs);
+    const apartMs = Math.abs((first?.startedMs ?? first?.atMs ?? 0) - sinceMs);
+    const laterMs = apartMs <= QUEUE_LIMITS.togetherMs ? 0 : overlapMs;
     const skip = (): void => {
       this.#timer = undefined;
+      this.#hasSkipped = true;
       for (const key of missing.keys())
         if (this.#slots.get(key)?.asked === null) this.#slots.delete(key);
       this.#deliverSoon();
     };
-    return this.#clock.setTimer(Math.min(min + overlapMs, max), skip);
+    return this.#clock.setTimer(Math.min(this.#hasSkipped ? laterMs : min + overlapMs, max), skip);
   }
 }

@@ -20,7 +20,7 @@ import {
 } from '../worker/failed-runs.ts';
 import { nextState, type RunEnd } from '../worker/retry-policy.ts';
 import type { Call, CheckpointStore } from './checkpoint-store.ts';
-import { failedStepsOf, fieldsOf } from './step-error.ts';
+import { detailsOf, failedStepsOf, fieldsOf } from './step-error.ts';
 
 /** One call of a step's function. */
 export class StepScope implements Scope {
@@ -28,14 +28,21 @@ export class StepScope implements Scope {
   readonly call: Call;
   readonly tx: HandlerTx;
   readonly name: string;
+  readonly step: OpenStep;
+  /** On the worker's clock. */
+  readonly sinceMs: number;
   readonly key = null;
   hasEnded = false;
+  /** True once its function has called another step. */
+  hasInner = false;
 
-  constructor({ what, name, call }: OpenStep, tx: HandlerTx) {
-    this.what = what;
-    this.name = name;
-    this.call = call;
+  constructor(step: OpenStep, tx: HandlerTx) {
+    this.what = step.what;
+    this.name = step.name;
+    this.call = step.call;
     this.tx = tx;
+    this.step = step;
+    this.sinceMs = step.call.context.clock.nowMs();
   }
 
   isOpen(): boolean {
@@ -58,6 +65,8 @@ export interface OpenStep {
   /** The name of the outermost step around it. */
   readonly outer: string | undefined;
   readonly checkUse: (tx: HandlerTx) => void;
+  /** Has the attempts of this call that have neither ended nor run out of time. */
+  readonly running: Set<StepScope>;
 }
 
 /**
@@ -108,11 +117,19 @@ export async function attemptStep(step: OpenStep): Promise<{ error: unknown } | 
 }
 
 async function callWork(step: OpenStep, tx: HandlerTx): Promise<unknown> {
-  const { call, store, name, what, work } = step;
+  const { call, store, name, what, running } = step;
   const [{ timeoutMs }, { signal }] = [step.options, call.stop];
   const attempt = (store.get(store.keyOf('retries', name))?.attempts ?? 0) + 1;
   const given = { tx: tx.shown, key: `${orderOf(call.taken.entry.key)}:${name}`, attempt };
   const scope = new StepScope(step, tx);
+  const work = async (run: StepRun): Promise<unknown> => {
+    const end = call.activity.begin({ name, attempt, sinceMs: Date.now() });
+    try {
+      return await step.work(run);
+    } finally {
+      end();
+    }
+  };
   const run = async (): Promise<unknown> =>
     timeoutMs === undefined
       ? await work({ ...given, signal })
@@ -123,19 +140,26 @@ async function callWork(step: OpenStep, tx: HandlerTx): Promise<unknown> {
           work,
         );
   call.stalls.count('steps', 1);
+  running.add(scope);
   try {
     return await traceStep(call.stop, name, attempt, () => runInScope(scope, run));
   } finally {
     scope.hasEnded = true;
+    running.delete(scope);
     call.stalls.count('steps', -1);
   }
 }
 
 /**
  * Stores a failed attempt with the time of the next one, or with the step's final failure.
+ * Returns false, and stores nothing, for a final failure that is not allowed.
  * @throws the error if the store has caused it. The job then runs again.
  */
-export async function recordAttempt(step: OpenStep, error: unknown): Promise<void> {
+export async function recordAttempt(
+  step: OpenStep,
+  error: unknown,
+  mayBeLast = true,
+): Promise<boolean> {
   const { call, store, name, what, startedMs, isOptional } = step;
   const { timeoutMs: _, ...own } = step.options;
   const given = Object.entries(own).filter(([, value]) => value !== undefined);
@@ -149,12 +173,14 @@ export async function recordAttempt(step: OpenStep, error: unknown): Promise<voi
   const end = await endOf(step, error, () => mayRetry(context, job, error));
   const next = nextState({ attempts }, end, policyOf(context));
   const [{ action, dueMs }, atMs] = [next, Date.now()];
+  if (action === 'fail' && !mayBeLast) return false;
   const last = action === 'delay' ? [] : [{ atMs, message: textOf(error) }];
   const row = {
     atMs: startedMs,
     attempts: next.counters.attempts,
     errors: [...errors, ...last].slice(-QUEUE_LIMITS.stepErrorsMax),
     stack: action === 'delay' ? undefined : stackOf(error),
+    errorFields: action === 'retry' ? detailsOf(error) : undefined,
     dueMs,
     outer: step.outer,
   };
@@ -170,6 +196,7 @@ export async function recordAttempt(step: OpenStep, error: unknown): Promise<voi
     store.hasProgress = true;
   } else await store.put({ [retries]: row });
   if (action !== 'delay') report(context, { job, error, next, step: what }).catch(call.failWorker);
+  return true;
 }
 
 async function endOf(
@@ -179,7 +206,9 @@ async function endOf(
 ): Promise<RunEnd> {
   const [{ clerk, keys }, { blame }, hasProgress] = [call.context, traitsOf(error), false];
   if (error instanceof Postponement) return { type: 'postponed', dueMs: error.dueMs, hasProgress };
-  if (blame === 'store') throw error;
+  // From that limit on, such errors would cost the job's attempts, and no `catch` would run.
+  const isExcused = (call.taken.job.excuses ?? 0) < QUEUE_LIMITS.storeErrorsMax;
+  if (blame === 'store' && isExcused) throw error;
   const isLate = options.timeoutMs !== undefined && Object(error).name === 'TimeoutError';
   if (
     isLate &&

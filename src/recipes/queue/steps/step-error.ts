@@ -50,6 +50,18 @@ export function fieldsOf(error: unknown): Record<string, unknown> {
   }
 }
 
+/** The fields of an error that its text lacks; undefined if there are none. */
+export function detailsOf(error: unknown): Record<string, unknown> | undefined {
+  if (typeof error !== 'object' || error === null || Array.isArray(error)) return undefined;
+  try {
+    const { name: _name, message: _message, step: _step, ...rest } = fieldsOf(error);
+    return Object.keys(rest).length === 0 ? undefined : rest;
+  } catch (thrown) {
+    // A getter of the application's error must not end the worker.
+    return { unreadable: String(Object(thrown).message) };
+  }
+}
+
 function copyOf(value: unknown, depth: number): unknown {
   const { errorCharactersMax, errorFieldsMax } = QUEUE_LIMITS;
   if (typeof value === 'string') return value.slice(0, errorCharactersMax);

@@ -14,10 +14,13 @@ import { NEVER_MS, type StoredCheckpoint } from '../../format/index.ts';
 import { HandlerTx } from '../handler-tx.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
 import { dueAfter } from '../moves.ts';
-import { DELAY, STEP_RULES } from '../rules.ts';
-import type { StepOptions, WaitOptions } from '../worker/context.ts';
+import { CHILD_RULES, DELAY, STEP_RULES } from '../rules.ts';
+import type { ChildOptions, StepOptions, WaitOptions } from '../worker/context.ts';
 import { Postponement } from '../worker/failed-runs.ts';
+import { Admission, type Place } from './admission.ts';
 import { type Call, CheckpointStore } from './checkpoint-store.ts';
+import { Child } from './child.ts';
+import type { CutAttempt } from './cut-attempts.ts';
 import { SeenFailures } from './seen-failures.ts';
 import { attemptStep, type OpenStep, recordAttempt, StepScope } from './step-attempt.ts';
 import { failedStepsOf, fieldsOf, StepError } from './step-error.ts';
@@ -26,25 +29,24 @@ import { type Wait, Waits } from './waits.ts';
 /** A handler without steps or waits makes none of these, and reads nothing. */
 interface Parts {
   readonly store: CheckpointStore;
+  readonly admission: Admission;
   readonly waits: Waits;
   readonly failures: SeenFailures;
   /** The keys that this call has used, each with the step around it. */
   readonly used: Map<string, StepScope | null>;
   /** An outer step's next attempt joins its inner ones, which may still run. */
   readonly nested: Map<string, Promise<Outcome>>;
+  readonly running: Set<StepScope>;
 }
 
-type Surroundings = Pick<Wait, 'scopes' | 'possibleLocks'>;
-type Kind = 'step' | 'checkpoint' | 'sleep' | 'waitFor';
+type Surroundings = Pick<Wait, 'scopes' | 'possibleLocks' | 'round'>;
+type Kind = 'step' | 'checkpoint' | 'sleep' | 'waitFor' | 'child';
 
 /** One call of a function of `JobRun`. */
-interface Request extends Parts, Surroundings {
+interface Request extends Parts, Surroundings, Place {
   readonly name: string;
-  readonly what: string;
   /** The key of its outcome. */
   readonly key: string;
-  /** It is inside a step, which a later run may skip. */
-  readonly isNested: boolean;
 }
 
 type Outcome = { readonly value: unknown } | { readonly error: unknown };
@@ -65,6 +67,9 @@ export class StepRunner {
   #view: 'none' | 'fixed' | 'read' | 'stale' = 'none';
   #isClosed = false;
   #rejections = 0;
+  #outcomes = 0;
+  /** Notes that the handler's own code has ended, or will never go on. */
+  #endHandler = (): void => {};
   /** False while the handler has called only functions of release 0.3.0. */
   #usesSteps = false;
   /** True if the handler has failed, and its other branches may still undo their work. */
@@ -84,13 +89,22 @@ export class StepRunner {
 
   /** True while the run waits for the queue, and not for the handler's code. */
   get isWaiting(): boolean {
-    return (
-      this.#parts !== null && (this.#parts.waits.isIdle || this.#parts.store.order.isReplaying)
+    if (this.#parts === null) return false;
+    const { waits, store, admission, running } = this.#parts;
+    return waits.isIdle || store.order.isReplaying || (admission.waiting > 0 && running.size === 0);
+  }
+
+  /** The attempts of steps that run now. */
+  get attempts(): CutAttempt[] {
+    const nowMs = this.#call.context.clock.nowMs();
+    return [...(this.#parts?.running ?? [])].flatMap((scope) =>
+      scope.step.kind === 'step' ? { scope, tookMs: nowMs - scope.sinceMs } : [],
     );
   }
 
   /** Runs the handler, and waits until its running attempts are stored. */
   async run(handler: () => unknown): Promise<unknown> {
+    this.#endHandler = this.#call.activity.begin(null);
     try {
       const result = await handler();
       this.#noteReturn(null);
@@ -165,6 +179,15 @@ export class StepRunner {
     });
   }
 
+  /** See `JobRun.child`. */
+  child(name: string, data: unknown, options: ChildOptions = {}): Promise<unknown> {
+    return this.#serve('child', name, (request) => {
+      checkOptions(`${this.#call.context.keys.what}: ${request.what}`, options, CHILD_RULES);
+      const given = { name, data, options, isOptional: request.isNested || undefined };
+      return () => this.#child(request, new Child(this.#call, request.store, given));
+    });
+  }
+
   /** `prepare` checks the arguments, and returns the work that needs the stored rows. */
   #serve(
     kind: Kind,
@@ -175,10 +198,11 @@ export class StepRunner {
       scope instanceof StepScope ? scope.call === this.#call : scope.key !== null,
     );
     const locks = locksSince(holderOf(this.#call.context.clerk), this.#mark);
-    const around = { scopes, possibleLocks: locks.filter((lock) => !scopes.includes(lock)) };
+    const possibleLocks = locks.filter((lock) => !scopes.includes(lock));
+    const around = { scopes, possibleLocks, round: this.#outcomes };
     const settle = async (): Promise<unknown> => {
       // A released handler can catch a wrong call of `checkpoint` or `sleep`.
-      let mustEndRun = kind === 'step' || kind === 'waitFor';
+      let mustEndRun = kind !== 'checkpoint' && kind !== 'sleep';
       this.#usesSteps ||= mustEndRun;
       let outcome: Outcome;
       try {
@@ -193,6 +217,7 @@ export class StepRunner {
         if (mustEndRun && !this.#isClosed) this.#call.interrupt(error);
         return await this.#abandon(kind, around, error);
       }
+      this.#outcomes++;
       if ('error' in outcome) throw outcome.error;
       return outcome.value;
     };
@@ -207,8 +232,7 @@ export class StepRunner {
   #abandon(kind: Kind, { scopes, possibleLocks }: Surroundings, error: unknown): Promise<never> {
     const { aborted, reason } = this.#call.stop.signal;
     // A loop that catches every error would otherwise block the event loop for ever.
-    if (aborted && ++this.#rejections > 2 * QUEUE_LIMITS.checkpointsMax)
-      return new Promise(() => {});
+    if (aborted && ++this.#rejections > 2 * QUEUE_LIMITS.checkpointsMax) return this.#hang();
     const cause = aborted ? reason : error;
     const isFinal = aborted
       ? traitsOf(cause).blame === 'input' || Object(cause).code === 'JOB_CANCELLED'
@@ -219,6 +243,11 @@ export class StepRunner {
     // Only the handler's `finally` can release a lock whose owner is not known.
     if (aborted && possibleLocks.some((lock) => lock.isOpen())) throw cause;
     for (const scope of open) abandonScope(scope);
+    return this.#hang();
+  }
+
+  #hang(): Promise<never> {
+    this.#endHandler();
     return new Promise(() => {});
   }
 
@@ -228,7 +257,8 @@ export class StepRunner {
     this.#resumeIfSuspended();
     this.#checkOpen(what);
     this.#parts ??= this.#makeParts();
-    const { store, used } = this.#parts;
+    const { store, used, admission } = this.#parts;
+    admission.usesSteps = this.#usesSteps;
     const key = store.keyOf(kind === 'waitFor' ? 'waits' : 'steps', name);
     // The next attempt of an outer step uses the same names again.
     const [before, outer = null] = [
@@ -241,19 +271,23 @@ export class StepRunner {
       throw this.#invalid(`${what}: this run has used the name already: ${advice}`);
     }
     used.set(key, outer);
+    if (outer !== null) outer.hasInner = true;
     return { ...this.#parts, name, what, key, ...around, isNested: outer !== null };
   }
 
   #makeParts(): Parts {
     const store = new CheckpointStore(this.#call);
     store.loaded.catch(this.#call.interrupt);
-    const waits = new Waits(this.#call, store, () => this.#running > 0);
+    const admission = new Admission(this.#call);
+    const waits = new Waits(this.#call, store, admission, () => this.#running > 0);
     return {
       store,
+      admission,
       waits,
       failures: new SeenFailures(this.#call.context.keys.what, store),
       used: new Map(),
       nested: new Map(),
+      running: new Set(),
     };
   }
 
@@ -264,7 +298,7 @@ export class StepRunner {
   }
 
   #open(request: Request, given: Pick<OpenStep, 'kind' | 'work' | 'options'>): OpenStep {
-    const { store, name, what, isNested } = request;
+    const { store, name, what, isNested, running } = request;
     const startedMs = store.get(store.keyOf('retries', name))?.atMs ?? Date.now();
     const isOptional = isNested || given.kind === 'checkpoint' || undefined;
     const checkUse = (tx: HandlerTx): void => this.#checkUse(tx);
@@ -279,26 +313,48 @@ export class StepRunner {
       startedMs,
       isOptional,
       checkUse,
+      running,
     };
   }
 
   async #step(request: Request, step: OpenStep): Promise<Outcome> {
-    const { store, failures, name, key } = request;
-    const retries = store.keyOf('retries', name);
+    const { store, admission, name, key } = request;
     let row = store.get(key);
+    if (row !== null) admission.noteReplay(request);
     for (; row === null; row = store.get(key)) {
-      const dueMs = store.get(retries)?.dueMs;
+      const dueMs = store.get(store.keyOf('retries', name))?.dueMs;
       if (dueMs !== undefined) await this.#idle(request, 'backoff', dueMs);
-      await this.#begin(request, dueMs === undefined);
+      await this.#begin(request, dueMs ?? null);
       const failed = await attemptStep(step);
       if (failed !== null) await recordAttempt(step, failed.error);
     }
+    return await this.#outcomeOf(request, row);
+  }
+
+  async #child(request: Request, child: Child): Promise<Outcome> {
+    const { store, waits, name, key } = request;
+    let row = store.get(key);
+    for (; row === null; row = store.get(key)) {
+      if (child.hasStarted) {
+        await this.#idle(request, 'child', child.readAtMs);
+        const end = waits.events.get(name) ?? (await child.read());
+        if (end !== null) await child.finish(end);
+      } else {
+        await this.#begin(request, null);
+        await child.start();
+      }
+    }
+    return await this.#outcomeOf(request, row);
+  }
+
+  async #outcomeOf(request: Request, row: StoredCheckpoint): Promise<Outcome> {
+    const { store, failures, name } = request;
     if (row.dueMs !== undefined)
       throw this.#invalid(`${request.what}: a sleep of this job has that name: take another`);
     await this.#deliver(request, row);
     if (row.caught === undefined) return { value: row.value };
     failures.noteStep(name);
-    const stack = store.get(retries)?.stack;
+    const stack = store.get(store.keyOf('retries', name))?.stack;
     return { error: new StepError(name, { ...row.caught, ...(stack !== undefined && { stack }) }) };
   }
 
@@ -306,7 +362,7 @@ export class StepRunner {
     const { store, failures, name, key } = request;
     let failed: { error: unknown } | null = null;
     if (store.get(key) === null) {
-      await this.#begin(request, true);
+      await this.#begin(request, null);
       failed = await attemptStep(step);
     }
     const row = store.get(key) ?? {
@@ -333,7 +389,9 @@ export class StepRunner {
     }
     if (row.isOver !== true) {
       await this.#idle(request, kind, row.dueMs ?? 0);
-      const { value, isTimeout } = (kind === 'waitFor' && waits.events.get(name)) || {};
+      const { value: data, isTimeout } = (kind === 'waitFor' && waits.events.get(name)) || {};
+      // Null must mean the timeout. A wait that has ended keeps the value that its handler saw.
+      const value = data === null && row.dueMs !== NEVER_MS ? undefined : data;
       const [position, isOptional] = [store.order.reserve(key), request.isNested || undefined];
       row = { ...row, isOver: true, endedMs: Date.now(), position, isOptional, isTimeout, value };
       await store.put({ [key]: row });
@@ -342,16 +400,19 @@ export class StepRunner {
     return { value: row.isTimeout === true ? null : row.value };
   }
 
-  /** Resolves when an attempt may begin. A stopping worker leaves it to the next one. */
-  async #begin(request: Request, isFirst: boolean): Promise<void> {
-    const { store, waits, failures, key, isNested, scopes, possibleLocks } = request;
-    this.#checkOpen(request.what);
-    const mustGoOn =
-      isNested || possibleLocks.length > 0 || (scopes.length > 0 && !this.#usesSteps);
-    if (waits.isStopping && !mustGoOn && !waits.hasReturned)
-      await this.#idle(request, 'held', NEVER_MS);
+  /** Resolves when an attempt may begin. `dueMs` is the end of its pause; null for a first one. */
+  async #begin(request: Request, dueMs: number | null): Promise<void> {
+    const { store, admission, waits, failures, key, what } = request;
+    this.#checkOpen(what);
+    await admission.reclaim(request);
+    const mayBegin =
+      (waits.hasReturned || !admission.mustHold(request)) &&
+      (dueMs === null || (await admission.book(request, dueMs)));
+    if (!mayBegin) await this.#idle(request, 'held', NEVER_MS);
+    this.#checkOpen(what);
     store.reserve(key, '');
-    if (isFirst && (this.#usesSteps || !waits.hasReturned)) await failures.markHandled();
+    admission.noteAttempt(request);
+    if (dueMs === null && (this.#usesSteps || !waits.hasReturned)) await failures.markHandled();
   }
 
   async #deliver({ store, key, what }: Request, row: StoredCheckpoint): Promise<void> {
@@ -361,15 +422,14 @@ export class StepRunner {
   }
 
   /** Waits inside `#busy`, and does not count as running meanwhile. */
-  async #idle(
-    { waits, name, what, scopes, possibleLocks }: Request,
-    kind: Wait['kind'],
-    dueMs: number,
-  ): Promise<void> {
+  async #idle(request: Request, kind: Wait['kind'], dueMs: number): Promise<void> {
+    const { waits, admission, name, what, scopes, possibleLocks, round } = request;
     this.#checkOpen(what);
     this.#endTask();
-    await waits.until({ kind, name, dueMs, scopes, possibleLocks });
+    await waits.until({ kind, name, dueMs, scopes, possibleLocks, round });
     this.#running++;
+    this.#checkOpen(what);
+    await admission.reclaim(request);
     this.#checkOpen(what);
   }
 
@@ -394,6 +454,7 @@ export class StepRunner {
   }
 
   #noteReturn(thrown: { readonly error: unknown } | null): void {
+    this.#endHandler();
     if (this.#parts === null) return;
     this.#parts.waits.hasReturned = true;
     this.#parts.failures.forgetSteps(failedStepsOf(thrown?.error));

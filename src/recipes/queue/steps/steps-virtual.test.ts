@@ -5,64 +5,20 @@ import {
   InMemorySpanExporter,
   SimpleSpanProcessor,
 } from '@opentelemetry/sdk-trace-base';
-import { beforeEach, expect, onTestFinished, test, vi } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { expire } from '../../../../test/recipes/store.ts';
 import type { Clerk } from '../../../client/index.ts';
-import { withVirtualCluster } from '../../../sim/app/index.ts';
 import {
   type JobHandler,
   type JobRun,
   once,
-  type Queue,
-  queue,
   semaphore,
   type WorkOptions,
   withLock,
 } from '../../index.ts';
+import { collectWarnings, down, HOUR_MS, type Scene, withJob } from '../../testing/job-scene.ts';
 
-const HOUR_MS = 3_600_000;
-let warnings = '';
-
-beforeEach(() => {
-  warnings = '';
-  const warned = vi.spyOn(process, 'emitWarning').mockImplementation((said) => {
-    warnings += `${said}\n`;
-  });
-  return () => warned.mockRestore();
-});
-
-interface Scene {
-  readonly clerk: Clerk;
-  readonly jobs: Queue;
-  /** Returns the function that stops the worker. */
-  readonly work: (handler: JobHandler, options?: WorkOptions) => () => Promise<void>;
-  /** The result or the error of the job `a`. */
-  readonly end: () => Promise<unknown>;
-}
-
-function withJob(body: (scene: Scene) => Promise<void>): Promise<void> {
-  return withVirtualCluster(async ({ clerk }) => {
-    const [jobs, stops] = [queue(clerk, 'q'), [] as (() => Promise<void>)[]];
-    const work: Scene['work'] = (handler, options) => {
-      const stopping = new AbortController();
-      const working = jobs.work(handler, { graceMs: 5_000, ...options, signal: stopping.signal });
-      const stop = (): Promise<void> => {
-        stopping.abort();
-        return working;
-      };
-      stops.push(stop);
-      return stop;
-    };
-    await jobs.add(1, { id: 'a' });
-    const end = () => jobs.result('a', { signal: AbortSignal.timeout(60_000) }).catch(String);
-    await body({ clerk, jobs, work, end });
-    for (const stop of stops) await stop();
-  });
-}
-
-const down = (): never => {
-  throw new Error('503');
-};
+const warnings = collectWarnings();
 
 test.each<[string, unknown, (run: JobRun, scene: Scene) => Promise<unknown>, WorkOptions?]>([
   [
@@ -280,18 +236,19 @@ test('a lock around the worker does not forbid a sleep', () =>
     }),
   ));
 
-test('stops repeat no step, and neither they nor a lost lease reach a catch', () =>
+test('neither the end of a grace nor a lost lease reaches a catch, and a divided lock warns', () =>
   withJob(async ({ clerk, work, end }) => {
     const [mails, caught] = [[] as number[], vi.fn()];
     const handler: JobHandler = (_, { step }) =>
       withLock(clerk, 'l', async () => {
-        for (let n = 0; n < 6; n++)
+        for (let n = 0; n < 8; n++)
           await step(`${n}`, ({ signal }) => wait(1_000, mails.push(n), { signal })).catch(caught);
       }).catch(caught);
-    for (const _ of [1, 2]) await (await wait(1_500, work(handler)))();
+    await (await wait(500, work(handler)))();
     await wait(500, work(handler));
     await expire(clerk, 'queue/q/worker/');
-    expect([await end(), mails, caught.mock.calls]).toEqual([undefined, [0, 1, 2, 3, 4, 4, 5], []]);
+    expect([await end(), mails.join(''), caught.mock.calls]).toEqual([undefined, '0123455567', []]);
+    expect(warnings()).toContain('lock "l" was free between step "4" and step "5"');
   }));
 
 test('an event that came in time wins against a sleep, however late a worker looks', () =>
@@ -330,7 +287,7 @@ test('a worker names the sleep as the cause if its handlers stand still', () =>
       leaseTtlMs: HOUR_MS,
     });
     await wait(185_000);
-    expect(warnings).toMatch(/for 2 minutes; .*sleep.*finally/);
+    expect(warnings()).toMatch(/for 2 minutes; .*sleep.*finally/);
   }));
 
 test('checkpoint warns of its two traps, and released values warn of lost content', () =>
@@ -347,7 +304,7 @@ test('checkpoint warns of its two traps, and released values warn of lost conten
       { backoffMs: 1 },
     );
     expect(await end()).toEqual([{}, {}]);
-    expect(warnings).toMatch(/of Map.*of Set.*never succeed.*runs again.*WeakMap.*WeakSet/s);
+    expect(warnings()).toMatch(/of Map.*of Set.*never succeed.*runs again.*WeakMap.*WeakSet/s);
   }));
 
 test('runs are spans that link to the add, and attempts are their children', async () => {

@@ -1,20 +1,18 @@
 import { KvError } from '../../../api/index.ts';
-import type { Scope } from '../../../client/internal.ts';
 import { onAbort, setApplicationTimer, type Timer } from '../../../io/index.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
 import { Postponement } from '../worker/failed-runs.ts';
+import type { Admission, Place } from './admission.ts';
 import type { Call, CheckpointStore } from './checkpoint-store.ts';
 import { Events } from './events.ts';
 
 /** `backoff` is the pause before a step's next attempt. `held` is a step that must not begin. */
-export interface Wait {
-  readonly kind: 'sleep' | 'waitFor' | 'backoff' | 'held';
+export interface Wait extends Pick<Place, 'scopes' | 'possibleLocks'> {
+  readonly kind: 'sleep' | 'waitFor' | 'child' | 'backoff' | 'held';
   readonly name: string;
   readonly dueMs: number;
-  /** The locks and steps around it. */
-  readonly scopes: readonly Scope[];
-  /** Further locks that the handler may hold. They keep the run in memory. */
-  readonly possibleLocks: readonly Scope[];
+  /** The handler had got so many outcomes when it made this call. */
+  readonly round: number;
 }
 
 interface Pending extends Wait {
@@ -35,6 +33,7 @@ export class Waits {
   suspendedSinceMs: number | null = null;
   readonly #call: Call;
   readonly #store: CheckpointStore;
+  readonly #admission: Admission;
   readonly #isBusy: () => boolean;
   readonly #pending = new Set<Pending>();
   readonly #closing = new AbortController();
@@ -47,7 +46,8 @@ export class Waits {
   #isReading = false;
   #isWatching = false;
 
-  constructor(call: Call, store: CheckpointStore, isBusy: () => boolean) {
+  constructor(call: Call, store: CheckpointStore, admission: Admission, isBusy: () => boolean) {
+    this.#admission = admission;
     this.#call = call;
     this.#store = store;
     this.#isBusy = isBusy;
@@ -55,13 +55,13 @@ export class Waits {
     this.#forgetStop = onAbort(call.context.options.signal, () => this.#lookAfter(0));
   }
 
-  get isStopping(): boolean {
+  get #isStopping(): boolean {
     return this.#call.context.options.signal?.aborted === true;
   }
 
   /** True if the run stays in memory only for its waits. That time is not the handler's. */
   get isIdle(): boolean {
-    return this.#pending.size > 0 && !this.#isBusy();
+    return this.#pending.size > 0 && !this.#isBusy() && !this.#worksInSection();
   }
 
   /** True if a step's next attempt begins without a suspension. */
@@ -75,7 +75,7 @@ export class Waits {
   until(wait: Wait): Promise<void> {
     return new Promise((wake) => {
       this.#pending.add({ ...wait, staysUntilMs: this.#stayOf(wait), wake });
-      this.#mustRead ||= wait.kind === 'waitFor';
+      this.#mustRead ||= isForEvent(wait);
       this.noteActivity(false);
     });
   }
@@ -114,13 +114,13 @@ export class Waits {
     // The end of a read or a replay causes another look.
     if (this.#isReading || this.#store.order.isReplaying) return;
     const waits = [...this.#pending];
-    const awaited = waits.flatMap(({ kind, name }) => (kind === 'waitFor' ? name : []));
+    const awaited = waits.flatMap((wait) => (isForEvent(wait) ? wait.name : []));
     const next = this.#nextOf(waits);
     if (next === undefined) return;
-    const isEvent = next.kind === 'waitFor';
+    const hasEvent = isForEvent(next) && this.events.get(next.name) !== null;
     const isDue = next.dueMs <= Date.now();
     if (this.#mustRead) void this.#read(awaited, null);
-    else if (isEvent ? this.events.get(next.name) !== null : isDue) {
+    else if (hasEvent || (isDue && next.kind !== 'waitFor')) {
       if (!this.#isBusy()) this.#call.restartTimer();
       this.#pending.delete(next);
       next.wake();
@@ -135,7 +135,7 @@ export class Waits {
     let first: { wait: Pending; atMs: number; modRevision: number } | undefined;
     const timeOf = (wait: Pending | undefined): number => wait?.dueMs ?? Number.MAX_VALUE;
     for (const wait of waits) {
-      const event = wait.kind === 'waitFor' ? this.events.get(wait.name) : null;
+      const event = isForEvent(wait) ? this.events.get(wait.name) : null;
       if (event === null || event.isTimeout === true)
         timed = timeOf(wait) < timeOf(timed) ? wait : timed;
       else if (first === undefined || event.modRevision < first.modRevision)
@@ -146,41 +146,69 @@ export class Waits {
       : first.wait;
   }
 
+  /** True if the handler is inside a section, and does not wait there. */
+  #worksInSection(): boolean {
+    return this.#admission.openSections.some(
+      (section) => ![...this.#pending].some(({ scopes }) => scopes.includes(section)),
+    );
+  }
+
+  /** True if a lock forbids the end of the run, unless a stop leaves no time for it. */
+  #keepsLock(waits: readonly Pending[], locked: readonly Pending[]): boolean {
+    const pauses = locked.filter(({ kind }) => kind === 'backoff');
+    const { graceLeftMs, openSections } = this.#admission;
+    if (graceLeftMs === null)
+      return pauses.length > 0 || (locked.length === 0 && mayHoldLock(waits));
+    return pauses.some(
+      ({ dueMs, scopes }) =>
+        dueMs < Date.now() + graceLeftMs && scopes.some((scope) => openSections.includes(scope)),
+    );
+  }
+
   #stayOrSuspend(waits: readonly Pending[], next: Pending, awaited: string[]): void {
     const nowMs = Date.now();
     const locked = waits.filter(({ scopes }) => scopes.some((scope) => scope.isOpen()));
     const { lingerMs = 0 } = this.#call.taken.job;
     const idleMs = locked.length > 0 ? Math.max(lingerMs, QUEUE_LIMITS.lockedWaitMs) : lingerMs;
-    const untilMs = waits.reduce(
-      (latest, { staysUntilMs }) => Math.max(latest, staysUntilMs),
-      Math.max(this.#lingersUntilMs, idleMs === 0 ? 0 : this.#activeMs + idleMs),
-    );
-    const mayHoldLock = waits.some(({ possibleLocks }) =>
-      possibleLocks.some((lock) => lock.isOpen()),
-    );
-    const keepsLock =
-      locked.some(({ kind }) => kind === 'backoff') || (mayHoldLock && locked.length === 0);
-    const mustStay = this.#isBusy() || this.hasReturned || (keepsLock && !this.isStopping);
+    // Nothing tells of the end of a section, so the run looks again soon.
+    const sectionMs = this.#worksInSection() ? nowMs + QUEUE_LIMITS.lingerMs : 0;
+    const idleFromMs = Math.max(this.#lingersUntilMs, idleMs && this.#activeMs + idleMs, sectionMs);
+    let untilMs = waits.reduce((latest, wait) => Math.max(latest, wait.staysUntilMs), idleFromMs);
+    const isOccupied = this.#isBusy() || this.#keepsLock(waits, locked) || sectionMs > 0;
+    const mayLend =
+      !isOccupied &&
+      nowMs >= idleFromMs &&
+      locked.length === 0 &&
+      this.hasShortBackoff &&
+      next.dueMs - nowMs >= QUEUE_LIMITS.lentPauseMsMin;
+    if (mayLend && !this.#isStopping && !this.#call.slot.lend()) untilMs = nowMs;
     const hasMoreWork =
       nowMs < untilMs || locked.length > 0 || waits.some(({ kind }) => kind === 'held');
-    if (mustStay || (nowMs < untilMs && !this.isStopping)) {
+    if (isOccupied || this.hasReturned || (nowMs < untilMs && !this.#isStopping)) {
       if (awaited.length > 0) void this.#watch();
-      this.#lookAfter((mustStay ? next.dueMs : Math.min(next.dueMs, untilMs)) - nowMs);
-    } else if (this.isStopping && hasMoreWork) {
+      const laterMs = [idleFromMs, untilMs].filter((ms) => ms > nowMs);
+      this.#lookAfter(Math.min(next.dueMs, ...laterMs) - nowMs);
+    } else if (this.#isStopping && hasMoreWork) {
       this.#call.interrupt(new Postponement(nowMs));
     } else if (locked[0] !== undefined) this.#call.interrupt(this.#lockedError(locked[0]));
-    else this.#suspend(next, awaited);
+    else this.#suspend(waits, next, awaited);
   }
 
-  #suspend({ kind, name, dueMs }: Wait, awaited: string[]): void {
+  #suspend(waits: readonly Pending[], next: Pending, awaited: string[]): void {
+    const { kind, name } = shownWait(waits, next);
     const fields = {
       sleep: kind === 'sleep' ? name : undefined,
       retryingStep: kind === 'backoff' ? name : undefined,
       waitsFor: awaited.length > 0 ? awaited.slice(0, QUEUE_LIMITS.storedNamesMax) : undefined,
     };
+    // A sleep ends by itself, so it gets a mark only if the handler has shown parallel branches.
+    const hasBranches = this.#lingersUntilMs > 0 || this.#call.taken.job.lingerMs !== undefined;
+    const needsMark =
+      (awaited.length > 0 || hasBranches) && next.dueMs - Date.now() > QUEUE_LIMITS.markedWaitMsMin;
     this.suspendedSinceMs = this.#activeMs;
     this.#call.stalls.noteSuspension();
-    this.#call.interrupt(new Postponement(dueMs, { fields, eventsRevision: this.events.revision }));
+    const eventsRevision = this.events.revision;
+    this.#call.interrupt(new Postponement(next.dueMs, { fields, eventsRevision, needsMark }));
   }
 
   #lockedError({ kind, name, scopes }: Wait): KvError {
@@ -212,4 +240,18 @@ export class Waits {
     this.#mustRead = true;
     this.#lookAfter(0);
   }
+}
+
+function isForEvent({ kind }: Wait): boolean {
+  return kind === 'waitFor' || kind === 'child';
+}
+
+function mayHoldLock(waits: readonly Wait[]): boolean {
+  return waits.some(({ possibleLocks }) => possibleLocks.some((lock) => lock.isOpen()));
+}
+
+/** The wait that operators see and move. An older one may have lost a race, so the newest count. */
+function shownWait(waits: readonly Wait[], next: Wait): Wait {
+  const [newest = next] = waits.toSorted((a, b) => b.round - a.round || a.dueMs - b.dueMs);
+  return isForEvent(newest) ? next : newest;
 }

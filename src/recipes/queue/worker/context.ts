@@ -1,4 +1,10 @@
-import type { Transaction, TxnOutcome, TxnRequest, ValueAs } from '../../../client/index.ts';
+import type {
+  CallOptions,
+  Transaction,
+  TxnOutcome,
+  TxnRequest,
+  ValueAs,
+} from '../../../client/index.ts';
 import { traitsOf } from '../../../client/internal.ts';
 import type { RecipeContext } from '../../context.ts';
 import { hasCode, whenThereIsRoom } from '../../failures.ts';
@@ -6,6 +12,7 @@ import { type Keys, orderOf } from '../../format/index.ts';
 import { withoutTimeout } from '../../holding.ts';
 import type { Jsonified } from '../../json.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
+import type { AddOptions } from '../producer/producer.ts';
 
 /** A job as its handler sees it. */
 export interface Job<Data = unknown> {
@@ -48,6 +55,12 @@ export interface WaitOptions {
   readonly timeoutMs?: number;
 }
 
+/** Options of `child`. `keepMs` and `keepHistory` default to those of the parent. */
+export interface ChildOptions extends Omit<AddOptions, 'id' | 'tx' | keyof CallOptions> {
+  /** The name of the child's queue, in the parent's namespace. Default: the parent's queue. */
+  readonly queue?: string;
+}
+
 /** The second argument of a handler. */
 export interface JobRun<D extends ValueAs = 'text'> {
   /** Commits once, together with the job's completion. */
@@ -68,7 +81,19 @@ export interface JobRun<D extends ValueAs = 'text'> {
     work: (run: StepRun<D>) => T | Promise<T>,
     options?: StepOptions,
   ) => Promise<Jsonified<T>>;
-  /** Suspends the job until this event is sent. Returns its data, or null at the timeout. */
+  /**
+   * Adds a job once, suspends this one until it has ended, and returns its result.
+   * @throws StepError with the `code` JOB_FAILED, JOB_CANCELLED or JOB_UNKNOWN.
+   */
+  readonly child: <T = unknown>(
+    name: string,
+    data: unknown,
+    options?: ChildOptions,
+  ) => Promise<Jsonified<T>>;
+  /**
+   * Suspends the job until this event is sent. Returns its data, or null at the timeout. With a
+   * timeout, null means nothing else: the data null then arrives as undefined.
+   */
   readonly waitFor: <T = unknown>(
     name: string,
     options?: WaitOptions,
@@ -92,14 +117,16 @@ export type JobHandler<Data = unknown, Result = unknown, D extends ValueAs = 'te
 
 /** Options of `work`. */
 export interface WorkOptions<Data = unknown> {
-  /** Handlers that run at a time. Default: 1. */
+  /** Handlers that run at a time, without those in the pause of a step. Default: 1. */
   readonly concurrency?: number;
+  /** A handler counts for `concurrency` also in a pause of up to ten seconds. Default: false. */
+  readonly keepSlotInBackoff?: boolean;
   /**
    * Takes up to so many short jobs before handlers are free; `true` means 300. A pause or a new
    * priority then acts up to half a second later. It has no effect with `rate`. Default: 0.
    */
   readonly prefetch?: number | boolean;
-  /** All workers with this option together start at most `jobs` in any `perMs`. */
+  /** All workers with this option start at most `jobs` runs or retries in any `perMs`. */
   readonly rate?: { readonly jobs: number; readonly perMs: number };
   /** A step fails after so many attempts, and so does the code between two steps. Default: 5. */
   readonly attempts?: number;
@@ -109,7 +136,7 @@ export interface WorkOptions<Data = unknown> {
   readonly backoffMsMax?: number;
   /** If it returns false for a handler's error, the job fails without further attempts. */
   readonly retryIf?: (error: unknown, job: Job<Data>) => boolean | Promise<boolean>;
-  /** An attempt fails if its handler takes longer. Default: no limit. */
+  /** A slower run ends, and costs its running steps or its job an attempt. Default: no limit. */
   readonly timeoutMs?: number;
   /** Gets the error of each failed run or attempt of a step. Default: a process warning. */
   readonly onError?: (error: unknown, job: Job<Data>) => unknown;

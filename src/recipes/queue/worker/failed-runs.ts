@@ -1,19 +1,21 @@
 import { inspect } from 'node:util';
 import { KvError } from '../../../api/index.ts';
 import type { Step } from '../../../client/index.ts';
-import { warn } from '../../failures.ts';
+import { hasCode, warn } from '../../failures.ts';
 import {
   encode,
   failedStatus,
   type Located,
   orderOf,
   runsOf,
+  type Section,
   type StoredJob,
 } from '../../format/index.ts';
 import { withoutTimeout } from '../../holding.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
-import { advance, fenceOf, requeue, woken } from '../moves.ts';
-import { failedStepsOf } from '../steps/step-error.ts';
+import { advance, fenceOf, markSuspension, requeue, woken } from '../moves.ts';
+import { tellParent } from '../parents.ts';
+import { detailsOf, failedStepsOf } from '../steps/step-error.ts';
 import { type Job, type WorkerContext, write } from './context.ts';
 import { type Blame, type NextState, nextState, type RunEnd } from './retry-policy.ts';
 
@@ -24,6 +26,8 @@ interface Suspension {
   readonly fields: Pick<StoredJob, 'sleep' | 'retryingStep' | 'waitsFor'>;
   /** The run has seen all events up to this revision. */
   readonly eventsRevision: number;
+  /** See recent-suspensions.ts. */
+  readonly needsMark: boolean;
 }
 
 /** Thrown to end a run until a wall time. */
@@ -48,7 +52,8 @@ export function policyOf({ options, random }: WorkerContext): Parameters<typeof 
 /** The job after further calls of its handler. */
 export function afterRuns(job: StoredJob, runs: number, hasProgress: boolean): StoredJob {
   const { counters } = nextState(job, { type: 'stop', hasProgress }, { nowMs: 0, jitter: 0 });
-  return { ...woken(job), runs: runsOf(job) + runs, ...counters };
+  const rechecks = hasProgress ? undefined : job.rechecks;
+  return { ...woken(job), runs: runsOf(job) + runs, ...counters, rechecks };
 }
 
 /** Returns a changed job to the queue. Does nothing if the job has moved on. */
@@ -77,7 +82,7 @@ export async function postpone(
   }
   const { succeeded, revision } = await write(context, {
     compares,
-    success: requeue(keys, entry.key, job),
+    success: [...requeue(keys, entry.key, job), ...markSuspension(keys, job)],
   });
   if (succeeded) return { entry: { key: keys.dueAt(dueMs) + order, modRevision: revision }, job };
   if (compares.length > 1) await putBack(context, { entry, job: woken(job) });
@@ -91,7 +96,7 @@ export function recordError(
   error: unknown,
   blame: Blame,
 ): Promise<void> {
-  const taken = { entry, job: { ...job, stack: stackOf(error) } };
+  const taken = { entry, job: { ...job, stack: stackOf(error), errorFields: detailsOf(error) } };
   return record(context, taken, error, { type: 'error', blame, hasProgress: false });
 }
 
@@ -103,10 +108,16 @@ export async function recordDeath(
 ): Promise<void> {
   const { clerk, keys, signal } = context;
   const { entry } = taken;
-  const span = { prefix: keys.checkpointsOf(taken.job.id, orderOf(entry.key)) };
-  const { entries } = await clerk.range(span, { ...withoutTimeout(signal), keysOnly: true });
-  const hasProgress = entries.some(({ modRevision }) => modRevision > entry.modRevision);
-  const job = { ...afterRuns(taken.job, 1, hasProgress), stack: undefined };
+  const hasWritten = async (section: Section): Promise<boolean> => {
+    const span = { prefix: keys.checkpointsOf(taken.job.id, orderOf(entry.key), section) };
+    const { entries } = await clerk.range(span, { ...withoutTimeout(signal), keysOnly: true });
+    return entries.some(({ modRevision }) => modRevision > entry.modRevision);
+  };
+  const hasProgress = await hasWritten('steps');
+  const counted = afterRuns(taken.job, 1, hasProgress);
+  // Many jobs can be in a pause when their worker dies. An attempt that has ended clears them.
+  const deaths = counted.deaths && (await hasWritten('retries')) ? undefined : counted.deaths;
+  const job = { ...counted, deaths, stack: undefined, errorFields: undefined };
   const error = new KvError(
     'LEASE_LOST',
     'its worker died, or was silent for longer than leaseTtlMs',
@@ -148,7 +159,17 @@ async function record(
     ];
     if (group !== null) success.push(advance(keys, group, null));
   } else success = requeue(keys, key, job);
-  if (!(await write(context, { compares: [fenceOf(taken)], success })).succeeded) return;
+  const told =
+    next.action === 'fail' ? tellParent(keys, job, { code: 'JOB_FAILED', message: text }) : [];
+  const compares = [fenceOf(taken)];
+  const { succeeded } = await write(context, { compares, success: [...success, ...told] }).catch(
+    (refusal: unknown) => {
+      if (told.length === 0 || !hasCode(refusal, 'PERMISSION_DENIED')) throw refusal;
+      warn(`${keys.what}: the parent of job ${JSON.stringify(id)} learns late of its end`, refusal);
+      return write(context, { compares, success });
+    },
+  );
+  if (!succeeded) return;
   const attempt = next.action === 'delay' ? attempts + 1 : attempts;
   await report(context, { job: { ...shownJob(job, 0), attempt }, error, next, step: null });
 }

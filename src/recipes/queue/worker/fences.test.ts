@@ -13,7 +13,9 @@ import { Progress } from './job-run.ts';
 import { runAlone } from './poison-jobs.ts';
 import { recordStart } from './prefetch.ts';
 import { Allowance } from './rate.ts';
+import { RecentSuspensions } from './recent-suspensions.ts';
 import { Run, type RunServices } from './run.ts';
+import { StoppingRuns } from './stopping-runs.ts';
 import { wakeJobs } from './wake-jobs.ts';
 
 /* The conditions of a worker's writes. Nothing tells the worker of a rival's change in time. */
@@ -26,7 +28,19 @@ function servicesOf(context: WorkerContext): RunServices {
   onTestFinished(() => scheduler.close());
   const stalls = { count() {} } as unknown as RunServices['stalls'];
   const completions = new Completions(context);
-  return { context, scheduler, completions, stalls, fail: rethrow, onFree() {} };
+  return {
+    context,
+    scheduler,
+    completions,
+    stalls,
+    suspensions: new RecentSuspensions(context),
+    stopping: new StoppingRuns(context),
+    slotOf: () => ({ lend: () => true, reclaim: () => null }),
+    bookRetry: async () => true,
+    stoppedMs: () => null,
+    fail: rethrow,
+    onFree() {},
+  };
 }
 
 async function run({ context }: QueueScene, taken: Located, handler: JobHandler): Promise<void> {
@@ -127,8 +141,8 @@ test.each([undefined, { jobs: 10, perMs: HOUR_MS }])(
       // Without the stop, a refused worker would wait for a change.
       const draining = new AbortController();
       beforeTxn(clerk, async () => draining.abort());
-      const listener = { draining: draining.signal, onJobs() {}, onError() {} };
-      return new JobFetcher({ ...context, options: rate ? { rate } : {} }, listener).take(1);
+      const listener = { draining: draining.signal, onJobs() {}, onPaused() {}, onError() {} };
+      return new JobFetcher({ ...context, options: rate ? { rate } : {} }, listener).take(1, null);
     };
     expect(await take()).toEqual([]);
     await clerk.put(`${keys.workers}w`, '');
@@ -141,7 +155,11 @@ test.each([undefined, { jobs: 10, perMs: HOUR_MS }])(
 
 /** Suspends a job until the event `e`. It has seen no event after it was taken. */
 function suspend(context: WorkerContext, taken: Located): Promise<unknown> {
-  const suspension = { fields: { waitsFor: ['e'] }, eventsRevision: taken.entry.modRevision };
+  const suspension = {
+    fields: { waitsFor: ['e'] },
+    eventsRevision: taken.entry.modRevision,
+    needsMark: false,
+  };
   return postpone(context, taken, new Postponement(Date.now() + HOUR_MS, suspension));
 }
 

@@ -116,7 +116,8 @@ test(`a job, a cancel and a stop take few requests with ${MANY} workers`, () =>
     expect(await requestsOf(() => jobs.add(null))).toBeLessThanOrEqual(10);
     expect(await requestsOf(() => jobs.add(null, { delayMs: 100 }))).toBeLessThanOrEqual(20);
     const [id = ''] = await addJobs(jobs, MANY);
-    await wait(100);
+    // Each worker records its long run once.
+    await wait(4_500);
     expect(await jobs.counts()).toMatchObject({ running: MANY, ready: 0, delayed: 0 });
     for (const { stop } of [...workers.slice(0, 1), ...workers.slice(9, 10)])
       expect(await requestsOf(stop)).toBeLessThanOrEqual(20);

@@ -1,17 +1,20 @@
 import { API_LIMITS } from '../../../api/index.ts';
-import type { Entry, TxnRequest, WatchEvent } from '../../../client/index.ts';
-import { onAbort } from '../../../io/index.ts';
+import type { Entry, TxnOutcome, TxnRequest, WatchEvent } from '../../../client/index.ts';
+import { abortable, onAbort } from '../../../io/index.ts';
 import { lostError, withoutTimeout } from '../../holding.ts';
 import { keysLeftBy, revisionOf, untilChange } from '../changes.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
 import { makeReady, type WorkerContext, write } from './context.ts';
-import { Allowance, RaceBackoff, type Rate } from './rate.ts';
+import type { FairTake } from './fair-takes.ts';
+import { Allowance, bookOne, RaceBackoff, type Rate } from './rate.ts';
 
 interface Listener {
   /** Ends all waiting. */
   readonly draining: AbortSignal;
   /** `mayHaveJobs` has become true. */
   readonly onJobs: () => void;
+  /** `isPaused` has become true. */
+  readonly onPaused: () => void;
   readonly onError: (error: unknown) => void;
 }
 
@@ -22,7 +25,13 @@ export class JobFetcher {
   mayHaveJobs = true;
   /** The last take got as many jobs as it could. */
   hasBacklog = false;
+  /** A take waits for the end of the queue's pause. */
+  isPaused = false;
+  /** Jobs that were taken while some group waited for an aborted function. */
+  readonly mayBeHeld = new WeakSet<object>();
   readonly #backoff = new RaceBackoff();
+  /** Takes and retries wait for the rate in this order, so that neither side always wins. */
+  #lastTurn: Promise<unknown> = Promise.resolve();
   readonly #context: WorkerContext;
   readonly #listener: Listener;
   /** The last revision at which no job was ready. */
@@ -46,28 +55,77 @@ export class JobFetcher {
    * Takes up to `room` jobs, perhaps none. It waits while the queue is paused or at its rate.
    * @throws KvError LEASE_LOST if the worker's key is gone.
    */
-  async take(room: number): Promise<readonly Entry[]> {
+  async take(room: number, fair: FairTake | null): Promise<readonly Entry[]> {
     const { rate } = this.#context.options;
-    const limit = Math.min(room, QUEUE_LIMITS.movedJobsMax);
-    if (rate !== undefined) return await this.#takeAtRate(limit, rate);
-    const { results, revision } = await write(this.#context, this.#requestFor(limit));
-    if (results[0]?.type !== 'move') {
-      await this.#unlessDraining(this.#untilResumed());
-      return [];
-    }
-    this.#noteTake(results[0].entries, { limit, revision });
-    return results[0].entries;
+    const limit = Math.min(fair?.jobs ?? room, QUEUE_LIMITS.movedJobsMax);
+    const entries =
+      rate === undefined
+        ? await this.#takeNow(limit, fair)
+        : await this.#inTurn(() => this.#takeAtRate(limit, rate, fair));
+    if (entries !== null) return entries;
+    this.isPaused = true;
+    this.#listener.onPaused();
+    await this.#unlessDraining(this.#untilResumed());
+    this.isPaused = false;
+    return [];
   }
 
-  #requestFor(limit: number): Required<Omit<TxnRequest, 'failure'>> {
+  /** See `Call.bookRetry`. */
+  async bookRetry(signal: AbortSignal): Promise<boolean> {
+    const context = this.#context;
+    const { rate } = context.options;
+    if (rate === undefined) return true;
+    try {
+      await abortable(
+        this.#inTurn(() => bookOne(context, rate, signal)),
+        signal,
+      );
+      return true;
+    } catch (error) {
+      if (signal.aborted) return false;
+      throw error;
+    }
+  }
+
+  #inTurn<T>(task: () => Promise<T>): Promise<T> {
+    const done = this.#lastTurn.then(task);
+    this.#lastTurn = Promise.allSettled([done]).then(() => null);
+    return done;
+  }
+
+  /** Null if the queue is paused, or the worker's key is gone. */
+  async #takeNow(limit: number, fair: FairTake | null): Promise<readonly Entry[] | null> {
+    const outcome = await write(this.#context, this.#requestFor(limit, fair));
+    return this.#jobsOf(outcome, limit, fair);
+  }
+
+  #requestFor(limit: number, fair: FairTake | null): Required<Omit<TxnRequest, 'failure'>> {
     const { keys, worker } = this.#context;
     return {
       compares: [
         { key: keys.workers + worker, is: 'greater', version: 0 },
         { key: keys.paused, version: 0 },
       ],
-      success: [{ move: { prefix: keys.ready }, to: keys.takenBy(worker), limit }],
+      success: [
+        { move: fair?.span ?? { prefix: keys.ready }, to: keys.takenBy(worker), limit },
+        { range: { prefix: keys.stopping }, countOnly: true },
+      ],
     };
+  }
+
+  /** Null if the take was refused. */
+  #jobsOf(
+    { results: [moved, marks], revision }: TxnOutcome,
+    limit: number,
+    fair: FairTake | null,
+  ): readonly Entry[] | null {
+    if (moved?.type !== 'move') return null;
+    const { entries } = moved;
+    if (marks?.type === 'range' && marks.count > 0)
+      for (const entry of entries) this.mayBeHeld.add(entry);
+    // A take at the cursor says nothing about the front.
+    if (fair === null) this.#noteTake(entries, { limit, revision });
+    return entries;
   }
 
   #noteTake(entries: readonly Entry[], take: { limit: number; revision: number }): void {
@@ -78,7 +136,12 @@ export class JobFetcher {
     this.mayHaveJobs = true;
   }
 
-  async #takeAtRate(room: number, rate: Rate): Promise<readonly Entry[]> {
+  /** Null as in `#takeNow`. */
+  async #takeAtRate(
+    room: number,
+    rate: Rate,
+    fair: FairTake | null,
+  ): Promise<readonly Entry[] | null> {
     const context = this.#context;
     const { keys } = context;
     const plan = await this.#unlessDraining(this.#planTake(rate));
@@ -86,9 +149,9 @@ export class JobFetcher {
     let { allowance } = plan;
     let booking = allowance.book({ ready: plan.ready, room });
     for (let tries = 0; ; tries++) {
-      const { compares, success } = this.#requestFor(booking.jobs);
+      const { compares, success } = this.#requestFor(booking.jobs, fair);
       const startMs = context.clock.nowMs();
-      const { results, revision } = await write(context, {
+      const outcome = await write(context, {
         compares: [...compares, ...booking.compares],
         success: [...success, booking.step],
         failure: [
@@ -97,20 +160,16 @@ export class JobFetcher {
           { range: { prefix: keys.workers }, countOnly: true },
         ],
       });
+      const [{ results, revision }, entries] = [outcome, this.#jobsOf(outcome, booking.jobs, fair)];
       const [first, present, workers] = results;
-      if (first?.type === 'move') {
-        const { entries } = first;
+      if (entries !== null) {
         this.#backoff.reset();
-        this.#noteTake(entries, { limit: booking.jobs, revision });
         if (await allowance.confirm(booking, { jobs: entries.length, revision })) return entries;
         await makeReady(context, entries);
         return [];
       }
       const hasLostRace = first?.type === 'txn' && first.succeeded;
-      if (!hasLostRace || present?.type !== 'range' || workers?.type !== 'range') {
-        await this.#unlessDraining(this.#untilResumed());
-        return [];
-      }
+      if (!hasLostRace || present?.type !== 'range' || workers?.type !== 'range') return null;
       allowance = new Allowance(context, rate, present.entries[0] ?? null);
       // Only about as many losers try again as the block can serve.
       const rivals = Math.min(plan.ready, workers.count) - 1;

@@ -49,6 +49,7 @@ export function toolsOf(sources: Sources): JobRun {
     progress: (value) => progress.report(value),
     step: (name, work, options) => steps.step(name, work, options) as Promise<never>,
     waitFor: (name, options) => steps.waitFor(name, options) as Promise<never>,
+    child: (name, data, options) => steps.child(name, data, options) as Promise<never>,
     checkpoint: (name, work) => steps.checkpoint(name, work) as Promise<never>,
     sleep: (name, ms) => steps.sleep(name, ms) as Promise<void>,
     retryAfter(ms) {

@@ -1,5 +1,5 @@
 import type { Condition, Entry, Step } from '../../../client/index.ts';
-import { sleepOrThrow, sleepUntil } from '../../../io/index.ts';
+import { backoffMs, sleepOrThrow, sleepUntil } from '../../../io/index.ts';
 import { encode, rateOf, type StoredRate, type Take } from '../../format/index.ts';
 import { withoutTimeout } from '../../holding.ts';
 import { RECIPE_LIMITS } from '../../limits.ts';
@@ -197,6 +197,25 @@ export class Allowance {
       value,
       ttlMs: this.#rate.perMs + RECIPE_LIMITS.ttlMsMin,
     };
+  }
+}
+
+/** Waits until the rate allows one start, and counts it. @throws the reason of the signal. */
+export async function bookOne(
+  context: WorkerContext,
+  rate: Rate,
+  signal: AbortSignal,
+): Promise<void> {
+  for (let losses = 0; ; ) {
+    signal.throwIfAborted();
+    const allowance = await Allowance.next(context, rate, signal);
+    if (allowance === null) continue;
+    const booking = allowance.book({ ready: 1, room: 1 });
+    const request = { compares: booking.compares, success: [booking.step] };
+    const { succeeded, revision } = await write(context, request);
+    if (succeeded && (await allowance.confirm(booking, { jobs: 1, revision }))) return;
+    const windowMs = backoffMs(losses++, { firstMs: 4, maxMs: QUEUE_LIMITS.racePauseMsMax });
+    await sleepOrThrow(context.clock, context.random() * windowMs, signal);
   }
 }
 

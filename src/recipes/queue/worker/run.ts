@@ -9,12 +9,16 @@ import { isStoreSilent, startRunTimer } from '../../runner.ts';
 import type { HandlerTx } from '../handler-tx.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
 import { advance, fenceOf, tidy, woken } from '../moves.ts';
+import { tellParent } from '../parents.ts';
 import { cancelledError } from '../producer/results.ts';
 import { TxAdds } from '../producer/tx-adds.ts';
+import type { Call } from '../steps/checkpoint-store.ts';
+import { type CutAttempt, countCutAttempts } from '../steps/cut-attempts.ts';
 import { failedStepsOf } from '../steps/step-error.ts';
 import { StepRunner } from '../steps/step-runner.ts';
 import { readHistory } from '../timeline.ts';
 import { traceRun } from '../tracing.ts';
+import { Activity } from './activity.ts';
 import type { Completion, Completions } from './completions.ts';
 import type { WorkerContext } from './context.ts';
 import {
@@ -28,8 +32,11 @@ import {
 } from './failed-runs.ts';
 import type { HandlerScheduler } from './handler-scheduler.ts';
 import { Progress, toolsOf } from './job-run.ts';
+import type { RecentSuspensions } from './recent-suspensions.ts';
 import type { Blame } from './retry-policy.ts';
+import type { Slot } from './slots.ts';
 import type { StallMonitor } from './stall-monitor.ts';
+import type { StoppingRuns } from './stopping-runs.ts';
 
 /** The parts of a worker that its runs share. */
 export interface RunServices {
@@ -37,6 +44,11 @@ export interface RunServices {
   readonly scheduler: HandlerScheduler;
   readonly completions: Completions;
   readonly stalls: StallMonitor;
+  readonly suspensions: RecentSuspensions;
+  readonly stopping: StoppingRuns;
+  readonly slotOf: (run: Run) => Slot;
+  readonly bookRetry: Call['bookRetry'];
+  readonly stoppedMs: Call['stoppedMs'];
   /** Ends the worker with this error. */
   readonly fail: (error: unknown) => void;
   /** The handler of this run will not be called again. */
@@ -48,6 +60,9 @@ const ON_LOSS = warnOfLoss('the result of a job');
 /** A taken job, until it is done or back in the queue. Each write checks its fence. */
 export class Run {
   readonly taken: Located;
+  /** The wall time of its start. */
+  readonly sinceMs = Date.now();
+  readonly activity = new Activity();
   readonly #services: RunServices;
   /** Calls of the handler. A conflict causes another one. */
   #calls = 0;
@@ -62,6 +77,8 @@ export class Run {
   #end: { readonly reason: unknown } | null = null;
   /** Ends the handler's call, while there is one. */
   #interrupt: ((reason: unknown) => void) | null = null;
+  /** The attempts that `timeoutMs` has ended. */
+  #cut: readonly CutAttempt[] = [];
 
   constructor(services: RunServices, taken: Located) {
     this.#services = services;
@@ -82,6 +99,15 @@ export class Run {
   /** True while the handler runs or may run again. */
   get needsHandler(): boolean {
     return this.#stage !== 'lastCommit';
+  }
+
+  get isAborted(): boolean {
+    return this.#end !== null;
+  }
+
+  /** Makes the job ready for any worker. The run must be waiting for a slot. */
+  handOver(): void {
+    this.#interrupt?.(new Postponement(Date.now()));
   }
 
   /** Aborts the handler's signal. The run then records nothing. */
@@ -114,14 +140,30 @@ export class Run {
     } catch (error) {
       context.signal.throwIfAborted();
       // If the commit is in doubt, the fence lets either it or this failure count.
-      if (this.#end === null) await this.#recordEnd(error);
+      if (this.#end !== null) return;
+      if (this.#mayOutlast) await this.#holdGroup();
+      await this.#recordEnd(error);
     }
+  }
+
+  /** True if a function of this run could overlap with the next job of its group. */
+  get #mayOutlast(): boolean {
+    return this.taken.job.group !== null && !this.activity.isQuiet;
+  }
+
+  async #holdGroup(): Promise<void> {
+    // A function that obeys its signal at once needs no mark.
+    await this.#services.scheduler.turn();
+    if (this.#mayOutlast) await this.#services.stopping.hold(this);
   }
 
   /** Returns the completion, unless `inner` commits it. */
   async #attempt(inner: Transaction): Promise<Completion | null> {
     const { clerk, keys, signal } = this.#services.context;
-    if (this.#calls > 0) await this.#checkFence();
+    if (this.#calls > 0) {
+      await this.#services.slotOf(this).reclaim(false);
+      await this.#checkFence();
+    }
     if (this.#end !== null) throw this.#end.reason;
     // Another job has this one's place in `concurrency`.
     if (!this.needsHandler) throw new Postponement(Date.now());
@@ -137,6 +179,7 @@ export class Run {
     );
     tx.isOpen = false;
     this.#stage = 'commit';
+    if (this.#mayOutlast) await this.#holdGroup();
     const { entry, job } = this.taken;
     const counts = countsOf({ attempts: job.attempts + 1, runs: runsOf(job) + this.#calls });
     const history =
@@ -155,6 +198,7 @@ export class Run {
     const put = keys.id(job.id);
     const steps: Step[] = [{ delete: entry.key }, { put, value, ttlMs: job.keepMs }];
     if (this.#hasCheckpoints) steps.push(tidy(keys.checkpointsOf(job.id, null)));
+    if (job.parent !== undefined) steps.push(...tellParent(keys, job, { json: result }));
     const fence = fenceOf(this.taken);
     if (tx.isUsed) {
       inner.require(fence);
@@ -165,7 +209,7 @@ export class Run {
       this.#stage = 'lastCommit';
       this.#services.onFree(this);
     }
-    const characters = value.length + put.length + 2 * entry.key.length;
+    const characters = value.length * (job.parent ? 2 : 1) + put.length + 2 * entry.key.length;
     return tx.isUsed ? null : { fence, steps, characters, hasGroup: job.group !== null };
   }
 
@@ -183,7 +227,7 @@ export class Run {
 
   /** Rejects as soon as the handler's signal aborts, so that a hanging handler blocks nothing. */
   async #callHandler(inner: Transaction): Promise<{ returned: unknown; tx: HandlerTx }> {
-    const { context, scheduler, stalls, fail: failWorker } = this.#services;
+    const { context, scheduler, stalls, bookRetry, stoppedMs, fail: failWorker } = this.#services;
     const [{ taken }, calls, stop] = [this, this.#calls, new AbortController()];
     let timer: Timer | undefined;
     let reject: ((reason: unknown) => void) | null = null;
@@ -200,6 +244,7 @@ export class Run {
         (reason) => {
           if (steps.isWaiting) return restartTimer();
           this.#stage = 'late';
+          this.#cut = steps.attempts;
           interrupt(reason);
         },
       );
@@ -208,6 +253,10 @@ export class Run {
       context,
       scheduler,
       stalls,
+      activity: this.activity,
+      slot: this.#services.slotOf(this),
+      bookRetry,
+      stoppedMs,
       taken,
       calls,
       stop,
@@ -247,17 +296,49 @@ export class Run {
   }
 
   async #recordEnd(error: unknown): Promise<void> {
+    if (error instanceof Postponement) return await this.#postpone(error);
     const { context } = this.#services;
-    if (!(error instanceof Postponement)) {
-      return await recordError(context, this.counted, error, await this.#blameFor(error));
+    const read = () => context.clerk.get(context.keys.paused, withoutTimeout(context.signal));
+    const isOutage = this.#stage === 'late' && (await isStoreSilent(context.clock, read));
+    if (!isOutage && (await this.#countCutAttempts(error)))
+      return await this.#postpone(new Postponement(Date.now()));
+    await recordError(
+      context,
+      this.counted,
+      error,
+      isOutage ? 'store' : await this.#blameFor(error),
+    );
+  }
+
+  /** False if the timeout costs the job an attempt instead. */
+  async #countCutAttempts(error: unknown): Promise<boolean> {
+    const [first] = this.#cut;
+    if (first === undefined || this.#end !== null) return false;
+    const stop = new AbortController();
+    this.#interrupt = (reason) => stop.abort(reason);
+    try {
+      return await countCutAttempts({ ...first.scope.call, stop }, this.#cut, error);
+    } catch (thrown) {
+      // The job is lost, or has no room for another row. Its own failure can still be recorded.
+      if (this.#end === null && traitsOf(thrown).blame !== 'input') throw thrown;
+      this.#services.context.signal.throwIfAborted();
+      return false;
+    } finally {
+      this.#interrupt = null;
     }
-    const { entry, job } = this.counted;
-    const taken = {
-      entry,
-      job: { ...job, progress: this.#progress.last, lingerMs: this.#lingerMs },
+  }
+
+  async #postpone(given: Postponement): Promise<void> {
+    const [{ context, suspensions }, { entry, job }] = [this.#services, this.counted];
+    const postponement = this.#lingerMs === job.lingerMs ? given : new Postponement(Date.now());
+    const suspendedBy = postponement.suspension?.needsMark ? suspensions.nameFor(job) : undefined;
+    const changed = {
+      ...job,
+      progress: this.#progress.last,
+      lingerMs: this.#lingerMs,
+      suspendedBy,
     };
-    const isResumed = this.#lingerMs !== job.lingerMs;
-    this.#postponed = postpone(context, taken, isResumed ? new Postponement(Date.now()) : error);
+    this.#postponed = postpone(context, { entry, job: changed }, postponement);
     await this.#postponed;
   }
 
@@ -278,11 +359,9 @@ export class Run {
   async #blameFor(error: unknown): Promise<Blame> {
     const { context } = this.#services;
     const { blame } = traitsOf(error);
-    const read = () => context.clerk.get(context.keys.paused, withoutTimeout(context.signal));
     // Another run would repeat the handler's effects, and meet the same refusal.
     if (this.#stage === 'result' || blame === 'input' || failedStepsOf(error).length > 0)
       return 'final';
-    if (this.#stage === 'late' && (await isStoreSilent(context.clock, read))) return 'store';
     if (this.#stage !== 'handler' && blame === 'store') return 'store';
     if (!(await mayRetry(context, shownJob(this.taken.job, this.#calls), error))) return 'final';
     return blame === 'store' ? 'store' : 'job';

@@ -2,7 +2,7 @@ import type { Entry, Step } from '../../../client/index.ts';
 import { FOREIGN, jobOf, type Located, storedStatusOf, unreadable } from '../../format/index.ts';
 import { withoutTimeout } from '../../holding.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
-import { fenceOf, requeue, woken } from '../moves.ts';
+import { fenceOf, requeue, unmark, woken } from '../moves.ts';
 import { type WorkerContext, write } from './context.ts';
 
 /*
@@ -37,11 +37,12 @@ async function wakeJob(context: WorkerContext, id: string, notices: Notice[]): P
     notices.some(({ key }) => names.includes(key.slice(keys.noticesOf(id).length)));
   const fences = place !== null && isAwaited ? [fenceOf(place)] : [];
   if (place !== null && isAwaited)
-    success.push(...requeue(keys, place.entry.key, woken(place.job)));
+    success.push(...requeue(keys, place.entry.key, woken(place.job)), ...unmark(keys, place.job));
   return (await write(context, { compares: [...notices, ...fences], success })).succeeded;
 }
 
-async function delayedJob(
+/** Null unless the job is delayed. */
+export async function delayedJob(
   { clerk, keys, signal }: WorkerContext,
   id: string,
 ): Promise<Located | null> {

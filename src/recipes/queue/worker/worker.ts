@@ -1,5 +1,5 @@
 import { KvError } from '../../../api/index.ts';
-import type { Entry, WatchEvent } from '../../../client/index.ts';
+import type { Entry } from '../../../client/index.ts';
 import { LeasedKey, onLossBehind, traitsOf } from '../../../client/internal.ts';
 import {
   onAbort,
@@ -9,25 +9,30 @@ import {
   sleepOrThrow,
   type Timer,
 } from '../../../io/index.ts';
-import { utf8Bytes } from '../../../lib/index.ts';
 import { hasCode, warn, whenThereIsRoom } from '../../failures.ts';
 import { encode, jobOf, type Located, orderOf } from '../../format/index.ts';
 import { withoutTimeout } from '../../holding.ts';
 import { RECIPE_LIMITS } from '../../limits.ts';
 import { isOfStore } from '../../runner.ts';
-import { untilChange } from '../changes.ts';
+import { countJobs } from '../admin/counts.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
 import { Completions } from './completions.ts';
 import { makeReady, type WorkerContext, write } from './context.ts';
 import { putBack } from './failed-runs.ts';
+import { FairTakes } from './fair-takes.ts';
 import { HandlerScheduler } from './handler-scheduler.ts';
 import { Healer } from './healing.ts';
 import { JobFetcher } from './job-fetcher.ts';
+import { recordLongRuns } from './long-runs.ts';
+import { LostRuns } from './lost-runs.ts';
 import { mayBePoison, runAlone } from './poison-jobs.ts';
 import { JobBuffer, newWorkerName, prefetchOf, recordStart } from './prefetch.ts';
+import { RecentSuspensions, recheckJobs } from './recent-suspensions.ts';
 import { followRole, isEndOf } from './roles.ts';
 import { Run, type RunServices } from './run.ts';
+import { Slots } from './slots.ts';
 import { StallMonitor } from './stall-monitor.ts';
+import { StoppingRuns, untilGroupIsQuiet } from './stopping-runs.ts';
 import { promoteDueJobs, recoverJobs } from './upkeep.ts';
 
 type WorkerSetup = Omit<WorkerContext, 'worker' | 'signal'>;
@@ -86,10 +91,12 @@ class Worker {
   readonly #ending = new AbortController();
   /** A run that the end of the worker interrupts stays here. */
   readonly #runs = new Map<Run, Promise<void>>();
-  /** The runs that count for `concurrency`, with their start. Others only wait for a commit. */
-  readonly #busy = new Map<Run, number>();
-  /** This worker's taken keys at the last look. */
-  #held = { revision: 0, keys: new Set<string>() };
+  /** A run without a slot is in a pause, or only waits for its commit. */
+  readonly #slots: Slots<Run>;
+  readonly #lost: LostRuns;
+  readonly #fair: FairTakes;
+  #isRunningAlone = false;
+  #stoppedMs: number | null = null;
   #failure: { readonly error: unknown } | null = null;
   #wake = (): void => {};
 
@@ -107,14 +114,39 @@ class Worker {
       scheduler: new HandlerScheduler(context.clock, lease.ttlMs, keepAlive),
       completions: new Completions(context),
       stalls: new StallMonitor(context.clock, context.keys.what),
+      suspensions: new RecentSuspensions(context),
+      stopping: new StoppingRuns(context),
+      slotOf: (run) => this.#slots.of(run),
+      bookRetry: (signal) => this.#fetcher.bookRetry(signal),
+      stoppedMs: () => this.#stoppedMs,
       fail: (error) => this.#fail(error),
       onFree: (run) => this.#free(run),
     };
     this.#fetcher = new JobFetcher(context, {
       draining: this.#draining.signal,
       onJobs: () => this.#wake(),
+      onPaused: () => this.#slots.serve(),
       onError: (error) => this.#fail(error),
     });
+    this.#fair = new FairTakes(context);
+    this.#slots = new Slots(context, {
+      promised: () =>
+        this.#prefetch === 0 && this.#isTaking ? this.#requested + this.#buffer.jobs.length : 0,
+      hasNewJobs: () =>
+        this.#isTaking && (this.#buffer.jobs.length > 0 || this.#fetcher.mayHaveJobs),
+      isInStep: () => this.#services.stalls.isInStep,
+      onLent: () => this.#wake(),
+      onOverdue: (runs) => this.#spawn(this.#handOver(runs)),
+    });
+    this.#lost = new LostRuns(context, {
+      runs: () => [...this.#runs.keys()].filter((run) => run.needsHandler),
+      stopping: this.#services.stopping,
+      spawn: (task) => this.#spawn(task),
+    });
+  }
+
+  get #isTaking(): boolean {
+    return !this.#draining.signal.aborted && !this.#isRunningAlone && !this.#fetcher.isPaused;
   }
 
   async work(followsOutage: boolean): Promise<void> {
@@ -122,7 +154,9 @@ class Worker {
     const { lost } = this.#key;
     let timer: Timer | undefined;
     const drain = (): void => {
+      this.#stoppedMs = clock.nowMs();
       this.#draining.abort();
+      this.#slots.serve();
       this.#wake();
       const { graceMs = QUEUE_LIMITS.graceMs } = options;
       // Without grace, a handler that obeys the same signal must not return in time.
@@ -152,14 +186,16 @@ class Worker {
   async #serve(followsOutage: boolean): Promise<void> {
     const context = this.#context;
     const [{ signal }, key] = [context, this.#key];
+    const { graceMs = QUEUE_LIMITS.graceMs } = context.options;
     key.lost.throwIfAborted();
-    const value = encode({ holder: processName() });
+    const value = encode({ holder: processName(), graceMs });
     const success = [{ put: key.key, value, lease: key.lease.id }];
     await key.put(() => write(context, { success }), withoutTimeout(signal));
     const healer = new Healer(context);
     await healer.healIfSmall();
     this.#spawn(this.#keepUp(healer, followsOutage));
-    this.#spawn(this.#followCancels(key.token));
+    this.#spawn(this.#lost.followCancels(key.token));
+    this.#spawn(recordLongRuns(context, key.lease.id, () => this.#runs.keys()));
     this.#spawn(this.#checkRuns());
     if (this.#prefetch > 0) this.#spawn(this.#checkPrefetched());
     await this.#guard(this.#takeJobs());
@@ -178,7 +214,8 @@ class Worker {
         promoteDueJobs(context, own),
         recoveryDelay.then(() => recoverJobs(context, own)),
       ];
-      if (own.role === 'keeper') tasks.push(healer.keepHealing(own.signal));
+      if (own.role === 'keeper')
+        tasks.push(healer.keepHealing(own.signal), recheckJobs(context, own));
       for (const task of tasks)
         this.#spawn(task.catch((error: unknown) => isEndOf(own, error) || this.#fail(error)));
     });
@@ -195,6 +232,7 @@ class Worker {
         continue;
       }
       for (const taken of buffer.remove(this.#freeHandlers())) void this.#start(taken);
+      this.#slots.serve();
       const limit = this.#nextTakeSize();
       if (limit === 0) {
         await this.#untilWoken();
@@ -223,7 +261,7 @@ class Worker {
     const { concurrency = 1 } = this.#context.options;
     // The second bound stops a worker whose commits wait, as in a full store.
     const runsMax = 2 * concurrency + this.#prefetch;
-    return Math.max(0, Math.min(concurrency - this.#busy.size, runsMax - this.#runs.size));
+    return Math.max(0, Math.min(this.#slots.free, runsMax + this.#slots.lent - this.#runs.size));
   }
 
   /** 0 if no take is due. Several takes are in flight only while the queue has a backlog. */
@@ -240,19 +278,32 @@ class Worker {
     // The take follows the completions in the same message, so both share a sync.
     this.#services.completions.flush();
     this.#requested += limit;
-    const entries = await this.#fetcher.take(limit);
-    this.#buffer.add(entries.map((entry) => this.#jobAt(entry)));
+    const fair = this.#fair.isDue ? await this.#fair.plan(limit) : null;
+    const jobs = (await this.#fetcher.take(limit, fair)).map((entry) => this.#jobAt(entry));
+    this.#fair.note(jobs, fair);
+    this.#buffer.add(jobs);
     this.#requested -= limit;
     this.#wake();
   }
 
   async #runAlone(suspect: Located): Promise<void> {
+    this.#isRunningAlone = true;
+    this.#slots.serve();
     await this.#release(this.#buffer.remove().filter((taken) => taken !== suspect));
     await runAlone(this.#context, suspect, {
       others: Promise.all(this.#runs.values()),
       draining: this.#draining.signal,
       start: (taken) => this.#start(taken),
     });
+    this.#isRunningAlone = false;
+  }
+
+  /** Gives runs that wait for a slot to other workers, if those have nothing to do. */
+  async #handOver(runs: readonly Run[]): Promise<void> {
+    const { clerk, keys, signal } = this.#context;
+    const { ready, workers } = await countJobs(clerk, keys, withoutTimeout(signal));
+    if (ready > 0 || workers < 2) return;
+    for (const run of runs) if (!this.#slots.holders.has(run)) run.handOver();
   }
 
   /** Gives back jobs that have not begun. */
@@ -272,7 +323,7 @@ class Worker {
       await sleepOrThrow(context.clock, prefetchCheckMs, context.signal);
       const stale = this.#buffer.removeStale();
       if (stale.length > 0) this.#spawn(this.#release(stale));
-      for (const [run, startMs] of this.#busy) {
+      for (const [run, startMs] of this.#slots.holders) {
         if (recorded.has(run) || context.clock.nowMs() - startMs < prefetchCheckMs) continue;
         recorded.add(run);
         this.#spawn(recordStart(context, run.taken));
@@ -291,79 +342,48 @@ class Worker {
 
   #start(taken: Located): Promise<void> {
     const run = new Run(this.#services, taken);
+    this.#slots.take(run);
     const running = this.#execute(run);
     this.#runs.set(run, running);
-    this.#busy.set(run, this.#context.clock.nowMs());
     return running;
   }
 
   /** Never rejects. */
   async #execute(run: Run): Promise<void> {
+    const { taken } = run;
+    const isOver = (): boolean =>
+      this.#draining.signal.aborted || run.isAborted || this.#lost.isLost(run);
+    this.#services.stopping.noteStart(run);
     try {
-      if (this.#prefetch > 0 && run.taken.job.deaths !== undefined)
-        await recordStart(this.#context, run.taken);
+      if (taken.job.group !== null && this.#fetcher.mayBeHeld.has(taken.entry))
+        await untilGroupIsQuiet(this.#context, taken, { slot: this.#slots.of(run), isOver });
+      if (this.#prefetch > 0 && taken.job.deaths !== undefined)
+        await recordStart(this.#context, taken);
       await this.#services.scheduler.turn();
-      if (!this.#draining.signal.aborted && !this.#isLost(run)) await run.execute();
+      if (!isOver()) await run.execute();
       this.#runs.delete(run);
       this.#free(run);
     } catch (error) {
       this.#fail(error);
     }
+    this.#services.stopping.noteEnd(run);
   }
 
   #free(run: Run): void {
-    const startMs = this.#prefetch > 0 ? this.#busy.get(run) : undefined;
+    const startMs = this.#prefetch > 0 ? this.#slots.holders.get(run) : undefined;
     if (startMs !== undefined) this.#buffer.noteEndOfRun(startMs);
     // The commit may make the group's next job ready. A watch would tell that a round trip later.
-    if (this.#busy.delete(run) && run.taken.job.group !== null) this.#fetcher.expectJobs();
+    if (this.#slots.release(run) && run.taken.job.group !== null) this.#fetcher.expectJobs();
     this.#wake();
   }
 
-  async #followCancels(registered: number): Promise<never> {
-    const { clerk, keys, worker, signal } = this.#context;
-    const span = { prefix: keys.cancelled };
-    const markOf = (key: string) => encode({ cancelledFrom: key.slice(keys.root.length) });
-    const start = markOf(keys.takenBy(worker)).slice(0, -'"}'.length);
-    const hints = { valuePrefix: utf8Bytes(start) };
-    /** Returns true if the job is this worker's, but has no run to abort yet. */
-    const abortRun = (event: WatchEvent): boolean => {
-      if (event.type !== 'put' || !event.entry.value.startsWith(start)) return false;
-      const { key, modRevision } = event.entry;
-      const id = key.slice(keys.cancelled.length);
-      const runs = [...this.#busy.keys()].filter(
-        ({ taken }) => taken.job.id === id && taken.entry.modRevision < modRevision,
-      );
-      for (const run of runs) this.#spawn(run.lose());
-      return !runs.some(({ taken }) => markOf(taken.entry.key) === event.entry.value);
-    };
-    for (let after = registered; ; after = await this.#abortLostRuns()) {
-      await untilChange(clerk, { span, after, signal, hints }, (events) => events.some(abortRun));
-    }
-  }
-
-  /** Finds the runs whose keys somebody has deleted by hand. */
+  /** Finds the runs whose keys somebody has deleted by hand, and deletes old marks. */
   async #checkRuns(): Promise<never> {
     for (;;) {
       await sleepOrThrow(this.#context.clock, QUEUE_LIMITS.healPauseMs, this.#context.signal);
-      if (this.#busy.size > 0) await this.#abortLostRuns();
+      if (this.#runs.size > 0) await this.#lost.look();
+      await this.#services.suspensions.expire();
     }
-  }
-
-  /** Returns the revision of its look. */
-  async #abortLostRuns(): Promise<number> {
-    const { clerk, keys, worker, signal } = this.#context;
-    const options = { ...withoutTimeout(signal), keysOnly: true };
-    const { entries, revision } = await clerk.range({ prefix: keys.takenBy(worker) }, options);
-    if (revision > this.#held.revision)
-      this.#held = { revision, keys: new Set(entries.map(({ key }) => key)) };
-    await Promise.all(
-      [...this.#busy.keys()].filter((run) => this.#isLost(run)).map((run) => run.lose()),
-    );
-    return revision;
-  }
-
-  #isLost({ taken: { entry } }: Run): boolean {
-    return entry.modRevision <= this.#held.revision && !this.#held.keys.has(entry.key);
   }
 
   /** Returns unfinished jobs without counting an attempt. If this fails, others recover them. */
@@ -419,6 +439,7 @@ class Worker {
     this.#draining.abort();
     this.#ending.abort(reason);
     for (const run of this.#runs.keys()) run.abort(reason);
+    this.#slots.close();
     this.#wake();
   }
 }

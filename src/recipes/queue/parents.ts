@@ -1,0 +1,32 @@
+import type { Step } from '../../client/index.ts';
+import { encode, type Keys, type StoredJob, withField } from '../format/index.ts';
+
+/* A child job tells its parent of its end, in the transaction of that end. */
+
+/** The end of a child. `json` is its result. */
+export type ChildEnd =
+  | { readonly json: string | undefined }
+  | { readonly code: 'JOB_FAILED' | 'JOB_CANCELLED' | 'JOB_UNKNOWN'; readonly message: string };
+
+/** The event of a child, as its parent stores it. */
+export function eventOf(end: ChildEnd): string {
+  const atMs = Date.now();
+  return 'json' in end
+    ? withField(encode({ atMs }), 'value', end.json)
+    : encode({ atMs, caught: { ...end } });
+}
+
+/**
+ * The step that sends that event; none for a job without a parent. It replaces the event of an
+ * earlier failure. A parent that has ended has no rows, and gets nothing.
+ */
+export function tellParent(keys: Keys, { parent }: StoredJob, end: ChildEnd): Step[] {
+  if (parent === undefined) return [];
+  const [{ id, order, name }, own] = [parent, keys.sibling(parent.queue)];
+  const key = own.checkpointsOf(id, order, 'retries') + name;
+  const success = [
+    { put: own.checkpointsOf(id, order, 'events') + name, value: eventOf(end) },
+    { put: own.noticesOf(id) + name, value: encode({ sentMs: Date.now() }) },
+  ];
+  return [{ txn: { compares: [{ key, is: 'greater', version: 0 }], success } }];
+}

@@ -1,0 +1,179 @@
+import { KvError } from '../../../api/index.ts';
+import type { Entry } from '../../../client/index.ts';
+import { hasCode } from '../../failures.ts';
+import {
+  checkpointOf,
+  encode,
+  type JobAddress,
+  type JobStatus,
+  orderOf,
+  type StoredCheckpoint,
+  statusOf,
+} from '../../format/index.ts';
+import { withoutTimeout } from '../../holding.ts';
+import { retryJob } from '../admin/actions.ts';
+import { QUEUE_LIMITS } from '../limits.ts';
+import { fenceOf, useReserve } from '../moves.ts';
+import { type ChildEnd, eventOf } from '../parents.ts';
+import { Producer } from '../producer/producer.ts';
+import { traceAdd } from '../tracing.ts';
+import type { ChildOptions } from '../worker/context.ts';
+import type { Call, CheckpointStore } from './checkpoint-store.ts';
+
+/*
+ * A call of `child` is stored like a step, so `retry` and `StepError` treat both alike. Its attempt
+ * is the child job. The row of its attempts names that job, and `startedMs` in it shows that the
+ * attempt has begun. `retry` removes that field, so the parent's next run retries the child.
+ *
+ * The child sends its end as an event (../parents.ts). Workers and clients of release 0.4.0 send
+ * none. So the parent also reads the child's status now and then.
+ */
+
+interface ChildCall {
+  readonly name: string;
+  readonly data: unknown;
+  readonly options: ChildOptions;
+  readonly isOptional: true | undefined;
+}
+
+/** A call of `child` that has no outcome yet. */
+export class Child {
+  readonly #call: Call;
+  readonly #store: CheckpointStore;
+  readonly #given: ChildCall;
+  readonly #retries: string;
+  /** The status is read at the first planned time from this one on. */
+  #readFromMs: number;
+
+  /** @throws KvError INVALID_ARGUMENT for a child that could never start. */
+  constructor(call: Call, store: CheckpointStore, given: ChildCall) {
+    const [{ keys }, { job }] = [call.context, call.taken];
+    const { queue = keys.name, group } = given.options;
+    if (queue === keys.name && group === job.group) {
+      const said = `child ${JSON.stringify(given.name)} would wait for its parent's group for ever`;
+      throw new KvError('INVALID_ARGUMENT', `${keys.what}: ${said}: give it another group`);
+    }
+    this.#call = call;
+    this.#store = store;
+    this.#given = given;
+    this.#retries = store.keyOf('retries', given.name);
+    this.#readFromMs = Math.min(job.dueMs ?? Date.now(), Date.now());
+  }
+
+  get hasStarted(): boolean {
+    return this.#store.get(this.#retries)?.startedMs !== undefined;
+  }
+
+  /** The time of the next read. All children of a job share these times, which thin out. */
+  get readAtMs(): number {
+    const { addedMs } = this.#call.taken.job;
+    const { childReadMs, childReadsPerPause } = QUEUE_LIMITS;
+    const ageMs = Math.max(1, this.#readFromMs - addedMs);
+    const doublings = Math.floor(Math.log2(Math.max(1, ageMs / childReadMs / childReadsPerPause)));
+    const pauseMs = childReadMs * 2 ** doublings;
+    return addedMs + Math.ceil(ageMs / pauseMs) * pauseMs;
+  }
+
+  /** Adds the child, or retries the one that has failed. */
+  async start(): Promise<void> {
+    const row = { atMs: Date.now(), attempts: 0, ...this.#store.get(this.#retries) };
+    const started = { ...row, startedMs: Date.now() };
+    this.#readFromMs = Date.now() + 1;
+    this.#store.hasProgress = true;
+    try {
+      if (row.child !== undefined && (await this.#revive(row.child)))
+        await this.#store.put({ [this.#retries]: started });
+      else await this.#add(started);
+    } catch (error) {
+      // The operator must say where that child resumes.
+      if (row.child === undefined || !hasCode(error, 'INVALID_ARGUMENT')) throw error;
+      await this.finish({
+        atMs: Date.now(),
+        caught: { code: 'JOB_FAILED', message: error.message },
+      });
+    }
+  }
+
+  /** The child's end by its status; null while it is pending. */
+  async read(): Promise<StoredCheckpoint | null> {
+    const { child } = this.#store.get(this.#retries) ?? {};
+    const status = child === undefined ? null : await this.#statusOf(child);
+    this.#readFromMs = Date.now() + 1;
+    if (status?.state === 'pending') return null;
+    const [key, value] = [this.#store.keyOf('events', this.#given.name), eventOf(endOf(status))];
+    return checkpointOf(this.#call.context.keys, (await this.#event()) ?? { key, value });
+  }
+
+  /** Stores the outcome for the child's event. */
+  async finish({ value, caught }: StoredCheckpoint): Promise<void> {
+    const [store, { name, isOptional }, atMs] = [this.#store, this.#given, Date.now()];
+    const [key, row] = [store.keyOf('steps', name), { atMs, ...store.get(this.#retries) }];
+    const outcome = { atMs, startedMs: row.atMs, position: store.order.reserve(key), isOptional };
+    store.hasProgress = true;
+    if (caught === undefined) return await store.put({ [key]: { ...outcome, value } });
+    const errors = [...(row.errors ?? []), { atMs, message: String(caught['message']) }];
+    await store.put({
+      [this.#retries]: { ...row, attempts: 1, errors: errors.slice(-QUEUE_LIMITS.stepErrorsMax) },
+      [key]: { ...outcome, caught: { ...caught, child: row.child } },
+    });
+  }
+
+  async #add(row: StoredCheckpoint): Promise<void> {
+    const { context, taken, stop, checkFence } = this.#call;
+    const [{ clerk, keys }, { name, data }] = [context, this.#given];
+    const { queue = keys.name, ...options } = this.#given.options;
+    const { id, keepMs, keepHistory = false } = taken.job;
+    const parent = { queue: keys.name, id, order: orderOf(taken.entry.key), name };
+    const producer = new Producer(clerk, queue, { keepMs, keepHistory });
+    const calls = withoutTimeout(stop.signal);
+    let tries = 0;
+    const value = await clerk.atomically(async (tx) => {
+      if (tries++ > 0) await checkFence();
+      const added = await traceAdd(keys.sibling(queue), (trace) =>
+        producer.add(data, { ...options, ...calls, tx }, { trace, parent }),
+      );
+      const stored = encode({ ...row, child: { queue, id: added.id } });
+      tx.require(fenceOf(taken));
+      tx.put(this.#retries, stored);
+      return stored;
+    }, calls);
+    this.#store.remember(this.#retries, value);
+  }
+
+  /** Forgets an earlier failure, and retries the child. False if there is no such job any more. */
+  async #revive(child: JobAddress): Promise<boolean> {
+    const { context, taken, stop } = this.#call;
+    const { clerk, keys } = context;
+    for (let event = await this.#event(); event !== null; event = await this.#event()) {
+      if (checkpointOf(keys, event).caught === undefined) return true;
+      const { key, modRevision } = event;
+      await this.#store.write(
+        [{ delete: key }, useReserve(keys, taken.job.id)],
+        [{ key, modRevision }],
+      );
+    }
+    const status = await this.#statusOf(child);
+    if (status?.state === 'failed')
+      await retryJob(clerk, keys.sibling(child.queue), child.id, withoutTimeout(stop.signal));
+    return status !== null || (await this.#event()) !== null;
+  }
+
+  async #statusOf({ queue, id }: JobAddress): Promise<JobStatus | null> {
+    const { context, stop } = this.#call;
+    const keys = context.keys.sibling(queue);
+    const entry = await context.clerk.getEntry(keys.id(id), withoutTimeout(stop.signal));
+    return entry && statusOf(keys, entry);
+  }
+
+  #event(): Promise<Entry | null> {
+    const { context, stop } = this.#call;
+    const key = this.#store.keyOf('events', this.#given.name);
+    return context.clerk.getEntry(key, withoutTimeout(stop.signal));
+  }
+}
+
+function endOf(status: JobStatus | null): ChildEnd {
+  if (status?.state === 'done') return { json: JSON.stringify(status.result) };
+  if (status?.state === 'failed') return { code: 'JOB_FAILED', message: status.error };
+  return { code: 'JOB_UNKNOWN', message: 'the child job was removed, or its keepMs has passed' };
+}

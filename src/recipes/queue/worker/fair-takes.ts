@@ -1,0 +1,90 @@
+import {
+  afterFolder,
+  type Located,
+  orderOf,
+  priorityOf,
+  rankOf,
+  runsOf,
+} from '../../format/index.ts';
+import { withoutTimeout } from '../../holding.ts';
+import { QUEUE_LIMITS } from '../limits.ts';
+import type { WorkerContext } from './context.ts';
+
+/*
+ * A job that becomes due again has the place of its `add`, because its order names its steps. So
+ * jobs that poll could fill the front of `ready/` for ever. Each of them that is taken from the
+ * front therefore earns one take at a cursor. The cursor walks once through all jobs of that
+ * priority that existed when it set out, and then begins again. So it reaches each ready job.
+ */
+
+/** A take at the cursor. */
+export interface FairTake {
+  readonly span: { readonly prefix: string; readonly from: string; readonly to: string };
+  readonly jobs: number;
+}
+
+/** The rest of the cursor's walk. */
+interface Walk {
+  readonly priority: number | null;
+  from: string;
+  readonly to: string;
+}
+
+export class FairTakes {
+  readonly #context: WorkerContext;
+  #earned = 0;
+  #walk: Walk | null = null;
+
+  constructor(context: WorkerContext) {
+    this.#context = context;
+  }
+
+  /** Call it with the jobs of each take. */
+  note(jobs: readonly Located[], take: FairTake | null): void {
+    for (const { entry, job } of jobs) {
+      const isReturning = take === null && runsOf(job) >= QUEUE_LIMITS.pollingRuns;
+      if (!isReturning && this.#walk === null) continue;
+      const order = orderOf(entry.key);
+      if (isReturning) {
+        this.#earned = Math.min(this.#earned + 1, QUEUE_LIMITS.movedJobsMax);
+        if (this.#walk?.priority !== priorityOf(order))
+          this.#walk = this.#walkFrom(order, entry.modRevision);
+      }
+      const [walk, next] = [this.#walk, `${this.#context.keys.ready}${order}\0`];
+      if (walk?.priority === priorityOf(order) && next > walk.from) walk.from = next;
+    }
+  }
+
+  /** True if the next take may be one at the cursor. */
+  get isDue(): boolean {
+    return this.#earned > 0;
+  }
+
+  /** Null if the next take should come from the front. */
+  async plan(room: number): Promise<FairTake | null> {
+    const { clerk, keys, signal } = this.#context;
+    const [walk, wanted] = [this.#walk, Math.min(room, this.#earned)];
+    this.#earned -= wanted;
+    const options = { ...withoutTimeout(signal), keysOnly: true, limit: 1 };
+    if (walk !== null && walk.from < walk.to) {
+      const { entries, count } = await clerk.range({ prefix: keys.ready }, options);
+      const isPassed = priorityOf(orderOf(entries[0]?.key ?? '')) !== walk.priority;
+      if (count > room && isPassed) return null;
+      const span = { prefix: keys.ready, from: walk.from, to: walk.to };
+      const ahead = count > room && span.from < span.to ? await clerk.range(span, options) : null;
+      if (ahead !== null && ahead.count > 0) return { span, jobs: Math.min(wanted, ahead.count) };
+    }
+    this.#earned = 0;
+    this.#walk = null;
+    return null;
+  }
+
+  /** An order begins with the revision of its `add`. After an import, that can be any number. */
+  #walkFrom(order: string, revision: number): Walk {
+    const [{ ready }, priority] = [this.#context.keys, priorityOf(order)];
+    const start = ready + rankOf(priority ?? undefined);
+    const [from, now] = [`${ready}${order}\0`, start + String(revision).padStart(16, '0')];
+    const end = priority === null ? afterFolder(ready) : `${start}~`;
+    return { priority, from, to: from < now ? now : end };
+  }
+}

@@ -1,0 +1,54 @@
+import { traitsOf } from '../../../client/internal.ts';
+import { sleepOrThrow } from '../../../io/index.ts';
+import { encode, orderOf, type StoredRun } from '../../format/index.ts';
+import { withoutTimeout } from '../../holding.ts';
+import { QUEUE_LIMITS } from '../limits.ts';
+import type { WorkerContext } from './context.ts';
+import type { Run } from './run.ts';
+
+/*
+ * Tells operators since when a job runs, and in which step. One key on the worker's lease lists its
+ * oldest runs, so a short job costs no write, and nothing has to be deleted. Readers ignore the
+ * entry of a job that has moved on. So the end of a run causes no write either.
+ */
+
+/** `runs` gives the present runs, the oldest first. */
+export async function recordLongRuns(
+  { clerk, clock, keys, worker, signal }: WorkerContext,
+  lease: bigint,
+  runs: () => Iterable<Run>,
+): Promise<never> {
+  let stored = new Set<string>();
+  for (;;) {
+    await sleepOrThrow(clock, QUEUE_LIMITS.longRunMs, signal);
+    const entries = entriesOf(runs());
+    const texts = entries.map((entry) => JSON.stringify(entry));
+    if (texts.every((text) => stored.has(text))) continue;
+    const success = [{ put: keys.longRuns + worker, value: encode({ runs: entries }), lease }];
+    try {
+      await clerk.txn({ success }, withoutTimeout(signal));
+      stored = new Set(texts);
+    } catch (error) {
+      // The next round tries again. No job depends on this key.
+      if (traitsOf(error).retry === 'never') throw error;
+    }
+  }
+}
+
+function entriesOf(runs: Iterable<Run>): StoredRun[] {
+  const { longRunMs, longRunsMax, longAttemptsMax } = QUEUE_LIMITS;
+  const latestMs = Date.now() - longRunMs;
+  const entries: StoredRun[] = [];
+  for (const { taken, sinceMs, activity } of runs) {
+    if (sinceMs > latestMs || entries.length === longRunsMax) break;
+    const steps = activity.attempts.filter((attempt) => attempt.sinceMs <= latestMs);
+    const { key, modRevision: revision } = taken.entry;
+    entries.push({
+      order: orderOf(key),
+      revision,
+      sinceMs,
+      steps: steps.slice(0, longAttemptsMax),
+    });
+  }
+  return entries;
+}
