@@ -30,15 +30,12 @@ async function perform(action, order, { tx, signal }) {
   tx.append(`ledger/${order}`, `${action} `);
 }
 
-async function fulfil({ id, data }, { step, waitFor }) {
+async function fulfil({ id, data }, { step, waitFor, child }) {
   await step('charge', (run) => perform('charge', id, run));
   if ((await waitFor('paid', { timeoutMs: 3 * DAY })) === null) return 'unpaid';
   try {
-    await step('split', async ({ tx }) => {
-      for (const parcel of PARCELS) await parcels.add({ order: id, parcel }, { tx });
-    });
-    const packed = await Promise.all(PARCELS.map((name) => waitFor(name, { timeoutMs: DAY })));
-    if (packed.includes(null)) throw new Error('a parcel is missing');
+    // A parcel that fails for good rejects its call, so the order is refunded.
+    await Promise.all(PARCELS.map((name) => child(name, { order: id }, { queue: 'parcels' })));
     await step('ship', (run) => {
       if (run.attempt === 1 || data.address === 'nowhere') throw new Error('the carrier says 503');
       return perform('ship', id, run);
@@ -52,7 +49,7 @@ async function fulfil({ id, data }, { step, waitFor }) {
 
 async function pack({ data }, run) {
   await perform('pack', data.order, run);
-  await orders.send(data.order, data.parcel, { grams: 500 }, { tx: run.tx });
+  return { grams: 500 };
 }
 
 const [command, id, address] = process.argv.slice(2);
