@@ -23,14 +23,14 @@ export const QUEUE_LIMITS = {
   backoffInMemoryMsMax: 10_000,
   /** A shorter pause keeps its slot. */
   lentPauseMsMin: 50,
-  /** Runs of one worker that stay in memory without a slot. Further pauses suspend their jobs. */
-  lentSlotsMax: 100,
-  /** A run that has waited so long for a slot goes to another worker, if one is idle. */
-  slotWaitMs: 10_000,
-  /** It goes on without a slot if all holders have stood still outside steps for so long. */
-  slotStallMs: 60_000,
+  /** Runs of one worker that stay in memory without a slot, and the length of their data. */
+  lentSlotsMax: 1_000,
+  lentCharactersMax: 32 * 1024 * 1024,
+  /** A paused run goes on without a slot if all holders have stood still for so long. */
+  slotStallMinutes: { outsideSteps: 1, inStep: 10 },
+  slotLookMs: 5_000,
   /** After that, the worker lends no slot for so long. */
-  keepSlotsMs: 10 * 60_000,
+  keepSlotsMs: 60 * 60_000,
   /** A suspension that ends sooner needs no mark, because its job wakes anyway. */
   markedWaitMsMin: 10_000,
   /** Marks wake a job so often in a row. Short-lived workers would otherwise repeat it for ever. */

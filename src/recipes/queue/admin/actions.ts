@@ -3,7 +3,6 @@ import type { CallOptions, Condition, Step, TxnRequest } from '../../../client/i
 import { asPartial, failCommit, failPreparation } from '../../../client/internal.ts';
 import { hasCode } from '../../failures.ts';
 import {
-  checkpointOf,
   encode,
   failureOf,
   graceOf,
@@ -99,21 +98,34 @@ export function rescheduleJob(
     if (!['ready', 'delayed'].includes(stateOf(keys, entry.key))) return null;
     const name = sleep ?? job.sleep ?? job.retryingStep;
     if (name === undefined) return requeue(keys, entry.key, { ...job, dueMs });
-    for (const section of ['steps', 'retries'] as const) {
-      const put = keys.checkpointsOf(id, orderOf(entry.key), section) + name;
-      const [found] = (await store.range(put, calls)).entries;
-      if (found === undefined) continue;
-      const row = checkpointOf(keys, found);
-      if (row.dueMs === undefined || row.isOver === true) break;
-      // Another wait of the job may end sooner.
-      const firstMs = Number(job.dueMs) < row.dueMs ? Math.min(Number(job.dueMs), dueMs) : dueMs;
-      const steps = requeue(keys, entry.key, { ...job, dueMs: firstMs });
-      return [...steps, { put, value: encode({ ...row, dueMs }) }];
+    const order = orderOf(entry.key);
+    const waits = openWaitsOf(await readRows(store, keys, { id, order }, calls));
+    const moved = waits.find((wait) => wait.name === name && wait.section !== 'waits');
+    if (moved !== undefined) {
+      const others = waits.flatMap((wait) => (wait === moved ? [] : (wait.row.dueMs ?? [])));
+      const { createRevision: _, ...row } = moved.row;
+      return [
+        ...requeue(keys, entry.key, { ...job, dueMs: Math.min(dueMs, ...others) }),
+        {
+          put: keys.checkpointsOf(id, order, moved.section) + name,
+          value: encode({ ...row, dueMs }),
+        },
+      ];
     }
     if (sleep !== undefined) return null;
     // Release 0.2.0 leaves the name of an earlier sleep in the job.
     return requeue(keys, entry.key, { ...job, dueMs });
   });
+}
+
+/** The sleeps, pauses and waits for events that have not ended. */
+function openWaitsOf(rows: JobRows) {
+  return (['steps', 'retries', 'waits'] as const).flatMap((section) =>
+    [...rows[section]].flatMap(([name, row]) => {
+      const hasEnded = row.isOver === true || (section === 'retries' && rows.steps.has(name));
+      return row.dueMs === undefined || hasEnded ? [] : { section, name, row };
+    }),
+  );
 }
 
 /** False if the job is not pending, or if there are no steps for it. */
@@ -200,6 +212,25 @@ function refusalOf(plan: RetryPlan, { force, from = [] }: RetryChoice): Refusal 
   return { said: `${said}: they may have undone its work; ${advice}`, steps: plan.inDoubt };
 }
 
+/** A child may run again if its parent has failed and would await it again, or already does. */
+async function parentsRefusal(
+  store: QueueStore,
+  keys: Keys,
+  { parent }: StoredFailure,
+  calls: CallOptions,
+): Promise<Refusal | null> {
+  if (parent === undefined) return null;
+  const own = keys.sibling(parent.queue);
+  const rows = await readRows(store, own, parent, calls);
+  const row = rows.retries.get(parent.name);
+  if (row !== undefined && row.startedMs === undefined) return null;
+  const [failed] = (await store.range(own.failed + parent.id, calls)).entries;
+  const plan = failed && new RetryPlan(failureOf(own, failed), rows);
+  if (plan?.inDoubt.length === 0 && plan.reopened({}).includes(parent.name)) return null;
+  const said = `is a child of job ${JSON.stringify(parent.id)}, which may have acted on its failure`;
+  return { said: `${said}: inspect both, then retry it with force or discard it`, steps: [] };
+}
+
 async function tryRetry(
   store: QueueStore,
   keys: Keys,
@@ -212,7 +243,9 @@ async function tryRetry(
   const failure = failureOf(keys, entry);
   const rows = await readRows(store, keys, failure, calls);
   const plan = new RetryPlan(failure, rows);
-  const refusal = refusalOf(plan, options);
+  const refusal =
+    refusalOf(plan, options) ??
+    (options.force === true ? null : await parentsRefusal(store, keys, failure, calls));
   if (refusal !== null) return refusal;
   const compares = [fenceOf({ entry })];
   const reopened = plan.reopened(options).map((name) => reopenStep(keys, failure, rows, name));

@@ -1,4 +1,5 @@
 import type { StoredFailure } from '../../format/index.ts';
+import { QUEUE_LIMITS } from '../limits.ts';
 import type { JobRows } from '../timeline.ts';
 
 /*
@@ -74,21 +75,24 @@ export class RetryPlan {
     return this.#rows.retries.get(name)?.outer ?? name;
   }
 
-  /** The time of the last outcome that the handler may have answered with other work. */
+  /** A step that began up to this time was open when the handler may have chosen other work. */
   #lastChoiceMs(): number {
-    const { steps, waits } = this.#rows;
-    const done = [...steps.values()].filter(
-      ({ caught, dueMs }) => caught === undefined && dueMs === undefined,
+    const { steps, retries, waits } = this.#rows;
+    const outcomes = [...steps.values()].filter(({ dueMs }) => dueMs === undefined);
+    const lastStartMs = Math.max(
+      ...outcomes.map(({ atMs, startedMs = atMs }) => startedMs),
+      ...Array.from(retries.values(), ({ atMs }) => atMs),
     );
-    const startOf = ({ atMs, startedMs = atMs }: (typeof done)[number]): number => startedMs;
-    const [last] = done.toSorted((a, b) => startOf(b) - startOf(a));
-    const lastStartMs = last === undefined ? -1 : startOf(last);
     const waitEnds = [...steps.values(), ...waits.values()].flatMap(({ endedMs }) => endedMs ?? []);
-    const stepEnds = this.#thrown ? [] : done.flatMap((row) => (row === last ? [] : row.atMs));
+    const stepEnds = this.#thrown
+      ? []
+      : outcomes.flatMap(({ caught, atMs }) => (caught ? [] : atMs));
     const handledEnds = this.open.flatMap((name) =>
       this.#isHandled(name) ? (steps.get(name)?.atMs ?? []) : [],
     );
     const followed = [...waitEnds, ...stepEnds].filter((endMs) => endMs <= lastStartMs);
-    return Math.max(-1, ...handledEnds, ...followed);
+    // A quick step can end while its siblings begin, and that is no race.
+    const { togetherMs } = QUEUE_LIMITS;
+    return Math.max(-1, ...handledEnds, ...followed.map((endMs) => endMs - togetherMs));
   }
 }

@@ -29,7 +29,7 @@ export interface SendOutcome {
   readonly sent: boolean;
   /**
    * Null if it was sent.
-   * - `duplicate`: the job has an event of that name.
+   * - `duplicate`: the job has an event or a child of that name.
    * - `late`: the timeout of its `waitFor` has passed.
    * - `done`: the job is done.
    * - `unknown`: the job was never added, was cancelled, or is past its `keepMs`.
@@ -187,11 +187,14 @@ async function targetOf(
     order = entry.key.startsWith(keys.failed) ? failureOf(keys, entry).order : orderOf(entry.key);
   }
   const prefix = keys.checkpointsOf(id, order, 'events');
-  const [earlier, wait, { count }] = await Promise.all([
+  const [earlier, wait, attempts, { count }] = await Promise.all([
     read(prefix + name),
     read(keys.checkpointsOf(id, order, 'waits') + name),
+    read(keys.checkpointsOf(id, order, 'retries') + name),
     store.range({ prefix }, { ...calls, countOnly: true }),
   ]);
+  if (attempts !== undefined && checkpointOf(keys, attempts).child !== undefined)
+    return refusal('duplicate');
   if (earlier !== undefined)
     return refusal(checkpointOf(keys, earlier).isTimeout ? 'late' : 'duplicate');
   if (wait !== undefined && Number(checkpointOf(keys, wait).dueMs) < Date.now())

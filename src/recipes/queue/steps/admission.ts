@@ -58,7 +58,7 @@ export class Admission {
 
   /** Takes back a slot that the run has lent. The holders of all slots may wait for its lock. */
   async reclaim({ scopes, possibleLocks }: Place): Promise<void> {
-    const slot = this.#call.slot.reclaim(scopes.length + possibleLocks.length > 0);
+    const slot = this.#call.slot.reclaim([...scopes, ...possibleLocks].some((it) => it.isOpen()));
     if (slot !== null) await this.#waitFor(slot);
   }
 

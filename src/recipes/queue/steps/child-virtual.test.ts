@@ -54,6 +54,20 @@ test("a parent's retry does not force a child that has refunded", () =>
     expect(await end()).toContain('name a step with from');
   }));
 
+test('a child needs force after its parent has refunded, and no event stands for its end', () =>
+  withJob(async ({ clerk, jobs, work, end }) => {
+    const parts = queue(clerk, 'parts');
+    await jobs.send('a', 'part', 'early');
+    work(async (job, run) =>
+      Promise.resolve(parent(job, run)).catch(() => run.step('refund', () => 0)),
+    );
+    expect(await wait(500).then(() => jobs.send('a', 'part'))).toMatchObject({ sent: false });
+    work(down, quiet, parts);
+    expect([await end(), await parts.retryAll(), await parts.retryAll({ force: true })]).toEqual([
+      0, 0, 1,
+    ]);
+  }));
+
 test('a parent learns of a cancel, and a cancelled parent keeps no row', () =>
   withJob(async (scene) => {
     const [{ clerk, jobs, work, end }, parts] = [scene, queue(scene.clerk, 'parts')];

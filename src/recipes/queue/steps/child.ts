@@ -135,6 +135,8 @@ export class Child {
       const stored = encode({ ...row, child: { queue, id: added.id } });
       tx.require(fenceOf(taken));
       tx.put(this.#retries, stored);
+      // An event that was sent with this name must not count as the child's result.
+      tx.delete(this.#store.keyOf('events', name));
       return stored;
     }, calls);
     this.#store.remember(this.#retries, value);

@@ -4,8 +4,8 @@ import { recordAttempt, type StepScope } from './step-attempt.ts';
 
 /*
  * The worker's `timeoutMs` ends a whole run. The attempts that it cuts short count for their steps,
- * so that a step which always hangs fails at last, and its `catch` runs. But earlier steps may have
- * used up the time, and the next run skips those. So such an attempt is never a step's last one.
+ * so that a step which always hangs fails at last, and its `catch` runs. But earlier work may have
+ * used up the time. Such an attempt is a step's last one only if the job would fail otherwise.
  */
 
 /** An attempt at the moment of the timeout. */
@@ -28,8 +28,9 @@ export async function countCutAttempts(
       const { hasProgress } = step.store;
       // An outer step gets on through its inner ones, or fails with them.
       if (hasInner && (hasProgress || cut.length > 1)) return false;
-      const wasShort = hasProgress && tookMs < timeoutMs * QUEUE_LIMITS.wholeAttemptShare;
-      return await recordAttempt({ ...step, call, store }, error, !wasShort || attempts === 1);
+      const wasWhole = tookMs >= timeoutMs * QUEUE_LIMITS.wholeAttemptShare;
+      const isJobsLast = (hasProgress ? 0 : call.taken.job.attempts) + 1 >= attempts;
+      return await recordAttempt({ ...step, call, store }, error, wasWhole || isJobsLast);
     }),
   );
   return counted.includes(true);

@@ -270,6 +270,11 @@ export class StepRunner {
         kind === 'waitFor' ? 'keep its promise, and await that again' : 'add a counter to it';
       throw this.#invalid(`${what}: this run has used the name already: ${advice}`);
     }
+    // A child sends its end as an event of its name.
+    const shared = store.keyOf('waits', name);
+    if (kind === 'child' && before === undefined && used.has(shared))
+      throw this.#invalid(`${what}: a waitFor of this run has that name: take another`);
+    if (kind === 'child') used.set(shared, outer);
     used.set(key, outer);
     if (outer !== null) outer.hasInner = true;
     return { ...this.#parts, name, what, key, ...around, isNested: outer !== null };

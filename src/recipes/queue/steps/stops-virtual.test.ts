@@ -136,6 +136,32 @@ test.each<[string, (ship: (name: string) => Promise<unknown>, run: JobRun) => Pr
   }),
 );
 
+test('retry ships no order whose refund has failed after a deadline', () =>
+  withJob(async ({ jobs, work, end }) => {
+    const handler: JobHandler = (_, { step, sleep }) =>
+      Promise.race([
+        step('ship', down, { backoffMs: HOUR_MS, attempts: 2 }),
+        sleep('deadline', 500).then(() => step('refund', down)),
+      ]);
+    await wait(1_000, work(handler, { ...quiet, attempts: 1 })).then(() => end());
+    await expect(jobs.retry('a')).rejects.toThrow('step "ship" failed or fell behind');
+  }));
+
+test('a timeout that came early in an attempt does not fail its step', () =>
+  withJob(async ({ work, end }) => {
+    const handler: JobHandler = ({ run }, { step }) =>
+      wait(run === 1 ? 9_500 : 0).then(() => step('ship', () => wait(2_000, 1), { attempts: 1 }));
+    work(handler, { ...quiet, timeoutMs: 10_000 });
+    expect(await end()).toBe(1);
+  }));
+
+test('a sleep that moves does not delay a parallel one', () =>
+  withJob(async ({ jobs, work, end }) => {
+    work((_, { sleep }) => Promise.race([sleep('a', 5_000), sleep('b', 9_000).then(() => 'b')]));
+    await wait(1_000).then(() => jobs.reschedule('a', HOUR_MS));
+    expect(await end()).toBe('b');
+  }));
+
 test('null from a wait with a timeout always means that timeout', () =>
   withJob(async ({ jobs, work, end }) => {
     for (const name of ['timed', 'plain']) await jobs.send('a', name, null);

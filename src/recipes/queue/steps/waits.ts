@@ -173,7 +173,7 @@ export class Waits {
     // Nothing tells of the end of a section, so the run looks again soon.
     const sectionMs = this.#worksInSection() ? nowMs + QUEUE_LIMITS.lingerMs : 0;
     const idleFromMs = Math.max(this.#lingersUntilMs, idleMs && this.#activeMs + idleMs, sectionMs);
-    let untilMs = waits.reduce((latest, wait) => Math.max(latest, wait.staysUntilMs), idleFromMs);
+    const untilMs = waits.reduce((latest, wait) => Math.max(latest, wait.staysUntilMs), idleFromMs);
     const isOccupied = this.#isBusy() || this.#keepsLock(waits, locked) || sectionMs > 0;
     const mayLend =
       !isOccupied &&
@@ -181,7 +181,7 @@ export class Waits {
       locked.length === 0 &&
       this.hasShortBackoff &&
       next.dueMs - nowMs >= QUEUE_LIMITS.lentPauseMsMin;
-    if (mayLend && !this.#isStopping && !this.#call.slot.lend()) untilMs = nowMs;
+    if (mayLend && !this.#isStopping) this.#call.slot.lend();
     const hasMoreWork =
       nowMs < untilMs || locked.length > 0 || waits.some(({ kind }) => kind === 'held');
     if (isOccupied || this.hasReturned || (nowMs < untilMs && !this.#isStopping)) {

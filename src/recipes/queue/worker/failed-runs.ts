@@ -3,6 +3,7 @@ import { KvError } from '../../../api/index.ts';
 import type { Step } from '../../../client/index.ts';
 import { hasCode, warn } from '../../failures.ts';
 import {
+  checkpointOf,
   encode,
   failedStatus,
   type Located,
@@ -108,15 +109,17 @@ export async function recordDeath(
 ): Promise<void> {
   const { clerk, keys, signal } = context;
   const { entry } = taken;
-  const hasWritten = async (section: Section): Promise<boolean> => {
+  const rowsOfRun = async (section: Section, keysOnly: boolean) => {
     const span = { prefix: keys.checkpointsOf(taken.job.id, orderOf(entry.key), section) };
-    const { entries } = await clerk.range(span, { ...withoutTimeout(signal), keysOnly: true });
-    return entries.some(({ modRevision }) => modRevision > entry.modRevision);
+    const { entries } = await clerk.range(span, { ...withoutTimeout(signal), keysOnly });
+    return entries.filter(({ modRevision }) => modRevision > entry.modRevision);
   };
-  const hasProgress = await hasWritten('steps');
+  const hasProgress = (await rowsOfRun('steps', true)).length > 0;
   const counted = afterRuns(taken.job, 1, hasProgress);
-  // Many jobs can be in a pause when their worker dies. An attempt that has ended clears them.
-  const deaths = counted.deaths && (await hasWritten('retries')) ? undefined : counted.deaths;
+  // Many jobs can be in a pause when their worker dies. An attempt that has failed clears them.
+  const attempts = counted.deaths ? await rowsOfRun('retries', false) : [];
+  const isCleared = attempts.some((row) => checkpointOf(keys, row).stack !== undefined);
+  const deaths = isCleared ? undefined : counted.deaths;
   const job = { ...counted, deaths, stack: undefined, errorFields: undefined };
   const error = new KvError(
     'LEASE_LOST',

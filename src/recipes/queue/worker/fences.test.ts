@@ -35,7 +35,7 @@ function servicesOf(context: WorkerContext): RunServices {
     stalls,
     suspensions: new RecentSuspensions(context),
     stopping: new StoppingRuns(context),
-    slotOf: () => ({ lend: () => true, reclaim: () => null }),
+    slotOf: () => ({ lend() {}, reclaim: () => null }),
     bookRetry: async () => true,
     stoppedMs: () => null,
     fail: rethrow,

@@ -105,11 +105,6 @@ export class Run {
     return this.#end !== null;
   }
 
-  /** Makes the job ready for any worker. The run must be waiting for a slot. */
-  handOver(): void {
-    this.#interrupt?.(new Postponement(Date.now()));
-  }
-
   /** Aborts the handler's signal. The run then records nothing. */
   abort(reason: unknown): void {
     this.#end ??= { reason };
@@ -238,6 +233,7 @@ export class Run {
     };
     const restartTimer = (): void => {
       timer?.cancel();
+      if (reject === null) return;
       const what = `${context.keys.what}: job "${taken.job.id}"`;
       timer = startRunTimer(
         { clock: context.clock, what, timeoutMs: context.options.timeoutMs },

@@ -1,7 +1,7 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import type { JobHandler } from '../../index.ts';
-import { collectWarnings, down, withJob, withQueue } from '../../testing/job-scene.ts';
+import { collectWarnings, down, HOUR_MS, withJob, withQueue } from '../../testing/job-scene.ts';
 
 /* Pauses, polling and aborted handlers must not harm other jobs. */
 
@@ -27,7 +27,7 @@ test.each([
   }),
 );
 
-test('beyond the limit of lent slots, pauses suspend, and retries keep concurrency and rate', () =>
+test('many jobs pause in memory, and their retries keep concurrency and rate', () =>
   withQueue(async ({ jobs, work, end }) => {
     const starts: number[] = [];
     let [running, peak] = [0, 0];
@@ -41,7 +41,7 @@ test('beyond the limit of lent slots, pauses suspend, and retries keep concurren
     const rate = { jobs: 40, perMs: 1_000 };
     work((_, { step }) => step('call', call), { ...quiet, concurrency: 3, backoffMs: 5_000, rate });
     await wait(4_500);
-    expect(await jobs.counts()).toMatchObject({ ready: 0, running: 100, delayed: 10 });
+    expect(await jobs.counts()).toMatchObject({ ready: 0, running: 110, delayed: 0 });
     for (const { id } of added) expect(await end(id)).toBe(true);
     const gaps = starts.slice(rate.jobs).map((atMs, at) => atMs - Number(starts[at]));
     expect([peak, Math.min(...gaps) > 900]).toEqual([3, true]);
@@ -55,30 +55,24 @@ test('a paused run gets a slot in a paused queue', () =>
     expect(await end()).toBe(true);
   }));
 
-test('a paused run goes to an idle worker if a long step has its slot', () =>
+test.each([
+  ['outside its step', 30_000],
+  ['inside its step', 570_000],
+])('a job that needs the connection of a paused one %s causes no deadlock', (where, waitMs) =>
   withJob(async ({ jobs, work, end }) => {
-    const handler: JobHandler = ({ id }, { step }) =>
-      step('call', ({ attempt, signal }) =>
-        id === 'a' ? attempt > 1 || down() : wait(100_000, null, { signal }),
-      );
-    await jobs.add(2);
-    await wait(500, work(handler, quiet));
-    work(handler, quiet);
-    expect(await end()).toBe(true);
-  }));
-
-test('a pool that paused handlers have emptied causes a warning, and no deadlock', () =>
-  withJob(async ({ jobs, work, end }) => {
-    let last: Promise<unknown> = Promise.resolve();
+    let held: Promise<unknown> = Promise.resolve();
     await jobs.add(2, { id: 'b' });
-    work((_, { step }) => {
-      last = last.then(() => step('call', ({ attempt }) => attempt > 1 || down()));
-      return last;
-    }, quiet);
-    await wait(30_000);
+    const handler: JobHandler = ({ id }, { step }) => {
+      if (id === 'b') return where.startsWith('inside') ? step('query', () => held) : held;
+      held = step('call', ({ attempt }) => attempt > 1 || down());
+      return held;
+    };
+    work(handler, { ...quiet, leaseTtlMs: HOUR_MS });
+    await wait(waitMs);
     expect([await end(), await end('b')]).toEqual([true, true]);
     expect(warnings()).toContain('keepSlotInBackoff');
-  }));
+  }),
+);
 
 test.each<[string, JobHandler]>([
   ['retryAfter', (_, { retryAfter }) => wait(400).then(() => Promise.reject(retryAfter(500)))],

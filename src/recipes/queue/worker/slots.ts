@@ -1,6 +1,8 @@
 import { repeatEvery, type Timer } from '../../../io/index.ts';
 import { deferred } from '../../../lib/index.ts';
+import type { Located } from '../../format/index.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
+import type { Activity } from './activity.ts';
 import type { WorkerContext } from './context.ts';
 
 /*
@@ -14,21 +16,18 @@ import type { WorkerContext } from './context.ts';
 
 /** The slot of one run. */
 export interface Slot {
-  /** False if too many runs have lent theirs. The run should then leave the worker. */
-  lend(): boolean;
+  /** The run keeps its slot if too many have lent theirs. */
+  lend(): void;
   /** Null if the run holds a slot now. An urgent run gets one beyond `concurrency`. */
   reclaim(isUrgent: boolean): Promise<void> | null;
 }
 
 /** What the slots must know of their worker. */
-interface Owner<Run> {
+interface Owner {
   /** The free slots that are promised to jobs of a take. */
   readonly promised: () => number;
   readonly hasNewJobs: () => boolean;
-  readonly isInStep: () => boolean;
   readonly onLent: () => void;
-  /** These runs have waited long behind running steps. */
-  readonly onOverdue: (runs: Run[]) => void;
 }
 
 interface Return {
@@ -37,13 +36,19 @@ interface Return {
   readonly resolve: () => void;
 }
 
-export class Slots<Run> {
+interface Holder {
+  readonly taken: Located;
+  readonly activity: Activity;
+}
+
+export class Slots<Run extends Holder> {
   /** The runs that hold a slot, with the time at which they got it. */
   readonly holders = new Map<Run, number>();
   readonly #context: WorkerContext;
-  readonly #owner: Owner<Run>;
-  /** The runs without a slot, also those that want it back. */
-  readonly #lenders = new Set<Run>();
+  readonly #owner: Owner;
+  /** The runs without a slot, also those that want it back, with the length of their data. */
+  readonly #lenders = new Map<Run, number>();
+  #lentCharacters = 0;
   readonly #returns = new Map<Run, Return>();
   #isNewJobsTurn = false;
   #changedMs = 0;
@@ -51,7 +56,7 @@ export class Slots<Run> {
   /** Set while a run waits. */
   #timer: Timer | null = null;
 
-  constructor(context: WorkerContext, owner: Owner<Run>) {
+  constructor(context: WorkerContext, owner: Owner) {
     this.#context = context;
     this.#owner = owner;
   }
@@ -76,8 +81,7 @@ export class Slots<Run> {
 
   /** The run needs no slot any more. False if it has said so before. */
   release(run: Run): boolean {
-    const wasKnown = this.holders.delete(run) || this.#lenders.delete(run);
-    this.#endWait(run);
+    const wasKnown = this.holders.delete(run) || this.#endLoan(run);
     this.serve();
     return wasKnown;
   }
@@ -101,19 +105,26 @@ export class Slots<Run> {
   #hold(run: Run): void {
     this.#changedMs = this.#context.clock.nowMs();
     this.holders.set(run, this.#changedMs);
-    if (this.#lenders.delete(run)) this.#endWait(run);
+    this.#endLoan(run);
   }
 
-  #lend(run: Run): boolean {
+  #endLoan(run: Run): boolean {
+    this.#lentCharacters -= this.#lenders.get(run) ?? 0;
+    this.#endWait(run);
+    return this.#lenders.delete(run);
+  }
+
+  #lend(run: Run): void {
     const { clock, options } = this.#context;
+    const { lentSlotsMax, lentCharactersMax } = QUEUE_LIMITS;
     const keeps = options.keepSlotInBackoff === true || clock.nowMs() < this.#keepsUntilMs;
-    if (keeps || !this.holders.has(run)) return true;
-    if (this.#lenders.size >= QUEUE_LIMITS.lentSlotsMax) return false;
-    this.holders.delete(run);
-    this.#lenders.add(run);
+    const isFull = this.#lenders.size >= lentSlotsMax || this.#lentCharacters >= lentCharactersMax;
+    if (keeps || isFull || !this.holders.delete(run)) return;
+    const characters = JSON.stringify(run.taken.job.data)?.length ?? 0;
+    this.#lenders.set(run, characters);
+    this.#lentCharacters += characters;
     this.serve();
     this.#owner.onLent();
-    return true;
   }
 
   #reclaim(run: Run, isUrgent: boolean): Promise<void> | null {
@@ -122,7 +133,7 @@ export class Slots<Run> {
     if (isUrgent || signal.aborted) this.#hold(run);
     else if (!this.#returns.has(run)) {
       this.#returns.set(run, { sinceMs: clock.nowMs(), ...deferred<void>() });
-      this.#timer ??= repeatEvery(clock, QUEUE_LIMITS.slotWaitMs / 2, () => this.#look());
+      this.#timer ??= repeatEvery(clock, QUEUE_LIMITS.slotLookMs, () => this.#look());
       this.serve();
     }
     return this.#returns.get(run)?.promise ?? null;
@@ -136,22 +147,22 @@ export class Slots<Run> {
   }
 
   /**
-   * If all holders stand still outside steps, they may wait for a connection that a paused handler
-   * has borrowed. Only that handler can end the deadlock.
+   * If all holders stand still, they may wait for a connection that a paused handler has borrowed.
+   * Only that handler can end the deadlock. Steps often take long, so they get more time.
    */
   #look(): void {
-    const { slotWaitMs, slotStallMs, keepSlotsMs } = QUEUE_LIMITS;
+    const { slotStallMinutes, keepSlotsMs } = QUEUE_LIMITS;
     const nowMs = this.#context.clock.nowMs();
-    const overdue = [...this.#returns].filter(([, { sinceMs }]) => nowMs - sinceMs >= slotWaitMs);
-    const [first] = overdue;
+    const [first] = this.#returns;
     if (first === undefined || this.free > 0) return;
-    if (this.#owner.isInStep()) return this.#owner.onOverdue(overdue.map(([run]) => run));
     const [run, { sinceMs }] = first;
-    if (nowMs - Math.max(sinceMs, this.#changedMs) < slotStallMs) return;
+    const isInStep = [...this.holders.keys()].some(({ activity }) => activity.attempts.length > 0);
+    const minutes = slotStallMinutes[isInStep ? 'inStep' : 'outsideSteps'];
+    if (nowMs - Math.max(sinceMs, this.#changedMs) < minutes * 60_000) return;
     this.#keepsUntilMs = nowMs + keepSlotsMs;
     this.#hold(run);
-    const said = `all handlers have stood still outside steps for ${slotStallMs / 1_000} seconds`;
-    const cause = 'they may need what a paused job holds, so it goes on beyond concurrency';
+    const said = `no handler has ended for ${minutes * 60} seconds`;
+    const cause = 'they may need what a paused job holds, so that job goes on beyond concurrency';
     const advice = 'take and release connections inside a step, or set keepSlotInBackoff';
     const kind = { type: 'QuorateWarning', code: 'QUORATE_STALL' };
     process.emitWarning(`${this.#context.keys.what}: ${said}; ${cause}: ${advice}`, kind);

@@ -14,10 +14,6 @@ export class StallMonitor {
     this.#what = what;
   }
 
-  get isInStep(): boolean {
-    return this.#running.steps > 0;
-  }
-
   /** Counts a start or an end. Only an end shows that the handlers get on. */
   count(kind: 'handlers' | 'steps', change: 1 | -1): void {
     if (change < 0 || this.#running.handlers === 0) this.#quietMinutes = 0;

@@ -14,7 +14,6 @@ import { encode, jobOf, type Located, orderOf } from '../../format/index.ts';
 import { withoutTimeout } from '../../holding.ts';
 import { RECIPE_LIMITS } from '../../limits.ts';
 import { isOfStore } from '../../runner.ts';
-import { countJobs } from '../admin/counts.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
 import { Completions } from './completions.ts';
 import { makeReady, type WorkerContext, write } from './context.ts';
@@ -134,9 +133,7 @@ class Worker {
         this.#prefetch === 0 && this.#isTaking ? this.#requested + this.#buffer.jobs.length : 0,
       hasNewJobs: () =>
         this.#isTaking && (this.#buffer.jobs.length > 0 || this.#fetcher.mayHaveJobs),
-      isInStep: () => this.#services.stalls.isInStep,
       onLent: () => this.#wake(),
-      onOverdue: (runs) => this.#spawn(this.#handOver(runs)),
     });
     this.#lost = new LostRuns(context, {
       runs: () => [...this.#runs.keys()].filter((run) => run.needsHandler),
@@ -296,14 +293,6 @@ class Worker {
       start: (taken) => this.#start(taken),
     });
     this.#isRunningAlone = false;
-  }
-
-  /** Gives runs that wait for a slot to other workers, if those have nothing to do. */
-  async #handOver(runs: readonly Run[]): Promise<void> {
-    const { clerk, keys, signal } = this.#context;
-    const { ready, workers } = await countJobs(clerk, keys, withoutTimeout(signal));
-    if (ready > 0 || workers < 2) return;
-    for (const run of runs) if (!this.#slots.holders.has(run)) run.handOver();
   }
 
   /** Gives back jobs that have not begun. */
