@@ -15,6 +15,7 @@ import {
   type Rule,
   type Stray,
 } from './examination.ts';
+import { troubledJobs } from './job-rules.ts';
 import { isLocked, lockedMembers } from './locked.ts';
 import { isLoginStalled, isStalled, stalledDisks, stalledWrites } from './stalled.ts';
 import { CLOCK_DRIFT_MS_MAX, ENTRIES_BEHIND_MAX } from './thresholds.ts';
@@ -329,8 +330,9 @@ function peerUrlsOf(members: readonly Present[]): readonly string[] {
   return members.flatMap(({ peerUrls }) => peerUrls.map(oneLine));
 }
 
-/** `All is well` in one line. */
-export function summary({ present }: Examination): string {
+/** The verdict on a cluster without problems, in one line. */
+export function summary(examination: Examination): string {
+  const { present } = examination;
   const leader = present.find(({ status }) => status.role === 'leader');
   const level = leader?.status.level ?? 1;
   const words = [
@@ -338,5 +340,6 @@ export function summary({ present }: Examination): string {
     ...(leader === undefined ? [] : [`${leader.name} leads`]),
     `feature level ${level}`,
   ];
-  return `All is well: ${words.join(', ')}.`;
+  const subject = troubledJobs(examination).length > 0 ? 'The cluster' : 'All';
+  return `${subject} is well: ${words.join(', ')}.`;
 }

@@ -415,6 +415,15 @@ test('two lives behind a balancer are not told to join its address', () => {
   expect(found.find(({ kind }) => kind === 'two-lives')?.next).toMatch(/--join (?!.*balancer)/);
 });
 
+test('a stuck or slow queue is a notice, beside which not all is well', () => {
+  const metrics =
+    'quorate_queue_blocking_run_seconds 1200\nquorate_queue_oldest_waiting_seconds 960\n';
+  const leader = present('a', { metrics });
+  expect(notice(leader, b, c).text).toMatch(/waited for 16 minutes.* run for 20 minutes/);
+  const facts = { present: [leader, b, c], missing: [], strays: [], unlisted: null, nowMs: 0 };
+  expect(summary(facts)).toMatch(/^The cluster is well: /);
+});
+
 test('failed jobs and jobs without a worker are a notice', () => {
   const metrics =
     'quorate_queue_jobs{state="failed"} 2\nquorate_queue_jobs{state="ready"} 7\n' +

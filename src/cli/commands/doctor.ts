@@ -22,8 +22,8 @@ import { statusJson } from '../output.ts';
 
 const HELP = `
 Asks all members, also those that --endpoints leaves out, and says what is wrong and what to do.
-Changes nothing. Exit code 0: all is well; 1: there is a problem. A notice is advice, and
-does not change the exit code.
+Changes nothing. Exit code 0: the cluster is well; 1: it has a problem. A notice, such as one
+about failed jobs, does not change the exit code.
 
 Example:
   quorate doctor --endpoints 10.0.0.1:2379`;

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { queue } from '../../recipes/index.ts';
 import { failAfterCheckpoint, failJobs, runOrder } from '../../recipes/testing/failed-jobs.ts';
+import { hangFirstJob, shipOrder, workUntil } from '../../recipes/testing/troubled-jobs.ts';
 import { openCluster } from '../data/testing/cluster.ts';
 
 test('list counts each queue, and passes over other keys below queue/', async () => {
@@ -86,11 +87,47 @@ test('a job that has acted on its failed step is retried only with --force', asy
   expect((await quorate('queue retry q a --force')).out).toBe('1 job retried\n');
 });
 
+test('errors are grouped, and a retry of all says what it leaves', async () => {
+  const { clerk, quorate } = await openCluster();
+  const jobs = queue(clerk, 'q');
+  for (const [at, status] of [503, 400, 503].entries()) await jobs.add(status, { id: `o${at}` });
+  await workUntil(jobs, shipOrder, { failed: 3 });
+  const { out } = await quorate('queue errors q');
+  expect(out).toMatch(/^group .*\n\w{8} +2 .*parcel # got status 503\n\w{8} +1 .*400\n$/);
+  const group = /^\w{8}/m.exec(out)?.[0];
+  expect((await quorate(`queue failed q --error ${group}`)).out).toMatch(/\no0 .*\no2 .*\n$/);
+  expect((await quorate('queue show q o0')).out).toMatch(
+    /ship \(the handler may.*"reason":"depot/s,
+  );
+  expect(await quorate('queue retry q --all --error 503')).toEqual({
+    code: 0,
+    out: '0 jobs retried\n',
+    err: expect.stringMatching(/2 jobs left, because .* failure of ship; .*--from STEP/),
+  });
+  expect(await quorate('queue retry q --all --from ship')).toMatchObject({ code: 2, out: '' });
+  expect((await quorate('queue retry q o0 --from ship')).out).toBe('1 job retried\n');
+  expect((await quorate('queue discard q --all --error 400')).out).toBe('1 job discarded\n');
+  const all = await quorate('queue retry q --all --force --yes -w json');
+  expect(JSON.parse(all.out)).toEqual({ retried: 1, skipped: 0, steps: [] });
+});
+
+test('a hung job shows its start, its step and the jobs behind it', async () => {
+  const { clerk, quorate } = await openCluster();
+  for (const id of 'abc') await queue(clerk, 'q').add(1, { id, group: 'g' });
+  await hangFirstJob(clerk, 'q', 1_200_000);
+  const { out } = await quorate('queue list --trend 1');
+  expect(out).toMatch(/ stuck\n.*\nq +20m +a +upload +2 +g +2\n.*\nq +2 +0 in 1s +0\n$/s);
+  const running = /Z \(20m\) +upload \(attempt 2\)/;
+  expect((await quorate('queue jobs q running')).out).toMatch(running);
+  expect((await quorate('queue show q a')).out).toMatch(/runs +1\n.*upload +running +2 +20m/s);
+});
+
 test('jobs are promoted and cancelled, and a queue is paused', async () => {
   const { clerk, quorate } = await openCluster();
   const jobs = queue(clerk, 'q');
   for (const id of ['a', 'b']) await jobs.add(1, { id, delayMs: 3_600_000 });
   expect((await quorate('queue')).out).toMatch(/- +well\n/);
+  expect((await quorate('queue wake q a --sleep nap')).err).toContain('jobs with that sleep: a;');
   expect((await quorate('queue promote q a')).out).toBe('1 job promoted\n');
   expect(await quorate('queue cancel q b c')).toMatchObject({ code: 1, out: '1 job cancelled\n' });
   expect(await jobs.inspect('b')).toBeNull();

@@ -1,19 +1,27 @@
 import { Command } from 'commander';
 import { KvError } from '../../api/index.ts';
 import type { Clerk } from '../../client/index.ts';
+import { sleepOrThrow, systemClock } from '../../io/index.ts';
 import { suggest } from '../../lib/index.ts';
 import {
+  countDone,
   discardAllJobs,
   type FailedJob,
+  failedJobs,
+  groupFailures,
   JOB_STATES,
   Keys,
   type ListedJob,
+  NAME,
+  NOT_SENT,
   type Queue,
-  type QueueReport,
   queue,
   queueNames,
+  type RetryOptions,
+  type RetryReport,
   reportOn,
   retryAllJobs,
+  withError,
 } from '../../recipes/queue/index.ts';
 import {
   type CallOptions,
@@ -23,11 +31,23 @@ import {
   print,
   read,
 } from '../client-command.ts';
-import { jobsText, jobText, queuesText, snakeCased, table, word } from '../data/job-text.ts';
+import { confirm } from '../confirm.ts';
+import {
+  errorsText,
+  jobsText,
+  jobText,
+  type ListedQueue,
+  queuesText,
+  skippedText,
+  snakeCased,
+  table,
+  word,
+} from '../data/job-text.ts';
 import { brief, counted } from '../data/shown.ts';
 import { CliError, EXIT, oneLine, usageError } from '../exit.ts';
 import { didYouMean } from '../hints.ts';
 import type { Host } from '../host.ts';
+import { isTerminal } from '../password-input.ts';
 import { quotedHere } from '../shell-words.ts';
 
 const HELP = `
@@ -36,16 +56,24 @@ Delayed jobs wait for their time, for an event, or for their next attempt.
 
 Examples:
   quorate queue list
-  quorate queue jobs payments failed
+  quorate queue list --trend 30
+  quorate queue jobs payments running
+  quorate queue errors payments
   quorate queue show payments order-7
   quorate queue send payments order-7 paid '{"cents":500}'
   quorate queue retry payments order-7
+  quorate queue retry payments --all --error 'status 503' --from ship
   quorate queue retry payments --all --namespace shop/`;
 
 /** Jobs that are read at a time, and listed by default. */
 const PAGE_JOBS = 100;
 /** Names that are compared with a misspelt one. */
 const HINT_SEEKS_MAX = 1_000;
+const TREND_SECONDS_MAX = 3_600;
+const ERROR_FLAG = [
+  '--error <TEXT>',
+  'only jobs with this text in their error, or in this group of "queue errors"',
+] as const;
 const BULLMQ_STATES = [
   ['active', 'running'],
   ['completed', 'done'],
@@ -56,6 +84,11 @@ interface Flags extends ClientFlags {
   readonly limit?: string;
   readonly all?: true;
   readonly force?: true;
+  readonly from?: string[];
+  readonly yes?: true;
+  readonly error?: string;
+  readonly trend?: string;
+  readonly sleep?: string;
 }
 
 /** `quorate queue` and its subcommands. */
@@ -66,6 +99,7 @@ export function makeCommand(host: Host): Command {
     .addCommand(jobsCommand(host))
     .addCommand(showCommand(host))
     .addCommand(failedCommand(host))
+    .addCommand(errorsCommand(host))
     .addCommand(changeCommand(host, 'retry'))
     .addCommand(changeCommand(host, 'discard'))
     .addCommand(changeCommand(host, 'cancel'))
@@ -136,9 +170,13 @@ function firstKeyOf(clerk: Clerk, calls: CallOptions): Parameters<typeof queueNa
 function listCommand(host: Host): Command {
   return queueCommand('list', 'Counts the jobs and workers of each queue, and names its troubles.')
     .argument('[names...]', 'only these queues, which needs no right to the others')
+    .option('--trend <SECONDS>', 'look again after this time, and show how the backlog changes')
     .action(async (names: string[], flags: Flags) => {
+      const seconds = positiveFlag('--trend', flags.trend);
+      if (seconds !== null && seconds > TREND_SECONDS_MAX)
+        throw usageError(`--trend: at most ${TREND_SECONDS_MAX} seconds`);
       const queues = await inNamespace(flags, host, async (clerk, calls) => {
-        const rows: ({ name: string } & QueueReport)[] = [];
+        const rows: ListedQueue[] = [];
         for (const name of names) {
           // This refuses a name that no queue can have.
           queue(clerk, name);
@@ -147,12 +185,29 @@ function listCommand(host: Host): Command {
         for await (const name of names.length > 0 ? names : queueNames(firstKeyOf(clerk, calls))) {
           rows.push({ name, ...(await reportOn(clerk, new Keys(name), calls)) });
         }
-        return rows;
+        return seconds === null ? rows : await withTrends(rows, seconds, { clerk, calls, host });
       });
       const none = 'No queues. For those in a namespace, give --namespace PREFIX.\n';
       const text = queues.length === 0 ? none : queuesText(queues);
       await print(flags, host, { text, value: { queues: queues.map(snakeCased) } });
     });
+}
+
+/** Looks at the same queues again. */
+async function withTrends(
+  earlier: readonly ListedQueue[],
+  seconds: number,
+  { clerk, calls, host }: { clerk: Clerk; calls: CallOptions; host: Host },
+): Promise<ListedQueue[]> {
+  if (earlier.length > 0) await sleepOrThrow(systemClock, seconds * 1_000, host.signal);
+  const rows: ListedQueue[] = [];
+  for (const { name, backlog } of earlier) {
+    const keys = new Keys(name);
+    const report = await reportOn(clerk, keys, calls);
+    const done = await countDone(clerk, keys, report, calls);
+    rows.push({ name, ...report, trend: { seconds, change: report.backlog - backlog, done } });
+  }
+  return rows;
 }
 
 function jobsCommand(host: Host): Command {
@@ -196,11 +251,11 @@ function showCommand(host: Host): Command {
         const said = `${word(name)} has no job ${word(id)}; it may be removed or long done`;
         throw new CliError(EXIT.failed, said);
       }
-      const [checkpoints, timeline] = [
-        job.checkpoints.map(snakeCased),
-        job.timeline.map(snakeCased),
-      ];
-      const value = snakeCased({ ...job, checkpoints, timeline });
+      const lists = (['checkpoints', 'timeline', 'waits', 'failedSteps'] as const).map((field) => [
+        field,
+        job[field].map(snakeCased),
+      ]);
+      const value = snakeCased({ ...job, ...Object.fromEntries(lists) });
       await print(flags, host, { text: jobText(job), value });
     });
 }
@@ -209,15 +264,16 @@ function failedCommand(host: Host): Command {
   return queueCommand('failed', 'Lists failed jobs with their last error; -w json adds their data.')
     .argument('<name>', 'the queue')
     .option('--limit <N>', `list at most so many (default: ${PAGE_JOBS})`)
+    .option(...ERROR_FLAG)
     .action(async (name: string, flags: Flags) => {
       const limit = positiveFlag('--limit', flags.limit) ?? PAGE_JOBS;
       const jobs: FailedJob[] = [];
-      const more = await inQueue({ name, flags, host }, async (source, calls) => {
-        for await (const job of allFailed(source, calls)) {
-          if (jobs.length === limit) return true;
-          jobs.push(job);
-        }
-        return false;
+      const more = await inQueue({ name, flags, host }, async (_jobs, calls, clerk) => {
+        const keys = new Keys(name);
+        const store = withError(clerk, keys, flags.error ?? null);
+        const options = { ...calls, limit: Math.min(limit + 1, Number.MAX_SAFE_INTEGER) };
+        for await (const job of failedJobs(store, keys, options)) jobs.push(job);
+        return jobs.splice(limit).length > 0;
       });
       const cells = jobs.map(({ id, failedAt, attempts, error }) => [
         ...[word(id), failedAt.toISOString(), `${attempts}`],
@@ -225,8 +281,25 @@ function failedCommand(host: Host): Command {
       ]);
       const rows = table([['id', 'failed at', 'attempts', 'error'], ...cells]);
       const rest = more ? 'More jobs have failed: raise --limit.\n' : '';
-      const text = jobs.length === 0 ? `No failed jobs in ${word(name)}.\n` : `${rows}${rest}`;
+      const such = flags.error === undefined ? '' : ' with this error';
+      const text = jobs.length === 0 ? `No failed jobs${such} in ${word(name)}.\n` : rows + rest;
       await print(flags, host, { text, value: { jobs: jobs.map(snakeCased), more } });
+    });
+}
+
+function errorsCommand(host: Host): Command {
+  return queueCommand('errors', 'Groups the failed jobs by error, ignoring numbers and ids.')
+    .argument('<name>', 'the queue')
+    .action(async (name: string, flags: Flags) => {
+      const { groups, examined } = await inQueue({ name, flags, host }, (_jobs, calls, clerk) =>
+        groupFailures(clerk, new Keys(name), { ...calls, limit: Number.MAX_SAFE_INTEGER }),
+      );
+      const text =
+        examined === 0 ? `No failed jobs in ${word(name)}.\n` : errorsText(groups, examined);
+      await print(flags, host, {
+        text,
+        value: { groups: groups.map(snakeCased), failed: examined },
+      });
     });
 }
 
@@ -235,12 +308,8 @@ interface JobChange {
   readonly done: string;
   /** It applies only to such jobs. */
   readonly needs: string;
-  readonly one: (
-    jobs: Queue,
-    id: string,
-    calls: CallOptions & Pick<Flags, 'force'>,
-  ) => Promise<boolean>;
-  readonly all?: typeof discardAllJobs;
+  readonly one: (jobs: Queue, id: string, options: RetryOptions) => Promise<boolean>;
+  readonly all?: (...given: Parameters<typeof retryAllJobs>) => Promise<number | RetryReport>;
 }
 
 const CHANGES = {
@@ -249,7 +318,7 @@ const CHANGES = {
     done: 'retried',
     needs: 'failed',
     one: (jobs, id, calls) => jobs.retry(id, calls),
-    all: async (...given) => (await retryAllJobs(...given)).retried,
+    all: retryAllJobs,
   },
   discard: {
     description: 'Deletes failed jobs, and frees their ids.',
@@ -265,7 +334,7 @@ const CHANGES = {
     one: (jobs, id, calls) => jobs.cancel(id, calls),
   },
   promote: {
-    description: 'Makes delayed jobs due now.',
+    description: 'Wakes delayed jobs: they are due now. A wait for an event goes on.',
     done: 'promoted',
     needs: 'delayed',
     one: (jobs, id, calls) => jobs.reschedule(id, 0, calls),
@@ -277,36 +346,61 @@ function changeCommand(host: Host, verb: keyof typeof CHANGES): Command {
   const command = queueCommand(verb, description)
     .argument('<name>', 'the queue')
     .argument(all ? '[ids...]' : '<ids...>', 'the jobs');
-  if (all) command.option('--all', 'every failed job of the queue');
-  if (verb === 'retry')
-    command.option('--force', 'also if the handler has acted on the failed step, as with a refund');
+  if (all) command.option('--all', 'every failed job of the queue').option(...ERROR_FLAG);
+  if (verb === 'promote')
+    command.alias('wake').option('--sleep <NAME>', 'end this sleep, or the pause of this step');
+  if (verb === 'retry') {
+    const add = (step: string, steps: string[] = []): string[] => [...steps, step];
+    command
+      .option('--from <STEP>', 'run this failed step again; may be repeated', add)
+      .option('--force', 'also if the handler has acted on the failed step, as with a refund')
+      .option('--yes', 'do not ask before --all with --from or --force');
+  }
   return command.action(async (name: string, ids: string[], flags: Flags) => {
     if ((flags.all === true) === ids.length > 0) throw usageError('give either ids or --all');
-    if (flags.all && flags.force) throw usageError('--force needs ids, and cannot go with --all');
-    const force = flags.force && { force: flags.force };
+    if (flags.error !== undefined && !flags.all) throw usageError('--error needs --all');
+    if (flags.error === '') throw usageError('--error must not be empty');
+    if (flags.from?.every(NAME.accepts) === false)
+      throw usageError(`--from must be ${NAME.expected}`);
+    const choice = {
+      ...(flags.force && { force: true }),
+      ...(flags.from && { from: flags.from }),
+      ...(flags.sleep !== undefined && { sleep: flags.sleep }),
+    };
+    if (flags.all && (flags.force || flags.from) && !flags.yes) await confirmRetry(name, host);
     const missing: string[] = [];
-    const count = await inQueue({ name, flags, host }, async (jobs, calls, clerk) => {
-      if (all && flags.all) return await all(clerk, new Keys(name), calls).catch(inDoubt);
+    const outcome = await inQueue({ name, flags, host }, async (jobs, calls, clerk) => {
+      const [keys, options] = [new Keys(name), { ...calls, ...choice }];
+      if (all && flags.all)
+        return await all(withError(clerk, keys, flags.error ?? null), keys, options).catch(inDoubt);
       const chosen = new Set(ids);
       for (const id of chosen) {
-        if (!(await one(jobs, id, { ...calls, ...force }).catch(inDoubt))) missing.push(word(id));
+        if (!(await one(jobs, id, options).catch(inDoubt))) missing.push(word(id));
       }
       return chosen.size - missing.length;
     });
+    const report = typeof outcome === 'number' ? null : outcome;
+    const count = report?.retried ?? Number(outcome);
     const text = `${counted(count, 'job')} ${done}\n`;
-    await print(flags, host, { text, value: { [done]: count } });
+    await print(flags, host, { text, value: report ?? { [done]: count } });
+    if (report?.skipped) host.err(`quorate: ${skippedText(report)}`);
     if (missing.length === 0) return;
     const advice = `see quorate queue show ${quotedHere(name)} ID`;
-    throw new CliError(EXIT.failed, `not among the ${needs} jobs: ${missing.join(' ')}; ${advice}`);
+    const such = flags.sleep === undefined ? 'jobs' : 'jobs with that sleep';
+    throw new CliError(
+      EXIT.failed,
+      `not among the ${needs} ${such}: ${missing.join(' ')}; ${advice}`,
+    );
   });
 }
 
-const NOT_SENT = {
-  duplicate: 'has this event already, and the first one counts',
-  late: 'has stopped waiting for this event',
-  done: 'is done',
-  unknown: 'does not exist',
-} as const;
+/** @throws CliError unless the operator agrees. */
+async function confirmRetry(name: string, host: Host): Promise<void> {
+  const risk = `this also retries the jobs of ${word(name)} that undid work, as with a refund`;
+  if (!isTerminal(host.stdin)) throw usageError(`${risk}; add --yes if you want that`);
+  if (!(await confirm(`Careful: ${risk}. Go on?`, host)))
+    throw new CliError(EXIT.failed, 'nothing was changed');
+}
 
 function sendCommand(host: Host): Command {
   return queueCommand('send', 'Sends an event to a job, which gets it from waitFor.')
@@ -361,17 +455,6 @@ function resumeCommand(host: Host): Command {
       const text = `${word(name)} ${changed ? 'runs again' : 'was not paused'}\n`;
       await print(flags, host, { text, value: { is_paused: false, changed } });
     });
-}
-
-/** Ids ascend, so a job that fails again meanwhile is not visited twice. */
-async function* allFailed(jobs: Queue, calls: CallOptions): AsyncGenerator<FailedJob> {
-  for (let from = {}; ; ) {
-    const page = await jobs.failed({ ...calls, ...from, limit: PAGE_JOBS });
-    yield* page;
-    const last = page[PAGE_JOBS - 1];
-    if (last === undefined) return;
-    from = { after: last.id };
-  }
 }
 
 function inDoubt(cause: unknown): never {

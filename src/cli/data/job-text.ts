@@ -1,26 +1,81 @@
 import type {
+  ErrorGroup,
   JobDetails,
   ListedJob,
   QueueReport,
+  RetryReport,
+  RunReport,
   TimelineEntry,
 } from '../../recipes/queue/index.ts';
-import { brief, safeJson, shown } from './shown.ts';
+import { brief, counted, safeJson, shown } from './shown.ts';
 
 /* Queues and jobs as `quorate queue` prints them. No text of a job can act on the terminal. */
 
 const COUNTS = ['ready', 'waiting', 'delayed', 'running', 'failed', 'workers'] as const;
 const LISTED = ['id', 'group', 'priority', 'added', 'due', 'failed', 'attempts', 'runs', 'sleep'];
-const WAITS = ['waits for', 'retries step'];
+const WAITS = ['waits for', 'retries step', 'running since', 'in step'];
 const DUE = { step: 'next attempt at', sleep: 'until', event: 'times out at' } as const;
 
-export function queuesText(queues: readonly (QueueReport & { readonly name: string })[]): string {
+export interface ListedQueue extends QueueReport {
+  readonly name: string;
+  /** The change of the backlog in so many seconds, and the done jobs within their `keepMs`. */
+  readonly trend?: { readonly seconds: number; readonly change: number; readonly done: number };
+}
+
+export function queuesText(queues: readonly ListedQueue[]): string {
   const rows = queues.map((row) => [
     word(row.name),
     ...COUNTS.map((name) => `${row[name]}`),
     row.oldestMs === null ? '-' : ageText(row.oldestMs),
-    [...(row.isPaused ? ['paused'] : []), ...row.troubles].join(', ') || 'well',
+    [row.isPaused && 'paused', row.blockage, ...row.troubles].filter(Boolean).join(', ') || 'well',
   ]);
-  return table([['queue', ...COUNTS, 'oldest', 'condition'], ...rows]);
+  const runs = queues.flatMap(({ name, longestRun, blockingRun }) =>
+    [longestRun, blockingRun?.id === longestRun?.id ? null : blockingRun].flatMap((run) =>
+      run === null ? [] : [[word(name), ...cellsOfRun(run)]],
+    ),
+  );
+  const trends = queues.flatMap(({ name, backlog, trend }) => {
+    if (trend === undefined) return [];
+    const change = `${trend.change > 0 ? '+' : ''}${trend.change} in ${trend.seconds}s`;
+    return [[word(name), `${backlog}`, change, `${trend.done}`]];
+  });
+  return [
+    [['queue', ...COUNTS, 'oldest', 'condition'], ...rows],
+    [['queue', 'longest run', 'job', 'step', 'attempt', 'group', 'jobs behind it'], ...runs],
+    [['queue', 'backlog', 'change', 'done within keepMs'], ...trends],
+  ]
+    .filter((each) => each.length > 1)
+    .map(table)
+    .join('\n');
+}
+
+function cellsOfRun({ ms, id, step, attempt, group, behind }: RunReport): string[] {
+  const orDash = (text: string | null): string => (text === null ? '-' : word(text));
+  return [
+    ageText(ms),
+    word(id),
+    orDash(step),
+    attempt === null ? '-' : json(attempt),
+    orDash(group),
+    `${behind}`,
+  ];
+}
+
+export function errorsText(groups: readonly ErrorGroup[], failed: number): string {
+  const rows = groups.map(({ id, jobs, lastFailedAt, pattern }) => [
+    ...[id, `${jobs}`, `${lastFailedAt.toJSON()}`],
+    brief(Buffer.from(pattern), 200),
+  ]);
+  const others = groups.reduce((rest, { jobs }) => rest - jobs, failed);
+  if (others > 0) rows.push(['-', `${others}`, '-', '(further errors)']);
+  return table([['group', 'jobs', 'last failed', 'error'], ...rows]);
+}
+
+export function skippedText({ skipped, steps }: RetryReport): string {
+  const left = `${counted(skipped, 'job')} left`;
+  if (steps.length === 0) return `${left}, in which a step of --from has not failed`;
+  const reason = `the handler may have acted on the failure of ${steps.map(word).join(', ')}`;
+  return `${left}, because ${reason}; look at one, then add --from STEP or --force`;
 }
 
 /** Omits the columns that no job fills. */
@@ -34,34 +89,68 @@ export function jobsText(jobs: readonly ListedJob[]): string {
 
 export function jobText(job: JobDetails): string {
   const { worker, progress, stack } = job;
-  const facts = { ...factsOf(job, word), worker: worker && word(worker), progress: json(progress) };
+  const steps = job.failedSteps.map(
+    ({ name, isInDoubt }) => word(name) + (isInDoubt ? ' (the handler may have acted on it)' : ''),
+  );
+  const facts = {
+    ...factsOf(job, word),
+    'error fields': json(job.errorFields ?? undefined),
+    'failed steps': steps.join(', '),
+    'open waits': job.waits.map(({ kind, name }) => `${word(kind)} ${word(name)}`).join(', '),
+    parent: job.parent && addressText(job.parent),
+    worker: worker && word(worker),
+    progress: json(progress),
+  };
   const rows = Object.entries(facts).flatMap(([title, fact]) => (fact ? [[title, fact]] : []));
   const lines = stack?.split('\n').filter((line) => line.trim() !== '') ?? [];
   const frames = lines.map((line, at) => [at === 0 ? 'stack' : '', word(line.trim())]);
   const titles = ['time', 'kind', 'name', 'state', 'attempts', 'took', 'outcome'];
-  const timeline = job.timeline.length === 0 ? [] : [titles, ...job.timeline.flatMap(rowsOfEntry)];
+  const running = job.runningSteps.map(({ name, attempt, since }) => [
+    ...[`${since.toJSON()}`, 'step', word(name), 'running', json(attempt)],
+    sinceText(since),
+  ]);
+  const entries = [...job.timeline.flatMap(rowsOfEntry), ...running];
+  const timeline = entries.length === 0 ? [] : [titles, ...entries];
   return [rows, timeline, frames].map(table).filter(Boolean).join('\n');
 }
 
 /** A row for the entry, and one for each of its errors. */
 function rowsOfEntry(entry: TimelineEntry): string[][] {
-  const { kind, name, state, attempts, startedAt, endedAt, errors } = entry;
+  const { kind, name, attempts, startedAt, endedAt, errors, errorFields } = entry;
   const tookMs = endedAt && Math.max(0, endedAt.getTime() - startedAt.getTime());
   const took = tookMs === null ? '-' : tookMs < 1_000 ? `${tookMs}ms` : ageText(tookMs);
-  const told = [
-    state === 'timedOut' ? 'timed out' : word(state),
-    kind === 'step' ? json(attempts) : '-',
-  ];
+  const told = [stateText(entry), kind === 'step' && entry.child === null ? json(attempts) : '-'];
   return [
     [`${startedAt.toJSON()}`, word(kind), word(name), ...told, took, outcomeOf(entry)],
     ...errors.map(({ at, message }) => [`${at.toJSON()}`, '', '', 'error', '', '', word(message)]),
+    ...(errorFields === null ? [] : [['', '', '', 'fields', '', '', json(errorFields)]]),
   ];
 }
 
-function outcomeOf({ kind, state, dueAt, value, isValueOmitted }: TimelineEntry): string {
-  if (isValueOmitted) return '(too large to keep)';
-  if (state !== 'waiting' && state !== 'retrying') return json(value);
-  return dueAt === null ? '' : `${DUE[kind]} ${dueAt.toJSON()}`;
+function stateText({ state, isAwaited }: TimelineEntry): string {
+  if (state === 'unread') return isAwaited ? 'arrived' : 'unread';
+  if (state === 'waiting' || state === 'retrying') return isAwaited ? state : 'unfinished';
+  return state === 'timedOut' ? 'timed out' : word(state);
+}
+
+function outcomeOf(entry: TimelineEntry): string {
+  const { kind, state, dueAt, value, isValueOmitted, isAwaited, child } = entry;
+  const isDue = isAwaited && state !== 'unread' && dueAt !== null;
+  return [
+    child && `child ${addressText(child)}`,
+    isValueOmitted ? '(too large to keep)' : json(value),
+    isDue && `${DUE[kind]} ${dueAt.toJSON()}`,
+  ]
+    .filter(Boolean)
+    .join(': ');
+}
+
+function addressText({ queue, id }: NonNullable<ListedJob['parent']>): string {
+  return `${word(id)} in ${word(queue)}`;
+}
+
+function sinceText(since: Date): string {
+  return ageText(Math.max(0, Date.now() - since.getTime()));
 }
 
 function factsOf(
@@ -71,6 +160,9 @@ function factsOf(
   // As JSON, a string would be quoted twice.
   const value = (given: unknown): string | null =>
     given === undefined ? null : long(typeof given === 'string' ? given : json(given));
+  const { runningSince: since, runningSteps } = job;
+  // The stored counts omit the run in progress.
+  const begun = job.state === 'running' ? 1 : 0;
   return {
     id: word(job.id),
     state: job.state,
@@ -80,8 +172,12 @@ function factsOf(
     due: job.dueAt?.toJSON(),
     failed: job.failedAt?.toJSON(),
     ended: job.endedAt?.toJSON(),
-    attempts: json(job.attempts),
-    runs: json(job.runs),
+    attempts: json(job.attempts + begun),
+    runs: json(job.runs + begun),
+    'running since': since && `${since.toJSON()} (${sinceText(since)})`,
+    'in step': runningSteps
+      .map(({ name, attempt }) => `${word(name)} (attempt ${json(attempt)})`)
+      .join(', '),
     sleep: job.sleep && word(job.sleep),
     'waits for': job.waitsFor.map(word).join(', '),
     'retries step': job.retryingStep && word(job.retryingStep),

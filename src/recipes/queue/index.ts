@@ -14,6 +14,7 @@
  * `../format` has the keys and values.
  */
 
+export { NAME } from '../arguments.ts';
 export { failureOf, type JobStatus, jobOf, Keys, orderOf, statusFor } from '../format/index.ts';
 export {
   cancelJob,
@@ -21,12 +22,14 @@ export {
   discardJob,
   type RescheduleOptions,
   type RetryOptions,
+  type RetryReport,
   rescheduleJob,
   retryAllJobs,
   retryJob,
   setPaused,
 } from './admin/actions.ts';
 export { type QueueCounts, type QueueSummary, queueNames } from './admin/counts.ts';
+export { type ErrorGroup, forecastRetry, groupFailures, withError } from './admin/failures.ts';
 export {
   type FailedJob,
   type FailedOptions,
@@ -38,12 +41,12 @@ export {
   type ListOptions,
   listJobs,
 } from './admin/listing.ts';
-export { type QueueReport, reportOn } from './admin/report.ts';
+export { countDone, NOT_SENT, type QueueReport, type RunReport, reportOn } from './admin/report.ts';
 export { addToFamily, classify, type Family, groupRepair, markOf } from './groups.ts';
 export { JOB_STATES, type JobState, type QueueStore } from './lookup.ts';
 export { woken } from './moves.ts';
 export type { AddOptions, AddOutcome } from './producer/producer.ts';
-export type { SendOptions, SendOutcome } from './producer/send.ts';
+export { type SendOptions, type SendOutcome, sendEvent } from './producer/send.ts';
 export { type Queue, type QueueOptions, queue } from './queue.ts';
 export { StepError } from './steps/step-error.ts';
 export type { TimelineEntry } from './timeline.ts';

@@ -153,4 +153,14 @@ export const QUEUE_LIMITS = {
   /** The search for the longest wait reads so many jobs, of so many priorities. */
   sampledJobs: 5,
   sampledPriorities: 10,
+  /** A summary examines so many unhandled events, records of workers, their jobs, and long runs. */
+  sampledNotices: 100,
+  sampledWorkers: 1_000,
+  sampledTakenKeys: 20_000,
+  sampledRuns: 50,
+  /** Failed jobs that a page with a filter examines. */
+  filteredJobsMax: 2_000,
+  /** A search among failed jobs ends early if their values are larger than this on average. */
+  charactersPerFailure: 16 * 1024,
+  errorGroupsMax: 1_000,
 } as const;

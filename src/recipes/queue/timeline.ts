@@ -1,6 +1,7 @@
 import type { CallOptions } from '../../client/index.ts';
 import {
   checkpointOf,
+  type JobAddress,
   type Keys,
   type Located,
   NEVER_MS,
@@ -14,11 +15,14 @@ import {
 import { QUEUE_LIMITS } from './limits.ts';
 import { everyKey, type QueueStore } from './lookup.ts';
 
-/** A step, a sleep or an event of a job. A step appears when its first attempt has ended. */
+/**
+ * A step, a sleep or an event of a job. A step appears when its first attempt has ended. A call of
+ * `child` is a step that is `waiting` from its start.
+ */
 export interface TimelineEntry {
   readonly kind: 'step' | 'sleep' | 'event';
   readonly name: string;
-  /** `unread`: the event has arrived, and the handler has not seen it yet. */
+  /** `unread`: the event or the child's outcome has come, and the handler has not seen it. */
   readonly state: 'done' | 'failed' | 'retrying' | 'waiting' | 'timedOut' | 'unread';
   readonly startedAt: Date;
   readonly endedAt: Date | null;
@@ -32,6 +36,18 @@ export interface TimelineEntry {
   readonly value: unknown;
   /** True if the value was left out, because the job's values are too large together. */
   readonly isValueOmitted: boolean;
+  /** The JSON fields of an unsuccessful step's last error, such as `response`; null for none. */
+  readonly errorFields: Readonly<Record<string, unknown>> | null;
+  /** The job that this call of `child` has added. */
+  readonly child: JobAddress | null;
+  /** True while the job waits for it. A job that has ended or failed waits for nothing. */
+  readonly isAwaited: boolean;
+}
+
+/** A stored entry with the fields that release 0.4.0 does not write. */
+interface Line extends StoredEntry, Pick<StoredCheckpoint, 'child' | 'errorFields'> {
+  /** The handler has asked for this unread outcome. */
+  readonly isAwaited?: boolean;
 }
 
 type Row = StoredCheckpoint & { readonly createRevision: number; readonly isValueOmitted?: true };
@@ -71,35 +87,55 @@ export async function readRows(
 }
 
 /** In the order of their first writes. */
-export function timelineOf({ events, retries, waits, steps }: JobRows): StoredEntry[] {
-  const found: [Row, StoredEntry][] = [];
+export function timelineOf({ events, retries, waits, steps }: JobRows): Line[] {
+  const found: [Row, Line][] = [];
   for (const [name, first] of new Map([...steps, ...retries])) {
     const row = steps.get(name);
-    const isSleep = row?.dueMs !== undefined;
-    found.push([first, isSleep ? waitEntry('sleep', name, row) : stepEntry(name, first, row)]);
+    if (row?.dueMs !== undefined) found.push([first, waitEntry('sleep', name, row)]);
+    else if (row !== undefined || first.child === undefined)
+      found.push([first, stepEntry(name, first, row)]);
+    else {
+      const state = events.has(name) ? 'unread' : 'waiting';
+      found.push([first, { ...stepEntry(name, first, row), state, isAwaited: true }]);
+    }
   }
   for (const [name, row] of new Map([...events, ...waits])) {
+    // This event is a child's message to its parent.
+    if (retries.get(name)?.child !== undefined) continue;
     const [entry, event] = [waitEntry('event', name, row), events.get(name)];
     if (row.isOver === true || event === undefined || event.isTimeout === true)
       found.push([row, entry]);
     else {
-      const unread = { ...entry, state: 'unread', value: event.value } as const;
-      found.push([row, event.isValueOmitted ? { ...unread, isValueOmitted: true } : unread]);
+      const { value, isValueOmitted } = event;
+      const unread = { ...entry, state: 'unread', value, isAwaited: waits.has(name) } as const;
+      found.push([row, isValueOmitted ? { ...unread, isValueOmitted } : unread]);
     }
   }
   found.sort(([a, x], [b, y]) => a.createRevision - b.createRevision || x.startedMs - y.startedMs);
   return found.map(([, entry]) => entry);
 }
 
-function stepEntry(name: string, first: Row, outcome: Row | undefined): StoredEntry {
-  const { attempts = 0, errors, stack, dueMs, atMs, startedMs = atMs } = first;
-  const entry = { kind: 'step', name, startedMs, errors, stack } as const;
-  if (outcome === undefined) return { ...entry, state: 'retrying', attempts, dueMs };
+function stepEntry(name: string, first: Row, outcome: Row | undefined): Line {
+  const { attempts = 0, errors, stack, dueMs, atMs, startedMs = atMs, child, errorFields } = first;
+  const entry = { kind: 'step', name, startedMs, errors, stack, child } as const;
+  if (outcome === undefined) return { ...entry, state: 'retrying', attempts, dueMs, errorFields };
   const { atMs: endedMs, caught, value } = outcome;
   if (caught === undefined)
     return { ...entry, state: 'done', endedMs, attempts: attempts + 1, value };
-  const last = errors ?? [{ atMs: endedMs, message: String(caught['message']) }];
-  return { ...entry, state: 'failed', endedMs, attempts: Math.max(attempts, 1), errors: last };
+  const { name: _name, message, ...fields } = caught;
+  return {
+    ...entry,
+    state: 'failed',
+    endedMs,
+    attempts: Math.max(attempts, 1),
+    errors: errors ?? [{ atMs: endedMs, message: String(message) }],
+    errorFields: filled(fields) ?? undefined,
+  };
+}
+
+/** Null for an error without further fields. */
+export function filled(fields: Line['errorFields']): Record<string, unknown> | null {
+  return Object.keys(fields ?? {}).length === 0 ? null : (fields ?? null);
 }
 
 function waitEntry(kind: 'sleep' | 'event', name: string, row: Row): StoredEntry {
@@ -123,7 +159,8 @@ function waitEntry(kind: 'sleep' | 'event', name: string, row: Row): StoredEntry
   };
 }
 
-export function shownEntry(entry: StoredEntry): TimelineEntry {
+/** `isPending` is false for a job that is done, cancelled or failed. */
+export function shownEntry(entry: Line, isPending: boolean): TimelineEntry {
   const {
     kind,
     name,
@@ -133,6 +170,7 @@ export function shownEntry(entry: StoredEntry): TimelineEntry {
     stack = null,
     value,
     isValueOmitted = false,
+    isAwaited = state === 'waiting' || state === 'retrying',
   } = entry;
   const dateOf = (ms: number | undefined): Date | null => (ms === undefined ? null : new Date(ms));
   return {
@@ -147,6 +185,9 @@ export function shownEntry(entry: StoredEntry): TimelineEntry {
     stack,
     value,
     isValueOmitted,
+    errorFields: filled(entry.errorFields),
+    child: entry.child ?? null,
+    isAwaited: isPending && isAwaited,
   };
 }
 
@@ -164,7 +205,7 @@ export async function readHistory(
 }
 
 /** The history is part of one value. The largest entries lose their details, then the oldest go. */
-function fitted(timeline: readonly StoredEntry[]): StoredEntry[] {
+function fitted(timeline: readonly Line[]): Line[] {
   const sizeOf = (entry: StoredEntry): number => Buffer.byteLength(JSON.stringify(entry));
   const sized = timeline.map((entry) => ({ entry, bytes: sizeOf(entry) }));
   let excess = sized.reduce((sum, { bytes }) => sum + bytes, -QUEUE_LIMITS.valueBytesMax);
@@ -173,6 +214,7 @@ function fitted(timeline: readonly StoredEntry[]): StoredEntry[] {
     each.entry = {
       ...withoutValue(each.entry),
       stack: undefined,
+      errorFields: undefined,
       errors: each.entry.errors?.slice(-1),
     };
     excess -= each.bytes - sizeOf(each.entry);

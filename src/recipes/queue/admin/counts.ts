@@ -13,6 +13,8 @@ import {
 } from '../../format/index.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
 import type { QueueStore } from '../lookup.ts';
+import { type LongRun, longestRuns } from './runs.ts';
+import { type Tolerate, wokenJobs } from './woken.ts';
 
 const SLASH = 0x2f;
 
@@ -34,6 +36,12 @@ export interface QueueSummary extends QueueCounts {
   readonly isPaused: boolean;
   /** The start of the longest wait among the next jobs that lack only a worker; null for none. */
   readonly waitingSince: Date | null;
+  /** Delayed jobs whose time or awaited event has come. It examines at most 100 events. */
+  readonly due: number;
+  /** Null unless a run has lasted for some seconds. */
+  readonly longestRun: LongRun | null;
+  /** The longest run for which other jobs of its group wait, among the 50 longest runs. */
+  readonly blockingRun: LongRun | null;
 }
 
 /**
@@ -81,31 +89,45 @@ export async function summarize(
 ): Promise<QueueSummary> {
   const counts = await countJobs(store, keys, calls);
   const { count } = await store.range(keys.paused, { ...calls, countOnly: true });
-  const times: number[] = [];
-  const note = (read: () => number, latestMs = Infinity): void => {
+  const tolerate: Tolerate = (read) => {
     try {
-      const ms = read();
-      if (!Number.isFinite(ms) || Number.isNaN(new Date(ms).getTime())) onUnreadable?.();
-      else if (ms <= latestMs) times.push(ms);
+      return read();
     } catch (error) {
       if (onUnreadable === undefined || !hasCode(error, 'INVALID_ARGUMENT')) throw error;
       onUnreadable();
+      return null;
     }
   };
-  for await (const entry of counts.ready === 0 ? [] : nextReady(store, keys, calls)) {
-    note(() => {
-      const { addedMs, dueMs = addedMs } = jobOf(keys, entry);
-      return dueMs;
-    });
-  }
+  const times: number[] = [];
+  const note = (ms: number | null, latestMs = Infinity): void => {
+    if (ms === null) return;
+    if (!Number.isFinite(ms) || Number.isNaN(new Date(ms).getTime())) onUnreadable?.();
+    else if (ms <= latestMs) times.push(ms);
+  };
+  const nowMs = Date.now();
   // Without a worker, delayed jobs never become ready.
   const later = { prefix: keys.later, from: keys.later };
   const limit = onUnreadable === undefined ? 1 : QUEUE_LIMITS.sampledJobs;
   for await (const { key } of store.scan(later, { ...calls, limit, keysOnly: true })) {
-    note(() => keys.dueMsOf(key), Date.now());
+    const dueMs = tolerate(() => keys.dueMsOf(key));
+    note(dueMs, nowMs);
   }
+  const past = { from: keys.dueAt(0), to: keys.dueAt(nowMs + 1) };
+  const overdue =
+    times.length === 0 ? 0 : (await store.range(past, { ...calls, countOnly: true })).count;
+  const woken =
+    counts.delayed > overdue ? await wokenJobs(store, keys, { nowMs, tolerate }, calls) : [];
+  for (const ms of woken) note(ms);
+  for await (const entry of counts.ready === 0 ? [] : nextReady(store, keys, calls)) {
+    const job = tolerate(() => jobOf(keys, entry));
+    if (job !== null) note(job.dueMs ?? job.addedMs ?? Number.NaN);
+  }
+  const runs =
+    counts.running === 0
+      ? { longestRun: null, blockingRun: null }
+      : await longestRuns(store, keys, { hasWaiting: counts.waiting > 0, tolerate }, calls);
   const waitingSince = times.length === 0 ? null : new Date(Math.min(...times));
-  return { ...counts, isPaused: count > 0, waitingSince };
+  return { ...counts, isPaused: count > 0, waitingSince, due: overdue + woken.length, ...runs };
 }
 
 /** The first ready jobs of each priority. */

@@ -3,17 +3,22 @@ import {
   failureOf,
   historyOf,
   holderOf,
+  type JobAddress,
   jobOf,
   type Keys,
   NEVER_MS,
   orderOf,
   priorityOf,
   runsOf,
+  type StoredJob,
   statusOf,
 } from '../../format/index.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
 import { findJob, type JobState, prefixOf, type QueueStore, stateOf } from '../lookup.ts';
-import { readRows, shownEntry, type TimelineEntry, timelineOf } from '../timeline.ts';
+import { filled, readRows, shownEntry, type TimelineEntry, timelineOf } from '../timeline.ts';
+import { matchesError } from './failures.ts';
+import { RetryPlan } from './retry-plan.ts';
+import { NOT_RUNNING, type RunningFields, runReader, workerOf } from './runs.ts';
 
 /* Jobs as an operator sees them. */
 
@@ -27,6 +32,8 @@ export interface FailedJob<Data = unknown> {
   readonly error: string;
   /** Null if that error had none. */
   readonly stack: string | null;
+  /** The other JSON fields of that error, such as `response`; null for none. */
+  readonly errorFields: Readonly<Record<string, unknown>> | null;
   /** Calls of the handler. */
   readonly runs: number;
   readonly addedAt: Date;
@@ -42,7 +49,7 @@ export interface FailedOptions extends CallOptions {
 }
 
 /** A job in any state. Without `keepHistory`, a done job has only its id, counts and result. */
-export interface ListedJob<Data = unknown> {
+export interface ListedJob<Data = unknown> extends RunningFields {
   readonly id: string;
   readonly state: JobState;
   readonly group: string | null;
@@ -67,6 +74,10 @@ export interface ListedJob<Data = unknown> {
   /** The last failure, also of a job that will run again. */
   readonly error: string | null;
   readonly stack: string | null;
+  /** The other JSON fields of that error, such as `response`; null for none. */
+  readonly errorFields: Readonly<Record<string, unknown>> | null;
+  /** The job that has added this one with `child`. */
+  readonly parent: JobAddress | null;
 }
 
 /** The result of `inspect`. */
@@ -76,6 +87,10 @@ export interface JobDetails<Data = unknown> extends ListedJob<Data> {
   readonly worker: string | null;
   /** Its steps, sleeps and events, oldest first. */
   readonly timeline: readonly TimelineEntry[];
+  /** The entries that it waits for. Those in `sleep`, `retryingStep` and `waitsFor` are first. */
+  readonly waits: readonly TimelineEntry[];
+  /** A failed job's choices for `from`. `retry` needs `from` or `force` if one is in doubt. */
+  readonly failedSteps: readonly { readonly name: string; readonly isInDoubt: boolean }[];
   /** @deprecated Use `timeline`. */
   readonly checkpoints: readonly {
     readonly name: string;
@@ -113,29 +128,38 @@ export async function* failedJobs(
     const job = failureOf(keys, entry);
     const { id, group, data, attempts, error, stack = null, addedMs, failedMs } = job;
     const [addedAt, failedAt] = [new Date(addedMs), new Date(failedMs)];
-    yield { id, group, data, attempts, error, stack, runs: runsOf(job), addedAt, failedAt };
+    const [runs, errorFields] = [runsOf(job), filled(job.errorFields)];
+    yield { id, group, data, attempts, error, stack, errorFields, runs, addedAt, failedAt };
   }
 }
 
-/** See `Queue.list`. The cost of a page does not depend on the length of the queue. */
+/**
+ * See `Queue.list`. The cost of a page does not depend on the length of the queue. `filter` is one
+ * of `matchesError`.
+ */
 export async function listJobs(
   store: QueueStore,
   keys: Keys,
   state: JobState,
   { after, limit = QUEUE_LIMITS.listedJobs, ...calls }: ListOptions,
+  filter: string | null = null,
 ): Promise<JobPage> {
-  const { idsPerDoneJob, listedJobs, listedCharactersMax } = QUEUE_LIMITS;
+  const { idsPerDoneJob, listedJobs, listedCharactersMax, filteredJobsMax } = QUEUE_LIMITS;
   const prefix = prefixOf(keys, state);
   const from = after === undefined ? prefix : `${prefix}${after}\0`;
   const hasEnded = state === 'done' || state === 'cancelled';
-  const readsMax = hasEnded ? Math.max(limit, listedJobs) * idsPerDoneJob : limit;
+  const readsMax = hasEnded
+    ? Math.max(limit, listedJobs) * idsPerDoneJob
+    : Math.max(limit, filter === null ? 0 : filteredJobsMax);
+  const runOf = runReader(store, keys, calls);
   const jobs: ListedJob[] = [];
   let [reads, characters, next] = [0, 0, ''];
   for await (const entry of store.scan({ prefix, from }, { ...calls, limit: readsMax + 1 })) {
     const isFull = jobs.length === limit || characters >= listedCharactersMax;
     if (isFull || reads++ === readsMax) return { jobs, next };
     const job = hasEnded ? endedJob(keys, entry) : listedJob(keys, entry);
-    if (job !== null) jobs.push(job);
+    if (job !== null && (filter === null || matchesError(job.error ?? '', filter)))
+      jobs.push(state === 'running' ? { ...job, ...(await runOf(entry)) } : job);
     characters += entry.value.length;
     next = entry.key.slice(prefix.length);
   }
@@ -155,15 +179,17 @@ export async function inspectJob(
     if (last === undefined) return null;
     const [ended, timeline = []] = [
       endedJob(keys, last),
-      historyOf(keys, last)?.timeline.map(shownEntry),
+      historyOf(keys, last)?.timeline.map((each) => shownEntry(each, false)),
     ];
-    return ended && { ...ended, progress: undefined, worker: null, timeline, checkpoints: [] };
+    const none = { waits: [], failedSteps: [], checkpoints: [] };
+    return ended && { ...ended, progress: undefined, worker: null, timeline, ...none };
   }
   const { status, place, revision } = found;
   const { entry } = place;
   const job = listedJob(keys, entry);
   const options = { ...calls, revision };
-  const order = job.state === 'failed' ? failureOf(keys, entry).order : orderOf(entry.key);
+  const failure = job.state === 'failed' ? failureOf(keys, entry) : null;
+  const order = failure?.order ?? orderOf(entry.key);
   const rows = await readRows(store, keys, { id, order }, options);
   const stored = [...rows.steps].sort(([, a], [, b]) => a.createRevision - b.createRevision);
   const checkpoints = stored.map(
@@ -172,17 +198,33 @@ export async function inspectJob(
       return { name, at: new Date(atMs), value, dueAt };
     },
   );
-  const [name] = entry.key.slice(keys.taken.length).split('/');
-  const [holder] =
-    job.state === 'running' ? (await store.range(keys.workers + name, options)).entries : [];
-  const worker = holder === undefined ? null : holderOf(keys, holder);
+  const isRunning = job.state === 'running';
+  const [holder] = isRunning
+    ? (await store.range(keys.workers + workerOf(keys, entry.key), options)).entries
+    : [];
+  const shown = isRunning ? { ...job, ...(await runReader(store, keys, options)(entry)) } : job;
+  const timeline = timelineOf(rows).map((each) => shownEntry(each, failure === null));
+  const { open = [], inDoubt = [] } = failure === null ? {} : new RetryPlan(failure, rows);
   return {
-    ...job,
+    ...shown,
     progress: status.state === 'pending' ? status.progress : undefined,
-    worker,
-    timeline: timelineOf(rows).map(shownEntry),
+    worker: holder === undefined ? null : holderOf(keys, holder),
+    timeline,
+    waits: waitsOf(shown, timeline),
+    failedSteps: open.map((name) => ({ name, isInDoubt: inDoubt.includes(name) })),
     checkpoints,
   };
+}
+
+/** Nothing records that a wait has lost a race, but the newest wait is the least likely to have. */
+function waitsOf(job: ListedJob, timeline: readonly TimelineEntry[]): TimelineEntry[] {
+  const named = [job.sleep, job.retryingStep, ...job.waitsFor];
+  const isRunning = ({ kind, name }: TimelineEntry): boolean =>
+    kind === 'step' && job.runningSteps.some((step) => step.name === name);
+  return timeline
+    .filter((entry) => entry.isAwaited && !isRunning(entry))
+    .reverse()
+    .sort((a, b) => Number(named.includes(b.name)) - Number(named.includes(a.name)));
 }
 
 function listedJob(keys: Keys, entry: Entry): ListedJob {
@@ -210,6 +252,9 @@ function listedJob(keys: Keys, entry: Entry): ListedJob {
     sleep,
     error,
     stack: error === null ? null : stack,
+    errorFields: error === null ? null : filled(job.errorFields),
+    parent: parentOf(job),
+    ...NOT_RUNNING,
   };
 }
 
@@ -240,5 +285,12 @@ function endedJob(keys: Keys, entry: Entry): ListedJob | null {
     sleep: null,
     error: null,
     stack: null,
+    errorFields: null,
+    parent: history && parentOf(history.job),
+    ...NOT_RUNNING,
   };
+}
+
+function parentOf({ parent }: StoredJob): JobAddress | null {
+  return parent === undefined ? null : { queue: parent.queue, id: parent.id };
 }
