@@ -284,3 +284,17 @@ groups:
           description: >-
             Add workers, or look for handlers that hang with `quorate queue jobs NAME running`.
           runbook: Job queues
+
+      - alert: QuorateQueueStuck
+        expr: |
+          max by (job, prefix, queue) (
+            quorate_queue_blocking_run_seconds
+              and on (job, instance) quorate_server_has_leader == 1
+          ) > 900
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: 'Jobs wait behind a run of {{ $value | humanizeDuration }} in {{ $labels.prefix }}{{ or $labels.queue "a queue" }}'
+          description: >-
+            `quorate queue list` names the job and its step. If it hangs, cancel it or restart its worker.
+          runbook: Job queues

@@ -61,7 +61,7 @@ export function ChangeDialog(props: {
         )}
         <Alert text={error} />
         {done && (
-          <p class="alert well" role="alert">
+          <p class={done.isPartial ? 'alert warning' : 'alert well'} role="alert">
             {done.text}
           </p>
         )}

@@ -1,19 +1,25 @@
 import type { VNode } from 'preact';
 import type { Cluster } from '../src/dashboard/protocol.ts';
 import { nameOf } from './parts.tsx';
+import type { QueueVerdict } from './queue-findings.ts';
 import type { Known } from './stream.ts';
 import { time } from './words.ts';
 
 const SIGNS = { well: '✓', warning: '!', critical: '✕', unknown: '…' } as const;
 
 /** The most serious finding, with its next step. Screen readers announce its changes. */
-export function Health(props: { known: Known; warnings: Cluster['findings'] }): VNode {
-  const { known, warnings } = props;
+export function Health(props: { known: Known; queues: QueueVerdict }): VNode {
+  const { known, queues } = props;
+  const { warnings, caveat } = queues;
   const { cluster, link } = known;
   const ofCluster = link === 'lost' ? 'critical' : (cluster?.health ?? 'unknown');
   const health = ofCluster === 'well' && warnings.length > 0 ? 'warning' : ofCluster;
-  const own = cluster?.findings ?? [];
-  // The view's warnings replace the finding that all is well.
+  const own = (cluster?.findings ?? []).map((finding, at) =>
+    at === 0 && health === 'well' && caveat !== null
+      ? { text: finding.text.replace(/^All/, 'The cluster'), next: caveat }
+      : finding,
+  );
+  // The warnings of the queues replace the finding that all is well.
   const all = health === ofCluster ? [...own, ...warnings] : [...warnings, ...own.slice(1)];
   const [first = { text: 'Asking the members…', next: null }, ...more] = all;
   return (
@@ -24,6 +30,7 @@ export function Health(props: { known: Known; warnings: Cluster['findings'] }): 
       <div>
         <div role="status" aria-label="Health">
           {link === 'lost' ? <Lost known={known} /> : <Finding {...first} />}
+          {link !== 'lost' && first === warnings[0] && <a href="#queues">Show all queues</a>}
         </div>
         {link !== 'lost' && more.length > 0 && (
           <details>

@@ -1,11 +1,10 @@
 import type { ComponentChildren, VNode } from 'preact';
 import type { JobDetail, JobRow } from '../src/dashboard/protocol.ts';
 import { call } from './api.ts';
-import { JobTimeline, Stack } from './job-timeline.tsx';
+import { JobTimeline, Stack, Wait } from './job-timeline.tsx';
 import { Alert, Card } from './parts.tsx';
-import { At, type QueuePlace, STATES, Text, usePolled } from './queue-parts.tsx';
+import { At, begun, JobAnchor, type QueuePlace, STATES, Text, usePolled } from './queue-parts.tsx';
 import { Value } from './value.tsx';
-import { count } from './words.ts';
 
 /** Follows one job through its states. */
 export function Job(props: {
@@ -21,14 +20,15 @@ export function Job(props: {
       <Card title={['Job ', <Text key="id" of={id} />]} tools={job && props.buttons?.(job)}>
         <Alert text={error} />
         {job === null && <p class="empty">No job has this id. It may be removed or long done.</p>}
-        {job && <Facts job={job} />}
+        {job && <Facts place={props.place} job={job} />}
       </Card>
-      {job && job.timeline.length > 0 && <JobTimeline rows={job.timeline} />}
+      {job && job.timeline.length > 0 && <JobTimeline place={props.place} job={job} />}
       {job && job.error !== null && (
         <Card title="Last error">
           <p class="alert">
             <Text of={job.error} hasLines />
           </p>
+          {job.errorFields !== null && <JsonValue text={job.errorFields} />}
           {job.stack !== null && <Stack of={job.stack} />}
         </Card>
       )}
@@ -52,24 +52,45 @@ function Values({ job }: { job: JobDetail }): VNode {
 function Json({ title, text }: { title: string; text: string }): VNode {
   return (
     <Card title={title}>
-      <Value bytes={new TextEncoder().encode(text)} format="JSON" />
-      {text.endsWith('…') && <p class="note">For all of it, use quorate queue show.</p>}
+      <JsonValue text={text} />
     </Card>
   );
 }
 
-function Facts({ job }: { job: JobDetail }): VNode {
+function JsonValue({ text }: { text: string }): VNode {
+  return (
+    <>
+      <Value bytes={new TextEncoder().encode(text)} format="JSON" />
+      {text.endsWith('…') && <p class="note">For all of it, use quorate queue show.</p>}
+    </>
+  );
+}
+
+function Facts({ place, job }: { place: QueuePlace; job: JobDetail }): VNode {
+  const waits = job.waits.flatMap((at) => job.timeline[at] ?? []);
   const at = (ms: number | null) => (ms === null ? null : <At ms={ms} as="full" />);
   const text = (of: string | null) => (of === null ? null : <Text of={of} />);
   const facts: Record<string, ComponentChildren> = {
     State: <span class={`badge ${STATES[job.state].tone}`}>{job.state}</span>,
-    'Waits for': text(job.waitsFor),
+    'Run began': at(job.runningMs),
+    'In step': text(job.step),
+    [job.state === 'running' ? 'Open waits' : 'Waits for']:
+      waits.length === 0 ? (
+        text(job.waitsFor)
+      ) : (
+        <ul aria-label="Waits">
+          {waits.map((row) => (
+            <Wait key={`${row.kind} ${row.name}`} place={place} row={row} />
+          ))}
+        </ul>
+      ),
+    Parent: job.parent && <JobAnchor place={place} to={job.parent} />,
     Added: at(job.addedMs),
     Due: at(job.dueMs),
     Failed: at(job.failedMs),
     Ended: at(job.endedMs),
-    Attempts: count(job.attempts),
-    Runs: count(job.runs),
+    Attempts: begun(job, 'attempts'),
+    Runs: begun(job, 'runs'),
     Group: text(job.group),
     Priority: job.priority,
     Worker: text(job.worker),

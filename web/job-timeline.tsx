@@ -1,42 +1,54 @@
 import type { VNode } from 'preact';
-import type { TimelineRow } from '../src/dashboard/protocol.ts';
+import type { JobDetail, TimelineRow } from '../src/dashboard/protocol.ts';
 import { Card, type Column, Table } from './parts.tsx';
-import { At, Short, Text } from './queue-parts.tsx';
+import { At, hasEnded, JobAnchor, type QueuePlace, Short, Text } from './queue-parts.tsx';
 import { partsOfStack } from './stack-frames.ts';
 import { count, duration } from './words.ts';
 
-const STATES: Readonly<Record<TimelineRow['state'], readonly [title: string, tone: string]>> = {
+type Label = readonly [title: string, tone: string];
+
+const STATES: Readonly<Record<TimelineRow['state'], Label>> = {
   done: ['done', 'well'],
   failed: ['failed', 'critical'],
   retrying: ['retrying', 'warning'],
   waiting: ['waiting', 'accent'],
   timedOut: ['timed out', 'warning'],
-  unread: ['not yet awaited', ''],
+  unread: ['arrived, not yet awaited', ''],
 };
 const DUE = { step: 'Next attempt', sleep: 'Ends', event: 'Times out' } as const;
 
-const COLUMNS: readonly Column<TimelineRow>[] = [
-  ['Kind', ({ kind }) => <small>{kind}</small>],
-  ['Name', ({ name }) => <Short of={name} />],
-  ['State', ({ state }) => <span class={`badge ${STATES[state][1]}`}>{STATES[state][0]}</span>],
-  ['Outcome', (row) => <Outcome row={row} />],
-  ['Attempts', ({ kind, attempts }) => count(kind === 'step' ? attempts : null), 'figure'],
-  ['Began', ({ startedMs }) => <At ms={startedMs} />, 'figure'],
-  [
-    'Took',
-    ({ startedMs, endedMs }) => duration(endedMs && Math.max(0, endedMs - startedMs)),
-    'figure',
-  ],
-];
+function labelOf({ state, runningMs, isAwaited }: TimelineRow, job: JobDetail): Label {
+  if (runningMs !== null) return ['running', 'accent'];
+  if (state === 'unread' && isAwaited) return ['arrived, needs a worker', 'warning'];
+  if (state === 'unread' && hasEnded(job.state)) return ['never read', ''];
+  if (state !== 'waiting' && state !== 'retrying') return STATES[state];
+  if (!isAwaited) return ['unfinished', ''];
+  // A wait stays open after it has lost a race, so a running job need not be waiting for it.
+  return state === 'waiting' && job.state === 'running' ? ['open', ''] : STATES[state];
+}
 
 /** The steps, sleeps and events of a job, the oldest first. */
-export function JobTimeline({ rows }: { rows: readonly TimelineRow[] }): VNode {
+export function JobTimeline({ place, job }: { place: QueuePlace; job: JobDetail }): VNode {
+  const badge = ([title, tone]: Label): VNode => <span class={`badge ${tone}`}>{title}</span>;
+  const columns: readonly Column<TimelineRow>[] = [
+    ['Kind', ({ kind }) => <small>{kind}</small>],
+    ['Name', ({ name }) => <Short of={name} />],
+    ['State', (row) => badge(labelOf(row, job))],
+    ['Outcome', (row) => <Outcome place={place} row={row} />],
+    ['Attempts', (row) => count(row.kind === 'step' && !row.child ? row.attempts : null), 'figure'],
+    ['Began', ({ startedMs }) => <At ms={startedMs} />, 'figure'],
+    [
+      'Took',
+      ({ startedMs, endedMs }) => duration(endedMs && Math.max(0, endedMs - startedMs)),
+      'figure',
+    ],
+  ];
   return (
     <Card title="Timeline">
       <Table
         label="Timeline"
-        columns={COLUMNS}
-        rows={rows}
+        columns={columns}
+        rows={job.timeline}
         idOf={({ kind, name }) => `${kind} ${name}`}
         empty=""
       />
@@ -44,10 +56,39 @@ export function JobTimeline({ rows }: { rows: readonly TimelineRow[] }): VNode {
   );
 }
 
-function Outcome({ row }: { row: TimelineRow }): VNode {
-  const isPending = row.state === 'waiting' || row.state === 'retrying';
+interface RowProps {
+  readonly place: QueuePlace;
+  readonly row: TimelineRow;
+}
+
+/** One of the things that a job waits for. */
+export function Wait({ place, row }: RowProps): VNode {
+  return (
+    <li>
+      {row.child ? 'child' : row.kind}{' '}
+      {row.child ? <JobAnchor place={place} to={row.child} /> : <Text of={row.name} />}{' '}
+      <small>{row.state === 'unread' ? 'Has arrived' : <Due row={row} />}</small>
+    </li>
+  );
+}
+
+function Due({ row }: { row: TimelineRow }): VNode | null {
+  if (row.dueMs === null) return row.kind === 'event' ? <span>No timeout</span> : null;
+  return (
+    <span>
+      {DUE[row.kind]} <At ms={row.dueMs} />
+    </span>
+  );
+}
+
+function Outcome({ place, row }: RowProps): VNode {
   return (
     <div class="outcome">
+      {row.child && (
+        <div>
+          Child <JobAnchor place={place} to={row.child} />
+        </div>
+      )}
       {row.errors.map(({ atMs, message }, at) => (
         <div key={at}>
           <small>
@@ -56,6 +97,12 @@ function Outcome({ row }: { row: TimelineRow }): VNode {
           <Text of={message} />
         </div>
       ))}
+      {row.errorFields !== null && (
+        <details>
+          <summary>Fields of the error</summary>
+          <Text of={row.errorFields} />
+        </details>
+      )}
       {row.stack !== null && (
         <details>
           <summary>Stack</summary>
@@ -64,12 +111,12 @@ function Outcome({ row }: { row: TimelineRow }): VNode {
       )}
       {row.value !== null && <Text of={row.value} />}
       {row.isValueOmitted && <small>The value was too large to keep.</small>}
-      {isPending && row.dueMs !== null && (
+      {row.runningMs !== null && (
         <div>
-          {DUE[row.kind]} <At ms={row.dueMs} />
+          This attempt began <At ms={row.runningMs} />
         </div>
       )}
-      {isPending && row.dueMs === null && row.kind === 'event' && <div>No timeout</div>}
+      {row.isAwaited && row.state !== 'unread' && row.runningMs === null && <Due row={row} />}
     </div>
   );
 }

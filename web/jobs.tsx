@@ -1,63 +1,85 @@
 import type { VNode } from 'preact';
 import { useContext, useRef, useState } from 'preact/hooks';
-import type { JobRow, Jobs as Page, QueueRow } from '../src/dashboard/protocol.ts';
+import type { JobRow, Jobs as Page, QueueRow, RunRow } from '../src/dashboard/protocol.ts';
 import { call } from './api.ts';
+import { Backlog } from './backlog.tsx';
 import { type Change, ChangeDialog } from './change.tsx';
 import { JobButtons, QueueButtons } from './job-changes.tsx';
 import { Job } from './job-detail.tsx';
-import { Alert, Button, Card, type Column, fieldsOf, Name, Switches, Table } from './parts.tsx';
+import { JobErrors } from './job-errors.tsx';
+import {
+  Alert,
+  Button,
+  Card,
+  type Column,
+  fieldsOf,
+  Name,
+  Switches,
+  Table,
+  useAction,
+} from './parts.tsx';
 import {
   At,
   addressOf,
+  begun,
   COUNTED,
   Condition,
   ENDED,
   hasEnded,
-  type OnFindings,
+  JobAnchor,
   type QueuePlace,
   Short,
   STATES,
   Text,
-  useFindings,
   usePolled,
 } from './queue-parts.tsx';
-import { count, duration } from './words.ts';
+import { count, duration, jobCount } from './words.ts';
 
 /** One queue, with its jobs in one state or with one job. */
-export function Jobs({ place, onFindings }: { place: QueuePlace; onFindings: OnFindings }): VNode {
+export function Jobs({ place }: { place: QueuePlace }): VNode {
   const { key, name, state, id } = place;
   const { isEditing, showsValues: hasValues } = useContext(Switches);
   const [cursors, setCursors] = useState<Readonly<Record<string, readonly string[]>>>({});
-  const [change, begin] = useState<Change | null>(null);
+  const [change, setChange] = useState<Change | null>(null);
+  const opening = useAction();
+  const begin = (make: () => Change | Promise<Change>): void =>
+    opening.run(async () => setChange(await make()));
   const [round, setRound] = useState(0);
-  const pages = cursors[state] ?? [];
-  const request = { key, name, state, hasValues, isNewestFirst: true, after: pages.at(-1) ?? null };
+  const filter = (state === 'failed' && place.filter) || null;
+  const pages = cursors[`${state} ${filter}`] ?? [];
+  const after = pages.at(-1) ?? null;
+  const request = { key, name, state, hasValues, isNewestFirst: true, after, filter };
   const { value, error } = usePolled(JSON.stringify(request), () => call('Jobs', request), round);
   // The counts stay in place while another state loads.
   const last = useRef<Page | undefined>(undefined);
   if (value || error) last.current = value;
-  const { queue, mayWrite } = last.current ?? {};
-  useFindings(queue && [queue], onFindings);
+  const { queue, mayWrite, points = [] } = last.current ?? {};
   const editor = isEditing && mayWrite ? { place, begin } : null;
-  const buttons = editor && ((job: JobRow) => <JobButtons {...editor} job={job} />);
+  const buttons =
+    editor && ((job: JobRow) => <JobButtons {...editor} job={job} mayAwait={id !== ''} />);
   const columns = columnsOf(place, value?.rows ?? []);
   if (buttons && !hasEnded(state)) columns.push(['Actions', buttons, 'figure']);
-  const turn = (to: readonly string[]): void => setCursors({ [state]: to });
+  const turn = (to: readonly string[]): void => setCursors({ [`${state} ${filter}`]: to });
   const next = value?.next ?? null;
   const onClose = (): void => {
-    begin(null);
+    setChange(null);
     setRound(round + 1);
   };
+  const backlog = queue && <Backlog queue={queue} points={points} />;
   const hint = mayWrite ? 'Enable editing to change jobs.' : 'You may only read this queue.';
   return (
     <>
       <Head place={place} queue={queue}>
         {queue && (editor ? <QueueButtons {...editor} queue={queue} /> : <small>{hint}</small>)}
       </Head>
-      <Alert text={error} />
+      <Alert text={error ?? opening.error} />
+      {id === '' && state === 'failed' && Boolean(queue?.failed) && (
+        <JobErrors place={place} round={round} />
+      )}
+      {id === '' && state !== 'failed' && backlog}
       {id !== '' && <Job place={place} round={round} buttons={buttons} />}
       {id === '' && !error && (
-        <Card title={`${STATES[state].title} jobs`} tools={<small>{STATES[state].about}</small>}>
+        <Card title={`${STATES[state].title} jobs`} tools={<About place={place} />}>
           <Table
             label="Jobs"
             columns={columns}
@@ -71,8 +93,40 @@ export function Jobs({ place, onFindings }: { place: QueuePlace; onFindings: OnF
           </div>
         </Card>
       )}
+      {id === '' && state === 'failed' && backlog}
       {change && <ChangeDialog change={change} onClose={onClose} />}
     </>
+  );
+}
+
+function About({ place }: { place: QueuePlace }): VNode {
+  if (place.state !== 'failed' || place.filter === '')
+    return <small>{STATES[place.state].about}</small>;
+  return (
+    <small>
+      Only those with the error <Text of={place.filter} />.{' '}
+      <a href={addressOf({ ...place, filter: '' })}>Show all</a>
+    </small>
+  );
+}
+
+function LongRun({ place, run }: { place: QueuePlace; run: RunRow }): VNode {
+  const { id, ms, step, attempt, behind, group } = run;
+  return (
+    <p>
+      The job <JobAnchor place={place} to={{ queue: place.name, id }} /> has run for {duration(ms)}
+      {step !== null && [', and is in attempt ', attempt, ' of the step ', <Text of={step} />]}.
+      {behind > 0 && (
+        <>
+          {' '}
+          Its group <Text of={group} /> has{' '}
+          <a href={addressOf({ key: place.key, name: place.name, state: 'waiting' })}>
+            {jobCount(behind)}
+          </a>{' '}
+          behind it.
+        </>
+      )}
+    </p>
   );
 }
 
@@ -97,8 +151,13 @@ function Head(props: {
           <Condition of={queue} />
           <small>
             Workers: {count(queue.workers)} · Oldest wait: {duration(queue.oldestMs)}
+            {queue.due > 0 && ` · Delayed, but due now: ${count(queue.due)}`}
           </small>
         </div>
+      )}
+      {queue?.longestRun && <LongRun place={place} run={queue.longestRun} />}
+      {queue?.blockingRun && queue.blockingRun.id !== queue.longestRun?.id && (
+        <LongRun place={place} run={queue.blockingRun} />
       )}
       <div class="bar">
         <nav aria-label="States">
@@ -136,13 +195,15 @@ function columnsOf(place: QueuePlace, rows: readonly JobRow[]): Column<JobRow>[]
     ['value', place.state === 'done' ? 'Result' : 'Data', ({ value }) => <Text of={value} />],
     ['error', 'Last error', ({ error }) => <Text of={error} />],
     ['waitsFor', 'Waits for', ({ waitsFor }) => <Short of={waitsFor} />],
+    ['step', 'In step', ({ step }) => <Short of={step} />],
+    ['runningMs', 'Run began', ({ runningMs }) => <At ms={runningMs} />, 'figure'],
     ['priority', 'Priority', ({ priority }) => count(priority), 'figure'],
     ['addedMs', 'Added', ({ addedMs }) => <At ms={addedMs} />, 'figure'],
     ['dueMs', 'Due', ({ dueMs }) => <At ms={dueMs} />, 'figure'],
     ['failedMs', 'Failed', ({ failedMs }) => <At ms={failedMs} />, 'figure'],
     ['endedMs', 'Ended', ({ endedMs }) => <At ms={endedMs} />, 'figure'],
-    ['attempts', 'Attempts', ({ attempts }) => count(attempts), 'figure'],
-    ['runs', 'Runs', ({ runs }) => count(runs), 'figure'],
+    ['attempts', 'Attempts', (job) => begun(job, 'attempts'), 'figure'],
+    ['runs', 'Runs', (job) => begun(job, 'runs'), 'figure'],
   ];
   const filled = all.filter(([field]) => rows.some((row) => row[field] !== null));
   return filled.map(([, ...column]) => column);

@@ -4,9 +4,9 @@
  */
 import { render, type VNode } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import type { Cluster, View } from '../src/dashboard/protocol.ts';
+import type { View } from '../src/dashboard/protocol.ts';
 import { Activity } from './activity.tsx';
-import { hasToken, logIn, logOut } from './api.ts';
+import { call, hasToken, logIn, logOut } from './api.ts';
 import { Demo } from './demo.tsx';
 import { Health } from './health.tsx';
 import { Keys } from './keys.tsx';
@@ -14,6 +14,8 @@ import { type Filter, Live } from './live.tsx';
 import { Members } from './members.tsx';
 import { Alert, Button, Card, fieldsOf, nameOf, Switches, useAction, Visit } from './parts.tsx';
 import type { Chosen } from './paths.tsx';
+import { verdictOf } from './queue-findings.ts';
+import { usePolled } from './queue-parts.tsx';
 import { Queues } from './queues.tsx';
 import { useStream } from './stream.ts';
 
@@ -52,13 +54,17 @@ function viewOf({ tab: type, key, pages, chosen }: Place): View {
   return type === 'locks' ? { type, key } : { type, key, from: pages.at(-1) ?? '0' };
 }
 
+const readQueues = () => call('Queues', { key: '', isDeep: true });
+
 function App(): VNode {
   const [place, setPlace] = useState(placeInAddress);
   const [switches, setSwitches] = useState({ showsValues: false, isEditing: false });
-  const [ofQueues, setOfQueues] = useState<Cluster['findings']>([]);
   const known = useStream(viewOf(place));
   const { cluster, viewer } = known;
   const { tab } = place;
+  const pace = tab === 'queues' ? 'often' : 'rarely';
+  // The top line needs all queues in every view. A call without a login would only be refused.
+  const queues = usePolled(viewer && known.link !== 'login' ? 'all' : null, readQueues, pace, pace);
   const self = cluster && nameOf(cluster, cluster.self);
   useEffect(() => addEventListener('hashchange', () => setPlace(placeInAddress())), []);
   useEffect(() => {
@@ -79,7 +85,7 @@ function App(): VNode {
     if (cluster === undefined) return null;
     if (tab === 'members') return <Members cluster={cluster} known={known} />;
     if (tab === 'keys') return <Keys chosen={place.chosen} now={known.key} />;
-    if (tab === 'queues') return <Queues onFindings={setOfQueues} />;
+    if (tab === 'queues') return <Queues all={queues} />;
     if (tab === 'activity') return <Activity cluster={cluster} activity={known.activity} />;
     const onFilter = (filter: Filter): void => setPlace({ ...place, ...filter });
     return <Live key={tab} tab={tab} known={known} filter={place} onFilter={onFilter} />;
@@ -103,7 +109,7 @@ function App(): VNode {
         </div>
       </header>
       <main class={known.link} data-demo={known.isDemo}>
-        <Health known={known} warnings={tab === 'queues' ? ofQueues : []} />
+        <Health known={known} queues={verdictOf(queues, viewer?.isRoot === true)} />
         {known.isDemo && cluster && <Demo cluster={cluster} />}
         <Visit.Provider value={{ nowMs: cluster?.atMs ?? 0, isRoot: viewer?.isRoot === true }}>
           {content()}

@@ -1,15 +1,16 @@
 import type { VNode } from 'preact';
 import { useContext, useEffect, useState } from 'preact/hooks';
-import type { Base64, Cluster, JobState, QueueRow } from '../src/dashboard/protocol.ts';
+import type { Base64, JobLink, JobRow, JobState, QueueRow } from '../src/dashboard/protocol.ts';
 import { Literal, Visit, When } from './parts.tsx';
 import { count, duration, sentence, time } from './words.ts';
 
 /* Parts that the views of queues and jobs share. */
 
-const REFRESH_MS = 2_000;
-/** A slow answer makes the pause longer, which bounds the member's work. */
-const REST_FACTOR = 5;
-const REFRESH_MS_MAX = 15_000;
+/** A slow answer makes the pause longer by this factor, which bounds the member's work. */
+const PACES = {
+  often: { minMs: 2_000, restFactor: 5, maxMs: 15_000 },
+  rarely: { minMs: 5_000, restFactor: 20, maxMs: 60_000 },
+};
 
 export const STATES = {
   ready: { title: 'Ready', tone: '', about: 'These jobs wait for a free worker.' },
@@ -23,7 +24,11 @@ export const STATES = {
     tone: 'warning',
     about: 'These jobs wait for their time, an event or a retry.',
   },
-  running: { title: 'Running', tone: 'accent', about: 'A worker has taken these jobs.' },
+  running: {
+    title: 'Running',
+    tone: 'accent',
+    about: 'A worker has taken these jobs. A run shows its start after some seconds.',
+  },
   failed: { title: 'Failed', tone: 'critical', about: 'These jobs stay until you act on them.' },
   done: { title: 'Done', tone: 'well', about: 'These jobs keep their result for a limited time.' },
   cancelled: { title: 'Cancelled', tone: '', about: 'Only jobs with keepHistory are kept.' },
@@ -42,28 +47,38 @@ export interface QueuePlace {
   readonly name: string;
   readonly state: JobState;
   readonly id: string;
+  /** An `ErrorFilter` for the failed jobs. */
+  readonly filter: string;
 }
 
 export function queueInAddress(): QueuePlace {
   const fields = new URLSearchParams(location.hash.slice('#queues:'.length));
-  const [key = '', name = '', id = ''] = ['key', 'name', 'id'].map((at) => fields.get(at) ?? '');
+  const [key = '', name = '', id = '', filter = ''] = ['key', 'name', 'id', 'filter'].map(
+    (at) => fields.get(at) ?? '',
+  );
   const state = [...COUNTED, ...ENDED].find((each) => each === fields.get('state'));
   const isKey = /^[A-Za-z\d+/]+={0,2}$/.test(key) && key.length % 4 === 0;
-  return { key: isKey ? key : '', name, id, state: state ?? 'ready' };
+  return { key: isKey ? key : '', name, id, filter, state: state ?? 'ready' };
 }
 
 export function addressOf(place: Partial<QueuePlace>): string {
   return `#queues:${new URLSearchParams(Object.entries(place).filter(([, text]) => text))}`;
 }
 
-/** Loads again and again, and at once if `round` changes. An earlier `id` is never shown. */
+/**
+ * Loads again and again, and at once if `round` changes. An earlier `id` is never shown, and null
+ * loads nothing.
+ */
 export function usePolled<T>(
-  id: string,
+  id: string | null,
   load: () => Promise<T>,
-  round = 0,
+  round: number | string = 0,
+  pace: keyof typeof PACES = 'often',
 ): { value?: T; error?: string } {
-  const [state, set] = useState<{ id: string; value?: T; error?: string }>({ id });
+  const [state, set] = useState<{ id: string | null; value?: T; error?: string }>({ id });
   useEffect(() => {
+    if (id === null) return;
+    const { minMs, restFactor, maxMs } = PACES[pace];
     let timer: number | undefined;
     let isWanted = true;
     const poll = async (): Promise<void> => {
@@ -74,8 +89,8 @@ export function usePolled<T>(
       );
       if (!isWanted) return;
       set({ id, ...next });
-      const restMs = REST_FACTOR * (performance.now() - startMs);
-      timer = setTimeout(poll, Math.min(Math.max(REFRESH_MS, restMs), REFRESH_MS_MAX));
+      const restMs = restFactor * (performance.now() - startMs);
+      timer = setTimeout(poll, Math.min(Math.max(minMs, restMs), maxMs));
     };
     void poll();
     return () => {
@@ -111,42 +126,32 @@ export function At({ ms, as = 'age' }: { ms: number | null; as?: 'age' | 'full' 
   return <span title={time(ms)}>{as === 'full' ? `${wait} · ${time(ms)}` : wait}</span>;
 }
 
-export function Condition({ of: { isPaused, troubles } }: { of: QueueRow }): VNode {
+export function Condition({ of: { isPaused, troubles, blockage } }: { of: QueueRow }): VNode {
   return (
     <span class="tools">
       {isPaused && <span class="badge accent">paused</span>}
+      {blockage && <span class={`badge ${blockage === 'stuck' ? 'warning' : ''}`}>{blockage}</span>}
       {troubles.map((trouble) => (
         <span key={trouble} class={`badge ${trouble === 'failed jobs' ? 'critical' : 'warning'}`}>
           {trouble}
         </span>
       ))}
-      {!isPaused && troubles.length === 0 && <span class="badge well">well</span>}
+      {!isPaused && !blockage && troubles.length === 0 && <span class="badge well">well</span>}
     </span>
   );
 }
 
-export type OnFindings = (findings: Cluster['findings']) => void;
-
-/** Tells the page's top line about the troubles of these queues. */
-export function useFindings(rows: readonly QueueRow[] | undefined, report: OnFindings): void {
-  const findings = rows && findingsOf(rows);
-  useEffect(() => findings && report(findings), [JSON.stringify(findings)]);
+/** A job of this or another queue of the namespace. */
+export function JobAnchor({ place, to }: { place: QueuePlace; to: JobLink }): VNode {
+  return (
+    <a href={addressOf({ key: place.key, name: to.queue, id: to.id })}>
+      <Text of={to.id} />
+      {to.queue !== place.name && [' in ', <Text of={to.queue} />]}
+    </a>
+  );
 }
 
-function findingsOf(rows: readonly QueueRow[]): Cluster['findings'] {
-  const jobs = (field: 'failed' | 'unattended'): string => {
-    const total = rows.reduce((sum, row) => sum + row[field], 0);
-    return total === 1 ? '1 job has' : `${count(total)} jobs have`;
-  };
-  const slow = rows.filter(({ troubles }) => troubles.includes('slow'));
-  const oldest = duration(slow.reduce((most, row) => Math.max(most, row.oldestMs ?? 0), 0));
-  const all = [
-    ['no worker', `${jobs('unattended')} no worker.`, 'Start a worker for each marked queue.'],
-    ['slow', `A job has waited for ${oldest}.`, 'Add workers, or look for handlers that hang.'],
-    ['failed jobs', `${jobs('failed')} failed.`, 'Read the errors, then retry or discard.'],
-    ['unreadable key', 'A queue has an unreadable key.', 'Its list of jobs names the key.'],
-  ] as const;
-  const found = all.filter(([kind]) => rows.some(({ troubles }) => troubles.includes(kind)));
-  const joined = (at: 1 | 2): string => found.map((each) => each[at]).join(' ');
-  return found.length === 0 ? [] : [{ text: joined(1), next: joined(2) }];
+/** The stored counts omit the run in progress. */
+export function begun(job: JobRow, field: 'attempts' | 'runs'): string {
+  return count(job[field] + (job.state === 'running' ? 1 : 0));
 }

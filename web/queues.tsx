@@ -8,11 +8,9 @@ import {
   addressOf,
   COUNTED,
   Condition,
-  type OnFindings,
   queueInAddress,
   STATES,
   Text,
-  useFindings,
   usePolled,
 } from './queue-parts.tsx';
 import { count, duration } from './words.ts';
@@ -20,26 +18,28 @@ import { count, duration } from './words.ts';
 const SHOWN_QUEUES = 50;
 
 type QueueRow = Listing['rows'][number];
+/** The queues of all namespaces, which the page reads for its top line. */
+type All = ReturnType<typeof usePolled<Listing>>;
 
 /** All queues below a prefix, or the one in the address. */
-export function Queues({ onFindings }: { onFindings: OnFindings }): VNode {
+export function Queues({ all }: { all: All }): VNode {
   const place = queueInAddress();
-  if (place.name === '') return <Overview namespace={place.key} onFindings={onFindings} />;
-  return <Jobs key={`${place.key}:${place.name}`} place={place} onFindings={onFindings} />;
+  if (place.name === '') return <Overview namespace={place.key} all={all} />;
+  return <Jobs key={`${place.key}:${place.name}`} place={place} />;
 }
 
-function Overview(props: { namespace: Base64; onFindings: OnFindings }): VNode {
+function Overview(props: { namespace: Base64; all: All }): VNode {
   const key = props.namespace;
   const [showsAll, showAll] = useState(false);
   const [part, setPart] = useState('');
-  const { value, error } = usePolled(key, () => call('Queues', { key, isDeep: true }));
-  useFindings(value?.rows, props.onFindings);
+  const below = usePolled(key || null, () => call('Queues', { key, isDeep: true }));
+  const { value, error } = key === '' ? props.all : below;
+  const isTroubled = (row: QueueRow): boolean => row.troubles.length > 0 || row.blockage !== null;
   const rows =
     value &&
-    [
-      ...value.rows.filter(({ troubles }) => troubles.length > 0),
-      ...value.rows.filter(({ troubles }) => troubles.length === 0),
-    ].filter(({ name }) => name.toLowerCase().includes(part.toLowerCase()));
+    [...value.rows.filter(isTroubled), ...value.rows.filter((row) => !isTroubled(row))].filter(
+      ({ name }) => name.toLowerCase().includes(part.toLowerCase()),
+    );
   const onPrefix = (prefix: Base64): void => location.replace(addressOf({ key: prefix }));
   return (
     <Card
@@ -78,7 +78,8 @@ function Overview(props: { namespace: Base64; onFindings: OnFindings }): VNode {
 
 function columnsOf(hasNamespaces: boolean): Column<QueueRow>[] {
   const link = (row: QueueRow): VNode => {
-    const state = row.failed > 0 ? 'failed' : (COUNTED.find((each) => row[each] > 0) ?? 'done');
+    const first = COUNTED.find((each) => row[each] > 0) ?? 'done';
+    const state = row.blockage ? 'running' : row.failed > 0 ? 'failed' : first;
     return (
       <a href={addressOf({ key: row.key, name: row.name, state })}>
         <Text of={row.name} />
@@ -110,5 +111,6 @@ function columnsOf(hasNamespaces: boolean): Column<QueueRow>[] {
     ...counts,
     ['Workers', ({ workers }) => count(workers), 'figure'],
     ['Oldest wait', ({ oldestMs }) => duration(oldestMs), 'figure'],
+    ['Longest run', ({ longestRun }) => duration(longestRun?.ms ?? null), 'figure'],
   ];
 }

@@ -8,6 +8,10 @@ export function keyCount(keys: number): string {
   return `${count(keys)} ${keys === 1 ? 'key' : 'keys'}`;
 }
 
+export function jobCount(jobs: number): string {
+  return `${count(jobs)} ${jobs === 1 ? 'job' : 'jobs'}`;
+}
+
 export function size(bytes: number | null): string {
   if (bytes === null) return '–';
   const power = Math.min(4, Math.floor(Math.log2(Math.max(1, bytes)) / 10));

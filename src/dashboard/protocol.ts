@@ -35,18 +35,30 @@ export interface Calls {
     hasValues: boolean;
     /** For failed jobs. */
     isNewestFirst?: boolean;
+    filter?: ErrorFilter;
   }): Jobs;
   Job(request: { key: Base64; name: string; id: string }): { readonly job: JobDetail | null };
+  Failures(request: { key: Base64; name: string }): Failures;
+  PlanRetry(request: { key: Base64; name: string; filter: ErrorFilter }): RetryPreview;
   ChangeJob(request: {
-    type: 'retry' | 'discard' | 'cancel' | 'promote';
+    type: 'retry' | 'forceRetry' | 'discard' | 'cancel' | 'promote' | 'send';
     key: Base64;
     name: string;
     id: string;
+    /** The `from` of a retry. */
+    step?: string | null;
+    /** The sleep or pause that `promote` ends. */
+    sleep?: string | null;
+    /** For `send`. The data are JSON. */
+    event?: string;
+    data?: string;
   }): Done;
   ChangeQueue(request: {
-    type: 'pause' | 'resume' | 'retryAll' | 'discardAll';
+    type: 'pause' | 'resume' | 'retryAll' | 'forceRetryAll' | 'discardAll';
     key: Base64;
     name: string;
+    step?: string | null;
+    filter?: ErrorFilter;
   }): Done;
   /** The page of version 0.2 calls this method and the next. */
   FailedJobs(request: { key: Base64; name: string; after: string | null }): {
@@ -73,12 +85,70 @@ export interface QueueRow
   readonly workers: number;
   readonly isPaused: boolean;
   readonly oldestMs: number | null;
+  readonly due: number;
+  readonly backlog: number;
+  readonly done: number;
   readonly unattended: number;
+  readonly longestRun: RunRow | null;
+  readonly blockingRun: RunRow | null;
+  readonly blockage: 'blocked' | 'stuck' | null;
   readonly troubles: readonly ('no worker' | 'slow' | 'failed jobs' | 'unreadable key')[];
+}
+
+export interface RunRow {
+  readonly id: string;
+  readonly group: string | null;
+  readonly ms: number;
+  readonly step: string | null;
+  readonly attempt: number | null;
+  readonly behind: number;
+}
+
+/** The id of a group of errors, or a part of their messages. */
+export type ErrorFilter = string | null;
+
+/** A search among the failed jobs ends at a limit. */
+interface Coverage {
+  readonly examined: number;
+  readonly isWhole: boolean;
+}
+
+export interface Failures extends Coverage {
+  /** The largest groups, and the number of all. */
+  readonly rows: readonly {
+    readonly id: string;
+    readonly pattern: string | null;
+    readonly jobs: number;
+    readonly lastMs: number;
+  }[];
+  readonly groups: number;
+}
+
+/** See `RetryForecast`. */
+export interface RetryPreview extends Coverage {
+  readonly jobs: number;
+  readonly inDoubt: number;
+  readonly steps: readonly { name: string; jobs: number; inDoubt: number }[];
+}
+
+export type BacklogPoint = readonly [
+  atMs: number,
+  backlog: number,
+  running: number,
+  failed: number,
+  done: number,
+];
+
+/** A job of the same namespace. */
+export interface JobLink {
+  readonly queue: string;
+  readonly id: string;
 }
 
 export interface Jobs extends Rows<JobRow> {
   readonly queue: QueueRow;
+  /** The oldest first. */
+  readonly points: readonly BacklogPoint[];
   readonly isNewestFirst: boolean;
   readonly mayWrite: boolean;
 }
@@ -95,6 +165,11 @@ export interface JobRow {
   readonly dueMs: number | null;
   readonly failedMs: number | null;
   readonly endedMs: number | null;
+  /** The start of its present run, and its running steps in words. */
+  readonly runningMs: number | null;
+  readonly step: string | null;
+  /** The events that it waits for. */
+  readonly events: readonly string[];
   readonly sleep: string | null;
   /** The events, the sleep or the step's next attempt that delay it, in words. */
   readonly waitsFor: string | null;
@@ -116,6 +191,12 @@ export interface TimelineRow {
   readonly stack: string | null;
   readonly value: string | null;
   readonly isValueOmitted: boolean;
+  /** The start of the attempt that runs now. `attempts` then includes it. */
+  readonly runningMs: number | null;
+  /** JSON. */
+  readonly errorFields: string | null;
+  readonly child: JobLink | null;
+  readonly isAwaited: boolean;
 }
 
 export interface JobDetail extends JobRow {
@@ -123,6 +204,12 @@ export interface JobDetail extends JobRow {
   readonly data: string | null;
   readonly timeline: readonly TimelineRow[];
   readonly stack: string | null;
+  /** Indexes of the timeline's rows that it waits for, the most likely first. */
+  readonly waits: readonly number[];
+  readonly failedSteps: readonly { readonly name: string; readonly isInDoubt: boolean }[];
+  /** JSON. */
+  readonly errorFields: string | null;
+  readonly parent: JobLink | null;
   readonly worker: string | null;
   readonly progress: string | null;
   /** The page of version 0.3 reads it. */
@@ -186,6 +273,8 @@ export interface NewMember {
 
 export interface Done {
   readonly text: string;
+  /** The change has left something out, and the text says why. */
+  readonly isPartial?: boolean;
 }
 
 export interface Failure {

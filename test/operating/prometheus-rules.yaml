@@ -197,6 +197,10 @@ tests:
       - { series: 'quorate_queue_jobs{job="q",instance="a",queue="busy",state="ready"}', values: '9000x30' }
       - { series: 'quorate_queue_oldest_waiting_seconds{job="q",instance="a",queue="busy"}', values: '60x30' }
       - { series: 'quorate_queue_oldest_waiting_seconds{job="q",instance="a",queue="slow"}', values: '900+60x15 0x15' }
+      - { series: 'quorate_queue_blocking_run_seconds{job="q",instance="a",queue="hung"}', values: '900+60x15 0x15' }
+      - { series: 'quorate_queue_blocking_run_seconds{job="q",instance="c",queue="hung"}', values: '900+60x30' }
+      - { series: 'quorate_queue_blocking_run_seconds{job="q",instance="a",queue="busy"}', values: '600x30' }
+      - { series: 'quorate_queue_longest_run_seconds{job="q",instance="a",queue="videos"}', values: '7200+60x30' }
       - { series: 'quorate_queue_jobs_without_worker{job="q",instance="a",queue="deployed"}', values: '0x7 5x3 0x20' }
       - { series: 'quorate_queue_jobs_without_worker{job="q",instance="a"}', values: '3x15 0x15' }
     promql_expr_test:
@@ -205,9 +209,18 @@ tests:
         exp_samples:
           - { labels: '{alertname="QuorateJobsFailed", queue="mail"}', value: 1 }
           - { labels: '{alertname="QuorateQueueSlow", queue="slow"}', value: 1 }
+          - { labels: '{alertname="QuorateQueueStuck", queue="hung"}', value: 1 }
           - { labels: '{alertname="QuorateQueueWithoutWorker"}', value: 1 }
       - { expr: 'ALERTS{alertname=~".*(Queue|Jobs).*"}', eval_time: 20m, exp_samples: [] }
     alert_rule_test:
+      - eval_time: 10m
+        alertname: QuorateQueueStuck
+        exp_alerts:
+          - exp_labels: { job: q, queue: hung, severity: warning }
+            exp_annotations:
+              summary: Jobs wait behind a run of 25m 0s in hung
+              description: '`quorate queue list` names the job and its step. If it hangs, cancel it or restart its worker.'
+              runbook: Job queues
       - eval_time: 10m
         alertname: QuorateQueueWithoutWorker
         exp_alerts:

@@ -161,6 +161,8 @@ async function jobsByState(call: Call): Promise<void> {
     { queue: { isPaused: true }, rows: [{ id: 'a' }] },
   );
   await call('Job', { ...mail, id: 'a' }, { job: { state: 'ready', value: '{}' } });
+  await call('Failures', mail, { isWhole: true });
+  await call('PlanRetry', mail, { inDoubt: 0 });
   await call('ChangeJob', { ...mail, id: 'a', type: 'promote' }, { text: expect.any(String) });
 }
 

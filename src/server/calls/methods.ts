@@ -328,6 +328,8 @@ export const PAGE_ROWS: readonly Row[] = service('dashboard', OURS, {
   Queues: row(PAGE.Queues, { ...STATUS, ...ON_PAGE }),
   Jobs: row(PAGE.Jobs, { need: 'keys', audit: 'all', ...ON_PAGE }),
   Job: row(PAGE.Job, { need: 'keys', audit: 'all', ...ON_PAGE }),
+  Failures: row(PAGE.Failures, { need: 'keys', audit: 'all', ...ON_PAGE }),
+  PlanRetry: row(PAGE.PlanRetry, { need: 'keys', audit: 'all', ...ON_PAGE }),
   ChangeJob: row(PAGE.ChangeJob, EDITS),
   ChangeQueue: row(PAGE.ChangeQueue, EDITS),
   FailedJobs: row(PAGE.FailedJobs, { need: 'keys', audit: 'all', ...ON_PAGE }),

@@ -28,7 +28,7 @@ const FOR_USERS: Readonly<Record<string, string>> = {
   'quorate.v1.Maintenance': 'Members KeyHistory RevisionTimes UserLimits',
   dashboard:
     'Follow List Folders Keys Count Deletions History Value Put Append Delete PlanUndo Undo ' +
-    'Queues Jobs Job ChangeJob ChangeQueue FailedJobs RetryJob',
+    'Queues Jobs Job Failures PlanRetry ChangeJob ChangeQueue FailedJobs RetryJob',
 };
 
 const DENIED = { code: 'PERMISSION_DENIED' };

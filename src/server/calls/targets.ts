@@ -78,6 +78,10 @@ export function page(request: Request): string[] {
     'member',
     'name',
     'id',
+    'step',
+    'event',
+    'sleep',
+    'filter',
     'peerUrl',
     'replaces',
   ].map((name) => request.textIfAny(name));

@@ -262,7 +262,7 @@ test('a user reads and changes jobs only as far as her roles allow', async () =>
     id: 'late',
     ...more,
   });
-  for (const name of ['Jobs', 'Job'] as const) {
+  for (const name of ['Jobs', 'Job', 'Failures', 'PlanRetry'] as const) {
     await expect(call(name, at('hidden/'))).rejects.toThrow('403');
   }
   expect(await call('Jobs', at('read/'))).toMatchObject({
@@ -273,10 +273,12 @@ test('a user reads and changes jobs only as far as her roles allow', async () =>
   expect(rows[0]?.value).toMatch(/^"x{159}…$/);
   expect((await call('Job', at('read/'))).job?.value).toHaveLength(1_002);
   for (const [name, change, said] of [
+    ['ChangeJob', { type: 'send', event: 'paid', data: '1' }, 'sent'],
     ['ChangeJob', { type: 'promote' }, 'due now'],
     ['ChangeJob', { type: 'cancel' }, 'cancelled'],
     ['ChangeJob', { type: 'discard', id: 'a' }, 'discarded'],
     ['ChangeQueue', { type: 'retryAll' }, '2 jobs are back'],
+    ['ChangeQueue', { type: 'forceRetryAll' }, '0 jobs are back'],
     ['ChangeQueue', { type: 'discardAll' }, '0 jobs are discarded'],
     ['ChangeQueue', { type: 'pause' }, 'paused'],
   ] as const) {
@@ -287,6 +289,10 @@ test('a user reads and changes jobs only as far as her roles allow', async () =>
     expect(member.audited.at(-1)?.target).toContain(change.type);
   }
   await expect(call('ChangeJob', at('ann/', { type: 'cancel' }))).rejects.toThrow('409');
+  for (const bad of [{ event: '' }, { data: '{' }, { data: JSON.stringify('x'.repeat(300_000)) }]) {
+    const request = at('ann/', { type: 'send', id: 'b', event: 'paid', data: '1', ...bad });
+    await expect(call('ChangeJob', request)).rejects.toThrow(/^4\d\d /);
+  }
   const { queue: own } = await call('Jobs', at('ann/'));
   expect(own).toMatchObject({ ready: 2, delayed: 0, failed: 0, isPaused: true, troubles: [] });
   expect(member.errors).toEqual([]);

@@ -56,6 +56,8 @@ export const PAGE = {
   Queues: page('Queues'),
   Jobs: page('Jobs'),
   Job: page('Job'),
+  Failures: page('Failures'),
+  PlanRetry: page('PlanRetry'),
   ChangeJob: page('ChangeJob'),
   ChangeQueue: page('ChangeQueue'),
   FailedJobs: page('FailedJobs'),

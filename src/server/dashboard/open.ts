@@ -4,7 +4,7 @@
  *
  *   visits.ts ──── pipeline ──────▶ tree.ts, keys.ts              one read
  *                              ├──▶ edits.ts, undo.ts             one change
- *                              ├──▶ queues.ts                     job queues
+ *                              ├──▶ queues.ts                     job queues; job-rows.ts
  *                              └──▶ viewers.ts ──▶ survey.ts      asks the members, once for all
  *                                              └─▶ live.ts        leases, sessions, watch; locks.ts
  */

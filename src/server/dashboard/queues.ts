@@ -2,11 +2,11 @@ import { KvError } from '../../api/index.ts';
 import type {
   Done,
   FailedRow,
+  Failures,
   JobDetail,
-  JobRow,
   Jobs,
   Queues,
-  TimelineRow,
+  RetryPreview,
 } from '../../dashboard/index.ts';
 import { GrpcError } from '../../grpc/index.ts';
 import { concatBytes, utf8Bytes, utf8String } from '../../lib/index.ts';
@@ -15,31 +15,38 @@ import {
   discardAllJobs,
   discardJob,
   failedJobs,
+  forecastRetry,
+  groupFailures,
   inspectJob,
   JOB_STATES,
   Keys,
-  type ListedJob,
   listJobs,
+  NAME,
+  NOT_SENT,
   type QueueStore,
-  reportOn,
+  type RescheduleOptions,
+  type RetryOptions,
   rescheduleJob,
   retryAllJobs,
   retryJob,
+  sendEvent,
   setPaused,
-  type TimelineEntry,
+  withError,
 } from '../../recipes/queue/index.ts';
+import { backlogsOf } from '../queues/backlogs.ts';
 import { namespacesOf } from '../queues/namespaces.ts';
 import { newestFailures } from '../queues/newest-failures.ts';
 import { queueStoreOf, type StoreParts } from '../queues/queue-store.ts';
 import { surveyQueues } from '../queues/queue-survey.ts';
-import { type Asked, catchUp, errorOfEdit, outdated } from './edits.ts';
+import { type Asked, catchUp, errorOfEdit, outdated, refused } from './edits.ts';
+import { clipped, detailOf, rowOf } from './job-rows.ts';
 import { DASHBOARD_LIMITS } from './limits.ts';
 import { Reader } from './reader.ts';
 import { base64 } from './request.ts';
 
 /* The page's door to the recipe `queue`. The request's `key` is the namespace. */
 
-const { rowsMax, queueSeeksMax, jobExcerptCharacters, jobValueCharactersMax } = DASHBOARD_LIMITS;
+const { rowsMax, queueSeeksMax, jobExcerptCharacters, examinedFailuresMax } = DASHBOARD_LIMITS;
 
 /** Lists the queues that the user may read whole. */
 export async function listQueues(asked: Asked): Promise<Queues> {
@@ -49,6 +56,7 @@ export async function listQueues(asked: Asked): Promise<Queues> {
   const { rows, hasMore } = await surveyQueues(
     {
       ...parts,
+      member: asked.sources.member,
       rows: () => reader.rows,
       readable: (range) => reader.readable(range),
       mayReadAll: (range) => reader.mayReadAll(range),
@@ -80,39 +88,49 @@ export function listJobsOfState(asked: Asked): Promise<Jobs> {
   const { request, seen, sources } = asked;
   const [state, hasValues] = [request.choice('state', JOB_STATES), request.flag('hasValues')];
   return inQueue(asked, async (store, keys) => {
-    const queue = { name: request.text('name'), ...(await reportOn(store, keys, {})) };
+    const [backlogs, namespace] = [backlogsOf(sources.member), request.prefix('key')];
+    // The report fails without the right to read the queue, so it precedes the recorded points.
+    const queue = await backlogs.look(store, namespace, keys);
+    const points = backlogs.follow(namespace, keys);
+    const filter = state === 'failed' ? filterOf(asked) : null;
     const [reader, page] = [new Reader(seen, sources), pageOf(asked, rowsMax)];
     const isNewestFirst =
       request.flag('isNewestFirst') &&
       state === 'failed' &&
+      filter === null &&
       queue.failed <= DASHBOARD_LIMITS.sortedFailuresMax;
     // The report has counted the failed jobs with the user's rights.
     const { jobs, next } = isNewestFirst
       ? await newestFailures({ ...partsOf(asked), rows: () => reader.rows }, keys, page)
-      : await listJobs(store, keys, state, page);
+      : await listJobs(store, keys, state, page, filter);
     const rows = jobs.map((job) => rowOf(job, jobExcerptCharacters, hasValues));
     const mayWrite = reader.mayWrite(fullKey(asked, keys.root));
-    return { queue, rows, next, mayWrite, isNewestFirst };
+    return { queue, points, rows, next, mayWrite, isNewestFirst };
   });
 }
 
 export function showJob(asked: Asked): Promise<{ job: JobDetail | null }> {
   return inQueue(asked, async (store, keys) => {
     const job = await inspectJob(store, keys, asked.request.text('id'), {});
-    if (job === null) return { job };
-    const share = Math.max(jobExcerptCharacters, jobValueCharactersMax / job.timeline.length);
-    const checkpoints = job.checkpoints.map(({ name, at, value, dueAt }) => ({
-      name,
-      atMs: at.getTime(),
-      dueMs: dueAt?.getTime() ?? null,
-      value: clipped(JSON.stringify(value), share),
-    }));
-    const progress = clipped(JSON.stringify(job.progress), jobValueCharactersMax);
-    const data = clipped(JSON.stringify(job.data), jobValueCharactersMax);
-    const timeline = job.timeline.map((entry) => timelineRowOf(entry, share));
-    const more = { stack: job.stack, worker: job.worker, progress, checkpoints, data, timeline };
-    return { job: { ...rowOf(job, jobValueCharactersMax, true), ...more } };
+    return { job: job && detailOf(job) };
   });
+}
+
+export function listErrors(asked: Asked): Promise<Failures> {
+  return inQueue(asked, async (store, keys) => {
+    const limit = examinedFailuresMax;
+    const { groups, ...coverage } = await groupFailures(store, keys, { limit });
+    const rows = groups.slice(0, rowsMax).map(({ id, pattern, jobs, lastFailedAt }) => ({
+      ...{ id, jobs, lastMs: lastFailedAt.getTime() },
+      pattern: clipped(pattern, jobExcerptCharacters),
+    }));
+    return { rows, groups: groups.length, ...coverage };
+  });
+}
+
+export function planRetry(asked: Asked): Promise<RetryPreview> {
+  const options = { limit: examinedFailuresMax, filter: filterOf(asked) };
+  return inQueue(asked, (store, keys) => forecastRetry(store, keys, options));
 }
 
 /** The page of version 0.2 asks for it. */
@@ -128,86 +146,93 @@ export function listFailedJobs(asked: Asked): Promise<{ rows: FailedRow[]; hasMo
   });
 }
 
-const promoteJob: typeof retryJob = (store, keys, id, calls) =>
-  rescheduleJob(store, keys, id, 0, calls);
-
+const RETRY = {
+  run: retryJob,
+  needs: 'among the failed ones',
+  text: 'The job is back in its queue.',
+};
 const JOB_CHANGES = {
-  retry: { run: retryJob, needs: 'among the failed ones', text: 'The job is back in its queue.' },
+  retry: RETRY,
+  forceRetry: RETRY,
   discard: { run: discardJob, needs: 'among the failed ones', text: 'The job is discarded.' },
   cancel: { run: cancelJob, needs: 'pending', text: 'The job is cancelled.' },
   promote: { run: promoteJob, needs: 'delayed', text: 'The job is due now.' },
 };
+const JOB_TYPES = ['retry', 'forceRetry', 'discard', 'cancel', 'promote', 'send'] as const;
+const QUEUE_TYPES = ['pause', 'resume', 'retryAll', 'forceRetryAll', 'discardAll'] as const;
+
+function promoteJob(
+  store: QueueStore,
+  keys: Keys,
+  id: string,
+  options: RescheduleOptions,
+): Promise<boolean> {
+  return rescheduleJob(store, keys, id, 0, options);
+}
 
 export function changeJob(
   asked: Asked,
-  type = asked.request.choice('type', ['retry', 'discard', 'cancel', 'promote']),
+  type = asked.request.choice('type', JOB_TYPES),
 ): Promise<Done> {
+  if (type === 'send') return sendToJob(asked);
   const [{ run, needs, text }, id] = [JOB_CHANGES[type], asked.request.text('id')];
+  const sleep = type === 'promote' &&
+    asked.request.has('sleep') && { sleep: nameIn(asked, 'sleep') };
+  const options = run === retryJob ? retryOptionsOf(asked, type === 'forceRetry') : { ...sleep };
   return inQueue(asked, async (store, keys) => {
     await catchUp(asked.sources);
-    if (await run(store, keys, id, {})) return { text };
-    throw outdated(`the job is no longer ${needs}`);
+    if (await run(store, keys, id, options)) return { text };
+    throw outdated(`the job is no longer ${sleep ? 'in that sleep' : needs}`);
+  });
+}
+
+function sendToJob(asked: Asked): Promise<Done> {
+  const [id, name] = [nameIn(asked, 'id'), nameIn(asked, 'event')];
+  const data = asked.request.json('data');
+  return inQueue(asked, async (store, keys) => {
+    await catchUp(asked.sources);
+    const { reason } = await sendEvent(store, keys, { id, name, data }, {});
+    if (reason === null) return { text: 'The event is sent.' };
+    throw refused(`not sent: the job ${NOT_SENT[reason]}`);
   });
 }
 
 export function changeQueue(asked: Asked): Promise<Done> {
-  const type = asked.request.choice('type', ['pause', 'resume', 'retryAll', 'discardAll']);
+  const type = asked.request.choice('type', QUEUE_TYPES);
+  const jobsAre = (count: number): string => (count === 1 ? '1 job is' : `${count} jobs are`);
   return inQueue(asked, async (store, keys) => {
     await catchUp(asked.sources);
     if (type === 'pause' || type === 'resume') {
       await setPaused(store, keys, type === 'pause', {});
       return { text: type === 'pause' ? 'The queue is paused.' : 'The queue runs again.' };
     }
-    const count =
-      type === 'retryAll'
-        ? (await retryAllJobs(store, keys, {})).retried
-        : await discardAllJobs(store, keys, {});
-    const jobs = count === 1 ? '1 job is' : `${count} jobs are`;
-    return { text: `${jobs} ${type === 'retryAll' ? 'back in the queue' : 'discarded'}.` };
+    const chosen = withError(store, keys, filterOf(asked));
+    if (type === 'discardAll')
+      return { text: `${jobsAre(await discardAllJobs(chosen, keys, {}))} discarded.` };
+    const options = retryOptionsOf(asked, type === 'forceRetryAll');
+    const { retried, skipped } = await retryAllJobs(chosen, keys, options);
+    const text = `${jobsAre(retried)} back in the queue.`;
+    if (skipped === 0) return { text };
+    const reason =
+      options.from === undefined
+        ? 'the handler may have acted on the failure. Choose a step, or force the retry'
+        : 'the chosen step has not failed there';
+    return { text: `${text} ${jobsAre(skipped)} left, because ${reason}.`, isPartial: true };
   });
 }
 
-function rowOf(job: ListedJob, charactersMax: number, hasValue: boolean): JobRow {
-  const { id, state, group, priority, attempts, runs, sleep } = job;
-  const value = state === 'done' ? job.result : job.data;
-  return {
-    ...{ id, state, group, priority, attempts, runs, sleep },
-    addedMs: job.addedAt?.getTime() ?? null,
-    dueMs: job.dueAt?.getTime() ?? null,
-    failedMs: job.failedAt?.getTime() ?? null,
-    endedMs: job.endedAt?.getTime() ?? null,
-    waitsFor: clipped(waitOf(job), charactersMax),
-    error: clipped(job.error, charactersMax),
-    value: hasValue ? clipped(JSON.stringify(value), charactersMax) : null,
-  };
+function retryOptionsOf(asked: Asked, force: boolean): RetryOptions {
+  return { force, ...(asked.request.has('step') && { from: nameIn(asked, 'step') }) };
 }
 
-function waitOf({ waitsFor, sleep, retryingStep }: ListedJob): string | null {
-  const waits = waitsFor.map((name) => `event ${name}`);
-  if (retryingStep !== null) waits.push(`retry of step ${retryingStep}`);
-  if (sleep !== null) waits.push(`end of sleep ${sleep}`);
-  return waits.join(', ') || null;
+function nameIn({ request }: Asked, field: string): string {
+  const name = request.text(field);
+  if (NAME.accepts(name)) return name;
+  throw new GrpcError('INVALID_ARGUMENT', `${field} must be ${NAME.expected}`);
 }
 
-function timelineRowOf(entry: TimelineEntry, charactersMax: number): TimelineRow {
-  const { kind, name, state, attempts, isValueOmitted } = entry;
-  return {
-    ...{ kind, name, state, attempts, isValueOmitted },
-    startedMs: entry.startedAt.getTime(),
-    endedMs: entry.endedAt?.getTime() ?? null,
-    dueMs: entry.dueAt?.getTime() ?? null,
-    errors: entry.errors.map(({ at, message }) => ({
-      atMs: at.getTime(),
-      message: clipped(message, charactersMax),
-    })),
-    stack: clipped(entry.stack, charactersMax),
-    value: clipped(JSON.stringify(entry.value), charactersMax),
-  };
-}
-
-function clipped(text: string | null | undefined, charactersMax: number): string | null {
-  if (typeof text !== 'string') return null;
-  return text.length > charactersMax ? `${text.slice(0, charactersMax)}…` : text;
+function filterOf({ request }: Asked): string | null {
+  return request.has('filter') ? request.text('filter') : null;
 }
 
 function pageOf({ request }: Asked, limit: number): { limit: number; after?: string } {

@@ -35,6 +35,15 @@ export class Request {
     return typeof value === 'string' ? value : null;
   }
 
+  /** The value of a text that holds JSON. */
+  json(name: string): unknown {
+    try {
+      return JSON.parse(this.text(name));
+    } catch (error) {
+      throw error instanceof SyntaxError ? invalid(name, 'JSON, such as true or "text"') : error;
+    }
+  }
+
   count(name: string): number {
     const value = this.#fields[name];
     if (typeof value === 'number' && Number.isSafeInteger(value) && value >= 0) return value;

@@ -17,9 +17,11 @@ import type { Sources, Visit } from './open.ts';
 import {
   changeJob,
   changeQueue,
+  listErrors,
   listFailedJobs,
   listJobsOfState,
   listQueues,
+  planRetry,
   showJob,
 } from './queues.ts';
 import { Reader } from './reader.ts';
@@ -49,6 +51,8 @@ const CALLS: { [Name in keyof Calls]: (asked: Asked) => Promise<ReturnType<Calls
   Queues: listQueues,
   Jobs: listJobsOfState,
   Job: showJob,
+  Failures: listErrors,
+  PlanRetry: planRetry,
   ChangeJob: changeJob,
   ChangeQueue: changeQueue,
   FailedJobs: listFailedJobs,

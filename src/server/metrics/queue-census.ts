@@ -3,8 +3,8 @@ import type { Random, Work } from '../../io/index.ts';
 import { utf8Bytes, utf8String } from '../../lib/index.ts';
 import { QUEUES } from '../../recipes/format/index.ts';
 import type { Member } from '../member/member.ts';
+import type { NamedReport } from '../queues/backlogs.ts';
 import { namespacesOf } from '../queues/namespaces.ts';
-import type { NamedReport } from '../queues/queue-survey.ts';
 
 /** Folders below `queue/` that are examined, and as many more for each listed namespace. */
 const SEEKS_MAX = 10_000;
@@ -41,7 +41,7 @@ export async function takeCensus(
     const { surveyQueues } = await import('../queues/queue-survey.ts');
     const survey = await surveyQueues(
       {
-        ...{ service, random, paced, rows, seeksMax: SEEKS_MAX * (1 + listed.length) },
+        ...{ member, service, random, paced, rows, seeksMax: SEEKS_MAX * (1 + listed.length) },
         readable: (range) => [range],
         mayReadAll: () => true,
       },

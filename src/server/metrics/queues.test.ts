@@ -44,14 +44,20 @@ test.each([
 
 test('queues beyond the named ones are added up, and a paused one has no wait', async () => {
   const counts = { ready: 1, waiting: 0, delayed: 0, running: 0, failed: 1, workers: 1 };
+  const run = { id: 'a', group: 'g', behind: 1, ms: 7_000, step: null, attempt: null };
   const queues = Array.from({ length: 1_000 }, (_, at) => ({
     ...{ ...counts, prefix: '', name: `q${at}`, unattended: 0, troubles: [] },
-    ...{ isPaused: at === 999, oldestMs: at * 1_000 },
+    ...{ isPaused: at === 999, oldestMs: at * 1_000, due: 1, backlog: 2, done: 3, blockage: null },
+    longestRun: { ...run, ms: at * 2_000 },
+    blockingRun: at === 500 ? run : null,
   }));
   const metrics = new Metrics(await textOf({ queues, isWhole: true }, 2));
   const waits = metrics.all('quorate_queue_oldest_waiting_seconds');
   expect(waits.map(({ value }) => value)).toEqual([0, 1, 998]);
   expect(metrics.value('quorate_queue_jobs', { queue: '', state: 'failed' })).toBe(998);
+  const names = ['jobs_due', 'jobs_done_kept', 'longest_run_seconds', 'blocking_run_seconds'];
+  const rest = names.map((name) => metrics.value(`quorate_queue_${name}`, { queue: '' }));
+  expect(rest).toEqual([998, 2_994, 1_998, 7]);
 });
 
 test('scrapes neither wait for a long census nor repeat it before it has rested', async () => {

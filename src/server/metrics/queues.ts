@@ -13,6 +13,8 @@ const REST_FACTOR = 20;
 const REST_MS_MAX = 120_000;
 const STATES = ['ready', 'waiting', 'delayed', 'running', 'failed'] as const;
 
+type QueueFigures = Census['queues'][number];
+
 interface QueueSources {
   readonly member: Member;
   readonly config: Pick<ServerConfig, 'queueNamespaces' | 'publicQueueNames'>;
@@ -73,20 +75,32 @@ export function textOf({ queues, isWhole }: Census, namedMax: number): Promise<s
   const paused = gauge('paused', 'Paused queues.');
   const unattended = gauge('jobs_without_worker', 'Jobs that could run, but have no worker.');
   const oldest = gauge('oldest_waiting_seconds', 'Wait of the oldest job that could run.');
+  const due = gauge('jobs_due', 'Delayed jobs whose time or awaited event has come.');
+  const done = gauge('jobs_done_kept', 'Done jobs that are still within their keepMs.');
+  const longest = gauge('longest_run_seconds', 'Duration of the longest run in progress.');
+  const blocking = gauge('blocking_run_seconds', 'The same for runs that their group waits for.');
   gauge('census_complete', '1 if these metrics cover all queues.', []).set(Number(isWhole));
   const series = [
     ...queues.slice(0, namedMax).map((one) => ({ prefix: one.prefix, queue: one.name, of: [one] })),
     { prefix: '', queue: '', of: queues.slice(namedMax) },
   ];
   for (const { of, ...labels } of series) {
-    const sum = (field: (typeof STATES)[number] | 'workers' | 'isPaused' | 'unattended'): number =>
+    const sum = (field: keyof QueueFigures): number =>
       of.reduce((total, each) => total + Number(each[field]), 0);
+    const mostSeconds = (msOf: (queue: QueueFigures) => number | null | undefined): number =>
+      of.reduce((most, each) => Math.max(most, msOf(each) ?? 0), 0) / 1000;
     for (const state of STATES) jobs.set({ ...labels, state }, sum(state));
     workers.set(labels, sum('workers'));
     paused.set(labels, sum('isPaused'));
     unattended.set(labels, sum('unattended'));
-    const waitsMs = of.map(({ isPaused, oldestMs }) => (isPaused ? 0 : (oldestMs ?? 0)));
-    oldest.set(labels, waitsMs.reduce((a, b) => Math.max(a, b), 0) / 1000);
+    due.set(labels, sum('due'));
+    done.set(labels, sum('done'));
+    const waitSeconds = mostSeconds(({ isPaused, oldestMs }) => (isPaused ? 0 : oldestMs));
+    const runSeconds = mostSeconds(({ longestRun }) => longestRun?.ms);
+    const blockingSeconds = mostSeconds(({ blockingRun }) => blockingRun?.ms);
+    oldest.set(labels, waitSeconds);
+    longest.set(labels, runSeconds);
+    blocking.set(labels, blockingSeconds);
   }
   return registry.metrics();
 }

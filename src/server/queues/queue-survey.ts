@@ -3,13 +3,8 @@ import type { Span } from '../../client/index.ts';
 import { rangeOf } from '../../client/internal.ts';
 import type { StateView } from '../../kv/index.ts';
 import { concatBytes, utf8Bytes } from '../../lib/index.ts';
-import {
-  Keys,
-  type QueueReport,
-  type QueueStore,
-  queueNames,
-  reportOn,
-} from '../../recipes/queue/index.ts';
+import { Keys, type QueueStore, queueNames } from '../../recipes/queue/index.ts';
+import { backlogsOf, type NamedReport } from './backlogs.ts';
 import { asStep, queueStoreOf, type StoreParts } from './queue-store.ts';
 
 /** Folders that are examined between two pauses. */
@@ -18,6 +13,8 @@ const BATCH = 8;
 const FEW_KEYS = 16;
 
 interface SurveyParts extends StoreParts {
+  /** The owner of the recorded figures. */
+  readonly member: object;
   /** Valid in this turn. It throws once the member is closed. */
   readonly rows: () => StateView;
   /** The readable parts of a range, ascending. */
@@ -26,8 +23,6 @@ interface SurveyParts extends StoreParts {
   /** Folders below `queue/` that are examined. */
   readonly seeksMax: number;
 }
-
-export type NamedReport = QueueReport & { readonly name: string };
 
 /** Reports on the queues of several namespaces, which share `seeksMax`. @throws KvError */
 export async function surveyQueues(
@@ -56,7 +51,7 @@ async function surveyNamespace(
   const store = quickStoreOf(parts);
   const rows: NamedReport[] = [];
   const batch: string[] = [];
-  const report = async (name: string) => ({ name, ...(await reportOn(store, new Keys(name), {})) });
+  const report = (name: string) => backlogsOf(parts.member).look(store, namespace, new Keys(name));
   const flush = async () => rows.push(...(await Promise.all(batch.splice(0).map(report))));
   let seeks = 0;
   const names = queueNames(async (prefix, from) => {

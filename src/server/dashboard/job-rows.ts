@@ -1,0 +1,101 @@
+import type { JobDetail, JobRow, TimelineRow } from '../../dashboard/index.ts';
+import type { JobDetails, ListedJob, TimelineEntry } from '../../recipes/queue/index.ts';
+import { DASHBOARD_LIMITS } from './limits.ts';
+
+/* Jobs as the page gets them. Long texts are cut. */
+
+const { jobExcerptCharacters, jobValueCharactersMax } = DASHBOARD_LIMITS;
+
+export function rowOf(job: ListedJob, charactersMax: number, hasValue: boolean): JobRow {
+  const { id, state, group, priority, attempts, runs, sleep } = job;
+  const value = state === 'done' ? job.result : job.data;
+  const steps = job.runningSteps.map(({ name, attempt }) => `${name}, attempt ${attempt}`);
+  return {
+    ...{ id, state, group, priority, attempts, runs, sleep },
+    addedMs: job.addedAt?.getTime() ?? null,
+    dueMs: job.dueAt?.getTime() ?? null,
+    failedMs: job.failedAt?.getTime() ?? null,
+    endedMs: job.endedAt?.getTime() ?? null,
+    runningMs: job.runningSince?.getTime() ?? null,
+    step: clipped(steps.join('; ') || null, charactersMax),
+    waitsFor: clipped(waitOf(job), charactersMax),
+    events: job.waitsFor,
+    error: clipped(job.error, charactersMax),
+    value: hasValue ? clipped(JSON.stringify(value), charactersMax) : null,
+  };
+}
+
+export function detailOf(job: JobDetails): JobDetail {
+  const share = Math.max(jobExcerptCharacters, jobValueCharactersMax / job.timeline.length);
+  const { stack, worker, parent, failedSteps, waits } = job;
+  const thrown = job.timeline.findLast(({ name }) =>
+    job.error?.startsWith(`step ${JSON.stringify(name)}: `),
+  );
+  const errorFields = job.errorFields ?? thrown?.errorFields ?? undefined;
+  const open = waits.filter(({ kind, state }) => kind === 'event' && state === 'waiting');
+  return {
+    ...rowOf(job, jobValueCharactersMax, true),
+    ...{ stack, worker, parent, failedSteps },
+    events: open.map(({ name }) => name),
+    progress: clipped(JSON.stringify(job.progress), jobValueCharactersMax),
+    data: clipped(JSON.stringify(job.data), jobValueCharactersMax),
+    errorFields: clipped(JSON.stringify(errorFields), jobValueCharactersMax),
+    timeline: withRunningSteps(
+      job,
+      job.timeline.map((entry) => timelineRowOf(entry, share)),
+    ),
+    waits: waits.map((entry) => job.timeline.indexOf(entry)),
+    checkpoints: job.checkpoints.map(({ name, at, value, dueAt }) => ({
+      name,
+      atMs: at.getTime(),
+      dueMs: dueAt?.getTime() ?? null,
+      value: clipped(JSON.stringify(value), share),
+    })),
+  };
+}
+
+function waitOf({ waitsFor, sleep, retryingStep }: ListedJob): string | null {
+  const waits = waitsFor.map((name) => `event ${name}`);
+  if (retryingStep !== null) waits.push(`retry of step ${retryingStep}`);
+  if (sleep !== null) waits.push(`end of sleep ${sleep}`);
+  return waits.join(', ') || null;
+}
+
+/** A step has no stored row before its first attempt has ended. */
+function withRunningSteps({ runningSteps }: JobDetails, rows: TimelineRow[]): TimelineRow[] {
+  for (const { name, attempt, since } of runningSteps) {
+    const at = rows.findIndex((row) => row.kind === 'step' && row.name === name);
+    const row: TimelineRow = rows[at] ?? {
+      ...{ kind: 'step', name, state: 'retrying', startedMs: since.getTime(), endedMs: null },
+      ...{ dueMs: null, attempts: 0, errors: [], stack: null, value: null, isValueOmitted: false },
+      ...{ errorFields: null, child: null, isAwaited: false, runningMs: null },
+    };
+    // The worker's record can be two seconds older than the rows.
+    if (row.state !== 'retrying' || row.attempts >= attempt) continue;
+    rows[at < 0 ? rows.length : at] = { ...row, attempts: attempt, runningMs: since.getTime() };
+  }
+  return rows;
+}
+
+function timelineRowOf(entry: TimelineEntry, charactersMax: number): TimelineRow {
+  const { kind, name, state, attempts, isValueOmitted, child, isAwaited } = entry;
+  return {
+    ...{ kind, name, state, attempts, isValueOmitted, child, isAwaited },
+    startedMs: entry.startedAt.getTime(),
+    endedMs: entry.endedAt?.getTime() ?? null,
+    dueMs: entry.dueAt?.getTime() ?? null,
+    runningMs: null,
+    errors: entry.errors.map(({ at, message }) => ({
+      atMs: at.getTime(),
+      message: clipped(message, charactersMax),
+    })),
+    stack: clipped(entry.stack, charactersMax),
+    errorFields: clipped(JSON.stringify(entry.errorFields ?? undefined), charactersMax),
+    value: clipped(JSON.stringify(entry.value), charactersMax),
+  };
+}
+
+export function clipped(text: string | null | undefined, charactersMax: number): string | null {
+  if (typeof text !== 'string') return null;
+  return text.length > charactersMax ? `${text.slice(0, charactersMax)}…` : text;
+}

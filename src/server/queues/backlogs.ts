@@ -1,0 +1,106 @@
+import {
+  countDone,
+  type Keys,
+  type QueueReport,
+  type QueueStore,
+  reportOn,
+} from '../../recipes/queue/index.ts';
+
+/*
+ * Remembers the recent figures of queues for the dashboard's plots. It has no timer: a scrape of
+ * the metrics or an open page adds a point, so a member that nobody watches does no work.
+ */
+
+const LIMITS = {
+  queuesMax: 200,
+  ageMsMax: 3_600_000,
+  /** The least time between two points, and between those older than `fineMs`. */
+  stepMs: 5_000,
+  coarseStepMs: 30_000,
+  fineMs: 300_000,
+  /** Counting done jobs reads the key of each, so a large count is reused for a while. */
+  restMsPerDoneJob: 0.1,
+};
+
+export type BacklogPoint = readonly [
+  atMs: number,
+  backlog: number,
+  running: number,
+  failed: number,
+  done: number,
+];
+
+export type NamedReport = QueueReport & { readonly name: string; readonly done: number };
+
+interface History {
+  points: BacklogPoint[];
+  done: number;
+  countedMs: number;
+}
+
+const byMember = new WeakMap<object, Backlogs>();
+
+/** A member's metrics and its dashboard share one record. */
+export function backlogsOf(member: object): Backlogs {
+  const backlogs = byMember.get(member) ?? new Backlogs();
+  byMember.set(member, backlogs);
+  return backlogs;
+}
+
+export class Backlogs {
+  /** The queue whose page was opened last is the last. */
+  readonly #histories = new Map<string, History>();
+
+  /** Reports on a queue, and records its figures if there is room. @throws KvError */
+  async look(store: QueueStore, namespace: Uint8Array, keys: Keys): Promise<NamedReport> {
+    const report = await reportOn(store, keys, {});
+    const history = this.#historyOf(idOf(namespace, keys));
+    const nowMs = Date.now();
+    if (Math.abs(nowMs - history.countedMs) >= history.done * LIMITS.restMsPerDoneJob) {
+      history.done = await countDone(store, keys, report, {});
+      history.countedMs = nowMs;
+    }
+    const { backlog, running, failed } = report;
+    history.points = withPoint(history.points, [nowMs, backlog, running, failed, history.done]);
+    return { name: keys.name, ...report, done: history.done };
+  }
+
+  /** The points of a queue, the oldest first. From now on it has room, at another's expense. */
+  follow(namespace: Uint8Array, keys: Keys): readonly BacklogPoint[] {
+    const id = idOf(namespace, keys);
+    const history = this.#historyOf(id);
+    this.#histories.delete(id);
+    const [first = ''] = this.#histories.keys();
+    if (this.#histories.size >= LIMITS.queuesMax) this.#histories.delete(first);
+    this.#histories.set(id, history);
+    return history.points;
+  }
+
+  #historyOf(id: string): History {
+    const history = this.#histories.get(id) ?? { points: [], done: 0, countedMs: 0 };
+    if (this.#histories.has(id)) return history;
+    for (const [other, { points }] of this.#histories) {
+      const [lastMs = Infinity] = points.at(-1) ?? [];
+      if (Date.now() - lastMs > LIMITS.ageMsMax) this.#histories.delete(other);
+    }
+    if (this.#histories.size < LIMITS.queuesMax) this.#histories.set(id, history);
+    return history;
+  }
+}
+
+function idOf(namespace: Uint8Array, { root }: Keys): string {
+  return `${Buffer.from(namespace).toString('base64')} ${root}`;
+}
+
+/** Also drops the points that a clock which was set back has left in the future. */
+function withPoint(points: BacklogPoint[], point: BacklogPoint): BacklogPoint[] {
+  const { ageMsMax, stepMs, coarseStepMs, fineMs } = LIMITS;
+  const [nowMs] = point;
+  if (Math.abs(nowMs - (points.at(-1)?.[0] ?? 0)) < stepMs) return points;
+  const slotOf = (atMs = 0): number => Math.floor(atMs / coarseStepMs);
+  const kept = points.filter(([atMs], at) => {
+    if (atMs >= nowMs || nowMs - atMs > ageMsMax) return false;
+    return nowMs - atMs <= fineMs || slotOf(atMs) !== slotOf(points[at - 1]?.[0]);
+  });
+  return [...kept, point];
+}

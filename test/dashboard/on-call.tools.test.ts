@@ -1,0 +1,213 @@
+import { once } from 'node:events';
+import { join } from 'node:path';
+import type { Browser } from 'playwright-core';
+import { afterAll, afterEach, beforeAll, expect, inject, test } from 'vitest';
+import { Clerk } from '../../src/client/index.ts';
+import { requireTools } from '../../src/io/testing/tools.ts';
+import { type JobHandler, type Queue, queue } from '../../src/recipes/index.ts';
+import { hangFirstJob, shipOrder, workUntil } from '../../src/recipes/testing/troubled-jobs.ts';
+import type { Server } from '../../src/server/index.ts';
+import { base64, CHROMIUM, launch, sees, Visitor } from './visitor.ts';
+
+requireTools(CHROMIUM);
+
+/* The questions of the person on call. Each test continues where the last one ended. */
+
+const HOUR_MS = 3_600_000;
+
+let server: Server;
+let browser: Browser;
+let clerk: Clerk;
+let shop: Clerk;
+let visitor: Visitor;
+
+beforeAll(async () => {
+  const compiled = join(inject('quorateMain'), '../../server/index.js');
+  const { startServer }: typeof import('../../src/server/index.ts') = await import(compiled);
+  const any = ['http://127.0.0.1:0'];
+  const options = {
+    dataDir: { memory: true },
+    listenClientUrls: any,
+    listenPeerUrls: any,
+  } as const;
+  [server, browser] = await Promise.all([startServer({ name: 'm1', ...options }), launch()]);
+  clerk = await Clerk.connect({ endpoints: server.clientUrls, requestTimeoutMs: 60_000 });
+  shop = clerk.within('shop/');
+  visitor = await Visitor.open(browser, server.clientUrls[0] ?? '');
+});
+
+afterEach(() => expect(visitor.troubles.splice(0)).toEqual([]));
+
+afterAll(async () => {
+  await browser?.close();
+  await clerk?.close();
+  await server?.close();
+});
+
+/** Also the folded ones, because a busy machine can cause a more serious finding. */
+const findings = () => visitor.page.locator('.health').textContent();
+
+async function open(place: { name: string; state?: string; id?: string }): Promise<void> {
+  const fields = new URLSearchParams({ key: base64('shop/'), ...place });
+  await visitor.page.evaluate(`location.hash = 'queues:${fields}'`);
+}
+
+async function addMany(jobs: Queue, ids: string, count: number, data: unknown, group?: string) {
+  const options = (at: number) => ({ id: `${ids}-${at + 1}`, ...(group && { group }) });
+  await Promise.all(Array.from({ length: count }, (_, at) => jobs.add(data, options(at))));
+}
+
+test('is anything wrong? The front page tells of failed jobs', async () => {
+  const orders = queue(shop, 'orders');
+  await addMany(orders, 'order', 12, 503);
+  await addMany(orders, 'gift', 3, 422);
+  await workUntil(orders, shipOrder, { failed: 15 });
+  await expect.poll(findings).toContain('15 jobs have failed.');
+  expect(await findings()).not.toContain('is well');
+  await visitor.inspect('call-front', 'light', 'narrow');
+});
+
+test('which failures are different? They are grouped, and a group is a filter', async () => {
+  await visitor.page.getByLabel('Enable editing').check();
+  await open({ name: 'orders', state: 'failed' });
+  await sees(visitor.labelled('Errors'), /parcel # got status 503 \w+ 12 .* status 422 \w+ 3 /);
+  await visitor.labelled('Errors').getByRole('link', { name: '422' }).press('Enter');
+  await sees(visitor.labelled('Jobs'), /^(?!.*order-)(.*gift-\d ){3}/);
+  await visitor.inspect('call-errors', 'light', 'narrow');
+});
+
+test("what did the service answer? The job's page has it, and the list does not", async () => {
+  expect(await visitor.main.textContent()).not.toContain('depot');
+  await visitor.page.getByRole('link', { name: 'gift-1' }).press('Enter');
+  await sees(visitor.main, /Last error .*"data": { "reason": "depot <b>closed<\/b>"/);
+  await visitor.inspect('call-answer', 'light');
+  await visitor.page.goBack();
+  await visitor.press('Discard these');
+  await visitor.apply('3 jobs are discarded');
+});
+
+test('the carrier is back: a retry says what it leaves, and asks where to resume', async () => {
+  const orders = queue(shop, 'orders');
+  await orders.add(400, { id: 'plain' });
+  await workUntil(orders, shipOrder, { failed: 13 });
+  await open({ name: 'orders', state: 'failed' });
+  await visitor.press('Retry all', 'Preview');
+  await sees(visitor.dialog, '1 job will be retried. 12 jobs will be left, because the handler');
+  await visitor.apply('1 job is back in the queue. 12 jobs are left, because the handler');
+  await visitor.press('Retry order-1');
+  await visitor.dialog.getByLabel('Force').check();
+  await visitor.press('Preview');
+  await sees(visitor.dialog, 'A refunded order would be shipped');
+  await visitor.apply('back in its queue');
+  await visitor.press('Retry all');
+  await visitor.dialog.getByLabel('From the step ship (11 jobs) in doubt').check();
+  await visitor.inspect('call-retry', 'light', 'narrow');
+  await visitor.press('Preview');
+  await visitor.apply('11 jobs are back in the queue.');
+});
+
+test('is the backlog shrinking? The plot has its trend and the done jobs', async () => {
+  await open({ name: 'orders', state: 'ready' });
+  await sees(visitor.main, /Backlog: 13 .* Backlog 13 Running 0/);
+  await workUntil(queue(shop, 'orders'), () => {}, { ready: 0, running: 0 });
+  await sees(visitor.main, /Backlog: 0 .* Backlog 0 .* Recently done: 13 Done 13/);
+  const mail = queue(shop, 'mail');
+  // All jobs come at once, so that no point of the plot has only some of them.
+  await shop.atomically(async (tx) => {
+    for (let at = 1; at <= 30; at++) await mail.add(null, { id: `mail-${at}`, tx });
+  });
+  await open({ name: 'mail', state: 'ready' });
+  await sees(visitor.main, 'Backlog 30 Running 0');
+  for (let at = 1; at <= 20; at++) await mail.cancel(`mail-${at}`);
+  await sees(visitor.main, /Backlog: 10 Shrinking by [\d.]+ a minute .* it is empty in/);
+  await visitor.inspect('call-backlog', 'dark', 'narrow');
+  await mail.pause();
+});
+
+test('is a queue stuck, where does its job hang, and since when?', async () => {
+  await addMany(queue(shop, 'exports'), 'export', 30, null, 'acme');
+  await hangFirstJob(shop, 'exports', HOUR_MS / 3);
+  await visitor.follow('Queues');
+  await expect.poll(findings).toContain('29 jobs wait behind a run of 20 min.');
+  await sees(visitor.labelled('Queues'), /exports shop\/ stuck 0 29 0 1 0 1 – 20 min/);
+  await visitor.inspect('call-queues', 'light');
+  await visitor.page.getByRole('link', { name: 'exports', exact: true }).press('Enter');
+  await sees(visitor.main, 'in attempt 2 of the step upload. Its group acme has 29 jobs behind');
+  await sees(visitor.labelled('Jobs'), 'export-1 acme upload, attempt 2 20 min ago');
+  await visitor.labelled('Jobs').getByRole('link').press('Enter');
+  await sees(visitor.main, /Run began 20 min ago .* Runs 1 /);
+  await sees(visitor.labelled('Timeline'), 'upload running This attempt began 20 min ago 2');
+  await visitor.inspect('call-hung', 'light', 'narrow');
+});
+
+const approve: JobHandler = async (_job, { step, sleep, waitFor }) => {
+  await Promise.race([step('check', () => 'ok'), sleep('deadline', 24 * HOUR_MS)]);
+  const answer = await waitFor('approved');
+  await sleep('cool-off', 48 * HOUR_MS);
+  return answer;
+};
+
+test('what does it wait for, and can I send the lost webhook?', async () => {
+  const approvals = queue(shop, 'approvals', { keepHistory: true });
+  await approvals.add(null, { id: 'a' });
+  await workUntil(approvals, approve, { delayed: 1 });
+  await open({ name: 'approvals', id: 'a' });
+  await sees(visitor.labelled('Waits'), /^event approved No timeout sleep deadline Ends in 24 h/);
+  await visitor.inspect('call-waits', 'light', 'narrow');
+  await visitor.press('Wake a', 'Preview');
+  await sees(visitor.dialog, 'runs now. Its wait for an event or a child goes on.');
+  await visitor.press('Leave it', 'Send event a');
+  await visitor.dialog.getByLabel('Data').fill('{by');
+  await visitor.press('Preview');
+  await sees(visitor.dialog, 'The data must be JSON');
+  await visitor.dialog.getByLabel('Data').fill('{"by":"<i>ann</i>"}');
+  await visitor.press('Preview');
+  await sees(visitor.dialog, /gets the event approved.*{"by":"<i>ann<\/i>"}/);
+  await visitor.inspect('call-send', 'light');
+  await visitor.apply('The event is sent');
+  await sees(visitor.labelled('Timeline'), 'approved arrived, needs a worker');
+  await expect.poll(findings).toContain('1 job has no worker.');
+});
+
+test('can I wake the job? Afterwards it waits for nothing', async () => {
+  const approvals = queue(shop, 'approvals');
+  const stop = new AbortController();
+  const working = approvals.work(approve, { leaseTtlMs: 60_000, signal: stop.signal });
+  try {
+    await sees(visitor.main, /Waits for sleep cool-off Ends in (48 h|2 days) sleep deadline/);
+    await visitor.press('Wake a', 'Preview');
+    await sees(visitor.dialog, 'Its wait cool-off ends');
+    await visitor.apply('due now');
+    expect(await approvals.result('a')).toEqual({ by: '<i>ann</i>' });
+  } finally {
+    stop.abort();
+    await working;
+  }
+  await sees(visitor.labelled('Timeline'), 'deadline unfinished');
+  expect(await visitor.main.innerText()).not.toMatch(/Waits for|Ends in/);
+});
+
+test('a parent links its child, and the child shows the step in which it hangs', async () => {
+  const [trips, stop] = [queue(shop, 'trips'), new AbortController()];
+  const options = { leaseTtlMs: 60_000, graceMs: 0, signal: stop.signal };
+  const working = [
+    trips.work((_job, { child }) => child('hotel', null, { queue: 'hotels' }), options),
+    queue(shop, 'hotels').work(async (_job, { step, sleep }) => {
+      await Promise.race([step('find', () => 'room'), sleep('deadline', HOUR_MS)]);
+      await step('book', () => once(stop.signal, 'abort'));
+    }, options),
+  ];
+  try {
+    await trips.add(null, { id: 'rome' });
+    await open({ name: 'trips', id: 'rome' });
+    await sees(visitor.labelled('Timeline'), /Took step hotel waiting Child \S+ in hotels [^C]*$/);
+    await visitor.inspect('call-parent', 'light');
+    await visitor.labelled('Waits').getByRole('link').press('Enter');
+    await sees(visitor.labelled('Timeline'), /deadline open .* book running This attempt began/);
+    await sees(visitor.main, /In step book, attempt 1 .* Parent rome in trips/);
+    await visitor.inspect('call-child', 'light');
+  } finally {
+    stop.abort();
+    await Promise.all(working);
+  }
+});

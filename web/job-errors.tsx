@@ -1,0 +1,60 @@
+import type { VNode } from 'preact';
+import type { Failures } from '../src/dashboard/protocol.ts';
+import { call } from './api.ts';
+import { Alert, Card, type Column, fieldsOf, Table } from './parts.tsx';
+import { At, addressOf, type QueuePlace, Text, usePolled } from './queue-parts.tsx';
+import { count } from './words.ts';
+
+/** The failed jobs by error. A choice here filters their list, and the changes of all of them. */
+export function JobErrors({ place, round }: { place: QueuePlace; round: number }): VNode {
+  const { key, name, filter } = place;
+  const { value, error } = usePolled(name, () => call('Failures', { key, name }), round, 'rarely');
+  const columns: Column<Failures['rows'][number]>[] = [
+    [
+      'Error',
+      ({ id, pattern }) => (
+        <a href={addressOf({ ...place, filter: id })} aria-current={id === filter || undefined}>
+          <Text of={pattern || null} />
+        </a>
+      ),
+    ],
+    [
+      'Group',
+      ({ id }) => (id === filter ? <span class="badge accent">{id}</span> : <small>{id}</small>),
+    ],
+    ['Jobs', ({ jobs }) => count(jobs), 'figure'],
+    ['Last failed', ({ lastMs }) => <At ms={lastMs} />, 'figure'],
+  ];
+  const search = (event: Event): void =>
+    location.assign(addressOf({ ...place, filter: fieldsOf(event)('part') }));
+  const form = (
+    <form onSubmit={search}>
+      <input
+        type="search"
+        name="part"
+        aria-label="Part of an error"
+        placeholder="Part of an error"
+      />
+    </form>
+  );
+  return (
+    <Card title="Errors" tools={form}>
+      <Alert text={error} />
+      <Table
+        label="Errors"
+        columns={columns}
+        rows={value?.rows}
+        idOf={({ id }) => id}
+        empty="None."
+      />
+      {value && (
+        <p class="note">
+          # stands for a number or an id.
+          {!value.isWhole && ` This covers the first ${count(value.examined)} failed jobs by id.`}
+          {value.groups > value.rows.length && ' Rarer errors are left out.'}
+          {(!value.isWhole || value.groups > value.rows.length) && ' See quorate queue errors.'}
+        </p>
+      )}
+    </Card>
+  );
+}

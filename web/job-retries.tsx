@@ -1,0 +1,126 @@
+import type { VNode } from 'preact';
+import type { Done, RetryPreview } from '../src/dashboard/protocol.ts';
+import { call } from './api.ts';
+import type { Change, Preview } from './change.tsx';
+import { type QueuePlace, Text } from './queue-parts.tsx';
+import { count, jobCount } from './words.ts';
+
+/* The dialogs of a retry. They ask where to resume if a handler may have acted on a failure. */
+
+/** A change of all failed jobs may take long. */
+export const BULK_MS_MAX = 3_600_000;
+
+interface Choice {
+  readonly step: string | null;
+  readonly isForced: boolean;
+}
+
+export async function retryOne({ key, name }: QueuePlace, id: string): Promise<Change> {
+  const { failedSteps = [] } = (await call('Job', { key, name, id })).job ?? {};
+  const steps = failedSteps.map((step) => ({ ...step, jobs: 1, inDoubt: Number(step.isInDoubt) }));
+  const inDoubt = Number(steps.some(({ isInDoubt }) => isInDoubt));
+  return retryChange(
+    'Retry a job',
+    { jobs: 1, inDoubt, steps, examined: 1, isWhole: true },
+    {
+      subject: (
+        <>
+          the job <Text of={id} /> of the queue <Text of={name} />
+        </>
+      ),
+      apply: ({ step, isForced }) =>
+        call('ChangeJob', { type: isForced ? 'forceRetry' : 'retry', key, name, id, step }),
+    },
+  );
+}
+
+export async function retryAll(place: QueuePlace): Promise<Change> {
+  const [{ key, name }, filter] = [place, place.filter || null];
+  const plan = await call('PlanRetry', { key, name, filter });
+  return retryChange(filter === null ? 'Retry all' : 'Retry these', plan, {
+    subject: (
+      <>
+        the failed jobs of the queue <Text of={name} />
+        {filter !== null && ' that have the chosen error'}
+      </>
+    ),
+    apply({ step, isForced }) {
+      const type = isForced ? 'forceRetryAll' : 'retryAll';
+      return call('ChangeQueue', { type, key, name, step, filter }, BULK_MS_MAX);
+    },
+  });
+}
+
+function retryChange(
+  title: string,
+  plan: RetryPreview,
+  { subject, apply }: { subject: VNode; apply: (choice: Choice) => Promise<Done> },
+): Change {
+  const preview = (field: (name: string) => string): Preview => {
+    const chosen = plan.steps.length === 0 ? 'safe' : field('resume');
+    const step = plan.steps.find((_, at) => chosen === `${at}`);
+    const choice = { step: step?.name ?? null, isForced: chosen === 'force' };
+    const retried = choice.isForced ? plan.jobs : (step?.jobs ?? plan.jobs - plan.inDoubt);
+    const shown = (
+      <>
+        <p>This gives new attempts to {subject}. Finished steps do not run again.</p>
+        <p>
+          {!plan.isWhole && `Among the first ${count(plan.examined)} failed jobs by id: `}
+          {jobCount(retried)} will be retried.
+          {retried < plan.jobs &&
+            ` ${jobCount(plan.jobs - retried)} will be left, because ${
+              step ? 'that step has not failed there' : 'the handler may have acted on the failure'
+            }.`}
+        </p>
+        {(choice.isForced || step) && <Risk step={choice.step} />}
+      </>
+    );
+    return { shown, apply: retried === 0 && plan.isWhole ? null : () => apply(choice) };
+  };
+  const fields = plan.steps.length > 0 && { fields: <Choices plan={plan} /> };
+  return { title, preview, refusal: 'Leave it', ...fields };
+}
+
+function Risk({ step }: { step: string | null }): VNode {
+  return (
+    <p class="alert warning">
+      {step === null ? 'Each step that may have ended a job' : ['The step ', <Text of={step} />]}{' '}
+      runs again, even if the handler has reacted to its failure. A refunded order would be shipped.
+    </p>
+  );
+}
+
+function Choices({ plan }: { plan: RetryPreview }): VNode {
+  const isOne = plan.jobs === 1;
+  return (
+    <fieldset class="stack options">
+      <legend>Where to resume</legend>
+      {plan.inDoubt > 0 && (
+        <p>
+          {isOne
+            ? 'The handler'
+            : `In ${jobCount(plan.inDoubt)} of ${count(plan.jobs)}, the handler`}{' '}
+          ran more steps after a step failed. They may have undone its work, so look at the timeline
+          first.
+        </p>
+      )}
+      <label>
+        <input type="radio" name="resume" value="safe" defaultChecked />
+        <span>Only where the handler has not acted on the failure</span>
+      </label>
+      {plan.steps.map(({ name, jobs, inDoubt }, at) => (
+        <label key={name}>
+          <input type="radio" name="resume" value={at} />
+          <span>
+            From the step <Text of={name} /> {!isOne && <small>({jobCount(jobs)})</small>}{' '}
+            {inDoubt > 0 && <span class="badge warning">in doubt</span>}
+          </span>
+        </label>
+      ))}
+      <label>
+        <input type="radio" name="resume" value="force" />
+        <span>Force: from every step that may have ended the job</span>
+      </label>
+    </fieldset>
+  );
+}
