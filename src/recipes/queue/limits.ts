@@ -21,8 +21,9 @@ export const QUEUE_LIMITS = {
   shownNamesMax: 5,
   /** A step's pause passes in memory up to this length. The default pauses all do. */
   backoffInMemoryMsMax: 10_000,
-  /** A shorter pause keeps its slot. */
+  /** A shorter pause keeps its slot, unless its run has had so many pauses already. */
   lentPauseMsMin: 50,
+  keptPausesMax: 2,
   /** Runs of one worker that stay in memory without a slot, and the length of their data. */
   lentSlotsMax: 1_000,
   lentCharactersMax: 32 * 1024 * 1024,

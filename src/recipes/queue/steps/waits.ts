@@ -42,6 +42,7 @@ export class Waits {
   #activeMs = Date.now();
   /** The handler may be in an `await` of its own until this wall time. */
   #lingersUntilMs = 0;
+  #pauses = 0;
   #mustRead = false;
   #isReading = false;
   #isWatching = false;
@@ -122,11 +123,20 @@ export class Waits {
     if (this.#mustRead) void this.#read(awaited, null);
     else if (hasEvent || (isDue && next.kind !== 'waitFor')) {
       if (!this.#isBusy()) this.#call.restartTimer();
+      if (next.kind === 'backoff') this.#offerSlot(waits);
       this.#pending.delete(next);
       next.wake();
       this.#lookAfter(0);
     } else if (isDue) void this.#read(awaited, next);
     else this.#stayOrSuspend(waits, next, awaited);
+  }
+
+  /** A very short pause keeps its slot, but a step that polls like that must let other jobs run. */
+  #offerSlot(waits: readonly Pending[]): void {
+    if (++this.#pauses <= QUEUE_LIMITS.keptPausesMax || this.#isBusy() || this.#isStopping) return;
+    const isLocked = waits.some(({ scopes }) => scopes.some((scope) => scope.isOpen()));
+    if (isLocked || mayHoldLock(waits) || this.#worksInSection()) return;
+    if (Date.now() >= this.#lingersUntilMs) this.#call.slot.lend();
   }
 
   /** Several waits can be over after a time without workers. The earliest one ends first. */
@@ -177,7 +187,7 @@ export class Waits {
     const isOccupied = this.#isBusy() || this.#keepsLock(waits, locked) || sectionMs > 0;
     const mayLend =
       !isOccupied &&
-      nowMs >= idleFromMs &&
+      nowMs >= this.#lingersUntilMs &&
       locked.length === 0 &&
       this.hasShortBackoff &&
       next.dueMs - nowMs >= QUEUE_LIMITS.lentPauseMsMin;
@@ -186,7 +196,7 @@ export class Waits {
       nowMs < untilMs || locked.length > 0 || waits.some(({ kind }) => kind === 'held');
     if (isOccupied || this.hasReturned || (nowMs < untilMs && !this.#isStopping)) {
       if (awaited.length > 0) void this.#watch();
-      const laterMs = [idleFromMs, untilMs].filter((ms) => ms > nowMs);
+      const laterMs = [this.#lingersUntilMs, idleFromMs, untilMs].filter((ms) => ms > nowMs);
       this.#lookAfter(Math.min(next.dueMs, ...laterMs) - nowMs);
     } else if (this.#isStopping && hasMoreWork) {
       this.#call.interrupt(new Postponement(nowMs));

@@ -27,6 +27,33 @@ test.each([
   }),
 );
 
+test.each([0, 20])('a step that polls every %i ms lets other jobs run', (pauseMs) =>
+  withJob(async ({ jobs, work, end }) => {
+    let isReady = false;
+    await jobs.add(2, { id: 'b' });
+    const handler: JobHandler = ({ id }, { step, retryAfter }) =>
+      step('call', async () => {
+        isReady ||= id === 'b';
+        await wait(500);
+        if (!isReady) throw retryAfter(pauseMs);
+        return id;
+      });
+    work(handler);
+    expect([await end('b'), await end()]).toEqual(['b', 'a']);
+  }),
+);
+
+test('a pause lends its slot also after the job has awaited something beside a wait', () =>
+  withJob(async ({ jobs, work }) => {
+    const handler: JobHandler = ({ id }, { step, waitFor }) =>
+      id === 'b' || Promise.all([waitFor('answer'), wait(3_000).then(() => step('ask', down))]);
+    work(handler, { ...quiet, backoffMs: 5_000 });
+    await wait(6_500);
+    await jobs.add(2, { id: 'b' });
+    await wait(500);
+    expect(await jobs.status('b')).toMatchObject({ state: 'done' });
+  }));
+
 test('many jobs pause in memory, and their retries keep concurrency and rate', () =>
   withQueue(async ({ jobs, work, end }) => {
     const starts: number[] = [];
