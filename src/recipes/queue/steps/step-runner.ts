@@ -323,9 +323,13 @@ export class StepRunner {
   }
 
   async #step(request: Request, step: OpenStep): Promise<Outcome> {
-    const { store, admission, name, key } = request;
+    const { store, admission, failures, name, key } = request;
     let row = store.get(key);
-    if (row !== null) admission.noteReplay(request);
+    if (row !== null) {
+      admission.noteReplay(request);
+      // After a `retry`, the handler may answer another failure with a refund that is stored.
+      await failures.markHandled();
+    }
     for (; row === null; row = store.get(key)) {
       const dueMs = store.get(store.keyOf('retries', name))?.dueMs;
       if (dueMs !== undefined) await this.#idle(request, 'backoff', dueMs);

@@ -162,6 +162,25 @@ test('a sleep that moves does not delay a parallel one', () =>
     expect(await end()).toBe('b');
   }));
 
+test('a retry that names one parcel leaves the other one in doubt for later retries', () =>
+  withJob(async ({ jobs, work, end }) => {
+    let isDown = true;
+    const handler: JobHandler = async (_job, { step }) => {
+      const ship = (name: string, ms: number) =>
+        step(name, () => wait(ms).then(() => isDown && down()));
+      await Promise.all([ship('fast', 100), ship('slow', 1_000)]).catch(async (error) => {
+        await step('refund', () => {});
+        throw error;
+      });
+    };
+    work(handler, { ...quiet, attempts: 1 });
+    await end();
+    isDown = false;
+    await jobs.retry('a', { from: 'fast' });
+    expect(await end()).toContain('step "slow"');
+    await expect(jobs.retry('a')).rejects.toThrow('step "slow" failed or fell behind');
+  }));
+
 test('null from a wait with a timeout always means that timeout', () =>
   withJob(async ({ jobs, work, end }) => {
     for (const name of ['timed', 'plain']) await jobs.send('a', name, null);
