@@ -117,7 +117,7 @@ export async function attemptStep(step: OpenStep): Promise<{ error: unknown } | 
 }
 
 async function callWork(step: OpenStep, tx: HandlerTx): Promise<unknown> {
-  const { call, store, name, what, running } = step;
+  const { call, store, name, what, running, work: ownWork } = step;
   const [{ timeoutMs }, { signal }] = [step.options, call.stop];
   const attempt = (store.get(store.keyOf('retries', name))?.attempts ?? 0) + 1;
   const given = { tx: tx.shown, key: `${orderOf(call.taken.entry.key)}:${name}`, attempt };
@@ -125,7 +125,7 @@ async function callWork(step: OpenStep, tx: HandlerTx): Promise<unknown> {
   const work = async (run: StepRun): Promise<unknown> => {
     const end = call.activity.begin({ name, attempt, sinceMs: Date.now() });
     try {
-      return await step.work(run);
+      return await ownWork(run);
     } finally {
       end();
     }
