@@ -32,3 +32,4 @@ export { rangeOf, txnOf } from './request.ts';
 export { rangeOutcomeOf } from './result.ts';
 export { COMMITS_UNTIL, ON_NO_SPACE } from './retries.ts';
 export { randomLeaseId } from './session/expiries.ts';
+export { lazyInstruments } from './telemetry.ts';

@@ -2,6 +2,7 @@ import {
   type Counter,
   createNoopMeter,
   type Histogram,
+  type Meter,
   type MeterProvider,
   metrics,
   SpanKind,
@@ -21,19 +22,25 @@ interface Instruments {
   readonly events: Counter;
 }
 
-/** An application may register its provider at any time. */
-let known: { readonly provider: MeterProvider; readonly made: Instruments | null } | null = null;
-
-/** Null while no provider is registered. */
-function instruments(): Instruments | null {
-  const provider = metrics.getMeterProvider();
-  if (known?.provider !== provider) known = { provider, made: instrumentsOf(provider) };
-  return known.made;
+/**
+ * Returns a function that gives the instruments, or null while no provider is registered. An
+ * application may register its provider at any time.
+ */
+export function lazyInstruments<T>(make: (meter: Meter) => T): () => T | null {
+  let known: { readonly provider: MeterProvider; readonly made: T | null } | null = null;
+  return () => {
+    const provider = metrics.getMeterProvider();
+    if (known?.provider !== provider) {
+      const meter = provider.getMeter(NAME);
+      known = { provider, made: meter === createNoopMeter() ? null : make(meter) };
+    }
+    return known.made;
+  };
 }
 
-function instrumentsOf(provider: MeterProvider): Instruments | null {
-  const meter = provider.getMeter(NAME);
-  if (meter === createNoopMeter()) return null;
+const instruments = lazyInstruments(instrumentsOf);
+
+function instrumentsOf(meter: Meter): Instruments {
   return {
     calls: meter.createCounter('quorate.client.calls', { description: 'Finished requests' }),
     events: meter.createCounter('quorate.client.events', {

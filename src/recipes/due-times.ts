@@ -2,6 +2,20 @@ import { Cron } from 'croner';
 import { KvError } from '../api/index.ts';
 import { messageOf } from './failures.ts';
 
+/** The times of a pattern or an interval. */
+export interface DueTimes {
+  /** The first time after this one; null if there is none. */
+  nextRun(after: Date): Date | null;
+}
+
+/** The times that are a multiple of `everyMs` away from `anchorMs`. */
+export function everyFrom(anchorMs: number, everyMs: number): DueTimes {
+  return {
+    nextRun: (after) =>
+      new Date(anchorMs + (Math.floor((after.getTime() - anchorMs) / everyMs) + 1) * everyMs),
+  };
+}
+
 /**
  * Parses a pattern. The result has no timer.
  * @throws KvError INVALID_ARGUMENT for a wrong pattern or time zone.
@@ -25,7 +39,7 @@ export function parseCron(pattern: string, timezone: string): Cron {
 }
 
 /** The last due time up to `now`, and at least `first`, which must be a due time. */
-export function latestDue(cron: Cron, { first, now }: { first: Date; now: Date }): Date {
+export function latestDue(cron: DueTimes, { first, now }: { first: Date; now: Date }): Date {
   // A binary search, because a long outage can miss millions of due times.
   let latest = first;
   let untilMs = now.getTime();

@@ -39,7 +39,8 @@ const HTTP = [
   [clerk, { scope }, undefined],
   [clerk, work, { scope }],
 ];
-const WRONG: Record<Exclude<keyof typeof recipes, 'StepError'>, unknown[][]> = {
+/** `namedQueue` is `queue` with other types. */
+const WRONG: Record<Exclude<keyof typeof recipes, 'StepError' | 'namedQueue'>, unknown[][]> = {
   once: [
     ...NAMED,
     ...after([clerk, 'key', work], { keepMs: Infinity }, { fingerprint: {} }, { ttlMs: 1 }),

@@ -29,6 +29,8 @@ export interface Row {
 }
 
 const LONG_MS = 3_600_000;
+const HOURLY = { everyMs: LONG_MS };
+const DEBOUNCED = { deduplication: { id: 'doc', replace: true }, delayMs: LONG_MS };
 const exists = (key: string) => async (admin: Clerk) => (await admin.get(key)) !== null;
 const isGone = (key: string) => async (admin: Clerk) => (await admin.get(key)) === null;
 const hasOne = async (admin: Clerk) => String(await admin.get('k')).includes('1');
@@ -232,6 +234,29 @@ export const ROWS: Readonly<Record<string, Row>> = {
     (jobs, calls) => jobs.add(null, { ...calls, id: 'b' }),
     async (jobs) => (await jobs.status('b')) !== null,
   ),
+  'queue.add, which replaces data': {
+    async prepare(clerk) {
+      await queue(clerk, 'q').add('old', { ...DEBOUNCED, id: 'a' });
+      return (calls) => queue(clerk, 'q').add('mine', { ...calls, ...DEBOUNCED });
+    },
+    rival: (admin) => queue(admin, 'q').reschedule('a', 2 * LONG_MS),
+    isStored: async (admin) => (await queue(admin, 'q').inspect('a'))?.data === 'mine',
+  },
+  'queue.schedule': {
+    prepare: (clerk) => (calls) =>
+      queue(clerk, 'q').schedule('s', { ...calls, ...HOURLY, data: 1 }),
+    rival: (admin) => queue(admin, 'q').schedule('s', HOURLY),
+    isStored: async (admin) => (await queue(admin, 'q').schedules())[0]?.data === 1,
+  },
+  'queue.unschedule': {
+    async prepare(clerk) {
+      await queue(clerk, 'q').schedule('s', HOURLY);
+      return (calls) => queue(clerk, 'q').unschedule('s', calls);
+    },
+    rival: (admin) => queue(admin, 'q').schedule('s', { ...HOURLY, data: 1 }),
+    isStored: async (admin) => (await queue(admin, 'q').schedules()).length === 0,
+  },
+  'queue.clear': { ...onFailed((jobs, calls) => jobs.clear('failed', calls)), hasParts: true },
   'queue.send': {
     ...onJob(
       (jobs, calls) => jobs.send('a', 'paid', 'mine', calls).then(({ sent }) => sent),
@@ -292,10 +317,10 @@ export const WITHOUT_ROW = {
       'close',
     ].map((name) => `clerk.${name}`),
     ...['constructor', 'timeToLive', 'list'].map((name) => `leases.${name}`),
-    ...['result', 'status', 'counts', 'summary', 'list', 'inspect', 'failed'].map(
+    ...['result', 'status', 'counts', 'summary', 'list', 'inspect', 'failed', 'schedules'].map(
       (name) => `queue.${name}`,
     ),
-    ...['leadership.constructor', 'StepError', 'onceOf', 'queue'],
+    ...['leadership.constructor', 'StepError', 'onceOf', 'queue', 'namedQueue'],
   ],
   mayBeRepeated: ['leases.keepAlive'],
   writesNoKey: ['fencedFile'],

@@ -3,6 +3,7 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { Clerk, changeAccess } from '../../src/client/index.ts';
 import { queue } from '../../src/recipes/index.ts';
 import { type ServerOptions, startServer } from '../../src/server/index.ts';
+import { optionsSuite } from './options-suite.ts';
 import { controlSuite } from './queue-control-suite.ts';
 import { NONE, PATIENCE, queueSuite, start } from './queue-suite.ts';
 import { stepsSuite } from './steps-suite.ts';
@@ -18,6 +19,7 @@ const WITH_STEPS = '../../src/recipes/queue/golden/format-1-steps.json';
 queueSuite(fresh);
 controlSuite(fresh);
 stepsSuite(fresh);
+optionsSuite(fresh);
 
 async function ownServer(options: Partial<ServerOptions> = {}) {
   const urls = ['http://127.0.0.1:0'];
@@ -47,7 +49,7 @@ test('an idle worker writes nothing, and a long job outlives an idle session', a
   };
   const handler = vi.fn(idle);
   start(queue(clerk, 'q'), handler, { concurrency: 5 });
-  await expect.poll(() => watch.mock.calls.length, PATIENCE).toBe(5);
+  await expect.poll(() => watch.mock.calls.length, PATIENCE).toBe(7);
   const counts = () => [...calls, watch].map(({ mock }) => mock.calls.length);
   const before = counts();
   await idle();
@@ -177,8 +179,8 @@ test('this build writes format 1', async () => {
   await jobs.pause();
   await jobs.cancel((await jobs.add('', { id: 'cancelled' })).id);
   const { entries } = await clerk.range({ prefix: '' }, { as: 'json' });
-  // The worker's key is on a lease, so the fixture shows the queue after that worker's death.
-  const lasting = entries.filter(({ key }) => !key.includes('/worker/'));
+  // The worker's keys are on a lease, so the fixture shows the queue after that worker's death.
+  const lasting = entries.filter(({ key }) => !/\/(worker|running)\//.test(key));
   const text = JSON.stringify(Object.fromEntries(lasting.map((e) => [e.key, e.value])), null, 2)
     .replace(/\d{16}-[0-9a-f]{15}-/g, '0000000000000001-0123456789abcde-')
     .replace(/taken\/[0-9a-f]{15}(?=\/)/, 'taken/fedcba987654321')

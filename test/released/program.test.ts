@@ -44,7 +44,9 @@ describe.each(COMMITS)('release %s:', (commit) => {
     const commits = COMMITS.slice(0, COMMITS.indexOf(commit) + 1);
     expectAllUsed(readGolden<Exports>(commit, 'exports.json'), commits);
   });
+});
 
+describe.each([...COMMITS, 'next'])('release %s:', (commit) => {
   test('programs written for it run', async () => {
     const directory = mkdtempSync(join(realTmpdir(), 'quorate-program-'));
     onTestFinished(() => rmSync(directory, { recursive: true, force: true }));

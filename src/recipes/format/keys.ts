@@ -43,6 +43,11 @@ export class Keys {
   readonly stopping: string;
   /** See `queue/worker/recent-suspensions.ts`. */
   readonly suspended: string;
+  /** See `queue/producer/deduplication.ts`. */
+  readonly unique: string;
+  /** See `queue/schedules.ts`. */
+  readonly schedules: string;
+  readonly dueSchedules: string;
   readonly #namespace: string;
 
   /** `namespace` is put before all keys. */
@@ -64,6 +69,9 @@ export class Keys {
     this.longRuns = `${this.root}control/running/`;
     this.stopping = `${this.root}control/stopping/`;
     this.suspended = `${this.root}control/suspended/`;
+    this.unique = `${this.root}control/unique/`;
+    this.schedules = `${this.root}control/schedule/`;
+    this.dueSchedules = `${this.root}control/due/`;
     this.#namespace = namespace;
   }
 
@@ -109,14 +117,14 @@ export class Keys {
   }
 
   /** The prefix of the jobs that are due at this wall time. */
-  dueAt(wallMs: number): string {
-    return `${this.later}${String(wallMs).padStart(DUE_DIGITS, '0')}/`;
+  dueAt(wallMs: number, folder: string = this.later): string {
+    return `${folder}${String(wallMs).padStart(DUE_DIGITS, '0')}/`;
   }
 
   /** @throws KvError INVALID_ARGUMENT for a key that names no time. */
-  dueMsOf(key: string): number {
-    const dueMs = Number.parseInt(key.slice(this.later.length), 10);
-    if (key.startsWith(this.dueAt(dueMs)) && dueMs >= 0) return dueMs;
+  dueMsOf(key: string, folder: string = this.later): number {
+    const dueMs = Number.parseInt(key.slice(folder.length), 10);
+    if (key.startsWith(this.dueAt(dueMs, folder)) && dueMs >= 0) return dueMs;
     throw unreadable(this, key, FOREIGN);
   }
 }

@@ -75,7 +75,7 @@ export const KEY_KINDS: Readonly<Record<Folder, KeyKind>> = {
   },
   control: {
     state: null,
-    value: /^\{"v":\d+,"(pausedMs|takes|runs|group|suspendedMs)":/,
+    value: /^\{"v":\d+,"(pausedMs|takes|runs|group|suspendedMs|jobId|nextMs)":/,
     reserve: { writes: ['put', 'leasedPut'], rest: /^(rate|paused)$/ },
     undo: 'ifNotAlone',
   },

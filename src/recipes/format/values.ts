@@ -12,6 +12,19 @@ export interface StoredJob {
   readonly addedMs: number;
   readonly keepMs: number;
   readonly data: unknown;
+  readonly name?: string | undefined;
+  /** These replace the worker's options. */
+  readonly policy?: JobPolicy | undefined;
+  /** With this, `group` is one of the group's lanes, or null. See `queue/lanes.ts`. */
+  readonly limit?: GroupLimit | undefined;
+  /** The key that names this job while it is pending. */
+  readonly deduplication?: string | undefined;
+  /** The id of a job with the same key, which must end first. */
+  readonly after?: string | undefined;
+  /** The job has got a new delay, and is still in its lane. */
+  readonly isReplaced?: true | undefined;
+  /** Workers have put it back so often in a row, without a run. */
+  readonly deferrals?: number | undefined;
   /** Ended calls of the handler. Read it with `runsOf`. */
   readonly runs?: number | undefined;
   /** The job could not run before this wall time. */
@@ -46,6 +59,28 @@ export interface StoredJob {
   readonly trace?: string | undefined;
   /** The job that waits for this one, with the name of its call of `child`. */
   readonly parent?: (JobAddress & { readonly order: string; readonly name: string }) | undefined;
+}
+
+type JobPolicy = {
+  readonly [Name in 'attempts' | 'backoffMs' | 'backoffMsMax' | 'timeoutMs']?: number | undefined;
+};
+
+export interface GroupLimit {
+  readonly group: string;
+  readonly concurrency: number;
+}
+
+/** The value of `control/schedule/ID`. It has either `cron` or `everyMs`. */
+export interface StoredSchedule {
+  /** The first due time that has no job yet. */
+  readonly nextMs: number;
+  readonly cron?: string | undefined;
+  readonly timezone?: string | undefined;
+  readonly everyMs?: number | undefined;
+  readonly catchUp?: 'latest' | 'all' | undefined;
+  /** The options of each `add`. */
+  readonly options: object;
+  readonly data?: unknown;
 }
 
 /** A job in any queue of the same namespace. */
@@ -185,6 +220,8 @@ export interface StoredRun {
 }
 
 type Mark =
+  | { readonly jobId: string }
+  | Pick<StoredSchedule, 'nextMs'>
   | { readonly runs: readonly StoredRun[] }
   | { readonly group: string }
   | { readonly suspendedMs: number }
@@ -307,6 +344,20 @@ export function graceOf(keys: Keys, row: Row): number {
 /** The group that a key below `control/stopping/` holds. @throws KvError as `jobOf`. */
 export function groupOf(keys: Keys, row: Row): string {
   return decode<{ group: string }>(keys, row, ({ group }) => typeof group === 'string').group;
+}
+
+/** The job that a deduplication key names. @throws KvError as `jobOf`. */
+export function pointedIdOf(keys: Keys, row: Row): string {
+  return decode<{ jobId: string }>(keys, row, ({ jobId }) => typeof jobId === 'string').jobId;
+}
+
+/** @throws KvError as `jobOf`. */
+export function scheduleOf(keys: Keys, row: Row): StoredSchedule {
+  const isValid = ({ nextMs, cron, everyMs, options }: StoredSchedule): boolean =>
+    Number.isSafeInteger(nextMs) &&
+    (typeof cron === 'string' || Number(everyMs) >= 1) &&
+    typeof options === 'object';
+  return decode(keys, row, isValid);
 }
 
 /** The oldest runs of one worker, the oldest first. @throws KvError as `jobOf`. */

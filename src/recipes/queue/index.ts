@@ -1,14 +1,17 @@
 /**
  * A job queue. A handler may run again, but its `tx` commits once, with the job's completion.
  *
- *   queue.ts rules.ts    `queue()`: the methods and their checks
+ *   queue.ts rules.ts    `queue()`: the methods and their checks; named-queue.ts types it by name
  *   producer/            `add`, `send` and `result`
  *   worker/              `work`: takes jobs, runs them, and repairs the queue
  *   steps/               `step`, `sleep`, `waitFor` and `child` inside one run
  *   admin/               an operator's calls, also for the command, dashboard and metrics
  *   moves.ts groups.ts   the transaction steps that move jobs and keep a group in order
+ *   lanes.ts             a group that runs several jobs at a time
+ *   schedules.ts         stored schedules
  *   parents.ts           the step by which a child tells its parent of its end
- *   timeline.ts          a job's steps as `inspect` shows them; tracing.ts makes their spans
+ *   timeline.ts          a job's steps as `inspect` shows them
+ *   tracing.ts metrics.ts   spans and figures for OpenTelemetry
  *   lookup.ts            finds a job by its id
  *
  * `../format` has the keys and values.
@@ -28,6 +31,7 @@ export {
   retryJob,
   setPaused,
 } from './admin/actions.ts';
+export type { ClearedState, ClearOptions } from './admin/clear.ts';
 export { type QueueCounts, type QueueSummary, queueNames } from './admin/counts.ts';
 export { type ErrorGroup, forecastRetry, groupFailures, withError } from './admin/failures.ts';
 export {
@@ -45,17 +49,31 @@ export { countDone, NOT_SENT, type QueueReport, type RunReport, reportOn } from 
 export { addToFamily, classify, type Family, groupRepair, markOf } from './groups.ts';
 export { JOB_STATES, type JobState, type QueueStore } from './lookup.ts';
 export { woken } from './moves.ts';
-export type { AddOptions, AddOutcome } from './producer/producer.ts';
+export {
+  type JobId,
+  type JobTypes,
+  type NamedHandlers,
+  type NamedJob,
+  type NamedQueue,
+  namedQueue,
+} from './named-queue.ts';
+export type { Deduplication } from './producer/deduplication.ts';
+export type { AddOptions, JobOptions } from './producer/options.ts';
+export type { AddOutcome } from './producer/producer.ts';
 export { type SendOptions, type SendOutcome, sendEvent } from './producer/send.ts';
 export { type Queue, type QueueOptions, queue } from './queue.ts';
+export type { Schedule, ScheduleSpec, SchedulesOptions } from './schedules.ts';
 export { StepError } from './steps/step-error.ts';
 export type { TimelineEntry } from './timeline.ts';
 export type {
   CheckpointRun,
   ChildOptions,
+  FailedAttempt,
   Job,
   JobHandler,
+  JobHandlers,
   JobRun,
+  QueueWorker,
   StepOptions,
   StepRun,
   WaitOptions,

@@ -52,6 +52,24 @@ export const QUEUE_LIMITS = {
   /** A parent reads its child's status with this pause, which doubles after so many reads. */
   childReadMs: 5 * 60_000,
   childReadsPerPause: 6,
+  /** Pause of a job that a worker cannot begin yet. */
+  deferralPause: { firstMs: 250, maxMs: 30_000 },
+  groupConcurrencyMax: 1_000,
+  /** A producer remembers the next lane of so many groups. */
+  rememberedGroupsMax: 1_000,
+  /** A worker looks this often for jobs behind its running ones; less often with many groups. */
+  laneLookMs: 1_000,
+  laneLookMsPerGroup: 20,
+  /** Longest pause of a worker after another has won the room of `globalConcurrency`. */
+  globalRacePauseMs: 20,
+  /** Jobs in one page of `clear`. */
+  clearedJobs: 240,
+  /** Pause between two rounds of housekeeping. It also grows with the keys to read. */
+  expiryPauseMs: { min: 1_000, max: 10 * 60_000 },
+  expiryMsPerKey: 20,
+  everyMsMin: 1_000,
+  /** The id of a schedule's job ends with its due time. */
+  scheduleIdBytesMax: 990,
   /** Steps that began within this time were called together. */
   togetherMs: 5,
   /** A run stays in memory so long after one of its parallel branches got an outcome. */

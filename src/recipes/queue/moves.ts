@@ -8,6 +8,7 @@ import {
   type StoredJob,
 } from '../format/index.ts';
 import { RECIPE_LIMITS } from '../limits.ts';
+import { isLane, withoutLane } from './lanes.ts';
 
 /*
  * The steps that move jobs and keep a group in order. The cluster chooses their branches, so
@@ -19,16 +20,34 @@ export function fenceOf({ entry }: Pick<Located, 'entry'>): Condition {
   return { key: entry.key, modRevision: entry.modRevision };
 }
 
-/** Stores a changed job as delayed, or as ready if it is due. Its group stays busy. */
-export function requeue(keys: Keys, from: string, job: StoredJob): Step[] {
-  const { id, dueMs = 0 } = job;
-  const order = orderOf(from);
-  const to = (dueMs > Date.now() ? keys.dueAt(dueMs) : keys.ready) + order;
+/** Stores a changed job as delayed, or as ready if it is due. Its group stays busy, but no lane. */
+export function requeue(keys: Keys, from: string, given: StoredJob): Step[] {
+  const { id, group, dueMs = 0 } = given;
+  const [order, isDelayed] = [orderOf(from), dueMs > Date.now()];
+  const to = (isDelayed ? keys.dueAt(dueMs) : keys.ready) + order;
+  const job = isDelayed ? withoutLane(given) : given;
+  const leaves = group !== null && job.group === null;
   return [
     ...(to === from ? [] : [{ delete: from }]),
     { put: to, value: encode({ ...job, aloneIn: undefined }) },
     { put: keys.id(id), value: pendingStatus(job, order) },
+    ...(leaves ? [advance(keys, group, { stem: order, inGroup: null })] : []),
   ];
+}
+
+/** Deletes a job's id and its rows. */
+export function forget(keys: Keys, id: string): Step[] {
+  return [{ delete: keys.id(id) }, tidy(keys.checkpointsOf(id, null))];
+}
+
+/** Deletes the deduplication key of a job, unless a newer job has it. Null if it has none. */
+export function freeKey(
+  keys: Keys,
+  { id, deduplication }: StoredJob,
+): { compares: Condition[]; success: Step[] } | null {
+  if (deduplication === undefined) return null;
+  const key = keys.unique + deduplication;
+  return { compares: [{ key, value: encode({ jobId: id }) }], success: [{ delete: key }] };
 }
 
 /** A job that no longer waits for anything. */
@@ -117,7 +136,7 @@ export interface Touched {
 /**
  * Lets the next job of a group run, or frees the group. A command may write each key only once,
  * and a `move` counts for its whole span. So the spans leave out the orders of touched jobs, and
- * all orders with a priority.
+ * all orders with a priority. Only a lane has such jobs, so its command must add none.
  */
 export function advance(keys: Keys, group: string, touched: Touched | null): Step {
   const line = keys.line(group);
@@ -131,7 +150,7 @@ export function advance(keys: Keys, group: string, touched: Touched | null): Ste
   const free = [{ delete: keys.busy(group) }];
   if (touched === null) return next({ prefix: line }, free);
   const { stem, inGroup } = touched;
-  const before = { prefix: line, from: `${line}0`, to: `${line}${stem}` };
+  const before = { prefix: line, from: isLane(group) ? line : `${line}0`, to: `${line}${stem}` };
   if (inGroup === null)
     return next(before, [next({ prefix: line, from: `${line}${stem}.` }, free)]);
   const lined = inGroup.map((job) => put(line, job));

@@ -1,6 +1,5 @@
 import type { CallOptions, Clerk, ValueAs } from '../../client/index.ts';
-import { simulator } from '../../io/index.ts';
-import { BOOLEAN, check, checkOptions, FUNCTION, KEEP, NAME, SIGNAL } from '../arguments.ts';
+import { BOOLEAN, check, checkOptions, KEEP, NAME, SIGNAL } from '../arguments.ts';
 import { contextOf } from '../context.ts';
 import { type JobStatus, Keys, statusOf } from '../format/index.ts';
 import {
@@ -13,6 +12,7 @@ import {
   retryJob,
   setPaused,
 } from './admin/actions.ts';
+import { type ClearedState, type ClearOptions, clearJobs } from './admin/clear.ts';
 import { countJobs, type QueueCounts, type QueueSummary, summarize } from './admin/counts.ts';
 import {
   type FailedJob,
@@ -27,26 +27,38 @@ import {
 import { QUEUE_LIMITS } from './limits.ts';
 import type { JobState } from './lookup.ts';
 import { limited, type QueueStore } from './lookup.ts';
-import { type AddOptions, type AddOutcome, Producer } from './producer/producer.ts';
+import type { AddOptions } from './producer/options.ts';
+import { type AddOutcome, Producer } from './producer/producer.ts';
 import { awaitResult } from './producer/results.ts';
 import { type SendOptions, type SendOutcome, sendEvent, sendEventIn } from './producer/send.ts';
 import {
   ADD_RULES,
   CALL_RULES,
+  CLEAR_RULES,
+  CLEARED_STATE,
+  DEDUPLICATION_RULES,
   DELAY,
   FAILED_RULES,
   LIST_RULES,
-  RATE_RULES,
   RESCHEDULE_RULES,
   RETRY_RULES,
+  SCHEDULE_ID,
+  SCHEDULE_RULES,
   SEND_RULES,
   STATE,
   WITH_PREFIX,
-  WORK_RULES,
 } from './rules.ts';
+import {
+  listSchedules,
+  removeSchedule,
+  type Schedule,
+  type ScheduleSpec,
+  type SchedulesOptions,
+  upsertSchedule,
+} from './schedules.ts';
 import { traceAdd } from './tracing.ts';
-import type { JobHandler, WorkOptions } from './worker/context.ts';
-import { work } from './worker/worker.ts';
+import type { JobHandler, JobHandlers, QueueWorker, WorkOptions } from './worker/context.ts';
+import { startWorker } from './worker/start.ts';
 
 /** Options of `queue`. */
 export interface QueueOptions {
@@ -63,10 +75,24 @@ export interface Queue<Data = unknown, Result = unknown, D extends ValueAs = 'te
   /** Gives a job an event for its `waitFor`. The first of a name counts. Default data: true. */
   send(id: string, name: string, data?: unknown, options?: SendOptions): Promise<SendOutcome>;
   /**
+   * Runs each job with the handler of its name. A job with another name waits for another worker.
+   * @throws as with one handler.
+   */
+  work(
+    handlers: JobHandlers<Data, Result, D> | JobHandler<Data, Result, D>,
+    options?: WorkOptions<Data, Result>,
+  ): QueueWorker;
+  /**
    * Runs jobs until `options.signal` is aborted, also through outages.
    * @throws KvError if the clerk is closed or refused; an error of `onError`.
    */
-  work(handler: JobHandler<Data, Result, D>, options?: WorkOptions<Data>): Promise<void>;
+  work(handler: JobHandler<Data, Result, D>, options?: WorkOptions<Data, Result>): QueueWorker;
+  /** Stores or replaces a schedule. The queue's workers add one job for each of its due times. */
+  schedule(id: string, spec: ScheduleSpec<Data>): Promise<Schedule<Data>>;
+  /** Removes a schedule. Its jobs so far stay. False if there is no such schedule. */
+  unschedule(id: string, options?: CallOptions): Promise<boolean>;
+  /** Stored schedules, in the order of their ids. */
+  schedules(options?: SchedulesOptions): Promise<Schedule<Data>[]>;
   /**
    * Waits until a job is done, and returns its handler's result.
    * @throws an Error with the `code` JOB_FAILED, JOB_CANCELLED or JOB_UNKNOWN; the signal's reason.
@@ -99,6 +125,8 @@ export interface Queue<Data = unknown, Result = unknown, D extends ValueAs = 'te
   retry(id: string, options?: RetryOptions): Promise<boolean>;
   /** Retries all failed jobs that `retry` accepts with these options, and returns their number. */
   retryAll(options?: RetryOptions): Promise<number>;
+  /** Removes the jobs in these states, as `cancel` or `discard` does, and returns their number. */
+  clear(state: ClearedState | readonly ClearedState[], options?: ClearOptions): Promise<number>;
   /** Deletes a failed job and frees its id. False if no such job has failed. */
   discard(id: string, options?: CallOptions): Promise<boolean>;
 }
@@ -129,10 +157,15 @@ export function queue(owner: Clerk, name: string, options: QueueOptions = {}): Q
   checkOptions('queue', options, { keepMs: KEEP, keepHistory: BOOLEAN });
   const keys = new Keys(name);
   const producer = new Producer(clerk, name, { ...options });
+  const checkDeduplication = (method: string, { deduplication }: AddOptions): void => {
+    const what = `${keys.what}: ${method}: deduplication`;
+    if (deduplication !== undefined) checkOptions(what, deduplication, DEDUPLICATION_RULES);
+  };
   const untyped: Queue = {
     async add(data, given = {}) {
       checkOptions(`${keys.what}: add`, given, ADD_RULES);
-      return await traceAdd(keys, (trace) => producer.add(data, given, { trace }));
+      checkDeduplication('add', given);
+      return await traceAdd(keys, given, (trace) => producer.add(data, given, { trace }));
     },
     async send(id, event, data, given = {}) {
       check(`${keys.what}: send: id`, id, NAME);
@@ -143,14 +176,21 @@ export function queue(owner: Clerk, name: string, options: QueueOptions = {}): Q
       if (tx === undefined) return await sendEvent(...request);
       return await sendEventIn({ tx, keys: producer.keysIn(tx, 'send') }, ...request);
     },
-    async work(handler, given = {}) {
-      check(`${keys.what}: work: handler`, handler, FUNCTION);
-      checkOptions(`${keys.what}: work`, given, WORK_RULES);
-      if (given.rate !== undefined)
-        checkOptions(`${keys.what}: work: rate`, given.rate, RATE_RULES);
+    work(handlers, given = {}) {
       const { what, root, notices } = keys;
-      const watched = simulator().worker({ ...untyped, what, root, notices }, handler);
-      await work({ ...context, keys, handler: watched, options: { ...given } });
+      return startWorker(
+        { ...context, keys },
+        { ...untyped, what, root, notices },
+        handlers,
+        given,
+      );
+    },
+    async schedule(id, spec) {
+      check(`${keys.what}: schedule: id`, id, SCHEDULE_ID);
+      checkOptions(`${keys.what}: schedule`, spec, SCHEDULE_RULES);
+      checkDeduplication('schedule', spec);
+      const given = Object.entries(spec).filter(([, value]) => value !== undefined);
+      return await upsertSchedule(clerk, keys, id, { ...options, ...Object.fromEntries(given) });
     },
     async result(id, given = {}) {
       check(`${keys.what}: result: id`, id, NAME);
@@ -161,6 +201,7 @@ export function queue(owner: Clerk, name: string, options: QueueOptions = {}): Q
       });
     },
     ...operatorsMethods(clerk, keys),
+    ...bulkMethods(clerk, keys),
   };
   return untyped;
 }
@@ -168,7 +209,7 @@ export function queue(owner: Clerk, name: string, options: QueueOptions = {}): Q
 function operatorsMethods(
   clerk: Clerk,
   keys: Keys,
-): Omit<Queue, 'add' | 'send' | 'work' | 'result'> {
+): Omit<Queue, 'add' | 'send' | 'work' | 'result' | 'schedule' | BulkMethod> {
   const onQueue =
     <T>(method: string, call: (store: QueueStore, keys: Keys, calls: CallOptions) => Promise<T>) =>
     async (calls: CallOptions = {}): Promise<T> => {
@@ -193,15 +234,11 @@ function operatorsMethods(
     inspect: onJob('inspect', inspectJob),
     cancel: onJob('cancel', cancelJob),
     discard: onJob('discard', discardJob),
+    unschedule: onJob('unschedule', (_, own, id, calls) => removeSchedule(clerk, own, id, calls)),
     async retry(id, given = {}) {
       check(`${keys.what}: retry: id`, id, NAME);
       checkOptions(`${keys.what}: retry`, given, RETRY_RULES);
       return await retryJob(limited(clerk, given), keys, id, given);
-    },
-    async retryAll(given = {}) {
-      checkOptions(`${keys.what}: retryAll`, given, RETRY_RULES);
-      // It takes any number of jobs, so each of its requests has the whole time limit.
-      return (await retryAllJobs(clerk, keys, given)).retried;
     },
     async status(id, calls = {}) {
       checkCall('status', id, calls);
@@ -225,6 +262,27 @@ function operatorsMethods(
       const limit = given.limit ?? QUEUE_LIMITS.listedJobs;
       for await (const job of failedJobs(clerk, keys, { ...given, limit })) jobs.push(job);
       return jobs;
+    },
+  };
+}
+
+type BulkMethod = 'retryAll' | 'clear' | 'schedules';
+
+/** These take any number of jobs, so each of their requests has the whole time limit. */
+function bulkMethods(clerk: Clerk, keys: Keys): Pick<Queue, BulkMethod> {
+  return {
+    async retryAll(given = {}) {
+      checkOptions(`${keys.what}: retryAll`, given, RETRY_RULES);
+      return (await retryAllJobs(clerk, keys, given)).retried;
+    },
+    async clear(state, given = {}) {
+      check(`${keys.what}: clear: state`, state, CLEARED_STATE);
+      checkOptions(`${keys.what}: clear`, given, CLEAR_RULES);
+      return await clearJobs(clerk, keys, [state].flat(), given);
+    },
+    async schedules(given = {}) {
+      checkOptions(`${keys.what}: schedules`, given, FAILED_RULES);
+      return await listSchedules(clerk, keys, given);
     },
   };
 }

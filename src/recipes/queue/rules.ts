@@ -1,4 +1,5 @@
 import type { CallOptions } from '../../client/index.ts';
+import { oneOf } from '../../io/index.ts';
 import {
   BOOLEAN,
   FUNCTION,
@@ -14,9 +15,13 @@ import {
 } from '../arguments.ts';
 import { HOLD_RULES } from '../holding.ts';
 import { RECIPE_LIMITS } from '../limits.ts';
+import { CLEARED_STATES, type ClearOptions } from './admin/clear.ts';
 import type { FailedOptions, ListOptions } from './admin/listing.ts';
 import { QUEUE_LIMITS } from './limits.ts';
 import { JOB_STATES } from './lookup.ts';
+import type { Deduplication } from './producer/deduplication.ts';
+import type { AddOptions, JobOptions } from './producer/options.ts';
+import type { ScheduleSpec } from './schedules.ts';
 import type { ChildOptions, StepOptions, WorkOptions } from './worker/context.ts';
 
 /* The arguments that the queue accepts. */
@@ -46,23 +51,66 @@ const PREFETCH: Rule = {
   accepts: (given) => typeof given === 'boolean' || PREFETCHED_JOBS.accepts(given),
 };
 export const CALL_RULES: Rules<CallOptions> = { signal: SIGNAL, timeoutMs: integer(1, timerMsMax) };
-export const ADD_RULES = {
-  ...CALL_RULES,
-  id: NAME,
+const RETRY_POLICY_RULES = {
+  attempts: integer(1),
+  backoffMs: integer(0, keepMsMax),
+  backoffMsMax: integer(0, keepMsMax),
+};
+const JOB_RULES: Rules<JobOptions> = {
+  name: NAME,
   group: NAME,
+  groupConcurrency: integer(1, QUEUE_LIMITS.groupConcurrencyMax),
   delayMs: DELAY,
   priority: integer(1, QUEUE_LIMITS.priorityMax),
   keepMs: KEEP,
   keepHistory: BOOLEAN,
+  ...RETRY_POLICY_RULES,
+  jobTimeoutMs: integer(1, timerMsMax),
+};
+export const DEDUPLICATION_RULES: Rules<Deduplication> = { id: NAME, replace: BOOLEAN };
+const DEDUPLICATION: Rule = {
+  expected: 'an object with an id, as in { id: "doc-7", replace: true }',
+  accepts: (given) => Object(given).id !== undefined,
+};
+export const ADD_RULES: Rules<AddOptions> = {
+  ...CALL_RULES,
+  id: NAME,
+  ...JOB_RULES,
+  deduplication: DEDUPLICATION,
   tx: withMethod('step', 'the tx of a handler, a recipe or clerk.atomically'),
 };
-export const CHILD_RULES: Rules<ChildOptions> = {
-  queue: NAME,
-  group: NAME,
-  delayMs: DELAY,
-  priority: ADD_RULES.priority,
-  keepMs: KEEP,
-  keepHistory: BOOLEAN,
+export const CHILD_RULES: Rules<ChildOptions> = { queue: NAME, ...JOB_RULES };
+export const SCHEDULE_ID: Rule = {
+  expected: `a string of 1 to ${QUEUE_LIMITS.scheduleIdBytesMax} bytes`,
+  accepts: (id) =>
+    NAME.accepts(id) && Buffer.byteLength(String(id)) <= QUEUE_LIMITS.scheduleIdBytesMax,
+};
+export const SCHEDULE_RULES: Rules<ScheduleSpec> = {
+  ...CALL_RULES,
+  cron: { ...STRING, expected: 'a pattern such as "0 3 * * *"' },
+  timezone: STRING,
+  everyMs: integer(QUEUE_LIMITS.everyMsMin, keepMsMax),
+  catchUp: oneOf(['latest', 'all']),
+  data: { expected: 'JSON', accepts: () => true },
+  ...JOB_RULES,
+  deduplication: DEDUPLICATION,
+};
+const CLEARED = oneOf(CLEARED_STATES);
+export const CLEARED_STATE: Rule = {
+  expected: `${CLEARED.expected}, or an array of them (cancel ends a running job)`,
+  accepts: (given) => [given].flat().every(CLEARED.accepts),
+};
+export const CLEAR_RULES: Rules<ClearOptions> = {
+  ...CALL_RULES,
+  name: NAME,
+  olderThanMs: integer(0, keepMsMax),
+};
+export const HANDLERS: Rule = {
+  expected: 'a function, or an object with a function for each name',
+  accepts: (given) => {
+    const handlers = Array.isArray(given) ? [] : Object.values(Object(given));
+    return handlers.length > 0 && handlers.every(FUNCTION.accepts);
+  },
 };
 export const RESCHEDULE_RULES = { ...CALL_RULES, sleep: NAME };
 export const SEND_RULES = { ...CALL_RULES, tx: ADD_RULES.tx };
@@ -72,9 +120,7 @@ const STEP_NAMES: Rule = {
 };
 export const RETRY_RULES = { ...CALL_RULES, force: BOOLEAN, from: STEP_NAMES };
 export const STEP_RULES: Rules<StepOptions> = {
-  attempts: integer(1),
-  backoffMs: integer(0, keepMsMax),
-  backoffMsMax: integer(0, keepMsMax),
+  ...RETRY_POLICY_RULES,
   retryIf: FUNCTION,
   timeoutMs: integer(1, timerMsMax),
 };
@@ -85,7 +131,11 @@ export const WORK_RULES: Rules<WorkOptions> = {
   rate: RATE,
   ...STEP_RULES,
   onError: FUNCTION,
+  onCompleted: FUNCTION,
+  onFailed: FUNCTION,
   keepSlotInBackoff: BOOLEAN,
+  globalConcurrency: integer(1, QUEUE_LIMITS.concurrencyMax),
+  keepFailedMs: KEEP,
 };
 export const FAILED_RULES: Rules<FailedOptions> = {
   ...CALL_RULES,

@@ -19,9 +19,13 @@ const NAME = 'quorate';
 const runs = new WeakMap<object, Context>();
 
 /** `add` gets the text by which the job's runs link to this span. */
-export function traceAdd<T>(keys: Keys, add: (link: string | undefined) => Promise<T>): Promise<T> {
-  const options = { kind: SpanKind.PRODUCER, attributes: attributesOf(keys, 'send') };
-  const span = trace.getTracer(NAME).startSpan(`send ${keys.name}`, options);
+export function traceAdd<T>(
+  keys: Keys,
+  job: Pick<StoredJob, 'name'>,
+  add: (link: string | undefined) => Promise<T>,
+): Promise<T> {
+  const options = { kind: SpanKind.PRODUCER, attributes: attributesOf(keys, 'send', job) };
+  const span = trace.getTracer(NAME).startSpan(`send ${nameOf(keys, job)}`, options);
   if (!span.isRecording()) return add(undefined);
   const { traceId, spanId, traceFlags } = span.spanContext();
   return within(span, () => add(`${traceId}-${spanId}-${traceFlags}`));
@@ -38,9 +42,9 @@ export function traceRun<T>(
     kind: SpanKind.CONSUMER,
     root: true,
     links: linksOf(job),
-    attributes: attributesOf(keys, 'process'),
+    attributes: attributesOf(keys, 'process', job),
   };
-  const span = trace.getTracer(NAME).startSpan(`process ${keys.name}`, options);
+  const span = trace.getTracer(NAME).startSpan(`process ${nameOf(keys, job)}`, options);
   if (!isSpanContextValid(span.spanContext())) return work();
   span.setAttributes({ 'messaging.message.id': job.id, 'quorate.job.run': count });
   runs.set(run, trace.setSpan(context.active(), span));
@@ -69,7 +73,7 @@ async function within<T>(
   } catch (error) {
     if (isFailure(error)) {
       span.setStatus({ code: SpanStatusCode.ERROR });
-      span.setAttribute('error.type', error instanceof Error ? error.name : '_OTHER');
+      span.setAttribute('error.type', errorTypeOf(error));
     }
     throw error;
   } finally {
@@ -77,12 +81,25 @@ async function within<T>(
   }
 }
 
-function attributesOf({ name }: Keys, type: string): Attributes {
+export function errorTypeOf(error: unknown): string {
+  return error instanceof Error ? error.name : '_OTHER';
+}
+
+export function attributesOf(
+  { name }: Keys,
+  type: string,
+  job: Pick<StoredJob, 'name'>,
+): Attributes {
   return {
     'messaging.system': NAME,
     'messaging.destination.name': name,
     'messaging.operation.type': type,
+    ...(job.name !== undefined && { 'quorate.job.name': job.name }),
   };
+}
+
+function nameOf(keys: Keys, { name }: Pick<StoredJob, 'name'>): string {
+  return name === undefined ? keys.name : `${keys.name} ${name}`;
 }
 
 function linksOf(job: StoredJob): Link[] {

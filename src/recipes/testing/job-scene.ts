@@ -1,7 +1,13 @@
 import { beforeEach, vi } from 'vitest';
 import type { Clerk } from '../../client/index.ts';
 import { withVirtualCluster } from '../../sim/app/index.ts';
-import { type JobHandler, type Queue, queue, type WorkOptions } from '../index.ts';
+import {
+  type JobHandler,
+  type JobHandlers,
+  type Queue,
+  queue,
+  type WorkOptions,
+} from '../index.ts';
 
 /* A queue in virtual time, for tests of one or a few jobs. */
 
@@ -11,7 +17,11 @@ export interface Scene {
   readonly clerk: Clerk;
   readonly jobs: Queue;
   /** Starts a worker, by default of `jobs`. Returns the function that stops it. */
-  readonly work: (handler: JobHandler, options?: WorkOptions, of?: Queue) => () => Promise<void>;
+  readonly work: (
+    handler: JobHandler | JobHandlers,
+    options?: WorkOptions,
+    of?: Queue,
+  ) => () => Promise<void>;
   /** The result or the error of a job, by default of `a`. */
   readonly end: (id?: string) => Promise<unknown>;
 }
@@ -34,7 +44,8 @@ export function withQueue(body: (scene: Scene) => Promise<void>): Promise<void> 
     const [jobs, stops] = [queue(clerk, 'q'), [] as (() => Promise<void>)[]];
     const work: Scene['work'] = (handler, options, of = jobs) => {
       const stopping = new AbortController();
-      const working = of.work(handler, { graceMs: 5_000, ...options, signal: stopping.signal });
+      const all = { graceMs: 5_000, ...options, signal: stopping.signal };
+      const working = of.work(handler, all);
       const stop = (): Promise<void> => {
         stopping.abort();
         return working;

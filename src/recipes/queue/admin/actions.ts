@@ -1,6 +1,6 @@
 import { KvError } from '../../../api/index.ts';
 import type { CallOptions, Condition, Step, TxnRequest } from '../../../client/index.ts';
-import { asPartial, failCommit, failPreparation } from '../../../client/internal.ts';
+import { failCommit, failPreparation } from '../../../client/internal.ts';
 import { hasCode } from '../../failures.ts';
 import {
   encode,
@@ -21,14 +21,17 @@ import {
   dueAfter,
   enter,
   fenceOf,
+  forget,
+  freeKey,
   holdGroup,
   requeue,
-  tidy,
   unmark,
   useReserve,
+  woken,
 } from '../moves.ts';
 import { tellParent } from '../parents.ts';
 import { type JobRows, readHistory, readRows } from '../timeline.ts';
+import { changePages } from './pages.ts';
 import { type RetryChoice, RetryPlan } from './retry-plan.ts';
 
 /* Changes by an operator. The recipe, the command and the dashboard share this code. */
@@ -40,27 +43,40 @@ export function cancelJob(
   id: string,
   calls: CallOptions,
 ): Promise<boolean> {
-  return changePending(store, keys, id, calls, async (place) => {
-    const history = place?.job.keepHistory && (await readHistory(store, keys, place, calls));
-    const value = encode({
-      cancelledFrom: place?.entry.key.slice(keys.root.length) ?? null,
-      history,
-    });
-    const steps: Step[] = [
-      ...forget(keys, id),
-      { put: keys.cancelled + id, value, ttlMs: place?.job.keepMs ?? QUEUE_LIMITS.keepMs },
-    ];
-    if (place === null) return steps;
-    const [{ key }, { group }] = [place.entry, place.job];
-    const end = { code: 'JOB_CANCELLED', message: 'the child job was cancelled' } as const;
-    const told = tellParent(keys, place.job, end);
-    const held = await holdIfRunning(store, keys, place, calls);
-    steps.push({ delete: key }, ...unmark(keys, place.job), ...told, ...held);
-    if (held.length === 0 && (history !== undefined || told.length > 0))
-      steps.push(useReserve(keys, id));
-    if (group === null || stateOf(keys, key) === 'waiting') return steps;
-    return [...steps, advance(keys, group, { stem: orderOf(key), inGroup: null })];
+  return changePending(store, keys, id, calls, (place) =>
+    cancelSteps(store, keys, id, place, calls),
+  );
+}
+
+/** The steps that remove a pending job. `place` is null if somebody has deleted its key. */
+export async function cancelSteps(
+  store: QueueStore,
+  keys: Keys,
+  id: string,
+  place: Located | null,
+  calls: CallOptions,
+): Promise<Step[]> {
+  const history = place?.job.keepHistory && (await readHistory(store, keys, place, calls));
+  const value = encode({
+    cancelledFrom: place?.entry.key.slice(keys.root.length) ?? null,
+    history,
   });
+  const steps: Step[] = [
+    ...forget(keys, id),
+    { put: keys.cancelled + id, value, ttlMs: place?.job.keepMs ?? QUEUE_LIMITS.keepMs },
+  ];
+  if (place === null) return steps;
+  const [{ key }, { group }] = [place.entry, place.job];
+  const end = { code: 'JOB_CANCELLED', message: 'the child job was cancelled' } as const;
+  const told = tellParent(keys, place.job, end);
+  const held = await holdIfRunning(store, keys, place, calls);
+  steps.push({ delete: key }, ...unmark(keys, place.job), ...told, ...held);
+  const txn = freeKey(keys, place.job);
+  if (txn !== null) steps.push({ txn });
+  if (held.length === 0 && (history !== undefined || told.length > 0))
+    steps.push(useReserve(keys, id));
+  if (group === null || stateOf(keys, key) === 'waiting') return steps;
+  return [...steps, advance(keys, group, { stem: orderOf(key), inGroup: null })];
 }
 
 /** The group of a running job waits for its handler, for as long as that worker's `graceMs`. */
@@ -227,7 +243,7 @@ async function parentsRefusal(
   const [failed] = (await store.range(own.failed + parent.id, calls)).entries;
   const plan = failed && new RetryPlan(failureOf(own, failed), rows);
   if (plan?.inDoubt.length === 0 && plan.reopened({}).includes(parent.name)) return null;
-  const said = `is a child of job ${JSON.stringify(parent.id)}, which may have acted on its failure`;
+  const said = `is a child of job ${JSON.stringify(parent.id)}, which may have acted on its end`;
   return { said: `${said}: inspect both, then retry it with force or discard it`, steps: [] };
 }
 
@@ -254,25 +270,21 @@ async function tryRetry(
     if (!(await store.txn({ compares, success }, calls).catch(failPreparation)).succeeded)
       return false;
   }
-  const { order, group, addedMs, keepMs, data, deaths, keepHistory, trace, lingerMs } = failure;
-  const counts = { attempts: 0, runs: runsOf(failure), deaths };
+  const { order, failedMs: _failedMs, failedSteps: _failedSteps, ...kept } = failure;
+  const forgotten = { error: undefined, stack: undefined, errorFields: undefined };
   const job = {
-    id,
-    group,
-    ...counts,
-    addedMs,
-    keepMs,
+    ...woken(kept),
+    ...forgotten,
+    attempts: 0,
+    runs: runsOf(failure),
+    excuses: undefined,
+    aloneIn: undefined,
     dueMs: Date.now(),
-    keepHistory,
-    trace,
-    lingerMs,
-    parent: failure.parent,
-    data,
   };
   const success = [
     { delete: entry.key },
     { put: keys.id(id), value: pendingStatus(job, order) },
-    enter(keys, group, [{ order, value: encode(job) }]),
+    enter(keys, job.group, [{ order, value: encode(job) }]),
     ...reopened.flat(),
   ];
   return await commit(store, { compares, success }, calls);
@@ -344,49 +356,23 @@ export function discardAllJobs(store: QueueStore, keys: Keys, calls: CallOptions
   return changeAllFailed(store, keys, calls, (id) => discardJob(store, keys, id, calls));
 }
 
-async function changeAllFailed(
+function changeAllFailed(
   store: QueueStore,
   keys: Keys,
   calls: CallOptions,
   change: (id: string) => Promise<boolean>,
 ): Promise<number> {
-  const options = { ...calls, keysOnly: true, limit: QUEUE_LIMITS.movedJobsMax };
-  let count = 0;
-  const failWith = (error: unknown, mayHaveChanged = false): never => {
-    const done = `at least ${count} jobs were changed: call again for the others`;
-    throw count > 0 || mayHaveChanged ? asPartial(error, done) : error;
-  };
-  for (let from = keys.failed; ; ) {
-    const ids: string[] = [];
-    try {
-      for await (const { key } of store.scan({ prefix: keys.failed, from }, options)) {
-        ids.push(key.slice(keys.failed.length));
-        from = `${key}\0`;
-      }
-    } catch (error) {
-      failWith(error);
-    }
-    const ends = await Promise.allSettled(ids.map((id) => change(id)));
-    count += ends.filter((end) => end.status === 'fulfilled' && end.value === true).length;
-    const errors: unknown[] = ends.flatMap((end) =>
-      end.status === 'rejected' ? [end.reason] : [],
-    );
-    // The fate of one request does not tell that of the others, so no error can be resolved.
-    const doubt = errors.find((error) => Object(error).outcome === 'unknown');
-    if (errors.length > 0) failWith(doubt ?? errors[0], doubt !== undefined);
-    if (ids.length < options.limit) return count;
-  }
+  const walk = { ...calls, keysOnly: true, limit: QUEUE_LIMITS.movedJobsMax };
+  return changePages(store, keys.failed, walk, (page) =>
+    page.map(({ key }) => change(key.slice(keys.failed.length))),
+  );
 }
 
 /** Sends the write that does a call's work. False if its conditions fail. */
-async function commit(
+export async function commit(
   store: QueueStore,
   request: TxnRequest,
   calls: CallOptions,
 ): Promise<boolean> {
   return (await store.txn(request, calls).catch(failCommit)).succeeded;
-}
-
-function forget(keys: Keys, id: string): Step[] {
-  return [{ delete: keys.id(id) }, tidy(keys.checkpointsOf(id, null))];
 }

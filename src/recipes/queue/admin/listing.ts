@@ -13,6 +13,7 @@ import {
   type StoredJob,
   statusOf,
 } from '../../format/index.ts';
+import { givenGroup } from '../lanes.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
 import { findJob, type JobState, prefixOf, type QueueStore, stateOf } from '../lookup.ts';
 import { filled, readRows, shownEntry, type TimelineEntry, timelineOf } from '../timeline.ts';
@@ -25,6 +26,8 @@ import { NOT_RUNNING, type RunningFields, runReader, workerOf } from './runs.ts'
 /** A job that has used all its attempts. */
 export interface FailedJob<Data = unknown> {
   readonly id: string;
+  /** Absent unless `add` gave one. */
+  readonly name?: string;
   readonly group: string | null;
   readonly data: Data;
   readonly attempts: number;
@@ -51,6 +54,8 @@ export interface FailedOptions extends CallOptions {
 /** A job in any state. Without `keepHistory`, a done job has only its id, counts and result. */
 export interface ListedJob<Data = unknown> extends RunningFields {
   readonly id: string;
+  /** Absent unless `add` gave one. */
+  readonly name?: string;
   readonly state: JobState;
   readonly group: string | null;
   readonly priority: number | null;
@@ -126,10 +131,21 @@ export async function* failedJobs(
   const from = after === undefined ? keys.failed : `${keys.failed}${after}\0`;
   for await (const entry of store.scan({ prefix: keys.failed, from }, options)) {
     const job = failureOf(keys, entry);
-    const { id, group, data, attempts, error, stack = null, addedMs, failedMs } = job;
+    const { id, data, attempts, error, stack = null, addedMs, failedMs } = job;
     const [addedAt, failedAt] = [new Date(addedMs), new Date(failedMs)];
     const [runs, errorFields] = [runsOf(job), filled(job.errorFields)];
-    yield { id, group, data, attempts, error, stack, errorFields, runs, addedAt, failedAt };
+    yield {
+      id,
+      ...namesOf(job),
+      data,
+      attempts,
+      error,
+      stack,
+      errorFields,
+      runs,
+      addedAt,
+      failedAt,
+    };
   }
 }
 
@@ -227,17 +243,23 @@ function waitsOf(job: ListedJob, timeline: readonly TimelineEntry[]): TimelineEn
     .sort((a, b) => Number(named.includes(b.name)) - Number(named.includes(a.name)));
 }
 
+function namesOf(
+  job: Pick<StoredJob, 'name' | 'group' | 'limit'>,
+): Pick<ListedJob, 'name' | 'group'> {
+  return { ...(job.name !== undefined && { name: job.name }), group: givenGroup(job) };
+}
+
 function listedJob(keys: Keys, entry: Entry): ListedJob {
   const state = stateOf(keys, entry.key);
   const failure = state === 'failed' ? failureOf(keys, entry) : null;
   const job = failure ?? jobOf(keys, entry);
-  const { id, group, data, attempts, error = null, stack = null } = job;
+  const { id, data, attempts, error = null, stack = null } = job;
   const { sleep = null, retryingStep = null, waitsFor = [] } = state === 'delayed' ? job : {};
   const dueMs = state === 'delayed' ? keys.dueMsOf(entry.key) : NEVER_MS;
   return {
     id,
     state,
-    group,
+    ...namesOf(job),
     priority: priorityOf(failure?.order ?? orderOf(entry.key)),
     data,
     result: undefined,
@@ -270,7 +292,7 @@ function endedJob(keys: Keys, entry: Entry): ListedJob | null {
   return {
     id: entry.key.slice(prefixOf(keys, state).length),
     state,
-    group: history?.job.group ?? null,
+    ...namesOf(history?.job ?? { group: null }),
     priority: history && priorityOf(history.order),
     data: history?.job.data,
     result: status?.state === 'done' ? status.result : undefined,

@@ -1,5 +1,6 @@
 import type { CallOptions, Entry } from '../../../client/index.ts';
 import { jobOf, type Keys, longRunsOf, orderOf, type StoredRun } from '../../format/index.ts';
+import { givenGroup } from '../lanes.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
 import type { QueueStore } from '../lookup.ts';
 import type { Tolerate } from './woken.ts';
@@ -74,7 +75,7 @@ export async function longestRuns(
       group === null || !hasWaiting
         ? { count: 0 }
         : await store.range({ prefix: keys.line(group) }, { ...calls, countOnly: true });
-    const found = { id, group, ...shownRun(run), behind };
+    const found = { id, group: givenGroup(job), ...shownRun(run), behind };
     longestRun ??= found;
     if (behind > 0) return { longestRun, blockingRun: found };
     if (!hasWaiting) break;

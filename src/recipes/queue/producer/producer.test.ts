@@ -88,9 +88,12 @@ test('an add does not wait for the read of an earlier, more patient one', async 
   ]);
 });
 
-/** `work` and `result` have no time limit, and that of `retryAll` holds for each request. */
+/** `work` and `result` have no time limit, and that of the other omitted calls is per request. */
 const CALLS: Record<
-  Exclude<keyof Queue, 'work' | 'result' | 'retryAll'>,
+  Exclude<
+    keyof Queue,
+    'work' | 'result' | 'retryAll' | 'clear' | `${'' | 'un'}schedule` | 'schedules'
+  >,
   (jobs: Queue, limit: CallOptions) => Promise<unknown>
 > = {
   add: (jobs, limit) => jobs.add(0, limit),

@@ -1,10 +1,11 @@
 import { KvError } from '../../../api/index.ts';
 import type { CallOptions, Clerk, Step, Transaction, ValueAs } from '../../../client/index.ts';
-import { nextTick } from '../../../io/index.ts';
-import { equalBytes, utf8String } from '../../../lib/index.ts';
+import { nextTick, onAbort, systemClock } from '../../../io/index.ts';
+import { deferred, equalBytes, utf8String } from '../../../lib/index.ts';
 import { hasCode } from '../../failures.ts';
 import {
   encode,
+  type GroupLimit,
   Keys,
   pendingStatus,
   rankOf,
@@ -13,35 +14,23 @@ import {
 } from '../../format/index.ts';
 import { jsonOf, refuseLoss } from '../../json.ts';
 import { packed, type Share } from '../batches.ts';
+import { laneStem } from '../lanes.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
 import { withinLimit } from '../lookup.ts';
+import { countAdd } from '../metrics.ts';
 import { dueAfter } from '../moves.ts';
+import { type Deduplication, planAdd } from './deduplication.ts';
+import { type AddOptions, checkTogether, policyOf } from './options.ts';
 import { Revisions } from './revisions.ts';
 import { type NewJob, place, TxAdds, unlessTaken } from './tx-adds.ts';
 
-/** Options of `add`. */
-export interface AddOptions extends CallOptions {
-  /** The job is not added while another one with this id is pending, failed or kept. */
-  readonly id?: string;
-  /** Jobs of one group run one at a time, in the order of their `add`. */
-  readonly group?: string;
-  /** The job starts no earlier than this. It cannot have a group. */
-  readonly delayMs?: number;
-  /** Jobs with 1 start first, and jobs without a priority last. It cannot have a group. */
-  readonly priority?: number;
-  /** The id and the result stay so long after the job is done. Default: that of the queue. */
-  readonly keepMs?: number;
-  /** Its data, times and steps stay for `keepMs` too. Default: that of the queue. */
-  readonly keepHistory?: boolean;
-  /** The job is added if and when this transaction commits. */
-  readonly tx?: Transaction<ValueAs>;
-}
-
 export interface AddOutcome {
-  /** The given id, or a new one. */
+  /** The given id, a new one, or that of the pending job with the same `deduplication`. */
   readonly id: string;
-  /** False if the id is taken. */
+  /** False if the id is taken, or if a pending job has the id of `deduplication`. */
   readonly added: boolean;
+  /** True if that pending job has got the new data. */
+  readonly replaced?: true;
 }
 
 type Origin = Pick<StoredJob, 'trace' | 'parent'>;
@@ -84,6 +73,10 @@ export class Producer {
   #ids = 0;
   #orders = 0;
   readonly #revisions = new Revisions();
+  /** The adds so far, for groups with lanes. */
+  readonly #laneCounts = new Map<string, number>();
+  /** The last add of each deduplication key that is under way. The next one follows it. */
+  readonly #lastAdds = new Map<string, Promise<unknown>>();
 
   constructor(clerk: Clerk, name: string, defaults: Kept) {
     this.#clerk = clerk;
@@ -93,48 +86,119 @@ export class Producer {
   }
 
   async add(data: unknown, options: AddOptions, origin: Origin = {}): Promise<AddOutcome> {
-    const {
-      id: given,
-      group = null,
-      delayMs = 0,
-      priority,
-      keepMs = this.#defaults.keepMs ?? QUEUE_LIMITS.keepMs,
-      keepHistory = this.#defaults.keepHistory,
-      tx,
-      ...calls
-    } = options;
+    const { tx, deduplication, signal, timeoutMs } = options;
     const what = `${this.#keys.what}: add`;
-    if (group !== null && (delayMs > 0 || priority !== undefined)) {
-      const [option, noun] = delayMs > 0 ? ['delayMs', 'delay'] : ['priority', 'priority'];
-      const said = `give group or ${option}, not both, because a ${noun} would break the order`;
-      throw new KvError('INVALID_ARGUMENT', `${what}: ${said}`);
-    }
-    if (/\p{Surrogate}/u.test(`${given} ${group}`)) {
-      throw new KvError('INVALID_ARGUMENT', `${what}: id or group has half a surrogate pair`);
-    }
-    if (calls.signal?.aborted === true) {
+    checkTogether(what, options);
+    if (signal?.aborted === true) {
       const said = `${what}: cancelled before it began, not applied`;
-      throw new KvError('CANCELLED_NOT_APPLIED', said, { cause: calls.signal.reason });
+      throw new KvError('CANCELLED_NOT_APPLIED', said, { cause: signal.reason });
     }
-    const id = given ?? `${this.#id}-${digits(++this.#ids, 1)}`;
-    const json = jsonOf(`${what}: data`, data, QUEUE_LIMITS.valueBytesMax, refuseLoss);
+    const calls = { ...(signal && { signal }), ...(timeoutMs && { timeoutMs }) };
+    const fresh = this.#jobOf(data, options, origin);
+    if (tx !== undefined) {
+      const rest = withinLimit(calls);
+      return await (deduplication === undefined
+        ? this.#addIn(tx, fresh, rest)
+        : this.#addUniqueIn(tx, fresh, deduplication, rest));
+    }
+    if (deduplication !== undefined)
+      return await this.#addUnique(fresh, deduplication, withinLimit(calls));
+    const added = await this.#addSoon(fresh, calls);
+    if (added) countAdd(this.#keys, fresh.job);
+    return { id: fresh.job.id, added };
+  }
+
+  #jobOf(data: unknown, options: AddOptions, { trace, parent }: Origin): NewJob {
+    const { id, name, group = null, groupConcurrency, delayMs = 0, priority } = options;
+    const { keepMs = this.#defaults.keepMs, keepHistory = this.#defaults.keepHistory } = options;
+    const what = `${this.#keys.what}: add: data`;
+    const json = jsonOf(what, data, QUEUE_LIMITS.valueBytesMax, refuseLoss);
     const dueMs = delayMs > 0 ? dueAfter(delayMs) : undefined;
+    const limit =
+      group === null || groupConcurrency === undefined
+        ? undefined
+        : { group, concurrency: groupConcurrency };
     const job = {
-      id,
-      group,
+      id: id ?? `${this.#id}-${digits(++this.#ids, 1)}`,
+      group: limit === undefined ? group : dueMs === undefined ? this.#nextLane(limit) : null,
       attempts: 0,
       addedMs: Date.now(),
-      keepMs,
+      keepMs: keepMs ?? QUEUE_LIMITS.keepMs,
       dueMs,
       keepHistory: keepHistory || undefined,
-      trace: origin.trace,
-      parent: origin.parent,
+      trace,
+      parent,
+      name,
+      policy: policyOf(options),
+      limit,
+      deduplication: options.deduplication?.id,
       data: undefined,
     };
     const value = withField(encode(job), 'data', json);
-    const fresh = { job, value, rank: rankOf(priority), mayExist: given !== undefined };
-    if (tx !== undefined) return await this.#addIn(tx, fresh, withinLimit(calls));
-    return { id, added: await this.#addSoon(fresh, calls) };
+    return { job, json, value, rank: rankOf(priority), mayExist: id !== undefined };
+  }
+
+  /** Takes the lanes in turn. Each producer begins at another one. */
+  #nextLane({ group, concurrency }: GroupLimit): string {
+    if (this.#laneCounts.size >= QUEUE_LIMITS.rememberedGroupsMax) this.#laneCounts.clear();
+    const count =
+      this.#laneCounts.get(group) ?? Number.parseInt(this.#id.slice(-4), 16) + this.#orders;
+    this.#laneCounts.set(group, count + 1);
+    return laneStem(group) + (count % concurrency);
+  }
+
+  async #addUnique(fresh: NewJob, given: Deduplication, calls: Calls): Promise<AddOutcome> {
+    const before = this.#lastAdds.get(given.id);
+    const adding = (async () => {
+      // An earlier add may have a longer time limit, which must not become this one's.
+      if (before !== undefined) await untilSettled(before, calls());
+      const body = (tx: Transaction) => this.#addUniqueIn(tx, fresh, given, calls);
+      const outcome = await this.#clerk.atomically(body, calls());
+      if (outcome.added) countAdd(this.#keys, fresh.job);
+      return outcome;
+    })();
+    const ended = Promise.allSettled([before, adding]).then(() => {
+      if (this.#lastAdds.get(given.id) === ended) this.#lastAdds.delete(given.id);
+    });
+    this.#lastAdds.set(given.id, ended);
+    return await adding;
+  }
+
+  async #addUniqueIn(
+    tx: Transaction<ValueAs>,
+    fresh: NewJob,
+    given: Deduplication,
+    calls: Calls,
+  ): Promise<AddOutcome> {
+    const txKeys = this.keysIn(tx, 'add');
+    const adds = TxAdds.of(tx, txKeys);
+    const earlier = adds.byKey.get(given.id);
+    if (earlier !== undefined && given.replace === true) {
+      const said = `a transaction can replace the job of ${JSON.stringify(given.id)} only once`;
+      throw new KvError('INVALID_ARGUMENT', `${this.#keys.what}: add: ${said}: add the last data`);
+    }
+    if (earlier !== undefined) return { id: (await earlier).id, added: false };
+    const add = async (): Promise<AddOutcome> => {
+      const plan = await planAdd(
+        { store: this.#clerk, keys: this.#keys, txKeys, calls },
+        fresh,
+        given,
+      );
+      if (plan.type === 'keep') return { id: plan.id, added: false };
+      tx.require(plan.condition);
+      if (plan.type === 'replace') {
+        adds.rewrite(plan.steps);
+        return { id: plan.id, added: false, replaced: true };
+      }
+      const job = { ...fresh.job, after: plan.after };
+      const value = withField(encode(job), 'data', fresh.json);
+      const { id, added } = await this.#addIn(tx, { ...fresh, job, value }, calls);
+      if (added) tx.put(txKeys.unique + given.id, encode({ jobId: id }), { as: 'text' });
+      return { id, added };
+    };
+    const adding = add();
+    adds.byKey.set(given.id, adding);
+    return await adding;
   }
 
   #addSoon(fresh: NewJob, calls: CallOptions): Promise<boolean> {
@@ -301,6 +365,20 @@ export class Producer {
     const said = 'the queue is outside the namespace of tx; begin it on a clerk that reaches both';
     throw new KvError('INVALID_ARGUMENT', `${this.#keys.what}: ${method}: ${said}`);
   }
+}
+
+/** Also resolves when the call's own time or signal ends. Its next request then fails. */
+async function untilSettled(
+  task: Promise<unknown>,
+  { signal, timeoutMs }: CallOptions,
+): Promise<void> {
+  const { promise, resolve } = deferred<unknown>();
+  const timer =
+    timeoutMs === undefined ? undefined : systemClock.setTimer(timeoutMs, () => resolve(null));
+  const forget = onAbort(signal, () => resolve(null));
+  await Promise.race([task, promise]);
+  timer?.cancel();
+  forget();
 }
 
 /** True for an error that one of the jobs in a command may have caused. */

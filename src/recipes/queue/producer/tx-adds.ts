@@ -1,6 +1,7 @@
 import type { Step, Transaction, ValueAs } from '../../../client/index.ts';
 import { type Keys, pendingStatus, type StoredJob } from '../../format/index.ts';
 import { HandlerTx } from '../handler-tx.ts';
+import { isLane } from '../lanes.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
 import { advance, enter, type Placed, type Several } from '../moves.ts';
 
@@ -9,6 +10,8 @@ export interface NewJob {
   /** It lacks the data, which only `value` has. */
   readonly job: StoredJob;
   readonly value: string;
+  /** The data as JSON. */
+  readonly json: string | undefined;
   /** See `rankOf`. */
   readonly rank: string;
   /** False for a generated id, which is always free. */
@@ -26,6 +29,8 @@ const byTx = new WeakMap<object, Map<string, TxAdds>>();
 export class TxAdds {
   /** The ids so far. A promise gives false after its add has failed and left this map. */
   readonly ids = new Map<string, Promise<boolean>>();
+  /** The adds so far, by their deduplication key. */
+  readonly byKey = new Map<string, Promise<{ readonly id: string }>>();
   /** Calls of `add` so far. */
   count = 0;
   /** The read that gives all these jobs their place. */
@@ -38,6 +43,8 @@ export class TxAdds {
   readonly #required = new Set<string>();
   /** Null until a job is added. */
   #stem: string | null = null;
+  #hasPriority = false;
+  #hasRewritten = false;
 
   constructor(tx: Transaction<ValueAs>, keys: Keys) {
     this.#tx = tx;
@@ -83,6 +90,7 @@ export class TxAdds {
       );
     }
     this.#stem = stem;
+    this.#hasPriority ||= rank !== '';
     const [key, status, step] = [keys.id(id), pendingStatus(job, order), place(keys, job, jobs)];
     const options = { ...TEXT, name: group === null ? key : keys.busy(group) };
     const isOfJob = mayExist && HandlerTx.of(tx) !== null;
@@ -121,11 +129,22 @@ export class TxAdds {
     };
   }
 
-  /** Lets a group go on at the commit. This replaces the step of the adds to that group. */
-  advance(group: string): void {
+  /** Adds the steps that change an existing job. */
+  rewrite(steps: readonly Step[]): void {
+    this.#hasRewritten = true;
+    for (const step of steps) this.#tx.step(step, TEXT);
+  }
+
+  /**
+   * Lets a group go on at the commit. This replaces the step of the adds to that group. False if
+   * that step could write a key twice, so that it must follow the commit.
+   */
+  advance(group: string): boolean {
+    if (this.#hasRewritten || (this.#hasPriority && isLane(group))) return false;
     const stem = this.#stem;
     const touched = stem === null ? null : { stem, inGroup: this.#replace(group) };
     this.#tx.step(advance(this.#keys, group, touched), { ...TEXT, name: this.#keys.busy(group) });
+    return true;
   }
 
   /** Returns the jobs that the new step of the group must add. */

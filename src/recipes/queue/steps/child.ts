@@ -49,7 +49,7 @@ export class Child {
   constructor(call: Call, store: CheckpointStore, given: ChildCall) {
     const [{ keys }, { job }] = [call.context, call.taken];
     const { queue = keys.name, group } = given.options;
-    if (queue === keys.name && group === job.group) {
+    if (queue === keys.name && group === job.group && job.limit === undefined) {
       const said = `child ${JSON.stringify(given.name)} would wait for its parent's group for ever`;
       throw new KvError('INVALID_ARGUMENT', `${keys.what}: ${said}: give it another group`);
     }
@@ -129,7 +129,7 @@ export class Child {
     let tries = 0;
     const value = await clerk.atomically(async (tx) => {
       if (tries++ > 0) await checkFence();
-      const added = await traceAdd(keys.sibling(queue), (trace) =>
+      const added = await traceAdd(keys.sibling(queue), options, (trace) =>
         producer.add(data, { ...options, ...calls, tx }, { trace, parent }),
       );
       const stored = encode({ ...row, child: { queue, id: added.id } });

@@ -8,7 +8,7 @@ import { HandlerTx } from '../handler-tx.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
 import { fenceOf } from '../moves.ts';
 import { traceStep } from '../tracing.ts';
-import type { StepOptions, StepRun } from '../worker/context.ts';
+import { type StepOptions, type StepRun, withOptions } from '../worker/context.ts';
 import {
   mayRetry,
   Postponement,
@@ -160,13 +160,9 @@ export async function recordAttempt(
   error: unknown,
   mayBeLast = true,
 ): Promise<boolean> {
-  const { call, store, name, what, startedMs, isOptional } = step;
+  const { call, store, name, startedMs, isOptional } = step;
   const { timeoutMs: _, ...own } = step.options;
-  const given = Object.entries(own).filter(([, value]) => value !== undefined);
-  const context = {
-    ...call.context,
-    options: { ...call.context.options, ...Object.fromEntries(given) },
-  };
+  const context = withOptions(call.context, own);
   const [key, retries] = [store.keyOf('steps', name), store.keyOf('retries', name)];
   const { attempts = 0, errors = [] } = store.get(retries) ?? {};
   const job = shownJob(call.taken.job, call.calls);
@@ -195,7 +191,7 @@ export async function recordAttempt(
     await store.put({ [retries]: row, [key]: outcome });
     store.hasProgress = true;
   } else await store.put({ [retries]: row });
-  if (action !== 'delay') report(context, { job, error, next, step: what }).catch(call.failWorker);
+  if (action !== 'delay') report(context, { job, error, next, step: name }).catch(call.failWorker);
   return true;
 }
 

@@ -42,7 +42,7 @@ test('a job that has waited for some minutes does not run again after a deployme
     expect([handler.mock.calls.length, count]).toEqual([1, 0]);
   }));
 
-test('a stop finishes a locked section through a pause and beside a wait, and begins no other', () =>
+test('a stop finishes a locked section through a pause beside a wait, and begins no other', () =>
   withJob(async ({ clerk, work }) => {
     const log: string[] = [];
     const stop = work(async (_, { step, waitFor }) => {

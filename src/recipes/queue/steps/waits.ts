@@ -99,7 +99,11 @@ export class Waits {
 
   #stayOf({ kind, dueMs }: Wait): number {
     const [{ clockSkewMs, backoffInMemoryMsMax }, nowMs] = [QUEUE_LIMITS, Date.now()];
-    if (kind === 'backoff' && dueMs - nowMs <= backoffInMemoryMsMax) return dueMs;
+    const [{ options }, { limit }] = [this.#call.context, this.#call.taken.job];
+    // A job in memory counts for a limit of all workers, whether it has a slot or not.
+    const isLimited = (options.globalConcurrency ?? limit) && options.keepSlotInBackoff !== true;
+    const pauseMsMax = isLimited ? QUEUE_LIMITS.lentPauseMsMin : backoffInMemoryMsMax;
+    if (kind === 'backoff' && dueMs - nowMs <= pauseMsMax) return dueMs;
     // A worker whose clock is ahead would wake the job again at once.
     return this.#call.taken.job.dueMs === dueMs ? nowMs + clockSkewMs : 0;
   }

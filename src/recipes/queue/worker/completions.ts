@@ -12,7 +12,7 @@ export interface Completion extends Share {
 }
 
 interface Waiting extends Completion {
-  readonly resolve: (written: Promise<unknown> | null) => void;
+  readonly resolve: (isWritten: Promise<boolean> | boolean) => void;
 }
 
 /** Jobs share a command if they end in one turn, or while the last command is in flight. */
@@ -25,8 +25,8 @@ export class Completions {
     this.#context = context;
   }
 
-  /** Also resolves if the fence is broken. @throws KvError if this completion is refused. */
-  add({ fence, steps, characters, hasGroup }: Completion): Promise<unknown> {
+  /** False if the fence is broken, perhaps by this very write. @throws KvError if it is refused. */
+  add({ fence, steps, characters, hasGroup }: Completion): Promise<boolean> {
     return new Promise((resolve) => {
       if (this.#waiting.push({ fence, steps, characters, hasGroup, resolve }) === 1)
         this.#flushSoon();
@@ -54,15 +54,16 @@ export class Completions {
     const compares = shares.map(({ fence }) => fence);
     const success = shares.flatMap(({ steps }) => steps);
     this.#inFlight++;
-    const isSettled = await context.clerk
+    const isWritten = await context.clerk
       .txn({ compares, success }, withoutTimeout(context.signal))
       .then(
-        ({ succeeded }) => succeeded || shares.length === 1,
-        () => false,
+        ({ succeeded }) => (succeeded || shares.length === 1 ? succeeded : null),
+        () => null,
       );
     this.#inFlight--;
     for (const { fence, steps, resolve } of shares) {
-      resolve(isSettled ? null : write(context, { compares: [fence], success: steps }));
+      const request = { compares: [fence], success: steps };
+      resolve(isWritten ?? write(context, request).then(({ succeeded }) => succeeded));
     }
     this.#flushSoon();
   }

@@ -1,10 +1,4 @@
-import type {
-  CallOptions,
-  Transaction,
-  TxnOutcome,
-  TxnRequest,
-  ValueAs,
-} from '../../../client/index.ts';
+import type { Transaction, TxnOutcome, TxnRequest, ValueAs } from '../../../client/index.ts';
 import { traitsOf } from '../../../client/internal.ts';
 import type { RecipeContext } from '../../context.ts';
 import { hasCode, whenThereIsRoom } from '../../failures.ts';
@@ -12,11 +6,13 @@ import { type Keys, orderOf } from '../../format/index.ts';
 import { withoutTimeout } from '../../holding.ts';
 import type { Jsonified } from '../../json.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
-import type { AddOptions } from '../producer/producer.ts';
+import type { JobOptions } from '../producer/options.ts';
 
 /** A job as its handler sees it. */
 export interface Job<Data = unknown> {
   readonly id: string;
+  /** Absent unless `add` gave one. */
+  readonly name?: string;
   readonly group: string | null;
   readonly data: Data;
   /** Counts from 1. */
@@ -56,7 +52,7 @@ export interface WaitOptions {
 }
 
 /** Options of `child`. `keepMs` and `keepHistory` default to those of the parent. */
-export interface ChildOptions extends Omit<AddOptions, 'id' | 'tx' | keyof CallOptions> {
+export interface ChildOptions extends JobOptions {
   /** The name of the child's queue, in the parent's namespace. Default: the parent's queue. */
   readonly queue?: string;
 }
@@ -115,10 +111,33 @@ export type JobHandler<Data = unknown, Result = unknown, D extends ValueAs = 'te
   run: JobRun<D>,
 ) => Result | Promise<Result>;
 
+/** A handler for each name. `default` gets the jobs without one. */
+export type JobHandlers<Data = unknown, Result = unknown, D extends ValueAs = 'text'> = Readonly<
+  Record<string, JobHandler<Data, Result, D>>
+>;
+
+/** The result of `work`. It resolves after a stop. */
+export interface QueueWorker extends Promise<void> {
+  /** You may change it at any time. A lower number aborts no handler. */
+  concurrency: number;
+}
+
+/** The last argument of `onError`. */
+export interface FailedAttempt {
+  /** False if the job, or this step, has failed for good. */
+  readonly willRetry: boolean;
+  /** Null for an error of the handler. */
+  readonly step: string | null;
+  /** The attempt of that step, or of the job. It counts from 1. */
+  readonly attempt: number;
+}
+
 /** Options of `work`. */
-export interface WorkOptions<Data = unknown> {
+export interface WorkOptions<Data = unknown, Result = unknown, J = Job<Data>> {
   /** Handlers that run at a time, without those in the pause of a step. Default: 1. */
   readonly concurrency?: number;
+  /** All workers with this option together run at most so many jobs. Default: no limit. */
+  readonly globalConcurrency?: number;
   /** A handler counts for `concurrency` also in a pause of up to ten seconds. Default: false. */
   readonly keepSlotInBackoff?: boolean;
   /**
@@ -135,11 +154,17 @@ export interface WorkOptions<Data = unknown> {
   /** The doubling ends here. Default: five minutes, or `backoffMs` if that is longer. */
   readonly backoffMsMax?: number;
   /** If it returns false for a handler's error, the job fails without further attempts. */
-  readonly retryIf?: (error: unknown, job: Job<Data>) => boolean | Promise<boolean>;
+  readonly retryIf?: (error: unknown, job: J) => boolean | Promise<boolean>;
   /** A slower run ends, and costs its running steps or its job an attempt. Default: no limit. */
   readonly timeoutMs?: number;
   /** Gets the error of each failed run or attempt of a step. Default: a process warning. */
-  readonly onError?: (error: unknown, job: Job<Data>) => unknown;
+  readonly onError?: (error: unknown, job: J, attempt: FailedAttempt) => unknown;
+  /** Called after a job's completion is stored. A crash in between skips it. */
+  readonly onCompleted?: (result: Result, job: J) => unknown;
+  /** Called after a job's final failure is stored. A crash in between skips it. */
+  readonly onFailed?: (error: unknown, job: J) => unknown;
+  /** Failed jobs are discarded after this time. Give it to all workers. Default: they stay. */
+  readonly keepFailedMs?: number;
   /** Stops the worker. It takes no more jobs, and lets the running ones end. */
   readonly signal?: AbortSignal;
   /** Jobs that still run so long after the stop go back to the queue. Default: 20,000. */
@@ -152,11 +177,20 @@ export interface WorkOptions<Data = unknown> {
 export interface WorkerContext extends RecipeContext {
   readonly keys: Keys;
   readonly handler: JobHandler;
+  /** The names that the handler knows. Absent if it takes all jobs. */
+  readonly names?: { has(name: string | undefined): boolean };
   readonly options: WorkOptions;
   /** Its name in keys. It is never used again. */
   readonly worker: string;
   /** Aborted when the worker must end at once. The reason says why. */
   readonly signal: AbortSignal;
+}
+
+/** The context with a job's or a step's own options. */
+export function withOptions(context: WorkerContext, own: object | undefined): WorkerContext {
+  if (own === undefined) return context;
+  const given = Object.entries(own).filter(([, value]) => value !== undefined);
+  return { ...context, options: { ...context.options, ...Object.fromEntries(given) } };
 }
 
 /** Moves jobs to `ready/` unchanged, and returns their number. It skips those that have left. */

@@ -13,11 +13,14 @@ import {
   type StoredJob,
 } from '../../format/index.ts';
 import { withoutTimeout } from '../../holding.ts';
+import { givenGroup, withoutLane } from '../lanes.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
+import { countEnd } from '../metrics.ts';
 import { advance, fenceOf, markSuspension, requeue, woken } from '../moves.ts';
 import { tellParent } from '../parents.ts';
 import { detailsOf, failedStepsOf } from '../steps/step-error.ts';
-import { type Job, type WorkerContext, write } from './context.ts';
+import { type Job, type WorkerContext, withOptions, write } from './context.ts';
+import { afterEnd } from './job-ends.ts';
 import { type Blame, type NextState, nextState, type RunEnd } from './retry-policy.ts';
 
 /* Stores the end of a run that has not completed its job. retry-policy.ts makes the decisions. */
@@ -54,7 +57,7 @@ export function policyOf({ options, random }: WorkerContext): Parameters<typeof 
 export function afterRuns(job: StoredJob, runs: number, hasProgress: boolean): StoredJob {
   const { counters } = nextState(job, { type: 'stop', hasProgress }, { nowMs: 0, jitter: 0 });
   const rechecks = hasProgress ? undefined : job.rechecks;
-  return { ...woken(job), runs: runsOf(job) + runs, ...counters, rechecks };
+  return { ...woken(job), runs: runsOf(job) + runs, ...counters, rechecks, deferrals: undefined };
 }
 
 /** Returns a changed job to the queue. Does nothing if the job has moved on. */
@@ -85,7 +88,11 @@ export async function postpone(
     compares,
     success: [...requeue(keys, entry.key, job), ...markSuspension(keys, job)],
   });
-  if (succeeded) return { entry: { key: keys.dueAt(dueMs) + order, modRevision: revision }, job };
+  if (succeeded)
+    return {
+      entry: { key: keys.dueAt(dueMs) + order, modRevision: revision },
+      job: withoutLane(job),
+    };
   if (compares.length > 1) await putBack(context, { entry, job: woken(job) });
   return null;
 }
@@ -125,7 +132,7 @@ export async function recordDeath(
     'LEASE_LOST',
     'its worker died, or was silent for longer than leaseTtlMs',
   );
-  await record(context, { entry, job }, error, {
+  await record(withOptions(context, job.policy), { entry, job }, error, {
     type: 'death',
     wasAlone: job.aloneIn === worker,
     hasProgress,
@@ -174,7 +181,10 @@ async function record(
   );
   if (!succeeded) return;
   const attempt = next.action === 'delay' ? attempts + 1 : attempts;
-  await report(context, { job: { ...shownJob(job, 0), attempt }, error, next, step: null });
+  const shown = (): Job => ({ ...shownJob(job, 0), attempt });
+  if (next.action !== 'fail') countEnd(keys, job, 'retried');
+  const ended = next.action === 'fail' ? afterEnd(context, job, { error }, shown) : null;
+  await Promise.all([report(context, { job: shown(), error, next, step: null }), ended]);
 }
 
 /** Tells the application of a failed run, or of a step's failed attempt. @throws as `onError`. */
@@ -182,14 +192,19 @@ export async function report(
   { keys, options }: WorkerContext,
   { job, error, next, step }: { job: Job; error: unknown; next: NextState; step: string | null },
 ): Promise<void> {
-  if (options.onError !== undefined) return void (await options.onError(error, job));
   const [{ attempts }, { attempts: most = QUEUE_LIMITS.attempts }] = [next.counters, options];
+  if (options.onError !== undefined) {
+    const attempt = step === null ? job.attempt : attempts;
+    return void (await options.onError(error, job, {
+      willRetry: next.action !== 'fail',
+      step,
+      attempt,
+    }));
+  }
+  const place = step === null ? '' : `step ${JSON.stringify(step)}, `;
   let cost = next.action === 'delay' ? 'which loses no attempt' : `attempt ${attempts} of ${most}`;
   if (next.action === 'fail' && attempts < most) cost += ', not retried';
-  warn(
-    `${keys.what}: job ${JSON.stringify(job.id)}, ${step === null ? '' : `${step}, `}${cost}`,
-    textOf(error),
-  );
+  warn(`${keys.what}: job ${JSON.stringify(job.id)}, ${place}${cost}`, textOf(error));
 }
 
 /** A `retryIf` that throws for one job must not stop every worker that takes it. */
@@ -211,11 +226,12 @@ export async function mayRetry(
 
 /** The job after `runs` further calls have begun. Each gets its own copy of the data. */
 export function shownJob(job: StoredJob, runs: number): Job {
-  const { id, group, data, attempts, addedMs } = job;
+  const { id, name, data, attempts, addedMs } = job;
   const copy = typeof data === 'object' ? JSON.parse(JSON.stringify(data)) : data;
   return {
     id,
-    group,
+    ...(name !== undefined && { name }),
+    group: givenGroup(job),
     data: copy,
     attempt: attempts + 1,
     run: runsOf(job) + runs,

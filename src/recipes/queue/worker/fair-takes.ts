@@ -12,9 +12,10 @@ import type { WorkerContext } from './context.ts';
 
 /*
  * A job that becomes due again has the place of its `add`, because its order names its steps. So
- * jobs that poll could fill the front of `ready/` for ever. Each of them that is taken from the
- * front therefore earns one take at a cursor. The cursor walks once through all jobs of that
- * priority that existed when it set out, and then begins again. So it reaches each ready job.
+ * jobs that poll could fill the front of `ready/` for ever, and so could the backlog of a group
+ * with lanes. Each such job that is taken from the front therefore earns one take at a cursor. The
+ * cursor walks once through the jobs of that priority that were ready when it set out, and then
+ * begins again. So it reaches each ready job.
  */
 
 /** A take at the cursor. */
@@ -26,6 +27,8 @@ export interface FairTake {
 /** The rest of the cursor's walk. */
 interface Walk {
   readonly priority: number | null;
+  /** It skips the jobs that became ready after this revision. */
+  readonly revision: number;
   from: string;
   readonly to: string;
 }
@@ -42,7 +45,9 @@ export class FairTakes {
   /** Call it with the jobs of each take. */
   note(jobs: readonly Located[], take: FairTake | null): void {
     for (const { entry, job } of jobs) {
-      const isReturning = take === null && runsOf(job) >= QUEUE_LIMITS.pollingRuns;
+      const isReturning =
+        take === null &&
+        (job.limit !== undefined || runsOf(job) + (job.deferrals ?? 0) >= QUEUE_LIMITS.pollingRuns);
       if (!isReturning && this.#walk === null) continue;
       const order = orderOf(entry.key);
       if (isReturning) {
@@ -65,14 +70,23 @@ export class FairTakes {
     const { clerk, keys, signal } = this.#context;
     const [walk, wanted] = [this.#walk, Math.min(room, this.#earned)];
     this.#earned -= wanted;
-    const options = { ...withoutTimeout(signal), keysOnly: true, limit: 1 };
-    if (walk !== null && walk.from < walk.to) {
-      const { entries, count } = await clerk.range({ prefix: keys.ready }, options);
-      const isPassed = priorityOf(orderOf(entries[0]?.key ?? '')) !== walk.priority;
-      if (count > room && isPassed) return null;
-      const span = { prefix: keys.ready, from: walk.from, to: walk.to };
-      const ahead = count > room && span.from < span.to ? await clerk.range(span, options) : null;
-      if (ahead !== null && ahead.count > 0) return { span, jobs: Math.min(wanted, ahead.count) };
+    const options = { ...withoutTimeout(signal), keysOnly: true };
+    const front = await clerk.range({ prefix: keys.ready }, { ...options, limit: 1 });
+    // Even if all these jobs fit into the take, the completions before it may put others first.
+    if (walk !== null && front.count > 0) {
+      if (priorityOf(orderOf(front.entries[0]?.key ?? '')) !== walk.priority) return null;
+      while (walk.from < walk.to) {
+        const span = { prefix: keys.ready, from: walk.from, to: walk.to };
+        const page = await clerk.range(span, { ...options, limit: QUEUE_LIMITS.movedJobsMax });
+        const isOld = page.entries.map(({ modRevision }) => modRevision < walk.revision);
+        const at = isOld.indexOf(true);
+        const first = page.entries[at];
+        if (first !== undefined) {
+          const jobs = [...isOld, false].indexOf(false, at) - at;
+          return { span: { ...span, from: first.key }, jobs: Math.min(wanted, jobs) };
+        }
+        walk.from = page.more ? `${page.entries.at(-1)?.key}\0` : walk.to;
+      }
     }
     this.#earned = 0;
     this.#walk = null;
@@ -85,6 +99,6 @@ export class FairTakes {
     const start = ready + rankOf(priority ?? undefined);
     const [from, now] = [`${ready}${order}\0`, start + String(revision).padStart(16, '0')];
     const end = priority === null ? afterFolder(ready) : `${start}~`;
-    return { priority, from, to: from < now ? now : end };
+    return { priority, revision, from, to: from < now ? now : end };
   }
 }

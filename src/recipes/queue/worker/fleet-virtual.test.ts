@@ -120,7 +120,7 @@ test(`a job, a cancel and a stop take few requests with ${MANY} workers`, () =>
     await wait(4_500);
     expect(await jobs.counts()).toMatchObject({ running: MANY, ready: 0, delayed: 0 });
     for (const { stop } of [...workers.slice(0, 1), ...workers.slice(9, 10)])
-      expect(await requestsOf(stop)).toBeLessThanOrEqual(20);
+      expect(await requestsOf(stop)).toBeLessThanOrEqual(24);
     expect(await requestsOf(() => jobs.cancel(id))).toBeLessThanOrEqual(15);
   }));
 

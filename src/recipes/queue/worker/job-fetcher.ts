@@ -1,11 +1,12 @@
 import { API_LIMITS } from '../../../api/index.ts';
 import type { Entry, TxnOutcome, TxnRequest, WatchEvent } from '../../../client/index.ts';
-import { abortable, onAbort } from '../../../io/index.ts';
+import { abortable, onAbort, sleep } from '../../../io/index.ts';
 import { lostError, withoutTimeout } from '../../holding.ts';
 import { keysLeftBy, revisionOf, untilChange } from '../changes.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
 import { makeReady, type WorkerContext, write } from './context.ts';
 import type { FairTake } from './fair-takes.ts';
+import { type GlobalRoom, untilGlobalRoom } from './global-limit.ts';
 import { Allowance, bookOne, RaceBackoff, type Rate } from './rate.ts';
 
 interface Listener {
@@ -39,6 +40,8 @@ export class JobFetcher {
   /** The last revision at which the watch saw a ready job. */
   #readyAt = 0;
   #watch: AbortController | null = null;
+  /** The room of `globalConcurrency` for the present take. Only one take is in flight then. */
+  #room: GlobalRoom | null = null;
 
   constructor(context: WorkerContext, listener: Listener) {
     this.#context = context;
@@ -56,13 +59,22 @@ export class JobFetcher {
    * @throws KvError LEASE_LOST if the worker's key is gone.
    */
   async take(room: number, fair: FairTake | null): Promise<readonly Entry[]> {
-    const { rate } = this.#context.options;
-    const limit = Math.min(fair?.jobs ?? room, QUEUE_LIMITS.movedJobsMax);
+    const context = this.#context;
+    const [{ rate, globalConcurrency }, { draining }] = [context.options, this.#listener];
+    if (globalConcurrency !== undefined) {
+      this.#room = await this.#unlessDraining(
+        untilGlobalRoom(context, globalConcurrency, draining),
+      );
+      if (this.#room === null) return [];
+    }
+    const limit = Math.min(fair?.jobs ?? room, this.#room?.jobs ?? room, QUEUE_LIMITS.movedJobsMax);
     const entries =
       rate === undefined
         ? await this.#takeNow(limit, fair)
         : await this.#inTurn(() => this.#takeAtRate(limit, rate, fair));
     if (entries !== null) return entries;
+    if (this.#room !== null)
+      await sleep(context.clock, context.random() * QUEUE_LIMITS.globalRacePauseMs, draining);
     this.isPaused = true;
     this.#listener.onPaused();
     await this.#unlessDraining(this.#untilResumed());
@@ -93,7 +105,7 @@ export class JobFetcher {
     return done;
   }
 
-  /** Null if the queue is paused, or the worker's key is gone. */
+  /** Null if the queue is paused, the worker's key is gone, or another worker has got the room. */
   async #takeNow(limit: number, fair: FairTake | null): Promise<readonly Entry[] | null> {
     const outcome = await write(this.#context, this.#requestFor(limit, fair));
     return this.#jobsOf(outcome, limit, fair);
@@ -105,6 +117,7 @@ export class JobFetcher {
       compares: [
         { key: keys.workers + worker, is: 'greater', version: 0 },
         { key: keys.paused, version: 0 },
+        ...(this.#room === null ? [] : [this.#room.condition]),
       ],
       success: [
         { move: fair?.span ?? { prefix: keys.ready }, to: keys.takenBy(worker), limit },

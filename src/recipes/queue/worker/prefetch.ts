@@ -15,9 +15,9 @@ import { type WorkerContext, type WorkOptions, write } from './context.ts';
 const NAME_END = 'ffff';
 
 /** The most jobs that a worker may hold before it has a handler for them. */
-export function prefetchOf({ prefetch = 0, rate }: WorkOptions): number {
-  // A rate counts takes, so jobs must start when they are taken.
-  if (rate !== undefined) return 0;
+export function prefetchOf({ prefetch = 0, rate, globalConcurrency }: WorkOptions): number {
+  // These limits count takes, so jobs must start when they are taken.
+  if ((rate ?? globalConcurrency) !== undefined) return 0;
   return prefetch === true ? QUEUE_LIMITS.prefetch : Number(prefetch);
 }
 

@@ -8,7 +8,8 @@ import { jsonOf, warnOfLoss } from '../../json.ts';
 import { isStoreSilent, startRunTimer } from '../../runner.ts';
 import type { HandlerTx } from '../handler-tx.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
-import { advance, fenceOf, tidy, woken } from '../moves.ts';
+import { measureRun } from '../metrics.ts';
+import { advance, fenceOf, tidy, useReserve, woken } from '../moves.ts';
 import { tellParent } from '../parents.ts';
 import { cancelledError } from '../producer/results.ts';
 import { TxAdds } from '../producer/tx-adds.ts';
@@ -20,7 +21,7 @@ import { readHistory } from '../timeline.ts';
 import { traceRun } from '../tracing.ts';
 import { Activity } from './activity.ts';
 import type { Completion, Completions } from './completions.ts';
-import type { WorkerContext } from './context.ts';
+import { type WorkerContext, withOptions, write } from './context.ts';
 import {
   afterRuns,
   mayRetry,
@@ -31,6 +32,7 @@ import {
   shownJob,
 } from './failed-runs.ts';
 import type { HandlerScheduler } from './handler-scheduler.ts';
+import { afterEnd } from './job-ends.ts';
 import { Progress, toolsOf } from './job-run.ts';
 import type { RecentSuspensions } from './recent-suspensions.ts';
 import type { Blame } from './retry-policy.ts';
@@ -53,6 +55,14 @@ export interface RunServices {
   readonly fail: (error: unknown) => void;
   /** The handler of this run will not be called again. */
   readonly onFree: (run: Run) => void;
+}
+
+interface Sent {
+  /** The status of the done job. */
+  readonly value: string;
+  readonly json: string | undefined;
+  /** This group must go on after the commit. */
+  readonly group: string | null;
 }
 
 const ON_LOSS = warnOfLoss('the result of a job');
@@ -79,9 +89,12 @@ export class Run {
   #interrupt: ((reason: unknown) => void) | null = null;
   /** The attempts that `timeoutMs` has ended. */
   #cut: readonly CutAttempt[] = [];
+  /** The last completion that was sent. */
+  #sent: Sent | null = null;
 
   constructor(services: RunServices, taken: Located) {
-    this.#services = services;
+    const context = withOptions(services.context, taken.job.policy);
+    this.#services = context === services.context ? services : { ...services, context };
     this.taken = taken;
     this.#progress = new Progress(services.context, taken);
     this.#lingerMs = taken.job.lingerMs;
@@ -126,12 +139,13 @@ export class Run {
    */
   async execute(): Promise<void> {
     const { context, completions } = this.#services;
+    let isDone = false;
     try {
       const shared = await context.clerk.atomically(
         (tx) => this.#attempt(tx),
         withoutTimeout(context.signal),
       );
-      if (shared !== null) await completions.add(shared);
+      isDone = shared === null || (await completions.add(shared));
     } catch (error) {
       context.signal.throwIfAborted();
       // If the commit is in doubt, the fence lets either it or this failure count.
@@ -139,6 +153,20 @@ export class Run {
       if (this.#mayOutlast) await this.#holdGroup();
       await this.#recordEnd(error);
     }
+    if (this.#sent !== null) await this.#afterCommit(this.#sent, isDone);
+  }
+
+  async #afterCommit({ value, json, group }: Sent, isKnown: boolean): Promise<void> {
+    const [{ context, onFree }, { job }] = [this.#services, this.taken];
+    const { clerk, keys, options, signal } = context;
+    // No other run has the same counts, so only this one can have stored that status.
+    if (!isKnown && (await clerk.get(keys.id(job.id), withoutTimeout(signal))) !== value) return;
+    this.#stage = 'lastCommit';
+    onFree(this);
+    if (group !== null)
+      await write(context, { success: [advance(keys, group, null), useReserve(keys, job.id)] });
+    const result = options.onCompleted && json && JSON.parse(json);
+    await afterEnd(context, job, { result }, () => shownJob(job, this.#calls));
   }
 
   /** True if a function of this run could overlap with the next job of its group. */
@@ -195,11 +223,13 @@ export class Run {
     if (this.#hasCheckpoints) steps.push(tidy(keys.checkpointsOf(job.id, null)));
     if (job.parent !== undefined) steps.push(...tellParent(keys, job, { json: result }));
     const fence = fenceOf(this.taken);
+    let group: string | null = null;
     if (tx.isUsed) {
       inner.require(fence);
       for (const step of steps) inner.step(step);
-      if (job.group !== null) TxAdds.of(tx.shown, keys).advance(job.group);
+      if (job.group !== null && !TxAdds.of(tx.shown, keys).advance(job.group)) group = job.group;
     } else if (job.group !== null) steps.push(advance(keys, job.group, null));
+    this.#sent = { value, json: result, group };
     if (!tx.mayConflict) {
       this.#stage = 'lastCommit';
       this.#services.onFree(this);
@@ -277,9 +307,10 @@ export class Run {
         keys: context.keys,
         job: taken.job,
         count: runsOf(taken.job) + calls,
+        isFirstCall: calls === 1,
         isFailure,
       };
-      return { returned: await traceRun(stop, about, call), tx };
+      return { returned: await traceRun(stop, about, () => measureRun(about, call)), tx };
     } finally {
       reject = null;
       this.#interrupt = null;

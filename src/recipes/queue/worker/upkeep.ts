@@ -1,4 +1,4 @@
-import type { WatchEvent } from '../../../client/index.ts';
+import type { Entry, WatchEvent } from '../../../client/index.ts';
 import { hasCode } from '../../../client/internal.ts';
 import { onAbort, sleepOrThrow, sleepUntil } from '../../../io/index.ts';
 import { afterFolder, jobOf } from '../../format/index.ts';
@@ -14,21 +14,41 @@ import { wakeJobs } from './wake-jobs.ts';
 /* The tasks of `roles.ts`. Each ends with its assignment's signal. */
 
 /** Makes delayed jobs ready when they are due, or when their event has arrived. */
-export async function promoteDueJobs(context: WorkerContext, own: Assignment): Promise<never> {
+export function promoteDueJobs(context: WorkerContext, own: Assignment): Promise<never> {
+  const { keys } = context;
+  const folder = { from: keys.notices, prefix: keys.later };
+  return followDueKeys(context, own, folder, async (entries) => {
+    const notices = entries.filter(({ key }) => !key.startsWith(keys.later));
+    const [woken, moved] = await Promise.all([
+      wakeJobs(context, notices),
+      makeReady(context, entries.slice(notices.length)),
+    ]);
+    return woken + moved > 0 || (own.role === 'keeper' && notices.length > 0);
+  });
+}
+
+/** A prefix whose keys begin with a due time. The keys from `from` to that prefix are due now. */
+interface DueFolder {
+  readonly from: string;
+  readonly prefix: string;
+}
+
+/** Gives the due keys to `serve`, which returns true if the next look should follow at once. */
+export async function followDueKeys(
+  context: WorkerContext,
+  own: Assignment,
+  folder: DueFolder,
+  serve: (entries: readonly Entry[]) => Promise<boolean>,
+): Promise<never> {
   const { clerk, keys } = context;
   const { signal, role } = own;
   const { movedJobsMax: limit, backupDelayMs, overdueCheckMsMax } = QUEUE_LIMITS;
   const options = { ...withoutTimeout(signal), keysOnly: true };
   const delayMs = delayMsOf(own);
   for (;;) {
-    const due = { from: keys.notices, to: keys.dueAt(Date.now() - delayMs + 1) };
+    const due = { from: folder.from, to: keys.dueAt(Date.now() - delayMs + 1, folder.prefix) };
     const { entries, revision } = await clerk.range(due, { ...options, limit });
-    const notices = entries.filter(({ key }) => !key.startsWith(keys.later));
-    const [woken, moved] = await Promise.all([
-      wakeJobs(context, notices),
-      makeReady(context, entries.slice(notices.length)),
-    ]);
-    if (woken + moved > 0 || (role === 'keeper' && notices.length > 0)) continue;
+    if (await serve(entries)) continue;
     if (role === 'other' || (role === 'backup' && entries.length > 0)) {
       // With squares, all these workers together read about once a second.
       await sleepOrThrow(
@@ -39,10 +59,10 @@ export async function promoteDueJobs(context: WorkerContext, own: Assignment): P
       continue;
     }
     let next: FirstDelayed | null = { first: null, after: revision };
-    for await (const { key } of clerk.scan({ prefix: keys.later }, { ...options, limit: 1 })) {
+    for await (const { key } of clerk.scan({ prefix: folder.prefix }, { ...options, limit: 1 })) {
       next = { first: key, after: revision };
     }
-    while (next !== null) next = await untilDue(context, own, next);
+    while (next !== null) next = await untilDue(context, own, folder, next);
   }
 }
 
@@ -60,17 +80,18 @@ interface FirstDelayed {
 async function untilDue(
   { clerk, clock, keys }: WorkerContext,
   own: Assignment,
+  { from, prefix }: DueFolder,
   { first, after }: FirstDelayed,
 ): Promise<FirstDelayed | null> {
   own.signal.throwIfAborted();
-  if (first?.startsWith(keys.later) === false)
+  if (first?.startsWith(prefix) === false)
     return await sleepOrThrow(clock, delayMsOf(own), own.signal).then(() => null);
-  const dueMs = first === null ? null : keys.dueMsOf(first) + delayMsOf(own);
+  const dueMs = first === null ? null : keys.dueMsOf(first, prefix) + delayMsOf(own);
   if (dueMs !== null && dueMs <= Date.now()) return null;
   const ended = new AbortController();
   const { signal } = ended;
   const forget = onAbort(own.signal, () => ended.abort(own.signal.reason));
-  const span = { from: keys.notices, to: first ?? afterFolder(keys.later) };
+  const span = { from, to: first ?? afterFolder(prefix) };
   let earlier: FirstDelayed | null = null;
   const hasEarlier = (events: readonly WatchEvent[]): boolean => {
     const [key] = [...keysLeftBy(events)].sort();

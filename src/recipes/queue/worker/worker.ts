@@ -17,11 +17,15 @@ import { isOfStore } from '../../runner.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
 import { Completions } from './completions.ts';
 import { makeReady, type WorkerContext, write } from './context.ts';
+import { deferIfNeeded } from './deferrals.ts';
+import { addScheduledJobs } from './due-schedules.ts';
 import { putBack } from './failed-runs.ts';
 import { FairTakes } from './fair-takes.ts';
 import { HandlerScheduler } from './handler-scheduler.ts';
 import { Healer } from './healing.ts';
+import { deleteStaleKeys, expireFailedJobs } from './housekeeping.ts';
 import { JobFetcher } from './job-fetcher.ts';
+import { LaneUpkeep } from './lane-upkeep.ts';
 import { recordLongRuns } from './long-runs.ts';
 import { LostRuns } from './lost-runs.ts';
 import { mayBePoison, runAlone } from './poison-jobs.ts';
@@ -36,8 +40,8 @@ import { promoteDueJobs, recoverJobs } from './upkeep.ts';
 
 type WorkerSetup = Omit<WorkerContext, 'worker' | 'signal'>;
 
-/** See `Queue.work`. */
-export async function work(setup: WorkerSetup): Promise<void> {
+/** See `Queue.work`. The caller calls the members of `resizes` after a change of `concurrency`. */
+export async function work(setup: WorkerSetup, resizes: Set<() => void>): Promise<void> {
   const { clerk, keys, options } = setup;
   const { signal, leaseTtlMs: ttlMs = RECIPE_LIMITS.leaseTtlMs } = options;
   const isStopped = (): boolean => signal?.aborted === true;
@@ -52,6 +56,8 @@ export async function work(setup: WorkerSetup): Promise<void> {
       const name = newWorkerName(options);
       key = new LeasedKey(setup, { key: keys.workers + name, lease, ownsLease: true });
       worker = new Worker({ ...setup, worker: name }, key);
+      resizes.clear();
+      resizes.add(worker.resize.bind(worker));
       return await worker.work(followsOutage);
     } catch (error) {
       if (isStopped() && (key === null || hasCode(error, 'CLOSED'))) return;
@@ -94,6 +100,8 @@ class Worker {
   readonly #slots: Slots<Run>;
   readonly #lost: LostRuns;
   readonly #fair: FairTakes;
+  readonly #lanes: LaneUpkeep;
+  #isFillingLanes = false;
   #isRunningAlone = false;
   #stoppedMs: number | null = null;
   #failure: { readonly error: unknown } | null = null;
@@ -128,6 +136,7 @@ class Worker {
       onError: (error) => this.#fail(error),
     });
     this.#fair = new FairTakes(context);
+    this.#lanes = new LaneUpkeep(context);
     this.#slots = new Slots(context, {
       promised: () =>
         this.#prefetch === 0 && this.#isTaking ? this.#requested + this.#buffer.jobs.length : 0,
@@ -140,6 +149,11 @@ class Worker {
       stopping: this.#services.stopping,
       spawn: (task) => this.#spawn(task),
     });
+  }
+
+  resize(): void {
+    this.#slots.serve();
+    this.#wake();
   }
 
   get #isTaking(): boolean {
@@ -209,10 +223,15 @@ class Worker {
     return await followRole(context, (own) => {
       const tasks = [
         promoteDueJobs(context, own),
+        addScheduledJobs(context, own),
         recoveryDelay.then(() => recoverJobs(context, own)),
       ];
-      if (own.role === 'keeper')
+      const { keepFailedMs } = context.options;
+      if (own.role === 'keeper') {
         tasks.push(healer.keepHealing(own.signal), recheckJobs(context, own));
+        tasks.push(deleteStaleKeys(context, own));
+        if (keepFailedMs !== undefined) tasks.push(expireFailedJobs(context, own, keepFailedMs));
+      }
       for (const task of tasks)
         this.#spawn(task.catch((error: unknown) => isEndOf(own, error) || this.#fail(error)));
     });
@@ -344,18 +363,37 @@ class Worker {
       this.#draining.signal.aborted || run.isAborted || this.#lost.isLost(run);
     this.#services.stopping.noteStart(run);
     try {
+      const deferral = deferIfNeeded(this.#context, taken);
+      if (deferral !== null) {
+        await deferral;
+        return this.#forget(run);
+      }
+      if (taken.job.limit !== undefined) this.#keepFillingLanes();
       if (taken.job.group !== null && this.#fetcher.mayBeHeld.has(taken.entry))
         await untilGroupIsQuiet(this.#context, taken, { slot: this.#slots.of(run), isOver });
       if (this.#prefetch > 0 && taken.job.deaths !== undefined)
         await recordStart(this.#context, taken);
       await this.#services.scheduler.turn();
       if (!isOver()) await run.execute();
-      this.#runs.delete(run);
-      this.#free(run);
+      this.#forget(run);
     } catch (error) {
       this.#fail(error);
+    } finally {
+      this.#services.stopping.noteEnd(run);
     }
-    this.#services.stopping.noteEnd(run);
+  }
+
+  #forget(run: Run): void {
+    const { limit } = run.taken.job;
+    this.#runs.delete(run);
+    this.#free(run);
+    if (limit !== undefined) this.#spawn(this.#lanes.fill(limit));
+  }
+
+  #keepFillingLanes(): void {
+    if (this.#isFillingLanes) return;
+    this.#isFillingLanes = true;
+    this.#spawn(this.#lanes.keepFilling(() => Array.from(this.#runs.keys(), ({ taken }) => taken)));
   }
 
   #free(run: Run): void {

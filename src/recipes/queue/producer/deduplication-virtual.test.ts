@@ -1,0 +1,71 @@
+import { setTimeout as wait } from 'node:timers/promises';
+import { expect, test } from 'vitest';
+import { down, HOUR_MS, withQueue } from '../../testing/job-scene.ts';
+
+const once = { deduplication: { id: 'doc' } };
+const last = { deduplication: { id: 'doc', replace: true } };
+
+test.each(['completes', 'fails', 'is cancelled'])('a key blocks until its job %s', (how) =>
+  withQueue(async ({ clerk, jobs, work }) => {
+    const both = await Promise.all([jobs.add(1, once), jobs.add(2, once)]);
+    const [{ id }] = both;
+    expect(both).toEqual([true, false].map((added) => ({ id, added })));
+    work(() => wait(1_000).then(() => how === 'fails' && down()), { attempts: 1, onError() {} });
+    expect(await wait(500).then(() => jobs.add(3, once))).toEqual({ id, added: false });
+    await (how === 'is cancelled' ? jobs.cancel(id) : wait(1_000));
+    expect((await clerk.range({ prefix: 'queue/q/control/unique/' })).count).toBe(0);
+    expect(await jobs.add(4, once)).toMatchObject({ added: true });
+  }),
+);
+
+test.each([{}, { group: 'g', groupConcurrency: 2 }, { priority: 3 }])(
+  'each burst of edits runs once with its last data, given %j',
+  (options) =>
+    withQueue(async ({ jobs, work }) => {
+      const ran: unknown[] = [];
+      work(({ data }) => ran.push(data));
+      for (const burst of [0, 10]) {
+        for (let n = 0; n < 10; n++)
+          await wait(1_000, await jobs.add(burst + n, { ...last, ...options, delayMs: 3_000 }));
+        await wait(5_000);
+      }
+      expect(ran).toEqual([9, 19]);
+    }),
+);
+
+test.each([{}, { group: 'g' }, { group: 'g', groupConcurrency: 3 }])(
+  'edits during a run cause one more run after it, given %j',
+  (options) =>
+    withQueue(async ({ jobs, work }) => {
+      const log: string[] = [];
+      const startMs = Date.now();
+      work(({ data }) => wait(9_000, log.push(`${data}`)).then(() => log.push('end')), {
+        concurrency: 5,
+      });
+      for (const n of [1, 2, 3]) await wait(500, await jobs.add(n, { ...last, ...options }));
+      const edits = await Promise.all([4, 5].map((n) => jobs.add(n, { ...last, ...options })));
+      expect(edits).toMatchObject(Array(2).fill({ added: false, replaced: true }));
+      await jobs.result(String(edits[0]?.id));
+      expect([log.join(' '), Date.now() - startMs < 18_500]).toEqual(['1 end 5 end', true]);
+    }),
+);
+
+test('a handler of a group can debounce in its transaction, and its group goes on', () =>
+  withQueue(async ({ jobs, work, end }) => {
+    for (const id of ['first', 'a']) await jobs.add('edit', { id, group: 'g' });
+    const { id } = await jobs.add('old', last);
+    work(({ id: own, data }, { tx }) => (data === 'edit' ? jobs.add(own, { ...last, tx }) : data));
+    expect([await end(), await end(id)]).toEqual([{ id, added: false, replaced: true }, 'a']);
+  }));
+
+test('a key that an older worker has left blocks nothing, and is deleted', () =>
+  withQueue(async ({ clerk, jobs, work }) => {
+    for (const key of ['doc', 'other'])
+      await clerk.put(`queue/q/control/unique/${key}`, '{"v":1,"jobId":"gone"}');
+    expect(await jobs.add(1, once)).toMatchObject({ added: true });
+    await wait(
+      11 * 60_000,
+      work(() => 1, { leaseTtlMs: HOUR_MS }),
+    );
+    expect((await clerk.range({ prefix: 'queue/q/control/' })).count).toBe(0);
+  }));

@@ -1,0 +1,105 @@
+import type { CallOptions, Condition, Step } from '../../../client/index.ts';
+import {
+  encode,
+  type Keys,
+  type Located,
+  orderOf,
+  pendingStatus,
+  pointedIdOf,
+  runsOf,
+  withField,
+} from '../../format/index.ts';
+import { findJob, type QueueStore, stateOf } from '../lookup.ts';
+import type { NewJob } from './tx-adds.ts';
+
+/*
+ * `control/unique/KEY` names the last job that was added with a key. Only that job's status says
+ * whether the key is taken. So the key may outlast its job, as it does with a worker of 0.4.0.
+ */
+
+/** The option `deduplication` of `add`. */
+export interface Deduplication {
+  /** No job is added while another one with this id waits or runs. */
+  readonly id: string;
+  /**
+   * The last data win. They replace those of a job that has not begun, and its delay begins again.
+   * If that job has begun, one more job runs after it. Default: false.
+   */
+  readonly replace?: boolean;
+}
+
+/** The effect of an `add`. It holds if the condition does at the commit. */
+export type Plan =
+  | { readonly type: 'keep'; readonly id: string }
+  | {
+      readonly type: 'replace';
+      readonly id: string;
+      readonly condition: Condition;
+      readonly steps: readonly Step[];
+    }
+  | {
+      readonly type: 'add';
+      readonly condition: Condition;
+      /** The job that must end first. */
+      readonly after: string | undefined;
+    };
+
+interface Request {
+  readonly store: QueueStore;
+  readonly keys: Keys;
+  /** The same keys in the namespace of the transaction. */
+  readonly txKeys: Keys;
+  readonly calls: () => CallOptions;
+}
+
+export async function planAdd(
+  { store, keys, txKeys, calls }: Request,
+  fresh: NewJob,
+  { id: key, replace = false }: Deduplication,
+): Promise<Plan> {
+  const [pointer] = (await store.range(keys.unique + key, calls())).entries;
+  const found = pointer && (await findJob(store, keys, pointedIdOf(keys, pointer), calls()));
+  const place = found?.status.state === 'pending' ? found.place : null;
+  const condition = { key: txKeys.unique + key, modRevision: pointer?.modRevision ?? 0 };
+  // A job with a given id may have got the id of the one that the key names.
+  if (place?.job.deduplication !== key) return { type: 'add', condition, after: undefined };
+  const { entry, job } = place;
+  if (!replace) return { type: 'keep', id: job.id };
+  const isRunning = stateOf(keys, entry.key) === 'running' && job.after === undefined;
+  if (isRunning || runsOf(job) > 0) return { type: 'add', condition, after: job.id };
+  const own = {
+    key: txKeys.root + entry.key.slice(keys.root.length),
+    modRevision: entry.modRevision,
+  };
+  return {
+    type: 'replace',
+    id: job.id,
+    condition: own,
+    steps: replacing(txKeys, { entry: own, job }, fresh),
+  };
+}
+
+/** The job keeps its id, its place and its group. Leaving a lane is left to a worker. */
+function replacing(keys: Keys, { entry, job: old }: Located, fresh: NewJob): Step[] {
+  const { name, policy, trace } = fresh.job;
+  const [order, isGrouped] = [orderOf(entry.key), old.group !== null];
+  const dueMs = isGrouped && old.limit === undefined ? undefined : fresh.job.dueMs;
+  const isReplaced = (isGrouped && dueMs !== undefined) || undefined;
+  const job = {
+    ...old,
+    name,
+    policy,
+    trace,
+    dueMs,
+    isReplaced,
+    deferrals: undefined,
+    data: undefined,
+  };
+  let to = (dueMs === undefined || isGrouped ? keys.ready : keys.dueAt(dueMs)) + order;
+  if (stateOf(keys, entry.key) === 'waiting') to = entry.key;
+  return [
+    ...(to === entry.key ? [] : [{ delete: entry.key }]),
+    { put: to, value: withField(encode(job), 'data', fresh.json) },
+    { put: keys.id(job.id), value: pendingStatus(job, order) },
+  ];
+}

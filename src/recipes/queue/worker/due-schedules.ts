@@ -1,0 +1,59 @@
+import type { Entry, Transaction } from '../../../client/index.ts';
+import { traitsOf } from '../../../client/internal.ts';
+import { latestDue } from '../../due-times.ts';
+import { hasCode, warn, whenThereIsRoom } from '../../failures.ts';
+import { withoutTimeout } from '../../holding.ts';
+import { Producer } from '../producer/producer.ts';
+import { dueKeyOf, readSchedule, timesOf, writeSchedule } from '../schedules.ts';
+import type { WorkerContext } from './context.ts';
+import type { Assignment } from './roles.ts';
+import { followDueKeys } from './upkeep.ts';
+
+/**
+ * Adds the jobs of due schedules. A job and its schedule's next time commit together, so each due
+ * time adds one job, whichever workers try.
+ */
+export function addScheduledJobs(context: WorkerContext, own: Assignment): Promise<never> {
+  const { clerk, keys } = context;
+  const producer = new Producer(clerk, keys.name, {});
+  const serve = async ({ key }: Entry): Promise<void> => {
+    const commit = (adder: Producer | null) =>
+      whenThereIsRoom(context, `${keys.what}: a schedule`, own.signal, () =>
+        clerk.atomically((tx) => advance(context, tx, key, adder), withoutTimeout(own.signal)),
+      );
+    try {
+      await commit(producer);
+    } catch (error) {
+      // The next look tells whether this job was added.
+      if (hasCode(error, 'CONFLICT')) return;
+      if (traitsOf(error).blame !== 'input') throw error;
+      // The job of one schedule must not stop the workers. An unreadable schedule fails again.
+      await commit(null);
+      warn(`${keys.what}: a schedule has skipped its job`, error);
+    }
+  };
+  const folder = { from: keys.dueSchedules, prefix: keys.dueSchedules };
+  return followDueKeys(context, own, folder, async (entries) => {
+    await Promise.all(entries.map(serve));
+    return entries.length > 0;
+  });
+}
+
+/** Without a producer, the schedule only moves on. */
+async function advance(
+  { keys }: WorkerContext,
+  tx: Transaction,
+  dueKey: string,
+  producer: Producer | null,
+): Promise<void> {
+  const wasDueMs = keys.dueMsOf(dueKey, keys.dueSchedules);
+  const id = dueKey.slice(dueKeyOf(keys, '', wasDueMs).length);
+  const stored = await readSchedule(tx, keys, id);
+  // Another worker was faster, or somebody has deleted the schedule by hand.
+  if (stored?.nextMs !== wasDueMs) return tx.delete(dueKey);
+  const [times, first] = [timesOf(stored, wasDueMs), new Date(wasDueMs)];
+  const dueAt = stored.catchUp === 'all' ? first : latestDue(times, { first, now: new Date() });
+  const nextMs = times.nextRun(dueAt)?.getTime();
+  await producer?.add(stored.data, { ...stored.options, id: `${id}@${dueAt.toISOString()}`, tx });
+  writeSchedule(tx, keys, { id, wasDueMs }, nextMs === undefined ? null : { ...stored, nextMs });
+}

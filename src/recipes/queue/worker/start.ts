@@ -1,0 +1,45 @@
+import { simulator } from '../../../io/index.ts';
+import { check, checkOptions, FUNCTION } from '../../arguments.ts';
+import type { RecipeContext } from '../../context.ts';
+import type { Keys } from '../../format/index.ts';
+import { HANDLERS, RATE_RULES, WORK_RULES } from '../rules.ts';
+import type { JobHandler, JobHandlers, QueueWorker, WorkOptions } from './context.ts';
+import { work } from './worker.ts';
+
+type WatchedQueue = Parameters<ReturnType<typeof simulator>['worker']>[0];
+
+/** See `Queue.work`. A wrong argument rejects the result. */
+export function startWorker(
+  context: RecipeContext & { readonly keys: Keys },
+  watched: WatchedQueue,
+  handlers: JobHandler | JobHandlers,
+  given: WorkOptions,
+): QueueWorker {
+  const what = `${context.keys.what}: work`;
+  const options = { ...given };
+  const resizes = new Set<() => void>();
+  const run = async (): Promise<void> => {
+    const isMap = typeof handlers === 'object' && handlers !== null;
+    check(`${what}: handler`, handlers, isMap ? HANDLERS : FUNCTION);
+    checkOptions(what, given, WORK_RULES);
+    if (given.rate !== undefined) checkOptions(`${what}: rate`, given.rate, RATE_RULES);
+    const byName = typeof handlers === 'function' ? null : new Map(Object.entries(handlers));
+    const dispatch: JobHandler = (job, tools) =>
+      byName?.get(job.name ?? 'default')?.call(handlers, job, tools);
+    const handler = simulator().worker(
+      watched,
+      typeof handlers === 'function' ? handlers : dispatch,
+    );
+    const names = byName && { has: (name = 'default') => byName.has(name) };
+    await work({ ...context, handler, ...(names && { names }), options }, resizes);
+  };
+  return Object.defineProperty(run(), 'concurrency', {
+    get: () => options.concurrency ?? 1,
+    set(concurrency: number) {
+      check(`${what}: concurrency`, concurrency, WORK_RULES.concurrency);
+      options.concurrency = concurrency;
+      for (const resize of resizes) resize();
+    },
+    // `defineProperty` does not tell the type checker of the new property.
+  }) as QueueWorker;
+}
