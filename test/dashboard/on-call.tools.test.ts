@@ -154,8 +154,8 @@ test('what does it wait for, and can I send the lost webhook?', async () => {
   await open({ name: 'approvals', id: 'a' });
   await sees(visitor.labelled('Waits'), /^event approved No timeout sleep deadline Ends in 24 h/);
   await visitor.inspect('call-waits', 'light', 'narrow');
-  await visitor.press('Wake a', 'Preview');
-  await sees(visitor.dialog, 'runs now. Its wait for an event or a child goes on.');
+  await visitor.press('Wake a');
+  await sees(visitor.dialog, 'Its wait deadline ends. Its wait for an event or a child goes on.');
   await visitor.press('Leave it', 'Send event a');
   await visitor.dialog.getByLabel('Data').fill('{by');
   await visitor.press('Preview');
