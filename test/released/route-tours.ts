@@ -119,6 +119,10 @@ async function dashboard(call: Call, server: Server, has: Has): Promise<void> {
   if (has('Undo')) await foldersAndUndo(call, server);
   if (has('Queues')) await queues(call, server);
   if (has('Jobs')) await jobsByState(call);
+  if (has('Failures')) {
+    await call('Failures', { key: '', name: 'mail' }, { isWhole: true });
+    await call('PlanRetry', { key: '', name: 'mail' }, { inDoubt: 0 });
+  }
 }
 
 async function foldersAndUndo(call: Call, server: Server): Promise<void> {
@@ -161,8 +165,6 @@ async function jobsByState(call: Call): Promise<void> {
     { queue: { isPaused: true }, rows: [{ id: 'a' }] },
   );
   await call('Job', { ...mail, id: 'a' }, { job: { state: 'ready', value: '{}' } });
-  await call('Failures', mail, { isWhole: true });
-  await call('PlanRetry', mail, { inDoubt: 0 });
   await call('ChangeJob', { ...mail, id: 'a', type: 'promote' }, { text: expect.any(String) });
 }
 
