@@ -84,6 +84,7 @@ function Facts({ place, job }: { place: QueuePlace; job: JobDetail }): VNode {
           ))}
         </ul>
       ),
+    Name: text(job.name),
     Parent: job.parent && <JobAnchor place={place} to={job.parent} />,
     Added: at(job.addedMs),
     Due: at(job.dueMs),

@@ -191,6 +191,7 @@ function columnsOf(place: QueuePlace, rows: readonly JobRow[]): Column<JobRow>[]
   );
   const all: readonly (readonly [keyof JobRow, ...Column<JobRow>])[] = [
     ['id', 'Job', link],
+    ['name', 'Name', ({ name }) => <Short of={name} />],
     ['group', 'Group', ({ group }) => <Short of={group} />],
     ['value', place.state === 'done' ? 'Result' : 'Data', ({ value }) => <Text of={value} />],
     ['error', 'Last error', ({ error }) => <Text of={error} />],

@@ -156,6 +156,7 @@ export interface Jobs extends Rows<JobRow> {
 /** Times count from 1970. A text that was cut ends with `…`. */
 export interface JobRow {
   readonly id: string;
+  readonly name: string | null;
   readonly state: JobState;
   readonly group: string | null;
   readonly priority: number | null;

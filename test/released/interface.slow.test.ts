@@ -106,7 +106,9 @@ describe.each(['QUORATE', 'ETCDCTL'])('client commands read the variable %s_…'
   test.each(['CACERT', 'CERT', 'KEY', 'PASSWORD_FILE'])('%s', async (end) => {
     const login = end === 'PASSWORD_FILE' ? { USER: 'ann' } : {};
     const variables = { ENDPOINTS: member.endpoints[0] ?? '', ...login, [end]: '/no/such/file' };
-    expect(await put(variables)).toEqual([2, expect.stringContaining('/no/such/file')]);
+    // The path of a password file may be the password itself.
+    const said = end === 'PASSWORD_FILE' ? 'no such file' : '/no/such/file';
+    expect(await put(variables)).toEqual([2, expect.stringContaining(said)]);
   });
 
   test('USER and PASSWORD', async () => {

@@ -12,8 +12,8 @@ import { brief, counted, safeJson, shown } from './shown.ts';
 /* Queues and jobs as `quorate queue` prints them. No text of a job can act on the terminal. */
 
 const COUNTS = ['ready', 'waiting', 'delayed', 'running', 'failed', 'workers'] as const;
-const LISTED = ['id', 'group', 'priority', 'added', 'due', 'failed', 'attempts', 'runs', 'sleep'];
-const WAITS = ['waits for', 'retries step', 'running since', 'in step'];
+const LISTED = ['id', 'name', 'group', 'priority', 'added', 'due', 'failed', 'attempts', 'runs'];
+const WAITS = ['sleep', 'waits for', 'retries step', 'running since', 'in step'];
 const DUE = { step: 'next attempt at', sleep: 'until', event: 'times out at' } as const;
 
 export interface ListedQueue extends QueueReport {
@@ -73,7 +73,8 @@ export function errorsText(groups: readonly ErrorGroup[], failed: number): strin
 
 export function skippedText({ skipped, steps }: RetryReport): string {
   const left = `${counted(skipped, 'job')} left`;
-  if (steps.length === 0) return `${left}, in which a step of --from has not failed`;
+  if (steps.length === 0)
+    return `${left}, in which a step of --from has not failed, or whose parent has gone on`;
   const reason = `the handler may have acted on the failure of ${steps.map(word).join(', ')}`;
   return `${left}, because ${reason}; look at one, then add --from STEP or --force`;
 }
@@ -165,6 +166,7 @@ function factsOf(
   const begun = job.state === 'running' ? 1 : 0;
   return {
     id: word(job.id),
+    name: job.name && word(job.name),
     state: job.state,
     group: job.group && word(job.group),
     priority: job.priority?.toString(),

@@ -12,6 +12,7 @@ export function rowOf(job: ListedJob, charactersMax: number, hasValue: boolean):
   const steps = job.runningSteps.map(({ name, attempt }) => `${name}, attempt ${attempt}`);
   return {
     ...{ id, state, group, priority, attempts, runs, sleep },
+    name: job.name ?? null,
     addedMs: job.addedAt?.getTime() ?? null,
     dueMs: job.dueAt?.getTime() ?? null,
     failedMs: job.failedAt?.getTime() ?? null,

@@ -108,16 +108,22 @@ export async function summarize(
   // Without a worker, delayed jobs never become ready.
   const later = { prefix: keys.later, from: keys.later };
   const limit = onUnreadable === undefined ? 1 : QUEUE_LIMITS.sampledJobs;
-  for await (const { key } of store.scan(later, { ...calls, limit, keysOnly: true })) {
-    const dueMs = tolerate(() => keys.dueMsOf(key));
-    note(dueMs, nowMs);
+  const unknown: number[] = [];
+  for await (const entry of store.scan(later, { ...calls, limit })) {
+    note(
+      tolerate(() => keys.dueMsOf(entry.key)),
+      nowMs,
+    );
+    // Workers put back a job whose name they lack. It waits for a worker, although it is delayed.
+    const job = entry.value.includes('"deferrals"') ? tolerate(() => jobOf(keys, entry)) : null;
+    if (job?.deferrals !== undefined && job.after === undefined) unknown.push(job.addedMs);
   }
   const past = { from: keys.dueAt(0), to: keys.dueAt(nowMs + 1) };
   const overdue =
     times.length === 0 ? 0 : (await store.range(past, { ...calls, countOnly: true })).count;
   const woken =
     counts.delayed > overdue ? await wokenJobs(store, keys, { nowMs, tolerate }, calls) : [];
-  for (const ms of woken) note(ms);
+  for (const ms of [...woken, ...unknown]) note(ms);
   for await (const entry of counts.ready === 0 ? [] : nextReady(store, keys, calls)) {
     const job = tolerate(() => jobOf(keys, entry));
     if (job !== null) note(job.dueMs ?? job.addedMs ?? Number.NaN);

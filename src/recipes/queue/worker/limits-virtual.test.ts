@@ -99,6 +99,7 @@ test('a job waits for a worker that knows its name, and loses no attempt', () =>
     await jobs.add(2, { id: 'plain' });
     await wait(9_000, work({ mail: () => 'mail', default: () => 'default' }, { attempts: 1 }));
     expect(await jobs.status('a')).toMatchObject({ state: 'pending', attempts: 0 });
+    expect((await jobs.summary()).waitingSince).toEqual(expect.any(Date));
     work({ constructor: ({ name, run }: { name?: string; run: number }) => [name, run] });
     expect([await end(), await end('plain')]).toEqual([['constructor', 1], 'default']);
     expect(warnings()).toContain('no handler for the name "constructor"');
