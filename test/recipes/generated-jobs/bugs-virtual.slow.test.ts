@@ -1,0 +1,219 @@
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { KvError } from '../../../src/api/index.ts';
+import { WaitLimit } from '../../../src/client/coordination/wait-limit.ts';
+import type { Clock } from '../../../src/io/index.ts';
+import { fixedSeeds } from '../../../src/io/testing/variables.ts';
+import * as retryPlans from '../../../src/recipes/queue/admin/retry-plan.ts';
+import * as woken from '../../../src/recipes/queue/admin/woken.ts';
+import { QUEUE_LIMITS } from '../../../src/recipes/queue/limits.ts';
+import * as moves from '../../../src/recipes/queue/moves.ts';
+import * as parents from '../../../src/recipes/queue/parents.ts';
+import { Admission } from '../../../src/recipes/queue/steps/admission.ts';
+import * as cutAttempts from '../../../src/recipes/queue/steps/cut-attempts.ts';
+import * as orders from '../../../src/recipes/queue/steps/outcome-order.ts';
+import { StepRunner } from '../../../src/recipes/queue/steps/step-runner.ts';
+import { FairTakes } from '../../../src/recipes/queue/worker/fair-takes.ts';
+import { JobFetcher } from '../../../src/recipes/queue/worker/job-fetcher.ts';
+import { RecentSuspensions } from '../../../src/recipes/queue/worker/recent-suspensions.ts';
+import { Slots } from '../../../src/recipes/queue/worker/slots.ts';
+import { StoppingRuns } from '../../../src/recipes/queue/worker/stopping-runs.ts';
+import { THEME_NAMES, type ThemeName } from './draw.ts';
+import { verdictOf } from './verdict.ts';
+
+/* Each bug removes one mechanism of the engine. A scenario of its theme must then break a check. */
+
+const SEEDS_PER_THEME = 20;
+
+beforeEach(() => void vi.spyOn(process, 'emitWarning').mockImplementation(() => {}));
+afterEach(() => void vi.clearAllMocks().restoreAllMocks());
+
+const { mustHold } = Admission.prototype;
+const { waitFor } = StepRunner.prototype;
+const [{ RetryPlan }, { OutcomeOrder }] = [retryPlans, orders];
+
+/** It doubts only a failure that the handler has thrown. */
+class TrustingPlan extends RetryPlan {
+  constructor(...given: ConstructorParameters<typeof RetryPlan>) {
+    super(...given);
+    const inDoubt = this.inDoubt.filter((name) => given[0].failedSteps?.includes(name));
+    Object.assign(this, { inDoubt });
+  }
+}
+
+/** It waits a second for each outcome that the handler does not ask for. */
+class PatientOrder extends OutcomeOrder {
+  constructor(...[clock, scheduler]: ConstructorParameters<typeof OutcomeOrder>) {
+    const setTimer: Clock['setTimer'] = (ms, run) => clock.setTimer(Math.max(ms, 1_000), run);
+    super({ ...clock, setTimer }, scheduler);
+  }
+}
+
+/** A spy on a class would give the instances its own prototype. */
+function constructorOf<T extends new (...given: never[]) => object>(Class: T): T {
+  return new Proxy(Class, { construct: (real, given) => Reflect.construct(real, given) });
+}
+
+const forgetSuspensions = () =>
+  vi.spyOn(RecentSuspensions.prototype, 'nameFor').mockReturnValue(undefined);
+
+const BUGS: [name: string, theme: ThemeName, check: string, plant: () => void][] = [
+  [
+    'a pause that keeps its slot',
+    'pauses',
+    'pauses/idleSlot',
+    () => vi.spyOn(Slots.prototype, 'of').mockReturnValue({ lend: () => {}, reclaim: () => null }),
+  ],
+  [
+    'a retry that takes no slot back',
+    'pauses',
+    'pauses/concurrency',
+    () => vi.spyOn(Admission.prototype, 'reclaim').mockResolvedValue(),
+  ],
+  [
+    'a retry that ignores the rate',
+    'rate',
+    'pauses/rate',
+    () => vi.spyOn(JobFetcher.prototype, 'bookRetry').mockResolvedValue(true),
+  ],
+  [
+    'a removed step that delays each round of a loop',
+    'loops',
+    'pauses/slowReplay',
+    () => vi.spyOn(orders, 'OutcomeOrder').mockImplementation(constructorOf(PatientOrder)),
+  ],
+  ['a suspension that a deployment forgets', 'approvals', 'waking/stranded', forgetSuspensions],
+  ['a suspension that a crash forgets', 'crash', 'waking/stranded', forgetSuspensions],
+  [
+    'a summary that overlooks a job whose event has come',
+    'absence',
+    'waking/unseenWait',
+    () => vi.spyOn(woken, 'wokenJobs').mockResolvedValue([]),
+  ],
+  [
+    'a child that does not tell its parent',
+    'children',
+    'waking/lateWake',
+    () => {
+      vi.spyOn(parents, 'tellParent').mockReturnValue([]);
+      // The parent reads its child's status after this time. By default it would seem stranded.
+      vi.spyOn(QUEUE_LIMITS, 'childReadMs', 'get').mockReturnValue(20_000);
+    },
+  ],
+  [
+    'a child whose failure looks like a result',
+    'children',
+    'waking/mistakenChild',
+    () => {
+      const { tellParent } = parents;
+      vi.spyOn(parents, 'tellParent').mockImplementation((keys, job, end) =>
+        tellParent(keys, job, 'json' in end ? end : { json: 'null' }),
+      );
+    },
+  ],
+  [
+    'an event that looks like a timeout',
+    'approvals',
+    'waking/mistakenEvent',
+    () =>
+      vi.spyOn(StepRunner.prototype, 'waitFor').mockImplementation(async function (
+        this: StepRunner,
+        ...given
+      ) {
+        return (await waitFor.apply(this, given)) ?? null;
+      }),
+  ],
+  [
+    'takes that come only from the front',
+    'backlog',
+    'fairness/starved',
+    () => vi.spyOn(FairTakes.prototype, 'note').mockImplementation(() => {}),
+  ],
+  [
+    'short pauses that always keep their slot',
+    'backlog',
+    'fairness/starved',
+    () => vi.spyOn(QUEUE_LIMITS, 'keptPausesMax', 'get').mockReturnValue(Infinity as never),
+  ],
+  [
+    'a stop between two locked steps',
+    'sections',
+    'exclusion/dividedSection',
+    () => vi.spyOn(Admission.prototype, 'noteAttempt').mockImplementation(() => {}),
+  ],
+  [
+    'a stop at the next checkpoint',
+    'checkpoints',
+    'exclusion/skippedFinally',
+    () =>
+      vi.spyOn(Admission.prototype, 'mustHold').mockImplementation(function (
+        this: Admission,
+        place,
+      ) {
+        return mustHold.call(Object.assign(this, { usesSteps: true }), place);
+      }),
+  ],
+  [
+    'a group that goes on after a cancel',
+    'groups',
+    'exclusion/groupOverlap',
+    () => {
+      const [{ holdGroup }, { hold }] = [moves, StoppingRuns.prototype];
+      const held = vi.spyOn(moves, 'holdGroup').mockReturnValue([]);
+      // The worker's own marks stay.
+      vi.spyOn(StoppingRuns.prototype, 'hold').mockImplementation(function (
+        this: StoppingRuns,
+        run,
+      ) {
+        held.mockImplementationOnce(holdGroup);
+        return hold.call(this, run);
+      });
+    },
+  ],
+  [
+    'a group that goes on after a timeout',
+    'timeouts',
+    'exclusion/groupOverlap',
+    () => vi.spyOn(StoppingRuns.prototype, 'hold').mockResolvedValue(),
+  ],
+  [
+    "a worker's timeout that costs a step no attempt",
+    'timeouts',
+    'attempts/miscounted',
+    () => vi.spyOn(cutAttempts, 'countCutAttempts').mockResolvedValue(false),
+  ],
+  [
+    'an outage that costs a step an attempt',
+    'outage',
+    'attempts/wrongCatch',
+    () => {
+      const cause = new KvError('CONFLICT', 'it is busy');
+      const error = new KvError('DEADLINE_NOT_APPLIED', cause.message, { cause });
+      vi.spyOn(WaitLimit.prototype, 'errorOf').mockReturnValue(error);
+    },
+  ],
+  [
+    'a retry that reopens the other parcel of a refunded order',
+    'refunds',
+    'retries/shippedAfterRefund',
+    () => vi.spyOn(retryPlans, 'RetryPlan').mockImplementation(constructorOf(TrustingPlan)),
+  ],
+  [
+    'a retry that reopens nothing',
+    'children',
+    'retries/uselessRetry',
+    () => vi.spyOn(RetryPlan.prototype, 'reopened').mockReturnValue([]),
+  ],
+];
+
+test.each(BUGS)('the oracles reveal %s', async (_, theme, check, plant) => {
+  plant();
+  const broken = new Set<string>();
+  for (const round of fixedSeeds(SEEDS_PER_THEME, 0)) {
+    const verdict = await verdictOf(round * THEME_NAMES.length + THEME_NAMES.indexOf(theme));
+    for (const each of verdict.broken) broken.add(each);
+    if (broken.has(check)) break;
+    // A spy keeps the arguments of all its calls.
+    vi.clearAllMocks();
+  }
+  expect([...broken]).toContain(check);
+});

@@ -1,0 +1,60 @@
+import type { Span } from '../log.ts';
+import { cancelMsOf, type Evidence, type Finding } from './oracle.ts';
+
+/* A stop never divides a locked section, and two jobs of a group never overlap within the grace. */
+
+export function* dividedSection(evidence: Evidence): Iterable<Finding> {
+  const { log, scenario } = evidence;
+  for (const section of log.of('section')) {
+    const { job, run, startMs } = section;
+    const hasBegun = log
+      .of('attempt', job)
+      .some((each) => each.run === run && each.startMs >= startMs && each.end === 'returned');
+    if (hasBegun && isStoppedWithin(evidence, section, scenario.options.graceMs))
+      yield {
+        job,
+        said: `lost its lock between two steps, in the stop of ${section.process.name}`,
+      };
+  }
+}
+
+/** A handler with only checkpoints goes on for half of the grace, so a short one cleans up. */
+export function* skippedFinally(evidence: Evidence): Iterable<Finding> {
+  for (const span of evidence.log.of('read')) {
+    if (span.name !== 'connection' || span.end === 'returned') continue;
+    if (isStoppedWithin(evidence, span, evidence.scenario.options.graceMs / 2))
+      yield { job: span.job, said: `never reached its finally in ${span.process.name}` };
+  }
+}
+
+/** True if an orderly stop ended the span sooner than `ms` after the request to stop. */
+function isStoppedWithin(evidence: Evidence, span: Span, ms: number): boolean {
+  const { process, abort, end, job } = span;
+  if (process.isKilled || (abort === null ? end !== 'exit' : abort !== 'other')) return false;
+  const cutMs = Math.min(span.abortMs, span.endMs);
+  if (cancelMsOf(evidence, job) <= cutMs) return false;
+  return process.stopMs <= cutMs && cutMs < process.stopMs + ms - evidence.slackMs;
+}
+
+export function* groupOverlap(evidence: Evidence): Iterable<Finding> {
+  const { log, scenario, slackMs } = evidence;
+  const groups = new Map(scenario.jobs.map(({ name, group }) => [name, group]));
+  const working = [...log.of('attempt'), ...log.of('effect')].filter(({ job }) => groups.get(job));
+  for (const earlier of working) {
+    const { abortMs, endMs, process } = earlier;
+    // A process frees its jobs just before it exits.
+    const lastMs = Math.min(endMs, process.endMs - slackMs);
+    const graceFromMs = Math.min(abortMs, cancelMsOf(evidence, earlier.job), process.stopMs);
+    const untilMs = Math.min(lastMs, graceFromMs + scenario.options.graceMs - slackMs);
+    const later = working.find(
+      ({ job, startMs }) =>
+        job !== earlier.job &&
+        groups.get(job) === groups.get(earlier.job) &&
+        earlier.startMs <= startMs &&
+        startMs < untilMs,
+    );
+    if (later === undefined) continue;
+    const said = `still ran ${earlier.name} when ${later.job} of its group began at ${later.startMs}`;
+    yield { job: earlier.job, said };
+  }
+}

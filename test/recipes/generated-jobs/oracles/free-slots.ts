@@ -1,0 +1,71 @@
+import { isActiveAt, overMs, type Span } from '../log.ts';
+import { attemptsMaxOf, type Evidence, type Finding, type ReadyTime, startsOf } from './oracle.ts';
+
+/** A worker may lose a race for the rate, or wait for a frozen one: together a second and a half. */
+const IDLE_MS_MAX = 1_500;
+
+/** Finds the jobs that lacked only a worker, while a worker had nothing to do. */
+export function* needlessWaits(evidence: Evidence, times: readonly ReadyTime[]): Iterable<Finding> {
+  const { slackMs } = evidence;
+  const hasFreeSlot = freeSlotsOf(evidence);
+  for (const { job, fromMs, toMs } of times) {
+    let [idleMs, streak] = [0, 0];
+    for (let atMs = Math.ceil(fromMs / slackMs) * slackMs; atMs < toMs; atMs += slackMs) {
+      streak = hasFreeSlot(atMs) ? streak + 1 : 0;
+      // A slot is free for a moment between any two jobs.
+      if (streak > 2) idleMs += slackMs;
+    }
+    if (idleMs > IDLE_MS_MAX)
+      yield { job, said: `waited from ${fromMs} to ${toMs}, and a slot was idle for ${idleMs} ms` };
+  }
+}
+
+/** Tells whether a worker could have begun a job at a time. */
+function freeSlotsOf(evidence: Evidence): (atMs: number) => boolean {
+  const { log, scenario } = evidence;
+  const { concurrency, rate } = scenario.options;
+  const [starts, known] = [startsOf(evidence), new Map<number, boolean>()];
+  const isFree = (atMs: number): boolean => {
+    const active = log.spans.filter((span) => isActiveAt(span, atMs));
+    const runs = [...new Set(active.map((span) => span.run ?? span))].filter((run) =>
+      needsSlot(
+        evidence,
+        active.filter((span) => span.run === run),
+        isActiveAt(run, atMs),
+        atMs,
+      ),
+    );
+    return log.processes.some(
+      (process) =>
+        process.startMs <= atMs &&
+        atMs < process.stopMs &&
+        runs.filter((run) => run.process === process).length < concurrency,
+    );
+  };
+  // A take counts in full even if it finds no job, so half of the rate may be all of it.
+  const isLimited = (atMs: number): boolean =>
+    rate !== undefined &&
+    starts.filter(({ startMs }) => startMs <= atMs && atMs - startMs <= 1.1 * rate.perMs).length >=
+      rate.jobs / 2;
+  const isOutage = (atMs: number): boolean =>
+    log.outage !== null && log.outage.startMs <= atMs && atMs <= log.outage.endMs;
+  return (atMs) => {
+    if (!known.has(atMs)) known.set(atMs, !isOutage(atMs) && !isLimited(atMs) && isFree(atMs));
+    return known.get(atMs) === true;
+  };
+}
+
+/** A run needs its slot unless it only waits for a step's next attempt, outside any lock. */
+function needsSlot(evidence: Evidence, inside: Span[], isOpen: boolean, atMs: number): boolean {
+  if (inside.some(({ kind }) => kind === 'attempt')) return true;
+  if (!isOpen) return false;
+  if (inside.some(({ kind }) => !['step', 'wait', 'child'].includes(kind))) return true;
+  return !inside.some((span) => span.kind === 'step' && isInPause(evidence, span, atMs));
+}
+
+function isInPause(evidence: Evidence, { job, name }: Span, atMs: number): boolean {
+  const attempts = evidence.log.of('attempt', job);
+  const last = attempts.findLast((each) => each.name === name && overMs(each) <= atMs);
+  if (last === undefined || (last.end === 'returned' && last.abort === null)) return false;
+  return last.end === 'postponed' || (last.count ?? 0) < attemptsMaxOf(evidence, last);
+}

@@ -1,0 +1,39 @@
+import { miscounted, wrongCatch } from './attempts.ts';
+import { dividedSection, groupOverlap, skippedFinally } from './exclusion.ts';
+import { starved } from './fairness.ts';
+import type { Check, Evidence, Finding } from './oracle.ts';
+import { concurrency, idleSlot, rate, slowReplay } from './pauses.ts';
+import { childAfterParent, repeatedStep, shippedAfterRefund, uselessRetry } from './retries.ts';
+import {
+  lateWake,
+  mistakenChild,
+  mistakenEvent,
+  stranded,
+  uncounted,
+  unseenWait,
+} from './waking.ts';
+
+/** The six oracles, each with its checks. */
+const ORACLES: Readonly<Record<string, Readonly<Record<string, Check>>>> = {
+  pauses: { idleSlot, slowReplay, concurrency, rate },
+  waking: { stranded, lateWake, uncounted, unseenWait, mistakenEvent, mistakenChild },
+  fairness: { starved },
+  exclusion: { dividedSection, skippedFinally, groupOverlap },
+  attempts: { miscounted, wrongCatch },
+  retries: { shippedAfterRefund, childAfterParent, repeatedStep, uselessRetry },
+};
+
+export interface Violation extends Finding {
+  /** `ORACLE/CHECK`. */
+  readonly oracle: string;
+}
+
+/** The first finding of each check. */
+export function judge(evidence: Evidence): Violation[] {
+  return Object.entries(ORACLES).flatMap(([oracle, checks]) =>
+    Object.entries(checks).flatMap(([name, check]) => {
+      const [first] = check(evidence);
+      return first === undefined ? [] : { oracle: `${oracle}/${name}`, ...first };
+    }),
+  );
+}

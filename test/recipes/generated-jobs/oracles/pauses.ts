@@ -1,0 +1,58 @@
+import { isActiveAt, type Span } from '../log.ts';
+import { needlessWaits } from './free-slots.ts';
+import { type Evidence, type Finding, partOf, readyTimesOf, startsOf } from './oracle.ts';
+
+/* A pause keeps no ready job waiting, and each attempt counts for the rate. */
+
+/** "Each later run waits about a second" for the steps that a release has removed. */
+const REPLAY_MS_MAX = 2_000;
+
+export function* idleSlot(evidence: Evidence): Iterable<Finding> {
+  yield* needlessWaits(evidence, readyTimesOf(evidence));
+}
+
+/** A run that replays a loop holds its slot too. */
+export function* slowReplay(evidence: Evidence): Iterable<Finding> {
+  const { log, slackMs } = evidence;
+  const [seen, replayMs] = [new Set<string>(), new Map<Span | null, number>()];
+  for (const span of log.spans) {
+    const isCall = span.kind === 'step' || span.kind === 'wait';
+    if (!isCall || span.end !== 'returned' || partOf(evidence, span)?.type !== 'poll') continue;
+    const key = `${span.job} ${span.name}`;
+    if (seen.has(key))
+      replayMs.set(span.run, (replayMs.get(span.run) ?? 0) + span.endMs - span.startMs);
+    seen.add(key);
+  }
+  for (const [run, ms] of replayMs) {
+    if (run !== null && ms > REPLAY_MS_MAX + slackMs && !wasRolledBack(log.of('run', run.job)))
+      yield { job: run.job, said: `waited ${ms} ms for stored outcomes in run ${run.count}` };
+  }
+}
+
+/** The older release has then added its step late, and a replay grants it that time again. */
+function wasRolledBack(runs: readonly Span[]): boolean {
+  return runs.some(
+    ({ process }, at) => process.isFirstRelease && runs[at - 1]?.process.isFirstRelease === false,
+  );
+}
+
+export function* concurrency({ log, scenario }: Evidence): Iterable<Finding> {
+  const working = [...log.of('attempt'), ...log.of('effect')];
+  for (const { job, process, startMs } of working) {
+    const beside = working.filter((span) => span.process === process && isActiveAt(span, startMs));
+    const { size } = new Set(beside.map(({ run }) => run));
+    if (size > scenario.options.concurrency)
+      yield { job, said: `was one of ${size} jobs that worked in ${process.name} at ${startMs}` };
+  }
+}
+
+export function* rate(evidence: Evidence): Iterable<Finding> {
+  const limit = evidence.scenario.options.rate;
+  if (limit === undefined) return;
+  const starts = startsOf(evidence);
+  for (const [at, { job, startMs }] of starts.entries()) {
+    const firstMs = starts[at - limit.jobs]?.startMs ?? -Infinity;
+    if (startMs - firstMs < limit.perMs - evidence.slackMs)
+      yield { job, said: `made start ${limit.jobs + 1} between ${firstMs} and ${startMs}` };
+  }
+}
