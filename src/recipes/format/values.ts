@@ -122,6 +122,10 @@ export interface StoredCheckpoint {
   readonly errorFields?: Record<string, unknown> | undefined;
   /** The handler began another step after it saw this step's failure. */
   readonly isHandled?: true;
+  /** A `retry` has left this step in doubt. The rows that showed the reason may be gone. */
+  readonly isInDoubt?: true | undefined;
+  /** The time of the last `retry` that gave the step new attempts. */
+  readonly reopenedMs?: number | undefined;
   /** The outermost step around this one. `retry` reopens them together. */
   readonly outer?: string | undefined;
   /** In the row of a step's attempts: this step is a call of `child`, and waits for that job. */

@@ -1,9 +1,18 @@
 import { Prng } from '../../../src/lib/index.ts';
-import type { Action, Part, PlannedJob, Scenario, Service, WorkerOptions } from './scenario.ts';
+import type {
+  Action,
+  Edit,
+  Part,
+  PlannedJob,
+  Scenario,
+  Service,
+  WorkerOptions,
+} from './scenario.ts';
 
 /* Draws a scenario. Its theme makes one kind of trouble likely, and the rest is random. */
 
 const JOBS = 20;
+const EDITS = 12;
 /** Handlers for added jobs. One more serves the children. */
 const HANDLERS = 3;
 const MIXED: readonly Part['type'][] = [
@@ -58,6 +67,15 @@ const THEMES = {
   refunds: { parts: ['order'], actions: ['retry', 'retryAll'], options: { attempts: 2 } },
   children: { parts: ['child'], actions: ['retry', 'cancel'], options: { attempts: 2 } },
   outage: { parts: ['outage'], isPure: true },
+  tenants: { parts: MIXED, actions: ['kill', 'deploy', 'cancel'], grouped: 0.9, workers: 2 },
+  global: {
+    parts: ['step', 'plain', 'order', 'child'],
+    actions: ['kill', 'deploy'],
+    options: { globalConcurrency: 3 },
+    workers: 3,
+  },
+  edits: { parts: ['step', 'plain'], actions: ['kill', 'deploy'], workers: 2 },
+  names: { parts: ['step', 'child', 'approval'], actions: ['deploy'], workers: 1 },
   mixed: { parts: MIXED, actions: ['deploy', 'cancel', 'retry'] },
 } satisfies Record<string, Theme>;
 
@@ -79,7 +97,6 @@ class Drawing {
   readonly #name: ThemeName;
   readonly #theme: Theme;
   readonly #options: WorkerOptions;
-  #hasParallelSteps = false;
 
   constructor(seed: number, scale: number) {
     this.#seed = seed;
@@ -93,12 +110,23 @@ class Drawing {
   scenario(): Scenario {
     const handlers = Array.from({ length: HANDLERS }, () => this.#handler());
     const child: Part = { type: this.#pick('step', 'plain'), service: this.#service() };
-    const jobs = Array.from({ length: JOBS }, (_, at) => this.#job(at));
+    const isDrawn = (theme: ThemeName): boolean =>
+      this.#name === theme || (this.#theme.isPure !== true && this.#random.chance(0.15));
+    const groupConcurrency = isDrawn('tenants') ? this.#pick(1, 2, 2, 3) : null;
+    const jobs = Array.from({ length: JOBS }, (_, at) => this.#job(at, groupConcurrency !== null));
+    // The jobs of a schedule and of an unknown name use the rate, and the log does not show them.
+    const hasRate = this.#options.rate !== undefined;
+    const lacks = this.#name === 'names' && !hasRate;
     return {
       seed: this.#seed,
       theme: this.#name,
       handlers: [...handlers, [child]],
       jobs,
+      edits: isDrawn('edits') ? this.#edits() : [],
+      everyMs: isDrawn('names') && !hasRate ? 1_000 : null,
+      groupConcurrency,
+      names: lacks ? 'lacking' : isDrawn('names') ? 'all' : 'none',
+      hasOwnPolicies: this.#random.chance(0.3),
       workers: this.#theme.workers ?? this.#pick(1, 2, 3),
       options: this.#options,
       actions: this.#actions(),
@@ -151,7 +179,6 @@ class Drawing {
         return { type, service: this.#service(type === 'step') };
       case 'order': {
         const parcels = several(1, 2, 2);
-        this.#hasParallelSteps ||= parcels.length > 1;
         const deadlineMs = this.#random.chance(0.25) ? this.#ms(500, 2_000) : null;
         const refund = this.#service(true, 0.2);
         const afterRefund = this.#pick('rethrow', 'throwOwn', 'throwOwn', 'goOn');
@@ -223,19 +250,31 @@ class Drawing {
     return { ...service, ms: this.#ms(200, 400), trouble, options };
   }
 
-  #job(at: number): PlannedJob {
+  #job(at: number, hasLanes: boolean): PlannedJob {
     const isAbsence = this.#name === 'absence';
     const { grouped = this.#theme.isPure ? 0 : 0.15 } = this.#theme;
     const arrivalMs = this.#name === 'pauses' ? 10_000 : 3_000;
+    const group = this.#random.chance(grouped) ? `group-${this.#random.below(4)}` : null;
     return {
       name: `job-${at}`,
       handler: this.#random.below(HANDLERS),
       failures: this.#pick(0, 0, 0, 1, 2, this.#options.attempts, 6),
       atMs: this.#ms((arrivalMs * at) / JOBS),
-      group: this.#random.chance(grouped) ? `group-${this.#random.below(4)}` : null,
+      group,
+      priority: hasLanes && group !== null ? this.#pick(null, null, null, 1, 2) : null,
       approvalMs: this.#ms((isAbsence ? 10_000 : 0) + this.#random.below(6_000)),
       approval: this.#pick(true, null),
     };
+  }
+
+  #edits(): Edit[] {
+    let atMs = 0;
+    return Array.from({ length: EDITS }, (_, at) => {
+      atMs += this.#ms(50, 300, 800, 1_500);
+      const [key, delayMs] = [this.#pick('doc-a', 'doc-b'), this.#ms(0, 0, 600)];
+      const failures = this.#pick(0, 0, 1);
+      return { name: `edit-${at}`, handler: HANDLERS, failures, key, atMs, delayMs };
+    });
   }
 
   #actions(): Scenario['actions'] {
@@ -259,9 +298,7 @@ class Drawing {
     if (type === 'cancel' || type === 'kill') return { type, pick };
     if (type === 'deploy')
       return { type, pick, gapMs: this.#random.chance(0.5) ? null : this.#ms(0, 3_000) };
-    // Known faults after `from` on one of two parallel steps: a replay can wait for the stored refund
-    // through a pause, and after a deadline a second `retry` can reopen the other step.
-    return { type, pick, namesStep: this.#random.chance(0.3) && !this.#hasParallelSteps };
+    return { type, pick, namesStep: this.#random.chance(0.3) };
   }
 
   #pick<const T>(...choices: readonly T[]): T {

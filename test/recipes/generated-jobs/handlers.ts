@@ -2,7 +2,13 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { KvError } from '../../../src/api/index.ts';
 import type { Clerk } from '../../../src/client/index.ts';
 import { onAbort } from '../../../src/io/index.ts';
-import { type Job, type JobRun, semaphore, withLock } from '../../../src/recipes/index.ts';
+import {
+  type Job,
+  type JobOptions,
+  type JobRun,
+  semaphore,
+  withLock,
+} from '../../../src/recipes/index.ts';
 import type { Abort, Log, Process, Span } from './log.ts';
 import type { JobData, Part, Scenario, Service } from './scenario.ts';
 
@@ -166,8 +172,9 @@ export class HandlerRun {
   async #child({ handler, isCaught }: PartOf<'child'>, name: string): Promise<void> {
     const { data } = this.#job;
     const own: JobData = { name: `${data.name}/${name}`, handler, failures: data.failures };
+    const options = jobOptionsOf(this.#outside.scenario, own);
     try {
-      await this.#logged({ kind: 'child', name }, () => this.#tools.child(name, own));
+      await this.#logged({ kind: 'child', name }, () => this.#tools.child(name, own, options));
     } catch (error) {
       if (!isCaught) throw error;
     }
@@ -314,6 +321,21 @@ interface About {
 const BANK = { permits: 2 };
 const NOTED = Promise.resolve('noted');
 const postponements = new WeakSet<object>();
+
+/** The name and the policy that each job of a scenario gets. */
+export function jobOptionsOf(scenario: Scenario, { handler }: JobData): JobOptions {
+  const { attempts, backoffMs, backoffMsMax, timeoutMs } = scenario.options;
+  const policy = {
+    attempts,
+    backoffMs,
+    backoffMsMax,
+    ...(timeoutMs && { jobTimeoutMs: timeoutMs }),
+  };
+  return {
+    ...(scenario.names !== 'none' && { name: `handler-${handler}` }),
+    ...(scenario.hasOwnPolicies && policy),
+  };
+}
 
 /** A search may find nothing, so some results are null. */
 export function resultOf({ name, failures }: Pick<JobData, 'name' | 'failures'>): string | null {

@@ -60,6 +60,7 @@ export interface Span {
 /** A call by the operator, or by another service. */
 export type Call = { readonly startMs: number; readonly endMs: number } & (
   | { readonly type: 'add' | 'cancel'; readonly job: string }
+  | { readonly type: 'edit'; readonly job: string; readonly key: string; readonly delayMs: number }
   | { readonly type: 'send'; readonly job: string; readonly name: string; readonly sent: boolean }
   | {
       readonly type: 'retry';
@@ -92,6 +93,12 @@ export class Log {
   readonly ids = new Map<string, string>();
   /** The answer of `inspect` for each job at the end. */
   readonly ends = new Map<string, JobDetails | null>();
+  /** The jobs for which `onCompleted` came. */
+  readonly completed: string[] = [];
+  /** The commits of the schedule's jobs, by their due time since the first one. */
+  readonly ticks = new Map<number, number>();
+  /** The last workers were stopped after this time. */
+  idleMs = Infinity;
   /** The time in which the store stood still. */
   outage: { readonly startMs: number; readonly endMs: number } | null = null;
   readonly #zeroMs = Date.now();

@@ -1,10 +1,10 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { KvError } from '../../../src/api/index.ts';
 import type { Clerk } from '../../../src/client/index.ts';
-import { type Queue, queue } from '../../../src/recipes/index.ts';
-import { HandlerRun, type Outside } from './handlers.ts';
+import { type JobHandler, type Queue, queue } from '../../../src/recipes/index.ts';
+import { HandlerRun, jobOptionsOf, type Outside } from './handlers.ts';
 import { Log, type Process } from './log.ts';
-import type { Action, JobData, PlannedJob, Scenario } from './scenario.ts';
+import type { Action, Edit, JobData, PlannedJob, Scenario } from './scenario.ts';
 
 /* Plays a scenario on any store, in virtual or in real time, with the public interface only. */
 
@@ -14,6 +14,11 @@ const SAMPLES_PER_SUMMARY = 2;
 const SILENCE_MS = 90_000;
 /** Pending jobs go round in circles if the scenario lasts so long. */
 const SCENARIO_MS_MAX = 1_800_000;
+/** The life of a scenario's schedule. */
+const SCHEDULE_MS = 14_000;
+const TICK: JobData = { name: 'tick', handler: -1, failures: 0 };
+/** Workers have these if the jobs bring their own. */
+const OTHER_POLICY = { attempts: 50, backoffMs: 100_000, backoffMsMax: 100_000 };
 
 /** The connection of one process. */
 export interface Link {
@@ -45,6 +50,7 @@ class Play implements Outside {
   readonly scenario: Scenario;
   readonly log = new Log();
   readonly #rig: Rig;
+  readonly #clerk: Clerk;
   readonly #jobs: Queue<JobData>;
   readonly #workers = new Set<Worker>();
   /** Planned calls that have not ended. */
@@ -55,6 +61,7 @@ class Play implements Outside {
   constructor(scenario: Scenario, rig: Rig, clerk: Clerk) {
     this.scenario = scenario;
     this.#rig = rig;
+    this.#clerk = clerk;
     this.#jobs = this.#queueOf(clerk);
   }
 
@@ -62,6 +69,8 @@ class Play implements Outside {
     const { scenario, log } = this;
     for (let started = 0; started < scenario.workers; started++) await this.#startWorker();
     for (const job of scenario.jobs) this.#after(job.atMs, () => this.#add(job));
+    this.#after(0, () => this.#edit(scenario.edits));
+    const firstTickMs = await this.#schedule();
     for (const action of scenario.actions) this.#after(action.atMs, () => this.#act(action));
     try {
       let isIdle = await this.#watch();
@@ -71,7 +80,11 @@ class Play implements Outside {
         isIdle = await this.#watch();
       }
       for (const [name, id] of log.ids) log.ends.set(name, await this.#jobs.inspect(id));
+      const prefix = `ticks-${scenario.seed}/`;
+      for (const { key, value } of (await this.#clerk.range({ prefix })).entries)
+        log.ticks.set(Date.parse(key.split('@')[1] ?? '') - firstTickMs, Number(value));
     } finally {
+      log.idleMs = log.nowMs;
       await Promise.all([...this.#workers].map((worker) => this.#stop(worker)));
     }
     return log;
@@ -98,7 +111,8 @@ class Play implements Outside {
         this.#jobs.list('ready'),
         log.samples.length % SAMPLES_PER_SUMMARY === 0 ? this.#jobs.summary() : null,
       ]);
-      const ready = new Map(jobs.map(({ id, data, runs }) => [data?.name ?? id, runs]));
+      const logged = jobs.filter(({ data }) => data?.name !== TICK.name);
+      const ready = new Map(logged.map(({ id, data, runs }) => [data?.name ?? id, runs]));
       log.samples.push({ startMs, endMs: log.nowMs, ready, summary });
       if (hasTasks || log.spans.length > spans) [activeMs, spans] = [log.nowMs, log.spans.length];
       if (summary === null || hasTasks) continue;
@@ -119,10 +133,38 @@ class Play implements Outside {
     });
   }
 
-  async #add({ name, handler, failures, group, approvalMs, approval }: PlannedJob): Promise<void> {
-    const { log } = this;
-    const startMs = log.nowMs;
-    await this.#jobs.add({ name, handler, failures }, { id: name, ...(group && { group }) });
+  /** Returns the first due time, as a wall time. */
+  async #schedule(): Promise<number> {
+    const { everyMs, names } = this.scenario;
+    if (everyMs === null) return 0;
+    const spec = { everyMs, catchUp: 'all', data: TICK } as const;
+    const named = names === 'none' ? spec : { ...spec, name: 'tick' };
+    const { nextAt } = await this.#jobs.schedule('tick', named);
+    this.#after(SCHEDULE_MS / 2, async () => void (await this.#jobs.schedule('tick', named)));
+    this.#after(SCHEDULE_MS, async () => void (await this.#jobs.unschedule('tick')));
+    return nextAt.getTime();
+  }
+
+  async #edit(edits: readonly Edit[]): Promise<void> {
+    const { log, scenario } = this;
+    for (const { key, atMs, delayMs, ...data } of edits) {
+      await sleep(Math.max(0, atMs - log.nowMs));
+      const [startMs, deduplication] = [log.nowMs, { id: key, replace: true }];
+      await this.#jobs.add(data, { ...jobOptionsOf(scenario, data), deduplication, delayMs });
+      log.calls.push({ type: 'edit', job: data.name, key, delayMs, startMs, endMs: log.nowMs });
+    }
+  }
+
+  async #add(planned: PlannedJob): Promise<void> {
+    const { name, handler, failures, group, priority, approvalMs, approval } = planned;
+    const [{ log, scenario }, { groupConcurrency }] = [this, this.scenario];
+    const [startMs, data] = [log.nowMs, { name, handler, failures }];
+    await this.#jobs.add(data, {
+      ...jobOptionsOf(scenario, data),
+      id: name,
+      ...(group && { group, ...(groupConcurrency && { groupConcurrency }) }),
+      ...(priority && { priority }),
+    });
     log.ids.set(name, name);
     log.calls.push({ type: 'add', job: name, startMs, endMs: log.nowMs });
     for (const [at, { type }] of (this.scenario.handlers[handler] ?? []).entries()) {
@@ -209,11 +251,22 @@ class Play implements Outside {
     };
     log.processes.push(process);
     const place = { outside: this, process, clerk: link.clerk };
-    const working = this.#queueOf(link.clerk).work(
-      (job, tools) => new HandlerRun(place, job, tools).run(),
-      // The log has each error already.
-      { ...scenario.options, signal: stopping.signal, onError() {} },
+    const handler: JobHandler<JobData> = (job, tools) =>
+      job.data.name === TICK.name
+        ? void tools.tx.increment(`ticks-${scenario.seed}/${job.id}`)
+        : new HandlerRun(place, job, tools).run();
+    const names = ['tick', ...scenario.handlers.map((_, at) => `handler-${at}`)].filter(
+      (name) => scenario.names === 'all' || this.#isDeployed || name !== 'handler-0',
     );
+    const byName = Object.fromEntries(names.map((name) => [name, handler]));
+    const { timeoutMs: _, ...untimed } = scenario.options;
+    const working = this.#queueOf(link.clerk).work(scenario.names === 'none' ? handler : byName, {
+      ...(scenario.hasOwnPolicies ? { ...untimed, ...OTHER_POLICY } : scenario.options),
+      signal: stopping.signal,
+      // The log has each error already.
+      onError() {},
+      onCompleted: (_result, { data }) => log.completed.push(data.name),
+    });
     const ended = this.#guard(
       working.catch((error: unknown) => {
         if (!process.isKilled) throw error;

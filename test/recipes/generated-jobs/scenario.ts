@@ -58,9 +58,17 @@ export interface JobData {
 export interface PlannedJob extends JobData {
   readonly atMs: number;
   readonly group: string | null;
+  readonly priority: number | null;
   /** The time from its `add` to its approvals, and their data. */
   readonly approvalMs: number;
   readonly approval: true | null;
+}
+
+/** A debounced `add` for one of a few documents. It runs the children's handler. */
+export interface Edit extends JobData {
+  readonly key: string;
+  readonly atMs: number;
+  readonly delayMs: number;
 }
 
 /** `pick`, from 0 to 1, chooses among the workers, jobs or steps that exist at that time. */
@@ -73,6 +81,7 @@ export type Action = { readonly pick: number } & (
 
 export interface WorkerOptions {
   readonly concurrency: number;
+  readonly globalConcurrency?: number;
   readonly prefetch: number;
   readonly rate?: { readonly jobs: number; readonly perMs: number };
   readonly timeoutMs?: number;
@@ -87,6 +96,15 @@ export interface Scenario {
   readonly theme: string;
   readonly handlers: readonly (readonly Part[])[];
   readonly jobs: readonly PlannedJob[];
+  readonly edits: readonly Edit[];
+  /** The interval of a stored schedule; null for none. */
+  readonly everyMs: number | null;
+  /** The limit of each group; null for one job at a time, in order. */
+  readonly groupConcurrency: number | null;
+  /** Jobs have the names of their handlers. `lacking`: the first release lacks the first one. */
+  readonly names: 'none' | 'all' | 'lacking';
+  /** Each job brings the attempts, backoff and timeout of `options`. The workers have others. */
+  readonly hasOwnPolicies: boolean;
   readonly workers: number;
   readonly options: WorkerOptions;
   readonly actions: readonly (Action & { readonly atMs: number })[];

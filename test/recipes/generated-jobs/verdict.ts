@@ -1,6 +1,6 @@
 import { drawScenario } from './draw.ts';
 import { judge } from './oracles/index.ts';
-import { partsOf } from './oracles/oracle.ts';
+import { type Evidence, partsOf } from './oracles/oracle.ts';
 import { runScenario } from './run.ts';
 import { withVirtualRig } from './virtual-rig.ts';
 
@@ -19,11 +19,17 @@ export interface Verdict {
 export async function verdictOf(seed: number): Promise<Verdict> {
   const scenario = drawScenario(seed);
   const log = await withVirtualRig((rig) => runScenario(scenario, rig));
-  const evidence = { scenario, log, slackMs: SLACK_MS };
-  const violations = judge(evidence);
+  const replay = `SEED=${seed} npx vitest run test/recipes/generated-jobs/jobs-virtual`;
+  return verdictOn({ scenario, log, slackMs: SLACK_MS }, replay);
+}
+
+/** Only the checks whose `ORACLE/CHECK` fits `chosen` count. */
+export function verdictOn(evidence: Evidence, replay: string, chosen = /^/): Verdict {
+  const { scenario, log } = evidence;
+  const violations = judge(evidence).filter(({ oracle }) => chosen.test(oracle));
   const lines = [
     ...violations.map(({ oracle, job, said }) => `${oracle}: ${job} ${said}`),
-    `replay: SEED=${seed} npx vitest run test/recipes/generated-jobs/jobs-virtual`,
+    `replay: ${replay}`,
     `theme ${scenario.theme}, options ${JSON.stringify(scenario.options)}`,
     ...[...new Set(violations.map(({ job }) => job))].flatMap((job) => [
       `${job}: ${JSON.stringify(partsOf(evidence, job))}`,

@@ -264,7 +264,14 @@ async function tryRetry(
     (options.force === true ? null : await parentsRefusal(store, keys, failure, calls));
   if (refusal !== null) return refusal;
   const compares = [fenceOf({ entry })];
-  const reopened = plan.reopened(options).map((name) => reopenStep(keys, failure, rows, name));
+  const names = plan.reopened(options);
+  const reopened = names.map((name) => reopenStep(keys, failure, rows, name));
+  // The last steps are sent first, so the doubt is stored before its reason is deleted.
+  for (const [name, { createRevision: _, ...row }] of rows.retries) {
+    const put = keys.checkpointsOf(id, failure.order, 'retries') + name;
+    if (plan.inDoubt.includes(name) && !names.includes(name))
+      reopened.push([{ put, value: encode({ ...row, isInDoubt: true }) }]);
+  }
   while (reopened.length > QUEUE_LIMITS.largeJobsMax) {
     const success = reopened.splice(-QUEUE_LIMITS.largeJobsMax).flat();
     if (!(await store.txn({ compares, success }, calls).catch(failPreparation)).succeeded)
@@ -297,7 +304,7 @@ function reopenStep(keys: Keys, { id, order }: StoredFailure, rows: JobRows, nam
     { delete: keys.checkpointsOf(id, order) + name },
     {
       put: keys.checkpointsOf(id, order, 'retries') + name,
-      value: encode({ atMs, attempts: 0, errors, child }),
+      value: encode({ atMs, attempts: 0, errors, child, reopenedMs: Date.now() }),
     },
   ];
 }

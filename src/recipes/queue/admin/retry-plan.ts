@@ -44,7 +44,8 @@ export class RetryPlan {
     this.inDoubt = this.open.filter((name) =>
       this.#isHandled(name)
         ? failedSteps?.includes(name)
-        : !this.#isThrown(name) && (retries.get(name)?.atMs ?? 0) <= lastChoiceMs,
+        : retries.get(name)?.isInDoubt === true ||
+          (!this.#isThrown(name) && (retries.get(name)?.atMs ?? 0) <= lastChoiceMs),
     );
   }
 
@@ -90,9 +91,13 @@ export class RetryPlan {
     const handledEnds = this.open.flatMap((name) =>
       this.#isHandled(name) ? (steps.get(name)?.atMs ?? []) : [],
     );
-    const followed = [...waitEnds, ...stepEnds].filter((endMs) => endMs <= lastStartMs);
-    // A quick step can end while its siblings begin, and that is no race.
-    const { togetherMs } = QUEUE_LIMITS;
-    return Math.max(-1, ...handledEnds, ...followed.map((endMs) => endMs - togetherMs));
+    const isFollowed = (endMs: number): boolean => endMs <= lastStartMs;
+    return Math.max(
+      -1,
+      ...handledEnds,
+      ...waitEnds.filter(isFollowed).map((endMs) => endMs - 1),
+      // A quick step can end while its siblings begin, and that is no race.
+      ...stepEnds.filter(isFollowed).map((endMs) => endMs - QUEUE_LIMITS.togetherMs),
+    );
   }
 }

@@ -164,7 +164,7 @@ export async function recordAttempt(
   const { timeoutMs: _, ...own } = step.options;
   const context = withOptions(call.context, own);
   const [key, retries] = [store.keyOf('steps', name), store.keyOf('retries', name)];
-  const { attempts = 0, errors = [] } = store.get(retries) ?? {};
+  const { attempts = 0, errors = [], isInDoubt, reopenedMs } = store.get(retries) ?? {};
   const job = shownJob(call.taken.job, call.calls);
   const end = await endOf(step, error, () => mayRetry(context, job, error));
   const next = nextState({ attempts }, end, policyOf(context));
@@ -179,6 +179,8 @@ export async function recordAttempt(
     errorFields: action === 'retry' ? detailsOf(error) : undefined,
     dueMs,
     outer: step.outer,
+    isInDoubt,
+    reopenedMs,
   };
   if (action === 'fail') {
     const outcome = {

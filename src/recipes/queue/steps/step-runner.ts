@@ -424,9 +424,11 @@ export class StepRunner {
     if (dueMs === null && (this.#usesSteps || !waits.hasReturned)) await failures.markHandled();
   }
 
-  async #deliver({ store, key, what }: Request, row: StoredCheckpoint): Promise<void> {
+  async #deliver({ store, key, name, what }: Request, row: StoredCheckpoint): Promise<void> {
     this.#checkOpen(what);
-    await store.order.deliver(key, row.startedMs ?? row.atMs);
+    // A reopened step has not overlapped with the refund that followed its failure.
+    const reopenedMs = store.get(store.keyOf('retries', name))?.reopenedMs ?? 0;
+    await store.order.deliver(key, Math.max(row.startedMs ?? row.atMs, reopenedMs));
     this.#checkOpen(what);
   }
 

@@ -89,19 +89,23 @@ export class StoppingRuns {
   }
 }
 
-/** Resolves when no other job of this one's group still executes, or when `isOver` says so. */
+/** Resolves when no other job of the group still executes, or at `isOver`. True if it waited. */
 export async function untilGroupIsQuiet(
   { clerk, clock, keys, signal }: WorkerContext,
   { entry, job }: Located,
   { slot, isOver }: { readonly slot: Slot; readonly isOver: () => boolean },
-): Promise<void> {
+): Promise<boolean> {
   for (let looks = 0; !isOver(); looks++) {
     const { entries } = await clerk.range({ prefix: keys.stopping }, withoutTimeout(signal));
     const isHeld = entries.some(
       (mark) => groupOf(keys, mark) === job.group && orderOf(mark.key) !== orderOf(entry.key),
     );
-    if (!isHeld) return void (await slot.reclaim(false));
+    if (!isHeld) {
+      await slot.reclaim(false);
+      return looks > 0;
+    }
     slot.lend();
     await sleep(clock, backoffMs(looks, QUEUE_LIMITS.groupLookPause), signal);
   }
+  return false;
 }

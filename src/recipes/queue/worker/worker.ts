@@ -369,8 +369,12 @@ class Worker {
         return this.#forget(run);
       }
       if (taken.job.limit !== undefined) this.#keepFillingLanes();
-      if (taken.job.group !== null && this.#fetcher.mayBeHeld.has(taken.entry))
-        await untilGroupIsQuiet(this.#context, taken, { slot: this.#slots.of(run), isOver });
+      if (taken.job.group !== null && this.#fetcher.mayBeHeld.has(taken.entry)) {
+        const wait = { slot: this.#slots.of(run), isOver };
+        // After a wait, the take lies too far back to count for the rate.
+        if (await untilGroupIsQuiet(this.#context, taken, wait))
+          await this.#fetcher.bookRetry(this.#draining.signal);
+      }
       if (this.#prefetch > 0 && taken.job.deaths !== undefined)
         await recordStart(this.#context, taken);
       await this.#services.scheduler.turn();

@@ -38,6 +38,7 @@ function isStoppedWithin(evidence: Evidence, span: Span, ms: number): boolean {
 
 export function* groupOverlap(evidence: Evidence): Iterable<Finding> {
   const { log, scenario, slackMs } = evidence;
+  if ((scenario.groupConcurrency ?? 1) > 1) return;
   const groups = new Map(scenario.jobs.map(({ name, group }) => [name, group]));
   const working = [...log.of('attempt'), ...log.of('effect')].filter(({ job }) => groups.get(job));
   for (const earlier of working) {

@@ -13,9 +13,14 @@ export function* starved(evidence: Evidence): Iterable<Finding> {
     counts.set(job, (counts.get(job) ?? 0) + 1);
     return (counts.get(job) ?? 0) > FREE_STARTS;
   });
+  // A higher priority always goes first.
+  const rankOf = (job: string): number =>
+    evidence.scenario.jobs.find(({ name }) => name === job)?.priority ?? Infinity;
   const repeatsMax = REPEATS_PER_JOB * evidence.log.ids.size;
   for (const { job, fromMs, toMs } of readyTimesOf(evidence)) {
-    const { length } = repeats.filter(({ startMs }) => fromMs < startMs && startMs < toMs);
+    const { length } = repeats.filter(
+      (each) => fromMs < each.startMs && each.startMs < toMs && rankOf(each.job) >= rankOf(job),
+    );
     if (length > repeatsMax)
       yield { job, said: `was ready from ${fromMs} to ${toMs}, while others ran ${length} times` };
   }

@@ -3,6 +3,8 @@ import { attemptsMaxOf, type Evidence, type Finding, type ReadyTime, startsOf } 
 
 /** A worker may lose a race for the rate, or wait for a frozen one: together a second and a half. */
 const IDLE_MS_MAX = 1_500;
+/** The default lease, and a second for its end. */
+export const TAKEOVER_MS = 11_000;
 
 /** Finds the jobs that lacked only a worker, while a worker had nothing to do. */
 export function* needlessWaits(evidence: Evidence, times: readonly ReadyTime[]): Iterable<Finding> {
@@ -23,7 +25,7 @@ export function* needlessWaits(evidence: Evidence, times: readonly ReadyTime[]):
 /** Tells whether a worker could have begun a job at a time. */
 function freeSlotsOf(evidence: Evidence): (atMs: number) => boolean {
   const { log, scenario } = evidence;
-  const { concurrency, rate } = scenario.options;
+  const { concurrency, globalConcurrency, rate } = scenario.options;
   const [starts, known] = [startsOf(evidence), new Map<number, boolean>()];
   const isFree = (atMs: number): boolean => {
     const active = log.spans.filter((span) => isActiveAt(span, atMs));
@@ -35,6 +37,15 @@ function freeSlotsOf(evidence: Evidence): (atMs: number) => boolean {
         atMs,
       ),
     );
+    if (globalConcurrency !== undefined) {
+      // A dead worker's jobs count until its lease ends, and so does one that waits for its group.
+      const isCrash = log.processes.some(
+        ({ isKilled, endMs }) => isKilled && endMs <= atMs && atMs < endMs + TAKEOVER_MS,
+      );
+      const stopping = log.spans.filter(({ abortMs, endMs }) => abortMs <= atMs && atMs < endMs);
+      const taken = new Set([...runs, ...stopping.filter(isWork).map(({ run }) => run)]);
+      if (isCrash || taken.size >= globalConcurrency) return false;
+    }
     return log.processes.some(
       (process) =>
         process.startMs <= atMs &&
@@ -53,6 +64,10 @@ function freeSlotsOf(evidence: Evidence): (atMs: number) => boolean {
     if (!known.has(atMs)) known.set(atMs, !isOutage(atMs) && !isLimited(atMs) && isFree(atMs));
     return known.get(atMs) === true;
   };
+}
+
+function isWork({ kind }: Span): boolean {
+  return kind === 'attempt' || kind === 'effect';
 }
 
 /** A run needs its slot unless it only waits for a step's next attempt, outside any lock. */

@@ -1,6 +1,7 @@
 import { miscounted, wrongCatch } from './attempts.ts';
 import { dividedSection, groupOverlap, skippedFinally } from './exclusion.ts';
 import { starved } from './fairness.ts';
+import { lostEdit, missedTick, overLimit, wrongHook } from './options.ts';
 import type { Check, Evidence, Finding } from './oracle.ts';
 import { concurrency, idleSlot, rate, slowReplay } from './pauses.ts';
 import { childAfterParent, repeatedStep, shippedAfterRefund, uselessRetry } from './retries.ts';
@@ -13,7 +14,7 @@ import {
   unseenWait,
 } from './waking.ts';
 
-/** The six oracles, each with its checks. */
+/** The six oracles of steps and the one of options, each with its checks. */
 const ORACLES: Readonly<Record<string, Readonly<Record<string, Check>>>> = {
   pauses: { idleSlot, slowReplay, concurrency, rate },
   waking: { stranded, lateWake, uncounted, unseenWait, mistakenEvent, mistakenChild },
@@ -21,6 +22,7 @@ const ORACLES: Readonly<Record<string, Readonly<Record<string, Check>>>> = {
   exclusion: { dividedSection, skippedFinally, groupOverlap },
   attempts: { miscounted, wrongCatch },
   retries: { shippedAfterRefund, childAfterParent, repeatedStep, uselessRetry },
+  options: { overLimit, lostEdit, missedTick, wrongHook },
 };
 
 export interface Violation extends Finding {

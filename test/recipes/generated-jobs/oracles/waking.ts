@@ -1,12 +1,9 @@
 import { resultOf } from '../handlers.ts';
 import { overMs, type Span } from '../log.ts';
-import { needlessWaits } from './free-slots.ts';
+import { needlessWaits, TAKEOVER_MS } from './free-slots.ts';
 import { cancelMsOf, type Evidence, type Finding, partOf, type ReadyTime } from './oracle.ts';
 
 /* No job waits without something that will wake it. Every state shows in the counts. */
-
-/** The default lease, and a second for its end. */
-const TAKEOVER_MS = 11_000;
 
 /** Each awaited event has been sent and each service recovers, so each job must end. */
 export function* stranded(evidence: Evidence): Iterable<Finding> {
@@ -39,13 +36,19 @@ export function* lateWake(evidence: Evidence): Iterable<Finding> {
   const times = [...log.of('wait'), ...log.of('child')].flatMap((call): ReadyTime[] => {
     const { job, name, abort, abortMs } = call;
     const toMs = log.of('run', job).find(({ startMs }) => startMs >= abortMs)?.startMs;
-    if (abort !== 'other' || toMs === undefined) return [];
+    if (abort !== 'other' || toMs === undefined || hasLimit(evidence, job)) return [];
     const sent = log.callsOf('send').find((it) => it.job === job && it.name === name && it.sent);
     const fromMs = Math.max(abortMs, sent?.endMs ?? childEndMsOf(evidence, call));
     // A crashed worker keeps its jobs and its tasks until its lease ends.
     return killMs < toMs && fromMs < killMs + TAKEOVER_MS ? [] : [{ job, fromMs, toMs }];
   });
   yield* needlessWaits(evidence, times);
+}
+
+/** Such a job needs a place in its group too, when it wakes. */
+function hasLimit({ scenario }: Evidence, job: string): boolean {
+  const planned = scenario.jobs.find(({ name }) => name === job);
+  return scenario.groupConcurrency !== null && typeof planned?.group === 'string';
 }
 
 /** The end of the child's last run, if the parent's next run has got an outcome. */
