@@ -236,7 +236,7 @@ export const ROWS: Readonly<Record<string, Row>> = {
   ),
   'queue.add, which replaces data': {
     async prepare(clerk) {
-      await queue(clerk, 'q').add('old', { ...DEBOUNCED, id: 'a' });
+      await queue(clerk, 'q').add('old', { ...DEBOUNCED, deduplication: { id: 'doc' }, id: 'a' });
       return (calls) => queue(clerk, 'q').add('mine', { ...calls, ...DEBOUNCED });
     },
     rival: (admin) => queue(admin, 'q').reschedule('a', 2 * LONG_MS),

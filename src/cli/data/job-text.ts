@@ -13,7 +13,7 @@ import { brief, counted, safeJson, shown } from './shown.ts';
 
 const COUNTS = ['ready', 'waiting', 'delayed', 'running', 'failed', 'workers'] as const;
 const LISTED = ['id', 'name', 'group', 'priority', 'added', 'due', 'failed', 'attempts', 'runs'];
-const WAITS = ['sleep', 'waits for', 'retries step', 'running since', 'in step'];
+const WAITS = ['sleep', 'waits for', 'retries step', 'after job', 'running since', 'in step'];
 const DUE = { step: 'next attempt at', sleep: 'until', event: 'times out at' } as const;
 
 export interface ListedQueue extends QueueReport {
@@ -74,7 +74,7 @@ export function errorsText(groups: readonly ErrorGroup[], failed: number): strin
 export function skippedText({ skipped, steps }: RetryReport): string {
   const left = `${counted(skipped, 'job')} left`;
   if (steps.length === 0)
-    return `${left}, in which a step of --from has not failed, or whose parent has gone on`;
+    return `${left}, in which a step of --from has not failed, or which a parent or a newer job has passed`;
   const reason = `the handler may have acted on the failure of ${steps.map(word).join(', ')}`;
   return `${left}, because ${reason}; look at one, then add --from STEP or --force`;
 }
@@ -183,6 +183,7 @@ function factsOf(
     sleep: job.sleep && word(job.sleep),
     'waits for': job.waitsFor.map(word).join(', '),
     'retries step': job.retryingStep && word(job.retryingStep),
+    'after job': job.after && word(job.after),
     data: value(job.data),
     result: value(job.result),
     error: job.error && long(job.error),

@@ -58,7 +58,14 @@ export interface StoredJob {
   /** The span of the `add`, as `TRACE-SPAN-FLAGS`. */
   readonly trace?: string | undefined;
   /** The job that waits for this one, with the name of its call of `child`. */
-  readonly parent?: (JobAddress & { readonly order: string; readonly name: string }) | undefined;
+  readonly parent?: Parent | undefined;
+}
+
+interface Parent extends JobAddress {
+  readonly order: string;
+  readonly name: string;
+  /** The queues and groups that it and its own ancestors keep busy. */
+  readonly groups?: readonly (readonly [queue: string, group: string])[] | undefined;
 }
 
 type JobPolicy = {
@@ -74,6 +81,8 @@ export interface GroupLimit {
 export interface StoredSchedule {
   /** The first due time that has no job yet. */
   readonly nextMs: number;
+  /** The timing was changed then, while `nextMs` was overdue. It counts from that time. */
+  readonly changedMs?: number | undefined;
   readonly cron?: string | undefined;
   readonly timezone?: string | undefined;
   readonly everyMs?: number | undefined;

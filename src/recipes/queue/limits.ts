@@ -53,15 +53,17 @@ export const QUEUE_LIMITS = {
   childReadMs: 5 * 60_000,
   childReadsPerPause: 6,
   /** Pause of a job that a worker cannot begin yet. */
-  deferralPause: { firstMs: 250, maxMs: 30_000 },
+  deferralPause: { firstMs: 1_000, maxMs: 30_000 },
+  /** For an unknown name, it grows by this with each such job that a worker has just met. */
+  deferralMsPerJob: 10,
   groupConcurrencyMax: 1_000,
   /** A producer remembers the next lane of so many groups. */
   rememberedGroupsMax: 1_000,
   /** A worker looks this often for jobs behind its running ones; less often with many groups. */
   laneLookMs: 1_000,
   laneLookMsPerGroup: 20,
-  /** Longest pause of a worker after another has won the room of `globalConcurrency`. */
-  globalRacePauseMs: 20,
+  /** Longest pause of a worker after others have won the room of `globalConcurrency`. */
+  roomPause: { firstMs: 10, maxMs: 800 },
   /** Jobs in one page of `clear`. */
   clearedJobs: 240,
   /** Pause between two rounds of housekeeping. It also grows with the keys to read. */

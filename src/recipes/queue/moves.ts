@@ -40,14 +40,19 @@ export function forget(keys: Keys, id: string): Step[] {
   return [{ delete: keys.id(id) }, tidy(keys.checkpointsOf(id, null))];
 }
 
-/** Deletes the deduplication key of a job, unless a newer job has it. Null if it has none. */
+/**
+ * Deletes the deduplication key of a job, unless a newer job has it. A successor gives it back to
+ * the job that it waits for. Null if the job has no key.
+ */
 export function freeKey(
   keys: Keys,
-  { id, deduplication }: StoredJob,
+  { id, deduplication, after }: StoredJob,
 ): { compares: Condition[]; success: Step[] } | null {
   if (deduplication === undefined) return null;
   const key = keys.unique + deduplication;
-  return { compares: [{ key, value: encode({ jobId: id }) }], success: [{ delete: key }] };
+  const step =
+    after === undefined ? { delete: key } : { put: key, value: encode({ jobId: after }) };
+  return { compares: [{ key, value: encode({ jobId: id }) }], success: [step] };
 }
 
 /** A job that no longer waits for anything. */

@@ -3,7 +3,7 @@ import type { AddOptions } from './producer/options.ts';
 import type { AddOutcome } from './producer/producer.ts';
 import { type Queue, type QueueOptions, queue } from './queue.ts';
 import type { Schedule, ScheduleSpec } from './schedules.ts';
-import type { Job, JobHandler, QueueWorker, WorkOptions } from './worker/context.ts';
+import type { Job, JobHandler, JobRun, QueueWorker, WorkOptions } from './worker/context.ts';
 
 /** The data and the result of each name. */
 export type JobTypes<Jobs> = { readonly [Name in keyof Jobs]: { data: unknown; result?: unknown } };
@@ -35,7 +35,7 @@ export interface NamedQueue<Jobs extends JobTypes<Jobs>, D extends ValueAs = 'te
     options: AddOptions & { readonly name: Name },
   ): Promise<AddOutcome & { readonly id: JobId<ResultOf<Jobs, Name>> }>;
   work(
-    handlers: NamedHandlers<Jobs, D>,
+    handlers: NamedHandlers<Jobs, D> | ((job: NamedJob<Jobs>, run: JobRun<D>) => unknown),
     options?: WorkOptions<DataOf<Jobs>, unknown, NamedJob<Jobs>>,
   ): QueueWorker;
   result<Result>(id: JobId<Result>, options?: Pick<CallOptions, 'signal'>): Promise<Result>;

@@ -1,3 +1,4 @@
+import { KvError } from '../../api/index.ts';
 import type { CallOptions, Clerk, ValueAs } from '../../client/index.ts';
 import { BOOLEAN, check, checkOptions, KEEP, NAME, SIGNAL } from '../arguments.ts';
 import { contextOf } from '../context.ts';
@@ -165,6 +166,10 @@ export function queue(owner: Clerk, name: string, options: QueueOptions = {}): Q
     async add(data, given = {}) {
       checkOptions(`${keys.what}: add`, given, ADD_RULES);
       checkDeduplication('add', given);
+      if (given.id !== undefined && given.deduplication?.replace === true) {
+        const said = 'give id or replace, not both, because a taken id would lose the last edit';
+        throw new KvError('INVALID_ARGUMENT', `${keys.what}: add: ${said}`);
+      }
       return await traceAdd(keys, given, (trace) => producer.add(data, given, { trace }));
     },
     async send(id, event, data, given = {}) {

@@ -37,6 +37,18 @@ test.each([
   }),
 );
 
+test('a changed timing counts from the change, also if a job is overdue', () =>
+  withQueue(async ({ jobs, work }) => {
+    const ids: string[] = [];
+    await wait(90_000, await jobs.schedule('s', { everyMs: 60_000, catchUp: 'all' }));
+    await jobs.schedule('s', { everyMs: 2_000, catchUp: 'all' });
+    await wait(
+      5_000,
+      work(({ id }) => ids.push(id)),
+    );
+    expect(ids).toHaveLength(3);
+  }));
+
 test('clear empties a running queue, and leaves running jobs and other names', () =>
   withQueue(async ({ clerk, jobs, work, end }) => {
     await jobs.add(1, { id: 'a' });

@@ -105,7 +105,15 @@ export async function upsertSchedule(
     // Each deployment may store a schedule again. That must neither skip nor postpone a job.
     const isSame = old?.cron === cron && old?.timezone === timezone && old?.everyMs === everyMs;
     const nextMs = old !== null && (isSame || old.nextMs <= nowMs) ? old.nextMs : firstMs;
-    const stored = { nextMs, ...timing, catchUp, options, data: json && JSON.parse(json) };
+    const changedMs = isSame ? old?.changedMs : nextMs === firstMs ? undefined : nowMs;
+    const stored = {
+      nextMs,
+      changedMs,
+      ...timing,
+      catchUp,
+      options,
+      data: json && JSON.parse(json),
+    };
     writeSchedule(tx, keys, { id, wasDueMs: old?.nextMs }, stored);
     return shownSchedule(id, stored);
   }, calls);
@@ -139,7 +147,8 @@ export async function listSchedules(
   return found;
 }
 
-function shownSchedule(id: string, { nextMs, options, ...rest }: StoredSchedule): Schedule {
+function shownSchedule(id: string, stored: StoredSchedule): Schedule {
+  const { nextMs, changedMs: _, options, ...rest } = stored;
   const given = Object.entries({ ...rest, ...options }).filter(([, value]) => value !== undefined);
   return { id, ...Object.fromEntries(given), nextAt: new Date(nextMs) };
 }

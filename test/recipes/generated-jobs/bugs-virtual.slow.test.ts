@@ -12,9 +12,9 @@ import { Admission } from '../../../src/recipes/queue/steps/admission.ts';
 import * as cutAttempts from '../../../src/recipes/queue/steps/cut-attempts.ts';
 import * as orders from '../../../src/recipes/queue/steps/outcome-order.ts';
 import { StepRunner } from '../../../src/recipes/queue/steps/step-runner.ts';
-import * as deferrals from '../../../src/recipes/queue/worker/deferrals.ts';
+import { Deferrals } from '../../../src/recipes/queue/worker/deferrals.ts';
 import { FairTakes } from '../../../src/recipes/queue/worker/fair-takes.ts';
-import * as globalLimit from '../../../src/recipes/queue/worker/global-limit.ts';
+import { GlobalLimit } from '../../../src/recipes/queue/worker/global-limit.ts';
 import { JobFetcher } from '../../../src/recipes/queue/worker/job-fetcher.ts';
 import { RecentSuspensions } from '../../../src/recipes/queue/worker/recent-suspensions.ts';
 import { Slots } from '../../../src/recipes/queue/worker/slots.ts';
@@ -205,20 +205,20 @@ const BUGS: [name: string, theme: ThemeName, check: string, plant: () => void][]
     'options/overLimit',
     () =>
       vi
-        .spyOn(globalLimit, 'untilGlobalRoom')
+        .spyOn(GlobalLimit.prototype, 'untilRoom')
         .mockResolvedValue({ jobs: 9, condition: { key: 'none', version: 0 } }),
   ],
   [
     'a delayed job that needs no lane',
     'tenants',
     'options/overLimit',
-    () => vi.spyOn(deferrals, 'deferIfNeeded').mockReturnValue(null),
+    () => vi.spyOn(Deferrals.prototype, 'deferIfNeeded').mockReturnValue(null),
   ],
   [
     'an edit that runs beside the one before',
     'edits',
     'options/lostEdit',
-    () => vi.spyOn(deferrals, 'deferIfNeeded').mockReturnValue(null),
+    () => vi.spyOn(Deferrals.prototype, 'deferIfNeeded').mockReturnValue(null),
   ],
   [
     'a retry that reopens nothing',

@@ -70,8 +70,7 @@ const THEMES = {
   tenants: { parts: MIXED, actions: ['kill', 'deploy', 'cancel'], grouped: 0.9, workers: 2 },
   global: {
     parts: ['step', 'plain', 'order', 'child'],
-    actions: ['kill', 'deploy'],
-    options: { globalConcurrency: 3 },
+    actions: ['kill', 'deploy', 'cancel'],
     workers: 3,
   },
   edits: { parts: ['step', 'plain'], actions: ['kill', 'deploy'], workers: 2 },
@@ -146,6 +145,7 @@ class Drawing {
       ...(isRare() && { rate: { jobs: this.#pick(3, 10), perMs: 1_000 } }),
       ...(isRare() && { timeoutMs: this.#pick(3_000, 6_000) }),
       ...options,
+      ...(this.#name === 'global' && { globalConcurrency: this.#pick(1, 2, 3) }),
     };
     return {
       ...counts,

@@ -10,6 +10,7 @@ import {
   type Located,
   orderOf,
   pendingStatus,
+  pointedIdOf,
   runsOf,
   type StoredFailure,
   statusOf,
@@ -112,6 +113,8 @@ export function rescheduleJob(
     if (place === null) return null;
     const { entry, job } = place;
     if (!['ready', 'delayed'].includes(stateOf(keys, entry.key))) return null;
+    // It waits for an earlier job with its deduplication key, and not for a time.
+    if (job.after !== undefined && job.deferrals !== undefined) return null;
     const name = sleep ?? job.sleep ?? job.retryingStep;
     if (name === undefined) return requeue(keys, entry.key, { ...job, dueMs });
     const order = orderOf(entry.key);
@@ -228,6 +231,24 @@ function refusalOf(plan: RetryPlan, { force, from = [] }: RetryChoice): Refusal 
   return { said: `${said}: they may have undone its work; ${advice}`, steps: plan.inDoubt };
 }
 
+/** A job takes its deduplication key back, unless a newer job has had it. */
+async function keyOf(
+  store: QueueStore,
+  keys: Keys,
+  { id, deduplication }: StoredFailure,
+  calls: CallOptions,
+): Promise<{ refusal: Refusal | null; compares: Condition[]; steps: Step[] }> {
+  if (deduplication === undefined) return { refusal: null, compares: [], steps: [] };
+  const [entry] = (await store.range(keys.unique + deduplication, calls)).entries;
+  if (entry !== undefined && pointedIdOf(keys, entry) === id) {
+    const steps = [{ put: entry.key, value: entry.value }];
+    return { refusal: null, compares: [fenceOf({ entry })], steps };
+  }
+  const said = `was followed by a newer job for ${JSON.stringify(deduplication)}`;
+  const refusal = { said: `${said}: discard it, or retry it with force`, steps: [] };
+  return { refusal, compares: [], steps: [] };
+}
+
 /** A child may run again if its parent has failed and would await it again, or already does. */
 async function parentsRefusal(
   store: QueueStore,
@@ -259,11 +280,14 @@ async function tryRetry(
   const failure = failureOf(keys, entry);
   const rows = await readRows(store, keys, failure, calls);
   const plan = new RetryPlan(failure, rows);
+  const key = await keyOf(store, keys, failure, calls);
   const refusal =
     refusalOf(plan, options) ??
-    (options.force === true ? null : await parentsRefusal(store, keys, failure, calls));
+    (options.force === true
+      ? null
+      : (key.refusal ?? (await parentsRefusal(store, keys, failure, calls))));
   if (refusal !== null) return refusal;
-  const compares = [fenceOf({ entry })];
+  const compares = [fenceOf({ entry }), ...key.compares];
   const names = plan.reopened(options);
   const reopened = names.map((name) => reopenStep(keys, failure, rows, name));
   // The last steps are sent first, so the doubt is stored before its reason is deleted.
@@ -293,6 +317,7 @@ async function tryRetry(
     { put: keys.id(id), value: pendingStatus(job, order) },
     enter(keys, job.group, [{ order, value: encode(job) }]),
     ...reopened.flat(),
+    ...key.steps,
   ];
   return await commit(store, { compares, success }, calls);
 }

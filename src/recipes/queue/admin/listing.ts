@@ -74,6 +74,8 @@ export interface ListedJob<Data = unknown> extends RunningFields {
   readonly waitsFor: readonly string[];
   /** The name of the step whose next attempt it waits for. */
   readonly retryingStep: string | null;
+  /** The id of a job with the same deduplication key that must end first. Absent for none. */
+  readonly after?: string;
   /** The name of the sleep that delays it. */
   readonly sleep: string | null;
   /** The last failure, also of a job that will run again. */
@@ -260,6 +262,7 @@ function listedJob(keys: Keys, entry: Entry): ListedJob {
     id,
     state,
     ...namesOf(job),
+    ...(job.after !== undefined && state !== 'running' && { after: job.after }),
     priority: priorityOf(failure?.order ?? orderOf(entry.key)),
     data,
     result: undefined,

@@ -13,7 +13,8 @@ test.each(['completes', 'fails', 'is cancelled'])('a key blocks until its job %s
     work(() => wait(1_000).then(() => how === 'fails' && down()), { attempts: 1, onError() {} });
     expect(await wait(500).then(() => jobs.add(3, once))).toEqual({ id, added: false });
     await (how === 'is cancelled' ? jobs.cancel(id) : wait(1_000));
-    expect((await clerk.range({ prefix: 'queue/q/control/unique/' })).count).toBe(0);
+    const { count } = await clerk.range({ prefix: 'queue/q/control/unique/' });
+    expect(count).toBe(how === 'fails' ? 1 : 0);
     expect(await jobs.add(4, once)).toMatchObject({ added: true });
   }),
 );
@@ -47,6 +48,41 @@ test.each([{}, { group: 'g' }, { group: 'g', groupConcurrency: 3 }])(
       expect(edits).toMatchObject(Array(2).fill({ added: false, replaced: true }));
       await jobs.result(String(edits[0]?.id));
       expect([log.join(' '), Date.now() - startMs < 18_500]).toEqual(['1 end 5 end', true]);
+    }),
+);
+
+test('the cancel of a successor leaves the key with the running job', () =>
+  withQueue(async ({ jobs, work }) => {
+    work(() => wait(5_000), { concurrency: 2 });
+    const first = await wait(500, await jobs.add(1, last));
+    const { id } = await wait(500, await jobs.add(2, last));
+    expect([await jobs.inspect(id), await jobs.reschedule(id, 0)]).toMatchObject([
+      { after: first.id },
+      false,
+    ]);
+    await jobs.cancel(id);
+    expect(await jobs.add(3, once)).toEqual({ id: first.id, added: false });
+  }));
+
+test.each([{}, { group: 'g' }])(
+  'a retry takes its key back, but not from a newer edit (%j)',
+  (more) =>
+    withQueue(async ({ jobs, work, end }) => {
+      const options = { ...last, ...more };
+      const quiet = { attempts: 1, onError() {} };
+      const stop = work(
+        ({ data, run }) => wait(1_000).then(() => (data === 1 && run < 3 ? down() : data)),
+        quiet,
+      );
+      const { id } = await jobs.add(1, options);
+      await end(id).then(() => jobs.retry(id));
+      const next = await wait(500).then(() => jobs.add(2, options));
+      expect(await jobs.inspect(next.id)).toMatchObject({ after: id });
+      await stop();
+      await expect(jobs.retry(id)).rejects.toThrow('a newer job for "doc"');
+      await jobs.retry(id, { force: true });
+      work(({ data }) => data);
+      expect([await end(id), await end(next.id)]).toEqual([1, 2]);
     }),
 );
 

@@ -7,8 +7,11 @@ import {
   pendingStatus,
   pointedIdOf,
   runsOf,
+  type StoredJob,
   withField,
 } from '../../format/index.ts';
+import { withoutLane } from '../lanes.ts';
+import { QUEUE_LIMITS } from '../limits.ts';
 import { findJob, type QueueStore, stateOf } from '../lookup.ts';
 import type { NewJob } from './tx-adds.ts';
 
@@ -30,7 +33,7 @@ export interface Deduplication {
 
 /** The effect of an `add`. It holds if the condition does at the commit. */
 export type Plan =
-  | { readonly type: 'keep'; readonly id: string }
+  | { readonly type: 'keep'; readonly id: string; readonly condition: Condition }
   | {
       readonly type: 'replace';
       readonly id: string;
@@ -64,9 +67,9 @@ export async function planAdd(
   // A job with a given id may have got the id of the one that the key names.
   if (place?.job.deduplication !== key) return { type: 'add', condition, after: undefined };
   const { entry, job } = place;
-  if (!replace) return { type: 'keep', id: job.id };
-  const isRunning = stateOf(keys, entry.key) === 'running' && job.after === undefined;
-  if (isRunning || runsOf(job) > 0) return { type: 'add', condition, after: job.id };
+  if (!replace) return { type: 'keep', id: job.id, condition };
+  if (stateOf(keys, entry.key) === 'running' || runsOf(job) > 0)
+    return { type: 'add', condition, after: job.id };
   const own = {
     key: txKeys.root + entry.key.slice(keys.root.length),
     modRevision: entry.modRevision,
@@ -79,11 +82,22 @@ export async function planAdd(
   };
 }
 
+/** A successor begins as delayed, so that edits can replace it. Its predecessor wakes it. */
+export function successorOf(job: StoredJob, after: string | undefined): StoredJob {
+  const isOrdered = job.group !== null && job.limit === undefined;
+  if (after === undefined || isOrdered || job.dueMs !== undefined) return { ...job, after };
+  const dueMs = Date.now() + QUEUE_LIMITS.deferralPause.firstMs;
+  return { ...withoutLane(job), after, dueMs, deferrals: 1 };
+}
+
 /** The job keeps its id, its place and its group. Leaving a lane is left to a worker. */
 function replacing(keys: Keys, { entry, job: old }: Located, fresh: NewJob): Step[] {
   const { name, policy, trace } = fresh.job;
   const [order, isGrouped] = [orderOf(entry.key), old.group !== null];
-  const dueMs = isGrouped && old.limit === undefined ? undefined : fresh.job.dueMs;
+  const isDeferred = old.after !== undefined && stateOf(keys, entry.key) === 'delayed';
+  // A successor that became ready would be taken, and the next edit could not replace it.
+  const kept = isDeferred && fresh.job.dueMs === undefined ? old : fresh.job;
+  const dueMs = isGrouped && old.limit === undefined ? undefined : kept.dueMs;
   const isReplaced = (isGrouped && dueMs !== undefined) || undefined;
   const job = {
     ...old,
@@ -92,7 +106,7 @@ function replacing(keys: Keys, { entry, job: old }: Located, fresh: NewJob): Ste
     trace,
     dueMs,
     isReplaced,
-    deferrals: undefined,
+    deferrals: kept.deferrals,
     data: undefined,
   };
   let to = (dueMs === undefined || isGrouped ? keys.ready : keys.dueAt(dueMs)) + order;

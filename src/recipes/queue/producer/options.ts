@@ -1,6 +1,7 @@
 import { KvError } from '../../../api/index.ts';
 import type { CallOptions, Transaction, ValueAs } from '../../../client/index.ts';
 import type { StoredJob } from '../../format/index.ts';
+import { QUEUE_LIMITS } from '../limits.ts';
 import type { Deduplication } from './deduplication.ts';
 
 /** The options that describe a job. `add`, `child` and `schedule` take them. */
@@ -57,5 +58,8 @@ export function checkTogether(what: string, options: Omit<AddOptions, 'tx'>): vo
 export function policyOf(options: JobOptions): StoredJob['policy'] {
   const { attempts, backoffMs, backoffMsMax, jobTimeoutMs: timeoutMs } = options;
   if ((attempts ?? backoffMs ?? backoffMsMax ?? timeoutMs) === undefined) return undefined;
-  return { attempts, backoffMs, backoffMsMax, timeoutMs };
+  // The worker's bound belongs to its own first pause, and may lie below this one.
+  const usualMax =
+    backoffMs === undefined ? undefined : Math.max(backoffMs, QUEUE_LIMITS.backoffMsMax);
+  return { attempts, backoffMs, backoffMsMax: backoffMsMax ?? usualMax, timeoutMs };
 }

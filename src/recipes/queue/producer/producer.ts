@@ -14,12 +14,13 @@ import {
 } from '../../format/index.ts';
 import { jsonOf, refuseLoss } from '../../json.ts';
 import { packed, type Share } from '../batches.ts';
+import { HandlerTx } from '../handler-tx.ts';
 import { laneStem } from '../lanes.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
 import { withinLimit } from '../lookup.ts';
 import { countAdd } from '../metrics.ts';
 import { dueAfter } from '../moves.ts';
-import { type Deduplication, planAdd } from './deduplication.ts';
+import { type Deduplication, planAdd, successorOf } from './deduplication.ts';
 import { type AddOptions, checkTogether, policyOf } from './options.ts';
 import { Revisions } from './revisions.ts';
 import { type NewJob, place, TxAdds, unlessTaken } from './tx-adds.ts';
@@ -152,7 +153,7 @@ export class Producer {
     const adding = (async () => {
       // An earlier add may have a longer time limit, which must not become this one's.
       if (before !== undefined) await untilSettled(before, calls());
-      const body = (tx: Transaction) => this.#addUniqueIn(tx, fresh, given, calls);
+      const body = (tx: Transaction) => this.#addUniqueIn(tx, fresh, given, calls, false);
       const outcome = await this.#clerk.atomically(body, calls());
       if (outcome.added) countAdd(this.#keys, fresh.job);
       return outcome;
@@ -164,11 +165,13 @@ export class Producer {
     return await adding;
   }
 
+  /** `isGiven`: the transaction is the caller's, and may commit much later. */
   async #addUniqueIn(
     tx: Transaction<ValueAs>,
     fresh: NewJob,
     given: Deduplication,
     calls: Calls,
+    isGiven = true,
   ): Promise<AddOutcome> {
     const txKeys = this.keysIn(tx, 'add');
     const adds = TxAdds.of(tx, txKeys);
@@ -184,13 +187,15 @@ export class Producer {
         fresh,
         given,
       );
+      // A handler would run again whenever a slow job ends before it does.
+      if (plan.type !== 'keep' || (isGiven && HandlerTx.of(tx) === null))
+        tx.require(plan.condition);
       if (plan.type === 'keep') return { id: plan.id, added: false };
-      tx.require(plan.condition);
       if (plan.type === 'replace') {
         adds.rewrite(plan.steps);
         return { id: plan.id, added: false, replaced: true };
       }
-      const job = { ...fresh.job, after: plan.after };
+      const job = successorOf(fresh.job, plan.after);
       const value = withField(encode(job), 'data', fresh.json);
       const { id, added } = await this.#addIn(tx, { ...fresh, job, value }, calls);
       if (added) tx.put(txKeys.unique + given.id, encode({ jobId: id }), { as: 'text' });

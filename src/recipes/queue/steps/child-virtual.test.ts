@@ -96,9 +96,12 @@ test('a parent finds the end of a child whose worker sends none', () =>
     }
   }));
 
-test("a child in its parent's group is refused", () =>
+test("a descendant in its ancestor's group is refused", () =>
   withJob(async ({ jobs, work, end }) => {
     await jobs.add(1, { id: 'b', group: 'g' });
-    work(({ group }, { child }) => group && child('part', 2, { group }), quiet);
+    work(
+      ({ id, data }, { child }) => id !== 'a' && child('part', 2, data === 2 ? { group: 'g' } : {}),
+      quiet,
+    );
     expect(await end('b')).toContain('give it another group');
   }));

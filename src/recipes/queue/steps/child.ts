@@ -49,8 +49,10 @@ export class Child {
   constructor(call: Call, store: CheckpointStore, given: ChildCall) {
     const [{ keys }, { job }] = [call.context, call.taken];
     const { queue = keys.name, group } = given.options;
-    if (queue === keys.name && group === job.group && job.limit === undefined) {
-      const said = `child ${JSON.stringify(given.name)} would wait for its parent's group for ever`;
+    const { groupConcurrency } = given.options;
+    const isBusy = busyGroupsOf(call).some((held) => held[0] === queue && held[1] === group);
+    if (isBusy && groupConcurrency === undefined) {
+      const said = `child ${JSON.stringify(given.name)} would wait for ever for the group of a parent`;
       throw new KvError('INVALID_ARGUMENT', `${keys.what}: ${said}: give it another group`);
     }
     this.#call = call;
@@ -123,7 +125,14 @@ export class Child {
     const [{ clerk, keys }, { name, data }] = [context, this.#given];
     const { queue = keys.name, ...options } = this.#given.options;
     const { id, keepMs, keepHistory = false } = taken.job;
-    const parent = { queue: keys.name, id, order: orderOf(taken.entry.key), name };
+    const [order, held] = [orderOf(taken.entry.key), busyGroupsOf(this.#call)];
+    const parent = {
+      queue: keys.name,
+      id,
+      order,
+      name,
+      groups: held.length > 0 ? held : undefined,
+    };
     const producer = new Producer(clerk, queue, { keepMs, keepHistory });
     const calls = withoutTimeout(stop.signal);
     let tries = 0;
@@ -172,6 +181,13 @@ export class Child {
     const key = this.#store.keyOf('events', this.#given.name);
     return context.clerk.getEntry(key, withoutTimeout(stop.signal));
   }
+}
+
+/** A lane is free while its job waits, but a plain group is not. */
+function busyGroupsOf({ context, taken: { job } }: Call): (readonly [string, string])[] {
+  const above = job.parent?.groups ?? [];
+  const isPlain = job.group !== null && job.limit === undefined;
+  return isPlain ? [...above, [context.keys.name, job.group]] : [...above];
 }
 
 function endOf(status: JobStatus | null): ChildEnd {

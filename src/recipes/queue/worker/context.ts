@@ -118,11 +118,14 @@ export type JobHandlers<Data = unknown, Result = unknown, D extends ValueAs = 't
 
 /** The result of `work`. It resolves after a stop. */
 export interface QueueWorker extends Promise<void> {
-  /** You may change it at any time. A lower number aborts no handler. */
-  concurrency: number;
+  /**
+   * You may change it at any time. A lower number aborts no handler. It is always present, but the
+   * type must accept the plain promises that programs for earlier releases assign to it.
+   */
+  concurrency?: number;
 }
 
-/** The last argument of `onError`. */
+/** The last argument of `onError`. A worker always gives it. */
 export interface FailedAttempt {
   /** False if the job, or this step, has failed for good. */
   readonly willRetry: boolean;
@@ -158,7 +161,7 @@ export interface WorkOptions<Data = unknown, Result = unknown, J = Job<Data>> {
   /** A slower run ends, and costs its running steps or its job an attempt. Default: no limit. */
   readonly timeoutMs?: number;
   /** Gets the error of each failed run or attempt of a step. Default: a process warning. */
-  readonly onError?: (error: unknown, job: J, attempt: FailedAttempt) => unknown;
+  readonly onError?: (error: unknown, job: J, attempt?: FailedAttempt) => unknown;
   /** Called after a job's completion is stored. A crash in between skips it. */
   readonly onCompleted?: (result: Result, job: J) => unknown;
   /** Called after a job's final failure is stored. A crash in between skips it. */

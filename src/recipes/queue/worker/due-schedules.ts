@@ -51,9 +51,11 @@ async function advance(
   const stored = await readSchedule(tx, keys, id);
   // Another worker was faster, or somebody has deleted the schedule by hand.
   if (stored?.nextMs !== wasDueMs) return tx.delete(dueKey);
-  const [times, first] = [timesOf(stored, wasDueMs), new Date(wasDueMs)];
-  const dueAt = stored.catchUp === 'all' ? first : latestDue(times, { first, now: new Date() });
-  const nextMs = times.nextRun(dueAt)?.getTime();
+  const { changedMs, ...kept } = stored;
+  const [times, first] = [timesOf(stored, changedMs ?? wasDueMs), new Date(wasDueMs)];
+  const isSingle = stored.catchUp === 'all' || changedMs !== undefined;
+  const dueAt = isSingle ? first : latestDue(times, { first, now: new Date() });
+  const nextMs = times.nextRun(new Date(changedMs ?? dueAt))?.getTime();
   await producer?.add(stored.data, { ...stored.options, id: `${id}@${dueAt.toISOString()}`, tx });
-  writeSchedule(tx, keys, { id, wasDueMs }, nextMs === undefined ? null : { ...stored, nextMs });
+  writeSchedule(tx, keys, { id, wasDueMs }, nextMs === undefined ? null : { ...kept, nextMs });
 }

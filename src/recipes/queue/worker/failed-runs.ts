@@ -57,7 +57,14 @@ export function policyOf({ options, random }: WorkerContext): Parameters<typeof 
 export function afterRuns(job: StoredJob, runs: number, hasProgress: boolean): StoredJob {
   const { counters } = nextState(job, { type: 'stop', hasProgress }, { nowMs: 0, jitter: 0 });
   const rechecks = hasProgress ? undefined : job.rechecks;
-  return { ...woken(job), runs: runsOf(job) + runs, ...counters, rechecks, deferrals: undefined };
+  return {
+    ...woken(job),
+    runs: runsOf(job) + runs,
+    ...counters,
+    rechecks,
+    deferrals: undefined,
+    after: undefined,
+  };
 }
 
 /** Returns a changed job to the queue. Does nothing if the job has moved on. */

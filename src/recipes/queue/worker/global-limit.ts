@@ -1,6 +1,8 @@
 import type { Condition } from '../../../client/index.ts';
+import { backoffMs, sleepOrThrow } from '../../../io/index.ts';
 import { withoutTimeout } from '../../holding.ts';
 import { untilChange } from '../changes.ts';
+import { QUEUE_LIMITS } from '../limits.ts';
 import type { WorkerContext } from './context.ts';
 
 /** The jobs that `globalConcurrency` allows, for as long as the condition holds. */
@@ -10,22 +12,43 @@ export interface GlobalRoom {
 }
 
 /**
- * Waits until fewer jobs run than the limit allows. The keys below `taken/` are their own counter,
- * so a crash leaves nothing to repair. The condition fails if any job has been taken since.
+ * The keys below `taken/` are their own counter, so a crash leaves nothing to repair. The end of a
+ * job wakes all workers that wait for room. Those that keep losing that race look ever later.
  */
-export async function untilGlobalRoom(
-  { clerk, keys }: WorkerContext,
-  limit: number,
-  signal: AbortSignal,
-): Promise<GlobalRoom> {
-  const span = { prefix: keys.taken };
-  for (;;) {
-    const options = { ...withoutTimeout(signal), countOnly: true };
-    const { count, revision: after } = await clerk.range(span, options);
-    if (count < limit)
-      return { jobs: limit - count, condition: { key: span, is: 'less', modRevision: after + 1 } };
-    await untilChange(clerk, { span, after, signal }, (events) =>
-      events.some(({ type }) => type === 'delete'),
-    );
+export class GlobalLimit {
+  readonly #context: WorkerContext;
+  /** Looks since this worker last got a job. */
+  #looks = 0;
+
+  constructor(context: WorkerContext) {
+    this.#context = context;
+  }
+
+  noteTake(): void {
+    this.#looks = 0;
+  }
+
+  /** Waits until fewer jobs run than the limit allows. The condition fails after any other take. */
+  async untilRoom(limit: number, signal: AbortSignal): Promise<GlobalRoom> {
+    const { clerk, clock, keys, random } = this.#context;
+    const [span, options] = [
+      { prefix: keys.taken },
+      { ...withoutTimeout(signal), countOnly: true },
+    ];
+    for (;;) {
+      // The first look of a busy worker usually comes before its own job has ended.
+      const losses = this.#looks++ - 2;
+      if (losses >= 0)
+        await sleepOrThrow(clock, random() * backoffMs(losses, QUEUE_LIMITS.roomPause), signal);
+      const { count, revision: after } = await clerk.range(span, options);
+      if (count < limit)
+        return {
+          jobs: limit - count,
+          condition: { key: span, is: 'less', modRevision: after + 1 },
+        };
+      await untilChange(clerk, { span, after, signal }, (events) =>
+        events.some(({ type }) => type === 'delete'),
+      );
+    }
   }
 }

@@ -41,7 +41,7 @@ export async function deleteStaleKeys(context: WorkerContext, own: Assignment): 
       const id = pointedIdOf(keys, entry);
       const status = await clerk.getEntry(keys.id(id), calls);
       reads++;
-      if (status !== null && statusOf(keys, status).state === 'pending') continue;
+      if (status !== null && statusOf(keys, status).state !== 'done') continue;
       const success = [{ delete: entry.key }, useReserve(keys, id)];
       await write(context, { compares: [fenceOf({ entry })], success });
     }

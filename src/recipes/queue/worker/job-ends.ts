@@ -1,6 +1,8 @@
 import { abortable } from '../../../io/index.ts';
 import { warn } from '../../failures.ts';
 import { pointedIdOf, type StoredJob } from '../../format/index.ts';
+import { withoutTimeout } from '../../holding.ts';
+import { QUEUE_LIMITS } from '../limits.ts';
 import { countEnd } from '../metrics.ts';
 import { fenceOf, freeKey, requeue, useReserve, woken } from '../moves.ts';
 import { type Job, type WorkerContext, write } from './context.ts';
@@ -29,24 +31,32 @@ export function afterEnd(
     }
   };
   // A hook that hangs must not outlast `graceMs`.
-  return Promise.all([abortable(callHook(), signal), releaseKey(context, job)]);
+  return Promise.all([abortable(callHook(), signal), releaseKey(context, job, 'error' in end)]);
 }
 
-/** Deletes the job's deduplication key, or wakes the successor that has got that key. */
-async function releaseKey(context: WorkerContext, job: StoredJob): Promise<void> {
-  const { keys } = context;
-  const request = freeKey(keys, job);
+/**
+ * Deletes the job's deduplication key, or wakes the successor that has got that key. A failed job
+ * keeps the key, which blocks nothing then. It shows `retry` that no newer job has been added.
+ */
+async function releaseKey(
+  context: WorkerContext,
+  job: StoredJob,
+  hasFailed: boolean,
+): Promise<void> {
+  const { clerk, keys, signal } = context;
+  const request = freeKey(keys, { ...job, after: undefined });
   if (request === null) return;
-  const { results } = await write(context, {
-    compares: request.compares,
-    success: [...request.success, useReserve(keys, job.id)],
-    failure: [{ range: keys.unique + job.deduplication }],
-  });
-  const [pointer] = results[0]?.type === 'range' ? results[0].entries : [];
-  const next = pointer === undefined ? null : await delayedJob(context, pointedIdOf(keys, pointer));
-  // Without a deferral, its own delay has not passed.
-  if (next?.job.after !== job.id || next.job.deferrals === undefined) return;
-  const free = { ...woken(next.job), after: undefined, deferrals: undefined };
-  const success = [...requeue(keys, next.entry.key, free), useReserve(keys, job.id)];
-  await write(context, { compares: [fenceOf(next)], success });
+  const success = [...request.success, useReserve(keys, job.id)];
+  if (!hasFailed && (await write(context, { ...request, success })).succeeded) return;
+  const pointer = await clerk.getEntry(keys.unique + job.deduplication, withoutTimeout(signal));
+  if (pointer === null) return;
+  // An edit can move the successor meanwhile.
+  for (let tries = 0; tries < QUEUE_LIMITS.retriesMax; tries++) {
+    const next = await delayedJob(context, pointedIdOf(keys, pointer));
+    // Without a deferral, its own delay has not passed.
+    if (next?.job.after !== job.id || next.job.deferrals === undefined) return;
+    const free = { ...woken(next.job), after: undefined, deferrals: undefined };
+    const wake = [...requeue(keys, next.entry.key, free), useReserve(keys, job.id)];
+    if ((await write(context, { compares: [fenceOf(next)], success: wake })).succeeded) return;
+  }
 }

@@ -1,12 +1,12 @@
 import { API_LIMITS } from '../../../api/index.ts';
 import type { Entry, TxnOutcome, TxnRequest, WatchEvent } from '../../../client/index.ts';
-import { abortable, onAbort, sleep } from '../../../io/index.ts';
+import { abortable, onAbort } from '../../../io/index.ts';
 import { lostError, withoutTimeout } from '../../holding.ts';
 import { keysLeftBy, revisionOf, untilChange } from '../changes.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
 import { makeReady, type WorkerContext, write } from './context.ts';
 import type { FairTake } from './fair-takes.ts';
-import { type GlobalRoom, untilGlobalRoom } from './global-limit.ts';
+import { GlobalLimit, type GlobalRoom } from './global-limit.ts';
 import { Allowance, bookOne, RaceBackoff, type Rate } from './rate.ts';
 
 interface Listener {
@@ -42,10 +42,12 @@ export class JobFetcher {
   #watch: AbortController | null = null;
   /** The room of `globalConcurrency` for the present take. Only one take is in flight then. */
   #room: GlobalRoom | null = null;
+  readonly #limit: GlobalLimit;
 
   constructor(context: WorkerContext, listener: Listener) {
     this.#context = context;
     this.#listener = listener;
+    this.#limit = new GlobalLimit(context);
     onAbort(listener.draining, () => this.#stopWatching());
   }
 
@@ -59,12 +61,9 @@ export class JobFetcher {
    * @throws KvError LEASE_LOST if the worker's key is gone.
    */
   async take(room: number, fair: FairTake | null): Promise<readonly Entry[]> {
-    const context = this.#context;
-    const [{ rate, globalConcurrency }, { draining }] = [context.options, this.#listener];
+    const [{ rate, globalConcurrency }, { draining }] = [this.#context.options, this.#listener];
     if (globalConcurrency !== undefined) {
-      this.#room = await this.#unlessDraining(
-        untilGlobalRoom(context, globalConcurrency, draining),
-      );
+      this.#room = await this.#unlessDraining(this.#limit.untilRoom(globalConcurrency, draining));
       if (this.#room === null) return [];
     }
     const limit = Math.min(fair?.jobs ?? room, this.#room?.jobs ?? room, QUEUE_LIMITS.movedJobsMax);
@@ -72,9 +71,10 @@ export class JobFetcher {
       rate === undefined
         ? await this.#takeNow(limit, fair)
         : await this.#inTurn(() => this.#takeAtRate(limit, rate, fair));
-    if (entries !== null) return entries;
-    if (this.#room !== null)
-      await sleep(context.clock, context.random() * QUEUE_LIMITS.globalRacePauseMs, draining);
+    if (entries !== null) {
+      this.#limit.noteTake();
+      return entries;
+    }
     this.isPaused = true;
     this.#listener.onPaused();
     await this.#unlessDraining(this.#untilResumed());

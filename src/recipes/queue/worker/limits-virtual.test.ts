@@ -47,6 +47,17 @@ test('globalConcurrency holds across workers, and an urgent job goes next', () =
     expect([seen.peak, seen.order.indexOf('urgent')]).toEqual([2, 2]);
   }));
 
+test('short pauses and a cancel in a group cause no deadlock under globalConcurrency', () =>
+  withQueue(async ({ jobs, work, end }) => {
+    for (const id of ['first', 'a', 'b'])
+      await jobs.add(1, { id, ...(id !== 'b' && { group: 'g' }) });
+    const handler: JobHandler = ({ id }, { step }) =>
+      id === 'first' ? wait(2_000) : step('call', ({ attempt }) => attempt > 4 || down());
+    await wait(500, work(handler, { globalConcurrency: 1, backoffMs: 2, onError() {} }));
+    await jobs.cancel('first');
+    expect([await end(), await end('b')]).toEqual([true, true]);
+  }));
+
 test.each([1, 2, 10])('with concurrency %i, a small tenant starts among the first five', (size) =>
   withQueue(async ({ jobs, work, end }) => {
     const [{ seen, handler }, big] = [timed(), { group: 'big', groupConcurrency: 2 }];
@@ -110,7 +121,7 @@ test("a job's own attempts and timeout hold, also after a retry, and hooks tell 
     const log: string[] = [];
     await jobs.add(HOUR_MS, { id: 'a', name: 'x', attempts: 2, backoffMs: 10, jobTimeoutMs: 100 });
     work(({ data }, { signal }) => wait(Number(data), 'ok', { signal }), {
-      onError: (_, _job, { willRetry, attempt }) => log.push(`${attempt} ${willRetry}`),
+      onError: (_, _job, failed) => log.push(`${failed?.attempt} ${failed?.willRetry}`),
       onFailed: (error, { name }) => log.push(`${name} ${Object(error).name}`),
       onCompleted: (result, { id }) => log.push(`${id} ${result}`) && down(),
     });

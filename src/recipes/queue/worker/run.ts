@@ -163,8 +163,17 @@ export class Run {
     if (!isKnown && (await clerk.get(keys.id(job.id), withoutTimeout(signal))) !== value) return;
     this.#stage = 'lastCommit';
     onFree(this);
-    if (group !== null)
-      await write(context, { success: [advance(keys, group, null), useReserve(keys, job.id)] });
+    if (group !== null) {
+      // The healer may have let the group go on meanwhile.
+      const [key, modRevision] = [keys.busy(group), this.taken.entry.modRevision + 1];
+      await write(context, {
+        compares: [
+          { key, is: 'greater', version: 0 },
+          { key, is: 'less', modRevision },
+        ],
+        success: [advance(keys, group, null), useReserve(keys, job.id)],
+      });
+    }
     const result = options.onCompleted && json && JSON.parse(json);
     await afterEnd(context, job, { result }, () => shownJob(job, this.#calls));
   }

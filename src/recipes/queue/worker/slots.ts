@@ -119,7 +119,9 @@ export class Slots<Run extends Holder> {
     const { lentSlotsMax, lentCharactersMax } = QUEUE_LIMITS;
     const keeps = options.keepSlotInBackoff === true || clock.nowMs() < this.#keepsUntilMs;
     const isFull = this.#lenders.size >= lentSlotsMax || this.#lentCharacters >= lentCharactersMax;
-    if (keeps || isFull || !this.holders.delete(run)) return;
+    // Under a global limit, the take for a lent slot could wait for the lender's own end.
+    if (keeps || isFull || options.globalConcurrency !== undefined) return;
+    if (!this.holders.delete(run)) return;
     const characters = JSON.stringify(run.taken.job.data)?.length ?? 0;
     this.#lenders.set(run, characters);
     this.#lentCharacters += characters;

@@ -17,7 +17,7 @@ import { isOfStore } from '../../runner.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
 import { Completions } from './completions.ts';
 import { makeReady, type WorkerContext, write } from './context.ts';
-import { deferIfNeeded } from './deferrals.ts';
+import { Deferrals } from './deferrals.ts';
 import { addScheduledJobs } from './due-schedules.ts';
 import { putBack } from './failed-runs.ts';
 import { FairTakes } from './fair-takes.ts';
@@ -101,6 +101,7 @@ class Worker {
   readonly #lost: LostRuns;
   readonly #fair: FairTakes;
   readonly #lanes: LaneUpkeep;
+  readonly #deferrals: Deferrals;
   #isFillingLanes = false;
   #isRunningAlone = false;
   #stoppedMs: number | null = null;
@@ -137,6 +138,7 @@ class Worker {
     });
     this.#fair = new FairTakes(context);
     this.#lanes = new LaneUpkeep(context);
+    this.#deferrals = new Deferrals(context);
     this.#slots = new Slots(context, {
       promised: () =>
         this.#prefetch === 0 && this.#isTaking ? this.#requested + this.#buffer.jobs.length : 0,
@@ -363,11 +365,8 @@ class Worker {
       this.#draining.signal.aborted || run.isAborted || this.#lost.isLost(run);
     this.#services.stopping.noteStart(run);
     try {
-      const deferral = deferIfNeeded(this.#context, taken);
-      if (deferral !== null) {
-        await deferral;
-        return this.#forget(run);
-      }
+      const deferral = this.#deferrals.deferIfNeeded(taken);
+      if (deferral !== null && (await deferral)) return this.#forget(run);
       if (taken.job.limit !== undefined) this.#keepFillingLanes();
       if (taken.job.group !== null && this.#fetcher.mayBeHeld.has(taken.entry)) {
         const wait = { slot: this.#slots.of(run), isOver };

@@ -62,7 +62,8 @@ export function* uselessRetry(evidence: Evidence): Iterable<Finding> {
     for (const job of from === null ? failed : []) {
       // The retry of a child depends on its parent.
       const [root = job] = job.split('/');
-      if (!failed.includes(root)) continue;
+      // An edit that a newer one has followed must not run again.
+      if (!failed.includes(root) || job.startsWith('edit-')) continue;
       const isSimple = partsOf(evidence, root).every(
         (part) =>
           ['step', 'plain'].includes(part.type) || (part.type === 'child' && !part.isCaught),

@@ -56,7 +56,7 @@ export function useJobOptions(): Promise<void> {
       signal,
       globalConcurrency: 3,
       keepFailedMs: 60_000,
-      onError: (_error, _job, attempt) => attempts.push(attempt),
+      onError: (_error, _job, attempt) => attempt && attempts.push(attempt),
     });
     worker.concurrency = 2;
     const parents = albums.work(handlers, { signal, onCompleted: (_, job) => done.push(job) });
