@@ -74,7 +74,7 @@ export function errorsText(groups: readonly ErrorGroup[], failed: number): strin
 export function skippedText({ skipped, steps }: RetryReport): string {
   const left = `${counted(skipped, 'job')} left`;
   if (steps.length === 0)
-    return `${left}, in which a step of --from has not failed, or which a parent or a newer job has passed`;
+    return `${left}, which a parent or a newer job has passed, or which lack a step of --from`;
   const reason = `the handler may have acted on the failure of ${steps.map(word).join(', ')}`;
   return `${left}, because ${reason}; look at one, then add --from STEP or --force`;
 }

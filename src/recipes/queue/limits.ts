@@ -39,8 +39,9 @@ export const QUEUE_LIMITS = {
   /** Marks wake so many jobs at a time, with this pause while other jobs are ready. */
   recheckedJobs: 20,
   recheckPauseMs: 500,
-  /** A job that returns after so many runs earns a take for the jobs behind it. */
+  /** A job that returns after so many runs earns so many takes for the jobs behind it. */
   pollingRuns: 2,
+  earnedTakes: 2,
   /** A job looks this often whether an aborted function of its group has ended. */
   groupLookPause: { firstMs: 10, maxMs: 500 },
   /** An attempt had the worker's whole `timeoutMs` if it had this share. */
@@ -56,6 +57,8 @@ export const QUEUE_LIMITS = {
   deferralPause: { firstMs: 1_000, maxMs: 30_000 },
   /** For an unknown name, it grows by this with each such job that a worker has just met. */
   deferralMsPerJob: 10,
+  /** An `add` looks so often whether a taken successor goes back, for 150 ms in all. */
+  successorLooksMax: 4,
   groupConcurrencyMax: 1_000,
   /** A producer remembers the next lane of so many groups. */
   rememberedGroupsMax: 1_000,

@@ -1,4 +1,5 @@
 import type { CallOptions, Condition, Step } from '../../../client/index.ts';
+import { backoffMs, type Clock, sleep } from '../../../io/index.ts';
 import {
   encode,
   type Keys,
@@ -52,14 +53,17 @@ interface Request {
   readonly keys: Keys;
   /** The same keys in the namespace of the transaction. */
   readonly txKeys: Keys;
+  readonly clock: Clock;
   readonly calls: () => CallOptions;
 }
 
 export async function planAdd(
-  { store, keys, txKeys, calls }: Request,
+  request: Request,
   fresh: NewJob,
-  { id: key, replace = false }: Deduplication,
+  given: Deduplication,
+  looks = 0,
 ): Promise<Plan> {
+  const [{ store, keys, txKeys, clock, calls }, { id: key, replace = false }] = [request, given];
   const [pointer] = (await store.range(keys.unique + key, calls())).entries;
   const found = pointer && (await findJob(store, keys, pointedIdOf(keys, pointer), calls()));
   const place = found?.status.state === 'pending' ? found.place : null;
@@ -68,8 +72,13 @@ export async function planAdd(
   if (place?.job.deduplication !== key) return { type: 'add', condition, after: undefined };
   const { entry, job } = place;
   if (!replace) return { type: 'keep', id: job.id, condition };
-  if (stateOf(keys, entry.key) === 'running' || runsOf(job) > 0)
-    return { type: 'add', condition, after: job.id };
+  const isTaken = stateOf(keys, entry.key) === 'running';
+  // A worker that finds the predecessor pending puts this job back in a moment.
+  if (isTaken && job.after !== undefined && looks < QUEUE_LIMITS.successorLooksMax) {
+    await sleep(clock, backoffMs(looks, QUEUE_LIMITS.groupLookPause));
+    return await planAdd(request, fresh, given, looks + 1);
+  }
+  if (isTaken || runsOf(job) > 0) return { type: 'add', condition, after: job.id };
   const own = {
     key: txKeys.root + entry.key.slice(keys.root.length),
     modRevision: entry.modRevision,

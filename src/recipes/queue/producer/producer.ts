@@ -1,7 +1,8 @@
 import { KvError } from '../../../api/index.ts';
 import type { CallOptions, Clerk, Step, Transaction, ValueAs } from '../../../client/index.ts';
-import { nextTick, onAbort, systemClock } from '../../../io/index.ts';
+import { type Clock, nextTick, onAbort } from '../../../io/index.ts';
 import { deferred, equalBytes, utf8String } from '../../../lib/index.ts';
+import { contextOf } from '../../context.ts';
 import { hasCode } from '../../failures.ts';
 import {
   encode,
@@ -66,6 +67,7 @@ interface Turn {
  */
 export class Producer {
   readonly #clerk: Clerk;
+  readonly #clock: Clock;
   readonly #name: string;
   readonly #keys: Keys;
   readonly #defaults: Kept;
@@ -81,6 +83,7 @@ export class Producer {
 
   constructor(clerk: Clerk, name: string, defaults: Kept) {
     this.#clerk = clerk;
+    this.#clock = contextOf('queue', clerk).clock;
     this.#name = name;
     this.#keys = new Keys(name);
     this.#defaults = defaults;
@@ -152,7 +155,7 @@ export class Producer {
     const before = this.#lastAdds.get(given.id);
     const adding = (async () => {
       // An earlier add may have a longer time limit, which must not become this one's.
-      if (before !== undefined) await untilSettled(before, calls());
+      if (before !== undefined) await untilSettled(this.#clock, before, calls());
       const body = (tx: Transaction) => this.#addUniqueIn(tx, fresh, given, calls, false);
       const outcome = await this.#clerk.atomically(body, calls());
       if (outcome.added) countAdd(this.#keys, fresh.job);
@@ -183,7 +186,7 @@ export class Producer {
     if (earlier !== undefined) return { id: (await earlier).id, added: false };
     const add = async (): Promise<AddOutcome> => {
       const plan = await planAdd(
-        { store: this.#clerk, keys: this.#keys, txKeys, calls },
+        { store: this.#clerk, keys: this.#keys, txKeys, clock: this.#clock, calls },
         fresh,
         given,
       );
@@ -374,12 +377,13 @@ export class Producer {
 
 /** Also resolves when the call's own time or signal ends. Its next request then fails. */
 async function untilSettled(
+  clock: Clock,
   task: Promise<unknown>,
   { signal, timeoutMs }: CallOptions,
 ): Promise<void> {
   const { promise, resolve } = deferred<unknown>();
   const timer =
-    timeoutMs === undefined ? undefined : systemClock.setTimer(timeoutMs, () => resolve(null));
+    timeoutMs === undefined ? undefined : clock.setTimer(timeoutMs, () => resolve(null));
   const forget = onAbort(signal, () => resolve(null));
   await Promise.race([task, promise]);
   timer?.cancel();

@@ -52,7 +52,7 @@ export class Child {
     const { groupConcurrency } = given.options;
     const isBusy = busyGroupsOf(call).some((held) => held[0] === queue && held[1] === group);
     if (isBusy && groupConcurrency === undefined) {
-      const said = `child ${JSON.stringify(given.name)} would wait for ever for the group of a parent`;
+      const said = `child ${JSON.stringify(given.name)} would wait for ever for a parent's group`;
       throw new KvError('INVALID_ARGUMENT', `${keys.what}: ${said}: give it another group`);
     }
     this.#call = call;

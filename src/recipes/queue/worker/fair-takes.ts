@@ -13,7 +13,7 @@ import type { WorkerContext } from './context.ts';
 /*
  * A job that becomes due again has the place of its `add`, because its order names its steps. So
  * jobs that poll could fill the front of `ready/` for ever, and so could the backlog of a group
- * with lanes. Each such job that is taken from the front therefore earns one take at a cursor. The
+ * with lanes. Each such job that is taken from the front therefore earns two takes at a cursor. The
  * cursor walks once through the jobs of that priority that were ready when it set out, and then
  * begins again. So it reaches each ready job.
  */
@@ -51,7 +51,7 @@ export class FairTakes {
       if (!isReturning && this.#walk === null) continue;
       const order = orderOf(entry.key);
       if (isReturning) {
-        this.#earned = Math.min(this.#earned + 1, QUEUE_LIMITS.movedJobsMax);
+        this.#earned = Math.min(this.#earned + QUEUE_LIMITS.earnedTakes, QUEUE_LIMITS.movedJobsMax);
         if (this.#walk?.priority !== priorityOf(order))
           this.#walk = this.#walkFrom(order, entry.modRevision);
       }

@@ -8,7 +8,7 @@ export const TAKEOVER_MS = 11_000;
 
 /** Finds the jobs that lacked only a worker, while a worker had nothing to do. */
 export function* needlessWaits(evidence: Evidence, times: readonly ReadyTime[]): Iterable<Finding> {
-  const { slackMs } = evidence;
+  const { scenario, slackMs } = evidence;
   const hasFreeSlot = freeSlotsOf(evidence);
   for (const { job, fromMs, toMs } of times) {
     let [idleMs, streak] = [0, 0];
@@ -17,7 +17,8 @@ export function* needlessWaits(evidence: Evidence, times: readonly ReadyTime[]):
       // A slot is free for a moment between any two jobs.
       if (streak > 2) idleMs += slackMs;
     }
-    if (idleMs > IDLE_MS_MAX)
+    // A job that must wait for its group uses the rate twice, and the log shows only its start.
+    if (idleMs > IDLE_MS_MAX * (scenario.options.rate === undefined ? 1 : 2))
       yield { job, said: `waited from ${fromMs} to ${toMs}, and a slot was idle for ${idleMs} ms` };
   }
 }
