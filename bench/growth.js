@@ -1,5 +1,6 @@
 import { countRequests, meter } from './growth/meter.js';
 import { STORED } from './growth/stored.js';
+import { TENANTS } from './growth/tenants.js';
 import { WAITING } from './growth/waiting.js';
 import { loadRecipes } from './harness/build.js';
 import { closeCluster, connect, memberOf, startCluster } from './harness/clusters.js';
@@ -7,7 +8,7 @@ import { print } from './harness/figures.js';
 import { HAS_SCHEDSTAT } from './harness/machine.js';
 import { count, define, sized, someOf, UsageError } from './harness/options.js';
 
-const SCENES = { ...WAITING, ...STORED };
+const SCENES = { ...WAITING, ...STORED, ...TENANTS };
 
 export const benchmark = define({
   title: 'costs that grow faster than their work',

@@ -1,7 +1,7 @@
 /** Clerks, queues and workers for the rows of one scene. */
 import { connect } from '../harness/clusters.js';
 import { repeat, sleep, timeMs } from '../harness/loops.js';
-import { costOfCall, settle } from './meter.js';
+import { costOfCall, row, settle } from './meter.js';
 
 /**
  * @import { AddOptions, JobHandler, Queue, WorkOptions } from '../../src/recipes/index.ts'
@@ -19,6 +19,7 @@ import { costOfCall, settle } from './meter.js';
  */
 
 export const DATA = 'x'.repeat(100);
+export const HOUR_MS = 3_600_000;
 let names = 0;
 
 export function newName() {
@@ -92,6 +93,29 @@ export function fill(jobs, calls, optionsOf) {
 export function drain(jobs, count, options) {
   const workers = startWorkers([jobs], { concurrency: 50, ...options });
   return workers.until(count).then(workers.stop);
+}
+
+/**
+ * Prepares a queue of each size, and returns a function that prints a row about them.
+ * @param {Scene} scene @param {string} by
+ * @param {(jobs: Queue, size: number) => Promise<unknown>} prepare
+ */
+export async function stocked(scene, by, prepare, sizes = scene.stocks) {
+  for (const size of sizes) await prepare(queueOf(scene, `${size}`), size);
+  /** @param {string} what @param {(jobs: Queue, name: string) => Promise<Cost>} measure */
+  const each = (what, measure, options = {}) =>
+    row(`${what}, by ${by}`, sizes, (n) => measure(queueOf(scene, `${n}`), `${n}`), options);
+  return each;
+}
+
+/** The worker takes no job. @param {Queue} jobs */
+export function startAndStop(jobs) {
+  return costOfCall(5, async () => {
+    await jobs.pause();
+    const { stop } = startWorkers([jobs]);
+    await settle().then(stop);
+    await jobs.resume();
+  });
 }
 
 /** @param {AddOptions} [options] @returns {Measure} */

@@ -1,26 +1,25 @@
 /** Scenes in which the stored data grow. */
 import { repeat, scatter, sleep } from '../harness/loops.js';
-import { cost, costOfCall, meter, row, settle } from './meter.js';
+import { cost, costOfCall, meter, row } from './meter.js';
 import {
   DATA,
   drain,
   fill,
+  HOUR_MS,
   inTurn,
   oneByOne,
   processes,
   queueOf,
-  startWorkers,
+  startAndStop,
+  stocked,
   withWorker,
   withWorkers,
 } from './scene.js';
 
 /**
  * @import { JobHandler, JobRun, Queue } from '../../src/recipes/index.ts'
- * @import { Cost } from './meter.js'
  * @import { Scene } from './scene.js'
  */
-
-const HOUR_MS = 3_600_000;
 
 /** @type {Record<string, (scene: Scene) => Promise<void>>} */
 export const STORED = {
@@ -72,14 +71,7 @@ export const STORED = {
     await each("list('ready')", (jobs) => costOfCall(20, () => jobs.list('ready')));
     await each('inspect()', (jobs) => costOfCall(50, (n) => jobs.inspect(`j${n}`)));
     await each("the dashboard's page of jobs", (_, name) => costOfPage(scene, name, 'ready'));
-    await each("a worker's start and stop", (jobs) =>
-      costOfCall(5, async () => {
-        await jobs.pause();
-        const { stop } = startWorkers([jobs]);
-        await settle().then(stop);
-        await jobs.resume();
-      }),
-    );
+    await each("a worker's start and stop", startAndStop);
     await each('a job', (jobs) => cost(500, () => drain(jobs, 500)));
     await each("100 jobs of list('done')", (jobs) => cost(1, () => listDone(jobs)), {
       mayGrow: true,
@@ -142,19 +134,6 @@ export const STORED = {
     }
   },
 };
-
-/**
- * Prepares a queue of each size, and returns a function that prints a row about them.
- * @param {Scene} scene @param {string} by
- * @param {(jobs: Queue, size: number) => Promise<unknown>} prepare
- */
-async function stocked(scene, by, prepare) {
-  for (const size of scene.stocks) await prepare(queueOf(scene, `${size}`), size);
-  /** @param {string} what @param {(jobs: Queue, name: string) => Promise<Cost>} measure */
-  const each = (what, measure, options = {}) =>
-    row(`${what}, by ${by}`, scene.stocks, (n) => measure(queueOf(scene, `${n}`), `${n}`), options);
-  return each;
-}
 
 /** @param {Queue} jobs */
 async function listDone(jobs) {
