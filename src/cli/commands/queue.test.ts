@@ -63,9 +63,11 @@ test('a job is shown with data, steps and stack, and none acts on the terminal',
 test('a waiting job gets its event, and keeps its timeline when it is done', async () => {
   const { clerk, quorate } = await openCluster();
   const jobs = queue(clerk, 'q', { keepHistory: true });
-  await jobs.add('book', { id: 'a' });
+  await jobs.add('book', { id: 'a', name: 'order' });
   await runOrder(jobs, 'a', 'no\x1b[2J luck', 'delayed');
+  expect((await quorate('queue jobs q delayed')).out).toMatch(/^id +name .*\na +order /);
   const { out } = await quorate('queue show q a');
+  expect(out).toMatch(/^name +order$/m);
   expect(out).toMatch(/waits for +paid.*charge +done +2 .*error .*luck.*event +paid +waiting/s);
   expect(out).not.toMatch(/(?!\n)\p{C}/u);
   expect(await quorate('queue send q a paid yes')).toMatchObject({ code: 2, out: '' });

@@ -313,11 +313,14 @@ test('runs are spans that link to the add, and attempts are their children', asy
     new BasicTracerProvider({ spanProcessors: [new SimpleSpanProcessor(exporter)] }),
   );
   onTestFinished(() => trace.disable());
-  await withJob(async ({ work, end }) => {
-    work((_, { step, sleep }) =>
-      step('call', ({ attempt }) => attempt > 1 || down()).then(() => sleep('s', 2_000)),
+  await withJob(async ({ jobs, work, end }) => {
+    work(
+      ({ name }, { step, sleep }) =>
+        name ?? step('call', ({ attempt }) => attempt > 1 || down()).then(() => sleep('s', 2_000)),
     );
     await end();
+    await jobs.add(2, { id: 'b', name: 'mail' });
+    await end('b');
   });
   const spans = exporter
     .getFinishedSpans()
@@ -334,5 +337,9 @@ test('runs are spans that link to the add, and attempts are their children', asy
     'step call: 0 3',
     'process q: 0 0',
     'process q: 0 0',
+    'send q mail: 0 -1',
+    'process q mail: 0 5',
   ]);
+  const named = spans.flatMap(({ attributes }) => attributes['quorate.job.name'] ?? []);
+  expect(named).toEqual(['mail', 'mail']);
 });
