@@ -198,8 +198,11 @@ test('a parent links its child, and the child shows the step in which it hangs',
     }, options),
   ];
   try {
-    await trips.add(null, { id: 'rome' });
+    await trips.add(null, { id: 'rome', name: 'holiday' });
+    await open({ name: 'trips', state: 'delayed' });
+    await sees(visitor.labelled('Jobs'), /Job Name .* rome holiday /);
     await open({ name: 'trips', id: 'rome' });
+    await sees(visitor.main, 'Name holiday');
     await sees(visitor.labelled('Timeline'), /Took step hotel waiting Child \S+ in hotels [^C]*$/);
     await visitor.inspect('call-parent', 'light');
     await visitor.labelled('Waits').getByRole('link').press('Enter');
