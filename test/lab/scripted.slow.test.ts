@@ -47,9 +47,7 @@ const APPENDS = sized({ quick: 200, full: 1_000 });
 
 describe('lab 3A, scripted', () => {
   // test/virtual checks the lab's limit of time, where a busy machine cannot affect it.
-  test('Speed: sequential appends to one key stay in order', {
-    timeout: 60_000,
-  }, async () => {
+  test('Speed: sequential appends to one key stay in order', async () => {
     const clerk = await lab.clerk('c');
     const which = { key: 'speed', id: 0, count: APPENDS };
     const appends = await appendTokens(clerk, which);

@@ -73,6 +73,7 @@ export function parseJson(text: string, firstLine: number): Tree {
       // A list becomes one value anyway, and its text is much smaller than its tree.
       const text = new Flattening().textOf({ type: 'list', items: inner }, field.line);
       room.takenBytes = closed.takenBytes;
+      room.take('list', field.line);
       add({ type: 'literal', text }, offset);
     } else add({ type: 'map', fields: inner }, offset);
   };

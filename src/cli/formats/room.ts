@@ -10,7 +10,7 @@ const YOUNG_BYTES_MAX = 192 * MIB;
 const PARSED_BYTES_MAX = 180 * MIB;
 
 /** Bytes of heap that a parser needs for each of these, as measured. */
-const COSTS = { value: 150, map: 200, escape: 64, token: 500 } as const;
+const COSTS = { value: 150, map: 200, list: 50, escape: 64, token: 500 } as const;
 
 export const MORE_HEAP = 'raise --max-old-space-size in NODE_OPTIONS';
 

@@ -63,7 +63,6 @@ async function started(): Promise<Clerk> {
 
 test.skipIf(!canMount())(
   'a member on a full volume starts, reads, deletes and compacts, and then writes again',
-  { timeout: 60_000 },
   async () => {
     const clerk = await started();
     const code = (key: string): Promise<string> =>
