@@ -193,7 +193,7 @@ export class Waits {
       !isOccupied &&
       nowMs >= this.#lingersUntilMs &&
       locked.length === 0 &&
-      this.hasShortBackoff &&
+      waits.some(({ kind }) => kind === 'backoff') &&
       next.dueMs - nowMs >= QUEUE_LIMITS.lentPauseMsMin;
     if (mayLend && !this.#isStopping) this.#call.slot.lend();
     const hasMoreWork =

@@ -9,6 +9,8 @@ export const TAKEOVER_MS = 11_000;
 /** Finds the jobs that lacked only a worker, while a worker had nothing to do. */
 export function* needlessWaits(evidence: Evidence, times: readonly ReadyTime[]): Iterable<Finding> {
   const { scenario, slackMs } = evidence;
+  // A take counts for the rate even if its job must then enter a lane, and the log shows no take.
+  if (scenario.options.rate !== undefined && scenario.groupConcurrency !== null) return;
   const hasFreeSlot = freeSlotsOf(evidence);
   for (const { job, fromMs, toMs } of times) {
     let [idleMs, streak] = [0, 0];
@@ -44,7 +46,13 @@ function freeSlotsOf(evidence: Evidence): (atMs: number) => boolean {
         ({ isKilled, endMs }) => isKilled && endMs <= atMs && atMs < endMs + TAKEOVER_MS,
       );
       const stopping = log.spans.filter(({ abortMs, endMs }) => abortMs <= atMs && atMs < endMs);
-      const taken = new Set([...runs, ...stopping.filter(isWork).map(({ run }) => run)]);
+      // A job that has awaited something outside steps stays in memory for a while.
+      const lingering = active.filter(({ kind, job }) => kind === 'run' && log.of('read', job)[0]);
+      const taken = new Set([
+        ...runs,
+        ...lingering,
+        ...stopping.filter(isWork).map(({ run }) => run),
+      ]);
       if (isCrash || taken.size >= globalConcurrency) return false;
     }
     return log.processes.some(
