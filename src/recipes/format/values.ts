@@ -133,6 +133,8 @@ export interface StoredCheckpoint {
   readonly isHandled?: true;
   /** A `retry` has left this step in doubt. The rows that showed the reason may be gone. */
   readonly isInDoubt?: true | undefined;
+  /** The step was open at this time, before its first stored attempt: a run was cut between. */
+  readonly openMs?: number | undefined;
   /** The time of the last `retry` that gave the step new attempts. */
   readonly reopenedMs?: number | undefined;
   /** The outermost step around this one. `retry` reopens them together. */

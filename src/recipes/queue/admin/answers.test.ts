@@ -83,7 +83,7 @@ test('a long run is a blockage only if its group waits, and only while it lasts'
 });
 
 test('the named wait is first, a child is one row, and an ended job awaits nothing', async () => {
-  const { jobs, suspend } = scene();
+  const { clerk, jobs, suspend } = scene();
   const child = { queue: 'labels', id: 'a/label' };
   await suspend('a', ['label'], {
     '.retries/label': { attempts: 0, child },
@@ -93,7 +93,11 @@ test('the named wait is first, a child is one row, and an ended job awaits nothi
     { kind: 'step', name: 'label', state: 'waiting', child },
     { kind: 'sleep', name: 'deadline' },
   ]);
-  await jobs.send('a', 'label');
+  // Only the child may send this event.
+  expect(await jobs.send('a', 'label')).toEqual({ sent: false, reason: 'duplicate' });
+  const [{ key = '' } = {}] = (await clerk.range({ prefix: keys.checkpointsOf('a', null) }))
+    .entries;
+  await clerk.put(key.replace('.retries/', '.events/'), encode({ atMs: 2 }));
   expect((await jobs.inspect('a'))?.timeline).toMatchObject([{ state: 'unread', child }, {}]);
   await jobs.cancel('a');
   const timeline = [{ child, isAwaited: false }, { isAwaited: false }];

@@ -45,7 +45,7 @@ export class RetryPlan {
       this.#isHandled(name)
         ? failedSteps?.includes(name)
         : retries.get(name)?.isInDoubt === true ||
-          (!this.#isThrown(name) && (retries.get(name)?.atMs ?? 0) <= lastChoiceMs),
+          (!this.#isThrown(name) && this.#openMsOf(name) <= lastChoiceMs),
     );
   }
 
@@ -70,6 +70,11 @@ export class RetryPlan {
 
   #isThrown(name: string): boolean {
     return this.#thrown?.includes(this.#outerOf(name)) === true;
+  }
+
+  #openMsOf(name: string): number {
+    const row = this.#rows.retries.get(name);
+    return row?.openMs ?? row?.atMs ?? 0;
   }
 
   #outerOf(name: string): string {

@@ -20,6 +20,8 @@ export class OutcomeOrder {
   readonly #scheduler: HandlerScheduler;
   /** By key, in the order of delivery. */
   readonly #slots = new Map<string, Slot>();
+  /** When the stored outcomes that the handler has got came about. */
+  readonly #replayedEndsMs: number[] = [];
   #position = 0;
   /** Set while an outcome waits for a stored one, for which changed code may never ask. */
   #timer: Timer | undefined;
@@ -45,6 +47,12 @@ export class OutcomeOrder {
       this.#slots.set(key, { stored, asked: null });
       this.#position = Math.max(this.#position, stored.position ?? 0);
     }
+  }
+
+  /** The result tells the end of the first stored outcome that the handler gets from now on. */
+  nextReplayedEnd(): () => number | undefined {
+    const at = this.#replayedEndsMs.length;
+    return () => this.#replayedEndsMs[at];
   }
 
   /** Returns the position of a new outcome. Call `deliver` or `release` after its write. */
@@ -90,7 +98,10 @@ export class OutcomeOrder {
       else {
         this.#timer?.cancel();
         this.#timer = undefined;
-        if (stored !== null) this.#replayed--;
+        if (stored !== null) {
+          this.#replayed--;
+          this.#replayedEndsMs.push(stored.endedMs ?? stored.atMs);
+        }
         this.release(key);
         asked.deliver();
       }

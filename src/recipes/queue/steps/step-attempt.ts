@@ -61,6 +61,8 @@ export interface OpenStep {
   readonly work: (run: StepRun) => unknown;
   readonly options: StepOptions;
   readonly startedMs: number;
+  /** The end of an earlier run's outcome that the handler has got while this step was open. */
+  readonly replayedEndMs: () => number | undefined;
   readonly isOptional: true | undefined;
   /** The name of the outermost step around it. */
   readonly outer: string | undefined;
@@ -164,7 +166,7 @@ export async function recordAttempt(
   const { timeoutMs: _, ...own } = step.options;
   const context = withOptions(call.context, own);
   const [key, retries] = [store.keyOf('steps', name), store.keyOf('retries', name)];
-  const { attempts = 0, errors = [], isInDoubt, reopenedMs } = store.get(retries) ?? {};
+  const { attempts = 0, errors = [], isInDoubt, openMs, reopenedMs } = store.get(retries) ?? {};
   const job = shownJob(call.taken.job, call.calls);
   const end = await endOf(step, error, () => mayRetry(context, job, error));
   const next = nextState({ attempts }, end, policyOf(context));
@@ -180,6 +182,7 @@ export async function recordAttempt(
     dueMs,
     outer: step.outer,
     isInDoubt,
+    openMs: openMs ?? openMsOf(step),
     reopenedMs,
   };
   if (action === 'fail') {
@@ -195,6 +198,12 @@ export async function recordAttempt(
   } else await store.put({ [retries]: row });
   if (action !== 'delay') report(context, { job, error, next, step: name }).catch(call.failWorker);
   return true;
+}
+
+/** A stop or a crash can end a run between the call of a step and its first stored attempt. */
+function openMsOf(step: OpenStep): number | undefined {
+  const endMs = step.replayedEndMs() ?? Infinity;
+  return endMs > step.startedMs ? undefined : endMs - QUEUE_LIMITS.togetherMs;
 }
 
 async function endOf(

@@ -316,6 +316,7 @@ export class StepRunner {
       name,
       what,
       startedMs,
+      replayedEndMs: store.order.nextReplayedEnd(),
       isOptional,
       checkUse,
       running,

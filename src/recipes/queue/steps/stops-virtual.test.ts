@@ -147,6 +147,21 @@ test('retry ships no order whose refund has failed after a deadline', () =>
     await expect(jobs.retry('a')).rejects.toThrow('step "ship" failed or fell behind');
   }));
 
+test('retry ships no refunded order whose first attempt was cut by a crash', () =>
+  withJob(async ({ clerk, jobs, work, end }) => {
+    const handler: JobHandler = async ({ run }, { step, sleep }) => {
+      const ship = step('ship', run === 1 ? never : down, { attempts: 2 });
+      await Promise.race([ship, sleep('deadline', 500)]);
+      await step('refund', () => {});
+      await ship.catch(() => {});
+      throw new Error('refunded');
+    };
+    await wait(2_000, work(handler, { ...quiet, attempts: 1 }));
+    await expire(clerk, 'queue/q/worker/');
+    expect(await end()).toContain('refunded');
+    await expect(jobs.retry('a')).rejects.toThrow('step "ship" failed or fell behind');
+  }));
+
 test('a timeout that came early in an attempt does not fail its step', () =>
   withJob(async ({ work, end }) => {
     const handler: JobHandler = ({ run }, { step }) =>

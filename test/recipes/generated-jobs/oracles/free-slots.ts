@@ -29,7 +29,7 @@ export function* needlessWaits(evidence: Evidence, times: readonly ReadyTime[]):
 function freeSlotsOf(evidence: Evidence): (atMs: number) => boolean {
   const { log, scenario } = evidence;
   const { concurrency, globalConcurrency, rate } = scenario.options;
-  const [starts, known] = [startsOf(evidence), new Map<number, boolean>()];
+  const [starts, known] = [bookingsOf(evidence), new Map<number, boolean>()];
   const isFree = (atMs: number): boolean => {
     const active = log.spans.filter((span) => isActiveAt(span, atMs));
     const runs = [...new Set(active.map((span) => span.run ?? span))].filter((run) =>
@@ -73,6 +73,17 @@ function freeSlotsOf(evidence: Evidence): (atMs: number) => boolean {
     if (!known.has(atMs)) known.set(atMs, !isOutage(atMs) && !isLimited(atMs) && isFree(atMs));
     return known.get(atMs) === true;
   };
+}
+
+/** What has used the rate. A take does not pay for an attempt that was due only after it. */
+function bookingsOf(evidence: Evidence): Span[] {
+  const late = evidence.log
+    .of('attempt')
+    .filter(
+      ({ count, run, startMs }) =>
+        (count ?? 0) > 1 && startMs - (run?.startMs ?? startMs) > evidence.slackMs,
+    );
+  return [...new Set([...startsOf(evidence), ...late])];
 }
 
 function isWork({ kind }: Span): boolean {
