@@ -6,6 +6,8 @@ import { type Evidence, type Finding, partOf, readyTimesOf, startsOf } from './o
 
 /** "Each later run waits about a second" for the steps that a release has removed. */
 const REPLAY_MS_MAX = 2_000;
+/** "Such an `await` counts for `concurrency` for only 250 ms." */
+const LINGER_MS = 250;
 
 export function* idleSlot(evidence: Evidence): Iterable<Finding> {
   yield* needlessWaits(evidence, readyTimesOf(evidence));
@@ -38,8 +40,16 @@ function wasRolledBack(runs: readonly Span[]): boolean {
 
 export function* concurrency({ log, scenario }: Evidence): Iterable<Finding> {
   const working = [...log.of('attempt'), ...log.of('effect')];
+  // The worker cannot see an `await` outside steps, beside the pause of a step that lost a race.
+  const isUnseen = ({ kind, job, run, startMs }: Span, atMs: number): boolean => {
+    const has = (other: Span['kind']): boolean =>
+      log.of(other, job).some((span) => span.run === run && isActiveAt(span, atMs));
+    return kind === 'effect' && atMs - startMs >= LINGER_MS && has('step') && !has('attempt');
+  };
   for (const { job, process, startMs } of working) {
-    const beside = working.filter((span) => span.process === process && isActiveAt(span, startMs));
+    const beside = working.filter(
+      (span) => span.process === process && isActiveAt(span, startMs) && !isUnseen(span, startMs),
+    );
     const { size } = new Set(beside.map(({ run }) => run));
     if (size > scenario.options.concurrency)
       yield { job, said: `was one of ${size} jobs that worked in ${process.name} at ${startMs}` };
