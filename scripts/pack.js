@@ -4,9 +4,9 @@
 import { execFileSync, execSync } from 'node:child_process';
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join, resolve } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { declarationsOf } from './declarations.js';
+import { neededDeclarationsOf } from './declarations.js';
 
 const CLIENT = 'quorate-client';
 
@@ -41,9 +41,11 @@ mkdirSync(destination, { recursive: true });
 const folder = mkdtempSync(join(tmpdir(), `${CLIENT}-`));
 try {
   execFileSync(process.execPath, ['scripts/bundle-client.js', join(folder, 'dist'), CLIENT]);
-  for (const file of [...declarationsOf(manifest.exports), 'dist/types/package.json', 'LICENSE']) {
-    cpSync(file, join(folder, file));
+  for (const [file, text] of neededDeclarationsOf(manifest.exports)) {
+    mkdirSync(dirname(join(folder, file)), { recursive: true });
+    writeFileSync(join(folder, file), text);
   }
+  for (const file of ['dist/types/package.json', 'LICENSE']) cpSync(file, join(folder, file));
   cpSync('packaging/client/README.md', join(folder, 'README.md'));
   writeFileSync(join(folder, 'package.json'), `${JSON.stringify(manifest, null, 2)}\n`);
   pack(root);
