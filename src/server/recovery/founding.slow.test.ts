@@ -184,5 +184,5 @@ test('founders that are all empty begin nothing beside a learner with the data',
 
 test('a misspelled rule is refused, because it would mean a majority', async () => {
   const options = { dataDir: { memory: true }, founding: 'All' } as unknown as ServerOptions;
-  await expect(startServer(options)).rejects.toThrow("founding: expected 'all', 'majority' or");
+  await expect(startServer(options)).rejects.toThrow("founding: expected 'majority', 'all' or");
 });
