@@ -48,6 +48,10 @@ function fieldsOf(type: ts.Node): Field[] {
 }
 
 function fieldOf(name: string, type: ts.TypeNode): Field {
+  const alias = SOURCE.statements
+    .filter(ts.isTypeAliasDeclaration)
+    .find((each) => each.name.text === type.getText());
+  if (alias?.type.getText().endsWith('| null')) return fieldOf(name, alias.type);
   const all = ts.isUnionTypeNode(type) ? type.types : [type];
   const types = all.filter((each) => each.getText() !== 'null');
   const [first = type] = types;
