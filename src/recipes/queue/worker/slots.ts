@@ -22,7 +22,7 @@ export interface Slot {
   reclaim(isUrgent: boolean): Promise<void> | null;
 }
 
-/** What the slots must know of their worker. */
+/** The worker that owns the slots. */
 interface Owner {
   /** The free slots that are promised to jobs of a take. */
   readonly promised: () => number;
