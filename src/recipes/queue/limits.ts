@@ -79,6 +79,8 @@ export const QUEUE_LIMITS = {
   togetherMs: 5,
   /** A run stays in memory so long after one of its parallel branches got an outcome. */
   lingerMs: 250,
+  /** A hook that takes so long causes a warning. */
+  slowHookMs: 60_000,
   /** The same for a job that went on after it was suspended. */
   resumedLingerMs: { min: 2_000, max: 5 * 60_000 },
   /** A wait inside a lock is refused once the handler has been idle for so long. */

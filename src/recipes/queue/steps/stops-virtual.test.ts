@@ -162,6 +162,14 @@ test('retry ships no refunded order whose first attempt was cut by a crash', () 
     await expect(jobs.retry('a')).rejects.toThrow('step "ship" failed or fell behind');
   }));
 
+test.each([59_000, 61_000])('a hook of %i ms causes a warning only after a minute', (ms) =>
+  withJob(async ({ work }) => {
+    const stop = work(() => 1, { onCompleted: () => wait(ms) });
+    await wait(70_000).then(stop);
+    expect(warnings().includes('onCompleted for job "a": has not ended')).toBe(ms > 60_000);
+  }),
+);
+
 test('a timeout that came early in an attempt does not fail its step', () =>
   withJob(async ({ work, end }) => {
     const handler: JobHandler = ({ run }, { step }) =>

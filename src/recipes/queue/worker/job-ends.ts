@@ -19,7 +19,7 @@ export function afterEnd(
   end: End,
   shown: () => Job,
 ): Promise<unknown> | null {
-  const { keys, options, signal } = context;
+  const { clock, keys, options, signal } = context;
   const hook = 'error' in end ? 'onFailed' : 'onCompleted';
   countEnd(keys, job, 'error' in end ? 'failed' : 'completed');
   if (options[hook] === undefined && job.deduplication === undefined) return null;
@@ -30,8 +30,14 @@ export function afterEnd(
       warn(`${keys.what}: ${hook} threw for job ${JSON.stringify(job.id)}`, error);
     }
   };
+  const timer = clock.setTimer(QUEUE_LIMITS.slowHookMs, () => {
+    const said = `has not ended after ${QUEUE_LIMITS.slowHookMs} ms, and holds up its worker`;
+    const what = `${keys.what}: ${hook} for job ${JSON.stringify(job.id)}`;
+    warn(what, `${said}; give its calls a timeout`);
+  });
   // A hook that hangs must not outlast `graceMs`.
-  return Promise.all([abortable(callHook(), signal), releaseKey(context, job, 'error' in end)]);
+  const called = abortable(callHook(), signal).finally(() => timer.cancel());
+  return Promise.all([called, releaseKey(context, job, 'error' in end)]);
 }
 
 /**
