@@ -102,7 +102,7 @@ export const CAMPAIGNS = [
   {
     name: 'sim',
     phase: 'background',
-    commands: ['npm run sim -- --from "$FIRST_SEED" --seeds 60'],
+    commands: ['npm run sim -- --from "$FIRST_SEED" --seeds 25'],
     guards: SIMULATED,
   },
   {

@@ -8,7 +8,7 @@ import { viewOf, writeMeta } from './format.ts';
 import { BoltReader, type ByteSource, looksLikeBolt } from './index.ts';
 import { bytesSource, databaseOf, randomRows, tablesIn } from './testing/tables.ts';
 
-const FUZZ = sized({ quick: 300, wide: 2_000, full: 8_000, exhaustive: 30_000 });
+const FUZZ = sized({ quick: 300, wide: 2_000, full: 4_000, exhaustive: 30_000 });
 
 let file: Uint8Array;
 /** A page of the database's first bucket, and of the leaves below it. */

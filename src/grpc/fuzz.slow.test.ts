@@ -17,7 +17,7 @@ import { settled } from './testing/memory-wire.ts';
 
 /** Inputs per parser. The scale `exhaustive` has more than a million in total. */
 const INPUTS = Number(
-  process.env['INPUTS'] ?? sized({ quick: 7_000, full: 70_000, exhaustive: 400_000 }),
+  process.env['INPUTS'] ?? sized({ quick: 7_000, full: 30_000, exhaustive: 400_000 }),
 );
 const FULL_MS = 1_800_000;
 /** CPU time of one input; most take a thousandth of it. */

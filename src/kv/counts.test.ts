@@ -142,7 +142,7 @@ test('counts equal a model across rollbacks, flushes, compactions and snapshots'
         await world[pick(prng, ['compact', 'flush', 'installSnapshot'] as const)]();
     }
   });
-  const numRuns = sized({ quick: 1, wide: 4, full: 60 });
+  const numRuns = sized({ quick: 1, wide: 4, full: 15, exhaustive: 60 });
   await fc.assert(property, { numRuns });
 });
 

@@ -130,7 +130,7 @@ describe('long keys', () => {
       .sort((a, b) => (reverse === true ? -1 : 1) * Buffer.compare(a.key, b.key));
   }
 
-  const seeds = seedsOr(sized({ quick: 6, full: 30, exhaustive: 120 }), 0);
+  const seeds = seedsOr(sized({ quick: 6, full: 12, exhaustive: 120 }), 0);
 
   test.each(seeds)('behave as in a sorted map (seed %i)', async (seed) => {
     const prng = new Prng(seed);

@@ -17,7 +17,7 @@ import { KEYS, Model, type Right, type Span } from './model.ts';
  *   QUORATE_TEST_SCALE=full npx vitest run test/access/random.slow.test.ts   a million requests
  */
 
-const REQUESTS = sized({ quick: 6_000, full: 1_000_000 });
+const REQUESTS = sized({ quick: 6_000, full: 250_000, exhaustive: 1_000_000 });
 const BATCH = sized({ quick: 300, full: 5_000 });
 /** Shares of each batch for gRPC, JSON and the clerk's stream, which is ten times as fast. */
 const SHARES = sized({ quick: [0.2, 0.1, 0.7], full: [0.04, 0.02, 0.94] });

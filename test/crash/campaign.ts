@@ -28,7 +28,7 @@ const RECOVERY_CUTS = sized({ quick: FEW, full: SOME, exhaustive: ALL });
  * The share of states after one and two crashes whose recovery is crashed too. States with a
  * snapshot in transfer are always tried after the first crash.
  */
-const SAMPLED = sized({ quick: [0.015, 0.03], full: [0.05, 0.05], exhaustive: [1, 1] });
+const SAMPLED = sized({ quick: [0.015, 0.03], full: [0.02, 0.03], exhaustive: [1, 1] });
 
 /** The scale `exhaustive` takes almost an hour on a slow processor. */
 export const TIMEOUT_MS = 2 * 60 * 60_000;

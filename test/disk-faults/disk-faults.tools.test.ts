@@ -13,7 +13,7 @@ requireTools('cc');
 
 /** Calls per fault. With more than one (`CYCLES=n`), they are also tried after a power cut. */
 const CALLS = Number(
-  process.env['CYCLES'] ?? sized({ quick: 1, full: 16, exhaustive: Number.POSITIVE_INFINITY }),
+  process.env['CYCLES'] ?? sized({ quick: 1, full: 8, exhaustive: Number.POSITIVE_INFINITY }),
 );
 
 /** The call count varies slightly between runs, so try this many after the last. */

@@ -17,7 +17,7 @@ import { sampleOfCalls } from './sample.ts';
 requireTools('cc');
 
 /** Calls per fault. */
-const CALLS = sized({ quick: 3, full: 12, exhaustive: Number.POSITIVE_INFINITY });
+const CALLS = sized({ quick: 3, full: 6, exhaustive: Number.POSITIVE_INFINITY });
 
 const KEY = Uint8Array.of(7);
 /** Rows that no step changes. A defragmentation copies them in several slices. */

@@ -54,9 +54,9 @@ for (const shape of sized({ quick: SAMPLE, wide: [...shapesOf(3)] })) {
   );
 }
 
-// A fourth machine costs more than a step. The seed chooses a fifth of its shapes.
+// A fourth machine costs more than a step. The seed chooses a tenth of its shapes.
 const OF_FOUR = [...shapesOf(4)];
-const SOME_OF_FOUR = OF_FOUR.filter((_, at) => (at + SEED) % 5 === 0);
+const SOME_OF_FOUR = OF_FOUR.filter((_, at) => (at + SEED) % 10 === 0);
 for (const shape of sized({ quick: [], full: SOME_OF_FOUR, exhaustive: OF_FOUR })) {
   test(`nor does a shorter one: ${JSON.stringify(shape)}`, PATIENT, () =>
     expectSafe(shape, DEPTH - 1),

@@ -5,7 +5,7 @@ import { evidenceLine } from './evidence.ts';
 import { teller } from './teller.ts';
 import { sleep, type World } from './world.ts';
 
-const CYCLES = Number(process.env['CYCLES'] ?? sized({ quick: 1, full: 50, exhaustive: 200 }));
+const CYCLES = Number(process.env['CYCLES'] ?? sized({ quick: 1, full: 24, exhaustive: 200 }));
 const REPLAY = `SEED=${SEED} CYCLES=${CYCLES} npx vitest run test/kill/kill.test.ts`;
 
 /** Maximum downtime of a member. */

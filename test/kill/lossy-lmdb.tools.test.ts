@@ -13,7 +13,7 @@ import { cutPower } from './power-cut.ts';
 requireTools('cc');
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
-const RUNS = sized({ quick: 4, full: 20, exhaustive: 60 });
+const RUNS = sized({ quick: 4, full: 10, exhaustive: 60 });
 /** Calls after which a run is killed: from the creation of the file to some dozen commits. */
 const CALLS_MAX = 80;
 

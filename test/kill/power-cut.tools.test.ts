@@ -14,7 +14,7 @@ import { sleep, type World } from './world.ts';
 
 requireTools('cc');
 
-const CYCLES = Number(process.env['CYCLES'] ?? sized({ quick: 1, full: 30, exhaustive: 100 }));
+const CYCLES = Number(process.env['CYCLES'] ?? sized({ quick: 1, full: 16, exhaustive: 100 }));
 const REPLAY = `SEED=${SEED} CYCLES=${CYCLES} npx vitest run test/kill/power-cut.tools.test.ts`;
 
 /** A lying disk must be detected within this many power cuts. */

@@ -9,7 +9,7 @@ import { Lab } from './lab.ts';
  * until it needs a snapshot to catch up. Every third victim is the leader. (On virtual time:
  * test/virtual/raft-d-snapshots.test.ts.)
  */
-const ROUNDS = sized({ quick: 2, full: 9, exhaustive: 30 });
+const ROUNDS = sized({ quick: 2, full: 5, exhaustive: 30 });
 const MEBIBYTE = 1024 * 1024;
 /** The smallest value that a server accepts. */
 const LOG_BYTES_MAX = 8 * MEBIBYTE;

@@ -10,7 +10,7 @@ import type { Clerk } from '../../src/client/index.ts';
 import { sized } from '../../src/io/testing/variables.ts';
 import { Lab, sleep } from './lab.ts';
 
-const ITERATIONS = sized({ quick: 1, full: 3 });
+const ITERATIONS = sized({ quick: 1, full: 2, exhaustive: 3 });
 const LOAD_MS = sized({ quick: 1_500, full: 5_000 });
 const QUIET_BEFORE_PARTITIONS_MS = sized({ quick: 300, full: 1_000 });
 const DOWN_MS = sized({ quick: 200, full: 1_000 });

@@ -5,7 +5,7 @@ import { Load } from './load.ts';
 import { Processes } from './processes.ts';
 
 /** Members that are killed and replaced; `QUORATE_TEST_SCALE=full`: many. */
-const REPLACED = sized({ quick: 4, full: 20 });
+const REPLACED = sized({ quick: 4, full: 10, exhaustive: 20 });
 
 /** No writer may wait longer, milliseconds. */
 const PAUSE_MAX_MS = 500;

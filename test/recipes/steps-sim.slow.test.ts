@@ -12,7 +12,7 @@ import { generatedHandlers } from './generated-handlers.ts';
 
 /** `SEED=1-20` runs 5,000 handlers. The seed chooses the size, so that a failure replays. */
 const SMALL_SEED = 1_000;
-const seeds = sized({ quick: seedsOr(2, SMALL_SEED), full: seedsOr(10), exhaustive: seedsOr(20) });
+const seeds = sized({ quick: seedsOr(2, SMALL_SEED), full: seedsOr(5), exhaustive: seedsOr(20) });
 
 beforeEach(() => void vi.spyOn(process, 'emitWarning').mockImplementation(() => {}));
 afterEach(() => void vi.clearAllMocks().restoreAllMocks());

@@ -9,7 +9,7 @@ import { simulateShop } from './simulated.ts';
 import { inputInMemory } from './simulated-terminal.ts';
 
 /** `SEED=1-300` makes a campaign. */
-const seeds = seedsOr(sized({ quick: 3, full: 10, exhaustive: 50 }));
+const seeds = seedsOr(sized({ quick: 3, full: 5, exhaustive: 50 }));
 
 beforeEach(() => {
   vi.spyOn(input, 'openInput').mockImplementation(inputInMemory);

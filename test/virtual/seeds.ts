@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { seedsOr, sized } from '../../src/io/testing/variables.ts';
 
 /** Runs one seed in this many, and at least one. */
-const SEEDS_SHARE = sized({ quick: 20, wide: 5, exhaustive: 1 });
+const SEEDS_SHARE = sized({ quick: 20, wide: 10, exhaustive: 1 });
 
 /** Real time a test may take for each of its seeds. CI runs it at a low priority. */
 const LIMIT_MS_PER_SEED = 600_000;

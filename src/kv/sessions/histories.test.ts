@@ -68,7 +68,7 @@ test('the rows of level 5 and the hashes of keys keep their bytes', () => {
 
 test('a session stays small after any number of skips and refusals, and leaves no row', () => {
   const { kv, id, run, rows, repeat } = scene();
-  const count = sized({ quick: 3_000, wide: 30_000, full: 1_000_000 });
+  const count = sized({ quick: 3_000, wide: 30_000, full: 200_000, exhaustive: 1_000_000 });
   const batch = Array.from({ length: 1_000 }, (_, n) => (n % 2 === 0 ? SKIP : REFUSED));
   for (let done = 0; done < count; done += batch.length) run(batch);
   expect(rows().join('').length / 2).toBeLessThan(1_100);

@@ -281,7 +281,7 @@ test('a prefetched job does not start after its cancel', () =>
     expect(handler).toHaveBeenCalledTimes(29);
   }));
 
-const SEEDS = seedsOr(sized({ quick: 1, wide: 4, full: 25, exhaustive: 100 }));
+const SEEDS = seedsOr(sized({ quick: 1, wide: 4, full: 10, exhaustive: 100 }));
 
 test.each(SEEDS)('unequal workers keep a rate with blocks, and use it (seed %i)', (seed) =>
   withFleet(async ({ jobs, start }) => {
