@@ -36,6 +36,8 @@ export interface CampaignOptions extends WorldOptions {
   readonly cycles: number;
   /** Injects one cycle's fault. All members run again when it resolves. */
   readonly strike: (world: World) => Promise<void>;
+  /** The strike kills clerks itself, and waits for all of them. Default: the campaign kills them. */
+  readonly strikesClerks?: boolean;
   /** Receives progress lines. */
   readonly tell: (line: string) => void;
 }
@@ -87,10 +89,12 @@ export async function runCampaign(options: CampaignOptions): Promise<CampaignRep
 }
 
 /** One cycle; returns how many clerks were killed in it. */
-async function runCycle(world: World, { strike }: CampaignOptions): Promise<number> {
+async function runCycle(world: World, options: CampaignOptions): Promise<number> {
+  const { strike, strikesClerks = false } = options;
   const { prng, clerks, holders } = world;
   await sleep(prng.below(LOAD_MS_MAX));
-  const clerk = prng.chance(CLERK_KILL_CHANCE) ? clerks[prng.below(clerks.length)] : undefined;
+  const isKilled = prng.chance(CLERK_KILL_CHANCE) && !strikesClerks;
+  const clerk = isKilled ? clerks[prng.below(clerks.length)] : undefined;
   const isHeld = holders.length > 0 && prng.chance(HOLDER_KILL_CHANCE);
   const holder = isHeld ? holders[prng.below(holders.length)] : undefined;
   const isBefore = prng.chance(0.5);

@@ -118,6 +118,7 @@ export function testUpgradeFrom(commit: string): void {
           clerks: 4,
           holders: 0,
           cycles: 1,
+          strikesClerks: true,
           tell,
           strike: async (world) => {
             await underLoad(world, async (load) => {
