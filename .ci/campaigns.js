@@ -82,7 +82,7 @@ export const CAMPAIGNS = [
   {
     name: 'simulator',
     phase: 'background',
-    files: ['src/sim/', 'src/cli/commands/sim.slow.test.ts'],
+    files: ['src/sim/', ...tests('src', 'sim/slow-world cli/commands/sim.slow')],
     guards: [...SIMULATED, 'src/cli/commands/sim.ts'],
   },
   {

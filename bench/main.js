@@ -8,7 +8,7 @@
  *   etcd-api.js   single calls, logins, and filling a cluster with keys
  *   load.js       load from other processes (*-generator.js); loops.js: from this one
  *   machine.js    CPU time and memory of members
- *   transfer.js   a member that catches up by snapshot; throttle.js: a slow link to it
+ *   transfer.js   a member that catches up by snapshot
  *   figures.js    alternating rounds; prints a figure with its spread and its goal
  *   build.js      the parts of dist/ that benchmarks use
  */
@@ -18,7 +18,7 @@ import { helpOf, parseOptions, settings, UsageError } from './harness/options.js
 const NAMES = [
   ...['table', 'access', 'backup', 'builds', 'dashboard', 'flood', 'list', 'login'],
   ...['queue', 'ranges', 'refusals', 'size', 'state', 'steady', 'watchers'],
-  ...['export', 'large-requests', 'move', 'calls', 'light', 'peers', 'growth', 'slow-link'],
+  ...['export', 'large-requests', 'move', 'calls', 'light', 'peers', 'growth', 'distance'],
 ];
 
 const args = process.argv.slice(2);

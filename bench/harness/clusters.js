@@ -72,8 +72,15 @@ export async function startCluster(options = {}) {
     return { urls: created.endpoints, members: [...created.members.values()] };
   };
   const parts = await (store === 'etcd' ? createEtcd(directory, size) : create());
+  return await runCluster({ store, dist, directory, ...parts });
+}
+
+/**
+ * Starts members that were made elsewhere. @param {Omit<Cluster, 'clerks' | 'failedCalls'>} parts
+ */
+export async function runCluster(parts) {
   /** @type {Cluster} */
-  const cluster = { store, dist, directory, clerks: [], failedCalls: 0, ...parts };
+  const cluster = { clerks: [], failedCalls: 0, ...parts };
   open.add(cluster);
   await Promise.all(cluster.members.map(startMember));
   return cluster;
@@ -162,9 +169,10 @@ async function createEtcd(directory, size) {
 }
 
 /**
- * Controls a server that is not ours.
+ * Controls a server by its command line alone.
  * @param {string} program
  * @param {object} spec
+ * @param {string[]} [spec.words] They stand before the flags.
  * @param {object} spec.flags
  * @param {boolean} [spec.separatesValues] The program takes `--flag value`, not `--flag=value`.
  * @param {import('node:child_process').SpawnOptions} [spec.options]
@@ -172,7 +180,8 @@ async function createEtcd(directory, size) {
  * @param {(signal: AbortSignal) => Promise<boolean>} spec.isReady
  * @returns {Member}
  */
-export function foreignServer(program, { flags, separatesValues, options, logPath, isReady }) {
+export function foreignServer(program, spec) {
+  const { words = [], flags, separatesValues, options, logPath, isReady } = spec;
   const args = Object.entries(flags).flatMap(([flag, value]) =>
     separatesValues ? [`--${flag}`, `${value}`] : `--${flag}=${value}`,
   );
@@ -185,6 +194,7 @@ export function foreignServer(program, { flags, separatesValues, options, logPat
   const kill = async () => {
     child?.kill(options?.killSignal ?? 'SIGKILL');
     await exited;
+    child = null;
   };
   return {
     get pid() {
@@ -192,7 +202,7 @@ export function foreignServer(program, { flags, separatesValues, options, logPat
     },
     async start() {
       const log = openSync(logPath, 'a');
-      child = spawn(program, args, { stdio: ['ignore', log, log], env, ...options });
+      child = spawn(program, [...words, ...args], { stdio: ['ignore', log, log], env, ...options });
       exited = once(child, 'exit');
       closeSync(log);
     },

@@ -41,7 +41,7 @@ export async function alternate({ rounds, sides, warmsUp = false }, measure) {
 
 /** Names the columns of the next figures. @param {string} measured @param {string} baseline */
 export function printColumns(measured, baseline) {
-  printCells('', [measured, baseline, 'ratio']);
+  printCells('', [measured, baseline, baseline && 'ratio']);
 }
 
 /**

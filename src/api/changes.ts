@@ -75,7 +75,7 @@ export function changesResultOf(
     const isTold = modRevision === query.from && inside < query.skip;
     inside++;
     if (isTold) continue;
-    bytes += bytesOf(event.kv) + (event.prevKv === null ? 0 : bytesOf(event.prevKv));
+    bytes += sizeOfChange(event);
     const isFull = bytes > API_LIMITS.changesAnswerBytesMax && events.length > 0;
     if (isFull) return { type: 'changes', revision, events, next: modRevision, skip: inside - 1 };
     events.push(event);
@@ -85,6 +85,11 @@ export function changesResultOf(
 
 /** Maximum size of the numbers and tags of one key/value pair in an answer. */
 const KEY_VALUE_OVERHEAD_BYTES = 64;
+
+/** Maximum size of a change in an answer. */
+export function sizeOfChange({ kv, prevKv }: ChangeEvent): number {
+  return bytesOf(kv) + (prevKv === null ? 0 : bytesOf(prevKv));
+}
 
 function bytesOf({ key, value }: KeyValue): number {
   return key.length + value.length + KEY_VALUE_OVERHEAD_BYTES;

@@ -262,6 +262,8 @@ export interface Changes {
   readonly untilKey?: true;
   /** A hint: the member may leave out changes whose value does not start with these bytes. */
   readonly valuePrefix?: Uint8Array;
+  /** A hint: while the query lags, the member may gather changes until they have this size. */
+  readonly gatheredBytes?: number;
 }
 
 /**

@@ -54,6 +54,7 @@ export {
   hasHugeValue,
   ownedChange,
   ownedKeyValue,
+  sizeOfChange,
 } from './changes.ts';
 export * from './codec.ts';
 export type * from './command.ts';

@@ -30,6 +30,8 @@ export const API_LIMITS = {
   changesPerPageMax: 1_000,
   /** Key and value bytes in one page of the history. A revision is never split. */
   changesPageBytesMax: 256 * 1024,
+  /** A lagging query gathers pages until they have the size of one, or on request up to this. */
+  changesGatheredBytesMax: 2 * 1024 * 1024,
   /** Bytes of one answer with a page in it; a single change may exceed it. */
   changesAnswerBytesMax: 3 * 1024 * 1024,
   /** Longest time that a query for changes may wait for them, milliseconds. */

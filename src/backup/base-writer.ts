@@ -8,7 +8,7 @@ import { SnapshotCheck } from '../server/internal.ts';
 import type { StoredObject } from './archive.ts';
 import { BackupError } from './error.ts';
 import type { Base, Life, WholeBase } from './life.ts';
-import { LISTING_PAUSES_MS } from './limits.ts';
+import { LISTING_PAUSES_MS, PART_SIZES } from './limits.ts';
 import type { OnProgress } from './options.ts';
 import { fetchMark } from './source.ts';
 
@@ -16,6 +16,7 @@ interface BaseParts {
   readonly life: Life;
   /** Names one member. */
   readonly call: MembersOptions;
+  /** Parts are smaller if the bucket is slow. */
   readonly partBytes: number;
   readonly onProgress: OnProgress | undefined;
   /** Called before the first upload. */
@@ -26,7 +27,9 @@ interface BaseParts {
 
 /** Stores a verified snapshot, and then its manifest. @throws KvError, BucketError, BackupError */
 export async function writeBase(given: BaseParts): Promise<WholeBase> {
-  const { life, call, partBytes, onProgress } = given;
+  const { life, call, onProgress } = given;
+  const { clock } = life.archive.io;
+  let partBytes = Math.min(PART_SIZES.firstBytes, given.partBytes);
   const check = new SnapshotCheck();
   const stored: StoredObject[] = [];
   const held: Uint8Array[] = [];
@@ -37,8 +40,13 @@ export async function writeBase(given: BaseParts): Promise<WholeBase> {
   let ended = upload;
   const cut = async (into: Base): Promise<void> => {
     await upload;
+    const [plainBytes, startMs] = [bytes - cutBytes, clock.nowMs()];
     cutBytes = bytes;
-    upload = life.putPart(into, stored.length, held.splice(0)).then((part) => stored.push(part));
+    upload = life.putPart(into, stored.length, held.splice(0)).then((part) => {
+      stored.push(part);
+      const fittingBytes = (plainBytes * PART_SIZES.uploadMs) / (clock.nowMs() - startMs);
+      partBytes = Math.min(Math.max(PART_SIZES.leastBytes, fittingBytes), given.partBytes);
+    });
     ended = Promise.allSettled([upload]);
   };
   try {

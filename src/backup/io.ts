@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { gunzip, gzip } from 'node:zlib';
 import type { EntriesChunk, SnapshotChunk } from '../api/index.ts';
-import { fetchSnapshot, type MembersOptions } from '../client/index.ts';
+import { fetchMembers, fetchSnapshot, type MembersOptions } from '../client/index.ts';
 import { fetchEntries, sendReceipt } from '../client/internal.ts';
 import {
   type Clock,
@@ -45,6 +45,8 @@ export interface BackupIo {
     call: MembersOptions,
   ): AsyncIterable<Pick<SnapshotChunk, 'data' | 'estimatedBytes'>>;
   sendReceipt(call: MembersOptions, wallMs: number): Promise<void>;
+  /** The client URLs of all members. */
+  fetchMemberUrls(call: MembersOptions): Promise<readonly string[]>;
 }
 
 export const systemBackupIo: BackupIo = {
@@ -63,4 +65,6 @@ export const systemBackupIo: BackupIo = {
   fetchEntries,
   fetchSnapshot,
   sendReceipt,
+  fetchMemberUrls: async (call) =>
+    (await fetchMembers(call)).members.flatMap(({ clientUrls }) => clientUrls),
 };

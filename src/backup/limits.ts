@@ -18,13 +18,16 @@ export const KEEP_MS_DEFAULT = 30 * 24 * HOUR_MS;
 /** Pauses before each look for a new base, because some stores list new objects late. */
 export const LISTING_PAUSES_MS = [0, 500, 2_000, 8_000];
 
+/** A member drops a reader after 30 s without progress, so a part must be uploaded well before. */
+export const PART_SIZES = { firstBytes: MIB, leastBytes: MIB / 4, uploadMs: 8_000 } as const;
+
 /** Bounds of a running backup. */
 export const RUN_LIMITS = {
   /** The first mark after this time ends a segment. That leaves a second of five for the upload. */
   segmentMs: 3_500,
   /** The same if there are only marks. */
   idleSegmentMs: 25_000,
-  /** Before compression. A member waits only 30 s for the upload of a part. */
+  /** Before compression. */
   objectBytes: 4 * MIB,
   baseMs: 24 * HOUR_MS,
   /** A small state gets an early base only after this much log. */
@@ -47,6 +50,8 @@ export const RUN_LIMITS = {
   baseRetryMsMax: HOUR_MS / 6,
   /** A backup that stores nothing tells the cluster after this time, or after its timeout. */
   alertMs: 15_000,
+  /** Interval at which a backup asks for the members, or looks for them after a failure. */
+  membersMs: 10_000,
   /** Time for storing the last entries at the end. */
   stopMs: 10_000,
 };

@@ -32,6 +32,8 @@ export interface BackupOptions extends ArchiveOptions, Omit<MembersOptions, 'sig
   readonly keepMs?: number | 'forever' | undefined;
   /** Public keys of `age`. Default: no encryption. */
   readonly recipients?: readonly string[] | undefined;
+  /** Reads from other members of the cluster once all `endpoints` fail. Default true. */
+  readonly discover?: boolean | undefined;
   /** Takes a base at the start, as after damage or to end encryption. Default false. */
   readonly newBase?: boolean | undefined;
   /** Default: warnings go to the console. */
@@ -107,6 +109,7 @@ export const BACKUP_RULES: Rules<BackupOptions> = {
     accepts: (value) => isCount(value) || value === 'forever',
   },
   recipients: KEYS,
+  discover: BOOLEAN,
   newBase: BOOLEAN,
   log: {
     expected: 'an object with info and warn',

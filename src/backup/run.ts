@@ -43,10 +43,14 @@ export class Backup implements Run {
   failedBases = 0;
   #failures = 0;
   #hasWorked = false;
+  /** The life that it records; null before a member has answered. */
+  #life: string | null = null;
   /** No alert would report this backup, so its next failure ends it. */
   #isUnnoticed = false;
   /** The last failure since it last worked. */
   #trouble: string | null = null;
+  /** A member caused that failure, and not the archive. */
+  #isOfMember = false;
   /** No member has the entry after this one. */
   #cut: { readonly life: string; readonly index: number } | null = null;
 
@@ -69,7 +73,7 @@ export class Backup implements Run {
         'a recipient is a key in hardware: a restore needs the identity of another one',
       );
     }
-    const watching = this.#watch(archive);
+    const watching = Promise.all([this.#watch(archive), this.#followMembers()]);
     let timer: Timer | undefined;
     const forget = onAbort(signal, () => {
       timer = this.io.clock.setTimer(this.limits.stopMs, () => this.#expired.abort());
@@ -118,10 +122,30 @@ export class Backup implements Run {
     }
   }
 
+  /** Members are replaced over the months that a backup runs. */
+  async #followMembers(): Promise<void> {
+    const { io, source, deadline, limits, options } = this;
+    while (options.discover !== false && !deadline.aborted) {
+      await sleep(io.clock, limits.membersMs, deadline);
+      if (this.#life === null || deadline.aborted) continue;
+      // The copy of the log reports a member that fails.
+      const [urls] = await Promise.allSettled([io.fetchMemberUrls(source.call(deadline))]);
+      if (urls.status === 'fulfilled') source.learn(urls.value);
+      const isReading = urls.status === 'fulfilled' && !this.#isOfMember;
+      if (isReading || this.#failures < source.count) continue;
+      for (const endpoint of await source.search(io, this.#life, deadline)) {
+        this.log.warn(
+          `no endpoint answers, so the backup also uses ${endpoint}: update its endpoints`,
+        );
+      }
+    }
+  }
+
   worked(): void {
     if (this.#failures > 0) this.log.info('the backup works again');
     this.#failures = 0;
     this.#trouble = null;
+    this.#isOfMember = false;
     this.#hasWorked = true;
   }
 
@@ -131,6 +155,7 @@ export class Backup implements Run {
     if (!signal.aborted || isOfArchive) this.#trouble = asError(error).message;
     if (signal.aborted) return;
     this.#failures++;
+    this.#isOfMember = !isOfArchive;
     if (!this.#hasWorked && (this.#isUnnoticed || this.#isLasting(error))) throw error;
     this.log.warn(`${asError(error).message}; trying again`);
     this.source.rotate();
@@ -150,6 +175,7 @@ export class Backup implements Run {
   /** True if it was stopped, and has stored everything. */
   async #record(archive: Archive, signal: AbortSignal): Promise<boolean> {
     const life = new Life(archive, (await fetchMark(this.io, this.source.call(signal))).life);
+    this.#life = life.id;
     const recording = new Recording(this, life, await this.#resumptionOf(life));
     this.log.info('backing up', { life: life.id, from: this.source.endpoint });
     const end = await recording.record();

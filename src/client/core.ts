@@ -21,6 +21,7 @@ import type { ChannelFactory, PendingStatus } from './connection/channel.ts';
 import { type Endpoint, parseEndpoint } from './connection/endpoint.ts';
 import { Link } from './connection/link.ts';
 import { Roster } from './connection/roster.ts';
+import { SideLink } from './connection/side-link.ts';
 import { Reservations } from './coordination/reservations.ts';
 import type { Rivals } from './coordination/rivals.ts';
 import { Suspensions } from './coordination/suspensions.ts';
@@ -79,6 +80,7 @@ export class ClerkCore {
   readonly #random: Random;
   readonly #channels: ChannelFactory;
   readonly #link: Link;
+  readonly #sideLink: SideLink;
   readonly #session: ClientSession;
   readonly #nameCheck: NameCheck;
   readonly #reads: Reads;
@@ -129,10 +131,12 @@ export class ClerkCore {
       random,
       channels,
       roster: new Roster({ endpoints, discover, random }),
+      ...(discover && { refreshChannels: io.channels }),
       sources: [this.#keepAlives, this.#session, this.#reads, this.#polls],
       onReplaced: (error) => this.#replaced(error),
       onDenied: (error) => this.#denied(error),
     });
+    this.#sideLink = new SideLink({ ...io, discover, main: this.#link });
   }
 
   /** @throws KvError INVALID_ARGUMENT */
@@ -234,9 +238,11 @@ export class ClerkCore {
     refuse(what, validateOperation(operation));
     const command = encodeCommand({ type: 'operation', session: null, operation });
     const body = { type: 'command', command } as const;
-    const answer = this.#keepAlives.ask({ what, body, local: false, executed: null }, patience);
+    const question = { what, body, local: false, executed: null };
+    const read = this.#keepAlives.open(question, patience);
     this.#link.wake();
-    return await answerTo(answer, (message) => clarify(message, operation));
+    this.#sideLink.escort(question, read);
+    return await answerTo(read.call.promise, (message) => clarify(message, operation));
   }
 
   /** Asks for the last answer again. That counts as activity, and uses up no seq of the caller. */
@@ -412,6 +418,7 @@ export class ClerkCore {
   async #close(): Promise<void> {
     for (const run of [...this.#closers]) run();
     this.#keepAlives.giveUpAll('closed');
+    this.#sideLink.close();
     this.#reads.giveUpAll('closed');
     this.#polls.giveUpAll('closed');
     this.#session.giveUpAll('closed');

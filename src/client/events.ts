@@ -79,6 +79,9 @@ export class ObservedChannels implements ChannelFactory {
       get unsentBytes() {
         return channel.unsentBytes ?? 0;
       },
+      get unsentBytesMax() {
+        return channel.unsentBytesMax;
+      },
     };
   }
 

@@ -19,6 +19,8 @@ export const CLERK_LIMITS = {
   pieceBytes: 32 * 1024,
   /** Bytes in flight to the member. The clerk queues the rest, in order. */
   unsentBytesMax: 512 * 1024,
+  /** On a long and fast link, that and `snapshotWindowBytes` grow up to this. */
+  flightBytesMax: 8 * 1024 * 1024,
   /** Commands waiting for room in the window. */
   queueRequestsMax: 100_000,
   queueBytesMax: 256 * 1024 * 1024,
@@ -30,10 +32,18 @@ export const CLERK_LIMITS = {
   readsQueueMax: 100_000,
   /** Poll interval of an idle watch. Each answer also reports progress. */
   watchWaitMs: 5_000,
+  /** A lagging watch asks for more after a quick answer, and for less after a slow one. */
+  gatheredAnswer: { quickMs: 750, slowMs: 1_500 },
+  /** Poll interval of a `LiveMap` that lags, and must soon learn that it has caught up. */
+  laggingWaitMs: 100,
   /** Keep-alives per time to live. A held lease survives the loss of all but one. */
   keepAlivesPerLife: 3,
   /** A refused keep-alive is repeated so many times as often as the others. */
   keepAliveRetries: 7,
+  /** A stuck keep-alive takes a second connection after this, or after a quarter of its time. */
+  overtakeAfterMs: 1_000,
+  /** That connection closes when it was not needed for this long. */
+  sideLinkIdleMs: 30_000,
   /** The cluster keeps a session at least this long. */
   sessionTtlMsMin: 1_000,
   /** First and longest pause before a refused removal of a released key is repeated. */
@@ -133,6 +143,10 @@ export const CLERK_LIMITS = {
   forwardingMs: 30_000,
   /** During an outage, the clerk tries a new connection or a spare member this often. */
   detourMs: 2_000,
+  /** An idle clerk without a connection asks for the members after these pauses. */
+  refreshPause: { firstMs: 2_000, maxMs: 30_000 },
+  /** It gives each address this long. */
+  refreshTimeoutMs: 3_000,
   /** Best-effort end of an anonymous session when the clerk is closed. */
   closeTimeoutMs: 500,
   /** Before that, the clerk tries this long to remove the keys of its waiters. */

@@ -51,6 +51,7 @@ export function openChanges(parts: ChangesParts): MemberChanges {
     log: config.log,
     isStrict: true,
     requestTimeoutMs: timing.requestTimeoutMs,
+    electionTimeoutMs: timing.electionTimeoutMs,
     connectedMs: 2 * timing.electionTimeoutMs,
     leads: () => replica.status().role === 'leader',
     mayDecide: () => replica.status().role === 'leader' && sessions.appliedTerm === replica.term,

@@ -2,7 +2,7 @@
  * `quorate/replica`: replicates an application's own state machine (docs/manual/EMBEDDING.md).
  *
  *   execute ─► queue ─► one request at a time ─► leader ─► log ─► apply on every member
- *                         ▲ sent again until it is applied here       │ the local answer returns
+ *                         ▲ sent again if that leader lacks it        │ the local answer returns
  *
  *   start.ts       opens everything, and closes it in reverse
  *   options.ts     the options and their checks
@@ -15,7 +15,7 @@
  *   peers.ts       links to the other members; the question that an empty member asks first
  *   member.ts      the running member: reads, forwarding, status
  *   calls.ts       pending calls, with their deadlines and signals
- *   commands.ts    the queue, and the request in flight
+ *   commands.ts    the queue, and the request in flight; forwards.ts: the leader's side
  *   sessions.ts    the replicated state around the machine, which discards repeated requests
  *   guarded-machine.ts   calls the machine; stops at a throw, or undoes it
  *   values.ts      commands, answers and states as bytes

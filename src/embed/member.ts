@@ -7,6 +7,7 @@ import { type Call, Calls } from './calls.ts';
 import { Commands } from './commands.ts';
 import type { Directory } from './directory.ts';
 import { ReplicaError, reasonOf } from './error.ts';
+import { Forwards, isRefusal } from './forwards.ts';
 import { Membership } from './membership.ts';
 import { type Config, checkArgument } from './options.ts';
 import { addressTextOf } from './place.ts';
@@ -40,6 +41,7 @@ export class EmbeddedMember<M> {
   readonly #clock: Clock;
   readonly #calls: Calls;
   readonly #commands: Commands;
+  readonly #forwards: Forwards;
   /** Queries of the pending reads. */
   readonly #queries = new Map<Call, () => unknown>();
   /** Pending reads that no leader confirmed. They are tried again. */
@@ -77,17 +79,19 @@ export class EmbeddedMember<M> {
     const { replica } = this;
     this.membership = new Membership({ ...parts, replica, handOver: () => this.#handOver() });
     this.membership.tellPeers();
+    this.#forwards = new Forwards(directory.place.memberId, replica, transport);
     this.#commands = new Commands({
       clock,
       random,
       member: name,
-      resendMs: timing.electionTimeoutMs,
+      askMs: timing.electionTimeoutMs,
       row: () => sessions.rowOf(name),
       leaderTerm: () => {
         const { leader, term } = this.replica.status();
         return leader === null ? null : term;
       },
-      send: (request) => this.#sendToLeader(request),
+      send: (request, id) => this.#sendToLeader(request, id),
+      ask: (id) => this.#askLeader(id),
     });
     sessions.onChange = () => this.#stateChanged();
     this.#stateChanged();
@@ -146,14 +150,9 @@ export class EmbeddedMember<M> {
       this.replica.stepBulk(message);
     } else if (message.type === 'forwardReply') {
       this.membership.relay.receive(message);
-    } else if (message.type === 'forward') {
-      // A refusal needs no reply, because the sender repeats its request.
-      for (const request of message.commands) {
-        this.replica.propose(request, ({ type }) => {
-          if (type === 'applied') this.replica.announceCommit(message.from);
-        });
-      }
-    }
+      if (message.from !== this.replica.status().leader) return;
+      for (const { id, answer } of message.answers) this.#commands.told(id, answer !== null);
+    } else if (message.type === 'forward') this.#forwards.receive(message);
   }
 
   /** Lets pending calls finish and another member lead. Takes six election timeouts at most. */
@@ -217,19 +216,29 @@ export class EmbeddedMember<M> {
     return members.toSorted((a, b) => Number(a.name > b.name) - Number(a.name < b.name));
   }
 
-  #sendToLeader(request: Uint8Array): boolean {
+  #sendToLeader(request: Uint8Array, id: number): boolean {
     const { directory, transport } = this.#parts;
     const [from, to] = [directory.place.memberId, this.replica.status().leader];
     if (to === null) return false;
     if (to !== from) {
-      return transport.sendBulk({ type: 'forward', from, to, firstId: 0, commands: [request] });
+      return transport.sendBulk({ type: 'forward', from, to, firstId: id, commands: [request] });
     }
     // Only a refusal calls back before `propose` returns.
     let isTaken = true;
-    this.replica.propose(request, () => {
+    this.replica.propose(request, (outcome) => {
       isTaken = false;
+      if (isRefusal(outcome)) this.#commands.told(id, false);
     });
     return isTaken;
+  }
+
+  #askLeader(id: number): void {
+    const { directory, transport } = this.#parts;
+    const [from, to] = [directory.place.memberId, this.replica.status().leader];
+    // Nothing is lost on the way to its own log.
+    if (to === from) this.#commands.told(id, true);
+    else if (to !== null)
+      transport.sendBulk({ type: 'forward', from, to, firstId: id, commands: [] });
   }
 
   #confirm(call: Call): void {

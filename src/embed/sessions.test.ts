@@ -28,8 +28,9 @@ test('commands run once and in order, however requests are lost, repeated or del
       commands: new Commands({
         clock,
         random,
-        ...{ member: 'a', resendMs: 0, leaderTerm: () => 1, row: () => local.rowOf('a') },
+        ...{ member: 'a', askMs: 0, leaderTerm: () => 1, row: () => local.rowOf('a') },
         send: (request) => isLinked && sent.push(request) > 0,
+        ask() {},
       }),
     });
     let member = boot();

@@ -103,6 +103,10 @@ export class ServerCall
     return this.#stream.connection;
   }
 
+  get isHeldBack(): boolean {
+    return this.#stream.isHeldBack;
+  }
+
   get commonName(): string | null {
     return this.#stream.commonName;
   }

@@ -17,7 +17,9 @@ export const GRPC_LIMITS = {
   continuationsMax: 8,
   /** Bytes that a client may send on a stream, and on a connection, before we have read them. */
   streamWindowBytes: 1024 * 1024,
-  connectionWindowBytes: 4 * 1024 * 1024,
+  connectionWindowBytes: 16 * 1024 * 1024,
+  /** A stream's window doubles up to this size, whenever the stream has carried twice as much. */
+  streamWindowBytesMax: 8 * 1024 * 1024,
   /** Memory of a connection's open calls: `callBytes`, headers and undelivered input. */
   connectionHeldBytesMax: 256 * 1024 * 1024,
   /** The same for all connections. */
@@ -57,7 +59,7 @@ export const GRPC_LIMITS = {
   settingsEntriesMax: 32,
   /** The client's preface and SETTINGS must be here within this time. */
   greetingMs: 10_000,
-  /** A connection that leaves a ping of ours unanswered for this long is cut. */
+  /** A connection that sends no frame for this long after a ping of ours is cut. */
   keepaliveMs: 30_000,
   /** How long a client may go on sending after its call was answered, or after GOAWAY. */
   lingerMs: 1_000,

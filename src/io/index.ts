@@ -17,7 +17,7 @@ export { decodeText, encodingOf } from './decode-text.ts';
 export { type Disk, DiskError, type DiskFile, type DiskLock, type NeededFile } from './disk.ts';
 export { absolutePath, realPath } from './disk-path.ts';
 export { encryptedNetwork } from './encrypted-network.ts';
-export { Intake } from './intake.ts';
+export { type Inlet, Intake } from './intake.ts';
 export { type Log, type LogFields, silentLog } from './log.ts';
 export { memoryDisk } from './memory-disk.ts';
 export type { Address, Connection, ConnectionHandlers, Listener, Network } from './network.ts';

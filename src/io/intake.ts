@@ -28,6 +28,8 @@ export interface Source {
 /** Takes the bytes of one source. */
 export interface Inlet {
   push(bytes: Uint8Array): void;
+  /** True while some of its bytes wait. */
+  readonly isWaiting: boolean;
   /** Discards the bytes that still wait. */
   close(): void;
 }
@@ -80,6 +82,9 @@ export class Intake {
     const flow: Flow = { source, chunks: [], periodBytes: 0, periodMs: this.#clock.nowMs() };
     return {
       push: (bytes) => this.#push(flow, bytes),
+      get isWaiting() {
+        return flow.chunks.length > 0;
+      },
       close: () => {
         flow.chunks.length = 0;
         this.#light.delete(flow);

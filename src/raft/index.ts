@@ -28,6 +28,7 @@ export { confAfter, membersOf, votersOf } from './conf.ts';
 export { HistoryError, type HistoryFinding } from './history.ts';
 export type * from './message.ts';
 export { RAFT_LIMITS, type RaftLimits, type RaftOptions } from './options.ts';
+export { Progress } from './progress.ts';
 export { type MemberProgress, Raft } from './raft.ts';
 export type * from './ready.ts';
 export type { ProposeRefusal } from './replication.ts';

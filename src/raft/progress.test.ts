@@ -39,6 +39,13 @@ describe('probe', () => {
     expect([progress.state, progress.nextIndex]).toEqual(['replicate', 1]);
   });
 
+  test('a probe without entries proves no more than its position', () => {
+    const progress = probing(5);
+    send(progress, 4, 0);
+    progress.accepted(7, 1);
+    expect([progress.state, progress.matchIndex, progress.nextIndex]).toEqual(['replicate', 4, 5]);
+  });
+
   test('a refusal moves back to the hint, at most to what matched, and owes the next probe', () => {
     const progress = probing(10);
     send(progress, 9, 0);

@@ -4,7 +4,7 @@ import type { RaftLimits } from './options.ts';
 
 /**
  * How the leader replicates to a follower:
- * - `probe`: the match point is unknown; one AppendEntries at a time.
+ * - `probe`: the match point is unknown; one small AppendEntries at a time asks for it.
  * - `replicate`: it matched; appends are sent ahead of the answers, within the window.
  * - `snapshot`: its next entry is compacted; appends pause until the snapshot transfer ends.
  *
@@ -22,6 +22,8 @@ export class Progress {
   #nextIndex: number;
   #sentCommitIndex = 0;
   #owesAppend = true;
+  /** The last probe had no entries. Read only while probing. */
+  #isProbeEmpty = false;
   #heardTick: number;
   #isUnreachable = false;
   #readAttempt = 0;
@@ -111,6 +113,7 @@ export class Progress {
   sentAppend(append: { lastIndex: number; bytes: number; commitIndex: number }): void {
     assert(this.#state !== 'snapshot', 'append sent during a snapshot', append);
     this.#owesAppend = false;
+    this.#isProbeEmpty = append.lastIndex < this.#nextIndex;
     this.#sentCommitIndex = Math.max(
       this.#sentCommitIndex,
       Math.min(append.commitIndex, append.lastIndex),
@@ -129,8 +132,11 @@ export class Progress {
     this.#owesAppend = true;
   }
 
-  /** The peer has all entries up to `matchIndex`. Late and repeated replies change nothing. */
-  accepted(matchIndex: number, firstIndex: number): void {
+  /** The peer has all entries up to `saidIndex`. Late and repeated replies change nothing. */
+  accepted(saidIndex: number, firstIndex: number): void {
+    // A peer names its commit index too. It must first compare an entry with its own (history.ts).
+    const isUnproven = this.#state === 'probe' && this.#isProbeEmpty;
+    const matchIndex = isUnproven ? Math.min(saidIndex, this.#nextIndex - 1) : saidIndex;
     const news = matchIndex > this.#matchIndex;
     if (news) {
       this.#matchIndex = matchIndex;
@@ -180,6 +186,7 @@ export class Progress {
     this.#nextIndex = this.#matchIndex + 1;
     this.#sentCommitIndex = Math.min(this.#sentCommitIndex, this.#matchIndex);
     this.#owesAppend = owesAppend;
+    this.#isProbeEmpty = false;
     this.#inflight.clear();
   }
 

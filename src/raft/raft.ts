@@ -212,6 +212,12 @@ export class Raft {
     return role.name === 'leader' && startTransfer(this.#state, role, to);
   }
 
+  /** True while this leader hands over. */
+  get isTransferring(): boolean {
+    const { role } = this.#state;
+    return role.name === 'leader' && role.transfer !== null;
+  }
+
   /** Voters that could take over now, the best first; none when this member does not lead. */
   get successors(): readonly MemberId[] {
     const { role } = this.#state;

@@ -7,6 +7,13 @@ import { quorumValue } from './quorum.ts';
 import { envelope, type LeaderRole, type State } from './state.ts';
 import type { ConfChange, Entry, MemberId } from './types.ts';
 
+/**
+ * Entry bytes in a probe. Each heartbeat reply repeats it, and so each round of reads. Large copies
+ * would congest a slow link, whereas a few small entries save a new leader a round trip.
+ */
+const PROBE_BYTES_MAX = 2 * 1024;
+const NO_ENTRIES = { entries: [], bytes: 0 } as const;
+
 /** A proposal is either appended (not yet committed) or refused (not applied). */
 export type ProposeResult =
   | { readonly accepted: true; readonly index: number; readonly term: number }
@@ -70,11 +77,14 @@ function sendAppend(state: State, to: MemberId, peer: Progress): void {
   const prevLogTerm = log.termAt(prevLogIndex);
   if (prevLogTerm === null) return sendSnapshot(state, to, peer);
   const { lastIndex, commitIndex } = log;
-  const { entries, bytes } = log.slice({
+  const { appendBytesMax } = settings.limits;
+  const isProbe = peer.state === 'probe';
+  const slice = log.slice({
     from: peer.nextIndex,
     to: peer.windowFull ? prevLogIndex : lastIndex,
-    bytesMax: settings.limits.appendBytesMax,
+    bytesMax: isProbe ? Math.min(PROBE_BYTES_MAX, appendBytesMax) : appendBytesMax,
   });
+  const { entries, bytes } = isProbe && slice.bytes > PROBE_BYTES_MAX ? NO_ENTRIES : slice;
   const leaderCommit = commitIndex;
   const { id: from, term } = state;
   const type = 'appendEntries';

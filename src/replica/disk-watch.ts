@@ -11,8 +11,14 @@ const SLOW_SHARE = 1 / 3;
 const BURST_BYTES = 2 * 1024 * 1024;
 /** Saturated disks take turns at being the slowest, so a slow commit counts for this long. */
 const SLOW_KEPT_MS = 10_000;
+/** A leader waits out a hiccup of its disk for this many election timeouts. */
+const HICCUP_TIMEOUTS = 3;
 
-/** Reports a stalled or dead disk, and makes a leader with a stalled one step down. */
+/**
+ * Reports a stalled or dead disk, and ends the leadership of a member that has one. The leader
+ * first hands over, which fails no command: those in its log are answered when its disk returns. It
+ * steps down only when they have timed out.
+ */
 export class DiskWatch {
   readonly #parts: Parts;
   readonly #raft: Raft;
@@ -44,22 +50,13 @@ export class DiskWatch {
     return this.#report.waitedMs;
   }
 
-  /** The highest index that this member will apply soon, even without a leader. */
-  get applicableIndex(): number {
-    const { wal, timing } = this.#parts;
-    const { commitIndex, durableIndex } = this.#raft;
-    const isStalled = (wal.waitingMs() ?? 0) >= timing.electionTimeoutMs;
-    return isStalled ? Math.min(commitIndex, durableIndex) : commitIndex;
-  }
-
   /**
    * @param parked The commands that wait for the log.
    * @param blockedMs See `StateKeeper.blockedMs`.
    * @throws Error when the disk is dead. One that is only full is not.
    */
   tick(parked: Backlog, blockedMs: number): void {
-    const { id, wal, clock, log, timing } = this.#parts;
-    const raft = this.#raft;
+    const { wal, clock } = this.#parts;
     const nowMs = clock.nowMs();
     const waitingMs = Math.floor(Math.min(wal.waitingMs() ?? 0, nowMs - this.#awokeMs));
     const hungMs = wal.lacksRoom === true ? 0 : waitingMs;
@@ -69,14 +66,28 @@ export class DiskWatch {
     this.#report.note(Math.max(hungMs, blockedMs), nowMs);
     this.#timeCommits(nowMs);
     if (parked.bytes >= BURST_BYTES) this.#slowMs = nowMs;
-    if (raft.role !== 'leader' || waitingMs < timing.electionTimeoutMs) return;
-    // The others commit without this disk. If they are slow too, no other leader would be faster.
+    if (this.#raft.role === 'leader' && waitingMs > 0) this.#judgeLeader(waitingMs, nowMs);
+  }
+
+  #judgeLeader(waitingMs: number, nowMs: number): void {
+    const { id, log, timing } = this.#parts;
+    const { electionTimeoutMs, requestTimeoutMs } = timing;
+    const raft = this.#raft;
+    if (waitingMs >= Math.max(electionTimeoutMs, requestTimeoutMs)) {
+      const { voters, outgoingVoters } = raft.confState;
+      if ([...voters, ...outgoingVoters].every((voter) => voter === id)) return;
+      log.warn('the disk is stalled: stepping down', { waitingMs });
+      return raft.stepDown();
+    }
+    // A clerk needs the other half of its time to find the new leader.
+    if (waitingMs < Math.min(HICCUP_TIMEOUTS * electionTimeoutMs, requestTimeoutMs / 2)) return;
+    // Another leader is faster only if the others commit without this disk, and are not slow too.
     const areAllSlow = this.#slowMs !== null && nowMs - this.#slowMs < SLOW_KEPT_MS;
-    if (areAllSlow && waitingMs < timing.requestTimeoutMs) return;
-    const { voters, outgoingVoters } = raft.confState;
-    if ([...voters, ...outgoingVoters].every((voter) => voter === id)) return;
-    log.warn('the disk is stalled: stepping down', { waitingMs });
-    raft.stepDown();
+    if (areAllSlow || raft.commitIndex <= raft.durableIndex || raft.isTransferring) return;
+    const [heir] = raft.successors;
+    if (heir === undefined) return;
+    log.warn('the disk is stalled: handing over', { waitingMs });
+    raft.transferLeadership(heir);
   }
 
   #timeCommits(nowMs: number): void {

@@ -81,11 +81,11 @@ export interface SnapshotLimits {
   readonly windowBytesMax: number;
   /** Bytes that a receiver buffers while its disk is busy. Further chunks must be resent. */
   readonly receivedBytesMax: number;
-  /** Chunks without a reply are sent again after this long; see `resendDelayMs`. */
+  /** After this long without a reply, the sender asks whether chunks were lost. */
   readonly resendMs: number;
   /** A chunk that the transport did not take is tried again after this long. */
   readonly pauseMs: number;
-  /** Resends without any answer after which a transfer has failed. */
+  /** A transfer to a member that does not even answer heartbeats fails after so many `resendMs`. */
   readonly resendsMax: number;
   /** After a failed transfer the member waits this long for a fresh one. */
   readonly retryMs: number;
@@ -107,12 +107,10 @@ export const SNAPSHOT_LIMITS: SnapshotLimits = {
   spoolBytesMax: 4 * 1024 ** 3,
 };
 
-/**
- * How long to wait for a reply before resending, if the last one took `gapMs`. With a fixed time,
- * the copies on a slow link would delay later replies, and so cause ever more copies.
- */
-export function resendDelayMs({ resendMs }: SnapshotLimits, gapMs: number): number {
-  return Math.min(Math.max(resendMs, 2 * gapMs), 4 * resendMs);
+/** A transfer fails after this time without progress. An active member may have a slow link. */
+export function patienceMs(limits: SnapshotLimits, isActive: boolean): number {
+  const { resendMs, resendsMax, idleMs } = limits;
+  return Math.max(resendsMax * resendMs, isActive ? 2 * idleMs : 0);
 }
 
 /** See `RaftOptions.skippedTerms`. `min` exceeds the elections between the copies of a backup. */

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { ProposeOutcome } from './outcome.ts';
-import { ParkedCommands } from './parked.ts';
+import { ParkedCommands, type ProposeDone } from './parked.ts';
 
 const LOST = { type: 'leadershipLost', leader: null } as const;
 const TIMEOUT = { type: 'timeout' } as const;
@@ -45,20 +45,42 @@ describe('ParkedCommands', () => {
 
   it('refuses all entries that are too old at once, and keeps the younger', () => {
     const { parked, heard } = parkedEntries([1, 2, 1]);
-    parked.refuseOlderThan(1001);
+    parked.refuseOlderThan(1001, 6001);
     expect(heard).toEqual([
       ['0.0', TIMEOUT],
       ['1.0', TIMEOUT],
       ['1.1', TIMEOUT],
     ]);
     expect(parked.count).toBe(1);
-    parked.refuseOlderThan(5000);
+    parked.refuseOlderThan(5000, 10000);
     expect(parked.count).toBe(0);
+  });
+
+  it('lets a caller wait on, for as long as earlier entries are applied', () => {
+    const { parked } = parkedEntries([]);
+    const heard: string[] = [];
+    const patient: ProposeDone = ({ type }, waitOn) =>
+      waitOn ? waitOn(patient) : heard.push(type);
+    const strict: ProposeDone = ({ type }) => heard.push(`strict ${type}`);
+    const answers = [Uint8Array.of(1), Uint8Array.of(2)];
+    for (const index of [2, 3]) {
+      parked.park({ index, term: 1, proposedMs: 0, waiters: [strict, patient] });
+    }
+    parked.resolve({ index: 1, term: 1, answers: [] });
+    parked.refuseOlderThan(1, 5_001);
+    parked.refuseOlderThan(4_000, 9_000);
+    expect(heard.splice(0)).toEqual(['strict timeout', 'strict timeout']);
+    parked.resolve({ index: 2, term: 1, answers });
+    parked.refuseOlderThan(5_000, 10_000);
+    parked.refuseOlderThan(10_000, 15_000);
+    expect(heard.splice(0)).toEqual(['applied']);
+    parked.refuseOlderThan(10_001, 15_001);
+    expect([heard, parked.count]).toEqual([['timeout'], 0]);
   });
 
   it('refuses the last entries in one go', () => {
     const { parked, heard } = parkedEntries([1, 2]);
-    parked.refuseOlderThan(1001);
+    parked.refuseOlderThan(1001, 6001);
     expect(heard.map(([at]) => at)).toEqual(['0.0', '1.0', '1.1']);
     expect(parked.count).toBe(0);
   });
@@ -86,7 +108,7 @@ describe('ParkedCommands', () => {
     });
     const second = () => outcomes.push(`second, ${parked.count} left`);
     parked.park({ index: 2, term: 1, proposedMs: 0, waiters: [second] });
-    parked.refuseOlderThan(1);
+    parked.refuseOlderThan(1, 5001);
     expect(outcomes).toEqual(['first, 0 left', 'second, 1 left']);
     expect(parked.count).toBe(1);
   });

@@ -2,8 +2,13 @@ import { assert } from '../lib/index.ts';
 import type { Backlog } from './backlog.ts';
 import type { ProposeOutcome, Refusal } from './outcome.ts';
 
-/** Receives a command's outcome, exactly once. */
-export type ProposeDone = (outcome: ProposeOutcome) => void;
+/**
+ * Receives a command's outcome, exactly once. A `timeout` comes with `waitOn` if earlier entries
+ * are still being applied. A caller that would only repeat the command can call it, before it
+ * returns. Its argument gets the outcome, or a `timeout` once nothing was applied for the request
+ * timeout.
+ */
+export type ProposeDone = (outcome: ProposeOutcome, waitOn?: (done: ProposeDone) => void) => void;
 
 interface ParkedEntry {
   readonly index: number;
@@ -13,6 +18,8 @@ interface ParkedEntry {
   readonly bytes?: number;
   /** One per command of the entry, by offset. */
   readonly waiters: readonly ProposeDone[];
+  /** It has timed out, and its remaining waiters have chosen to wait on. */
+  readonly isOverdue?: true;
 }
 
 /**
@@ -27,6 +34,9 @@ export class ParkedCommands {
   #entries: ParkedEntry[] = [];
   #count = 0;
   #bytes = 0;
+  /** Whether an entry was applied since the last check of the deadline, and when one last was. */
+  #hasMoved = false;
+  #movedMs = Number.NEGATIVE_INFINITY;
 
   /** Commands that wait. */
   get count(): number {
@@ -54,6 +64,7 @@ export class ParkedCommands {
    * refusal.
    */
   resolve(applied: { index: number; term: number; answers: readonly Uint8Array[] }): void {
+    this.#hasMoved = true;
     const at = this.#entries.findIndex(({ index }) => index === applied.index);
     const [entry] = at < 0 ? [] : this.#entries.splice(at, 1);
     if (entry === undefined) return;
@@ -78,15 +89,36 @@ export class ParkedCommands {
   }
 
   /** Refuses the commands proposed before `deadlineMs`. */
-  refuseOlderThan(deadlineMs: number): void {
+  refuseOlderThan(deadlineMs: number, nowMs: number): void {
+    if (this.#hasMoved) this.#movedMs = nowMs;
+    this.#hasMoved = false;
     let old = 0;
     for (const entry of this.#entries) {
       if (entry.proposedMs >= deadlineMs) break;
       old++;
     }
+    if (old === 0) return;
+    if (this.#movedMs >= deadlineMs) {
+      for (const entry of this.#entries.slice(0, old))
+        if (!entry.isOverdue) this.#offerToWait(entry);
+      return;
+    }
     const entries = this.#entries.splice(0, old);
     this.#forget(entries);
     for (const entry of entries) refuse(entry, { type: 'timeout' });
+  }
+
+  /** The entry stays, because its bytes still wait for the link or the disk. */
+  #offerToWait(entry: ParkedEntry): void {
+    const at = this.#entries.indexOf(entry);
+    if (at < 0) return;
+    const waiters: ProposeDone[] = entry.waiters.map(() => ignore);
+    this.#entries[at] = { ...entry, waiters, isOverdue: true };
+    for (const [offset, done] of entry.waiters.entries()) {
+      done({ type: 'timeout' }, (next) => {
+        waiters[offset] = next;
+      });
+    }
   }
 
   /** Call this before answering any waiter, because a waiter may park its next command. */
@@ -100,6 +132,8 @@ export class ParkedCommands {
     });
   }
 }
+
+function ignore(): void {}
 
 function refuse(entry: ParkedEntry, refusal: Refusal): void {
   for (const done of entry.waiters) done(refusal);

@@ -211,19 +211,46 @@ describe('time and disk', () => {
     expect(c - b).toBeGreaterThanOrEqual(2_990);
   });
 
-  test('a leader whose disk stands still steps down within two election timeouts', () => {
+  test('a leader waits out a hiccup of its disk, and no command fails', () => {
+    group = new Group({ size: 3, seed: 13 });
+    const leader = group.leader();
+    group.clock.advance(100);
+    leader.wal.stalled = true;
+    const call = group.propose(leader, 'x');
+    group.clock.advance(2.5 * 200);
+    leader.wal.resume();
+    group.clock.advance(10);
+    expect([call.outcome?.type, leader.replica.status().role]).toEqual(['applied', 'leader']);
+  });
+
+  test('a leader that the others need stays until its commands have timed out', () => {
+    group = new Group({ size: 3, seed: 13 });
+    const leader = group.leader();
+    group.clock.advance(100);
+    for (const absent of group.followers().slice(1)) group.isolate(absent);
+    leader.wal.stalled = true;
+    group.propose(leader, 'x');
+    group.clock.advanceUntil(() => leader.replica.status().role !== 'leader', 5_000);
+    expect(leader.wal.waitingMs()).toBeGreaterThanOrEqual(2_000);
+    expect(group.warnings).toEqual(['the disk is stalled: stepping down']);
+  });
+
+  test('a leader whose disk stands still hands over, and answers when the disk returns', () => {
     group = new Group({ size: 3, seed: 13 });
     const old = group.leader();
     group.clock.advance(100);
     old.wal.stalled = true;
-    group.propose(old, 'x');
+    const waiting = group.propose(old, 'x');
     group.clock.advanceUntil(() => old.replica.status().role !== 'leader', 5_000);
-    expect(old.wal.waitingMs() ?? 0).toBeLessThanOrEqual(2 * 200);
+    expect(old.wal.waitingMs() ?? 0).toBeLessThanOrEqual(3.5 * 200);
     const next = group.leader();
     expect(next.id).not.toBe(old.id);
     const call = group.propose(next, 'y');
     group.clock.advance(300);
-    expect(call.outcome?.type).toBe('applied');
+    expect([call.outcome?.type, waiting.outcome]).toEqual(['applied', null]);
+    old.wal.resume();
+    group.clock.advance(10);
+    expect(waiting.outcome?.type).toBe('applied');
   });
 
   test('a sole voter keeps leading while its disk is slow, so its commands succeed', () => {

@@ -431,9 +431,9 @@ export class Replica {
     if (this.#leads && !leads) {
       this.#keeper.leadershipLost();
       this.#notices.drop();
-      // Committed commands get their answers in the next turns.
-      const { leader } = this.#raft;
-      this.#parked.refuseAll({ type: 'leadershipLost', leader }, this.#diskWatch.applicableIndex);
+      // Committed commands get their answers once they are on this member's disk.
+      const { leader, commitIndex } = this.#raft;
+      this.#parked.refuseAll({ type: 'leadershipLost', leader }, commitIndex);
     }
     this.#leads = leads;
     this.#options.onChange?.(this.status());
@@ -448,11 +448,12 @@ export class Replica {
     if (wasLeader && this.#raft.role !== 'leader' && this.confState.voters.includes(id)) {
       log.warn('no majority has answered in time: stepping down');
     }
-    const deadlineMs = this.#awake.nowMs() - this.#options.timing.requestTimeoutMs;
-    this.#parked.refuseOlderThan(deadlineMs);
+    const nowMs = this.#awake.nowMs();
+    const deadlineMs = nowMs - this.#options.timing.requestTimeoutMs;
+    this.#parked.refuseOlderThan(deadlineMs, nowMs);
     this.#reads.refuseOlderThan(deadlineMs, this.#applied);
-    this.#diskWatch.tick(this.#parked.backlog(this.#awake.nowMs()), this.#keeper.blockedMs);
-    this.#commitWatch.tick(this.#awake.nowMs());
+    this.#diskWatch.tick(this.#parked.backlog(nowMs), this.#keeper.blockedMs);
+    this.#commitWatch.tick(nowMs);
     this.#keeper.tick();
     if (this.#applier.behindMs >= this.#limits.behindMs) this.#options.onBehind?.(this.#reads);
     this.#turn();

@@ -110,7 +110,7 @@ export class SnapshotReceiver {
     const transfer = this.#transfer;
     if (transfer !== null) {
       const order = compare(chunk, transfer);
-      if (order < 0) return this.#answer(chunk, 0, 'refused');
+      if (order < 0) return this.#answerOlder(transfer, chunk);
       if (order === 0) return this.#take(transfer, chunk);
       return this.#cancel(transfer, 'a newer one began');
     }
@@ -122,6 +122,18 @@ export class SnapshotReceiver {
     // The log already covers this snapshot, so the leader only needs to probe again.
     if (snapshot.index <= core.commitIndex) return this.#answer(chunk, 0, 'installed');
     this.#open(chunk, message);
+  }
+
+  /** The sender's questions have older ids. It learns which chunk has not arrived. */
+  #answerOlder(transfer: Transfer, chunk: SnapshotChunk): void {
+    const isQuestion = chunk.term === transfer.term && chunk.data.length === 0;
+    if (!isQuestion || transfer.cancelled) return this.#answer(chunk, 0, 'refused');
+    transfer.heardMs = this.#options.clock.nowMs();
+    // The last acknowledgement may have been lost.
+    this.#reply(transfer, 'more');
+    let missing = transfer.written;
+    while (transfer.taken.has(missing)) missing++;
+    this.#answer(chunk, missing, 'refused');
   }
 
   /** Reports whether the received snapshot was installed or ignored. */

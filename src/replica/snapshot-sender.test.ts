@@ -14,6 +14,8 @@ const CONF = {
 };
 const PIECES = 5;
 const OFFER_MS = 250;
+/** The distance between the ids of transfers. */
+const ID = 64;
 
 let clock: ManualClock;
 let sender: SnapshotSender;
@@ -22,6 +24,9 @@ let ended: string[];
 let open: number;
 let index: number;
 let takes: boolean;
+/** The id of the last question. */
+let asked: number;
+let isActive: boolean;
 /** The state can't be read now. */
 let flushing: boolean;
 /** Its disk is awaited. */
@@ -38,6 +43,7 @@ beforeEach(() => {
   open = 0;
   index = 10;
   takes = true;
+  isActive = true;
   flushing = false;
   slow = false;
   plains = [];
@@ -74,7 +80,12 @@ beforeEach(() => {
 function shown(message: SnapshotMessage): string {
   if (message.type !== 'snapshotChunk') return message.type;
   expect(message.position.confState).toEqual(CONF);
-  return `${message.to}/${message.transferId}.${message.sequence}${message.last ? ' last' : ''}`;
+  if (message.transferId % ID > 0) {
+    asked = message.transferId;
+    return 'question';
+  }
+  const { to, transferId, sequence, last } = message;
+  return `${to}/${transferId / ID}.${sequence}${last ? ' last' : ''}`;
 }
 
 function start(to = 2n, from = 4): void {
@@ -83,8 +94,13 @@ function start(to = 2n, from = 4): void {
 
 function reply(nextSequence: number, changes = {}): void {
   const status = 'more' as const;
-  const head = { type: 'snapshotChunkReply', from: 2n, to: 1n, transferId: 1 } as const;
+  const head = { type: 'snapshotChunkReply', from: 2n, to: 1n, transferId: ID } as const;
   sender.handleReply({ ...head, nextSequence, status, ...changes });
+}
+
+/** Answers the last question with the first chunk that has not arrived. */
+function answer(missing: number, status = 'refused'): void {
+  reply(missing, { transferId: asked, status });
 }
 
 /** Runs turns until nothing more is sent. Returns the sent messages. */
@@ -97,7 +113,7 @@ function run(): string[] {
 function pass(durationMs: number): void {
   for (let i = 0; i < durationMs; i += 10) {
     clock.advance(10);
-    sender.tick(() => true);
+    sender.tick(() => ({ matchIndex: 0, isActive }));
   }
 }
 
@@ -114,13 +130,23 @@ test('one chunk a turn, and no more under way than the window', () => {
   expect([ended, open]).toEqual([['2 true'], 0]);
 });
 
-test('unanswered chunks are sent again, from the first unacknowledged one', () => {
+test.each([
+  ['nothing, if only its disk is slow', 4, []],
+  ['the chunks from the first missing one', 3, ['2/1.3']],
+  ['all unacknowledged chunks, to a build that names none', 0, ['2/1.1', '2/1.2', '2/1.3']],
+])('a silent receiver is asked, and then gets %s', (_, missing, resent) => {
   start();
   run();
   reply(1);
   run();
-  pass(SNAPSHOT_LIMITS.resendMs);
-  expect(run()).toEqual(['2/1.1', '2/1.2', '2/1.3']);
+  sent = [];
+  pass(12 * SNAPSHOT_LIMITS.resendMs);
+  expect(sent, 'after 1, 2, 4, 8 and 12 s').toEqual(Array(5).fill('question'));
+  expect(run()).toEqual([]);
+  answer(missing);
+  expect(run()).toEqual(resent);
+  answer(missing);
+  expect(run(), 'the answer to an earlier question').toEqual([]);
 });
 
 test('a piece that was taken is recycled, unless a copy of it may still be on its way', () => {
@@ -130,6 +156,7 @@ test('a piece that was taken is recycled, unless a copy of it may still be on it
   expect(recycled).toEqual([0]);
   run();
   pass(SNAPSHOT_LIMITS.resendMs);
+  answer(1);
   run();
   reply(4);
   run();
@@ -144,13 +171,23 @@ test('the last chunk is repeated until the whole is installed', () => {
     reply(next);
   }
   pass(SNAPSHOT_LIMITS.resendMs);
-  expect(run()).toEqual(['2/1.5 last']);
+  answer(6);
+  expect(run(), 'while it installs').toEqual([]);
+  pass(SNAPSHOT_LIMITS.resendMs);
+  answer(0);
+  expect(run(), 'its last reply was lost').toEqual(['2/1.5 last']);
 });
 
-test('a silent receiver is given up after its resends; a fresh transfer waits a little', () => {
+test.each([
+  [false, 2 * SNAPSHOT_LIMITS.resendMs],
+  [true, 2 * SNAPSHOT_LIMITS.idleMs],
+])('a silent receiver is given up, later if it answers heartbeats: %s', (answers, patienceMs) => {
+  isActive = answers;
   start();
   run();
-  pass(SNAPSHOT_LIMITS.resendMs * 3);
+  pass(patienceMs);
+  expect(ended).toEqual([]);
+  pass(10);
   expect([ended, open]).toEqual([['2 false'], 0]);
   start();
   expect(run()).toEqual([]);
@@ -176,8 +213,7 @@ test('a receiver that has forgotten what it took needs a fresh transfer', () => 
   reply(0);
   expect(ended, 'an answer from before').toEqual([]);
   pass(SNAPSHOT_LIMITS.resendMs);
-  run();
-  reply(0);
+  answer(0, 'more');
   expect(ended).toEqual(['2 false']);
 });
 
@@ -218,7 +254,7 @@ test('a member that left gets nothing more, and nobody waits for it', () => {
   start(4n);
   run();
   expect(sender.active).toBe(2);
-  sender.tick((id) => id === 3n);
+  sender.tick((id) => (id === 3n ? { matchIndex: 0, isActive } : null));
   expect([sender.active, open]).toEqual([1, 1]);
   expect(run()).toEqual([]);
 });
@@ -280,7 +316,7 @@ test('a member that refused a state gets the plain form, until one has arrived',
   start();
   pass(SNAPSHOT_LIMITS.retryMs);
   run();
-  reply(0, { status: 'installed', transferId: 2 });
+  reply(0, { status: 'installed', transferId: 2 * ID });
   start();
   run();
   expect(plains).toEqual([false, true, false]);

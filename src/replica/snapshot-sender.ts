@@ -1,14 +1,15 @@
-import type { Clock, Log } from '../io/index.ts';
+import { backoffMs, type Clock, type Log } from '../io/index.ts';
 import {
   type ConfState,
   type InstallSnapshot,
   type MemberId,
+  type MemberProgress,
   type SnapshotMeta,
   startsUpTo,
   type TermStarts,
 } from '../raft/index.ts';
 import type { SnapshotChunk, SnapshotChunkReply, SnapshotMessage } from '../transport/index.ts';
-import { resendDelayMs, type SnapshotLimits } from './limits.ts';
+import { patienceMs, type SnapshotLimits } from './limits.ts';
 import type { SnapshotReader } from './state-machine.ts';
 
 /*
@@ -20,10 +21,11 @@ import type { SnapshotReader } from './state-machine.ts';
  *                       unacked[0]               nextSequence
  *                           ╰── at most a window ──────╯
  *
- * A transfer survives lost chunks and a broken connection. Without an answer, it resends from the
- * first unacknowledged chunk. It resends the last chunk until the snapshot is installed. It fails
- * if the receiver is silent for too long, refuses, or has lost acknowledged chunks. The core is
- * then told, and asks for a new transfer.
+ * A transfer survives lost chunks and a broken connection. If the replies stop, the link or the
+ * receiver's disk may only be slow. So the sender asks: it sends an empty chunk behind the others,
+ * and resends only what the answer to that shows to be missing. The last chunk counts as missing
+ * until the snapshot is installed. A transfer fails if the receiver is silent for too long,
+ * refuses, or has lost acknowledged chunks. The core is then told, and asks for a new transfer.
  */
 
 /**
@@ -32,6 +34,15 @@ import type { SnapshotReader } from './state-machine.ts';
  * in office. No build opens a transfer for this chunk, and no transfer has its id.
  */
 const OFFER = { transferId: 0, sequence: 1, last: false, data: new Uint8Array(0) } as const;
+
+/**
+ * The distance between the ids of transfers. A question takes one of the ids below that of its
+ * transfer, so every build refuses it as outdated, and repeats that id in the answer.
+ */
+const ID_STEP = 64;
+/** The pause between two questions doubles up to this many times `resendMs`. */
+const QUESTION_PAUSES_MAX = 4;
+const FORGOTTEN = 'the receiver has forgotten it';
 
 /** Dependencies of the sender. */
 export interface SnapshotSenderOptions {
@@ -82,11 +93,15 @@ interface Transfer extends Receiver {
   readAll: boolean;
   /** When the receiver last replied, or the transfer began. */
   heardMs: number;
-  resendAtMs: number;
+  askAtMs: number;
+  /** Questions since the receiver was last heard. */
+  silentQuestions: number;
+  /** The open question. It is about the chunks below `sentBelow`, which went before it. */
+  question: { readonly id: number; readonly sentBelow: number } | null;
+  /** The number of different questions so far. */
+  questions: number;
   /** Sending pauses until then, because the transport refused a chunk. */
   pausedUntilMs: number;
-  /** Resends since the receiver was last heard. */
-  silentResends: number;
   /** Resends since the receiver last made progress. */
   vainResends: number;
 }
@@ -141,6 +156,7 @@ export class SnapshotSender {
     const transfer = this.#transfers.get(reply.from);
     if (transfer === undefined || reply.transferId === OFFER.transferId) return;
     this.#heard(transfer);
+    if (reply.transferId === transfer.question?.id) return this.#resendMissing(transfer, reply);
     if (transfer.id !== reply.transferId) return;
     if (reply.status === 'installed') return this.#end(transfer, true);
     if (reply.status === 'refused') {
@@ -150,7 +166,7 @@ export class SnapshotSender {
     const acked = transfer.nextSequence - transfer.unacked.length;
     // Right after progress this is only an answer that comes late.
     if (reply.nextSequence === 0 && acked > 0 && transfer.vainResends > 0) {
-      return this.#fail(transfer, 'the receiver has forgotten it');
+      return this.#fail(transfer, FORGOTTEN);
     }
     // The last chunk is kept until the receiver reports the outcome of the transfer.
     const count = Math.min(
@@ -164,6 +180,7 @@ export class SnapshotSender {
     }
     transfer.sent = Math.max(0, transfer.sent - count);
     transfer.vainResends = 0;
+    transfer.question = null;
     transfer.offerAtMs = null;
     this.#options.schedule();
   }
@@ -171,9 +188,36 @@ export class SnapshotSender {
   /** Even a reply to a copy, or to an earlier transfer, shows that the link still delivers. */
   #heard(transfer: Transfer): void {
     const nowMs = this.#options.clock.nowMs();
-    transfer.resendAtMs = nowMs + resendDelayMs(this.#options.limits, nowMs - transfer.heardMs);
+    transfer.askAtMs = nowMs + this.#options.limits.resendMs;
     transfer.heardMs = nowMs;
-    transfer.silentResends = 0;
+    transfer.silentQuestions = 0;
+  }
+
+  #ask(transfer: Transfer, nowMs: number): void {
+    const { id: from, limits, send } = this.#options;
+    const { to, term, position, nextSequence, unacked, sent } = transfer;
+    const pauses = { firstMs: limits.resendMs, maxMs: QUESTION_PAUSES_MAX * limits.resendMs };
+    transfer.askAtMs = nowMs + backoffMs(transfer.silentQuestions++, pauses);
+    transfer.question ??= {
+      id: transfer.id - 1 - (transfer.questions++ % (ID_STEP - 1)),
+      sentBelow: nextSequence - unacked.length + sent,
+    };
+    const { id: transferId } = transfer.question;
+    send({ type: 'snapshotChunk', from, to, term, position, ...OFFER, transferId });
+  }
+
+  /** The answer names the first chunk that the receiver lacks. Builds up to 0.4.0 always say 0. */
+  #resendMissing(transfer: Transfer, { nextSequence, status }: SnapshotChunkReply): void {
+    const sentBelow = transfer.question?.sentBelow ?? 0;
+    const acked = transfer.nextSequence - transfer.unacked.length;
+    transfer.question = null;
+    if (status === 'more' && acked > 0) return this.#fail(transfer, FORGOTTEN);
+    const missing = Math.max(nextSequence, acked);
+    if (missing >= sentBelow) return;
+    transfer.sent = Math.min(transfer.sent, missing - acked);
+    transfer.resentBelow = transfer.nextSequence;
+    transfer.vainResends++;
+    this.#options.schedule();
   }
 
   /** End of a turn: every transfer sends at most one chunk, so that nothing else waits for long. */
@@ -195,22 +239,19 @@ export class SnapshotSender {
     if (more) this.#options.schedule();
   }
 
-  /** Checks for missing answers and removed members. */
-  tick(isMember: (id: MemberId) => boolean): void {
+  /** Checks for missing answers, and for removed members, which have no progress. */
+  tick(progressOf: (id: MemberId) => MemberProgress | null): void {
     if (this.#isIdle) return;
-    const nowMs = this.#options.clock.nowMs();
-    const { resendMs, resendsMax } = this.#options.limits;
-    this.#waiting = this.#waiting.filter(({ to }) => isMember(to));
+    const { clock, limits } = this.#options;
+    const nowMs = clock.nowMs();
+    this.#waiting = this.#waiting.filter(({ to }) => progressOf(to) !== null);
     for (const transfer of [...this.#transfers.values()]) {
-      if (!isMember(transfer.to)) this.#close(transfer);
-      else if (transfer.unacked.length > 0 && nowMs >= transfer.resendAtMs) {
-        if (transfer.silentResends >= resendsMax) this.#fail(transfer, 'the receiver is silent');
-        transfer.silentResends++;
-        transfer.vainResends++;
-        transfer.sent = 0;
-        transfer.resentBelow = transfer.nextSequence;
-        transfer.resendAtMs = nowMs + resendMs;
-      }
+      const progress = progressOf(transfer.to);
+      if (progress === null) this.#close(transfer);
+      else if (transfer.unacked.length === 0) this.#heard(transfer);
+      else if (nowMs - transfer.heardMs > patienceMs(limits, progress.isActive)) {
+        this.#fail(transfer, 'the receiver is silent');
+      } else if (nowMs >= transfer.askAtMs) this.#ask(transfer, nowMs);
     }
     if (!this.#isIdle) this.#options.schedule();
   }
@@ -252,7 +293,7 @@ export class SnapshotSender {
     const { clock, limits, log, firstConf, termStarts, offerMs } = this.#options;
     const { index, term: indexTerm, confState } = reader.position;
     const position = { index, term: indexTerm, confState: confState ?? firstConf };
-    this.#lastId++;
+    this.#lastId += ID_STEP;
     log.info('snapshot: sending', { to: to.toString(16), index });
     this.#transfers.set(to, {
       to,
@@ -269,20 +310,21 @@ export class SnapshotSender {
       nextSequence: 0,
       readAll: false,
       heardMs: clock.nowMs(),
-      resendAtMs: clock.nowMs() + limits.resendMs,
+      askAtMs: clock.nowMs() + limits.resendMs,
+      silentQuestions: 0,
+      question: null,
+      questions: 0,
       pausedUntilMs: 0,
-      silentResends: 0,
       vainResends: 0,
     });
   }
 
   /** The next chunk, if it is there and the window has room; the last one is empty. */
   #read(transfer: Transfer): SnapshotChunk | null {
-    const { id, clock, limits } = this.#options;
+    const { id, limits } = this.#options;
     if (transfer.readAll || transfer.unackedBytes >= limits.windowBytesMax) return null;
     const data = transfer.reader.next();
     if (data === 'later') return null;
-    if (transfer.unacked.length === 0) transfer.resendAtMs = clock.nowMs() + limits.resendMs;
     transfer.readAll = data === null;
     const chunk: SnapshotChunk = {
       type: 'snapshotChunk',

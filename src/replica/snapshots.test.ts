@@ -174,24 +174,23 @@ describe('transfers that are disturbed', () => {
     group.clock.advance(3_500);
     group.filter = () => true;
     isWhole(all);
-    expect(new Set(chunks(group).map((chunk) => chunk.transferId))).toEqual(
-      new Set([first?.transferId]),
-    );
+    const filled = chunks(group).filter(({ data }) => data.length > 0);
+    expect(new Set(filled.map((chunk) => chunk.transferId))).toEqual(new Set([first?.transferId]));
     expect(laggard.storage.writes).toBeGreaterThan(0);
   });
 
   test('a receiver that stays silent: given up, and begun afresh once it is heard', () => {
-    const all = lag(7, { snapshotLimits: { windowBytesMax: 200, resendMs: 100, resendsMax: 3 } });
+    const all = lag(7, { snapshotLimits: { windowBytesMax: 200, resendMs: 100, idleMs: 400 } });
     const { group, leader } = all;
     group.heal();
     group.filter = (message) => message.type !== 'snapshotChunk';
     group.clock.advanceUntil(() => leader.replica.status().snapshotsSending === 1, 1_000);
     expect(leader.replica.status().snapshotsSending).toBe(1);
-    group.clock.advanceUntil(() => leader.replica.status().snapshotsSending === 0, 1_000);
+    group.clock.advanceUntil(() => leader.replica.status().snapshotsSending === 0, 1_100);
     expect(leader.replica.status().snapshotsSending).toBe(0);
     group.filter = () => true;
     isWhole(all);
-    expect(chunks(group)[0]?.transferId).toBeGreaterThan(1);
+    expect(chunks(group)[0]?.transferId).toBeGreaterThan(64);
   });
 
   test('the leader changes: the next one sends its own, and the old one stops', () => {

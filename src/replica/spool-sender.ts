@@ -1,6 +1,14 @@
 import type { Clock, Log } from '../io/index.ts';
-import type { InstallSnapshot, MemberId, Message, Raft } from '../raft/index.ts';
-import { type CompactionLimits, resendDelayMs, type SnapshotLimits } from './limits.ts';
+import {
+  type EntryRun,
+  type InstallSnapshot,
+  type MemberId,
+  type Message,
+  Progress,
+  RAFT_LIMITS,
+  type Raft,
+} from '../raft/index.ts';
+import { type CompactionLimits, patienceMs, type SnapshotLimits } from './limits.ts';
 import { Spool } from './spool.ts';
 import type { StateMachine } from './state-machine.ts';
 
@@ -11,8 +19,11 @@ import type { StateMachine } from './state-machine.ts';
  *   ── snapshot ──┼──── spool, on disk ────┼──── live log ────┤
  *
  * The core knows nothing of the spool, and asks for a second snapshot. The receiver gets ordinary
- * AppendEntries instead, one at a time. The core sees the replies, and takes over at the live log.
+ * AppendEntries instead, with the core's rules for their window and for sending again. The core
+ * sees the replies too, and takes over at the live log.
  */
+
+const WINDOW_BYTES_MAX = 16 * 1024 * 1024;
 
 interface SpoolSenderOptions {
   readonly id: MemberId;
@@ -33,10 +44,8 @@ interface Receiver {
   index: number;
   /** When `index` last rose. */
   advancedMs: number;
-  /** How long that rise took. */
-  gapMs: number;
-  /** Earliest time of the next message. */
-  sendAtMs: number;
+  /** The entries that the spool has sent; null while the core sends them. */
+  sent: Progress | null;
   /** The core's request that the spool serves; null while the core sends the entries. */
   order: InstallSnapshot | null;
 }
@@ -58,7 +67,7 @@ export class SpoolSender {
   /** A member has installed the snapshot at `index`. */
   delivered(to: MemberId, index: number): void {
     const advancedMs = this.#options.clock.nowMs();
-    this.#receivers.set(to, { index, advancedMs, gapMs: 0, sendAtMs: 0, order: null });
+    this.#receivers.set(to, { index, advancedMs, sent: null, order: null });
   }
 
   /** Call before the log is cut up to `index`. */
@@ -92,6 +101,16 @@ export class SpoolSender {
     return true;
   }
 
+  /** Sees each message before the core, which ignores the refusals of such a member. */
+  observe(message: Message): void {
+    const sent = this.#receivers.size === 0 ? null : this.#receivers.get(message.from)?.sent;
+    if (!sent || message.term !== this.#options.raft.term) return;
+    if (message.type === 'heartbeatReply') sent.oweAppend();
+    if (message.type !== 'appendEntriesReply') return;
+    if (message.accepted) sent.accepted(message.matchIndex, 0);
+    else sent.rejected({ prevLogIndex: message.prevLogIndex, retryIndex: sent.matchIndex });
+  }
+
   /** End of a turn. */
   run(): void {
     if (this.#receivers.size === 0 && this.#spool === null) return;
@@ -122,30 +141,53 @@ export class SpoolSender {
 
   /** False once the receiver has caught up, or the spool cannot help it. */
   #advance(to: MemberId, receiver: Receiver): boolean {
-    const { id: from, raft, machine, clock, send, snapshotLimits } = this.#options;
-    const { resendsMax } = snapshotLimits;
+    const { raft, machine, clock, snapshotLimits } = this.#options;
     const progress = raft.progressOf(to);
     if (progress === null) return false;
     const nowMs = clock.nowMs();
     if (progress.matchIndex > receiver.index) {
-      receiver.gapMs = nowMs - receiver.advancedMs;
-      Object.assign(receiver, { index: progress.matchIndex, advancedMs: nowMs, sendAtMs: 0 });
+      receiver.index = progress.matchIndex;
+      receiver.advancedMs = nowMs;
     }
-    const { index, advancedMs, gapMs, sendAtMs, order } = receiver;
-    const resendMs = resendDelayMs(snapshotLimits, gapMs);
-    if (index >= machine.durable.index || nowMs - advancedMs > resendsMax * resendMs) return false;
-    if (order === null || nowMs < sendAtMs) return true;
+    const { index, advancedMs, order } = receiver;
+    const isStuck = nowMs - advancedMs > patienceMs(snapshotLimits, progress.isActive);
+    if (index >= machine.durable.index || isStuck) return false;
+    if (order === null) return true;
     if (index + 1 >= raft.firstIndex) {
       receiver.order = null;
+      receiver.sent = null;
       raft.reportSnapshot(to, true);
       return true;
     }
-    receiver.sendAtMs = nowMs + resendMs;
-    const isKept = this.#spool?.read(index, (run) => {
-      const leaderCommit = index + run.entries.length;
-      send([{ type: 'appendEntries', from, to, term: order.term, leaderCommit, ...run }]);
-    });
-    return isKept === true;
+    receiver.sent ??= this.#openWindow(index);
+    return this.#spool !== null && this.#send(this.#spool, receiver.sent, order);
+  }
+
+  /** The receiver's log must have room for the window, which is read into memory here. */
+  #openWindow(index: number): Progress {
+    const inflightBytesMax = Math.min(this.#options.limits.bytesMax, WINDOW_BYTES_MAX);
+    const limits = { ...RAFT_LIMITS, inflightBytesMax };
+    const sent = new Progress({ nextIndex: index + 1, tick: 0, limits });
+    sent.accepted(index, 0);
+    return sent;
+  }
+
+  /** False if the spool lacks the next entry. */
+  #send(spool: Spool, sent: Progress, { to, term }: InstallSnapshot): boolean {
+    const { id: from, send } = this.#options;
+    const deliver = (run: Omit<EntryRun, 'bytes'>): void => {
+      const leaderCommit = run.prevLogIndex + run.entries.length;
+      send([{ type: 'appendEntries', from, to, term, leaderCommit, ...run }]);
+    };
+    while (sent.wantsAppend({ lastIndex: spool.lastIndex, commitIndex: 0 })) {
+      const after = sent.nextIndex - 1;
+      const isQuestion = sent.state === 'probe' || sent.windowFull || after >= spool.lastIndex;
+      if (isQuestion) spool.readNone(after, deliver);
+      const span = isQuestion ? { lastIndex: after, bytes: 0 } : spool.read(after, deliver);
+      if (span === null) return false;
+      sent.sentAppend({ lastIndex: span.lastIndex, bytes: span.bytes, commitIndex: 0 });
+    }
+    return true;
   }
 
   /** Receivers need the entries after this index; null if there is none. */

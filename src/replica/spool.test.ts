@@ -61,7 +61,7 @@ test.each([0, 4])('the spool serves a slow link that loses %i messages', async (
     type !== 'appendEntries' || to !== laggard.id || sent.length < 5 || toLose-- <= 0;
   narrowLink(group, (message) => {
     if (message.type !== 'appendEntries' || message.to !== laggard.id) return null;
-    if (message.entries.length === 0) return null;
+    if (message.entries.length === 0) return 0;
     sent.push(message.prevLogIndex);
     return 35;
   });

@@ -5,14 +5,20 @@ import { decodeEntry, type Entry, type EntryRun, encodeEntry } from '../raft/ind
 /** The place of a run in the log, and in the file once it is written. */
 interface Block extends Pick<EntryRun, 'prevLogIndex' | 'prevLogTerm'> {
   readonly lastIndex: number;
+  /** Size of its entries. */
+  readonly bytes: number;
   offset: number;
   length: number;
   checksum: number;
 }
 
+type Run = Omit<EntryRun, 'bytes'>;
+
 /** Committed entries in a temporary file. After an error it does nothing more. */
 export class Spool {
   readonly #blocks: Block[] = [];
+  /** Each index at which the term changes, ascending. */
+  readonly #terms: { readonly index: number; readonly term: number }[] = [];
   readonly #onFailure: (error: Error) => void;
   /** The file after all operations so far, which run in order. Null if it could not be opened. */
   #file: Promise<ScratchFile | null>;
@@ -33,8 +39,12 @@ export class Spool {
 
   add({ prevLogIndex, prevLogTerm, entries, bytes }: EntryRun): void {
     const lastIndex = prevLogIndex + entries.length;
-    const block = { prevLogIndex, prevLogTerm, lastIndex, offset: 0, length: 0, checksum: 0 };
+    const place = { offset: 0, length: 0, checksum: 0 };
+    const block = { prevLogIndex, prevLogTerm, lastIndex, bytes, ...place };
     this.#blocks.push(block);
+    for (const { index, term } of [{ index: prevLogIndex, term: prevLogTerm }, ...entries]) {
+      if (term !== this.#terms.at(-1)?.term) this.#terms.push({ index, term });
+    }
     this.bytes += bytes;
     this.unwrittenBytes += bytes;
     this.#inOrder(async (file) => {
@@ -50,10 +60,22 @@ export class Spool {
     });
   }
 
-  /** Reads some entries after `index`. False if it does not have the next one. */
-  read(index: number, done: (run: Omit<EntryRun, 'bytes'>) => void): boolean {
+  /** The last entry; 0 if there is none. */
+  get lastIndex(): number {
+    return this.#blocks.at(-1)?.lastIndex ?? 0;
+  }
+
+  /** Gives an empty run after `index`, behind the runs that are being read. */
+  readNone(index: number, done: (run: Run) => void): void {
+    const prevLogTerm = this.#terms.findLast((start) => start.index <= index)?.term;
+    if (prevLogTerm === undefined) return;
+    this.#inOrder(async () => done({ prevLogIndex: index, prevLogTerm, entries: [] }));
+  }
+
+  /** Reads some entries after `index`, and returns their span. Null if it lacks the next one. */
+  read(index: number, done: (run: Run) => void): Pick<Block, 'lastIndex' | 'bytes'> | null {
     const block = this.#blocks.find((each) => each.prevLogIndex <= index && index < each.lastIndex);
-    if (block === undefined) return false;
+    if (block === undefined) return null;
     this.#inOrder(async (file) => {
       const data = await file.read(block);
       if (checksumOf(data, 0, data.length) !== block.checksum) {
@@ -66,7 +88,7 @@ export class Spool {
       const prevLogTerm = previous?.term ?? block.prevLogTerm;
       if (!this.#isOver) done({ prevLogIndex: index, prevLogTerm, entries });
     });
-    return true;
+    return block;
   }
 
   async close(): Promise<void> {

@@ -153,6 +153,7 @@ export class StateKeeper {
    * fits before a flush. The rest counts as lost, and the leader resends it.
    */
   admit(message: Message): Message | null {
+    this.#spool.observe(message);
     if (message.type !== 'appendEntries' || message.entries.length === 0) return message;
     const { raft, machine } = this.#options;
     const { prevLogIndex, leaderCommit, entries } = message;
@@ -189,7 +190,8 @@ export class StateKeeper {
     const { raft, clock, flushStalledMs } = this.#options;
     this.#receiver.tick();
     const { voters, outgoingVoters, learners } = raft.confState;
-    this.#sender.tick((id) => [...voters, ...outgoingVoters, ...learners].includes(id));
+    const isMember = (id: MemberId) => [...voters, ...outgoingVoters, ...learners].includes(id);
+    this.#sender.tick((id) => (isMember(id) ? raft.progressOf(id) : null));
     if (this.isBehind) this.#noteBlocked();
     const flushingMs = this.#flushBeganMs === null ? 0 : clock.nowMs() - this.#flushBeganMs;
     if (flushingMs < flushStalledMs) return;

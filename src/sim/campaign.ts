@@ -8,6 +8,7 @@ import {
   RECOVERIES,
   REPLACEMENTS,
   REVERTS,
+  SLOWNESSES,
   SPACE_RULES,
 } from './plan.ts';
 import type { Report, Runner } from './runner.ts';
@@ -40,6 +41,7 @@ export const MUST_HAPPEN: readonly string[] = [
   ...REPLACEMENTS.map((kind) => `sometimes: cluster replaced under running clerks (${kind})`),
   ...REVERTS.map((kind) => `sometimes: disks reverted (${kind})`),
   ...SPACE_RULES.map((rule) => `sometimes: held history filled small disks (${rule})`),
+  ...SLOWNESSES.map((kind) => `sometimes: slow world (${kind})`),
   ...RECOVERIES.map((kind) => `sometimes: survivor recovered (${kind})`),
   ...FOUNDER_LOSSES.map((kind) => `sometimes: founders lost their disks (${kind})`),
   'sometimes: member replaced itself under a new id',

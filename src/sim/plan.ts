@@ -108,6 +108,17 @@ export interface ClerkPlan {
 export const SPACE_RULES = ['quota', 'retention'] as const;
 export type SpaceRule = (typeof SPACE_RULES)[number];
 
+/** The part of the world that is slow; see slow-world.ts. */
+export const SLOWNESSES = [
+  'peerLinks',
+  'missedEntries',
+  'missedSnapshot',
+  'clerkLink',
+  'distantWatch',
+  'disks',
+] as const;
+export type Slowness = (typeof SLOWNESSES)[number];
+
 /** An etcd client's workload. */
 export interface EtcdPlan {
   readonly name: string;
@@ -175,6 +186,8 @@ export interface Plan {
   readonly recovery: Recovery | null;
   /** How another cluster, on small disks, compacts after this run; null: there is none. */
   readonly smallDisks: SpaceRule | null;
+  /** What is slow for another cluster after this run; null: there is none. */
+  readonly slowness: Slowness | null;
   /** The applications' clerks reach the members only through a balancer. Default: false. */
   readonly isBalanced?: boolean;
   /** The members' `--founding`. Default: a majority. */
@@ -215,6 +228,8 @@ export interface PlanChanges {
   readonly recovery?: Recovery | null;
   /** How another cluster, on small disks, compacts after the run; null: there is none. */
   readonly smallDisks?: SpaceRule | null;
+  /** What is slow for another cluster after the run; null: there is none. */
+  readonly slowness?: Slowness | null;
 }
 
 /** The workload of a watching application. */
@@ -280,24 +295,21 @@ export function drawPlan(seed: number, changes: PlanChanges = {}): Plan {
     watchers: drawWatchers(new Stream(seed, 'plan watchers'), changes.watchers),
     holders: drawHolders(new Stream(seed, 'plan holders'), changes.holders),
     access: drawAccess(new Stream(seed, 'plan access'), changes.access),
-    replacement: drawSequel(new Stream(seed, 'plan replacement'), REPLACEMENTS, {
-      changes,
-      wanted: changes.replacement,
-    }),
-    founderLoss: drawSequel(new Stream(seed, 'plan founder loss'), FOUNDER_LOSSES, {
-      changes,
-      wanted: changes.founderLoss,
-    }),
-    revert: drawSequel(new Stream(seed, 'revert'), REVERTS, { changes, wanted: changes.revert }),
+    ...drawSequels(seed, changes),
+  };
+}
+
+function drawSequels(seed: number, changes: PlanChanges) {
+  const draw = <T>(name: string, kinds: readonly T[], wanted: T | null | undefined): T | null =>
+    drawSequel(new Stream(seed, name), kinds, { changes, wanted });
+  return {
+    replacement: draw('plan replacement', REPLACEMENTS, changes.replacement),
+    founderLoss: draw('plan founder loss', FOUNDER_LOSSES, changes.founderLoss),
+    revert: draw('revert', REVERTS, changes.revert),
     // This scenario writes much, so it comes half as often as the others.
-    smallDisks: drawSequel(new Stream(seed, 'plan small disks'), [...SPACE_RULES, null, null], {
-      changes,
-      wanted: changes.smallDisks,
-    }),
-    recovery: drawSequel(new Stream(seed, 'plan recovery'), RECOVERIES, {
-      changes,
-      wanted: changes.recovery,
-    }),
+    smallDisks: draw('plan small disks', [...SPACE_RULES, null, null], changes.smallDisks),
+    recovery: draw('plan recovery', RECOVERIES, changes.recovery),
+    slowness: draw('plan slowness', SLOWNESSES, changes.slowness),
   };
 }
 

@@ -32,6 +32,7 @@ const NAMES = [
   'a client retries under a new number',
   'recovery raises the revision by a constant',
   'holds end for no disk if there is a retention',
+  'keep-alives wait behind large answers',
 ];
 /** The compiled sources: bugs within functions are planted in a copy of them. */
 const COMPILED = dirname(dirname(inject('quorateMain')));

@@ -3,6 +3,7 @@ import type { Member } from '../server/internal.ts';
 import { Tenant } from './actors/tenant-actor.ts';
 import { LifeOracle } from './oracles/life-oracle.ts';
 import { readEverything } from './oracles/liveness.ts';
+import type { Oracle } from './oracles/oracle.ts';
 import type { Plan, Replacement } from './plan.ts';
 import type { Planted } from './planted.ts';
 import { type Stage, setStage } from './stage.ts';
@@ -69,7 +70,11 @@ export async function replaceCluster(
 }
 
 /** The stage for a cluster that may have several lives. */
-export function setSequel(plan: Plan, options: SequelOptions, Judge = LifeOracle): Stage {
+export function setSequel(
+  plan: Plan,
+  options: SequelOptions,
+  Judge: typeof Oracle = LifeOracle,
+): Stage {
   return setStage(planOf(plan), {
     ...options,
     recording: null,

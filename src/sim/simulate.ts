@@ -13,6 +13,7 @@ import type { Planted } from './planted.ts';
 import type { Recording } from './recording.ts';
 import { type Replaced, replaceCluster, type SequelOptions } from './replacement.ts';
 import { revertDisks } from './reverted-disks.ts';
+import { runSlowWorld } from './slow-world.ts';
 import { fillSmallDisks } from './small-disks.ts';
 import { type Stage, setStage } from './stage.ts';
 import { Violation } from './violation.ts';
@@ -123,6 +124,9 @@ async function withSequels(first: RunResult, options: SequelOptions): Promise<Ru
   }
   if (result.failure === null && plan.recovery !== null) {
     result = joined(result, await loseMajority(plan, plan.recovery, options));
+  }
+  if (result.failure === null && plan.slowness !== null) {
+    result = joined(result, await runSlowWorld(plan, plan.slowness, options));
   }
   return result;
 }

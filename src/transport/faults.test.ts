@@ -312,6 +312,26 @@ describe('a clogged lane', () => {
     await world.close(one, two);
   });
 
+  test('appends without entries do not crowd out entries behind a slow link', async () => {
+    const world = new World();
+    const [one, two] = await world.pair({ linkTimeoutMs: 60_000, appendQueueMessagesMax: 10 });
+    const ends = world.ends(2n, 1n);
+    for (const end of ends) end.paused = true;
+    const empty = { ...append(1n, 2n), entries: [] } as Message;
+    for (let i = 1; i <= 5; i++) {
+      one.transport.send([append(1n, 2n, i, 100_000), ...Array<Message>(20).fill(empty)]);
+    }
+    for (const end of ends) {
+      end.paused = false;
+      end.deliver();
+    }
+    world.clock.advance(100);
+    const counts = two.received.map((message) => (message as AppendEntries).entries.length);
+    expect([counts.filter(Boolean).length, counts.at(-1)]).toEqual([5, 0]);
+    expect(one.transport.metrics.droppedQueueFull).toBe(0);
+    await world.close(one, two);
+  });
+
   test('a heartbeat that waits gives way to a newer one, unless it confirms a read', async () => {
     const world = new World();
     const [one, two] = await world.pair({ linkTimeoutMs: 60_000 });

@@ -21,6 +21,7 @@ export {
 export { decodeMessage, encodeMessage } from './message-codec.ts';
 export type { TransportMetrics } from './metrics.ts';
 export { overhear } from './overhear.ts';
+export { laneOf } from './send-queue.ts';
 export { openTransport } from './transport.ts';
 export type {
   BulkMessage,

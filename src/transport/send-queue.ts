@@ -127,16 +127,27 @@ export class SendQueue {
     return { messages, bytes };
   }
 
-  /** Removes an older heartbeat (or reply) that confirms no read: the new one says all it said. */
+  /** Removes an older message if the new one says all that it said. */
   #supersede(message: PeerMessage): void {
-    if (message.type !== 'heartbeat' && message.type !== 'heartbeatReply') return;
-    const at = this.#messages.findIndex(
-      (old) => old.type === message.type && old.readAttempt === null,
-    );
+    const at = supersededIn(this.#messages, message);
     if (at < 0) return;
     for (const old of this.#messages.splice(at, 1)) this.#bytes -= messageFrameBytes(old);
     this.#context.counters.superseded++;
   }
+}
+
+/**
+ * Finds a heartbeat or reply that confirms no read, or an AppendEntries without entries. Behind a
+ * slow link they would fill the queue, and entries would be dropped.
+ */
+function supersededIn(waiting: readonly PeerMessage[], { type }: PeerMessage): number {
+  if (type === 'heartbeat' || type === 'heartbeatReply') {
+    return waiting.findIndex((old) => old.type === type && old.readAttempt === null);
+  }
+  if (type !== 'appendEntries') return -1;
+  const at = waiting.findLastIndex((old) => old.type === type);
+  const last = waiting[at];
+  return last?.type === type && last.entries.length === 0 ? at : -1;
 }
 
 /** Whether the message breaks the wire limits, which the receiver would treat as damage. */

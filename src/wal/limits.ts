@@ -10,7 +10,7 @@ export interface WalLimits {
    * duration of one write. Default 1 MiB.
    */
   readonly batchBytesMax: number;
-  /** Idle time after the last append before a durable mark is written. Default 10 ms. */
+  /** Shortest idle time after the last append before a durable mark is written. Default 10 ms. */
   readonly idleMarkMs: number;
 }
 
@@ -20,6 +20,18 @@ export const WAL_LIMITS: WalLimits = {
   batchBytesMax: 1024 * 1024,
   idleMarkMs: 10,
 };
+
+/**
+ * How long the log must be idle before it writes a mark, if its last write took `writeMs`. An
+ * append has to wait for a mark that has begun. So the mark takes a small share of the pause before
+ * it.
+ */
+export function markDelayMs({ idleMarkMs }: WalLimits, writeMs: number): number {
+  return Math.max(idleMarkMs, Math.min(MARK_DELAY_WRITES * writeMs, MARK_DELAY_MS_MAX));
+}
+
+const MARK_DELAY_WRITES = 32;
+const MARK_DELAY_MS_MAX = 1_500;
 
 /** A start reads segments in parts of this size. */
 export const READ_BYTES_MAX = 1024 * 1024;

@@ -20,7 +20,7 @@ import {
 import { ioError } from './error.ts';
 import { type BatchKind, BLOCK_BYTES, batchBytes, sealBatch, segmentName } from './format.ts';
 import { Group, WriterPool } from './group.ts';
-import { payloadBytesMax, type WalLimits } from './limits.ts';
+import { markDelayMs, payloadBytesMax, type WalLimits } from './limits.ts';
 import { NextSegment } from './next-segment.ts';
 import { Pace } from './pace.ts';
 import {
@@ -90,7 +90,8 @@ export class SegmentedWal implements Wal {
   readonly #pace: Pace;
   readonly #next: NextSegment;
   #lastKind: BatchKind | 'header';
-  #lastWriteMs: number;
+  /** When the last batch gets its mark, unless another one follows. */
+  #markDueMs: number;
   readonly #awake: Clock;
   #markTimer: Timer | null = null;
   #failure: Error | null = null;
@@ -119,7 +120,7 @@ export class SegmentedWal implements Wal {
     this.#next = new NextSegment({ ...others, pace: this.#pace, hasEnded });
     this.#lastKind = parts.lastKind;
     this.#awake = awakeClock(parts.clock, PAUSE_MS);
-    this.#lastWriteMs = parts.clock.nowMs();
+    this.#markDueMs = parts.clock.nowMs() + limits.idleMarkMs;
     this.#armMark();
     terms.set(joinStarts(saved, found));
   }
@@ -328,14 +329,15 @@ export class SegmentedWal implements Wal {
       sequence: sequence + 1,
       chain: sealBatch(blocks, header, this.#active.salt),
     };
+    const startMs = this.#parts.clock.nowMs();
     this.#active.file.writeDurably(offset, blocks, (error) => {
       this.#writing = null;
       if (error !== null) this.#fail(error);
-      else this.#onDurable(group, next);
+      else this.#onDurable(group, next, startMs);
     });
   }
 
-  #onDurable(group: Group, next: Position): void {
+  #onDurable(group: Group, next: Position, startMs: number): void {
     if (this.#failure !== null) {
       this.#idle?.resolve();
       return;
@@ -345,7 +347,8 @@ export class SegmentedWal implements Wal {
     this.#noteReplaced(group);
     this.#written = group.head;
     this.#lastKind = group.kind;
-    this.#lastWriteMs = this.#parts.clock.nowMs();
+    const nowMs = this.#parts.clock.nowMs();
+    this.#markDueMs = nowMs + markDelayMs(this.#parts.limits, nowMs - startMs);
     this.#pool.giveBack(group.writer);
     this.#maybePrepare();
     // Start the next write first, so the disk works while the callbacks run.
@@ -409,12 +412,11 @@ export class SegmentedWal implements Wal {
   /** Schedules a mark after an idle period, to prove that the last batch was synced. */
   #armMark(): void {
     if (this.#lastKind !== 'data' || this.#markTimer !== null || this.#closed !== null) return;
-    const { clock, limits } = this.#parts;
-    const restMs = this.#lastWriteMs + limits.idleMarkMs - clock.nowMs();
-    this.#markTimer = clock.setTimer(Math.max(0, restMs), () => {
+    const { clock } = this.#parts;
+    this.#markTimer = clock.setTimer(Math.max(0, this.#markDueMs - clock.nowMs()), () => {
       this.#markTimer = null;
       if (this.#writing !== null || this.#failure !== null) return;
-      if (clock.nowMs() < this.#lastWriteMs + limits.idleMarkMs) return this.#armMark();
+      if (clock.nowMs() < this.#markDueMs) return this.#armMark();
       this.#newGroup('mark');
       this.#kick();
     });

@@ -9,6 +9,7 @@
  *   range-index.ts   finds the ranges that contain a key
  *   quiet-ranges.ts  remembers which ranges did not change, for watchers that come back
  *   polls.ts         a clerk's waiting query: a cursor that ends after one delivery
+ *   gathered.ts      the pages that a lagging poll has gathered for it
  *   key-waiters.ts   polls of competing consumers, of which a new key wakes one
  */
 export type { Follower, Part, WatcherCounts } from './cursor.ts';

@@ -4,6 +4,9 @@ export const WATCH_LIMITS = {
   pageChangesMax: 500,
   /** Key and value bytes per page. A single revision may exceed it. */
   pageBytesMax: 256 * 1024,
+  /** A lagging query gathers pages for one answer: for this long, and all within this memory. */
+  gatherMs: 250,
+  gatheredBytesMax: 64 * 1024 * 1024,
   /** Waiting queries; more are OVERLOADED. One clerk can have half of them. */
   pollsMax: 200_000,
   /** Their approximate memory. Only long keys reach it. */

@@ -1,4 +1,5 @@
 import {
+  API_LIMITS,
   type Caller,
   type ChangeEvent,
   type Changes,
@@ -19,6 +20,7 @@ import type { Timer } from '../io/index.ts';
 import { equalBytes } from '../lib/index.ts';
 import { type Bookmark, Bookmarks } from './bookmarks.ts';
 import type { Follower, Part } from './cursor.ts';
+import { Gathered, GatheredBytes, withoutPrevious } from './gathered.ts';
 import type { WatchHub } from './hub.ts';
 import { type FirstKey, type KeyWaiter, KeyWaiters } from './key-waiters.ts';
 import { memoryOf } from './quiet-ranges.ts';
@@ -58,8 +60,10 @@ interface Poll extends Follower {
   mark: Bookmark;
   /** Set if it waits in `KeyWaiters`, and has no cursor of its own. */
   waiter: KeyWaiter | null;
-  /** It has met no change of its range from this revision on. */
+  /** It has met no change of its range from this revision on, and has all earlier ones. */
   quietFrom: number;
+  /** Its events so far, while it lags and waits for more pages. */
+  gathered: Gathered | null;
 }
 
 /** An encoded answer with events, and the revision at which the next poll starts. */
@@ -71,10 +75,15 @@ interface Delivery {
 /* The hub gives the same array to the polls of one range, so they share their answer. */
 const PLAIN = new WeakMap<readonly ChangeEvent[], Delivery>();
 const WITH_PREVIOUS = new WeakMap<readonly ChangeEvent[], Delivery>();
+const OF_GATHERED = new WeakMap<Gathered, Delivery>();
+
+/** A larger answer is encoded in steps. */
+const AT_ONCE_BYTES_MAX = 2 * API_LIMITS.changesPageBytesMax;
 
 /**
  * Queries that wait for changes. Each is a cursor of the hub that ends after one delivery. Its
- * client then asks again from the new position.
+ * client then asks again from the new position. A poll that lags gathers several pages for that
+ * delivery. Otherwise each page of other clients' changes would cost it a round trip.
  *
  * A poll that times out gets "no changes" only after a quorum has confirmed it. A partitioned
  * member therefore cannot keep its clients on stale data.
@@ -85,6 +94,7 @@ export class Polls {
   readonly #waiting = new Set<Poll>();
   readonly #bookmarks: Bookmarks;
   readonly #keyWaiters: KeyWaiters;
+  readonly #gatheredBytes = new GatheredBytes();
   #waitingBytes = 0;
   #isClosed = false;
 
@@ -120,6 +130,7 @@ export class Polls {
       mark: this.#bookmarks.find({ range, from, skip: skipIn(from, asked) }),
       query: { ...asked, range, ...(valuePrefix && { valuePrefix: new Uint8Array(valuePrefix) }) },
       waiter: null,
+      gathered: null,
       quietFrom: asked.skip > 0 ? asked.from + 1 : asked.from,
       range,
       prevKv: asked.prevKv,
@@ -129,7 +140,10 @@ export class Polls {
       isBlocked: never,
       onEvents: (events, revision) => this.#deliver(poll, events, revision + 1),
       onPart: (events, part) => this.#deliverPart(poll, events, part),
-      onCompacted: (compactRevision) => this.#answer(poll, compacted(compactRevision)),
+      onCompacted: (compactRevision) => {
+        if (poll.gathered === null) this.#answer(poll, compacted(compactRevision));
+        else this.#deliverGathered(poll, poll.gathered, poll.quietFrom);
+      },
       onFailure: (error) => this.#end(poll, encodeAnswer(this.#parts.failed(error))),
     };
     this.#waiting.add(poll);
@@ -172,6 +186,8 @@ export class Polls {
       poll.quietFrom = next;
       return;
     }
+    const lags = next <= this.#hub.revision && query.skip === 0;
+    if (lags || poll.gathered !== null) return this.#gather(poll, events, next);
     const shared = query.skip > 0 ? null : query.prevKv ? WITH_PREVIOUS : PLAIN;
     let delivery = shared?.get(events);
     if (delivery === undefined) {
@@ -186,7 +202,49 @@ export class Polls {
     this.#answerWhenEncoded(poll, delivery.answer);
   }
 
-  #encoded(result: ChangesResult): Delivery['answer'] {
+  #gather(poll: Poll, events: readonly ChangeEvent[], next: number): void {
+    const { query, gathered: before } = poll;
+    const { clock, limits } = this.#hub;
+    const gathered = (before ?? Gathered.nothing(query.prevKv)).with(events, clock.nowMs());
+    this.#gatheredBytes.replace(before, gathered);
+    poll.gathered = gathered;
+    poll.quietFrom = next;
+    const { changesPageBytesMax: least, changesGatheredBytesMax: most } = API_LIMITS;
+    const isFull = gathered.bytes >= Math.min(Math.max(least, query.gatheredBytes ?? 0), most);
+    if (isFull || this.#gatheredBytes.total > limits.gatheredBytesMax) {
+      this.#deliverGathered(poll, gathered, next);
+    } else if (before === null) this.#gatherOn(poll, gathered.sinceMs + limits.gatherMs);
+  }
+
+  /** Pages without events of its range do not call the poll, so it looks after each turn. */
+  #gatherOn(poll: Poll, untilMs: number): void {
+    const hub = this.#hub;
+    hub.afterTurn(() => {
+      const next = hub.positionOf(poll);
+      if (next === null || poll.gathered === null) return;
+      if (next <= hub.revision && hub.clock.nowMs() < untilMs) this.#gatherOn(poll, untilMs);
+      else this.#deliverGathered(poll, poll.gathered, next);
+    });
+  }
+
+  /** The poll has all its events below `next`. */
+  #deliverGathered(poll: Poll, gathered: Gathered, next: number): void {
+    let delivery = OF_GATHERED.get(gathered);
+    // An answer that ends earlier is right too, and the next poll starts there.
+    if (delivery === undefined || delivery.next > next) {
+      const page = { events: gathered.events(), next };
+      const result = changesResultOf(poll.query, page, this.#hub.feed.revision);
+      delivery = { answer: this.#encoded(result, gathered.bytes), next: result.next };
+      OF_GATHERED.set(gathered, delivery);
+    }
+    if (delivery.next > this.#hub.revision) this.#hub.noteQuiet(poll.range, delivery.next);
+    this.#answerWhenEncoded(poll, delivery.answer);
+  }
+
+  #encoded(result: ChangesResult, ownedBytes = 0): Delivery['answer'] {
+    if (ownedBytes > AT_ONCE_BYTES_MAX) {
+      return this.#hub.pacer.run('urgent', encodeAnswerInSteps(result));
+    }
     if (!result.events.some(hasHugeValue)) return encodeAnswer(result);
     const owned = { ...result, events: result.events.map(ownedChange) };
     return this.#hub.pacer.run('urgent', encodeAnswerInSteps(owned));
@@ -201,7 +259,8 @@ export class Polls {
 
   /** The client joins the parts, until an answer has `skip` 0. */
   #deliverPart(poll: Poll, all: readonly ChangeEvent[], { revision: from, nextSub }: Part): void {
-    const { query, range, mark } = poll;
+    const { query, range, mark, gathered } = poll;
+    if (gathered !== null) return this.#deliverGathered(poll, gathered, from);
     const isLast = nextSub === 0;
     const told = skipIn(from, query);
     poll.mark = { sub: nextSub, seen: isLast ? 0 : mark.seen + all.length };
@@ -221,6 +280,8 @@ export class Polls {
   /** The poll stays in the hub meanwhile, so a change still ends it at once. */
   #timeIsOver(poll: Poll): void {
     this.#parts.confirm((refusal) => {
+      // Its events follow at once, and need no quorum.
+      if (poll.gathered !== null) return;
       if (refusal === null) return this.#reportProgress(poll, this.#hub.feed.revision);
       this.#noteQuiet(poll);
       this.#end(poll, refusal);
@@ -232,7 +293,7 @@ export class Polls {
     const hub = this.#hub;
     if (poll.waiter !== null) return this.#reportAtTimeout(poll);
     const next = hub.positionOf(poll);
-    if (next === null) return;
+    if (next === null || poll.gathered !== null) return;
     const isLive = next > hub.revision && poll.mark.sub === 0;
     if (isLive && next <= confirmed) {
       return hub.afterTurn(() => this.#reportProgress(poll, confirmed));
@@ -270,6 +331,7 @@ export class Polls {
   #end(poll: Poll, answer: Uint8Array): void {
     if (!this.#waiting.delete(poll)) return;
     this.#waitingBytes -= memoryOf(poll.range);
+    this.#gatheredBytes.replace(poll.gathered, null);
     poll.timer.cancel();
     if (poll.waiter === null) this.#hub.remove(poll);
     else this.#keyWaiters.remove(poll.waiter);
@@ -305,10 +367,6 @@ function never(): boolean {
 /** A query's range is a view, which would keep the client's whole message in memory. */
 function copyOf({ from, to }: KeyRange): KeyRange {
   return { from: new Uint8Array(from), to: to === null ? null : new Uint8Array(to) };
-}
-
-function withoutPrevious(event: ChangeEvent): ChangeEvent {
-  return event.prevKv === null ? event : { ...event, prevKv: null };
 }
 
 function compacted(compactRevision: number): Uint8Array {

@@ -178,6 +178,8 @@ function ioOf(stage: Stage): BackupIo {
         reader.close();
       }
     },
+    // The shop keeps its members.
+    fetchMemberUrls: async () => [],
     async sendReceipt(call, wallMs) {
       const ask = connect(stage, call);
       await ask(

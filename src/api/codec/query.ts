@@ -24,14 +24,22 @@ const CHANGES = mapped(
     waitMs: uint(6),
     untilKey: flag(7),
     valuePrefix: bytes(8),
+    gatheredBytes: uint(9),
   }),
-  ({ untilKey, valuePrefix, ...fields }): Changes => ({
+  ({ untilKey, valuePrefix, gatheredBytes, ...fields }): Changes => ({
     ...fields,
     from: fields.from || null,
     ...(untilKey && { untilKey }),
     ...(valuePrefix.length > 0 && { valuePrefix }),
+    ...(gatheredBytes > 0 && { gatheredBytes }),
   }),
-  (query) => ({ untilKey: false, valuePrefix: EMPTY_BYTES, ...query, from: query.from ?? 0 }),
+  (query) => ({
+    untilKey: false,
+    valuePrefix: EMPTY_BYTES,
+    gatheredBytes: 0,
+    ...query,
+    from: query.from ?? 0,
+  }),
 );
 
 const BODY = new OneOf<Query['query']>('query', {

@@ -35,6 +35,8 @@ export interface ClerkChannel {
   renew?(): boolean;
   /** Bytes passed to `send` and not known to have arrived. Absent if they are not tracked. */
   readonly unsentBytes?: number;
+  /** The clerk queues its requests while `unsentBytes` reaches this. Default: 512 KiB. */
+  readonly unsentBytesMax?: number | undefined;
 }
 
 /** A pending status request. */

@@ -25,6 +25,16 @@ export class ClusterIdentity {
     return this.#life;
   }
 
+  /** True once a member has said hello. */
+  get isKnown(): boolean {
+    return this.#clusterId !== null;
+  }
+
+  /** True if the hello comes from this cluster. Unlike `problemOf`, it changes nothing. */
+  isOf({ clusterId, life }: Hello): boolean {
+    return clusterId === this.#clusterId && (this.#life === null || life === this.#life);
+  }
+
   /** Checks a member's hello. Null if the clerk may use this member. */
   problemOf(place: Place, hello: Hello): KvError | null {
     const { clusterId, life = null } = hello;

@@ -45,6 +45,9 @@ function openExecute(endpoint: Endpoint, io: MemberIo, handlers: ChannelHandlers
     get unsentBytes() {
       return call.wire?.unsentBytes ?? 0;
     },
+    get unsentBytesMax() {
+      return call.wire?.unsentBytesMax;
+    },
     renew: () => call.renew(),
     close: () => call.close(),
   };

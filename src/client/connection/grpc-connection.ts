@@ -11,13 +11,14 @@ import type { Clock, Timer } from '../../io/index.ts';
 import { DecodeError } from '../../lib/index.ts';
 import { CLERK_LIMITS } from '../limits.ts';
 import type { Dial, Dialled } from './dial.ts';
+import { DownloadWindow } from './download-window.ts';
 import { authorityOf, type Endpoint } from './endpoint.ts';
 import { FrameError, FrameReader, frameOf } from './grpc-frames.ts';
 import { type GrpcStatus, OK, statusOf } from './grpc-status.ts';
 import { Silence } from './silence.ts';
 import { Upload } from './upload.ts';
 
-/** One PING follows each piece, so this covers 2 MiB in flight. */
+/** Twice what an upload has in flight. */
 const PINGS_MAX = 64;
 const CLOSED = 'the connection was closed';
 
@@ -84,6 +85,7 @@ export class GrpcConnection {
   #pingTimer: Timer | null = null;
   /** Times the silence after a PING. Any incoming byte counts as a reply. */
   readonly #ping: Silence;
+  #window: DownloadWindow | null = null;
   #isGreeted = false;
   #isClosed = false;
 
@@ -112,7 +114,10 @@ export class GrpcConnection {
     });
     for (const step of ['connect', 'secureConnect']) socket.once(step, () => this.#progress());
     this.#session.on('connect', () => {
-      if (!this.#session.destroyed) this.#session.setLocalWindowSize(windowBytes);
+      if (this.#session.destroyed) return;
+      this.#session.setLocalWindowSize(windowBytes);
+      if (windowBytes >= CLERK_LIMITS.flightBytesMax) return;
+      this.#window = new DownloadWindow(this.#session, clock, windowBytes);
     });
     this.#session.on('remoteSettings', () => {
       this.#isGreeted = true;
@@ -147,7 +152,7 @@ export class GrpcConnection {
     const stream = this.#session.request(headers);
     const pinged = this.options.pings ? this.#session : null;
     const call = new GrpcCall(this, stream, new Upload(stream, pinged, this.#progress), request);
-    if (pinged !== null) stream.on('data', () => this.#ping.heard());
+    if (pinged !== null) stream.on('data', ({ length }: Buffer) => this.#heard(length));
     this.#calls.add(call);
     stream.on('close', () => this.#calls.delete(call));
     return call;
@@ -171,6 +176,11 @@ export class GrpcConnection {
     // Node leaves the message empty when it tried several addresses of one name.
     const why = problem ?? (cause?.message || cause?.code || null);
     return { type: 'loss', said, why, cause, isAnswering: false, isRefused: false };
+  }
+
+  #heard(bytes: number): void {
+    this.#ping.heard();
+    this.#window?.read(bytes);
   }
 
   readonly #progress = (): void => {
@@ -245,6 +255,11 @@ export class GrpcCall {
   /** Bytes of messages that are not known to have arrived. */
   get unsentBytes(): number {
     return this.#upload.unsentBytes;
+  }
+
+  /** See `Upload.unsentBytesMax`. */
+  get unsentBytesMax(): number {
+    return this.#upload.unsentBytesMax;
   }
 
   /**

@@ -20,6 +20,7 @@ import type { ChannelFactory, ClerkChannel } from './channel.ts';
 import { ClusterIdentity } from './cluster-identity.ts';
 import { denialBy, wantsLogin } from './credentials.ts';
 import type { Place, Roster } from './roster.ts';
+import { RosterRefresh } from './roster-refresh.ts';
 import { Silence } from './silence.ts';
 
 /** A member's refusal, with its leader hint. */
@@ -87,12 +88,16 @@ export class Link {
   /** Consecutive logins that were not followed by a final answer. */
   #logins = 0;
   #trouble: KvError | null = null;
+  #moves = 0;
+  readonly #refresh: RosterRefresh | null;
 
   constructor(options: {
     readonly clock: Clock;
     readonly random: Random;
     readonly channels: ChannelFactory;
     readonly roster: Roster;
+    /** Channels on which an idle link asks for the members. Default: it does not. */
+    readonly refreshChannels?: ChannelFactory;
     /** In order of precedence. */
     readonly sources: readonly Source[];
     /** Called when the cluster was restored or recreated. */
@@ -111,6 +116,9 @@ export class Link {
     this.#channels = options.channels;
     this.#roster = options.roster;
     this.#outbox = new Outbox(options.sources, () => this.#silence.listen());
+    const { clock, roster, refreshChannels: channels } = options;
+    const isKnown = (hello: Hello): boolean => this.#identity.isOf(hello);
+    this.#refresh = channels ? new RosterRefresh({ clock, channels, roster, isKnown }) : null;
   }
 
   /** The last attempt's error; null if it succeeded. */
@@ -145,6 +153,17 @@ export class Link {
     return this.#state.type === 'open';
   }
 
+  /** Rises whenever a part of a long message arrives at either end. */
+  get moves(): number {
+    return this.#moves;
+  }
+
+  /** True if a new request would wait behind an upload. */
+  get hasUnsentPieces(): boolean {
+    const unsentBytes = this.#state.type === 'open' ? this.#state.channel.unsentBytes : 0;
+    return (unsentBytes ?? 0) >= 2 * CLERK_LIMITS.pieceBytes;
+  }
+
   /** Sends new work at the end of this turn, or as soon as a member is reached. */
   wake(): void {
     const state = this.#state;
@@ -175,6 +194,7 @@ export class Link {
   close(): void {
     if (this.#state.type === 'closed') return;
     this.#leave();
+    this.#refresh?.stop();
     this.#state = { type: 'closed' };
   }
 
@@ -182,19 +202,19 @@ export class Link {
 
   #connectSoon(): void {
     const urgency = this.#outbox.urgency();
-    if (urgency === 'none') {
-      this.#state = { type: 'idle' };
-      return;
-    }
+    if (urgency === 'none') return this.#rest();
+    this.#refresh?.stop();
     const timer = this.#clock.setTimer(this.#backoff.delayMs, () => this.#connect());
     this.#state = { type: 'waiting', pause: { timer, urgency } };
   }
 
+  #rest(): void {
+    this.#state = { type: 'idle' };
+    if (this.#identity.isKnown) this.#refresh?.start();
+  }
+
   #connect(): void {
-    if (this.#outbox.urgency() === 'none') {
-      this.#state = { type: 'idle' };
-      return;
-    }
+    if (this.#outbox.urgency() === 'none') return this.#rest();
     const place =
       this.#target ?? this.#roster.next(this.#clock.nowMs(), this.#backoff.takeDetour());
     this.#target = null;
@@ -262,7 +282,9 @@ export class Link {
   /** Part of a message arrived at either end, so the link is alive and may have room. */
   #moved(): void {
     this.#silence.heard();
-    if (this.#state.type === 'open') this.#flushSoon();
+    if (this.#state.type !== 'open') return;
+    this.#moves++;
+    this.#flushSoon();
   }
 
   /** The current silence timeout; null while no traffic is expected. */

@@ -44,7 +44,10 @@ export interface MemberRequest {
    * until the response begins. Default: false.
    */
   readonly mayChange?: boolean;
-  /** Bytes that the member may send before they are read. Default: `receiveWindowBytes`. */
+  /**
+   * Bytes that the member may send before they are read. Default: `receiveWindowBytes`. A small
+   * window grows if it limits the rate.
+   */
   readonly windowBytes?: number;
 }
 
@@ -86,7 +89,10 @@ export class MemberCall {
   }
 
   /** The call on the wire; null during a login. */
-  get wire(): Pick<GrpcCall, 'send' | 'pause' | 'resume' | 'unsentBytes'> | null {
+  get wire(): Pick<
+    GrpcCall,
+    'send' | 'pause' | 'resume' | 'unsentBytes' | 'unsentBytesMax'
+  > | null {
     return this.#call;
   }
 

@@ -87,6 +87,15 @@ export class Roster {
     return best;
   }
 
+  /** All addresses, the promising ones first. Among equals, each `turn` begins with another. */
+  ranked(turn: number): Place[] {
+    const all = [...this.#places.values()];
+    const start = turn % all.length;
+    const rankOf = (place: Place): number =>
+      Number(this.#isHidden(place)) + 2 * Number(place.isFormer);
+    return [...all.slice(start), ...all.slice(0, start)].sort((a, b) => rankOf(a) - rankOf(b));
+  }
+
   /** The hinted leader's address; null if it is unknown, unusable or failed recently. */
   find(hint: LeaderHint, nowMs: number): Place | null {
     for (const place of this.#places.values()) {

@@ -2,6 +2,9 @@ import type { ClientHttp2Session, ClientHttp2Stream } from 'node:http2';
 import { concatBytes } from '../../lib/index.ts';
 import { CLERK_LIMITS } from '../limits.ts';
 
+/** PINGs for each `unsentBytesMax`, at most. */
+const PINGS_MAX = 32;
+
 /**
  * The sending side of a call. The operating system buffers megabytes, however slow the link is. To
  * see real progress, we send a PING after each piece. Its answer proves that the piece arrived:
@@ -21,6 +24,13 @@ export class Upload {
   #arrivedBytes = 0;
   /** `#sentBytes` when the last PING left. */
   #markedBytes = 0;
+  /** The quickest PING so far, which has waited behind no other bytes. */
+  #roundTripMs = Number.POSITIVE_INFINITY;
+  /**
+   * Bytes in flight that keep the link busy: twice what it has lately delivered in a round trip.
+   * More would only wait in the sockets, before the clerk's later requests.
+   */
+  unsentBytesMax: number = CLERK_LIMITS.unsentBytesMax;
 
   /**
    * `onArrived` is called when `unsentBytes` falls. Without a `session` to ping, a piece counts as
@@ -64,7 +74,8 @@ export class Upload {
     this.#stream.write(piece, () => {
       this.#isWriting = false;
       this.#sentBytes += piece.length;
-      if (this.#sentBytes - this.#markedBytes >= CLERK_LIMITS.pieceBytes) this.#mark();
+      const gapBytes = Math.max(CLERK_LIMITS.pieceBytes, this.unsentBytesMax / PINGS_MAX);
+      if (this.#sentBytes - this.#markedBytes >= gapBytes) this.#mark();
       this.#pump();
     });
   }
@@ -90,12 +101,21 @@ export class Upload {
   #mark(): void {
     if (this.#stream.destroyed || this.#session?.destroyed === true) return;
     const markedBytes = this.#sentBytes;
-    const confirm = (error: Error | null): void => {
+    const flightBytes = markedBytes - this.#arrivedBytes;
+    const confirm = (error: Error | null, durationMs = 0): void => {
       if (error !== null) return; // the connection's owner gets this error too
+      if (durationMs > 0) this.#measure(flightBytes, durationMs);
       this.#arrivedBytes = Math.max(this.#arrivedBytes, markedBytes);
       this.#onArrived();
     };
     if (this.#session === null) confirm(null);
     if (this.#session?.ping(confirm) !== false) this.#markedBytes = markedBytes;
+  }
+
+  #measure(flightBytes: number, durationMs: number): void {
+    const { unsentBytesMax: least, flightBytesMax: most } = CLERK_LIMITS;
+    this.#roundTripMs = Math.min(this.#roundTripMs, durationMs);
+    const bytes = (2 * flightBytes * this.#roundTripMs) / durationMs;
+    this.unsentBytesMax = Math.min(Math.max(least, bytes), most);
   }
 }

@@ -10,6 +10,7 @@ import { integer, rangeOf, type Span } from '../request.ts';
 import { pagesOf } from '../scan.ts';
 import { type As, type Format, formatOf, type Value, type ValueAs } from '../text.ts';
 import { type MapChange, Mirror } from './mirror.ts';
+import { PollSize } from './poll-size.ts';
 import { fetchRevisions } from './watch.ts';
 
 /** Options of `clerk.follow`. `timeoutMs` applies to the first load; `signal` closes the map. */
@@ -47,6 +48,9 @@ export class LiveMap<A extends ValueAs = 'text'> {
     'fresh',
     'invalid',
   ]);
+  readonly #pollSize = new PollSize();
+  /** More history followed the last answer. */
+  #lags = false;
   readonly #closing = new AbortController();
   #revision = 0;
   /** `core.replacement` at the last load: `#revision` belongs to that cluster. */
@@ -207,14 +211,18 @@ export class LiveMap<A extends ValueAs = 'text'> {
     // An idle map is confirmed at an age of two waits. If it is older, poll without waiting.
     const isUrgent = this.#isToldStale || this.#ageMs > this.#staleAfterMs / 2;
     const waitMs = Math.min(Math.floor(this.#staleAfterMs / 4), CLERK_LIMITS.watchWaitMs);
+    // Without any wait, a member reads only one page of the history.
+    const urgentMs = this.#lags ? Math.min(waitMs, CLERK_LIMITS.laggingWaitMs) : 0;
     const { events, next, isCaughtUp } = await fetchRevisions(this.#core, {
       range: this.#range.range,
       from: this.#revision + 1,
       prevKv: false,
-      waitMs: isUrgent ? 0 : waitMs,
+      waitMs: isUrgent ? urgentMs : waitMs,
       cluster: this.#cluster,
       signal: this.#closing.signal,
+      size: this.#pollSize,
     });
+    this.#lags = !isCaughtUp;
     for (const event of events) this.#mirror.apply(event);
     this.#revision = next - 1;
     if (isCaughtUp) this.#confirm(sentMs);

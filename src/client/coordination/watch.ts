@@ -13,6 +13,7 @@ import { CALL_NAMES, type CallOptions } from '../options.ts';
 import { integer, keyRangeOf, type Span } from '../request.ts';
 import { type Entry, entryOf, expectType } from '../result.ts';
 import { type As, formatOf, type Out, outOf, type ValueAs } from '../text.ts';
+import { PollSize } from './poll-size.ts';
 
 /** Options of `clerk.watch`. */
 export interface WatchOptions<A extends ValueAs> extends CallOptions {
@@ -79,6 +80,7 @@ export class Watch<A extends ValueAs = 'text'> implements AsyncIterableIterator<
   readonly #ending = new AbortController();
   /** `core.replacement` at the start. The watch's revisions belong to that cluster. */
   readonly #replacement: KvError | null;
+  readonly #size = new PollSize();
   #from: number;
   #isLeft = false;
 
@@ -148,6 +150,7 @@ export class Watch<A extends ValueAs = 'text'> implements AsyncIterableIterator<
       waitMs: CLERK_LIMITS.watchWaitMs,
       cluster: this.#replacement,
       signal: this.#ending.signal,
+      size: this.#size,
     };
     for (;;) {
       const fetched = await fetchRevisions(this.#core, { ...asked, from: this.#from });
@@ -195,6 +198,7 @@ interface HistoryRequest extends Pick<Changes, 'range' | 'prevKv' | 'waitMs'>, W
   /** `core.replacement` when the revision was learnt. */
   readonly cluster: KvError | null;
   readonly signal: AbortSignal;
+  readonly size: PollSize;
 }
 
 /**
@@ -223,13 +227,16 @@ export async function fetchRevisions(
 
 async function fetchPage(
   core: Core,
-  { cluster, signal, ...query }: HistoryRequest & Pick<Changes, 'skip'>,
+  { cluster, signal, size, ...query }: HistoryRequest & Pick<Changes, 'skip'>,
 ): Promise<ChangesResult> {
   for (;;) {
     if (core.replacement !== cluster) throw core.replacement;
     try {
-      const answer = await core.poll({ type: 'changes', ...query }, signal);
-      return expectType(answer, 'changes', { what: 'watch', repeatedSeq: null });
+      const sentMs = core.clock.nowMs();
+      const answer = await core.poll({ type: 'changes', ...query, ...size.hint }, signal);
+      const page = expectType(answer, 'changes', { what: 'watch', repeatedSeq: null });
+      size.answered(page.events, core.clock.nowMs() - sentMs, page.next > page.revision);
+      return page;
     } catch (error) {
       // The maximum timer delay expired. Retry, because a watch has no deadline.
       if (!(error instanceof KvError && error.code === 'DEADLINE_NOT_APPLIED')) throw error;

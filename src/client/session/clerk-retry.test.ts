@@ -177,12 +177,13 @@ describe('finding the leader', () => {
     const world = new World();
     const clerk = await world.clerk();
     await world.run(clerk.put('k', '0'));
-    const { opened } = world.cluster;
+    let connects = 0;
+    clerk.on('connect', () => connects++);
     world.cluster.cutAll();
-    await world.clock.advanceAsync(60_000);
-    expect(world.cluster.opened).toBe(opened);
+    await world.clock.advanceAsync(65_000);
+    expect([connects, world.cluster.openChannels]).toEqual([0, 0]);
     await world.run(clerk.put('k', '1'));
-    expect(world.cluster.opened).toBeGreaterThan(opened);
+    expect(connects).toBe(1);
   });
 
   it('without discovery the clerk stays on its endpoints', async () => {

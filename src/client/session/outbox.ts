@@ -78,10 +78,11 @@ export class Outbox {
     let batch: ExecuteRequest[] = this.#withdrawn.map((id) => ({ id, body: WITHDRAWAL }));
     this.#withdrawn = [];
     let batchBytes = 0;
+    const { unsentBytesMax = CLERK_LIMITS.unsentBytesMax } = channel;
     while (!(probing && this.#promptCount > 1)) {
-      if ((channel.unsentBytes ?? 0) >= CLERK_LIMITS.unsentBytesMax) {
+      if ((channel.unsentBytes ?? 0) >= unsentBytesMax) {
         // Sources take turns, so that many writes on a slow link do not block the reads.
-        this.#firstSource = (this.#firstSource + 1) % (this.#sources.length - 1);
+        this.#firstSource = (this.#firstSource + 1) % Math.max(1, this.#sources.length - 1);
         break;
       }
       const outgoing = this.#nextOutgoing(

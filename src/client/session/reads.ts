@@ -29,6 +29,12 @@ interface Read extends Question {
   sentAs: number | null;
 }
 
+/** A pending read, which its owner may answer from elsewhere. */
+export interface OpenRead {
+  readonly call: Call<Answer>;
+  answer(answer: Answer): void;
+}
+
 /** Requests outside the session's order: queries, and repetitions of commands long executed. */
 export class Reads implements Source {
   readonly #unsent = new Fifo<Read>();
@@ -64,8 +70,22 @@ export class Reads implements Source {
 
   /** @throws KvError OVERLOADED when too many reads wait. */
   ask(question: Question, patience: Patience): Promise<Answer> {
+    return this.#add(question, patience).call.promise;
+  }
+
+  /** Like `ask`. */
+  open(question: Question, patience: Patience): OpenRead {
+    const read = this.#add(question, patience);
+    return { call: read.call, answer: (answer) => void this.#answered(read, answer) };
+  }
+
+  get isFull(): boolean {
+    return this.#waiting.size >= CLERK_LIMITS.readsQueueMax;
+  }
+
+  #add(question: Question, patience: Patience): Read {
     const { readsQueueMax } = CLERK_LIMITS;
-    if (this.#waiting.size >= readsQueueMax) {
+    if (this.isFull) {
       const kind = this.#waitingUrgency === 'caller' ? 'reads' : 'watches';
       const said = `${question.what}: ${readsQueueMax} ${kind} are pending: await some first`;
       throw new KvError('OVERLOADED', said);
@@ -86,7 +106,7 @@ export class Reads implements Source {
     this.#waiting.add(read);
     this.#unsent.push(read);
     this.#unsent.compact(this.#waiting.size, (waiting) => !waiting.call.settled);
-    return call.promise;
+    return read;
   }
 
   next(): Outgoing | null {

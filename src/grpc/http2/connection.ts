@@ -25,6 +25,7 @@ import type { Wire } from './wire.ts';
 export interface ConnectionLimits extends FloodLimits, HeaderLimits, LifelineLimits, SenderLimits {
   readonly streamsMax: number;
   readonly streamWindowBytes: number;
+  readonly streamWindowBytesMax: number;
   readonly connectionWindowBytes: number;
   readonly connectionHeldBytesMax: number;
   readonly callBytes: number;
@@ -146,6 +147,10 @@ export class Http2Connection implements StreamHost {
     for (const stream of this.#streams.values()) stream.receiveStopping();
   }
 
+  get isHeldBack(): boolean {
+    return this.#wire.isHeldBack === true;
+  }
+
   /** Cuts the connection at once. */
   destroy(): void {
     this.#wire.destroy();
@@ -177,6 +182,7 @@ export class Http2Connection implements StreamHost {
       try {
         const frame = this.#reader.next();
         if (frame === null) return;
+        this.#lifeline.heard();
         this.#handle(frame);
       } catch (error) {
         this.#recover(error);
@@ -394,9 +400,8 @@ export class Http2Connection implements StreamHost {
       this.sender.ping(payload, true);
       return;
     }
-    if (payload[7] === KEEPALIVE_PING[7]) this.#lifeline.answered();
-    else if (payload[7] === DRAIN_PING[7] && this.#state === 'draining') this.refuse();
-    else this.#guard.count('ignored');
+    if (payload[7] === DRAIN_PING[7] && this.#state === 'draining') this.refuse();
+    else if (payload[7] !== KEEPALIVE_PING[7]) this.#guard.count('ignored');
   }
 
   /** The client will start no more calls here. Open calls continue. */

@@ -139,6 +139,16 @@ describe('incoming data', () => {
     ]);
   });
 
+  test('doubles the window of a long upload, up to its limit', async () => {
+    const { wire } = fixture({ streamWindowBytes: 20_000, streamWindowBytesMax: 80_000 });
+    const client = wire();
+    client.feed(GREETING, openCall(1));
+    const piece = frame('DATA', 0, 1, message(Buffer.alloc(10_000 - 5)));
+    for (let i = 0; i < 20; i++) client.feed(piece);
+    const updates = windowUpdates(await client.frames()).filter(([stream]) => stream === 1);
+    expect(updates.map(([, bytes]) => bytes / 10_000).join('')).toBe('11131115111111111111');
+  });
+
   test('padding and the DATA of dead streams give their window back, too', async () => {
     const { wire } = fixture({ connectionWindowBytes: 200_000 });
     const client = wire();
@@ -157,7 +167,7 @@ describe('incoming data', () => {
     for (let n = 2; n <= 4; n++) client.feed(frame('DATA', 0, 1, message(Buffer.alloc(n * 4000))));
     client.feed(frame('DATA', END_STREAM, 1));
     expect(events).toEqual(['message of 1']);
-    expect(windowUpdates(await client.frames())).toEqual([[0, 4 * 1024 * 1024 - 65_535]]);
+    expect(windowUpdates(await client.frames())).toEqual([[0, 16 * 1024 * 1024 - 65_535]]);
     streams[0]?.resume();
     expect(events).toEqual([1, 8000, 12_000, 16_000].map((n) => `message of ${n}`).concat('end'));
   });

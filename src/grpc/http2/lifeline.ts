@@ -13,7 +13,7 @@ export interface LifelineOptions {
   readonly sendPing: () => void;
   /** The client has not greeted in time. */
   readonly onSilent: () => void;
-  /** A ping was not answered. The peer vanished or is stuck inside a frame. */
+  /** No frame has followed a ping. The peer vanished or is stuck inside a frame. */
   readonly onDead: () => void;
 }
 
@@ -37,8 +37,8 @@ export class Lifeline {
     this.#greetingTimer.cancel();
   }
 
-  /** Our ping was answered. */
-  answered(): void {
+  /** Any whole frame counts as an answer, because a ping may wait behind data on a slow link. */
+  heard(): void {
     this.#isAnswered = true;
   }
 

@@ -27,11 +27,14 @@ export interface StreamHost {
   readonly remote: string;
   /** Identifies the connection for counting. Safe to retain, because it references nothing. */
   readonly connection: { readonly destroyed: boolean };
+  /** See `Wire.isHeldBack`. */
+  readonly isHeldBack: boolean;
   readonly commonName: string | null;
   readonly clock: Clock;
   readonly sender: Sender;
   readonly limits: {
     readonly streamWindowBytes: number;
+    readonly streamWindowBytesMax: number;
     readonly streamBufferedBytesMax: number;
     readonly usualMessageBytesMax: number;
     readonly lingerMs: number;
@@ -73,6 +76,8 @@ export class Http2Stream implements SendingStream {
 
   /** Bytes that the client may still send. */
   #receiveWindow: number;
+  /** The size to which updates restore that window. */
+  #windowBytes: number;
   /** Bytes received but not yet credited by a window update. */
   #uncreditedBytes = 0;
   #receivedBytes = 0;
@@ -98,6 +103,7 @@ export class Http2Stream implements SendingStream {
     this.#holding = new Holding(host.held, this);
     this.openedAtMs = host.receivedAtMs;
     this.#receiveWindow = host.limits.streamWindowBytes;
+    this.#windowBytes = this.#receiveWindow;
   }
 
   /** The client's address, for log lines. */
@@ -107,6 +113,10 @@ export class Http2Stream implements SendingStream {
 
   get connection(): { readonly destroyed: boolean } {
     return this.#host.connection;
+  }
+
+  get isHeldBack(): boolean {
+    return this.#host.isHeldBack;
   }
 
   get commonName(): string | null {
@@ -309,13 +319,21 @@ export class Http2Stream implements SendingStream {
     }
   }
 
-  /** Gives the client new window once half of it is used up. */
+  /**
+   * Gives the client new window once half of the first one is used up. A long upload gets a larger
+   * window, or it would move only the first one in each round trip.
+   */
   #credit(bytes: number): void {
+    const { sender, limits } = this.#host;
     this.#uncreditedBytes += bytes;
     if (this.#remoteEnded || this.#isClosed) return;
-    if (this.#uncreditedBytes * 2 < this.#host.limits.streamWindowBytes) return;
-    this.#host.sender.windowUpdate(this.id, this.#uncreditedBytes);
-    this.#receiveWindow += this.#uncreditedBytes;
+    if (this.#uncreditedBytes * 2 < limits.streamWindowBytes) return;
+    const isLong = this.#receivedBytes >= 2 * this.#windowBytes && !this.#localEnded;
+    const mayGrow = isLong && 2 * this.#windowBytes <= limits.streamWindowBytesMax;
+    const growthBytes = mayGrow ? this.#windowBytes : 0;
+    sender.windowUpdate(this.id, this.#uncreditedBytes + growthBytes);
+    this.#windowBytes += growthBytes;
+    this.#receiveWindow += this.#uncreditedBytes + growthBytes;
     this.#uncreditedBytes = 0;
   }
 
@@ -331,7 +349,7 @@ export class Http2Stream implements SendingStream {
     this.#isPaused = false;
     this.#dropUnread();
     const { clock, limits } = this.#host;
-    this.#receivedBytesMax = this.#receivedBytes + limits.streamWindowBytes;
+    this.#receivedBytesMax = this.#receivedBytes + this.#windowBytes;
     this.#linger = clock.setTimer(limits.lingerMs, () => this.reset('NO_ERROR'));
   }
 

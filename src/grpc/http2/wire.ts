@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
-import type { Connection, ConnectionHandlers, Intake } from '../../io/index.ts';
+import type { Connection, ConnectionHandlers, Inlet, Intake } from '../../io/index.ts';
 
 /**
  * The byte stream under an HTTP/2 connection: a TCP or TLS socket, or what a simulation or a test
@@ -10,6 +10,8 @@ export interface Wire
   extends Pick<Connection, 'remote' | 'bufferedBytes' | 'start' | 'write' | 'destroy'> {
   /** Common name of the verified client certificate. Default: null, none was shown. */
   readonly commonName?: string | null;
+  /** True while received bytes wait for their turn in the intake. Default: false. */
+  readonly isHeldBack?: boolean;
   /** Sends what is buffered, then the end; the other side may still send. */
   end(): void;
 }
@@ -27,6 +29,7 @@ export function commonNameOf(socket: Socket): string | null {
 /** An accepted socket (`node:net`, `node:tls`); bytes already read were unshifted to it. */
 export function socketWire(socket: Socket, intake: Intake): Wire {
   let failure: Error | null = null;
+  let opened: Inlet | null = null;
   socket.setNoDelay(true);
   // 'close' follows and tells the owner.
   socket.on('error', (error) => {
@@ -38,12 +41,16 @@ export function socketWire(socket: Socket, intake: Intake): Wire {
     get bufferedBytes() {
       return socket.writableLength;
     },
+    get isHeldBack() {
+      return opened?.isWaiting === true;
+    },
     start(handlers: ConnectionHandlers) {
       const inlet = intake.open({
         deliver: (bytes) => handlers.onData(bytes),
         pause: () => socket.pause(),
         resume: () => socket.resume(),
       });
+      opened = inlet;
       socket.on('data', (chunk: Buffer) => {
         // Views of a plain array are cheaper to make than those of a Buffer.
         inlet.push(new Uint8Array(chunk.buffer, chunk.byteOffset, chunk.length));

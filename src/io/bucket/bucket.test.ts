@@ -59,6 +59,13 @@ function page(keys: string[], token: string | null): Answer {
 }
 
 describe('S3', () => {
+  test('an upload may be silent for as long as its bytes need on a slow link', async () => {
+    const late: Answer = (response) => void setTimeout(() => response.writeHead(403).end(), 50);
+    const { bucket, urls } = await scripted([late], 1);
+    await expect(bucket.put('name', new Uint8Array(4e6))).rejects.toThrow('403');
+    expect(urls).toHaveLength(1);
+  });
+
   test('passing failures and answers that break off are retried', async () => {
     const { bucket } = await scripted([
       refusal(503, 'SlowDown'),

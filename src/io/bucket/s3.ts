@@ -13,6 +13,11 @@ const S3_LIMITS = {
   firstPauseMs: 200,
   pauseMsMax: 20_000,
   silenceMs: 20_000,
+  /**
+   * The kernel takes megabytes at once, and their slow way to the store looks like silence. So an
+   * upload also gets the time that it needs at this rate, which halves with each attempt.
+   */
+  uploadBytesPerMs: 64,
   pageKeysMax: 1_000,
 };
 
@@ -95,7 +100,7 @@ function pathOf(location: string, name: string): string {
 function senderOf(
   location: string,
   options: S3Options & { readonly region: string },
-  { attemptsMax, firstPauseMs, pauseMsMax, silenceMs }: typeof S3_LIMITS,
+  { attemptsMax, firstPauseMs, pauseMsMax, silenceMs, uploadBytesPerMs }: typeof S3_LIMITS,
 ): Send {
   const { region, caFile } = options;
   const keys = new Keys(location, options.credentials);
@@ -112,7 +117,9 @@ function senderOf(
       let response: S3Response | null = null;
       try {
         const credentials = await keys.read();
-        response = await sendSigned(request, { credentials, region, silenceMs, proxy, agent });
+        const uploadMs = Math.floor((request.body?.length ?? 0) / uploadBytesPerMs);
+        const patience = { silenceMs: silenceMs + uploadMs * 2 ** (attempt - 1) };
+        response = await sendSigned(request, { credentials, region, proxy, agent, ...patience });
         pauseMs = Math.max(pauseMs, 1_000 * Number(response.headers['retry-after']) || 0);
         const result = read(response);
         hasWorked = true;

@@ -33,6 +33,8 @@ export const EXECUTE_LIMITS = {
   inFlightBytesMax: 64 * 1024 * 1024,
   /** Answer bytes that the client has not read; beyond, its requests are OVERLOADED. */
   unreadBytesMax: 8 * 1024 * 1024,
+  /** Beyond this, so are queries that were taken before. At 32 MiB the stream would be reset. */
+  answeredBytesMax: 31 * 1024 * 1024,
   /** Bytes of one encoded command. */
   commandBytesMax: API_LIMITS.requestBytesMax + API_LIMITS.requestOverheadBytesMax,
 } as const;

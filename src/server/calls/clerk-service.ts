@@ -48,6 +48,7 @@ const EXECUTE: BidiHandler<ClerkScope, Uint8Array> = {
       held: call,
       send: (message) => stream.send(message),
       bufferedBytes: () => stream.bufferedBytes,
+      isHeldBack: () => call.isHeldBack === true,
       onDrained: () => stream.end(clientEnded ? null : STOPPING),
       ...(memberUrls === undefined ? {} : { memberUrls }),
     });

@@ -314,3 +314,24 @@ describe('an Execute session', () => {
     expect(drained).toBe(0);
   });
 });
+
+test('only the answers to queries are refused before they would end the stream', () => {
+  const session = open({ answeredBytesMax: 25_000 });
+  const large = encodeAnswer({
+    type: 'error',
+    code: 'BAD_PEER',
+    message: '.'.repeat(10_000),
+    leader: null,
+  });
+  service.read = (_query, reply) => {
+    reply(large);
+    return () => {};
+  };
+  service.execute = (_command, reply) => reply(large);
+  receive(session, QUERY, QUERY, QUERY, command(put()));
+  turns.end();
+  const codes = messages()
+    .flat()
+    .map(({ answer }) => answer.type === 'error' && answer.code);
+  expect(codes).toEqual(['BAD_PEER', 'BAD_PEER', 'OVERLOADED', 'BAD_PEER']);
+});

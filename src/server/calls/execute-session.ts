@@ -22,7 +22,7 @@ import {
   type Withdraw,
 } from '../../api/index.ts';
 import { type HeldBytes, NO_ROOM as NO_ROOM_STATUS } from '../../grpc/index.ts';
-import type { Clock, Pace, Timer } from '../../io/index.ts';
+import type { Clock, Pace } from '../../io/index.ts';
 import { assert, DecodeError, EMPTY_BYTES } from '../../lib/index.ts';
 import { EXECUTE_LIMITS, type ExecuteLimits } from '../base/limits.ts';
 import { type ClerkSupport, isWaiting } from '../member/service.ts';
@@ -31,11 +31,11 @@ import { CALL_LIMITS } from './limits.ts';
 /** Time between checks whether the cluster has a life yet, milliseconds. */
 const LOOK_MS = 100;
 
-/** Time between signs of life during large work. A clerk leaves after a silent second. */
-const BEAT_MS = 250;
 /** Smaller requests are bounded well enough by their number. */
 const UNCOUNTED_BYTES_MAX = 4 * 1024;
 
+const UNREAD = 'too many answers on this stream were not read';
+const NOT_READ = errorAnswer({ code: 'OVERLOADED', message: UNREAD });
 const NO_ROOM: Refusal = { code: 'OVERLOADED', message: 'too many bytes in flight at this member' };
 
 /** Sees a request (null: not decoded). Returns the function that sees its answer. */
@@ -51,7 +51,7 @@ interface LargeWork {
 /** The carrier of an Execute stream: gRPC in production, a virtual link in simulations. */
 export interface ExecuteOptions {
   readonly service: KvService;
-  /** Default: no command is forwarded, and the stream is silent during a costly command. */
+  /** Default: no command is forwarded, and a waiting clerk hears nothing. */
   readonly support?: ClerkSupport;
   readonly clock: Clock;
   /** Client URLs of all members. Returns a new array after a change. Default: none are sent. */
@@ -60,6 +60,8 @@ export interface ExecuteOptions {
   readonly send: (message: Uint8Array) => void;
   /** Bytes given to `send` that the client has not taken yet. */
   readonly bufferedBytes: () => number;
+  /** True while the client's bytes wait, because the member is congested. Default: never. */
+  readonly isHeldBack?: () => boolean;
   /** The last answer after `stop` was sent: the stream may end. */
   readonly onDrained: () => void;
   /** Counts large requests against the member's budget. Default: only this stream's limits hold. */
@@ -98,16 +100,16 @@ export class ExecuteSession {
   #refused: { readonly refusal: Refusal; readonly answer: Uint8Array } | null = null;
   /** Null with default limits. */
   readonly #raised: LargeWork | null;
-  /** Large commands and answers under way. They count as in flight too. */
-  #largeCount = 0;
+  /** Size of the answers that are being encoded. They count as in flight too. */
   #largeAnswerBytes = 0;
-  #beat: Timer | null = null;
+  /** The clerk waited at the last look, and has had no answer since. */
+  #hasWaited = false;
   /** Resolves when the commands that wait to be decoded have been passed on, in order. */
   #decoded: Promise<void> = Promise.resolve();
   #undecodedCount = 0;
   /** The leader at the last hello. */
   #toldLeader: bigint | null = null;
-  readonly #forgetBusy: (() => void) | undefined;
+  readonly #endBeats: (() => void) | undefined;
 
   constructor(options: ExecuteOptions) {
     this.#options = options;
@@ -121,8 +123,9 @@ export class ExecuteSession {
       ...options.limits,
     };
     this.#greet(false);
-    this.#forgetBusy = options.support?.onBusy(() => {
-      if (this.#inFlight > 0) options.send(EMPTY_BYTES);
+    this.#endBeats = options.support?.beats.add({
+      look: (isBehind) => this.#look(isBehind),
+      beat: () => this.#beat(),
     });
   }
 
@@ -153,8 +156,7 @@ export class ExecuteSession {
   /** The client is gone. Cancels its waiting queries and discards later answers. */
   close(): void {
     this.#state = 'closed';
-    this.#beat?.cancel();
-    this.#forgetBusy?.();
+    this.#endBeats?.();
     for (const withdraw of [...this.#waiting.values()]) withdraw();
     this.#answers = [];
     this.#answersBytes = 0;
@@ -176,7 +178,7 @@ export class ExecuteSession {
     if (bytes > UNCOUNTED_BYTES_MAX && held?.hold(bytes) === false) {
       return this.#refuse(id, NO_ROOM, observed);
     }
-    const reply = this.#expect(id, bytes, observed);
+    const reply = this.#expect(id, bytes, observed, body.type === 'query');
     if (body.type === 'command') return service.execute(body.command, reply);
     const withdraw = service.read(body.query, isWaiting(body.query) ? this.#poll(reply) : reply);
     if (withdraw !== undefined) this.#waiting.set(id, withdraw);
@@ -219,10 +221,7 @@ export class ExecuteSession {
     const refusal = denial ?? this.#refusal() ?? (lacksRoom() ? NO_ROOM : null);
     if (refusal !== null) return this.#refuse(id, refusal, this.#observed(null));
     let observed: Reply | null = null;
-    const reply = this.#expect(id, length, (answer) => {
-      this.#largeCount--;
-      observed?.(answer);
-    });
+    const reply = this.#expect(id, length, (answer) => observed?.(answer));
     const passOn = async (): Promise<void> => {
       if (this.#state === 'closed') return;
       const asked = await pacer
@@ -233,19 +232,27 @@ export class ExecuteSession {
       if ('code' in asked) reply(errorAnswer(asked));
       else service.execute(command, reply);
     };
-    this.#largeCount++;
     this.#undecodedCount++;
     this.#decoded = this.#decoded.then(passOn).catch(fail);
-    this.#keepBeating();
   }
 
-  #keepBeating(): void {
-    this.#beat ??= this.#options.clock.setTimer(BEAT_MS, () => {
-      this.#beat = null;
-      if (this.#largeCount === 0) return;
-      this.#keepBeating();
-      this.#options.send(EMPTY_BYTES);
-    });
+  /** See `BeatenStream.look`. */
+  #look(isBehind: boolean): boolean {
+    if (this.#state === 'open') this.#tellNews();
+    const awaited = isBehind ? this.#inFlight : this.inFlight;
+    const isWaiting = awaited > 0 || this.#options.isHeldBack?.() === true;
+    const isSilent = isWaiting && this.#hasWaited;
+    this.#hasWaited = isWaiting;
+    // The member's own work on a large request or answer advances even without a quorum.
+    if (!isSilent || this.#undecodedCount + this.#largeAnswerBytes === 0) return isSilent;
+    this.#beat();
+    return false;
+  }
+
+  /** A message without replies. Unread bytes are a sign of life too. */
+  #beat(): void {
+    const { send, bufferedBytes } = this.#options;
+    if (this.#state !== 'closed' && bufferedBytes() === 0) send(EMPTY_BYTES);
   }
 
   #answerLarge(reply: IdentifiedAnswer, { pacer, fail }: LargeWork): void {
@@ -255,16 +262,13 @@ export class ExecuteSession {
     const send = (message: Uint8Array): void => {
       held?.release(reply.answer.length);
       this.#inFlight--;
-      this.#largeCount--;
       this.#largeAnswerBytes -= reply.answer.length;
       if (this.#state === 'closed') return;
       this.#options.send(message);
       this.#scheduleFlush();
     };
     this.#inFlight++;
-    this.#largeCount++;
     this.#largeAnswerBytes += reply.answer.length;
-    this.#keepBeating();
     pacer
       .run('urgent', encodeRepliesInSteps([reply]))
       .then(send)
@@ -299,8 +303,22 @@ export class ExecuteSession {
     const { inFlightRequestsMax, inFlightBytesMax, unreadBytesMax } = this.#limits;
     if (this.inFlight >= inFlightRequestsMax) return 'too many requests in flight on this stream';
     if (this.#inFlightBytes >= inFlightBytesMax) return 'too many bytes in flight on this stream';
-    const unread = this.#options.bufferedBytes() + this.#answersBytes + this.#largeAnswerBytes;
-    return unread > unreadBytesMax ? 'too many answers on this stream were not read' : null;
+    return this.#unreadBytes > unreadBytesMax ? UNREAD : null;
+  }
+
+  get #unreadBytes(): number {
+    return this.#options.bufferedBytes() + this.#answersBytes + this.#largeAnswerBytes;
+  }
+
+  /**
+   * Many small queries may have large answers. The clerk repeats a refused one when it has read.
+   */
+  #fitting(answer: Uint8Array): Uint8Array {
+    const isUsual =
+      answer.length > UNCOUNTED_BYTES_MAX && answer.length <= API_LIMITS.streamMessageBytesMax;
+    return isUsual && this.#unreadBytes + answer.length > this.#limits.answeredBytesMax
+      ? NOT_READ
+      : answer;
   }
 
   /** The command, or the reason to keep it out of the log, where it could never be applied. */
@@ -318,10 +336,11 @@ export class ExecuteSession {
   }
 
   /** Counts a request as in flight until the returned function gets its answer. */
-  #expect(id: number, bytes: number, observed: Reply | null): Reply {
+  #expect(id: number, bytes: number, observed: Reply | null, isQuery = false): Reply {
     this.#inFlight++;
     this.#inFlightBytes += bytes;
-    return (answer) => {
+    return (given) => {
+      const answer = isQuery ? this.#fitting(given) : given;
       this.#inFlight--;
       this.#inFlightBytes -= bytes;
       if (bytes > UNCOUNTED_BYTES_MAX) this.#options.held?.release(bytes);
@@ -384,12 +403,17 @@ export class ExecuteSession {
     );
   }
 
-  #sendAnswers(): void {
-    if (this.#answers.length === 0) return;
+  #tellNews(): void {
     const isDue =
       this.#lookedMs !== null && this.#options.clock.nowMs() >= this.#lookedMs + LOOK_MS;
     const isMoved = this.#lookedMs === null && this.#options.memberUrls?.() !== this.#toldUrls;
     if (isDue || isMoved) this.#greet(true);
+  }
+
+  #sendAnswers(): void {
+    if (this.#answers.length === 0) return;
+    this.#tellNews();
+    this.#hasWaited = false;
     const message = encodeExecuteReplies(this.#answers);
     this.#answers = [];
     this.#answersBytes = 0;

@@ -9,7 +9,7 @@ import { Pacer, type Timer } from '../../io/index.ts';
 import type { OperationTally } from '../../kv/index.ts';
 import { deferred, rethrow } from '../../lib/index.ts';
 import type { MemberId } from '../../raft/index.ts';
-import { Replica, type ReplicaStatus } from '../../replica/index.ts';
+import { type ReadIndexes, Replica, type ReplicaStatus } from '../../replica/index.ts';
 import type { StoreError } from '../../store/index.ts';
 import type { Lineage, Transport, TransportHandlers } from '../../transport/index.ts';
 import type { Wal } from '../../wal/index.ts';
@@ -22,6 +22,7 @@ import { Bystanders } from '../state/bystanders.ts';
 import { MemberState } from '../state/state.ts';
 import { accessView } from './access-view.ts';
 import { refusalOf } from './admission.ts';
+import { Beats } from './beats.ts';
 import { Duties } from './duties.ts';
 import {
   type FaceParts,
@@ -83,6 +84,7 @@ export class Member {
   readonly #state: MemberState;
   readonly #duties: Duties;
   readonly bystanders: Bystanders;
+  readonly #beats: Beats;
   readonly #roster: Roster;
   readonly #changes: MemberChanges;
   readonly #snapshots: MemberSnapshots;
@@ -126,11 +128,12 @@ export class Member {
       stateMachine: state,
       pacer,
       onChange: (status) => this.#reportChange(status),
-      onBehind: (reads) => this.bystanders.look(reads),
+      onBehind: (reads) => this.#lookBehind(reads),
       onConfiguration: () => this.#duties.founding.tellPeers(),
       onFailure: this.#finding.onFailure,
     });
-    this.bystanders = new Bystanders(this.#replica, state, io.clock);
+    this.bystanders = new Bystanders(this.#replica, state);
+    this.#beats = new Beats(this.#replica, io.clock);
     this.held = new HeldCommands(this.#replica, io.clock);
     this.#roster = this.#openRoster();
     this.#duties = this.#openDuties();
@@ -149,7 +152,7 @@ export class Member {
     this.hub = openWatchHub(state, feed, { ...options, pacer });
     this.#service = createService(parts, this.hub);
     this.#forwarder = openForwarder(options, parts, state, () => this.#transport);
-    this.clerks = supportClerks(parts, this.#service, this.#forwarder);
+    this.clerks = supportClerks(parts, this.#service, this.#forwarder, this.#beats);
     this.#snapshots = new MemberSnapshots({
       pacer,
       options,
@@ -172,6 +175,11 @@ export class Member {
     };
     this.handlers = this.#peerHandlers(parts);
     this.#lookAgain();
+  }
+
+  #lookBehind(reads: ReadIndexes): void {
+    this.#beats.noteBehind();
+    this.bystanders.look(reads);
   }
 
   #peerHandlers(parts: ServiceParts): TransportHandlers {
@@ -470,6 +478,7 @@ export class Member {
     this.#duties.close();
     this.#changes.close();
     this.held.close();
+    this.#beats.close();
     this.#forwarder.close();
     this.#service.close();
     this.hub.close();

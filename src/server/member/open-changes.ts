@@ -34,6 +34,7 @@ export function openChanges(parts: ChangesParts): MemberChanges {
     handOver,
     isStrict: config.isStrictReconfig ?? true,
     requestTimeoutMs: config.timing.requestTimeoutMs,
+    electionTimeoutMs: config.timing.electionTimeoutMs,
     mayDecide: () => leads() && state.appliedTerm === replica.status().term,
     cluster: () => state.machine,
     awaited: parts.awaited,

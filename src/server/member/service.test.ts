@@ -46,7 +46,7 @@ function doors({ leads = true } = {}) {
   const parts: ServiceParts = {
     replica: replica as Replica,
     held: replica,
-    bystanders: { watch: (_command, _inner, reply) => reply, onBusy: () => () => {} },
+    bystanders: { watch: (_command, _inner, reply) => reply },
     handOver() {},
     delayed: () => ({ mustWait: () => false, add: (_command, resume) => resume(null) }),
     machine: () => machine,
@@ -89,7 +89,7 @@ function doors({ leads = true } = {}) {
     onDefect: rethrow,
   });
   const service = createService(parts, hub);
-  const { forwarding } = supportClerks(parts, service, forwarder);
+  const { forwarding } = supportClerks(parts, service, forwarder, { add: () => () => {} });
   return { proposed, forwarded, service, forwarding, forwarder, clock, machine };
 }
 

@@ -25,6 +25,7 @@ import { Polls, type WaitingQuery, type WatchHub } from '../../watch/index.ts';
 import type { Bystanders } from '../state/bystanders.ts';
 import type { LongReads } from '../state/long-reads.ts';
 import type { DelayedWrites } from '../upkeep/delayed-writes.ts';
+import type { Beats } from './beats.ts';
 import { type AttemptDone, Forwarder, type ForwarderParts } from './forwarder.ts';
 import type { HeldCommands } from './held-commands.ts';
 import { decodeMoveRequest } from './move-request.ts';
@@ -35,7 +36,7 @@ export interface ServiceParts {
   readonly replica: Replica;
   /** Takes the commands for the replica. */
   readonly held: Pick<HeldCommands, 'propose'>;
-  readonly bystanders: Pick<Bystanders, 'watch' | 'onBusy'>;
+  readonly bystanders: Pick<Bystanders, 'watch'>;
   /** Keeps writes waiting while space is being freed. */
   readonly delayed: () => Pick<DelayedWrites, 'mustWait' | 'add'>;
   /** The current machine. A snapshot replaces it. */
@@ -154,6 +155,7 @@ export function createService(parts: ServiceParts, hub: WatchHub): MemberService
   return {
     execute: executorOf(parts, {
       isBarred: isBarredForClerks,
+      isPatient: true,
       refuse: (refusal) => encodeRefusal(refusal, 'command', parts),
     }),
     read(query: Query, reply: Reply) {
@@ -193,7 +195,7 @@ export function createForwarder(parts: ServiceParts, peers: ForwarderPeers): For
   // Null makes the forwarder try the leader.
   const refuse = (refusal: Refusal): Uint8Array | null =>
     refusal.type === 'notLeader' ? null : encoded(refusal);
-  const execute = executorOf(parts, { isBarred: isInternal, refuse });
+  const execute = executorOf(parts, { isBarred: isInternal, isPatient: false, refuse });
   return new Forwarder({
     ...peers,
     onDefect: parts.onDefect,
@@ -231,13 +233,14 @@ export interface ClerkSupport {
   /** The service for a clerk that cannot reach the leader. */
   readonly forwarding: KvService;
   readonly leader: () => MemberId | null;
-  readonly onBusy: Bystanders['onBusy'];
+  readonly beats: Pick<Beats, 'add'>;
 }
 
 export function supportClerks(
   parts: ServiceParts,
   service: KvService,
   forwarder: Forwarder,
+  beats: ClerkSupport['beats'],
 ): ClerkSupport {
   return {
     forwarding: {
@@ -250,7 +253,7 @@ export function supportClerks(
       status: parts.status,
     },
     leader: () => parts.replica.status().leader,
-    onBusy: (listener) => parts.bystanders.onBusy(listener),
+    beats,
   };
 }
 
@@ -259,11 +262,13 @@ function executorOf<Refused>(
   parts: ServiceParts,
   rules: {
     readonly isBarred: (command: Uint8Array) => boolean;
+    /** A clerk has its own deadline. After a timeout, it would add a copy to the backlog. */
+    readonly isPatient: boolean;
     readonly refuse: (refusal: Refusal) => Refused;
   },
 ): (command: Uint8Array, done: (answer: Uint8Array | Refused) => void) => void {
   const { replica } = parts;
-  const { isBarred, refuse } = rules;
+  const { isBarred, isPatient, refuse } = rules;
   const admit = (
     command: Uint8Array,
     inner: Uint8Array,
@@ -272,8 +277,9 @@ function executorOf<Refused>(
     const refusal = parts.refusalOf(inner);
     if (refusal !== null) return reply(refusal);
     const done = parts.bystanders.watch(command, inner, reply);
-    parts.held.propose(command, (outcome) => {
+    parts.held.propose(command, function decided(outcome, waitOn) {
       if (outcome.type === 'applied') return done(outcome.answer);
+      if (isPatient && waitOn !== undefined) return waitOn(decided);
       if (outcome.type !== 'notLeader') parts.failures.proposals++;
       done(refuse(outcome));
     });

@@ -1,7 +1,10 @@
 import type { Clock } from '../../io/index.ts';
 import type { MemberId, MemberProgress } from '../../raft/index.ts';
 
-/** Long enough for a round trip to another continent and a slow sync. */
+/**
+ * Long enough for a round trip to another continent and a slow sync. A longer election timeout
+ * counts instead.
+ */
 const QUICK_ROUND_MS = 500;
 /**
  * A member acknowledges its backlog first, and is then silent while it applies it. A vote at that
@@ -11,6 +14,7 @@ const QUICK_ROUNDS = 2;
 
 interface LeaderView {
   readonly clock: Clock;
+  readonly electionTimeoutMs?: number;
   readonly commitIndex: () => number;
   readonly progressOf: (memberId: MemberId) => MemberProgress | null;
 }
@@ -52,7 +56,8 @@ export class CatchUp {
     const startMs = this.#leader.clock.nowMs();
     const target = Math.max(commitIndex, matchIndex + 1);
     if (round === undefined) return { startMs, target, quickRounds: 0 };
-    const isQuick = startMs - round.startMs <= QUICK_ROUND_MS;
+    const { electionTimeoutMs = 0 } = this.#leader;
+    const isQuick = startMs - round.startMs <= Math.max(QUICK_ROUND_MS, electionTimeoutMs);
     const isOver = matchIndex >= Math.min(round.target, commitIndex);
     if (isOver) return { startMs, target, quickRounds: isQuick ? round.quickRounds + 1 : 0 };
     return isQuick ? round : { ...round, quickRounds: 0 };

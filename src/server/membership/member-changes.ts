@@ -59,6 +59,8 @@ export interface MemberChangesParts extends MissingFoundersParts {
   /** Refuse changes that would leave no quorum of started and connected members. */
   readonly isStrict: boolean;
   readonly requestTimeoutMs: number;
+  /** A new member that keeps up within this time gets its vote. Default and minimum: 500. */
+  readonly electionTimeoutMs?: number;
   /** A peer counts as connected after this long. Default: five seconds, as in etcd. */
   readonly connectedMs?: number;
   /** This member leads and has applied an entry of its own term, so no older one is pending. */

@@ -1,12 +1,9 @@
 import { type Caller, decodeCallHead, encodeAnswer, isCall, type Reply } from '../../api/index.ts';
-import type { Clock } from '../../io/index.ts';
 import { AUTH_LEVEL, clusterKeepAlive, LeaseForecast, renewedBy } from '../../kv/index.ts';
 import { decodeBatch, type ReadIndexes, type Replica } from '../../replica/index.ts';
 import { LoginForecast } from './login-forecast.ts';
 import type { MemberState } from './state.ts';
 
-/** Time between signs of life. A clerk leaves after a silent second. */
-const BEAT_MS = 250;
 /** Bytes of entries that one look reads ahead. */
 const LOOK_BYTES_MAX = 1024 * 1024;
 
@@ -33,25 +30,15 @@ export class Bystanders {
   readonly logins: LoginForecast;
   readonly #replica: Log;
   readonly #state: Pick<MemberState, 'machine'>;
-  readonly #clock: Pick<Clock, 'nowMs'>;
   readonly #waiting = new Set<KeepAlive>();
-  readonly #listeners = new Set<() => void>();
   #forecast = new LeaseForecast();
   /** The last entry that the forecast has read. */
   #readIndex = 0;
-  #beatMs: number | null = null;
 
-  constructor(replica: Log, state: Pick<MemberState, 'machine'>, clock: Pick<Clock, 'nowMs'>) {
+  constructor(replica: Log, state: Pick<MemberState, 'machine'>) {
     this.#replica = replica;
     this.#state = state;
-    this.#clock = clock;
     this.logins = new LoginForecast(replica, () => state.machine.auth.state.revision);
-  }
-
-  /** Calls `listener`, which must not throw, when a sign of life is due. The result ends that. */
-  onBusy(listener: () => void): () => void {
-    this.#listeners.add(listener);
-    return () => void this.#listeners.delete(listener);
   }
 
   /**
@@ -69,8 +56,7 @@ export class Bystanders {
 
   /** Call it often while committed entries wait. */
   look(reads: ReadIndexes): void {
-    const { role, leader, term, lastIndex } = this.#replica.status();
-    if (leader !== null) this.#beat();
+    const { role, term, lastIndex } = this.#replica.status();
     const { machine } = this.#state;
     const renews = role === 'leader' && this.#waiting.size > 0;
     if (!(renews || this.logins.isAwaited) || machine.level < AUTH_LEVEL) return;
@@ -101,13 +87,6 @@ export class Bystanders {
     return (answer) => {
       if (this.#waiting.delete(waiting)) reply(answer);
     };
-  }
-
-  #beat(): void {
-    const nowMs = this.#clock.nowMs();
-    if (this.#beatMs !== null && nowMs - this.#beatMs < BEAT_MS) return;
-    this.#beatMs = nowMs;
-    for (const listener of this.#listeners) listener();
   }
 
   /** True once the forecast has read all committed entries. */

@@ -13,6 +13,7 @@ import { MESSAGE_BUGS } from './messages.ts';
 import { RAFT_BUGS } from './raft.ts';
 import { RESOURCE_BUGS } from './resources.ts';
 import { CLIENT_BUGS, SERVICE_BUGS } from './service.ts';
+import { SLOWNESS_BUGS } from './slowness.ts';
 import { SNAPSHOT_BUGS } from './snapshots.ts';
 import { SPACE_BUGS } from './space.ts';
 import { STEP_BUGS } from './steps.ts';
@@ -40,5 +41,6 @@ export const BUGS: readonly Bug[] = [
   ...WATCH_BUGS,
   ...ACCESS_BUGS,
   ...SPACE_BUGS,
+  ...SLOWNESS_BUGS,
   ...RESOURCE_BUGS,
 ];

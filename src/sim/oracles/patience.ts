@@ -11,6 +11,8 @@ const LOOKS_MAX = 4;
  * Wraps a service to check that every request is answered soon after the request timeout, as long
  * as the process lives.
  * @param onSilence called if a request was not answered in time
+ * @param isMoving called at each check; true if commands wait, and the log has advanced since the
+ * last
  * @param onCommand called with every command; returns a callback for the answer
  */
 export function watched(
@@ -20,23 +22,29 @@ export function watched(
     timeoutMs,
     onSilence,
     onCommand,
+    isMoving = () => false,
   }: {
     readonly process: Process;
     readonly timeoutMs: number;
     readonly onSilence: () => void;
     readonly onCommand: (command: Uint8Array) => (answer: Uint8Array) => void;
+    readonly isMoving?: () => boolean;
   },
 ): KvService {
   /** Requests without an answer. */
-  const waiting = new Set<{ looks: number }>();
+  const waiting = new Set<{ looks: number; readonly isCommand: boolean }>();
   const look = (): void => {
-    for (const request of waiting) if (++request.looks > LOOKS_MAX) onSilence();
+    const mayWaitOn = isMoving();
+    for (const request of waiting) {
+      if (!(request.isCommand && mayWaitOn) && ++request.looks > LOOKS_MAX) onSilence();
+    }
     process.clock.setTimer(timeoutMs, look);
   };
   look();
-  const expected = (reply: Reply, waitMs = 0): Reply => {
+  const expected = (reply: Reply, query?: Query): Reply => {
     // A query that waits for changes gets extra time.
-    const request = { looks: -Math.ceil(waitMs / timeoutMs) };
+    const waitMs = query === undefined ? 0 : waitOf(query);
+    const request = { looks: -Math.ceil(waitMs / timeoutMs), isCommand: query === undefined };
     waiting.add(request);
     return (answer) => {
       waiting.delete(request);
@@ -52,7 +60,7 @@ export function watched(
       });
       service.execute(bytes, answered);
     },
-    read: (query, reply) => service.read(query, expected(reply, waitOf(query))),
+    read: (query, reply) => service.read(query, expected(reply, query)),
     status: () => service.status(),
   };
 }

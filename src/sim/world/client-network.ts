@@ -23,6 +23,7 @@ import type { Counters } from '../counters.ts';
 import { type ClientCall, callsIn } from '../matrix.ts';
 import { Violation } from '../violation.ts';
 import { balanced, HIDDEN_HOST } from './balancer.ts';
+import { Line } from './line.ts';
 import type { Process } from './process.ts';
 import type { Stream } from './streams.ts';
 import type { World } from './world.ts';
@@ -67,6 +68,16 @@ export type Doors = (host: string, place: string) => ClientDoor | null;
 /** How a clerk reaches a member now. */
 export type Reach = 'reachable' | 'refused' | 'silent';
 
+/** The way between a distant place and all members. Its connections share the lines. */
+interface Way {
+  readonly delayUs: number;
+  readonly up: Line;
+  readonly down: Line;
+}
+
+/** The framing of a message, so that an empty one has a size too. */
+const FRAME_BYTES = 14;
+
 /** Ordered streams of bytes between clerks and members. */
 export class ClientNetwork {
   readonly world: World;
@@ -84,6 +95,7 @@ export class ClientNetwork {
   readonly renew: (place: string) => boolean;
   readonly #reach = new Map<string, Reach>();
   readonly #links = new Set<Link>();
+  readonly ways = new Map<string, Way>();
 
   constructor(options: {
     readonly world: World;
@@ -141,6 +153,14 @@ export class ClientNetwork {
         };
       },
     };
+  }
+
+  /** Gives the streams of the clerks at a place a delay and a bandwidth. */
+  separate(place: string, distance: { roundTripMs: number; bytesPerSecond: number }): Way {
+    const line = (): Line => new Line(this.world, distance.bytesPerSecond);
+    const way = { delayUs: 500 * distance.roundTripMs, up: line(), down: line() };
+    this.ways.set(place, way);
+    return way;
   }
 
   /** True if this address never answers a clerk at this place. */
@@ -229,8 +249,13 @@ export class Link implements ClerkChannel {
     this.#place = ends.place;
     this.#endpoint = ends.endpoint;
     this.#handlers = ends.handlers;
-    const when = { kind: 'io', delayUs: network.latencyUs(), label: '' } as const;
-    network.world.schedule(null, when, () => this.#connect());
+    // The handshake of TCP takes a round trip.
+    const delayUs = network.latencyUs() + 3 * (this.#way?.delayUs ?? 0);
+    network.world.schedule(null, { kind: 'io', delayUs, label: '' }, () => this.#connect());
+  }
+
+  get #way(): Way | undefined {
+    return this.#network.ways.get(this.#place);
   }
 
   isBetween(place: string, host: string): boolean {
@@ -255,6 +280,16 @@ export class Link implements ClerkChannel {
       return this.break();
     }
     if (door === null || this.#isSilent()) return;
+    const way = this.#way;
+    if (way === undefined) return this.#carryUp(door, message);
+    way.up.send(this, FRAME_BYTES + message.length, (isLast) => {
+      // The clerk asks for a confirmation after each piece of a long message.
+      if (isLast) this.#carryUp(door, message);
+      else this.#tellProgress(2 * way.delayUs);
+    });
+  }
+
+  #carryUp(door: ClientDoor, message: Uint8Array): void {
     this.#upUs = this.#arrivalUs(this.#upUs);
     const delayUs = this.#upUs - this.#network.world.nowUs;
     this.#network.deliver(door.process, delayUs, () => {
@@ -300,6 +335,8 @@ export class Link implements ClerkChannel {
   }
 
   #closeServer(): void {
+    this.#way?.up.drop(this);
+    this.#way?.down.drop(this);
     const session = this.#session;
     if (this.#door === null || session === null) return;
     this.#network.deliver(this.#door.process, this.#network.latencyUs(), () => session.close());
@@ -354,6 +391,21 @@ export class Link implements ClerkChannel {
     }
     this.#unread += message.length;
     const bytes = message.slice();
+    const way = this.#way;
+    if (way === undefined) return this.#carryDown(bytes);
+    way.down.send(this, FRAME_BYTES + bytes.length, (isLast) => {
+      if (isLast) this.#carryDown(bytes);
+      else this.#tellProgress(way.delayUs);
+    });
+  }
+
+  #tellProgress(delayUs: number): void {
+    this.#network.deliver(this.#clerk, delayUs, () => {
+      if (this.#state === 'open' && !this.#muted) this.#handlers.onProgress?.();
+    });
+  }
+
+  #carryDown(bytes: Uint8Array): void {
     this.#downUs = this.#arrivalUs(this.#downUs);
     const delayUs = this.#downUs - this.#network.world.nowUs;
     this.#network.deliver(this.#clerk, delayUs, () => this.#receive(bytes));
@@ -385,7 +437,8 @@ export class Link implements ClerkChannel {
   }
 
   #arrivalUs(lastUs: number): number {
-    return Math.max(lastUs, this.#network.world.nowUs + this.#network.latencyUs());
+    const delayUs = this.#network.latencyUs() + (this.#way?.delayUs ?? 0);
+    return Math.max(lastUs, this.#network.world.nowUs + delayUs);
   }
 }
 

@@ -74,10 +74,20 @@ export function openDoor({ host, member, onDefect }: Opened, parts: MemberParts)
       world.stop(new Violation('every request is answered', `${name} has forgotten a request`));
     },
   };
+  let applied = 0;
+  // A clerk's command waits as long as those before it advance.
+  const isMoving = (): boolean => {
+    const before = applied;
+    applied = member.status().appliedIndex;
+    return applied > before && member.parked > 0;
+  };
   return {
     process,
     onDefect,
-    service: watched(planted.service?.(member.service) ?? member.service, watching),
+    service: watched(planted.service?.(member.service) ?? member.service, {
+      ...watching,
+      isMoving,
+    }),
     etcd: watched(member.requests.service, watching),
     support: { ...member.clerks, forwarding: watched(member.clerks.forwarding, watching) },
     access: member.access,

@@ -9,6 +9,7 @@ import {
   encodeMessage,
   FIRST_LINEAGE,
   type Lineage,
+  laneOf,
   type MemberInfo,
   type Peer,
   TRANSPORT_LIMITS,
@@ -17,6 +18,7 @@ import {
 } from '../../transport/index.ts';
 import type { Counters } from '../counters.ts';
 import { AddressBooks } from './address-books.ts';
+import { Line } from './line.ts';
 import type { Process } from './process.ts';
 import type { Stream } from './streams.ts';
 import type { World } from './world.ts';
@@ -63,6 +65,8 @@ interface LinkState {
   slowMs: number;
   /** Nothing arrives before this, microseconds. */
   cloggedUntilUs: number;
+  /** Null if its bandwidth has no limit. */
+  line: Line | null;
   /** True if the link has no random faults. */
   isClean: boolean;
   sent: number;
@@ -74,6 +78,8 @@ interface Parcel {
   readonly from: MemberId;
   readonly to: MemberId;
   readonly type: string;
+  /** Each lane is a connection. */
+  readonly lane: string;
   readonly bytes: Uint8Array;
   readonly receive: (handlers: TransportHandlers, reader: ByteReader) => void;
 }
@@ -129,6 +135,10 @@ export class PeerNetwork {
   attach(id: MemberId, endpoint: PeerEndpoint): void {
     this.#endpoints.set(id, endpoint);
     this.#heard.set(endpoint, new Map());
+    for (const peer of this.#members.keys()) {
+      this.#links.get(id)?.get(peer)?.line?.dropAll();
+      this.#links.get(peer)?.get(id)?.line?.dropAll();
+    }
     if (endpoint.peers === undefined) return;
     this.books.note(endpoint, endpoint.peers, []);
     this.#callAgain(id, endpoint);
@@ -176,6 +186,13 @@ export class PeerNetwork {
 
   slow(from: MemberId, to: MemberId, extraMs: number): void {
     this.#link(from, to).slowMs = extraMs;
+  }
+
+  /** Gives one direction a bandwidth. */
+  narrow(from: MemberId, to: MemberId, bytesPerSecond: number): Line {
+    const line = new Line(this.#world, bytesPerSecond);
+    this.#link(from, to).line = line;
+    return line;
   }
 
   /** Holds messages for this time, then delivers them all at once. */
@@ -316,7 +333,7 @@ export class PeerNetwork {
     const writer = new ByteWriter(128);
     encodeMessage(writer, message);
     const receive: Parcel['receive'] = (to, reader) => to.onMessage(decodeMessage(reader));
-    this.#post({ from, to, type, bytes: writer.view(), receive }, true);
+    this.#post({ from, to, type, lane: laneOf(message), bytes: writer.view(), receive }, true);
   }
 
   #sendBulk(from: MemberId, message: BulkMessage): boolean {
@@ -330,7 +347,8 @@ export class PeerNetwork {
       this.#world.movePromises();
       to.onBulk(decodeBulkMessage(reader));
     };
-    this.#post({ from, to, type, bytes: writer.view(), receive }, this.quality.duplicatesBulk);
+    const parcel = { from, to, type, lane: laneOf(message), bytes: writer.view(), receive };
+    this.#post(parcel, this.quality.duplicatesBulk);
     return true;
   }
 
@@ -341,6 +359,10 @@ export class PeerNetwork {
       return this.#counters.add('network: message lost');
     }
     this.#world.mix(parcel.bytes.length);
+    if (link.line !== null) {
+      const { lane, bytes } = parcel;
+      return link.line.send(lane, bytes.length, (isLast) => isLast && this.#deliver(parcel, link));
+    }
     this.#deliver(parcel, link);
     if (mayDouble && !link.isClean && this.#stream.chance(this.quality.duplicate)) {
       this.#counters.add('network: message doubled');
@@ -400,5 +422,6 @@ export class PeerNetwork {
 }
 
 function newLink(): LinkState {
-  return { isCut: false, slowMs: 0, cloggedUntilUs: 0, isClean: false, sent: 0, stragglers: 0 };
+  const quality = { isCut: false, slowMs: 0, cloggedUntilUs: 0, line: null, isClean: false };
+  return { ...quality, sent: 0, stragglers: 0 };
 }

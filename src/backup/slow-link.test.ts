@@ -1,0 +1,52 @@
+import { expect, test } from 'vitest';
+import { KvError } from '../api/index.ts';
+import { systemClock } from '../io/index.ts';
+import { Archive } from './archive.ts';
+import { writeBase } from './base-writer.ts';
+import { type Bucket, memoryBucket } from './index.ts';
+import { type BackupIo, systemBackupIo } from './io.ts';
+import { Life } from './life.ts';
+import { RUN_LIMITS } from './limits.ts';
+import { fetchMark, Source } from './source.ts';
+import { oneMember } from './testing/rig.ts';
+
+test('a slow bucket gets parts so small that the member does not drop the reader', async () => {
+  const { clerk, endpoints } = await oneMember();
+  for (let n = 0; n < 40; n++) await clerk.put(`${n}`, new Uint8Array(100_000));
+  const uploadsMs: number[] = [];
+  let nowMs = 0;
+  const inner = memoryBucket();
+  const put: Bucket['put'] = async (name, data) => {
+    await inner.put(name, data);
+    // 50 KB/s
+    uploadsMs.push(data.length / 50);
+    nowMs += data.length / 50;
+  };
+  const plain = async (data: Uint8Array) => data;
+  const clock = { ...systemClock, nowMs: () => nowMs };
+  const io = { ...systemBackupIo, clock, gzip: plain, gunzip: plain };
+  const archive = await Archive.open({ archive: { ...inner, put } }, io);
+  const life = new Life(archive, (await fetchMark(io, { endpoints })).life);
+  const parts = { partBytes: RUN_LIMITS.objectBytes, onProgress: undefined, onBegin() {} };
+  const base = await writeBase({ ...parts, life, call: { endpoints }, gapAfter: async () => null });
+  expect(base.bytes).toBeGreaterThan(4_000_000);
+  expect(Math.max(...uploadsMs)).toBeLessThan(30_000);
+});
+
+test('a backup takes only addresses that lead to its own cluster, and keeps to TLS', async () => {
+  const lives: Record<string, string> = { 'https://own:1': 'ours', 'https://other:1': 'theirs' };
+  const asked: string[] = [];
+  const fetchEntries = async function* ({ endpoints }: { endpoints: unknown }) {
+    asked.push(String(endpoints));
+    const life = lives[String(endpoints)];
+    if (life === undefined) throw new KvError('UNREACHABLE', 'nobody there');
+    yield { life, mark: {} };
+  };
+  const io = { fetchEntries } as unknown as BackupIo;
+  const source = new Source({ endpoints: 'https://given:1' }, systemClock);
+  source.learn(['https://hidden:1', 'https://other:1', 'https://own:1', 'http://plain:1', '?']);
+  expect(await source.search(io, 'ours', new AbortController().signal)).toEqual(['https://own:1']);
+  expect([asked.length, source.count]).toEqual([3, 2]);
+  source.learn(['https://new:1']);
+  expect(source.count).toBe(1);
+});

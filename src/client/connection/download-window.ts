@@ -1,0 +1,47 @@
+import type { ClientHttp2Session } from 'node:http2';
+import type { Clock } from '../../io/index.ts';
+import { CLERK_LIMITS } from '../limits.ts';
+
+/** Node returns the window in halves. So a full link needs more than twice its bytes in flight. */
+const WINDOW_PER_FLIGHT = 4;
+
+/**
+ * Doubles a connection's window while it limits a long download. A window that began large would
+ * hide a slow reader's progress from the member, which then drops it.
+ */
+export class DownloadWindow {
+  readonly #session: ClientHttp2Session;
+  readonly #clock: Pick<Clock, 'nowMs'>;
+  #windowBytes: number;
+  #roundTripMs = 0;
+  /** What the reader has taken since `#sinceMs`. */
+  #readBytes = 0;
+  #sinceMs = 0;
+
+  /** The session must be connected, and no answer under way yet. */
+  constructor(session: ClientHttp2Session, clock: Pick<Clock, 'nowMs'>, windowBytes: number) {
+    this.#session = session;
+    this.#clock = clock;
+    this.#windowBytes = windowBytes;
+    // The connection's owner gets an error too.
+    session.ping((error, durationMs) => {
+      if (error === null) this.#roundTripMs = durationMs;
+    });
+  }
+
+  /** The reader has taken these bytes. */
+  read(bytes: number): void {
+    if (this.#readBytes === 0) this.#sinceMs = this.#clock.nowMs();
+    this.#readBytes += bytes;
+    if (this.#readBytes < 2 * this.#windowBytes) return;
+    const flightBytes =
+      (this.#readBytes * this.#roundTripMs) / (this.#clock.nowMs() - this.#sinceMs);
+    this.#readBytes = 0;
+    const isLimit = WINDOW_PER_FLIGHT * flightBytes > this.#windowBytes;
+    if (!isLimit || this.#windowBytes >= CLERK_LIMITS.flightBytesMax) return;
+    if (this.#session.destroyed) return;
+    this.#windowBytes *= 2;
+    this.#session.settings({ initialWindowSize: this.#windowBytes });
+    this.#session.setLocalWindowSize(this.#windowBytes);
+  }
+}

@@ -1,0 +1,102 @@
+import { type Answer, KvError } from '../../api/index.ts';
+import type { Clock, Random, Timer } from '../../io/index.ts';
+import { CLERK_LIMITS } from '../limits.ts';
+import { type OpenRead, type Question, Reads } from '../session/reads.ts';
+import type { ChannelFactory } from './channel.ts';
+import { Link } from './link.ts';
+import { type Place, Roster } from './roster.ts';
+
+interface SideLinkParts {
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly channels: ChannelFactory;
+  readonly discover: boolean;
+  readonly main: Link;
+}
+
+/**
+ * A second connection, for keep-alives that are stuck behind large requests or answers. No order of
+ * sending helps there, because the bytes already wait in the sockets. It opens only then.
+ */
+export class SideLink {
+  readonly #parts: SideLinkParts;
+  readonly #reads: Reads;
+  #open: { readonly link: Link; readonly place: Place; idle: Timer | null } | null = null;
+
+  constructor(parts: SideLinkParts) {
+    this.#parts = parts;
+    this.#reads = new Reads({
+      trouble: () => null,
+      withdraw: () => {},
+      inFlightMax: () => CLERK_LIMITS.readsInFlightMax,
+      urgency: 'caller',
+    });
+  }
+
+  /** Also sends the request here, if it waits while the main link carries other bytes. */
+  escort(question: Question, original: OpenRead): void {
+    const { clock, main } = this.#parts;
+    const { call } = original;
+    const lookMs = Math.min(Math.ceil(call.timeoutMs / 4), CLERK_LIMITS.overtakeAfterMs);
+    const movesBefore = main.moves;
+    let copy: OpenRead | null = null;
+    const look = (): void => {
+      const isBusy = main.moves > movesBefore || main.hasUnsentPieces;
+      if (main.isOpen && main.place !== null && isBusy) {
+        copy = this.#copy(question, original, main.place);
+      } else timer = clock.setTimer(lookMs, look);
+    };
+    let timer = clock.setTimer(lookMs, look);
+    const end = (): void => {
+      timer.cancel();
+      copy?.call.giveUp('abort');
+    };
+    call.promise.then(end, end);
+  }
+
+  /** Safe to call twice. */
+  close(): void {
+    this.#open?.idle?.cancel();
+    this.#open?.link.close();
+    this.#open = null;
+  }
+
+  /** Only a success counts. Errors are left to the original, which has the caller's deadline. */
+  #copy(question: Question, original: OpenRead, place: Place): OpenRead | null {
+    const { clock, main } = this.#parts;
+    if (original.call.settled || this.#reads.isFull) return null;
+    const link = this.#linkTo(place);
+    const { timeoutMs } = original.call;
+    const copy = this.#reads.open(question, { clock, timeoutMs, signal: undefined });
+    link.wake();
+    copy.call.promise.then(
+      // A balancer may have led this link to a restored copy of the cluster.
+      (answer: Answer) => link.life === main.life && original.answer(answer),
+      (error: unknown) => {
+        if (!(error instanceof KvError)) throw error;
+      },
+    );
+    return copy;
+  }
+
+  #linkTo(place: Place): Link {
+    const { clock, random, channels, discover } = this.#parts;
+    if (this.#open?.place !== place) this.close();
+    this.#open ??= {
+      place,
+      idle: null,
+      link: new Link({
+        clock,
+        random,
+        channels,
+        roster: new Roster({ endpoints: [place.endpoint], discover, random }),
+        sources: [this.#reads],
+        onReplaced: () => {},
+        onDenied: (error) => this.#reads.rejectAll(error),
+      }),
+    };
+    this.#open.idle?.cancel();
+    this.#open.idle = clock.setTimer(CLERK_LIMITS.sideLinkIdleMs, () => this.close());
+    return this.#open.link;
+  }
+}

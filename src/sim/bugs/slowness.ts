@@ -1,0 +1,50 @@
+import type { PlanChanges, Slowness } from '../plan.ts';
+import type { Bug } from './bug.ts';
+
+const BRIEF: PlanChanges = { members: 1, safetyMs: 1_000, faults: [], watchers: 0, holders: 0 };
+
+function bug(name: string, slowness: Slowness, file: string, [find, put]: [string, string]): Bug {
+  return { name, patches: [{ file, find, put }], run: { ...BRIEF, slowness } };
+}
+
+/** Mistakes by which slowness passes for a failure (decision 0031). */
+export const SLOWNESS_BUGS: readonly Bug[] = [
+  bug('each heartbeat reply repeats a large probe', 'missedEntries', 'raft/replication.js', [
+    "const isProbe = peer.state === 'probe';",
+    'const isProbe = false;',
+  ]),
+  bug('chunks are sent again on a timer', 'missedSnapshot', 'replica/snapshot-sender.js', [
+    'const { id: transferId } = transfer.question;',
+    'transfer.sent = 0; const { id: transferId } = transfer.question;',
+  ]),
+  bug('a waiting clerk hears nothing', 'peerLinks', 'server/member/beats.js', [
+    'stream.beat();',
+    ';',
+  ]),
+  bug(
+    "a clerk's command times out while the log advances",
+    'peerLinks',
+    'server/member/service.js',
+    ['isPatient: true', 'isPatient: false'],
+  ),
+  bug('keep-alives wait behind large answers', 'clerkLink', 'client/core.js', [
+    'this.#sideLink.escort(question, read);',
+    '',
+  ]),
+  bug('a watch gets one page in each round trip', 'distantWatch', 'watch/polls.js', [
+    'if (lags || poll.gathered !== null)',
+    'if (false)',
+  ]),
+  bug('the idle mark follows each write at once', 'disks', 'wal/limits.js', [
+    'MARK_DELAY_WRITES = 32',
+    'MARK_DELAY_WRITES = 0',
+  ]),
+  bug('a leader with a slow disk steps down', 'disks', 'replica/disk-watch.js', [
+    'Math.max(electionTimeoutMs, requestTimeoutMs)',
+    'electionTimeoutMs',
+  ]),
+  bug('a leader with a dead disk stays', 'disks', 'replica/disk-watch.js', [
+    'raft.transferLeadership(heir);',
+    '',
+  ]),
+];
