@@ -102,7 +102,8 @@ async function embedded(distance, values) {
   const log = { debug: quiet, info: quiet, warn: quiet, error: quiet };
   const replicas = await Promise.all(
     places.map(({ name, port }) => {
-      const machine = { apply: () => null, save: () => null, restore: quiet };
+      const apply = (/** @type {Uint8Array | null} */ command) => command?.length;
+      const machine = { apply, save: () => null, restore: quiet };
       const own = { name, machine, listen: `127.0.0.1:${port}` };
       return startReplica({ ...own, members, log, dataDir: { memory: true } });
     }),
