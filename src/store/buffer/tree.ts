@@ -230,7 +230,8 @@ export class Tree {
     let node = this.#root;
     let from: Uint8Array | null = null;
     while (!(node instanceof Page)) {
-      from = node.separators.key(node.separators.size - 1);
+      // Removals may leave a node with one child, and so without a separator.
+      if (node.separators.size > 0) from = node.separators.key(node.separators.size - 1);
       node = lastChild(node);
     }
     return { page: node, from, to: null };
