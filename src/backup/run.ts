@@ -133,11 +133,9 @@ export class Backup implements Run {
       if (urls.status === 'fulfilled') source.learn(urls.value);
       const isReading = urls.status === 'fulfilled' && !this.#isOfMember;
       if (isReading || this.#failures < source.count) continue;
-      for (const endpoint of await source.search(io, this.#life, deadline)) {
-        this.log.warn(
-          `no endpoint answers, so the backup also uses ${endpoint}: update its endpoints`,
-        );
-      }
+      const found = await source.search(io, this.#life, deadline);
+      if (found === null) continue;
+      this.log.warn(`no endpoint answers, so the backup also uses ${found}: update its endpoints`);
     }
   }
 
@@ -175,6 +173,9 @@ export class Backup implements Run {
   /** True if it was stopped, and has stored everything. */
   async #record(archive: Archive, signal: AbortSignal): Promise<boolean> {
     const life = new Life(archive, (await fetchMark(this.io, this.source.call(signal))).life);
+    if (this.source.isFound && life.id !== this.#life) {
+      throw new KvError('BAD_PEER', `${this.source.endpoint}: it now leads to another cluster`);
+    }
     this.#life = life.id;
     const recording = new Recording(this, life, await this.#resumptionOf(life));
     this.log.info('backing up', { life: life.id, from: this.source.endpoint });

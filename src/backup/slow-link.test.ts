@@ -45,8 +45,27 @@ test('a backup takes only addresses that lead to its own cluster, and keeps to T
   const io = { fetchEntries } as unknown as BackupIo;
   const source = new Source({ endpoints: 'https://given:1' }, systemClock);
   source.learn(['https://hidden:1', 'https://other:1', 'https://own:1', 'http://plain:1', '?']);
-  expect(await source.search(io, 'ours', new AbortController().signal)).toEqual(['https://own:1']);
+  expect(await source.search(io, 'ours', new AbortController().signal)).toBe('https://own:1');
   expect([asked.length, source.count]).toEqual([3, 2]);
-  source.learn(['https://new:1']);
-  expect(source.count).toBe(1);
+  source.rotate();
+  expect([source.endpoint, source.isFound]).toEqual(['https://own:1', true]);
+  source.rotate();
+  expect([source.endpoint, source.count]).toEqual(['https://given:1', 1]);
+});
+
+test('an address that a backup only tries gets neither its password nor its login', async () => {
+  const given: unknown[] = [];
+  const fetchEntries = async function* ({ auth }: { auth: unknown }) {
+    given.push(auth);
+    yield { life: 'theirs', mark: {} };
+  };
+  const auth = { user: 'root', password: 'secret' };
+  const source = new Source({ endpoints: 'given:1', auth }, systemClock);
+  source.learn(['http://other:1']);
+  await source.search(
+    { fetchEntries } as unknown as BackupIo,
+    'ours',
+    new AbortController().signal,
+  );
+  expect(given).toEqual([undefined]);
 });

@@ -11,18 +11,19 @@ export class Source {
   #endpoints: string[];
   readonly #given: readonly string[];
   readonly #tlsOnly: boolean;
+  /** All calls share its token. */
+  readonly #login: Login | undefined;
   /** The members' own addresses, which may be unreachable from here. */
   #listed: readonly string[] = [];
 
   /** @throws KvError INVALID_ARGUMENT */
   constructor(options: Omit<MembersOptions, 'signal'>, clock: Clock) {
     const { endpoints, timeoutMs, io } = reachOf(options, clock);
-    // All calls share one token.
-    const auth = io.login instanceof Login ? io.login : undefined;
+    this.#login = io.login instanceof Login ? io.login : undefined;
     this.#endpoints = endpoints.map(endpointText);
     this.#given = [...this.#endpoints];
     this.#tlsOnly = endpoints.every(({ tls }) => tls);
-    this.#options = { endpoints: [], tls: options.tls, auth, timeoutMs };
+    this.#options = { endpoints: [], tls: options.tls, auth: this.#login, timeoutMs };
   }
 
   get count(): number {
@@ -31,6 +32,11 @@ export class Source {
 
   get endpoint(): string {
     return this.#endpoints[0] as string;
+  }
+
+  /** True if the backup has found the present address by itself. */
+  get isFound(): boolean {
+    return !this.#given.includes(this.endpoint);
   }
 
   /** The options of a call to the present member. */
@@ -54,25 +60,30 @@ export class Source {
   }
 
   /**
-   * Tries the listed addresses that are not in use, and returns those that it adds. An address such
-   * as `localhost` may lead to another cluster from here, so each must show the life.
+   * Tries the listed addresses that are not in use, and returns the one that it adds. An address
+   * such as `localhost` may lead to another cluster from here. So it must show the life, and gets
+   * only the present token.
    */
-  async search(io: BackupIo, life: string, signal: AbortSignal): Promise<string[]> {
+  async search(io: BackupIo, life: string, signal: AbortSignal): Promise<string | null> {
+    const token = this.#login?.token;
+    const options = { ...this.#options, auth: token ? { token } : undefined, signal };
     const unused = this.#listed.filter((endpoint) => !this.#endpoints.includes(endpoint));
     const marks = await Promise.allSettled(
-      unused.map((endpoint) => fetchMark(io, { ...this.#options, endpoints: [endpoint], signal })),
+      unused.map((endpoint) => fetchMark(io, { ...options, endpoints: [endpoint] })),
     );
-    const found = unused.filter((_, at) => {
+    const found = unused.find((_, at) => {
       const mark = marks[at];
       return mark?.status === 'fulfilled' && mark.value.life === life;
     });
-    this.#endpoints.splice(1, 0, ...found);
-    return found;
+    if (found !== undefined) this.#endpoints.splice(1, 0, found);
+    return found ?? null;
   }
 
-  /** Goes on to the next member. */
+  /** Goes on to the next member. A found address that has failed must show the life again. */
   rotate(): void {
-    this.#endpoints.push(this.#endpoints.shift() as string);
+    const { endpoint, isFound } = this;
+    this.#endpoints.shift();
+    if (!isFound) this.#endpoints.push(endpoint);
   }
 }
 

@@ -19,7 +19,7 @@ export interface CommandsParts extends Pick<Io, 'clock' | 'random'> {
   readonly ask: (id: number) => void;
 }
 
-/** The pause between two questions doubles up to this many times `askMs`. */
+/** The pause between two copies for an older build doubles up to this many times `askMs`. */
 const PAUSES_MAX = 16;
 /** Attempts have odd ids above those of relay.ts, whose replies they share. */
 const FIRST_ID = 2 ** 34 + 1;
@@ -113,8 +113,11 @@ export class Commands {
 
   #lookAfter(flight: Flight): void {
     if (flight.isLost) return void this.#send(flight, flight, 0);
-    flight.lookAtMs = this.#lookAtMs(++flight.looks);
-    if (this.#answeredTerm === flight.term) return this.#parts.ask(flight.id);
+    const takesQuestions = this.#answeredTerm === flight.term;
+    flight.looks++;
+    // A question is tiny, and a longer pause would delay the repeat after a new connection.
+    flight.lookAtMs = this.#lookAtMs(takesQuestions ? 0 : flight.looks);
+    if (takesQuestions) return this.#parts.ask(flight.id);
     // An older build answers no question, so only the growing pauses limit the copies.
     this.#parts.ask(FIRST_ID);
     this.#send(flight, flight, flight.looks);

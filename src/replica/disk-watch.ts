@@ -16,7 +16,7 @@ const HICCUP_TIMEOUTS = 3;
 
 /**
  * Reports a stalled or dead disk, and ends the leadership of a member that has one. The leader
- * first hands over, which fails no command: those in its log are answered when its disk returns. It
+ * first hands over, which fails no command: those in its log can wait until its disk returns. It
  * steps down only when they have timed out.
  */
 export class DiskWatch {
@@ -48,6 +48,13 @@ export class DiskWatch {
   /** The latest wait for this disk that reached the request timeout; 0 if there was none lately. */
   get stalledMs(): number {
     return this.#report.waitedMs;
+  }
+
+  /** True if the others have committed entries that have long waited for this disk. */
+  get holdsUpCommits(): boolean {
+    const { wal, timing } = this.#parts;
+    const isStalled = (wal.waitingMs() ?? 0) >= timing.electionTimeoutMs / 2;
+    return isStalled && this.#raft.commitIndex > this.#raft.durableIndex;
   }
 
   /**

@@ -35,7 +35,7 @@ export interface ReplicaOptions {
    * yet that this member has it.
    */
   readonly onConfiguration?: (confState: ConfState) => void;
-  /** Called at each tick while committed entries wait behind a costly one. */
+  /** Called at each tick while committed entries wait for a costly one, or for a leader's disk. */
   readonly onBehind?: (reads: ReadIndexes) => void;
   /**
    * Called once for a bug, damaged data or a dead disk. The replica has stopped, and the process

@@ -3,10 +3,10 @@ import type { Backlog } from './backlog.ts';
 import type { ProposeOutcome, Refusal } from './outcome.ts';
 
 /**
- * Receives a command's outcome, exactly once. A `timeout` comes with `waitOn` if earlier entries
- * are still being applied. A caller that would only repeat the command can call it, before it
- * returns. Its argument gets the outcome, or a `timeout` once nothing was applied for the request
- * timeout.
+ * Receives a command's outcome, exactly once. A refusal comes with `waitOn` if the command is still
+ * likely to be applied here. The caller may call it before it returns, to get one more outcome:
+ * - with `timeout`, if earlier entries are still being applied;
+ * - with `leadershipLost`, if the command is committed, but waits for this member's stalled disk.
  */
 export type ProposeDone = (outcome: ProposeOutcome, waitOn?: (done: ProposeDone) => void) => void;
 
@@ -18,7 +18,7 @@ interface ParkedEntry {
   readonly bytes?: number;
   /** One per command of the entry, by offset. */
   readonly waiters: readonly ProposeDone[];
-  /** It has timed out, and its remaining waiters have chosen to wait on. */
+  /** It was refused, and its remaining waiters have chosen to wait on. */
   readonly isOverdue?: true;
 }
 
@@ -88,6 +88,21 @@ export class ParkedCommands {
     for (const entry of entries) refuse(entry, refusal);
   }
 
+  /** Refuses those up to `index`, because a snapshot has skipped their entries. */
+  refuseUpTo(index: number, refusal: Refusal): void {
+    const skipped = this.#entries.findLastIndex((entry) => entry.index <= index) + 1;
+    const entries = this.#entries.splice(0, skipped);
+    this.#forget(entries);
+    for (const entry of entries) refuse(entry, refusal);
+  }
+
+  /** Refuses those after `index`, with `waitOn`. */
+  offerAfter(index: number, refusal: Refusal): void {
+    for (const entry of this.#entries.filter((each) => each.index > index)) {
+      this.#offerToWait(entry, refusal);
+    }
+  }
+
   /** Refuses the commands proposed before `deadlineMs`. */
   refuseOlderThan(deadlineMs: number, nowMs: number): void {
     if (this.#hasMoved) this.#movedMs = nowMs;
@@ -100,7 +115,7 @@ export class ParkedCommands {
     if (old === 0) return;
     if (this.#movedMs >= deadlineMs) {
       for (const entry of this.#entries.slice(0, old))
-        if (!entry.isOverdue) this.#offerToWait(entry);
+        if (!entry.isOverdue) this.#offerToWait(entry, { type: 'timeout' });
       return;
     }
     const entries = this.#entries.splice(0, old);
@@ -109,13 +124,13 @@ export class ParkedCommands {
   }
 
   /** The entry stays, because its bytes still wait for the link or the disk. */
-  #offerToWait(entry: ParkedEntry): void {
+  #offerToWait(entry: ParkedEntry, refusal: Refusal): void {
     const at = this.#entries.indexOf(entry);
     if (at < 0) return;
     const waiters: ProposeDone[] = entry.waiters.map(() => ignore);
     this.#entries[at] = { ...entry, waiters, isOverdue: true };
     for (const [offset, done] of entry.waiters.entries()) {
-      done({ type: 'timeout' }, (next) => {
+      done(refusal, (next) => {
         waiters[offset] = next;
       });
     }

@@ -1,5 +1,7 @@
 import { afterEach, describe, expect, test } from 'vitest';
+import { utf8Bytes } from '../lib/index.ts';
 import type { ProposeOutcome } from './index.ts';
+import { TIGHT } from './testing/catch-up.ts';
 import { Group, type Pending } from './testing/group.ts';
 
 let group: Group;
@@ -193,6 +195,16 @@ describe('reads', () => {
   });
 });
 
+/** A command whose caller cannot repeat it. */
+function waitingOn({ replica }: Group['members'][number], text: string) {
+  const call = { outcome: null as ProposeOutcome | null };
+  replica.propose(utf8Bytes(text), function done(outcome, waitOn) {
+    if (waitOn === undefined) call.outcome = outcome;
+    else waitOn(done);
+  });
+  return call;
+}
+
 describe('time and disk', () => {
   test('log time goes on after a change of leader and never runs backwards', () => {
     group = new Group({ size: 3, seed: 12 });
@@ -240,8 +252,12 @@ describe('time and disk', () => {
     const old = group.leader();
     group.clock.advance(100);
     old.wal.stalled = true;
-    const waiting = group.propose(old, 'x');
+    const repeatable = group.propose(old, 'w');
+    const waiting = waitingOn(old, 'x');
     group.clock.advanceUntil(() => old.replica.status().role !== 'leader', 5_000);
+    group.clock.advance(1);
+    expect(repeatable.outcome?.type).toBe('leadershipLost');
+    expect(old.replica.isCongested({ count: 0, bytes: 0, ageMs: 0 })).toBe(false);
     expect(old.wal.waitingMs() ?? 0).toBeLessThanOrEqual(3.5 * 200);
     const next = group.leader();
     expect(next.id).not.toBe(old.id);
@@ -251,6 +267,27 @@ describe('time and disk', () => {
     old.wal.resume();
     group.clock.advance(10);
     expect(waiting.outcome?.type).toBe('applied');
+  });
+
+  test('a command that waits on is refused if a snapshot skips its entry', () => {
+    group = new Group({ size: 3, seed: 13, compaction: TIGHT });
+    const old = group.leader();
+    group.clock.advance(100);
+    old.wal.stalled = true;
+    const waiting = waitingOn(old, 'x');
+    group.clock.advanceUntil(() => old.replica.status().role !== 'leader', 5_000);
+    const next = group.leader();
+    group.isolate(old);
+    for (let count = 0; count < 100; count++) {
+      group.propose(next, `c${count}`);
+      group.clock.advance(3);
+    }
+    group.heal();
+    group.clock.advance(300);
+    old.wal.resume();
+    group.clock.advance(100);
+    expect(old.machine.applied).toEqual(next.machine.applied);
+    expect(waiting.outcome?.type).toBe('leadershipLost');
   });
 
   test('a sole voter keeps leading while its disk is slow, so its commands succeed', () => {

@@ -149,8 +149,9 @@ export class Replica {
   /** True if further requests would only wait. `more` are those that wait outside the replica. */
   isCongested(more: Backlog): boolean {
     const nowMs = this.#awake.nowMs();
-    const all = [more, this.#proposals.backlog(), this.#parked.backlog(nowMs)];
-    all.push(this.#reads.backlog(nowMs));
+    const all = [more, this.#proposals.backlog(), this.#reads.backlog(nowMs)];
+    // New commands do not wait behind those of an earlier leadership.
+    if (this.#leads) all.push(this.#parked.backlog(nowMs));
     const { requestTimeoutMs } = this.#options.timing;
     const times = { requestTimeoutMs, stalledMs: this.#applier.stalledMs };
     return this.#keeper.isBehind || isCongested(all, this.#limits, times);
@@ -394,6 +395,7 @@ export class Replica {
     this.#applied = index;
     this.#logTime.applyMs(this.#options.stateMachine.logTimeMs);
     this.#keeper.installed();
+    this.#parked.refuseUpTo(index, { type: 'leadershipLost', leader: this.#raft.leader });
   }
 
   // ── commands ─────────────────────────────────────────────────────────────────────────────────
@@ -432,8 +434,10 @@ export class Replica {
       this.#keeper.leadershipLost();
       this.#notices.drop();
       // Committed commands get their answers once they are on this member's disk.
-      const { leader, commitIndex } = this.#raft;
-      this.#parked.refuseAll({ type: 'leadershipLost', leader }, commitIndex);
+      const { leader, commitIndex, durableIndex } = this.#raft;
+      const refusal = { type: 'leadershipLost', leader } as const;
+      this.#parked.refuseAll(refusal, commitIndex);
+      if (this.#diskWatch.holdsUpCommits) this.#parked.offerAfter(durableIndex, refusal);
     }
     this.#leads = leads;
     this.#options.onChange?.(this.status());
@@ -455,7 +459,10 @@ export class Replica {
     this.#diskWatch.tick(this.#parked.backlog(nowMs), this.#keeper.blockedMs);
     this.#commitWatch.tick(nowMs);
     this.#keeper.tick();
-    if (this.#applier.behindMs >= this.#limits.behindMs) this.#options.onBehind?.(this.#reads);
+    const isBehind = this.#applier.behindMs >= this.#limits.behindMs;
+    if (isBehind || (this.#leads && this.#diskWatch.holdsUpCommits)) {
+      this.#options.onBehind?.(this.#reads);
+    }
     this.#turn();
   }
 

@@ -53,7 +53,9 @@ export async function runSlowWorld(
     clients: { ...plan.clients, ...QUICK },
     streamLimits: null,
     disk: { baseMs: 0.1, jitterMs: 0 },
-    segmentBytes: 1024 * 1024,
+    // On a slow disk, the many small writes would outrun the making of small segments.
+    segmentBytes: (slowness === 'disks' ? 8 : 1) * 1024 * 1024,
+    keepsCommandsWhole: slowness === 'disks',
     compaction: { entriesMax, bytesMax: LOG_BYTES_MAX },
     skewMax: 0,
   };

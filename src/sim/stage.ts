@@ -96,6 +96,7 @@ export function setStage(
     mayFoundAgain: options.oracleOf !== undefined,
     disk: plan.disk,
     segmentBytes: plan.segmentBytes,
+    keepsCommandsWhole: plan.keepsCommandsWhole,
     onSnapshot: (id, phase) => {
       for (const watch of snapshotWatchers) watch(id, phase);
     },

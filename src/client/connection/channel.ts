@@ -45,10 +45,16 @@ export interface PendingStatus {
   cancel(): void;
 }
 
+/** A channel that only reads the hello, for no caller. It keeps no process alive. */
+export interface Probe {
+  /** False if the address may lead to another cluster. It then gets no password. */
+  readonly isTrusted: boolean;
+}
+
 /** How the clerk reaches members: HTTP/2 in production, a virtual network in simulations. */
 export interface ChannelFactory {
   /** Starts connecting, and reports to the handlers. The caller must enforce a timeout. */
-  open(endpoint: Endpoint, handlers: ChannelHandlers): ClerkChannel;
+  open(endpoint: Endpoint, handlers: ChannelHandlers, probe?: Probe): ClerkChannel;
   /** Asks one member about itself; `done` is called at most once, not from inside this call. */
   status(endpoint: Endpoint, done: (result: MemberStatus | KvError) => void): PendingStatus;
 }

@@ -12,6 +12,7 @@ import { type Dial, dialer } from './dial.ts';
 import { type Endpoint, endpointText } from './endpoint.ts';
 import type { Login } from './login.ts';
 import { MemberCall, type MemberIo } from './member-call.ts';
+import { probeIo } from './probe-io.ts';
 
 /** Channels over gRPC: `quorate.v1.Clerk` on Node's HTTP/2 client. */
 export function grpcChannels(
@@ -21,7 +22,7 @@ export function grpcChannels(
 ): ChannelFactory {
   const io = { clock, dial, login };
   return {
-    open: (endpoint, handlers) => openExecute(endpoint, io, handlers),
+    open: (endpoint, handlers, probe) => openExecute(endpoint, probeIo(io, probe), handlers),
     status: (endpoint, done) => askStatus(endpoint, io, done),
   };
 }

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import type { Hello } from '../../api/index.ts';
 import { createClerk } from '../index.ts';
 import { World } from '../testing/world.ts';
 import type { ChannelFactory } from './channel.ts';
@@ -10,14 +11,15 @@ async function quietClerk(discover = true) {
   const world = new World({ size: 4 });
   const { clock, random, cluster } = world;
   const listed = { memberUrls: ['m1:1', 'm2:1'] };
+  const probes: string[] = [];
   const inner = cluster.channels();
   const channels: ChannelFactory = {
     ...inner,
-    open: (endpoint, handlers) =>
-      inner.open(endpoint, {
-        ...handlers,
-        onHello: (it) => handlers.onHello({ ...it, ...listed }),
-      }),
+    open(endpoint, handlers, probe) {
+      if (probe !== undefined) probes.push(`${endpoint.host} ${probe.isTrusted}`);
+      const onHello = (hello: Hello): void => handlers.onHello({ ...hello, ...listed });
+      return inner.open(endpoint, { ...handlers, onHello });
+    },
   };
   const options = { endpoints: 'm1:1', discover };
   const clerk = await world.run(createClerk(options, { clock, random, channels }));
@@ -29,7 +31,7 @@ async function quietClerk(discover = true) {
     cluster.leader = index + 1;
     await clock.advanceAsync(MINUTE_MS);
   };
-  return { world, cluster, clerk, replace };
+  return { world, cluster, clerk, replace, probes };
 }
 
 test('a quiet clerk follows the replacement of all members that it knew', async () => {
@@ -49,6 +51,15 @@ test('it takes no addresses from another cluster', async () => {
   await replace(0);
   expect(cluster.member(1).opened).toBeGreaterThan(0);
   expect(cluster.member(2).opened).toBe(0);
+});
+
+test('it asks an address that it never reached only if the others fail, and warily', async () => {
+  const { world, cluster, replace, probes } = await quietClerk();
+  cluster.cutAll();
+  await world.clock.advanceAsync(MINUTE_MS);
+  expect(new Set(probes.splice(0))).toEqual(new Set(['m1 true']));
+  await replace(0);
+  expect(probes.filter((probe) => probe.startsWith('m2'))).toEqual(['m2 false', 'm2 true']);
 });
 
 test('a closed clerk, and one without `discover`, asks nobody', async () => {

@@ -1,9 +1,11 @@
 import type { Hello } from '../../api/index.ts';
 import { backoffMs, type Clock, type Timer } from '../../io/index.ts';
 import { CLERK_LIMITS } from '../limits.ts';
-import type { ChannelFactory, ClerkChannel } from './channel.ts';
+import type { ChannelFactory, ChannelHandlers, ClerkChannel } from './channel.ts';
 import { wantsLogin } from './credentials.ts';
 import type { Place, Roster } from './roster.ts';
+
+const GAP_MS = 50;
 
 interface RefreshParts {
   readonly clock: Clock;
@@ -16,7 +18,7 @@ interface RefreshParts {
 /**
  * Keeps the addresses of the members current while a clerk has neither work nor a connection.
  * Otherwise all members that it knows could be replaced before its next call. It reads one member's
- * hello from time to time, and hangs up. Its pauses keep no process alive.
+ * hello from time to time, and hangs up. It keeps no process alive.
  */
 export class RosterRefresh {
   readonly #parts: RefreshParts;
@@ -43,29 +45,36 @@ export class RosterRefresh {
   }
 
   #pause(): void {
-    const { clock, roster } = this.#parts;
     const round = this.#rounds++;
     const pauseMs = backoffMs(round, CLERK_LIMITS.refreshPause);
-    this.#timer = clock.setTimer(pauseMs, () => this.#ask(roster.ranked(round)));
+    this.#after(pauseMs, () => this.#ask(this.#parts.roster.ranked(round)));
+  }
+
+  #after(delayMs: number, run: () => void): void {
+    this.stop();
+    this.#timer = this.#parts.clock.setTimer(delayMs, run);
     this.#timer.unref?.();
   }
 
   /** Tries the places in turn, until one answers. */
   #ask([place, ...others]: readonly Place[]): void {
-    const { clock, channels, roster, isKnown } = this.#parts;
-    this.stop();
+    const { channels, roster, isKnown } = this.#parts;
     if (place === undefined) return this.#pause();
-    const next = (): void => this.#ask(others);
-    this.#timer = clock.setTimer(CLERK_LIMITS.refreshTimeoutMs, next);
-    this.#channel = channels.open(place.endpoint, {
+    // An attempt to connect holds the process, which can end in the gap before the next one.
+    const next = (): void => this.#after(GAP_MS, () => this.#ask(others));
+    this.#after(CLERK_LIMITS.refreshTimeoutMs, next);
+    const isTrusted = place.configured || place.wasReached;
+    const handlers: ChannelHandlers = {
       onHello: (hello) => {
         if (!isKnown(hello)) return next();
+        roster.met(place, hello.memberId);
         roster.learn(hello.memberUrls ?? [], hello.part === 'leads');
-        this.#ask([]);
+        this.#pause();
       },
       onReplies: () => {},
       // The next call reports a refused login. Repeating it here would only look like guessing.
-      onClose: ({ code }) => (wantsLogin(code) ? this.stop() : next()),
-    });
+      onClose: ({ code }) => (isTrusted && wantsLogin(code) ? this.stop() : next()),
+    };
+    this.#channel = channels.open(place.endpoint, handlers, { isTrusted });
   }
 }

@@ -87,12 +87,12 @@ export class Roster {
     return best;
   }
 
-  /** All addresses, the promising ones first. Among equals, each `turn` begins with another. */
+  /** All addresses, those never reached last. Among equals, each `turn` begins with another. */
   ranked(turn: number): Place[] {
     const all = [...this.#places.values()];
     const start = turn % all.length;
     const rankOf = (place: Place): number =>
-      Number(this.#isHidden(place)) + 2 * Number(place.isFormer);
+      Number(place.isFormer) + 2 * Number(!place.configured && !place.wasReached);
     return [...all.slice(start), ...all.slice(0, start)].sort((a, b) => rankOf(a) - rankOf(b));
   }
 

@@ -97,6 +97,7 @@ export class SideLink {
     };
     this.#open.idle?.cancel();
     this.#open.idle = clock.setTimer(CLERK_LIMITS.sideLinkIdleMs, () => this.close());
+    this.#open.idle.unref?.();
     return this.#open.link;
   }
 }

@@ -15,13 +15,14 @@ import { KvError, type MemberStatus } from '../../api/index.ts';
 import type { ChannelFactory, PendingStatus } from '../connection/channel.ts';
 import { wantsLogin } from '../connection/credentials.ts';
 import { type Endpoint, endpointText } from '../connection/endpoint.ts';
+import { probeIo } from '../connection/probe-io.ts';
 import { CLERK_LIMITS } from '../limits.ts';
 import { EtcdChannel, type EtcdIo } from './channel.ts';
 
 /** Channels to the members of an etcd cluster. */
 export function etcdChannels(io: EtcdIo): ChannelFactory {
   return {
-    open: (endpoint, handlers) => new EtcdChannel(endpoint, io, handlers),
+    open: (endpoint, handlers, probe) => new EtcdChannel(endpoint, probeIo(io, probe), handlers),
     status: (endpoint, done) => askStatus(endpoint, io, done),
   };
 }

@@ -17,7 +17,7 @@ import {
   type Reply,
   validateQuery,
 } from '../../api/index.ts';
-import { isClusterCommand, type KvStateMachine } from '../../kv/index.ts';
+import { isClusterCommand, type KvStateMachine, renewedBy } from '../../kv/index.ts';
 import { unreachable } from '../../lib/index.ts';
 import type { MemberId } from '../../raft/index.ts';
 import type { Refusal, Replica } from '../../replica/index.ts';
@@ -279,7 +279,10 @@ function executorOf<Refused>(
     const done = parts.bystanders.watch(command, inner, reply);
     parts.held.propose(command, function decided(outcome, waitOn) {
       if (outcome.type === 'applied') return done(outcome.answer);
-      if (isPatient && waitOn !== undefined) return waitOn(decided);
+      // Another leader soon answers the repeat of a clerk's command, or of a keep-alive.
+      const waits =
+        outcome.type === 'timeout' ? isPatient : !isPatient && renewedBy(inner) === null;
+      if (waits && waitOn !== undefined) return waitOn(decided);
       if (outcome.type !== 'notLeader') parts.failures.proposals++;
       done(refuse(outcome));
     });

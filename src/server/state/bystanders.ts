@@ -19,7 +19,8 @@ interface KeepAlive {
 }
 
 /**
- * Serves the other clients while a costly command holds up the log (decision 0017).
+ * Serves the other clients while a costly command or the leader's disk holds up the log (decisions
+ * 0017 and 0031).
  *
  * The leader checks the rights of each waiting keep-alive, and proposes a copy in the cluster's
  * name. It answers when that copy is committed and certain to succeed. So an answered keep-alive

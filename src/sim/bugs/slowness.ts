@@ -17,6 +17,10 @@ export const SLOWNESS_BUGS: readonly Bug[] = [
     'const { id: transferId } = transfer.question;',
     'transfer.sent = 0; const { id: transferId } = transfer.question;',
   ]),
+  bug("keep-alives wait for the leader's disk", 'disks', 'replica/replica.js', [
+    '(this.#leads && this.#diskWatch.holdsUpCommits)',
+    'false',
+  ]),
   bug('a waiting clerk hears nothing', 'peerLinks', 'server/member/beats.js', [
     'stream.beat();',
     ';',

@@ -18,10 +18,13 @@ export async function writeOnSlowDisks(scene: SlowScene): Promise<void> {
   const { world, members } = stage;
   const syncMs = stream.pick([3, 10, 40]);
   const clerk = await scene.clerk('writer');
+  // A new cluster still records its members.
+  await world.run(2_000);
   for (const { device } of members) device.speed = { baseMs: syncMs, jitterMs: 0 };
   await putAfterPauses(scene, syncMs, () => clerk.put('key', ''));
 
   const stopClerk = scene.every(100, () => clerk.put('key', ''));
+  const lease = await scene.finish((await scene.clerk('holder')).lease({ ttlMs: 2_000 }));
   const client = scene.process('etcd client');
   const stopClient = scene.every(50, () => putOnce(scene, client));
   for (let count = 0; count < HICCUPS; count++) {
@@ -42,6 +45,8 @@ export async function writeOnSlowDisks(scene: SlowScene): Promise<void> {
   }
   await world.run(DEAD_MS);
   await stopClerk();
+  if (lease.signal.aborted)
+    throw new Violation('a slow disk costs no lease', `${lease.signal.reason}`);
 }
 
 /** An application works briefly between its writes. Each must wait for only one sync. */

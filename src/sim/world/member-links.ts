@@ -103,12 +103,13 @@ const PARTS_MAX = 4;
 /** Cuts some commands into a few tiny parts. */
 function stagerOf(
   { host, member, onDefect }: Opened,
-  { world, planted }: MemberParts,
+  { world, planted, keepsCommandsWhole }: MemberParts,
 ): ClientDoor['raised'] {
   const stream = world.stream(`limits of ${host.name}`);
   // Some planted bugs decode every command.
   const hasWrapper = planted.service !== undefined || planted.substitute !== undefined;
-  if (hasWrapper || !stream.chance(RAISED_MEMBERS)) return (service) => service;
+  if (hasWrapper || keepsCommandsWhole || !stream.chance(RAISED_MEMBERS))
+    return (service) => service;
   const level = (): number => member.state.level;
   // The stager awaits timers, paced work and answers, so the world must learn of each.
   const clock = wakingClock(host.process, world);

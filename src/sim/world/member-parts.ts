@@ -35,6 +35,8 @@ export interface MemberParts {
   readonly disk: DiskSpeed;
   /** Length of the log's segments. */
   readonly segmentBytes: number;
+  /** See `Plan`. */
+  readonly keepsCommandsWhole?: boolean | undefined;
   /** Reports the phase of a member's incoming snapshot. */
   readonly onSnapshot: (id: MemberId, phase: SnapshotPhase) => void;
   /** A member's process is gone, however it ended. */

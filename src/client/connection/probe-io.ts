@@ -1,0 +1,32 @@
+import type { Probe } from './channel.ts';
+import type { MemberIo, Tokens } from './member-call.ts';
+
+/** The I/O of a channel, changed as its probe requires. */
+export function probeIo<Io extends MemberIo>(io: Io, probe: Probe | undefined): Io {
+  if (probe === undefined) return io;
+  const { clock, dial, login } = io;
+  const changed: MemberIo = {
+    clock: {
+      nowMs: () => clock.nowMs(),
+      wallMs: () => clock.wallMs(),
+      defer: (run) => clock.defer(run),
+      setTimer(delayMs, run) {
+        const timer = clock.setTimer(delayMs, run);
+        timer.unref?.();
+        return timer;
+      },
+    },
+    dial(endpoint) {
+      const dialled = dial(endpoint);
+      dialled.socket.unref();
+      return dialled;
+    },
+    login: probe.isTrusted || login === null ? login : presentToken(login),
+  };
+  return { ...io, ...changed };
+}
+
+/** It never logs in, and a refusal does not reach the shared login. */
+function presentToken({ token = null }: Tokens): Tokens {
+  return { token, ask: () => () => {}, renew: () => false };
+}
