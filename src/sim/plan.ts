@@ -157,7 +157,7 @@ export interface Plan {
   readonly disk: DiskSpeed;
   /** Length of the log's segments. */
   readonly segmentBytes: number;
-  /** No command is cut into parts, each of which would take a sync. */
+  /** No small command is cut into parts, which would cost syncs and let later commands overtake. */
   readonly keepsCommandsWhole?: boolean;
   /** Bounds of the live log. Members that lag further get snapshots. */
   readonly compaction: Pick<CompactionLimits, 'entriesMax' | 'bytesMax'>;

@@ -55,7 +55,7 @@ export async function runSlowWorld(
     disk: { baseMs: 0.1, jitterMs: 0 },
     // On a slow disk, the many small writes would outrun the making of small segments.
     segmentBytes: (slowness === 'disks' ? 8 : 1) * 1024 * 1024,
-    keepsCommandsWhole: slowness === 'disks',
+    keepsCommandsWhole: true,
     compaction: { entriesMax, bytesMax: LOG_BYTES_MAX },
     skewMax: 0,
   };
