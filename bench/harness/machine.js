@@ -64,6 +64,11 @@ async function cpuPercent(members, seconds) {
   return (100 * Math.max(...usedNs)) / elapsedNs;
 }
 
+/** The CPU time of the members' living threads, which has no steps. @param {Member[]} members */
+export function threadsCpuMs(members) {
+  return sum(members.flatMap(threadsOf).map(([, ns]) => ns / 1e6));
+}
+
 /** @param {Member} member @returns {[id: string, cpuNs: number][]} */
 function threadsOf({ pid }) {
   return fs.readdirSync(`/proc/${pid}/task`).flatMap((id) => {

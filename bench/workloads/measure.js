@@ -1,0 +1,48 @@
+/** Measures one row on one side. */
+import { memberOf, startMember } from '../harness/clusters.js';
+import { post } from '../harness/etcd-api.js';
+import { median, sleep, until } from '../harness/loops.js';
+import { countCpu, threadsCpuMs } from '../harness/machine.js';
+
+/** @import { Side } from './side.js' */
+
+/** The CPU time of its members for each idle millisecond. @param {Side} side */
+export async function idleShareOf({ cluster: { members } }) {
+  const shares = [];
+  while (shares.length < 5) {
+    const [beforeMs, startMs] = [threadsCpuMs(members), performance.now()];
+    await sleep(200);
+    shares.push((threadsCpuMs(members) - beforeMs) / (performance.now() - startMs));
+  }
+  return median(shares);
+}
+
+/**
+ * A row that writes also pays for the flush after it.
+ * @param {Side} side @param {{ name: string, writes: boolean, idleShare: number }} row
+ */
+export async function measure(side, { name, writes, idleShare }) {
+  await side.ask(`prepare ${name}`);
+  if (writes) await sleep(side.flushMs);
+  const { members } = side.cluster;
+  const victim = name === 'restart' ? memberOf(side.cluster, side.followerAt) : null;
+  await victim?.member.kill();
+  const counted = countCpu(members.filter((member) => member !== victim?.member));
+  const startMs = performance.now();
+  const { ops, p50, p99 } = await (victim === null ? side.ask('run') : restart(victim));
+  const durationMs = performance.now() - startMs;
+  if (writes) await sleep(side.flushMs);
+  const ofVictim = victim === null ? 0 : threadsCpuMs([victim.member]);
+  const cpuMs = counted().cpuMs + ofVictim - idleShare * (performance.now() - startMs);
+  return { cpuUs: (1_000 * cpuMs) / ops, p50: p50 ?? durationMs, p99: p99 ?? durationMs };
+}
+
+/**
+ * Until the member's first linearizable read.
+ * @param {ReturnType<typeof memberOf>} victim @returns {Promise<import('./side.js').DriverAnswer>}
+ */
+async function restart({ member, url }) {
+  await startMember(member);
+  await until('a read', () => post(url, 'kv/range', { key: btoa('up') }));
+  return { ops: 1 };
+}
