@@ -134,7 +134,7 @@ export class Member {
     });
     this.bystanders = new Bystanders(this.#replica, state);
     this.#beats = new Beats(this.#replica, io.clock);
-    this.held = new HeldCommands(this.#replica, io.clock);
+    this.held = new HeldCommands({ replica: this.#replica, state, clock: io.clock });
     this.#roster = this.#openRoster();
     this.#duties = this.#openDuties();
     const parts = this.#serviceParts();
