@@ -133,7 +133,7 @@ export class WatchStream implements RequestEvents<WatchRequest> {
     const { revision } = this.#context.member.feed;
     const watcher = this.#watcher(request, report);
     this.#watchers.set(watcher.id, watcher);
-    this.#hub.add(watcher, start === 0 ? revision + 1 : start);
+    this.#hub.addResuming(watcher, start === 0 ? revision + 1 : start);
     report(null);
     this.#send({ watch_id: watcher.id, created: true }, revision);
     if (watcher.progressNotify) this.#armProgress();

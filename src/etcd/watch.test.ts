@@ -246,7 +246,7 @@ test.each(Array.from({ length: 40 }, (_, i) => i + 1))(
     for (let turn = 0; turn < 2_000; turn++) {
       drain(0);
       drain(1);
-      world.clock.advance(0);
+      world.clock.advance(1);
     }
     for (const { stream, id, from, range } of watchers) {
       const [first, end] = range;
@@ -295,6 +295,25 @@ test('watchers that resume together share their reads of the history', () => {
   world.clock.advance(0);
   expect(stream.take().flatMap(({ events }) => events)).toHaveLength(200);
   expect(changes).toHaveBeenCalledTimes(1);
+});
+
+test('so do those that resume one by one, and each gets its events once', () => {
+  const world = new WatchWorld();
+  const { stream, create } = open(world);
+  for (let n = 0; n < 3_000; n++) world.apply(put(`k${n % 30}`));
+  const changes = vi.spyOn(world.context.member.feed, 'changes');
+  for (let n = 0; n < 30; n++) {
+    create({ key: utf8Bytes(`k${n}`), start_revision: 1 });
+    for (let turn = 0; turn < 2; turn++) world.clock.step(world.clock.nowMs());
+  }
+  world.clock.advance(100);
+  const responses = stream.take();
+  for (let n = 0; n < 30; n++) {
+    const expected = Array.from({ length: 100 }, (_, at) => `PUT k${n}@${2 + n + 30 * at}`);
+    expect(eventsIn(responses, n)).toEqual(expected);
+  }
+  expect(changes.mock.calls.length).toBeLessThan(20);
+  expect(world.hub.isIdle).toBe(true);
 });
 
 test('of two watchers of a key, only the one that asked gets the previous value', () => {

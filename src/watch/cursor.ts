@@ -42,11 +42,12 @@ export interface WatcherCounts {
  * - `live`: it has all changes up to the hub's revision, even if `next` is lower.
  * - `lagging`: it needs older changes.
  * - `blocked`: it needs older changes, but its client has to read first.
+ * - `joining`: it needs older changes, and waits for others that do.
  */
 export interface Cursor {
   readonly follower: Follower;
   readonly range: KeyRange;
-  state: 'live' | 'lagging' | 'blocked' | 'removed';
+  state: 'live' | 'lagging' | 'blocked' | 'joining' | 'removed';
   /** It wants no change below this revision. */
   next: number;
   /** The first change that it needs within `next`. Above 0, it is never live. */

@@ -71,6 +71,7 @@ export class WatchHub {
   /** In round-robin order. */
   readonly #lagging = new Set<Cursor>();
   readonly #blocked = new Set<Cursor>();
+  readonly #joining = new Set<Cursor>();
   #afterTurn = new Set<() => void>();
   /** The number of followers that want previous values. */
   #prevKvs = 0;
@@ -90,6 +91,7 @@ export class WatchHub {
   #mayResume = false;
   #later: Timer | null = null;
   #rest: Timer | null = null;
+  #join: Timer | null = null;
   /** Null while the hub has no reason to read the history. */
   #unsubscribe: (() => void) | null = null;
 
@@ -116,6 +118,22 @@ export class WatchHub {
     if (follower.prevKv) this.#prevKvs++;
     this.#moveTo(cursor, from, sub);
     if (cursor.state === 'lagging') this.#schedule();
+  }
+
+  /**
+   * The same for a watcher that resumes. After a failure they come one by one, and each would read
+   * the history alone. So while one does, those that are far behind wait briefly for each other.
+   */
+  addResuming(follower: Follower, from: number): void {
+    const isBusy = this.#lagging.size > 0 || this.#joining.size > 0;
+    this.add(follower, from);
+    if (!isBusy || this.#revision - from < this.limits.pageChangesMax) return;
+    this.#become(this.#cursors.get(follower) as Cursor, 'joining');
+    this.#join ??= this.clock.setTimer(this.limits.joinMs, () => {
+      this.#join = null;
+      for (const cursor of this.#joining) this.#moveTo(cursor, cursor.next);
+      this.#schedule();
+    });
   }
 
   /** Safe to call twice. */
@@ -178,7 +196,7 @@ export class WatchHub {
 
   /** True if all followers have got all their changes. */
   get isIdle(): boolean {
-    return this.#lagging.size === 0 && this.#blocked.size === 0 && !this.hasNews;
+    return this.#lagging.size + this.#blocked.size + this.#joining.size === 0 && !this.hasNews;
   }
 
   /** True if the follower has got all its changes up to the newest revision. */
@@ -242,6 +260,8 @@ export class WatchHub {
     this.#backlog = null;
     this.#rest?.cancel();
     this.#rest = null;
+    this.#join?.cancel();
+    this.#join = null;
     this.#unsubscribe?.();
     this.#unsubscribe = null;
   }
@@ -465,7 +485,9 @@ export class WatchHub {
   #become(cursor: Cursor, state: Cursor['state']): void {
     if (cursor.state === 'lagging') this.#lagging.delete(cursor);
     if (cursor.state === 'blocked') this.#blocked.delete(cursor);
+    if (cursor.state === 'joining') this.#joining.delete(cursor);
     cursor.state = state;
+    if (state === 'joining') this.#joining.add(cursor);
     if (state === 'lagging') this.#lagging.add(cursor);
     if (state === 'blocked') this.#blocked.add(cursor);
   }
