@@ -92,8 +92,8 @@ class StoredEngine implements Engine {
     this.#current = this.#openView();
   }
 
-  get(table: string, key: Uint8Array): Uint8Array | null {
-    return this.#current.get(table, key);
+  get(table: string, key: Uint8Array, isBrief?: boolean): Uint8Array | null {
+    return this.#current.get(table, key, isBrief);
   }
 
   range(table: string, span: RangeSpan): Iterable<StoreEntry> {
@@ -154,6 +154,7 @@ class StoredEngine implements Engine {
     assert(this.#closing === null, 'engine is closed');
     assert(this.#busy === null, 'a commit is under way');
     let rows: Iterable<RawChange> = this.#rowsOf(changes);
+    if (options?.onEncoded !== undefined) rows = counted(rows, options.onEncoded);
     try {
       if (Array.isArray(changes)) rows = [...rows];
     } catch (damage) {
@@ -335,4 +336,13 @@ export function decodeTable(value: Uint8Array): Table | null {
   if (number === undefined || prefixBytes === undefined || freeBits === undefined) return null;
   if (value.length !== 3 || prefixBytes === 0 || freeBits > 8) return null;
   return { number, packing: { prefixBytes, freeBits } };
+}
+
+function* counted<Row>(rows: Iterable<Row>, onEnd: (count: number) => void): Generator<Row> {
+  let count = 0;
+  for (const row of rows) {
+    count++;
+    yield row;
+  }
+  onEnd(count);
 }

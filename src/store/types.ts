@@ -27,6 +27,8 @@ export interface CommitOptions {
   readonly isGentle?: boolean;
   /** The approximate number of changes. A very large commit needs less memory if it is given. */
   readonly rows?: number;
+  /** Gets the number of stored values that the commit changes. A block of rows counts as one. */
+  readonly onEncoded?: (values: number) => void;
 }
 
 /** An engine's disk usage. */
@@ -45,7 +47,7 @@ export interface EngineUsage {
  * Every read throws `StoreError` `CORRUPT` if a row fails its checksum.
  */
 export interface Engine {
-  get(table: string, key: Uint8Array): Uint8Array | null;
+  get(table: string, key: Uint8Array, isBrief?: boolean): Uint8Array | null;
   /** As `OrderedStore.range`; a commit during the iteration does not change what it yields. */
   range(table: string, span: RangeSpan): Iterable<StoreEntry>;
   count(table: string, span: KeySpan): number;
@@ -127,7 +129,7 @@ export interface Moved {
 export interface EngineView {
   /** True if a key is too long, or a value too large, for the formats of the released builds. */
   readonly hasOversizedRows: boolean;
-  get(table: string, key: Uint8Array): Uint8Array | null;
+  get(table: string, key: Uint8Array, isBrief?: boolean): Uint8Array | null;
   range(table: string, span: RangeSpan): Iterable<StoreEntry>;
   /**
    * All rows, or those after `behind`, ordered by table name (by UTF-16 code unit), then key.

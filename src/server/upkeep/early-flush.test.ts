@@ -1,5 +1,6 @@
 import { expect, test, vi } from 'vitest';
 import { ManualClock } from '../../io/testing/manual-clock.ts';
+import type { CommitOptions } from '../../store/index.ts';
 import { seededRandom } from '../../transport/testing/index.ts';
 import { EarlyFlush } from './early-flush.ts';
 
@@ -43,7 +44,34 @@ test.each([false, true])('a flush is gentle unless it follows a compaction: %s',
   };
   new EarlyFlush({ clock, random: seededRandom(1) }, state).afterApply();
   clock.advance(1_000);
-  expect(flush.mock.calls).toEqual([[expect.any(Function), { isGentle: !compacting }]]);
+  expect(flush.mock.calls).toMatchObject([[expect.any(Function), { isGentle: !compacting }]]);
+});
+
+test.each([
+  { rows: 'share 1,000 blocks', valuesMax: 1_000, flushes: 6 },
+  { rows: 'are stored one by one', valuesMax: Number.POSITIVE_INFINITY, flushes: 22 },
+])('a compaction whose rows $rows has $flushes flushes', ({ valuesMax, flushes }) => {
+  const [clock, rowBytes] = [new ManualClock(), 76];
+  let count = 0;
+  const state = {
+    unflushedBytes: 0,
+    durable: { index: 1 },
+    machine: { compacting: true },
+    flush(done: (error: null) => void, { onEncoded }: CommitOptions) {
+      count++;
+      onEncoded?.(Math.min(state.unflushedBytes / rowBytes, valuesMax));
+      state.unflushedBytes = 0;
+      done(null);
+    },
+  };
+  const early = new EarlyFlush({ clock, random: seededRandom(1) }, state);
+  for (let rows = 0; rows < 100_000; rows += 500) {
+    state.unflushedBytes += 500 * rowBytes;
+    early.afterApply();
+    clock.advance(10);
+  }
+  expect(count).toBeLessThanOrEqual(flushes);
+  expect(count).toBeGreaterThanOrEqual(flushes - 1);
 });
 
 test('members that apply the same entries seldom flush at the same time', () => {

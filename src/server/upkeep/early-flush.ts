@@ -13,6 +13,13 @@ const DELAY_MS_MIN = 250;
 const DELAY_SPREAD_MS = 500;
 /** A compaction removes rows much faster than clients write them. */
 const COMPACTING_DELAY_MS = 10;
+/**
+ * It removes them in random order, so a small flush rewrites a block for nearly each row, and the
+ * next flush does so again. Its flushes therefore grow until they write this many values.
+ */
+const COMPACTING_VALUES = 4_096;
+/** Housekeeping slows a compaction down from 2 MiB on. */
+const COMPACTING_BYTES_MAX = 1.5 * 1024 * 1024;
 
 interface FlushedState {
   readonly unflushedBytes: number;
@@ -33,6 +40,8 @@ export class EarlyFlush {
   #timer: Timer | null = null;
   /** The durable index at which a flush failed. The replica retries or stops. */
   #failedIndex: number | null = null;
+  /** Unflushed bytes at which a compaction is flushed. */
+  #compactingBytes = BYTES_MIN;
   #isClosed = false;
 
   constructor({ clock, random }: { clock: Clock; random: Random }, state: FlushedState) {
@@ -44,7 +53,8 @@ export class EarlyFlush {
   afterApply(): void {
     if (this.#timer !== null || this.#isClosed) return;
     const { unflushedBytes, durable, machine } = this.#state;
-    if (unflushedBytes < BYTES_MIN || durable.index === this.#failedIndex) return;
+    const bytesMin = machine.compacting ? this.#compactingBytes : BYTES_MIN;
+    if (unflushedBytes < bytesMin || durable.index === this.#failedIndex) return;
     const delayMs = machine.compacting
       ? COMPACTING_DELAY_MS
       : DELAY_MS_MIN + (this.#random.uint32() % DELAY_SPREAD_MS);
@@ -66,6 +76,12 @@ export class EarlyFlush {
       if (error !== null) this.#failedIndex = state.durable.index;
       this.#timer = null;
     };
-    state.flush(flushed, { isGentle: !state.machine.compacting });
+    if (!state.machine.compacting) return state.flush(flushed, { isGentle: true });
+    const { unflushedBytes } = state;
+    const onEncoded = (values: number): void => {
+      const bytes = (unflushedBytes * COMPACTING_VALUES) / Math.max(1, values);
+      this.#compactingBytes = Math.min(Math.max(BYTES_MIN, bytes), COMPACTING_BYTES_MAX);
+    };
+    state.flush(flushed, { isGentle: false, onEncoded });
   }
 }
