@@ -44,10 +44,10 @@ const keepUrls = {
   },
 };
 
-/** The package lmdb is one file for `require`, and many for `import`. */
+/** The package lmdb is one file for `require`, and many for `import`, which also needs a loader. */
 const requireLmdb = {
   name: 'require-lmdb',
-  renderChunk: (code) => code.replaceAll('import("lmdb")', 'require("lmdb")'),
+  renderChunk: (code) => code.replace(/import\(("lmdb"|"@node-rs\/crc32")\)/g, 'require($1)'),
 };
 
 /** The variable of a deferred module holds a proxy, until the first access loads the module. */

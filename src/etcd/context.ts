@@ -24,6 +24,7 @@ import {
 } from '../api/index.ts';
 import { GRPC_STATUS, type GrpcCall, GrpcError } from '../grpc/index.ts';
 import type { Clock, Pace, Random } from '../io/index.ts';
+import type { AnswerMemory } from './answer-memory.ts';
 import type { OpenState } from './database-hash.ts';
 import { errorOf, etcdError, expectAnswer } from './errors.ts';
 import type { OpenDatabase } from './file/snapshot-file.ts';
@@ -92,6 +93,7 @@ export interface EtcdContext {
   readonly pacer: Pace;
   readonly random: Random;
   readonly limits: EtcdLimits;
+  readonly answerMemory: AnswerMemory;
   /** The limits of this member's commands. */
   readonly raised: RequestLimits;
   /** Resolves with a token; rejects with a GrpcError. Default: nobody can log in. */

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { PUT_RESPONSE, RANGE_RESPONSE } from '../api/etcd/kv.ts';
-import { encodePutResponse, encodeRangeResponse } from './kv-responses.ts';
+import { encodePutResponse, encodeRangeResponse, keyValueBytes } from './kv-responses.ts';
 import { putResponse, rangeResponse } from './kv-translate.ts';
 
 const number = fc.maxSafeNat();
@@ -32,6 +32,17 @@ test('responses to Put and Range have the bytes that their tables give', () => {
       const range = { type: 'range', revision: 1, kvs, more, count } as const;
       const wanted = RANGE_RESPONSE.encode(rangeResponse(range, header));
       expect(encodeRangeResponse(range, header)).toEqual(wanted);
+    }),
+  );
+});
+
+test('the size of a key in a response is known without encoding it', () => {
+  fc.assert(
+    fc.property(keyValues, (given) => {
+      const kv = { ...given, key: Uint8Array.of(1, ...given.key) };
+      const range = { type: 'range', revision: 1, kvs: [kv], more: false, count: 0 } as const;
+      const { kvs } = rangeResponse(range, {});
+      expect(keyValueBytes(kv)).toBe(RANGE_RESPONSE.encode({ kvs: kvs ?? [] }).length);
     }),
   );
 });

@@ -33,6 +33,38 @@ export function encodeRangeResponse(
   return WRITER.finish();
 }
 
+/**
+ * Writes a part of a RangeResponse that has only keys. Nothing else may be encoded before `finish`.
+ * Keys are copied at once, except the last bytes of a part above 2 MiB.
+ */
+export const KEYS_WRITER = {
+  begin: (): void => WRITER.clear(),
+  add: writeKeyValue,
+  finish: (): Uint8Array => WRITER.finish(),
+} as const;
+
+/** The size of one key in such a part. */
+export function keyValueBytes(kv: KeyValue): number {
+  const { key, value, createRevision, modRevision, version, lease = 0n } = kv;
+  const numbers = numberBytes(createRevision) + numberBytes(modRevision) + numberBytes(version);
+  const leaseBytes =
+    lease === 0n ? 0 : 1 + Math.ceil(BigInt.asUintN(64, lease).toString(2).length / 7);
+  const valueBytes = value.length === 0 ? 0 : fieldBytes(value.length);
+  return fieldBytes(fieldBytes(key.length) + numbers + valueBytes + leaseBytes);
+}
+
+/** Encoded size of a field with `length` payload bytes and a field number below 16. */
+export function fieldBytes(length: number): number {
+  return (numberBytes(length) || 2) + length;
+}
+
+function numberBytes(value: number): number {
+  if (value === 0) return 0;
+  let bytes = 2;
+  for (let rest = value; rest >= 0x80; rest = Math.floor(rest / 0x80)) bytes++;
+  return bytes;
+}
+
 function beginWith(header: Partial<ResponseHeader>): void {
   const { cluster_id: clusterId = 0n, member_id: memberId = 0n } = header;
   WRITER.clear();

@@ -13,10 +13,12 @@ export const ETCD_LIMITS = {
   progressRequestsMax: 1_000,
   /** Unread answer bytes of a watching client. Above this, its watchers pause. */
   watchUnreadBytesMax: 128 * 1024,
-  /** Larger read answers are built piece by piece while they are sent. */
+  /** Larger read answers are sent piece by piece. */
   heldAnswerBytesMax: 256 * 1024,
-  /** Key and value bytes per page of such a read. A single pair may exceed it. */
-  readPageBytesMax: 32 * 1024,
+  /** Keys that all reads may hold encoded. Any others are read again while they are sent. */
+  answerMemoryBytesMax: 32 * 1024 * 1024,
+  /** Bytes per page of a read, with a charge for each key. A single pair may exceed it. */
+  readPageBytesMax: 128 * 1024,
   /** Keys that a sorted read may hold at a time. With a limit, it holds twice that many. */
   sortedKeysMax: 2_000_000,
   /** Total attempts for a read that compactions interrupt before it answers. */

@@ -1,12 +1,12 @@
-import type { KeyValueMessage } from '../api/etcd/common.ts';
-import { RANGE_RESPONSE } from '../api/etcd/kv.ts';
+import type { KeyValue } from '../api/index.ts';
 import type { MessageSource } from '../grpc/index.ts';
-import type { Draft } from '../lib/index.ts';
-import { concatBytes } from '../lib/index.ts';
+import { concatBytes, EMPTY_BYTES } from '../lib/index.ts';
+import type { HeldAnswer } from './answer-memory.ts';
 import type { EtcdContext } from './context.ts';
 import { errorOf, etcdError } from './errors.ts';
 import type { ChangeId } from './file/state-rows.ts';
-import { fieldBytes, type RangePlan } from './range-plan.ts';
+import { fieldBytes, KEYS_WRITER } from './kv-responses.ts';
+import { LOOK_BYTES, type RangePlan } from './range-plan.ts';
 
 /**
  * The parts of a message: encoded bytes, and plans that stand in for `RangeResponse.kvs`. Protobuf
@@ -35,75 +35,92 @@ function lengthOf(parts: Parts): number {
 }
 
 /**
- * Builds the message from the history on demand. A piece holds whole keys. Encoded parts join the
- * keys before them, because Kubernetes stops reading a RangeStream at the last key of its page.
+ * Gives out the encoded keys of its plans, and builds the others from the history on demand. A
+ * piece holds whole keys. Encoded parts join the keys before them, because Kubernetes stops reading
+ * a RangeStream at the last key of its page.
  */
 export class PlannedMessage implements MessageSource {
   readonly length: number;
   readonly #context: EtcdContext;
   readonly #parts: Parts;
+  readonly #held: HeldAnswer;
   #part = 0;
   /** The next change of the present part. */
   #change = 0;
 
-  constructor(context: EtcdContext, parts: Parts) {
+  constructor(context: EtcdContext, parts: Parts, held: HeldAnswer) {
     this.#context = context;
     this.#parts = parts;
+    this.#held = held;
     this.length = lengthOf(parts);
   }
 
   next(): Uint8Array {
+    return joined(this.#nextPieces());
+  }
+
+  /** The whole message, in the place of `next`. */
+  whole(): Uint8Array {
     const pieces: Uint8Array[] = [];
-    let bytesLeft = this.#context.limits.readPageBytesMax;
-    for (;;) {
-      const part = this.#parts[this.#part];
-      if (part === undefined || (bytesLeft <= 0 && 'changes' in part)) break;
-      const piece = 'changes' in part ? this.#keys(part, bytesLeft) : part;
-      pieces.push(piece);
-      bytesLeft -= piece.length;
-      if ('changes' in part && this.#change < part.changes.length) break;
-      this.#part++;
-      this.#change = 0;
+    while (this.#part < this.#parts.length) {
+      for (const piece of this.#nextPieces()) pieces.push(piece);
     }
-    return pieces.length === 1 ? (pieces[0] as Uint8Array) : concatBytes(pieces);
+    return joined(pieces);
   }
 
   later(proceed: () => void): void {
     this.#context.pacer.schedule('awaited', proceed);
   }
 
-  close(): void {}
+  close(): void {
+    this.#held.release();
+  }
+
+  #nextPieces(): Uint8Array[] {
+    const pieces: Uint8Array[] = [];
+    let bytesLeft = this.#context.limits.readPageBytesMax;
+    for (;;) {
+      const part = this.#parts[this.#part];
+      if (part === undefined || (bytesLeft <= 0 && 'changes' in part)) return pieces;
+      const piece = 'changes' in part ? this.#keys(part, bytesLeft) : part;
+      pieces.push(piece);
+      bytesLeft -= piece.length;
+      const hasRest = 'changes' in part && part.pieces.length + part.changes.length > this.#change;
+      if (hasRest) return pieces;
+      this.#part++;
+      this.#change = 0;
+    }
+  }
 
   /** The next keys of a plan, at least one if there are any. */
-  #keys({ changes, keysOnly }: RangePlan, bytesMax: number): Uint8Array {
-    const kvs: Draft<KeyValueMessage>[] = [];
+  #keys({ pieces, changes, keysOnly }: RangePlan, bytesMax: number): Uint8Array {
+    const piece = pieces.shift();
+    this.#held.release(piece?.length ?? 0);
+    if (piece !== undefined) return piece;
+    KEYS_WRITER.begin();
     let bytesLeft = bytesMax;
     while (bytesLeft > 0 && this.#change < changes.length) {
       const kv = this.#key(changes.at(this.#change++), keysOnly);
-      kvs.push(kv);
-      bytesLeft -= (kv.value?.length ?? 0) + Math.max(KEY_BYTES, kv.key?.length ?? 0);
+      KEYS_WRITER.add(kv);
+      bytesLeft -= LOOK_BYTES + kv.key.length + kv.value.length;
     }
-    return RANGE_RESPONSE.encode({ kvs });
+    return KEYS_WRITER.finish();
   }
 
-  #key(by: ChangeId, keysOnly: boolean): Draft<KeyValueMessage> {
+  #key(by: ChangeId, keysOnly: boolean): KeyValue {
     const rows = this.#context.member.rows();
     if (rows === null) throw errorOf({ code: 'STOPPING', message: '' });
     const change = rows.changeOf(by);
     if (change === null || change.after === null) throw OVERTAKEN;
-    const { createRevision, version, lease, value } = change.after;
-    return {
-      key: change.key,
-      create_revision: createRevision,
-      mod_revision: by.revision,
-      version,
-      lease: lease ?? 0n,
-      ...(keysOnly ? {} : { value }),
-    };
+    const { createRevision, version, lease } = change.after;
+    const value = keysOnly ? EMPTY_BYTES : change.after.value;
+    const kv = { key: change.key, value, createRevision, modRevision: by.revision, version };
+    return lease === null ? kv : { ...kv, lease };
   }
 }
 
-/** Least cost of a key in a piece, besides its value, in bytes. */
-const KEY_BYTES = 512;
+function joined(pieces: readonly Uint8Array[]): Uint8Array {
+  return pieces.length === 1 ? (pieces[0] as Uint8Array) : concatBytes(pieces);
+}
 
 export const OVERTAKEN = etcdError('UNAVAILABLE', 'the answer was compacted before it was read');

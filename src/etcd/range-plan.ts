@@ -1,19 +1,24 @@
-import { KEY_VALUE } from '../api/etcd/common.ts';
 import { isInBounds, keyAfter, type Range, type RangeOrder } from '../api/index.ts';
 import type { Work } from '../io/index.ts';
-import { compareBytes, sortInSteps } from '../lib/index.ts';
+import { compareBytes, EMPTY_BYTES, sortInSteps } from '../lib/index.ts';
+import type { HeldAnswer } from './answer-memory.ts';
 import type { EtcdContext } from './context.ts';
 import { errorOf, etcdError } from './errors.ts';
 import { ChangeList } from './file/change-list.ts';
-import type { Change, ChangeId, PastCounts, StateRows } from './file/state-rows.ts';
+import type { ChangeId, KeyVersion, PastCounts, StateRows } from './file/state-rows.ts';
+import { KEYS_WRITER, keyValueBytes } from './kv-responses.ts';
 
 /*
- * Plans the answer to a large range over several turns. The plan lists each key's last change at
- * one revision, and the total size. It needs little memory. It stays valid during writes, because
- * the history at a fixed revision does not change.
+ * Plans the answer to a range, in one pass over its keys. A message begins with its length, so all
+ * keys must be found before the first is sent. They are encoded at once, while the member has
+ * memory for that. Of the others the plan keeps only the last change, to read them again later.
+ * A plan may take many turns, because the history at a fixed revision does not change.
  */
 
 export interface RangePlan {
+  /** The first keys, encoded. The answer holds their memory. */
+  readonly pieces: Uint8Array[];
+  /** The keys after those. */
   readonly changes: ChangeList;
   readonly keysOnly: boolean;
   /** Size of the answer's keys and values, including tags and lengths. */
@@ -27,10 +32,11 @@ export interface PlanOptions {
   readonly revision: number;
   /** Number of keys in the range, if already known. */
   readonly count: number | null;
+  readonly held: HeldAnswer;
 }
 
-/** Least cost of reading a key in a page, in bytes. */
-const LOOK_BYTES = 512;
+/** Cost of reading a key in a page, beside its bytes. */
+export const LOOK_BYTES = 512;
 /** Rows that a turn may read to derive the count. */
 const COUNT_STEPS_MAX = 256;
 /** Values are sorted by a prefix of this length. Only ties are read again. */
@@ -48,18 +54,10 @@ interface Found {
 }
 
 /**
- * Null when the revision was compacted meanwhile.
- * @throws GrpcError (rejects) when the member is closed.
+ * Null when the revision was compacted meanwhile. A small range needs no pause.
+ * @throws GrpcError when the member is closed.
  */
-export function planRange(
-  context: EtcdContext,
-  range: Range,
-  options: PlanOptions,
-): Promise<RangePlan | null> {
-  return context.pacer.run('awaited', planning(context, range, options));
-}
-
-function* planning(
+export function* planRange(
   { member, limits }: EtcdContext,
   range: Range,
   options: PlanOptions,
@@ -75,6 +73,11 @@ function* planning(
     if (step.done === true) return step.value;
     yield;
   }
+}
+
+/** True if the answer has the order of the scan. */
+export function isAscending({ order }: Range): boolean {
+  return order === undefined || (order.target === 'key' && !order.descending);
 }
 
 interface SearchParts extends Pick<EtcdContext, 'member' | 'limits'> {
@@ -93,6 +96,9 @@ class Search {
   #matches = 0;
   /** Those that a sort may still bring into the answer. */
   #unsorted: Found[] = [];
+  /** Those in the answer. */
+  #taken = 0;
+  readonly #pieces: Uint8Array[] = [];
   readonly #changes = new ChangeList();
   #bytes = 0;
   #from: Uint8Array | null;
@@ -106,11 +112,10 @@ class Search {
     this.#range = range;
     this.#options = options;
     this.#total = options.count;
-    const isSorted = order !== undefined && (order.target !== 'key' || order.descending);
-    this.#order = isSorted ? order : null;
-    const isWhole = limit === null || isSorted;
+    this.#order = isAscending(range) ? null : (order ?? null);
+    const isWhole = limit === null || this.#order !== null;
     this.#neededMax = countOnly ? 0 : isWhole ? Number.MAX_SAFE_INTEGER : limit + 1;
-    this.#from = range.range.from;
+    this.#from = options.count === 0 ? null : range.range.from;
   }
 
   *run({ rows, member, limits }: SearchParts): Work<RangePlan> {
@@ -119,42 +124,38 @@ class Search {
       member.pastCounts().prepareBriefly(this.#range.range, this.#options.revision);
     }
     while (this.#from !== null) {
+      KEYS_WRITER.begin();
       this.#look(rows(), limits.readPageBytesMax);
+      const piece = KEYS_WRITER.finish();
+      if (piece.length > 0) this.#pieces.push(piece);
       this.#shareCount(member.pastCounts());
-      yield;
+      if (this.#from !== null) yield;
       if (limit !== null && this.#unsorted.length > 2 * limit) yield* this.#sort(rows);
       if (this.#unsorted.length > limits.sortedKeysMax) {
         const said = `more than ${limits.sortedKeysMax} keys to sort`;
         throw etcdError('RESOURCE_EXHAUSTED', `${said}: set a limit of at most half as many`);
       }
     }
-    yield* this.#sort(rows);
-    for (const found of this.#unsorted) {
-      this.#take(found);
-      if (this.#changes.length % STEP_MOVES === 0) yield;
-    }
-    const more = this.#changes.length < this.#matches;
+    if (this.#order !== null) yield* this.#takeSorted(rows);
+    const more = this.#taken < this.#matches;
     const count = this.#total ?? this.#count;
-    return { changes: this.#changes, keysOnly, bytes: this.#bytes, more, count };
+    const keys = { pieces: this.#pieces, changes: this.#changes };
+    return { ...keys, keysOnly, bytes: this.#bytes, more, count };
   }
 
-  /** Looks at the next keys. */
+  /** Looks at the next keys. A large value is the last one that it reads. */
   #look(rows: StateRows, bytesMax: number): void {
     const { range, bounds } = this.#range;
-    const { revision } = this.#options;
     let bytesLeft = bytesMax;
     const from = this.#from ?? range.from;
     this.#from = null;
-    for (const { key, by } of rows.keysAt({ from, to: range.to }, revision)) {
-      if (by !== null) this.#count++;
-      bytesLeft -= Math.max(LOOK_BYTES, key.length);
+    for (const { key, row } of rows.keysAt({ from, to: range.to }, this.#options.revision)) {
+      if (row !== null) this.#count++;
+      bytesLeft -= LOOK_BYTES + key.length;
       if (this.#matches >= this.#neededMax) {
         if (this.#total !== null) return;
-      } else if (by !== null) {
-        const change = changeAt(rows, by);
-        const revisions = { modRevision: by.revision, createRevision: change.after.createRevision };
-        if (isInBounds(revisions, bounds)) this.#match(by, change);
-        bytesLeft -= change.after.value.length;
+      } else if (row !== null && isInBounds(row, bounds)) {
+        bytesLeft -= this.#match(key, row, rows);
       }
       if (bytesLeft > 0) continue;
       this.#from = keyAfter(key);
@@ -171,17 +172,42 @@ class Search {
     else this.#total = counts.count(range, { revision, stepsMax: COUNT_STEPS_MAX });
   }
 
-  #match(by: ChangeId, change: LiveChange): void {
-    const bytes = fieldBytes(keyValueBytes(by, change, this.#range.keysOnly));
+  /** Returns the size of the value that it has read. */
+  #match(key: Uint8Array, row: KeyVersion, rows: StateRows): number {
+    const { keysOnly, limit } = this.#range;
+    const order = this.#order;
     const place = this.#matches++;
-    if (this.#order === null) this.#take({ by, bytes });
-    else this.#unsorted.push({ by, bytes, rank: rankOf(by, change, this.#order) ?? place });
+    if (order === null && place === limit) return 0;
+    const { createRevision, modRevision, version, lease } = row;
+    const by = { revision: modRevision, sub: row.modSub };
+    const read = keysOnly && order?.target !== 'value' ? EMPTY_BYTES : rows.valueAt(by, true);
+    const plain = {
+      key,
+      value: keysOnly ? EMPTY_BYTES : read,
+      createRevision,
+      modRevision,
+      version,
+    };
+    const kv = lease === null ? plain : { ...plain, lease };
+    const bytes = keyValueBytes(kv);
+    if (order !== null) {
+      this.#unsorted.push({ by, bytes, rank: rankOf(row, read, order) ?? place });
+      return read.length;
+    }
+    if (this.#changes.length === 0 && this.#options.held.take(bytes)) KEYS_WRITER.add(kv);
+    else this.#changes.push(by);
+    this.#taken++;
+    this.#bytes += bytes;
+    return read.length;
   }
 
-  #take({ by, bytes }: Omit<Found, 'rank'>): void {
-    if (this.#changes.length === this.#range.limit) return;
-    this.#changes.push(by);
-    this.#bytes += bytes;
+  *#takeSorted(rows: () => StateRows): Work<void> {
+    yield* this.#sort(rows);
+    for (const { by, bytes } of this.#unsorted) {
+      this.#changes.push(by);
+      this.#bytes += bytes;
+      if (++this.#taken % STEP_MOVES === 0) yield;
+    }
   }
 
   /** Drops the keys beyond the limit. Ties stay in key order, because the sort is stable. */
@@ -194,53 +220,10 @@ class Search {
   }
 }
 
-/** A change that did not delete its key. */
-export type LiveChange = Change & { readonly after: NonNullable<Change['after']> };
-
-/**
- * Looks up a key's last change as of an uncompacted revision.
- * @throws Error if the change is missing.
- */
-export function changeAt(rows: Pick<StateRows, 'changeOf'>, id: ChangeId): LiveChange {
-  const change = rows.changeOf(id);
-  if (change === null || change.after === null) {
-    throw new Error(`change ${id.revision}.${id.sub} of an existing key is not in the history`);
-  }
-  return { ...change, after: change.after };
-}
-
-/** Encoded size of a KeyValue, computed without reading the value's bytes. */
-function keyValueBytes({ revision }: ChangeId, { key, after }: LiveChange, keysOnly: boolean) {
-  const { createRevision, version, lease, value } = after;
-  const head = KEY_VALUE.encode({
-    key,
-    create_revision: createRevision,
-    mod_revision: revision,
-    version,
-    lease: lease ?? 0n,
-  }).length;
-  return keysOnly || value.length === 0 ? head : head + fieldBytes(value.length);
-}
-
-/** Encoded size of a field with `length` payload bytes and a field number below 16. */
-export function fieldBytes(length: number): number {
-  let bytes = 2;
-  for (let rest = length; rest >= 0x80; rest = Math.floor(rest / 0x80)) bytes++;
-  return bytes + length;
-}
-
 /** Null for the key, whose rank is its place in the scan. */
-function rankOf({ revision }: ChangeId, { after }: LiveChange, { target }: RangeOrder) {
-  switch (target) {
-    case 'key':
-      return null;
-    case 'modRevision':
-      return revision;
-    case 'value':
-      return after.value.slice(0, RANK_BYTES);
-    default:
-      return after[target];
-  }
+function rankOf(row: KeyVersion, value: Uint8Array, { target }: RangeOrder) {
+  if (target === 'key') return null;
+  return target === 'value' ? value.slice(0, RANK_BYTES) : row[target];
 }
 
 function compareRanks(a: Found, b: Found, rows: StateRows): number {
@@ -249,5 +232,5 @@ function compareRanks(a: Found, b: Found, rows: StateRows): number {
   }
   const order = compareBytes(a.rank, b.rank);
   if (order !== 0 || a.rank.length < RANK_BYTES) return order;
-  return compareBytes(changeAt(rows, a.by).after.value, changeAt(rows, b.by).after.value);
+  return compareBytes(rows.valueAt(a.by), rows.valueAt(b.by));
 }

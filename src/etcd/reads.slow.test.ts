@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import {
   RANGE_REQUEST,
   RANGE_RESPONSE,
@@ -8,13 +8,17 @@ import {
   TXN_REQUEST,
   TXN_RESPONSE,
   type TxnRequest,
+  type TxnResponse,
 } from '../api/etcd/kv.ts';
 import type { Operation, Query } from '../api/index.ts';
 import type { GrpcCall, MessageSource, UnaryHandler } from '../grpc/index.ts';
 import type { Draft, MessageType } from '../lib/index.ts';
 import { concatBytes, Prng, utf8Bytes } from '../lib/index.ts';
-import type { EtcdContext } from './context.ts';
+import { type EtcdContext, headerOf } from './context.ts';
+import { expectAnswer } from './errors.ts';
+import { encodeRangeResponse } from './kv-responses.ts';
 import { KV } from './kv-service.ts';
+import { rangeOf, txnOf, txnResponse } from './kv-translate.ts';
 import type { EtcdLimits } from './limits.ts';
 import { type EtcdScope, etcdScopes } from './scope.ts';
 import { TestStream, WatchWorld } from './testing/world.ts';
@@ -24,12 +28,31 @@ import { TestStream, WatchWorld } from './testing/world.ts';
 const CALL = { metadata: () => null } as Partial<GrpcCall> as GrpcCall;
 const EVERYTHING = { key: Uint8Array.of(0), range_end: Uint8Array.of(0) };
 
-/** Answers above 300 bytes are made in pieces of a few keys. */
-const SMALL: Partial<EtcdLimits> = { heldAnswerBytesMax: 300, readPageBytesMax: 1500 };
+/** Answers above 300 bytes are made in pieces of a few keys, and most keys are read twice. */
+const SMALL = { heldAnswerBytesMax: 300, readPageBytesMax: 1500, answerMemoryBytesMax: 1_000 };
 
 class ReadWorld extends WatchWorld {
   /** Called between the turns in which an answer is made and read. */
   onTurn: () => void = () => {};
+  readonly memory = { freeBytes: SMALL.answerMemoryBytesMax };
+
+  /** The state machine's own answer. */
+  expectedRange(draft: Draft<RangeRequest>): RangeResponse {
+    const query = rangeOf(RANGE_REQUEST.decode(RANGE_REQUEST.encode(draft)));
+    const result = expectAnswer<'range'>(
+      this.machine.query({ serializable: true, query }),
+      'range',
+    );
+    const header = headerOf(this.context, result.revision);
+    return RANGE_RESPONSE.decode(encodeRangeResponse(result, header));
+  }
+
+  expectedTxn(draft: Draft<TxnRequest>): TxnResponse {
+    const query = txnOf(TXN_REQUEST.decode(TXN_REQUEST.encode(draft)));
+    const result = expectAnswer<'txn'>(this.machine.query({ serializable: true, query }), 'txn');
+    const header = headerOf(this.context, result.revision);
+    return TXN_RESPONSE.decode(TXN_RESPONSE.encode(txnResponse(result, header)));
+  }
 
   /** The answer, made at once or in pieces. */
   async call<Request, Response>(
@@ -70,6 +93,7 @@ class ReadWorld extends WatchWorld {
       ...this.context,
       member: Object.assign(Object.create(this.context.member), { service }),
       limits: { ...this.context.limits, ...limits },
+      ...(limits.answerMemoryBytesMax !== undefined && { answerMemory: this.memory }),
     };
   }
 
@@ -112,6 +136,7 @@ class ReadWorld extends WatchWorld {
       expect(pieces.at(-1)?.length).toBeGreaterThan(0);
       await new Promise((resolve) => setImmediate(resolve));
     }
+    source.close();
     const message = concatBytes(pieces);
     expect(message.length).toBe(source.length);
     return message;
@@ -151,8 +176,8 @@ function randomRange(prng: Prng, revision: number): Draft<RangeRequest> {
     ...(prng.chance(0.3) ? { key: utf8Bytes(`k${prng.below(60)}`) } : {}),
     limit: maybe(0.4, 1 + prng.below(50)),
     revision: maybe(0.3, revision - prng.below(40)),
-    sort_order: prng.below(3),
-    sort_target: prng.below(5),
+    sort_order: maybe(0.6, prng.below(3)),
+    sort_target: maybe(0.6, prng.below(5)),
     keys_only: prng.chance(0.2),
     count_only: prng.chance(0.05),
     min_mod_revision: maybe(0.1, revision - 50),
@@ -168,10 +193,12 @@ test('a range in pieces is the range of one state, whatever is written meanwhile
   for (let round = 0; round < 60; round++) {
     const world = filled(prng);
     const request = randomRange(prng, world.machine.revision);
-    const expected = await world.call('Range', RANGE, { request });
+    const expected = world.expectedRange(request);
+    expect(await world.call('Range', RANGE, { request }), `seed ${seed}`).toEqual(expected);
     world.onTurn = () => world.apply(randomOperation(prng));
     const answer = await world.call('Range', RANGE, { request, limits: SMALL });
     expect(answer, `seed ${seed}, round ${round}`).toEqual(expected);
+    expect(world.memory.freeBytes).toBe(SMALL.answerMemoryBytesMax);
   }
 });
 
@@ -186,10 +213,12 @@ test('so is that of a transaction, with all ranges of one state', async () => {
     const compare = [{ ...EVERYTHING, target: 2, result: 1, mod_revision: prng.below(2) * 1000 }];
     const success = [range(), { request_txn: { ...inner, compare } }, range()];
     const request: Draft<TxnRequest> = { compare, success, failure: [range(), range()] };
-    const expected = await world.call('Txn', TXN, { request });
+    const expected = world.expectedTxn(request);
+    expect(await world.call('Txn', TXN, { request }), `seed ${seed}`).toEqual(expected);
     world.onTurn = () => world.apply(randomOperation(prng));
     const answer = await world.call('Txn', TXN, { request, limits: SMALL });
     expect(answer, `seed ${seed}, round ${round}`).toEqual(expected);
+    expect(world.memory.freeBytes).toBe(SMALL.answerMemoryBytesMax);
   }
 });
 
@@ -217,6 +246,7 @@ test('a range at a revision that is compacted meanwhile is refused as compacted'
   const request = { ...EVERYTHING, revision: revision - 1 };
   const answer = world.call('Range', RANGE, { request, limits: SMALL });
   await expect(answer).rejects.toThrow('etcdserver: mvcc: required revision has been compacted');
+  expect(world.memory.freeBytes).toBe(SMALL.answerMemoryBytesMax);
 });
 
 test('large pages of a past revision have exact counts, without a scan of the rest', async () => {
@@ -246,7 +276,7 @@ test('the chunks of a stream add up to the range, and only the last has the tota
   for (let round = 0; round < 40; round++) {
     const world = filled(prng);
     const request = randomRange(prng, world.machine.revision);
-    const expected = await world.call('Range', RANGE, { request });
+    const expected = world.expectedRange(request);
     world.onTurn = () => world.apply(randomOperation(prng));
     const chunks = await world.stream(request).rest();
     const kvs = chunks.flatMap((chunk) => chunk.kvs);
@@ -276,6 +306,7 @@ test('a stream that nobody reads is ended, unless its client has left', async ()
   world.clock.advance(60_000);
   expect(stalled.out.ended?.message).toContain('the client does not read');
   expect(left.out.ended).toBeUndefined();
+  expect(world.memory.freeBytes).toBe(SMALL.answerMemoryBytesMax);
 });
 
 test('a sort of too many keys is refused, unless a limit lets it drop most of them', async () => {
@@ -297,4 +328,19 @@ test('a sort of too many keys is refused, unless a limit lets it drop most of th
     const whole = await world.call('Range', RANGE, { request: asked });
     expect(await world.call('Range', RANGE, { request: asked, limits })).toEqual(whole);
   }
+});
+
+test('a list reads each value once, and none for its keys alone', async () => {
+  const world = filled(new Prng(9));
+  const reads = [vi.spyOn(world.rows, 'valueAt'), vi.spyOn(world.rows, 'changeOf')];
+  const limits = { heldAnswerBytesMax: 300, readPageBytesMax: 1500 };
+  await world.call('Range', RANGE, { request: { ...EVERYTHING, keys_only: true }, limits });
+  const { count } = await world.call('Range', RANGE, { request: EVERYTHING, limits });
+  expect(reads.map(({ mock }) => mock.calls.length)).toEqual([count, 0]);
+});
+
+test('a list of a future revision is refused', async () => {
+  const world = filled(new Prng(10));
+  const request = { ...EVERYTHING, revision: world.machine.revision + 1 };
+  await expect(world.call('Range', RANGE, { request })).rejects.toThrow('is a future revision');
 });

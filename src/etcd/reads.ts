@@ -2,6 +2,7 @@ import type { ResponseHeader } from '../api/etcd/common.ts';
 import { RANGE_RESPONSE, TXN_RESPONSE } from '../api/etcd/kv.ts';
 import {
   decodeAnswer,
+  isSingleKey,
   type Range,
   type RangeResult,
   type Txn,
@@ -9,18 +10,22 @@ import {
   type TxnResult,
 } from '../api/index.ts';
 import type { GrpcReply, MessageSource } from '../grpc/index.ts';
-import type { Draft } from '../lib/index.ts';
-import { type AnswerTo, ask, type EtcdContext, headerOf } from './context.ts';
-import { errorOf, expectType } from './errors.ts';
+import type { Draft, Work } from '../lib/index.ts';
+import { HeldAnswer } from './answer-memory.ts';
+import { type AnswerTo, type EtcdContext, headerOf } from './context.ts';
+import { errorOf, expectAnswer, expectType } from './errors.ts';
 import { encodeRangeResponse } from './kv-responses.ts';
 import { innerHeader, txnResponse } from './kv-translate.ts';
 import { nested, type Parts, PlannedMessage } from './planned-message.ts';
-import { planRange, type RangePlan } from './range-plan.ts';
+import { isAscending, planRange, type RangePlan } from './range-plan.ts';
 
 /*
- * Ranges and read-only transactions. A small answer is built at once. For a large one,
- * range-plan.ts first selects the keys and the revision. Then planned-message.ts builds the answer
- * while sending it, so it may have any size.
+ * Ranges and read-only transactions. For a list, the state machine only checks the request and
+ * counts the keys, which fixes the revision. range-plan.ts then reads them, and planned-message.ts
+ * sends them in pieces, so an answer may have any size.
+ *
+ * Single keys and other orders have caches in the state machine, so it answers them itself. They
+ * take the way of lists only if that answer would be large.
  */
 
 interface ReadOptions {
@@ -34,14 +39,18 @@ interface RangeOptions extends ReadOptions {
   readonly isHeaderLast?: boolean;
 }
 
-/** Answers a range. This hot path creates no promise for a small answer. */
+type Response = Uint8Array | MessageSource;
+
+/** Answers a range. This hot path creates no promise for a single key. */
 export function readRange(context: EtcdContext, range: Range, options: RangeOptions): void {
   const { serializable, reply } = options;
+  if (isList(range)) return listRange(context, range, options);
   const answerBytesMax = context.limits.heldAnswerBytesMax;
   context.member.service.read({ serializable, answerBytesMax, query: range }, (bytes) => {
     try {
       const result = smallAnswer(bytes, 'range');
-      if (result === null) return answerLargeRange(context, range, options);
+      // The first attempt has confirmed that the state is recent enough.
+      if (result === null) return listRange(context, range, { ...options, serializable: true });
       const header = headerOf(context, result.revision);
       reply.answer(encodeRangeResponse(result, header));
     } catch (error) {
@@ -50,16 +59,19 @@ export function readRange(context: EtcdContext, range: Range, options: RangeOpti
   });
 }
 
-function answerLargeRange(context: EtcdContext, range: Range, options: RangeOptions): void {
+function listRange(context: EtcdContext, range: Range, options: RangeOptions): void {
   const { reply, isHeaderLast = false } = options;
-  const plan = async (): Promise<Parts | null> => {
-    const parts = await planLargeRange(context, range);
-    if (parts === null || !isHeaderLast) return parts;
-    const [header, keys, totals] = parts;
-    return [keys, header, totals];
-  };
-  planned(context, plan).then(
-    (message) => reply.answerFrom(message),
+  function* plan({ revision, count }: RangeResult, held: HeldAnswer): Work<Parts | null> {
+    if ((range.revision ?? 0) > revision) throw errorOf({ code: 'FUTURE_REVISION', message: '' });
+    // Planning derives the count at a past revision from the current one.
+    const at = { revision, count: (range.revision ?? revision) === revision ? count : null };
+    const header = headerOf(context, revision);
+    const parts = yield* rangeParts(context, range, { ...at, header, held });
+    return parts === null || !isHeaderLast ? parts : [parts[1], parts[0], parts[2]];
+  }
+  planned(context, countOf({ ...range, revision: null }), { ...options, plan }).then(
+    (message) =>
+      message instanceof Uint8Array ? reply.answer(message) : reply.answerFrom(message),
     (error: unknown) => reply.fail(error),
   );
 }
@@ -69,14 +81,41 @@ export async function readTxn(
   context: EtcdContext,
   txn: Txn,
   { serializable }: ReadOptions,
-): Promise<Uint8Array | MessageSource> {
-  const answerBytesMax = context.limits.heldAnswerBytesMax;
-  const bytes = await new Promise<Uint8Array>((resolve) => {
-    context.member.service.read({ serializable, answerBytesMax, query: txn }, resolve);
+): Promise<Response> {
+  const lists = hasList(txn);
+  if (!lists) {
+    const answerBytesMax = context.limits.heldAnswerBytesMax;
+    const bytes = await new Promise<Uint8Array>((resolve) => {
+      context.member.service.read({ serializable, answerBytesMax, query: txn }, resolve);
+    });
+    const result = smallAnswer(bytes, 'txn');
+    if (result !== null) {
+      return TXN_RESPONSE.encode(txnResponse(result, headerOf(context, result.revision)));
+    }
+  }
+  // A count-only copy of the transaction determines the branch and the revision.
+  return await planned(context, countsOf(txn), {
+    serializable: serializable || !lists,
+    plan: (result, held) =>
+      txnParts(context, txn, { result, header: headerOf(context, result.revision), held }),
   });
-  const result = smallAnswer(bytes, 'txn');
-  if (result === null) return planned(context, () => planLargeTxn(context, txn));
-  return TXN_RESPONSE.encode(txnResponse(result, headerOf(context, result.revision)));
+}
+
+function isList(range: Range): boolean {
+  return !isSingleKey(range.range) && !range.countOnly && isAscending(range);
+}
+
+/** True if it has a list, and no order that only the state machine finds quickly. */
+function hasList(txn: Txn): boolean {
+  const ranges = rangesOf(txn);
+  return ranges.some(isList) && ranges.every(isAscending);
+}
+
+function rangesOf({ success, failure }: Txn): Range[] {
+  return [...success, ...failure].flatMap((operation) => {
+    if (operation.type === 'txn') return rangesOf(operation);
+    return operation.type === 'range' ? [operation] : [];
+  });
 }
 
 /**
@@ -89,62 +128,79 @@ function smallAnswer<T extends 'range' | 'txn'>(bytes: Uint8Array, type: T): Ans
   return expectType<T>(answer, type);
 }
 
-/** Retries planning while it returns null, which means that a compaction interrupted it. */
-async function planned(
+interface PlanningOptions<Counted> extends ReadOptions {
+  /** Null if a compaction has interrupted it. */
+  readonly plan: (counted: Counted, held: HeldAnswer) => Work<Parts | null>;
+}
+
+/** Asks for the counts, and plans the answer at their revision. */
+async function planned<Type extends 'range' | 'txn'>(
   context: EtcdContext,
-  plan: () => Promise<Parts | null>,
-): Promise<MessageSource> {
-  for (let attempt = 0; attempt < context.limits.readAttemptsMax; attempt++) {
-    const parts = await plan();
-    if (parts !== null) return new PlannedMessage(context, parts);
+  counts: (Range | Txn) & { readonly type: Type },
+  { serializable, plan }: PlanningOptions<AnswerTo<Type>>,
+): Promise<Response> {
+  const { limits, pacer, answerMemory } = context;
+  for (let attempt = 0; attempt < limits.readAttemptsMax; attempt++) {
+    const held = new HeldAnswer(answerMemory);
+    let source: PlannedMessage | null = null;
+    try {
+      const query = { serializable: serializable || attempt > 0, query: counts };
+      const parts = await new Promise<Parts | null>((resolve, reject) => {
+        // The first step runs in the callback, where the member limits the time for reads.
+        context.member.service.read(query, (answer) => {
+          try {
+            const work = plan(expectAnswer<Type>(answer, counts.type), held);
+            const step = work.next();
+            resolve(step.done === true ? step.value : pacer.run('awaited', work));
+          } catch (error) {
+            reject(error);
+          }
+        });
+      });
+      if (parts === null) continue;
+      const message = new PlannedMessage(context, parts, held);
+      if (message.length <= limits.heldAnswerBytesMax) return message.whole();
+      source = message;
+      return source;
+    } finally {
+      if (source === null) held.release();
+    }
   }
   throw errorOf({ code: 'REQUEST_TIMEOUT', message: '' });
 }
 
-/** Reads locally, because the first attempt confirmed that the state is recent enough. */
-async function planLargeRange(context: EtcdContext, range: Range): Promise<RangeParts | null> {
-  // Current keys are counted up front. Planning derives the count at a past revision from that.
-  const current = await ask(context, countOf({ ...range, revision: null }), { serializable: true });
-  const { revision } = current;
-  const count = range.revision === null ? current.count : null;
-  return rangeParts(context, range, { revision, count, header: headerOf(context, revision) });
-}
-
-async function planLargeTxn(context: EtcdContext, txn: Txn): Promise<Parts | null> {
-  // A count-only copy of the transaction determines the branch and the revision.
-  const result = await ask(context, countsOf(txn), { serializable: true });
-  return txnParts(context, txn, { result, header: headerOf(context, result.revision) });
-}
-
 type RangeParts = readonly [header: Uint8Array, keys: RangePlan, totals: Uint8Array];
 
-interface RangeAt extends Pick<RangeResult, 'revision'> {
-  readonly count: number | null;
+interface PartOptions {
   readonly header: Draft<ResponseHeader>;
+  readonly held: HeldAnswer;
 }
 
-/** @throws GrpcError (rejects) when the revision that was asked for is compacted. */
-async function rangeParts(
+/** @throws GrpcError when the revision that was asked for is compacted. */
+function* rangeParts(
   context: EtcdContext,
   range: Range,
-  { revision, count, header }: RangeAt,
-): Promise<RangeParts | null> {
-  const plan = await planRange(context, range, { revision: range.revision ?? revision, count });
+  options: PartOptions & { readonly revision: number; readonly count: number | null },
+): Work<RangeParts | null> {
+  const { count, header, held } = options;
+  const revision = range.revision ?? options.revision;
+  const plan = yield* planRange(context, range, { revision, count, held });
   if (plan === null && range.revision !== null) throw errorOf({ code: 'COMPACTED', message: '' });
   if (plan === null) return null;
   const { more, count: counted } = plan;
   return [RANGE_RESPONSE.encode({ header }), plan, RANGE_RESPONSE.encode({ more, count: counted })];
 }
 
-async function txnParts(
+function* txnParts(
   context: EtcdContext,
   txn: Txn,
-  { result, header }: { readonly result: TxnResult; readonly header: Draft<ResponseHeader> },
-): Promise<Parts | null> {
+  { result, header, held }: PartOptions & { readonly result: TxnResult },
+): Work<Parts | null> {
   const { succeeded, results } = result;
   const parts: Parts[number][] = [TXN_RESPONSE.encode({ header, succeeded })];
   for (const [i, operation] of (succeeded ? txn.success : txn.failure).entries()) {
-    const response = await operationParts(context, operation, results[i]);
+    if (i > 0) yield;
+    const response = yield* operationParts(context, operation, { result: results[i], held });
     if (response === null) return null;
     for (const part of nested(RESPONSES, response)) parts.push(part);
   }
@@ -156,19 +212,19 @@ const RESPONSES = 3;
 const RESPONSE_RANGE = 1;
 const RESPONSE_TXN = 4;
 
-async function operationParts(
+function* operationParts(
   context: EtcdContext,
   operation: TxnOperation,
-  result: TxnResult['results'][number] | undefined,
-): Promise<Parts | null> {
+  { result, held }: { result: TxnResult['results'][number] | undefined; held: HeldAnswer },
+): Work<Parts | null> {
   if (operation.type === 'range' && result?.type === 'range') {
     const { revision, count } = result;
     const header = innerHeader(revision);
-    const parts = await rangeParts(context, operation, { revision, count, header });
+    const parts = yield* rangeParts(context, operation, { revision, count, header, held });
     return parts === null ? null : nested(RESPONSE_RANGE, parts);
   }
   if (operation.type === 'txn' && result?.type === 'txn') {
-    const parts = await txnParts(context, operation, { result, header: {} });
+    const parts = yield* txnParts(context, operation, { result, header: {}, held });
     return parts === null ? null : nested(RESPONSE_TXN, parts);
   }
   throw new Error(`a read-only transaction contains a ${operation.type}`);

@@ -13,7 +13,7 @@ export interface EtcdScope extends EtcdContext {
   readonly files: { sending: number };
 }
 
-export interface EtcdOptions extends Omit<EtcdContext, 'limits' | 'raised'> {
+export interface EtcdOptions extends Omit<EtcdContext, 'limits' | 'raised' | 'answerMemory'> {
   readonly hub: WatchHub;
   readonly files?: EtcdScope['files'];
   /** Default ETCD_LIMITS. */
@@ -24,11 +24,9 @@ export interface EtcdOptions extends Omit<EtcdContext, 'limits' | 'raised'> {
 
 /** Returns a function that makes the scope of a caller, from that caller's view of the member. */
 export function etcdScopes(options: EtcdOptions): (member: EtcdMember) => EtcdScope {
-  const shared: EtcdContext = {
-    raised: DEFAULT_LIMITS,
-    ...options,
-    limits: { ...ETCD_LIMITS, ...options.limits },
-  };
+  const limits = { ...ETCD_LIMITS, ...options.limits };
+  const answerMemory = { freeBytes: limits.answerMemoryBytesMax };
+  const shared: EtcdContext = { raised: DEFAULT_LIMITS, answerMemory, ...options, limits };
   const { hub, files = { sending: 0 } } = options;
   const room = new WaitingRoom(shared);
   return (member) => {

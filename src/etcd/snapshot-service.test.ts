@@ -91,6 +91,7 @@ function world(openDatabase: OpenDatabase) {
     random,
     limits: LIMITS,
     raised: DEFAULT_LIMITS,
+    answerMemory: { freeBytes: 0 },
     files: { sending: 0 },
   };
   const call = () => {

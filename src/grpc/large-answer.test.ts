@@ -89,6 +89,19 @@ test('a client that does not read it loses the call, and nothing is made for it'
   expect(defects).toEqual([]);
 });
 
+test('a client that reads half of a long piece in each minute keeps its call', async () => {
+  const source = new Pieces(30);
+  source.next = () => new Uint8Array(source.length);
+  const { client, turns, clock } = called(source);
+  await turns(10);
+  for (const bytes of [6, 20_000, 20_000, 1, 1]) {
+    expect(await client.resets()).toEqual([]);
+    client.feed(frame('WINDOW_UPDATE', 0, 0, u32(bytes)), frame('WINDOW_UPDATE', 0, 1, u32(bytes)));
+    clock.advance(25_000);
+  }
+  expect(await client.resets()).toEqual(['1: ENHANCE_YOUR_CALM']);
+});
+
 test('an answer that breaks off in its middle is reset: clients read UNAVAILABLE', async () => {
   const source = new Pieces(50, 3);
   const { client, turns } = called(source);

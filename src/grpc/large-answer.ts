@@ -6,6 +6,8 @@ import { GrpcError } from './status.ts';
 
 /** A longer piece is sent in several steps. */
 const STEP_BYTES_MAX = 64 * 1024;
+/** A client must read the last piece, or this much of it, within each `answerStallMs`. */
+const READ_BYTES_MIN = 32 * 1024;
 
 /** Takes the pieces of an answer. */
 export interface AnswerSink {
@@ -110,10 +112,13 @@ export class LargeAnswer {
   }
 
   #watchStall(): void {
-    const { clock, limits } = this.#parts;
-    this.#stall ??= clock.setTimer(limits.answerStallMs, () =>
-      this.#end(new GrpcError('RESOURCE_EXHAUSTED', 'the client does not read')),
-    );
+    const { clock, limits, sink } = this.#parts;
+    const unreadBytes = sink.bufferedBytes;
+    this.#stall ??= clock.setTimer(limits.answerStallMs, () => {
+      this.#stall = null;
+      if (sink.bufferedBytes <= unreadBytes - READ_BYTES_MIN) return this.#watchStall();
+      this.#end(new GrpcError('RESOURCE_EXHAUSTED', 'the client does not read'));
+    });
   }
 
   #end(failure: unknown): void {

@@ -2,6 +2,8 @@ import { crc32 } from 'node:zlib';
 
 /** Up to this size, a loop costs less than a view and a call into zlib. */
 const LOOP_BYTES_MAX = 48;
+/** Above this size, a routine that uses the processor's instructions for CRCs beats zlib. */
+const ZLIB_BYTES_MAX = 512;
 const REVERSED_POLYNOMIAL = 0xedb8_8320;
 
 const REMAINDERS = Int32Array.from({ length: 256 }, (_, byte) => {
@@ -10,8 +12,18 @@ const REMAINDERS = Int32Array.from({ length: 256 }, (_, byte) => {
   return rest;
 });
 
+type Crc32 = (bytes: Uint8Array, previous: number) => number;
+
+let longCrc32: Crc32 = crc32;
+
+/** Gives `checksumOf` a faster routine with the same results. Clients load no native code. */
+export function useForLongChecksums(faster: Crc32): void {
+  longCrc32 = faster;
+}
+
 /** zlib's CRC-32 of the bytes from `start` to before `end`. It continues `previous`. */
 export function checksumOf(bytes: Uint8Array, start: number, end: number, previous = 0): number {
+  if (end - start > ZLIB_BYTES_MAX) return longCrc32(bytes.subarray(start, end), previous);
   if (end - start > LOOP_BYTES_MAX) return crc32(bytes.subarray(start, end), previous);
   let rest = ~previous;
   for (let at = start; at < end; at++) {

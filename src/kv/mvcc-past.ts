@@ -28,30 +28,34 @@ export function* keysAt(tables: Tables, range: RangeSpan, revision: number): Sca
       then = changeAt(tables, then.by).before;
       yield null;
     }
-    if (then.type !== 'live') continue;
-    const { by } = then;
-    const { after } = changeAt(tables, by);
-    assert(after !== null, 'a live key was deleted by its own change', { ...by });
-    const { createRevision, version, lease } = after;
-    const { revision: modRevision, sub: modSub } = by;
-    yield { key, row: { createRevision, modRevision, modSub, version, lease } };
+    if (then.type === 'live') yield { key, row: rowOf(tables, then.by) };
   }
 }
 
+/** A key as it was at some revision. It has no row if it did not exist then. */
+export interface PassedKey {
+  readonly key: Uint8Array;
+  readonly row: KeyRow | null;
+}
+
 /**
- * Yields the keys that existed at an uncompacted revision, in order, each with its last change by
- * then. They are views; see `OrderedStore`. Each such key is now in `keys` or `deleted`. The search
- * walks back from there, one step per later change. Other keys that it passes have no change.
+ * Like `keysAt`, but it names each key that it passes, so that a reader can go on behind it. Each
+ * key that existed then is now in `keys` or `deleted`. The search walks back from there.
  */
-export function* lastChangesAt(
-  rows: Rows,
-  range: KeyRange,
-  revision: number,
-): Generator<{ readonly key: Uint8Array; readonly by: ChangeId | null }> {
-  for (const { key, state } of keysSince(rows, range, revision)) {
-    const then = stateAt(rows, state, revision);
-    yield { key, by: then.type === 'live' ? then.by : null };
+export function* keysPassedAt(rows: Rows, range: KeyRange, revision: number): Generator<PassedKey> {
+  for (const found of keysSince(rows, range, revision)) {
+    const then = stateAt(rows, found.state, revision);
+    if (then === found.state) yield found;
+    else yield { key: found.key, row: then.type === 'live' ? rowOf(rows, then.by) : null };
   }
+}
+
+/** The row that a key had after a change which did not delete it. */
+function rowOf(rows: HistoryRows, by: ChangeId): KeyRow {
+  const { after } = changeAt(rows, by);
+  assert(after !== null, 'a live key was deleted by its own change', { ...by });
+  const { createRevision, version, lease } = after;
+  return { createRevision, modRevision: by.revision, modSub: by.sub, version, lease };
 }
 
 /**
@@ -104,7 +108,7 @@ export function stateAt(tables: Rows, now: KeyState, revision: number): KeyState
 
 /** A source of `history` rows. */
 interface HistoryRows {
-  get(table: 'history', key: Uint8Array): Uint8Array | null;
+  get(table: 'history', key: Uint8Array, isBrief?: boolean): Uint8Array | null;
 }
 
 /** Reads a change that must exist. Returns views of its row. */
@@ -113,12 +117,12 @@ export function changeAt(tables: HistoryRows, id: ChangeId): Change {
 }
 
 /** The value that a change gave its key; a view. */
-export function valueAt(tables: Tables, id: ChangeId): Uint8Array {
-  return readValue(rowAt(tables, id));
+export function valueAt(tables: HistoryRows, id: ChangeId, isBrief = false): Uint8Array {
+  return readValue(rowAt(tables, id, isBrief));
 }
 
-function rowAt(tables: HistoryRows, id: ChangeId): Uint8Array {
-  const row = tables.get('history', changeKey(id));
-  assert(row !== null, 'change is not in the history', { id });
+function rowAt(tables: HistoryRows, id: ChangeId, isBrief = false): Uint8Array {
+  const row = tables.get('history', changeKey(id), isBrief);
+  if (row === null) assert(false, 'change is not in the history', { id });
   return row;
 }

@@ -20,7 +20,7 @@ import {
 import { type Rights, rightsOf } from './access/permissions.ts';
 import { deletionsSince } from './deletions.ts';
 import { readLease } from './leases.ts';
-import { changeAt, lastChangesAt } from './mvcc-past.ts';
+import { changeAt, keysPassedAt, type PassedKey, valueAt } from './mvcc-past.ts';
 import { readCounters } from './position.ts';
 import type { FoundKey } from './range.ts';
 import {
@@ -121,15 +121,21 @@ export class StateView {
     return row === null ? null : readChange(row);
   }
 
-  /**
-   * The keys of a range that existed at an uncompacted revision, in order, each with its last
-   * change by then. Other keys that the search passes have none.
-   */
-  keysAt(
-    range: KeyRange,
-    revision: number,
-  ): Iterable<{ readonly key: Uint8Array; readonly by: ChangeId | null }> {
-    return lastChangesAt(this.#rows, range, revision);
+  /** The value that a change wrote. It must be in the history. See `OrderedStore.get`. */
+  valueAt(id: ChangeId, isBrief?: boolean): Uint8Array {
+    return valueAt(this.#rows, id, isBrief);
+  }
+
+  /** The keys of a range as they were at an uncompacted revision, in order. */
+  keysAt(range: KeyRange, revision: number): Iterable<PassedKey> {
+    const isPresent = this.#live?.revision === revision;
+    return isPresent ? this.#presentKeys(range) : keysPassedAt(this.#rows, range, revision);
+  }
+
+  *#presentKeys(range: KeyRange): Generator<PassedKey> {
+    for (const { key, value } of this.#rows.range('keys', range)) {
+      yield { key, row: readKeyRow(value) };
+    }
   }
 
   /** A key's last change; null if it never existed or compaction removed it. */

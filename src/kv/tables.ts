@@ -177,6 +177,12 @@ export class Tables {
     return this.#keys;
   }
 
+  /** True if reading the span's keys needs a pause, at so many rows each. It may miss new keys. */
+  isLong(span: KeySpan, rowsPerKey: number, limit: number | null): boolean {
+    const keys = Math.ceil(this.#pauses.rowsAtOnce / rowsPerKey);
+    return (limit ?? keys) >= keys && (this.#store.split?.('keys', span, keys) ?? null) !== null;
+  }
+
   *#countStored({ from: first, to }: KeySpan): Work<number> {
     const { keysPerRow } = COUNT_LIMITS;
     const keysPerStep = keysPerRow * this.#pauses.rowsPerStep;

@@ -9,8 +9,11 @@
  * store promises that for `range` too.
  */
 export interface OrderedStore {
-  /** The value, or null when there is none. A view, see above. */
-  get(table: string, key: Uint8Array): Uint8Array | null;
+  /**
+   * The value, or null when there is none. A view, see above. With `isBrief` it is valid only until
+   * the next read, which may save a copy.
+   */
+  get(table: string, key: Uint8Array, isBrief?: boolean): Uint8Array | null;
   /** Stores; an earlier value of the key is replaced. `isNew` promises that there is none. */
   put(table: string, key: Uint8Array, value: Uint8Array, isNew?: boolean): void;
   /** Removes; nothing happens when there is none. */

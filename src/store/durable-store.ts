@@ -39,7 +39,7 @@ class OverlaidEngine implements DurableStore {
   readonly #engine: Engine;
   /** Everything below `#active`. */
   readonly #below: Rows = {
-    get: (table, key) => this.#getBelow(table, key),
+    get: (table, key, isBrief) => this.#getBelow(table, key, isBrief),
     range: (table, span) => (this.#flushing ?? this.#engine).range(table, span),
     count: (table, span) => (this.#flushing ?? this.#engine).count(table, span),
   };
@@ -67,9 +67,9 @@ class OverlaidEngine implements DurableStore {
     return this.#active.layer.bytes + (this.#flushing?.layer.bytes ?? 0);
   }
 
-  get(table: string, key: Uint8Array): Uint8Array | null {
+  get(table: string, key: Uint8Array, isBrief?: boolean): Uint8Array | null {
     assert(!this.#isClosed, 'store is closed');
-    return this.#active.get(table, key);
+    return this.#active.get(table, key, isBrief);
   }
 
   put(table: string, key: Uint8Array, value: Uint8Array, isNew = false): void {
@@ -214,11 +214,11 @@ class OverlaidEngine implements DurableStore {
     return from === span.from ? span : { ...span, from };
   }
 
-  #getBelow(table: string, key: Uint8Array): Uint8Array | null {
+  #getBelow(table: string, key: Uint8Array, isBrief?: boolean): Uint8Array | null {
     const unflushed = this.#flushing?.layer.get(table, key);
     if (unflushed !== undefined) return unflushed;
     const flushed = this.#flushed?.get(table, key);
-    return flushed === undefined ? this.#engine.get(table, key) : flushed;
+    return flushed === undefined ? this.#engine.get(table, key, isBrief) : flushed;
   }
 
   /** Only a heavy load, which makes large flushes, is worth the memory. */

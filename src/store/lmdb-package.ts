@@ -1,4 +1,4 @@
-import { isBundled, KEEP_EXTERNAL } from '../io/index.ts';
+import { isBundled, KEEP_EXTERNAL, useForLongChecksums } from '../io/index.ts';
 import { StoreError } from './error.ts';
 
 export type LmdbPackage = typeof import('lmdb');
@@ -12,6 +12,8 @@ export const GLIBC_MIN = '2.34';
  */
 export async function loadLmdb(): Promise<LmdbPackage> {
   try {
+    // Where the faster checksum has no binary, zlib computes the same.
+    await Promise.allSettled([loadChecksum()]);
     return await import('lmdb');
   } catch (cause) {
     if (!/GLIBC_[\d.]+' not found/.test(String(cause))) {
@@ -26,4 +28,9 @@ export async function loadLmdb(): Promise<LmdbPackage> {
       { cause },
     );
   }
+}
+
+async function loadChecksum(): Promise<void> {
+  const { crc32 } = await import('@node-rs/crc32');
+  useForLongChecksums(crc32);
 }

@@ -1,4 +1,4 @@
-import { compareBytes, EMPTY_BYTES } from '../lib/index.ts';
+import { briefCopy, compareBytes, EMPTY_BYTES } from '../lib/index.ts';
 import { ANNEX_START, CATALOG, nameOf, type Slot, type Slots } from './annex.ts';
 import { corruptState, StoreError, storeError } from './error.ts';
 import { readInPieces, readWhole, STUB } from './large-values.ts';
@@ -83,8 +83,8 @@ export class StoredView implements EngineView {
   #hasAnnex: boolean | null = null;
   /** The large value read last. Its readers share it, and it takes no memory after them. */
   #lastLarge: { readonly name: string; readonly buffer: WeakRef<ArrayBufferLike> } | null = null;
-  /** The block read last. Rows that were written together are often read together. */
-  #lastBlock: { table: number; group: Uint8Array; block: Uint8Array | null } | null = null;
+  /** The group read last. Its block is copied only once it is read twice in a row. */
+  #lastBlock: { table: number; group: Uint8Array; block?: Uint8Array | null } | null = null;
 
   readonly slots: Slots = {
     get: ({ table, key }, isBrief) => this.#getSlot(table, key, isBrief),
@@ -110,16 +110,14 @@ export class StoredView implements EngineView {
     return this.#hasAnnex;
   }
 
-  get(table: string, key: Uint8Array): Uint8Array | null {
+  get(table: string, key: Uint8Array, isBrief?: boolean): Uint8Array | null {
     this.expectOpen();
     const known = this.#tables.get(table);
     if (known === undefined) return null;
     const { number, packing } = known;
-    if (packing === null) return this.#get(number, key);
+    if (packing === null) return this.#get(number, key, isBrief);
     if (key.length <= packing.prefixBytes) return null;
-    const block = this.#blockOf(number, groupOf(packing, key));
-    const row = block === null ? null : rowInBlock(packing, block, key);
-    return row ?? this.#get(number, key);
+    return this.#packedRow(number, packing, key, isBrief) ?? this.#get(number, key, isBrief);
   }
 
   range(table: string, span: RangeSpan): Iterable<StoreEntry> {
@@ -196,15 +194,22 @@ export class StoredView implements EngineView {
   }
 
   /** A row or a block. */
-  #get(table: number, key: Uint8Array): Uint8Array | null {
-    return isLong(key) ? this.slots.get(slotOf(table, key)) : this.#getSlot(table, key);
+  #get(table: number, key: Uint8Array, isBrief?: boolean): Uint8Array | null {
+    return isLong(key) ? this.slots.get(slotOf(table, key)) : this.#getSlot(table, key, isBrief);
   }
 
-  #blockOf(table: number, group: Uint8Array): Uint8Array | null {
-    if (this.#lastBlock?.table !== table || compareBytes(this.#lastBlock.group, group) !== 0) {
-      this.#lastBlock = { table, group, block: this.#get(table, group) };
+  /** Rows that were written together are often read together. Others need no copy of a block. */
+  #packedRow(table: number, packing: Packing, key: Uint8Array, isBrief = false): Uint8Array | null {
+    const group = groupOf(packing, key);
+    const last = this.#lastBlock;
+    if (last?.table === table && compareBytes(last.group, group) === 0) {
+      if (last.block === undefined) last.block = this.#get(table, group);
+      return last.block && rowInBlock(packing, last.block, key);
     }
-    return this.#lastBlock.block;
+    this.#lastBlock = { table, group };
+    const block = this.#getSlot(table, group, true);
+    const row = block && rowInBlock(packing, block, key);
+    return row === null || isBrief ? row : briefCopy(row);
   }
 
   /** Rows and blocks. */

@@ -10,14 +10,16 @@ export interface StateRows {
   history(from: ChangeId, options?: { inPieces: boolean }): Iterable<HistoryEntry>;
   /** A change; null when it is compacted. */
   changeOf(id: ChangeId): Change | null;
+  /** The value that a change in the history wrote. With `isBrief`, the next read may change it. */
+  valueAt(id: ChangeId, isBrief?: boolean): Uint8Array;
   /**
-   * The keys of a range at an uncompacted revision, in order. Each comes with its last change up to
-   * that revision. Other keys that the search passes have none.
+   * The keys of a range as they were at an uncompacted revision, in order. Other keys that the
+   * search passes have no row.
    */
   keysAt(
     range: KeyRange,
     revision: number,
-  ): Iterable<{ readonly key: Uint8Array; readonly by: ChangeId | null }>;
+  ): Iterable<{ readonly key: Uint8Array; readonly row: KeyVersion | null }>;
   /** The last change of a key, or null if the history has none. */
   lastChangeOf(key: Uint8Array): ChangeId | null;
   /** The previous change of the same key, or null. `id` must be in the history. */
@@ -33,6 +35,12 @@ export interface StateRows {
   roleNames(): readonly string[];
   /** Ascending. `ttlMs` is the granted TTL. */
   leases(): Iterable<{ readonly lease: bigint; readonly ttlMs: number }>;
+}
+
+/** A version of a key, without its value. `modRevision` and `modSub` name its change. */
+export interface KeyVersion extends Omit<NonNullable<Change['after']>, 'value'> {
+  readonly modRevision: number;
+  readonly modSub: number;
 }
 
 export interface HistoryEntry {

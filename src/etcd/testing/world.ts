@@ -67,6 +67,7 @@ export class WatchWorld {
       random,
       raised: DEFAULT_LIMITS,
       limits: { ...ETCD_LIMITS, ...limits },
+      answerMemory: { freeBytes: ETCD_LIMITS.answerMemoryBytesMax },
     };
     const auth = () => member.auth;
     this.hub = new WatchHub({

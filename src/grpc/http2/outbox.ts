@@ -3,6 +3,8 @@ import { FLAG, FRAME, FRAME_BYTES_MAX, FRAME_HEAD_BYTES } from './protocol.ts';
 
 /** Bytes of a pooled buffer: what a busy connection writes in one turn. */
 const BUFFER_BYTES = 16 * 1024;
+/** The next size holds a step of a large answer. */
+const LARGE_BYTES = 66 * 1024;
 /** Buffers kept for later; connections that write in the same turn need one each. */
 const BUFFERS_KEPT_MAX = 256;
 
@@ -130,7 +132,9 @@ export class Outbox {
       this.#bytes = pool.pop() ?? new Uint8Array(BUFFER_BYTES);
       return;
     }
-    const larger = new Uint8Array(Math.max(wanted, this.#bytes.length * 2));
+    // Only the written bytes are sent, so the buffer need not be zeroed.
+    const size = Math.max(wanted, this.#bytes.length * 2, LARGE_BYTES);
+    const larger = new Uint8Array(Buffer.allocUnsafeSlow(size).buffer);
     larger.set(this.#bytes.subarray(0, this.#length));
     this.#bytes = larger;
   }

@@ -5,13 +5,16 @@ import {
   encodeAnswer,
   encodeAnswerInSteps,
   isHuge,
+  isSingleKey,
   type Query,
+  type Range,
   validateQuery,
 } from '../../api/index.ts';
 import { atOnce, unreachable, type Work } from '../../lib/index.ts';
 import type { Guard } from '../access/guard.ts';
 import type { Leases } from '../leases.ts';
 import type { Mvcc } from '../mvcc.ts';
+import { isInKeyOrder } from '../range.ts';
 import { errorOf, refuse } from '../refusals.ts';
 import type { Sessions } from '../sessions/sessions.ts';
 import { executeTxn } from './txn.ts';
@@ -19,6 +22,7 @@ import { executeTxn } from './txn.ts';
 /*
  * The cost of a read is not known in advance. It first runs on the state itself, and most end there
  * before their first pause. Any other starts again on a frozen copy, while commands go on.
+ * A list of many keys pauses at once, so that it is not read twice.
  */
 
 export type Read<Result> = (mvcc: Mvcc) => Work<Result>;
@@ -78,7 +82,9 @@ function* resultOf(
   mvcc.beginQuery(answerBytesMax);
   switch (query.type) {
     case 'range':
-      return yield* page === true ? mvcc.page(query) : mvcc.range(query);
+      if (page === true) return yield* mvcc.page(query);
+      if (isLongList(query, mvcc)) yield;
+      return yield* mvcc.range(query);
     case 'txn':
       return yield* executeTxn(mvcc, query);
     case 'resolve':
@@ -95,4 +101,9 @@ function* resultOf(
     default:
       return unreachable(query);
   }
+}
+
+function isLongList(query: Range, { tables }: Mvcc): boolean {
+  if (query.countOnly || isSingleKey(query.range) || !isInKeyOrder(query)) return false;
+  return tables.isLong(query.range, query.keysOnly ? 1 : 2, query.limit);
 }

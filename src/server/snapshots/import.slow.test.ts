@@ -112,6 +112,7 @@ describe('a snapshot that a real etcd made', () => {
       random,
       raised: DEFAULT_LIMITS,
       limits: ETCD_LIMITS,
+      answerMemory: { freeBytes: 0 },
     };
     const { hash } = await hashKeys(context, 0);
     // etcdctl's JSON output. The cast is safe, because a wrong shape fails the comparison.

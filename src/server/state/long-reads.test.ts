@@ -1,6 +1,6 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { decodeAnswer, encodeCommand, type Operation, type Query } from '../../api/index.ts';
 import { Pacer, silentLog, systemClock } from '../../io/index.ts';
 import { KvStateMachine } from '../../kv/index.ts';
@@ -38,11 +38,12 @@ async function twins() {
   const flush = () => settled((done) => store.flush(done));
   apply(...Array.from({ length: KEYS }, (_, n) => put(keyOf(n), `${n % 7}`)));
   await flush();
-  return { machine, plain, apply, flush };
+  return { machine, plain, store, apply, flush };
 }
 
 const COSTLY: [string, Query['query']][] = [
   ['a count', COUNT],
+  ['a list', ALL],
   ['a sorted range', { ...ALL, limit: 9, order: { target: 'value', descending: true } }],
   ['the head of a queue', OLDEST],
   ['a past range with a limit', { ...ALL, limit: 2, revision: 300 }],
@@ -116,4 +117,12 @@ test.each(['a snapshot', 'a stop'])('running and waiting reads outlast %s', asyn
     if (event === 'a stop') expect(answer).toBe('stopped');
     else expect(decodeAnswer(answer as Uint8Array)).toMatchObject({ count: KEYS - 1 });
   }
+});
+
+test('a long list pauses before it has read a value in vain', async () => {
+  const { machine, store } = await twins();
+  const get = vi.spyOn(store, 'get');
+  expect(machine.queryBriefly(queryOf(ALL))).toBeNull();
+  expect(get.mock.calls.filter(([table]) => table === 'history')).toEqual([]);
+  expect(machine.queryBriefly(queryOf(rangeOf(span('k11', 'k12'))))).not.toBeNull();
 });

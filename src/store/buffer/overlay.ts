@@ -19,9 +19,9 @@ export class Overlay implements Rows {
     this.#below = below;
   }
 
-  get(table: string, key: Uint8Array): Uint8Array | null {
+  get(table: string, key: Uint8Array, isBrief?: boolean): Uint8Array | null {
     const own = this.layer.get(table, key);
-    return own === undefined ? this.#below.get(table, key) : own;
+    return own === undefined ? this.#below.get(table, key, isBrief) : own;
   }
 
   range(table: string, span: RangeSpan): Iterable<LayerEntry> {

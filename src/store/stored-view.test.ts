@@ -1,0 +1,51 @@
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { crc32 } from 'node:zlib';
+import fc from 'fast-check';
+import { expect, onTestFinished, test } from 'vitest';
+import { checksumOf } from '../io/index.ts';
+import { hex, Prng, settled } from '../lib/index.ts';
+import { lmdbEngines } from './index.ts';
+import { loadLmdb } from './lmdb-package.ts';
+
+const ROWS = 200;
+const keyOf = (n: number): Uint8Array => Uint8Array.of(n, 0);
+const valueFor = (n: number): Uint8Array => new Uint8Array(n % 9 === 0 ? 1_500 : 200).fill(n);
+
+test('rows that were read from blocks stay as they are, in any order of reads', async () => {
+  const directory = await mkdtemp(`${tmpdir()}/quorate-view-`);
+  const packed = new Map([['t', { prefixBytes: 1, freeBits: 4 }]]);
+  const engine = await lmdbEngines().open(`${directory}/1.lmdb`, { create: true, packed });
+  onTestFinished(() => engine.close().then(() => rm(directory, { recursive: true })));
+  const rows = Array.from({ length: ROWS }, (_, n) => ({ key: keyOf(n), value: valueFor(n) }));
+  const changes = rows.map((row) => ({ table: 't', ...row }));
+  expect(await settled((done) => engine.commit(changes, done))).toBeUndefined();
+  const textOf = (value: Uint8Array | null) => value && hex(value);
+  const expected = (n: number) => (n < ROWS ? hex(valueFor(n)) : null);
+  fc.assert(
+    fc.property(fc.array(fc.tuple(fc.nat(255), fc.nat(2), fc.boolean())), (runs) => {
+      const kept: [number, Uint8Array | null][] = [];
+      for (const [first, more, isBrief] of runs) {
+        for (let n = first; n <= Math.min(first + more, 255); n++) {
+          const value = engine.get('t', keyOf(n), isBrief);
+          expect(textOf(value)).toBe(expected(n));
+          if (!isBrief) kept.push([n, value]);
+        }
+      }
+      for (const [n, value] of kept) expect(textOf(value)).toBe(expected(n));
+    }),
+  );
+});
+
+test("the checksum that loads with LMDB equals zlib's, also on shared memory", async () => {
+  await loadLmdb();
+  const prng = new Prng(2);
+  for (const memory of [new ArrayBuffer(5_000), new SharedArrayBuffer(5_000)]) {
+    const bytes = new Uint8Array(memory);
+    bytes.set(Array.from(bytes, () => prng.below(256)));
+    for (let cut = 3; cut < bytes.length; cut += 97) {
+      const parts = checksumOf(bytes, cut, bytes.length, checksumOf(bytes, 3, cut));
+      expect(parts).toBe(crc32(bytes.subarray(3)));
+    }
+  }
+});
