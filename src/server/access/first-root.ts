@@ -112,6 +112,7 @@ export class FirstRoot {
     }
     askBarrier(requests, (isUpToDate) => {
       const view = state.rows();
+      // A member that is still fetching the data knows nothing about the cluster's users.
       if (!isUpToDate || view === null) return this.#lookLater();
       const step = nextStep(view, this.#parts.passwordHash);
       if (step !== null) return this.#take(step);
@@ -131,14 +132,18 @@ export class FirstRoot {
       // A refusal means another member was faster. Other errors mean no leader, or an old member.
       if (reply === null) log.debug('access control waits', reasonOf(decodeAnswer(bytes)));
       this.#lookLater();
+      this.#reportWait();
     });
   }
 
   #lookLater(): void {
-    if (this.#isClosed) return;
+    if (!this.#isClosed) this.#timer = this.#parts.clock.setTimer(LOOK_MS, () => this.#look());
+  }
+
+  /** Call only if the cluster's newest state lacks the user. It has then served no client. */
+  #reportWait(): void {
     const { clock, log, requests } = this.#parts;
-    this.#timer = clock.setTimer(LOOK_MS, () => this.#look());
-    if (clock.nowMs() < this.#reportMs || !requests.hasLeader) return;
+    if (this.#isClosed || clock.nowMs() < this.#reportMs || !requests.hasLeader) return;
     this.#reportMs = clock.nowMs() + REPORT_EVERY_MS;
     log.warn(`waiting: ${UNSETTLED}, and clients are refused until then`, {
       advice:
