@@ -16,6 +16,8 @@ export interface HttpHandlerOptions {
   readonly read: () => Promise<string | null>;
   /** False for a learner, and for a member that is still joining. */
   readonly hasVote: () => boolean;
+  /** False if the alarm CORRUPT concerns only other members. Default: true. */
+  readonly mayBeCorrupt?: () => boolean;
   /** Counts the results of `/health`. */
   readonly health?: HealthTally;
   /** Gets the result of each check of `/livez` and `/readyz`. */
@@ -124,8 +126,8 @@ type Checks = readonly (readonly [
 
 const LIVENESS: Checks = [['serializable_read', () => null]];
 
-function readiness({ status, read, hasVote }: HttpHandlerOptions): Checks {
-  const isCorrupt = status().alarms?.includes('CORRUPT') === true;
+function readiness({ status, read, hasVote, mayBeCorrupt }: HttpHandlerOptions): Checks {
+  const isCorrupt = status().alarms?.includes('CORRUPT') === true && mayBeCorrupt?.() !== false;
   return [
     ['data_corruption', () => (isCorrupt ? 'the alarm CORRUPT is raised' : null)],
     ['serializable_read', () => null],

@@ -177,6 +177,7 @@ function probeSources(member: Member, { isSettled }: Access) {
     status: () => member.status(),
     read: async () => (isSettled() ? await read() : UNSETTLED),
     hasVote: () => member.members.members.some(isOwnVote),
+    mayBeCorrupt: () => member.mayBeCorrupt,
   };
 }
 

@@ -401,6 +401,15 @@ export class Member {
     return this.#duties.divergence.disagreeing;
   }
 
+  /** True if its own data may be wrong, or an operator has raised the alarm CORRUPT. */
+  get mayBeCorrupt(): boolean {
+    const isRaised = this.state
+      .rows()
+      ?.alarms()
+      .some(({ kind }) => kind === 'corrupt');
+    return isRaised === true || this.#duties.divergence.isInDoubt;
+  }
+
   /** Completed scrubs that found no damage. */
   get scrubs(): number {
     return this.#duties.scrub.passes;

@@ -69,6 +69,20 @@ describe('members that compare their states', () => {
     expect(world.alarms.filter((alarm) => alarm.startsWith('2:'))).toHaveLength(1);
   });
 
+  test.each([
+    ['aba', [false, true, false]],
+    ['abc', [true, true, true]],
+    ['ab', [true, true]],
+    ['aabb', [true, true, true, true]],
+    ['aaa', [false, false, false]],
+  ])('of the states %s, only those outside a majority are in doubt', (states, expected) => {
+    world = new World(states.length);
+    for (const [i, state] of [...states].entries()) world.states[i] = state.repeat(32);
+    for (const member of world.members) member.applied(16);
+    world.clock.advance(2_000);
+    expect(world.members.map(({ isInDoubt }) => isInDoubt)).toEqual(expected);
+  });
+
   test('a state that differs at a place not reached yet is compared when it is', () => {
     world = new World(3);
     world.states[0] = '01'.repeat(16);

@@ -64,6 +64,8 @@ export class Divergence {
   /** States that are not this member's, by entry and member; oldest dispute first. */
   readonly #disputes = new Map<number, Map<MemberId, Uint8Array>>();
   readonly #findings = new Map<MemberId, Finding>();
+  /** The last point at which each peer had this member's state. */
+  readonly #agreed = new Map<MemberId, number>();
   #newest: Point | null = null;
   #told = 0;
   #timer: Timer | null = null;
@@ -83,6 +85,16 @@ export class Divergence {
     const newest = this.#newest?.index ?? 0;
     const isCurrent = ({ index, foundMs }: Finding): boolean => index >= newest || foundMs > oldMs;
     return [...this.#findings].filter(([, finding]) => isCurrent(finding)).map(([id]) => id);
+  }
+
+  /** True if some state differs, and no majority has shown since that it shares this one. */
+  get isInDoubt(): boolean {
+    const { disagreeing } = this;
+    if (disagreeing.length === 0) return false;
+    const index = Math.max(...disagreeing.map((id) => this.#findings.get(id)?.index ?? 0));
+    const { voters } = this.#parts;
+    const others = voters.filter((id) => (this.#agreed.get(id) ?? 0) >= index);
+    return 2 * (1 + others.filter((id) => !disagreeing.includes(id)).length) <= voters.length;
   }
 
   close(): void {
@@ -120,6 +132,7 @@ export class Divergence {
     const isNews = before === undefined || index >= before.index;
     if (equalBytes(own, hash)) {
       if (isNews) this.#findings.delete(from);
+      this.#agreed.set(from, Math.max(index, this.#agreed.get(from) ?? 0));
       return;
     }
     if (isNews) this.#findings.set(from, { index, foundMs: clock.nowMs() });
