@@ -181,13 +181,19 @@ function overridden(environment: Texts, variables: ReadonlyMap<string, Origin>):
   });
 }
 
-/** Warns about flags that the configuration file overrides, as in etcd; one line or none. */
+/**
+ * Warns about flags that the configuration file overrides, as in etcd; one line or none. The
+ * packaged unit gives a default name and directory, which must not make every start warn.
+ */
 function besideFile({ flags, environment, file }: GivenSettings): string[] {
   if (file === null) return [];
   const without = SETTING_NAMES.filter((name) => ETCD_FLAGS.has(name) && name !== 'config-file');
   const spellings = without.flatMap((setting) => {
+    const written = file.values.get(setting)?.text;
+    const isHarmless = ({ spelling, text }: Found): boolean =>
+      text === written || (spelling === 'QUORATE_NAME' && written !== undefined);
     const found = [findFlag(setting, flags), findVariable(setting, environment)];
-    return found.flatMap((each) => (each === null ? [] : [each.spelling]));
+    return found.flatMap((each) => (each === null || isHarmless(each) ? [] : [each.spelling]));
   });
   if (spellings.length === 0) return [];
   return [`${file.path} takes precedence, so these have no effect: ${spellings.join(', ')}`];

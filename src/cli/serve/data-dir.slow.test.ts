@@ -165,6 +165,17 @@ describe('a data directory from an environment file', () => {
     await makeMember(environment.QUORATE_DATA_DIR);
     expect((await gather(environment)).warnings).toEqual(overridden);
   });
+
+  test.each(['QUORATE_DATA_DIR', 'ETCD_DATA_DIR'])('%s is not for a file either', async (name) => {
+    const [file, former] = [join(root, 'quorate.yaml'), join(root, 'former')];
+    writeFileSync(file, `name: m1\ndata-dir: ${JSON.stringify(former)}\n`);
+    const ofUnit = { QUORATE_CONFIG_FILE: file, QUORATE_NAME: 'host', [name]: former };
+    expect((await gather(ofUnit)).warnings).toEqual([]);
+    const moved = { ...ofUnit, [name]: dataDir };
+    expect((await gather(moved)).warnings).toEqual([expect.stringContaining(`no effect: ${name}`)]);
+    await makeMember(dataDir);
+    await expect(gather(moved)).rejects.toThrow(`${name} names a directory with data`);
+  });
 });
 
 describe('a directory in another layout', () => {

@@ -1,3 +1,4 @@
+import type { ServerOptions } from '../../server/internal.ts';
 import { usageError } from '../exit.ts';
 import { type ResolvedSettings, type Texts, withSource } from '../serve-settings.ts';
 
@@ -61,6 +62,28 @@ export async function refuseOverriddenData(
     throw usageError(
       '--data-dir: ETCD_DATA_DIR names a directory with data, but QUORATE_DATA_DIR overrides it ' +
         'with an empty one: set QUORATE_DATA_DIR to that directory, or unset ETCD_DATA_DIR',
+    );
+  }
+}
+
+/**
+ * Refuses to begin a new cluster alone in the configuration file's directory, while a flag or
+ * variable that the file overrides names a directory with data. The data were probably moved.
+ * @throws CliError (usage); DiskError.
+ */
+export async function refuseDataBesideFile(
+  { dataDir, initialCluster }: Pick<ServerOptions, 'dataDir' | 'initialCluster'>,
+  { path, given }: { readonly path: string; readonly given: Texts },
+): Promise<void> {
+  if ((initialCluster?.length ?? 1) > 1) return;
+  const { hasData } = await import('../../server/internal.ts');
+  for (const name of ['data-dir', 'QUORATE_DATA_DIR', 'ETCD_DATA_DIR']) {
+    const meant = withoutPadding(given[name] ?? '');
+    if (meant === '' || meant === dataDir || !(await hasData({ dataDir: meant }))) continue;
+    const spelling = name === 'data-dir' ? '--data-dir' : name;
+    throw usageError(
+      `--data-dir: ${spelling} names a directory with data, but ${path} overrides it with an ` +
+        `empty one: set data-dir in that file, or leave out ${spelling} to begin a new cluster`,
     );
   }
 }

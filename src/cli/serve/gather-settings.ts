@@ -12,7 +12,7 @@ import {
 } from '../serve-settings.ts';
 import { variableOf } from '../setting-names.ts';
 import type { ConfigFile } from './config-file.ts';
-import { refuseOverriddenData, withMeantDataDir } from './data-dir.ts';
+import { refuseDataBesideFile, refuseOverriddenData, withMeantDataDir } from './data-dir.ts';
 import type { Dns } from './dns-discovery.ts';
 import type { ServeArguments } from './serve-arguments.ts';
 import { serverOptions } from './server-options.ts';
@@ -58,6 +58,10 @@ export async function gatherSettings(
   if (isFirstStart) problems.push(...read.foundingProblems);
   refuseProblems(problems);
   if (isFirstStart) await refuseOverriddenData(read, environment).catch(fail);
+  if (isFirstStart && file !== null) {
+    const beside = { path: file.path, given: { ...environment, ...flags } };
+    await refuseDataBesideFile(options, beside).catch(fail);
+  }
   if (isFirstStart) return discovered(read, options, { dns, signal });
   const unneeded = read.foundingProblems.map((line) => line.replace(/:.*/, ''));
   if (unneeded.length === 0) return read;
