@@ -1,5 +1,6 @@
 # Alerts for Prometheus: name this file in `rule_files`, and scrape `/metrics` of every member under
-# one job for each cluster. `runbook` names a heading of docs/manual/OPERATING.md.
+# one job for each cluster, with the label `quorate: member`.
+# `runbook` names a heading of docs/manual/OPERATING.md.
 # etcd and Node applications serve some of the same metrics. So a rule on those asks for
 # `quorate_server_has_leader` at the same instance.
 groups:
@@ -7,10 +8,13 @@ groups:
     rules:
       - alert: QuorateAllMembersDown
         # After the first day, the alert keeps itself on while the job has targets.
+        # A job that has never reached a member is known only by its name or label.
         expr: |
           max by (job) (
             max_over_time(quorate_server_has_leader[1d])
               or max_over_time(ALERTS{alertname="QuorateAllMembersDown"}[1d]) and on (job) up
+              or up{job="quorate"} == 0
+              or up{quorate="member"} == 0
           ) unless on (job) quorate_server_has_leader
         for: 1m
         labels: { severity: critical }
@@ -168,7 +172,7 @@ groups:
       - alert: QuorateDiskFilling
         expr: |
           quorate_disk_room_bytes < 1073741824
-            or predict_linear(quorate_disk_room_bytes[6h], 86400) < 0 and quorate_disk_room_bytes < 1e11
+            or quorate_disk_room_bytes < 1e11 and predict_linear(quorate_disk_room_bytes[6h], 86400) < 0
         for: 5m
         labels: { severity: warning }
         annotations:

@@ -20,7 +20,9 @@ export async function setup(project: TestProject): Promise<void> {
   copyFileSync(join(ROOT, 'package.json'), join(cache, 'package.json'));
   compile({ root: ROOT, outDir: join(cache, 'dist') });
   execFileSync(process.execPath, [join(ROOT, 'scripts', 'build-page.js'), join(cache, 'dist')]);
-  cpSync(join(ROOT, 'proto'), join(cache, 'proto'), { recursive: true });
+  for (const folder of ['proto', 'packaging']) {
+    cpSync(join(ROOT, folder), join(cache, folder), { recursive: true });
+  }
 }
 
 declare module 'vitest' {

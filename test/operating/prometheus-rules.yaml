@@ -166,6 +166,36 @@ tests:
           - { labels: '{alertname="QuorateAllMembersDown", job="q"}', value: 1 }
       - { expr: ALERTS, eval_time: 52h, exp_samples: [] }
 
+  - name: two clusters were never reached, and one member of a third
+    interval: 1m
+    input_series:
+      - { series: 'up{job="quorate",instance="a"}', values: '0x9' }
+      - { series: 'up{job="q",instance="b",quorate="member"}', values: '0x9' }
+      - { series: 'up{job="r",instance="c",quorate="member"}', values: '0x9' }
+      - { series: 'quorate_server_has_leader{job="r",instance="d"}', values: '1x9' }
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 5m
+        exp_samples:
+          - { labels: '{alertname="QuorateAllMembersDown", job="quorate"}', value: 1 }
+          - { labels: '{alertname="QuorateAllMembersDown", job="q"}', value: 1 }
+
+  - name: a disk that fills is reported with its room, and not with the forecast
+    interval: 1m
+    input_series:
+      - { series: 'quorate_disk_room_bytes{instance="a"}', values: '42949672960-1073741824x20' }
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: QuorateDiskFilling
+        exp_alerts:
+          - exp_labels: { instance: a, severity: warning }
+            exp_annotations:
+              summary: The disk of a takes only 20GiB more
+              description: >-
+                When nothing is left, writes are refused. Make the disk larger, or delete other files
+                on it.
+              runbook: A full disk, a full quota
+
   - name: other programs raise nothing, even in the same job
     interval: 1m
     input_series:

@@ -13,6 +13,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import fc from 'fast-check';
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import { parse } from 'yaml';
 import { checkOptions } from '../../server/internal.ts';
 import { CliError, EXIT } from '../exit.ts';
 import { checkUserNames } from '../init/certificates.ts';
@@ -55,7 +56,16 @@ test('everything is for the owner alone, and the configuration starts a member',
   const { code, errors } = await init(directory);
   expect([code, errors]).toEqual([EXIT.ok, '']);
   const paths = readdirSync(directory, { recursive: true, encoding: 'utf8' });
-  expect(paths.length).toBe(16);
+  expect(paths.length).toBe(18);
+  const { 'prometheus.yml': scraping, 'prometheus-rules.yaml': rules } = contents(directory);
+  const manual = readFileSync(
+    new URL('../../../docs/manual/OPERATING.md', import.meta.url),
+    'utf8',
+  );
+  const shownSettings = /```yaml\n([^`]*scrape_configs[^`]*)```/.exec(manual)?.[1] ?? '';
+  const forThisCluster = shownSettings.replace(/targets: .*/, "targets: ['localhost:2379']");
+  expect(parse(scraping ?? '')).toEqual(parse(forThisCluster));
+  expect(rules).toContain('QuorateAllMembersDown');
   const shown = execFileSync('sh', ['-c', '. ./root.env; printenv QUORATE_KEY'], {
     cwd: directory,
   });

@@ -10,8 +10,8 @@ import { quotedHere } from '../shell-words.ts';
 
 const EXAMPLES = `
 Makes what a cluster needs to be safe from its first start: certificates for both ports of each
-member, a configuration file for each, and a user root with a password and a certificate. Nothing
-is ever overwritten.
+member, a configuration file for each, a user root with a password and a certificate, and the
+settings of Prometheus. Nothing is ever overwritten.
 
 Without --host: one member, for this machine alone. Otherwise give --host once for each member,
 with all names and addresses of its machine.
@@ -92,7 +92,9 @@ async function init(given: string, flags: InitFlags, host: Host): Promise<ExitCo
   const { directoryOf, dataDir } = placesOf(directory, members, flags);
   const cluster = { ...wanted, dataDir };
   const made = await makeFiles(cluster, directoryOf, balancers);
-  const texts = new Map([...made.texts, ...rootScripts(directory, cluster)]);
+  const { prometheusFiles } = await import('../init/prometheus.ts');
+  const others = [...rootScripts(directory, cluster), ...(await prometheusFiles(cluster))];
+  const texts = new Map([...made.texts, ...others]);
   await writeFiles(directory, texts, CLUSTER_FILES.clientCa);
   await addUsers(directory, flags.user);
   await host.out(report({ directory, cluster, directoryOf, made }));

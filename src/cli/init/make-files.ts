@@ -21,6 +21,8 @@ export const CLUSTER_FILES = {
   rootCert: 'root.crt',
   rootKey: 'root.key',
   rootEnv: 'root.env',
+  prometheus: 'prometheus.yml',
+  prometheusRules: 'prometheus-rules.yaml',
   /** Made only on Windows. */
   rootPowerShell: 'root.ps1',
 } as const;
