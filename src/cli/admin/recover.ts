@@ -1,4 +1,4 @@
-import { Command } from 'commander';
+import { Command, Option } from 'commander';
 import type { Survivor } from '../../server/internal.ts';
 import { confirm } from '../confirm.ts';
 import { EXIT, type ExitCode, oneLine, usageError } from '../exit.ts';
@@ -32,10 +32,23 @@ const SPARE_FILES = [
   '  restore that file instead.',
 ];
 
+const REVISIONS = {
+  raised: [
+    '  The revision will rise above theirs, and the history will be compacted.',
+    '  It gets 16 digits. Clients in Lua, such as APISIX, need --short-revision instead.',
+  ],
+  short: [
+    '  The revision will rise above theirs, and the history will be compacted.',
+    '  If another copy of these data was raised to 16 digits, its fencing tokens stay higher.',
+  ],
+  kept: ['  The revision is kept, so their fencing tokens may repeat.'],
+} as const;
+
 interface Flags {
   readonly dataDir?: string;
   readonly yes?: boolean;
   readonly keepRevision?: boolean;
+  readonly shortRevision?: boolean;
 }
 
 /** `quorate recover`: a survivor becomes a cluster of its own. */
@@ -44,12 +57,16 @@ export function makeCommand(host: Host, finish: (code: ExitCode) => void): Comma
     .description('Makes a cluster of one out of a member that has lost the majority for good.')
     .option('--data-dir <DIR>', 'the data directory of the survivor')
     .option('--keep-revision', 'keep revision and history; fencing tokens may then repeat')
+    .addOption(
+      new Option('--short-revision', 'raise it to 14 digits only, for clients in Lua').conflicts(
+        'keepRevision',
+      ),
+    )
     .option('--yes', 'do not ask for confirmation')
     .addHelpText('after', HELP)
-    .action(async ({ dataDir, yes, keepRevision }: Flags) => {
-      finish(
-        await recover(host, { dataDir, isAgreed: yes === true, raisesRevision: !keepRevision }),
-      );
+    .action(async ({ dataDir, yes, keepRevision, shortRevision }: Flags) => {
+      const revision = keepRevision ? 'kept' : shortRevision ? 'short' : 'raised';
+      finish(await recover(host, { dataDir, isAgreed: yes === true, revision }));
     });
 }
 
@@ -58,7 +75,7 @@ async function recover(
   given: {
     readonly dataDir: string | undefined;
     readonly isAgreed: boolean;
-    readonly raisesRevision: boolean;
+    readonly revision: keyof typeof REVISIONS;
   },
 ): Promise<ExitCode> {
   const { environment } = host;
@@ -74,18 +91,27 @@ async function recover(
   const dataDir = resolved.settings['data-dir'];
   if (dataDir === undefined) throw usageError('--data-dir: name the directory of the survivor');
   // Loaded here, so that the other commands start without it.
-  const { openSurvivor } = await import('../../server/internal.ts');
+  const { openSurvivor, shortRevision } = await import('../../server/internal.ts');
   const { silentLog, systemDisk } = await import('../../io/index.ts');
   try {
     const opened = await openSurvivor({ dataDir, disk: systemDisk, log: silentLog });
     try {
       const { survivor } = opened;
-      await host.out(`${described(survivor, given.raisesRevision).join('\n')}\n`);
+      const raise = (): boolean | number => {
+        if (given.revision !== 'short') return given.revision === 'raised';
+        const short = shortRevision(survivor.revision, Date.now());
+        if (short !== null) return short - survivor.revision;
+        const said = `revision ${survivor.revision} is too high for that, or the clock is wrong`;
+        throw usageError(`--short-revision: ${said}: set the clock, or leave the flag out`);
+      };
+      // A refusal must come before the question, and the time must be that of the answer.
+      raise();
+      await host.out(`${described(survivor, given.revision).join('\n')}\n`);
       if (!given.isAgreed && !(await isConfirmed(survivor, host))) {
         host.err('nothing was changed');
         return EXIT.failed;
       }
-      await opened.recover(given);
+      await opened.recover({ raisesRevision: raise() });
       await host.out(`${done(survivor)}\n`);
       return EXIT.ok;
     } finally {
@@ -96,7 +122,7 @@ async function recover(
   }
 }
 
-function described(survivor: Survivor, raisesRevision: boolean): string[] {
+function described(survivor: Survivor, change: keyof typeof REVISIONS): string[] {
   const { name, memberId, clusterId, dataDir, revision, keys, uncertain, doubts } = survivor;
   const { lastTerm, lastIndex, written, others } = survivor;
   const end = `entry ${lastIndex} of term ${lastTerm}`;
@@ -111,9 +137,7 @@ function described(survivor: Survivor, raisesRevision: boolean): string[] {
     `  Its files last changed at ${written.toISOString()}, but its data may be much older.`,
     '  Writes that other members acknowledged after that entry are missing.',
     ...(others.length === 0 ? [] : SPARE_FILES),
-    raisesRevision
-      ? '  The revision will rise above theirs, and the history will be compacted.'
-      : '  The revision is kept, so their fencing tokens may repeat.',
+    ...REVISIONS[change],
     ...doubts.map((doubt) => `  ${doubt}`),
     ...(others.length === 0
       ? ['  It is the only member.']

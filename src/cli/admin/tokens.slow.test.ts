@@ -56,8 +56,11 @@ test('tokens rise if one survivor is recovered twice, unless it keeps its revisi
     return await writeFenced(members);
   };
   await expect(recovered('--keep-revision')).rejects.toThrow(/token/);
+  const short = await recovered('--short-revision');
+  expect([short > first, short < 1e14]).toEqual([true, true]);
+  expect(await recovered('--short-revision')).toBeGreaterThan(short);
   const second = await recovered();
-  expect(second).toBeGreaterThan(first);
+  expect(second).toBeGreaterThan(short);
   expect(await recovered()).toBeGreaterThan(second);
 });
 

@@ -1,6 +1,6 @@
 import { expect, test, vi } from 'vitest';
 import { silentLog } from '../../io/index.ts';
-import { raisedRevision } from './raised-revision.ts';
+import { raisedRevision, shortRevision } from './raised-revision.ts';
 
 test.each([
   ['right', 7, 1.8e12, 1.8e15, 0],
@@ -11,4 +11,14 @@ test.each([
   const log = { ...silentLog, warn: vi.fn() };
   expect(raisedRevision(revision, { clock: { wallMs: () => wallMs }, log })).toBe(raised);
   expect(log.warn).toHaveBeenCalledTimes(warnings);
+});
+
+test.each([
+  [7, Date.UTC(2026, 0, 2), 8_640_000_000],
+  [7, Date.UTC(2056, 0), 94_668_480_000_000],
+  [7, Date.UTC(2058, 0), null],
+  [7, 60_000, null],
+  [1.8e15, Date.UTC(2027, 0), null],
+])('a short revision after %d, at %d ms, is %s', (revision, wallMs, short) => {
+  expect(shortRevision(revision, wallMs)).toBe(short);
 });

@@ -23,3 +23,15 @@ export function raisedRevision(
   log.warn(said, { revision, wallMs });
   return revision + FALLBACK_BUMP;
 }
+
+/** Lua's JSON keeps 14 digits. Units of 10 µs since 2026 stay below that until 2057. */
+const SHORT = { sinceMs: Date.UTC(2026, 0), perMs: 100, max: 9.9e13 } as const;
+
+/**
+ * Like `raisedRevision`, with 14 digits at most. It exceeds only those of earlier lives that were
+ * never raised the usual way, which the data cannot tell. Null if the revision is already higher.
+ */
+export function shortRevision(revision: number, wallMs: number): number | null {
+  const short = (Math.floor(wallMs) - SHORT.sinceMs) * SHORT.perMs;
+  return short > revision && short < SHORT.max ? short : null;
+}

@@ -61,8 +61,9 @@ export interface OpenedSurvivor {
   /**
    * Makes it a cluster of one. A crash at any moment leaves the old member or the new one. With
    * `raisesRevision`, its first start raises the revision, and compacts all earlier ones.
+   * A number does that at once, and is added to the revision.
    */
-  recover(options?: { readonly raisesRevision?: boolean }): Promise<void>;
+  recover(options?: { readonly raisesRevision?: boolean | number }): Promise<void>;
   close(): Promise<void>;
 }
 
@@ -244,7 +245,7 @@ function recordsOf({ state, noted }: Parts, conf: ConfState): readonly MemberRec
 async function begin(
   parts: Parts,
   { index, nextTerm: term, conf }: Replayed,
-  raisesRevision: boolean,
+  raisesRevision: boolean | number,
 ): Promise<void> {
   const { state, wal, disk, dataDir, memberId, clusterId, noted } = parts;
   const members = recordsOf(parts, conf);
@@ -270,7 +271,7 @@ async function begin(
   const life = hex(parts.random.bytes(16));
   const rows = provisionalLifeRows((table, key) => store.get(table, key), life, {
     keepsMembers: true,
-    revisionBump: raisesRevision ? 'auto' : null,
+    revisionBump: raisesRevision === true ? 'auto' : raisesRevision || null,
   });
   for (const { table, key, value } of rows) store.put(table, key, value);
   await settled((done) => state.flush(done));

@@ -128,7 +128,7 @@ export const FOUNDER_BUGS: readonly Bug[] = [
   },
   {
     name: 'recovery hands out the revisions of lost writes again',
-    patches: [{ file: RECOVER, find: "raisesRevision ? 'auto' : null", put: 'null' }],
+    patches: [{ file: RECOVER, find: "raisesRevision === true ? 'auto'", put: 'true ? null' }],
     run: { ...BRIEF, recovery: 'recover' },
   },
   {
