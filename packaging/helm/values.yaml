@@ -29,6 +29,8 @@ args: []
 clusterDomain: cluster.local
 # Whether members listen on IPv6 beside IPv4. By default they do, unless they began on IPv4 alone.
 ipv6: null
+# Keeps the feature level after an upgrade, so that `helm rollback` stays possible.
+holdFeatureLevel: false
 
 tls:
   # The client port's Secret, with tls.crt, tls.key and ca.crt. Without it or `certManager`, there

@@ -137,3 +137,11 @@ test('a disk that is short of room is news for the peers', () => {
   expect(decodeLineage(new ByteReader(writer.view()))).toEqual(short);
   expect(sameLineage(short, FIRST_LINEAGE)).toBe(false);
 });
+
+test('so is a hold on the feature level', () => {
+  const [holding, writer] = [{ ...FIRST_LINEAGE, holdsLevel: true }, new ByteWriter()];
+  encodeLineage(writer, holding);
+  expect([...writer.view()]).toEqual([1, 1, 128]);
+  expect(decodeLineage(new ByteReader(writer.view()))).toEqual(holding);
+  expect(sameLineage(holding, FIRST_LINEAGE)).toBe(false);
+});

@@ -18,6 +18,7 @@ const IS_EMPTY = 8;
 const HAS_VOTERS = 16;
 const LACKS_ROOM = 32;
 const IS_SHORT_OF_ROOM = 64;
+const HOLDS_LEVEL = 128;
 
 /** A member's description of the cluster that its data belongs to. */
 export interface Lineage {
@@ -38,6 +39,8 @@ export interface Lineage {
   readonly lacksRoom?: boolean;
   /** Its disk has no room for held history. Absent like `lacksRoom`. */
   readonly isShortOfRoom?: boolean;
+  /** Its operator does not want the feature level to rise. Builds up to 0.4.0 ignore that. */
+  readonly holdsLevel?: boolean;
 }
 
 export interface LineageLife {
@@ -82,6 +85,7 @@ export function sameLineage(a: Lineage, b: Lineage): boolean {
     a.isEmpty === b.isEmpty &&
     (a.lacksRoom === true) === (b.lacksRoom === true) &&
     (a.isShortOfRoom === true) === (b.isShortOfRoom === true) &&
+    (a.holdsLevel === true) === (b.holdsLevel === true) &&
     a.life?.id === b.life?.id &&
     a.life?.isProvisional === b.life?.isProvisional &&
     String(a.voters) === String(b.voters)
@@ -102,7 +106,8 @@ export function encodeLineage(writer: ByteWriter, lineage: Lineage): void {
     (isEmpty ? IS_EMPTY : 0) |
     (lineage.lacksRoom === true ? LACKS_ROOM : 0) |
     (lineage.isShortOfRoom === true ? IS_SHORT_OF_ROOM : 0);
-  writer.u8(ofLife | ofDisk | (voters === undefined ? 0 : HAS_VOTERS));
+  const ofLevel = lineage.holdsLevel === true ? HOLDS_LEVEL : 0;
+  writer.u8(ofLife | ofDisk | ofLevel | (voters === undefined ? 0 : HAS_VOTERS));
   if (life !== null) writer.raw(lifeBytes(life.id));
   if (life !== null && life.previous !== null) writer.raw(lifeBytes(life.previous));
   if (voters === undefined) return;
@@ -118,13 +123,14 @@ export function decodeLineage(reader: ByteReader): Lineage {
   const flags = reader.u8();
   const isEmpty = (flags & IS_EMPTY) !== 0;
   const life = (flags & HAS_LIFE) === 0 ? null : readLife(reader, flags);
-  const room = {
+  const marks = {
     ...((flags & LACKS_ROOM) !== 0 && { lacksRoom: true }),
     ...((flags & IS_SHORT_OF_ROOM) !== 0 && { isShortOfRoom: true }),
+    ...((flags & HOLDS_LEVEL) !== 0 && { holdsLevel: true }),
   };
-  if ((flags & HAS_VOTERS) === 0) return { levelMax, level, life, isEmpty, ...room };
+  if ((flags & HAS_VOTERS) === 0) return { levelMax, level, life, isEmpty, ...marks };
   const voters = Array.from({ length: reader.count(8) }, () => reader.u64());
-  return { levelMax, level, life, isEmpty, voters, ...room };
+  return { levelMax, level, life, isEmpty, voters, ...marks };
 }
 
 function readLife(reader: ByteReader, flags: number): LineageLife {

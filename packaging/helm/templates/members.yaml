@@ -69,6 +69,10 @@ spec:
             # A member that began on IPv4 alone stays closed to IPv6.
             - { name: QUORATE_DUAL_STACK_IF_NEW, value: 'true' }
             {{- end }}
+            {{- if .Values.holdFeatureLevel }}
+            # A variable, because an older image would refuse the flag.
+            - { name: QUORATE_HOLD_FEATURE_LEVEL, value: 'true' }
+            {{- end }}
             # For commands under `kubectl exec`.
             - name: QUORATE_ENDPOINTS
               value: {{ $scheme }}://$(NAME).{{ include "quorate.domain" . }}:2379

@@ -74,6 +74,8 @@ export interface ServerConfig {
   readonly quotaBytes: number;
   /** Time between two scrubs of all stored data; 0: never. */
   readonly scrubIntervalMs: number;
+  /** See `ServerOptions.holdFeatureLevel`. */
+  readonly holdsLevel: boolean;
   /** null: history is compacted only when somebody asks. */
   readonly autoCompaction: AutoCompactionPolicy | null;
   readonly access: AccessConfig;
@@ -149,6 +151,7 @@ export function resolveConfig(
     compaction: compactionOf(filled),
     quotaBytes: Math.max(0, filled.quotaBackendBytes),
     scrubIntervalMs: filled.corruptCheckTimeMs,
+    holdsLevel: filled.holdFeatureLevel,
     autoCompaction: autoCompactionOf(filled),
     access,
     warnings: [

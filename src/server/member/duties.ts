@@ -190,6 +190,7 @@ function openFounding(parts: DutyParts, disk: DiskSpace): Founding {
     saveCommitIndex: (done) => replica.saveCommitIndex(done),
     revision: () => state.machine.revision,
     isDiskShort: () => disk.isAtReserve,
+    holdsLevel: options.config.holdsLevel,
     givenUp,
     tell: (lineage) => transport()?.setLineage(lineage),
     propose: (command, done) => replica.propose(command, done, true),

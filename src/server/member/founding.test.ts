@@ -22,7 +22,7 @@ class Scene {
   givenUp: bigint[] = [];
   readonly founding: Founding;
 
-  constructor(machine: ClusterState = BLANK) {
+  constructor(machine: ClusterState = BLANK, holdsLevel = false) {
     this.state.machine = machine;
     const say = (message: string): void => void this.lines.push(message);
     this.founding = new Founding({
@@ -33,6 +33,7 @@ class Scene {
       others: () => this.others,
       voters: () => [1n, 2n, 3n],
       isEmpty: false,
+      holdsLevel,
       saveCommitIndex: (done) => done(),
       revision: () => 7,
       isDiskShort: () => false,
@@ -216,4 +217,27 @@ test('a step whose flush failed is reported when the disk has space again', () =
   scene.state.flush = (done) => done(null);
   for (let round = 0; round < 20; round++) scene.next();
   expect(scene.told).toMatchObject([{ level: LEVEL_MAX }]);
+});
+
+test.each(['leader', 'follower'])('a %s holds the level until its operator lets go', (holder) => {
+  const older = { level: LEVEL_MAX - 1, life: LIFE };
+  const scene = new Scene(older, holder === 'leader');
+  const lineage = lineageOf(older, false);
+  scene.peers.set(2n, lineage).set(3n, { ...lineage, holdsLevel: holder === 'follower' });
+  for (let looks = 0; looks < 2; looks++) scene.founding.look();
+  expect([scene.proposed, scene.lines]).toEqual([[], [expect.stringContaining('--hold-')]]);
+  expect(scene.founding.lineage.holdsLevel === true).toBe(holder === 'leader');
+  scene.peers.set(3n, lineage);
+  scene.founding.look();
+  expect(scene.proposed).toHaveLength(holder === 'leader' ? 0 : 1);
+  scene.apply({ level: LEVEL_MAX, life: LIFE });
+  expect(scene.lines.at(-1)).toContain('a new feature level begins');
+});
+
+test('a new cluster gets the newest level, also with a hold', () => {
+  const scene = new Scene(BLANK, true);
+  for (const id of scene.others) scene.peers.set(id, lineageOf(BLANK, false));
+  scene.founding.look();
+  const command = encodeClusterCommand({ level: LEVEL_MAX, life: null, isProvisional: false });
+  expect(scene.proposed).toEqual([hex(command)]);
 });

@@ -22,7 +22,8 @@ import { raisedRevision } from './raised-revision.ts';
  *                    ── all voters have reached it ──► level 2, life
  *   level 2, provisional life of a restored snapshot ── at once ──► level 2, life
  *
- * A level rises to the highest that all members know, also after the life was given.
+ * A level rises to the highest that all members know, also after the life was given. From then
+ * on, any member can hold it, so that the operator can still return to an older build.
  *
  * The first step is a step of its own, so that a member without a life and with data is known to
  * belong to the cluster: it has reached level 2. Such a member admits every life, so a sole founder
@@ -64,6 +65,8 @@ export interface FoundingParts {
   readonly voters: () => readonly MemberId[];
   /** The member had no data when it started, and may join every life. */
   readonly isEmpty: boolean;
+  /** No leader may raise the level of a cluster that has its life. Default false. */
+  readonly holdsLevel?: boolean | undefined;
   readonly leads: () => boolean;
   readonly isDiskFull: () => boolean;
   readonly isDiskShort: () => boolean;
@@ -90,6 +93,7 @@ export class Founding {
   /** When the flush of an unreported step failed; null if none has. */
   #failedMs: number | null = null;
   #isProposing = false;
+  #wasHeld = false;
 
   constructor(parts: FoundingParts) {
     this.#parts = parts;
@@ -105,7 +109,8 @@ export class Founding {
       ...(isDiskFull() && { lacksRoom: true }),
       ...(isDiskShort() && { isShortOfRoom: true }),
     };
-    return { ...lineageOf(this.#told, isEmpty), voters: voters(), ...room };
+    const hold = this.#parts.holdsLevel === true && { holdsLevel: true };
+    return { ...lineageOf(this.#told, isEmpty), voters: voters(), ...room, ...hold };
   }
 
   /** The voters for which the next step waits; empty on followers, and when all is done. */
@@ -126,6 +131,10 @@ export class Founding {
   afterApply(): void {
     const { level, life } = this.#parts.state.machine;
     if (level === this.#seen.level && life === this.#seen.life) return;
+    if (level > this.#seen.level && this.#seen.life !== null) {
+      const said = 'a new feature level begins, so older builds can no longer open the data';
+      this.#parts.log.info(said, { featureLevel: level, before: this.#seen.level });
+    }
     this.#seen = { level, life };
     this.#report(this.#seen);
   }
@@ -204,7 +213,7 @@ export class Founding {
       const isDurableOnAll = this.#awaited.length === 0 && this.#told.level > 1;
       return isDurableOnAll ? { level, life: newLife(), isProvisional: false } : null;
     }
-    if (level >= LEVEL_MAX) return null;
+    if (level >= LEVEL_MAX || (life !== null && this.#isHeld())) return null;
     let next = LEVEL_MAX;
     this.#await((lineage) => {
       next = Math.min(next, lineage.levelMax);
@@ -215,6 +224,18 @@ export class Founding {
     // The lowest level that allows the change admits the most builds, if the member returns.
     const isExcused = this.#awaited.every(({ memberId }) => givenUp().includes(memberId));
     return isExcused ? { level: MEMBERS_LEVEL, life: null, isProvisional: false } : null;
+  }
+
+  /** A member that was not seen yet may hold the level too, but it is awaited anyway. */
+  #isHeld(): boolean {
+    const { holdsLevel, others, lineageOf, log, state } = this.#parts;
+    const isHeld = holdsLevel === true || others().some((id) => lineageOf(id)?.holdsLevel);
+    if (isHeld && !this.#wasHeld) {
+      const said = 'the cluster keeps its feature level until no member has --hold-feature-level';
+      log.info(said, { featureLevel: state.machine.level, highest: LEVEL_MAX });
+    }
+    this.#wasHeld = isHeld;
+    return isHeld;
   }
 
   /** Notes the voters that are not ready yet. */

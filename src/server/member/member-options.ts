@@ -41,6 +41,7 @@ export interface MemberOptions extends Pick<MemberStateOptions, 'pauses'> {
         | 'isRecorded'
         | 'founding'
         | 'scrubIntervalMs'
+        | 'holdsLevel'
         | 'access'
       >
     > & {

@@ -222,6 +222,11 @@ export interface ServerOptions {
    */
   readonly corruptCheckTimeMs?: number;
   /**
+   * Keeps the cluster at its feature level after an upgrade, so that a rollback stays possible
+   * [--hold-feature-level, false].
+   */
+  readonly holdFeatureLevel?: boolean;
+  /**
    * Dials members (by name) at another URL than the advertised one, for instance through a proxy
    * [none].
    */

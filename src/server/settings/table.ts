@@ -221,6 +221,10 @@ export const SETTINGS = {
     default: 12 * 3_600_000,
     bounds: UP_TO_A_DAY,
   }),
+  'hold-feature-level': kind.boolean('holdFeatureLevel', {
+    help: 'keep the feature level after an upgrade, so that a rollback stays possible',
+    default: false,
+  }),
   'feature-gates': kind.gates(null, {
     help: "etcd's feature gates; all are accepted, and none is needed here",
     note: gatesWithoutMeaning,
