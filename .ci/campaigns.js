@@ -106,10 +106,10 @@ export const CAMPAIGNS = [
     guards: SIMULATED,
   },
   {
-    // Each bug has its own seeds, which are known to find it.
+    // Each bug has its own seeds, which are known to find it. The commit chooses the sample.
     name: 'planted',
     phase: 'background',
-    commands: ['npm run sim -- --planted'],
+    commands: ['npm run sim -- --planted --one-in 4 --from "$FIRST_SEED"'],
     guards: SIMULATED,
   },
   {

@@ -50,6 +50,15 @@ describe('quorate sim', () => {
     expect(host.output).toMatch(/1 of 1 bugs found, .* seeds: median 1, worst 1\n/);
   });
 
+  test('has each planted bug in exactly one sample', async () => {
+    const codes = [];
+    for (const from of ['7', '8']) {
+      const command = ['sim', '--planted', 'never heard', '--one-in', '2', '--from', from];
+      codes.push(await run([...command, '--jobs', '1'], new TestHost()));
+    }
+    expect(codes.toSorted()).toEqual([EXIT.ok, EXIT.usage]);
+  });
+
   test('fails when a planted bug is not found', async () => {
     const host = new TestHost();
     vi.spyOn(BUGS, 'filter').mockReturnValueOnce([{ name: 'harmless' }]);

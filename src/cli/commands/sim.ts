@@ -71,6 +71,7 @@ interface SimFlags {
   readonly matrix?: true;
   /** Part of a name; true: all. */
   readonly planted?: true | string;
+  readonly oneIn?: string;
 }
 
 /** `quorate sim`. */
@@ -93,6 +94,7 @@ export function makeCommand(host: Host, finish: (code: ExitCode) => void): Comma
       '--planted [name]',
       'plant known bugs one by one: all, or those with this in their name',
     )
+    .option('--one-in <N>', 'with --planted: only every Nth bug; --from chooses which')
     .addHelpText('after', EXAMPLES)
     .action(async (flags: SimFlags) => finish(await sim(flags, host)));
 }
@@ -110,7 +112,10 @@ async function sim(flags: SimFlags, host: Host): Promise<ExitCode> {
   }
   if (flags.planted !== undefined) {
     const name = flags.planted === true ? '' : flags.planted;
-    return await planted(name, { seedsMax: seeds ?? PLANTED_SEEDS_MAX, jobs, host });
+    const oneIn = numberFlag('--one-in', flags.oneIn, { min: 1, max: BUGS.length }) ?? 1;
+    const from = oneIn === 1 ? 0 : numberFlag('--from', flags.from, { min: 0, max: SEED_MAX });
+    const sample = BUGS.filter((_, at) => at % oneIn === (from ?? 0) % oneIn);
+    return await planted(name, { sample, seedsMax: seeds ?? PLANTED_SEEDS_MAX, jobs, host });
   }
   const count = seed !== null ? 1 : (seeds ?? (flags.minutes === undefined ? SEEDS_DEFAULT : null));
   return await campaign(flags, { seed, count, jobs: Math.min(jobs, count ?? jobs), changes, host });
@@ -197,9 +202,10 @@ async function withRunners<T>(
 /** Plants known bugs and says how many seeds it took to find each. */
 async function planted(
   name: string,
-  { seedsMax, jobs, host }: { seedsMax: number; jobs: number; host: Host },
+  given: { sample: typeof BUGS; seedsMax: number; jobs: number; host: Host },
 ): Promise<ExitCode> {
-  const bugs = BUGS.filter((bug) => bug.name.includes(name));
+  const { sample, seedsMax, jobs, host } = given;
+  const bugs = sample.filter((bug) => bug.name.includes(name));
   if (bugs.length === 0) throw usageError(`--planted: no bug has '${name}' in its name`);
   await host.out(CAUGHT_HEAD);
   const caught = await withRunners(Math.min(jobs, bugs.length), (runners) =>
