@@ -1,4 +1,4 @@
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, inject, test } from 'vitest';
 import { sized } from '../io/testing/variables.ts';
@@ -52,12 +52,18 @@ test('bugs have names of their own', () => {
   expect(new Set(BUGS.map(({ name }) => name)).size).toBe(BUGS.length);
 });
 
+/** What a patch is applied to. An entry of the client only points to the bundle. */
+function compiledText(file: string): string {
+  const unbundled = join(COMPILED, file.replace(/\.js$/, '.unbundled.js'));
+  return readFileSync(existsSync(unbundled) ? unbundled : join(COMPILED, file), 'utf8');
+}
+
 test.each(BUGS.filter(({ patches }) => patches !== undefined))(
   'fits the code: $name',
   ({ patches = [] }) => {
     const files = new Map<string, string>();
     for (const patch of patches) {
-      const text = files.get(patch.file) ?? readFileSync(join(COMPILED, patch.file), 'utf8');
+      const text = files.get(patch.file) ?? compiledText(patch.file);
       files.set(patch.file, patched(text, patch));
     }
     expect(files.size).toBeGreaterThan(0);

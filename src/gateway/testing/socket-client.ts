@@ -101,9 +101,10 @@ export class SocketClient {
   #take(): { kind: number; payload: Buffer } | null {
     if (this.#input.length < 2) return null;
     const short = (this.#input[1] as number) & 0x7f;
-    const start = short < 126 ? 2 : 4;
+    const start = short < 126 ? 2 : short === 126 ? 4 : 10;
     if (this.#input.length < start) return null;
-    const length = short < 126 ? short : this.#input.readUInt16BE(2);
+    const lengthBytes = Math.min(start - 2, 6);
+    const length = start === 2 ? short : this.#input.readUIntBE(start - lengthBytes, lengthBytes);
     if (this.#input.length < start + length) return null;
     const frame = {
       kind: (this.#input[0] as number) & 0x0f,
