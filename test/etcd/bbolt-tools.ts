@@ -65,7 +65,8 @@ export async function makeHistory(side: Caller, { seed, steps }: { seed: number;
 export async function contentOf(side: Caller): Promise<object> {
   const now = await demand(side, call.RANGE, { ...ALL, limit: 1 });
   const newest = now.header?.revision ?? 0;
-  const hash = await demand(side, call.HASH_KV, {});
+  // After a compaction at revision 0, etcd answers for revision 0 with the hash of that moment.
+  const hash = await demand(side, call.HASH_KV, { revision: newest });
   const oldest = Math.max(1, hash.compact_revision);
   const revisions: object[] = [];
   for (let revision = oldest; revision <= newest; revision++) {
