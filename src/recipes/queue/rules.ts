@@ -133,7 +133,7 @@ export const WORK_RULES: Rules<WorkOptions> = {
   onError: FUNCTION,
   onCompleted: FUNCTION,
   onFailed: FUNCTION,
-  keepSlotInBackoff: BOOLEAN,
+  freeSlotInBackoff: BOOLEAN,
   globalConcurrency: integer(1, QUEUE_LIMITS.concurrencyMax),
   keepFailedMs: KEEP,
 };

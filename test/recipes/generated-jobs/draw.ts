@@ -149,6 +149,7 @@ class Drawing {
     };
     return {
       ...counts,
+      freeSlotInBackoff: true,
       graceMs: this.#ms(graceMs),
       backoffMs: this.#ms(backoffMs),
       backoffMsMax: this.#ms(12_000),

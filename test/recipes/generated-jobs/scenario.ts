@@ -82,6 +82,8 @@ export type Action = { readonly pick: number } & (
 export interface WorkerOptions {
   readonly concurrency: number;
   readonly globalConcurrency?: number;
+  /** The oracles judge the promises that hold with this option. */
+  readonly freeSlotInBackoff: true;
   readonly prefetch: number;
   readonly rate?: { readonly jobs: number; readonly perMs: number };
   readonly timeoutMs?: number;

@@ -101,7 +101,7 @@ export class Waits {
     const [{ clockSkewMs, backoffInMemoryMsMax }, nowMs] = [QUEUE_LIMITS, Date.now()];
     const [{ options }, { limit }] = [this.#call.context, this.#call.taken.job];
     // A job in memory counts for a limit of all workers, whether it has a slot or not.
-    const isLimited = (options.globalConcurrency ?? limit) && options.keepSlotInBackoff !== true;
+    const isLimited = (options.globalConcurrency ?? limit) && options.freeSlotInBackoff;
     const pauseMsMax = isLimited ? QUEUE_LIMITS.lentPauseMsMin : backoffInMemoryMsMax;
     if (kind === 'backoff' && dueMs - nowMs <= pauseMsMax) return dueMs;
     // A worker whose clock is ahead would wake the job again at once.
@@ -140,7 +140,11 @@ export class Waits {
     if (++this.#pauses <= QUEUE_LIMITS.keptPausesMax || this.#isBusy() || this.#isStopping) return;
     const isLocked = waits.some(({ scopes }) => scopes.some((scope) => scope.isOpen()));
     if (isLocked || mayHoldLock(waits) || this.#worksInSection()) return;
-    if (Date.now() >= this.#lingersUntilMs) this.#call.slot.lend();
+    if (Date.now() >= this.#lingersUntilMs) this.#lendSlot();
+  }
+
+  #lendSlot(): void {
+    if (this.#call.context.options.freeSlotInBackoff === true) this.#call.slot.lend();
   }
 
   /** Several waits can be over after a time without workers. The earliest one ends first. */
@@ -195,7 +199,7 @@ export class Waits {
       locked.length === 0 &&
       waits.some(({ kind }) => kind === 'backoff') &&
       next.dueMs - nowMs >= QUEUE_LIMITS.lentPauseMsMin;
-    if (mayLend && !this.#isStopping) this.#call.slot.lend();
+    if (mayLend && !this.#isStopping) this.#lendSlot();
     const hasMoreWork =
       nowMs < untilMs || locked.length > 0 || waits.some(({ kind }) => kind === 'held');
     if (isOccupied || this.hasReturned || (nowMs < untilMs && !this.#isStopping)) {

@@ -137,12 +137,15 @@ export interface FailedAttempt {
 
 /** Options of `work`. */
 export interface WorkOptions<Data = unknown, Result = unknown, J = Job<Data>> {
-  /** Handlers that run at a time, without those in the pause of a step. Default: 1. */
+  /** Handlers that run at a time. Default: 1. */
   readonly concurrency?: number;
   /** All workers with this option together run at most so many jobs. Default: no limit. */
   readonly globalConcurrency?: number;
-  /** A handler counts for `concurrency` also in a pause of up to ten seconds. Default: false. */
-  readonly keepSlotInBackoff?: boolean;
+  /**
+   * Other jobs run while a step pauses before its next attempt, so more handlers can have begun
+   * than `concurrency` says. Default: false, and a pause of up to ten seconds keeps its place.
+   */
+  readonly freeSlotInBackoff?: boolean;
   /**
    * Takes up to so many short jobs before handlers are free; `true` means 300. A pause or a new
    * priority then acts up to half a second later. It has no effect with `rate`. Default: 0.

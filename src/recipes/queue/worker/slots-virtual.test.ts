@@ -7,10 +7,11 @@ import { collectWarnings, down, HOUR_MS, withJob, withQueue } from '../../testin
 
 const warnings = collectWarnings();
 const quiet = { onError() {} };
+const freeing = { ...quiet, freeSlotInBackoff: true };
 
 test.each([
-  [{}, 'a1 b a2 finally 1'],
-  [{ keepSlotInBackoff: true }, 'a1 a2 finally 1 b'],
+  [{}, 'a1 a2 finally 1 b'],
+  [{ freeSlotInBackoff: true }, 'a1 b a2 finally 1'],
 ])('a pause stays in memory, and with %j the order is %s', (options, order) =>
   withJob(async ({ jobs, work, end }) => {
     const log: string[] = [];
@@ -38,7 +39,7 @@ test.each([0, 20])('a step that polls every %i ms lets other jobs run', (pauseMs
         if (!isReady) throw retryAfter(pauseMs);
         return id;
       });
-    work(handler);
+    work(handler, freeing);
     expect([await end('b'), await end()]).toEqual(['b', 'a']);
   }),
 );
@@ -47,7 +48,7 @@ test('a pause lends its slot also after the job has awaited something beside a w
   withJob(async ({ jobs, work }) => {
     const handler: JobHandler = ({ id }, { step, waitFor }) =>
       id === 'b' || Promise.all([waitFor('answer'), wait(3_000).then(() => step('ask', down))]);
-    work(handler, { ...quiet, backoffMs: 5_000 });
+    work(handler, { ...freeing, backoffMs: 5_000 });
     await wait(6_500);
     await jobs.add(2, { id: 'b' });
     await wait(500);
@@ -66,7 +67,12 @@ test('many jobs pause in memory, and their retries keep concurrency and rate', (
       return attempt > 1 || down();
     };
     const rate = { jobs: 40, perMs: 1_000 };
-    work((_, { step }) => step('call', call), { ...quiet, concurrency: 3, backoffMs: 5_000, rate });
+    work((_, { step }) => step('call', call), {
+      ...freeing,
+      concurrency: 3,
+      backoffMs: 5_000,
+      rate,
+    });
     await wait(4_500);
     expect(await jobs.counts()).toMatchObject({ ready: 0, running: 110, delayed: 0 });
     for (const { id } of added) expect(await end(id)).toBe(true);
@@ -76,7 +82,7 @@ test('many jobs pause in memory, and their retries keep concurrency and rate', (
 
 test('a paused run gets a slot in a paused queue', () =>
   withJob(async ({ jobs, work, end }) => {
-    work((_, { step }) => step('call', ({ attempt }) => attempt > 3 || down()), quiet);
+    work((_, { step }) => step('call', ({ attempt }) => attempt > 3 || down()), freeing);
     await wait(500).then(() => jobs.pause());
     await jobs.add(2);
     expect(await end()).toBe(true);
@@ -94,10 +100,10 @@ test.each([
       held = step('call', ({ attempt }) => attempt > 1 || down());
       return held;
     };
-    work(handler, { ...quiet, leaseTtlMs: HOUR_MS });
+    work(handler, { ...freeing, leaseTtlMs: HOUR_MS });
     await wait(waitMs);
     expect([await end(), await end('b')]).toEqual([true, true]);
-    expect(warnings()).toContain('keepSlotInBackoff');
+    expect(warnings()).toContain('freeSlotInBackoff');
   }),
 );
 
@@ -113,7 +119,7 @@ test.each<[string, JobHandler]>([
     const began = new Set<string>();
     for (let n = 0; n < 8; n++) await jobs.add('poll');
     await jobs.add('mail', { id: 'a' });
-    work((job, run) => began.add(job.id) && (job.data === 'mail' || poll(job, run)));
+    work((job, run) => began.add(job.id) && (job.data === 'mail' || poll(job, run)), freeing);
     expect([await end(), began.size]).toEqual([true, 9]);
   }),
 );

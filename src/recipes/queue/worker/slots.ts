@@ -6,8 +6,9 @@ import type { Activity } from './activity.ts';
 import type { WorkerContext } from './context.ts';
 
 /*
- * The slots of `concurrency`. A run in the pause of a step lends its slot to other jobs, and stays
- * in memory. A suspension would free the slot too, but it would skip the handler's `finally`.
+ * The slots of `concurrency`. With `freeSlotInBackoff`, a run in the pause of a step lends its slot
+ * to other jobs, and stays in memory. A suspension would free the slot too, but it would skip the
+ * handler's `finally`.
  *
  *   take ──▶ holds ──lend──▶ has lent ──reclaim──▶ waits ──a slot is free──▶ holds
  *
@@ -117,7 +118,7 @@ export class Slots<Run extends Holder> {
   #lend(run: Run): void {
     const { clock, options } = this.#context;
     const { lentSlotsMax, lentCharactersMax } = QUEUE_LIMITS;
-    const keeps = options.keepSlotInBackoff === true || clock.nowMs() < this.#keepsUntilMs;
+    const keeps = clock.nowMs() < this.#keepsUntilMs;
     const isFull = this.#lenders.size >= lentSlotsMax || this.#lentCharacters >= lentCharactersMax;
     // Under a global limit, the take for a lent slot could wait for the lender's own end.
     if (keeps || isFull || options.globalConcurrency !== undefined) return;
@@ -165,7 +166,7 @@ export class Slots<Run extends Holder> {
     this.#hold(run);
     const said = `no handler has ended for ${minutes * 60} seconds`;
     const cause = 'they may need what a paused job holds, so that job goes on beyond concurrency';
-    const advice = 'take and release connections inside a step, or set keepSlotInBackoff';
+    const advice = 'take and release connections inside a step, or leave out freeSlotInBackoff';
     const kind = { type: 'QuorateWarning', code: 'QUORATE_STALL' };
     process.emitWarning(`${this.#context.keys.what}: ${said}; ${cause}: ${advice}`, kind);
   }
