@@ -24,12 +24,12 @@ import {
 } from '../api/index.ts';
 import { GRPC_STATUS, type GrpcCall, GrpcError } from '../grpc/index.ts';
 import type { Clock, Pace, Random } from '../io/index.ts';
-import type { AnswerMemory } from './answer-memory.ts';
 import type { OpenState } from './database-hash.ts';
 import { errorOf, etcdError, expectAnswer } from './errors.ts';
 import type { OpenDatabase } from './file/snapshot-file.ts';
 import type { HistorySpan, PastCounts, StateRows } from './file/state-rows.ts';
 import type { EtcdLimits } from './limits.ts';
+import type { AnswerMemory } from './ranges/answer-memory.ts';
 
 /** The parts of a member that the etcd services use. */
 export interface EtcdMember {

@@ -6,7 +6,7 @@
  *   scope.ts  unary.ts      the argument of all handlers; the common start of unary ones
  *   context.ts  errors.ts   helpers shared by all services; etcd's error texts
  *   kv-*.ts                 KV: checks, translation, methods
- *   reads.ts  range-plan.ts  planned-message.ts  answer-memory.ts    ranges of any size
+ *   reads.ts  ranges/       ranges of any size
  *   session-*.ts            exactly-once writes in sessions (docs/reference/SESSIONS.md)
  *   waiting-room.ts         session writes that arrived before their predecessor
  *   lease-service.ts        leases; keep-alives are answered in order

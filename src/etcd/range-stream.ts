@@ -14,7 +14,7 @@ import { type EtcdContext, leaderWanted } from './context.ts';
 import { errorOf } from './errors.ts';
 import { checkKey } from './kv-check.ts';
 import { rangeOf } from './kv-translate.ts';
-import { fieldHead, OVERTAKEN } from './planned-message.ts';
+import { fieldHead, OVERTAKEN } from './ranges/planned-message.ts';
 import { readRange } from './reads.ts';
 
 /** KV.RangeStream: Range's answer in chunks. Only the last has `header`, `more` and `count`. */

@@ -11,13 +11,13 @@ import {
 } from '../api/index.ts';
 import type { GrpcReply, MessageSource } from '../grpc/index.ts';
 import type { Draft, Work } from '../lib/index.ts';
-import { HeldAnswer } from './answer-memory.ts';
 import { type AnswerTo, type EtcdContext, headerOf } from './context.ts';
 import { errorOf, expectAnswer, expectType } from './errors.ts';
 import { encodeRangeResponse } from './kv-responses.ts';
 import { innerHeader, txnResponse } from './kv-translate.ts';
-import { nested, type Parts, PlannedMessage } from './planned-message.ts';
-import { isAscending, planRange, type RangePlan } from './range-plan.ts';
+import { HeldAnswer } from './ranges/answer-memory.ts';
+import { nested, type Parts, PlannedMessage } from './ranges/planned-message.ts';
+import { isAscending, planRange, type RangePlan } from './ranges/range-plan.ts';
 
 /*
  * Ranges and read-only transactions. For a list, the state machine only checks the request and

@@ -1,3 +1,4 @@
+import { createRequire } from 'node:module';
 import { isBundled, KEEP_EXTERNAL, useForLongChecksums } from '../io/index.ts';
 import { StoreError } from './error.ts';
 
@@ -12,8 +13,7 @@ export const GLIBC_MIN = '2.34';
  */
 export async function loadLmdb(): Promise<LmdbPackage> {
   try {
-    // Where the faster checksum has no binary, zlib computes the same.
-    await Promise.allSettled([loadChecksum()]);
+    useNativeChecksum();
     return await import('lmdb');
   } catch (cause) {
     if (!/GLIBC_[\d.]+' not found/.test(String(cause))) {
@@ -30,7 +30,11 @@ export async function loadLmdb(): Promise<LmdbPackage> {
   }
 }
 
-async function loadChecksum(): Promise<void> {
-  const { crc32 } = await import('@node-rs/crc32');
-  useForLongChecksums(crc32);
+/** An application's bundler would follow `import()`, and fail at the package's binary. */
+function useNativeChecksum(): void {
+  try {
+    useForLongChecksums(createRequire(import.meta.url)('@node-rs/crc32').crc32);
+  } catch {
+    // Without the binary, zlib computes the same.
+  }
 }

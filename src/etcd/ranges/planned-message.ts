@@ -1,11 +1,11 @@
-import type { KeyValue } from '../api/index.ts';
-import type { MessageSource } from '../grpc/index.ts';
-import { concatBytes, EMPTY_BYTES } from '../lib/index.ts';
+import type { KeyValue } from '../../api/index.ts';
+import type { MessageSource } from '../../grpc/index.ts';
+import { concatBytes, EMPTY_BYTES } from '../../lib/index.ts';
+import type { EtcdContext } from '../context.ts';
+import { errorOf, etcdError } from '../errors.ts';
+import type { ChangeId } from '../file/state-rows.ts';
+import { fieldBytes, KEYS_WRITER } from '../kv-responses.ts';
 import type { HeldAnswer } from './answer-memory.ts';
-import type { EtcdContext } from './context.ts';
-import { errorOf, etcdError } from './errors.ts';
-import type { ChangeId } from './file/state-rows.ts';
-import { fieldBytes, KEYS_WRITER } from './kv-responses.ts';
 import { LOOK_BYTES, type RangePlan } from './range-plan.ts';
 
 /**

@@ -1,12 +1,12 @@
-import { isInBounds, keyAfter, type Range, type RangeOrder } from '../api/index.ts';
-import type { Work } from '../io/index.ts';
-import { compareBytes, EMPTY_BYTES, sortInSteps } from '../lib/index.ts';
+import { isInBounds, keyAfter, type Range, type RangeOrder } from '../../api/index.ts';
+import type { Work } from '../../io/index.ts';
+import { compareBytes, EMPTY_BYTES, sortInSteps } from '../../lib/index.ts';
+import type { EtcdContext } from '../context.ts';
+import { errorOf, etcdError } from '../errors.ts';
+import { ChangeList } from '../file/change-list.ts';
+import type { ChangeId, KeyVersion, PastCounts, StateRows } from '../file/state-rows.ts';
+import { KEYS_WRITER, keyValueBytes } from '../kv-responses.ts';
 import type { HeldAnswer } from './answer-memory.ts';
-import type { EtcdContext } from './context.ts';
-import { errorOf, etcdError } from './errors.ts';
-import { ChangeList } from './file/change-list.ts';
-import type { ChangeId, KeyVersion, PastCounts, StateRows } from './file/state-rows.ts';
-import { KEYS_WRITER, keyValueBytes } from './kv-responses.ts';
 
 /*
  * Plans the answer to a range, in one pass over its keys. A message begins with its length, so all
