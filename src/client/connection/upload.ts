@@ -74,8 +74,7 @@ export class Upload {
     this.#stream.write(piece, () => {
       this.#isWriting = false;
       this.#sentBytes += piece.length;
-      const gapBytes = Math.max(CLERK_LIMITS.pieceBytes, this.unsentBytesMax / PINGS_MAX);
-      if (this.#sentBytes - this.#markedBytes >= gapBytes) this.#mark();
+      this.#mark();
       this.#pump();
     });
   }
@@ -98,7 +97,13 @@ export class Upload {
     return parts.length === 1 ? (parts[0] as Uint8Array) : concatBytes(parts);
   }
 
+  /**
+   * Sends a PING if enough bytes have left since the last one. The session refuses it while too
+   * many are open, so each answer tries again. Unconfirmed bytes would block the call for ever.
+   */
   #mark(): void {
+    const gapBytes = Math.max(CLERK_LIMITS.pieceBytes, this.unsentBytesMax / PINGS_MAX);
+    if (this.#sentBytes - this.#markedBytes < gapBytes) return;
     if (this.#stream.destroyed || this.#session?.destroyed === true) return;
     const markedBytes = this.#sentBytes;
     const flightBytes = markedBytes - this.#arrivedBytes;
@@ -106,10 +111,15 @@ export class Upload {
       if (error !== null) return; // the connection's owner gets this error too
       if (durationMs > 0) this.#measure(flightBytes, durationMs);
       this.#arrivedBytes = Math.max(this.#arrivedBytes, markedBytes);
+      this.#mark();
       this.#onArrived();
     };
-    if (this.#session === null) confirm(null);
-    if (this.#session?.ping(confirm) !== false) this.#markedBytes = markedBytes;
+    const isSent = this.#session !== null && this.#session.ping(confirm) !== false;
+    const awaitsAnswer = this.#arrivedBytes < this.#markedBytes;
+    if (!isSent && awaitsAnswer) return;
+    this.#markedBytes = markedBytes;
+    // There is no session to ping, or other calls have used up its PINGs.
+    if (!isSent) confirm(null);
   }
 
   #measure(flightBytes: number, durationMs: number): void {

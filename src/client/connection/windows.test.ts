@@ -38,6 +38,26 @@ test('an upload has twice as many bytes in flight as its link holds, within the 
   expect(uploadWindow(150, 100_000)).toBe(CLERK_LIMITS.flightBytesMax);
 });
 
+test.each([64, 0])('a long upload ends confirmed although only %i PINGs may be open', (most) => {
+  const clock = new ManualClock();
+  let open = 0;
+  const ping = (done: Pinged): boolean => {
+    if (open === most) return false;
+    open++;
+    clock.setTimer(100, () => {
+      open--;
+      done(null, 100);
+    });
+    return true;
+  };
+  const write = (_: Uint8Array, done: () => void): void => clock.defer(done);
+  const stream = { write, writable: true } as unknown as ClientHttp2Stream;
+  const upload = new Upload(stream, { ping } as unknown as ClientHttp2Session, () => {});
+  upload.send(new Uint8Array(17 * MIB));
+  clock.advance(1_000);
+  expect(upload.unsentBytes).toBeLessThan(CLERK_LIMITS.unsentBytesMax);
+});
+
 /** The window after 40 MiB, for a reader that takes them at most at this rate. */
 function downloadWindow(roundTripMs: number, bytesPerMs: number): number {
   let [nowMs, windowBytes] = [0, MIB];
