@@ -20,7 +20,7 @@ test('RangeStream sends a large range in chunks, to a user who may read it', asy
   const range = { key: utf8Bytes('ann/'), range_end: utf8Bytes('ann0'), limit: 8 };
   const outcome = await etcd.collect(call.RANGE_STREAM, range, { token, hasleader: 'true' });
   const chunks = outcome.ok ? outcome.response.map((each) => each.range_response) : [];
-  expect(chunks.map((chunk) => chunk?.kvs.length)).toEqual([1, 1, 1, 1, 1, 1, 1, 1]);
+  expect(chunks.map((chunk) => chunk?.kvs.length)).toEqual([2, 2, 2, 2]);
   expect(chunks.at(-1)).toMatchObject({ header: { revision: 10 }, more: true, count: 9 });
   const refusals = [
     await etcd.collect(call.RANGE_STREAM, { ...range, key: utf8Bytes('a') }, { token }),
