@@ -188,7 +188,7 @@ export interface Plan {
   readonly recovery: Recovery | null;
   /** How another cluster, on small disks, compacts after this run; null: there is none. */
   readonly smallDisks: SpaceRule | null;
-  /** What is slow for another cluster after this run; null: there is none. */
+  /** The slow part of a second cluster that runs afterwards. Null if there is none. */
   readonly slowness: Slowness | null;
   /** The applications' clerks reach the members only through a balancer. Default: false. */
   readonly isBalanced?: boolean;
@@ -230,7 +230,7 @@ export interface PlanChanges {
   readonly recovery?: Recovery | null;
   /** How another cluster, on small disks, compacts after the run; null: there is none. */
   readonly smallDisks?: SpaceRule | null;
-  /** What is slow for another cluster after the run; null: there is none. */
+  /** The slow part of a second cluster that runs afterwards. Null if there is none. */
   readonly slowness?: Slowness | null;
 }
 

@@ -52,7 +52,7 @@ test('bugs have names of their own', () => {
   expect(new Set(BUGS.map(({ name }) => name)).size).toBe(BUGS.length);
 });
 
-/** What a patch is applied to. An entry of the client only points to the bundle. */
+/** Reads the unbundled text, because an entry of the client only points to the bundle. */
 function compiledText(file: string): string {
   const unbundled = join(COMPILED, file.replace(/\.js$/, '.unbundled.js'));
   return readFileSync(existsSync(unbundled) ? unbundled : join(COMPILED, file), 'utf8');

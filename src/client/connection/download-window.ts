@@ -14,7 +14,7 @@ export class DownloadWindow {
   readonly #clock: Pick<Clock, 'nowMs'>;
   #windowBytes: number;
   #roundTripMs = 0;
-  /** What the reader has taken since `#sinceMs`. */
+  /** Bytes that the reader has taken since `#sinceMs`. */
   #readBytes = 0;
   #sinceMs = 0;
 

@@ -6,8 +6,7 @@ import { openPageTree } from '../../store/index.ts';
 import type { KeysHashTask } from './keys-hash.ts';
 
 /*
- * The thread that `KeysHasher` starts: it hashes one state and ends. Only this thread loads the
- * native CRC, so a member does not pay for it at its start.
+ * The thread that `KeysHasher` starts: it hashes one state and ends.
  */
 
 parentPort?.once('message', async ({ tree, span }: KeysHashTask) => {
