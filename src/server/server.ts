@@ -34,6 +34,7 @@ import { EmptyLifeError } from './member/older-life.ts';
 import { askLinks, type OnCaller, openPeerTransport } from './member/peer-links.ts';
 import { checkSaved, lossLog, refusingOlder, watchFiles } from './member/rescue.ts';
 import { reportWaiting } from './member/waiting.ts';
+import { whenReady } from './member/when-ready.ts';
 import { JoinProgress } from './membership/join-progress.ts';
 import { MembersNote } from './membership/members-file.ts';
 import { findsItself } from './membership/membership.ts';
@@ -68,8 +69,17 @@ export interface Server {
   status(): MemberStatus;
   /** Connects a new clerk to this member. It is closed with the member. */
   readonly clerk: ConnectClerk;
-  /** Resolves when a leader is known for the first time. Stays pending if it stops before. */
+  /**
+   * Resolves when a leader is known for the first time. It never rejects, and stays pending if the
+   * member stops first, so prefer `whenReady`.
+   */
   readonly ready: Promise<void>;
+  /**
+   * Resolves when a leader is known for the first time.
+   * @throws The error that stopped the member before that; an `Error` after `close`; the signal's
+   *   reason.
+   */
+  whenReady(options?: { readonly signal?: AbortSignal }): Promise<void>;
   /**
    * Resolves when the member has closed everything, so the process may exit: with null after
    * `close`, otherwise with what ended it (a failed disk, a bug). After a failure and any saving of
@@ -279,6 +289,7 @@ async function openServer(parts: Parts): Promise<LaunchedServer> {
     status: () => member.status(),
     clerk: ownClerks(doors.urls, closers, shutdown),
     ready: member.ready,
+    whenReady: (options) => whenReady({ ready: member.ready, stopped }, options?.signal),
     stopped,
     close,
     [Symbol.asyncDispose]: close,
