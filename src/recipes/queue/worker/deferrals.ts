@@ -45,7 +45,7 @@ export class Deferrals {
    * Another worker may know the name, and be free a moment later. So the pause is short and random.
    * It grows with the number of such jobs, which would otherwise keep the store busy.
    */
-  #deferUnknown({ entry, job }: Located): Promise<void> {
+  async #deferUnknown({ entry, job }: Located): Promise<void> {
     const { clock, keys, random } = this.#context;
     const [{ deferralPause, deferralMsPerJob }, nowMs] = [QUEUE_LIMITS, clock.nowMs()];
     const error =
@@ -59,7 +59,7 @@ export class Deferrals {
     const longestMs = deferralPause.firstMs + this.#recent * deferralMsPerJob;
     const pauseMs = Math.min(longestMs, deferralPause.maxMs) * (0.5 + random() / 2);
     const changed = { ...deferred(job, Math.ceil(pauseMs)), error, stack: undefined };
-    return putBack(this.#context, { entry, job: changed });
+    await putBack(this.#context, { entry, job: changed });
   }
 
   /** The end of the earlier job wakes this one (job-ends.ts), unless an old worker has run it. */

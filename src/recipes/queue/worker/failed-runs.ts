@@ -67,10 +67,10 @@ export function afterRuns(job: StoredJob, runs: number, hasProgress: boolean): S
   };
 }
 
-/** Returns a changed job to the queue. Does nothing if the job has moved on. */
-export async function putBack(context: WorkerContext, taken: Located): Promise<void> {
+/** Returns a changed job to the queue. False if the job has moved on. */
+export async function putBack(context: WorkerContext, taken: Located): Promise<boolean> {
   const success = requeue(context.keys, taken.entry.key, taken.job);
-  await write(context, { compares: [fenceOf(taken)], success });
+  return (await write(context, { compares: [fenceOf(taken)], success })).succeeded;
 }
 
 /** Delays a job, or makes it ready if an event has just arrived. Null unless it is delayed now. */

@@ -254,6 +254,7 @@ test.each([
     const { worker, ids } = await hangWithPrefetched(fleet);
     await wait(ms);
     worker.freeze();
+    using warned = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
     await fleet.clerk.delete(worker.key);
     const onError = vi.fn();
     await fleet.start(
@@ -264,6 +265,9 @@ test.each([
     const runs = await Promise.all(ids.slice(20).map((id) => fleet.jobs.result(id)));
     expect(runs).toEqual([run, ...Array(9).fill(1)]);
     expect(onError).toHaveBeenCalledTimes(run - 1);
+    // The crash is reported even if it counts for no job.
+    const said = 'a worker died, and 10 of its prefetched jobs run again';
+    expect(String(warned.mock.calls).includes(said)).toBe(run === 1);
   }),
 );
 

@@ -1,6 +1,7 @@
 import type { Entry, WatchEvent } from '../../../client/index.ts';
 import { hasCode } from '../../../client/internal.ts';
 import { onAbort, sleepOrThrow, sleepUntil } from '../../../io/index.ts';
+import { warn } from '../../failures.ts';
 import { afterFolder, jobOf } from '../../format/index.ts';
 import { withoutTimeout } from '../../holding.ts';
 import { keysLeftBy, revisionOf, untilChange } from '../changes.ts';
@@ -158,10 +159,17 @@ async function recoverFrom(context: WorkerContext, worker: string): Promise<void
   const { clerk, keys, signal } = context;
   // `followRole` is about to end this worker.
   if (worker === context.worker) return;
+  let uncounted = 0;
   for await (const entry of clerk.scan({ prefix: keys.takenBy(worker) }, withoutTimeout(signal))) {
     const job = jobOf(keys, entry);
     if (await countsAsBegun(context, { entry, job }, worker))
       await recordDeath(context, { entry, job }, worker);
-    else await putBack(context, { entry, job: { ...job, deaths: job.deaths ?? 0 } });
+    else if (await putBack(context, { entry, job: { ...job, deaths: job.deaths ?? 0 } }))
+      uncounted++;
+  }
+  // Most of these jobs never began, so `onError` would blame them for nothing.
+  if (uncounted > 0) {
+    const said = `a worker died, and ${uncounted} of its prefetched jobs run again`;
+    warn(keys.what, `${said}; some of them may have begun`);
   }
 }
