@@ -30,6 +30,7 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, Entry>>>> = {
     lock: ['hold a lock while a command runs', () => import('./commands/lock.ts')],
     elect: ['join or observe an election', () => import('./commands/elect.ts')],
     queue: ['show job queues; retry failed jobs', () => import('./commands/queue.ts')],
+    schedule: ['repair a cron job after a wrong clock', () => import('./commands/schedule.ts')],
     resolve: ['tell whether a command ran', () => import('./commands/resolve.ts')],
   },
   'Running members': {

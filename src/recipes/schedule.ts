@@ -3,22 +3,13 @@ import { KvError } from '../api/index.ts';
 import type { Clerk, Transaction, ValueAs } from '../client/index.ts';
 import { traitsOf } from '../client/internal.ts';
 import { simulator, sleepUntil } from '../io/index.ts';
-import {
-  check,
-  checkOptions,
-  FUNCTION,
-  NAME,
-  type Rules,
-  STRING,
-  segment,
-  TIMEOUT,
-} from './arguments.ts';
+import { check, checkOptions, FUNCTION, NAME, type Rules, STRING, TIMEOUT } from './arguments.ts';
 import { contextOf, type RecipeContext } from './context.ts';
 import { latestDue, parseCron } from './due-times.ts';
 import { lead } from './exclusive.ts';
 import { warn, whenThereIsRoom } from './failures.ts';
+import { isFarAhead, scheduleKeys } from './format/index.ts';
 import { HOLD_RULES, type Hold, type HoldOptions, type Run } from './holding.ts';
-import { RECIPE_LIMITS } from './limits.ts';
 import { Attempts, isStoreSilent, runInTime } from './runner.ts';
 
 /** Options of `schedule`. */
@@ -43,6 +34,7 @@ export interface ScheduledRun<D extends ValueAs = 'text'> extends Run<D> {
 }
 
 interface Job extends RecipeContext {
+  readonly name: string;
   readonly what: string;
   readonly timeoutMs: number | undefined;
   /** Holds the due time of the last finished run as ISO text, or the pattern's start if later. */
@@ -101,7 +93,7 @@ export async function schedule<D extends ValueAs = 'text'>(
   checkOptions('schedule', options, RULES);
   const { timezone = 'UTC', catchUp = 'latest' } = options;
   const times = parseCron(cron, timezone);
-  const prefix = `schedule/${segment(name)}/`;
+  const keys = scheduleKeys(name);
   const what = `schedule ${JSON.stringify(name)}`;
   let hasEnded = false;
   const nextDueMs = (afterMs: number): number | null =>
@@ -109,10 +101,11 @@ export async function schedule<D extends ValueAs = 'text'>(
   const watched = simulator().scheduled({ what, nextDueMs }, work);
   const job: Job = {
     ...context,
+    name,
     what,
     timeoutMs: options.timeoutMs,
-    lastKey: `${prefix}last`,
-    patternKey: `${prefix}pattern`,
+    lastKey: keys.last,
+    patternKey: keys.pattern,
     pattern: JSON.stringify({ cron, timezone }),
     work: (run) => watched({ ...run, tx: context.shown<D>(run.tx) }),
     onError: options.onError,
@@ -127,7 +120,7 @@ export async function schedule<D extends ValueAs = 'text'>(
     }
   };
   try {
-    await lead(context, `${prefix}leader`, runAll, options);
+    await lead(context, keys.election, runAll, options);
   } finally {
     hasEnded = true;
   }
@@ -140,9 +133,9 @@ export async function schedule<D extends ValueAs = 'text'>(
 async function takeOver(held: Hold, job: Job): Promise<Date> {
   const now = new Date();
   const { last, former } = await record(held, job, (tx) => readOrStart(tx, job, now));
-  if (last.getTime() > Date.now() + RECIPE_LIMITS.futureRunMsMax) {
+  if (isFarAhead(last.getTime(), Date.now())) {
     const said = `the key ${JSON.stringify(job.lastKey)} is in the future`;
-    const advice = 'check the clocks, then delete it and restart this process';
+    const advice = `check the clocks, then run: ${resetCommand(job)}`;
     warn('schedule', `${said}, so nothing runs before ${last.toISOString()}; ${advice}`);
   }
   if (former === null) return last;
@@ -156,6 +149,13 @@ async function takeOver(held: Hold, job: Job): Promise<Date> {
     tx.put(job.patternKey, job.pattern);
   });
   return start;
+}
+
+function resetCommand({ clerk, name }: Job): string {
+  // A clerk of an old copy of the package has no `prefix`.
+  const prefix = Buffer.from(clerk.prefix ?? []).toString();
+  const namespace = prefix === '' ? '' : ` --namespace ${JSON.stringify(prefix)}`;
+  return `quorate schedule reset ${JSON.stringify(name)}${namespace}`;
 }
 
 /** A new schedule stores its start, so that even its first run is made up after an outage. */

@@ -4,6 +4,7 @@
  *
  *   keys.ts      builds the keys of a queue
  *   values.ts    encodes and checks their values
+ *   schedule.ts  builds the keys of the recipe `schedule`
  *   kinds.ts     parses any key, and has the table of their properties
  *
  * A job is always under exactly one of these keys:
@@ -40,6 +41,7 @@ export {
   recipeOf,
   riskOf,
 } from './kinds.ts';
+export { isFarAhead, scheduleKeys } from './schedule.ts';
 export {
   checkpointOf,
   countsOf,
