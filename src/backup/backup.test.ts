@@ -7,9 +7,9 @@ import type { Mark } from '../api/index.ts';
 import { ByteWriter, utf8Bytes } from '../lib/index.ts';
 import { encodeEntry } from '../raft/index.ts';
 import { Archive } from './archive.ts';
-import { Chain } from './chain.ts';
+import { SegmentChain } from './chain.ts';
 import { backupStatus, memoryBucket, runBackup, verifyBackup } from './index.ts';
-import { Life } from './life.ts';
+import { LifeFolder } from './life.ts';
 import { prune } from './retention.ts';
 import {
   backUp,
@@ -103,7 +103,7 @@ test('retention deletes only before a complete base, and may stop at any object'
 
 test('a differing overlap, a differing hash and a newer format are refused', async () => {
   const cases = {
-    'differ in entry': (life: Life, { index }: Mark) => {
+    'differ in entry': (life: LifeFolder, { index }: Mark) => {
       const writer = new ByteWriter();
       for (const at of [index, index + 1])
         encodeEntry(writer, { kind: 'empty', index: at, term: 9 });
@@ -117,7 +117,7 @@ test('a differing overlap, a differing hash and a newer format are refused', asy
       };
       return life.putSegment({ first: index, last: index + 1, end: null }, [chunk]);
     },
-    "differs from the cluster's": (life: Life, end: Mark) => {
+    "differs from the cluster's": (life: LifeFolder, end: Mark) => {
       const mark = { ...end, stateHash: '0'.repeat(32) };
       const chunk = {
         life: life.id,
@@ -129,7 +129,7 @@ test('a differing overlap, a differing hash and a newer format are refused', asy
       };
       return life.putSegment({ first: end.index + 1, last: end.index, end }, [chunk]);
     },
-    'use a newer build': (life: Life, { index }: Mark) => {
+    'use a newer build': (life: LifeFolder, { index }: Mark) => {
       const stem = life.segmentStem(index + 1);
       return life.archive.pack(`${stem}-${stem.slice(-16)}`, [utf8Bytes('QUORALOG\x02')]);
     },
@@ -144,14 +144,14 @@ test('a differing overlap, a differing hash and a newer format are refused', asy
 test('a chain reaches the first missing entry, however segments overlap', async () => {
   const spans = fc.array(fc.tuple(fc.integer({ min: 1, max: 20 }), fc.nat(8)), { maxLength: 12 });
   const holds = fc.asyncProperty(spans, fc.nat(10), async (all, index) => {
-    const life = new Life(await Archive.open({ archive: memoryBucket() }), 'a'.repeat(32));
+    const life = new LifeFolder(await Archive.open({ archive: memoryBucket() }), 'a'.repeat(32));
     for (const [first, count] of all) {
       const stem = `${life.segmentStem(first + count - 1)}-${life.segmentStem(first).slice(-16)}`;
       await life.archive.put(stem, Uint8Array.of());
     }
     let missing = index + 1;
     while (all.some(([first, count]) => first <= missing && missing < first + count)) missing++;
-    const chain = await new Chain(life, { index, revision: 1, wallMs: 1 }).takeAll();
+    const chain = await new SegmentChain(life, { index, revision: 1, wallMs: 1 }).takeAll();
     expect(chain.index).toBe(missing - 1);
     expect(chain.resumesAt !== null).toBe(all.some(([first]) => first > missing));
   });

@@ -7,13 +7,13 @@ import { assert } from '../lib/index.ts';
 import { SnapshotCheck } from '../server/internal.ts';
 import type { StoredObject } from './archive.ts';
 import { BackupError } from './error.ts';
-import type { Base, Life, WholeBase } from './life.ts';
+import type { Base, LifeFolder, WholeBase } from './life.ts';
 import { LISTING_PAUSES_MS, PART_SIZES } from './limits.ts';
 import type { OnProgress } from './options.ts';
 import { fetchMark } from './source.ts';
 
 interface BaseParts {
-  readonly life: Life;
+  readonly life: LifeFolder;
   /** Names one member. */
   readonly call: MembersOptions;
   /** Parts are smaller if the bucket is slow. */
@@ -81,7 +81,7 @@ export async function writeBase(given: BaseParts): Promise<WholeBase> {
 }
 
 /** Looks for a new base as a restore would, which proves that the store lists and returns it. */
-async function findAgain(life: Life, base: Base): Promise<WholeBase> {
+async function findAgain(life: LifeFolder, base: Base): Promise<WholeBase> {
   for (const pauseMs of LISTING_PAUSES_MS) {
     await sleep(life.archive.io.clock, pauseMs, life.archive.signal);
     const found = await life.usable(base);

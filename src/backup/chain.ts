@@ -1,9 +1,9 @@
-import type { Life, Point, Segment } from './life.ts';
+import type { LifeFolder, Point, Segment } from './life.ts';
 import { SEGMENT_ENTRIES_MAX } from './limits.ts';
 
 /** Walks over the segments that continue a base. Those of two writers may overlap in any way. */
-export class Chain {
-  readonly #life: Life;
+export class SegmentChain {
+  readonly #life: LifeFolder;
   /** All entries up to here were taken. */
   index: number;
   /** The last state with a time. */
@@ -13,7 +13,7 @@ export class Chain {
   /** The log goes on at this index, after missing entries. Null if no such segment was seen. */
   resumesAt: number | null = null;
 
-  constructor(life: Life, base: Point) {
+  constructor(life: LifeFolder, base: Point) {
     this.#life = life;
     this.index = base.index;
     this.point = base;

@@ -3,7 +3,7 @@ import { memoryBucket } from '../io/bucket/memory.ts';
 import { testMember } from '../server/calls/testing/member.ts';
 import { Archive } from './archive.ts';
 import { writeBase } from './base-writer.ts';
-import { Life } from './life.ts';
+import { LifeFolder } from './life.ts';
 import { LogWriter } from './log-writer.ts';
 
 test("a life's folder takes neither a base nor entries of another life", async () => {
@@ -11,7 +11,7 @@ test("a life's folder takes neither a base nor entries of another life", async (
   await (await clerk()).put('k', '');
   const objects = new Map<string, Uint8Array>();
   const archive = await Archive.open({ archive: memoryBucket(objects) });
-  const [life, call] = [new Life(archive, 'a'.repeat(32)), { endpoints: url }];
+  const [life, call] = [new LifeFolder(archive, 'a'.repeat(32)), { endpoints: url }];
   const parts = { partBytes: 2 ** 20, onProgress: undefined, onBegin() {} };
   const base = writeBase({ ...parts, life, call, gapAfter: async () => null });
   await expect(base).rejects.toMatchObject({ code: 'CLUSTER_REPLACED' });
@@ -23,5 +23,5 @@ test("a life's folder takes neither a base nor entries of another life", async (
 
 test('the id of a life cannot name another folder', async () => {
   const archive = await Archive.open({ archive: memoryBucket() });
-  expect(() => new Life(archive, '../other')).toThrow('is not a life');
+  expect(() => new LifeFolder(archive, '../other')).toThrow('is not a life');
 });

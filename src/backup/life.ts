@@ -52,7 +52,7 @@ export interface Segment extends StoredObject {
 }
 
 /** The folder of one life of a cluster. It ignores objects with other names. */
-export class Life {
+export class LifeFolder {
   readonly archive: Archive;
   readonly id: string;
   /** Kept, because listing a month's log takes hundreds of requests. */
@@ -66,11 +66,11 @@ export class Life {
   }
 
   /** The lives whose id begins so. @throws BackupError NOT_COVERED if there is none. */
-  static async all(archive: Archive, start = ''): Promise<[Life, ...Life[]]> {
-    const lives: Life[] = [];
+  static async all(archive: Archive, start = ''): Promise<[LifeFolder, ...LifeFolder[]]> {
+    const lives: LifeFolder[] = [];
     for await (const { name } of archive.list('')) {
       const id = LIFE.exec(name)?.[1];
-      if (id?.startsWith(start.toLowerCase())) lives.push(new Life(archive, id));
+      if (id?.startsWith(start.toLowerCase())) lives.push(new LifeFolder(archive, id));
     }
     const [first, ...more] = lives;
     if (first !== undefined) return [first, ...more];

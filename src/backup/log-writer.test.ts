@@ -2,13 +2,13 @@ import { expect, test } from 'vitest';
 import type { EntriesChunk } from '../api/index.ts';
 import { Archive } from './archive.ts';
 import { memoryBucket } from './index.ts';
-import { Life } from './life.ts';
+import { LifeFolder } from './life.ts';
 import { RUN_LIMITS } from './limits.ts';
 import { LogWriter } from './log-writer.ts';
 
 /** Streams one chunk a second and then fails. Returns the seconds at which uploads began. */
 async function uploads(seconds: number, chunkAt: (second: number) => Partial<EntriesChunk>) {
-  const life = new Life(await Archive.open({ archive: memoryBucket() }), 'a'.repeat(32));
+  const life = new LifeFolder(await Archive.open({ archive: memoryBucket() }), 'a'.repeat(32));
   const times: number[] = [];
   let second = 0;
   const clock = { nowMs: () => 1_000 * second };

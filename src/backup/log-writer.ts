@@ -1,13 +1,13 @@
 import { type EntriesChunk, KvError } from '../api/index.ts';
 import type { Clock } from '../io/index.ts';
 import { BackupError } from './error.ts';
-import type { Life, Point } from './life.ts';
+import type { LifeFolder, Point } from './life.ts';
 import { type RunLimits, SEGMENT_ENTRIES_MAX } from './limits.ts';
 
 export type StreamEnd = 'cut' | 'otherLife' | 'done';
 
 interface LogWriterParts {
-  readonly life: Life;
+  readonly life: LifeFolder;
   readonly limits: RunLimits;
   readonly clock: Pick<Clock, 'nowMs'>;
   readonly onStored: (bytes: number, end: Point | null) => void;

@@ -1,7 +1,7 @@
 import type { Mark } from '../api/index.ts';
-import { Chain, laterOf } from './chain.ts';
+import { laterOf, SegmentChain } from './chain.ts';
 import { BackupError, findingOf, timeText } from './error.ts';
-import type { Base, Life, Point, Segment } from './life.ts';
+import type { Base, LifeFolder, Point, Segment } from './life.ts';
 import { SEGMENT_ENTRIES_MAX } from './limits.ts';
 import type { OnProgress } from './options.ts';
 import type { Replay } from './replay.ts';
@@ -13,24 +13,24 @@ export type Goal =
   | { readonly type: 'end' };
 
 /** Feeds a replay with the log after its base, and compares its state with every mark. */
-export class Player {
-  readonly chain: Chain;
+export class LogPlayer {
+  readonly chain: SegmentChain;
   /** Segments that could not be read. Those of another writer may stand in for them. */
   readonly skipped: { readonly segment: Segment; readonly error: BackupError }[] = [];
   /** The base, or the last mark that matched. */
   point: Point;
   marks = 0;
-  readonly #life: Life;
+  readonly #life: LifeFolder;
   readonly #base: Base;
   readonly #replay: Replay;
   /** Checksums of the last entries, by index. */
   readonly #checksums = new Uint32Array(SEGMENT_ENTRIES_MAX);
 
-  constructor(life: Life, base: Base, replay: Replay) {
+  constructor(life: LifeFolder, base: Base, replay: Replay) {
     this.#life = life;
     this.#base = base;
     this.#replay = replay;
-    this.chain = new Chain(life, base);
+    this.chain = new SegmentChain(life, base);
     this.point = base;
   }
 
@@ -102,7 +102,7 @@ export class Player {
   }
 
   async #bytesUntil(goal: Goal): Promise<number> {
-    const chain = new Chain(this.#life, this.#base);
+    const chain = new SegmentChain(this.#life, this.#base);
     for await (const segment of chain.segments()) {
       chain.take(segment);
       if (reaches(chain.point, goal)) break;

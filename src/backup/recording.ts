@@ -2,15 +2,15 @@ import type { EntriesChunk } from '../api/index.ts';
 import { backoffMs, type Log, onAbort, sleep } from '../io/index.ts';
 import { asError, deferred } from '../lib/index.ts';
 import { writeBase } from './base-writer.ts';
-import { Chain } from './chain.ts';
+import { SegmentChain } from './chain.ts';
 import { BackupError } from './error.ts';
 import type { BackupIo } from './io.ts';
-import { type Base, Life, type Point, type WholeBase } from './life.ts';
+import { type Base, LifeFolder, type Point, type WholeBase } from './life.ts';
 import { KEEP_MS_DEFAULT, type RunLimits } from './limits.ts';
 import { LogWriter, type StreamEnd } from './log-writer.ts';
 import type { BackupOptions } from './options.ts';
 import { prune } from './retention.ts';
-import type { Source } from './source.ts';
+import type { SourceMembers } from './source.ts';
 import { momentOf } from './status.ts';
 
 const CHECK = 'check of the archive';
@@ -22,7 +22,7 @@ export interface Run {
   readonly options: BackupOptions;
   readonly limits: RunLimits;
   readonly io: BackupIo;
-  readonly source: Source;
+  readonly source: SourceMembers;
   readonly log: Pick<Log, 'info' | 'warn'>;
   /** Aborts `stopMs` after the caller's signal. */
   readonly deadline: AbortSignal;
@@ -49,7 +49,7 @@ export interface Resumption {
  */
 export class Recording {
   readonly #run: Run;
-  readonly #life: Life;
+  readonly #life: LifeFolder;
   readonly #writer: LogWriter;
   readonly #over = new AbortController();
   /** The jobs that run now, and the earliest next start of each. */
@@ -68,7 +68,7 @@ export class Recording {
   #moved = deferred<void>();
   #hasLogEnded = false;
 
-  constructor(run: Run, life: Life, { base, index, bytes, endMs = 0 }: Resumption) {
+  constructor(run: Run, life: LifeFolder, { base, index, bytes, endMs = 0 }: Resumption) {
     this.#run = run;
     this.#life = life;
     this.#base = base;
@@ -126,7 +126,7 @@ export class Recording {
     if (end !== 'done') return end;
     if (this.#forked !== null && this.#forked === this.#base)
       throw new BackupError('DAMAGED', FORKED);
-    const life = new Life(this.#life.archive, this.#life.id);
+    const life = new LifeFolder(this.#life.archive, this.#life.id);
     if (await reaches(life, await life.newestUsable(await life.bases()), this.index)) return end;
     throw new BackupError('DAMAGED', LOST);
   }
@@ -252,7 +252,7 @@ export class Recording {
 
   /** Notices objects that somebody has deleted. It reads only names and the manifest. */
   async #check(base: WholeBase, index: number): Promise<void> {
-    const life = new Life(this.#life.archive, this.#life.id);
+    const life = new LifeFolder(this.#life.archive, this.#life.id);
     if (await reaches(life, await life.usable(base), index)) return;
     if (base !== this.#base) return;
     this.#run.log.warn(`${LOST}: taking a new base`);
@@ -279,6 +279,6 @@ export class Recording {
 }
 
 /** True if the stored log leads from the base to that entry. */
-async function reaches(life: Life, base: WholeBase | null, index: number): Promise<boolean> {
-  return base !== null && (await new Chain(life, base).takeAll()).index >= index;
+async function reaches(life: LifeFolder, base: WholeBase | null, index: number): Promise<boolean> {
+  return base !== null && (await new SegmentChain(life, base).takeAll()).index >= index;
 }

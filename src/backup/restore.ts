@@ -2,13 +2,13 @@ import { type KeyRange, type KeyValue, keyAfter } from '../api/index.ts';
 import { StateView } from '../kv/index.ts';
 import { assert } from '../lib/index.ts';
 import { Archive } from './archive.ts';
-import { Chain, laterOf } from './chain.ts';
+import { laterOf, SegmentChain } from './chain.ts';
 import { BackupError, findingOf, timeText } from './error.ts';
 import { type BackupIo, systemBackupIo } from './io.ts';
-import { type Base, Life, type Point } from './life.ts';
+import { type Base, LifeFolder, type Point } from './life.ts';
 import { KEYS_PER_PAGE, MARK_INTERVAL_MS_MAX } from './limits.ts';
 import { checkOptions, RESTORE_RULES, type RestoreOptions } from './options.ts';
-import { type Goal, Player } from './player.ts';
+import { type Goal, LogPlayer } from './player.ts';
 import { Replay } from './replay.ts';
 
 /** An earlier state of a cluster, in a temporary directory until `close`. */
@@ -54,7 +54,7 @@ export async function openBackupOn(io: BackupIo, options: RestoreOptions): Promi
       continue;
     }
     try {
-      const player = new Player(life, base, replay);
+      const player = new LogPlayer(life, base, replay);
       const newest = await newestFinished(life, bases);
       const { wallMs, doubts } = await advance({ life, base, newest, replay, player }, options);
       const damaged = [...passed, ...player.skipped.map(({ error }) => error.message)];
@@ -75,8 +75,8 @@ export async function openBackupOn(io: BackupIo, options: RestoreOptions): Promi
 }
 
 /** The newest life may be an empty cluster that was started by mistake, so none is the default. */
-async function onlyLife(archive: Archive, options: RestoreOptions): Promise<Life> {
-  const lives = await Life.all(archive, options.life);
+async function onlyLife(archive: Archive, options: RestoreOptions): Promise<LifeFolder> {
+  const lives = await LifeFolder.all(archive, options.life);
   if (lives.length === 1) return lives[0];
   const said = `the archive holds ${lives.length} lives: choose one with --life`;
   throw new BackupError('INVALID_ARGUMENT', `${said}; quorate backup status lists them`);
@@ -87,24 +87,24 @@ function isEarlyEnough(base: Base, { at, revision }: RestoreOptions): boolean {
   return revision === undefined || base.revision <= revision;
 }
 
-async function replayOf(life: Life, base: Base, options: RestoreOptions): Promise<Replay> {
+async function replayOf(life: LifeFolder, base: Base, options: RestoreOptions): Promise<Replay> {
   const whole = await life.whole(base);
   if (whole !== null) return await Replay.open(life.archive, whole, options);
   throw new BackupError('DAMAGED', `${base.folder}manifest-* is missing, or not written yet`);
 }
 
-async function newestFinished(life: Life, bases: readonly Base[]): Promise<Base | null> {
+async function newestFinished(life: LifeFolder, bases: readonly Base[]): Promise<Base | null> {
   for (const base of bases.toReversed()) if (!(await life.isUnfinished(base))) return base;
   return null;
 }
 
 interface Start {
-  readonly life: Life;
+  readonly life: LifeFolder;
   readonly base: Base;
   /** The archive is known to reach this far. */
   readonly newest: Base | null;
   readonly replay: Replay;
-  readonly player: Player;
+  readonly player: LogPlayer;
 }
 
 /** Replays up to the wanted state, and returns its time. */
@@ -136,7 +136,7 @@ async function pointAt(
   { life, base, newest }: Start,
   atMs: number,
 ): Promise<{ point: Point; problem: BackupError | null; doubts: readonly string[] }> {
-  const chain = new Chain(life, base);
+  const chain = new SegmentChain(life, base);
   let problem: BackupError | null = null;
   let best: Point | null = null;
   /** Marks after that time. The first one is among them. */
@@ -181,7 +181,7 @@ function untimedText(point: Point, next: Point): string {
   );
 }
 
-function endOf(chain: Chain, newest: Base | null): BackupError {
+function endOf(chain: SegmentChain, newest: Base | null): BackupError {
   const isEnd = (newest?.index ?? 0) <= chain.index;
   const said = isEnd ? 'the archive ends earlier' : `the log has a gap after entry ${chain.index}`;
   const hole = chain.resumesAt && `the log has a gap: ${chain.holeBefore(chain.resumesAt)}`;

@@ -1,11 +1,11 @@
-import type { Life } from './life.ts';
+import type { LifeFolder } from './life.ts';
 
 /**
  * Deletes the objects that no restore from `fromMs` on needs, oldest first. It deletes them only
  * before an intact base that stays. Unfinished bases from before `abandonedMs` go too.
  */
 export async function prune(
-  life: Life,
+  life: LifeFolder,
   { nowMs, fromMs, abandonedMs }: Readonly<Record<'nowMs' | 'fromMs' | 'abandonedMs', number>>,
   signal: AbortSignal,
 ): Promise<void> {

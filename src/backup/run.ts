@@ -5,15 +5,15 @@ import { BucketError } from '../io/bucket/index.ts';
 import { backoffMs, onAbort, sleep, type Timer } from '../io/index.ts';
 import { asError, InvariantViolation } from '../lib/index.ts';
 import { Archive } from './archive.ts';
-import { Chain } from './chain.ts';
+import { SegmentChain } from './chain.ts';
 import { isInHardware } from './cipher.ts';
 import { BackupError } from './error.ts';
 import { type BackupIo, systemBackupIo } from './io.ts';
-import { Life } from './life.ts';
+import { LifeFolder } from './life.ts';
 import { RUN_LIMITS, type RunLimits } from './limits.ts';
 import { BACKUP_RULES, type BackupOptions, checkOptions } from './options.ts';
 import { Recording, type Resumption, type Run } from './recording.ts';
-import { fetchMark, Source } from './source.ts';
+import { fetchMark, SourceMembers } from './source.ts';
 
 /**
  * Backs a cluster up until the signal aborts. It then stores all writes acknowledged so far, or
@@ -36,7 +36,7 @@ export class Backup implements Run {
   readonly options: BackupOptions;
   readonly limits: RunLimits;
   readonly io: BackupIo;
-  readonly source: Source;
+  readonly source: SourceMembers;
   readonly log: Run['log'];
   readonly #expired = new AbortController();
   readonly deadline: AbortSignal = this.#expired.signal;
@@ -58,7 +58,7 @@ export class Backup implements Run {
     this.io = io;
     this.options = options;
     this.limits = limits;
-    this.source = new Source(options, io.clock);
+    this.source = new SourceMembers(options, io.clock);
     this.log = options.log ?? {
       info() {},
       warn: (said) => console.warn(`quorate backup: ${said}`),
@@ -116,7 +116,7 @@ export class Backup implements Run {
         this.log.warn('nothing is stored yet: doctor and the alerts will report this backup');
       } else {
         // After an earlier backup, the cluster has a receipt, and may only be down.
-        const [lives] = await Promise.allSettled([Life.all(archive)]);
+        const [lives] = await Promise.allSettled([LifeFolder.all(archive)]);
         this.#isUnnoticed = lives.status === 'rejected';
       }
     }
@@ -172,7 +172,7 @@ export class Backup implements Run {
 
   /** True if it was stopped, and has stored everything. */
   async #record(archive: Archive, signal: AbortSignal): Promise<boolean> {
-    const life = new Life(archive, (await fetchMark(this.io, this.source.call(signal))).life);
+    const life = new LifeFolder(archive, (await fetchMark(this.io, this.source.call(signal))).life);
     if (this.source.isFound && life.id !== this.#life) {
       throw new KvError('BAD_PEER', `${this.source.endpoint}: it now leads to another cluster`);
     }
@@ -185,7 +185,7 @@ export class Backup implements Run {
     return end === 'done';
   }
 
-  async #resumptionOf(life: Life): Promise<Resumption> {
+  async #resumptionOf(life: LifeFolder): Promise<Resumption> {
     const base = await life.newestUsable(await life.bases());
     if (base === null) return { base, index: 0, bytes: 0 };
     const endsSecrecy = base.recipientsHash !== null && life.archive.recipientsHash === null;
@@ -193,7 +193,7 @@ export class Backup implements Run {
       const advice = 'name its recipients, or add --new-base to go on without encryption';
       throw new BackupError('INVALID_ARGUMENT', `the archive is encrypted: ${advice}`);
     }
-    const { index, bytes, point } = await new Chain(life, base).takeAll();
+    const { index, bytes, point } = await new SegmentChain(life, base).takeAll();
     if (this.#cut?.life !== life.id || index > this.#cut.index)
       return { base, index, bytes, endMs: point.wallMs };
     this.log.warn(

@@ -5,9 +5,9 @@ import { Archive } from './archive.ts';
 import { writeBase } from './base-writer.ts';
 import { type Bucket, memoryBucket } from './index.ts';
 import { type BackupIo, systemBackupIo } from './io.ts';
-import { Life } from './life.ts';
+import { LifeFolder } from './life.ts';
 import { RUN_LIMITS } from './limits.ts';
-import { fetchMark, Source } from './source.ts';
+import { fetchMark, SourceMembers } from './source.ts';
 import { oneMember } from './testing/rig.ts';
 
 test('a slow bucket gets parts so small that the member does not drop the reader', async () => {
@@ -26,7 +26,7 @@ test('a slow bucket gets parts so small that the member does not drop the reader
   const clock = { ...systemClock, nowMs: () => nowMs };
   const io = { ...systemBackupIo, clock, gzip: plain, gunzip: plain };
   const archive = await Archive.open({ archive: { ...inner, put } }, io);
-  const life = new Life(archive, (await fetchMark(io, { endpoints })).life);
+  const life = new LifeFolder(archive, (await fetchMark(io, { endpoints })).life);
   const parts = { partBytes: RUN_LIMITS.objectBytes, onProgress: undefined, onBegin() {} };
   const base = await writeBase({ ...parts, life, call: { endpoints }, gapAfter: async () => null });
   expect(base.bytes).toBeGreaterThan(4_000_000);
@@ -43,7 +43,7 @@ test('a backup takes only addresses that lead to its own cluster, and keeps to T
     yield { life, mark: {} };
   };
   const io = { fetchEntries } as unknown as BackupIo;
-  const source = new Source({ endpoints: 'https://given:1' }, systemClock);
+  const source = new SourceMembers({ endpoints: 'https://given:1' }, systemClock);
   source.learn(['https://hidden:1', 'https://other:1', 'https://own:1', 'http://plain:1', '?']);
   expect(await source.search(io, 'ours', new AbortController().signal)).toBe('https://own:1');
   expect([asked.length, source.count]).toEqual([3, 2]);
@@ -60,7 +60,7 @@ test('an address that a backup only tries gets neither its password nor its logi
     yield { life: 'theirs', mark: {} };
   };
   const auth = { user: 'root', password: 'secret' };
-  const source = new Source({ endpoints: 'given:1', auth }, systemClock);
+  const source = new SourceMembers({ endpoints: 'given:1', auth }, systemClock);
   source.learn(['http://other:1']);
   await source.search(
     { fetchEntries } as unknown as BackupIo,

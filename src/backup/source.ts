@@ -5,7 +5,7 @@ import type { Clock } from '../io/index.ts';
 import type { BackupIo } from './io.ts';
 
 /** The members that a backup reads from, one at a time. */
-export class Source {
+export class SourceMembers {
   readonly #options: MembersOptions;
   /** The present one first. */
   #endpoints: string[];

@@ -1,6 +1,6 @@
 import { Archive } from './archive.ts';
-import { Chain } from './chain.ts';
-import { Life, type Point } from './life.ts';
+import { SegmentChain } from './chain.ts';
+import { LifeFolder, type Point } from './life.ts';
 import { ARCHIVE_RULES, type ArchiveOptions, checkOptions } from './options.ts';
 
 interface Moment {
@@ -29,12 +29,13 @@ export interface LifeStatus {
 export async function backupStatus(options: ArchiveOptions): Promise<LifeStatus[]> {
   checkOptions(options, ARCHIVE_RULES);
   const lives: LifeStatus[] = [];
-  for (const life of await Life.all(await Archive.open(options))) lives.push(await statusOf(life));
+  for (const life of await LifeFolder.all(await Archive.open(options)))
+    lives.push(await statusOf(life));
   const endMs = ({ periods }: LifeStatus): number => periods.at(-1)?.to.time.getTime() ?? 0;
   return lives.sort((a, b) => endMs(a) - endMs(b));
 }
 
-async function statusOf(life: Life): Promise<LifeStatus> {
+async function statusOf(life: LifeFolder): Promise<LifeStatus> {
   const periods: { from: Moment; to: Moment }[] = [];
   const totals = { bases: 0, bytes: 0, isEncrypted: false, plainBases: 0 };
   let reached = 0;
@@ -46,7 +47,7 @@ async function statusOf(life: Life): Promise<LifeStatus> {
     totals.isEncrypted = base.recipientsHash !== null;
     if (!totals.isEncrypted) totals.plainBases++;
     if (base.index <= reached) continue;
-    const chain = await new Chain(life, base).takeAll();
+    const chain = await new SegmentChain(life, base).takeAll();
     periods.push({ from: momentOf(base), to: momentOf(chain.point) });
     totals.bytes += chain.bytes;
     reached = chain.index;

@@ -1,9 +1,9 @@
 import { Archive } from './archive.ts';
 import { findingOf } from './error.ts';
 import { type BackupIo, systemBackupIo } from './io.ts';
-import { Life, type WholeBase } from './life.ts';
+import { LifeFolder, type WholeBase } from './life.ts';
 import { checkOptions, type ReplayOptions, VERIFY_RULES } from './options.ts';
-import { type Goal, Player } from './player.ts';
+import { type Goal, LogPlayer } from './player.ts';
 import { Replay } from './replay.ts';
 
 interface VerifyOptions extends ReplayOptions {
@@ -44,13 +44,13 @@ export async function verifyBackupOn(
 ): Promise<Verification[]> {
   checkOptions(options, VERIFY_RULES);
   const reports: Verification[] = [];
-  for (const life of await Life.all(await Archive.open(options, io), options.life)) {
+  for (const life of await LifeFolder.all(await Archive.open(options, io), options.life)) {
     reports.push(await verifyLife(life, options));
   }
   return reports;
 }
 
-async function verifyLife(life: Life, options: VerifyOptions): Promise<Verification> {
+async function verifyLife(life: LifeFolder, options: VerifyOptions): Promise<Verification> {
   const problems: string[] = [];
   const counts = { bases: 0, entries: 0, marks: 0, gaps: 0 };
   const report: Verification = {
@@ -93,7 +93,7 @@ async function verifyLife(life: Life, options: VerifyOptions): Promise<Verificat
 }
 
 interface Stretch {
-  readonly life: Life;
+  readonly life: LifeFolder;
   readonly base: WholeBase;
   readonly next: WholeBase | null;
   readonly replay: Replay;
@@ -105,7 +105,7 @@ async function verifyLog(
   report: Verification,
   { onProgress }: VerifyOptions,
 ): Promise<string | null> {
-  const player = new Player(life, base, replay);
+  const player = new LogPlayer(life, base, replay);
   const { chain } = player;
   try {
     const goal: Goal = next === null ? { type: 'end' } : { type: 'index', value: next.index };

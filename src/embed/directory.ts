@@ -182,7 +182,7 @@ async function actOnFinding(
       place: logPlaceOf(config, place),
       state,
       confState: firstConfOf(place),
-      membersMax: asking.others.length + 1,
+      voterCount: asking.others.length + 1,
       ask: (decide) => askTerms({ ...asking, signal, isNew: false }, decide),
     });
   } catch (cause) {

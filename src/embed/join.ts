@@ -1,5 +1,5 @@
 import type { MemberRecord, MemberRefusal, MemberRequest } from '../api/index.ts';
-import { type Address, RepeatGate, sleep } from '../io/index.ts';
+import { type Address, LogThrottle, sleep } from '../io/index.ts';
 import type { MemberId } from '../raft/index.ts';
 import {
   addSelf,
@@ -100,7 +100,7 @@ export async function begin(given: Seeker): Promise<Beginning> {
 function joiner(seeker: Seeker): (contacts: readonly Contact[]) => Promise<Beginning | null> {
   const { config, network } = seeker;
   const { clock } = config.io;
-  const gate = new RepeatGate(config.log, clock);
+  const gate = new LogThrottle(config.log, clock);
   const startMs = clock.nowMs();
   let [round, outdated] = [0, 0];
   return async (contacts) => {

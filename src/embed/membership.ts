@@ -1,5 +1,5 @@
 import type { MemberRecord } from '../api/index.ts';
-import { RepeatGate, sleep, type Timer } from '../io/index.ts';
+import { LogThrottle, sleep, type Timer } from '../io/index.ts';
 import { DecodeError, type Deferred, deferred, nullOn } from '../lib/index.ts';
 import { type MemberId, votersOf } from '../raft/index.ts';
 import {
@@ -34,7 +34,7 @@ export class Membership {
   readonly #parts: MembershipParts;
   readonly #memberId: MemberId;
   readonly #changes: MemberChanges;
-  readonly #gate: RepeatGate;
+  readonly #gate: LogThrottle;
   readonly #stopping = new AbortController();
   /** The outcomes of newcomers' questions by id, oldest first. */
   readonly #outcomes = new Map<bigint, Outcome>();
@@ -51,7 +51,7 @@ export class Membership {
     const { memberId, clusterId } = place;
     this.#parts = parts;
     this.#memberId = memberId;
-    this.#gate = new RepeatGate(config.log, config.io.clock);
+    this.#gate = new LogThrottle(config.log, config.io.clock);
     this.roster = new Roster({
       clusterId,
       memberId,

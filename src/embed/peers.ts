@@ -147,8 +147,8 @@ export async function askFloorTerm(
 ): Promise<number | null> {
   const { founding: place, dataDir: directory, log, timing, rule } = peers.config;
   const { memberId, members } = place;
-  const membersMax = members.length;
-  if (membersMax === 1) return null;
+  const voterCount = members.length;
+  if (voterCount === 1) return null;
   const others = members.filter((member) => member.memberId !== memberId);
   let isReported = false;
   const { floorTerm } = await askTerms(
@@ -167,7 +167,7 @@ export async function askFloorTerm(
         log.warn(`${empty} is empty, so the start waits for ${needed}`, { silent });
       }
       const isLate = elapsedMs >= timing.electionTimeoutMs / 2;
-      return emptyStartOf(heard, { membersMax, rule, isLate });
+      return emptyStartOf(heard, { voterCount, rule, isLate });
     },
   );
   // The old directory may turn up again, so the member joins as it does after a change.

@@ -1,4 +1,4 @@
-import { onAbort, RepeatGate } from '../io/index.ts';
+import { LogThrottle, onAbort } from '../io/index.ts';
 import { deferred } from '../lib/index.ts';
 import { Closers, FindingNote, Shutdown, sharesAddress } from '../server/shared.ts';
 import { findingPlaceOf, openDirectory } from './directory.ts';
@@ -31,7 +31,7 @@ export async function startReplica<M extends Machine>(
   }
   usedMachines.add(machine);
   const closers = new Closers();
-  const gate = new RepeatGate(config.log, config.io.clock);
+  const gate = new LogThrottle(config.log, config.io.clock);
   const sessions = new SessionMachine(machine, {
     onApplyError: options.onApplyError,
     onRejected: (cause, { index }) => {

@@ -14,7 +14,7 @@ import { headerOf } from './context.ts';
 import { checkKey } from './kv-check.ts';
 import { keyValueOf } from './kv-translate.ts';
 import { OBSERVE } from './observer.ts';
-import { type Entry, type Place, Queue } from './queue.ts';
+import { type Entry, LockQueue, type LockWaiter } from './queue.ts';
 import { queueUnary } from './queue-method.ts';
 import type { EtcdScope } from './scope.ts';
 
@@ -22,7 +22,7 @@ import type { EtcdScope } from './scope.ts';
 export const ELECTION = {
   Campaign: queueUnary(CAMPAIGN_REQUEST, CAMPAIGN_RESPONSE, async (scope, request, call) => {
     const { name, lease, value } = request;
-    const queue = new Queue(scope, scope.hub, name);
+    const queue = new LockQueue(scope, scope.hub, name);
     const entry = await queue.enter({ lease, value }, call);
     await elected(queue, { entry, value, call });
     const { key, createRevision } = entry.place;
@@ -36,7 +36,7 @@ export const ELECTION = {
     return { header: headerOf(scope, revision) };
   }),
   Leader: queueUnary(LEADER_REQUEST, LEADER_RESPONSE, async (scope, { name }) => {
-    const { kv, revision } = await new Queue(scope, scope.hub, name).head();
+    const { kv, revision } = await new LockQueue(scope, scope.hub, name).head();
     if (kv === null) throw NO_LEADER;
     return { header: headerOf(scope, revision), kv: keyValueOf(kv) };
   }),
@@ -53,7 +53,7 @@ const NO_LEADER_KEY = new GrpcError('UNKNOWN', '"leader" field must be provided'
 
 /** Resolves when the place is the leader's and holds this campaign's value. */
 async function elected(
-  queue: Queue,
+  queue: LockQueue,
   campaign: { readonly entry: Entry; readonly value: Uint8Array; readonly call: GrpcCall },
 ): Promise<void> {
   const { entry, value, call } = campaign;
@@ -66,12 +66,15 @@ async function elected(
 const NO_REVISION = Number.MAX_SAFE_INTEGER;
 
 /** The place that a leader key refers to. All fields of a leader key are optional. */
-function shown(scope: EtcdScope, leader: LeaderKey | null): { queue: Queue; place: Place } {
+function shown(
+  scope: EtcdScope,
+  leader: LeaderKey | null,
+): { queue: LockQueue; place: LockWaiter } {
   if (leader === null) throw NO_LEADER_KEY;
   checkKey(leader);
   const { name, key, lease, rev } = leader;
   // As in etcd, revision 0 matches a missing key. Without a lease, a new key would lead forever.
   const isPossible = rev > 0 || (rev === 0 && lease !== 0n);
   const place = { key, lease, createRevision: isPossible ? rev : NO_REVISION };
-  return { queue: new Queue(scope, scope.hub, name), place };
+  return { queue: new LockQueue(scope, scope.hub, name), place };
 }

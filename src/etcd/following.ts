@@ -16,7 +16,7 @@ export interface FollowingOptions {
 }
 
 /** Follows the changes of some keys until it has seen enough, or is stopped. */
-export class Following implements Follower {
+export class ChangeFollower implements Follower {
   readonly range: KeyRange;
   readonly prevKv = false;
   readonly #hub: WatchHub;

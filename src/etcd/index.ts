@@ -8,7 +8,7 @@
  *   kv-*.ts                 KV: checks, translation, methods
  *   reads.ts  ranges/       ranges of any size
  *   session-*.ts            exactly-once writes in sessions (docs/reference/SESSIONS.md)
- *   waiting-room.ts         session writes that arrived before their predecessor
+ *   reorder-buffer.ts       session writes that arrived before their predecessor
  *   lease-service.ts        leases; keep-alives are answered in order
  *   file/                   the state in the form of etcd's file; an entry of its own
  *   hash-kv.ts  database-hash.ts   etcd's hashes of that form

@@ -5,7 +5,7 @@ import { GrpcError } from '../grpc/index.ts';
 import { EMPTY_BYTES } from '../lib/index.ts';
 import { headerOf } from './context.ts';
 import { checkKey } from './kv-check.ts';
-import { Queue } from './queue.ts';
+import { LockQueue } from './queue.ts';
 import { queueUnary } from './queue-method.ts';
 import { executeRepeatable } from './repeatable.ts';
 
@@ -15,7 +15,7 @@ import { executeRepeatable } from './repeatable.ts';
  */
 export const LOCK = {
   Lock: queueUnary(LOCK_REQUEST, LOCK_RESPONSE, async (scope, { name, lease }, call) => {
-    const queue = new Queue(scope, scope.hub, name);
+    const queue = new LockQueue(scope, scope.hub, name);
     const { place, isHead, revision } = await queue.enter({ lease, value: EMPTY_BYTES }, call);
     const heldAt = isHead ? revision : await queue.reachHead(place, call, EXPIRED);
     return { header: headerOf(scope, heldAt), key: place.key };

@@ -5,10 +5,10 @@ import type { Timer } from '../io/index.ts';
 import type { WatchHub } from '../watch/index.ts';
 import { type EtcdContext, headerOf, NO_LEADER, wantsLeader } from './context.ts';
 import { errorOf, etcdError, limitReached } from './errors.ts';
-import { Following, type FollowingOptions } from './following.ts';
+import { ChangeFollower, type FollowingOptions } from './following.ts';
 import { keyValueOf } from './kv-translate.ts';
 import { watchLeader } from './leader-watch.ts';
-import { Queue } from './queue.ts';
+import { LockQueue } from './queue.ts';
 
 /** v3electionpb.Election/Observe */
 export const OBSERVE = {
@@ -22,7 +22,7 @@ export const OBSERVE = {
     stream: GrpcStream,
   ): StreamEvents {
     const { hub, member } = scope;
-    const queue = new Queue(scope, hub, name);
+    const queue = new LockQueue(scope, hub, name);
     const refusal = member.watches?.open() ?? null;
     if (refusal !== null) throw limitReached(refusal);
     return new Observer(scope, { hub, stream, queue, wantsLeader: wantsLeader(call) });
@@ -40,14 +40,14 @@ class Observer implements StreamEvents {
   readonly #context: EtcdContext;
   readonly #hub: WatchHub;
   readonly #stream: GrpcStream;
-  readonly #queue: Queue;
+  readonly #queue: LockQueue;
   readonly #leaderTimer: Timer | null;
-  #following: Following | null = null;
+  #following: ChangeFollower | null = null;
   #isClosed = false;
 
   constructor(
     context: EtcdContext,
-    parts: { hub: WatchHub; stream: GrpcStream; queue: Queue; wantsLeader: boolean },
+    parts: { hub: WatchHub; stream: GrpcStream; queue: LockQueue; wantsLeader: boolean },
   ) {
     const { hub, stream, queue } = parts;
     this.#context = context;
@@ -114,7 +114,7 @@ class Observer implements StreamEvents {
   #follow(options: Pick<FollowingOptions, 'range' | 'from' | 'onChange'>): void {
     if (this.#isClosed) return;
     const { watchUnreadBytesMax } = this.#context.limits;
-    this.#following = new Following(this.#hub, {
+    this.#following = new ChangeFollower(this.#hub, {
       ...options,
       onCompacted: () => this.#look(),
       onFailure: (error) => this.#stream.fail(error),

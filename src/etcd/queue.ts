@@ -12,7 +12,7 @@ import { concatBytes, utf8Bytes } from '../lib/index.ts';
 import type { WatchHub } from '../watch/index.ts';
 import { CANCELLED, watchCall } from './call-watch.ts';
 import { ask, type EtcdContext, isStatus } from './context.ts';
-import { Following } from './following.ts';
+import { ChangeFollower } from './following.ts';
 import { keyTooLong } from './kv-check.ts';
 import { executeRepeatable } from './repeatable.ts';
 
@@ -20,7 +20,7 @@ import { executeRepeatable } from './repeatable.ts';
 const LEASE_TTL_MS = 60_000;
 
 /** A place in a queue: a key attached to a lease. */
-export interface Place {
+export interface LockWaiter {
   readonly key: Uint8Array;
   readonly lease: bigint;
   /** The place with the lowest create revision is the head of the queue. */
@@ -29,7 +29,7 @@ export interface Place {
 
 /** An existing or newly created place. */
 export interface Entry {
-  readonly place: Place;
+  readonly place: LockWaiter;
   /** The key's current value. */
   readonly value: Uint8Array;
   /** True if it is first in the queue. */
@@ -49,7 +49,7 @@ export interface Entry {
  * that. Our own clerk reports such a key instead.
  * Every command here names its place, so it is safe to retry after a leader change.
  */
-export class Queue {
+export class LockQueue {
   readonly #context: EtcdContext;
   readonly #hub: WatchHub;
   /** The common prefix of all keys in the queue. */
@@ -104,7 +104,7 @@ export class Queue {
    * Resolves with the store's revision when the place reaches the head. Rejects with `lost` if the
    * key was deleted, or with a GrpcError. If the call ends, it releases the place and rejects.
    */
-  async reachHead(place: Place, call: GrpcCall, lost: Error): Promise<number> {
+  async reachHead(place: LockWaiter, call: GrpcCall, lost: Error): Promise<number> {
     try {
       for (;;) {
         const { kvs, revision } = await ask(this.#context, newestBefore(this.range, place));
@@ -125,7 +125,7 @@ export class Queue {
    * Releases the place if it still exists. Resolves with the store's revision.
    * @throws GrpcError (rejects)
    */
-  async leave(place: Pick<Place, 'key' | 'createRevision'>): Promise<number> {
+  async leave(place: Pick<LockWaiter, 'key' | 'createRevision'>): Promise<number> {
     const { key, createRevision } = place;
     const { revision } = await executeRepeatable(this.#context, {
       type: 'txn',
@@ -141,7 +141,10 @@ export class Queue {
    * if the place is gone.
    * @throws GrpcError (rejects)
    */
-  async change({ key, lease, createRevision }: Place, value: Uint8Array): Promise<number | null> {
+  async change(
+    { key, lease, createRevision }: LockWaiter,
+    value: Uint8Array,
+  ): Promise<number | null> {
     const attached = lease === 0n ? ({ ignoreLease: true } as const) : { lease };
     const { succeeded, revision } = await executeRepeatable(this.#context, {
       type: 'txn',
@@ -164,7 +167,7 @@ export class Queue {
   /** Resolves when the key may have been deleted. It existed at `revision`. */
   #deletion(key: Uint8Array, revision: number, call: GrpcCall): Promise<void> {
     return new Promise((resolve, reject) => {
-      const following = new Following(this.#hub, {
+      const following = new ChangeFollower(this.#hub, {
         range: singleKey(key.slice()),
         from: revision + 1,
         onChange: ({ type }) => {
@@ -189,7 +192,7 @@ export class Queue {
   }
 
   /** Releases an abandoned place. If that fails too, the place expires with its lease. */
-  async #abandon(place: Place, cause: unknown): Promise<never> {
+  async #abandon(place: LockWaiter, cause: unknown): Promise<never> {
     await Promise.allSettled([this.leave(place)]);
     throw cause;
   }
@@ -224,7 +227,7 @@ function oldestOf(range: KeyRange): Range {
   return { ...rangeOf(range), order: { target: 'createRevision', descending: false } };
 }
 
-function newestBefore(range: KeyRange, { createRevision }: Place): Range {
+function newestBefore(range: KeyRange, { createRevision }: LockWaiter): Range {
   return {
     ...rangeOf(range),
     keysOnly: true,

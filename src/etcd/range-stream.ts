@@ -31,7 +31,7 @@ export const RANGE_STREAM = {
     checkKey(request);
     const range = rangeOf(request);
     const { serializable } = request;
-    const reply = new Chunks(context.clock, call, stream);
+    const reply = new ChunkSender(context.clock, call, stream);
     Promise.resolve(leaderWanted(context, call))
       .then(() => readRange(context, range, { serializable, reply, isHeaderLast: true }))
       .catch((error: unknown) => reply.fail(error));
@@ -43,7 +43,7 @@ export const RANGE_STREAM = {
 const RANGE_RESPONSE_FIELD = 1;
 
 /** Sends each piece of an answer as a message of its own, as fast as the client reads. */
-class Chunks implements GrpcReply, StreamEvents {
+class ChunkSender implements GrpcReply, StreamEvents {
   readonly #clock: Clock;
   readonly #call: GrpcCall;
   readonly #stream: GrpcStream;

@@ -15,7 +15,7 @@ import { type AnswerTo, type EtcdContext, headerOf } from './context.ts';
 import { errorOf, expectAnswer, expectType } from './errors.ts';
 import { encodeRangeResponse } from './kv-responses.ts';
 import { innerHeader, txnResponse } from './kv-translate.ts';
-import { HeldAnswer } from './ranges/answer-memory.ts';
+import { AnswerReservation } from './ranges/answer-memory.ts';
 import { nested, type Parts, PlannedMessage } from './ranges/planned-message.ts';
 import { isAscending, planRange, type RangePlan } from './ranges/range-plan.ts';
 
@@ -61,7 +61,7 @@ export function readRange(context: EtcdContext, range: Range, options: RangeOpti
 
 function listRange(context: EtcdContext, range: Range, options: RangeOptions): void {
   const { reply, isHeaderLast = false } = options;
-  function* plan({ revision, count }: RangeResult, held: HeldAnswer): Work<Parts | null> {
+  function* plan({ revision, count }: RangeResult, held: AnswerReservation): Work<Parts | null> {
     if ((range.revision ?? 0) > revision) throw errorOf({ code: 'FUTURE_REVISION', message: '' });
     // Planning derives the count at a past revision from the current one.
     const at = { revision, count: (range.revision ?? revision) === revision ? count : null };
@@ -130,7 +130,7 @@ function smallAnswer<T extends 'range' | 'txn'>(bytes: Uint8Array, type: T): Ans
 
 interface PlanningOptions<Counted> extends ReadOptions {
   /** Null if a compaction has interrupted it. */
-  readonly plan: (counted: Counted, held: HeldAnswer) => Work<Parts | null>;
+  readonly plan: (counted: Counted, held: AnswerReservation) => Work<Parts | null>;
 }
 
 /** Asks for the counts, and plans the answer at their revision. */
@@ -141,7 +141,7 @@ async function planned<Type extends 'range' | 'txn'>(
 ): Promise<Response> {
   const { limits, pacer, answerMemory } = context;
   for (let attempt = 0; attempt < limits.readAttemptsMax; attempt++) {
-    const held = new HeldAnswer(answerMemory);
+    const held = new AnswerReservation(answerMemory);
     let source: PlannedMessage | null = null;
     try {
       const query = { serializable: serializable || attempt > 0, query: counts };
@@ -173,7 +173,7 @@ type RangeParts = readonly [header: Uint8Array, keys: RangePlan, totals: Uint8Ar
 
 interface PartOptions {
   readonly header: Draft<ResponseHeader>;
-  readonly held: HeldAnswer;
+  readonly held: AnswerReservation;
 }
 
 /** @throws GrpcError when the revision that was asked for is compacted. */
@@ -215,7 +215,7 @@ const RESPONSE_TXN = 4;
 function* operationParts(
   context: EtcdContext,
   operation: TxnOperation,
-  { result, held }: { result: TxnResult['results'][number] | undefined; held: HeldAnswer },
+  { result, held }: { result: TxnResult['results'][number] | undefined; held: AnswerReservation },
 ): Work<Parts | null> {
   if (operation.type === 'range' && result?.type === 'range') {
     const { revision, count } = result;

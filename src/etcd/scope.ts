@@ -2,13 +2,13 @@ import { DEFAULT_LIMITS, type RequestLimits } from '../api/index.ts';
 import type { WatchHub } from '../watch/index.ts';
 import type { EtcdContext, EtcdMember } from './context.ts';
 import { ETCD_LIMITS, type EtcdLimits } from './limits.ts';
-import { Writes } from './session-writes.ts';
-import { WaitingRoom } from './waiting-room.ts';
+import { ReorderBuffer } from './reorder-buffer.ts';
+import { SessionWrites } from './session-writes.ts';
 
 /** The argument of every handler: one caller's context, and the state that all callers share. */
 export interface EtcdScope extends EtcdContext {
   readonly hub: WatchHub;
-  readonly writes: Writes;
+  readonly writes: SessionWrites;
   /** The number of snapshots that the member is sending, in any format. */
   readonly files: { sending: number };
 }
@@ -28,9 +28,9 @@ export function etcdScopes(options: EtcdOptions): (member: EtcdMember) => EtcdSc
   const answerMemory = { freeBytes: limits.answerMemoryBytesMax };
   const shared: EtcdContext = { raised: DEFAULT_LIMITS, answerMemory, ...options, limits };
   const { hub, files = { sending: 0 } } = options;
-  const room = new WaitingRoom(shared);
+  const reorder = new ReorderBuffer(shared);
   return (member) => {
     const context = { ...shared, member };
-    return { ...context, hub, files, writes: new Writes(context, room) };
+    return { ...context, hub, files, writes: new SessionWrites(context, reorder) };
   };
 }

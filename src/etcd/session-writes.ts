@@ -29,9 +29,9 @@ import {
   plainCommand,
 } from './context.ts';
 import { errorOf, expectAnswer } from './errors.ts';
+import type { ReorderBuffer } from './reorder-buffer.ts';
 import { invalid, numberIn, SESSION_METADATA, sessionOfWrite } from './session-open.ts';
 import { type EtcdUnary, encodedUnary } from './unary.ts';
-import type { WaitingRoom } from './waiting-room.ts';
 
 /** Lets a method change the store, with or without a session. */
 export interface Write {
@@ -89,14 +89,14 @@ export function encoded(
  * up its seq, because the next write could not run otherwise. The answer confirms this by echoing
  * the seq.
  */
-export class Writes {
+export class SessionWrites {
   readonly #context: EtcdContext;
-  readonly #room: WaitingRoom;
+  readonly #reorder: ReorderBuffer;
   readonly #plain: Write;
 
-  constructor(context: EtcdContext, room: WaitingRoom) {
+  constructor(context: EtcdContext, reorder: ReorderBuffer) {
     this.#context = context;
-    this.#room = room;
+    this.#reorder = reorder;
     this.#plain = {
       isNumbered: false,
       execute: <T extends Operation['type']>(operation: Operation & { readonly type: T }) =>
@@ -148,7 +148,7 @@ export class Writes {
     ref: SessionRef,
     work: (write: Write) => Promise<T>,
   ): Promise<T> {
-    const write = new SessionWrite({ context: this.#context, room: this.#room, call, ref });
+    const write = new SessionWrite({ context: this.#context, reorder: this.#reorder, call, ref });
     try {
       return await work(write);
     } catch (error) {
@@ -204,7 +204,7 @@ class SessionWrite implements Write {
   readonly isNumbered = true;
   isSent = false;
   readonly #context: EtcdContext;
-  readonly #room: WaitingRoom;
+  readonly #reorder: ReorderBuffer;
   readonly #call: GrpcCall;
   readonly #ref: SessionRef;
   readonly #deadlineMs: number;
@@ -213,9 +213,14 @@ class SessionWrite implements Write {
   /** The hash of the command that had used the seq before; null for none. */
   #earlierHash: number | null = null;
 
-  constructor(parts: { context: EtcdContext; room: WaitingRoom; call: GrpcCall; ref: SessionRef }) {
+  constructor(parts: {
+    context: EtcdContext;
+    reorder: ReorderBuffer;
+    call: GrpcCall;
+    ref: SessionRef;
+  }) {
     this.#context = parts.context;
-    this.#room = parts.room;
+    this.#reorder = parts.reorder;
     this.#call = parts.call;
     this.#ref = parts.ref;
     this.#deadlineMs = parts.context.clock.nowMs() + parts.context.limits.sessionRetryMs;
@@ -314,7 +319,11 @@ class SessionWrite implements Write {
     if (code === 'LEADERSHIP_LOST') return !this.#call.signal.aborted;
     if (code !== 'OUT_OF_ORDER') return false;
     const { service } = this.#context.member;
-    return this.#room.wait(this.#ref, { service, call: this.#call, deadlineMs: this.#deadlineMs });
+    return this.#reorder.wait(this.#ref, {
+      service,
+      call: this.#call,
+      deadlineMs: this.#deadlineMs,
+    });
   }
 
   /** @throws GrpcError for a refusal, or if a different operation used the seq. */

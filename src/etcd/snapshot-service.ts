@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { SNAPSHOT_RESPONSE } from '../api/etcd/cluster.ts';
 import { EMPTY_REQUEST } from '../api/etcd/common.ts';
-import { type GrpcCall, type GrpcStream, Sender, type StreamEvents } from '../grpc/index.ts';
+import { type GrpcCall, type GrpcStream, type StreamEvents, StreamSender } from '../grpc/index.ts';
 import { type EtcdContext, leaderWanted } from './context.ts';
 import { etcdError } from './errors.ts';
 import type { DatabaseFile } from './file/snapshot-file.ts';
@@ -26,7 +26,7 @@ export const SNAPSHOT = {
     }
     const leader = leaderWanted(context, call);
     const stalled = `the client read no snapshot data for ${limits.snapshotStallMs} ms`;
-    return new Sender({
+    return new StreamSender({
       stream,
       clock: context.clock,
       unreadBytesMax: limits.snapshotUnreadBytesMax,

@@ -1,10 +1,10 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import {
-  Budget,
   commonNameOf,
   type GrpcConnection,
   type HeldBytes,
-  Holding,
+  MemoryBudget,
+  Reservation,
   type Standing,
 } from '../grpc/index.ts';
 import { type Clock, systemClock } from '../io/index.ts';
@@ -65,13 +65,13 @@ export interface HttpExchange extends HeldBytes {
 export interface ExchangeHost {
   readonly clock: Clock;
   /** Counts buffered input. */
-  readonly held: Budget;
+  readonly held: MemoryBudget;
   /** Aborted when the server is to be closed. */
   readonly stopping?: AbortSignal;
 }
 
 /** For servers that keep no request bodies. */
-const WITHOUT_BODIES: ExchangeHost = { clock: systemClock, held: new Budget(0) };
+const WITHOUT_BODIES: ExchangeHost = { clock: systemClock, held: new MemoryBudget(0) };
 
 /** A request of `node:http`. */
 export function nodeExchange(
@@ -80,7 +80,7 @@ export function nodeExchange(
   { clock, held, stopping }: ExchangeHost = WITHOUT_BODIES,
 ): HttpExchange {
   const client = { remote: request.socket.remoteAddress ?? '', connection: request.socket };
-  const holding = new Holding(held, { ...client, cut: () => response.destroy() });
+  const reservation = new Reservation(held, { ...client, cut: () => response.destroy() });
   const url = request.url ?? '';
   const query = url.indexOf('?');
   return {
@@ -110,14 +110,14 @@ export function nodeExchange(
       if (stopping?.aborted) queueMicrotask(onStopping);
       response.on('close', () => {
         stopping?.removeEventListener('abort', onStopping);
-        holding.close();
+        reservation.close();
         if (!request.complete) discardRest(request.off('data', onData), clock);
         handlers.onClosed();
       });
     },
-    hold: (bytes) => holding.hold(bytes),
-    release: (bytes) => holding.release(bytes),
-    admit: (standing) => holding.admit(standing),
+    hold: (bytes) => reservation.hold(bytes),
+    release: (bytes) => reservation.release(bytes),
+    admit: (standing) => reservation.admit(standing),
     expectOneMessage() {},
     respond: (status, headers) => void response.writeHead(status, headers),
     write: (bytes) => void response.write(bytes),

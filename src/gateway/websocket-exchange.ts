@@ -5,7 +5,7 @@ import {
   commonNameOf,
   GRPC_LIMITS,
   type GrpcConnection,
-  Holding,
+  Reservation,
   type Standing,
 } from '../grpc/index.ts';
 import type { ExchangeHost, HttpExchange, HttpHandlers } from './exchange.ts';
@@ -76,7 +76,7 @@ class WebSocketExchange implements HttpExchange {
   readonly #request: IncomingMessage;
   readonly #socket: Duplex;
   readonly #host: WebSocketHost;
-  readonly #holding: Holding;
+  readonly #reservation: Reservation;
   readonly #frames = new FrameReader();
   #state: 'asked' | 'open' | 'refused' | 'closed' = 'asked';
   #handlers: HttpHandlers | null = null;
@@ -93,7 +93,7 @@ class WebSocketExchange implements HttpExchange {
     this.#request = request;
     this.#socket = socket;
     this.#host = host;
-    this.#holding = new Holding(host.held, this);
+    this.#reservation = new Reservation(host.held, this);
     this.url = request.url ?? '';
     this.path = this.url.split('?', 1)[0] ?? '';
     this.remote = request.socket.remoteAddress ?? '';
@@ -123,13 +123,13 @@ class WebSocketExchange implements HttpExchange {
     this.#socket.on('error', () => this.#socket.destroy());
     this.#socket.on('close', () => {
       this.#host.stopping?.removeEventListener('abort', onStopping);
-      this.#holding.close();
+      this.#reservation.close();
       handlers.onClosed();
     });
   }
 
   admit(standing: Standing): void {
-    this.#holding.admit(standing);
+    this.#reservation.admit(standing);
   }
 
   cut(): void {
@@ -137,11 +137,11 @@ class WebSocketExchange implements HttpExchange {
   }
 
   hold(bytes: number): boolean {
-    return this.#holding.hold(bytes);
+    return this.#reservation.hold(bytes);
   }
 
   release(bytes: number): void {
-    this.#holding.release(bytes);
+    this.#reservation.release(bytes);
   }
 
   /** The client cannot end its request, so the first message is the whole body. */

@@ -34,11 +34,11 @@ export { headerValue, parseTimeoutMs } from './headers.ts';
 export { headerList } from './hpack/index.ts';
 export {
   AnonymousShare,
-  Budget,
   ByteQueue,
   commonNameOf,
-  Holding,
   type Http2Stream,
+  MemoryBudget,
+  Reservation,
   type Standing,
 } from './http2/index.ts';
 export { LargeAnswer } from './large-answer.ts';
@@ -53,7 +53,7 @@ export type {
   HeldBytes,
   MessageSource,
 } from './method.ts';
-export { Sender } from './sender.ts';
+export { StreamSender } from './sender.ts';
 export { createGrpcServer, type GrpcServer } from './server.ts';
 export { GRPC_STATUS, GrpcError, type GrpcStatus, INTERNAL_ERROR, NO_ROOM } from './status.ts';
 export { BUCKET_SECONDS, type MethodTally } from './tally.ts';

@@ -24,7 +24,7 @@ export interface SenderParts {
 }
 
 /** Sends a long series of messages, such as a snapshot, only as fast as the client reads them. */
-export class Sender implements StreamEvents {
+export class StreamSender implements StreamEvents {
   readonly #parts: SenderParts;
   readonly #over = new AbortController();
   #timer: Timer | null = null;

@@ -3,9 +3,9 @@ import { type Clock, Intake, type Log, systemClock } from '../io/index.ts';
 import { type CallContext, ServerCall } from './call.ts';
 import { isGrpcContentType } from './headers.ts';
 import {
-  Budget,
   Http2Connection,
   type Http2Stream,
+  MemoryBudget,
   type SharedBudgets,
   socketWire,
   type Wire,
@@ -34,7 +34,7 @@ export interface GrpcServerOptions {
   /** Default GRPC_LIMITS. */
   readonly limits?: Partial<GrpcLimits>;
   /** Counts open calls and their input. Default: a budget of `heldBytesMax` for this server. */
-  readonly held?: Budget;
+  readonly held?: MemoryBudget;
   /** Meters the input of sockets. Default: one for this server, which is never congested. */
   readonly intake?: Intake;
   /** Default: the system clock. */
@@ -64,8 +64,8 @@ class SocketGrpcServer implements GrpcServer {
     const { methods, log, clock = systemClock } = options;
     const limits = { ...GRPC_LIMITS, ...options.limits };
     this.#budgets = {
-      held: options.held ?? new Budget(limits.heldBytesMax),
-      buffered: new Budget(limits.bufferedBytesMax),
+      held: options.held ?? new MemoryBudget(limits.heldBytesMax),
+      buffered: new MemoryBudget(limits.bufferedBytesMax),
     };
     this.#intake = options.intake ?? new Intake(clock, () => false);
     this.#onOther = options.onOther ?? null;

@@ -6,7 +6,7 @@ const ZEROS = new Uint8Array(1024 * 1024);
  * A byte array that grows. Zeros at its end take no memory, because a log fills each new segment
  * with them. Copies share their bytes until one changes.
  */
-export class Bytes {
+export class FileBytes {
   /** May be shorter or longer than `length`. Missing and surplus bytes are zeros. */
   #bytes = new Uint8Array(0);
   #isShared = false;
@@ -31,8 +31,8 @@ export class Bytes {
     return copy;
   }
 
-  copy(): Bytes {
-    const copy = new Bytes();
+  copy(): FileBytes {
+    const copy = new FileBytes();
     copy.#bytes = this.#bytes;
     copy.length = this.length;
     copy.#isShared = true;

@@ -19,14 +19,15 @@ export { absolutePath, realPath } from './disk-path.ts';
 export { encryptedNetwork } from './encrypted-network.ts';
 export { type Inlet, Intake } from './intake.ts';
 export { type Log, type LogFields, silentLog } from './log.ts';
+export { LogThrottle } from './log-throttle.ts';
 export { memoryDisk } from './memory-disk.ts';
 export type { Address, Connection, ConnectionHandlers, Listener, Network } from './network.ts';
 export { onAbort } from './on-abort.ts';
 export { type Pace, Pacer, type Work } from './pace.ts';
 export { adaptedLog } from './plain-fields.ts';
 export { type Random, systemRandom } from './random.ts';
+export { RankedQueues } from './ranked-queues.ts';
 export { renameWithRetries } from './rename.ts';
-export { RepeatGate } from './repeat-gate.ts';
 export {
   BOOLEAN,
   booleanIn,
@@ -73,7 +74,6 @@ export { TLS_PROTOCOL, type TlsProtocol, tlsProtocol } from './tls/protocol.ts';
 export { ALL_NAMES, type AllowedNames } from './tls/rules.ts';
 export { keepSelfSigned } from './tls/self-signed.ts';
 export { createTlsServer } from './tls/server.ts';
-export { Turns } from './turns.ts';
 export { type OptionNames, screenOptions, unknownOptions, warnOnce } from './unknown-options.ts';
 export {
   abortable,

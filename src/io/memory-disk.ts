@@ -1,6 +1,6 @@
 import { assert } from '../lib/index.ts';
 import { type Disk, DiskError, type DiskFile, type DiskLock } from './disk.ts';
-import { Bytes, retained } from './file-bytes.ts';
+import { FileBytes, retained } from './file-bytes.ts';
 
 const SECTOR_BYTES = 512;
 
@@ -67,7 +67,7 @@ export interface MemoryDisk extends Disk {
 
 /** Makes an empty disk in memory. */
 export function memoryDisk(): MemoryDisk {
-  return new World(new Map());
+  return new InMemoryDisk(new Map());
 }
 
 type FileChange =
@@ -77,12 +77,12 @@ type FileChange =
 /** A file without its name. */
 class Inode {
   /** The bytes that reads see. */
-  cache: Bytes;
+  cache: FileBytes;
   /** The bytes that a power cut leaves if it keeps none of `pending`. */
-  readonly durable: Bytes;
+  readonly durable: FileBytes;
   pending: FileChange[];
 
-  constructor(cache = new Bytes(), durable = new Bytes(), pending: FileChange[] = []) {
+  constructor(cache = new FileBytes(), durable = new FileBytes(), pending: FileChange[] = []) {
     this.cache = cache;
     this.durable = durable;
     this.pending = pending;
@@ -126,7 +126,7 @@ class Inode {
   }
 }
 
-function applyChange(bytes: Bytes, change: FileChange): void {
+function applyChange(bytes: FileBytes, change: FileChange): void {
   if (change.kind === 'size') bytes.resize(change.length);
   else bytes.set(change.offset, change.bytes);
 }
@@ -151,7 +151,7 @@ function applyNameChange(names: Map<string, Inode>, change: NameChange): void {
   else names.set(change.name, change.inode);
 }
 
-class World implements MemoryDisk {
+class InMemoryDisk implements MemoryDisk {
   readonly #directories: Map<string, Directory>;
   readonly #locked = new Set<string>();
   #calls = 0;
@@ -325,7 +325,7 @@ class World implements MemoryDisk {
     });
   }
 
-  #copy(): World {
+  #copy(): InMemoryDisk {
     const copies = new Map<Inode, Inode>();
     const copied = (inode: Inode): Inode => {
       const copy = copies.get(inode) ?? inode.copy();
@@ -345,16 +345,16 @@ class World implements MemoryDisk {
         })),
       },
     ]);
-    return new World(new Map(directories));
+    return new InMemoryDisk(new Map(directories));
   }
 }
 
 class MemoryFile implements DiskFile {
-  readonly #world: World;
+  readonly #world: InMemoryDisk;
   readonly #inode: Inode;
   readonly #path: string;
 
-  constructor(world: World, inode: Inode, path: string) {
+  constructor(world: InMemoryDisk, inode: Inode, path: string) {
     this.#world = world;
     this.#inode = inode;
     this.#path = path;

@@ -21,7 +21,7 @@ interface DeletionHold {
  * Revisions that automatic compaction must keep (decision 0024). Only the plan for space obeys
  * them, so they change no read and no `compact`. A hold below the compact revision has ended.
  */
-export class Holds {
+export class CompactionHolds {
   readonly #tables: Tables;
   readonly #time: Pick<StateTime, 'logTimeMs'>;
   readonly #byLease = new Map<bigint, LeaseHold>();

@@ -6,7 +6,7 @@ import {
   type LeaseTimeToLiveResult,
 } from '../api/index.ts';
 import { assert, ByteReader, ByteWriter, EMPTY_BYTES } from '../lib/index.ts';
-import { LeaseChecks } from './access/lease-checks.ts';
+import { LeaseRightsCache } from './access/lease-checks.ts';
 import { Deadlines } from './deadlines.ts';
 import { type KvLimits, TIME_MARK_LIMITS } from './limits.ts';
 import { attachedKeyOf, attachmentKey, attachmentsOf, leaseKey, leaseOf } from './rows.ts';
@@ -47,7 +47,7 @@ type TimeOfLeases = Pick<StateTime, 'logTimeMs' | 'termStart' | 'awaitsTerm'>;
  * Nobody renews the lease of a key with `ttlMs`. Such a lease is *fixed*: terms do not affect it.
  */
 export class Leases {
-  readonly checks: LeaseChecks;
+  readonly checks: LeaseRightsCache;
   readonly #tables: Tables;
   readonly #limits: KvLimits;
   /** All leases, mirrored from their rows. */
@@ -64,7 +64,7 @@ export class Leases {
     this.#tables = options.tables;
     this.#limits = options.limits;
     this.#time = options.time;
-    this.checks = new LeaseChecks(options.tables, (id) => this.#living(id) !== null);
+    this.checks = new LeaseRightsCache(options.tables, (id) => this.#living(id) !== null);
     for (const { key, value } of options.tables.range('leases', EVERYTHING)) {
       const lease = readLease(value);
       this.#leases.add(leaseOf(key), lease);

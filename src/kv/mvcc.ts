@@ -26,7 +26,7 @@ import { ORDERED_KEYS_MAX } from './creation-orders.ts';
 import type { Leases } from './leases.ts';
 import { COUNT_LIMITS, type KvLimits } from './limits.ts';
 import { keysAt, valueAt } from './mvcc-past.ts';
-import { PastCounts } from './past-counts.ts';
+import { PastCountCache } from './past-counts.ts';
 import { portionsOf } from './portions.ts';
 import {
   type FoundKey,
@@ -40,7 +40,7 @@ import {
 import { attachedKeyOf, attachmentsOf, type ChangeId, type KeyRow, readKeyRow } from './rows.ts';
 import type { Tables } from './tables.ts';
 import type { OperationTally } from './tally.ts';
-import { Versions } from './versions.ts';
+import { VersionWriter } from './versions.ts';
 
 /** Cost of reading a key, counted against the caller's limit, in bytes. */
 const LOOK_BYTES = 64;
@@ -55,11 +55,11 @@ const LOOK_BYTES = 64;
  */
 export class Mvcc {
   readonly quotas: Quotas;
-  readonly pastCounts: PastCounts;
+  readonly pastCounts: PastCountCache;
   readonly #tables: Tables;
   readonly #limits: KvLimits;
   readonly #leases: Leases;
-  readonly #versions: Versions;
+  readonly #versions: VersionWriter;
   #revision: number;
   /** Changes of the command in progress; each makes a sub-revision. */
   #changes = 0;
@@ -81,8 +81,8 @@ export class Mvcc {
     this.#tables = options.tables;
     this.#limits = options.limits;
     this.quotas = options.quotas ?? new Quotas(options);
-    this.#versions = new Versions(options.tables, this.quotas, options.leases);
-    this.pastCounts = new PastCounts(options.tables, () => this.#revision);
+    this.#versions = new VersionWriter(options.tables, this.quotas, options.leases);
+    this.pastCounts = new PastCountCache(options.tables, () => this.#revision);
     this.#leases = options.leases;
     this.#revision = options.revision;
     this.#compactRevision = options.compactRevision;

@@ -21,7 +21,7 @@ interface PastSpan extends KeyRange {
  *
  * Use it only for uncompacted revisions, and never while a command has uncommitted changes.
  */
-export class PastCounts {
+export class PastCountCache {
   readonly #tables: Tables;
   readonly #newestRevision: () => number;
   /** The least recently used comes first. */
@@ -85,7 +85,7 @@ export class PastCounts {
   }
 
   /** Takes over the counts of a frozen copy of the state, or those of its original. */
-  learn(other: PastCounts): void {
+  learn(other: PastCountCache): void {
     for (const span of other.#spans) {
       const own = this.#spans.find(
         (each) => each.revision === span.revision && isSameSpan(each, span),

@@ -15,7 +15,7 @@ interface CountedSpan extends KeyRange {
  * count of its whole range, and the store counts key by key. This cache is local to a member, and
  * never changes an answer.
  */
-export class SpanCounts {
+export class SpanCountCache {
   readonly #countStored: (range: KeyRange) => Work<number>;
   /** The least recently used comes first. */
   #spans: CountedSpan[] = [];
@@ -52,7 +52,7 @@ export class SpanCounts {
   }
 
   /** Takes over the counts of other tables, which have the same keys now. */
-  learn(other: SpanCounts): void {
+  learn(other: SpanCountCache): void {
     for (const span of other.#spans) {
       if (!this.#spans.some((own) => isSameSpan(own, span))) this.#add(span, span);
     }

@@ -35,7 +35,7 @@ import {
   type Work,
 } from '../lib/index.ts';
 import { AUTH_LEVEL, Auth } from './access/auth.ts';
-import { Guard, type Sender, type UserRights } from './access/guard.ts';
+import { AccessGuard, type Sender, type UserRights } from './access/guard.ts';
 import { ALARMS_LEVEL, Alarms } from './alarms.ts';
 import type { CommandBatch } from './batch.ts';
 import {
@@ -50,7 +50,7 @@ import {
   writeClusterRow,
 } from './cluster.ts';
 import { Compaction } from './compaction.ts';
-import { Holds } from './holds.ts';
+import { CompactionHolds } from './holds.ts';
 import { type LeaseLife, Leases } from './leases.ts';
 import { KV_LIMITS, type KvLimits, PAUSE_LIMITS, type PauseLimits } from './limits.ts';
 import { MEMBERS_LEVEL, MemberRows, type Members } from './members.ts';
@@ -87,7 +87,7 @@ export interface KvStateMachineOptions {
  * existing store resumes after the last applied batch.
  */
 export class KvStateMachine {
-  readonly holds: Pick<Holds, 'revisions' | 'leases'>;
+  readonly holds: Pick<CompactionHolds, 'revisions' | 'leases'>;
   readonly #store: OrderedStore;
   readonly #tables: Tables;
   readonly #pauses: PauseLimits;
@@ -100,7 +100,7 @@ export class KvStateMachine {
   readonly #alarms: Alarms;
   readonly #members: MemberRows;
   readonly #auth: Auth;
-  readonly #guard: Guard;
+  readonly #guard: AccessGuard;
   readonly #row = new ByteWriter();
   /** Index of the last batch; 0 before the first. */
   #index: number;
@@ -140,8 +140,8 @@ export class KvStateMachine {
     this.#alarms = new Alarms(tables, limits.alarmsMax);
     this.#members = new MemberRows(tables);
     this.#auth = new Auth({ tables, limits, time, quotas: this.#mvcc.quotas });
-    this.#guard = new Guard(this.#auth, this.#leases);
-    const holds = new Holds(tables, time);
+    this.#guard = new AccessGuard(this.#auth, this.#leases);
+    const holds = new CompactionHolds(tables, time);
     this.holds = holds;
     const parts = { mvcc: this.#mvcc, leases: this.#leases, compaction: this.#compaction };
     this.#operations = new Operations({ ...parts, holds, guard: this.#guard, limits });

@@ -13,7 +13,7 @@ import { CreationOrders } from './creation-orders.ts';
 import { Effort } from './effort.ts';
 import { COUNT_LIMITS, PAUSE_LIMITS, type PauseLimits } from './limits.ts';
 import { RowSetHash, type SignedRow } from './row-hash.ts';
-import { SpanCounts } from './span-counts.ts';
+import { SpanCountCache } from './span-counts.ts';
 import { newTally, type OperationTally } from './tally.ts';
 
 /**
@@ -113,7 +113,7 @@ export class Tables {
   readonly #unhashed: SignedRow[] = [];
   /** Number of keys; null until first needed. */
   #keys: number | null = null;
-  readonly #spanCounts = new SpanCounts((range) => this.#countStored(range));
+  readonly #spanCounts = new SpanCountCache((range) => this.#countStored(range));
   readonly #frozen = new Map<Tables, Missed>();
   #historyBytes = 0;
   /** Changes since `startJournal`, oldest first; null when not journaling. */

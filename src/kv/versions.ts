@@ -30,7 +30,7 @@ interface NewVersion {
 }
 
 /** Writes one change of one key into all tables that it concerns. */
-export class Versions {
+export class VersionWriter {
   readonly #tables: Tables;
   readonly #quotas: Quotas;
   readonly #leases: Leases;

@@ -34,7 +34,7 @@ test('confirming a round also confirms the earlier ones', () => {
   expect([queue.size, queue.latestRound]).toEqual([1, null]);
 });
 
-test('a round leaves once', () => {
+test('takeRound returns null if no new read is queued', () => {
   const queue = filled();
   queue.takeRound(20);
   expect(queue.takeRound(20)).toBeNull();

@@ -15,7 +15,7 @@ const NAME = 'CURRENT';
 const NEW_NAME = 'CURRENT.new';
 const LENGTH_MAX = 256;
 
-interface Place {
+interface StateFolder {
   readonly disk: Disk;
   readonly directory: string;
 }
@@ -28,7 +28,7 @@ export function currentPath(directory: string): string {
  * The current generation's number; null if CURRENT does not exist.
  * @throws StoreError (rejects) `CORRUPT`, `IO`.
  */
-export async function readCurrent({ disk, directory }: Place): Promise<number | null> {
+export async function readCurrent({ disk, directory }: StateFolder): Promise<number | null> {
   const path = currentPath(directory);
   try {
     const file = await disk.open(path, { create: false });
@@ -48,7 +48,10 @@ export async function readCurrent({ disk, directory }: Place): Promise<number | 
  * Durably switches to another generation, by renaming a synced file to CURRENT.
  * @throws StoreError (rejects) `FULL`, `IO`.
  */
-export async function writeCurrent({ disk, directory }: Place, generation: number): Promise<void> {
+export async function writeCurrent(
+  { disk, directory }: StateFolder,
+  generation: number,
+): Promise<void> {
   try {
     const place = { directory, name: NAME, temporary: NEW_NAME };
     await replaceFile(disk, place, utf8Bytes(encode(generation)));
@@ -62,7 +65,7 @@ export async function writeCurrent({ disk, directory }: Place, generation: numbe
  * Durably removes CURRENT, so that no generation is current.
  * @throws StoreError (rejects) `IO`.
  */
-export async function removeCurrent({ disk, directory }: Place): Promise<void> {
+export async function removeCurrent({ disk, directory }: StateFolder): Promise<void> {
   const names = await disk.list(directory);
   for (const name of [NAME, NEW_NAME]) {
     if (names.includes(name)) await disk.remove(`${directory}/${name}`);

@@ -13,7 +13,7 @@ import { corruptState, type StoreError, storeError } from './error.ts';
 const NAME = 'DAMAGED';
 const LENGTH_MAX = 4096;
 
-interface Place {
+interface StateFolder {
   readonly disk: Disk;
   readonly directory: string;
 }
@@ -23,7 +23,7 @@ interface Place {
  * @throws StoreError (rejects) `FULL`, `IO`.
  */
 export async function writeDamage(
-  { disk, directory }: Place,
+  { disk, directory }: StateFolder,
   generation: number,
   finding: StoreError,
 ): Promise<void> {
@@ -49,7 +49,7 @@ export async function writeDamage(
  * @throws StoreError (rejects) `CORRUPT`, `IO`.
  */
 export async function refuseDamaged(
-  { disk, directory }: Place,
+  { disk, directory }: StateFolder,
   generation: number,
   path: string,
 ): Promise<void> {
@@ -64,13 +64,13 @@ export async function refuseDamaged(
 }
 
 /** Removes the note, durably; nothing happens when there is none. */
-export async function removeDamage({ disk, directory }: Place): Promise<void> {
+export async function removeDamage({ disk, directory }: StateFolder): Promise<void> {
   if (!(await disk.list(directory)).includes(NAME)) return;
   await disk.remove(`${directory}/${NAME}`);
   await disk.syncDirectory(directory);
 }
 
-async function readDamage({ disk, directory }: Place): Promise<string | null> {
+async function readDamage({ disk, directory }: StateFolder): Promise<string | null> {
   const path = `${directory}/${NAME}`;
   try {
     const file = await disk.open(path, { create: false });

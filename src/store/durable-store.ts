@@ -1,5 +1,5 @@
 import { assert, type OrderedStore, type StoreDraft } from '../lib/index.ts';
-import { Gaps, RemovedRun } from './buffer/gaps.ts';
+import { GapCache, RemovedRun } from './buffer/gaps.ts';
 import { Layer } from './buffer/layer.ts';
 import { Overlay, type Rows, readAhead } from './buffer/overlay.ts';
 import { FLUSHED_BYTES_MAX, KEY_BYTES_MAX } from './limits.ts';
@@ -53,7 +53,7 @@ class OverlaidEngine implements DurableStore {
   #flushed: Layer | null = null;
   /** Change count per table, so that an iteration can detect changes. */
   readonly #changes = new Map<string, { count: number }>();
-  readonly #gaps = new Gaps(
+  readonly #gaps = new GapCache(
     (table, gap) =>
       this.#active.layer.count(table, gap) + (this.#flushing?.layer.count(table, gap) ?? 0),
   );

@@ -10,7 +10,7 @@ import type { Engines, Gently } from './types.ts';
  */
 
 /** The folder of the generations. */
-export interface GenerationPlace {
+export interface GenerationFolder {
   readonly disk: Disk;
   readonly engines: Engines;
   readonly directory: string;
@@ -27,7 +27,7 @@ export function generationPath(directory: string, number: number): string {
 export async function listGenerations({
   engines,
   directory,
-}: Pick<GenerationPlace, 'engines' | 'directory'>): Promise<number[]> {
+}: Pick<GenerationFolder, 'engines' | 'directory'>): Promise<number[]> {
   const paths = await engines.list(directory);
   const numbers = paths.map((path) => Number(NAME.exec(path)?.[1] ?? 0));
   return numbers.filter((number) => number > 0).sort((a, b) => a - b);
@@ -40,7 +40,7 @@ export async function listGenerations({
  * @throws StoreError (rejects) `CORRUPT` when CURRENT is damaged; `IO`.
  */
 export async function removeGeneration(
-  place: GenerationPlace,
+  place: GenerationFolder,
   number: number,
   gently?: Gently,
 ): Promise<void> {

@@ -6,7 +6,7 @@ import type { SnapshotRestore } from './snapshot-restore.ts';
 import type { Done, ImageTarget } from './types.ts';
 
 /** The destination of an image. */
-export interface ImagePlace {
+export interface ImageDestination {
   /** For error messages. */
   readonly path: string;
   /** Makes room for an image of this many bytes. Called once. */
@@ -17,12 +17,12 @@ export interface ImagePlace {
  * Restores an image into a file. As with `restoreSnapshot`, any error is final. A successful
  * `finish` has opened the target as an engine.
  */
-export function restoreImage(place: ImagePlace): SnapshotRestore {
+export function restoreImage(place: ImageDestination): SnapshotRestore {
   return new ImageRestore(place);
 }
 
 class ImageRestore implements SnapshotRestore {
-  readonly #place: ImagePlace;
+  readonly #place: ImageDestination;
   readonly #hash = createHash('sha256');
   #meta: Uint8Array | null = null;
   #target: ImageTarget | null = null;
@@ -35,7 +35,7 @@ class ImageRestore implements SnapshotRestore {
   #error: Error | null = null;
   #isBusy = false;
 
-  constructor(place: ImagePlace) {
+  constructor(place: ImageDestination) {
     this.#place = place;
   }
 

@@ -38,7 +38,7 @@ interface Chunk {
 }
 
 /** A page, and which of its nodes comes next. */
-interface Place {
+interface PageCursor {
   readonly number: number;
   page: Uint8Array;
   chunk: Chunk;
@@ -75,7 +75,7 @@ export class PageTreeView implements RawView {
   *range({ from, to, reverse }: RawSpan): Generator<StoreEntry, void, undefined> {
     assert(reverse !== true, 'pages are read in ascending order');
     if (this.#root === null) return;
-    const places: Place[] = [];
+    const places: PageCursor[] = [];
     this.#descend(places, this.#root, from);
     for (let place = places.at(-1); place !== undefined; place = places.at(-1)) {
       // This page's buffer may have been reused while other pages were read.
@@ -110,7 +110,7 @@ export class PageTreeView implements RawView {
   }
 
   /** Descends to the leaf that would hold `from`, or to the first leaf if it is null. */
-  #descend(places: Place[], root: number, from: Uint8Array | null): void {
+  #descend(places: PageCursor[], root: number, from: Uint8Array | null): void {
     for (let number = root; ; ) {
       if (places.length === DEPTH_MAX) throw corruptState('its tree has a cycle', this.#path);
       const found = this.#page(number);
@@ -147,7 +147,7 @@ export class PageTreeView implements RawView {
     return chunk.bytes.subarray(start, start + length);
   }
 
-  #page(number: number): Pick<Place, 'page' | 'chunk'> {
+  #page(number: number): Pick<PageCursor, 'page' | 'chunk'> {
     const offset = number * PAGE_BYTES;
     const chunkNumber = Math.floor(offset / CHUNK_BYTES);
     const chunk = this.#chunks.get(chunkNumber) ?? this.#readChunk(chunkNumber);

@@ -30,7 +30,7 @@ interface StoreFile {
 /** A raw store whose file can be replaced by a compact copy. */
 export class MovableStore implements Omit<RawStore, 'discard'> {
   #file: StoreFile;
-  #copy: Copy | null = null;
+  #copy: CompactCopy | null = null;
   /** Resolves when all commits and steps of a move that were started have ended. */
   #idle: Promise<unknown> = Promise.resolve();
   /** Resolves when all former files are closed. */
@@ -83,7 +83,7 @@ export class MovableStore implements Omit<RawStore, 'discard'> {
   async moveTo(target: MovableStore, options: MoveOptions, onSwitched: () => void): Promise<Moved> {
     assert(this.#copy === null, 'a move is under way');
     const old = this.#file;
-    const copy = new Copy(old.raw, target.#file.raw, options);
+    const copy = new CompactCopy(old.raw, target.#file.raw, options);
     this.#copy = copy;
     try {
       while (!copy.isComplete) await this.#inOrder(() => copy.copySlice());
@@ -151,7 +151,7 @@ export class MovableStore implements Omit<RawStore, 'discard'> {
 }
 
 /** The target has the same rows as the source, below the key `#next`. One call at a time. */
-class Copy {
+class CompactCopy {
   readonly #source: RawStore;
   readonly #target: RawStore;
   readonly #options: MoveOptions;

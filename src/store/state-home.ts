@@ -81,7 +81,7 @@ export async function openStateHome(options: StateHomeOptions): Promise<StateHom
     await disk.makeDirectory(directory);
     const lock = await disk.lock(directory);
     try {
-      const findings = new Findings(options);
+      const findings = new DamageRecorder(options);
       const generation = await openGeneration(options, (number, finding) =>
         findings.add(number, finding),
       );
@@ -207,7 +207,7 @@ async function mayHoldRows(
 }
 
 /** Records damage as soon as it is found, for the next start. */
-class Findings {
+class DamageRecorder {
   readonly #place: Pick<StateHomeOptions, 'disk' | 'directory' | 'log'>;
   /** Only the first finding per generation is recorded. */
   readonly #generations = new Set<number>();
@@ -235,7 +235,7 @@ class Findings {
 class GenerationHome implements StateHome {
   readonly #options: StateHomeOptions;
   readonly #lock: DiskLock;
-  readonly #findings: Findings;
+  readonly #findings: DamageRecorder;
   #generation: Generation;
   #current: DurableStore;
   /** The state being built. */
@@ -252,7 +252,7 @@ class GenerationHome implements StateHome {
 
   constructor(
     options: StateHomeOptions,
-    parts: { lock: DiskLock; generation: Generation; findings: Findings },
+    parts: { lock: DiskLock; generation: Generation; findings: DamageRecorder },
   ) {
     const { lock, generation, findings } = parts;
     this.#options = options;

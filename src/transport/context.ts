@@ -1,4 +1,4 @@
-import { type Clock, type LogFields, type Network, type Random, RepeatGate } from '../io/index.ts';
+import { type Clock, type LogFields, LogThrottle, type Network, type Random } from '../io/index.ts';
 import { type Deferred, deferred, unreachable } from '../lib/index.ts';
 import type { MemberId } from '../raft/index.ts';
 import { FrameWriter } from './frame.ts';
@@ -16,7 +16,7 @@ export class TransportContext {
   readonly limits: TransportLimits;
   readonly counters: TransportCounters = newCounters();
   readonly writer = new FrameWriter();
-  readonly log: RepeatGate;
+  readonly log: LogThrottle;
   readonly connections = new OpenConnections();
   /** Whether this member has left or is being replaced. Another may answer at its address. */
   readonly isLeaving: (memberId: MemberId) => boolean;
@@ -35,7 +35,7 @@ export class TransportContext {
     this.#self = { ...options.self, lineage: options.lineage ?? FIRST_LINEAGE };
     this.#firstUrls = options.self.info.peerUrls ?? [];
     this.limits = limits;
-    this.log = new RepeatGate(options.log, options.clock);
+    this.log = new LogThrottle(options.log, options.clock);
   }
 
   /** As this member presents itself now. */

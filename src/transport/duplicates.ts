@@ -21,7 +21,7 @@ interface Duplicate {
 }
 
 /** The processes that have claimed the id of one connected member. */
-export class Duplicates {
+export class DuplicateIdDetector {
   /** By incarnation, the one met longest ago first. */
   readonly #all = new Map<bigint, Duplicate>();
 

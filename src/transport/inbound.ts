@@ -38,7 +38,7 @@ export interface InboundEvents {
  *
  * After a reject the caller should close. Otherwise the silence timeout closes the connection.
  */
-export class Inbound {
+export class InboundConnection {
   /** The caller's hello; null until it arrives. */
   hello: Hello | null = null;
   readonly connection: Connection;

@@ -2,7 +2,7 @@ import type { Address } from '../io/index.ts';
 import type { MemberId } from '../raft/index.ts';
 import { askMembers } from './ask-members.ts';
 import type { TransportContext } from './context.ts';
-import type { Member } from './member.ts';
+import type { RemoteMember } from './member.ts';
 import type { Peer } from './types.ts';
 
 /**
@@ -11,7 +11,7 @@ import type { Peer } from './types.ts';
  */
 export class AddressLookup {
   readonly #context: TransportContext;
-  readonly #members: () => ReadonlyMap<MemberId, Member>;
+  readonly #members: () => ReadonlyMap<MemberId, RemoteMember>;
   readonly #peersIn: (members: Uint8Array) => readonly Peer[];
   /** Ticks since the last question, while a peer is silent. */
   #ticks = 0;
@@ -21,7 +21,7 @@ export class AddressLookup {
 
   constructor(
     context: TransportContext,
-    members: () => ReadonlyMap<MemberId, Member>,
+    members: () => ReadonlyMap<MemberId, RemoteMember>,
     peersIn: (members: Uint8Array) => readonly Peer[],
   ) {
     this.#context = context;

@@ -1,7 +1,8 @@
 import type { Address, Connection } from '../io/index.ts';
 import type { MemberId } from '../raft/index.ts';
 import { idText, type TransportContext } from './context.ts';
-import { Duplicates } from './duplicates.ts';
+import { DialAddresses } from './dial-addresses.ts';
+import { DuplicateIdDetector } from './duplicates.ts';
 import type { CloseReason } from './framed.ts';
 import {
   type Hello,
@@ -11,10 +12,9 @@ import {
   rejectDuplicate,
   type Welcome,
 } from './handshake.ts';
-import { hostOf, type Inbound } from './inbound.ts';
+import { hostOf, type InboundConnection } from './inbound.ts';
 import { conflictBetween, type Lineage } from './lineage.ts';
-import { Outbound } from './outbound.ts';
-import { Places } from './places.ts';
+import { OutboundLane } from './outbound.ts';
 import type { Sender } from './send-queue.ts';
 import type { DuplicatePeer, MemberInfo, Peer, PeerMessage } from './types.ts';
 
@@ -38,7 +38,7 @@ export interface MemberEvents {
  * is dialled there. While that fails, messages take the connections that the peer opened. A guest
  * has no address to prove, so it is only answered on its own control connection.
  */
-export class Member {
+export class RemoteMember {
   readonly memberId: MemberId;
   /** Its last reported info; null before the first contact. */
   info: MemberInfo | null = null;
@@ -50,14 +50,14 @@ export class Member {
   lossUnreported = false;
   readonly #context: TransportContext;
   readonly #events: MemberEvents;
-  readonly #places = new Places();
-  readonly #outbound = new Map<Lane, Outbound>();
-  readonly #inbound = new Map<Lane, Inbound>();
+  readonly #places = new DialAddresses();
+  readonly #outbound = new Map<Lane, OutboundLane>();
+  readonly #inbound = new Map<Lane, InboundConnection>();
   /** The process last met; null before. */
   #incarnation: bigint | null = null;
   /** Where that process runs, for people. */
   #address = '';
-  readonly #duplicates = new Duplicates();
+  readonly #duplicates = new DuplicateIdDetector();
   /** When `onUnreachable` was last called for it; null before. */
   #reportedMs: number | null = null;
   /** Ticks for which it has answered our call without calling us. */
@@ -132,7 +132,7 @@ export class Member {
     for (const lane of LANES) {
       this.#outbound.get(lane)?.close({ kind: 'replaced', text: 'the peer has a new address' });
       const target = { memberId: this.memberId, addresses: this.#places.all, lane };
-      const outbound: Outbound = new Outbound(this.#context, target, {
+      const outbound: OutboundLane = new OutboundLane(this.#context, target, {
         mayAnswer: (address, connection) =>
           this.#places.isRecorded(address) || this.isProvedBy(connection),
         onHello: () => {
@@ -216,7 +216,7 @@ export class Member {
   }
 
   /** Adopts an inbound connection in place of an older one. The member is up, so dials it now. */
-  admit(inbound: Inbound, hello: Hello): void {
+  admit(inbound: InboundConnection, hello: Hello): void {
     const older = this.#inbound.get(hello.lane);
     this.#inbound.set(hello.lane, inbound);
     this.#address = callerText(hello, inbound.connection);
@@ -275,7 +275,7 @@ export class Member {
   }
 
   /** Forgets a connection that has closed. */
-  release(inbound: Inbound): void {
+  release(inbound: InboundConnection): void {
     for (const [lane, held] of this.#inbound) {
       if (held !== inbound) continue;
       this.#inbound.delete(lane);

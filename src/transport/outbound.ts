@@ -58,7 +58,7 @@ export interface OutboundEvents {
  * The bulk lane is for rare use: woken, it becomes `idle`, dials when a message comes, and goes
  * back to `idle` when none has come for a while. `close()` ends every state in `closed`.
  */
-export class Outbound {
+export class OutboundLane {
   readonly memberId: MemberId;
   readonly lane: Lane;
   /** The process at the other end while open; null otherwise. */

@@ -13,13 +13,13 @@ import {
   type Standing,
   type Welcome,
 } from './handshake.ts';
-import { Inbound } from './inbound.ts';
+import { InboundConnection } from './inbound.ts';
 import { REMOVED_MEMBERS_MAX, withLimits } from './limits.ts';
 import { type Lineage, sameLineage } from './lineage.ts';
 import { AddressLookup } from './lookup.ts';
-import { Member } from './member.ts';
+import { RemoteMember } from './member.ts';
 import type { TransportMetrics } from './metrics.ts';
-import { Probes } from './probes.ts';
+import { AddressProbes } from './probes.ts';
 import { laneOf, type Sender, type SendResult } from './send-queue.ts';
 import type {
   BulkMessage,
@@ -49,17 +49,17 @@ class NetworkTransport implements PeerTransport {
   /** Ticks without a byte after which a connection is dead. */
   readonly #silentTicksMax: number;
   /** Peers, and guests (members without an address). Ascending ids. */
-  #members = new Map<MemberId, Member>();
+  #members = new Map<MemberId, RemoteMember>();
   /** Former peers, the longest removed first. Bounded. */
   readonly #removed = new Set<MemberId>();
   /** Removed members that still have their links, and until when. */
   readonly #leaving = new Map<MemberId, number>();
   /** Accepted connections that are not open: greeting or rejected, the oldest first. Bounded. */
-  readonly #pending = new Set<Inbound>();
+  readonly #pending = new Set<InboundConnection>();
   /** In the order of the addresses given; empty before `open`. */
   readonly #listeners: Listener[] = [];
   readonly #lookup: AddressLookup | null;
-  readonly #probes: Probes;
+  readonly #probes: AddressProbes;
   #tickTimer: Timer | null = null;
   #closed = false;
   #released: Promise<void> | null = null;
@@ -75,7 +75,7 @@ class NetworkTransport implements PeerTransport {
     this.#handlers = options.handlers;
     const { peersIn } = options;
     this.#lookup = peersIn ? new AddressLookup(this.#context, () => this.#members, peersIn) : null;
-    this.#probes = new Probes(this.#context);
+    this.#probes = new AddressProbes(this.#context);
     this.#silentTicksMax = Math.ceil(limits.linkTimeoutMs / limits.keepAliveMs);
   }
 
@@ -178,7 +178,7 @@ class NetworkTransport implements PeerTransport {
     return [...this.#members.values()].flatMap((member) => member.duplicates);
   }
 
-  #idsOf(isWanted: (member: Member) => boolean): readonly MemberId[] {
+  #idsOf(isWanted: (member: RemoteMember) => boolean): readonly MemberId[] {
     return [...this.#members.values()].filter(isWanted).map(({ memberId }) => memberId);
   }
 
@@ -222,7 +222,7 @@ class NetworkTransport implements PeerTransport {
 
   #accept(connection: Connection): void {
     if (this.#closed) return connection.destroy();
-    const inbound = new Inbound(this.#context, connection, {
+    const inbound = new InboundConnection(this.#context, connection, {
       onHello: (hello) => this.#answer(hello, connection),
       isDuplicate: (hello) => this.#members.get(hello.from)?.isDuplicate(hello) === true,
       members: (question) => this.#handlers.members?.(question) ?? null,
@@ -274,10 +274,10 @@ class NetworkTransport implements PeerTransport {
   }
 
   /** The member with this id; a new one is a guest until it is given an address. */
-  #memberOf(memberId: MemberId): Member {
+  #memberOf(memberId: MemberId): RemoteMember {
     const known = this.#members.get(memberId);
     if (known !== undefined) return known;
-    const member: Member = new Member(this.#context, memberId, {
+    const member: RemoteMember = new RemoteMember(this.#context, memberId, {
       onMessage: (message) => this.#receive(memberId, message),
       onLost: () => this.#unreachable(member),
       onRemoved: () => this.#handlers.onRemoved?.(),
@@ -291,7 +291,7 @@ class NetworkTransport implements PeerTransport {
     return member;
   }
 
-  #leave(inbound: Inbound): void {
+  #leave(inbound: InboundConnection): void {
     this.#pending.delete(inbound);
     if (inbound.hello === null) return;
     const member = this.#members.get(inbound.hello.from);
@@ -300,12 +300,12 @@ class NetworkTransport implements PeerTransport {
     if (member.isGuest && !member.present) this.#members.delete(member.memberId);
   }
 
-  #cut(member: Member): void {
+  #cut(member: RemoteMember): void {
     this.#members.delete(member.memberId);
     member.close({ kind: 'removed', text: 'no longer a peer' });
   }
 
-  #remove(member: Member): void {
+  #remove(member: RemoteMember): void {
     this.#cut(member);
     this.#forget(member.memberId);
   }
@@ -352,7 +352,11 @@ class NetworkTransport implements PeerTransport {
     this.#handlers.onBulk(message);
   }
 
-  #dropped(member: Member, message: PeerMessage, result: Exclude<SendResult, 'queued'>): void {
+  #dropped(
+    member: RemoteMember,
+    message: PeerMessage,
+    result: Exclude<SendResult, 'queued'>,
+  ): void {
     // `sendBulk` reports this itself, and a full bulk queue says nothing about the peer.
     if (!isBulk(message)) this.#unreachable(member);
     if (result !== 'oversized') return;
@@ -366,7 +370,7 @@ class NetworkTransport implements PeerTransport {
   }
 
   /** Tells the owner soon, from a turn of its own: `send` never calls back. */
-  #unreachable(member: Member): void {
+  #unreachable(member: RemoteMember): void {
     member.lossUnreported = true;
     if (this.#reporting || this.#closed) return;
     this.#reporting = true;

@@ -13,10 +13,10 @@ export const FINDING_FILES: Readonly<Record<HistoryFinding, string>> = {
   diverged: 'DIVERGED',
 };
 
-type Place = Pick<WalPlace, 'disk' | 'directory'>;
+type LogLocation = Pick<WalPlace, 'disk' | 'directory'>;
 
 /** Records the finding durably. @throws DiskError */
-export async function writeFinding(place: Place, finding: HistoryFinding): Promise<void> {
+export async function writeFinding(place: LogLocation, finding: HistoryFinding): Promise<void> {
   const { disk, directory } = place;
   const file = await disk.open(`${directory}/wal/${FINDING_FILES[finding]}`, { create: true });
   try {
@@ -28,14 +28,17 @@ export async function writeFinding(place: Place, finding: HistoryFinding): Promi
 }
 
 /** The recorded finding, or null. The log's folder must exist. @throws DiskError */
-export async function readFinding({ disk, directory }: Place): Promise<HistoryFinding | null> {
+export async function readFinding({
+  disk,
+  directory,
+}: LogLocation): Promise<HistoryFinding | null> {
   const names = await namesIn(disk, directory);
   if (names.includes(FINDING_FILES.diverged)) return 'diverged';
   return names.length > 0 ? 'olderCopy' : null;
 }
 
 /** Call once the log is repaired, or belongs to a new cluster. @throws DiskError */
-export async function removeFinding({ disk, directory }: Place): Promise<void> {
+export async function removeFinding({ disk, directory }: LogLocation): Promise<void> {
   for (const name of await namesIn(disk, directory)) {
     await disk.remove(`${directory}/wal/${name}`);
     await disk.syncDirectory(`${directory}/wal`);

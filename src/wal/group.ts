@@ -6,7 +6,7 @@ const HEADER_ROOM = new Uint8Array(BATCH_HEADER_BYTES);
 const PADDING = new Uint8Array(batchBytes(0));
 
 /** A batch being built. Its records will be written and synced together. */
-export class Group {
+export class CommitGroup {
   readonly kind: BatchKind;
   /** Time of its first append, on a clock that excludes process pauses. */
   readonly sinceMs: number;

@@ -1,6 +1,6 @@
 import type { Clock, Disk, Log } from '../io/index.ts';
 import type { WalLimits } from './limits.ts';
-import type { Pace } from './pace.ts';
+import type { SegmentPacer } from './pace.ts';
 import { createSegment, type NewSegment, NoRoomError } from './segment-files.ts';
 
 /** Delay between attempts to create the next segment on a full disk. */
@@ -13,7 +13,7 @@ interface NextSegmentParts {
   /** The folder of the segments. */
   readonly directory: string;
   readonly limits: WalLimits;
-  readonly pace: Pace;
+  readonly pace: SegmentPacer;
   /** Length of the file if it exists; null when it has to be made. */
   readonly preparedBytes: number | null;
   /** True once the log is closed or has failed. */

@@ -5,7 +5,7 @@ const GROWTH_SHARE = 1 / 8;
  * Paces the creation and removal of segments. Small steps delay the log's writes less, but a busy
  * log would outrun them. So work is gentle only until the log has grown by a part of a segment.
  */
-export class Pace {
+export class SegmentPacer {
   readonly #growthBytesMax: number;
   #writtenBytes = 0;
   #isClosing = false;

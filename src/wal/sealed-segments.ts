@@ -1,6 +1,6 @@
 import type { Disk } from '../io/index.ts';
 import { segmentName } from './format.ts';
-import type { Pace } from './pace.ts';
+import type { SegmentPacer } from './pace.ts';
 import type { TermsFile } from './terms-file.ts';
 
 /** A segment before the active one. */
@@ -24,7 +24,7 @@ export function replaceFrom(sealed: readonly SealedSegment[], index: number): vo
 export class SealedSegments {
   readonly #disk: Disk;
   readonly #directory: string;
-  readonly #pace: Pace;
+  readonly #pace: SegmentPacer;
   readonly #terms: TermsFile;
   readonly #onFailure: (error: unknown) => void;
   /** Oldest first. */
@@ -41,7 +41,7 @@ export class SealedSegments {
       directory,
       pace,
       terms,
-    }: { disk: Disk; directory: string; pace: Pace; terms: TermsFile },
+    }: { disk: Disk; directory: string; pace: SegmentPacer; terms: TermsFile },
     found: { sealed: readonly SealedSegment[]; firstIndex: number },
     onFailure: (error: unknown) => void,
   ) {

@@ -19,10 +19,10 @@ import {
 } from '../raft/index.ts';
 import { ioError } from './error.ts';
 import { type BatchKind, BLOCK_BYTES, batchBytes, sealBatch, segmentName } from './format.ts';
-import { Group, WriterPool } from './group.ts';
+import { CommitGroup, WriterPool } from './group.ts';
 import { markDelayMs, payloadBytesMax, type WalLimits } from './limits.ts';
 import { NextSegment } from './next-segment.ts';
-import { Pace } from './pace.ts';
+import { SegmentPacer } from './pace.ts';
 import {
   batchProblem,
   HARD_STATE_RECORD_BYTES_MAX,
@@ -77,9 +77,9 @@ export class SegmentedWal implements Wal {
   readonly #pool: WriterPool;
   /** Payload size at which a group is full. */
   readonly #groupBytesMax: number;
-  readonly #queue: Group[] = [];
+  readonly #queue: CommitGroup[] = [];
   #recovery: WalRecovery;
-  #writing: Group | null = null;
+  #writing: CommitGroup | null = null;
   /** The head after all appended batches. */
   #head: LogHead;
   /** The head after all written batches. */
@@ -87,7 +87,7 @@ export class SegmentedWal implements Wal {
   #active: ActiveSegment;
   readonly #sealed: SealedSegments;
   readonly #terms: TermsFile;
-  readonly #pace: Pace;
+  readonly #pace: SegmentPacer;
   readonly #next: NextSegment;
   #lastKind: BatchKind | 'header';
   /** When the last batch gets its mark, unless another one follows. */
@@ -110,7 +110,7 @@ export class SegmentedWal implements Wal {
     this.#head = parts.head;
     this.#written = parts.head;
     this.#active = parts.active;
-    this.#pace = new Pace(limits.segmentBytes);
+    this.#pace = new SegmentPacer(limits.segmentBytes);
     const fail = (error: unknown): void => this.#fail(error);
     const { saved, found } = parts.termStarts;
     const terms = new TermsFile(others, saved, fail);
@@ -219,7 +219,7 @@ export class SegmentedWal implements Wal {
   }
 
   /** Writes the records into groups; returns the one that holds the last of them. */
-  #encode(batch: WalBatch): Group {
+  #encode(batch: WalBatch): CommitGroup {
     const { entries, hardState, base = null, rejoined = false } = batch;
     let group = this.#groupWithRoom(2 * HARD_STATE_RECORD_BYTES_MAX);
     let inGroup = 0;
@@ -245,7 +245,7 @@ export class SegmentedWal implements Wal {
     return group;
   }
 
-  #encodeBase(group: Group, base: LogPosition): void {
+  #encodeBase(group: CommitGroup, base: LogPosition): void {
     writeBase(group.writer, base);
     this.#terms.set(startsUpTo(this.#terms.starts, base));
     this.#head = headBehind(this.#head, { base, entries: [], hardState: null });
@@ -253,13 +253,13 @@ export class SegmentedWal implements Wal {
     group.replacedFrom = 1;
   }
 
-  #encodeRejoined(group: Group): void {
+  #encodeRejoined(group: CommitGroup): void {
     writeRejoined(group.writer);
     this.#head = { ...this.#head, rejoinFloorTerm: null };
     group.head = this.#head;
   }
 
-  #encodeEntry(group: Group, entry: Entry): void {
+  #encodeEntry(group: CommitGroup, entry: Entry): void {
     writeEntry(group.writer, entry);
     this.#terms.set(startsWithEntry(this.#terms.starts, entry));
     if (entry.index <= this.#head.lastIndex) {
@@ -269,13 +269,13 @@ export class SegmentedWal implements Wal {
     group.head = this.#head;
   }
 
-  #encodeHardState(group: Group, hardState: HardState): void {
+  #encodeHardState(group: CommitGroup, hardState: HardState): void {
     writeHardState(group.writer, hardState);
     this.#head = { ...this.#head, hardState };
     group.head = this.#head;
   }
 
-  #groupWithRoom(bytes: number): Group {
+  #groupWithRoom(bytes: number): CommitGroup {
     const last = this.#queue.at(-1);
     const hasRoom =
       last?.kind === 'data' &&
@@ -283,8 +283,8 @@ export class SegmentedWal implements Wal {
     return hasRoom ? last : this.#newGroup('data');
   }
 
-  #newGroup(kind: BatchKind): Group {
-    const group = new Group(kind, this.#awake.nowMs(), this.#head, this.#pool.take());
+  #newGroup(kind: BatchKind): CommitGroup {
+    const group = new CommitGroup(kind, this.#awake.nowMs(), this.#head, this.#pool.take());
     this.#queue.push(group);
     return group;
   }
@@ -314,7 +314,7 @@ export class SegmentedWal implements Wal {
     }
   }
 
-  #write(group: Group): void {
+  #write(group: CommitGroup): void {
     if (this.#failure !== null) {
       this.#writing = null;
       this.#idle?.resolve();
@@ -337,7 +337,7 @@ export class SegmentedWal implements Wal {
     });
   }
 
-  #onDurable(group: Group, next: Position, startMs: number): void {
+  #onDurable(group: CommitGroup, next: Position, startMs: number): void {
     if (this.#failure !== null) {
       this.#idle?.resolve();
       return;
@@ -359,7 +359,7 @@ export class SegmentedWal implements Wal {
   }
 
   /** Marks replaced entries in earlier segments as obsolete. */
-  #noteReplaced({ head, replacedFrom }: Group): void {
+  #noteReplaced({ head, replacedFrom }: CommitGroup): void {
     const { base } = head;
     if (base !== null && base !== this.#written.base) this.#sealed.restart(base.index);
     else if (replacedFrom !== null) this.#sealed.replaceFrom(replacedFrom);

@@ -20,7 +20,7 @@ export const TERMS_FILES: readonly string[] = Object.values(NAMES);
 const NOT_OPENED: readonly string[] = ['EMFILE', 'ENFILE', 'ENOENT'];
 const NOT_WRITTEN: readonly string[] = [...NOT_OPENED, 'ENOSPC', 'EDQUOT'];
 
-interface Place {
+interface SegmentFolder {
   readonly disk: Disk;
   readonly log: Log;
   /** The folder of the segments. */
@@ -31,7 +31,7 @@ interface Place {
  * The saved starts. Empty if the file is missing or damaged, because no write depends on it.
  * @throws DiskError
  */
-export async function readTerms({ disk, log, directory }: Place): Promise<TermStarts> {
+export async function readTerms({ disk, log, directory }: SegmentFolder): Promise<TermStarts> {
   if (!(await disk.list(directory)).includes(NAMES.name)) return [];
   const file = `${directory}/${NAMES.name}`;
   const text = utf8String(await readWholeFile(disk, file)) ?? '';
@@ -53,7 +53,7 @@ function encode(starts: TermStarts): string {
 
 /** Holds a log's term starts, and saves each change in the background. */
 export class TermsFile {
-  readonly #place: Place;
+  readonly #place: SegmentFolder;
   readonly #onFailure: (error: unknown) => void;
   #starts: TermStarts;
   /** The file's durable text; null if that is uncertain. */
@@ -62,7 +62,7 @@ export class TermsFile {
   #isPutOff = false;
   #stopped = false;
 
-  constructor(place: Place, saved: TermStarts, onFailure: (error: unknown) => void) {
+  constructor(place: SegmentFolder, saved: TermStarts, onFailure: (error: unknown) => void) {
     this.#place = place;
     this.#starts = saved;
     this.#savedText = encode(saved);

@@ -4,27 +4,27 @@ import { type ChangeEvent, ownedChange, sizeOfChange } from '../api/index.ts';
  * The events that a lagging poll has gathered from several pages of the history. It never changes.
  * Polls that get the same pages share it, and so share its memory and its encoding.
  */
-export class Gathered {
+export class GatheredEvents {
   /** Size of all its events. */
   readonly bytes: number;
   /** When its first events came. */
   readonly sinceMs: number;
-  readonly #earlier: Gathered | null;
+  readonly #earlier: GatheredEvents | null;
   readonly #events: readonly ChangeEvent[];
   readonly #prevKv: boolean;
   /** By the hub's array of the next page. */
-  readonly #later = new WeakMap<readonly ChangeEvent[], Gathered>();
+  readonly #later = new WeakMap<readonly ChangeEvent[], GatheredEvents>();
 
-  static readonly #PLAIN = new Gathered(false, null, [], 0);
-  static readonly #WITH_PREVIOUS = new Gathered(true, null, [], 0);
+  static readonly #PLAIN = new GatheredEvents(false, null, [], 0);
+  static readonly #WITH_PREVIOUS = new GatheredEvents(true, null, [], 0);
 
-  static nothing(prevKv: boolean): Gathered {
-    return prevKv ? Gathered.#WITH_PREVIOUS : Gathered.#PLAIN;
+  static nothing(prevKv: boolean): GatheredEvents {
+    return prevKv ? GatheredEvents.#WITH_PREVIOUS : GatheredEvents.#PLAIN;
   }
 
   private constructor(
     prevKv: boolean,
-    earlier: Gathered | null,
+    earlier: GatheredEvents | null,
     events: readonly ChangeEvent[],
     nowMs: number,
   ) {
@@ -36,11 +36,11 @@ export class Gathered {
   }
 
   /** The same, followed by copies of these events. */
-  with(events: readonly ChangeEvent[], nowMs: number): Gathered {
+  with(events: readonly ChangeEvent[], nowMs: number): GatheredEvents {
     let later = this.#later.get(events);
     if (later === undefined) {
       const owned = events.map((each) => ownedChange(this.#prevKv ? each : withoutPrevious(each)));
-      later = new Gathered(this.#prevKv, this, owned, nowMs);
+      later = new GatheredEvents(this.#prevKv, this, owned, nowMs);
       this.#later.set(events, later);
     }
     return later;
@@ -56,15 +56,15 @@ export class Gathered {
 /** Counts the memory of what polls have gathered. */
 export class GatheredBytes {
   total = 0;
-  readonly #holders = new Map<Gathered, number>();
+  readonly #holders = new Map<GatheredEvents, number>();
 
   /** A poll holds `now` in the place of `before`. */
-  replace(before: Gathered | null, now: Gathered | null): void {
+  replace(before: GatheredEvents | null, now: GatheredEvents | null): void {
     if (before !== null) this.#count(before, -1);
     if (now !== null) this.#count(now, 1);
   }
 
-  #count(gathered: Gathered, change: 1 | -1): void {
+  #count(gathered: GatheredEvents, change: 1 | -1): void {
     const before = this.#holders.get(gathered) ?? 0;
     if (before + change === 0) this.#holders.delete(gathered);
     else this.#holders.set(gathered, before + change);

@@ -20,7 +20,7 @@ import type { Timer } from '../io/index.ts';
 import { equalBytes } from '../lib/index.ts';
 import { type Bookmark, Bookmarks } from './bookmarks.ts';
 import type { Follower, Part } from './cursor.ts';
-import { Gathered, GatheredBytes, withoutPrevious } from './gathered.ts';
+import { GatheredBytes, GatheredEvents, withoutPrevious } from './gathered.ts';
 import type { WatchHub } from './hub.ts';
 import { type FirstKey, type KeyWaiter, KeyWaiters } from './key-waiters.ts';
 import { memoryOf } from './quiet-ranges.ts';
@@ -63,7 +63,7 @@ interface Poll extends Follower {
   /** It has met no change of its range from this revision on, and has all earlier ones. */
   quietFrom: number;
   /** Its events so far, while it lags and waits for more pages. */
-  gathered: Gathered | null;
+  gathered: GatheredEvents | null;
 }
 
 /** An encoded answer with events, and the revision at which the next poll starts. */
@@ -75,7 +75,7 @@ interface Delivery {
 /* The hub gives the same array to the polls of one range, so they share their answer. */
 const PLAIN = new WeakMap<readonly ChangeEvent[], Delivery>();
 const WITH_PREVIOUS = new WeakMap<readonly ChangeEvent[], Delivery>();
-const OF_GATHERED = new WeakMap<Gathered, Delivery>();
+const OF_GATHERED = new WeakMap<GatheredEvents, Delivery>();
 
 /** A larger answer is encoded in steps. */
 const AT_ONCE_BYTES_MAX = 2 * API_LIMITS.changesPageBytesMax;
@@ -205,7 +205,7 @@ export class Polls {
   #gather(poll: Poll, events: readonly ChangeEvent[], next: number): void {
     const { query, gathered: before } = poll;
     const { clock, limits } = this.#hub;
-    const gathered = (before ?? Gathered.nothing(query.prevKv)).with(events, clock.nowMs());
+    const gathered = (before ?? GatheredEvents.nothing(query.prevKv)).with(events, clock.nowMs());
     this.#gatheredBytes.replace(before, gathered);
     poll.gathered = gathered;
     poll.quietFrom = next;
@@ -228,7 +228,7 @@ export class Polls {
   }
 
   /** The poll has all its events below `next`. */
-  #deliverGathered(poll: Poll, gathered: Gathered, next: number): void {
+  #deliverGathered(poll: Poll, gathered: GatheredEvents, next: number): void {
     let delivery = OF_GATHERED.get(gathered);
     // An answer that ends earlier is right too, and the next poll starts there.
     if (delivery === undefined || delivery.next > next) {

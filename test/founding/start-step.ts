@@ -84,14 +84,14 @@ function open({ memberId: id, members }: Membership, isNew: boolean, scene: Scen
   const last = emptyLog(scene.setup);
   const blank = { id, term: 0, last, applied: last, floorTerm: null };
   const voters = members.filter(({ role }) => role === 'voter').map(({ memberId }) => memberId);
-  const membersMax = voters.length;
-  if (isNew && membersMax < (rule === 'majority' ? 3 : 2)) return blank;
+  const voterCount = voters.length;
+  if (isNew && voterCount < (rule === 'majority' ? 3 : 2)) return blank;
   const answers = answersTo(id, voters, scene);
   if (answers === null) return null;
-  const start = isNew ? rules.emptyStartOf(answers, { membersMax, rule, isLate: true }) : null;
+  const start = isNew ? rules.emptyStartOf(answers, { voterCount, rule, isLate: true }) : null;
   const floorTerm = isNew
     ? start?.floorTerm
-    : rules.floorOf(answers, { membersMax, needsAll: true });
+    : rules.floorOf(answers, { voterCount, needsAll: true });
   if (typeof floorTerm === 'number') return { ...blank, term: floorTerm + 1, floorTerm };
   return start && blank;
 }

@@ -2,7 +2,7 @@ import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import * as input from '../../src/cli/data/input.ts';
 import * as buckets from '../../src/io/bucket/repeatable.ts';
 import { SEED, seedsOr, sized } from '../../src/io/testing/variables.ts';
-import { Holds } from '../../src/kv/holds.ts';
+import { CompactionHolds } from '../../src/kv/holds.ts';
 import * as recipeKeys from '../../src/recipes/format/kinds.ts';
 import { type Point, pointsOf } from '../../src/sim/app/points.ts';
 import { simulateShop } from './simulated.ts';
@@ -44,7 +44,7 @@ const BUGS: [name: string, verdict: RegExp, plant: () => void][] = [
   [
     'a deletion that holds no history',
     /the past of a deletion was compacted/,
-    () => vi.spyOn(Holds.prototype, 'note').mockImplementation(() => {}),
+    () => vi.spyOn(CompactionHolds.prototype, 'note').mockImplementation(() => {}),
   ],
   [
     "an undo that takes a queue's keys for plain ones",

@@ -8,7 +8,7 @@ import { type ServerOptions, SnapshotCheck } from '../../server/index.ts';
 import { Members } from '../../server/testing/members.ts';
 import { Archive } from '../archive.ts';
 import { type BackupOptions, type Bucket, openBackup, type RestoreOptions } from '../index.ts';
-import { Life } from '../life.ts';
+import { LifeFolder } from '../life.ts';
 import { RUN_LIMITS, type RunLimits } from '../limits.ts';
 import { Backup } from '../run.ts';
 
@@ -87,8 +87,8 @@ export async function restored(options: RestoreOptions) {
   }
 }
 
-export async function lifeOf(archive: Bucket | string): Promise<Life> {
-  return (await Life.all(await Archive.open({ archive })))[0];
+export async function lifeOf(archive: Bucket | string): Promise<LifeFolder> {
+  return (await LifeFolder.all(await Archive.open({ archive })))[0];
 }
 
 /** The marks from the first complete base on; of those in one millisecond, the last. */

@@ -6,7 +6,7 @@ import { Exchange, type Wait } from '../connection/exchange.ts';
 import { decoded } from '../connection/member-call.ts';
 import { reachOf, UNARY_NAMES, type UnaryOptions } from '../connection/unary.ts';
 import { eitherOf } from '../either-signal.ts';
-import { Leavable } from '../leavable.ts';
+import { InterruptibleGenerator } from '../interruptible-generator.ts';
 import { CLERK_LIMITS } from '../limits.ts';
 import { screenOf } from '../option-names.ts';
 import { SnapshotLength } from './snapshot-length.ts';
@@ -40,7 +40,7 @@ export function fetchSnapshot(
   options: FetchSnapshotOptions,
 ): AsyncGenerator<SnapshotChunk, void, undefined> {
   screenOf('fetchSnapshot', options, SNAPSHOT_NAMES);
-  return new Leavable(async function* (leaving) {
+  return new InterruptibleGenerator(async function* (leaving) {
     expectObject(options, 'options');
     expectSignal(options.signal);
     const either = eitherOf(options.signal, leaving);

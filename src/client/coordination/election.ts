@@ -2,7 +2,7 @@ import type { OptionNames } from '../../io/index.ts';
 import { expectSignal } from '../arguments.ts';
 import { eitherOf } from '../either-signal.ts';
 import { hasCode } from '../error-traits.ts';
-import { Leavable } from '../leavable.ts';
+import { InterruptibleGenerator } from '../interruptible-generator.ts';
 import { CLERK_LIMITS } from '../limits.ts';
 import type { Entry } from '../result.ts';
 import type { As, Bytes, ValueAs } from '../text.ts';
@@ -70,7 +70,7 @@ export function observeLeaders<A extends ValueAs>(
   name: string,
   { signal, as }: ObserveOptions<A>,
 ): AsyncGenerator<Entry<A>, void, undefined> {
-  return new Leavable(async function* (leaving) {
+  return new InterruptibleGenerator(async function* (leaving) {
     checkQueueName(name);
     expectSignal(signal);
     const either = eitherOf(signal, leaving);

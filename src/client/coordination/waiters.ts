@@ -1,4 +1,4 @@
-import { type Clock, type Timer, Turns, warnOnce } from '../../io/index.ts';
+import { type Clock, RankedQueues, type Timer, warnOnce } from '../../io/index.ts';
 import { bytesKey } from '../../lib/index.ts';
 import { CLERK_LIMITS } from '../limits.ts';
 import type { CallOptions } from '../options.ts';
@@ -7,7 +7,7 @@ import type { CallOptions } from '../options.ts';
 export interface Waiters {
   readonly scope: string;
   /** Only the clerk's first waiter in each queue asks the cluster. */
-  readonly turns: Turns;
+  readonly turns: RankedQueues;
   /** The queues into which a put is in flight. */
   readonly entering: Set<string>;
   /** The held keys, each with the start of its hold. */
@@ -19,7 +19,7 @@ export interface Waiters {
 export function newWaiters(): Waiters {
   return {
     scope: '',
-    turns: new Turns(),
+    turns: new RankedQueues(),
     entering: new Set(),
     held: new Map(),
     withdrawals: new Set(),

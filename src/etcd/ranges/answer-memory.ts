@@ -4,7 +4,7 @@ export interface AnswerMemory {
 }
 
 /** One answer's part of that memory. */
-export class HeldAnswer {
+export class AnswerReservation {
   readonly #memory: AnswerMemory;
   #bytes = 0;
 

@@ -5,7 +5,7 @@ import type { EtcdContext } from '../context.ts';
 import { errorOf, etcdError } from '../errors.ts';
 import type { ChangeId } from '../file/state-rows.ts';
 import { fieldBytes, KEYS_WRITER } from '../kv-responses.ts';
-import type { HeldAnswer } from './answer-memory.ts';
+import type { AnswerReservation } from './answer-memory.ts';
 import { LOOK_BYTES, type RangePlan } from './range-plan.ts';
 
 /**
@@ -43,12 +43,12 @@ export class PlannedMessage implements MessageSource {
   readonly length: number;
   readonly #context: EtcdContext;
   readonly #parts: Parts;
-  readonly #held: HeldAnswer;
+  readonly #held: AnswerReservation;
   #part = 0;
   /** The next change of the present part. */
   #change = 0;
 
-  constructor(context: EtcdContext, parts: Parts, held: HeldAnswer) {
+  constructor(context: EtcdContext, parts: Parts, held: AnswerReservation) {
     this.#context = context;
     this.#parts = parts;
     this.#held = held;

@@ -6,7 +6,7 @@ import { errorOf, etcdError } from '../errors.ts';
 import { ChangeList } from '../file/change-list.ts';
 import type { ChangeId, KeyVersion, PastCounts, StateRows } from '../file/state-rows.ts';
 import { KEYS_WRITER, keyValueBytes } from '../kv-responses.ts';
-import type { HeldAnswer } from './answer-memory.ts';
+import type { AnswerReservation } from './answer-memory.ts';
 
 /*
  * Plans the answer to a range, in one pass over its keys. A message begins with its length, so all
@@ -32,7 +32,7 @@ export interface PlanOptions {
   readonly revision: number;
   /** Number of keys in the range, if already known. */
   readonly count: number | null;
-  readonly held: HeldAnswer;
+  readonly held: AnswerReservation;
 }
 
 /** Cost of reading a key in a page, beside its bytes. */
@@ -63,7 +63,7 @@ export function* planRange(
   options: PlanOptions,
 ): Work<RangePlan | null> {
   let rows: StateRows;
-  const steps = new Search(range, options).run({ rows: () => rows, member, limits });
+  const steps = new RangeScan(range, options).run({ rows: () => rows, member, limits });
   for (;;) {
     const current = member.rows();
     if (current === null) throw errorOf({ code: 'STOPPING', message: '' });
@@ -85,7 +85,7 @@ interface SearchParts extends Pick<EtcdContext, 'member' | 'limits'> {
   readonly rows: () => StateRows;
 }
 
-class Search {
+class RangeScan {
   readonly #range: Range;
   readonly #options: PlanOptions;
   /** Null for the order of the scan. */

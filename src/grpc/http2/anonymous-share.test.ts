@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import { ManualClock } from '../../io/testing/manual-clock.ts';
 import { AnonymousShare } from './anonymous-share.ts';
-import { Budget } from './budget.ts';
-import { Holding } from './holding.ts';
+import { MemoryBudget } from './budget.ts';
+import { Reservation } from './reservation.ts';
 
 const UNIT = 100_000;
 
@@ -16,16 +16,16 @@ function setUp(needsLogin = true) {
     isInForce: () => needsLogin,
     onFull,
   });
-  const budget = new Budget(100 * UNIT, null, { anonymous, onFull });
+  const budget = new MemoryBudget(100 * UNIT, null, { anonymous, onFull });
   const ended: string[] = [];
-  const open = (remote: string, connection = {}): Holding => {
+  const open = (remote: string, connection = {}): Reservation => {
     const cut = (): void => {
       ended.push(remote);
-      holding.close();
+      reservation.close();
     };
-    const holding = new Holding(budget, { remote, connection, cut });
-    holding.hold(UNIT);
-    return holding;
+    const reservation = new Reservation(budget, { remote, connection, cut });
+    reservation.hold(UNIT);
+    return reservation;
   };
   return { clock, budget, ended, open };
 }

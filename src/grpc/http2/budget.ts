@@ -12,13 +12,13 @@ interface CallRules {
 }
 
 /** Counts bytes held for clients, against a per-connection limit and a server-wide limit. */
-export class Budget {
+export class MemoryBudget {
   readonly rules: CallRules | null;
   #bytesMax: number;
-  readonly #shared: Budget | null;
+  readonly #shared: MemoryBudget | null;
   #used = 0;
 
-  constructor(bytesMax: number, shared: Budget | null = null, rules = shared?.rules ?? null) {
+  constructor(bytesMax: number, shared: MemoryBudget | null = null, rules = shared?.rules ?? null) {
     this.rules = rules;
     this.#bytesMax = bytesMax;
     this.#shared = shared;

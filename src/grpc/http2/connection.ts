@@ -1,10 +1,11 @@
 import type { Clock, Log, Timer } from '../../io/index.ts';
 import { IntMap } from '../../lib/index.ts';
-import { Budget } from './budget.ts';
+import { MemoryBudget } from './budget.ts';
 import { FloodGuard, type FloodLimits } from './flood-guard.ts';
 import { type Frame, FrameReader, readU32, stripPadding } from './frame-reader.ts';
+import { FrameScheduler, type SenderLimits } from './frame-scheduler.ts';
 import { type HeaderBlock, HeaderBlocks, type HeaderLimits } from './header-blocks.ts';
-import { Lifeline, type LifelineLimits } from './lifeline.ts';
+import { KeepAlive, type LifelineLimits } from './keep-alive.ts';
 import {
   ERROR,
   type ErrorName,
@@ -17,7 +18,6 @@ import {
 } from './protocol.ts';
 import { RecentResets } from './recent-resets.ts';
 import { checkTrailers } from './request-head.ts';
-import { Sender, type SenderLimits } from './sender.ts';
 import { applySettings, defaultSettings, encodeSettings, settingsEntries } from './settings.ts';
 import { Http2Stream, type StreamHost } from './stream.ts';
 import type { Wire } from './wire.ts';
@@ -40,9 +40,9 @@ export interface ConnectionLimits extends FloodLimits, HeaderLimits, LifelineLim
 /** Memory budget shared by all connections of a server. */
 export interface SharedBudgets {
   /** Calls and their requests. */
-  readonly held: Budget;
+  readonly held: MemoryBudget;
   /** Answers that were not read. */
-  readonly buffered: Budget;
+  readonly buffered: MemoryBudget;
 }
 
 export interface ConnectionOptions {
@@ -78,8 +78,8 @@ export class Http2Connection implements StreamHost {
   readonly commonName: string | null;
   readonly clock: Clock;
   readonly limits: ConnectionLimits;
-  readonly sender: Sender;
-  readonly held: Budget;
+  readonly sender: FrameScheduler;
+  readonly held: MemoryBudget;
   receivedAtMs: number;
   readonly #options: ConnectionOptions;
   readonly #wire: Wire;
@@ -99,7 +99,7 @@ export class Http2Connection implements StreamHost {
   readonly #resets = new RecentResets();
   /** Bytes received but not yet credited by a window update. */
   #uncreditedBytes = 0;
-  readonly #lifeline: Lifeline;
+  readonly #keepAlive: KeepAlive;
   /** Destroys a finished connection after a delay. */
   #lingerTimer: Timer | null = null;
 
@@ -111,14 +111,14 @@ export class Http2Connection implements StreamHost {
     this.commonName = wire.commonName ?? null;
     this.limits = limits;
     this.clock = clock;
-    this.held = new Budget(limits.connectionHeldBytesMax, budgets.held);
+    this.held = new MemoryBudget(limits.connectionHeldBytesMax, budgets.held);
     this.receivedAtMs = clock.nowMs();
     this.#guard = new FloodGuard(limits, clock);
     this.#blocks = new HeaderBlocks(limits);
     const onStuck = (): void => this.#cutStuck();
-    const buffered = new Budget(limits.connectionBufferedBytesMax, budgets.buffered);
-    this.sender = new Sender(wire, { limits, guard: this.#guard, buffered, onStuck });
-    this.#lifeline = new Lifeline({
+    const buffered = new MemoryBudget(limits.connectionBufferedBytesMax, budgets.buffered);
+    this.sender = new FrameScheduler(wire, { limits, guard: this.#guard, buffered, onStuck });
+    this.#keepAlive = new KeepAlive({
       limits,
       clock,
       sendPing: () => this.sender.ping(KEEPALIVE_PING, false),
@@ -182,7 +182,7 @@ export class Http2Connection implements StreamHost {
       try {
         const frame = this.#reader.next();
         if (frame === null) return;
-        this.#lifeline.heard();
+        this.#keepAlive.heard();
         this.#handle(frame);
       } catch (error) {
         this.#recover(error);
@@ -231,7 +231,7 @@ export class Http2Connection implements StreamHost {
         throw new Http2Error('PROTOCOL_ERROR', 'the first frame is not SETTINGS');
       }
       this.#isGreeted = true;
-      this.#lifeline.greeted();
+      this.#keepAlive.greeted();
     }
     if (this.#blocks.isOpen && frame.type !== FRAME.CONTINUATION) {
       throw new Http2Error('PROTOCOL_ERROR', 'a frame inside a header block');
@@ -468,7 +468,7 @@ export class Http2Connection implements StreamHost {
     this.sender.flush();
     this.#wire.end();
     this.#dropStreams();
-    this.#lifeline.cancel();
+    this.#keepAlive.cancel();
     this.#lingerTimer?.cancel();
     this.#lingerTimer = this.clock.setTimer(this.limits.lingerMs, () => this.#wire.destroy());
   }
@@ -479,7 +479,7 @@ export class Http2Connection implements StreamHost {
     this.#state = 'closed';
     this.connection.destroyed = true;
     this.#dropStreams();
-    this.#lifeline.cancel();
+    this.#keepAlive.cancel();
     this.#lingerTimer?.cancel();
     this.#options.onClosed();
   }

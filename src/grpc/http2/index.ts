@@ -4,13 +4,13 @@
  * or keep. Knows no gRPC: requests go up as streams of bytes.
  *
  *   wire ─▶ frame-reader ─▶ connection ─▶ stream ─▶ handlers
- *   wire ◀─ outbox ◀─ sender ◀──────────── stream ◀─ respond, write, end
+ *   wire ◀─ outbox ◀─ frame-scheduler ◀─── stream ◀─ respond, write, end
  */
 
 export { AnonymousShare, type Standing } from './anonymous-share.ts';
-export { Budget } from './budget.ts';
+export { MemoryBudget } from './budget.ts';
 export { ByteQueue } from './byte-queue.ts';
 export { Http2Connection, type SharedBudgets } from './connection.ts';
-export { Holding } from './holding.ts';
+export { Reservation } from './reservation.ts';
 export type { Http2Stream, StreamHandlers } from './stream.ts';
 export { commonNameOf, socketWire, type Wire } from './wire.ts';

@@ -101,9 +101,9 @@ async function expectCalm(wire: MemoryWire): Promise<void> {
   expect(await wire.failure()).toBeNull();
 }
 
-describe('a flood of', () => {
+describe('floods', () => {
   for (const [title, { max, make, text }] of Object.entries(FLOODS)) {
-    test(`${title} is ENHANCE_YOUR_CALM, one less is none`, async () => {
+    test(`a flood of ${title} gets ENHANCE_YOUR_CALM, and one less does not`, async () => {
       const { wire, warnings, defects } = fixture(LIMITS);
       const calm = wire();
       calm.feed(GREETING, make(max));
@@ -116,7 +116,7 @@ describe('a flood of', () => {
     });
   }
 
-  test('anything is forgotten after floodWindowMs', async () => {
+  test('all counts are forgotten after floodWindowMs', async () => {
     const { wire, clock } = fixture(LIMITS);
     const client = wire();
     client.feed(GREETING);
@@ -129,7 +129,7 @@ describe('a flood of', () => {
     await expectCalm(client);
   });
 
-  test('pings is none while message bytes move: a client measures its windows', async () => {
+  test('PINGs do not count as a flood while message bytes move', async () => {
     const { wire } = fixture(LIMITS);
     const client = wire();
     client.feed(GREETING, openCall(1));
@@ -142,7 +142,7 @@ describe('a flood of', () => {
     await expectCalm(client);
   });
 
-  test('resets is none when calls were answered, or ran out of time', async () => {
+  test('resets of answered or expired calls do not count as a flood', async () => {
     const { wire, streams, clock } = fixture(LIMITS);
     const client = wire();
     client.feed(GREETING);
@@ -159,7 +159,7 @@ describe('a flood of', () => {
     await expectCalm(client);
   });
 
-  test('window updates is none when calls are refused: each call earns two', async () => {
+  test('two WINDOW_UPDATEs per refused call do not count as a flood', async () => {
     const { wire } = fixture(LIMITS);
     const client = wire();
     client.feed(GREETING);
@@ -172,7 +172,7 @@ describe('a flood of', () => {
     expect(Object.keys(await client.statuses())).toHaveLength(100);
   });
 
-  test('window updates is none for who reads: two are earned by each DATA frame', async () => {
+  test('two WINDOW_UPDATEs per DATA frame do not count as a flood', async () => {
     const { wire } = fixture(LIMITS);
     const client = wire();
     client.feed(GREETING);

@@ -1,12 +1,12 @@
 import type { Clock, Timer } from '../../io/index.ts';
 import type { HeaderList } from '../hpack/index.ts';
 import type { Standing } from './anonymous-share.ts';
-import type { Budget } from './budget.ts';
+import type { MemoryBudget } from './budget.ts';
 import { ByteQueue } from './byte-queue.ts';
-import { Holding } from './holding.ts';
+import type { FrameScheduler, SendingStream } from './frame-scheduler.ts';
 import { type ErrorName, Http2Error } from './protocol.ts';
 import type { RequestHead } from './request-head.ts';
-import type { Sender, SendingStream } from './sender.ts';
+import { Reservation } from './reservation.ts';
 
 /** Stream event handlers. The connection calls them directly, so they must not throw. */
 export interface StreamHandlers {
@@ -31,7 +31,7 @@ export interface StreamHost {
   readonly isHeldBack: boolean;
   readonly commonName: string | null;
   readonly clock: Clock;
-  readonly sender: Sender;
+  readonly sender: FrameScheduler;
   readonly limits: {
     readonly streamWindowBytes: number;
     readonly streamWindowBytesMax: number;
@@ -40,7 +40,7 @@ export interface StreamHost {
     readonly lingerMs: number;
   };
   /** Budget for open calls and retained request bytes. */
-  readonly held: Budget;
+  readonly held: MemoryBudget;
   /** Arrival time of the bytes being handled. */
   readonly receivedAtMs: number;
   /** A stream is over. `wasReset`: we reset it while the client may still be sending. */
@@ -85,7 +85,7 @@ export class Http2Stream implements SendingStream {
   #isPaused = false;
   #isEndUnread = false;
   #unread: ByteQueue | null = null;
-  readonly #holding: Holding;
+  readonly #reservation: Reservation;
 
   /** Created on demand, because data rarely has to wait. */
   #buffered: ByteQueue | null = null;
@@ -100,7 +100,7 @@ export class Http2Stream implements SendingStream {
     this.head = head;
     this.sendWindow = sendWindow;
     this.#host = host;
-    this.#holding = new Holding(host.held, this);
+    this.#reservation = new Reservation(host.held, this);
     this.openedAtMs = host.receivedAtMs;
     this.#receiveWindow = host.limits.streamWindowBytes;
     this.#windowBytes = this.#receiveWindow;
@@ -215,16 +215,16 @@ export class Http2Stream implements SendingStream {
 
   /** Counts bytes held for the call or a partial request. False if they exceed the budget. */
   hold(bytes: number): boolean {
-    return this.#holding.hold(bytes);
+    return this.#reservation.hold(bytes);
   }
 
   /** Releases held bytes. The remainder is released when the stream closes. */
   release(bytes: number): void {
-    this.#holding.release(bytes);
+    this.#reservation.release(bytes);
   }
 
   admit(standing: Standing): void {
-    this.#holding.admit(standing);
+    this.#reservation.admit(standing);
   }
 
   /** Ends a call without a login. It has changed no data, so its client may send it again. */
@@ -288,7 +288,7 @@ export class Http2Stream implements SendingStream {
   buffer(bytes: Uint8Array): void {
     this.#buffered ??= new ByteQueue();
     this.#buffered.push(bytes);
-    this.#holding.setUnread(this.#buffered.length);
+    this.#reservation.setUnread(this.#buffered.length);
   }
 
   takeBuffered(bytesMax: number): Uint8Array | null {
@@ -301,7 +301,7 @@ export class Http2Stream implements SendingStream {
   }
 
   onBufferEmpty(): void {
-    this.#holding.setUnread(0);
+    this.#reservation.setUnread(0);
     this.#forgetHuge();
     if (this.#trailers === null) {
       this.#handlers.onDrain();
@@ -370,6 +370,6 @@ export class Http2Stream implements SendingStream {
 
   #dropUnread(): void {
     this.#unread = null;
-    this.#holding.close();
+    this.#reservation.close();
   }
 }

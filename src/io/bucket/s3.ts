@@ -103,7 +103,7 @@ function senderOf(
   { attemptsMax, firstPauseMs, pauseMsMax, silenceMs, uploadBytesPerMs }: typeof S3_LIMITS,
 ): Send {
   const { region, caFile } = options;
-  const keys = new Keys(location, options.credentials);
+  const keys = new CredentialCache(location, options.credentials);
   const proxy = proxyUrlOf(options.proxy);
   // Otherwise Node's global agent serves, which an application may have configured.
   const agent =
@@ -142,7 +142,7 @@ function senderOf(
 }
 
 /** A bucket's credentials. While their renewal fails, the last ones serve. */
-class Keys {
+class CredentialCache {
   /** The failure of the last renewal, or null. */
   problem: string | null = null;
   readonly #given: NonNullable<S3Options['credentials']>;

@@ -1,6 +1,6 @@
 import type { Clock, Timer } from '../clock.ts';
 import type { Log } from '../log.ts';
-import { RepeatGate } from '../repeat-gate.ts';
+import { LogThrottle } from '../log-throttle.ts';
 import { readCredentials, type TlsCredentials, TlsError, type TlsFiles } from './credentials.ts';
 import { TLS_LIMITS } from './limits.ts';
 import { TLS_PROTOCOL, type TlsProtocol } from './protocol.ts';
@@ -41,7 +41,7 @@ class WatchedMaterial implements TlsMaterial {
   readonly #protocol: TlsProtocol;
   readonly #clock: Clock;
   readonly #log: Log;
-  readonly #complaints: RepeatGate;
+  readonly #complaints: LogThrottle;
   readonly #listeners = new Set<() => void>();
   #timer: Timer | null = null;
   /** Time of the last expiry warning; null before the first. */
@@ -54,7 +54,7 @@ class WatchedMaterial implements TlsMaterial {
     this.#protocol = options.protocol ?? TLS_PROTOCOL;
     this.#clock = options.clock;
     this.#log = options.log;
-    this.#complaints = new RepeatGate(options.log, options.clock);
+    this.#complaints = new LogThrottle(options.log, options.clock);
   }
 
   /** Warns if necessary, and schedules the next check of the files. */

@@ -22,7 +22,7 @@ import {
   refusalOf,
   type ShownCertificate,
 } from './rules.ts';
-import { createTlsServer, ShownSockets, type TlsServerOptions } from './server.ts';
+import { createTlsServer, SocketsByCertificate, type TlsServerOptions } from './server.ts';
 
 export interface TlsNetworkOptions {
   /** Must name a trusted authority. Every certificate that it signed counts as ours. */
@@ -53,14 +53,14 @@ class MutualTlsNetwork implements Network {
   readonly #options: TlsNetworkOptions;
   readonly #allowed: AllowedNames;
   /** Connections that we dialled. */
-  readonly #dialled: ShownSockets;
+  readonly #dialled: SocketsByCertificate;
 
   constructor(options: TlsNetworkOptions) {
     const ownAuthority = options.material.current.server.ca !== undefined;
     assert(ownAuthority, 'mutual TLS without a trusted CA of its own');
     this.#options = options;
     this.#allowed = options.allowed ?? ALL_NAMES;
-    this.#dialled = new ShownSockets(options.material);
+    this.#dialled = new SocketsByCertificate(options.material);
   }
 
   listen(address: Address, onConnection: (connection: Connection) => void): Promise<Listener> {

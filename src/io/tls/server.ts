@@ -3,7 +3,7 @@ import { createServer, type Server, type TLSSocket } from 'node:tls';
 import { assert } from '../../lib/index.ts';
 import type { Clock } from '../clock.ts';
 import type { Log } from '../log.ts';
-import { RepeatGate } from '../repeat-gate.ts';
+import { LogThrottle } from '../log-throttle.ts';
 import { remoteOf } from '../socket-connection.ts';
 import { TLS_LIMITS } from './limits.ts';
 import type { TlsMaterial } from './material.ts';
@@ -46,8 +46,8 @@ export function createTlsServer(options: TlsServerOptions, onCaller: OnCaller): 
   assert(!options.askCertificate || ownAuthority, 'certificates asked for without a trusted CA');
   const limits = { ...TLS_LIMITS, ...options.limits };
   const handshakes = new Handshakes(limits.handshakesMax);
-  const callers = new ShownSockets(material);
-  const refuse = refuser(new RepeatGate(options.log, options.clock));
+  const callers = new SocketsByCertificate(material);
+  const refuse = refuser(new LogThrottle(options.log, options.clock));
   const server = createServer({
     ...material.current.server,
     requestCert: options.askCertificate,
@@ -94,7 +94,7 @@ function invalidityOf(socket: TLSSocket): string | null {
 }
 
 /** Cuts a caller off, and says why in the log. */
-function refuser(log: RepeatGate): (socket: Socket, reason: string | null) => void {
+function refuser(log: LogThrottle): (socket: Socket, reason: string | null) => void {
   return (socket, reason) => {
     const remote = remoteOf(socket);
     socket.destroy();
@@ -114,7 +114,7 @@ function reasonOf(error: Error): string | null {
 }
 
 /** Tracks connections by certificate, and closes them when it is revoked. */
-export class ShownSockets {
+export class SocketsByCertificate {
   readonly #sockets = new Map<TLSSocket, ShownCertificate>();
   readonly #forget: () => void;
 

@@ -30,7 +30,7 @@ export interface UserRights extends Rights {
  * Checks permissions by etcd's rules for each call, including every branch of nested transactions.
  * Everything is allowed while access control is disabled.
  */
-export class Guard {
+export class AccessGuard {
   readonly #auth: Auth;
   readonly #leases: Leases;
   /** Auth revision of the last check of a lease; null before the first. */

@@ -25,7 +25,7 @@ interface Verdict extends LeaseCheck {
  * cached. Otherwise every keep-alive and every put would cost as much as the lease has keys. The
  * cache affects only speed, so members may differ in it.
  */
-export class LeaseChecks {
+export class LeaseRightsCache {
   readonly #tables: Tables;
   readonly #isAlive: (lease: bigint) => boolean;
   /** Newest first. */

@@ -10,7 +10,7 @@ import {
 } from '../../api/index.ts';
 import { unreachable, type Work } from '../../lib/index.ts';
 import type { UserRights } from '../access/guard.ts';
-import type { Holds } from '../holds.ts';
+import type { CompactionHolds } from '../holds.ts';
 import type { Leases } from '../leases.ts';
 import type { Mvcc } from '../mvcc.ts';
 import { allOrNothing } from './all-or-nothing.ts';
@@ -23,7 +23,7 @@ const HOLD_USERS_LEVEL = 5;
 /** A lease ends with its keys and its hold, so they change together. */
 export interface LeaseParts {
   readonly leases: Leases;
-  readonly holds: Holds;
+  readonly holds: CompactionHolds;
   readonly mvcc: Mvcc;
 }
 

@@ -13,7 +13,7 @@ import {
   validateOperation,
 } from '../../api/index.ts';
 import { unreachable, type Work } from '../../lib/index.ts';
-import type { Guard, UserRights } from '../access/guard.ts';
+import type { AccessGuard, UserRights } from '../access/guard.ts';
 import type { Compaction } from '../compaction.ts';
 import type { KvLimits } from '../limits.ts';
 import type { Mvcc } from '../mvcc.ts';
@@ -24,7 +24,7 @@ import { RowMeter } from './row-meter.ts';
 import { executeTxn } from './txn.ts';
 
 export interface OperationParts extends LeaseParts {
-  readonly guard: Guard;
+  readonly guard: AccessGuard;
   readonly compaction: Compaction;
   readonly limits: KvLimits;
 }
@@ -33,7 +33,7 @@ export interface OperationParts extends LeaseParts {
 export class Operations {
   readonly #parts: OperationParts;
   readonly #mvcc: Mvcc;
-  readonly #guard: Guard;
+  readonly #guard: AccessGuard;
   /** Changes that this batch has made so far. */
   #changes = 0;
 

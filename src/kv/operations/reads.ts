@@ -11,7 +11,7 @@ import {
   validateQuery,
 } from '../../api/index.ts';
 import { atOnce, unreachable, type Work } from '../../lib/index.ts';
-import type { Guard } from '../access/guard.ts';
+import type { AccessGuard } from '../access/guard.ts';
 import type { Leases } from '../leases.ts';
 import type { Mvcc } from '../mvcc.ts';
 import { isInKeyOrder } from '../range.ts';
@@ -54,7 +54,7 @@ export function* readFrozen<Result>(mvcc: Mvcc, read: Read<Result>): Work<Result
 }
 
 interface QueryParts {
-  readonly guard: Guard;
+  readonly guard: AccessGuard;
   readonly sessions: Sessions;
   readonly leases: Leases;
   readonly nowMs: number;

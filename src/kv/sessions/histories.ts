@@ -15,7 +15,7 @@ import type { Session } from './session-rows.ts';
  * Stores each session's `SeqHistory` in `answers`, under seq 0. It has a row of its own, because
  * the session's row is written with every batch, and the history changes rarely.
  */
-export class Histories {
+export class SeqHistoryRows {
   readonly #tables: Tables;
   /** Changed since `flush`, by session id. */
   readonly #changed = new Map<number, SeqHistory>();

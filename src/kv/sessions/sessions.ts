@@ -33,7 +33,7 @@ import { answerKey, sessionKey } from '../rows.ts';
 import type { StateTime } from '../state-time.ts';
 import type { Tables } from '../tables.ts';
 import { hasEnded, noteEnded } from './ended-names.ts';
-import { Histories } from './histories.ts';
+import { SeqHistoryRows } from './histories.ts';
 import {
   answerRow,
   type KeptAnswer,
@@ -88,7 +88,7 @@ export interface Execution {
 export class Sessions {
   readonly #tables: Tables;
   readonly #limits: KvLimits;
-  readonly #histories: Histories;
+  readonly #histories: SeqHistoryRows;
   readonly #cache = new Map<number, Session>();
   /** In the cache, changed since `flush`. */
   readonly #changed = new Set<Session>();
@@ -106,7 +106,7 @@ export class Sessions {
     time: Pick<StateTime, 'sessionTimeMs'>;
   }) {
     this.#tables = options.tables;
-    this.#histories = new Histories(options.tables);
+    this.#histories = new SeqHistoryRows(options.tables);
     this.#limits = options.limits;
     this.#nextId = options.nextId;
     this.#time = options.time;

@@ -16,10 +16,10 @@ interface Lost {
 }
 
 /** How a member comes back; null: it has to wait. */
-type Rule = (lost: Lost, membersMax: number) => { term: number; floorTerm: number | null } | null;
+type Rule = (lost: Lost, voterCount: number) => { term: number; floorTerm: number | null } | null;
 
-const theRule: Rule = ({ answers, salvagedTerm }, membersMax) => {
-  const heard = floorOf(answers, { membersMax, needsAll: salvagedTerm === null });
+const theRule: Rule = ({ answers, salvagedTerm }, voterCount) => {
+  const heard = floorOf(answers, { voterCount, needsAll: salvagedTerm === null });
   if (heard === null) return null;
   const floorTerm = Math.max(heard, salvagedTerm ?? 0);
   return { term: floorTerm + 1, floorTerm };
@@ -29,8 +29,8 @@ const theRule: Rule = ({ answers, salvagedTerm }, membersMax) => {
 const forgetful: Rule = () => ({ term: 1, floorTerm: null });
 
 /** Asks, and then votes before it has caught up. */
-const hasty: Rule = (lost, membersMax) => {
-  const start = theRule(lost, membersMax);
+const hasty: Rule = (lost, voterCount) => {
+  const start = theRule(lost, voterCount);
   return start === null ? null : { ...start, floorTerm: null };
 };
 

@@ -1,4 +1,4 @@
-import { DiskError, type Io, type NeededFile, RepeatGate, type Timer } from '../../io/index.ts';
+import { DiskError, type Io, LogThrottle, type NeededFile, type Timer } from '../../io/index.ts';
 import { asError } from '../../lib/index.ts';
 
 /*
@@ -36,7 +36,7 @@ interface Sight {
 /** Ends a member whose files were deleted, renamed, replaced, overwritten or mounted over. */
 export class FileWatch {
   readonly #parts: FileWatchParts;
-  readonly #gate: RepeatGate;
+  readonly #gate: LogThrottle;
   /** The open files at the last look, by path. */
   #sights = new Map<string, Sight>();
   #timer: Timer | null = null;
@@ -46,7 +46,7 @@ export class FileWatch {
 
   private constructor(parts: FileWatchParts) {
     this.#parts = parts;
-    this.#gate = new RepeatGate(parts.log, parts.clock);
+    this.#gate = new LogThrottle(parts.log, parts.clock);
   }
 
   /** Resolves when it knows the files. */

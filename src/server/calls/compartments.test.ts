@@ -3,8 +3,8 @@ import { afterEach, describe, expect, test, vi } from 'vitest';
 import * as kvMessages from '../../api/etcd/kv.ts';
 import * as leaseMessages from '../../api/etcd/lease.ts';
 import { LEADER_RESPONSE } from '../../api/etcd/queue.ts';
+import { ReorderBuffer } from '../../etcd/reorder-buffer.ts';
 import * as call from '../../etcd/testing/exchanges.ts';
-import { WaitingRoom } from '../../etcd/waiting-room.ts';
 import { post } from '../../gateway/testing/post.ts';
 import { FrameReader } from '../../gateway/websocket-frames.ts';
 import { ServerCall } from '../../grpc/call.ts';
@@ -101,7 +101,7 @@ describe('a bug ends only its call', () => {
       {},
       { headers: { 'quorate-session-open': 'a' } },
     );
-    vi.spyOn(WaitingRoom.prototype, 'wait').mockImplementation(bug);
+    vi.spyOn(ReorderBuffer.prototype, 'wait').mockImplementation(bug);
     const session = {
       'quorate-session': `${opened.headers['quorate-session']}`,
       'quorate-seq': '2',

@@ -1,5 +1,5 @@
 import type { KvService, Reply, StateFeed } from '../../api/index.ts';
-import { type Clock, type Log, type Pace, RepeatGate } from '../../io/index.ts';
+import { type Clock, type Log, LogThrottle, type Pace } from '../../io/index.ts';
 import { asError } from '../../lib/index.ts';
 import { StoreError } from '../../store/index.ts';
 
@@ -13,7 +13,7 @@ export type OnDefect = (error: unknown) => void;
 
 /** Counts the exceptions that calls have met, and logs one a minute. */
 export class Defects {
-  readonly #lines: RepeatGate;
+  readonly #lines: LogThrottle;
   readonly #onDamage: (error: Error) => void;
   #count = 0;
 
@@ -22,7 +22,7 @@ export class Defects {
     { clock, log }: { readonly clock: Clock; readonly log: Log },
     onDamage: (error: Error) => void,
   ) {
-    this.#lines = new RepeatGate(log, clock);
+    this.#lines = new LogThrottle(log, clock);
     this.#onDamage = onDamage;
   }
 

@@ -2,9 +2,9 @@ import { SNAPSHOT_CHUNK, SNAPSHOT_REQUEST } from '../../api/index.ts';
 import {
   GrpcError,
   type GrpcStream,
-  Sender,
   type ServerStreamHandler,
   type StreamEvents,
+  StreamSender,
 } from '../../grpc/index.ts';
 import type { Clock, Log, Pace } from '../../io/index.ts';
 import { StoreError } from '../../store/index.ts';
@@ -64,7 +64,7 @@ export class SnapshotStreams {
     }
     const explain = (cause: unknown): never => this.#explain(cause);
     let chunks: SnapshotChunks | null = null;
-    return new Sender({
+    return new StreamSender({
       stream,
       clock,
       unreadBytesMax: limits.bufferedBytesMax,

@@ -1,5 +1,5 @@
 import { afterAll, expect, onTestFinished, test } from 'vitest';
-import { Source } from '../../backup/source.ts';
+import { SourceMembers } from '../../backup/source.ts';
 import { parseEndpoint } from '../../client/connection/endpoint.ts';
 import { type ClerkTls, fetchMembers } from '../../client/index.ts';
 import { fetchPage } from '../../doctor/page.ts';
@@ -48,7 +48,8 @@ const ask = (url: string, tls: ClerkTls) => fetchMembers({ endpoints: url, tls, 
 
 const CLIENTS: Record<string, (url: string, tls: ClerkTls) => Promise<unknown>> = {
   client: ask,
-  backup: (url, tls) => fetchMembers(new Source({ endpoints: url, tls }, io.clock).call(signal)),
+  backup: (url, tls) =>
+    fetchMembers(new SourceMembers({ endpoints: url, tls }, io.clock).call(signal)),
   doctor: (url, tls) =>
     fetchPage(parseEndpoint(url), { path: '/version' }, { tls, timeoutMs, signal }),
 };

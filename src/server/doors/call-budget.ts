@@ -1,5 +1,5 @@
-import { AnonymousShare, Budget } from '../../grpc/index.ts';
-import { type Clock, type Io, RepeatGate } from '../../io/index.ts';
+import { AnonymousShare, MemoryBudget } from '../../grpc/index.ts';
+import { type Clock, type Io, LogThrottle } from '../../io/index.ts';
 import type { Closers } from '../base/closers.ts';
 import { CALL_LIMITS, heldBytesMax } from '../calls/limits.ts';
 import type { Member } from '../member/member.ts';
@@ -23,10 +23,10 @@ interface BudgetParts {
 export function openCallBudget(
   parts: BudgetParts,
   clock: Clock,
-): { held: Budget; shortages: Shortages } {
+): { held: MemoryBudget; shortages: Shortages } {
   const bytesMax = heldBytesMax(parts.limits.raised);
   const shortages = new Shortages(clock);
-  const gate = new RepeatGate(parts.io.log, clock);
+  const gate = new LogThrottle(parts.io.log, clock);
   const reporter = (budget: BudgetName) => (remote: string) => {
     shortages.record(budget);
     gate.warn(budget, WARNINGS[budget], { remote });
@@ -39,5 +39,8 @@ export function openCallBudget(
     onFull: reporter('anonymous'),
   });
   parts.closers.add(async () => anonymous.close());
-  return { shortages, held: new Budget(bytesMax, null, { anonymous, onFull: reporter('all') }) };
+  return {
+    shortages,
+    held: new MemoryBudget(bytesMax, null, { anonymous, onFull: reporter('all') }),
+  };
 }

@@ -27,7 +27,7 @@ describe('a cluster is new (of three members, this one included)', () => {
     [false, true, 'nobody answers', []],
   ])('%s (late: %s): %s', (expected, isLate, _, answers) => {
     const verdicts = FOUNDING_RULES.map((rule) =>
-      isNewCluster(answersOf(...answers), { membersMax: 3, rule, isLate }),
+      isNewCluster(answersOf(...answers), { voterCount: 3, rule, isLate }),
     );
     expect(verdicts).toEqual([expected, answers.length === 2, false]);
   });
@@ -40,27 +40,27 @@ test('a member with a term or a lost disk proves that there is a history', () =>
 });
 
 describe('the floor', () => {
-  const all = { membersMax: 3, needsAll: true };
+  const all = { voterCount: 3, needsAll: true };
 
   test('is the highest term of a majority that runs', () => {
     expect(floorOf(answersOf(runs(4), runs(7)), all)).toBe(7);
-    expect(floorOf(answersOf(runs(4), runs(7), runs(5)), { membersMax: 5, needsAll: false })).toBe(
+    expect(floorOf(answersOf(runs(4), runs(7), runs(5)), { voterCount: 5, needsAll: false })).toBe(
       7,
     );
   });
 
   test('is not known before all others answer, when a vote may be lost', () => {
     const answers = [runs(4), runs(7), runs(5)];
-    expect(floorOf(answersOf(...answers), { membersMax: 5, needsAll: true })).toBeNull();
-    expect(floorOf(answersOf(...answers, LOST), { membersMax: 5, needsAll: true })).toBe(7);
+    expect(floorOf(answersOf(...answers), { voterCount: 5, needsAll: true })).toBeNull();
+    expect(floorOf(answersOf(...answers, LOST), { voterCount: 5, needsAll: true })).toBe(7);
   });
 
   test('needs no answer of all for a member that a majority knows without a vote', () => {
     const voteless = (term: number): Answer => ({ ...runs(term), hasNoVote: true }) as Answer;
-    const five = { membersMax: 5, needsAll: true };
+    const five = { voterCount: 5, needsAll: true };
     expect(floorOf(answersOf(voteless(4), voteless(7), runs(5)), five)).toBeNull();
     expect(floorOf(answersOf(voteless(4), voteless(7), voteless(5)), five)).toBe(7);
-    const replacingOneOfThree = { membersMax: 4, needsAll: true };
+    const replacingOneOfThree = { voterCount: 4, needsAll: true };
     expect(floorOf(answersOf(voteless(4), runs(7)), replacingOneOfThree)).toBeNull();
     expect(floorOf(answersOf(voteless(4), voteless(7)), replacingOneOfThree)).toBe(7);
   });

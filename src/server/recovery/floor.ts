@@ -12,7 +12,7 @@ export function hasHistory(answers: Answers): boolean {
 
 /** A founder that asks with an empty directory. */
 interface Founder {
-  readonly membersMax: number;
+  readonly voterCount: number;
   readonly rule: FoundingRule;
   /** The others have had time to object. */
   readonly isLate: boolean;
@@ -23,14 +23,14 @@ interface Founder {
  * guesses that silent founders have no data, if a majority starts together. A member that was
  * already running does not count for that, because it may have been cut off from an election.
  */
-export function isNewCluster(answers: Answers, { membersMax, rule, isLate }: Founder): boolean {
+export function isNewCluster(answers: Answers, { voterCount, rule, isLate }: Founder): boolean {
   if (rule === 'never') return false;
-  if (answers.size + 1 === membersMax) return true;
+  if (answers.size + 1 === voterCount) return true;
   if (rule === 'all') return false;
   const together = [...answers.values()].filter((answer) =>
     answer.type === 'runs' ? answer.wasNew : answer.isNew && answer.hearsUs,
   );
-  return isLate && together.length + 1 >= majorityOf(membersMax);
+  return isLate && together.length + 1 >= majorityOf(voterCount);
 }
 
 /**
@@ -43,7 +43,7 @@ export function isNewCluster(answers: Answers, { membersMax, rule, isLate }: Fou
  */
 export function floorOf(
   answers: Answers,
-  { membersMax, needsAll }: { membersMax: number; needsAll: boolean },
+  { voterCount, needsAll }: { voterCount: number; needsAll: boolean },
 ): number | null {
   const terms: number[] = [];
   let voteless = 0;
@@ -53,10 +53,10 @@ export function floorOf(
     if (answer.hasNoVote === true) voteless++;
   }
   // A non-voter does not count among the voters, one of which it may be replacing.
-  const isVoteless = voteless >= majorityOf(membersMax - 1);
-  const majority = majorityOf(isVoteless ? membersMax - 1 : membersMax);
+  const isVoteless = voteless >= majorityOf(voterCount - 1);
+  const majority = majorityOf(isVoteless ? voterCount - 1 : voterCount);
   if (terms.length < majority) return null;
-  if (needsAll && voteless < majority && answers.size < membersMax - 1) return null;
+  if (needsAll && voteless < majority && answers.size < voterCount - 1) return null;
   return Math.max(...terms);
 }
 
@@ -69,10 +69,10 @@ export interface EmptyStart {
 /** The verdict for an empty directory, which may have lost a vote. Null while too few answer. */
 export function emptyStartOf(answers: Answers, founder: Founder): EmptyStart | null {
   if (!hasHistory(answers)) return isNewCluster(answers, founder) ? { floorTerm: null } : null;
-  const floorTerm = floorOf(answers, { membersMax: founder.membersMax, needsAll: true });
+  const floorTerm = floorOf(answers, { voterCount: founder.voterCount, needsAll: true });
   return floorTerm === null ? null : { floorTerm };
 }
 
-export function majorityOf(membersMax: number): number {
-  return Math.floor(membersMax / 2) + 1;
+export function majorityOf(voterCount: number): number {
+  return Math.floor(voterCount / 2) + 1;
 }

@@ -20,7 +20,7 @@ export interface OlderCopy {
   /** The configuration before the first entry. */
   readonly confState: ConfState;
   /** The other voters, plus this member. */
-  readonly membersMax: number;
+  readonly voterCount: number;
   /** Asks the other voters for their terms. */
   readonly ask: (decide: Decide<number>) => Promise<number>;
 }
@@ -30,14 +30,14 @@ export interface OlderCopy {
  * so a start after a crash repeats everything.
  */
 export async function rejoinOlderCopy(copy: OlderCopy): Promise<void> {
-  const { place, state, confState, membersMax } = copy;
+  const { place, state, confState, voterCount } = copy;
   place.log.warn(
     'this directory is an older copy: asking all other members for their terms, because it may ' +
       'have lost what it promised',
   );
-  const isPair = membersMax < REJOIN_MEMBERS_MIN;
+  const isPair = voterCount < REJOIN_MEMBERS_MIN;
   const heard = await copy.ask((answers) =>
-    isPair ? termOfPeer(answers) : floorOf(answers, { membersMax, needsAll: true }),
+    isPair ? termOfPeer(answers) : floorOf(answers, { voterCount, needsAll: true }),
   );
   const { entries, hardState } = await salvageWal(place);
   // The others may have been reverted since, so committed entries must outlive this log.

@@ -78,7 +78,7 @@ export async function openMember(
 async function refuseLoneRestore(options: OpenMemberOptions): Promise<void> {
   const { name, isRecorded, founding } = options.config;
   const listed = founding?.founders ?? [];
-  if (isRecorded === true || membersMaxOf(options) > 1 || listed.length < 2) return;
+  if (isRecorded === true || voterCountOf(options) > 1 || listed.length < 2) return;
   if ((await keptState(options))?.cluster.life?.isProvisional !== true) return;
   throw new ConfigError(
     `--initial-cluster: lists ${listed.join(', ')}, but '${directoryOf(options)}' was restored ` +
@@ -124,29 +124,29 @@ async function beginLog(options: OpenMemberOptions): Promise<void> {
 async function floorOfListed(options: OpenMemberOptions): Promise<number | null> {
   const { config } = options;
   if (!votersOf(config).includes(config.memberId)) return null;
-  const membersMax = membersMaxOf(options);
-  if (membersMax < REJOIN_MEMBERS_MIN) {
+  const voterCount = voterCountOf(options);
+  if (voterCount < REJOIN_MEMBERS_MIN) {
     const directory = directoryOf(options);
     const next =
-      membersMax === 1
+      voterCount === 1
         ? advise('restoreBackup', {})
         : advise('startEmpty', { directory, url: 'URL' });
     throw new ConfigError(`--data-dir: the member in '${directory}' has lost its log: ${next}`);
   }
   // The log starts with the first voters, so this member must never take the cluster for new.
   return await ask(options, { isNew: false, state: null }, (answers) =>
-    floorOf(answers, { membersMax, needsAll: true }),
+    floorOf(answers, { voterCount, needsAll: true }),
   );
 }
 
 /** For a member that knows only its flags. Null if it has promised nothing. */
 async function floorOfFounder(options: OpenMemberOptions): Promise<number | null> {
   const { config } = options;
-  const membersMax = membersMaxOf(options);
+  const voterCount = voterCountOf(options);
   const isAdded = !config.confState.voters.includes(config.memberId);
   const rule = config.founding?.rule ?? 'majority';
   // By the released rule, one of two founders relies on its peer instead: see two-founders.ts.
-  if (isAdded || membersMax < (rule === 'majority' ? REJOIN_MEMBERS_MIN : 2)) return null;
+  if (isAdded || voterCount < (rule === 'majority' ? REJOIN_MEMBERS_MIN : 2)) return null;
   // Members that were added later are not in the flags, and need this time to call.
   const graceMs = Math.max(CALLED_WITHIN_MS, config.timing.electionTimeoutMs / 2);
   let isReported = false;
@@ -157,14 +157,14 @@ async function floorOfFounder(options: OpenMemberOptions): Promise<number | null
       reportHistory(options, answers);
     }
     const isLate = elapsedMs >= graceMs;
-    const verdict = emptyStartOf(answers, { membersMax, rule, isLate });
+    const verdict = emptyStartOf(answers, { voterCount, rule, isLate });
     if (verdict === null && isLate && !isReported && !isWaitReported) {
       isWaitReported = true;
       const silent = (config.members ?? []).flatMap(({ memberId: id, name }) =>
         id === config.memberId || answers.has(id) ? [] : name,
       );
       options.io.log.info(
-        `waiting: this directory is empty, and --founding all needs all ${membersMax} founders. ` +
+        `waiting: this directory is empty, and --founding all needs all ${voterCount} founders. ` +
           `Start ${silent.join(', ')}. If this member had data, stop it and check its volume`,
         { directory: config.dataDir },
       );
@@ -214,13 +214,13 @@ async function actOnFinding(options: OpenMemberOptions): Promise<void> {
   if (finding === 'diverged') {
     throw new ConfigError(`--data-dir: ${divergedText(findingPlaceOf(options))}`);
   }
-  const membersMax = membersMaxOf(options);
-  if (membersMax === 1) throw new OtherVotersError(config.dataDir);
+  const voterCount = voterCountOf(options);
+  if (voterCount === 1) throw new OtherVotersError(config.dataDir);
   await withState(options, (state) =>
     rejoinOlderCopy({
       place,
       state,
-      membersMax,
+      voterCount,
       confState: config.confState,
       ask: (decide) => ask(options, { isNew: false, state: keptOf(state) }, decide),
     }),
@@ -238,11 +238,11 @@ async function heal(options: OpenMemberOptions, damage: Damage): Promise<void> {
     log.warn('the state is rebuilt from the log, which holds everything from the first entry');
     return await resetState(stateHome(options));
   }
-  const membersMax = membersMaxOf(options);
-  if (membersMax >= REJOIN_MEMBERS_MIN) return await rejoin(options, state);
-  if (membersMax > 1 || options.truncateDamagedLog !== true || state === null) {
+  const voterCount = voterCountOf(options);
+  if (voterCount >= REJOIN_MEMBERS_MIN) return await rejoin(options, state);
+  if (voterCount > 1 || options.truncateDamagedLog !== true || state === null) {
     const directory = directoryOf(options);
-    throw refusal(damage, { directory, isAlone: membersMax === 1, isStateGood: state !== null });
+    throw refusal(damage, { directory, isAlone: voterCount === 1, isStateGood: state !== null });
   }
   await truncate(options, state.position);
 }
@@ -252,14 +252,14 @@ async function rejoin(options: OpenMemberOptions, kept: KeptState | null): Promi
   const { io } = options;
   const state = kept?.position ?? null;
   const salvage = await salvageOf(options, state);
-  const membersMax = membersMaxOf(options);
+  const voterCount = voterCountOf(options);
   const needsAll = !salvage.isTermCertain || (await readFinding(walPlace(options))) !== null;
   io.log.warn(
     'asking the other members for their terms, because this one may have lost what it promised',
-    { answersNeeded: needsAll ? membersMax - 1 : majorityOf(membersMax) },
+    { answersNeeded: needsAll ? voterCount - 1 : majorityOf(voterCount) },
   );
   const heard = await ask(options, { isNew: false, state: kept }, (answers) =>
-    floorOf(answers, { membersMax, needsAll }),
+    floorOf(answers, { voterCount, needsAll }),
   );
   const floorTerm = Math.max(heard, salvage.hardState?.term ?? 0);
   // A crash after this point leaves damage or nothing, so the next start repeats the rejoin.
@@ -392,7 +392,7 @@ function baseOf(state: StatePosition | null): LogPosition | null {
 }
 
 /** The number of members that may have to answer, plus this one. */
-function membersMaxOf({ config }: OpenMemberOptions): number {
+function voterCountOf({ config }: OpenMemberOptions): number {
   return 1 + votersOf(config).filter((id) => id !== config.memberId).length;
 }
 

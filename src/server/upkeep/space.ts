@@ -1,5 +1,5 @@
 import type { MemberStatus, RevisionTimes } from '../../api/index.ts';
-import { type Clock, type Log, type Pace, RepeatGate } from '../../io/index.ts';
+import { type Clock, type Log, LogThrottle, type Pace } from '../../io/index.ts';
 import { StateView } from '../../kv/index.ts';
 import { StoreError } from '../../store/index.ts';
 import type { MemberState } from '../state/state.ts';
@@ -40,7 +40,7 @@ export class Space {
   earlyCompactions = 0;
   readonly #parts: SpaceParts;
   readonly #tasks: Tasks<'age' | 'measure' | 'compact' | 'retry' | 'flush'>;
-  readonly #gate: RepeatGate;
+  readonly #gate: LogThrottle;
   readonly #held: HeldHistory;
   readonly #recent = new Ages({ everyMs: 100, ageMs: 1_000 });
   #old: Ages;
@@ -55,7 +55,7 @@ export class Space {
     const flushedBytes = (): number => state.store.usage().usedBytes - state.durableStagedBytes;
     this.#parts = parts;
     this.#tasks = new Tasks(parts);
-    this.#gate = new RepeatGate(parts.log, parts.clock);
+    this.#gate = new LogThrottle(parts.log, parts.clock);
     this.#held = new HeldHistory({ quotaBytes, hasRetention: autoCompaction !== null });
     this.#old = new Ages(rhythmOf(autoCompaction));
     this.#freedRevision = state.machine.compacting ? 0 : state.machine.compactRevision;

@@ -96,7 +96,8 @@ export class OldSeqs {
   }
 
   #judge(asked: Asked, isSaidApplied: boolean, said: string): void {
-    if (this.#wasApplied(asked) !== !isSaidApplied) return;
+    const wasApplied = this.#wasApplied(asked);
+    if (wasApplied === null || wasApplied === isSaidApplied) return;
     const truth = isSaidApplied ? 'was not applied' : 'was applied';
     const what = `seq ${asked.seq} of session ${asked.sessionId} ${truth}, and is "${said}"`;
     throw new Violation('an outcome is never false', what);

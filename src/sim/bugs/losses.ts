@@ -87,7 +87,7 @@ export const LOSS_BUGS: readonly Bug[] = [
       },
       {
         file: 'server/recovery/floor.js',
-        find: 'if (needsAll && voteless < majority && answers.size < membersMax - 1)',
+        find: 'if (needsAll && voteless < majority && answers.size < voterCount - 1)',
         put: 'if (false)',
       },
     ],
@@ -150,7 +150,7 @@ export const LOSS_BUGS: readonly Bug[] = [
       { file: 'raft/history.js', find: "HistoryError('diverged'", put: "HistoryError('olderCopy'" },
       {
         file: 'server/recovery/rejoin.js',
-        find: 'if (membersMax === 1)',
+        find: 'if (voterCount === 1)',
         put:
           'await rejoin(options, null);' +
           " return await place.disk.remove(place.directory + '/wal/OLDER_COPY'); if (false)",

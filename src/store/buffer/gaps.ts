@@ -12,7 +12,7 @@ interface Gap {
  * Spans that are known to be empty. A removed row stays in memory until the next flush. Without
  * this cache, each read of a queue's first key would walk over all keys that were taken before it.
  */
-export class Gaps {
+export class GapCache {
   readonly #removedRows: (table: string, gap: KeySpan) => number;
   #gaps: Gap[] = [];
 
@@ -51,14 +51,14 @@ export class Gaps {
 
 /** Follows the consecutive removed rows of one ascending iteration, to use and record gaps. */
 export class RemovedRun {
-  readonly #gaps: Gaps;
+  readonly #gaps: GapCache;
   readonly #table: string;
   readonly #span: RangeSpan;
   /** The start of the run; null directly after a row. */
   #from: Uint8Array | null;
   #rows = 0;
 
-  constructor(gaps: Gaps, table: string, span: RangeSpan) {
+  constructor(gaps: GapCache, table: string, span: RangeSpan) {
     this.#gaps = gaps;
     this.#table = table;
     this.#span = span;

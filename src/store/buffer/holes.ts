@@ -8,7 +8,7 @@ export interface Hole extends KeySpan {
 
 /**
  * Spans of one table in which a layer has removed every row. Reads and counts go around them.
- * Unlike `Gaps`, no read has to find them first, which would take a second for a million rows.
+ * Unlike `GapCache`, no read has to find them first, which would take a second for a million rows.
  */
 export class Holes {
   /** Ascending. They do not touch each other. */

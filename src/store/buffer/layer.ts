@@ -2,7 +2,7 @@ import { assert, bytesKey, EMPTY_BYTES, isShared, type ValueRest } from '../../l
 import { PAGED_VALUE_BYTES_MAX, ROW_OVERHEAD_BYTES } from '../limits.ts';
 import type { Change, KeySpan, RangeSpan } from '../types.ts';
 import { type Hole, Holes } from './holes.ts';
-import { type Place, Tree } from './tree.ts';
+import { type EntryPosition, Tree } from './tree.ts';
 
 /** A layer's entry for a key; `value` is null if removed. A view, like all results of a `Tree`. */
 export interface LayerEntry {
@@ -163,7 +163,7 @@ export class Layer {
     }
   }
 
-  #contentOf(table: string, { page, at }: Place): Uint8Array | null {
+  #contentOf(table: string, { page, at }: EntryPosition): Uint8Array | null {
     const mark = page.mark(at);
     if ((mark & OUTSIDE) === 0) return (mark & DONE_MASK) === PUT ? page.value(at) : null;
     const value = this.#outside.get(table)?.get(bytesKey(page.key(at)));
@@ -190,6 +190,6 @@ function bytesOf(tree: Tree): number {
   return bytes;
 }
 
-function keyOf({ page, at }: Place): Uint8Array {
+function keyOf({ page, at }: EntryPosition): Uint8Array {
   return page.key(at);
 }

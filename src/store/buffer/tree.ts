@@ -27,7 +27,7 @@ interface Entry extends StoreEntry {
 }
 
 /** An entry's position, valid until the tree changes. */
-export interface Place {
+export interface EntryPosition {
   readonly page: Page;
   readonly at: number;
 }
@@ -54,7 +54,7 @@ export class Tree {
   /** Change count, so that an iteration can detect changes. */
   #changes = 0;
   /** The place last found. It saves the search of a write that follows a read of its key. */
-  #recent: Place | null = null;
+  #recent: EntryPosition | null = null;
   readonly #keptMarks: number;
   /** The topmost nodes that it shares with the tree that it was forked from; null for none. */
   #shared: Set<Node> | null = null;
@@ -86,7 +86,7 @@ export class Tree {
     return place === null ? null : place.page.value(place.at);
   }
 
-  find(key: Uint8Array): Place | null {
+  find(key: Uint8Array): EntryPosition | null {
     const recent = this.#recent;
     // Stored answers and the history are read in order.
     const next = (recent?.at ?? 0) + 1;
@@ -95,7 +95,7 @@ export class Tree {
     return this.#recent;
   }
 
-  #search(key: Uint8Array): Place | null {
+  #search(key: Uint8Array): EntryPosition | null {
     let node = this.#root;
     while (!(node instanceof Page)) node = childAt(node, childIndex(node, key));
     const at = node.find(key);
@@ -176,7 +176,7 @@ export class Tree {
     return pagesUnder(this.#root);
   }
 
-  *places(span: RangeSpan): Generator<Place, void, undefined> {
+  *places(span: RangeSpan): Generator<EntryPosition, void, undefined> {
     const changes = this.#changes;
     const pages = span.reverse === true ? this.#pagesDown(span) : this.#pagesUp(span);
     for (const { page, low, high } of pages) {

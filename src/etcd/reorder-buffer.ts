@@ -16,7 +16,7 @@ interface Waiter {
  * because they may use several connections and members. Waiters are checked after every local
  * apply. Consecutive commands wake together.
  */
-export class WaitingRoom {
+export class ReorderBuffer {
   readonly #context: EtcdContext;
   readonly #sessions = new Map<number, Waiter[]>();
   #count = 0;

@@ -5,7 +5,7 @@ const REPEAT_AFTER_MS = 60_000;
 const KEYS_MAX = 256;
 
 /** Log lines that strangers can provoke: the same one at most once a minute. */
-export class RepeatGate {
+export class LogThrottle {
   readonly #log: Log;
   readonly #clock: Clock;
   /** When a line with this key was last written. Bounded: all are forgotten when it is full. */

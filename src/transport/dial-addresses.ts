@@ -2,7 +2,7 @@ import type { Address, Connection } from '../io/index.ts';
 import type { Peer } from './types.ts';
 
 /** The addresses at which one member is dialled. A guest has none. */
-export class Places {
+export class DialAddresses {
   /** From the cluster's records. */
   #recorded: readonly Address[] = [];
   /** The owner's `maybeAt`. */

@@ -18,7 +18,7 @@ export interface LifelineOptions {
 }
 
 /** Detects dead connections. Idle ones stay open, because their clients would just reconnect. */
-export class Lifeline {
+export class KeepAlive {
   readonly #options: LifelineOptions;
   readonly #greetingTimer: Timer;
   #keepaliveTimer: Timer;

@@ -2,7 +2,7 @@
  * An async generator whose `return` also interrupts a pending `next`. A plain generator waits for
  * that value first, possibly forever, so abandoned readers would pile up.
  */
-export class Leavable<T> implements AsyncGenerator<T, void, undefined> {
+export class InterruptibleGenerator<T> implements AsyncGenerator<T, void, undefined> {
   readonly #values: AsyncGenerator<T, void, undefined>;
   readonly #leaving = new AbortController();
 

@@ -1,12 +1,12 @@
 import { expect, test } from 'vitest';
 import { RecordingLog } from '../transport/testing/index.ts';
-import { RepeatGate } from './repeat-gate.ts';
+import { LogThrottle } from './log-throttle.ts';
 import { ManualClock } from './testing/manual-clock.ts';
 
 function gated() {
   const clock = new ManualClock();
   const log = new RecordingLog();
-  return { clock, log, gate: new RepeatGate(log, clock) };
+  return { clock, log, gate: new LogThrottle(log, clock) };
 }
 
 test('the same trouble is logged once a minute, another one at once', () => {

@@ -1,9 +1,9 @@
 import type { AnonymousShare, Holder, Standing } from './anonymous-share.ts';
-import type { Budget } from './budget.ts';
+import type { MemoryBudget } from './budget.ts';
 
 /** One call's part of the member's budget, at any door. */
-export class Holding {
-  readonly #budget: Budget;
+export class Reservation {
+  readonly #budget: MemoryBudget;
   readonly #holder: Holder;
   /** Null once the caller has logged in, or if it need not. */
   #share: AnonymousShare | null;
@@ -11,7 +11,7 @@ export class Holding {
   #unreadBytes = 0;
   #isClosed = false;
 
-  constructor(budget: Budget, holder: Holder) {
+  constructor(budget: MemoryBudget, holder: Holder) {
     this.#budget = budget;
     this.#holder = holder;
     const share = budget.rules?.anonymous;

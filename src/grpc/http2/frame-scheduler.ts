@@ -1,5 +1,5 @@
 import { type HeaderList, HpackEncoder } from '../hpack/index.ts';
-import type { Budget } from './budget.ts';
+import type { MemoryBudget } from './budget.ts';
 import type { FloodGuard } from './flood-guard.ts';
 import { Outbox } from './outbox.ts';
 import {
@@ -42,9 +42,9 @@ const GOAWAY_TEXT_MAX = 100;
  * The output of one connection. All frames of a turn are written together. DATA waits in its stream
  * while a window is closed or the wire is full. Waiting streams then take turns, one frame each.
  */
-export class Sender {
+export class FrameScheduler {
   /** Bytes that wait in all streams. */
-  readonly buffered: Budget;
+  readonly buffered: MemoryBudget;
   readonly #wire: Wire;
   readonly #limits: SenderLimits;
   readonly #guard: FloodGuard;
@@ -64,7 +64,12 @@ export class Sender {
   /** @param onStuck closes a connection whose client causes answers but does not read them. */
   constructor(
     wire: Wire,
-    options: { limits: SenderLimits; guard: FloodGuard; buffered: Budget; onStuck: () => void },
+    options: {
+      limits: SenderLimits;
+      guard: FloodGuard;
+      buffered: MemoryBudget;
+      onStuck: () => void;
+    },
   ) {
     this.#wire = wire;
     this.#limits = options.limits;

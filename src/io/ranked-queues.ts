@@ -8,7 +8,7 @@ interface Waiter {
 }
 
 /** Named queues of tasks. A task waits while its queue has one with a lower rank. */
-export class Turns {
+export class RankedQueues {
   readonly #byQueue = new Map<string, Waiter[]>();
 
   /** Runs `task` once no task with a lower rank is left, or the signal has aborted. */
