@@ -1,31 +1,15 @@
 /** Members of either store behind links, on disks whose syncs can be delayed. */
-import { execFileSync } from 'node:child_process';
-import { renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { findFreePorts } from '../harness/build.js';
 import { newDirectory } from '../harness/clean-up.js';
 import { foreignServer, runCluster, serveCommand } from '../harness/clusters.js';
 import { call, leaderOf } from '../harness/etcd-api.js';
 import { PUT_REQUEST } from '../harness/messages.js';
-import { settings, UsageError } from '../harness/options.js';
+import { settings } from '../harness/options.js';
 import { Link } from './link.js';
+import { SLOW_DISK_VARIABLES, SlowDisk } from './slow-disk.js';
 
 /** @typedef {Awaited<ReturnType<typeof startDistantCluster>>} DistantCluster */
-
-/** @type {string | null} */
-let slowDisk = null;
-
-function compileSlowDisk() {
-  const program = join(newDirectory(), 'slow-disk');
-  const source = fileURLToPath(new URL('slow-disk.c', import.meta.url));
-  try {
-    execFileSync('cc', ['-O2', '-pthread', '-o', program, source], { stdio: 'pipe' });
-  } catch (cause) {
-    throw new UsageError('slow disks need Linux 5.19 and cc: leave their parts out', { cause });
-  }
-  return program;
-}
 
 /**
  * Each member has a link on which its peers reach it. All clerks share one more link, whereas
@@ -48,23 +32,19 @@ export async function startDistantCluster(plan) {
       const [link, peerPort] = [new Link(), ports[size + at] ?? 0];
       const farUrl = urlOf(await clientLink.relayTo(port));
       const peerUrl = urlOf(await link.relayTo(peerPort));
-      return { name: `m${at + 1}`, link, port, peerPort, farUrl, peerUrl };
+      const name = `m${at + 1}`;
+      const disk = new SlowDisk(join(directory, `${name}.delay`));
+      return { name, disk, link, port, peerPort, farUrl, peerUrl };
     }),
   );
-  /** @param {string} name */
-  const delayPath = (name) => join(directory, `${name}.delay`);
-  if (hasSlowDisks) slowDisk ??= compileSlowDisk();
-  const members = places.map(({ name, port, peerPort, farUrl, peerUrl }) => {
+  const members = places.map(({ name, disk, port, peerPort, farUrl, peerUrl }) => {
     const server = store === 'etcd' ? ['etcd'] : serveCommand({});
-    const [program = '', ...words] = hasSlowDisks
-      ? [`${slowDisk}`, delayPath(name), ...server]
-      : server;
+    const [program = '', ...words] = hasSlowDisks ? disk.wrap(server) : server;
     return foreignServer(program, {
       words,
       logPath: join(directory, `${name}.log`),
       isReady: async (signal) => (await fetch(`${urlOf(port)}/health`, { signal })).ok,
-      // Calls through io_uring would pass the slow disk.
-      options: { env: { PATH: process.env['PATH'], UV_USE_IO_URING: '0' } },
+      options: { env: { PATH: process.env['PATH'], ...SLOW_DISK_VARIABLES } },
       flags: {
         name,
         'data-dir': join(directory, name),
@@ -90,10 +70,7 @@ export async function startDistantCluster(plan) {
     },
     /** @param {number} syncMs @param {number} [only] One member's place; by default all. */
     delaySyncs(syncMs, only) {
-      for (const { name } of places.filter((_, at) => at === (only ?? at))) {
-        writeFileSync(`${delayPath(name)}.new`, `${syncMs}`);
-        renameSync(`${delayPath(name)}.new`, delayPath(name));
-      }
+      for (const { disk } of places.filter((_, at) => at === (only ?? at))) disk.delaySyncs(syncMs);
     },
   });
 }

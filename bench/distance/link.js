@@ -25,8 +25,11 @@ export class Link {
     this.down.bytes = 0;
   }
 
-  /** Returns the port that leads to `port` over this link. @param {number} port */
-  async relayTo(port) {
+  /**
+   * Returns the port that leads to `port` over this link.
+   * @param {number} port @param {{ host: string, port: number }} entrance Where the relay listens.
+   */
+  async relayTo(port, entrance = { host: '127.0.0.1', port: 0 }) {
     const server = createServer({ noDelay: true, allowHalfOpen: true }, (near) => {
       const far = connect({ host: '127.0.0.1', port, noDelay: true, allowHalfOpen: true });
       // The first bytes wait for the handshake of TCP.
@@ -35,7 +38,7 @@ export class Link {
       // `#carry` passes the end on, and the server or client then sees the break.
       for (const socket of [near, far]) socket.on('error', () => {});
     });
-    await once(server.listen(0, '127.0.0.1').unref(), 'listening');
+    await once(server.listen(entrance).unref(), 'listening');
     return /** @type {import('node:net').AddressInfo} */ (server.address()).port;
   }
 

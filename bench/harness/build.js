@@ -10,7 +10,7 @@ export const { findFreePorts, MemberProcess, ownLaunch, ProcessCluster } =
 /** @type {typeof import('../../src/client/index.ts')} */
 export const { fetchMembers, fetchSnapshot, Login, limitUser } = await load('client');
 /** @type {typeof import('../../src/lib/index.ts')} */
-export const { bool, bytes, int, list, MessageType, message, string } = await load('lib');
+export const { bool, bytes, int, list, MessageType, message, Prng, string } = await load('lib');
 
 /** @param {string} dist @returns {Promise<typeof import('../../src/recipes/index.ts')>} */
 export function loadRecipes(dist) {

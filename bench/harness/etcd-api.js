@@ -7,6 +7,7 @@ import { RANGE_REQUEST, RANGE_RESPONSE, TXN_REQUEST } from './messages.js';
 
 /** @import { ClientHttp2Session } from 'node:http2' */
 /** @import { Cluster } from './clusters.js' */
+/** @typedef {import('node:tls').SecureContextOptions} Tls Only the first call of a URL uses it. */
 
 export const PASSWORD = 'a password of ordinary length';
 
@@ -79,13 +80,16 @@ export function framed(message) {
 
 /**
  * Makes a unary gRPC call.
- * @param {string} url @param {string} path @param {Uint8Array} message @returns {Promise<Buffer>}
+ * @param {string} url @param {string} path @param {Uint8Array} message @param {Tls} [tls]
+ * @returns {Promise<Buffer>}
  */
-export function call(url, path, message = new Uint8Array(0)) {
+export function call(url, path, message = new Uint8Array(0), tls = {}) {
   let session = sessions.get(url);
   if (session === undefined || session.closed || session.destroyed) {
     // The calls of a broken connection get its error too.
-    session = connect(url, { maxSessionMemory: 100 }).on('error', () => sessions.delete(url));
+    session = connect(url, { maxSessionMemory: 100, ...tls }).on('error', () =>
+      sessions.delete(url),
+    );
     sessions.set(url, session);
   }
   const stream = openCall(session, path).end(framed(message));
@@ -104,9 +108,12 @@ export function call(url, path, message = new Uint8Array(0)) {
   });
 }
 
-/** @param {string} url @param {Parameters<typeof RANGE_REQUEST.encode>[0]} request */
-export async function range(url, request) {
-  const answer = await call(url, '/etcdserverpb.KV/Range', RANGE_REQUEST.encode(request));
+/**
+ * @param {string} url @param {Parameters<typeof RANGE_REQUEST.encode>[0]} request
+ * @param {Tls} [tls]
+ */
+export async function range(url, request, tls) {
+  const answer = await call(url, '/etcdserverpb.KV/Range', RANGE_REQUEST.encode(request), tls);
   return RANGE_RESPONSE.decode(answer);
 }
 

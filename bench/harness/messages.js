@@ -19,7 +19,12 @@ export const COMPACTION_REQUEST = new MessageType('CompactionRequest', {
 const STEP = new MessageType('RequestOp', { request_put: message(2, () => PUT_REQUEST) });
 export const TXN_REQUEST = new MessageType('TxnRequest', { success: list(message(2, () => STEP)) });
 const HEADER = new MessageType('ResponseHeader', { revision: int(3) });
-const KEY_VALUE = new MessageType('KeyValue', { key: bytes(1), value: bytes(5) });
+const KEY_VALUE = new MessageType('KeyValue', {
+  key: bytes(1),
+  mod_revision: int(3),
+  version: int(4),
+  value: bytes(5),
+});
 export const RANGE_RESPONSE = new MessageType('RangeResponse', {
   header: message(1, () => HEADER),
   kvs: list(message(2, () => KEY_VALUE)),
