@@ -61,6 +61,10 @@ export class Recording {
   #distrusted: WholeBase | null;
   /** A base whose log may belong to another history than the cluster's. */
   #forked: WholeBase | null = null;
+  /** Receipts wait for a trusted base. This is the time of the newest mark when one was stored. */
+  #trustedMs = 0;
+  /** No receipt has arrived since then. */
+  #owesReceipt = false;
   #logBytes: number;
   /** The newest stored mark. */
   #point: Point | null = null;
@@ -127,8 +131,18 @@ export class Recording {
     if (this.#forked !== null && this.#forked === this.#base)
       throw new BackupError('DAMAGED', FORKED);
     const life = new LifeFolder(this.#life.archive, this.#life.id);
-    if (await reaches(life, await life.newestUsable(await life.bases()), this.index)) return end;
-    throw new BackupError('DAMAGED', LOST);
+    if (!(await reaches(life, await life.newestUsable(await life.bases()), this.index)))
+      throw new BackupError('DAMAGED', LOST);
+    // Without it, the next start may suspect older disks. That only costs a new base.
+    if (this.#owesReceipt && this.#point !== null)
+      await Promise.allSettled([this.#sendReceipt(this.#point, this.#run.deadline)]);
+    return end;
+  }
+
+  async #sendReceipt({ wallMs }: Point, signal: AbortSignal): Promise<void> {
+    const { io, source } = this.#run;
+    await io.sendReceipt(source.call(signal), wallMs);
+    this.#owesReceipt = false;
   }
 
   /**
@@ -138,7 +152,7 @@ export class Recording {
   #lookForFork({ lastIndex, receiptMs }: EntriesChunk, endMs: number): void {
     const base = this.#base;
     if (base === null || base === this.#forked) return;
-    const lagMs = receiptMs === 0 ? 0 : endMs - Math.max(receiptMs, base.wallMs);
+    const lagMs = receiptMs === 0 ? 0 : endMs - Math.max(receiptMs, base.wallMs, this.#trustedMs);
     if (lastIndex >= this.index && lagMs <= this.#run.limits.receiptLagMs) return;
     this.#run.log.warn(`${FORKED}: a new base follows`);
     this.#forked = base;
@@ -208,6 +222,7 @@ export class Recording {
     const pauseMs = failedBases === 0 ? 0 : backoffMs(failedBases - 1, pauses);
     await sleep(this.#run.io.clock, pauseMs, signal);
     const earlierBytes = this.#logBytes;
+    const wasTrusted = this.#base !== null && this.#base !== this.#distrusted;
     this.#run.failedBases++;
     this.#base = await writeBase({
       life: this.#life,
@@ -220,6 +235,10 @@ export class Recording {
     this.#run.failedBases = 0;
     this.#logBytes -= earlierBytes;
     this.#point ??= this.#base;
+    if (!wasTrusted) {
+      this.#trustedMs = this.#point.wallMs;
+      this.#owesReceipt = true;
+    }
     log.info('stored a base', { revision: this.#base.revision, bytes: this.#base.storedBytes });
     this.#afterStore();
   }
@@ -227,7 +246,7 @@ export class Recording {
   #afterStore(): void {
     const [base, point] = [this.#base, this.#point];
     if (base === null || point === null) return;
-    const { options, limits, source, io } = this.#run;
+    const { options, limits, io } = this.#run;
     const { keepMs = KEEP_MS_DEFAULT } = options;
     const { signal } = this.#over;
     this.#run.worked();
@@ -235,9 +254,7 @@ export class Recording {
     if (base === this.#distrusted) return this.#start('base', 0, () => this.#storeNextBase());
     this.#start(CHECK, limits.checkMs, () => this.#check(base, this.index));
     options.onStored?.(momentOf(point));
-    this.#start('receipt', limits.receiptMs, () =>
-      io.sendReceipt(source.call(signal), point.wallMs),
-    );
+    this.#start('receipt', limits.receiptMs, () => this.#sendReceipt(point, signal));
     const needsBase =
       point.wallMs - base.wallMs >= limits.baseMs ||
       this.#logBytes > Math.max(base.storedBytes, limits.logBytesMin) ||

@@ -1,9 +1,12 @@
 import { cpSync } from 'node:fs';
 import { expect, onTestFinished, test } from 'vitest';
 import { findFreePorts } from '../cli/cluster/index.ts';
+import { silentLog, sleep, systemClock } from '../io/index.ts';
 import { startServer } from '../server/index.ts';
-import { memoryBucket } from './index.ts';
-import { backUp, restored, scratch, startBackup } from './testing/rig.ts';
+import { type Bucket, memoryBucket } from './index.ts';
+import { RUN_LIMITS } from './limits.ts';
+import { Backup } from './run.ts';
+import { backUp, oneMember, restored, scratch, startBackup } from './testing/rig.ts';
 
 /** A member with an older copy of its directory. Both serve at one address. */
 async function withOlderCopy() {
@@ -51,4 +54,25 @@ test('a later backup knows by the receipt that a longer log is another one', asy
   await (await setBack()).write('kept', 50);
   await backUp(options, { receiptLagMs: 0 });
   expect((await restored({ archive: options.archive })).keys).toEqual(['kept']);
+});
+
+test('a stop right after a long base suspects no older disks, and neither does the next start', async () => {
+  const { clerk, endpoints } = await oneMember();
+  const inner = memoryBucket();
+  const manifests: string[] = [];
+  const limits = { segmentMs: 0, idleSegmentMs: 0, receiptLagMs: 1_500 };
+  const put: Bucket['put'] = async (name, data) => {
+    if (name.includes('manifest')) {
+      manifests.push(name);
+      await sleep(systemClock, 2 * limits.receiptLagMs);
+    }
+    await inner.put(name, data);
+  };
+  const options = { archive: { ...inner, put }, endpoints };
+  await clerk.put('kept', '');
+  const stop = new AbortController();
+  const stopping = { ...options, signal: stop.signal, onStored: () => stop.abort() };
+  await new Backup({ ...stopping, log: silentLog }, { ...RUN_LIMITS, ...limits }).run();
+  await backUp(options, limits);
+  expect(manifests).toHaveLength(1);
 });
