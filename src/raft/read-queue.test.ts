@@ -34,7 +34,7 @@ test('confirming a round also confirms the earlier ones', () => {
   expect([queue.size, queue.latestRound]).toEqual([1, null]);
 });
 
-test('takeRound returns null if no new read is queued', () => {
+test('takeRound returns null for a round that was already taken', () => {
   const queue = filled();
   queue.takeRound(20);
   expect(queue.takeRound(20)).toBeNull();

@@ -14,10 +14,22 @@ const SLOW_KEPT_MS = 10_000;
 /** A leader waits out a hiccup of its disk for this many election timeouts. */
 const HICCUP_TIMEOUTS = 3;
 
+/** The current waits for the state's disk, in milliseconds. */
+export interface StateWaits {
+  /** How long it has held up a chunk of an incoming snapshot, or limited new writes. */
+  readonly blockedMs: number;
+  /** How long the running flush has taken, or the step that ends an incoming snapshot. */
+  readonly savingMs: number;
+}
+
 /**
- * Reports a stalled or dead disk, and ends the leadership of a member that has one. The leader
- * first hands over, which fails no command: those in its log can wait until its disk returns. It
- * steps down only when they have timed out.
+ * Judges all waits for the disk. A write of the log has a small size, so it counts as stalled after
+ * the request timeout. So does any wait that holds others up. Saving a large state can take longer
+ * on a healthy disk, so it counts only after `deadMs`.
+ *
+ * A stalled log also ends the member's leadership. The leader first hands over, which fails no
+ * command: those in its log can wait until its disk returns. It steps down only when they have
+ * timed out.
  */
 export class DiskWatch {
   readonly #parts: Parts;
@@ -59,10 +71,9 @@ export class DiskWatch {
 
   /**
    * @param parked The commands that wait for the log.
-   * @param blockedMs See `StateKeeper.blockedMs`.
    * @throws Error when the disk is dead. One that is only full is not.
    */
-  tick(parked: Backlog, blockedMs: number): void {
+  tick(parked: Backlog, { blockedMs, savingMs }: StateWaits): void {
     const { wal, clock } = this.#parts;
     const nowMs = clock.nowMs();
     const waitingMs = Math.floor(Math.min(wal.waitingMs() ?? 0, nowMs - this.#awokeMs));
@@ -70,7 +81,8 @@ export class DiskWatch {
     if (hungMs >= this.#deadMs) {
       throw new Error(`the disk has not finished a write for ${hungMs} ms`);
     }
-    this.#report.note(Math.max(hungMs, blockedMs), nowMs);
+    const hungSaveMs = savingMs >= this.#deadMs ? savingMs : 0;
+    this.#report.note(Math.max(hungMs, blockedMs, hungSaveMs), nowMs);
     this.#timeCommits(nowMs);
     if (parked.bytes >= BURST_BYTES) this.#slowMs = nowMs;
     if (this.#raft.role === 'leader' && waitingMs > 0) this.#judgeLeader(waitingMs, nowMs);

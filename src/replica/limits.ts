@@ -23,9 +23,12 @@ export interface ReplicaLimits {
   readonly readsMax: number;
   /** How long a leader may delay sending the commit index if it has nothing else to send. */
   readonly noticeDelayMs: number;
-  /** A disk that has not finished a write for this long ends the process (CockroachDB's figure). */
+  /**
+   * A write of the log that takes this long ends the process (CockroachDB's figure). A save of the
+   * state is reported as a stall from then on.
+   */
   readonly diskStalledMs: number;
-  /** The same for a flush, which is large. */
+  /** A flush that takes this long ends the process. */
   readonly flushStalledMs: number;
 }
 

@@ -456,7 +456,7 @@ export class Replica {
     const deadlineMs = nowMs - this.#options.timing.requestTimeoutMs;
     this.#parked.refuseOlderThan(deadlineMs, nowMs);
     this.#reads.refuseOlderThan(deadlineMs, this.#applied);
-    this.#diskWatch.tick(this.#parked.backlog(nowMs), this.#keeper.blockedMs);
+    this.#diskWatch.tick(this.#parked.backlog(nowMs), this.#keeper.timeWaits());
     this.#commitWatch.tick(nowMs);
     this.#keeper.tick();
     const isBehind = this.#applier.behindMs >= this.#limits.behindMs;

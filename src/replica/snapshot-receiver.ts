@@ -45,7 +45,7 @@ interface Transfer extends TransferKey {
   /** To be discarded as soon as the writer is free. */
   cancelled: boolean;
   heardMs: number;
-  /** When the opening or the latest write began. */
+  /** When the latest call of the writer began. */
   stepMs: number;
 }
 
@@ -90,11 +90,25 @@ export class SnapshotReceiver {
     return this.#transfer !== null;
   }
 
-  /** The current wait for the disk. Later phases do not count, because they grow with the state. */
+  /** The current wait for a step of fixed size: the opening, or the write of one chunk. */
   get waitingMs(): number {
+    return this.#timeIn('opening', 'writing');
+  }
+
+  /** The current wait for a step that may grow with the state. */
+  get savingMs(): number {
+    return this.#timeIn('finishing', 'installing', 'discarding');
+  }
+
+  #timeIn(...phases: Phase[]): number {
     const transfer = this.#transfer;
-    if (transfer?.phase !== 'opening' && transfer?.phase !== 'writing') return 0;
+    if (transfer === null || !phases.includes(transfer.phase)) return 0;
     return this.#options.clock.nowMs() - transfer.stepMs;
+  }
+
+  #beginStep(transfer: Transfer, phase: Phase): void {
+    transfer.phase = phase;
+    transfer.stepMs = this.#options.clock.nowMs();
   }
 
   /**
@@ -215,8 +229,7 @@ export class SnapshotReceiver {
     const chunk = transfer.taken.get(transfer.written);
     if (chunk === undefined) return;
     if (chunk.data.length === 0) return this.#written(transfer, chunk);
-    transfer.phase = 'writing';
-    transfer.stepMs = this.#options.clock.nowMs();
+    this.#beginStep(transfer, 'writing');
     transfer.writer?.write(chunk.data, (error) =>
       this.#proceed(transfer, error, () => this.#written(transfer, chunk)),
     );
@@ -229,7 +242,7 @@ export class SnapshotReceiver {
     transfer.written++;
     this.#reply(transfer, 'more');
     if (!chunk.last) return this.#write(transfer);
-    transfer.phase = 'finishing';
+    this.#beginStep(transfer, 'finishing');
     transfer.writer?.finish((error) =>
       this.#proceed(transfer, error, () => this.#received(transfer)),
     );
@@ -238,7 +251,7 @@ export class SnapshotReceiver {
   #received(transfer: Transfer): void {
     const { writer, message } = transfer;
     assert(writer !== null, 'a snapshot without a writer');
-    transfer.phase = 'installing';
+    this.#beginStep(transfer, 'installing');
     const install = (done: Done): void => writer.install(done);
     this.#options.onReceived({ message, install });
   }
@@ -264,7 +277,7 @@ export class SnapshotReceiver {
   }
 
   #discard(transfer: Transfer, status: Status): void {
-    transfer.phase = 'discarding';
+    this.#beginStep(transfer, 'discarding');
     const { writer } = transfer;
     const ended = (): void => {
       this.#end(transfer, status);

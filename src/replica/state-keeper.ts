@@ -14,6 +14,7 @@ import {
 import type { SnapshotMessage } from '../transport/index.ts';
 import type { Wal } from '../wal/index.ts';
 import { cutIndex, isFull, type LiveLog, shareOfBound, wantsFlush } from './compaction.ts';
+import type { StateWaits } from './disk-watch.ts';
 import type { CompactionLimits, SnapshotLimits } from './limits.ts';
 import { type ReceivedSnapshot, SnapshotReceiver } from './snapshot-receiver.ts';
 import { SnapshotSender } from './snapshot-sender.ts';
@@ -67,6 +68,8 @@ export class StateKeeper {
   #flushBeganMs: number | null = null;
   /** Since when the running flush has held writes up; null if it has not. */
   #blockedSinceMs: number | null = null;
+  /** The machine's running flush, whoever began it, and the tick that first saw it. */
+  #seenFlush: { readonly number: number; readonly sinceMs: number } | null = null;
   /** Earliest time of the next flush if the last one found the disk full; otherwise null. */
   #fullUntilMs: number | null = null;
   /** Received and verified, on its way through the core and the disk. */
@@ -137,11 +140,18 @@ export class StateKeeper {
     return full;
   }
 
-  /** How long the state's disk has held up an incoming snapshot, or limited new writes. */
-  get blockedMs(): number {
-    const sinceMs = this.#blockedSinceMs;
-    const flushMs = sinceMs === null ? 0 : this.#options.clock.nowMs() - sinceMs;
-    return Math.max(flushMs, this.#receiver.waitingMs);
+  /** Call it at each tick, because it also notices the flushes that the state's owner begins. */
+  timeWaits(): StateWaits {
+    const nowMs = this.#options.clock.nowMs();
+    const number = this.#options.machine.runningFlush ?? null;
+    if (number === null) this.#seenFlush = null;
+    else if (number !== this.#seenFlush?.number) this.#seenFlush = { number, sinceMs: nowMs };
+    const since = (startMs: number | null | undefined): number => nowMs - (startMs ?? nowMs);
+    const flushMs = Math.max(since(this.#flushBeganMs), since(this.#seenFlush?.sinceMs));
+    return {
+      blockedMs: Math.max(since(this.#blockedSinceMs), this.#receiver.waitingMs),
+      savingMs: Math.max(flushMs, this.#receiver.savingMs),
+    };
   }
 
   #noteBlocked(): void {

@@ -49,6 +49,11 @@ export interface StateMachine {
   readonly unflushedBytes: number;
   /** Its disk is full: the log is kept as short as possible meanwhile. Absent: it never is. */
   readonly lacksRoom?: boolean;
+  /**
+   * A number that identifies the running flush; null if none runs. Needed only if the state's owner
+   * also begins flushes, because the replica would not notice that one of those hangs.
+   */
+  readonly runningFlush?: number | null;
   /** Executes a batch; one answer per command, in order. Must not throw on any bytes. */
   apply(batch: CommandBatch): Uint8Array[];
   /** The same with pauses. A flush must wait for its end, or fail if it is given up. */

@@ -178,3 +178,20 @@ test('a flush that ends while the state is closed tells nobody to look at the st
   await Promise.all([flushed, closed]);
   expect(told).toBe(0);
 });
+
+test('each running flush has a number of its own, so the replica can time it', async () => {
+  const slow = new SlowEngines();
+  const state = await open(slow);
+  slow.hold();
+  const seen = [state.runningFlush];
+  for (const index of [1, 2]) {
+    state.apply(batch(index));
+    const flushed = settled((done) => state.flush(done));
+    await turn();
+    seen.push(state.runningFlush);
+    await slow.next();
+    await flushed;
+  }
+  expect([...seen, state.runningFlush]).toEqual([null, 1, 2, null]);
+  await state.close();
+});

@@ -115,6 +115,9 @@ export class MemberState implements StateMachine {
   #entry: 'whole' | 'applying' | 'givenUp' = 'whole';
   readonly #waiting: (() => void)[] = [];
   #closing: Promise<void> | null = null;
+  #flushCount = 0;
+  /** See `StateMachine.runningFlush`. */
+  runningFlush: number | null = null;
   /** Bytes of the parts of long commands in the durable state. */
   durableStagedBytes: number;
   /** Set by the monitor of disk space. */
@@ -236,7 +239,9 @@ export class MemberState implements StateMachine {
       const { stagedBytes } = this.#machine;
       const ended = this.timers?.flush();
       const paced = { ...options, pacer: this.#options.pacer };
+      this.runningFlush = ++this.#flushCount;
       this.#store.flush((error) => {
+        this.runningFlush = null;
         if (error === null) {
           ended?.();
           this.#durable = position;
