@@ -1,7 +1,13 @@
 import type { LifeFolder, Point, Segment } from './life.ts';
 import { SEGMENT_ENTRIES_MAX } from './limits.ts';
 
-/** Walks over the segments that continue a base. Those of two writers may overlap in any way. */
+/**
+ * Walks over the segments that continue a base. Two backups may write to one archive, and each cuts
+ * the log at its own places, so segments can overlap in any way. They are listed by their last
+ * index. The chain takes each one that begins no later than the next missing entry, so all entries
+ * up to `index` are always covered. A hole is final only beyond `SEGMENT_ENTRIES_MAX`, because a
+ * long segment that is listed later could still close it.
+ */
 export class SegmentChain {
   readonly #life: LifeFolder;
   /** All entries up to here were taken. */

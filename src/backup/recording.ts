@@ -44,8 +44,14 @@ export interface Resumption {
 }
 
 /**
- * Records one life without a gap, through failures of members and of the bucket. Bases, deletions
- * and receipts run beside the log, so they never delay it.
+ * Records one life without a gap, through failures of members and of the bucket. A restore needs a
+ * base and every entry after it, but members soon truncate their log. So the copy of the log never
+ * waits for other work: bases, deletions and receipts run beside it. The manifest of a later base
+ * waits until the stored log has reached that base, because the next start resumes there.
+ *
+ * A receipt tells the cluster how far the archive reaches. A cluster that was set back to older
+ * disks has a shorter log or an older receipt, and may write other entries at the stored indexes.
+ * The recording then distrusts its base, and sends no receipt until it has stored a new one.
  */
 export class Recording {
   readonly #run: Run;

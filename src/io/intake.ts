@@ -50,8 +50,15 @@ interface Flow {
 }
 
 /**
- * Lets clients' input into a member only as fast as the member works it off (decision 0016).
- * Waiting sources take turns. Light ones go first, so probes and keep-alives pass a flood.
+ * Admits clients' input only as fast as the member handles it (decision 0016). One thread serves
+ * clients and sends heartbeats, so a flood of requests could make a leader look dead. Input is
+ * therefore handled in pieces, and yields to the event loop after `turnMs`. A source whose bytes
+ * must wait is paused, and TCP then slows its client down.
+ *
+ * A source is light while it sends little. Light sources go first, even while the member is
+ * congested, so probes and keep-alives pass a flood. Heavy sources take turns, one piece each. The
+ * bytes of one source stay in order, and only `close` discards any. No source starves, because one
+ * heavy piece passes every `trickleMs`.
  */
 export class Intake {
   readonly #clock: Clock;

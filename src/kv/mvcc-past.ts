@@ -15,6 +15,14 @@ import {
 } from './rows.ts';
 import type { Tables } from './tables.ts';
 
+/*
+ * The tables index only the present, but a read may ask for an earlier revision. A key that existed
+ * then is now either live, in `keys`, or deleted, in `deleted`. So a read merges both tables in key
+ * order. Each change in `history` links to the previous change of its key, and the read follows
+ * these links back to its revision. That revision must not be compacted, because the links could
+ * then lead to removed rows.
+ */
+
 /** The keys of a range as they were at a revision that is not compacted, in order; views. */
 export function* keysAt(tables: Tables, range: RangeSpan, revision: number): Scan {
   for (const { key, state, row } of keysSince(tables, range, revision)) {

@@ -94,9 +94,14 @@ interface JournalEntry {
 }
 
 /**
- * The replicated state's tables on an `OrderedStore`. Updates their hash with every change, and can
- * roll back one command. Callers pass the old row, which they have just read. A second lookup would
- * cost as much as the change.
+ * The replicated state's tables on an `OrderedStore`. The hash of the state, and the caches of
+ * counts and orders, must agree with the rows after every command. So all changes pass through
+ * `put` and `remove`, which update them too. Callers pass the old row, which they have just read,
+ * because a second lookup would cost as much as the change.
+ *
+ * A command must take effect whole or not at all. A journal of old rows can roll it back. A command
+ * that pauses can work on a draft, which readers do not see until it is adopted. A long read works
+ * on a frozen copy, which later changes do not reach.
  */
 export class Tables {
   readonly tally: OperationTally = newTally();

@@ -20,6 +20,17 @@ import {
 } from './state.ts';
 import type { MemberId } from './types.ts';
 
+/*
+ * Raft needs at most one leader in a term, and that leader must have all committed entries. So a
+ * member votes once in a term, and only for a log that is at least as up to date as its own (Raft
+ * §5.2, §5.4.1). A vote counts only when it is on disk, including the candidate's own.
+ *
+ * A member that was cut off must not depose a working leader with a higher term. So a campaign
+ * begins with a PreVote, which asks for votes without changing any term (thesis §9.6). Members that
+ * still hear their leader refuse it. Only a transfer of leadership skips that step. A member that
+ * is rejoining after the loss of its disk neither votes nor campaigns.
+ */
+
 /** A non-leader campaigns when its randomised election timeout expires. Raft §5.2. */
 export function tickElection(state: State): void {
   if (state.tick - state.timerTick >= state.timeoutTicks) campaign(state);

@@ -6,6 +6,14 @@ import { becomeFollower, restartElectionTimer } from './roles.ts';
 import { envelope, type FollowerRole, type State } from './state.ts';
 import type { MemberId } from './types.ts';
 
+/*
+ * A follower copies the leader's log, but cannot assume that a message is new or in order. It
+ * accepts entries only after a matching one. Equal index and term imply equal logs up to there
+ * (Raft §5.3), so that one check covers the whole prefix. It truncates its log only at a real
+ * conflict, and so a late message removes nothing. It commits only entries that it knows to match
+ * the leader's log. Its acknowledgements leave only after the disk has synced them (outbox.ts).
+ */
+
 /** Handles a message of the follower's current term. */
 export function stepFollower(state: State, role: FollowerRole, message: Message): void {
   switch (message.type) {

@@ -7,6 +7,15 @@ import { quorumValue } from './quorum.ts';
 import { envelope, type LeaderRole, type State } from './state.ts';
 import type { ConfChange, Entry, MemberId } from './types.ts';
 
+/*
+ * The leader must make each follower's log equal to its own, although messages get lost, repeated
+ * and reordered. Each AppendEntries names the entry before it, and a follower accepts it only if
+ * that entry matches. After a rejection, the leader goes back by the follower's hint, and probes
+ * with small messages until the logs match. It then sends entries ahead of the replies, within a
+ * window (progress.ts). `matchIndex` only grows, so a stale reply undoes nothing. An entry commits
+ * when it is durable on a quorum and has the leader's own term.
+ */
+
 /**
  * Entry bytes in a probe. Each heartbeat reply repeats it, and so each round of reads. Large copies
  * would congest a slow link, whereas a few small entries save a new leader a round trip.

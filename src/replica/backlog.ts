@@ -1,5 +1,14 @@
 import type { ReplicaLimits } from './limits.ts';
 
+/*
+ * A member that reads requests faster than it finishes them builds queues in which every request
+ * times out. So it stops reading while its queues are long or old (io/intake.ts). Surplus requests
+ * then wait in their sockets, where the request timeout has not begun. One case differs: while a
+ * costly entry is applied, we allow a longer backlog of any age. Otherwise keep-alives would wait
+ * unread in the socket, after other requests. Congestion only delays input, and never refuses a
+ * request.
+ */
+
 /** Requests that wait for their outcome. */
 export interface Backlog {
   readonly count: number;
@@ -8,10 +17,7 @@ export interface Backlog {
   readonly ageMs: number;
 }
 
-/**
- * True if further requests would only prolong these queues (decision 0016). A member that is
- * stalled by a costly entry reads on, because keep-alives come behind other requests.
- */
+/** True if further requests would only prolong these queues (decision 0016). */
 export function isCongested(
   queues: readonly Backlog[],
   limits: ReplicaLimits,

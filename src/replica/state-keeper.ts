@@ -52,8 +52,14 @@ export interface StateKeeperOptions {
 }
 
 /**
- * Keeps the state durable and the log short: flushes the state machine, drops the entries that this
- * makes superfluous, and moves whole states between members where entries are missing.
+ * Keeps the state durable and the log short. The state machine applies entries in memory, so the
+ * log would grow without end, and each restart would replay all of it. The keeper therefore flushes
+ * the state from time to time, and then truncates the start of the log. A follower that needs
+ * truncated entries gets a snapshot instead.
+ *
+ * The log is never truncated beyond the state's durable index, so the two together always hold
+ * every entry. Flushes and installations of snapshots run one at a time. If flushes fall behind,
+ * the full log refuses new entries, which bounds its memory.
  */
 export class StateKeeper {
   readonly #options: StateKeeperOptions;

@@ -24,8 +24,11 @@ export interface Sender {
 }
 
 /**
- * Messages that wait for one connection, not yet encoded: bounded in count and bytes. While the
- * connection takes bytes, it is empty after each flush.
+ * Messages that wait for one connection, not yet encoded. A slow peer must neither fill the
+ * sender's memory nor make it wait. Raft tolerates lost messages, so the queue is bounded in count
+ * and bytes, and refuses the rest. A new heartbeat or AppendEntries replaces a waiting one that it
+ * makes needless, which keeps room for entries. The other messages keep their order. While the
+ * connection takes bytes, the queue is empty after each flush.
  */
 export class SendQueue {
   readonly #context: TransportContext;

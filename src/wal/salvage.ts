@@ -11,6 +11,14 @@ import { readBatchAt } from './scan.ts';
 import { createSegment, firstBlocks } from './segment-files.ts';
 import type { LogPosition, WalPlace } from './types.ts';
 
+/*
+ * A member with a damaged log must not forget its term and its vote, or it could vote twice in one
+ * term. Entries after the damage are useless, because they follow a gap. But each batch has its own
+ * checksum, so the search goes on past the damage, and keeps the highest term that it finds. That
+ * term and its vote are certain only if a hard state follows the last gap. Reading changes no
+ * segment, and a fresh log keeps the old ones under another name.
+ */
+
 /** The readable part of a log that `openWal` refuses as CORRUPT. */
 export interface Salvage {
   /**

@@ -69,8 +69,14 @@ export interface WalParts {
 }
 
 /**
- * An open log. Only one batch is written at a time (`#writing`). Appends that arrive meanwhile are
- * encoded at once into the last group of `#queue`.
+ * An open log. A sync costs about the same for one append as for many, so appends share it (group
+ * commit). Only one batch is written at a time (`#writing`). Appends that arrive meanwhile are
+ * encoded at once into the last group of `#queue`. Their callbacks run in order, after the sync.
+ *
+ * Recovery must tell a torn write, which it may truncate, from damage to acknowledged data. A batch
+ * begins only when the one before it is durable, so any valid batch proves that all earlier ones
+ * were synced. An idle or closing log writes an empty mark to give its last batch that proof. After
+ * a failure, the log writes and confirms nothing more.
  */
 export class SegmentedWal implements Wal {
   readonly #parts: Omit<WalParts, 'recovery'>;

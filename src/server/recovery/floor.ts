@@ -1,7 +1,17 @@
 import type { Answers } from '../membership/ask-terms.ts';
 import type { FoundingRule } from '../settings/options.ts';
 
-/* Interprets the answers to `askTerms`. The proof is in docs/internals/decisions/0007. */
+/*
+ * A member that has lost its disk may have forgotten its votes and the entries that it
+ * acknowledged. If it voted again at once, it could elect a leader that lacks committed entries. So
+ * it asks the other members for their terms (`askTerms`), and takes the highest answer as its
+ * floor. Each term in which it acknowledged an entry had a leader, so any majority of the cluster
+ * includes a member that has reached that term. The member then neither votes nor campaigns until
+ * its log ends with an entry of a term above the floor. That entry comes from a leader with all
+ * committed entries, so the log holds them again. An empty directory looks the same on a cluster's
+ * first day, so this file also decides whether the cluster is new. The proof is in
+ * docs/internals/decisions/0007.
+ */
 
 /** True if a member has taken part in an election, or has lost the record of it. */
 export function hasHistory(answers: Answers): boolean {

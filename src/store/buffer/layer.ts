@@ -24,7 +24,16 @@ const BELOW_MASK = 6;
 /** The entry's value is not in its page. */
 const OUTSIDE = 8;
 
-/** In-memory changes that overlay other rows. */
+/**
+ * In-memory changes that overlay other rows. A commit of the engine for each command would be too
+ * slow, so changes gather here until a flush. Each table is a sorted tree, which a read can merge
+ * with the rows below (overlay.ts). A removal stays as an entry, because it must hide the row
+ * below.
+ *
+ * Each entry also caches whether its key exists below. Counts then need no second lookup, and a
+ * flush skips a key that came and went within this layer. That cache stays true, because the rows
+ * below never change while the layer lives. A flush only moves them between lower layers.
+ */
 export class Layer {
   readonly #tables = new Map<string, Tree>();
   /** Large values, by table and key. */
