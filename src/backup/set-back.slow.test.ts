@@ -56,7 +56,7 @@ test('a later backup knows by the receipt that a longer log is another one', asy
   expect((await restored({ archive: options.archive })).keys).toEqual(['kept']);
 });
 
-test('a stop right after a long base suspects no older disks, and neither does the next start', async () => {
+test('neither a stop after a long base nor the next start suspects older disks', async () => {
   const { clerk, endpoints } = await oneMember();
   const inner = memoryBucket();
   const manifests: string[] = [];

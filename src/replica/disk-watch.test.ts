@@ -112,7 +112,7 @@ test('a hung flush that holds nothing up is reported before it stops the member'
   expectLateReport(group, leader, () => leader.storage.resume());
 });
 
-test("a hung flush that the state's owner began is reported, but a series of flushes is not", () => {
+test("a hung flush of the state's owner is reported, but a series of flushes is not", () => {
   const { group, leader, reporters } = open({ size: 3, seed: 15 });
   const begin = (runningFlush: number | null) => Object.assign(leader.state, { runningFlush });
   for (let number = 1; number <= 5; number++) {
