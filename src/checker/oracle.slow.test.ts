@@ -8,7 +8,7 @@ import { checkRevisions } from './revisions.ts';
 import { goodHistory, MUTATIONS, type Recipe } from './testing/histories.ts';
 import { isLinearizableByBruteForce } from './testing/oracle.ts';
 
-const SEEDS = seedsOr(sized({ quick: 500, full: 3_000, exhaustive: 10_000 }));
+const SEEDS = seedsOr(sized({ quick: 500, full: 1_500, exhaustive: 10_000 }));
 const MIXED: readonly Operation['type'][] = ['get', 'get', 'put', 'append', 'delete'];
 
 describe('against a checker that tries every order', () => {

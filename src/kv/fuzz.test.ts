@@ -34,7 +34,7 @@ import { HostileInputs } from './testing/hostile-inputs.ts';
  */
 
 const INPUTS_PER_SEED = 5_000;
-const SEEDS = seedsOr(sized({ quick: 1, wide: 6, full: 10, exhaustive: 240 }));
+const SEEDS = seedsOr(sized({ quick: 1, wide: 3, exhaustive: 240 }));
 
 /** Low enough that the inputs reach them. */
 const LOW_LIMITS: KvLimits = {

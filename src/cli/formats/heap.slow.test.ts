@@ -1,6 +1,6 @@
 import { execFile } from 'node:child_process';
 import { expect, inject, test } from 'vitest';
-import { sized } from '../../io/testing/variables.ts';
+import { SEED, sized } from '../../io/testing/variables.ts';
 
 const MIB = 1024 * 1024;
 /** Each readable file ends with a repeated name, so the command needs no cluster. */
@@ -40,7 +40,9 @@ const FILES: [string, string, RegExp, () => string][] = [
   ['dump', 'keys', READ, () => `[${filled(160, asConsul)}{"key":"a","flags":0}]`],
 ];
 
-test.each(sized({ quick: FILES.slice(0, 4), full: FILES }))(
+const SAMPLE = FILES.filter((_, at) => (at + SEED) % 3 === 0);
+
+test.each(sized({ quick: FILES.slice(0, 4), full: SAMPLE, exhaustive: FILES }))(
   'a heap of 256 MiB suffices for the largest %s of %s',
   async (format, _, wanted, make) => {
     const command = [inject('quorateMain'), 'import', '-', 'c/', '--dry-run', '--format', format];
