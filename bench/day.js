@@ -1,4 +1,4 @@
-import { startPrometheus } from './day/alerts.js';
+import { isPrometheusInstalled, startPrometheus } from './day/alerts.js';
 import { audit } from './day/audit.js';
 import { startOperatedCluster } from './day/cluster.js';
 import { Customers } from './day/customers.js';
@@ -6,7 +6,7 @@ import { Deployment } from './day/deployment.js';
 import { Journal } from './day/journal.js';
 import { startPartner } from './day/partner.js';
 import { Prng } from './harness/build.js';
-import { print } from './harness/figures.js';
+import { format, print } from './harness/figures.js';
 import { median, percentile, sleep } from './harness/loops.js';
 import { count, define, sized } from './harness/options.js';
 
@@ -15,6 +15,8 @@ import { count, define, sized } from './harness/options.js';
 /** The average time between two hiccups. */
 const HICCUP_EVERY_SECONDS = { full: 20, short: 4 };
 const HICCUP_MS = { min: 200, max: 1_000 };
+/** So many of the longest waits are printed with their times, to compare with the events. */
+const LONGEST_WAITS = 5;
 
 export const benchmark = define({
   title: 'an ordinary day of an application, which must pass without an error',
@@ -28,7 +30,7 @@ It needs Linux and cc, and prometheus for the alerts. The seed decides the reque
 but not the timing of the processes. A smoke run replaces only one process and one member.`,
   options: {
     seconds: count('length of the day', { full: 1_800, short: 2 }),
-    rate: count('requests a second, on average', { full: 5, short: 5 }),
+    rate: count('requests a second, on average', { full: 2, short: 5 }),
     deployments: count('deployments', { full: 6, short: 1, min: 0 }),
     seed: count('seed; 0 chooses one', { full: 0, short: 0, min: 0 }),
   },
@@ -39,10 +41,12 @@ but not the timing of the processes. A smoke run replaces only one process and o
     const seeds = new Prng(seed);
     const newPrng = () => new Prng(seeds.uint32());
     const journal = new Journal();
+    // The links between the members run in this process, so nothing may block it during the day.
+    const hasPrometheus = isPrometheusInstalled(journal);
     const cluster = await startOperatedCluster(journal);
     // If the day breaks off, the members' logs may say why.
     process.once('uncaughtExceptionMonitor', cluster.checkLogs);
-    const prometheus = await startPrometheus(cluster.initDirectory, journal);
+    const prometheus = hasPrometheus ? await startPrometheus(cluster.initDirectory, journal) : null;
     const partner = await startPartner(newPrng());
     const deployment = new Deployment({ cluster, partnerUrl: partner.url, journal });
     await deployment.start();
@@ -62,23 +66,19 @@ but not the timing of the processes. A smoke run replaces only one process and o
 
     journal.note('the last jobs finish');
     await deployment.stopWhenIdle();
-    await audit({ cluster, customers, partner, deployment, period, journal });
     await prometheus?.check();
+    process.off('uncaughtExceptionMonitor', cluster.checkLogs);
     cluster.checkLogs();
-    const waitsMs = Array.from(customers.orders).flatMap(([id, add]) => {
-      const startedMs = partner.firstCallsMs.get(id);
-      return startedMs === undefined ? [] : startedMs - add.startMs;
-    });
+    await audit({ cluster, customers, partner, deployment, period, journal });
     print('requests', customers.requests);
+    print(
+      'revisions',
+      Number((await cluster.range({ key: Buffer.from('app/') })).header?.revision),
+    );
     print('calls of the partner', partner.counts.calls);
     print('failed calls of the partner', partner.counts.failures);
     print('hiccups of a disk', cluster.counts.hiccups);
-    const addsMs = Array.from(customers.orders.values(), (add) => add.endMs - add.startMs);
-    print('add of a job, p50, ms', median(addsMs));
-    print('healthy jobs', waitsMs.length);
-    print('wait of a healthy job, p50, ms', median(waitsMs));
-    print('wait of a healthy job, p99, ms', percentile(waitsMs, 99));
-    print('wait of a healthy job, longest, ms', percentile(waitsMs, 100));
+    printWaits(customers, partner, journal);
     journal.printVerdict();
   },
 });
@@ -117,5 +117,27 @@ async function makeHiccups(cluster, prng, signal) {
     await sleep(1_000);
     if (!prng.chance(1 / sized(HICCUP_EVERY_SECONDS))) continue;
     await cluster.hiccup(prng.below(3), HICCUP_MS.min + prng.below(HICCUP_MS.max - HICCUP_MS.min));
+  }
+}
+
+/**
+ * An order's wait lasts from the call of `add` to its first step, which calls the partner.
+ * @param {Customers} customers @param {import('./day/partner.js').Partner} partner
+ * @param {Journal} journal
+ */
+function printWaits({ orders }, { firstCallsMs }, journal) {
+  // An order without a call is a fault of the audit.
+  const jobs = Array.from(orders, ([id, { startMs, endMs }]) => {
+    return { id, startMs, addMs: endMs - startMs, waitMs: (firstCallsMs.get(id) ?? NaN) - startMs };
+  }).filter(({ waitMs }) => !Number.isNaN(waitMs));
+  const waitsMs = jobs.map(({ waitMs }) => waitMs);
+  print('healthy jobs', jobs.length);
+  print('add of a job, p50, ms', median(jobs.map(({ addMs }) => addMs)));
+  print('wait of a healthy job, p50, ms', median(waitsMs));
+  print('wait of a healthy job, p99, ms', percentile(waitsMs, 99));
+  const toWallMs = Date.now() - Number(process.hrtime.bigint()) / 1e6;
+  for (const job of jobs.sort((a, b) => b.waitMs - a.waitMs).slice(0, LONGEST_WAITS)) {
+    const text = `${job.id} waited ${format(job.waitMs)} ms; its add took ${format(job.addMs)} ms`;
+    journal.note(text, job.startMs + toWallMs);
   }
 }

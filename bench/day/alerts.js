@@ -5,19 +5,21 @@ import { newDirectory } from '../harness/clean-up.js';
 import { foreignServer, startMember, versionOf } from '../harness/clusters.js';
 import { print } from '../harness/figures.js';
 
+/** @import { Journal } from './journal.js' */
+
 /** Prometheus evaluates its rules once a minute, and needs scrapes before that. */
 const SECONDS_MIN = 90;
 
-/**
- * Returns null if Prometheus is not installed.
- * @param {string} initDirectory @param {import('./journal.js').Journal} journal
- */
+/** If it is missing, the verdict says so. @param {Journal} journal */
+export function isPrometheusInstalled(journal) {
+  if (versionOf('prometheus') !== null) return true;
+  journal.note('alerts are not checked, because prometheus is not in the PATH');
+  journal.skip('alerts', 'prometheus is not in the PATH');
+  return false;
+}
+
+/** @param {string} initDirectory @param {Journal} journal */
 export async function startPrometheus(initDirectory, journal) {
-  if (versionOf('prometheus') === null) {
-    journal.note('alerts are not checked, because prometheus is not in the PATH');
-    journal.skip('alerts', 'prometheus is not in the PATH');
-    return null;
-  }
   const directory = newDirectory();
   const address = `127.0.0.1:${(await findFreePorts(1))[0]}`;
   const server = foreignServer('prometheus', {
@@ -42,8 +44,8 @@ export async function startPrometheus(initDirectory, journal) {
 }
 
 /**
- * No alert proves nothing, unless each member was scraped and each rule was evaluated.
- * @param {string} address @param {number} seconds @param {import('./journal.js').Journal} journal
+ * The absence of alerts counts only if each member was scraped and each rule was evaluated.
+ * @param {string} address @param {number} seconds @param {Journal} journal
  */
 async function checkAlerts(address, seconds, journal) {
   /** @param {string} path */
