@@ -35,7 +35,7 @@ class PartnerError extends Error {}
 /** @type {Setup} */
 const { dist, clerkOptions, partnerUrl, periodSeconds } = JSON.parse(process.argv[2] ?? '');
 /** @type {typeof import('../../src/client/index.ts')} */
-const { Clerk } = await import(pathToFileURL(join(dist, 'client/index.js')).href);
+const { Clerk, KvError } = await import(pathToFileURL(join(dist, 'client/index.js')).href);
 /** @type {typeof import('../../src/recipes/index.ts')} */
 const recipes = await import(pathToFileURL(join(dist, 'recipes/index.js')).href);
 
@@ -48,8 +48,13 @@ const nowMs = () => Number(process.hrtime.bigint()) / 1e6;
 const send = (message) => process.send?.(message);
 
 /** @param {unknown} error */
+function textOf(error) {
+  return error instanceof KvError ? `${error.code}: ${error.message}` : inspect(error);
+}
+
+/** @param {unknown} error */
 function onError(error) {
-  if (!(error instanceof PartnerError)) send({ type: 'error', error: inspect(error) });
+  if (!(error instanceof PartnerError)) send({ type: 'error', error: textOf(error) });
 }
 
 /** @param {Omit<import('./partner.js').Call, 'sentMs'>} call @param {AbortSignal | null} signal */
@@ -172,7 +177,7 @@ const answers = new Set();
 process.on('message', (/** @type {Request} */ { number, kind, fields }) => {
   const answer = HANDLERS[kind](fields).then(
     (value) => send({ type: 'answer', number, value }),
-    (error) => send({ type: 'answer', number, error: inspect(error) }),
+    (error) => send({ type: 'answer', number, error: textOf(error) }),
   );
   answers.add(answer);
   void answer.then(() => answers.delete(answer));
