@@ -444,6 +444,7 @@ export interface ErrorResult {
   readonly compactRevision?: number;
 }
 
+/** The leader, as another member knows it. */
 export interface LeaderHint {
   readonly memberId: bigint;
   readonly clientUrls: readonly string[];

@@ -182,7 +182,7 @@ export const ERRORS = {
   CORRUPT: { number: 80, outcome: 'notApplied', retry: 'elsewhere', grpcStatus: DATA_LOSS },
 } as const satisfies Record<string, ErrorRow>;
 
-/** Stable name of a refusal. */
+/** The `code` of a `KvError`. docs/reference/ERRORS.md lists them. */
 export type ErrorCode = keyof typeof ERRORS;
 
 /** The place of a write in its session. */
@@ -202,8 +202,12 @@ export interface CommandPlace {
   readonly phase?: 'commit' | 'preparation' | 'part';
 }
 
-/** A request that was refused or whose outcome is not known; `outcome` says whether it happened. */
+/**
+ * The error of every call: the request was refused, or its outcome is not known.
+ * docs/reference/ERRORS.md lists the codes.
+ */
 export class KvError extends Error {
+  /** A stable name of the cause. */
   readonly code: ErrorCode;
   /** Whether the command happened. */
   readonly outcome: Outcome;
@@ -211,11 +215,13 @@ export class KvError extends Error {
   readonly compactRevision: number | null;
   /** The write's number in its session. Absent if the call ended before it got one. */
   declare readonly seq?: number;
+  /** The session in which `seq` counts. */
   declare readonly sessionId?: number;
   /** Tells a named session's write from a successor's write that got the same number. */
   declare readonly incarnation?: number;
-  /** `resolve` needs these two as well, so keep them with a saved error. */
+  /** The life of the cluster in which `seq` counts. `resolve` needs it, and `phase` too. */
   declare readonly life?: string;
+  /** The part of a call with several requests that has failed. */
   declare readonly phase?: NonNullable<CommandPlace['phase']>;
 
   constructor(
@@ -242,6 +248,10 @@ export class KvError extends Error {
     Object.assign(this, place);
   }
 
+  /**
+   * `name`, `message`, `code`, `outcome`, and the write's place in its session. You can save that,
+   * and pass it to `resolve` after a restart.
+   */
   toJSON(): Record<string, unknown> {
     return errorFields(this);
   }

@@ -10,6 +10,7 @@ export interface QuotaChange {
   readonly limitBytes: number | null;
 }
 
+/** A limit on the bytes below a prefix, and their present number. */
 export interface Quota {
   readonly prefix: Uint8Array;
   readonly limitBytes: number;

@@ -11,7 +11,10 @@ import type { ByteReader, ByteWriter } from '../lib/index.ts';
 export const LIMIT_NAMES = ['requestsPerSecond', 'watches', 'connections'] as const;
 export type LimitName = (typeof LIMIT_NAMES)[number];
 
-/** Null: no limit. Otherwise 1 … USER_LIMIT_MAX. */
+/**
+ * The limits of a user at each member. Null means no limit.
+ * @interface
+ */
 export type UserLimits = Readonly<Record<LimitName, number | null>>;
 
 /** Omitted limits stay unchanged. */

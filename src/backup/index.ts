@@ -11,6 +11,8 @@
  *   replay.ts     a scratch state that applies entries, without clock and Raft
  *   player.ts     feeds it the log, and compares it with the marks
  *   restore.ts    the state of a time or revision; status.ts and verify.ts: reports
+ *
+ * @module
  */
 import './check-require.ts';
 

@@ -16,6 +16,7 @@ import {
 } from '../io/index.ts';
 import { BackupError } from './error.ts';
 
+/** Options of every function that uses an archive. */
 export interface ArchiveOptions {
   /** A directory, `s3://BUCKET/FOLDER`, or a bucket of your own. */
   readonly archive: string | Bucket;
@@ -27,6 +28,7 @@ export interface ArchiveOptions {
 /** The total is an estimate. */
 export type OnProgress = (work: string, bytes: number, totalBytes: number) => void;
 
+/** Options of `runBackup`. */
 export interface BackupOptions extends ArchiveOptions, Omit<MembersOptions, 'signal'> {
   /** How far back restores reach. Default: 30 days. */
   readonly keepMs?: number | 'forever' | undefined;
@@ -43,6 +45,7 @@ export interface BackupOptions extends ArchiveOptions, Omit<MembersOptions, 'sig
   readonly onStored?: ((point: { revision: number; time: Date }) => void) | undefined;
 }
 
+/** Options of `openBackup` and `verifyBackup`, which replay the archive's log. */
 export interface ReplayOptions extends ArchiveOptions {
   /** A life's id, or its first digits. A restore needs it if the archive has several lives. */
   readonly life?: string | undefined;
@@ -53,9 +56,11 @@ export interface ReplayOptions extends ArchiveOptions {
   readonly onProgress?: OnProgress | undefined;
 }
 
-/** Without `at` and `revision`, it means the newest state. */
+/** Options of `openBackup`. Without `at` and `revision`, it restores the newest state. */
 export interface RestoreOptions extends ReplayOptions {
+  /** The state at this time. */
   readonly at?: Date | undefined;
+  /** The state at this revision. */
   readonly revision?: number | undefined;
 }
 

@@ -26,12 +26,17 @@ export interface BackupState {
   snapshot(): Iterable<Uint8Array>;
   /** The keys of a range, in order. Default: all. */
   keys(range?: KeyRange): Iterable<KeyValue>;
+  /** Deletes the temporary directory. */
   close(): Promise<void>;
 }
 
 /**
  * Rebuilds the state of a time or revision. If a base is damaged, it begins with an older one.
  * @throws BackupError, BucketError; the signal's reason.
+ * @example
+ * const state = await openBackup({ archive: 'archive', at: new Date('2026-05-01T12:00:00Z') });
+ * for (const { key } of state.keys()) console.log(Buffer.from(key).toString());
+ * await state.close();
  */
 export function openBackup(options: RestoreOptions): Promise<BackupState> {
   return openBackupOn(systemBackupIo, options);

@@ -18,8 +18,10 @@ import { fetchMark, SourceMembers } from './source.ts';
 /**
  * Backs a cluster up until the signal aborts. It then stores all writes acknowledged so far, or
  * rejects with NOT_COVERED. Once it has stored anything, it logs failures and retries them.
- * @throws BackupError, BucketError, KvError before that, for wrong settings and missing rights.
- *   The first backup to an archive also fails if it reaches no member.
+ * @throws BackupError, BucketError, KvError before that, for wrong settings and missing rights. The
+ *   first backup to an archive also fails if it reaches no member.
+ * @example
+ * await runBackup({ archive: 's3://backups/prod', endpoints: '10.0.0.1:2379', signal });
  */
 export async function runBackup(options: BackupOptions): Promise<void> {
   checkOptions(options, BACKUP_RULES);

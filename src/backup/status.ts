@@ -8,6 +8,7 @@ interface Moment {
   readonly revision: number;
 }
 
+/** The part of an archive that one life of a cluster has written. A restore begins a new life. */
 export interface LifeStatus {
   readonly life: string;
   /** The spans that can be restored, oldest first. Between them are gaps. */

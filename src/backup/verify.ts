@@ -11,6 +11,7 @@ interface VerifyOptions extends ReplayOptions {
   readonly since?: Date | undefined;
 }
 
+/** The result of `verifyBackup` for one life. */
 export interface Verification {
   readonly life: string;
   /** Bases that were loaded. */
@@ -30,7 +31,8 @@ export interface Verification {
 }
 
 /**
- * Loads each base and replays the log up to the next one, for each life.
+ * Loads each base and replays the log up to the next one, for each life. With the option `since`, a
+ * Date, it verifies only what restores from that time on need.
  * @throws BackupError if it cannot begin or lacks an identity; BucketError; the signal's reason.
  */
 export function verifyBackup(options: VerifyOptions): Promise<Verification[]> {

@@ -4,7 +4,7 @@ import { assert } from '../lib/index.ts';
 import { expected, expectFunction, expectObject } from './arguments.ts';
 import type { Attempt } from './attempt.ts';
 import { type Core, refuse } from './core.ts';
-import { refuseOf } from './option-names.ts';
+import { rejectUnknownOptions } from './option-names.ts';
 import { CALL_NAMES, type CallOptions } from './options.ts';
 import {
   type Condition,
@@ -57,6 +57,7 @@ const UPDATE_NAMES: OptionNames<UpdateOptions<As>> = {
   as: true,
 };
 
+/** The result of `update`. */
 export interface UpdateOutcome<A extends ValueAs = 'text'> {
   readonly revision: number;
   /** The value that was stored; null if the key was deleted. */
@@ -68,19 +69,29 @@ export type Updater<A extends ValueAs> = (
   value: Value<A> | null,
 ) => Input<A> | null | Promise<Input<A> | null>;
 
-/** Reads see one revision and this transaction's own writes. Writes take effect together. */
+/**
+ * The argument of `atomically`. Reads see one revision, and this transaction's own writes. Writes
+ * take effect together at the commit, so they return nothing. Using it after its function has ended
+ * is an error.
+ */
 export interface Transaction<D extends ValueAs = 'text'> {
+  /** The value of a key; null if the key is missing. The commit checks that it is unchanged. */
   get<A extends ValueAs = D>(key: Bytes, options?: Format<A>): Promise<Value<A> | null>;
-  /** The JSON value of a key as a `T`, which is not checked. */
+  /** With `as: 'json'`, the value can have a type `T`, which is not checked. */
   get<T>(key: Bytes, ...options: JsonOptions<D, unknown>): Promise<T | null>;
   /** The keys of a span in order, any number of them. */
   range<A extends ValueAs = D>(
     span: Span,
     options?: Format<A> & { readonly limit?: number },
   ): Promise<{ readonly key: Out<A>; readonly value: Value<A> }[]>;
+  /** Sets a key at the commit, as `clerk.put` does. */
   put<A extends ValueAs = D>(key: Bytes, value: Input<A>, options?: Format<A> & Expiring): void;
+  /** Deletes a key, or all keys of a span, at the commit. */
   delete(span: Span): void;
-  /** As `clerk.increment`. It does not read the key, so it causes no conflict. */
+  /**
+   * As `clerk.increment`. It does not read the key, so it causes no conflict. A transaction cannot
+   * both increment a stored key and append to it.
+   */
   increment(key: Bytes, options?: IncrementFields): void;
   /** As `clerk.append`. It does not read the key, so it causes no conflict. */
   append(key: Bytes, value: Bytes): void;
@@ -93,7 +104,7 @@ export interface Transaction<D extends ValueAs = 'text'> {
     step: Step<Input<A>>,
     options?: Format<A> & { readonly name?: string },
   ): void;
-  /** Adds a condition of `clerk.txn` to the commit. If it fails, that counts as a conflict. */
+  /** Adds a condition of `clerk.txn` to the commit. If it fails, the function runs again. */
   require(condition: Condition<Input<D>>): void;
   /** As `clerk.prefix`. */
   readonly prefix: Uint8Array;
@@ -105,7 +116,7 @@ export async function atomically<T, D extends ValueAs>(
   work: (tx: Transaction<D>) => T | Promise<T>,
   options: AtomicOptions,
 ): Promise<T> {
-  refuseOf('atomically', options, ATOMIC_NAMES);
+  rejectUnknownOptions('atomically', options, ATOMIC_NAMES);
   expectFunction(work, 'atomically');
   const retries = new Retries(core, 'atomically', options);
   const { result } = await retries.untilCommitted(async (attempt) => {
@@ -151,12 +162,12 @@ function transactionOf<D extends ValueAs>(
   };
   const tx: Transaction<D> = {
     async get(key: Bytes, options: Format<ValueAs> = {}) {
-      refuseOf('tx.get', options, { as: true });
+      rejectUnknownOptions('tx.get', options, { as: true });
       const [row] = await open().read(rangeOf(bytesOf(key, 'key'), {}));
       return row === undefined ? null : valueFrom(row, formatOf(view, options));
     },
     async range(span, options = {}) {
-      refuseOf('tx.range', options, { as: true, limit: true });
+      rejectUnknownOptions('tx.range', options, { as: true, limit: true });
       const format = formatOf(view, options);
       const rows = await open().read(rangeOf(span, options));
       return rows.map((row) => ({
@@ -165,7 +176,7 @@ function transactionOf<D extends ValueAs>(
       }));
     },
     put(key, value, options = {}) {
-      refuseOf('tx.put', options, { as: true, ...EXPIRING_NAMES });
+      rejectUnknownOptions('tx.put', options, { as: true, ...EXPIRING_NAMES });
       open().put(putOf(key, value, options, formatOf(view, options)));
       checkRoom('tx.put');
     },
@@ -176,7 +187,7 @@ function transactionOf<D extends ValueAs>(
       checkRoom('tx.delete');
     },
     increment(key, options = {}) {
-      refuseOf('tx.increment', options, INCREMENT_NAMES);
+      rejectUnknownOptions('tx.increment', options, INCREMENT_NAMES);
       open().change(incrementOf(key, options));
       checkRoom('tx.increment');
     },
@@ -185,7 +196,7 @@ function transactionOf<D extends ValueAs>(
       checkRoom('tx.append');
     },
     step(step, options = {}) {
-      refuseOf('tx.step', options, { as: true, name: true });
+      rejectUnknownOptions('tx.step', options, { as: true, name: true });
       const { name = null } = options;
       if (name !== null && typeof name !== 'string') throw expected('name', 'a string', name);
       expectObject(step, 'tx.step');
@@ -213,7 +224,7 @@ export async function update<A extends ValueAs>(
   change: Updater<A>,
   options: UpdateOptions<A>,
 ): Promise<UpdateOutcome<A>> {
-  refuseOf('update', options, UPDATE_NAMES);
+  rejectUnknownOptions('update', options, UPDATE_NAMES);
   expectFunction(change, 'update');
   const read = rangeOf(bytesOf(key, 'key'), {});
   const retries = new Retries(core, 'update', options);

@@ -40,7 +40,7 @@ import { ClerkCore, type ClerkIo, type Core } from './core.ts';
 import type { ClerkEvents } from './events.ts';
 import { CLERK_LIMITS } from './limits.ts';
 import { namespaced } from './namespace.ts';
-import { RISKY, refuseOf, screenOf } from './option-names.ts';
+import { RISKY, rejectUnknownOptions, warnUnknownOptions } from './option-names.ts';
 import {
   CALL_NAMES,
   type CallOptions,
@@ -117,7 +117,7 @@ export function coreOf(clerk: Clerk): Core {
 /**
  * A client of a cluster. Each command runs exactly once. One clerk's commands run in call order,
  * whether awaited or not. The clerk retries a command under the same seq, across leaders, until its
- * outcome is known. If a call rejects, `KvError.outcome` says whether the command ran.
+ * outcome is known. If a call rejects with a `KvError`, its `outcome` says whether the command ran.
  *
  * A read sees every write, by any client, that was acknowledged before the read was called. It may
  * run before or after pending writes, so await the writes that it must see.
@@ -137,9 +137,13 @@ export class Clerk<D extends ValueAs = 'text'> {
 
   /**
    * Connects to a cluster. With a session name, it resolves when the session is open. Otherwise it
-   * resolves at once, and the first write opens an anonymous session.
+   * resolves at once, and the first call opens the connection.
    * @throws KvError INVALID_ARGUMENT for invalid options; LOGIN_REQUIRED if the cluster rejects the
-   *   user or password; DEADLINE_* or CANCELLED_* if the session did not open in time.
+   *   user or password; a deadline or a cancellation if the session did not open in time.
+   * @example
+   * const client = await Clerk.connect({ endpoints: '10.0.0.1:2379,10.0.0.2:2379' });
+   * await client.put('greeting', 'hello');
+   * await client.close();
    */
   static async connect<D extends ValueAs = 'text'>(options: ClerkOptions<D>): Promise<Clerk<D>> {
     const simulated = simulator().connect(options) as Promise<Clerk<D>> | null;
@@ -167,20 +171,28 @@ export class Clerk<D extends ValueAs = 'text'> {
     return this.#core.as as D;
   }
 
-  /** The prefixes of all `within` calls that led to this clerk, joined. */
+  /** The bytes of this clerk's namespace: the prefixes of all `within` calls, joined. */
   get prefix(): Uint8Array {
     return this.#core.prefix.slice();
   }
 
   /**
-   * Resolves when the cluster serves this clerk. Call it at the start to fail early.
+   * Resolves when the cluster serves this clerk. Call it at the start to fail early. It reads one
+   * key, and needs no right to it.
    * @throws KvError LOGIN_REQUIRED; DEADLINE_NOT_APPLIED, which names the connection's problem.
    */
   ready(options: CallOptions = {}): Promise<void> {
     return queries.ready(this.#core, options);
   }
 
-  /** Sets a key. */
+  /**
+   * Sets a key, and resolves when a majority has stored it. Without `ttlMs` or `lease`, the key
+   * becomes permanent, even if it had an expiry.
+   * @throws KvError. If its `outcome` is `unknown`, call `resolve` before you repeat the write.
+   * @example
+   * await clerk.put('login/7', 'ann', { ttlMs: 60_000 });
+   * await clerk.put('user/7', { name: 'Ann' }, { as: 'json' });
+   */
   put<A extends ValueAs = D>(
     key: Bytes,
     value: Input<A>,
@@ -189,7 +201,13 @@ export class Clerk<D extends ValueAs = 'text'> {
     return writes.put(this.#core, { key, value }, options);
   }
 
-  /** Sets a key unless it exists. */
+  /**
+   * Sets a key unless it exists. Otherwise `succeeded` is false, and `current` is the entry.
+   * @throws KvError as `put`.
+   * @example
+   * const { succeeded, current } = await clerk.putIfAbsent('name/ann', 'user/7');
+   * if (!succeeded) console.log(`taken by ${current?.value}`);
+   */
   putIfAbsent<A extends ValueAs = D>(
     key: Bytes,
     value: Input<A>,
@@ -198,7 +216,13 @@ export class Clerk<D extends ValueAs = 'text'> {
     return writes.putIf(this.#core, 'putIfAbsent', { key, expected: null, value }, options);
   }
 
-  /** Sets a key if it holds the bytes of `expected` (null: it is missing). Its lease stays. */
+  /**
+   * Sets a key if it holds `expected`; null expects a missing key. It compares bytes, also those of
+   * JSON. The key keeps its lease, unless you give another.
+   * @throws KvError as `put`.
+   * @example
+   * const { succeeded } = await clerk.compareAndSet('order/7', 'open', 'paid');
+   */
   compareAndSet<A extends ValueAs = D>(
     key: Bytes,
     expected: Input<A> | null,
@@ -208,17 +232,33 @@ export class Clerk<D extends ValueAs = 'text'> {
     return writes.putIf(this.#core, 'compareAndSet', { key, expected, value }, options);
   }
 
-  /** Adds to a counter, which is stored as decimal text. A missing key counts as 0. */
+  /**
+   * Adds to a counter, which is stored as decimal text within ±(2^53 − 1). A missing key counts as
+   * 0. `lease` and `ttlMs` apply only if this call creates the key.
+   * @throws KvError as `put`.
+   * @example
+   * const { value } = await clerk.increment('visits', { by: 2 });
+   */
   increment(key: Bytes, options: writes.IncrementOptions = {}): Promise<writes.IncrementOutcome> {
     return writes.increment(this.#core, key, options);
   }
 
-  /** Gives an existing key a new time to live, and keeps its value. Watches see a put. */
+  /**
+   * Gives an existing key a new time to live, in milliseconds. It replaces the key's lease, and
+   * keeps its value. Watches see a put.
+   * @throws KvError as `put`.
+   */
   touch(key: Bytes, ttlMs: number, options: CallOptions = {}): Promise<writes.TouchOutcome> {
     return writes.touch(this.#core, { key, ttlMs }, options);
   }
 
-  /** Moves the first keys of a span under the prefix `to`. Skips a key whose new name exists. */
+  /**
+   * Renames the first keys of a span, by default one, so that they begin with `to` instead of
+   * `strip`. A key whose new name exists is skipped, and stays.
+   * @throws KvError as `put`.
+   * @example
+   * const { entries } = await clerk.move({ prefix: 'todo/' }, 'doing/', { limit: 10 });
+   */
   move<A extends ValueAs = D>(
     span: Span,
     to: Bytes,
@@ -227,7 +267,13 @@ export class Clerk<D extends ValueAs = 'text'> {
     return writes.move(this.#core, { span, to }, options);
   }
 
-  /** Replaces a value with the result of `change`. Retries as `atomically` does. */
+  /**
+   * Replaces a value with the result of `change`, which gets null for a missing key, and returns
+   * null to delete the key. After a conflict, `change` runs again.
+   * @throws KvError CONFLICT after `retryForMs`; the error of `change`; as `put`.
+   * @example
+   * await clerk.update('title', (title) => (title ?? 'untitled').toUpperCase());
+   */
   update<A extends ValueAs = D>(
     key: Bytes,
     change: Updater<A>,
@@ -237,9 +283,16 @@ export class Clerk<D extends ValueAs = 'text'> {
   }
 
   /**
-   * Runs `work` as one serializable transaction. If a key that it read has changed, `work` runs
-   * again, so it must have no other effects. If it throws, nothing is written.
-   * @throws KvError CONFLICT after `retryForMs`.
+   * Runs `work` as one serializable transaction, and returns its result. If a key that it read has
+   * changed, `work` runs again, so it must have no other effects. If it throws, nothing is written.
+   * See docs/reference/CLERK.md#transactions.
+   * @throws KvError CONFLICT after `retryForMs`; the error of `work`; as `put`.
+   * @example
+   * await clerk.atomically(async (tx) => {
+   *   if (Number(await tx.get('account/ann')) < 10) throw new Error('not enough money');
+   *   tx.increment('account/ann', { by: -10 });
+   *   tx.increment('account/bob', { by: 10 });
+   * });
    */
   atomically<T>(
     work: (tx: Transaction<D>) => T | Promise<T>,
@@ -248,12 +301,20 @@ export class Clerk<D extends ValueAs = 'text'> {
     return atomically(this.#core, work, options);
   }
 
-  /** Adds to the end of a key's value; on a missing key it acts like `put`. */
+  /**
+   * Adds to the end of a key's value, or creates the key. The key keeps its lease.
+   * @throws KvError TOO_LARGE if the value would exceed its limit; as `put`.
+   */
   append(key: Bytes, value: Bytes, options: WriteOptions = {}): Promise<AppendOutcome> {
     return writes.append(this.#core, { key, value }, options);
   }
 
-  /** Deletes a key, or all keys of a span. */
+  /**
+   * Deletes a key, or all keys of a span, in one revision. A missing key is no error.
+   * @throws KvError as `put`.
+   * @example
+   * const { deleted } = await clerk.delete({ prefix: 'cache/' });
+   */
   delete<A extends ValueAs = D>(
     span: Span,
     options: PrevOptions<A> = {},
@@ -261,7 +322,16 @@ export class Clerk<D extends ValueAs = 'text'> {
     return writes.deleteSpan(this.#core, span, options);
   }
 
-  /** Checks conditions and runs one of two lists of steps, all in one revision. */
+  /**
+   * Checks conditions, and runs one of two lists of steps, all in one revision. If a condition
+   * fails, the call still resolves, with `succeeded: false`.
+   * @throws KvError INVALID_ARGUMENT if two steps write the same key; as `put`.
+   * @example
+   * const { succeeded } = await clerk.txn({
+   *   compares: [{ key: 'order/7', value: 'open' }],
+   *   success: [{ put: 'order/7', value: 'paid' }, { increment: 'paid-orders' }],
+   * });
+   */
   txn<A extends ValueAs = D>(
     request: TxnRequest<Input<A>>,
     options: WriteOptions & Format<A> = {},
@@ -279,18 +349,25 @@ export class Clerk<D extends ValueAs = 'text'> {
   }
 
   /**
-   * The value of a key; null when there is none.
-   * @throws KvError INVALID_ARGUMENT when text is wanted and the value is not UTF-8.
+   * The value of a key; null if the key is missing.
+   * @throws KvError INVALID_ARGUMENT if the value is not in the wanted format; COMPACTED or
+   *   FUTURE_REVISION for a `revision` that the store does not have.
+   * @example
+   * const name = await clerk.get('login/7');
+   * const user = await clerk.get<{ name: string }>('user/7', { as: 'json' });
    */
   get<A extends ValueAs = D>(key: Bytes, options?: GetOptions<A>): Promise<Value<A> | null>;
-  /** The JSON value of a key as a `T`, which is not checked. */
+  /** With `as: 'json'`, the value can have a type `T`, which is not checked. */
   get<T>(key: Bytes, ...options: JsonOptions<D, GetOptions<'json'>>): Promise<T | null>;
   async get(key: Bytes, options: GetOptions<ValueAs> = {}): Promise<unknown> {
     const kv = await queries.getOne(this.#core, key, options);
     return kv === null ? null : valueFrom(kv, formatOf(this.#core, options));
   }
 
-  /** The values of any number of keys at one revision, in order; null for a missing key. */
+  /**
+   * The values of any number of keys at one revision, in order; null for a missing key.
+   * @throws KvError as `get`.
+   */
   getMany<A extends ValueAs = D>(
     keys: readonly Bytes[],
     options?: GetOptions<A>,
@@ -308,7 +385,10 @@ export class Clerk<D extends ValueAs = 'text'> {
     return queries.ttl(this.#core, key, options);
   }
 
-  /** A key with its value and revisions; null when there is none. */
+  /**
+   * A key with its value and revisions; null if the key is missing.
+   * @throws KvError as `get`.
+   */
   async getEntry<A extends ValueAs = D>(
     key: Bytes,
     options: GetOptions<A> = {},
@@ -317,7 +397,13 @@ export class Clerk<D extends ValueAs = 'text'> {
     return kv === null ? null : entryOf(kv, formatOf(this.#core, options));
   }
 
-  /** Reads the keys of a span in the order of their bytes. */
+  /**
+   * Reads the keys of a span in one answer. By default it returns all of them, in the order of
+   * their bytes. Use `scan` for a large span.
+   * @throws KvError as `get`.
+   * @example
+   * const { entries, more } = await clerk.range({ prefix: 'user/' }, { limit: 100 });
+   */
   range<A extends ValueAs = D>(
     span: Span,
     options: ReadOptions<A> & RangeOptions = {},
@@ -325,7 +411,13 @@ export class Clerk<D extends ValueAs = 'text'> {
     return queries.range(this.#core, span, options);
   }
 
-  /** Reads any number of keys at one revision, page by page. It may be left with `break`. */
+  /**
+   * Reads any number of keys at one revision, page by page. You may leave the loop with `break`. A
+   * descending scan of a changing store is slower.
+   * @throws KvError COMPACTED if that revision is discarded meanwhile; as `get`.
+   * @example
+   * for await (const { key, value } of clerk.scan({ prefix: 'user/' })) console.log(key, value);
+   */
   scan<A extends ValueAs = D>(
     span: Span,
     options: ScanOptions<A> = {},
@@ -333,36 +425,59 @@ export class Clerk<D extends ValueAs = 'text'> {
     return scan(this.#core, span, options);
   }
 
-  /** Loads a span into a map that stays up to date: see `LiveMap`. */
+  /**
+   * Loads a span into a read-only map, which stays up to date until you close it.
+   * @throws KvError if the first load fails.
+   * @example
+   * const flags = await clerk.follow({ prefix: 'flags/' });
+   * flags.on('change', ({ key, value }) => console.log(key, value));
+   * console.log(flags.get('flags/dark-mode'));
+   */
   follow<A extends ValueAs = D>(span: Span, options: FollowOptions<A> = {}): Promise<LiveMap<A>> {
     return LiveMap.open(this.#core, span, options);
   }
 
-  /** A view in which all keys and lock names have this prefix. Closing it closes this clerk. */
+  /**
+   * A view in which all keys and lock names have this prefix. It shares the connection and the
+   * session, so closing it closes this clerk. `as` becomes its default format.
+   * @example
+   * const users = clerk.within<{ name: string }>('user/', { as: 'json' });
+   * await users.put('7', { name: 'Ann' });
+   */
   within<A extends ValueAs = D>(prefix: Bytes, options?: Format<A>): Clerk<A>;
-  /** A view whose values are JSON of type `T`, which is not checked. */
+  /** With `as: 'json'`, all values of the view can have a type `T`, which is not checked. */
   within<T>(prefix: Bytes, ...options: JsonOptions<D, unknown>): Clerk<Json<T>>;
   within(prefix: Bytes, options: Format<ValueAs> = {}): unknown {
-    refuseOf('within', options, { as: true });
+    rejectUnknownOptions('within', options, { as: true });
     const as = formatOf(this.#core, options);
     return new Clerk(namespaced(this.#core, bytesOf(prefix, 'prefix'), as));
   }
 
-  /** Listens to changes of the connection and of the leader. */
+  /**
+   * Listens to changes of the connection and of the leader.
+   * @throws KvError INVALID_ARGUMENT for an unknown event.
+   */
   on<E extends keyof ClerkEvents>(event: E, listener: (event: ClerkEvents[E]) => void): this {
     this.#core.events.on(event, listener);
     return this;
   }
 
+  /** Removes a listener that `on` has added. */
   off<E extends keyof ClerkEvents>(event: E, listener: (event: ClerkEvents[E]) => void): this {
     this.#core.events.off(event, listener);
     return this;
   }
 
   /**
-   * Looks up the outcome of a write in this or another session, by its error or its seq. If this
-   * clerk gave the write up, it waits until the outcome is certain.
+   * Looks up the outcome of a write in this or another session, by its error or its seq. Prefer the
+   * error, because a seq alone can be ambiguous. If this clerk gave the write up, the call waits
+   * until the outcome is certain. See docs/reference/CLERK.md#sessions.
    * @throws KvError SESSION_LOST_UNKNOWN if the session no longer knows.
+   * @example
+   * await clerk.increment('payments').catch(async (error) => {
+   *   if (!(error instanceof KvError) || error.outcome !== 'unknown') throw error;
+   *   console.log((await clerk.resolve(error)).state);
+   * });
    */
   resolve(
     write: number | WriteError,
@@ -372,12 +487,16 @@ export class Clerk<D extends ValueAs = 'text'> {
   }
 
   /**
-   * Watches a span from now on, or from a revision; see `Watch`. Resolves once the start revision
-   * is known. The watch sees every change that is acknowledged after that.
-   * @throws KvError as a read.
+   * Watches a span from now on, or from a revision. It resolves once the start revision is known,
+   * and sees every change that is acknowledged after that.
+   * @throws KvError as `get`.
+   * @example
+   * for await (const { events } of await clerk.watch({ prefix: 'order/' })) {
+   *   for (const event of events) console.log(event.type === 'put' ? event.entry.key : event.key);
+   * }
    */
   async watch<A extends ValueAs = D>(span: Span, options: WatchOptions<A> = {}): Promise<Watch<A>> {
-    screenOf('watch', options, WATCH_NAMES, RISKY.bound);
+    warnUnknownOptions('watch', options, WATCH_NAMES, RISKY.bound);
     return await openWatch(this.#core, span, options);
   }
 
@@ -386,20 +505,32 @@ export class Clerk<D extends ValueAs = 'text'> {
     return this.#leases;
   }
 
-  /** Makes a lease and keeps it alive while this clerk lives: see `Lease`. */
+  /**
+   * Grants a lease, and keeps it alive until you revoke it or close the clerk.
+   * @throws KvError as `leases.grant`.
+   * @example
+   * const lease = await clerk.lease({ ttlMs: 10_000 });
+   * await clerk.put('online/web-1', '', { lease: lease.id });
+   */
   lease(options: GrantOptions): Promise<Lease> {
     return holdLease(this.#core, this.#leases, options);
   }
 
   /**
-   * Waits for a lock, and holds it until `release` or its loss; see `Lock`. Waiters,
-   * including etcd's clients, are served in order. As in etcd, lock `a` also waits for holders of
-   * `a/b`.
-   * @throws KvError LEASE_LOST if `options.lease` ends; CANCELLED_* if the signal aborts;
-   *   DEADLINE_NOT_APPLIED after `waitMs`.
+   * Waits for a lock, and holds it until `release` or its loss. Waiters are served in order. A lock
+   * is not re-entrant. See docs/reference/CLERK.md#locks-and-elections.
+   * @throws KvError LEASE_LOST if `options.lease` ends; CANCELLED_NOT_APPLIED or CANCELLED_UNKNOWN
+   *   if the signal aborts; DEADLINE_NOT_APPLIED after `waitMs`.
+   * @example
+   * const lock = await clerk.lock('report', { waitMs: 30_000 });
+   * try {
+   *   await clerk.txn({ compares: [lock.condition], success: [{ put: 'total', value: '7' }] });
+   * } finally {
+   *   await lock.release();
+   * }
    */
   async lock(name: string, options: LockOptions = {}): Promise<Lock> {
-    screenOf('lock', options, LOCK_NAMES, RISKY.expiry);
+    warnUnknownOptions('lock', options, LOCK_NAMES, RISKY.expiry);
     return await acquireLock(holderOf(this), name, options);
   }
 
@@ -408,44 +539,58 @@ export class Clerk<D extends ValueAs = 'text'> {
     name: string,
     options: Omit<LockOptions, 'waitMs'> & CallOptions = {},
   ): Promise<Lock | null> {
-    refuseOf('tryLock', options, { ...TRY_LOCK_NAMES, ...CALL_NAMES });
+    rejectUnknownOptions('tryLock', options, { ...TRY_LOCK_NAMES, ...CALL_NAMES });
     return await takeLock(holderOf(this), name, options);
   }
 
   /**
-   * Campaigns in an election until this clerk leads: see `Leadership`. It proclaims `value`.
+   * Campaigns in an election until this clerk leads. Observers then see `value`.
    * @throws KvError as `lock`.
+   * @example
+   * const leadership = await clerk.elect('scheduler', 'web-1');
+   * leadership.signal.addEventListener('abort', () => console.log('no longer the leader'));
    */
   async elect(name: string, value: Bytes, options: ElectOptions = {}): Promise<Leadership> {
-    screenOf('elect', options, ENTER_NAMES, RISKY.expiry);
+    warnUnknownOptions('elect', options, ENTER_NAMES, RISKY.expiry);
     return await campaign(holderOf(this), { name, value }, options);
   }
 
-  /** Yields an election's leader and its value, now and on each change. Stop with `break`. */
+  /**
+   * Yields the entry of an election's leader, now and after each change. It yields nothing while
+   * there is no leader. Stop with `break`.
+   */
   observe<A extends ValueAs = 'text'>(
     name: string,
     options: ObserveOptions<A> = {},
   ): AsyncGenerator<Entry<A>, void, undefined> {
-    screenOf('observe', options, OBSERVE_NAMES);
+    warnUnknownOptions('observe', options, OBSERVE_NAMES);
     return observeLeaders(holderOf(this), name, options);
   }
 
-  /** The status of the member at `endpoint`, or of the connected one. */
+  /**
+   * The status of the member at `endpoint`, or of the connected one. Behind a load balancer, any
+   * member may answer.
+   */
   async status(endpoint: string | null = null, options: CallOptions = {}): Promise<MemberStatus> {
-    screenOf('status', options, CALL_NAMES);
+    warnUnknownOptions('status', options, CALL_NAMES);
     const parsed = endpoint === null ? null : this.#core.endpointOf(endpoint);
     return await this.#core.status(parsed, options);
   }
 
   /**
-   * Rejects pending calls, withdraws those that wait for a lock, and releases all sockets and
-   * timers. Ends an anonymous session if that is possible at once. A named session stays for the
-   * next clerk, and a held lock until its lease ends. Safe to call twice.
+   * Rejects pending calls, ends the loops over `watch` and `observe` without an error, and frees
+   * all sockets and timers. It withdraws the clerk's waiters from their locks, which takes up to
+   * two seconds. Safe to call twice.
+   *
+   * It releases no held lock or lease, because the work may still run. Release them first, or they
+   * last until they expire. An anonymous session ends if that is possible at once, and a named one
+   * stays for the next clerk.
    */
   close(): Promise<void> {
     return this.#core.close();
   }
 
+  /** Calls `close`, for `await using`. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
   }
@@ -459,8 +604,8 @@ export async function createClerk<D extends ValueAs = 'text'>(
   options: ClerkOptions<D>,
   io: ClerkIo,
 ): Promise<Clerk<D>> {
-  screenOf('Clerk.connect', options, CONNECT_NAMES, RISKY.namespace);
-  screenOf('Clerk.connect, tls', options.tls ?? {}, TLS_NAMES);
+  warnUnknownOptions('Clerk.connect', options, CONNECT_NAMES, RISKY.namespace);
+  warnUnknownOptions('Clerk.connect, tls', options.tls ?? {}, TLS_NAMES);
   const checked = checkOptions(options);
   const { signal } = options;
   const core = new ClerkCore(checked, io);

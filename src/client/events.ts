@@ -18,7 +18,10 @@ export interface ClerkEvents {
   readonly connect: MemberEvent;
   /** That connection has ended. `error` is null if nothing went wrong. */
   readonly disconnect: MemberEvent & { readonly error: KvError | null };
-  /** The clerk has reached a new leader itself, not through a follower. */
+  /**
+   * The clerk has reached a new leader itself, not through a follower. An idle clerk finds a new
+   * leader with its next write.
+   */
   readonly leader: MemberEvent;
 }
 

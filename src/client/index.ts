@@ -16,6 +16,8 @@
  * order, until its outcome is known. If the caller stops waiting (deadline, signal), the error says
  * whether the command may have run. A `skip` then takes its seq. After that, the command either has
  * run or never will, and later commands proceed.
+ *
+ * @module
  */
 export {
   type ErrorCode,

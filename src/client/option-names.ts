@@ -6,7 +6,7 @@ import { expectFormat } from './text.ts';
 /* Checks for unknown options. Each function's names stand beside its options' type, or its call. */
 
 /** @throws KvError INVALID_ARGUMENT for an unknown option or format. */
-export function refuseOf(what: string, given: object, known: object): void {
+export function rejectUnknownOptions(what: string, given: object, known: object): void {
   expectObject(given, `${what}, options`);
   refuseUnknown(`${what}: `, given, known);
   expectSignal(Reflect.get(given, 'signal'));
@@ -55,7 +55,12 @@ export const RISKY = {
  * Only warns about harmless unknown options, so that programs for the released build keep working.
  * @throws KvError INVALID_ARGUMENT for one that looks like a guard, a bound or an expiry.
  */
-export function screenOf(what: string, given: unknown, known: object, risky?: RegExp): void {
+export function warnUnknownOptions(
+  what: string,
+  given: unknown,
+  known: object,
+  risky?: RegExp,
+): void {
   if (given === null) expectObject(given, `${what}, options`);
   const said = screenOptions(what, given, known, { meanings: MEANINGS, risky });
   if (said !== null) throw new KvError('INVALID_ARGUMENT', said);

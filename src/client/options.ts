@@ -16,9 +16,7 @@ export interface ClerkOptions<D extends ValueAs = 'text'> {
    * several, or several separated by commas (etcd: --endpoints).
    */
   readonly endpoints: string | readonly string[];
-  /**
-   * The kind of cluster at the endpoints: see docs/reference/CLERK-ON-ETCD.md. Default: `quorate`.
-   */
+  /** `etcd` for an etcd cluster: see docs/reference/CLERK-ON-ETCD.md. Default: `quorate`. */
   readonly store?: 'quorate' | 'etcd';
   /** TLS settings for `https` endpoints. If set, endpoints without a scheme also use TLS. */
   readonly tls?: ClerkTls;
@@ -34,8 +32,9 @@ export interface ClerkOptions<D extends ValueAs = 'text'> {
    */
   readonly session?: string;
   /**
-   * Idle timeout of the session, in milliseconds of log time. The server clamps it.
-   * Default: 24 hours for a named session, 5 minutes for an anonymous one.
+   * How long the session may be idle, in milliseconds. A clerk that keeps a lease alive is not
+   * idle. The cluster clamps it. Default: 24 hours for a named session, 5 minutes for an anonymous
+   * one.
    */
   readonly sessionTtlMs?: number;
   /** Refuse a write whose `seq` was used with other keys. Default: false, which only warns. */
@@ -45,8 +44,8 @@ export interface ClerkOptions<D extends ValueAs = 'text'> {
   /** Timeout of calls that set none, in milliseconds. Default: 5000. */
   readonly requestTimeoutMs?: number;
   /**
-   * Follow leader hints to members outside `endpoints`. Set it to false if the members' advertised
-   * addresses are unreachable from here. Default: true.
+   * Use members that `endpoints` leaves out. Set it to false if the members' advertised addresses
+   * are unreachable from here. Default: true.
    */
   readonly discover?: boolean;
   /** The format of calls that name none. Default: `text`. */
@@ -72,7 +71,10 @@ export const CONNECT_NAMES: OptionNames<ClerkOptions> = {
 
 /** Options of every call. */
 export interface CallOptions {
-  /** Cancels the request, unless its answer has already arrived. */
+  /**
+   * Cancels the call, unless its answer has already arrived. If your own function is running, the
+   * call first waits for it to return. One signal serves any number of calls.
+   */
   readonly signal?: AbortSignal;
   /** Milliseconds for the whole call. Default: the clerk's `requestTimeoutMs` for each request. */
   readonly timeoutMs?: number;

@@ -5,7 +5,7 @@ import { expected, flagOf } from './arguments.ts';
 import { Leases } from './coordination/lease.ts';
 import type { Core } from './core.ts';
 import { CLERK_LIMITS } from './limits.ts';
-import { RISKY, refuseOf, screenOf } from './option-names.ts';
+import { RISKY, rejectUnknownOptions, warnUnknownOptions } from './option-names.ts';
 import { CALL_NAMES, type CallOptions } from './options.ts';
 import { RANGE_NAMES, type RangeOptions, rangeOf, type Span } from './request.ts';
 import { expectType, type RangeOutcome, rangeOutcomeOf } from './result.ts';
@@ -44,7 +44,7 @@ export async function getOne(
   key: Bytes,
   options: GetOptions<ValueAs>,
 ): Promise<KeyValue | null> {
-  screenOf('get', options, GET_NAMES, RISKY.revision);
+  warnUnknownOptions('get', options, GET_NAMES, RISKY.revision);
   const { revision } = options;
   const serializable = flagOf(options.serializable, 'serializable');
   const range = rangeOf(bytesOf(key, 'key'), revision === undefined ? {} : { revision });
@@ -58,7 +58,7 @@ export async function getMany<A extends ValueAs>(
   keys: readonly Bytes[],
   options: GetOptions<A>,
 ): Promise<(Value<A> | null)[]> {
-  refuseOf('getMany', options, GET_NAMES);
+  rejectUnknownOptions('getMany', options, GET_NAMES);
   if (!Array.isArray(keys)) throw expected('getMany', 'an array of keys', keys);
   const ranges = Array.from(keys, (key) => rangeOf(bytesOf(key, 'key'), options));
   const values: (Value<A> | null)[] = [];
@@ -109,7 +109,7 @@ async function readTogether(
 
 /** See `clerk.ttl`. */
 export async function ttl(core: Core, key: Bytes, options: CallOptions): Promise<number | null> {
-  refuseOf('ttl', options, CALL_NAMES);
+  rejectUnknownOptions('ttl', options, CALL_NAMES);
   const query = rangeOf(bytesOf(key, 'key'), { keysOnly: true });
   let ended: bigint | null = null;
   const rest = sharedTimeLimit(options, core.clock);
@@ -128,7 +128,7 @@ export async function ttl(core: Core, key: Bytes, options: CallOptions): Promise
 
 /** See `clerk.ready`. A read of a key needs a login and a majority, also on etcd. */
 export async function ready(core: Core, options: CallOptions): Promise<void> {
-  refuseOf('ready', options, CALL_NAMES);
+  rejectUnknownOptions('ready', options, CALL_NAMES);
   const query = rangeOf('ready', { countOnly: true });
   try {
     await core.ask('ready', { serializable: false, query }, options);
@@ -144,7 +144,7 @@ export async function range<A extends ValueAs>(
   span: Span,
   options: ReadOptions<A> & RangeOptions,
 ): Promise<RangeOutcome<A>> {
-  screenOf('range', options, { ...READ_NAMES, ...RANGE_NAMES }, RISKY.bound);
+  warnUnknownOptions('range', options, { ...READ_NAMES, ...RANGE_NAMES }, RISKY.bound);
   const query = {
     serializable: flagOf(options.serializable, 'serializable'),
     query: rangeOf(span, options),

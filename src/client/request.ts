@@ -22,7 +22,7 @@ import type { OptionNames } from '../io/index.ts';
 import { compareBytes, equalBytes, isBytes } from '../lib/index.ts';
 import { expected, expectObject, flagOf } from './arguments.ts';
 import { noteUse } from './condition-uses.ts';
-import { RISKY, refuseUnknown, screenOf } from './option-names.ts';
+import { RISKY, refuseUnknown, warnUnknownOptions } from './option-names.ts';
 import { type Bytes, briefBytesOf, bytesOf, type ValueAs, valueBytes } from './text.ts';
 
 /**
@@ -50,12 +50,15 @@ export interface RangeOptions {
   readonly countOnly?: boolean;
   /** Sort field, applied before the limit. Ties are ordered by key bytes. Default: key. */
   readonly sortBy?: RangeOrder['target'];
-  /** Default: false. */
+  /** Reverses the order. Default: false. */
   readonly descending?: boolean;
   /** Only keys last changed in this revision or later. All four filters apply before the limit. */
   readonly minModRevision?: number;
+  /** Only keys last changed in this revision or earlier. */
   readonly maxModRevision?: number;
+  /** Only keys created in this revision or later. */
   readonly minCreateRevision?: number;
+  /** Only keys created in this revision or earlier. */
   readonly maxCreateRevision?: number;
 }
 
@@ -73,8 +76,12 @@ export const RANGE_NAMES: OptionNames<RangeOptions> = {
 };
 
 /**
- * A condition that compares every key of a span with the operand. A missing single key has all
- * numbers 0, and fails any `value` condition. So `{ key: 'k', version: 0 }` tests for absence.
+ * A condition that compares every key of a span with the operand. It may have several operands, and
+ * `is` defaults to `equal`. A missing single key has all numbers 0, and fails any value condition.
+ * So `{ key: 'k', version: 0 }` tests for absence.
+ *
+ * `unchangedSince` holds if no key of the span was put or deleted after that revision, and it is
+ * not compacted. No condition counts keys: use `tx.range` in `atomically` for that.
  */
 export type Condition<V = Bytes> = {
   readonly key: Span;
@@ -93,13 +100,19 @@ export type Condition<V = Bytes> = {
 
 /** Attaches a key to a lease. */
 export interface OnLease {
-  /** The key is deleted when this lease ends. By default, the key loses any lease that it had. */
+  /**
+   * The key is deleted when this lease ends. By default, `put` removes the key's lease, and other
+   * writes keep it. A write never renews a lease.
+   */
   readonly lease?: bigint;
 }
 
 /** A key's expiry. Set `lease` or `ttlMs`, but not both. */
 export interface Expiring extends OnLease {
-  /** The key lives this many milliseconds from the call (at least 2,000), and up to 3 % longer. */
+  /**
+   * The key lives this many milliseconds from the call (at least 2,000), and up to 3 % longer. Keys
+   * with close deadlines share a lease, so do not revoke it.
+   */
   readonly ttlMs?: number;
 }
 
@@ -118,13 +131,13 @@ export interface MoveFields {
   readonly limit?: number;
   /** The prefix to replace. Default: the span's `prefix`, its `from`, or the single key. */
   readonly strip?: Bytes;
-  /** The lease of the moved keys. Default: each keeps its own. */
+  /** The moved keys are deleted when this lease ends. Default: each keeps its own. */
   readonly lease?: bigint;
 }
 
 export const MOVE_NAMES: OptionNames<MoveFields> = { limit: true, strip: true, lease: true };
 
-/** One step of a transaction. */
+/** One step of a transaction, with the options of the clerk's method of that name. */
 export type Step<V = Bytes> =
   | ({ readonly put: Bytes; readonly value: V; readonly prevKv?: boolean } & Expiring)
   | { readonly append: Bytes; readonly value: Bytes }
@@ -160,7 +173,7 @@ const CONDITION_NAMES = {
 export function keyRangeOf(span: Span): KeyRange {
   if (typeof span === 'string' || isBytes(span)) return singleKey(bytesOf(span, 'key'));
   if (typeof span === 'object' && span !== null) {
-    screenOf('span', span, { prefix: true, from: true, to: true }, RISKY.span);
+    warnUnknownOptions('span', span, { prefix: true, from: true, to: true }, RISKY.span);
     const to = span.to === undefined ? null : bytesOf(span.to, 'to');
     if ('prefix' in span) {
       const all = prefixRange(bytesOf(span.prefix, 'prefix'));
@@ -311,7 +324,7 @@ export function txnOf(request: TxnRequest<unknown>, as: ValueAs): Txn {
     const said = `txn: expected { compares, success, failure }, got ${request}`;
     throw new KvError('INVALID_ARGUMENT', said);
   }
-  screenOf('txn, request', request, TXN_NAMES, RISKY.write);
+  warnUnknownOptions('txn, request', request, TXN_NAMES, RISKY.write);
   return {
     type: 'txn',
     compares: listOf(request.compares, 'compares').flatMap((each) => comparesOf(each, as)),
@@ -348,11 +361,11 @@ const STEPS: {
   ) => Extract<TxnOperation, { type: Type }>;
 } = {
   put(step, as) {
-    screenOf('txn, put', step, PUT_STEP_NAMES, RISKY.step);
+    warnUnknownOptions('txn, put', step, PUT_STEP_NAMES, RISKY.step);
     return putOf(step.put, step.value, step, as);
   },
   append(step) {
-    screenOf('txn, append', step, { append: true, value: true }, RISKY.step);
+    warnUnknownOptions('txn, append', step, { append: true, value: true }, RISKY.step);
     return {
       type: 'append',
       key: bytesOf(step.append, 'key'),
@@ -360,15 +373,15 @@ const STEPS: {
     };
   },
   delete(step) {
-    screenOf('txn, delete', step, { delete: true, prevKv: true }, RISKY.step);
+    warnUnknownOptions('txn, delete', step, { delete: true, prevKv: true }, RISKY.step);
     return deleteOf(step.delete, flagOf(step.prevKv, 'prevKv'));
   },
   range(step) {
-    screenOf('txn, range', step, RANGE_STEP_NAMES, RISKY.rangeStep);
+    warnUnknownOptions('txn, range', step, RANGE_STEP_NAMES, RISKY.rangeStep);
     return rangeOf(step.range, step);
   },
   txn(step, as) {
-    screenOf('txn, txn', step, { txn: true }, RISKY.step);
+    warnUnknownOptions('txn, txn', step, { txn: true }, RISKY.step);
     return txnOf(step.txn, as);
   },
   increment(step) {
@@ -391,7 +404,7 @@ export function stepOf(step: Step<unknown>, as: ValueAs): TxnOperation {
 
 /** One compare for each operand, so that none is dropped. */
 export function comparesOf(condition: Condition<unknown>, as: ValueAs): Compare[] {
-  screenOf('txn, condition', condition, CONDITION_NAMES, RISKY.condition);
+  warnUnknownOptions('txn, condition', condition, CONDITION_NAMES, RISKY.condition);
   noteUse(condition);
   const range = briefRangeOf(condition.key);
   const relation = condition.is ?? 'equal';

@@ -27,12 +27,12 @@ export interface Entry<A extends ValueAs = 'text'> {
 
 export interface Repeatable {
   /**
-   * Present if the given `seq` had run before, so this is its first answer. It is not enumerable,
-   * so that both answers still compare as equal.
+   * Present if the given `seq` had run before, so this is its first answer. It is not enumerable.
    */
   readonly repeated?: true;
 }
 
+/** The result of `put`. */
 export interface PutOutcome<A extends ValueAs = 'text'> extends Repeatable {
   /** The command's number in its session. Use it for `resolve`, or to repeat the command. */
   readonly seq: number;
@@ -42,6 +42,7 @@ export interface PutOutcome<A extends ValueAs = 'text'> extends Repeatable {
   readonly prev: Entry<A> | null;
 }
 
+/** The result of `append`. */
 export interface AppendOutcome extends Repeatable {
   readonly seq: number;
   readonly revision: number;
@@ -49,6 +50,7 @@ export interface AppendOutcome extends Repeatable {
   readonly valueBytes: number;
 }
 
+/** The result of `delete`. */
 export interface DeleteOutcome<A extends ValueAs = 'text'> extends Repeatable {
   readonly seq: number;
   /** The store's revision afterwards; unchanged when nothing was deleted. */
@@ -59,10 +61,11 @@ export interface DeleteOutcome<A extends ValueAs = 'text'> extends Repeatable {
   readonly prev: readonly Entry<A>[];
 }
 
+/** The result of `range`. */
 export interface RangeOutcome<A extends ValueAs = 'text'> {
   /** The store's current revision, also for a read in the past. */
   readonly revision: number;
-  /** In the order of the keys' bytes. */
+  /** In the order of the keys' bytes, unless you give `sortBy` or `descending`. */
   readonly entries: readonly Entry<A>[];
   /** Keys were left out because of the limit. */
   readonly more: boolean;
@@ -96,12 +99,14 @@ export type CommandOutcome<A extends ValueAs = 'text'> =
   | StepOutcome<A>
   | Exclude<Extract<Answer, { type: Operation['type'] }>, TxnOperationResult | { type: 'skip' }>;
 
+/** The result of `compact`. */
 export interface CompactOutcome extends Repeatable {
   readonly seq: number;
   /** The store's current revision. */
   readonly revision: number;
 }
 
+/** The result of `txn`. */
 export interface TxnOutcome<A extends ValueAs = 'text'> extends Repeatable {
   readonly seq: number;
   readonly revision: number;
@@ -112,7 +117,8 @@ export interface TxnOutcome<A extends ValueAs = 'text'> extends Repeatable {
 
 /**
  * The outcome of a command.
- * - `executed`: it ran once, with this result.
+ * - `executed`: it ran once, with this result. That of an `increment` is in
+ *   `result.results[0].value`.
  * - `refused`: it ran, failed with this error, and changed nothing.
  * - `skipped`: it will never run, because a skip used up its seq.
  * - `notExecuted`: it has not run yet, but an attempt in flight still may.

@@ -2,7 +2,7 @@ import { KvError, keyAfter, type Range, type RangeResult } from '../api/index.ts
 import type { OptionNames } from '../io/index.ts';
 import type { Core } from './core.ts';
 import { CLERK_LIMITS } from './limits.ts';
-import { refuseOf } from './option-names.ts';
+import { rejectUnknownOptions } from './option-names.ts';
 import { CALL_NAMES, type CallOptions } from './options.ts';
 import { type RangeOptions, rangeOf, type Span } from './request.ts';
 import { type Entry, entryOf, expectType } from './result.ts';
@@ -29,7 +29,7 @@ export async function* scan<A extends ValueAs>(
   span: Span,
   options: ScanOptions<A>,
 ): AsyncGenerator<Entry<A>, void, undefined> {
-  refuseOf('scan', options, SCAN_NAMES);
+  rejectUnknownOptions('scan', options, SCAN_NAMES);
   const as = formatOf(core, options);
   for await (const { kvs } of pagesOf(core, 'scan', rangeOf(span, options), options)) {
     for (const kv of kvs) yield entryOf(kv, as);

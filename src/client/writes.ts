@@ -9,7 +9,7 @@ import {
 import type { OptionNames } from '../io/index.ts';
 import { expected, flagOf } from './arguments.ts';
 import type { Core } from './core.ts';
-import { RISKY, refuseOf, screenOf } from './option-names.ts';
+import { RISKY, rejectUnknownOptions, warnUnknownOptions } from './option-names.ts';
 import { CALL_NAMES, type CallOptions } from './options.ts';
 import {
   deleteOf,
@@ -58,9 +58,9 @@ import {
 /** Options of every write. */
 export interface WriteOptions extends CallOptions {
   /**
-   * The command's number in a named session, for scripts that count by themselves. The next number
-   * is executed. An executed one gets its first answer again. A larger one is refused with
-   * OUT_OF_ORDER, which names the next one.
+   * Repeats a write safely after a restart: its number in a named session. The next number is
+   * executed, and an executed one gets its first answer again. A larger one is refused with
+   * OUT_OF_ORDER. It excludes `ttlMs`. Default: the next number.
    */
   readonly seq?: number;
 }
@@ -76,6 +76,7 @@ export interface PrevOptions<A extends ValueAs> extends WriteOptions, Format<A> 
 const PREV_NAMES: OptionNames<PrevOptions<As>> = { ...WRITE_NAMES, as: true, prevKv: true };
 const PUT_NAMES = { ...PREV_NAMES, ...EXPIRING_NAMES };
 
+/** The result of `touch`. */
 export interface TouchOutcome {
   readonly seq: number;
   readonly revision: number;
@@ -83,8 +84,10 @@ export interface TouchOutcome {
   readonly succeeded: boolean;
 }
 
+/** Options of `clerk.increment`. `lease` and `ttlMs` apply only to a new counter. */
 export interface IncrementOptions extends WriteOptions, IncrementFields {}
 
+/** The result of `increment`. */
 export interface IncrementOutcome extends Repeatable {
   readonly seq: number;
   readonly revision: number;
@@ -92,8 +95,10 @@ export interface IncrementOutcome extends Repeatable {
   readonly value: number;
 }
 
+/** Options of `clerk.move`. */
 export interface MoveOptions<A extends ValueAs> extends WriteOptions, Format<A>, MoveFields {}
 
+/** The result of `move`. */
 export interface MoveOutcome<A extends ValueAs = 'text'> extends Repeatable {
   readonly seq: number;
   readonly revision: number;
@@ -106,6 +111,7 @@ export interface SetOptions<A extends ValueAs> extends WriteOptions, Format<A>, 
 
 const SET_NAMES: OptionNames<SetOptions<As>> = { ...WRITE_NAMES, ...EXPIRING_NAMES, as: true };
 
+/** The result of `putIfAbsent` and `compareAndSet`. */
 export interface SetOutcome<A extends ValueAs = 'text'> extends Repeatable {
   readonly seq: number;
   readonly revision: number;
@@ -125,7 +131,7 @@ export async function put<A extends ValueAs>(
   if (typeof options === 'number' || typeof options === 'string') {
     throw expected('put, options', 'an object such as { ttlMs: 5000 }', options);
   }
-  screenOf('put', options, PUT_NAMES, RISKY.write);
+  warnUnknownOptions('put', options, PUT_NAMES, RISKY.write);
   const put = putOf(key, value, options, formatOf(core, options));
   const written = await core.write('put', put, options);
   const { revision, prevKv } = expectType(written.answer, 'put', wanted('put', options));
@@ -139,7 +145,7 @@ export async function append(
   { key, value }: { readonly key: Bytes; readonly value: Bytes },
   options: WriteOptions,
 ): Promise<AppendOutcome> {
-  screenOf('append', options, WRITE_NAMES, RISKY.write);
+  warnUnknownOptions('append', options, WRITE_NAMES, RISKY.write);
   const operation = { key: bytesOf(key, 'key'), value: bytesOf(value, 'value') };
   const written = await core.write('append', { type: 'append', ...operation }, options);
   const result = expectType(written.answer, 'append', wanted('append', options));
@@ -156,7 +162,7 @@ export async function deleteSpan<A extends ValueAs>(
   span: Span,
   options: PrevOptions<A>,
 ): Promise<DeleteOutcome<A>> {
-  screenOf('delete', options, PREV_NAMES, RISKY.write);
+  warnUnknownOptions('delete', options, PREV_NAMES, RISKY.write);
   const operation = deleteOf(span, flagOf(options.prevKv, 'prevKv'));
   const written = await core.write('delete', operation, options);
   const { revision, deleted, prevKvs } = expectType(
@@ -176,7 +182,7 @@ export async function txn<A extends ValueAs>(
   request: TxnRequest<unknown>,
   options: WriteOptions & Format<A>,
 ): Promise<TxnOutcome<A>> {
-  screenOf('txn', options, { ...WRITE_NAMES, as: true }, RISKY.write);
+  warnUnknownOptions('txn', options, { ...WRITE_NAMES, as: true }, RISKY.write);
   const txn = txnOf(request, formatOf(core, options));
   const written = await core.write('txn', txn, options);
   const result = expectType(written.answer, 'txn', wanted('txn', options));
@@ -194,7 +200,7 @@ export async function compact(
   revision: number,
   options: WriteOptions,
 ): Promise<CompactOutcome> {
-  screenOf('compact', options, WRITE_NAMES, RISKY.compact);
+  warnUnknownOptions('compact', options, WRITE_NAMES, RISKY.compact);
   integer(revision, 'revision', 1);
   const written = await core.write('compact', { type: 'compact', revision }, options);
   const result = expectType(written.answer, 'compact', wanted('compact', options));
@@ -207,7 +213,7 @@ export async function touch(
   { key, ttlMs }: { readonly key: Bytes; readonly ttlMs: number },
   options: CallOptions,
 ): Promise<TouchOutcome> {
-  refuseOf('touch', options, CALL_NAMES);
+  rejectUnknownOptions('touch', options, CALL_NAMES);
   const expiring = { ttlMs: integer(ttlMs, 'ttlMs', 1) };
   const put = putOf(key, '', expiring, 'text');
   const exists: Compare = {
@@ -232,7 +238,7 @@ export async function increment(
   key: Bytes,
   options: IncrementOptions,
 ): Promise<IncrementOutcome> {
-  refuseOf('increment', options, { ...WRITE_NAMES, ...INCREMENT_NAMES });
+  rejectUnknownOptions('increment', options, { ...WRITE_NAMES, ...INCREMENT_NAMES });
   const step = incrementOf(key, options);
   const { written, result } = await writeStep(core, step, options);
   const { revision, value } = expectType(result, 'increment', wanted('increment', options));
@@ -245,7 +251,7 @@ export async function move<A extends ValueAs>(
   { span, to }: { readonly span: Span; readonly to: Bytes },
   options: MoveOptions<A>,
 ): Promise<MoveOutcome<A>> {
-  refuseOf('move', options, { ...WRITE_NAMES, ...MOVE_NAMES, as: true });
+  rejectUnknownOptions('move', options, { ...WRITE_NAMES, ...MOVE_NAMES, as: true });
   const { written, result } = await writeStep(core, moveOf(span, to, options), options);
   const { revision, kvs } = expectType(result, 'move', wanted('move', options));
   const entries = afterWrite('move', written, () =>
@@ -272,7 +278,7 @@ export async function putIf<A extends ValueAs>(
   given: { readonly key: Bytes; readonly expected: unknown; readonly value: unknown },
   options: SetOptions<A>,
 ): Promise<SetOutcome<A>> {
-  refuseOf(what, options, SET_NAMES);
+  rejectUnknownOptions(what, options, SET_NAMES);
   const as = formatOf(core, options);
   const operand: Compare['operand'] =
     given.expected === null

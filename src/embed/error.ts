@@ -2,7 +2,7 @@ import { inspect } from 'node:util';
 import { isNativeError } from 'node:util/types';
 import { errorFields, recognizeCopies, withoutLogin } from '../lib/index.ts';
 
-/** Why a call failed; docs/reference/EMBEDDING.md has the table. */
+/** Why a call failed; docs/reference/EMBEDDING.md#errors has the table. */
 export type ReplicaErrorCode =
   | 'INVALID_ARGUMENT'
   | 'INVALID_COMMAND'
@@ -31,6 +31,7 @@ export class ReplicaError extends Error {
     this.outcome = options.outcome ?? 'notApplied';
   }
 
+  /** The error with its `code` and `outcome` as a plain object, for `JSON.stringify`. */
   toJSON(): Record<string, unknown> {
     return errorFields(this);
   }

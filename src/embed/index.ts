@@ -21,6 +21,8 @@
  *   values.ts      commands, answers and states as bytes
  *   named-log.ts   puts names in place of ids into log lines
  *   check-machine.ts     a test for machines; surroundings.ts: their clocks; difference.ts
+ *
+ * @module
  */
 export * from '../replica/index.ts';
 export { ConfigError, MemberRemovedError } from '../server/shared.ts';

@@ -18,6 +18,16 @@ const usedMachines = new WeakSet<Machine>();
  * with an empty directory first waits for the others, so start a new cluster's members together.
  * One that joins also waits for its vote.
  * @throws ConfigError, MemberRemovedError, WalError, the signal's reason, or a system error.
+ * @example
+ * let count = 0;
+ * const machine = {
+ *   apply: (by: number) => (count += by),
+ *   save: () => count,
+ *   restore: (saved: number) => void (count = saved),
+ * };
+ * const replica = await startReplica({ dataDir: 'data', members: { a: '127.0.0.1:0' }, machine });
+ * console.log(await replica.execute(2), await replica.read(() => count));
+ * await replica.close();
  */
 export async function startReplica<M extends Machine>(
   given: StartReplicaOptions<M>,

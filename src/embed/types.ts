@@ -41,13 +41,21 @@ export interface CheckMachineOptions {
   readonly onApplyError?: OnApplyError;
 }
 
-/** How to start one member. */
+/**
+ * How to start one member. Numbers and booleans may be text, and null stands for an absent option.
+ * A wrong or unknown option is a `ConfigError`.
+ */
 export interface StartReplicaOptions<M extends Machine = Machine> {
-  /** This member's own directory; created if it is missing. `memory` keeps nothing on disk. */
+  /**
+   * This member's own directory, which is created if it is missing. A relative path starts at the
+   * working directory, and a leading `~` warns. With `{ memory: true }`, each restart is like a
+   * lost directory.
+   */
   readonly dataDir: string | { readonly memory: true };
   /**
    * `HOST:PORT` by name: of all founders, or of this member and some running ones if it joins.
-   * After the first change of members, a start with data only takes addresses from it.
+   * After the first change of members, a start with data only takes addresses from it. A cluster
+   * has 1, or 3 to 9 founders. A sole member may use port 0.
    */
   readonly members: Readonly<Record<string, string>>;
   /** A new object in its initial state. */
@@ -57,13 +65,17 @@ export interface StartReplicaOptions<M extends Machine = Machine> {
    * `true`, refuses the command with `INVALID_COMMAND`. It must be synchronous.
    */
   validate?(command: Parameters<M['apply']>[0]): boolean;
-  /** Default `stop`. Give all members the same value. */
+  /**
+   * The effect of a throw in `apply`. Give all members the same value. See
+   * docs/reference/EMBEDDING.md#refused-commands. Default `stop`.
+   */
   readonly onApplyError?: OnApplyError;
   /** This member's name in `members`. A sole member needs none. */
   readonly name?: string;
   /**
    * How many of `members` must be empty to begin a cluster. Choose `all`: with the default
    * `majority`, members that start without their data begin a second one while the rest is down.
+   * `never` begins none.
    */
   readonly founding?: 'majority' | 'all' | 'never';
   /** With an empty directory, ask the running `members` to add this one. Never found a cluster. */
@@ -72,11 +84,17 @@ export interface StartReplicaOptions<M extends Machine = Machine> {
   readonly replace?: string | undefined;
   /** `HOST:PORT` to listen on. Default: this member's address in `members`. */
   readonly listen?: string;
-  /** Default: none, so any process that reaches the port can take part. */
+  /**
+   * Default: none, so any process that reaches the port can read and change the state and the
+   * members.
+   */
   readonly tls?: ReplicaTls;
   /** Time without a leader before an election, 50 to 50,000. Default 500. */
   readonly electionTimeoutMs?: number;
-  /** Log entries to keep. The state is saved after a quarter of them. Default 10,000. */
+  /**
+   * Log entries to keep. The state is saved after a quarter of them, or after 8 MiB of commands.
+   * Default 10,000.
+   */
   readonly snapshotCount?: number;
   /** Default: warnings and errors go to standard error. */
   readonly log?: Log;
@@ -86,8 +104,9 @@ export interface StartReplicaOptions<M extends Machine = Machine> {
 
 /** Bounds of one call. */
 export interface ReplicaCallOptions {
-  /** Default 30,000. */
+  /** Milliseconds for the whole call. Default 30,000. */
   readonly timeoutMs?: number;
+  /** Cancels the call. A command that was sent may still run. */
   readonly signal?: AbortSignal;
 }
 
@@ -115,20 +134,23 @@ export interface ReplicaMember {
 /** A running member. Every member takes commands and reads. */
 export interface RunningReplica<M extends Machine = Machine> {
   /**
-   * Replicates a command and returns the machine's answer. The commands of one member run in the
-   * order of the calls, once each, also if the leader dies.
-   * @throws ReplicaError
+   * Replicates a command. It returns the machine's answer when a majority has synced the command,
+   * and this member has applied it. The commands of one member run in the order of the calls, once
+   * each, also if the leader dies.
+   * @throws ReplicaError; see docs/reference/EMBEDDING.md#errors.
    */
   execute(
     command: Parameters<M['apply']>[0],
     options?: ReplicaCallOptions,
   ): Promise<ReturnType<M['apply']>>;
   /**
-   * Calls `query` when the machine has every command that any member answered before this call.
-   * `query` must not change the state.
-   * @throws ReplicaError, or the error of `query`
+   * Returns `query(machine)`, once the machine has every command that any member answered before
+   * this call. It writes nothing to the log. `query` must not change the state. Its result is not
+   * copied, so copy objects that later commands change.
+   * @throws ReplicaError, or the error of `query`.
    */
   read<T>(query: (machine: M) => T, options?: ReplicaCallOptions): Promise<T>;
+  /** Name, leader, term and connections, as this member sees them. */
   status(): RunningReplicaStatus;
   /** The members as this one knows them, sorted by name. After a `read`, the list is current. */
   members(): ReplicaMember[];
@@ -143,7 +165,12 @@ export interface RunningReplica<M extends Machine = Machine> {
    * After a failure and any saving of the state, it waits at most 15 seconds for that.
    */
   readonly stopped: Promise<Error | null>;
-  /** Lets pending calls finish, hands leadership over, and saves the state. Safe to call twice. */
+  /**
+   * Gives pending calls four election timeouts, hands leadership over, saves the state and stops.
+   * Safe to call twice.
+   * @throws The error that prevents the saving.
+   */
   close(): Promise<void>;
+  /** Calls `close`, for `await using`. */
   [Symbol.asyncDispose](): Promise<void>;
 }

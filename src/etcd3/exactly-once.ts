@@ -14,6 +14,9 @@ import { Slots } from './slots.ts';
  * compaction, lease grant and revoke. This includes its namespaces, locks and leases. Resolves with
  * the same client.
  * @throws ExactlyOnceError if no member answers in time, or the server does not support sessions.
+ * @example
+ * const etcd = await withExactlyOnce(new Etcd3({ hosts: '10.0.0.1:2379' }), { session: 'orders' });
+ * await etcd.put('order/17').value('paid'); // once, however often it had to be sent
  */
 export async function withExactlyOnce(etcd: Etcd3, options: ExactlyOnceOptions): Promise<Etcd3> {
   const checked = checkedOptions(options);

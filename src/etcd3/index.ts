@@ -13,6 +13,8 @@
  *   numbers.ts        the seqs of one session; slots.ts limits how many are in use
  *   scoped-call.ts    one etcd3 call with metadata, and the results of its attempts
  *   renew-token.ts    the login of a client with the option `auth`
+ *
+ * @module
  */
 export { withExactlyOnce } from './exactly-once.ts';
 export { ExactlyOnceError } from './exactly-once-error.ts';

@@ -1,5 +1,6 @@
 import { problemOf, type Rule, type Rules, STRING, screenOptions } from '../io/index.ts';
 
+/** Options of `withExactlyOnce`. Numbers may be text. An unknown option causes a warning. */
 export interface ExactlyOnceOptions {
   /** Name of the session. The last client to open it fences all earlier ones. */
   readonly session: string;

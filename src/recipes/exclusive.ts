@@ -34,9 +34,12 @@ export interface WhileLeaderOptions extends HoldOptions {
 }
 
 /**
- * Waits for `clerk.lock(name)`, runs `work` one time and releases the lock.
- * @throws the work's error; KvError LEASE_LOST if the work failed after the lock was lost; the
+ * Waits for the same lock as `clerk.lock(name)`, runs `work` one time, releases the lock, and
+ * returns the work's result.
+ * @throws The work's error; KvError LEASE_LOST if the work failed after the lock was lost; the
  *   reason of an aborted signal; KvError DEADLINE_NOT_APPLIED after `waitMs`.
+ * @example
+ * await withLock(clerk, 'stock', ({ atomically }) => atomically((tx) => tx.increment('orders')));
  */
 export async function withLock<T, D extends ValueAs = 'text'>(
   clerk: Clerk<D>,
@@ -90,10 +93,18 @@ export async function holdOnce<T, D extends ValueAs>(
 }
 
 /**
- * Runs `work` whenever this process leads the election `name`. If the leadership is lost, it aborts
- * the work's signal, waits for the work to end and campaigns again. It resigns and resolves when
- * `options.signal` is aborted, or when the work returns while it still leads.
- * @throws the error of work that failed while it led; KvError if the clerk is closed or refused.
+ * Runs `work` whenever this process leads the election `name`, which it shares with `clerk.elect`.
+ * If the leadership is lost, it aborts the work's signal, awaits the work, discards its error, and
+ * campaigns again. It resigns and resolves when `options.signal` is aborted, or when the work
+ * returns while it still leads.
+ * @throws The error of work that failed while it led; KvError if the clerk is closed or refused.
+ * @example
+ * await whileLeader(clerk, 'sweeper', async ({ signal, atomically }) => {
+ *   while (!signal.aborted) {
+ *     await atomically((tx) => tx.delete({ prefix: 'trash/' }));
+ *     await new Promise((resolve) => setTimeout(resolve, 1_000));
+ *   }
+ * }, { signal });
  */
 export async function whileLeader<D extends ValueAs = 'text'>(
   clerk: Clerk<D>,

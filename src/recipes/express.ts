@@ -29,8 +29,14 @@ const what = 'expressOnce';
 /**
  * Gives requests with the same `Idempotency-Key` header the same response. Put it after
  * authentication and the body parser. With a handler, the result ends the route. Without one, it is
- * middleware, and later handlers get their transaction from `onceOf(request)`.
+ * middleware, and later handlers get their transaction from `onceOf(request)`. See
+ * docs/reference/RECIPES.md#expressonce-and-fastifyonce.
  * @throws KvError INVALID_ARGUMENT
+ * @example
+ * const placeOrder = expressOnce(clerk, { scope: () => 'shop' }, (request, { tx }) => {
+ *   tx.put('order', request.body, { as: 'json' });
+ *   return Response.json({ placed: true });
+ * });
  */
 export function expressOnce<
   R extends HttpRequest = HttpRequest & Express.Request,

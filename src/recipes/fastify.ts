@@ -53,7 +53,8 @@ const what = 'fastifyOnce';
 /**
  * Gives requests with the same `Idempotency-Key` header the same response. With a handler, the
  * result is the route's handler. Without one, it is two hooks that go after authentication, and
- * handlers get their transaction from `onceOf(request)`.
+ * handlers get their transaction from `onceOf(request)`. Fastify applies no response schema to a
+ * `Response`.
  * @throws KvError INVALID_ARGUMENT
  */
 export function fastifyOnce<R extends HttpRequest = HttpRequest, D extends ValueAs = 'text'>(

@@ -36,8 +36,14 @@ const CONTENT: Rule = {
 
 /**
  * Opens a file on a local file system for the holder of a lock. After that, no write with a smaller
- * token succeeds. The result needs no closing.
+ * token succeeds. The result needs no closing. Network file systems break the fence, because they
+ * cache directories; Linux's NFS and SMB cause a warning.
  * @throws KvError LEASE_LOST if the file was opened with a larger token; file system errors.
+ * @example
+ * await withLock(clerk, 'report', async ({ fencingToken }) => {
+ *   const file = await fencedFile('report.txt', fencingToken);
+ *   await file.write('total: 7');
+ * });
  */
 export async function fencedFile(path: string, fencingToken: number): Promise<FencedFile> {
   check('fencedFile: path', path, PATH);

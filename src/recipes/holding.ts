@@ -35,11 +35,17 @@ export { withoutTimeout };
 /** Errors can be each other's cause. */
 const CAUSES_MAX = 5;
 
-/** Options of every recipe that holds a key on a lease. */
+/**
+ * Options of every recipe that holds a key on a lease. These recipes wait without a deadline, also
+ * while the cluster is unreachable.
+ */
 export interface HoldOptions {
-  /** Another process takes over if this one is silent for so long. From 2,000; default 10,000. */
+  /**
+   * Another process takes over if this one is silent for so long. Work may take longer, unless it
+   * blocks the event loop. From 2,000; default 10,000.
+   */
   readonly leaseTtlMs?: number;
-  /** Ends the waiting, and stops running work. */
+  /** Ends the wait, and stops running work. See docs/reference/RECIPES.md#stops. */
   readonly signal?: AbortSignal;
   /**
    * After a stop, running work has so long to end and commit. Then its key is given up, and the
@@ -64,11 +70,15 @@ export interface HolderOptions extends HoldOptions {
   /** The dashboard shows this name while the caller waits or holds. Default: `HOST:PID`. */
   readonly holder?: string;
   /**
-   * Rejects with DEADLINE_NOT_APPLIED if it is still busy so long after it was found busy; 0 tries
-   * once. The code of that error's `cause` is CONFLICT, or UNREACHABLE. Default: no limit.
+   * Limits the wait, as for `clerk.lock`; 0 tries once. The call then rejects with
+   * DEADLINE_NOT_APPLIED, whose `cause.code` is CONFLICT for a busy lock, and UNREACHABLE for a
+   * silent cluster. Default: no limit.
    */
   readonly waitMs?: number;
-  /** Called if the work returns after a loss. Its error rejects the call. Default: a warning. */
+  /**
+   * Called if the work returns after its key was lost. The call still returns the result, unless
+   * `onLost` throws. Default: a process warning.
+   */
   readonly onLost?: (error: KvError) => unknown;
 }
 
@@ -92,13 +102,16 @@ interface Fenced {
 export interface Held<D extends ValueAs = 'text'> extends Fenced {
   /** For the `compares` of `clerk.txn`: true while this process is the holder. */
   readonly condition: Condition;
-  /** Like `clerk.atomically`, but commits only while this process is the holder. */
+  /**
+   * Like `clerk.atomically`, but it commits only while this process is the holder.
+   * @throws KvError LEASE_LOST otherwise, or CANCELLED_UNKNOWN if the commit was in flight.
+   */
   readonly atomically: <T>(body: (tx: Transaction<D>) => T | Promise<T>) => Promise<T>;
 }
 
 /** The argument of work whose writes are stored exactly once. */
 export interface Run<D extends ValueAs = 'text'> extends Fenced {
-  /** Commits together with the record that the work is done. */
+  /** Takes up to 127 writes, and commits together with the record that the work is done. */
   readonly tx: Transaction<D>;
   /** Counts this caller's runs of the work from 1. A conflict or a lost lease causes another. */
   readonly run: number;

@@ -29,17 +29,26 @@ type UserId = string | number | bigint | null | undefined;
 
 /** Options of `expressOnce` and `fastifyOnce`. */
 export interface HttpOnceOptions<R> {
-  /** Returns the id of the authenticated caller, so that no caller gets another one's response. */
+  /**
+   * Returns the id of the authenticated caller as a string or an integer, so that no caller gets
+   * another one's response. A missing id fails the request, also as text such as
+   * `'user:undefined'`. `() => ''` shares all keys.
+   */
   readonly scope: (request: R) => UserId | Promise<UserId>;
   /** Refuse a request without the header. If false, each such request runs. Default: true. */
   readonly required?: boolean;
-  /** Returns text that stands for the request's content. Default: the parsed body. */
+  /**
+   * Returns text that stands for the request's content. Uploads need it. Method and URL always
+   * count. Default: the parsed body.
+   */
   readonly fingerprint?: (request: R) => string | Promise<string>;
   /** The response is kept at least so long. From 2,000; default 24 hours. */
   readonly keepMs?: number;
   /** A retry can run after this process is silent for so long. From 2,000; default 10,000. */
   readonly leaseTtlMs?: number;
-  /** A handler that takes longer loses the key and commits nothing. Default: 60,000. */
+  /**
+   * A slower handler loses the key and commits nothing, and its client gets 503. Default: 60,000.
+   */
   readonly timeoutMs?: number;
   /** Gets the cause of each 500 or 503 that the middleware sends. Default: a process warning. */
   readonly onError?: (error: unknown, request: R) => void;

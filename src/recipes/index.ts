@@ -16,6 +16,8 @@
  * A process may work while it holds a key on a lease. It can pause for longer than the lease lives,
  * so each of its transactions also checks that key (holding.ts). The client's `LeasedKey` holds and
  * removes the key. runner.ts limits the time and the repetitions of a run.
+ *
+ * @module
  */
 export { type WhileLeaderOptions, whileLeader, withLock } from './exclusive.ts';
 export { type ExpressOnce, expressOnce } from './express.ts';

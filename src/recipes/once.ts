@@ -29,20 +29,36 @@ import { Attempts, runInTime } from './runner.ts';
 
 /** Options of `once`. */
 export interface OnceOptions extends HoldOptions {
-  /** The answer is kept at least so long. From 2,000; default 24 hours. */
+  /**
+   * The answer is kept at least so long. From 2,000; default 24 hours. After that, the key counts
+   * as new.
+   */
   readonly keepMs?: number;
   /** The work's input as text. A call with the same key and another fingerprint is refused. */
   readonly fingerprint?: string;
-  /** A slower run stores nothing, and the call rejects with a TimeoutError. Default: no limit. */
+  /**
+   * A slower run stores nothing, and the call rejects with a TimeoutError. The run's signal aborts,
+   * and nobody waits for it. Default: no limit.
+   */
   readonly timeoutMs?: number;
 }
 
 /**
- * Gives every caller of a key the same answer, as JSON returns it. One caller runs `work` and the
- * others wait. Writes to `tx` commit with the answer, exactly once. The function itself can run
- * again after a crash, a pause or a conflict, so external effects must be idempotent.
- * @throws the work's error, and stores nothing; KvError INVALID_ARGUMENT for another fingerprint;
- *   KvError LEASE_LOST after five interrupted attempts; the reason of an aborted signal.
+ * Gives every caller of a key the same answer, as JSON returns it, so a `Date` becomes a string
+ * also for the first caller. One caller runs `work`, and the others wait. Writes to `tx` commit
+ * with the answer, exactly once. The function itself can run again after a crash, a pause or a
+ * conflict, so external effects must be idempotent.
+ *
+ * If the work throws, nothing is stored, and the next caller runs it. To store a refusal, return
+ * it.
+ * @throws The work's error; KvError INVALID_ARGUMENT for another fingerprint; KvError LEASE_LOST
+ *   after five interrupted attempts. After an abort: the signal's reason, unless the work commits,
+ *   or CANCELLED_UNKNOWN if the commit is in doubt.
+ * @example
+ * const answer = await once(clerk, 'signup/ann', ({ tx }) => {
+ *   tx.increment('users');
+ *   return 'welcome';
+ * });
  */
 export async function once<T, D extends ValueAs = 'text'>(
   clerk: Clerk<D>,

@@ -22,11 +22,14 @@ import {
 
 /* rate-limiter-flexible is optional. It is loaded on first use, and no type here refers to it. */
 
-/** Options of a store in rate-limiter-flexible, under its names. Durations are seconds. */
+/**
+ * Options of a store in rate-limiter-flexible, with the names and meanings that they have there.
+ * Durations are seconds.
+ */
 export interface RateLimiterOptions {
-  /** Points that a key may consume in one window. */
+  /** Whole points that a key may consume in one window. */
   readonly points: number;
-  /** Length of a window; 0 means that it never ends. */
+  /** Length of a window in seconds; 0 means that it never ends. */
   readonly duration: number;
   /** Limiters with the same prefix share their counts. Default: `rlflx`. */
   readonly keyPrefix?: string;
@@ -36,7 +39,10 @@ export interface RateLimiterOptions {
   readonly execEvenlyMinDelayMs?: number;
   readonly inMemoryBlockOnConsumed?: number;
   readonly inMemoryBlockDuration?: number;
-  /** Answers if the cluster does not. */
+  /**
+   * Answers if the cluster is unreachable for `requestTimeoutMs`. Without it, the call rejects with
+   * a KvError.
+   */
   readonly insuranceLimiter?: Pick<RateLimiter, 'consume'>;
 }
 
@@ -50,6 +56,7 @@ interface Counts {
 
 /** An instance of the library's `RateLimiterRes`. */
 export interface RateLimiterResult extends Counts {
+  /** The four properties as a plain object. */
   toJSON(): Counts;
 }
 
@@ -69,12 +76,19 @@ export interface RateLimiter {
   execEvenly: boolean;
   /** Rejects with a `RateLimiterResult` above the limit, and with an `Error` if the store fails. */
   consume: Count;
+  /** Adds points, and does not reject above the limit. */
   penalty: Count;
+  /** Gives points back. */
   reward: Count;
+  /** The key's current window; null if it has none. */
   get(key: Key): Promise<RateLimiterResult | null>;
+  /** Starts a new window of so many seconds, with these points consumed. */
   set(key: Key, points: number, seconds: number): Promise<RateLimiterResult>;
+  /** Refuses the key for so many seconds. */
   block(key: Key, seconds: number): Promise<RateLimiterResult>;
+  /** Forgets the key's window. False if it had none. */
   delete(key: Key): Promise<boolean>;
+  /** Lifts the blocks that this process keeps in memory. */
   deleteInMemoryBlockedAll(): void;
 }
 
@@ -109,6 +123,9 @@ const RULES: Rules<RateLimiterOptions> = {
 /**
  * Makes a limiter of rate-limiter-flexible that counts in the cluster.
  * @throws KvError INVALID_ARGUMENT for wrong options, or if the library is not installed.
+ * @example
+ * const limiter = rateLimiter(clerk, { points: 10, duration: 60 });
+ * await limiter.consume('user-7');
  */
 export function rateLimiter<D extends ValueAs = 'text'>(
   given: Clerk<D>,

@@ -18,11 +18,15 @@ export interface ScheduleOptions extends HoldOptions {
   readonly timezone?: string;
   /** If several runs are overdue: make only the `latest` (default), or `all` in order. */
   readonly catchUp?: 'latest' | 'all';
-  /** A slower run fails with a TimeoutError, and the schedule goes on. Default: no limit. */
+  /**
+   * A slower run fails with a TimeoutError, and commits nothing. Its signal aborts, and the
+   * schedule goes on without it. Default: no limit.
+   */
   readonly timeoutMs?: number;
   /**
-   * Gets the error of a failed run. The run is repeated only after an error of the store or a
-   * conflict. A lost lease only warns. Default: a process warning.
+   * Gets the error of a failed run. If it throws, the call rejects, and the run stays due. It also
+   * gets each error after which a run is repeated; a throw then only warns. A lost leadership
+   * causes a process warning instead, unless it ends the run for good. Default: a process warning.
    */
   readonly onError?: (error: unknown, dueAt: Date) => unknown;
 }
@@ -77,7 +81,13 @@ const RULES: Rules<ScheduleOptions> = {
 /**
  * Runs `work` at the times of a cron pattern, in one of the processes that schedule `name`. Writes
  * to `tx` commit once for a due time. Resolves when the signal is aborted or no due time is left.
+ * If the work throws its own error, its writes are discarded, and the schedule continues. See
+ * docs/reference/RECIPES.md#schedule.
  * @throws KvError if the clerk is closed or refused; an error that `onError` throws.
+ * @example
+ * await schedule(clerk, 'report', '0 3 * * *', ({ tx, dueAt }) => {
+ *   tx.put(`report/${dueAt.toISOString()}`, 'done');
+ * }, { timezone: 'Europe/Berlin', signal });
  */
 export async function schedule<D extends ValueAs = 'text'>(
   clerk: Clerk<D>,

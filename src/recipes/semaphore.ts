@@ -6,15 +6,23 @@ import { type Held, HOLDER_RULES, type HolderOptions } from './holding.ts';
 
 /** Options of `semaphore`. */
 export interface SemaphoreOptions extends HolderOptions {
-  /** Callers that may work at the same time; from 1. */
+  /**
+   * Callers that may work at the same time; from 1. If callers give different numbers, as during a
+   * deployment, each waits until fewer than its own are ahead of it.
+   */
   readonly permits: number;
 }
 
 const PERMITS = integer(1);
 
 /**
- * Waits for a permit in order of arrival, runs `work` one time and returns the permit.
- * @throws as `withLock`.
+ * Waits for a permit in order of arrival, runs `work` one time, and frees the permit. Several
+ * fencing tokens are valid at the same time, so a resource must not refuse the smaller ones.
+ * @throws As `withLock`.
+ * @example
+ * await semaphore(clerk, 'api', ({ signal }) => fetch('https://partner.example/', { signal }), {
+ *   permits: 5,
+ * });
  */
 export async function semaphore<T, D extends ValueAs = 'text'>(
   clerk: Clerk<D>,

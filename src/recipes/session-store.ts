@@ -18,8 +18,9 @@ type Callback<T> = (error: unknown, result?: T) => void;
 const LIBRARY = withMethod('Store', 'the default export of express-session');
 
 /**
- * Makes a store for express-session. The caller passes that package, because a store must extend
- * its class.
+ * Makes a store for express-session, with `get`, `set`, `touch`, `destroy`, `all`, `length` and
+ * `clear`. Pass that package as `library`, because a store must extend its class. See
+ * docs/reference/RECIPES.md#sessionstore.
  * @throws KvError INVALID_ARGUMENT
  */
 export function sessionStore<S extends object, D extends ValueAs = 'text'>(

@@ -24,6 +24,7 @@ export function batchBytes(commandBytes: number, count: number): number {
   return 32 + commandBytes + 8 * count;
 }
 
+/** The bytes of a log entry that holds these commands. */
 export function encodeBatch(batch: Batch): Uint8Array {
   const commandBytes = batch.commands.reduce((sum, command) => sum + command.length, 0);
   const writer = new ByteWriter(batchBytes(commandBytes, batch.commands.length));

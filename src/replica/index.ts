@@ -21,6 +21,8 @@
  *   saved-machine.ts      a StateMachine of three functions; state-file.ts: its file
  *
  * It is generic over `StateMachine`, so you can replicate your own.
+ *
+ * @module
  */
 
 export { applyEntry } from './apply.ts';

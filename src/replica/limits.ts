@@ -32,6 +32,7 @@ export interface ReplicaLimits {
   readonly flushStalledMs: number;
 }
 
+/** The defaults of `ReplicaLimits`. */
 export const REPLICA_LIMITS: ReplicaLimits = {
   entryBytesMax: 64 * 1024,
   entryCommandsMax: 512,
@@ -70,6 +71,7 @@ export interface CompactionLimits {
   readonly unflushedBytesMax: number;
 }
 
+/** The defaults of `CompactionLimits`. */
 export const COMPACTION_LIMITS: CompactionLimits = {
   bytesMax: 64 * 1024 * 1024,
   entriesMax: 100_000,
@@ -98,6 +100,7 @@ export interface SnapshotLimits {
   readonly spoolBytesMax: number;
 }
 
+/** The defaults of `SnapshotLimits`. */
 export const SNAPSHOT_LIMITS: SnapshotLimits = {
   transfersMax: 2,
   windowBytesMax: 4 * 1024 * 1024,

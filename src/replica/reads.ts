@@ -6,6 +6,7 @@ import type { ReadOutcome, Refusal } from './outcome.ts';
 /** Receives a read's outcome, exactly once. */
 export type ReadDone = (outcome: ReadOutcome) => void;
 
+/** Gives the read indexes of a replica's pending reads. */
 export type ReadIndexes = Pick<PendingReads, 'readIndexOf'>;
 
 /** Reads that one round confirms together. */

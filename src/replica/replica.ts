@@ -126,6 +126,7 @@ export class Replica {
     });
   }
 
+  /** The current term. */
   get term(): number {
     return this.#raft.term;
   }
@@ -135,6 +136,7 @@ export class Replica {
     return this.#raft.isConfirmed;
   }
 
+  /** The role and the log positions at this moment. */
   status(): ReplicaStatus {
     return statusOf(this.#raft, this.#keeper, {
       applied: this.#applied,

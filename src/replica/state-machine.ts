@@ -93,6 +93,7 @@ export interface SnapshotReader {
   next(): Uint8Array | 'later' | null;
   /** Returns a piece that is no longer needed, so that its memory can be reused. */
   recycle(piece: Uint8Array): void;
+  /** Frees the snapshot, also before its end. */
   close(): void;
 }
 

@@ -4,6 +4,8 @@
  *
  * This file is the public `quorate/server`, and gains an export only when the docs describe it.
  * The command and the simulator enter by internal.ts, and `embed` by shared.ts.
+ *
+ * @module
  */
 
 import './base/check-require.ts';

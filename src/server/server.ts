@@ -62,12 +62,16 @@ import { segmentBytesOf } from './upkeep/disk-space.ts';
 export interface Server {
   readonly memberId: bigint;
   readonly clusterId: bigint;
-  /** Where clients really are served, `http://host:port` (the picked ports). */
+  /** The addresses at which clients are served, as `http://host:port`, with the ports in use. */
   readonly clientUrls: readonly string[];
-  /** Where peers really are served. */
+  /** The addresses at which other members are served. */
   readonly peerUrls: readonly string[];
+  /** The member's role, term, leader and log positions, as it sees them. */
   status(): MemberStatus;
-  /** Connects a new clerk to this member. It is closed with the member. */
+  /**
+   * Connects a new clerk to `clientUrls`. Give it `auth` and `tls` if they need them. The clerk is
+   * closed with the member.
+   */
   readonly clerk: ConnectClerk;
   /**
    * Resolves when a leader is known for the first time. It never rejects, and stays pending if the
@@ -89,9 +93,12 @@ export interface Server {
   /**
    * Closes the clerks from `clerk`, which reject their pending calls. Then hands leadership over,
    * finishes the calls of other clients, and closes everything. New calls are served meanwhile, or
-   * refused so that clients go elsewhere. Takes a few seconds at most. Safe to call twice.
+   * refused so that clients go elsewhere. Takes a few seconds at most. Safe to call twice. Await
+   * the calls of your own clerks first, because a write that a closed clerk had sent has an unknown
+   * outcome.
    */
   close(): Promise<void>;
+  /** Calls `close`, for `await using`. */
   [Symbol.asyncDispose](): Promise<void>;
 }
 
@@ -106,6 +113,11 @@ export interface LaunchedServer {
  * waits for the others, so start the members together. A member with a damaged directory waits too.
  * @throws ConfigError, WalError, StoreError, the signal's reason, or an Error whose `code` is
  *   EADDRINUSE etc., each with one clear line.
+ * @example
+ * const member = await startServer({ dataDir: 'data', log: console });
+ * const client = await member.clerk();
+ * await client.put('greeting', 'hello');
+ * await member.close();
  */
 export async function startServer(wanted: ServerOptions = {}): Promise<Server> {
   return (await launchServer(wanted)).server;

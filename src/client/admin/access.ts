@@ -54,9 +54,11 @@ const CHANGES: Readonly<Record<AccessChange['type'], Fields>> = {
 const PERMISSION: Fields = { type: 'access', key: 'bytes', rangeEnd: 'bytes' };
 
 /**
- * Changes users, roles, or whether anybody has to log in.
- * @throws KvError: INVALID_ARGUMENT with the member's reason when it is refused, PERMISSION_DENIED
- *   unless the caller has the role root; others as `askFirst`.
+ * Changes users or roles, or turns logins on or off.
+ * @throws KvError INVALID_ARGUMENT with the member's reason; PERMISSION_DENIED unless the caller
+ *   has the role root; see also `MembersOptions`.
+ * @example
+ * await changeAccess({ endpoints: '10.0.0.1:2379' }, { type: 'addRole', name: 'shop' });
  */
 export async function changeAccess(options: UnaryOptions, change: AccessChange): Promise<void> {
   expectChange(change, CHANGES);
@@ -65,7 +67,10 @@ export async function changeAccess(options: UnaryOptions, change: AccessChange):
   await ask(options, method, request, () => {}, { isRepeatable: false });
 }
 
-/** @throws KvError as `changeAccess`. */
+/**
+ * Tells whether clients have to log in.
+ * @throws KvError as `changeAccess`.
+ */
 export async function fetchAccessStatus(options: UnaryOptions): Promise<AccessStatus> {
   return await ask(options, 'AuthStatus', EMPTY_BYTES, (answer) => {
     const { enabled, authRevision } = auth.AUTH_STATUS_RESPONSE.decode(answer);

@@ -4,11 +4,16 @@ import { askFirst, type UnaryOptions } from '../connection/unary.ts';
 import { type Bytes, bytesOf } from '../text.ts';
 import { accessRefusalOf } from './access.ts';
 
+/**
+ * A page of `fetchKeyHistory`. Its `next` is null on the last page.
+ * @interface
+ */
 export type KeyHistory = MessageOf<typeof KEY_HISTORY>;
 
 /**
- * A page of a key's versions and deletions, newest first. Pass its `next` for the following page.
- * @throws KvError as `askFirst`; INVALID_ARGUMENT if the member's version lacks this call.
+ * A page of a key's versions and deletions, newest first. Pass its `next` as `from` for the
+ * following page.
+ * @throws KvError INVALID_ARGUMENT if the member's version lacks this call; as `changeAccess`.
  */
 export async function fetchKeyHistory(
   options: UnaryOptions,

@@ -11,17 +11,26 @@ import {
 } from '../../api/index.ts';
 import { EMPTY_BYTES } from '../../lib/index.ts';
 import { tryParseEndpoint } from '../connection/endpoint.ts';
-import { askFirst, refuseUnknownOptions, type UnaryOptions } from '../connection/unary.ts';
+import { askFirst, checkUnaryOptions, type UnaryOptions } from '../connection/unary.ts';
 import { withJson } from '../json-ids.ts';
 import { checkOptions } from '../options.ts';
 import { expectChange, expectKind, type Fields } from './fields.ts';
 
-/** The cluster's members, as one of them knows them. */
+/**
+ * The cluster's members, as one of them knows them.
+ * @interface
+ */
 export type ClusterMembers = KnownMembers;
 
 /** A member to add, remove, move to another address, or promote from learner to voter. */
 export type MemberChange = MemberRequest;
 
+/**
+ * The first argument of the functions that administer a cluster, which need no clerk. Each call
+ * logs in by itself, unless `auth` is a `Login`. These calls throw a KvError: UNREACHABLE if no
+ * member accepted the request, and CONNECTION_LOST or CANCELLED_UNKNOWN if one may have.
+ * @interface
+ */
 export type MembersOptions = UnaryOptions;
 
 /** A refusal that ends by itself, because its cause is another change or a new leader. */
@@ -44,7 +53,7 @@ const HINTS_MAX = 8;
 
 /**
  * Lists the members known to the first endpoint that answers. Works without a leader.
- * @throws KvError: as `askFirst`.
+ * @throws KvError; see `MembersOptions`.
  */
 export async function fetchMembers(options: MembersOptions): Promise<ClusterMembers> {
   const path = `${SERVICE}/Members`;
@@ -57,9 +66,14 @@ export async function fetchMembers(options: MembersOptions): Promise<ClusterMemb
 }
 
 /**
- * Changes the members of the cluster; resolves when that is committed.
- * @returns the id of the member that was added or changed
- * @throws KvError: MEMBERS_UNCHANGED with the reason; others as `askFirst`.
+ * Changes the members of the cluster. When that is committed, it returns the id of the member that
+ * was added or changed.
+ * @throws KvError MEMBERS_UNCHANGED with the reason; see also `MembersOptions`.
+ * @example
+ * const { members } = await fetchMembers({ endpoints: '10.0.0.1:2379' });
+ * for (const { memberId } of members.filter(({ name }) => name === 'old')) {
+ *   await changeMembers({ endpoints: '10.0.0.1:2379' }, { type: 'remove', memberId });
+ * }
  */
 export async function changeMembers(
   options: MembersOptions,
@@ -86,13 +100,12 @@ function readChange(bytes: Uint8Array): bigint {
 }
 
 /**
- * Transfers leadership to a member, or to the best successor if `to` is null. Any endpoint works,
- * because it asks or names the leader.
- * @returns the id of the new leader
- * @throws KvError: MEMBERS_UNCHANGED with the reason; others as `askFirst`.
+ * Transfers leadership to a member, or to the best successor if `to` is null. Returns the id of the
+ * new leader. Any endpoint works, because it asks or names the leader.
+ * @throws KvError MEMBERS_UNCHANGED with the reason; see also `MembersOptions`.
  */
 export async function moveLeader(options: MembersOptions, to: bigint | null): Promise<bigint> {
-  refuseUnknownOptions(options);
+  checkUnaryOptions(options);
   checkOptions({ endpoints: options.endpoints });
   expectKind(to, 'to', 'idOrNull');
   const question = {

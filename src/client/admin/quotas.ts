@@ -8,7 +8,13 @@ import { expectFields } from './fields.ts';
 
 const SERVICE = '/quorate.v1.Maintenance';
 
-/** Sets or deletes the quota of a prefix. @throws KvError as `changeAccess`. */
+/**
+ * Sets or deletes the quota of a prefix. A `limitBytes` of null deletes it.
+ * @throws KvError as `changeAccess`.
+ * @example
+ * const quota = { prefix: Buffer.from('shop/'), limitBytes: 100_000_000 };
+ * await changeQuota({ endpoints: '10.0.0.1:2379' }, quota);
+ */
 export async function changeQuota(options: UnaryOptions, change: QuotaChange): Promise<void> {
   expectFields(change, 'change', { prefix: 'bytes', limitBytes: 'size' });
   await askFirst(options, {

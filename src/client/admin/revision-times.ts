@@ -4,8 +4,10 @@ import { askFirst, type UnaryOptions } from '../connection/unary.ts';
 import { accessRefusalOf } from './access.ts';
 
 /**
- * The map between wall time and revision of the first member that answers.
- * @throws KvError as `askFirst`; INVALID_ARGUMENT if the member's version keeps no such map.
+ * The map between wall time and revision of the first member that answers. See
+ * docs/internals/decisions/0021-times-of-revisions.md.
+ * @throws KvError INVALID_ARGUMENT if the member's version keeps no such map; see also
+ *   `MembersOptions`.
  */
 export async function fetchRevisionTimes(options: UnaryOptions): Promise<RevisionTimes> {
   return await askFirst(options, {

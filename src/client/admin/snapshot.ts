@@ -8,11 +8,12 @@ import { reachOf, UNARY_NAMES, type UnaryOptions } from '../connection/unary.ts'
 import { eitherOf } from '../either-signal.ts';
 import { InterruptibleGenerator } from '../interruptible-generator.ts';
 import { CLERK_LIMITS } from '../limits.ts';
-import { screenOf } from '../option-names.ts';
+import { warnUnknownOptions } from '../option-names.ts';
 import { SnapshotLength } from './snapshot-length.ts';
 
 export type { SnapshotChunk };
 
+/** Options of `fetchSnapshot`. */
 export interface FetchSnapshotOptions extends UnaryOptions {
   /**
    * Take the member's local state, even without a leader. Otherwise the snapshot includes every
@@ -39,7 +40,7 @@ const SNAPSHOT_NAMES: OptionNames<FetchSnapshotOptions> = {
 export function fetchSnapshot(
   options: FetchSnapshotOptions,
 ): AsyncGenerator<SnapshotChunk, void, undefined> {
-  screenOf('fetchSnapshot', options, SNAPSHOT_NAMES);
+  warnUnknownOptions('fetchSnapshot', options, SNAPSHOT_NAMES);
   return new InterruptibleGenerator(async function* (leaving) {
     expectObject(options, 'options');
     expectSignal(options.signal);

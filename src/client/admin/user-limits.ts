@@ -17,7 +17,8 @@ import { expectFields, expectKind } from './fields.ts';
 const SERVICE = '/quorate.v1.Maintenance';
 
 /**
- * Changes a user's limits. Null removes a limit, and omitted ones stay unchanged.
+ * Changes a user's `requestsPerSecond`, `watches` or `connections`. Null removes a limit, and
+ * omitted ones stay unchanged.
  * @throws KvError as `changeAccess`.
  */
 export async function limitUser(
@@ -40,7 +41,10 @@ export async function limitUser(
   });
 }
 
-/** A user's limits; none if the member does not support limits. @throws KvError as above. */
+/**
+ * A user's limits; all null if the member does not support limits.
+ * @throws KvError as `changeAccess`.
+ */
 export async function fetchUserLimits(options: UnaryOptions, user: string): Promise<UserLimits> {
   expectKind(user, 'user', 'text');
   let isUnknown = false;

@@ -12,6 +12,7 @@ export interface ClerkTls {
   readonly ca?: string | Uint8Array;
   /** The client certificate with its intermediates, sent if a member asks for one. */
   readonly cert?: string | Uint8Array;
+  /** The private key of `cert`. */
   readonly key?: string | Uint8Array;
   /**
    * A path instead of `ca`. Files are read for each connection, so they can be renewed. While they

@@ -58,7 +58,10 @@ export function authorityOf({ host, port }: Endpoint): string {
   return `${host.includes(':') ? `[${host.replace(/%.*/, '')}]` : host}:${port}`;
 }
 
-/** The canonical text: `host:port` or `https://host:port`, with IPv6 addresses in brackets. */
+/**
+ * The canonical text: `host:port` or `https://host:port`, with IPv6 addresses in brackets.
+ * @param endpoint
+ */
 export function endpointText({ host, port, tls }: Endpoint): string {
   const place = `${host.includes(':') ? `[${host}]` : host}:${port}`;
   return tls ? `https://${place}` : place;

@@ -22,6 +22,9 @@ interface Refused {
 /**
  * One login for many calls. They share the token, which is valid on all members. A refused token is
  * replaced, and calls that fail together cause only one new login.
+ * @example
+ * const options = { endpoints: '10.0.0.1:2379', auth: new Login({ user: 'root', password: 'x' }) };
+ * console.log(await fetchUsers(options), await fetchRoles(options));
  */
 export class Login {
   readonly #auth: ClerkAuth;

@@ -24,8 +24,12 @@ export interface UnaryOptions {
   readonly tls?: ClerkTls | undefined;
   /** As for a clerk; a `Login` for several calls. */
   readonly auth?: ClerkAuth | Login | undefined;
-  /** How long a member may be silent, milliseconds. Default: 5000. */
+  /**
+   * How long a member may be silent, in milliseconds. Once connected, a call waits one second
+   * longer, so that the member can report its own timeout. Default: 5,000.
+   */
   readonly timeoutMs?: number;
+  /** Cancels the call. */
   readonly signal?: AbortSignal;
 }
 
@@ -59,7 +63,7 @@ const CONNECT_MS_MIN = 500;
  *   if one may have; CANCELLED_UNKNOWN; BAD_PEER; the errors of `read`.
  */
 export async function askFirst<T>(options: UnaryOptions, question: Question<T>): Promise<T> {
-  refuseUnknownOptions(options);
+  checkUnaryOptions(options);
   const { endpoints, timeoutMs, io } = reachOf(options, systemClock);
   const connectMs = Math.max(CONNECT_MS_MIN, timeoutMs / endpoints.length);
   const wait: Wait = {
@@ -123,7 +127,7 @@ export function reachOf(
 }
 
 /** @throws KvError INVALID_ARGUMENT */
-export function refuseUnknownOptions(options: UnaryOptions): void {
+export function checkUnaryOptions(options: UnaryOptions): void {
   expectObject(options, 'options');
   expectSignal(options.signal);
   refuseUnknown('', options, UNARY_NAMES);

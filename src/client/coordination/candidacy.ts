@@ -13,34 +13,39 @@ import type { LeasedKey } from './leased-key.ts';
 
 /** Options of locks and elections. */
 export interface CandidacyOptions {
-  /** Time to live, in milliseconds, of a lease that is granted for this and revoked with it. */
+  /** Time to live of the lease that is granted for this call, in milliseconds. Default: 60,000. */
   readonly ttlMs?: number;
   /** The same as `ttlMs`, under the name that recipes use. */
   readonly leaseTtlMs?: number;
   /**
-   * An existing lease to use instead, which is not revoked. A lease can hold one place per queue.
+   * Your own lease instead, which is not revoked. It holds one key for each name. If it ends, a
+   * wait fails with LEASE_LOST.
    */
   readonly lease?: Lease;
   /** Cancels the wait. Afterwards it has an effect only with `graceMs`. */
   readonly signal?: AbortSignal;
   /**
-   * Rejects with DEADLINE_NOT_APPLIED if it is still busy so long after it was found busy; 0 tries
-   * once. The code of that error's `cause` is CONFLICT, or UNREACHABLE. Default: no limit.
+   * Limits the wait, from the moment at which the lock is found busy; 0 tries once. The call then
+   * rejects with DEADLINE_NOT_APPLIED, whose `cause.code` is CONFLICT. That code is UNREACHABLE if
+   * the cluster is silent for `waitMs` and up to 500 ms more; with 0, for `requestTimeoutMs`.
+   * Default: no limit.
    */
   readonly waitMs?: number;
-  /** So long after `signal` has aborted, the place is given up as lost. Default: never. */
+  /** So long after `signal` has aborted, the key is given up as lost. Default: never. */
   readonly graceMs?: number;
-  /** The release calls it if the place was lost before, and rejects if it throws. */
+  /** The release calls it if the key was lost before, and rejects if it throws. */
   readonly onLost?: (error: KvError) => unknown;
 }
 
 /** The front place in a queue. Base class of `Lock` and `Leadership`. */
 export class Candidacy {
+  /** The name of the lock or election. */
   readonly name: string;
   /** The key in the queue: NAME/LEASE, as with etcd's clients. */
   readonly key: string;
   /** The key's create revision. It is larger than the token of every earlier holder. */
   readonly fencingToken: number;
+  /** The lease that keeps the key alive. */
   readonly lease: Lease;
   readonly #clerk: Holder['clerk'];
   readonly #core: Holder['core'];
@@ -61,16 +66,17 @@ export class Candidacy {
     this.#onLost = options.onLost;
   }
 
-  /** A transaction condition that is true while this place is held. */
+  /** For the `compares` of a transaction: true while this clerk is the holder. */
   get condition(): Condition {
     return this.#held.fence;
   }
 
-  /** Aborted when the place is lost (LEASE_LOST, CLOSED), but not when it is released. */
+  /** Aborted at a loss, with LEASE_LOST or CLOSED as its reason. A release does not abort it. */
   get signal(): AbortSignal {
     return this.#held.lost;
   }
 
+  /** Releases or resigns, for `await using`. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.leave();
   }

@@ -10,7 +10,10 @@ import { Candidacy, type CandidacyOptions, checkQueueName, entrantOf } from './c
 import type { Holder } from './holder.ts';
 import { acquire } from './key-queue.ts';
 
-/** Options of `clerk.elect`. */
+/**
+ * Options of `clerk.elect`.
+ * @interface
+ */
 export type ElectOptions = CandidacyOptions;
 
 export const ENTER_NAMES: OptionNames<ElectOptions> = {
@@ -25,6 +28,7 @@ export const ENTER_NAMES: OptionNames<ElectOptions> = {
 
 /** Options of `clerk.observe`. */
 export interface ObserveOptions<A extends ValueAs> {
+  /** Ends the loop with an error. */
   readonly signal?: AbortSignal;
   /** Default: `text`. */
   readonly as?: A;

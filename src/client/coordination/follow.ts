@@ -3,7 +3,7 @@ import { type OptionNames, onAbort, type Timer } from '../../io/index.ts';
 import type { Core } from '../core.ts';
 import { CLERK_LIMITS } from '../limits.ts';
 import { Listeners } from '../listeners.ts';
-import { refuseOf } from '../option-names.ts';
+import { rejectUnknownOptions } from '../option-names.ts';
 import { CALL_NAMES, type CallOptions, checkTimeout } from '../options.ts';
 import { pause } from '../pause.ts';
 import { integer, rangeOf, type Span } from '../request.ts';
@@ -29,10 +29,14 @@ const FOLLOW_NAMES: OptionNames<FollowOptions<As>> = {
 export interface LiveMapEvents<V> {
   /** A key has changed. The map already holds all changes of the same command. */
   readonly change: MapChange<V>;
-  /** `error`: the cluster's refusal; null if it is only silent. */
+  /** The cluster is silent, and `error` is null, or it refuses. The map keeps trying. */
   readonly stale: { readonly error: KvError | null };
+  /** The map has caught up again. */
   readonly fresh: { readonly revision: number };
-  /** An entry is not in the wanted format. The map keeps that key's last good value. */
+  /**
+   * An entry is not in the wanted format. The map keeps that key's last good value. Without a
+   * listener, it causes the warning QUORATE_INVALID_VALUE.
+   */
   readonly invalid: KvError;
 }
 
@@ -76,13 +80,16 @@ export class LiveMap<A extends ValueAs = 'text'> {
     });
   }
 
-  /** Use `clerk.follow`. */
+  /**
+   * Use `clerk.follow`.
+   * @hidden
+   */
   static async open<A extends ValueAs>(
     core: Core,
     span: Span,
     options: FollowOptions<A>,
   ): Promise<LiveMap<A>> {
-    refuseOf('follow', options, FOLLOW_NAMES);
+    rejectUnknownOptions('follow', options, FOLLOW_NAMES);
     const map = new LiveMap(core, span, options);
     await map.#load(options);
     void map.#run(options.signal);
@@ -99,42 +106,55 @@ export class LiveMap<A extends ValueAs = 'text'> {
     return this.#isToldStale || this.#closing.signal.aborted || this.#ageMs > this.#staleAfterMs;
   }
 
+  /** The number of keys. */
   get size(): number {
     return this.#mirror.values.size;
   }
 
+  /** The value of a key, from memory; undefined if the key is missing. */
   get(key: string): Value<A> | undefined {
     return this.#mirror.values.get(key);
   }
 
+  /** True if the map holds this key. */
   has(key: string): boolean {
     return this.#mirror.values.has(key);
   }
 
+  /** The keys, as of a `Map`. */
   keys(): IterableIterator<string> {
     return this.#mirror.values.keys();
   }
 
+  /** The values, as of a `Map`. */
   values(): IterableIterator<Value<A>> {
     return this.#mirror.values.values();
   }
 
+  /** The pairs of key and value, as of a `Map`. `for…of` over the map gives the same. */
   entries(): IterableIterator<[string, Value<A>]> {
     return this.#mirror.values.entries();
   }
 
+  /** Calls `visit` for each entry. */
   forEach(visit: (value: Value<A>, key: string, map: this) => void): void {
     for (const [key, value] of this) visit(value, key, this);
   }
 
+  /** The same as `entries`. */
   [Symbol.iterator](): IterableIterator<[string, Value<A>]> {
     return this.entries();
   }
 
+  /** The entries as a plain object, for `JSON.stringify`. */
   toJSON(): Record<string, Value<A>> {
     return Object.fromEntries(this);
   }
 
+  /**
+   * Listens to changes of the keys, and of the map's freshness.
+   * @throws KvError INVALID_ARGUMENT for an unknown event.
+   */
   on<E extends keyof LiveMapEvents<Value<A>>>(
     event: E,
     listener: (event: LiveMapEvents<Value<A>>[E]) => void,
@@ -143,6 +163,7 @@ export class LiveMap<A extends ValueAs = 'text'> {
     return this;
   }
 
+  /** Removes a listener that `on` has added. */
   off<E extends keyof LiveMapEvents<Value<A>>>(
     event: E,
     listener: (event: LiveMapEvents<Value<A>>[E]) => void,
@@ -157,6 +178,7 @@ export class LiveMap<A extends ValueAs = 'text'> {
     this.#closing.abort();
   }
 
+  /** Calls `close`, for `await using`. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
   }

@@ -5,7 +5,7 @@ import type { Core } from '../core.ts';
 import { asRefusal } from '../error-traits.ts';
 import { withJson } from '../json-ids.ts';
 import { CLERK_LIMITS } from '../limits.ts';
-import { RISKY, screenOf } from '../option-names.ts';
+import { RISKY, warnUnknownOptions } from '../option-names.ts';
 import { CALL_NAMES, type CallOptions } from '../options.ts';
 import { integer, leaseId } from '../request.ts';
 import { expectType } from '../result.ts';
@@ -23,6 +23,7 @@ export interface GrantOptions extends CallOptions {
 
 const GRANT_NAMES: OptionNames<GrantOptions> = { ...CALL_NAMES, ttlMs: true, id: true };
 
+/** The result of `leases.grant`. */
 export interface GrantOutcome {
   readonly id: bigint;
   /** The time to live granted, milliseconds. */
@@ -31,6 +32,7 @@ export interface GrantOutcome {
   readonly revision: number;
 }
 
+/** The result of `leases.revoke`. */
 export interface RevokeOutcome {
   /** The store's revision afterwards. */
   readonly revision: number;
@@ -38,6 +40,7 @@ export interface RevokeOutcome {
   readonly deleted: number;
 }
 
+/** The result of `timeToLive`. */
 export interface LeaseStatus<A extends As = 'text'> {
   readonly id: bigint;
   /** Time until expiry without a keep-alive, in milliseconds of log time. */
@@ -58,12 +61,12 @@ export class Leases {
   }
 
   /**
-   * Creates a lease, exactly once.
+   * Creates a lease, exactly once. Nothing keeps it alive.
    * @throws KvError LEASE_EXISTS, LEASES_FULL, LEASE_TTL_TOO_LARGE.
    */
   async grant(options: GrantOptions): Promise<GrantOutcome> {
     expectObject(options, 'lease grant, options such as { ttlMs: 10000 }');
-    screenOf('lease grant', options, GRANT_NAMES, RISKY.expiry);
+    warnUnknownOptions('lease grant', options, GRANT_NAMES, RISKY.expiry);
     const id = leaseId(options.id ?? randomLeaseId(this.#core.random));
     const ttlMs = integer(options.ttlMs, 'ttlMs', 1);
     const operation = { type: 'leaseGrant', lease: id, ttlMs } as const;
@@ -77,7 +80,7 @@ export class Leases {
    * @throws KvError LEASE_NOT_FOUND.
    */
   async keepAlive(id: bigint, options: CallOptions = {}): Promise<number> {
-    screenOf('lease keep-alive', options, CALL_NAMES);
+    warnUnknownOptions('lease keep-alive', options, CALL_NAMES);
     const what = 'lease keep-alive';
     const operation = { type: 'leaseKeepAlive', lease: leaseId(id) } as const;
     const answer = await this.#core.repeat(what, operation, options);
@@ -89,7 +92,7 @@ export class Leases {
    * @throws KvError LEASE_NOT_FOUND.
    */
   async revoke(id: bigint, options: CallOptions = {}): Promise<RevokeOutcome> {
-    screenOf('lease revoke', options, CALL_NAMES);
+    warnUnknownOptions('lease revoke', options, CALL_NAMES);
     const operation = { type: 'leaseRevoke', lease: leaseId(id) } as const;
     const { answer } = await this.#core.write('lease revoke', operation, options);
     const revoked = expectType(answer, 'leaseRevoke', { what: 'lease revoke', repeatedSeq: null });
@@ -101,7 +104,7 @@ export class Leases {
     id: bigint,
     options: CallOptions & { readonly keys?: boolean; readonly as?: A } = {},
   ): Promise<LeaseStatus<A> | null> {
-    screenOf('lease time to live', options, { ...CALL_NAMES, keys: true, as: true });
+    warnUnknownOptions('lease time to live', options, { ...CALL_NAMES, keys: true, as: true });
     const what = 'lease time to live';
     const { as = 'text' as A } = options;
     const keys = flagOf(options.keys, 'keys');
@@ -120,7 +123,7 @@ export class Leases {
 
   /** Ids of all leases, ascending. */
   async list(options: CallOptions = {}): Promise<readonly bigint[]> {
-    screenOf('lease list', options, CALL_NAMES);
+    warnUnknownOptions('lease list', options, CALL_NAMES);
     const query = { serializable: false, query: { type: 'leases' } } as const;
     const answer = await this.#core.ask('lease list', query, options);
     const { leases } = expectType(answer, 'leases', { what: 'lease list', repeatedSeq: null });
@@ -138,6 +141,7 @@ export class Leases {
  * acting; see `Lock.fencingToken`.
  */
 export class Lease {
+  /** Give it as the option `lease` of a write. */
   readonly id: bigint;
   /** Time to live, milliseconds. */
   readonly ttlMs: number;
@@ -221,6 +225,7 @@ export class Lease {
     return this.#revoking;
   }
 
+  /** Calls `revoke`, for `await using`. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.revoke();
   }

@@ -10,7 +10,10 @@ import { enterLock } from './scopes.ts';
 
 /** Options of `clerk.lock`. `withLock` takes the same. */
 export interface LockOptions extends CandidacyOptions {
-  /** The dashboard shows this name. Default: none. */
+  /**
+   * Stored in the key as `{"holder":"NAME"}`. The dashboard shows up to 200 characters of it.
+   * Default: none.
+   */
   readonly holder?: string;
 }
 
@@ -28,8 +31,9 @@ export const TRY_LOCK_NAMES: OptionNames<Omit<LockOptions, 'waitMs'>> = WITHOUT_
  */
 export class Lock extends Candidacy {
   /**
-   * Releases the lock to the next waiter. Safe to call twice, or after losing the lock.
-   * @throws KvError if the release is not confirmed. The clerk then keeps trying.
+   * Releases the lock to the next waiter. Safe to call twice. It also resolves if the lock was
+   * already lost, so check `signal` for that, or give `onLost`.
+   * @throws KvError if the release is not confirmed in time. The clerk then keeps trying.
    */
   release(): Promise<void> {
     return this.leave();

@@ -22,9 +22,9 @@ export interface WatchOptions<A extends ValueAs> extends CallOptions {
    * revision at the time of the call, and sees every later change.
    */
   readonly fromRevision?: number;
-  /** Include each key's previous entry. Default: false. */
+  /** Fill the `prev` of each event with the key's previous entry. Default: false. */
   readonly prevKv?: boolean;
-  /** Also yield an empty batch every few seconds while nothing changes. */
+  /** Also yield an empty batch every 5 seconds while nothing changes. Default: false. */
   readonly progress?: boolean;
   /** Default: the clerk's format. */
   readonly as?: A;
@@ -115,10 +115,12 @@ export class Watch<A extends ValueAs = 'text'> implements AsyncIterableIterator<
     return { done: true, value: undefined };
   }
 
+  /** Lets `for await` read the batches. */
   [Symbol.asyncIterator](): this {
     return this;
   }
 
+  /** Closes the watch, for `await using`. */
   async [Symbol.asyncDispose](): Promise<void> {
     await this.return();
   }

@@ -2,12 +2,14 @@ import { oneLine, withoutLogin } from '../../lib/index.ts';
 import { amazonHost } from './aws-hosts.ts';
 import { BucketError } from './bucket.ts';
 
+/** An access key of S3. */
 export interface S3Credentials {
   readonly accessKeyId: string;
   readonly secretAccessKey: string;
   readonly sessionToken?: string | undefined;
 }
 
+/** How to reach S3, or a compatible store. It replaces AWS's variables and profile. */
 export interface S3Options {
   /** The URL of a store other than Amazon's. */
   readonly endpoint?: string | undefined;

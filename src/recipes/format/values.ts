@@ -191,7 +191,10 @@ export interface StoredFailure extends StoredJob {
   readonly error: string;
 }
 
-/** The state of a job. `attempts` counts those that have ended, and `error` is the last failure. */
+/**
+ * The state of a job. `attempts` counts those that have ended, and `error` is the last failure.
+ * `runs` appears if the handler ran more often.
+ */
 export type JobStatus<Result = unknown> = {
   /** Ended calls of the handler, if there were more than `attempts`. */
   readonly runs?: number;

@@ -60,7 +60,10 @@ export const JOB_STATES = [
   'cancelled',
 ] as const;
 
-/** The states of `counts`, and the two ends. Only a job with `keepHistory` is ever `cancelled`. */
+/**
+ * `ready`, `waiting`, `delayed`, `running`, `failed`, `done` or `cancelled`. Only a job with
+ * `keepHistory` is ever `cancelled`.
+ */
 export type JobState = (typeof JOB_STATES)[number];
 
 /** A taken id at one revision. */

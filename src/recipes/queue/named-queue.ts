@@ -30,22 +30,34 @@ export type NamedHandlers<Jobs extends JobTypes<Jobs>, D extends ValueAs = 'text
 /** A queue whose data and results are typed by name. The types are not checked at run time. */
 export interface NamedQueue<Jobs extends JobTypes<Jobs>, D extends ValueAs = 'text'>
   extends Omit<Queue<DataOf<Jobs>, unknown, D>, 'add' | 'work' | 'result' | 'schedule'> {
+  /**
+   * As `Queue.add`. The `name` decides the type of the data, and the id carries that of the result.
+   */
   add<Name extends NameOf<Jobs>>(
     data: DataOf<Jobs, Name>,
     options: AddOptions & { readonly name: Name },
   ): Promise<AddOutcome & { readonly id: JobId<ResultOf<Jobs, Name>> }>;
+  /** As `Queue.work`. An object must have a handler for each name. */
   work(
     handlers: NamedHandlers<Jobs, D> | ((job: NamedJob<Jobs>, run: JobRun<D>) => unknown),
     options?: WorkOptions<DataOf<Jobs>, unknown, NamedJob<Jobs>>,
   ): QueueWorker;
+  /** As `Queue.result`, with the type that the id carries. */
   result<Result>(id: JobId<Result>, options?: Pick<CallOptions, 'signal'>): Promise<Result>;
+  /** As `Queue.schedule`. The `name` decides the type of the data. */
   schedule<Name extends NameOf<Jobs>>(
     id: string,
     spec: ScheduleSpec<DataOf<Jobs, Name>> & { readonly name: Name },
   ): Promise<Schedule<DataOf<Jobs, Name>>>;
 }
 
-/** The same queue as `queue` gives, with types for each name. */
+/**
+ * The same queue as `queue` gives, with types for each name.
+ * @example
+ * const images = namedQueue<{ resize: { data: { width: number }; result: number } }>(clerk, 'images');
+ * const { id } = await images.add({ width: 64 }, { name: 'resize' });
+ * const bytes: number = await images.result(id);
+ */
 export function namedQueue<Jobs extends JobTypes<Jobs>, D extends ValueAs = 'text'>(
   clerk: Clerk<D>,
   name: string,

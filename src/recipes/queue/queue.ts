@@ -69,26 +69,59 @@ export interface QueueOptions {
   readonly keepHistory?: boolean;
 }
 
-/** A queue whose jobs carry `Data` and return `Result`, both as JSON. The types are not checked. */
+/**
+ * A queue whose jobs carry `Data` and return `Result`, both as JSON. The types are not checked.
+ * `work` and `result` wait without a deadline. The other methods take `signal` and `timeoutMs`, as
+ * calls of the clerk do. In `retryAll`, `clear`, `failed`, the calls for schedules, and an `add`
+ * with `deduplication`, that limit holds for each request.
+ */
 export interface Queue<Data = unknown, Result = unknown, D extends ValueAs = 'text'> {
-  /** Adds a job. Calls on one object keep their order, whether awaited or not. */
+  /**
+   * Adds a job. Calls on one object keep their order, whether awaited or not.
+   * @throws KvError NO_SPACE if the store is full. If its outcome is unknown, repeat the call with
+   *   the same `id`.
+   * @example
+   * await jobs.add({ cents: 500 }, { id: 'order-7', group: 'ann' });
+   * await clerk.atomically(async (tx) => {
+   *   tx.put('order/8', 'open');
+   *   await jobs.add({ cents: 900 }, { tx }); // only if the put commits
+   * });
+   */
   add(data: Data, options?: AddOptions): Promise<AddOutcome>;
-  /** Gives a job an event for its `waitFor`. The first of a name counts. Default data: true. */
+  /**
+   * Gives a job an event for its `waitFor`. `data` defaults to true. The first event of a name
+   * counts, so it is safe to repeat a call whose outcome is unknown. A later job with the same id
+   * inherits no events.
+   * @throws KvError NO_SPACE at a full quota. It still works then with a handler's `tx`, and
+   *   without a `tx` for an event of up to 4 KiB that the job already waits for.
+   * @example
+   * const { sent, reason } = await jobs.send('order-7', 'paid', { cents: 500 });
+   */
   send(id: string, name: string, data?: unknown, options?: SendOptions): Promise<SendOutcome>;
   /**
-   * Runs each job with the handler of its name. A job with another name waits for another worker.
-   * @throws as with one handler.
+   * With an object of handlers, each job runs with the handler of its name. A job with another name
+   * waits for another worker.
    */
   work(
     handlers: JobHandlers<Data, Result, D> | JobHandler<Data, Result, D>,
     options?: WorkOptions<Data, Result>,
   ): QueueWorker;
   /**
-   * Runs jobs until `options.signal` is aborted, also through outages.
+   * Starts a worker, which runs jobs until `options.signal` is aborted, also through outages. The
+   * result resolves after that stop.
    * @throws KvError if the clerk is closed or refused; an error of `onError`.
+   * @example
+   * await jobs.work(async (job, { tx }) => tx.put(`seen/${job.id}`, ''), { concurrency: 20, signal });
    */
   work(handler: JobHandler<Data, Result, D>, options?: WorkOptions<Data, Result>): QueueWorker;
-  /** Stores or replaces a schedule. The queue's workers add one job for each of its due times. */
+  /**
+   * Stores or replaces a schedule, and returns it. The queue's workers add one job for each of its
+   * due times, also while the queue is paused. A changed timing counts from now, but an overdue job
+   * is still added. See docs/reference/JOBS.md#stored-schedules.
+   * @throws KvError INVALID_ARGUMENT for a wrong pattern or time zone.
+   * @example
+   * await jobs.schedule('daily', { cron: '0 7 * * *', timezone: 'Europe/Berlin', data: 'report' });
+   */
   schedule(id: string, spec: ScheduleSpec<Data>): Promise<Schedule<Data>>;
   /** Removes a schedule. Its jobs so far stay. False if there is no such schedule. */
   unschedule(id: string, options?: CallOptions): Promise<boolean>;
@@ -96,43 +129,78 @@ export interface Queue<Data = unknown, Result = unknown, D extends ValueAs = 'te
   schedules(options?: SchedulesOptions): Promise<Schedule<Data>[]>;
   /**
    * Waits until a job is done, and returns its handler's result.
-   * @throws an Error with the `code` JOB_FAILED, JOB_CANCELLED or JOB_UNKNOWN; the signal's reason.
+   * @throws An Error with the `code` JOB_FAILED, JOB_CANCELLED or JOB_UNKNOWN; the signal's reason.
+   * @example
+   * const result = await jobs.result('order-7', { signal: AbortSignal.timeout(10_000) });
    */
   result(id: string, options?: Pick<CallOptions, 'signal'>): Promise<Result>;
   /** The state of a job now. Null if it was never added, was cancelled, or is past its `keepMs`. */
   status(id: string, options?: CallOptions): Promise<JobStatus<Result> | null>;
+  /** The numbers of jobs in each state, and of workers, at one revision. */
   counts(options?: CallOptions): Promise<QueueCounts>;
   /** The counts, the pause, and the longest wait for a worker. */
   summary(options?: CallOptions): Promise<QueueSummary>;
-  /** One page of the jobs in a state. Ready and delayed jobs come in the order of their start. */
+  /**
+   * One page of the jobs in a state. Ready and delayed jobs come in the order of their start.
+   * @example
+   * const { jobs: page, next } = await jobs.list('delayed', { limit: 50 });
+   * if (next !== null) await jobs.list('delayed', { after: next });
+   */
   list(state: JobState, options?: ListOptions): Promise<JobPage<Data>>;
-  /** A job with its data, last error and timeline; null if there is no such job. */
+  /**
+   * A job with its data, last error and timeline; null if there is no such job. See
+   * docs/reference/JOBS.md#timelines.
+   */
   inspect(id: string, options?: CallOptions): Promise<JobDetails<Data> | null>;
-  /** Removes a pending job and frees its id. After true, nothing more of the job commits. */
+  /**
+   * Removes a pending job, frees its id and aborts its handler. After true, nothing more of the job
+   * commits. False if no such job is pending.
+   */
   cancel(id: string, options?: CallOptions): Promise<boolean>;
-  /** Lets a ready, delayed or sleeping job start `delayMs` from now. False for any other. */
+  /**
+   * Lets a ready or delayed job start `delayMs` from now. That moves the end of the sleep or pause
+   * that `inspect` names. False for any other job. It does not end a `waitFor`: the job runs, and
+   * waits again.
+   */
   reschedule(id: string, delayMs: number, options?: RescheduleOptions): Promise<boolean>;
   /** Workers take no more jobs until `resume`. False if the queue was paused already. */
   pause(options?: CallOptions): Promise<boolean>;
-  /** False if the queue was not paused. */
+  /** Lets workers take jobs again. False if the queue was not paused. */
   resume(options?: CallOptions): Promise<boolean>;
   /** Failed jobs, in the order of their ids. They stay until `retry` or `discard`. */
   failed(options?: FailedOptions): Promise<FailedJob<Data>[]>;
   /**
-   * Gives a failed job and its failed step new attempts. False if no such job has failed.
-   * @throws KvError INVALID_ARGUMENT without `from` or `force`, if the handler may have acted on
-   * that failure.
+   * Gives a failed job and its failed steps new attempts, ahead of younger jobs. False if no such
+   * job has failed. See docs/reference/JOBS.md#retry.
+   * @throws KvError INVALID_ARGUMENT without `from` or `force`, if the handler may have acted on a
+   *   step's failure.
+   * @example
+   * await jobs.retry('order-7', { from: 'ship' });
    */
   retry(id: string, options?: RetryOptions): Promise<boolean>;
   /** Retries all failed jobs that `retry` accepts with these options, and returns their number. */
   retryAll(options?: RetryOptions): Promise<number>;
-  /** Removes the jobs in these states, as `cancel` or `discard` does, and returns their number. */
+  /**
+   * Removes the jobs in these states, and returns their number. It works like `cancel` or
+   * `discard`, so `delayed` includes sleeping workflows. Jobs that enter a state meanwhile stay.
+   * @example
+   * await jobs.clear('failed', { olderThanMs: 86_400_000 });
+   */
   clear(state: ClearedState | readonly ClearedState[], options?: ClearOptions): Promise<number>;
   /** Deletes a failed job and frees its id. False if no such job has failed. */
   discard(id: string, options?: CallOptions): Promise<boolean>;
 }
 
-/** The queue of that name. It needs no setup and no closing; its keys are below `queue/NAME/`. */
+/**
+ * The job queue of that name. It needs no setup and no closing; its keys are below `queue/NAME/`.
+ * See docs/reference/JOBS.md.
+ * @throws KvError INVALID_ARGUMENT for a wrong name or option.
+ * @example
+ * const mail = queue<{ to: string }, string>(clerk, 'mail');
+ * const worker = mail.work(({ data }) => `sent to ${data.to}`, { signal });
+ * const { id } = await mail.add({ to: 'ann' });
+ * console.log(await mail.result(id));
+ */
 export function queue<Data = unknown, Result = unknown>(
   clerk: Clerk,
   name: string,

@@ -25,18 +25,20 @@ export interface ScheduleSpec<Data = unknown> extends ScheduledJob, CallOptions 
   readonly everyMs?: number;
   /** If several times are overdue: add a job for the `latest` (default), or for `all`. */
   readonly catchUp?: 'latest' | 'all';
+  /** The data of each job. */
   readonly data?: Data;
 }
 
 /** A stored schedule. */
 export interface Schedule<Data = unknown> extends Omit<ScheduleSpec<Data>, keyof CallOptions> {
   readonly id: string;
+  /** The next due time. */
   readonly nextAt: Date;
 }
 
 /** Options of `schedules`. */
 export interface SchedulesOptions extends CallOptions {
-  /** Default: 100. */
+  /** Schedules in the page, up to 10,000. Default: 100. */
   readonly limit?: number;
   /** The id of the previous page's last schedule. */
   readonly after?: string;

@@ -30,8 +30,9 @@ export interface TimelineEntry {
   readonly dueAt: Date | null;
   /** The attempts of a step that have ended since the last `retry`. */
   readonly attempts: number;
-  /** The last five failed attempts, oldest first, and the stack of the last one. */
+  /** The last five failed attempts, oldest first. */
   readonly errors: readonly { readonly at: Date; readonly message: string }[];
+  /** The stack of the last error. */
   readonly stack: string | null;
   readonly value: unknown;
   /** True if the value was left out, because the job's values are too large together. */

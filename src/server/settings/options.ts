@@ -208,8 +208,9 @@ export interface ServerOptions {
    * --grpc-keepalive-timeout, 30 s each; etcd: 2 h and 20 s].
    */
   readonly grpcKeepaliveIntervalMs?: number;
+  /** See `grpcKeepaliveIntervalMs`. */
   readonly grpcKeepaliveTimeoutMs?: number;
-  /** [--auto-compaction-mode, "periodic"] */
+  /** The unit of `autoCompactionRetention` [--auto-compaction-mode, "periodic"]. */
   readonly autoCompactionMode?: 'periodic' | 'revision';
   /**
    * Milliseconds (periodic) or revisions that stay readable; 0: as much as fits the quota
@@ -257,7 +258,11 @@ export interface ServerOptions {
   readonly auditLog?: AuditOutput;
   /** Selects the audited calls [--audit-log-level, "admin"]. */
   readonly auditLogLevel?: AuditLevel;
-  /** Where log lines go; default: nowhere. */
+  /**
+   * Gets the log lines, such as `console` or pino. It needs `debug`, `info`, `warn` and `error`.
+   * Without one, the member is silent, but still reports a loss of its files, through `stopped` or
+   * the warning QUORATE_DATA_DIR.
+   */
   readonly log?: Log;
   /** Replaces the real I/O, for tests. */
   readonly io?: Partial<Io>;

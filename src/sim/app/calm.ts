@@ -18,11 +18,16 @@ const WAKING_MS = 1_000;
 const REAL_LOOK_MS = 2;
 
 /**
- * Runs a test against a virtual cluster without faults, ports or files. Time passes only while the
- * test waits, and idle time costs nothing.
- * @returns the result of `test`
- * @throws the error of `test`; SimulationError if it waits for something that never happens;
+ * Runs a test against a virtual cluster without faults, ports or files, and returns its result.
+ * Time passes only while the test waits, and idle time costs nothing.
+ * @throws The error of `test`; SimulationError if it waits for something that never happens;
  *   KvError INVALID_ARGUMENT under fake timers.
+ * @example
+ * await withVirtualCluster(async ({ clerk, clock }) => {
+ *   await clerk.put('login/7', 'ann', { ttlMs: 60_000 });
+ *   await clock.advance(70_000);
+ *   console.log(await clerk.get('login/7')); // null
+ * });
  */
 export async function withVirtualCluster<T>(
   test: (cluster: VirtualCluster) => T | Promise<T>,

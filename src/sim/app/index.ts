@@ -17,6 +17,8 @@
  * An `AsyncLocalStorage` (context.ts) holds the `Incarnation` to which the running code belongs.
  * Every event of a process runs in it, and promises carry it on. Code in a process gets its virtual
  * `Clock`, `Network`, `Disk` and `Random` from `currentIo()`. The disk survives a kill.
+ *
+ * @module
  */
 export { withVirtualCluster } from './calm.ts';
 export { currentIo } from './current.ts';

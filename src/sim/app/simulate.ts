@@ -11,10 +11,17 @@ import type { SimulateOptions, SimulateResult } from './types.ts';
 /**
  * Runs an application against a virtual cluster. Its processes are stopped, killed, paused and cut
  * off: each seed aims at two of their calls or waits, and makes one run with random faults. Then
- * everything heals, the jobs finish, `signal` is aborted, and `check` runs.
- * The variable QUORATE_SEED selects a single seed.
+ * everything heals, the jobs finish, `signal` is aborted, and `check` runs. The variable
+ * QUORATE_SEED selects a single seed.
  * @throws SimulationError for the first seed that fails, or if the first seed does not repeat
  *   itself; KvError INVALID_ARGUMENT for invalid options, or under fake timers.
+ * @example
+ * await simulate({
+ *   processes: { visitor: ({ clerk }) => clerk.putIfAbsent('winner', 'ann') },
+ *   async check({ clerk }) {
+ *     if ((await clerk.get('winner')) !== 'ann') throw new Error('the write was lost');
+ *   },
+ * });
  */
 export async function simulate<S = undefined>(
   options: SimulateOptions<S>,

@@ -4,6 +4,7 @@ import type { Clerk } from '../../client/index.ts';
 export interface SetupContext {
   /** A clerk of the virtual cluster. `Clerk.connect` makes more, and ignores its endpoints. */
   readonly clerk: Clerk;
+  /** The seed of this run. It is 1 in runs with an aimed fault. */
   readonly seed: number;
 }
 
@@ -28,19 +29,31 @@ export type Fault = 'kill' | 'pause' | 'network' | 'clock' | 'cluster' | 'stop' 
 
 /** Options of `simulate`. All times are virtual. */
 export interface SimulateOptions<S = undefined> {
-  /** The application. A process ends when its function returns, and restarts if it is killed. */
+  /**
+   * The application: 1 to 100 functions by name. A process ends when its function returns, and
+   * restarts if it is killed.
+   */
   readonly processes: Readonly<Record<string, (context: ProcessContext<S>) => unknown>>;
   /** Runs before the processes, without faults. It returns the run's `state`. */
   readonly setup?: (context: SetupContext) => S | Promise<S>;
   /** Runs after all processes have returned, without faults. It throws to fail the run. */
   readonly check?: (context: CheckContext<S>) => unknown;
-  /** Runs the seeds from 1 to this number, or those of a list. Default: 20, and all points. */
+  /**
+   * Runs the seeds from 1 to this number, or those of a list. Default: 20, and all points; see
+   * docs/reference/SIMULATE.md#aimed-faults.
+   */
   readonly seeds?: number | readonly number[];
-  /** Default: all. */
+  /** The classes of faults; see docs/reference/SIMULATE.md#faults. Default: all. */
   readonly faults?: readonly Fault[];
-  /** Faults go on for so long, unless all processes return earlier. Default: 30,000. */
+  /**
+   * Random faults go on for so long, unless all processes return earlier; at most a day. If you set
+   * it, it also cuts long pauses short. Default: 30,000.
+   */
   readonly faultsMs?: number;
-  /** Time without faults before `signal` is aborted. Default: until the work is over. */
+  /**
+   * Time between the last fault and the abort of `signal`. Default: until the work is over; see
+   * docs/reference/SIMULATE.md#when-a-run-ends.
+   */
   readonly calmMs?: number;
   /** Clerks reach the members only through one load balancer. Default: false. */
   readonly balancer?: boolean;
@@ -50,14 +63,20 @@ export interface SimulateOptions<S = undefined> {
 
 /** Totals of a simulation in which every seed passed. */
 export interface SimulateResult {
+  /** The number of seeds that ran. */
   readonly seeds: number;
+  /** The number of faults in all runs. */
   readonly faults: number;
   /** Faults that struck at a call, or within a second after one. */
   readonly faultsInWork: number;
-  /** A point is one kind of fault at one kind of call or wait in one process. */
+  /**
+   * The points that were tried, and the number that exist. A point is one kind of fault at one kind
+   * of call or wait in one process.
+   */
   readonly points: { readonly reached: number; readonly all: number };
   /** Reads and writes that clerks sent. */
   readonly calls: number;
+  /** The virtual time of all runs together. */
   readonly virtualMs: number;
   /** Equal for equal simulations, on every machine. */
   readonly traceHash: string;

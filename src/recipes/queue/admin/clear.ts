@@ -13,6 +13,7 @@ import { changePages } from './pages.ts';
 /** In the order in which jobs pass through them, so that none slips past a `clear` of several. */
 export const CLEARED_STATES = ['waiting', 'delayed', 'ready', 'failed', 'done'] as const;
 
+/** A state that `clear` can empty: `waiting`, `delayed`, `ready`, `failed` or `done`. */
 export type ClearedState = (typeof CLEARED_STATES)[number];
 
 /** Options of `clear`. Done jobs have neither a name nor a time. */

@@ -24,7 +24,7 @@ export interface QueueCounts {
   readonly ready: number;
   /** Jobs that wait for an earlier job of their group. */
   readonly waiting: number;
-  /** Jobs that wait for their time, or for their next attempt. */
+  /** Jobs that wait for their time, an event or their next attempt. */
   readonly delayed: number;
   readonly running: number;
   readonly failed: number;
@@ -38,7 +38,10 @@ export interface QueueSummary extends QueueCounts {
   readonly waitingSince: Date | null;
   /** Delayed jobs whose time or awaited event has come. It examines at most 100 events. */
   readonly due: number;
-  /** Null unless a run has lasted for some seconds. */
+  /**
+   * Null unless a run has lasted for some seconds. It is
+   * `{ id, group, runningSince, runningSteps, behind }`.
+   */
   readonly longestRun: LongRun | null;
   /** The longest run for which other jobs of its group wait, among the 50 longest runs. */
   readonly blockingRun: LongRun | null;

@@ -45,7 +45,7 @@ export interface FailedJob<Data = unknown> {
 
 /** Options of `failed`. */
 export interface FailedOptions extends CallOptions {
-  /** Default: 100. */
+  /** Jobs in the page, up to 10,000. Default: 100. */
   readonly limit?: number;
   /** The id of the previous page's last job. */
   readonly after?: string;
@@ -61,8 +61,9 @@ export interface ListedJob<Data = unknown> extends RunningFields {
   readonly priority: number | null;
   readonly data: Data | undefined;
   readonly result: unknown;
-  /** Attempts, and calls of the handler, that have ended. */
+  /** The attempts that have ended. */
   readonly attempts: number;
+  /** The calls of the handler that have ended. */
   readonly runs: number;
   readonly addedAt: Date | null;
   /** Null unless it is delayed, and while it waits for an event without a timeout. */
@@ -81,20 +82,26 @@ export interface ListedJob<Data = unknown> extends RunningFields {
   /** The last failure, also of a job that will run again. */
   readonly error: string | null;
   readonly stack: string | null;
-  /** The other JSON fields of that error, such as `response`; null for none. */
+  /**
+   * The other JSON fields of that error, such as `response`; null for none. They may hold secrets.
+   */
   readonly errorFields: Readonly<Record<string, unknown>> | null;
-  /** The job that has added this one with `child`. */
+  /** The job that has added this one with `child`, as `{ queue, id }`. */
   readonly parent: JobAddress | null;
 }
 
 /** The result of `inspect`. */
 export interface JobDetails<Data = unknown> extends ListedJob<Data> {
+  /** The value of the handler's last call of `progress`. */
   readonly progress: unknown;
   /** `HOST:PID` of the living worker that runs it. */
   readonly worker: string | null;
   /** Its steps, sleeps and events, oldest first. */
   readonly timeline: readonly TimelineEntry[];
-  /** The entries that it waits for. Those in `sleep`, `retryingStep` and `waitsFor` are first. */
+  /**
+   * The entries that it waits for. Those in `sleep`, `retryingStep` and `waitsFor` are first. A
+   * sleep that has lost a race is still among them.
+   */
   readonly waits: readonly TimelineEntry[];
   /** A failed job's choices for `from`. `retry` needs `from` or `force` if one is in doubt. */
   readonly failedSteps: readonly { readonly name: string; readonly isInDoubt: boolean }[];

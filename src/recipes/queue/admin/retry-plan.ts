@@ -18,9 +18,17 @@ import type { JobRows } from '../timeline.ts';
 
 /** The operator's choice. */
 export interface RetryChoice {
-  /** Runs every step again whose failure may have ended the job, also after a refund. */
+  /**
+   * All steps in doubt run again, also after a refund. If the job did not fail with a `StepError`,
+   * so do all handled failures. It also retries a job that a newer one with its deduplication key
+   * has followed.
+   */
   readonly force?: boolean;
-  /** Runs this failed step again, or these, although the handler may have acted on the failure. */
+  /**
+   * The names of failed or unfinished steps, which run again although the handler may have acted on
+   * their failure. Other failures in doubt stay, and other unfinished steps keep their remaining
+   * attempts.
+   */
   readonly from?: string | readonly string[];
 }
 

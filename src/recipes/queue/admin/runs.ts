@@ -19,7 +19,7 @@ export interface RunningStep {
 export interface RunningFields {
   /** Null unless the job has run for some seconds, and is among its worker's 200 oldest runs. */
   readonly runningSince: Date | null;
-  /** The oldest first. */
+  /** The steps of that run as `{ name, attempt, since }`, the oldest first. */
   readonly runningSteps: readonly RunningStep[];
 }
 

@@ -26,8 +26,10 @@ export interface Deduplication {
   /** No job is added while another one with this id waits or runs. */
   readonly id: string;
   /**
-   * The last data win. They replace those of a job that has not begun, and its delay begins again.
-   * If that job has begun, one more job runs after it. Default: false.
+   * The last data win. A job that has not begun gets the new data, name, delay and retry options,
+   * and keeps the others. A job that has begun gets one successor. Await such an `add` if later
+   * ones must follow it. It excludes the `id` of `add`, and a transaction can replace a key once.
+   * Default: false.
    */
   readonly replace?: boolean;
 }

@@ -6,35 +6,69 @@ import type { Deduplication } from './deduplication.ts';
 
 /** The options that describe a job. `add`, `child` and `schedule` take them. */
 export interface JobOptions {
-  /** The kind of job. It chooses the handler in a worker that has several. */
+  /** The kind of job. It chooses the handler, and is a label of metrics, so use few names. */
   readonly name?: string;
-  /** Jobs of one group run one at a time, in the order of their `add`. */
+  /**
+   * Jobs of one group run one at a time, in the order of their `add`. Concurrent calls have an
+   * order only on the same queue object.
+   */
   readonly group?: string;
-  /** So many jobs of the group run at a time instead, in all workers together and in any order. */
+  /**
+   * So many jobs of the group run at a time instead, up to 1,000, in all workers together. Their
+   * order and priorities hold only roughly. Give all jobs of a group the same number. A free place
+   * can stay unused for about a second. After a delay, a sleep or a pause, the job counts twice for
+   * a `rate`.
+   */
   readonly groupConcurrency?: number;
-  /** The job starts no earlier than this. A group then needs `groupConcurrency`. */
+  /**
+   * The job starts no earlier than this. It may be negative or fractional. The producer's wall
+   * clock sets the time, and a worker's is compared with it. A group then needs `groupConcurrency`.
+   * Default: 0.
+   */
   readonly delayMs?: number;
-  /** Jobs with 1 start first, and those without one last. A group needs `groupConcurrency`. */
+  /**
+   * From 1, which starts first, to 9,999,999. Jobs without one start last. A group then needs
+   * `groupConcurrency`.
+   */
   readonly priority?: number;
-  /** The id and the result stay so long after the job is done. Default: that of the queue. */
+  /**
+   * The id and the result stay so long after the job is done; from 2,000. Default: that of the
+   * queue.
+   */
   readonly keepMs?: number;
-  /** Its data, times and steps stay for `keepMs` too. Default: that of the queue. */
+  /**
+   * The job's data, times and timeline also stay for `keepMs` after it is done or cancelled.
+   * Default: that of the queue.
+   */
   readonly keepHistory?: boolean;
-  /** These three replace the worker's options of the same names. */
+  /** Replaces the worker's `attempts` for this job. */
   readonly attempts?: number;
+  /** Replaces the worker's `backoffMs` for this job. */
   readonly backoffMs?: number;
+  /** Replaces the worker's `backoffMsMax` for this job. */
   readonly backoffMsMax?: number;
-  /** It replaces the worker's `timeoutMs`. The `timeoutMs` of `add` limits only that call. */
+  /**
+   * Replaces the worker's `timeoutMs` for this job. The `timeoutMs` of `add` limits only that call.
+   */
   readonly jobTimeoutMs?: number;
 }
 
 /** Options of `add`. */
 export interface AddOptions extends JobOptions, CallOptions {
-  /** The job is not added while another one with this id is pending, failed or kept. */
+  /**
+   * The job is not added while another one with this id is pending, failed or kept. Default: a new
+   * id.
+   */
   readonly id?: string;
-  /** Unlike `id`, this blocks only while a job is pending. */
+  /**
+   * While a job with this key is pending, `add` returns that job's id. Unlike `id`, the key is free
+   * as soon as that job ends.
+   */
   readonly deduplication?: Deduplication;
-  /** The job is added if and when this transaction commits. */
+  /**
+   * The job is added if and when this transaction commits. Its place in the queue is chosen
+   * earlier, at the transaction's first `add`. The transaction's namespace must contain the queue.
+   */
   readonly tx?: Transaction<ValueAs>;
 }
 

@@ -26,6 +26,7 @@ import { type AddOptions, checkTogether, policyOf } from './options.ts';
 import { Revisions } from './revisions.ts';
 import { type NewJob, place, TxAdds, unlessTaken } from './tx-adds.ts';
 
+/** The result of `add`. */
 export interface AddOutcome {
   /** The given id, a new one, or that of the pending job with the same `deduplication`. */
   readonly id: string;

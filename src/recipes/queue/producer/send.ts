@@ -19,20 +19,24 @@ import { useReserve } from '../moves.ts';
 
 /** Options of `send`. */
 export interface SendOptions extends CallOptions {
-  /** The event is sent if and when this transaction commits. */
+  /**
+   * The event is sent if and when this transaction commits. If the outcome changes before that, the
+   * transaction runs again. A handler or a step runs again only if it has read `sent` or `reason`.
+   */
   readonly tx?: Transaction<ValueAs>;
 }
 
 /** The result of `send`. */
 export interface SendOutcome {
-  /** True if the event is stored. The job's `waitFor` of that name will return it. */
+  /**
+   * True if the event is stored. The job's `waitFor` of that name will return it. A failed job
+   * keeps it for its `retry`.
+   */
   readonly sent: boolean;
   /**
-   * Null if it was sent.
-   * - `duplicate`: the job has an event or a child of that name.
-   * - `late`: the timeout of its `waitFor` has passed.
-   * - `done`: the job is done.
-   * - `unknown`: the job was never added, was cancelled, or is past its `keepMs`.
+   * Null if it was sent. `duplicate`: the job has an event or a child of that name. `late`: the
+   * timeout of its `waitFor` has passed. `done`: the job is done. `unknown`: the job was cancelled,
+   * is past its `keepMs`, or its `add` has not committed.
    */
   readonly reason: 'duplicate' | 'late' | 'done' | 'unknown' | null;
 }

@@ -8,7 +8,8 @@ const USUAL = ['name', 'message', 'code', 'status', 'statusCode', 'cause', 'erro
 
 /**
  * The final failure of a step. It has the message and the JSON fields of the last attempt's error,
- * but not its class. Each run of the handler gets an equal one.
+ * but not its class. Each run of the handler gets an equal one. See
+ * docs/reference/JOBS.md#the-error-of-a-step.
  */
 export class StepError extends Error {
   readonly [field: string]: unknown;

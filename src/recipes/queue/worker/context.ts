@@ -10,12 +10,13 @@ import type { JobOptions } from '../producer/options.ts';
 
 /** A job as its handler sees it. */
 export interface Job<Data = unknown> {
+  /** Give it to external services as the idempotency key. */
   readonly id: string;
   /** Absent unless `add` gave one. */
   readonly name?: string;
   readonly group: string | null;
   readonly data: Data;
-  /** Counts from 1. */
+  /** Counts from 1. Only the job's own failure uses up an attempt. */
   readonly attempt: number;
   /** Counts all calls of the handler from 1, also those that cost no attempt. */
   readonly run: number;
@@ -53,24 +54,46 @@ export interface WaitOptions {
 
 /** Options of `child`. `keepMs` and `keepHistory` default to those of the parent. */
 export interface ChildOptions extends JobOptions {
-  /** The name of the child's queue, in the parent's namespace. Default: the parent's queue. */
+  /**
+   * The name of the child's queue, in the parent's namespace. Default: the parent's queue. The
+   * workers of both queues need the right to write both.
+   */
   readonly queue?: string;
 }
 
 /** The second argument of a handler. */
 export interface JobRun<D extends ValueAs = 'text'> {
-  /** Commits once, together with the job's completion. */
+  /**
+   * Commits once, together with the job's completion. Using it inside a step is an error, because a
+   * later run skips that step and would lose the write. Reading from it before the last step is an
+   * error too, because it reads at one revision and would miss that step's writes.
+   */
   readonly tx: Transaction<D>;
-  /** Aborted by `cancel`, a suspension, `timeoutMs`, `graceMs`, or the loss of the lease. */
+  /**
+   * Aborted when the run ends early: by `cancel`, a suspension, `timeoutMs`, the end of `graceMs`,
+   * or the loss of the lease.
+   */
   readonly signal: AbortSignal;
   /** Larger for each later attempt, and for each later job of the group. */
   readonly fencingToken: number;
-  /** Stores a JSON value for `status(id)`. It need not be awaited. */
+  /**
+   * Stores a JSON value of up to 4 KiB for `status`, until the job's attempt ends. It need not be
+   * awaited.
+   */
   readonly progress: (value: unknown) => Promise<void>;
   /**
-   * Runs `work` until an attempt succeeds, and stores its value. Later runs of the job get the
-   * stored outcome, and do not call `work`.
+   * Runs `work` until an attempt succeeds, and stores its value as JSON. Later runs of the job get
+   * the stored outcome, and do not call `work`. Each step of a job needs its own name. Steps may be
+   * nested. See docs/reference/JOBS.md#steps.
    * @throws StepError after the last attempt.
+   * @example
+   * jobs.work(async (job, { step }) => {
+   *   const url = `https://pay.example/orders/${job.id}`;
+   *   return await step('charge', async ({ key, signal }) => {
+   *     const headers = { 'Idempotency-Key': key };
+   *     return (await fetch(url, { method: 'POST', headers, signal })).status;
+   *   });
+   * });
    */
   readonly step: <T>(
     name: string,
@@ -78,8 +101,12 @@ export interface JobRun<D extends ValueAs = 'text'> {
     options?: StepOptions,
   ) => Promise<Jsonified<T>>;
   /**
-   * Adds a job once, suspends this one until it has ended, and returns its result.
-   * @throws StepError with the `code` JOB_FAILED, JOB_CANCELLED or JOB_UNKNOWN.
+   * Adds a job once, suspends this one until it has ended, and returns its result. It counts as a
+   * step, and cannot have the name of a `waitFor`. See docs/reference/JOBS.md#child-jobs.
+   * @throws StepError with the child's last `message`, `child` as `{ queue, id }`, and the `code`
+   *   JOB_FAILED, JOB_CANCELLED or JOB_UNKNOWN.
+   * @example
+   * jobs.work((job, { child }) => child<number>('thumbnail', job.data, { queue: 'images' }));
    */
   readonly child: <T = unknown>(
     name: string,
@@ -88,20 +115,40 @@ export interface JobRun<D extends ValueAs = 'text'> {
   ) => Promise<Jsonified<T>>;
   /**
    * Suspends the job until this event is sent. Returns its data, or null at the timeout. With a
-   * timeout, null means nothing else: the data null then arrives as undefined.
+   * timeout, null means nothing else: the data null then arrives as undefined. See
+   * docs/reference/JOBS.md#sleeps-and-waits.
+   * @example
+   * jobs.work(async (job, { waitFor }) => {
+   *   return (await waitFor('paid', { timeoutMs: 86_400_000 })) === null ? 'unpaid' : 'paid';
+   * });
    */
   readonly waitFor: <T = unknown>(
     name: string,
     options?: WaitOptions,
   ) => Promise<Jsonified<T> | null>;
-  /** @deprecated Use `step`. A checkpoint throws at its first error, which may be temporary. */
+  /**
+   * Stores a value as `step` does, but throws the first error. If the handler goes on, later runs
+   * get a copy of that error. If the handler rethrows it, the checkpoint runs again.
+   * @deprecated Use `step`, because the first error may be temporary.
+   */
   readonly checkpoint: <T>(
     name: string,
     work: (run: CheckpointRun<D>) => T | Promise<T>,
   ) => Promise<T>;
-  /** Frees the worker. After this time the handler runs again, and then this call returns. */
+  /**
+   * Suspends the job for so many milliseconds, counted from the first run that reaches the call.
+   * The handler then starts again from the top, and this call returns. See
+   * docs/reference/JOBS.md#sleeps-and-waits.
+   */
   readonly sleep: (name: string, ms: number) => Promise<void>;
-  /** Throw the result to run again after this time. That costs no attempt. */
+  /**
+   * Throw the result to run the handler, or the step around the call, again after so many
+   * milliseconds. That costs no attempt.
+   * @example
+   * jobs.work(async (job, { retryAfter }) => {
+   *   if ((await fetch('https://partner.example/')).status === 429) throw retryAfter(30_000);
+   * });
+   */
   readonly retryAfter: (ms: number) => Error;
 }
 
@@ -119,8 +166,8 @@ export type JobHandlers<Data = unknown, Result = unknown, D extends ValueAs = 't
 /** The result of `work`. It resolves after a stop. */
 export interface QueueWorker extends Promise<void> {
   /**
-   * You may change it at any time. A lower number aborts no handler. It is always present, but the
-   * type must accept the plain promises that programs for earlier releases assign to it.
+   * You may change it at any time. A lower number aborts no handler. It is always present, and
+   * optional only so that a plain promise fits this type.
    */
   concurrency?: number;
 }
@@ -137,45 +184,85 @@ export interface FailedAttempt {
 
 /** Options of `work`. */
 export interface WorkOptions<Data = unknown, Result = unknown, J = Job<Data>> {
-  /** Handlers that run at a time. Default: 1. */
+  /** Handlers that run at a time, up to 10,000. Default: 1. */
   readonly concurrency?: number;
-  /** All workers with this option together run at most so many jobs. Default: no limit. */
+  /**
+   * All workers with this option together run at most so many jobs. The jobs of a dead worker count
+   * until its lease ends. Idle workers compete for a free place, and a loser pauses for up to 0.8
+   * s. Default: no limit.
+   */
   readonly globalConcurrency?: number;
   /**
-   * Other jobs run while a step pauses before its next attempt, so more handlers can have begun
-   * than `concurrency` says. Default: false, and a pause of up to ten seconds keeps its place.
+   * Other jobs run during a step's short pause, so a failing partner does not hold them up. More
+   * handlers can then have begun than `concurrency` says. Leave it out if handlers borrow a
+   * connection outside their steps, or if steps take over ten minutes. See
+   * docs/reference/JOBS.md#pauses-between-attempts. Default: false.
    */
   readonly freeSlotInBackoff?: boolean;
   /**
-   * Takes up to so many short jobs before handlers are free; `true` means 300. A pause or a new
-   * priority then acts up to half a second later. It has no effect with `rate`. Default: 0.
+   * Takes up to so many short jobs before handlers are free: at most 1,000, or 300 for `true`. See
+   * docs/reference/JOBS.md#prefetch. Default: 0.
    */
   readonly prefetch?: number | boolean;
-  /** All workers with this option start at most `jobs` runs or retries in any `perMs`. */
+  /**
+   * All workers with this option together begin at most `jobs` runs and retries of steps in any
+   * `perMs`, by their wall clocks. A slow worker starts its jobs late, so starts can be closer
+   * together. There is no rate for one worker or group. Default: no limit.
+   */
   readonly rate?: { readonly jobs: number; readonly perMs: number };
-  /** A step fails after so many attempts, and so does the code between two steps. Default: 5. */
+  /**
+   * A step fails after so many attempts, and so does the code between two steps. Give all workers
+   * of a queue the same number. Default: 5.
+   */
   readonly attempts?: number;
-  /** Pause after the first failed attempt. It doubles with each further one. Default: 1,000. */
+  /**
+   * Pause after the first failed attempt. It doubles with each further one, and is up to a quarter
+   * longer, at random. Default: 1,000.
+   */
   readonly backoffMs?: number;
   /** The doubling ends here. Default: five minutes, or `backoffMs` if that is longer. */
   readonly backoffMsMax?: number;
-  /** If it returns false for a handler's error, the job fails without further attempts. */
+  /**
+   * If it returns false for an error, no further attempt follows. It may be async. A throw counts
+   * as true.
+   */
   readonly retryIf?: (error: unknown, job: J) => boolean | Promise<boolean>;
-  /** A slower run ends, and costs its running steps or its job an attempt. Default: no limit. */
+  /**
+   * A slower run is aborted. Its running steps lose an attempt, or else the job does. The time
+   * covers running steps, and begins again after a sleep, a wait or a step's pause. Default: no
+   * limit.
+   */
   readonly timeoutMs?: number;
-  /** Gets the error of each failed run or attempt of a step. Default: a process warning. */
+  /**
+   * Gets the error of each failed run, and of each failed attempt of a step. If a worker loses its
+   * lease, the worker that recovers the job gets LEASE_LOST. A throw ends the worker. Default: a
+   * process warning.
+   */
   readonly onError?: (error: unknown, job: J, attempt?: FailedAttempt) => unknown;
-  /** Called after a job's completion is stored. A crash in between skips it. */
+  /**
+   * Called at most once, after a job's completion is stored. A crash in between skips the call. A
+   * throw causes a warning. A stop awaits it within `graceMs`. A slow hook slows its worker down,
+   * and one that takes a minute causes a warning.
+   */
   readonly onCompleted?: (result: Result, job: J) => unknown;
-  /** Called after a job's final failure is stored. A crash in between skips it. */
+  /** The same as `onCompleted`, for a job's final failure. */
   readonly onFailed?: (error: unknown, job: J) => unknown;
-  /** Failed jobs are discarded after this time. Give it to all workers. Default: they stay. */
+  /**
+   * Failed jobs are discarded after this time, from 2,000. That can be ten minutes late, or 20 ms
+   * for each failed job. Give it to all workers. Default: they stay.
+   */
   readonly keepFailedMs?: number;
-  /** Stops the worker. It takes no more jobs, and lets the running ones end. */
+  /**
+   * Stops the worker. It takes no more jobs, and begins no new step, except inside a lock in which
+   * it has run one. A handler that has only used `checkpoint` goes on for half of `graceMs`.
+   */
   readonly signal?: AbortSignal;
-  /** Jobs that still run so long after the stop go back to the queue. Default: 20,000. */
+  /**
+   * So long after a stop, the worker aborts its handlers and gives their jobs back. That counts no
+   * attempt, and takes at most half of `leaseTtlMs`. Default: 20,000.
+   */
   readonly graceMs?: number;
-  /** Others take over the jobs if this worker is silent for so long. Default: 10,000. */
+  /** Others take over the jobs if this worker is silent for so long. From 2,000; default 10,000. */
   readonly leaseTtlMs?: number;
 }
 
