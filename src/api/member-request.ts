@@ -13,10 +13,7 @@ import { readText, readTexts } from './member-record.ts';
 /** No protobuf message begins with this byte: a field has a number above 0. */
 const MEMBER_REQUEST = 3;
 
-/**
- * A change of the members.
- * @inline
- */
+/** A change of the members. */
 export type MemberRequest =
   | {
       readonly type: 'add';

@@ -2,7 +2,7 @@ import { KvError, validateOperation } from '../api/index.ts';
 import type { OptionNames } from '../io/index.ts';
 import { assert } from '../lib/index.ts';
 import { expected, expectFunction, expectObject } from './arguments.ts';
-import type { Attempt } from './attempt.ts';
+import type { TransactionAttempt } from './attempt.ts';
 import { type Core, refuse } from './core.ts';
 import { rejectUnknownOptions } from './option-names.ts';
 import { CALL_NAMES, type CallOptions } from './options.ts';
@@ -22,7 +22,7 @@ import {
   type Step,
   stepOf,
 } from './request.ts';
-import { Retries } from './retries.ts';
+import { TransactionRetrier } from './retries.ts';
 import {
   type As,
   type Bytes,
@@ -59,6 +59,7 @@ const UPDATE_NAMES: OptionNames<UpdateOptions<As>> = {
 
 /** The result of `update`. */
 export interface UpdateOutcome<A extends ValueAs = 'text'> {
+  /** The store's revision afterwards. */
   readonly revision: number;
   /** The value that was stored; null if the key was deleted. */
   readonly value: Input<A> | null;
@@ -118,10 +119,10 @@ export async function atomically<T, D extends ValueAs>(
 ): Promise<T> {
   rejectUnknownOptions('atomically', options, ATOMIC_NAMES);
   expectFunction(work, 'atomically');
-  const retries = new Retries(core, 'atomically', options);
+  const retries = new TransactionRetrier(core, 'atomically', options);
   const { result } = await retries.untilCommitted(async (attempt) => {
     let isOver = false;
-    const open = (): Attempt => {
+    const open = (): TransactionAttempt => {
       if (!isOver) return attempt;
       throw new KvError('INVALID_ARGUMENT', 'tx was used after its function ended: await all work');
     };
@@ -151,7 +152,7 @@ export function internalsOf(tx: Transaction): Internals | null {
 function transactionOf<D extends ValueAs>(
   core: Core,
   as: ValueAs,
-  open: () => Attempt,
+  open: () => TransactionAttempt,
 ): Transaction<D> {
   const view = { as };
   const checkRoom = (what: string): void => {
@@ -227,7 +228,7 @@ export async function update<A extends ValueAs>(
   rejectUnknownOptions('update', options, UPDATE_NAMES);
   expectFunction(change, 'update');
   const read = rangeOf(bytesOf(key, 'key'), {});
-  const retries = new Retries(core, 'update', options);
+  const retries = new TransactionRetrier(core, 'update', options);
   const { result, revision } = await retries.untilCommitted(async (attempt) => {
     const [row] = await attempt.read(read);
     const value = await change(row === undefined ? null : valueFrom(row, formatOf(core, options)));

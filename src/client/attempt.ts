@@ -27,6 +27,17 @@ import { CLERK_LIMITS } from './limits.ts';
 import type { CallOptions } from './options.ts';
 import { pagesOf } from './scan.ts';
 
+/*
+ * The cluster has no open transactions: it only executes a single command of conditions and steps.
+ * So the clerk runs the caller's function itself. It reads everything at one revision, remembers
+ * the ranges that it has read, and keeps the writes in memory, where later reads find them. The
+ * commit is one command, with a condition for each range and a step for each write.
+ *
+ * If the conditions hold, all reads would give the same results at the commit, so the transaction
+ * is serializable. A command has room for few conditions, so neighbouring ones may be joined. That
+ * can cause a needless conflict, but never hides one.
+ */
+
 /** A stored key, or one that this attempt has put. */
 export type Row = Pick<KeyValue, 'key' | 'value'>;
 
@@ -50,7 +61,7 @@ type Change = Increment | Append;
  * Its commit holds only if nothing that it read has changed since. If that revision is
  * compacted, it moves on to a newer one at which all its reads are the same.
  */
-export class Attempt {
+export class TransactionAttempt {
   readonly #core: Reader;
   readonly #what: string;
   readonly #options: CallOptions;
@@ -188,7 +199,7 @@ export class Attempt {
    * The winner must have committed during the caller's call. A later read could miss a write that
    * `run` has waited for.
    */
-  after<T>(winner: Commit | null, run: (attempt: Attempt) => T): T {
+  after<T>(winner: Commit | null, run: (attempt: TransactionAttempt) => T): T {
     this.#winner = winner;
     try {
       return run(this);

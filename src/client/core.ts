@@ -24,7 +24,7 @@ import { Roster } from './connection/roster.ts';
 import { SideLink } from './connection/side-link.ts';
 import { Reservations } from './coordination/reservations.ts';
 import type { Rivals } from './coordination/rivals.ts';
-import { Suspensions } from './coordination/suspensions.ts';
+import { SuspendDetector } from './coordination/suspensions.ts';
 import { newWaiters } from './coordination/waiters.ts';
 import { type ClerkEvents, ObservedChannels } from './events.ts';
 import { answerTo, forCaller } from './for-caller.ts';
@@ -35,9 +35,8 @@ import { type CallOptions, type CheckedOptions, checkTimeout } from './options.t
 import { integer } from './request.ts';
 import type { Resolution } from './result.ts';
 import { Call, type Patience } from './session/call.ts';
-import { Expiries } from './session/expiries.ts';
 import { SessionKeeper } from './session/keeper.ts';
-import { errorOfRepeat, NameCheck } from './session/numbered.ts';
+import { ExpiredNameCheck, errorOfRepeat } from './session/numbered.ts';
 import type { OpenedSession } from './session/opening.ts';
 import { Reads } from './session/reads.ts';
 import { givenUpError, isSessionLoss } from './session/refusals.ts';
@@ -45,6 +44,7 @@ import { answerRepeat } from './session/repeat.ts';
 import { gapError } from './session/resolve.ts';
 import { ClientSession } from './session/session.ts';
 import { Stalls } from './session/stalls.ts';
+import { TtlLeases } from './session/ttl-leases.ts';
 import type { Written } from './session/write-queue.ts';
 import { measured } from './telemetry.ts';
 import type { ValueAs } from './text.ts';
@@ -66,8 +66,8 @@ export class ClerkCore {
   /** The prefix of a namespace. */
   readonly prefix: Uint8Array = EMPTY_BYTES;
   readonly events: Listeners<ClerkEvents>;
-  readonly #expiries: Expiries;
-  readonly suspensions: Suspensions;
+  readonly #expiries: TtlLeases;
+  readonly suspensions: SuspendDetector;
   readonly waiters = newWaiters();
   readonly sessionKeeper: SessionKeeper;
   readonly rivals: Rivals = new Map();
@@ -82,7 +82,7 @@ export class ClerkCore {
   readonly #link: Link;
   readonly #sideLink: SideLink;
   readonly #session: ClientSession;
-  readonly #nameCheck: NameCheck;
+  readonly #nameCheck: ExpiredNameCheck;
   readonly #reads: Reads;
   /** Kept separate, because a lease is lost if its keep-alive waits behind other calls. */
   readonly #keepAlives: Reads;
@@ -102,8 +102,8 @@ export class ClerkCore {
     const channels = new ObservedChannels(io.channels, trouble);
     this.as = options.as;
     this.events = channels.listeners;
-    this.#expiries = new Expiries(this, options.requestTimeoutMs);
-    this.suspensions = new Suspensions(clock);
+    this.#expiries = new TtlLeases(this, options.requestTimeoutMs);
+    this.suspensions = new SuspendDetector(clock);
     this.stalls = new Stalls(clock);
     this.requestTimeoutMs = options.requestTimeoutMs;
     this.sessionKeeper = new SessionKeeper(clock, options.session, (ms) => this.#touchSession(ms));
@@ -118,7 +118,7 @@ export class ClerkCore {
       limits: () => this.limits,
       life: () => this.life,
     });
-    this.#nameCheck = new NameCheck(this, options.refuseExpiredSession);
+    this.#nameCheck = new ExpiredNameCheck(this, options.refuseExpiredSession);
     const [readsMax, pollsMax] = [() => CLERK_LIMITS.readsInFlightMax, () => this.#link.pollsMax];
     const withdraw = (id: number) => this.#link.withdraw(id);
     const asking = { trouble, withdraw };

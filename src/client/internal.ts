@@ -32,5 +32,5 @@ export { refuseUnknown } from './option-names.ts';
 export { rangeOf, txnOf } from './request.ts';
 export { rangeOutcomeOf } from './result.ts';
 export { COMMITS_UNTIL, ON_NO_SPACE } from './retries.ts';
-export { randomLeaseId } from './session/expiries.ts';
+export { randomLeaseId } from './session/ttl-leases.ts';
 export { lazyInstruments } from './telemetry.ts';

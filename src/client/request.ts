@@ -257,7 +257,7 @@ export function moveOf(span: Span, to: Bytes, { limit = 1, strip, lease }: MoveF
   };
 }
 
-/** A step with `ttlMs` gets its lease when it is written, from `Expiries`. */
+/** A step with `ttlMs` gets its lease when it is written, from `TtlLeases`. */
 function withLease<T>(step: T, { lease, ttlMs }: Expiring): T {
   if (ttlMs === undefined) return lease === undefined ? step : { ...step, lease: leaseId(lease) };
   if (lease !== undefined) throw new KvError('INVALID_ARGUMENT', 'give lease or ttlMs, not both');

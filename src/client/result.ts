@@ -44,7 +44,9 @@ export interface PutOutcome<A extends ValueAs = 'text'> extends Repeatable {
 
 /** The result of `append`. */
 export interface AppendOutcome extends Repeatable {
+  /** The command's number in its session. */
   readonly seq: number;
+  /** The store's revision afterwards. */
   readonly revision: number;
   /** Length of the value after the append, bytes. */
   readonly valueBytes: number;
@@ -52,6 +54,7 @@ export interface AppendOutcome extends Repeatable {
 
 /** The result of `delete`. */
 export interface DeleteOutcome<A extends ValueAs = 'text'> extends Repeatable {
+  /** The command's number in its session. */
   readonly seq: number;
   /** The store's revision afterwards; unchanged when nothing was deleted. */
   readonly revision: number;
@@ -101,6 +104,7 @@ export type CommandOutcome<A extends ValueAs = 'text'> =
 
 /** The result of `compact`. */
 export interface CompactOutcome extends Repeatable {
+  /** The command's number in its session. */
   readonly seq: number;
   /** The store's current revision. */
   readonly revision: number;
@@ -108,10 +112,13 @@ export interface CompactOutcome extends Repeatable {
 
 /** The result of `txn`. */
 export interface TxnOutcome<A extends ValueAs = 'text'> extends Repeatable {
+  /** The command's number in its session. */
   readonly seq: number;
+  /** The store's revision afterwards. */
   readonly revision: number;
   /** All conditions held, so `success` ran; else `failure` did. */
   readonly succeeded: boolean;
+  /** One result for each step that ran, in order. */
   readonly results: readonly StepOutcome<A>[];
 }
 

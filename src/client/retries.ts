@@ -1,6 +1,6 @@
 import { type KeyRange, KvError, rangeWithin, type Txn } from '../api/index.ts';
 import { backoffMs } from '../io/index.ts';
-import { Attempt } from './attempt.ts';
+import { TransactionAttempt } from './attempt.ts';
 import type { Reservation } from './coordination/reservations.ts';
 import { type Commit, Turn } from './coordination/rivals.ts';
 import type { Core } from './core.ts';
@@ -14,6 +14,16 @@ import { integer } from './request.ts';
 import { expectType } from './result.ts';
 import { TurnRequests } from './session/turn-requests.ts';
 import type { Written } from './session/write-queue.ts';
+
+/*
+ * If many transactions update one key, only one of each round commits, so plain retries would cost
+ * a number of runs that grows with the square of the rivals. Within one clerk, the losers therefore
+ * queue for their keys (coordination/rivals.ts), and a slow transaction that keeps losing reserves
+ * its reads (coordination/reservations.ts). Other clerks cannot see either, so random pauses
+ * separate their transactions.
+ *
+ * All of this only saves work. The conditions of each commit alone make it correct.
+ */
 
 /** An option for recipes. It waits for space, and then the same commit is sent again. */
 export const ON_NO_SPACE: unique symbol = Symbol('onNoSpace');
@@ -37,7 +47,7 @@ interface Committed<T> {
  * The attempts of one optimistic transaction. Rivals in this clerk take turns, so each runs about
  * twice. Rivals elsewhere part by random pauses, which grow with the time that the function takes.
  */
-export class Retries {
+export class TransactionRetrier {
   readonly #core: Core;
   readonly #requests: TurnRequests;
   readonly #what: string;
@@ -71,10 +81,10 @@ export class Retries {
   }
 
   /** @throws the error of `run`; KvError CONFLICT, or as a write. */
-  async untilCommitted<T>(run: (attempt: Attempt) => Promise<T>): Promise<Committed<T>> {
+  async untilCommitted<T>(run: (attempt: TransactionAttempt) => Promise<T>): Promise<Committed<T>> {
     try {
       for (let attempts = 1; ; attempts++) {
-        const attempt = new Attempt(this.#requests, this.#what, this.#options);
+        const attempt = new TransactionAttempt(this.#requests, this.#what, this.#options);
         const committed = await this.#tryOnce(attempt, run);
         if (committed !== null) return committed;
         this.#reservation?.end();
@@ -91,7 +101,7 @@ export class Retries {
     return Math.floor(this.#untilMs - this.#core.clock.nowMs());
   }
 
-  async #afterConflict(attempt: Attempt, attempts: number): Promise<void> {
+  async #afterConflict(attempt: TransactionAttempt, attempts: number): Promise<void> {
     const core = this.#core;
     if (attempts === 1 && !this.#isStrict) this.#untilMs = core.clock.nowMs() + this.#retryForMs;
     if (this.#turn?.isOver !== false) await this.#awaitTurn(attempt);
@@ -118,7 +128,7 @@ export class Retries {
     await pause(core, pauseMs, this.#options.signal);
   }
 
-  async #maybeReserve(lost: Attempt, losses: number): Promise<void> {
+  async #maybeReserve(lost: TransactionAttempt, losses: number): Promise<void> {
     const [{ reservations, clock }, { lossesToReserve, quickRunMs }] = [this.#core, CLERK_LIMITS];
     if (losses < lossesToReserve[this.#runMs > quickRunMs ? 'slow' : 'quick']) return;
     // A reserved run has lost to writers that do not wait, so another would delay others in vain.
@@ -170,7 +180,7 @@ export class Retries {
   }
 
   /** Returns true if the attempt has lost meanwhile. */
-  async #awaitTurn(attempt: Attempt): Promise<boolean> {
+  async #awaitTurn(attempt: TransactionAttempt): Promise<boolean> {
     const limitMs = this.#isStrict ? this.#restMs : null;
     if (limitMs !== null && limitMs <= 0) return false;
     const keys = [...attempt.updates().keys()];
@@ -188,8 +198,8 @@ export class Retries {
 
   /** Null after a conflict. */
   async #tryOnce<T>(
-    attempt: Attempt,
-    run: (attempt: Attempt) => Promise<T>,
+    attempt: TransactionAttempt,
+    run: (attempt: TransactionAttempt) => Promise<T>,
   ): Promise<Committed<T> | null> {
     const [core, what] = [this.#core, this.#what];
     const { replacement: cluster, rivals, reservations } = core;

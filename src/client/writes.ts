@@ -78,7 +78,9 @@ const PUT_NAMES = { ...PREV_NAMES, ...EXPIRING_NAMES };
 
 /** The result of `touch`. */
 export interface TouchOutcome {
+  /** The command's number in its session. */
   readonly seq: number;
+  /** The store's revision afterwards. */
   readonly revision: number;
   /** False if the key is missing. */
   readonly succeeded: boolean;
@@ -89,7 +91,9 @@ export interface IncrementOptions extends WriteOptions, IncrementFields {}
 
 /** The result of `increment`. */
 export interface IncrementOutcome extends Repeatable {
+  /** The command's number in its session. */
   readonly seq: number;
+  /** The store's revision afterwards. */
   readonly revision: number;
   /** The counter after this command. */
   readonly value: number;
@@ -100,7 +104,9 @@ export interface MoveOptions<A extends ValueAs> extends WriteOptions, Format<A>,
 
 /** The result of `move`. */
 export interface MoveOutcome<A extends ValueAs = 'text'> extends Repeatable {
+  /** The command's number in its session. */
   readonly seq: number;
+  /** The store's revision afterwards. */
   readonly revision: number;
   /** The moved entries under their new keys; none if the span was empty. */
   readonly entries: readonly Entry<A>[];
@@ -113,7 +119,9 @@ const SET_NAMES: OptionNames<SetOptions<As>> = { ...WRITE_NAMES, ...EXPIRING_NAM
 
 /** The result of `putIfAbsent` and `compareAndSet`. */
 export interface SetOutcome<A extends ValueAs = 'text'> extends Repeatable {
+  /** The command's number in its session. */
   readonly seq: number;
+  /** The store's revision afterwards. */
   readonly revision: number;
   /** The value was stored. */
   readonly succeeded: boolean;

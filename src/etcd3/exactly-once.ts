@@ -3,10 +3,10 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { ClientClosedError, type Etcd3 } from 'etcd3';
 import { backoffMs } from '../io/index.ts';
 import { ExactlyOnceError } from './exactly-once-error.ts';
-import { Numbers } from './numbers.ts';
 import { checkedOptions, type ExactlyOnceOptions } from './options.ts';
 import { isDenied, renewToken, wantsLogin } from './renew-token.ts';
 import { type AttemptEnd, callWith, isKnownPool, type Pool, type PoolCall } from './scoped-call.ts';
+import { SeqAllocator } from './seq-allocator.ts';
 import { Slots } from './slots.ts';
 
 /**
@@ -83,8 +83,8 @@ const STATUS_CODE = { RESOURCE_EXHAUSTED: 8, DEADLINE_EXCEEDED: 4 } as const;
 const PASSING: ReadonlySet<number> = new Set([1, 2, 10, 13, 14]);
 
 /** A write's seq and incarnation. */
-interface Place {
-  readonly numbers: Numbers;
+interface AssignedSeq {
+  readonly numbers: SeqAllocator;
   readonly seq: number;
 }
 
@@ -93,9 +93,9 @@ class SessionWriter {
   readonly #exec: Pool['exec'];
   readonly #options: ExactlyOnceOptions;
   readonly #slots = new Slots(NUMBERED_MAX);
-  #numbers: Numbers | null = null;
+  #numbers: SeqAllocator | null = null;
   /** The pending open, shared by all waiters. */
-  #opening: Promise<Numbers> | null = null;
+  #opening: Promise<SeqAllocator> | null = null;
 
   constructor(pool: Pool, options: ExactlyOnceOptions) {
     this.#pool = pool;
@@ -104,7 +104,7 @@ class SessionWriter {
   }
 
   /** Opens the session, unless an open is already pending. */
-  open(): Promise<Numbers> {
+  open(): Promise<SeqAllocator> {
     this.#opening ??= this.#open().finally(() => {
       this.#opening = null;
     });
@@ -132,7 +132,7 @@ class SessionWriter {
   async #write(
     call: PoolCall,
     deadlineMs: number,
-    giveUp: (place: Place) => void,
+    giveUp: (place: AssignedSeq) => void,
   ): Promise<unknown> {
     const endMs = deadlineMs + (this.#options.timeoutMs === 0 ? TIMEOUT_MS : 0);
     let place = await this.#take(endMs);
@@ -173,7 +173,7 @@ class SessionWriter {
   }
 
   /** @param over an incarnation that has ended and must be replaced. */
-  async #take(deadlineMs: number, over: Numbers | null = null): Promise<Place> {
+  async #take(deadlineMs: number, over: SeqAllocator | null = null): Promise<AssignedSeq> {
     const isUsable = this.#numbers !== null && this.#numbers !== over;
     const numbers =
       isUsable && this.#numbers !== null ? this.#numbers : await until(deadlineMs, this.open());
@@ -182,7 +182,7 @@ class SessionWriter {
     return { numbers, seq: numbers.take() };
   }
 
-  async #attempt(call: PoolCall, { numbers, seq }: Place): Promise<Attempt> {
+  async #attempt(call: PoolCall, { numbers, seq }: AssignedSeq): Promise<Attempt> {
     return this.#call(call, {
       'quorate-session': numbers.token,
       'quorate-seq': `${seq}`,
@@ -233,7 +233,7 @@ class SessionWriter {
   }
 
   /** Retries until the seq is certainly used up, by the original write or by a no-op. */
-  async #useUp(place: Place): Promise<void> {
+  async #useUp(place: AssignedSeq): Promise<void> {
     for (let retries = 0; ; retries++) {
       const pauseMs = backoffMs(retries, PAUSES);
       const attempt = await this.#attempt(NOTHING, place);
@@ -248,7 +248,7 @@ class SessionWriter {
     }
   }
 
-  async #open(): Promise<Numbers> {
+  async #open(): Promise<SeqAllocator> {
     const { session, sessionTtlMs } = this.#options;
     const deadlineMs = this.#deadlineMs();
     const metadata = {
@@ -266,7 +266,7 @@ class SessionWriter {
       const said = ends.at(-1)?.said;
       const token = said?.get('quorate-session');
       if (token !== undefined) {
-        this.#numbers = new Numbers({ token, lastSeq: Number(said?.get('quorate-last-seq')) });
+        this.#numbers = new SeqAllocator({ token, lastSeq: Number(said?.get('quorate-last-seq')) });
         return this.#numbers;
       }
       const what = `opening session ${JSON.stringify(session)}`;

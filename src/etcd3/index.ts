@@ -10,7 +10,7 @@
  *
  *   exactly-once.ts   gives each write a seq and retries until its outcome is certain
  *   options.ts        the options and their rules
- *   numbers.ts        the seqs of one session; slots.ts limits how many are in use
+ *   seq-allocator.ts  the seqs of one session; slots.ts limits how many are in use
  *   scoped-call.ts    one etcd3 call with metadata, and the results of its attempts
  *   renew-token.ts    the login of a client with the option `auth`
  *

@@ -30,6 +30,15 @@ import {
 } from './arguments.ts';
 import type { RecipeContext } from './context.ts';
 
+/*
+ * A holder can pause for longer than its lease lives, and wake up after another one has taken over.
+ * Its signal then comes too late to protect any write. So each transaction of the work also checks
+ * the held key, and commits only if that key is unchanged. The store orders this check with the
+ * key's removal, so no such transaction of an old holder commits after its successor has begun.
+ *
+ * A stop lets no further commit begin once the grace is over. `Grace` explains its times.
+ */
+
 export { withoutTimeout };
 
 /** Errors can be each other's cause. */

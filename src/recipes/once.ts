@@ -25,7 +25,7 @@ import {
   withoutTimeout,
 } from './holding.ts';
 import { RECIPE_LIMITS } from './limits.ts';
-import { Attempts, runInTime } from './runner.ts';
+import { FaultCounter, runInTime } from './runner.ts';
 
 /** Options of `once`. */
 export interface OnceOptions extends HoldOptions {
@@ -93,7 +93,7 @@ async function runUntilDone<D extends ValueAs>(
   work: (run: Run<D>) => unknown,
   { signal, graceMs, timeoutMs }: OnceOptions,
 ): Promise<unknown> {
-  const [{ clock }, { what }, attempts] = [context, task, new Attempts()];
+  const [{ clock }, { what }, attempts] = [context, task, new FaultCounter()];
   /** The error of a commit that may have run. The next look at the key settles it. */
   let doubt: KvError | null = null;
   let isCommitting = false;

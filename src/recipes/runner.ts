@@ -86,7 +86,7 @@ export function isOfStore(error: unknown): boolean {
 }
 
 /** Counts the faults of one piece of work. Work that always causes one must end. */
-export class Attempts {
+export class FaultCounter {
   /** Calls of the work. */
   runs = 0;
   readonly #counts = { loss: 0, error: 0, outage: 0 };

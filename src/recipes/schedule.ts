@@ -10,7 +10,7 @@ import { lead } from './exclusive.ts';
 import { warn, whenThereIsRoom } from './failures.ts';
 import { isFarAhead, scheduleKeys } from './format/index.ts';
 import { HOLD_RULES, type Hold, type HoldOptions, type Run } from './holding.ts';
-import { Attempts, isStoreSilent, runInTime } from './runner.ts';
+import { FaultCounter, isStoreSilent, runInTime } from './runner.ts';
 
 /** Options of `schedule`. */
 export interface ScheduleOptions extends HoldOptions {
@@ -55,7 +55,7 @@ interface Job extends RecipeContext {
 
 interface BegunRun {
   readonly dueMs: number;
-  readonly attempts: Attempts;
+  readonly attempts: FaultCounter;
   /** Set if it must not run again. */
   final: KvError | null;
 }
@@ -285,7 +285,7 @@ function nextRun(
   const firstMs = overdue.first.getTime();
   const dueMs = catchUp === 'all' ? firstMs : latestDue(times, overdue).getTime();
   if (begun === null || begun.dueMs < firstMs || begun.dueMs > dueMs)
-    return { dueMs, attempts: new Attempts(), final: null };
+    return { dueMs, attempts: new FaultCounter(), final: null };
   if (begun.dueMs === dueMs || begun.final !== null) return begun;
   begun.attempts.runs = 0;
   return { ...begun, dueMs };

@@ -22,7 +22,11 @@ import { expectChange, expectKind, type Fields } from './fields.ts';
  */
 export type ClusterMembers = KnownMembers;
 
-/** A member to add, remove, move to another address, or promote from learner to voter. */
+/**
+ * A member to add, remove, move to another address, or promote from learner to voter.
+ * @useDeclaredType
+ * @inlineType MemberRequest
+ */
 export type MemberChange = MemberRequest;
 
 /**

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import type { Hello } from '../../api/index.ts';
 import { ClusterIdentity } from './cluster-identity.ts';
 import { parseEndpoint } from './endpoint.ts';
-import type { Place } from './roster.ts';
+import type { KnownEndpoint } from './roster.ts';
 import { Roster } from './roster.ts';
 
 const endpoints = ['a:1', 'b:1'].map((text) => parseEndpoint(text, false));
@@ -12,7 +12,7 @@ function scene() {
   const roster = new Roster({ endpoints, discover: false, random });
   const first = roster.next(0);
   roster.used(first);
-  const places: readonly [Place, Place] = [first, roster.next(0)];
+  const places: readonly [KnownEndpoint, KnownEndpoint] = [first, roster.next(0)];
   const replaced: string[] = [];
   const identity = new ClusterIdentity(({ code }) => replaced.push(code));
   const meet = (place: 0 | 1, changes: Partial<Hello>): string | null => {

@@ -1,5 +1,5 @@
 import { type Hello, KvError } from '../../api/index.ts';
-import type { Place } from './roster.ts';
+import type { KnownEndpoint } from './roster.ts';
 
 /**
  * Identifies the clerk's cluster. The cluster id derives from flags, while its life is random. A
@@ -12,7 +12,7 @@ export class ClusterIdentity {
   /** The previous life, while the replacing cluster has not reported its own. */
   #formerLife: string | null = null;
   /** Addresses at which members of this cluster have answered. */
-  readonly #homes = new Set<Place>();
+  readonly #homes = new Set<KnownEndpoint>();
   readonly #onReplaced: (error: KvError) => void;
 
   /** `onReplaced` is called when the clerk switches to another cluster. */
@@ -36,7 +36,7 @@ export class ClusterIdentity {
   }
 
   /** Checks a member's hello. Null if the clerk may use this member. */
-  problemOf(place: Place, hello: Hello): KvError | null {
+  problemOf(place: KnownEndpoint, hello: Hello): KvError | null {
     const { clusterId, life = null } = hello;
     const known = this.#clusterId ?? clusterId;
     const hasOtherLife =
@@ -62,7 +62,7 @@ export class ClusterIdentity {
    * follower without a life may still be catching up. A cluster with another id must use an address
    * of the old one.
    */
-  #isSuccessor(place: Place, { clusterId, life, part }: Hello, known: bigint): boolean {
+  #isSuccessor(place: KnownEndpoint, { clusterId, life, part }: Hello, known: bigint): boolean {
     if (clusterId !== known) {
       return this.#homes.has(place) && life !== undefined && part !== undefined;
     }

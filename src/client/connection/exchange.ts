@@ -5,7 +5,7 @@ import { CLERK_LIMITS } from '../limits.ts';
 import { type Endpoint, endpointText } from './endpoint.ts';
 import type { GrpcStatus } from './grpc-status.ts';
 import { MemberCall, type MemberIo, type MemberRequest } from './member-call.ts';
-import { Silence } from './silence.ts';
+import { SilenceDetector } from './silence.ts';
 
 /** How long a caller waits for a member, and its errors when it stops waiting. */
 export interface Wait {
@@ -26,7 +26,7 @@ export interface Wait {
 export class Exchange {
   readonly #place: string;
   readonly #wait: Wait;
-  readonly #silence: Silence;
+  readonly #silence: SilenceDetector;
   readonly #waiting: Uint8Array[] = [];
   readonly call: MemberCall;
   /** The status that ended the call; null if none did. */
@@ -40,7 +40,7 @@ export class Exchange {
   constructor(endpoint: Endpoint, io: MemberIo, request: MemberRequest, wait: Wait) {
     this.#place = endpointText(endpoint);
     this.#wait = wait;
-    this.#silence = new Silence(io.clock, {
+    this.#silence = new SilenceDetector(io.clock, {
       allowedMs: () => wait.allowedMs(this.call.isGreeted),
       onSilent: (allowedMs) => {
         const said = wait.silentMessage ?? `silent for ${Math.round(allowedMs)} ms`;

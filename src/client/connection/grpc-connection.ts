@@ -15,7 +15,7 @@ import { DownloadWindow } from './download-window.ts';
 import { authorityOf, type Endpoint } from './endpoint.ts';
 import { FrameError, FrameReader, frameOf } from './grpc-frames.ts';
 import { type GrpcStatus, OK, statusOf } from './grpc-status.ts';
-import { Silence } from './silence.ts';
+import { SilenceDetector } from './silence.ts';
 import { Upload } from './upload.ts';
 
 /** Twice what an upload has in flight. */
@@ -84,7 +84,7 @@ export class GrpcConnection {
   readonly #calls = new Set<GrpcCall>();
   #pingTimer: Timer | null = null;
   /** Times the silence after a PING. Any incoming byte counts as a reply. */
-  readonly #ping: Silence;
+  readonly #ping: SilenceDetector;
   #window: DownloadWindow | null = null;
   #isGreeted = false;
   #isClosed = false;
@@ -108,7 +108,7 @@ export class GrpcConnection {
       maxOutstandingPings: PINGS_MAX,
       maxSessionMemory: megabytesMax,
     });
-    this.#ping = new Silence(clock, {
+    this.#ping = new SilenceDetector(clock, {
       allowedMs: () => CLERK_LIMITS.pingTimeoutMs,
       onSilent: (allowedMs) => this.#lose(`no answer to a ping within ${allowedMs} ms`),
     });

@@ -19,9 +19,9 @@ import { Backoff } from './backoff.ts';
 import type { ChannelFactory, ClerkChannel } from './channel.ts';
 import { ClusterIdentity } from './cluster-identity.ts';
 import { denialBy, wantsLogin } from './credentials.ts';
-import type { Place, Roster } from './roster.ts';
+import type { KnownEndpoint, Roster } from './roster.ts';
 import { RosterRefresh } from './roster-refresh.ts';
-import { Silence } from './silence.ts';
+import { SilenceDetector } from './silence.ts';
 
 /** A member's refusal, with its leader hint. */
 interface Refusal {
@@ -43,11 +43,11 @@ interface Pause {
 type State =
   | { readonly type: 'idle' }
   | { readonly type: 'waiting'; readonly pause: Pause }
-  | { readonly type: 'connecting'; readonly channel: ClerkChannel; readonly place: Place }
+  | { readonly type: 'connecting'; readonly channel: ClerkChannel; readonly place: KnownEndpoint }
   | {
       readonly type: 'open';
       readonly channel: ClerkChannel;
-      readonly place: Place;
+      readonly place: KnownEndpoint;
       readonly limits: RequestLimits;
       /** The member can forward commands to the leader. */
       readonly forwards: boolean;
@@ -72,7 +72,7 @@ export class Link {
   readonly #outbox: Outbox;
   #state: State = { type: 'idle' };
   #flushing = false;
-  readonly #silence: Silence;
+  readonly #silence: SilenceDetector;
   /** Silences in a row. */
   #silences = 0;
   /** Silences since any member last said hello. */
@@ -80,7 +80,7 @@ export class Link {
   readonly #backoff: Backoff;
   #hintsInRow = 0;
   /** Where the next connection goes; null lets the roster choose. */
-  #target: Place | null = null;
+  #target: KnownEndpoint | null = null;
   /** A leader that this clerk cannot reach, and when it tries again; null for never. */
   #unreached: { readonly leader: bigint; readonly untilMs: number | null } | null = null;
   readonly #identity: ClusterIdentity;
@@ -109,7 +109,7 @@ export class Link {
     this.#identity = new ClusterIdentity(options.onReplaced);
     this.#clock = options.clock;
     this.#backoff = new Backoff(options.clock, options.random);
-    this.#silence = new Silence(options.clock, {
+    this.#silence = new SilenceDetector(options.clock, {
       allowedMs: () => this.#silenceMsMax(),
       onSilent: (allowedMs) => this.#silent(allowedMs),
     });
@@ -132,7 +132,7 @@ export class Link {
   }
 
   /** The member that is connected or being connected; otherwise null. */
-  get place(): Place | null {
+  get place(): KnownEndpoint | null {
     const { type } = this.#state;
     return type === 'open' || type === 'connecting' ? this.#state.place : null;
   }
@@ -235,7 +235,7 @@ export class Link {
     this.#silence.listen();
   }
 
-  #welcome(place: Place, channel: ClerkChannel, hello: Hello): void {
+  #welcome(place: KnownEndpoint, channel: ClerkChannel, hello: Hello): void {
     const isNews = hello.isNews === true;
     if ((this.#state.type === 'connecting') === isNews) {
       this.#fail(place, new KvError('BAD_PEER', `${place.text}: said hello twice, or too late`));
@@ -319,7 +319,7 @@ export class Link {
 
   // ── receiving ────────────────────────────────────────────────────────────────────────────────
 
-  #receive(place: Place, replies: readonly IdentifiedAnswer[]): void {
+  #receive(place: KnownEndpoint, replies: readonly IdentifiedAnswer[]): void {
     this.#silence.heard();
     const seen = new Set<Verdict>();
     let refusal: Refusal | null = null as Refusal | null;
@@ -352,7 +352,7 @@ export class Link {
   }
 
   /** Acts once on all answers of a message. */
-  #judge(place: Place, seen: ReadonlySet<Verdict>, refusal: Refusal | null): void {
+  #judge(place: KnownEndpoint, seen: ReadonlySet<Verdict>, refusal: Refusal | null): void {
     if (seen.has('done')) this.#hintsInRow = 0;
     // Any member can serve a watch. For a caller, only a leader's answer ends the outage.
     const isBack = seen.has('done') || (seen.has('local') && this.#outbox.urgency() !== 'caller');
@@ -372,7 +372,7 @@ export class Link {
     this.#flushSoon();
   }
 
-  #refused(place: Place, elsewhere: boolean, hint: LeaderHint | null): void {
+  #refused(place: KnownEndpoint, elsewhere: boolean, hint: LeaderHint | null): void {
     const nowMs = this.#clock.nowMs();
     if (!elsewhere) {
       this.#hintsInRow = 0;
@@ -430,7 +430,7 @@ export class Link {
    * Handles a channel that ended by itself. A member that has just served is retried once first,
    * because a broken connection is more likely than a dead member.
    */
-  #closed(place: Place, error: KvError): void {
+  #closed(place: KnownEndpoint, error: KvError): void {
     if (wantsLogin(error.code) || error.code === 'PERMISSION_DENIED') {
       this.#denied(place, error);
       return;
@@ -448,7 +448,7 @@ export class Link {
   }
 
   /** Handles a refused login. Logs in again and reconnects, if that may help. */
-  #denied(place: Place, error: KvError): void {
+  #denied(place: KnownEndpoint, error: KvError): void {
     const state = this.#state;
     const channel = state.type === 'open' || state.type === 'connecting' ? state.channel : null;
     const mayReturn = this.#logins < CLERK_LIMITS.loginsInRowMax && channel?.renew?.() === true;
@@ -466,7 +466,7 @@ export class Link {
   }
 
   /** Leaves an unusable member, and tries another if there is work. */
-  #fail(place: Place, error: KvError): void {
+  #fail(place: KnownEndpoint, error: KvError): void {
     this.#trouble = error;
     this.#roster.failed(place, this.#clock.nowMs());
     this.#leave();

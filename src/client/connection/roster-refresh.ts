@@ -3,7 +3,7 @@ import { backoffMs, type Clock, type Timer } from '../../io/index.ts';
 import { CLERK_LIMITS } from '../limits.ts';
 import type { ChannelFactory, ChannelHandlers, ClerkChannel } from './channel.ts';
 import { wantsLogin } from './credentials.ts';
-import type { Place, Roster } from './roster.ts';
+import type { KnownEndpoint, Roster } from './roster.ts';
 
 const GAP_MS = 50;
 
@@ -57,7 +57,7 @@ export class RosterRefresh {
   }
 
   /** Tries the places in turn, until one answers. */
-  #ask([place, ...others]: readonly Place[]): void {
+  #ask([place, ...others]: readonly KnownEndpoint[]): void {
     const { channels, roster, isKnown } = this.#parts;
     if (place === undefined) return this.#pause();
     // An attempt to connect holds the process, which can end in the gap before the next one.

@@ -5,7 +5,7 @@ import { CLERK_LIMITS } from '../limits.ts';
 import { type Endpoint, endpointText, tryParseEndpoint } from './endpoint.ts';
 
 /** A member's address and what this clerk has seen there. */
-export interface Place {
+export interface KnownEndpoint {
   readonly endpoint: Endpoint;
   /** `host:port`. */
   readonly text: string;
@@ -29,13 +29,13 @@ export interface Place {
 
 /** Tracks the known members and chooses the next one to try. */
 export class Roster {
-  readonly #places = new Map<string, Place>();
+  readonly #places = new Map<string, KnownEndpoint>();
   readonly #discover: boolean;
   /** The application requires TLS, so hints to plain endpoints are ignored. */
   readonly #tlsOnly: boolean;
   #uses = 0;
   /** The member that gave the last answer; null once it has failed. */
-  #serving: Place | null = null;
+  #serving: KnownEndpoint | null = null;
   /** When a serving member last failed; null if none has. */
   #outageMs: number | null = null;
   /** `hidden`: a learnt address has failed, and none was ever reached. */
@@ -78,8 +78,8 @@ export class Roster {
    * least recently used. Chooses a spare, and after it a former member, only if all others failed
    * recently, or on a detour.
    */
-  next(nowMs: number, isDetour = false): Place {
-    let best: Place | null = null;
+  next(nowMs: number, isDetour = false): KnownEndpoint {
+    let best: KnownEndpoint | null = null;
     for (const place of this.#places.values()) {
       if (best === null || this.#before(place, best, { nowMs, isDetour })) best = place;
     }
@@ -88,16 +88,16 @@ export class Roster {
   }
 
   /** All addresses, those never reached last. Among equals, each `turn` begins with another. */
-  ranked(turn: number): Place[] {
+  ranked(turn: number): KnownEndpoint[] {
     const all = [...this.#places.values()];
     const start = turn % all.length;
-    const rankOf = (place: Place): number =>
+    const rankOf = (place: KnownEndpoint): number =>
       Number(place.isFormer) + 2 * Number(!place.configured && !place.wasReached);
     return [...all.slice(start), ...all.slice(0, start)].sort((a, b) => rankOf(a) - rankOf(b));
   }
 
   /** The hinted leader's address; null if it is unknown, unusable or failed recently. */
-  find(hint: LeaderHint, nowMs: number): Place | null {
+  find(hint: LeaderHint, nowMs: number): KnownEndpoint | null {
     for (const place of this.#places.values()) {
       if (place.memberId === hint.memberId && this.#mayLead(place, nowMs)) return place;
     }
@@ -129,12 +129,12 @@ export class Roster {
   }
 
   /** Marks the address as just used. */
-  used(place: Place): void {
+  used(place: KnownEndpoint): void {
     place.usedAt = ++this.#uses;
   }
 
   /** Records which member answers at an address. Members and addresses map one to one. */
-  met(place: Place, memberId: bigint): void {
+  met(place: KnownEndpoint, memberId: bigint): void {
     for (const other of this.#places.values()) {
       if (other.memberId === memberId) other.memberId = null;
     }
@@ -145,7 +145,7 @@ export class Roster {
   }
 
   /** Records that the member was unreachable, silent, or sent invalid data. */
-  failed(place: Place, nowMs: number): void {
+  failed(place: KnownEndpoint, nowMs: number): void {
     place.failedAtMs = nowMs;
     place.failures++;
     if (!place.configured && !place.wasReached) {
@@ -158,27 +158,31 @@ export class Roster {
   }
 
   /** Records a successful answer. */
-  served(place: Place): void {
+  served(place: KnownEndpoint): void {
     place.failedAtMs = null;
     this.#serving = place;
   }
 
-  #isHidden({ configured }: Place): boolean {
+  #isHidden({ configured }: KnownEndpoint): boolean {
     return this.areHidden && !configured;
   }
 
   /** Followers name a dead leader for a while. A member that failed before it may be back. */
-  #mayLead(place: Place, nowMs: number): boolean {
+  #mayLead(place: KnownEndpoint, nowMs: number): boolean {
     const { failedAtMs } = place;
     if (failedAtMs !== null && this.#outageMs !== null && failedAtMs < this.#outageMs) return true;
     return this.#healthy(place, nowMs);
   }
 
-  #healthy(place: Place, nowMs: number): boolean {
+  #healthy(place: KnownEndpoint, nowMs: number): boolean {
     return place.failedAtMs === null || nowMs - place.failedAtMs >= CLERK_LIMITS.failedRecentlyMs;
   }
 
-  #before(a: Place, b: Place, { nowMs, isDetour }: { nowMs: number; isDetour: boolean }): boolean {
+  #before(
+    a: KnownEndpoint,
+    b: KnownEndpoint,
+    { nowMs, isDetour }: { nowMs: number; isDetour: boolean },
+  ): boolean {
     if (!isDetour && this.#isHidden(a) !== this.#isHidden(b)) {
       const { failures } = a.configured ? a : b;
       if (failures < CLERK_LIMITS.balancerTriesMax) return a.configured;
@@ -190,10 +194,10 @@ export class Roster {
     return (a.usedAt ?? 0) < (b.usedAt ?? 0);
   }
 
-  #add(endpoint: Endpoint, configured: boolean): Place {
+  #add(endpoint: Endpoint, configured: boolean): KnownEndpoint {
     const text = endpointText(endpoint);
     if (this.#places.size >= CLERK_LIMITS.endpointsMax) this.#forgetOne();
-    const place: Place = {
+    const place: KnownEndpoint = {
       endpoint,
       text,
       configured,

@@ -4,7 +4,7 @@ import { CLERK_LIMITS } from '../limits.ts';
 import { type OpenRead, type Question, Reads } from '../session/reads.ts';
 import type { ChannelFactory } from './channel.ts';
 import { Link } from './link.ts';
-import { type Place, Roster } from './roster.ts';
+import { type KnownEndpoint, Roster } from './roster.ts';
 
 interface SideLinkParts {
   readonly clock: Clock;
@@ -21,7 +21,7 @@ interface SideLinkParts {
 export class SideLink {
   readonly #parts: SideLinkParts;
   readonly #reads: Reads;
-  #open: { readonly link: Link; readonly place: Place; idle: Timer | null } | null = null;
+  #open: { readonly link: Link; readonly place: KnownEndpoint; idle: Timer | null } | null = null;
 
   constructor(parts: SideLinkParts) {
     this.#parts = parts;
@@ -62,7 +62,7 @@ export class SideLink {
   }
 
   /** Only a success counts. Errors are left to the original, which has the caller's deadline. */
-  #copy(question: Question, original: OpenRead, place: Place): OpenRead | null {
+  #copy(question: Question, original: OpenRead, place: KnownEndpoint): OpenRead | null {
     const { clock, main } = this.#parts;
     if (original.call.settled || this.#reads.isFull) return null;
     const link = this.#linkTo(place);
@@ -79,7 +79,7 @@ export class SideLink {
     return copy;
   }
 
-  #linkTo(place: Place): Link {
+  #linkTo(place: KnownEndpoint): Link {
     const { clock, random, channels, discover } = this.#parts;
     if (this.#open?.place !== place) this.close();
     this.#open ??= {

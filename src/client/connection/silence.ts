@@ -2,7 +2,7 @@ import type { Clock, Timer } from '../../io/index.ts';
 import { setDeadline } from '../session/deadline.ts';
 
 /** Detects a silent peer. After a pause of this process, the timeout restarts once. */
-export class Silence {
+export class SilenceDetector {
   readonly #clock: Clock;
   readonly #allowedMs: () => number | null;
   readonly #onSilent: (allowedMs: number) => void;

@@ -167,7 +167,7 @@ async function awaitTurn(holder: Holder, entrant: Waiter, key: LeasedKey): Promi
   const [calls, queue] = [withoutTimeout(signal), `${core.waiters.scope}${name}/`];
   const stall = what === null ? null : warnOfSelfWait(core, what, (held) => held.startsWith(queue));
   let hasSuccessor = false;
-  const look = async (): Promise<Place | null> => {
+  const look = async (): Promise<QueuePosition | null> => {
     const place = await placeOf(holder, entrant, key, calls);
     hasSuccessor ||= place.near.count > place.ahead + 1;
     if (place.ahead < permits) return null;
@@ -196,7 +196,7 @@ async function awaitTurn(holder: Holder, entrant: Waiter, key: LeasedKey): Promi
   }
 }
 
-interface Place {
+interface QueuePosition {
   /** The waiter's key and its nearest predecessors. */
   readonly near: RangeOutcome<'bytes'>;
   /** The number of older keys. It is exact up to `permits`. */
@@ -209,7 +209,7 @@ async function placeOf(
   { name, permits }: Entrant,
   key: LeasedKey,
   calls: CallOptions,
-): Promise<Place> {
+): Promise<QueuePosition> {
   const fromOwn = async (options: RangeOptions): Promise<RangeOutcome<'bytes'>> => {
     const found = await read(holder, name, { ...options, ...calls });
     if (found.entries[0]?.createRevision !== key.token) throw key.lose();
@@ -229,7 +229,7 @@ async function placeOf(
 function untilMove(
   { clerk }: Holder,
   { name, permits }: Entrant,
-  { near, ahead }: Place,
+  { near, ahead }: QueuePosition,
   signal: AbortSignal,
 ): Promise<void> {
   const [watched, before] = [

@@ -9,7 +9,7 @@ import { RISKY, warnUnknownOptions } from '../option-names.ts';
 import { CALL_NAMES, type CallOptions } from '../options.ts';
 import { integer, leaseId } from '../request.ts';
 import { expectType } from '../result.ts';
-import { randomLeaseId } from '../session/expiries.ts';
+import { randomLeaseId } from '../session/ttl-leases.ts';
 import { type As, type Out, outOf } from '../text.ts';
 import { Renewal } from './renewal.ts';
 

@@ -8,7 +8,7 @@ const SLEPT_MS_MIN = 50;
  * Notices that the machine was suspended. Timers and the monotonic clock stand still meanwhile, but
  * the wall clock runs on. A wall clock that is set forward looks the same.
  */
-export class Suspensions {
+export class SuspendDetector {
   readonly #clock: Clock;
   readonly #listeners = new Set<(sleptMs: number) => void>();
   #timer: Timer | null = null;

@@ -3,7 +3,7 @@ import { compareBytes, EMPTY_BYTES } from '../../lib/index.ts';
 import { nullOn } from './errors.ts';
 import { visibleRange } from './keys.ts';
 import { read, readOf, unchanged } from './kv.ts';
-import type { View } from './view.ts';
+import type { RevisionView } from './view.ts';
 
 /** Whether conditions hold in a view. The verdict stays true as long as its guards hold. */
 export interface Verdict {
@@ -20,7 +20,7 @@ const MISSING: KeyValue = {
 };
 
 /** Evaluates the conditions of a transaction. If one fails, the others need no guards. */
-export async function judge(view: View, compares: readonly Compare[]): Promise<Verdict> {
+export async function judge(view: RevisionView, compares: readonly Compare[]): Promise<Verdict> {
   const verdicts: Verdict[] = [];
   // Single keys come first, because a span is read whole.
   for (const isKey of [true, false]) {
@@ -38,7 +38,7 @@ export function noPutAfter(range: KeyRange, revision: number): Compare {
   return { range, relation: 'less', operand: { target: 'modRevision', value: revision + 1 } };
 }
 
-async function judgeOne(view: View, given: Compare): Promise<Verdict> {
+async function judgeOne(view: RevisionView, given: Compare): Promise<Verdict> {
   const compare = { ...given, range: visibleRange(given.range) };
   const { range, operand } = compare;
   const { kvs, revision } = await view.range(range, { keysOnly: operand.target !== 'value' });

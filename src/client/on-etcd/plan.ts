@@ -19,7 +19,7 @@ import { judge, noPutAfter } from './conditions.ts';
 import type { Connection } from './connection.ts';
 import { visibleKey, visibleRange } from './keys.ts';
 import { type Native, probeOf, read, unchanged } from './kv.ts';
-import { View } from './view.ts';
+import { RevisionView } from './view.ts';
 
 /** The result of a step that becomes one native write. It lacks only the revision. */
 export type OneWrite =
@@ -53,7 +53,7 @@ export interface Plan extends Outline {
  * @throws KvError if the operation is refused.
  */
 export async function planOf(etcd: Connection, operation: TxnOperation): Promise<Plan> {
-  const view = new View(etcd);
+  const view = new RevisionView(etcd);
   const planner = new Planner(view);
   const shape = await planner.add(operation);
   const { steps, guards } = planner;
@@ -75,9 +75,9 @@ export function writes(step: Native, key: Uint8Array): boolean {
 class Planner {
   readonly steps: Native[] = [];
   readonly guards: Compare[] = [];
-  readonly #view: View;
+  readonly #view: RevisionView;
 
-  constructor(view: View) {
+  constructor(view: RevisionView) {
     this.#view = view;
   }
 

@@ -11,7 +11,7 @@ import { nullOn } from './errors.ts';
 import { read, readOf } from './kv.ts';
 
 /** The keys of etcd at one revision. The first read chooses that revision. */
-export class View {
+export class RevisionView {
   readonly etcd: Connection;
   #first: Promise<RangeResult> | null = null;
 

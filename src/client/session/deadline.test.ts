@@ -1,6 +1,6 @@
 import { describe, expect, it, vi } from 'vitest';
 import { ManualClock } from '../../io/testing/manual-clock.ts';
-import { Silence } from '../connection/silence.ts';
+import { SilenceDetector } from '../connection/silence.ts';
 import { setDeadline } from './deadline.ts';
 
 describe('a deadline', () => {
@@ -31,11 +31,11 @@ describe('a deadline', () => {
 });
 
 describe('silence', () => {
-  function listening(): { clock: ManualClock; silence: Silence; silent: number[] } {
+  function listening(): { clock: ManualClock; silence: SilenceDetector; silent: number[] } {
     const clock = new ManualClock();
     const silent: number[] = [];
     const onSilent = (): void => void silent.push(clock.nowMs());
-    const silence = new Silence(clock, { allowedMs: () => 1_000, onSilent });
+    const silence = new SilenceDetector(clock, { allowedMs: () => 1_000, onSilent });
     silence.listen();
     return { clock, silence, silent };
   }

@@ -31,7 +31,7 @@ export function errorOfRepeat(error: unknown, place: CommandPlace): unknown {
  * first numbered write asks the cluster whether its name was used before. It asks also if the
  * session has commands, because those may be unnumbered writes, which pass no check.
  */
-export class NameCheck {
+export class ExpiredNameCheck {
   readonly #core: Pick<Core, 'ask'>;
   /** Whether a used name refuses the writes. Otherwise it causes one warning. */
   readonly isStrict: boolean;

@@ -42,7 +42,7 @@ export interface SessionOptions {
  * So the attempt never fences itself or opens two sessions. Sent again later, it renews an
  * anonymous session, or opens its successor.
  */
-export class Opening {
+export class SessionOpener {
   /** The idle timeout that the cluster has granted; before that, the requested one. */
   ttlMs: number;
   readonly #options: SessionOptions;

@@ -14,10 +14,10 @@ import type { Clock, Random } from '../../io/index.ts';
 import { assert } from '../../lib/index.ts';
 import { CLERK_LIMITS } from '../limits.ts';
 import { type Resolution, resolutionOf } from '../result.ts';
+import { AbandonedWrites } from './abandoned-writes.ts';
 import { type Moment, mayHaveExpired, momentOf } from './activity.ts';
 import { Call, type GiveUpReason, type Patience } from './call.ts';
-import { Endings } from './endings.ts';
-import { type OpenedSession, Opening, type SessionOptions } from './opening.ts';
+import { type OpenedSession, SessionOpener, type SessionOptions } from './opening.ts';
 import {
   definiteCode,
   deniedError,
@@ -35,17 +35,27 @@ import type { Outgoing, Source, Urgency, Verdict } from './source.ts';
 import { SeqWindow, type Slot } from './window.ts';
 import { type Write, WriteQueue, type Written } from './write-queue.ts';
 
+/*
+ * If an answer is lost, the clerk cannot know whether its write ran. So each write gets the next
+ * number of a session, its *seq*. The cluster executes the seqs of a session in order and once
+ * each, and answers a repeat from the stored answer. The clerk can therefore send a write again to
+ * any leader. Each command also carries `ackedSeq`, which lets the cluster discard older answers.
+ *
+ * A gap would block all later writes. So every seq that was sent must be used up, by its write or
+ * by a `skip`. A write stays in doubt for good only if its session is lost first.
+ */
+
 /** A session that is open, and its commands under way. */
 interface Live {
   readonly info: OpenedSession;
   readonly life: string | null;
-  readonly opening: Opening;
+  readonly opening: SessionOpener;
   /** The sending of the last request that the session has answered. */
   activeAt: Moment;
   /** True from a renewal until the next command. */
   isRenewed: boolean;
   readonly window: SeqWindow<Write>;
-  readonly endings: Endings;
+  readonly endings: AbandonedWrites;
   /** A seq whose final answer this version could not decode. The seq may still be unused. */
   unreadableSeq: number | null;
 }
@@ -57,14 +67,14 @@ interface Live {
  */
 type State =
   | { readonly type: 'none' }
-  | { readonly type: 'opening'; readonly opening: Opening }
+  | { readonly type: 'opening'; readonly opening: SessionOpener }
   | { readonly type: 'open'; readonly live: Live }
   | {
       readonly type: 'losing';
       readonly live: Live;
       readonly error: KvError;
       /** The next session's opening, if a caller already waits for it. */
-      opening: Opening | null;
+      opening: SessionOpener | null;
     }
   | { readonly type: 'fenced'; readonly error: KvError }
   | { readonly type: 'ending'; readonly live: Live; readonly done: () => void; sent: boolean };
@@ -276,15 +286,15 @@ export class ClientSession implements Source {
 
   // ── opening ──────────────────────────────────────────────────────────────────────────────────
 
-  #startOpening(): Opening {
+  #startOpening(): SessionOpener {
     if (this.#state.type === 'opening') return this.#state.opening;
     const opening = this.#newOpening();
     this.#state = { type: 'opening', opening };
     return opening;
   }
 
-  #newOpening(): Opening {
-    return new Opening(this.#options, this.#clerk.random, this.#clerk.trouble);
+  #newOpening(): SessionOpener {
+    return new SessionOpener(this.#options, this.#clerk.random, this.#clerk.trouble);
   }
 
   /**
@@ -296,12 +306,12 @@ export class ClientSession implements Source {
     return mayHaveExpired(this.#clerk.clock, activeAt, opening.ttlMs);
   }
 
-  #sendOpening(opening: Opening): Outgoing | null {
+  #sendOpening(opening: SessionOpener): Outgoing | null {
     const [state, sentAt] = [this.#state, momentOf(this.#clerk.clock)];
     return opening.next((end) => this.#state === state && this.#endOpening(opening, end, sentAt));
   }
 
-  #endOpening(opening: Opening, end: OpenedSession | KvError, sentAt: Moment): void {
+  #endOpening(opening: SessionOpener, end: OpenedSession | KvError, sentAt: Moment): void {
     const renewed = this.#state.type === 'open' ? this.#state.live : null;
     if (end instanceof KvError) {
       this.#state = { type: 'none' };
@@ -311,7 +321,7 @@ export class ClientSession implements Source {
       renewed.activeAt = renewed.isRenewed ? momentOf(this.#clerk.clock) : sentAt;
       renewed.isRenewed = true;
     } else {
-      const [window, endings] = [new SeqWindow<Write>(end.lastSeq), new Endings()];
+      const [window, endings] = [new SeqWindow<Write>(end.lastSeq), new AbandonedWrites()];
       const session = { info: end, life: this.#clerk.life(), opening, activeAt: sentAt };
       this.#state = {
         type: 'open',

@@ -1,6 +1,6 @@
 /**
  * The keys and values of recipes, without I/O. No other folder parses them.
- * docs/reference/RECIPES.md describes the format, and ../queue/golden has samples.
+ * docs/internals/RECIPE-FORMAT.md describes the format, and ../queue/golden has samples.
  *
  *   keys.ts      builds the keys of a queue
  *   values.ts    encodes and checks their values

@@ -4,7 +4,7 @@ import { type Keys, QUEUES, unescaped } from './keys.ts';
 
 /*
  * Recognises the keys of recipes, below any namespace. Name and value must both fit, because
- * applications may use such names too. docs/reference/RECIPES.md has the formats.
+ * applications may use such names too. docs/internals/RECIPE-FORMAT.md has the formats.
  */
 
 /** The properties of one folder of a queue. */

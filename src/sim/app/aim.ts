@@ -6,7 +6,7 @@ import { setClock, setReach } from './faults.ts';
 import type { Incarnation } from './incarnation.ts';
 import { APP_LIMITS } from './limits.ts';
 import type { Machine } from './machine.ts';
-import { Overlap } from './overlap.ts';
+import { OverlapFinder } from './overlap.ts';
 import type { Blow, Point, SeenCall } from './points.ts';
 import type { Scene } from './scene.ts';
 import { seconds } from './words.ts';
@@ -30,7 +30,7 @@ const AT_ANSWER: readonly Blow[] = ['killAfter', 'pauseAfter', 'downtime', 'grad
  * Records the calls of some processes, and strikes those that its points name. Up to such a call, a
  * run is the same as the one without that point.
  */
-export class Aim {
+export class AimedFaults {
   readonly calls: SeenCall[] = [];
   /** The number of faults so far. */
   strikes = 0;
@@ -43,7 +43,7 @@ export class Aim {
   /** All answers of these processes wait, so that they keep their order. */
   readonly #held = new Map<Incarnation, Promise<void>>();
   /** A pause that ends during the work of another process. */
-  #overlap: Overlap | null = null;
+  #overlap: OverlapFinder | null = null;
 
   constructor(scene: Scene, targets: readonly Machine[], points: readonly Point[]) {
     this.#scene = scene;
@@ -126,7 +126,7 @@ export class Aim {
         return this.#pause(own, when, absenceMs(own));
       case 'overlap':
       case 'lateOverlap':
-        this.#overlap = new Overlap(own, this.calls, { isLate: blow === 'lateOverlap' });
+        this.#overlap = new OverlapFinder(own, this.calls, { isLate: blow === 'lateOverlap' });
         return this.#pause(own, when, absenceMs(own) + WORK_MS);
       case 'reelection':
         this.#later(absenceMs(own), () => this.#pauseOthers(own));

@@ -19,7 +19,7 @@ const TAKEOVER_MS = 1_500;
 type Strike = (own: Incarnation) => void;
 
 /** Faults that wait for the next calls of any process. */
-export class Traps {
+export class PendingFaults {
   readonly #waiting = new Map<string, { passing: number; readonly strike: Strike }>();
 
   /** False if a fault of this kind waits already. */

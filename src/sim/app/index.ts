@@ -7,7 +7,7 @@
  *   scene.ts                 the cluster and the machines of one run
  *   machine.ts               a supervised program      incarnation.ts   one start of it
  *   faults.ts                kills, pauses and isolates processes at random
- *   points.ts aim.ts         one fault at a chosen call    tested.ts   the totals, and warnings
+ *   points.ts aim.ts         one fault at a chosen call    coverage.ts   the totals, and warnings
  *   leases.ts overlap.ts     when a pause ends             schedules.ts   counts scheduled runs
  *   backlog.ts               waits for unfinished jobs     callers.ts   finds the user's code
  *   journal.ts words.ts story.ts job-story.ts   the story of a failure

@@ -10,7 +10,7 @@ const TAKEOVER_MS_MIN = 1_300;
  * Finds the moment at which a paused process does the most harm: when another one has come to the
  * same line. A successor that runs other code is met after its first query.
  */
-export class Overlap {
+export class OverlapFinder {
   readonly paused: Incarnation;
   readonly #kind: string | undefined;
   readonly #ownKinds: ReadonlySet<string>;

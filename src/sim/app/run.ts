@@ -3,7 +3,7 @@ import { Faults } from '../faults/faults.ts';
 import type { PlanChanges } from '../plan.ts';
 import type { Recording } from '../recording.ts';
 import type { RunResult } from '../simulate.ts';
-import { Aim } from './aim.ts';
+import { AimedFaults } from './aim.ts';
 import { AppInjector, heal } from './faults.ts';
 import type { Journal } from './journal.ts';
 import { APP_LIMITS } from './limits.ts';
@@ -22,7 +22,7 @@ export interface AppRun extends RunResult {
   readonly journal: Journal;
   /** Null for a run with random faults. */
   readonly aiming: Aiming | null;
-  readonly aim: Pick<Aim, 'calls' | 'strikes'>;
+  readonly aim: Pick<AimedFaults, 'calls' | 'strikes'>;
   /** The processes took so long to return after their signal. */
   readonly overtimeMs: number;
   /** Some process had not returned when its signal was aborted. */
@@ -66,7 +66,7 @@ export async function runApp(
   const machines: Machine[] = [];
   const faults = new Faults(stage, (_, later) => new AppInjector(scene, machines, later).inject);
   const haveEnded = (): boolean => machines.every(({ result }) => result !== null);
-  const aim = new Aim(scene, machines, aiming?.points ?? []);
+  const aim = new AimedFaults(scene, machines, aiming?.points ?? []);
   let [overtimeMs, wasStopped] = [0, false];
   let unfinished: string | null = null;
   let failure: Error | null = null;

@@ -3,9 +3,9 @@ import type { Plan } from '../plan.ts';
 import type { Recording } from '../recording.ts';
 import { type Stage, setStage } from '../stage.ts';
 import { Violation } from '../violation.ts';
-import type { Aim } from './aim.ts';
+import type { AimedFaults } from './aim.ts';
 import { Backlog } from './backlog.ts';
-import { Traps } from './faults.ts';
+import { PendingFaults } from './faults.ts';
 import { Journal } from './journal.ts';
 import { APP_LIMITS } from './limits.ts';
 import type { Machine } from './machine.ts';
@@ -25,12 +25,12 @@ export class Scene {
   readonly stage: Stage;
   readonly journal: Journal;
   readonly sockets: Sockets;
-  readonly traps = new Traps();
+  readonly traps = new PendingFaults();
   readonly backlog = new Backlog(this);
   readonly schedules = new Schedules();
   readonly machines: Machine[] = [];
   /** Null unless this run records or strikes single calls, and after the faults have ended. */
-  aim: Aim | null = null;
+  aim: AimedFaults | null = null;
   /** The longest lease that a process has asked for. */
   leaseTtlMs = 0;
   /** The end of a downtime. Only runs with aimed faults have one, and their member may sleep. */

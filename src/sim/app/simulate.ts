@@ -1,3 +1,4 @@
+import { Coverage } from './coverage.ts';
 import { withVirtualGlobals } from './globals.ts';
 import { APP_LIMITS } from './limits.ts';
 import { AppFailure } from './machine.ts';
@@ -5,7 +6,6 @@ import { type Application, applicationOf } from './options.ts';
 import { type Point, pointsOf, Recovery } from './points.ts';
 import { type AppRun, REHEARSAL_SEED, runApp } from './run.ts';
 import { explainDifference, explainFailure, isSame } from './story.ts';
-import { Tested } from './tested.ts';
 import type { SimulateOptions, SimulateResult } from './types.ts';
 
 /**
@@ -28,7 +28,7 @@ export async function simulate<S = undefined>(
 ): Promise<SimulateResult> {
   const given = applicationOf(options as SimulateOptions<unknown>);
   return await withVirtualGlobals('simulate', async () => {
-    const tested = new Tested();
+    const tested = new Coverage();
     const { app, rehearsal } = await rehearse(given);
     const expectToPass = async (run: AppRun): Promise<void> => {
       const passed = run.failure === null ? run : await withMoreTime(app, run);

@@ -20,7 +20,7 @@ export class Sockets {
   readonly #stream: Stream;
   readonly #listeners = new Map<string, Listening>();
   readonly #isolated = new Set<string>();
-  readonly #ends = new Set<End>();
+  readonly #ends = new Set<SocketEnd>();
   #port = FIRST_FREE_PORT;
 
   constructor(stage: Stage) {
@@ -50,7 +50,7 @@ export class Sockets {
     return latencyMs + this.#stream.exponential(jitterMs);
   }
 
-  forget(end: End): void {
+  forget(end: SocketEnd): void {
     this.#ends.delete(end);
   }
 
@@ -70,14 +70,14 @@ export class Sockets {
 
   #connect(own: Incarnation, { host, port }: Address): Connection {
     const key = `${host}:${port}`;
-    const near = new End(this, own, key);
+    const near = new SocketEnd(this, own, key);
     this.#ends.add(near);
     const listening = this.#listeners.get(key);
     if (listening === undefined) {
       near.receive((handlers) => near.finish(handlers, socketError('ECONNREFUSED', key)));
       return near;
     }
-    const far = new End(this, listening.own, `${own.machine.name}:${this.#port++}`);
+    const far = new SocketEnd(this, listening.own, `${own.machine.name}:${this.#port++}`);
     this.#ends.add(far);
     [near.far, far.far] = [far, near];
     far.arrive(() => {
@@ -90,10 +90,10 @@ export class Sockets {
 }
 
 /** One end of a connection. Its inbox keeps the order of the stream. */
-class End implements Connection {
+class SocketEnd implements Connection {
   readonly remote: string;
   readonly bufferedBytes = 0;
-  far: End | null = null;
+  far: SocketEnd | null = null;
   readonly #sockets: Sockets;
   readonly #own: Incarnation;
   readonly #inbox: { readonly run: () => void; readonly needsHandlers: boolean; due: boolean }[] =

@@ -23,7 +23,7 @@ import { countAdd } from '../metrics.ts';
 import { dueAfter } from '../moves.ts';
 import { type Deduplication, planAdd, successorOf } from './deduplication.ts';
 import { type AddOptions, checkTogether, policyOf } from './options.ts';
-import { Revisions } from './revisions.ts';
+import { RevisionSequencer } from './revisions.ts';
 import { type NewJob, place, TxAdds, unlessTaken } from './tx-adds.ts';
 
 /** The result of `add`. */
@@ -76,7 +76,7 @@ export class Producer {
   #turn: Turn | null = null;
   #ids = 0;
   #orders = 0;
-  readonly #revisions = new Revisions();
+  readonly #revisions = new RevisionSequencer();
   /** The adds so far, for groups with lanes. */
   readonly #laneCounts = new Map<string, number>();
   /** The last add of each deduplication key that is under way. The next one follows it. */

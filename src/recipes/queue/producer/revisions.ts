@@ -8,7 +8,7 @@ interface Waiter {
  * overtake each other. A read also serves all earlier callers, because it began after them. So no
  * add waits for the read of another, which may have a longer time limit.
  */
-export class Revisions {
+export class RevisionSequencer {
   readonly #waiters = new Set<Waiter>();
   /** The highest revision so far. It is reset when nobody waits, because a restore lowers it. */
   #highest = 0;

@@ -4,7 +4,7 @@ import { QUEUE_LIMITS } from '../limits.ts';
 import type { Call } from './checkpoint-store.ts';
 
 /** The place of a step in its handler. */
-export interface Place {
+export interface StepLocation {
   readonly what: string;
   /** It is inside a step, which a later run may skip. */
   readonly isNested: boolean;
@@ -48,7 +48,7 @@ export class Admission {
   }
 
   /** True if a stopping worker leaves this step to the next one. */
-  mustHold(place: Place): boolean {
+  mustHold(place: StepLocation): boolean {
     const { graceMs = QUEUE_LIMITS.graceMs } = this.#call.context.options;
     const leftMs = this.graceLeftMs;
     if (leftMs === null || this.#mustFinish(place)) return false;
@@ -57,7 +57,7 @@ export class Admission {
   }
 
   /** Takes back a slot that the run has lent. The holders of all slots may wait for its lock. */
-  async reclaim({ scopes, possibleLocks }: Place): Promise<void> {
+  async reclaim({ scopes, possibleLocks }: StepLocation): Promise<void> {
     const slot = this.#call.slot.reclaim([...scopes, ...possibleLocks].some((it) => it.isOpen()));
     if (slot !== null) await this.#waitFor(slot);
   }
@@ -66,7 +66,7 @@ export class Admission {
    * Counts the retry that was due at `dueMs` for the rate. The take has paid for one that was due
    * then. False if a stop has ended the wait.
    */
-  async book(place: Place, dueMs: number): Promise<boolean> {
+  async book(place: StepLocation, dueMs: number): Promise<boolean> {
     const { context, stop, bookRetry } = this.#call;
     const isPaid = !this.#hasAttempted && dueMs <= this.#startMs;
     this.#hasAttempted = true;
@@ -76,11 +76,11 @@ export class Admission {
     return await this.#waitFor(bookRetry(signal)).finally(release);
   }
 
-  noteReplay({ what, scopes }: Place): void {
+  noteReplay({ what, scopes }: StepLocation): void {
     for (const scope of scopes) if (scope.key !== null) this.#replayed.set(scope, what);
   }
 
-  noteAttempt({ what, scopes }: Place): void {
+  noteAttempt({ what, scopes }: StepLocation): void {
     const { context, taken } = this.#call;
     this.#hasAttempted = true;
     for (const scope of scopes) {
@@ -94,7 +94,7 @@ export class Admission {
     }
   }
 
-  #mustFinish({ isNested, scopes, possibleLocks }: Place): boolean {
+  #mustFinish({ isNested, scopes, possibleLocks }: StepLocation): boolean {
     if (isNested || possibleLocks.length > 0) return true;
     return scopes.some((scope) => !this.usesSteps || this.#sections.has(scope));
   }

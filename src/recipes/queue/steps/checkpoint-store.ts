@@ -13,7 +13,7 @@ import {
 import { withoutTimeout } from '../../holding.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
 import { fenceOf } from '../moves.ts';
-import type { Activity } from '../worker/activity.ts';
+import type { RunningFunctions } from '../worker/activity.ts';
 import { type WorkerContext, write } from '../worker/context.ts';
 import type { HandlerScheduler } from '../worker/handler-scheduler.ts';
 import type { Slot } from '../worker/slots.ts';
@@ -25,7 +25,7 @@ export interface Call {
   readonly context: WorkerContext;
   readonly scheduler: HandlerScheduler;
   readonly stalls: StallMonitor;
-  readonly activity: Activity;
+  readonly activity: RunningFunctions;
   readonly slot: Slot;
   /** Waits until the rate allows a retry, and counts it. False if the signal has aborted. */
   readonly bookRetry: (signal: AbortSignal) => Promise<boolean>;

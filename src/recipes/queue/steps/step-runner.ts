@@ -17,7 +17,7 @@ import { dueAfter } from '../moves.ts';
 import { CHILD_RULES, DELAY, STEP_RULES } from '../rules.ts';
 import type { ChildOptions, StepOptions, WaitOptions } from '../worker/context.ts';
 import { Postponement } from '../worker/failed-runs.ts';
-import { Admission, type Place } from './admission.ts';
+import { Admission, type StepLocation } from './admission.ts';
 import { type Call, CheckpointStore } from './checkpoint-store.ts';
 import { Child } from './child.ts';
 import type { CutAttempt } from './cut-attempts.ts';
@@ -25,6 +25,17 @@ import { SeenFailures } from './seen-failures.ts';
 import { attemptStep, type OpenStep, recordAttempt, StepScope } from './step-attempt.ts';
 import { failedStepsOf, fieldsOf, StepError } from './step-error.ts';
 import { type Wait, Waits } from './waits.ts';
+
+/*
+ * A workflow must survive its process, but a JavaScript function cannot be saved halfway. So the
+ * outcome of each step is stored under the step's name, and each run calls the handler from the
+ * top. A step with a stored outcome returns it without calling its function. A handler that only
+ * waits is suspended: its run ends, and its promises are abandoned (waits.ts).
+ *
+ * The handler must take the same branches in each run. So it sees an outcome only after that is
+ * stored, and each run gets the outcomes in the same order (outcome-order.ts). Decision 0027 has
+ * the reasons.
+ */
 
 /** A handler without steps or waits makes none of these, and reads nothing. */
 interface Parts {
@@ -43,7 +54,7 @@ type Surroundings = Pick<Wait, 'scopes' | 'possibleLocks' | 'round'>;
 type Kind = 'step' | 'checkpoint' | 'sleep' | 'waitFor' | 'child';
 
 /** One call of a function of `JobRun`. */
-interface Request extends Parts, Surroundings, Place {
+interface Request extends Parts, Surroundings, StepLocation {
   readonly name: string;
   /** The key of its outcome. */
   readonly key: string;

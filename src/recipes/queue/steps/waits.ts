@@ -2,12 +2,12 @@ import { KvError } from '../../../api/index.ts';
 import { onAbort, setApplicationTimer, type Timer } from '../../../io/index.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
 import { Postponement } from '../worker/failed-runs.ts';
-import type { Admission, Place } from './admission.ts';
+import type { Admission, StepLocation } from './admission.ts';
 import type { Call, CheckpointStore } from './checkpoint-store.ts';
 import { Events } from './events.ts';
 
 /** `backoff` is the pause before a step's next attempt. `held` is a step that must not begin. */
-export interface Wait extends Pick<Place, 'scopes' | 'possibleLocks'> {
+export interface Wait extends Pick<StepLocation, 'scopes' | 'possibleLocks'> {
   readonly kind: 'sleep' | 'waitFor' | 'child' | 'backoff' | 'held';
   readonly name: string;
   readonly dueMs: number;

@@ -3,7 +3,7 @@ import type { StoredRun } from '../../format/index.ts';
 type Attempt = StoredRun['steps'][number];
 
 /** The application's functions that still execute for one run. They can outlast it. */
-export class Activity {
+export class RunningFunctions {
   /** The attempts of steps among them, the oldest first. */
   #attempts: Set<Attempt> | null = null;
   #count = 0;

@@ -3,6 +3,16 @@ import { withoutTimeout } from '../../holding.ts';
 import { packed, type Share } from '../batches.ts';
 import { type WorkerContext, write } from './context.ts';
 
+/*
+ * A command for each completion would limit a worker with short jobs. So jobs that leave `tx` alone
+ * share one transaction, which has the fences and the steps of all. Only one such transaction is
+ * normally in flight, and the jobs that end meanwhile form the next one. A lone job therefore waits
+ * only for the end of its turn, and batches grow with the load.
+ *
+ * One broken fence fails the whole transaction, so its jobs then send their own. A job still
+ * completes at most once, because its completion deletes the key that its fence checks.
+ */
+
 /** The end of a job whose handler left `tx` alone. */
 export interface Completion extends Share {
   readonly fence: Condition;
@@ -16,7 +26,7 @@ interface Waiting extends Completion {
 }
 
 /** Jobs share a command if they end in one turn, or while the last command is in flight. */
-export class Completions {
+export class CompletionBatcher {
   readonly #context: WorkerContext;
   #waiting: Waiting[] = [];
   #inFlight = 0;

@@ -4,7 +4,7 @@ import { encode, type Located } from '../../format/index.ts';
 import { beforeTxn, type QueueScene, queueScene, sharedMember } from '../../testing/races.ts';
 import { type Call, CheckpointStore } from '../steps/checkpoint-store.ts';
 import { Events } from '../steps/events.ts';
-import { Completions } from './completions.ts';
+import { CompletionBatcher } from './completions.ts';
 import type { JobHandler, JobRun, WorkerContext } from './context.ts';
 import { Postponement, postpone, putBack } from './failed-runs.ts';
 import { HandlerScheduler } from './handler-scheduler.ts';
@@ -12,7 +12,7 @@ import { JobFetcher } from './job-fetcher.ts';
 import { Progress } from './job-run.ts';
 import { runAlone } from './poison-jobs.ts';
 import { recordStart } from './prefetch.ts';
-import { Allowance } from './rate.ts';
+import { RateBudget } from './rate.ts';
 import { RecentSuspensions } from './recent-suspensions.ts';
 import { Run, type RunServices } from './run.ts';
 import { StoppingRuns } from './stopping-runs.ts';
@@ -27,7 +27,7 @@ function servicesOf(context: WorkerContext): RunServices {
   const scheduler = new HandlerScheduler(context.clock, HOUR_MS, async () => {});
   onTestFinished(() => scheduler.close());
   const stalls = { count() {} } as unknown as RunServices['stalls'];
-  const completions = new Completions(context);
+  const completions = new CompletionBatcher(context);
   return {
     context,
     scheduler,
@@ -245,7 +245,7 @@ test.each<[string, (string | null)[], boolean]>([
 ])("a take from a rate's block notices %s", async (_, rivals, isGranted) => {
   const { clerk, context, keys } = await queueScene(newClerk());
   for (const value of ['', block(1)]) await clerk.put(keys.rate, value);
-  const booking = new Allowance(context, RATE, await clerk.getEntry(keys.rate)).bookFromBlock(1);
+  const booking = new RateBudget(context, RATE, await clerk.getEntry(keys.rate)).bookFromBlock(1);
   for (const value of rivals) await (value ? clerk.put(keys.rate, value) : clerk.delete(keys.rate));
   expect((await clerk.txn({ compares: booking?.compares ?? [] })).succeeded).toBe(isGranted);
 });
@@ -253,7 +253,7 @@ test.each<[string, (string | null)[], boolean]>([
 test("a slow take neither sets a block's time back nor replaces a later take", async () => {
   const { clerk, context, keys } = await queueScene(newClerk());
   const { revision } = await clerk.put(keys.rate, block(0));
-  const allowance = new Allowance(context, RATE, await clerk.getEntry(keys.rate));
+  const allowance = new RateBudget(context, RATE, await clerk.getEntry(keys.rate));
   const booking = allowance.book({ ready: 1, room: 1 });
   const later = block(0, Date.now() + HOUR_MS);
   await clerk.put(keys.rate, later);

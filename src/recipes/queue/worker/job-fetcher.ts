@@ -7,7 +7,19 @@ import { QUEUE_LIMITS } from '../limits.ts';
 import { makeReady, type WorkerContext, write } from './context.ts';
 import type { FairTake } from './fair-takes.ts';
 import { GlobalLimit, type GlobalRoom } from './global-limit.ts';
-import { Allowance, bookOne, RaceBackoff, type Rate } from './rate.ts';
+import { bookOne, RaceBackoff, type Rate, RateBudget } from './rate.ts';
+
+/*
+ * Many workers want the same jobs, and a worker that read a job and then claimed it would often
+ * lose. So a *take* is one transaction that moves the first ready keys below the worker's own
+ * prefix. The store chooses the keys, so two takes never get the same job. A take succeeds only
+ * while the worker's key exists and the queue is not paused. Limits for all workers add their own
+ * conditions.
+ *
+ * A take that finds fewer jobs than it asked for has seen an empty queue. The worker then watches
+ * from that take's revision, so it misses no job, and takes again only after the watch has reported
+ * one.
+ */
 
 interface Listener {
   /** Ends all waiting. */
@@ -183,7 +195,7 @@ export class JobFetcher {
       }
       const hasLostRace = first?.type === 'txn' && first.succeeded;
       if (!hasLostRace || present?.type !== 'range' || workers?.type !== 'range') return null;
-      allowance = new Allowance(context, rate, present.entries[0] ?? null);
+      allowance = new RateBudget(context, rate, present.entries[0] ?? null);
       // Only about as many losers try again as the block can serve.
       const rivals = Math.min(plan.ready, workers.count) - 1;
       const hasChance = context.random() * rivals < allowance.blockTakes;
@@ -197,12 +209,12 @@ export class JobFetcher {
   }
 
   /** Waits until the rate allows a take. Null if no job is ready. */
-  async #planTake(rate: Rate): Promise<{ allowance: Allowance; ready: number } | null> {
+  async #planTake(rate: Rate): Promise<{ allowance: RateBudget; ready: number } | null> {
     const { draining } = this.#listener;
     await this.#backoff.pause(this.#context, draining);
     let ready: ReadyCount | null = await this.#countReady();
     while (ready?.count !== 0) {
-      const allowance = await Allowance.next(this.#context, rate, draining);
+      const allowance = await RateBudget.next(this.#context, rate, draining);
       if (allowance === null) {
         ready = null;
         await this.#backoff.pause(this.#context, draining);

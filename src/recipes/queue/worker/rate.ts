@@ -61,7 +61,7 @@ interface Block {
 }
 
 /** The rate's key at one moment. */
-export class Allowance {
+export class RateBudget {
   /** The most jobs that the rate allows now. */
   readonly jobs: number;
   readonly #context: WorkerContext;
@@ -94,9 +94,9 @@ export class Allowance {
     context: WorkerContext,
     rate: Rate,
     signal: AbortSignal,
-  ): Promise<Allowance | null> {
+  ): Promise<RateBudget | null> {
     const entry = await context.clerk.getEntry(context.keys.rate, withoutTimeout(signal));
-    const allowance = new Allowance(context, rate, entry);
+    const allowance = new RateBudget(context, rate, entry);
     if (allowance.jobs > 0) return allowance;
     // The entry of a clock that is far ahead ends with the key's time to live.
     const oldestMs = Math.min(Date.now(), ...allowance.#recent.map(([wallMs]) => wallMs));
@@ -208,7 +208,7 @@ export async function bookOne(
 ): Promise<void> {
   for (let losses = 0; ; ) {
     signal.throwIfAborted();
-    const allowance = await Allowance.next(context, rate, signal);
+    const allowance = await RateBudget.next(context, rate, signal);
     if (allowance === null) continue;
     const booking = allowance.book({ ready: 1, room: 1 });
     const request = { compares: booking.compares, success: [booking.step] };

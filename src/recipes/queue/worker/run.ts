@@ -19,8 +19,8 @@ import { failedStepsOf } from '../steps/step-error.ts';
 import { StepRunner } from '../steps/step-runner.ts';
 import { readHistory } from '../timeline.ts';
 import { traceRun } from '../tracing.ts';
-import { Activity } from './activity.ts';
-import type { Completion, Completions } from './completions.ts';
+import { RunningFunctions } from './activity.ts';
+import type { Completion, CompletionBatcher } from './completions.ts';
 import { type WorkerContext, withOptions, write } from './context.ts';
 import {
   afterRuns,
@@ -40,11 +40,21 @@ import type { Slot } from './slots.ts';
 import type { StallMonitor } from './stall-monitor.ts';
 import type { StoppingRuns } from './stopping-runs.ts';
 
+/*
+ * A worker can lose a job at any moment without knowing it: to a cancel, or to another worker after
+ * a pause. So the revision of the job's taken key is a *fence*, which the transactions that
+ * complete, delay or fail the job all check. Each of them also removes that key. At most one end of
+ * a take is therefore stored, and the handler's `tx` commits with the completion or not at all.
+ *
+ * That also settles a commit in doubt: the run records a failure, and the fence lets only one of
+ * the two count. `#stage` says where an error arose, which decides whether it costs an attempt.
+ */
+
 /** The parts of a worker that its runs share. */
 export interface RunServices {
   readonly context: WorkerContext;
   readonly scheduler: HandlerScheduler;
-  readonly completions: Completions;
+  readonly completions: CompletionBatcher;
   readonly stalls: StallMonitor;
   readonly suspensions: RecentSuspensions;
   readonly stopping: StoppingRuns;
@@ -72,7 +82,7 @@ export class Run {
   readonly taken: Located;
   /** The wall time of its start. */
   readonly sinceMs = Date.now();
-  readonly activity = new Activity();
+  readonly activity = new RunningFunctions();
   readonly #services: RunServices;
   /** Calls of the handler. A conflict causes another one. */
   #calls = 0;

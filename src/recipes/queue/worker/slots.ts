@@ -2,7 +2,7 @@ import { repeatEvery, type Timer } from '../../../io/index.ts';
 import { deferred } from '../../../lib/index.ts';
 import type { Located } from '../../format/index.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
-import type { Activity } from './activity.ts';
+import type { RunningFunctions } from './activity.ts';
 import type { WorkerContext } from './context.ts';
 
 /*
@@ -39,7 +39,7 @@ interface Return {
 
 interface Holder {
   readonly taken: Located;
-  readonly activity: Activity;
+  readonly activity: RunningFunctions;
 }
 
 export class Slots<Run extends Holder> {

@@ -4,7 +4,7 @@ import { groupOf, type Located, orderOf } from '../../format/index.ts';
 import { withoutTimeout } from '../../holding.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
 import { holdGroup, useReserve } from '../moves.ts';
-import type { Activity } from './activity.ts';
+import type { RunningFunctions } from './activity.ts';
 import { type WorkerContext, write } from './context.ts';
 import type { Slot } from './slots.ts';
 
@@ -19,7 +19,7 @@ import type { Slot } from './slots.ts';
 /** A run of a job with a group. */
 interface Tracked {
   readonly taken: Located;
-  readonly activity: Activity;
+  readonly activity: RunningFunctions;
 }
 
 /** The marks of one worker. */

@@ -15,7 +15,7 @@ import { withoutTimeout } from '../../holding.ts';
 import { RECIPE_LIMITS } from '../../limits.ts';
 import { isOfStore } from '../../runner.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
-import { Completions } from './completions.ts';
+import { CompletionBatcher } from './completions.ts';
 import { makeReady, type WorkerContext, write } from './context.ts';
 import { Deferrals } from './deferrals.ts';
 import { addScheduledJobs } from './due-schedules.ts';
@@ -120,7 +120,7 @@ class Worker {
     this.#services = {
       context,
       scheduler: new HandlerScheduler(context.clock, lease.ttlMs, keepAlive),
-      completions: new Completions(context),
+      completions: new CompletionBatcher(context),
       stalls: new StallMonitor(context.clock, context.keys.what),
       suspensions: new RecentSuspensions(context),
       stopping: new StoppingRuns(context),

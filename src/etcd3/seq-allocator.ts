@@ -7,7 +7,7 @@ export interface OpenedSession {
 }
 
 /** The seqs of one incarnation of a session. Each goes to one write. */
-export class Numbers {
+export class SeqAllocator {
   readonly token: string;
   /** A newer client took over the session, so no more writes of this incarnation will run. */
   isFenced = false;

@@ -5,7 +5,7 @@ import { Call, type GiveUpReason, type Patience } from './call.ts';
 import { givenUpError } from './refusals.ts';
 
 /** Outcomes of a session's given-up commands, and the callers that wait for them. */
-export class Endings {
+export class AbandonedWrites {
   /** The most recent outcomes. */
   readonly #known = new Map<number, Resolution>();
   readonly #followers = new Map<number, Set<Call<Resolution | null>>>();

@@ -5,7 +5,7 @@ import type { AppRun } from './run.ts';
 import type { SimulateResult } from './types.ts';
 
 /** Adds up what the runs of a simulation have tested. */
-export class Tested {
+export class Coverage {
   readonly #totals = { faults: 0, faultsInWork: 0, calls: 0, virtualMs: 0 };
   readonly #handlers = new Map<string, boolean>();
   readonly #reached = new Set<Point>();

@@ -1,13 +1,13 @@
 import { expect, test } from 'vitest';
-import { Numbers } from './numbers.ts';
+import { SeqAllocator } from './seq-allocator.ts';
 
 test('numbers go on where the session was left', () => {
-  const numbers = new Numbers({ token: '1/2', lastSeq: 17 });
+  const numbers = new SeqAllocator({ token: '1/2', lastSeq: 17 });
   expect([numbers.take(), numbers.take()]).toEqual([18, 19]);
 });
 
 test('the acknowledged numbers end below the first one without an answer', () => {
-  const numbers = new Numbers({ token: '1/1', lastSeq: 0 });
+  const numbers = new SeqAllocator({ token: '1/1', lastSeq: 0 });
   for (let seq = 1; seq <= 5; seq++) numbers.take();
   numbers.end(2);
   numbers.end(3);

@@ -28,7 +28,7 @@ type Granter = Pick<Core, 'clock' | 'random' | 'write'>;
  * The write itself names its `ttlMs` too. From feature level 3 on, the cluster then counts that
  * time from the commit. etcd and older clusters need the grant, and count from there.
  */
-export class Expiries {
+export class TtlLeases {
   readonly #core: Granter;
   readonly #requestTimeoutMs: number;
   readonly #byDeadlineMs = new Map<number, Shared>();
