@@ -52,8 +52,11 @@ test.each([
   expect(await world.run(clerk.get('payments'))).toBe(truth === 'paid' ? '1' : null);
 });
 
-test('the pages about the clerk name every export and every method', () => {
+test('the API reference has a heading or a row for every export and every method', () => {
+  const page = readFileSync(new URL('../docs/api/client.md', import.meta.url), 'utf8');
   const names = [...Object.keys(quorate), ...Object.getOwnPropertyNames(quorate.Clerk.prototype)];
-  const missing = names.filter((name) => !new RegExp(`(\`|new )${name}[(.\`]`).test(PAGES));
-  expect(missing).toEqual(['constructor']);
+  const missing = names.filter(
+    (name) => !new RegExp(`^(## |### Clerk\\.|\\| \`)${name}\\b`, 'm').test(page),
+  );
+  expect(missing, 'run node scripts/api-docs.js').toEqual(['constructor']);
 });

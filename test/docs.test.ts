@@ -10,6 +10,7 @@ const ROOT = fileURLToPath(new URL('..', import.meta.url));
 /** The files of the packed package, and its pages among them. */
 let files: string[];
 let pages: string[];
+const anchors = new Map<string, string[]>();
 
 beforeAll(() => {
   // npm 10 runs `prepare` in spite of --ignore-scripts, so this packs a copy without scripts.
@@ -37,14 +38,22 @@ function proseOf(page: string): string {
   return readFileSync(join(ROOT, page), 'utf8').replace(/^```.*?^```$/gms, '');
 }
 
-/** The anchors that GitHub and npm give to the headings. */
+/** The anchors that GitHub and npm give to the headings. They number the repeated ones. */
 function anchorsOf(page: string): string[] {
-  return Array.from(proseOf(page).matchAll(/^#+ (.+)$/gm), ([, heading = '']) =>
-    heading
+  const known = anchors.get(page);
+  if (known !== undefined) return known;
+  const seen = new Map<string, number>();
+  const found = Array.from(proseOf(page).matchAll(/^#+ (.+)$/gm), ([, heading = '']) => {
+    const anchor = heading
       .toLowerCase()
       .replace(/[^\w -]/g, '')
-      .replaceAll(' ', '-'),
-  );
+      .replaceAll(' ', '-');
+    const count = seen.get(anchor) ?? 0;
+    seen.set(anchor, count + 1);
+    return count === 0 ? anchor : `${anchor}-${count}`;
+  });
+  anchors.set(page, found);
+  return found;
 }
 
 function linksOf(page: string): { readonly path: string; readonly anchor: string | null }[] {

@@ -1,4 +1,4 @@
-import { readFileSync, writeFileSync } from 'node:fs';
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import type { Command } from 'commander';
 import { expect, onTestFinished, test } from 'vitest';
 import { isMap, parseDocument, type Scalar, type YAMLMap } from 'yaml';
@@ -6,6 +6,7 @@ import { COMMANDS } from '../src/cli/commands.ts';
 import { commandHelp, SHARED_FLAGS } from '../src/cli/help.ts';
 import { TestHost } from '../src/cli/testing/host.ts';
 import { UPDATE_GOLDEN } from '../src/io/testing/variables.ts';
+import { WARNINGS } from '../src/io/warnings.ts';
 import { Members } from '../src/server/testing/members.ts';
 
 const GENERATED = /(?<=<!-- generated -->\n).*(?=<!-- \/generated -->)/s;
@@ -78,6 +79,25 @@ test('the reference lists every metric', async () => {
   const rows = Array.from(found, ([, name, help = '', type = '']) => [`\`${name}\``, type, help]);
   expect(rows.length).toBe(page.match(/^# TYPE (?!process_|nodejs_)/gm)?.length);
   expectPage('METRICS.md', tableOf(['metric', 'type', 'meaning'], rows.sort()));
+});
+
+test('the reference lists the code of every process warning', () => {
+  const sources = ['src', 'scripts'].flatMap((folder) => {
+    const root = new URL(`../${folder}/`, import.meta.url);
+    return readdirSync(root, { recursive: true, encoding: 'utf8' })
+      .filter((name) => /(?<!\.test)\.[jt]s$/.test(name))
+      .map((name) => readFileSync(new URL(name, root), 'utf8'));
+  });
+  const used = sources.flatMap(
+    (text) => text.match(/(?<=(?:code: |warnOnce\(\s*)')QUORATE_\w+/g) ?? [],
+  );
+  expect([...new Set(used)].sort()).toEqual(Object.keys(WARNINGS));
+  const rows = Object.entries(WARNINGS).map(([code, { cause, advice }]) => [
+    `\`${code}\``,
+    cause,
+    advice,
+  ]);
+  expectPage('WARNINGS.md', tableOf(['code', 'cause', 'what to do'], rows));
 });
 
 /** A key with a comment is a value. A key without one is a group of values. */

@@ -22,11 +22,11 @@ export interface Format<A extends ValueAs> {
 /** The format `json` for values of type `T`. It is only a type: nothing checks the values. */
 export type Json<T> = 'json' & { readonly holds: T };
 
-/** The type of a value that is read as `A`. */
+/** The type of a value that is read as `A`: a string, a `Uint8Array`, or the parsed JSON. */
 export type Value<A extends ValueAs> =
   A extends Json<infer T> ? T : A extends 'json' ? unknown : Out<A>;
 
-/** The type of a value that is written as `A`. */
+/** The type of a value that is written as `A`: text or bytes, or any value for `json`. */
 export type Input<A extends ValueAs> =
   A extends Json<infer T> ? T : A extends 'json' ? unknown : Bytes;
 
@@ -35,7 +35,7 @@ export type JsonOptions<D extends ValueAs, O> = D extends 'json'
   ? [options?: O & Format<'json'>]
   : [options: O & { readonly as: 'json' }];
 
-/** The type of a key that is read as `A`. */
+/** The type of a key that is read as `A`: a `Uint8Array` for `bytes`, and otherwise a string. */
 export type Out<A extends ValueAs> = A extends 'bytes' ? Uint8Array : string;
 
 const LONE_SURROGATE = /\p{Surrogate}/u;

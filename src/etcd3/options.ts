@@ -1,6 +1,9 @@
 import { problemOf, type Rule, type Rules, STRING, screenOptions } from '../io/index.ts';
 
-/** Options of `withExactlyOnce`. Numbers may be text. An unknown option causes a warning. */
+/**
+ * Options of `withExactlyOnce`. Numbers may be text. A wrong value is a `TypeError`, and an unknown
+ * option causes a warning.
+ */
 export interface ExactlyOnceOptions {
   /** Name of the session. The last client to open it fences all earlier ones. */
   readonly session: string;

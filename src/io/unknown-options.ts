@@ -1,4 +1,5 @@
 import { misspelled, suggest } from '../lib/index.ts';
+import type { WarningCode } from './warnings.ts';
 
 /** All options of a function, by name: the compiler refuses a list that lacks one. */
 export type OptionNames<T> = Readonly<Record<keyof T, true>>;
@@ -16,7 +17,7 @@ const TOLD_MAX = 1_000;
 const told = new Set<string>();
 
 /** Prints a process warning, once for each text. */
-export function warnOnce(code: string, said: string): void {
+export function warnOnce(code: WarningCode, said: string): void {
   if (told.has(said) || told.size === TOLD_MAX) return;
   told.add(said);
   process.emitWarning(said, { type: 'QuorateWarning', code });

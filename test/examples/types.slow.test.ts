@@ -1,3 +1,4 @@
+import { readdirSync, readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import ts from 'typescript';
 import { expect, test } from 'vitest';
@@ -21,6 +22,23 @@ const APPLICATION = `
   declare function fetchRates(options: { signal: AbortSignal }): Promise<object>;
   declare function encode(file: string, options: { signal: AbortSignal }): Promise<Uint8Array>;`;
 
+/** The examples of the docstrings. They omit their imports, so each gets all exports of its page. */
+function apiExamples(): [name: string, text: string][] {
+  return readdirSync(new URL('docs/api', ROOT)).flatMap((name) => {
+    const page = readFileSync(new URL(`docs/api/${name}`, ROOT), 'utf8');
+    const exports = page.match(/(?<=^## )\w+$/gm) ?? [];
+    const prelude = `
+      import { ${exports.join()} } from '${/^# (.*)/.exec(page)?.[1]}';
+      import { Etcd3 } from 'etcd3';
+      declare const jobs: import('quorate/recipes').Queue, signal: AbortSignal;\n`;
+    const found = page.matchAll(/^\*\*Example:\*\*\n\n```ts\n(.*?)^```$/gms);
+    return Array.from(found, ([, text], at): [string, string] => [
+      `docs/api/${name}-${at}.ts`,
+      prelude + text,
+    ]);
+  });
+}
+
 /** The text of every example, by a file name that says where it stands. */
 function examples(): [name: string, text: string][] {
   const { story, login } = clerkExamples();
@@ -40,7 +58,8 @@ function examples(): [name: string, text: string][] {
 }
 
 test('the examples of every page for users compile under `strict`', () => {
-  const programs = [...examples(), ['application.d.ts', APPLICATION] as const];
+  expect(apiExamples().length).toBeGreaterThan(40);
+  const programs = [...examples(), ...apiExamples(), ['application.d.ts', APPLICATION] as const];
   expect(programs.length).toBeGreaterThan(20);
   const files = new Map(programs.map(([name, text]) => [fileURLToPath(new URL(name, ROOT)), text]));
   const options: ts.CompilerOptions = {

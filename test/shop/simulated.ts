@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import type { Clerk } from '../../src/client/index.ts';
 import { Prng } from '../../src/lib/index.ts';
-import { Aim } from '../../src/sim/app/aim.ts';
+import { AimedFaults } from '../../src/sim/app/aim.ts';
 import { AppInjector, heal } from '../../src/sim/app/faults.ts';
 import { withVirtualGlobals } from '../../src/sim/app/globals.ts';
 import { Machine, type Program } from '../../src/sim/app/machine.ts';
@@ -24,7 +24,7 @@ const PHASE_MS_MAX = 600_000;
 interface ShopRun {
   readonly shop: Shop;
   readonly traceHash: string;
-  readonly aim: Aim;
+  readonly aim: AimedFaults;
 }
 
 /**
@@ -38,7 +38,7 @@ export function simulateShop(
   return withVirtualGlobals('the shop', async () => {
     const scene = new Scene({ ...planOf(seed), ...(aimed && { faults: [] }) }, null);
     const targets: Machine[] = [];
-    const aim = new Aim(scene, targets, aimed?.point ? [aimed.point] : []);
+    const aim = new AimedFaults(scene, targets, aimed?.point ? [aimed.point] : []);
     if (aimed !== undefined) scene.aim = aim;
     const [backup, terminal] = [new SimulatedBackup(scene.stage), new Terminal()];
     const shop = new Shop({

@@ -2,7 +2,7 @@ import { expect, test, vi } from 'vitest';
 import { schedule } from '../../recipes/index.ts';
 import { openCluster } from '../data/testing/cluster.ts';
 
-test("the warning's command resumes a running schedule whose last run is in the future", async () => {
+test("the warning's command resumes a schedule whose last run is in the future", async () => {
   const { clerk, quorate } = await openCluster();
   using warned = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
   const shop = clerk.within('shop/');

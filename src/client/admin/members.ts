@@ -23,9 +23,12 @@ import { expectChange, expectKind, type Fields } from './fields.ts';
 export type ClusterMembers = KnownMembers;
 
 /**
- * A member to add, remove, move to another address, or promote from learner to voter.
- * @useDeclaredType
- * @inlineType MemberRequest
+ * A change of the members. Its `type` decides which other fields it has.
+ * - `add`: `name`, `peerUrls`, `isLearner`, and `replaces`, which is the id of the member that
+ *   leaves when the new one gets its vote, or null.
+ * - `remove`: `memberId`.
+ * - `update`: `memberId`, and its new `peerUrls`.
+ * - `promote`: the `memberId` of a learner that shall vote.
  */
 export type MemberChange = MemberRequest;
 

@@ -13,7 +13,7 @@ import { Lease } from './lease.ts';
  * A lease removes the key of a dead holder, but it cannot tell a living holder that somebody has
  * deleted the key. And a put or a delete whose answer is lost can leave a key that blocks all
  * others while its lease lives. So the holder checks its key with each keep-alive, and a removal is
- * repeated in the background until the key is gone or the clerk is closed.
+ * repeated in the background while the key may still exist.
  *
  * A removal must never delete the key of another holder, which can have the same name.
  */

@@ -54,7 +54,8 @@ export interface NamedQueue<Jobs extends JobTypes<Jobs>, D extends ValueAs = 'te
 /**
  * The same queue as `queue` gives, with types for each name.
  * @example
- * const images = namedQueue<{ resize: { data: { width: number }; result: number } }>(clerk, 'images');
+ * type Jobs = { resize: { data: { width: number }; result: number } };
+ * const images = namedQueue<Jobs>(clerk, 'images');
  * const { id } = await images.add({ width: 64 }, { name: 'resize' });
  * const bytes: number = await images.result(id);
  */

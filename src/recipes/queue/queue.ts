@@ -111,7 +111,7 @@ export interface Queue<Data = unknown, Result = unknown, D extends ValueAs = 'te
    * result resolves after that stop.
    * @throws KvError if the clerk is closed or refused; an error of `onError`.
    * @example
-   * await jobs.work(async (job, { tx }) => tx.put(`seen/${job.id}`, ''), { concurrency: 20, signal });
+   * await jobs.work(({ id }, { tx }) => tx.put(`seen/${id}`, ''), { concurrency: 20, signal });
    */
   work(handler: JobHandler<Data, Result, D>, options?: WorkOptions<Data, Result>): QueueWorker;
   /**
