@@ -62,6 +62,24 @@ describe('a lost peer', () => {
     await world.close(one, again);
   });
 
+  test('causes no warning by one quick restart, but does by a second one', async () => {
+    const world = new World();
+    const [one, two] = await world.pair();
+    const restart = async (member: Member): Promise<Member> => {
+      await world.close(member);
+      world.clock.advance(10_000);
+      const again = await world.start(2n, [1n]);
+      world.clock.advance(1_000);
+      return again;
+    };
+    world.clock.advance(10_000);
+    const again = await restart(two);
+    expect(world.log.troubles).toEqual([]);
+    const third = await restart(again);
+    expect(world.log.troubles).toContain('connection to peer lost; trying again');
+    await world.close(one, third);
+  });
+
   test('that only listens is connected again within a second of its return', async () => {
     const world = new World();
     const [one, two] = await world.pair();

@@ -21,6 +21,10 @@ const UNREACHED = 'peer cannot be reached';
 const TOO_SLOW: CloseReason = { kind: 'timeout', text: 'no answer to the connection attempt' };
 const PATIENCE_MAX = 4;
 const START_MS = 5_000;
+/** A peer that has closed its connection has this long to return before a warning. */
+const RESTART_MS = 20_000;
+/** A peer that closes its connection more often is not just restarting. */
+const RESTART_EVERY_MS = 60_000;
 const NOT_STARTED = /ECONNREFUSED|ECONNRESET|ENOTFOUND|EPIPE|closed by|disconnected before/;
 
 /** Events of an outbound connection. */
@@ -69,6 +73,8 @@ export class OutboundLane {
   readonly #events: OutboundEvents;
   readonly #queue: SendQueue;
   readonly #startingUntilMs: number;
+  /** When the peer's latest restart began; null before the first. */
+  #restartMs: number | null = null;
   #state: 'waiting' | 'idle' | 'dialling' | 'open' | 'closed' = 'waiting';
   /** Which of the addresses is in use; grows with every failed attempt. */
   #attempt = 0;
@@ -340,13 +346,24 @@ export class OutboundLane {
     return self.lineage.isEmpty || clock.nowMs() < this.#startingUntilMs;
   }
 
+  /** Whether this loss may belong to a restart of the peer. Notes when a restart begins. */
+  #noteRestart(wasOpen: boolean): boolean {
+    const nowMs = this.#context.clock.nowMs();
+    const sinceMs = nowMs - (this.#restartMs ?? Number.NEGATIVE_INFINITY);
+    if (!wasOpen) return sinceMs < RESTART_MS;
+    if (sinceMs < RESTART_EVERY_MS) return false;
+    this.#restartMs = nowMs;
+    return true;
+  }
+
   #logLoss(reason: CloseReason, wasOpen: boolean): void {
     if (reason.kind === 'rejected') return;
     const { log } = this.#context;
     const fields = { ...this.#where(), reason: reason.text };
     if (reason.kind === 'replaced') return log.debug('connection to peer left', fields);
     const trouble = wasOpen ? 'connection to peer lost' : UNREACHED;
-    const level = this.#isStarting() && NOT_STARTED.test(reason.text) ? 'notice' : 'warn';
+    const isDown = NOT_STARTED.test(reason.text);
+    const level = isDown && (this.#isStarting() || this.#noteRestart(wasOpen)) ? 'notice' : 'warn';
     log[level](`${trouble} ${idText(this.memberId)}`, `${trouble}; trying again`, fields);
   }
 
