@@ -5,10 +5,11 @@ import {
   fetchRolesOf,
   fetchUserLimits,
   fetchUsers,
+  KvError,
   type MembersOptions,
 } from '../../client/index.ts';
 import { type ClientFlags, clientCommand, type Printed, print } from '../client-command.ts';
-import { oneLine } from '../exit.ts';
+import { CliError, EXIT, oneLine } from '../exit.ts';
 import type { Host } from '../host.ts';
 import { answered, nameOf } from './access-call.ts';
 import { type NewPasswordFlags, newPassword, withNewPassword } from './new-password.ts';
@@ -122,10 +123,17 @@ function passwordCommand(host: Host): Command {
       const name = nameOf('user', text);
       const password = await newPassword(name, flags, { beside: null, host });
       await answered(flags, host, (to) =>
-        changeAccess(to, { type: 'changePassword', name, password }),
+        changeAccess(to, { type: 'changePassword', name, password }).catch(explainDenial),
       );
       await print(flags, host, { text: 'Password updated\n', value: { user: name } });
     });
+}
+
+function explainDenial(error: unknown): never {
+  if (!(error instanceof KvError && error.code === 'PERMISSION_DENIED')) throw error;
+  const text =
+    "permission denied: only a user with the role root changes passwords, also one's own";
+  throw new CliError(EXIT.failed, text, { cause: error });
 }
 
 function grantCommand(host: Host): Command {
