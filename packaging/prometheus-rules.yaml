@@ -1,6 +1,6 @@
 # Alerts for Prometheus: name this file in `rule_files`, and scrape `/metrics` of every member under
 # one job for each cluster, with the label `quorate: member`.
-# `runbook` names a heading of docs/manual/OPERATING.md.
+# `runbook` names a heading of docs/manual/RUNBOOKS.md or OPERATING.md.
 # etcd and Node applications serve some of the same metrics. So a rule on those asks for
 # `quorate_server_has_leader` at the same instance.
 groups:
@@ -47,6 +47,33 @@ groups:
             No majority stores the leader's log entries in time. Run `quorate doctor`: it names the
             members that are missing or catching up. If there are none, check the disks.
           runbook: Writes are stalled
+
+      - alert: QuorateWritesRefused
+        # A follower's full disk refuses nothing while a majority has room.
+        expr: |
+          max by (job) (
+            etcd_debugging_server_alarms{alarm_type="NOSPACE"}
+              and on (job, instance) quorate_server_is_leader == 1
+          ) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: '{{ $labels.job }} refuses new data, because its quota or its disks are full'
+          description: >-
+            Reads and deletes still work. `quorate doctor` says which is full. Delete keys and compact
+            the history, or restart the members in turn with a larger quota or disk.
+          runbook: A full disk, a full quota
+
+      - alert: QuorateTooFewVoters
+        expr: max by (job) (quorate_voters) < 3 and on (job) count by (job) (up) >= 3
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.job }} has only {{ $value }} voting members, and survives no failure'
+          description: >-
+            After a repair or a restore, the other members must join. Run `quorate repair` on their
+            machines and start them, or take them out of the targets of Prometheus.
+          runbook: The majority is lost
 
       - alert: QuorateDiskStalled
         expr: max_over_time(quorate_disk_stalled_seconds[2m]) > 0
@@ -118,8 +145,8 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} found that {{ $value }} members hold different data'
           description: >-
-            Save the state of each member with `quorate snapshot save --local`, then decide which
-            members to trust.
+            Decide which member to trust, and make it the leader. Then stop another, and run
+            `quorate repair --from NAME` there with the leader's name.
           runbook: Members that differ
 
       - alert: QuorateTwoLives
@@ -206,7 +233,7 @@ groups:
           description: >-
             Replace the certificate and key files. The member reads them within
             10 seconds, without a restart.
-          runbook: Certificates that end
+          runbook: Expiring certificates
 
       - alert: QuorateClockDrift
         expr: |

@@ -11,20 +11,18 @@ export const ADVICE = {
   addJoin: 'start this member with --join {url}',
   addReplace: 'add --replace {name}',
   addLogin: 'add --join-user and --join-password-file of a user with the role root',
-  startEmpty: "move '{directory}' away, and start this member with --join {url}",
+  repair: "stop {name}, run 'quorate repair' on its machine, and start it again",
   replaceMember:
-    "on a new machine, run 'quorate serve --name NEW --data-dir DIR --join {url} --replace {name}'",
+    "prepare a machine as 'quorate init --host' does, and start it with --join {url} --replace {name}",
   removeMember: "run 'quorate member remove {name}'",
   updateAddress: "run 'quorate member update {name} --peer-urls {url}'",
   moveFirst: 'correct the URL, or restart {name} at the new address first',
   listAddresses: 'restart each member with the peer URLs of today in --initial-cluster',
-  recover: "stop {name}, run 'quorate recover --data-dir {directory}' there, and start it again",
-  saveLife:
-    "save the data of {names} with 'quorate snapshot save FILE --local --endpoints OWN_URL'",
-  dropLife: 'stop {names}, move their data directories away, and start them with --join {url}',
+  dropLife:
+    "stop {names}, run 'quorate repair --from {name}' on each of their machines, and start them",
   leaveOutFlag: 'start this member without {flag}',
-  restoreBackup: "restore a backup with 'quorate snapshot restore FILE --bump-revision auto'",
-  restoreAgain: "run the same 'quorate snapshot restore' again",
+  restoreBackup: "restore a backup: stop all members, and run 'quorate repair --restore FILE'",
+  restoreAgain: 'run the same restore again',
   makeRoom: 'make the disk of {name} larger, or delete other files on it',
   upgrade: 'upgrade {names}, one at a time',
 } as const;
@@ -39,6 +37,9 @@ type Blanks<Text> = Text extends `${string}{${infer Word}}${infer Rest}`
 export type AdviceWords<Id extends AdviceId> = Readonly<
   Record<Blanks<(typeof ADVICE)[Id]>, string>
 >;
+
+/** For a member that advises its own repair. */
+export const REPAIR_HERE: string = ADVICE.repair.replace('{name}', 'this member');
 
 /** The advice as a clause. */
 export function advise<Id extends AdviceId>(id: Id, words: AdviceWords<Id>): string {

@@ -226,7 +226,7 @@ function isTrue(text: string): boolean {
   return /^(1|t|true)$/i.test(text);
 }
 
-export function callOptions(flags: ClientFlags, host: Host): CallOptions {
+export function callOptions(flags: Pick<ClientFlags, 'timeout'>, host: Host): CallOptions {
   const timeoutMs = parseDurationMs(flags.timeout);
   if (timeoutMs === null) {
     throw usageError(

@@ -47,6 +47,7 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, Entry>>>> = {
     'move-leader': ['let another member lead', () => import('./admin/move-leader.ts')],
     compact: ['discard old history', () => import('./commands/compact.ts')],
     defrag: ['shrink the files of members', () => import('./admin/defrag.ts')],
+    repair: ["mend a member's data, or restore them", () => import('./repair/repair.ts')],
     recover: ['continue after a lost majority', () => import('./admin/recover.ts')],
   },
   Access: {

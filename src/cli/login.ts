@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs';
 import type { Command } from 'commander';
 import { type ClerkAuth, KvError, Login, type Secret } from '../client/index.ts';
+import { acceptLocalTokens } from '../client/internal.ts';
 import { type ClientFlags, type Setting, settingOf } from './client-command.ts';
 import { usageError } from './exit.ts';
 import type { Host } from './host.ts';
@@ -20,7 +21,13 @@ export const PASSWORD_WARNING = `${PASSWORD_IS_VISIBLE}: use --password-file, or
 export async function addLogin(command: Command, host: Host): Promise<void> {
   if (!command.options.some(({ long }) => long === '--password-file')) return;
   const auth = await authOf(command.opts<ClientFlags>(), host);
-  if (auth !== null) command.setOptionValue('login', loginOf(auth));
+  if (auth === null) return;
+  const login = loginOf(auth);
+  // These commands are for a cluster without a leader.
+  const isDiagnosis =
+    command.parent?.parent === null && ['status', 'doctor'].includes(command.name());
+  if (isDiagnosis || command.getOptionValue('local') === true) acceptLocalTokens(login);
+  command.setOptionValue('login', login);
 }
 
 function loginOf(auth: ClerkAuth): Login {

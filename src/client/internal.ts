@@ -7,6 +7,7 @@ export { coreOf, holderOf } from './clerk.ts';
 export { trackedCopyOf, wasUsed } from './condition-uses.ts';
 export { loadTls } from './connection/client-tls.ts';
 export { tryParseEndpoint } from './connection/endpoint.ts';
+export { acceptLocalTokens } from './connection/login.ts';
 export { reachOf } from './connection/unary.ts';
 export { leaseTtlOf } from './coordination/candidacy.ts';
 export { Grace, inheritLosses, noteHolder, onLossBehind, type Stop } from './coordination/grace.ts';

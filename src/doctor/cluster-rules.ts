@@ -110,7 +110,7 @@ function majorityLost(
       `The cluster takes no writes until ${majority} do (${reasons}).`,
     next:
       `${scaledDown(lost)}${starts.join('')}Only if the data of the majority is lost, ` +
-      `${advise('recover', { name, directory: 'DIR' })}.`,
+      `${advise('repair', { name })}.`,
   };
 }
 
@@ -127,7 +127,7 @@ function scaledDown(lost: readonly Missing[]): string {
   );
 }
 
-/** The member that has applied the most. */
+/** The member that has applied the most. A repair compares the logs, and names a better one. */
 function bestOf(present: readonly Present[]): Present | undefined {
   return present.toSorted((a, b) => b.status.appliedIndex - a.status.appliedIndex)[0];
 }
@@ -143,7 +143,7 @@ function lostMember(member: Missing, spare: number, present: readonly Present[])
     text: `Member ${name} does not answer${silenceOf(member)} ${effect}.`,
     next:
       scaledDown([member]) +
-      `${sentence(advise('startMember', { name }))} If it runs, its log says why it waits. ` +
+      `${sentence(advise('startMember', { name }))} If it waits or stops, its log says why. ` +
       `If its machine is lost: ${advise('replaceMember', { name, url })}.`,
   };
 }
@@ -248,7 +248,9 @@ export function states({ present }: Examination): readonly Problem[] {
       kind: 'states-differ',
       members: differs.map(({ name }) => name),
       text: `The data of the members differ, as ${listed(differs.map(({ name }) => name))} found.`,
-      next: 'Save each state (`quorate snapshot save --local`); see docs/manual/OPERATING.md.',
+      next:
+        "Make the member that you trust the leader. Then stop another, and run 'quorate repair " +
+        "--from NAME' there with the leader's name; see docs/manual/RUNBOOKS.md.",
     },
   ];
 }

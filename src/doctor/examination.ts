@@ -139,6 +139,11 @@ export function joinUrlOf(present: readonly Present[]): string {
   return led?.endpoint || oneLine(led?.status.leader?.clientUrls[0] ?? 'URL');
 }
 
+/** A value for `repair --from`: a member that knows a leader, or else any. */
+export function keptNameOf(kept: readonly Present[]): string {
+  return (kept.find(({ status }) => status.leader !== null) ?? kept[0])?.name ?? 'NAME';
+}
+
 /** `a`, `a and b`, `a, b and c`. */
 export function listed(words: readonly string[]): string {
   const last = words.at(-1) ?? '';

@@ -2,7 +2,7 @@ import { advise } from '../advice/index.ts';
 import {
   type Examination,
   isSuspended,
-  joinUrlOf,
+  keptNameOf,
   linkOf,
   listed,
   type Present,
@@ -94,18 +94,12 @@ function reviving(group: Group): string {
     ({ role, status }) => role === 'learner' && status.leader === null,
   );
   if (first === undefined || !isStranded) return '';
-  const recover = advise('recover', { name: first.name, directory: 'DIR' });
+  const recover = advise('repair', { name: first.name });
   return ` If none of its voters has data, first ${recover}.`;
 }
 
 function dropping(members: Group, kept: Group): string {
-  // A balancer's address leads to both lives.
-  const shared = new Set(members.map(({ endpoint }) => endpoint));
-  const url = joinUrlOf(
-    kept.map((one) => (shared.has(one.endpoint) ? { ...one, endpoint: '' } : one)),
-  );
-  const names = namesOf(members);
-  return `${advise('saveLife', { names })}, then ${advise('dropLife', { names, url })}`;
+  return advise('dropLife', { names: namesOf(members), name: keptNameOf(kept) });
 }
 
 function namesOf(members: Group): string {

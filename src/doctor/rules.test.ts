@@ -40,7 +40,10 @@ test('a suspended member that takes no login is a second life', () => {
   const metrics = new Metrics('quorate_server_has_leader 0\nquorate_life_suspended 1\n');
   const strays = [{ endpoint: 'a:2379', reason: 'no leader', metrics }];
   expect(judge({ ...examination([b, c]), strays })).toMatchObject([
-    { kind: 'two-lives', next: expect.stringContaining('stop a:2379, move their data') },
+    {
+      kind: 'two-lives',
+      next: expect.stringContaining("stop a:2379, run 'quorate repair --from b'"),
+    },
   ]);
 });
 
@@ -147,7 +150,7 @@ describe('a missing member', () => {
     expect(lost).toMatchObject({ kind: 'majority-lost', members: ['b', 'c'] });
     expect(lost.text).toContain('Only 1 of 3 voting members runs. The cluster takes no writes');
     expect(lost.next).toMatch(
-      /^Start b again.* Only if the data .* is lost, stop a, run 'quorate rec/,
+      /^Start b again.* Only if the data .* is lost, stop a, run 'quorate rep/,
     );
   });
 
@@ -402,17 +405,17 @@ test('a learner with the last copy of the older cluster is recovered, and never 
   const metrics = 'quorate_life_suspended 1\n';
   const anew = present('a', { metrics, status: { life: null, leader: null } });
   const learner = { ...present('d', { status: { leader: null } }), role: 'learner' } as const;
-  expect(problem(anew, learner).next).toMatch(/stop a, move .* stop d, run 'quorate recover/);
+  expect(problem(anew, learner).next).toMatch(/stop a, run .* stop d, run 'quorate repair'/);
 });
 
-test('two lives behind a balancer are not told to join its address', () => {
+test('two lives behind a balancer are told apart by the names of members', () => {
   const behind = (name: string): Present => ({
     ...present(name, { status: { life: name.repeat(32) } }),
     endpoint: 'https://balancer:2379',
     metrics: null,
   });
   const found = judge(examination([behind('a'), behind('b')]));
-  expect(found.find(({ kind }) => kind === 'two-lives')?.next).toMatch(/--join (?!.*balancer)/);
+  expect(found.find(({ kind }) => kind === 'two-lives')?.next).toMatch(/--from a'.*--from b'/);
 });
 
 test('a stuck or slow queue is a notice, beside which not all is well', () => {

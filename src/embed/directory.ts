@@ -12,14 +12,18 @@ import {
 import {
   askTerms,
   type Closers,
+  type DirectoryFacts,
   divergedText,
+  EMPTY_DIRECTORY,
   type FindingPlace,
   findSaved,
   isOlderThan,
   MemberRemovedError,
   OtherVotersError,
+  planStart,
   rejoinOlderCopy,
   type SavedState,
+  type StartPlan,
   unfinishedText,
 } from '../server/shared.ts';
 import { hasWal, openWal, readFinding, replaceWal, type Wal, WalError } from '../wal/index.ts';
@@ -67,8 +71,11 @@ export async function openDirectory(parts: DirectoryParts): Promise<Directory> {
   const { disk } = config.io;
   try {
     const saved = await findSaved(disk, { ...config, logFolder: `${config.dataDir}/log/wal` });
-    if (saved?.hasLog === false) {
-      if (saved.kind === 'rescued') throw behindSaved(config, saved);
+    // A saved directory may be moved here, so its refusal must come before anything is created.
+    const early = planStart({ ...EMPTY_DIRECTORY, saved });
+    const mayBootstrap = early.type !== 'refuse' && early.mayBootstrap;
+    if (saved !== null && !mayBootstrap) {
+      if (early.type === 'refuse') throw behindSaved(config, saved);
       config.log.warn(
         saved.isComplete
           ? `this member has saved its state in ${saved.path}, so it founds no new cluster. ` +
@@ -76,7 +83,7 @@ export async function openDirectory(parts: DirectoryParts): Promise<Directory> {
           : unfinishedText(saved, RESTORE),
       );
     }
-    const rule = saved?.hasLog === false ? 'never' : config.rule;
+    const rule = mayBootstrap ? config.rule : 'never';
     await disk.makeDirectory(config.dataDir);
     const lock = await disk.lock(config.dataDir);
     closers.add(() => lock.release());
@@ -117,26 +124,26 @@ async function openLocked(parts: DirectoryParts): Promise<Directory> {
   const { dataDir, name, members } = config;
   const { disk, clock } = config.io;
   const files = await disk.list(dataDir);
-  if (files.includes('wal') && !files.includes('owner')) {
-    throw refusal(`${dataDir} belongs to a key/value member: choose another dataDir`);
-  }
+  const isForeign = files.includes('wal') && !files.includes('owner');
+  // Reading the other facts creates folders, which must not appear in a foreign directory.
+  startOf(config, { ...EMPTY_DIRECTORY, isForeign });
   const ownerFile = await stateFile(disk, `${dataDir}/owner`);
   const stored = ownerFile.initial === null ? null : parseOwner(config, ownerFile.initial);
   const storedPlace = stored === null ? null : await placeOf(stored, parts);
   const storage = await stateFile(disk, `${dataDir}/machine`);
   const stateMachine = savedMachine(machine, { storage, clock });
   const hasLog = await hasWal(logPlaceOf(config, storedPlace ?? config.founding));
-  if (!hasLog && (stored !== null || stateMachine.durable.index > 0)) {
-    throw damaged(config, new Error('the log is missing'));
-  }
+  const finding = await readFinding(findingPlaceOf(config));
   // A first start may have ended between writing the log and the owner. It has promised nothing.
-  const isEmpty = !hasLog || (stored === null && storage.initial === null);
-  const beginning = isEmpty
-    ? await begin(parts)
-    : { ...PLAIN, place: storedPlace ?? config.founding };
+  const hasRun =
+    stored !== null || (hasLog ? storage.initial !== null : stateMachine.durable.index > 0);
+  const member = hasRun ? (hasLog ? 'stored' : 'noLog') : 'none';
+  const start = startOf(config, { isForeign, member, finding, saved: null });
+  const beginning =
+    start === 'seek' ? await begin(parts) : { ...PLAIN, place: storedPlace ?? config.founding };
   const { place } = beginning;
   config.names.learn(place.members);
-  await actOnFinding(parts, { place, life: stored?.life ?? null }, stateMachine);
+  if (finding !== null) await rejoin(parts, { place, life: stored?.life ?? null }, stateMachine);
   const wal = await openLog(parts, beginning, stateMachine);
   closers.add(() => wal.close());
   let owner: Owner = {
@@ -164,20 +171,25 @@ async function openLocked(parts: DirectoryParts): Promise<Directory> {
   };
 }
 
-/** Rejoins if an earlier start found the directory to be an older copy. @throws ConfigError */
-async function actOnFinding(
+/** @throws ConfigError if the start is refused. */
+function startOf(config: Config, facts: DirectoryFacts): StartPlan['type'] {
+  const plan = planStart(facts, { healsLog: false });
+  if (plan.type !== 'refuse') return plan.type;
+  if (plan.reason === 'diverged') throw refusal(divergedText(findingPlaceOf(config)));
+  if (plan.reason !== 'foreign') throw damaged(config, new Error('the log is missing'));
+  throw refusal(`${config.dataDir} belongs to a key/value member: choose another dataDir`);
+}
+
+/** For a directory that an earlier start found to be an older copy. @throws ConfigError */
+async function rejoin(
   seeker: Seeker,
   { place, life }: { readonly place: Place; readonly life: string | null },
   state: StateMachine,
 ): Promise<void> {
   const { config, signal } = seeker;
-  const findingPlace = findingPlaceOf(config);
-  const finding = await readFinding(findingPlace);
-  if (finding === null) return;
-  if (finding === 'diverged') throw refusal(divergedText(findingPlace));
   const asking = askOptionsOf(seeker, { place, life, onCaller: () => {} });
   try {
-    if (asking.others.length === 0) throw new OtherVotersError(config.dataDir);
+    if (asking.others.length === 0) throw new OtherVotersError();
     await rejoinOlderCopy({
       place: logPlaceOf(config, place),
       state,

@@ -3,6 +3,7 @@ import { type Address, LogThrottle, sleep } from '../io/index.ts';
 import type { MemberId } from '../raft/index.ts';
 import {
   addSelf,
+  askCaller,
   isAttempt,
   isNameTaken,
   isPeerUrl,
@@ -78,12 +79,14 @@ export async function begin(given: Seeker): Promise<Beginning> {
         list.isRecorded || list.clusterId !== place.clusterId;
       return (contacts.find(isChanged) ?? contacts[0])?.list ?? null;
     },
-    askCaller: async ({ clusterId, info: { peerUrls: [url = ''] = [] } }) => {
-      if (clusterId !== place.clusterId || !isPeerUrl(url)) return null;
-      const address = parseUrl('members', url);
-      const answer = await ask(seeker, address);
-      if (answer !== null) contacts.push({ address, list: answer.list });
-      return answer?.list ?? null;
+    askCaller: async (caller) => {
+      if (caller.clusterId !== place.clusterId) return null;
+      return await askCaller(caller, async (url) => {
+        const address = isPeerUrl(url) ? parseUrl('members', url) : null;
+        const list = address && (await ask(seeker, address))?.list;
+        if (address && list?.clusterId === place.clusterId) contacts.push({ address, list });
+        return list ?? null;
+      });
     },
     join: async () => {
       joined = await tryJoin(contacts);

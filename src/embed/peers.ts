@@ -172,6 +172,6 @@ export async function askFloorTerm(
   );
   // The old directory may turn up again, so the member joins as it does after a change.
   const needsNewId = rule !== 'majority' && directory !== MEMORY_DIRECTORY;
-  if (floorTerm !== null && needsNewId) throw new OtherVotersError(directory);
+  if (floorTerm !== null && needsNewId) throw new OtherVotersError();
   return floorTerm;
 }

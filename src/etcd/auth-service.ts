@@ -27,9 +27,10 @@ const GENERAL = {
   Authenticate: unary(
     messages.AUTHENTICATE_REQUEST,
     messages.AUTHENTICATE_RESPONSE,
-    async (context, { name, password }, { remote }) => {
+    async (context, { name, password }, call) => {
       if (context.login === undefined) throw accessRefusal('notEnabled');
-      const token = await context.login({ name, password, remote });
+      const local = call.metadata(messages.LOCAL_LOGIN_HEADER) === '1' && { mayBeLocal: true };
+      const token = await context.login({ name, password, remote: call.remote, ...local });
       return { header: headerOf(context, context.member.feed.revision), token };
     },
   ),

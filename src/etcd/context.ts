@@ -105,6 +105,8 @@ export interface LoginRequest {
   readonly password: string;
   /** The client's address. */
   readonly remote: string;
+  /** A member without a leader may give a token that opens only its own state. */
+  readonly mayBeLocal?: boolean;
 }
 
 /** The response header for a request served at `revision`. */

@@ -84,7 +84,7 @@ export {
   sleepOrThrow,
   sleepUntil,
 } from './wait.ts';
-export { readWholeFile, replaceFile } from './whole-file.ts';
+export { readWholeFile, replaceFile, writeMarker } from './whole-file.ts';
 
 /** The outside world, as one value. */
 export interface Io {

@@ -31,3 +31,22 @@ export async function replaceFile(
   }
   await disk.rename(path, `${directory}/${name}`);
 }
+
+/**
+ * Creates a marker durably: a file that is empty, or whose reader tolerates a torn text.
+ * @throws DiskError, also if it exists.
+ */
+export async function writeMarker(
+  disk: Disk,
+  { directory, name }: { directory: string; name: string },
+  bytes?: Uint8Array,
+): Promise<void> {
+  const file = await disk.open(`${directory}/${name}`, { create: true });
+  try {
+    if (bytes !== undefined) await file.write(0, [bytes]);
+    await file.sync();
+  } finally {
+    await file.close();
+  }
+  await disk.syncDirectory(directory);
+}

@@ -6,6 +6,7 @@
 export { lineOf as auditLine } from './access/audit.ts';
 export { serviceOf } from './access/caller-service.ts';
 export { requestRootReset } from './access/root-reset.ts';
+export { type DirectoryFacts, EMPTY_DIRECTORY, planStart } from './base/start-plan.ts';
 export { ExecuteSession } from './calls/execute-session.ts';
 export { hasData } from './config/config.ts';
 export { ownerAdvice } from './config/data-owner.ts';
@@ -17,17 +18,29 @@ export { shortRevision } from './member/raised-revision.ts';
 export type { ClerkSupport } from './member/service.ts';
 export { Stager } from './member/stager.ts';
 export { addSelf, leaverFor } from './membership/add-self.ts';
+export { askCaller } from './membership/ask-caller.ts';
 export type { OpenAskLink } from './membership/ask-terms.ts';
 export { JoinError } from './membership/join.ts';
 export { keepNote, readMembership, readNote } from './membership/members-file.ts';
 export type { Membership } from './membership/membership.ts';
 export { type Opening, seek } from './membership/seek.ts';
+export { type CopyReport, isAhead, type LogEnd } from './recovery/copy-report.ts';
 export { discardLife, settleDiscard } from './recovery/discard.ts';
 export { forceNewCluster } from './recovery/force-new-cluster.ts';
 export { LOCAL_FILE, layoutOf, wrongLayout } from './recovery/foreign-data.ts';
 export { openStoredSurvivor, openSurvivor, type Survivor } from './recovery/recover.ts';
 export { type OpenMemberOptions, openMember } from './recovery/rejoin.ts';
-export { type LaunchedServer, launchServer } from './server.ts';
+export type { Content, OwnCopy, OwnDirectory, PeerAnswer, RepairFacts } from './repair/facts.ts';
+export {
+  isSameLife,
+  type Obstacle,
+  planRepair,
+  type RepairChoice,
+  type RepairPlan,
+  type RunningPeer,
+} from './repair/plan.ts';
+export { Repair, type RepairAction } from './repair/repair.ts';
+export { checkServer, type LaunchedServer, launchServer } from './server.ts';
 export type { FoundingRule } from './settings/options.ts';
 export { restoreWithLife } from './snapshots/restore.ts';
 export { readStoredLife, type StoredLife } from './snapshots/stored-life.ts';

@@ -12,7 +12,7 @@ import {
 import type { Members } from '../kv/index.ts';
 import type { MemberId } from '../raft/index.ts';
 import { type Engines, lmdbEngines, loadLmdb, memoryEngines } from '../store/index.ts';
-import type { PeerTransport } from '../transport/index.ts';
+import type { Asker, PeerTransport } from '../transport/index.ts';
 import { type Audit, openAudit } from './access/audit.ts';
 import { firstRootHash } from './access/root-password.ts';
 import { startAccess } from './access/start.ts';
@@ -31,25 +31,38 @@ import { type ServiceLimits, serviceLimits } from './doors/service-limits.ts';
 import { hastenFirstElection } from './member/first-election.ts';
 import type { Member } from './member/member.ts';
 import { EmptyLifeError } from './member/older-life.ts';
-import { askLinks, type OnCaller, openPeerTransport } from './member/peer-links.ts';
-import { checkSaved, lossLog, refusingOlder, watchFiles } from './member/rescue.ts';
+import {
+  askLinks,
+  type OnCaller,
+  openPeerTransport,
+  type WaitingParts,
+} from './member/peer-links.ts';
+import { lossLog, refusingOlder, watchFiles } from './member/rescue.ts';
 import { reportWaiting } from './member/waiting.ts';
 import { whenReady } from './member/when-ready.ts';
 import { JoinProgress } from './membership/join-progress.ts';
 import { MembersNote } from './membership/members-file.ts';
 import { findsItself } from './membership/membership.ts';
 import { MemberRemovedError } from './membership/removed.ts';
-import { renewalDesk } from './membership/renewal.ts';
+import { peerRequestHandler } from './membership/renewal.ts';
 import { sharesAddress } from './membership/roster.ts';
 import { type DiskTimes, diskTimes, stateTimers } from './metrics/disk.ts';
 import { watchPeers } from './metrics/peers.ts';
 import { timedDisk } from './metrics/timed-disk.ts';
 import { type ConnectClerk, ownClerks } from './own-clerks.ts';
+import {
+  answerWith,
+  emptyReport,
+  runningReport,
+  type WaitingCopy,
+} from './recovery/copy-report.ts';
 import { discardLife, settleDiscard } from './recovery/discard.ts';
-import { askCaller, startEmpty } from './recovery/empty-start.ts';
+import { askCallerPorts, startEmpty } from './recovery/empty-start.ts';
 import { forceNewCluster } from './recovery/force-new-cluster.ts';
-import { refuseForeignData } from './recovery/foreign-data.ts';
+import { reportNestedData } from './recovery/foreign-data.ts';
 import { type OpenMemberOptions, openMember } from './recovery/rejoin.ts';
+import { checkStart } from './recovery/start-check.ts';
+import { savedEndOf } from './repair/snapshot-copies.ts';
 import { boundErrors, withDefaults } from './settings/derived.ts';
 import { meantOptions } from './settings/meant-options.ts';
 import type { ServerOptions } from './settings/options.ts';
@@ -123,12 +136,12 @@ export async function startServer(wanted: ServerOptions = {}): Promise<Server> {
   return (await launchServer(wanted)).server;
 }
 
-/** `startServer` for a caller that reports a failure at once, because closing can take long. */
-export async function launchServer(wanted: ServerOptions): Promise<LaunchedServer> {
+/** Settles the settings against the data directory, and plans the start. Changes nothing. */
+async function prepareStart(wanted: ServerOptions) {
   let options = meantOptions(wanted);
   const [outOfBounds] = boundErrors(options);
   if (outOfBounds !== undefined) throw outOfBounds;
-  const given: Io = {
+  const io: Io = {
     clock: systemClock,
     disk: typeof options.dataDir === 'object' ? memoryDisk() : systemDisk,
     log: options.log ?? silentLog,
@@ -137,26 +150,51 @@ export async function launchServer(wanted: ServerOptions): Promise<LaunchedServe
     ...options.io,
   };
   await refuseOthersFiles(options);
-  let config = await readConfig(options, given.disk);
-  const saved = await checkSaved({ ...given, log: lossLog(options, given.log) }, config.dataDir);
-  if (saved?.hasLog === false) {
+  let config = await readConfig(options, io.disk);
+  const checking = { ...io, log: lossLog(options, io.log) };
+  const isForced = options.forceNewCluster === true;
+  const start = await checkStart(checking, config.dataDir, { isForced });
+  if (!start.mayBootstrap) {
     options = { ...options, founding: 'never' };
-    config = await readConfig(options, given.disk);
+    config = await readConfig(options, io.disk);
   }
   if (options.dualStackIfNew === true) {
-    options = await withDualStack(options, config, given.disk);
-    config = await readConfig(options, given.disk);
+    options = await withDualStack(options, config, io.disk);
+    config = await readConfig(options, io.disk);
   }
   const tls = resolveTls(options, config);
   // A system that cannot run LMDB must be refused before this member writes or joins.
   if (config.dataDir !== null) await loadLmdb();
-  for (const warning of config.warnings) given.log.warn(warning);
+  for (const warning of config.warnings) io.log.warn(warning);
   if (tls.peer?.askCertificate === false) {
-    given.log.warn(
+    io.log.warn(
       '--peer-auto-tls: peer traffic is encrypted, but members are not authenticated: ' +
         'anyone who reaches the peer port can take part',
     );
   }
+  return { options, config, io, tls, start };
+}
+
+/**
+ * Checks the settings, the files that they name and the directory's markers, as a start would. It
+ * listens at no port, so the member may run meanwhile.
+ * @throws as `startServer`.
+ */
+export async function checkServer(wanted: ServerOptions) {
+  const { options, config, io, tls, start } = await prepareStart(wanted);
+  const closers = new Closers();
+  // Certificates that the member signs itself are made at its start.
+  const client = options.clientTls?.auto === true ? null : tls.client;
+  const peer = options.peerTls?.auto === true ? null : tls.peer;
+  await openSecured({ tls: { ...tls, client, peer }, io, closers }).finally(() => closers.close());
+  await firstRootHash(options);
+  if (config.dataDir !== null) await reportNestedData(io, config.dataDir);
+  return { name: config.name, dataDir: config.dataDir, start: start.type };
+}
+
+/** `startServer` for a caller that reports a failure at once, because closing can take long. */
+export async function launchServer(wanted: ServerOptions): Promise<LaunchedServer> {
+  const { options, config, io: given, tls, start } = await prepareStart(wanted);
   const times = diskTimes();
   const disk = timedDisk(given.disk, times.onDurable);
   const timeline = new Timeline(given);
@@ -164,7 +202,13 @@ export async function launchServer(wanted: ServerOptions): Promise<LaunchedServe
   const closers = new Closers();
   try {
     const { truncateDamagedLog, auditLogLevel, signal } = withDefaults(options);
-    const choices = { truncateDamagedLog, signal, checkLog: refusingOlder(saved, config.dataDir) };
+    let report = { ...emptyReport(config.name), savedEnd: await savedEndOf(start.saved) };
+    const answer: Parts['answer'] = (question) => answerWith(question, () => report);
+    const onWait = (copy: WaitingCopy): void => {
+      report = { ...report, ...copy };
+    };
+    const checkLog = refusingOlder(start.saved, config.dataDir);
+    const choices = { truncateDamagedLog, signal, checkLog, onWait };
     const limits = serviceLimits(options);
     await checkPlaces(config, io);
     await settleDiscard({ config, io, engines: lmdbEngines() });
@@ -174,9 +218,9 @@ export async function launchServer(wanted: ServerOptions): Promise<LaunchedServe
     const audit = await openAudit(options.auditLog, auditLogLevel, io);
     closers.add(() => audit.close());
     const parts = { audit, config: decided, secured, io, closers, choices, limits, rootHash };
-    const all = { ...parts, options, timeline, diskTimes: times };
+    const all = { ...parts, options, timeline, diskTimes: times, answer };
     // Joining comes last, because it makes this member known to the others.
-    return await (config.isEmpty ? openEmpty(all) : openServer(all));
+    return await (start.type === 'seek' ? openEmpty(all) : openServer(all));
   } catch (error) {
     await closers.close();
     throw error;
@@ -193,7 +237,7 @@ interface Parts {
   /** For this start alone. */
   readonly choices: Pick<
     OpenMemberOptions,
-    'truncateDamagedLog' | 'signal' | 'beforeReturn' | 'checkLog'
+    'truncateDamagedLog' | 'signal' | 'beforeReturn' | 'checkLog' | 'onWait'
   > & {
     readonly onCaller?: OnCaller;
   };
@@ -202,11 +246,12 @@ interface Parts {
   /** bcrypt hash for the first user; null: a new cluster has no users. */
   readonly rootHash: string | null;
   readonly diskTimes: DiskTimes;
+  readonly answer: NonNullable<WaitingParts['answer']>;
 }
 
 /** Reports problems now, before the member waits for a majority. */
 async function checkPlaces(config: ServerConfig, io: Io): Promise<void> {
-  if (config.dataDir !== null) await refuseForeignData(io, config.dataDir);
+  if (config.dataDir !== null) await reportNestedData(io, config.dataDir);
   const places = [...config.listenClients, ...config.listenMore, ...config.listenMetrics];
   await checkPorts(places);
   if (config.isEmpty) await checkPorts(config.listenPeers);
@@ -239,7 +284,10 @@ async function maybeAlone(
 ): Promise<ServerConfig> {
   if (options.forceNewCluster !== true) return parts.config;
   const forcing = { ...parts, openLink: askLinks(parts), signal: options.signal };
-  return (await forceNewCluster(forcing)) ? await readConfig(options, parts.io.disk) : parts.config;
+  if (await forceNewCluster(forcing)) return await readConfig(options, parts.io.disk);
+  // The flag had no effect, so every refusal applies.
+  await checkStart({ ...parts.io, log: silentLog }, parts.config.dataDir);
+  return parts.config;
 }
 
 async function openServer(parts: Parts): Promise<LaunchedServer> {
@@ -279,7 +327,10 @@ async function openServer(parts: Parts): Promise<LaunchedServer> {
   const doors = await openDoors({ ...parts, ...served, defects });
   toldUrls = await dialableUrls(config.advertiseClientUrls ?? doors.urls);
   const reach = { config, secured, io, clientUrls: clientUrls(), lineage: member.lineage };
-  transport = await openPeerTransport(reach, { ...watched.handlers, ...listHandlers(member) });
+  transport = await openPeerTransport(reach, {
+    ...watched.handlers,
+    ...listHandlers(member, parts),
+  });
   member.connect(transport);
   awaitPeers(member, transport, parts);
   shutdown.addLinks(transport);
@@ -335,11 +386,14 @@ function addFarewell(
 }
 
 /** The transport's questions about the list of members. */
-function listHandlers(member: Member) {
-  const renewals = renewalDesk(member);
+function listHandlers(member: Member, { options, io }: Parts) {
+  const admits = options.admitByCertificate === true;
+  const requests = peerRequestHandler(member, { admits, log: io.log });
   return {
-    members: (question?: Uint8Array) =>
-      (question && renewals(question)) ?? encodeMembers(member.members),
+    members: (question: Uint8Array | undefined, asker: Asker) =>
+      answerWith(question, () => runningReport(member)) ??
+      (question && requests(question, asker)) ??
+      encodeMembers(member.members),
     isReplaced: (id: MemberId) => sharesAddress(member.members.members, id),
   };
 }
@@ -353,7 +407,7 @@ function memberOptions(parts: Parts) {
     engines,
     ...choices,
     openLink: askLinks(parts, choices.onCaller),
-    askCaller: askCaller.bind(null, parts),
+    askCaller: askCallerPorts.bind(null, parts),
     timers: stateTimers(diskTimes),
     walLimits: { segmentBytes: segmentBytesOf(config.compaction.bytesMax) },
   };
@@ -375,10 +429,9 @@ function membersTold(note: MembersNote, { config, io }: Parts) {
 }
 
 function awaitPeers(member: Member, links: PeerTransport, { config, io, closers }: Parts): void {
-  const { dataDir, memberId, timing } = config;
+  const { memberId, timing } = config;
   const end = reportWaiting({
     ...io,
-    dataDir,
     others: () => member.members.members.filter((each) => each.memberId !== memberId),
     hears: () => member.status().leader !== null || links.connectedPeers().length > 0,
   });

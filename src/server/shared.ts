@@ -22,9 +22,16 @@ export {
   unfinishedText,
 } from './base/rescue-place.ts';
 export { Shutdown } from './base/shutdown.ts';
+export {
+  type DirectoryFacts,
+  EMPTY_DIRECTORY,
+  planStart,
+  type StartPlan,
+} from './base/start-plan.ts';
 export { handOver } from './member/hand-over.ts';
 export { addSelf, isAttempt, isNameTaken, type Newcomer } from './membership/add-self.ts';
 export { addressTrial } from './membership/address-trial.ts';
+export { askCaller } from './membership/ask-caller.ts';
 export { type AskOptions, askTerms, OtherVotersError } from './membership/ask-terms.ts';
 export { MemberChanges } from './membership/member-changes.ts';
 export type { Awaited } from './membership/missing-founders.ts';

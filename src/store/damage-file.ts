@@ -1,4 +1,4 @@
-import { type Disk, DiskError } from '../io/index.ts';
+import { type Disk, DiskError, writeMarker } from '../io/index.ts';
 import { utf8Bytes, utf8String } from '../lib/index.ts';
 import { corruptState, type StoreError, storeError } from './error.ts';
 
@@ -30,14 +30,8 @@ export async function writeDamage(
   const path = `${directory}/${NAME}`;
   try {
     if ((await disk.list(directory)).includes(NAME)) return;
-    const file = await disk.open(path, { create: true });
-    try {
-      await file.write(0, [utf8Bytes(`generation ${generation}\n${finding.message}\n`)]);
-      await file.sync();
-    } finally {
-      await file.close();
-    }
-    await disk.syncDirectory(directory);
+    const text = `generation ${generation}\n${finding.message}\n`;
+    await writeMarker(disk, { directory, name: NAME }, utf8Bytes(text));
   } catch (cause) {
     throw storeError(cause, path);
   }
@@ -57,10 +51,15 @@ export async function refuseDamaged(
   if (text === null) return;
   const [head, finding] = text.split('\n');
   if (head === `generation ${generation}` && finding !== undefined) {
-    const advice = 'if most members are damaged, see docs/manual/OPERATING.md';
+    const advice = "if most members are damaged, stop this one and run 'quorate repair'";
     throw corruptState(`an earlier run found damage (${finding}); ${advice}`, path);
   }
   await removeDamage({ disk, directory });
+}
+
+/** Whether an earlier run has left a note. @throws StoreError (rejects) `IO`. */
+export async function isMarkedDamaged(place: StateFolder): Promise<boolean> {
+  return (await readDamage(place)) !== null;
 }
 
 /** Removes the note, durably; nothing happens when there is none. */

@@ -25,12 +25,13 @@
  *
  * `testing/` holds the conformance suites of stores and engines.
  */
+
+export { isMarkedDamaged, removeDamage } from './damage-file.ts';
 export { durableStore } from './durable-store.ts';
 export { StoreError } from './error.ts';
 export { imageBytes, isImage } from './image-format.ts';
 export { restoreImage } from './image-restore.ts';
 export { writeImage } from './image-writer.ts';
-
 export { lmdbEngines } from './lmdb-engine.ts';
 export { loadLmdb } from './lmdb-package.ts';
 export { openPageTree } from './lmdb-pages.ts';
@@ -39,7 +40,6 @@ export {
   memoryEngines,
 } from './memory-engine.ts';
 export { memoryStore } from './memory-store.ts';
-
 export { SnapshotParser } from './snapshot-parser.ts';
 export { restoreSnapshot, type SnapshotRestore } from './snapshot-restore.ts';
 export { writeSnapshot } from './snapshot-writer.ts';

@@ -18,6 +18,8 @@ export interface StateHomeOptions {
   readonly log: Log;
   /** As `EngineOptions.packed`, for all generations. */
   readonly packed?: ReadonlyMap<string, Packing>;
+  /** Neither heeds nor writes the note about damage, for a caller that checks the rows itself. */
+  readonly isInspected?: boolean | undefined;
 }
 
 /**
@@ -82,9 +84,9 @@ export async function openStateHome(options: StateHomeOptions): Promise<StateHom
     const lock = await disk.lock(directory);
     try {
       const findings = new DamageRecorder(options);
-      const generation = await openGeneration(options, (number, finding) =>
-        findings.add(number, finding),
-      );
+      const generation = await openGeneration(options, (number, finding) => {
+        if (options.isInspected !== true) findings.add(number, finding);
+      });
       return new GenerationHome(options, { lock, generation, findings });
     } catch (cause) {
       await lock.release();
@@ -148,7 +150,7 @@ async function openGeneration(options: StateHomeOptions, report: Report): Promis
   // old CURRENT, whose generation we are about to remove.
   await disk.syncDirectory(directory);
   const path = generationPath(directory, number);
-  await refuseDamaged(options, number, path);
+  if (options.isInspected !== true) await refuseDamaged(options, number, path);
   for (const found of await listGenerations(options)) {
     if (found === number) continue;
     const leftover = generationPath(directory, found);

@@ -190,7 +190,9 @@ export const REJECT_ADVICE: Readonly<Record<RejectCode, string>> = {
   version: 'the builds of the two members do not fit together: upgrade the older one',
   wrongCluster: 'the cluster ids differ: a peer address points into another cluster',
   wrongMember: 'a peer address leads to another member: compare addresses and member ids',
-  removedMember: 'the caller was removed from the cluster: stop it for good',
+  removedMember:
+    'the caller has the id of a removed member. With an empty directory, it gets a new one; ' +
+    'with data, it stops',
   unknownMember: 'the caller is not a member as far as this member knows: compare member ids',
   wrongCertificate:
     'the certificate of the caller must cover the host of its peer address, and does not',

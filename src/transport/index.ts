@@ -24,6 +24,7 @@ export { overhear } from './overhear.ts';
 export { laneOf } from './send-queue.ts';
 export { openTransport } from './transport.ts';
 export type {
+  Asker,
   BulkMessage,
   Caller,
   DuplicatePeer,

@@ -1,12 +1,14 @@
 import type { Address, Connection, Listener, Network } from '../io/index.ts';
 import { DecodeError } from '../lib/index.ts';
-import { decodeFrame, type Frame, FrameReader } from './frame.ts';
+import { decodeFrame, type Frame, FrameReader, FrameWriter } from './frame.ts';
 import { TRANSPORT_LIMITS, WIRE_LIMITS } from './limits.ts';
 import type { Caller } from './types.ts';
 
+type Answer = (question: Uint8Array | undefined) => Uint8Array | null;
+
 /**
- * Listens at a peer port and reports who calls, without answering. A member without an identity
- * learns this way whether a cluster expects it.
+ * Listens at a peer port and reports who calls, without a handshake. A member without an identity
+ * learns this way whether a cluster expects it. `answer` may answer a question of `askMembers`.
  * @returns a function that stops listening
  * @throws the network's error if an address cannot be listened on.
  */
@@ -14,6 +16,7 @@ export async function overhear(
   network: Network,
   addresses: readonly Address[],
   onCaller: (caller: Caller) => void,
+  answer: Answer = () => null,
 ): Promise<() => Promise<void>> {
   const pending = new Set<Connection>();
   const listeners: Listener[] = [];
@@ -23,7 +26,7 @@ export async function overhear(
   };
   const accept = (connection: Connection): void => {
     pending.add(connection);
-    readFirstFrame(connection, (frame) => {
+    readFirstFrame(connection, answer, (frame) => {
       pending.delete(connection);
       if (frame?.kind === 'hello') onCaller(frame);
     });
@@ -39,16 +42,26 @@ export async function overhear(
 }
 
 /** Calls `done` when the connection is closed. Null: it did not begin with a frame. */
-function readFirstFrame(connection: Connection, done: (frame: Frame | null) => void): void {
+function readFirstFrame(
+  connection: Connection,
+  answer: Answer,
+  done: (frame: Frame | null) => void,
+): void {
   const reader = new FrameReader(WIRE_LIMITS.handshakeBytesMax);
   let first: Frame | null = null;
   connection.start({
     onData(bytes) {
+      if (first !== null) return connection.destroy();
       try {
         reader.push(bytes);
         const payload = reader.next();
         if (payload === null) return;
         first = decodeFrame(payload);
+        const members = first.kind === 'askMembers' ? answer(first.question) : null;
+        // The caller closes the connection.
+        if (members !== null) {
+          return void connection.write(new FrameWriter().handshake({ kind: 'members', members }));
+        }
       } catch (error) {
         if (!(error instanceof DecodeError)) throw error;
       }

@@ -1,4 +1,4 @@
-import type { Address, Clock, Log, Network, Random } from '../io/index.ts';
+import type { Address, Clock, Connection, Log, Network, Random } from '../io/index.ts';
 import type { MemberId, Message, SnapshotMeta, TermStarts } from '../raft/index.ts';
 import type { TransportLimits } from './limits.ts';
 import type { Lineage } from './lineage.ts';
@@ -224,8 +224,11 @@ export interface TransportHandlers {
    * The member list for a joining member, in the owner's encoding; at most 16 KiB. Default: no list
    * is given out. `question` is that of `askMembers`.
    */
-  members?(question?: Uint8Array): Uint8Array | null;
+  members?(question: Uint8Array | undefined, asker: Asker): Uint8Array | null;
 }
+
+/** The connection on which a question has arrived. */
+export type Asker = Pick<Connection, 'remote' | 'provesHost'>;
 
 /** Dependencies and settings of a transport. */
 export interface TransportOptions {

@@ -1,4 +1,4 @@
-import type { Disk } from '../io/index.ts';
+import { type Disk, writeMarker } from '../io/index.ts';
 import type { HistoryFinding } from '../raft/index.ts';
 import type { WalPlace } from './types.ts';
 
@@ -18,13 +18,7 @@ type LogLocation = Pick<WalPlace, 'disk' | 'directory'>;
 /** Records the finding durably. @throws DiskError */
 export async function writeFinding(place: LogLocation, finding: HistoryFinding): Promise<void> {
   const { disk, directory } = place;
-  const file = await disk.open(`${directory}/wal/${FINDING_FILES[finding]}`, { create: true });
-  try {
-    await file.sync();
-  } finally {
-    await file.close();
-  }
-  await disk.syncDirectory(`${directory}/wal`);
+  await writeMarker(disk, { directory: `${directory}/wal`, name: FINDING_FILES[finding] });
 }
 
 /** The recorded finding, or null. The log's folder must exist. @throws DiskError */

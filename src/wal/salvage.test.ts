@@ -139,6 +139,7 @@ describe('salvageWal', () => {
       hardState: null,
       isTermCertain: false,
       entries: [],
+      rejoinFloorTerm: null,
       damage: { file: pathOf(1), offset: 0 },
     });
     const identity = { ...IDENTITY, memberId: 0xa9n };

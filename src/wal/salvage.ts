@@ -33,6 +33,8 @@ export interface Salvage {
   readonly isTermCertain: boolean;
   /** The entries that were live just before the damage, from the lowest retained index. */
   readonly entries: readonly Entry[];
+  /** See `WalRecovery.rejoinFloorTerm`. */
+  readonly rejoinFloorTerm: number | null;
   /** Position of the first damage; null if the log is intact. */
   readonly damage: { readonly file: string; readonly offset: number } | null;
 }
@@ -60,8 +62,8 @@ export async function salvageWal(
     damage ??= reader.isEmpty
       ? { file: `${directory}/${segmentName(1)}`, offset: 0 }
       : damageIn(() => void reconcile(reader.finish(), base, directory));
-    const { entries } = reader.content;
-    return { ...search.result(), entries, damage };
+    const { entries, rejoinFloorTerm } = reader.content;
+    return { ...search.result(), entries, rejoinFloorTerm, damage };
   });
 }
 

@@ -51,7 +51,7 @@ test('one survivor of three goes on with all it had, and others join it', async 
     expect.stringContaining('error: --yes: is needed'),
   ]);
   expect(asked.stdout.toString()).toContain(`b=${cluster.place('b').peerUrl}`);
-  expect(asked.stdout.toString()).toContain("Look for '.spare' files");
+  expect(asked.stdout.toString()).toContain("'quorate repair' also compares");
   // Each start changes the files, so their time says nothing about the last entry.
   expect(asked.stdout.toString()).toMatch(/Its log ends with entry \d+ of term \d+\.\n/);
   const done = await quorate(['recover', '--data-dir', cluster.directory('a'), '--yes']);

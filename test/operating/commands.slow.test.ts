@@ -1,14 +1,14 @@
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { eventually } from '../../src/cli/testing/process.ts';
-import { Machines, type Result } from './machines.ts';
+import { FOUNDERS, Machines, type Result } from './machines.ts';
 import { AS_ROOT, blocksOf, SECTIONS, WITH_BUCKET } from './page.ts';
 
 /*
- * Every command of OPERATING.md, BACKUP.md and UPGRADING.md runs, from the pages' own code blocks.
- * machines.ts says how.
+ * Every command of OPERATING.md, RUNBOOKS.md, BACKUP.md and UPGRADING.md runs, from the pages' own
+ * code blocks. machines.ts says how.
  */
 
 const START = 'Start a cluster';
@@ -29,7 +29,8 @@ interface Chapter {
 /** Each list is the life of one cluster from `quorate init`. */
 const LIVES: readonly (readonly Chapter[])[] = [
   [
-    { heading: 'Operating a cluster' },
+    { heading: 'Runbooks' },
+    { heading: 'Change a setting' },
     { heading: 'Rolling upgrade' },
     { heading: 'One member is lost', before: () => machines.lose(C, { withData: false }) },
     { heading: 'One member is lost', before: () => loseDisks(C) },
@@ -49,9 +50,35 @@ const LIVES: readonly (readonly Chapter[])[] = [
     { heading: GROW, block: 0, members: '1234' },
     { heading: GROW, block: 1 },
   ],
-  [{ heading: 'Move a member' }],
-  [{ heading: 'The majority is lost', before: () => loseDisks(B, C) }],
+  [
+    { heading: 'A machine was reverted', before: () => machines.lose(C, { withData: false }) },
+    { heading: 'Members that differ' },
+    { heading: 'Move a member' },
+  ],
+  [
+    { heading: 'The majority is lost', before: () => loseDisks(B, C) },
+    { heading: 'Two lives', before: () => runAll([SPLIT]) },
+    { heading: 'Several members are damaged', before: damageTwo },
+  ],
 ];
+
+const SPLIT = `# on each machine in turn
+systemctl stop quorate
+# on 10.0.0.1
+quorate repair
+# on all machines at the same time
+systemctl start quorate`;
+
+/** Their logs begin with a snapshot, so they cannot rebuild their states. */
+async function damageTwo(): Promise<void> {
+  for (const host of [B, C]) await machines.lose(host, { withData: false });
+  for (const host of [B, C]) {
+    const folder = machines.pathOn(host, '/var/lib/quorate/state');
+    const [, number] = /(\d+)\.lmdb/.exec(`${readdirSync(folder)}`) ?? [];
+    writeFileSync(join(folder, 'DAMAGED'), `generation ${Number(number)}\na checksum is wrong\n`);
+    machines.launch(host);
+  }
+}
 
 async function loseDisks(...hosts: string[]): Promise<void> {
   for (const host of hosts) await machines.lose(host, { withData: true });
@@ -129,6 +156,12 @@ onLinux.each(LIVES.map((life) => [life.map(({ heading }) => heading).join(', '),
   async (_, life) => {
     for (const result of await machines.deploy()) expectSuccess(result);
     await runAll([`${AS_ROOT}quorate put kept forever`]);
+    // A disk that is busy with other tests may be named.
+    const warnings = FOUNDERS.flatMap((host) => machines.complaints(host));
+    expect(
+      warnings.filter((line) => !line.includes('disk')),
+      'a healthy start',
+    ).toEqual([]);
     // The survivor of a lost majority may lack an acknowledged write.
     await expect.poll(keptAtFirst).toBe('kept\nforever\n');
     for (const { heading, block, before, members = '123' } of life) {
@@ -140,5 +173,5 @@ onLinux.each(LIVES.map((life) => [life.map(({ heading }) => heading).join(', '),
       expect(kept?.output, heading).toBe('forever\n');
     }
   },
-  240_000,
+  400_000,
 );

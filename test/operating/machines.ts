@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process';
-import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { findFreePorts, MemberProcess } from '../../src/cli/cluster/index.ts';
 import { run } from '../../src/cli/program.ts';
@@ -24,7 +24,9 @@ import { DEPLOYMENT, SERVICE_SETUP } from './page.ts';
  *   # on all machines at the same time   … on these, without waiting for each other
  *   systemctl start|stop quorate     a member with only the variables of /etc/default/quorate
  *   quorate serve …                  goes on while other commands run; they wait until it is ready
- *   quorate recover …                with --yes: there is no terminal to ask
+ *   quorate repair …                 with --yes, because there is no terminal to ask, and with the
+ *                                    machine's /etc/default/quorate
+ *   REVISION, LEADER                 the revision of the last output; the leader's name
  *   quorate member …                 again, while members are connected only for a few seconds
  *   any other command of quorate     in this process, which is faster
  *   scp; the user quorate            cp; the user of this test
@@ -33,8 +35,7 @@ import { DEPLOYMENT, SERVICE_SETUP } from './page.ts';
 
 const HOSTS = [1, 2, 3, 4, 5].map((number) => `10.0.0.${number}`);
 export const FOUNDERS = HOSTS.slice(0, 3);
-const WORKSTATION = 'your workstation';
-const PUT_PASSWORD = '# put the password of root into /etc/quorate/password';
+export const WORKSTATION = 'your workstation';
 const DEFAULTS = '/etc/default/quorate';
 const READY_MS = 30_000;
 
@@ -70,6 +71,8 @@ export class Machines {
   /** The client port and the peer port. */
   readonly #ports: readonly number[];
   readonly #started = new Map<string, Started>();
+  /** The words before `serve` on a machine. Default: those that run this build. */
+  readonly programs = new Map<string, readonly string[]>();
   #password = '';
   /** The shells of the last block, by host. */
   readonly #shells = new Map<string, Shell>();
@@ -107,7 +110,8 @@ export class Machines {
     const results: Result[] = [];
     for (const step of stepsOf(block)) {
       const [, revision = ''] = /revision=(\d+)/.exec(results.at(-1)?.output ?? '') ?? [];
-      const command = step.command.replace(/ REVISION$/, ` ${revision}`);
+      let command = step.command.replace(/ REVISION$/, ` ${revision}`);
+      if (command.endsWith(' LEADER')) command = command.replace(/LEADER$/, await this.#leader());
       const result = await this.#step({ ...step, command });
       if (result !== null) results.push({ ...result, command: step.command });
       if (result !== null && result.code !== 0 && result.errors !== '') return results;
@@ -123,6 +127,43 @@ export class Machines {
     const directory = join(this.#directoryOf(host), 'data');
     rmSync(directory, { recursive: true });
     mkdirSync(directory);
+  }
+
+  /** Starts the service, and does not expect it to become ready. */
+  launch(host: string): void {
+    this.#startService(host);
+    Object.assign(this.#started.get(host) ?? {}, { isReady: true });
+  }
+
+  runs(host: string): boolean {
+    return this.#started.get(host)?.member.running === true;
+  }
+
+  /** Where a path of the manual lies on that machine. */
+  pathOn(host: string, path: string): string {
+    return this.#mapped(path, host);
+  }
+
+  /** The warnings and errors of a machine's latest start, each with its advice. */
+  complaints(host: string): string[] {
+    const path = join(this.#directoryOf(host), 'log');
+    return (existsSync(path) ? readFileSync(path, 'utf8') : '')
+      .split('\n')
+      .slice(0, -1)
+      .flatMap((line) => {
+        if (!line.startsWith('{')) return line;
+        const { level, msg, advice = '' } = JSON.parse(line);
+        return level === 'warn' || level === 'error' ? `${msg}; ${advice}` : [];
+      });
+  }
+
+  async #leader(): Promise<string> {
+    return await eventually('a leader', READY_MS, async () => {
+      const statuses = await Promise.all(
+        [...this.#started.values()].map((it) => it.member.status()),
+      );
+      return statuses.find(({ role }) => role === 'leader')?.name ?? null;
+    });
   }
 
   async close(): Promise<void> {
@@ -152,7 +193,6 @@ export class Machines {
     const mapped = this.#mapped(command, host);
     const [program, ...words] = mapped.split(/\s+/);
     if (command === 'systemctl stop quorate') await this.#stop(host, 'SIGTERM');
-    else if (command === PUT_PASSWORD) writeFileSync(words.at(-1) ?? '', this.#password);
     else if (command === 'systemctl start quorate') {
       this.#startService(host);
       if (!isJoint) await this.#ready();
@@ -162,11 +202,12 @@ export class Machines {
       const result = bash(`set -o pipefail; ${piped}`, shell);
       // The pipe takes standard output, so the summary of a snapshot goes to standard error.
       return { ...result, errors: result.errors.replace(/^- {2}revision=.*\n/, '') };
-    } else if (words[0] === 'serve') this.#start(host, { words, shell, settings: mapped });
-    else {
+    } else if (words[0] === 'serve' && words[1] !== '--check') {
+      this.#start(host, { words, shell, settings: mapped });
+    } else {
       await this.#ready();
       return await eventually(command, READY_MS, async () => {
-        const result = await this.#quorate(words, shell);
+        const result = await this.#quorate(words, shell, host);
         return result.errors.includes('or connected only seconds ago') ? null : result;
       });
     }
@@ -185,11 +226,12 @@ export class Machines {
     if (this.#started.has(host)) throw new Error(`a member runs on ${host} already`);
     const spec = {
       name: host,
-      command: [...quorateCommand(), ...how.words],
+      command: [...(this.programs.get(host) ?? quorateCommand()), ...how.words],
       flags: [],
       environment: { ...how.shell, PATH: process.env['PATH'] },
       logPath: join(this.#directoryOf(host), 'log'),
     };
+    rmSync(spec.logPath, { force: true });
     const member = new MemberProcess(spec, () => {});
     const [, clientUrl = ''] = /listen-client-urls:? "?([^\s"]+)/.exec(how.settings) ?? [];
     const path = 'QUORATE_LEARNER' in how.shell ? '/readyz?exclude=non_learner' : '/readyz';
@@ -205,10 +247,10 @@ export class Machines {
     await member?.close();
   }
 
-  async #quorate(words: readonly string[], environment: Shell): Promise<Omit<Result, 'command'>> {
+  async #quorate(words: readonly string[], environment: Shell, machine: string) {
     const [client, peer] = this.#ports;
     const more: Record<string, readonly string[]> = {
-      recover: ['--yes'],
+      repair: ['--yes', '--timeout', '2s', '--environment-file', this.#mapped(DEFAULTS, machine)],
       init: ['--client-port', `${client}`, '--peer-port', `${peer}`],
     };
     const host = new TestHost({ environment });
@@ -275,7 +317,7 @@ function stepsOf(block: string): Step[] {
       flush();
       place = next;
     } else {
-      const command = line === PUT_PASSWORD ? line : line.replace(/(^|\s+)# .*$/, '');
+      const command = line.replace(/(^|\s+)# .*$/, '');
       if (command !== '') commands.push(command);
     }
   }

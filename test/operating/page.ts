@@ -11,8 +11,8 @@ export function readPage(path: string): string {
   return readFileSync(new URL(`../../docs/${path}`, import.meta.url), 'utf8');
 }
 
-const PAGE = readPage('manual/OPERATING.md');
-const TEXTS = [PAGE, readPage('manual/BACKUP.md'), readPage('manual/UPGRADING.md')].flatMap(
+const PAGES = ['OPERATING', 'RUNBOOKS'].map((name) => readPage(`manual/${name}.md`));
+const TEXTS = [...PAGES, readPage('manual/BACKUP.md'), readPage('manual/UPGRADING.md')].flatMap(
   (page) => page.split(/^## /m),
 );
 
@@ -34,8 +34,8 @@ export function blocksOf(heading: string): readonly string[] {
   return SECTIONS.find((section) => section.heading === heading)?.blocks ?? [];
 }
 
-/** All headings of OPERATING.md, of every level. */
-export const HEADINGS: readonly string[] = [...PAGE.matchAll(/^#+ (.+)$/gm)].map(
+/** All headings of OPERATING.md and RUNBOOKS.md, of every level. */
+export const HEADINGS: readonly string[] = [...PAGES.join('').matchAll(/^#+ (.+)$/gm)].map(
   ([, heading = '']) => heading,
 );
 

@@ -259,3 +259,23 @@ tests:
               summary: 3 jobs have no worker in a queue
               description: '`quorate queue list` names the queue. Start its workers, or check the name that they use.'
               runbook: Job queues
+
+  - name: a full leader and a recovered cluster, beside a full follower and a planned sole member
+    interval: 1m
+    input_series:
+      - { series: 'etcd_debugging_server_alarms{job="q",instance="a",alarm_type="NOSPACE"}', values: '1x30' }
+      - { series: 'quorate_server_is_leader{job="q",instance="a"}', values: '1x30' }
+      - { series: 'quorate_voters{job="q",instance="a"}', values: '1x30' }
+      - { series: 'up{job="q",instance="a"}', values: '1x30' }
+      - { series: 'up{job="q",instance="b"}', values: '0x30' }
+      - { series: 'up{job="q",instance="c"}', values: '0x30' }
+      - { series: 'etcd_debugging_server_alarms{job="r",instance="d",alarm_type="NOSPACE"}', values: '1x30' }
+      - { series: 'quorate_server_is_leader{job="r",instance="d"}', values: '0x30' }
+      - { series: 'quorate_voters{job="s",instance="e"}', values: '1x30' }
+      - { series: 'up{job="s",instance="e"}', values: '1x30' }
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing",alertname=~".*(Refused|Voters)"})
+        eval_time: 20m
+        exp_samples:
+          - { labels: '{alertname="QuorateWritesRefused", job="q"}', value: 1 }
+          - { labels: '{alertname="QuorateTooFewVoters", job="q"}', value: 1 }

@@ -27,7 +27,7 @@ const RULES = (parse(readFileSync(FILE, 'utf8')) as { groups: { rules: Rule[] }[
 
 /** Words in expressions that are not metrics of a member. */
 const LANGUAGE =
-  /^(up|max|min|by|on|and|or|unless|group_right|increase|rate|predict_linear|max_over_time|time(stamp)?)$/;
+  /^(up|count|max|min|by|on|and|or|unless|group_right|increase|rate|predict_linear|max_over_time|time(stamp)?)$/;
 
 let directory = '';
 const servers: Server[] = [];
@@ -41,7 +41,7 @@ function metricsIn(expression: string): string[] {
   return (bare.match(/\b[a-z_][\w:]*\b/g) ?? []).filter((word) => !LANGUAGE.test(word));
 }
 
-test('each alert has a summary, the next step, and a heading of docs/manual/OPERATING.md', () => {
+test('each alert has a summary, the next step, and a heading of the manual', () => {
   expect(RULES.length).toBeGreaterThan(10);
   for (const { alert, labels, annotations } of RULES) {
     expect(labels.severity, alert).toMatch(/^(warning|critical)$/);
@@ -81,5 +81,8 @@ test('each metric in the alerts is served by a member', async () => {
   const metrics = new Metrics(await page.text());
   const named = new Set(RULES.flatMap(({ expr }) => metricsIn(expr)));
   expect(named.size).toBeGreaterThan(12);
-  expect([...named].filter((name) => metrics.all(name).length === 0)).toEqual([]);
+  expect([...named].filter((name) => metrics.all(name).length === 0)).toEqual([
+    // It has samples only while an alarm is raised. alerts.tools.test.ts raises one.
+    'etcd_debugging_server_alarms',
+  ]);
 });

@@ -1,4 +1,3 @@
-import { join } from 'node:path';
 import type { AdviceId, AdviceWords } from '../../src/advice/index.ts';
 import type { Heard } from './heard.ts';
 import type { Machine } from './machine.ts';
@@ -22,9 +21,6 @@ export type Work = () => Promise<void> | void;
 
 /** Returns null if the advice does not fit what the operator knows, or is carried out already. */
 type Action<Id extends AdviceId> = (words: AdviceWords<Id>, scene: Scene) => Work | null;
-
-/** The runs whose data was saved. */
-const saved = new WeakSet<object>();
 
 const ACTIONS: { readonly [Id in AdviceId]: Action<Id> } = {
   startMember: ({ name }, { site }) => startStopped(site, site.named(name)),
@@ -54,11 +50,24 @@ const ACTIONS: { readonly [Id in AdviceId]: Action<Id> } = {
     return () => page.restart(site, speaker, { ...speaker.unit, hasLogin: true });
   },
 
-  startEmpty: ({ directory, url }, { site, speaker }) => {
-    if (speaker === null || !means(directory, speaker)) return null;
-    // A member that waits gives this advice for the case that it was removed.
-    if (speaker.runs && speaker.hasCopy && site.voters.includes(speaker)) return null;
-    return () => rejoin(site, [speaker], url);
+  repair: ({ name }, scene) => {
+    const { site, speaker, isStuck } = scene;
+    const copies = site.voters.filter(({ hasCopy, isGone }) => hasCopy && !isGone);
+    const isLost = copies.length * 2 <= site.voters.length;
+    if (name === 'this member') {
+      // A member that waits gives this advice for the case that it was removed.
+      if (speaker === null || (speaker.runs && speaker.hasCopy && site.voters.includes(speaker))) {
+        return null;
+      }
+      // Without a majority, the advice for a survivor or a backup comes first.
+      return isLost ? restoreBackup(scene) : () => refill(site, [speaker], null);
+    }
+    if (!isLost || (speaker === null && !isStuck)) return null;
+    return async () => {
+      const survivor = site.named(name)[0] ?? (await page.bestSurvivor(site));
+      if (!survivor?.hasCopy) throw new Error(`the advice to repair ${name} names no copy`);
+      await page.recover(site, survivor, site.dice.pick(['command', 'killed command']));
+    };
   },
 
   replaceMember: ({ name }, { site }) => {
@@ -98,34 +107,9 @@ const ACTIONS: { readonly [Id in AdviceId]: Action<Id> } = {
     };
   },
 
-  recover: ({ name, directory }, { site, speaker, isStuck }) => {
-    const copies = site.voters.filter(({ hasCopy, isGone }) => hasCopy && !isGone);
-    if (copies.length * 2 > site.voters.length || (speaker === null && !isStuck)) return null;
-    return async () => {
-      const survivor = site.named(name)[0] ?? (await page.bestSurvivor(site));
-      if (!survivor?.hasCopy || !means(directory, survivor)) {
-        throw new Error(`the advice to recover ${name} in ${directory} names no copy of the data`);
-      }
-      await page.recover(site, survivor, site.dice.pick(['command', 'killed command']));
-    };
-  },
-
-  saveLife: ({ names }, { site }) => {
-    const unsaved = outsiders(site, names).filter((it) => it.serves && !saved.has(it.run ?? it));
-    if (unsaved.length === 0) return null;
-    return async () => {
-      for (const machine of unsaved) {
-        const args = ['snapshot', 'save', join(site.common.root, 'other.snap'), '--local'];
-        const { code, errors } = await site.commands.ask([machine], [...args, '--force']);
-        if (code !== 0) throw new Error(`the data of ${machine.name} cannot be saved: ${errors}`);
-        saved.add(machine.run ?? machine);
-      }
-    };
-  },
-
-  dropLife: ({ names, url }, { site }) => {
+  dropLife: ({ names, name }, { site }) => {
     const dropped = outsiders(site, names);
-    return dropped.length === 0 ? null : () => rejoin(site, dropped, url);
+    return dropped.length === 0 ? null : () => refill(site, dropped, name);
   },
 
   leaveOutFlag: ({ flag }, { site, speaker }) => {
@@ -137,11 +121,7 @@ const ACTIONS: { readonly [Id in AdviceId]: Action<Id> } = {
     };
   },
 
-  restoreBackup: (_words, { site }) => {
-    const { backup } = site;
-    if (backup === null || site.members.some(({ hasCopy }) => hasCopy)) return null;
-    return () => page.restore(site, backup);
-  },
+  restoreBackup: (_words, scene) => restoreBackup(scene),
 
   restoreAgain: (_words, { site, speaker }) => {
     const args = speaker && site.unfinished.get(speaker);
@@ -198,9 +178,31 @@ function outsiders(site: Site, names: string): Machine[] {
   return named.some(({ era }) => era === site.ledger.era) ? [] : named;
 }
 
-async function rejoin(site: Site, machines: readonly Machine[], url: string): Promise<void> {
-  await Promise.all(machines.map((machine) => page.empty(site, machine)));
-  for (const machine of machines) page.start(site, machine, joining(site, machine, url));
+function restoreBackup({ site }: Scene): Work | null {
+  const { backup } = site;
+  if (backup === null || site.members.some(({ hasCopy }) => hasCopy)) return null;
+  return () => page.restore(site, backup);
+}
+
+/** Repairs members beside a majority. The repair says what to do if that does not run. */
+async function refill(
+  site: Site,
+  machines: readonly Machine[],
+  from: string | null,
+): Promise<void> {
+  await Promise.all(machines.map((machine) => machine.stop()));
+  // A member that is no majority yet, or is not known by name, cannot be chosen.
+  const [kept] = site.named(from ?? '');
+  for (const machine of machines) {
+    const flags = kept === undefined ? [] : ['--from', kept.name];
+    const { code, output, errors } = await page.repair(site, machine, [...flags, '--dry-run']);
+    if (code === 2) throw new Error(`repair: ${errors}`);
+    if (output.includes('Empty the directory')) await page.repair(site, machine, flags);
+    else await page.empty(site, machine);
+    machine.hasCopy = false;
+    machine.era = site.ledger.era;
+  }
+  for (const machine of machines) page.start(site, machine, joining(site, machine, 'URL'));
 }
 
 /** The machine's unit with `--join`. The operator fills in a placeholder. */
@@ -216,10 +218,6 @@ function without(flag: string, unit: Unit): Unit {
   if (flag !== '--replace') throw new Error(`the operator cannot leave out ${flag}`);
   const { replace: _replace, ...rest } = unit;
   return rest;
-}
-
-function means(directory: string, { dataDir }: Machine): boolean {
-  return isPlaceholder(directory) || directory === dataDir;
 }
 
 function isPlaceholder(word: string): boolean {

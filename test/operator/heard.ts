@@ -12,7 +12,6 @@ const BLANKS: Readonly<Record<string, string>> = {
   name: String.raw`[\w-]+(?: [\w-]+){0,5}?`,
   names: String.raw`[\w:/.-]*\w(?:(?:, | and )(?!or\b|one\b)[\w:/.-]*\w)*`,
   url: String.raw`[^\s']*[\w/]`,
-  directory: "[^']+",
   flag: String.raw`--[\w-]+`,
 };
 

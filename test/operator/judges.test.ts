@@ -7,7 +7,6 @@ const WORDS = {
   name: 'm1',
   names: 'm1, m2 and m3',
   url: 'http://127.0.0.1:2379',
-  directory: '/var/lib/quorate',
   flag: '--force-new-cluster',
 };
 

@@ -93,19 +93,24 @@ export class Machine {
     return flagsOf(this.unit, { name: this.name, peerUrl: this.address.peerUrl, passwordFile });
   }
 
+  /** All flags of its start. */
+  get settings(): string[] {
+    const { clientUrl, peerUrl } = this.address;
+    return [
+      ...['--name', this.name, '--data-dir', this.dataDir, ...this.#common.tuning, ...this.flags],
+      ...['--listen-client-urls', clientUrl, '--listen-peer-urls', peerUrl],
+    ];
+  }
+
   /** Starts the member, and does not wait for it. */
   start(): void {
     if (this.runs) throw new Error(`${this.name} runs already`);
-    const { volumes, mains, tuning } = this.#common;
-    const { clientUrl, peerUrl } = this.address;
+    const { volumes, mains } = this.#common;
     if (!this.units.includes(this.unit)) this.units.push(this.unit);
     const spec = {
       name: this.name,
       command: volumes.inside([process.execPath, mains[this.build], 'serve']),
-      flags: [
-        ...['--name', this.name, '--data-dir', this.dataDir, ...tuning, ...this.flags],
-        ...['--listen-client-urls', clientUrl, '--listen-peer-urls', peerUrl],
-      ],
+      flags: this.settings,
       // Starts take most of a year's time. Node 22 and newer can keep their compiled code.
       environment: {
         PATH: process.env['PATH'],

@@ -117,7 +117,7 @@ function fromDoctor(site: Site, { problems }: Diagnosis, isStuck: boolean): Move
     const isDown = kind === 'majority-lost' || kind === 'no-answer';
     const work = isDown ? startStopped(site, present(site)) : null;
     const [first] = moves;
-    if (first !== undefined && (first.id !== 'recover' || work === null)) return first;
+    if (first !== undefined && (first.id !== 'repair' || work === null)) return first;
     if (work !== null) return { id: null, reason: 'first try to start the missing members', work };
   }
   return null;

@@ -1,10 +1,11 @@
 import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
+import type { Said } from './commands.ts';
 import type { Machine } from './machine.ts';
 import { type Backup, PATIENCE_MS, type Site } from './site.ts';
 import { clusterText, type Unit } from './unit.ts';
 
-/* The procedures of docs/manual/OPERATING.md, which steps and advice share. */
+/* The procedures of the manual, which steps and advice share. */
 
 /** Refusals that pass by themselves. The page says to retry them. */
 export const PASSING =
@@ -119,6 +120,20 @@ export async function restore(site: Site, backup: Backup, victim?: Machine): Pro
   }
 }
 
+/** Runs `quorate repair` with the machine's settings. It is killed once `isDue` holds. */
+export async function repair(
+  site: Site,
+  machine: Machine,
+  flags: readonly string[],
+  isDue?: () => boolean,
+): Promise<Said> {
+  const args = ['repair', ...machine.settings, '--yes', '--timeout', '500ms', ...flags];
+  const said = await site.commands.onDisk(args, isDue);
+  site.tell(`    repair ${machine.name} ${flags.join(' ')}: ${said.code ?? 'kill -9'}`);
+  if (said.code !== 0) site.tell(`      ${said.output}${said.errors}`);
+  return said;
+}
+
 /** The member whose log reaches furthest. */
 export async function bestSurvivor(site: Site): Promise<Machine | undefined> {
   const copies = site.serving.filter(({ hasCopy }) => hasCopy);
@@ -144,13 +159,11 @@ export async function recover(
     site.waiting.push(machine);
   }
   if (by === 'flag') return start(site, survivor, { ...survivor.unit, isForced: true });
-  const args = ['recover', '--data-dir', survivor.dataDir, '--yes'];
   if (by === 'killed command') {
     const changedMs = survivor.disk.changedMs();
-    await site.commands.onDisk(args, () => survivor.disk.changedMs() !== changedMs);
-    site.tell(`    recover ${survivor.name}: kill -9`);
+    await repair(site, survivor, [], () => survivor.disk.changedMs() !== changedMs);
   }
-  const { code, errors } = await site.commands.onDisk(args);
-  if (code !== 0) throw new Error(`recover: ${errors}`);
+  const { code, output, errors } = await repair(site, survivor, []);
+  if (code !== 0) throw new Error(`repair: ${output}${errors}`);
   start(site, survivor);
 }

@@ -120,3 +120,6 @@ export const ROLE_REVOKE_PERMISSION_REQUEST = new MessageType('AuthRoleRevokePer
   key: bytes(2),
   range_end: bytes(3),
 });
+
+/** Our addition to a login. With `1`, the client accepts a token for one member's own state. */
+export const LOCAL_LOGIN_HEADER = 'quorate-local';

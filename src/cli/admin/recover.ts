@@ -8,8 +8,11 @@ import { isTerminal } from '../password-input.ts';
 import { withMeantDataDir } from '../serve/data-dir.ts';
 import { startFailure } from '../serve/start-failure.ts';
 import { resolveSettings } from '../serve-settings.ts';
+import type { RevisionFlags } from './new-revision.ts';
 
 const HELP = `
+Prefer 'quorate repair', which compares all copies, and keeps the earlier data.
+
 For the day when the majority of the members is lost for good. While a majority can be started
 again, start it: nothing is lost then. If several members are left, run this on the one whose log
 ends with the highest term, and among those with the highest entry.
@@ -26,29 +29,12 @@ Example:
   quorate serve --data-dir /var/lib/quorate ...
   quorate serve --name m4 --data-dir EMPTY --join http://10.0.0.1:2379 ...     on other machines`;
 
-const SPARE_FILES = [
-  "  Look for '.spare' files first, which members save if their directories are deleted. If",
-  "  'quorate snapshot status FILE' shows a later term, or the same term and a higher index,",
-  '  restore that file instead.',
-];
+const OTHER_COPIES =
+  "  'quorate repair' also compares the others, saved states and a backup, which may be newer.";
 
-const REVISIONS = {
-  raised: [
-    '  The revision will rise above theirs, and the history will be compacted.',
-    '  It gets 16 digits. Clients in Lua, such as APISIX, need --short-revision instead.',
-  ],
-  short: [
-    '  The revision will rise above theirs, and the history will be compacted.',
-    '  If another copy of these data was raised to 16 digits, its fencing tokens stay higher.',
-  ],
-  kept: ['  The revision is kept, so their fencing tokens may repeat.'],
-} as const;
-
-interface Flags {
+interface Flags extends RevisionFlags {
   readonly dataDir?: string;
   readonly yes?: boolean;
-  readonly keepRevision?: boolean;
-  readonly shortRevision?: boolean;
 }
 
 /** `quorate recover`: a survivor becomes a cluster of its own. */
@@ -64,20 +50,10 @@ export function makeCommand(host: Host, finish: (code: ExitCode) => void): Comma
     )
     .option('--yes', 'do not ask for confirmation')
     .addHelpText('after', HELP)
-    .action(async ({ dataDir, yes, keepRevision, shortRevision }: Flags) => {
-      const revision = keepRevision ? 'kept' : shortRevision ? 'short' : 'raised';
-      finish(await recover(host, { dataDir, isAgreed: yes === true, revision }));
-    });
+    .action(async (flags: Flags) => finish(await recover(host, flags)));
 }
 
-async function recover(
-  host: Host,
-  given: {
-    readonly dataDir: string | undefined;
-    readonly isAgreed: boolean;
-    readonly revision: keyof typeof REVISIONS;
-  },
-): Promise<ExitCode> {
+async function recover(host: Host, given: Flags): Promise<ExitCode> {
   const { environment } = host;
   const { QUORATE_DATA_DIR, ETCD_DATA_DIR } = environment;
   const written = resolveSettings(
@@ -91,23 +67,19 @@ async function recover(
   const dataDir = resolved.settings['data-dir'];
   if (dataDir === undefined) throw usageError('--data-dir: name the directory of the survivor');
   // Loaded here, so that the other commands start without it.
-  const { openSurvivor, shortRevision } = await import('../../server/internal.ts');
+  const { openSurvivor } = await import('../../server/internal.ts');
+  const { raiseOf, REVISIONS, revisionChangeOf } = await import('./new-revision.ts');
+  const change = revisionChangeOf(given);
   const { silentLog, systemDisk } = await import('../../io/index.ts');
   try {
     const opened = await openSurvivor({ dataDir, disk: systemDisk, log: silentLog });
     try {
       const { survivor } = opened;
-      const raise = (): boolean | number => {
-        if (given.revision !== 'short') return given.revision === 'raised';
-        const short = shortRevision(survivor.revision, Date.now());
-        if (short !== null) return short - survivor.revision;
-        const said = `revision ${survivor.revision} is too high for that, or the clock is wrong`;
-        throw usageError(`--short-revision: ${said}: set the clock, or leave the flag out`);
-      };
+      const raise = (): boolean | number => raiseOf(change)(survivor.revision);
       // A refusal must come before the question, and the time must be that of the answer.
       raise();
-      await host.out(`${described(survivor, given.revision).join('\n')}\n`);
-      if (!given.isAgreed && !(await isConfirmed(survivor, host))) {
+      await host.out(`${described(survivor, REVISIONS[change]).join('\n')}\n`);
+      if (!given.yes && !(await isConfirmed(survivor, host))) {
         host.err('nothing was changed');
         return EXIT.failed;
       }
@@ -122,7 +94,7 @@ async function recover(
   }
 }
 
-function described(survivor: Survivor, change: keyof typeof REVISIONS): string[] {
+function described(survivor: Survivor, revisionLines: readonly string[]): string[] {
   const { name, memberId, clusterId, dataDir, revision, keys, uncertain, doubts } = survivor;
   const { lastTerm, lastIndex, written, others } = survivor;
   const end = `entry ${lastIndex} of term ${lastTerm}`;
@@ -136,9 +108,8 @@ function described(survivor: Survivor, change: keyof typeof REVISIONS): string[]
         ]),
     `  Its files last changed at ${written.toISOString()}, but its data may be much older.`,
     '  Writes that other members acknowledged after that entry are missing.',
-    ...(others.length === 0 ? [] : SPARE_FILES),
-    ...REVISIONS[change],
-    ...doubts.map((doubt) => `  ${doubt}`),
+    ...(others.length === 0 ? [] : [OTHER_COPIES]),
+    ...[...revisionLines, ...doubts].map((line) => `  ${line}`),
     ...(others.length === 0
       ? ['  It is the only member.']
       : [

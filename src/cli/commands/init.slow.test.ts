@@ -160,9 +160,7 @@ test('a later run makes files for further members, which join the cluster', asyn
   const before = contents(directory);
   const { code, output } = await init(directory, '--host', 'b.example', '--host', 'd.example');
   expect(code).toBe(EXIT.ok);
-  expect(output).toMatch(
-    /serve --config-file \/etc\/quorate\/quorate.yaml --join-user root .*d.example/,
-  );
+  expect(output).toMatch(/serve --config-file \/etc\/quorate\/quorate.yaml +# on d.example/);
   expect(contents(directory)).toMatchObject(before);
   const options = await optionsIn(join(directory, 'd.example', 'quorate.yaml'));
   expect(options).toMatchObject({

@@ -88,13 +88,24 @@ test('doctor asks for a login, and probes need none', async () => {
   expect((await fetch(`${urlOf('b')}/readyz`)).status).toBe(200);
 });
 
-test('doctor advises a recovery although no password can be checked', async () => {
+test('a password opens a survivor for doctor, status and a local snapshot', async () => {
   await says(['user', 'add', 'root:secret'], ['a']);
+  await says(['user', 'grant-role', 'root', 'root'], ['a']);
   await says(['auth', 'enable'], ['a']);
+  await says(['user', 'add', 'ann:secret', '--user', 'root:secret'], ['a']);
+  const own = new TestHost({ stdin: 'new\n', environment: { QUORATE_ENDPOINTS: urlOf('a') } });
+  await run(['user', 'passwd', 'ann', '--interactive=false', '--user', 'ann:secret'], own);
+  expect(own.errors.at(-1)).toContain("the role root changes passwords, also one's own");
   for (const name of ['b', 'c']) await cluster.stop(name);
-  const advised = [{ kind: 'no-leader', next: expect.stringContaining("'quorate recover") }];
+  const advised = [{ kind: 'majority-lost', next: expect.stringContaining("'quorate repair") }];
   const flags = ['--user', 'root:secret', '--timeout', '1s'];
   await expect.poll(() => problems(['a'], ...flags)).toMatchObject(advised);
+  expect(await says(['status', ...flags], ['a'])).toContain('applied=');
+  const file = `${cluster.directory('a')}.snap`;
+  const save = (user: string) =>
+    run(['snapshot', 'save', file, '--local', '--user', user, '--endpoints', urlOf('a')], own);
+  expect([await save('root:wrong'), await save('ann:secret')]).toEqual([1, 1]);
+  expect(await save('root:secret')).toBe(0);
 });
 
 test('status asks the members that were not named, if it is told to', async () => {

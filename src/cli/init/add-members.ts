@@ -21,6 +21,9 @@ interface Choices {
   readonly dataDir: string | undefined;
 }
 
+/** For a cluster whose files are from a build before 0.5.0. */
+const LOGIN = ' --join-user root --join-password-file FILE';
+
 /** Looks up a setting in one member's file. */
 type Settings = (name: string) => string;
 
@@ -52,16 +55,19 @@ export async function addMembers(
   const { files, ...common } = completed(choices, earlier[0] ?? (() => ''), directory);
   const plan = { ...common, join: urls };
   const config = fileIn(files, MEMBER_FILES.config);
+  const isAdmitted = earlier.some((each) => each('admit-by-certificate') === 'true');
   const starts: string[] = [];
   for (const member of added) {
     const text = configText(member, plan, files);
     await addFiles(directory, await memberFiles(member, text, authorities, balancers));
     const start = `quorate serve --config-file ${quotedThere(config)}`;
-    starts.push(`  ${start} --join-user root --join-password-file FILE    # on ${member.hosts[0]}`);
+    starts.push(`  ${start}${isAdmitted ? '' : LOGIN}    # on ${member.hosts[0]}`);
   }
   return [
     ...copying(directory, added, () => files),
-    'Start one after the other. FILE holds the password of root, and is needed only once:',
+    isAdmitted
+      ? 'Start one after the other:'
+      : 'Start one after the other. FILE holds the password of root, and is needed only once:',
     '',
     ...starts,
   ];

@@ -73,6 +73,8 @@ peer-transport-security:
   cert-file: ${file('peerCert')}
   key-file: ${file('peerKey')}
   trusted-ca-file: ${file('peerCa')}
+# A machine with a certificate of that authority may join, and needs no password.
+admit-by-certificate: true
 
 # For a start with an empty data directory: the first one, or one after a lost disk.
 ${beginning}

@@ -120,7 +120,7 @@ describe.runIf(process.geteuid?.() === 0)('a member refuses to start after root 
     mkdirSync(join(`${dataDir}.part`, 'RESTORING'), { recursive: true, mode: 0o700 });
     mkdirSync(dataDir, { mode: 0o700 });
     chownSync(dataDir, NOBODY, NOBODY);
-    expect(refusal()).toContain("run the same 'quorate snapshot restore' again");
+    expect(refusal()).toContain('run the same restore again');
     expect(readdirSync(dataDir)).toEqual([]);
   });
 });

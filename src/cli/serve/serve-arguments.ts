@@ -1,8 +1,10 @@
-import { Command, type ParseOptionsResult } from 'commander';
+import { Command, Option, type ParseOptionsResult } from 'commander';
 import { suggest } from '../../lib/index.ts';
+import { type Flag, SETTING_GROUPS } from '../../server/settings/index.ts';
 import { didYouMean } from '../hints.ts';
+import { flagOption } from '../serve-flags.ts';
 import type { Texts } from '../serve-settings.ts';
-import { namesOf, SETTING_NAMES } from '../setting-names.ts';
+import { flagOf, namesOf, SETTING_NAMES } from '../setting-names.ts';
 
 /** A command that accepts every argument, so that all mistakes can be reported together. */
 export class ServeArguments extends Command {
@@ -36,16 +38,32 @@ export class ServeArguments extends Command {
 
   /** One line for each word that is no flag of `serve`, nor the value of one. */
   get problems(): readonly string[] {
-    const unknown = unknownWords(this.args);
+    const unknown = unknownWords(
+      this.args,
+      this.options.flatMap(({ long }) => long ?? []),
+    );
     return this.#openFlag === null ? unknown : [...unknown, `${this.#openFlag}: needs a value`];
+  }
+}
+
+/** Adds all settings, and etcd's flags. The help lists only those in `shown`, if it is given. */
+export function addSettingFlags(command: Command, shown?: readonly Flag[]): void {
+  for (const setting of SETTING_NAMES) {
+    const flag = flagOf(setting);
+    const heading = SETTING_GROUPS[setting as Flag];
+    if (heading !== undefined && shown === undefined) command.optionsGroup(heading);
+    for (const name of namesOf(setting)) {
+      const ofEtcd = new Option(`--${name} [value]`).preset('true').hideHelp();
+      const option = flag === undefined ? ofEtcd : flagOption(name, flag);
+      command.addOption(shown?.includes(setting as Flag) === false ? option.hideHelp() : option);
+    }
   }
 }
 
 /** etcd's subcommands. */
 const PROGRAMS: readonly string[] = ['gateway', 'grpc-proxy'];
 
-function unknownWords(words: readonly string[]): string[] {
-  const known = SETTING_NAMES.flatMap((name) => namesOf(name).map((each) => `--${each}`));
+function unknownWords(words: readonly string[], known: readonly string[]): string[] {
   const problems: string[] = [];
   let isValue = false;
   for (const word of words) {

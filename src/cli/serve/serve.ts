@@ -1,16 +1,14 @@
-import { type Command, Option } from 'commander';
+import type { Command } from 'commander';
 import type { LaunchedServer, Server } from '../../server/internal.ts';
-import { type Flag, SETTING_GROUPS, SETTINGS } from '../../server/settings/index.ts';
+import { SETTINGS } from '../../server/settings/index.ts';
 import { EXIT, type ExitCode, reasonOf } from '../exit.ts';
 import type { Host } from '../host.ts';
-import { flagOption } from '../serve-flags.ts';
-import { flagOf, namesOf, SETTING_NAMES } from '../setting-names.ts';
 import { readVersion } from '../version.ts';
 import { gatherSettings } from './gather-settings.ts';
 import { idleSettings } from './idle-settings.ts';
 import { Instance } from './instance.ts';
 import { reportToParent, stopByParent } from './parent.ts';
-import { ServeArguments } from './serve-arguments.ts';
+import { addSettingFlags, ServeArguments } from './serve-arguments.ts';
 import { serverOptions } from './server-options.ts';
 
 /** How long the last log lines may take to leave, milliseconds. */
@@ -35,15 +33,8 @@ export function makeCommand(host: Host, finish: (code: ExitCode) => void): Comma
     .description('Runs one member of a cluster until it is told to stop (Ctrl-C or SIGTERM).')
     .version(readVersion(), '--version', 'print the version')
     .addHelpText('after', EXAMPLES);
-  for (const setting of SETTING_NAMES) {
-    const flag = flagOf(setting);
-    const heading = SETTING_GROUPS[setting as Flag];
-    if (heading !== undefined) command.optionsGroup(heading);
-    for (const name of namesOf(setting)) {
-      const ofEtcd = new Option(`--${name} [value]`).preset('true').hideHelp();
-      command.addOption(flag === undefined ? ofEtcd : flagOption(name, flag));
-    }
-  }
+  command.option('--check', 'only check the settings and the data directory; 1: a warning');
+  addSettingFlags(command);
   return command.optionsGroup('').action(async () => {
     finish(await serve(command, host));
   });
@@ -51,6 +42,9 @@ export function makeCommand(host: Host, finish: (code: ExitCode) => void): Comma
 
 async function serve(command: ServeArguments, host: Host): Promise<ExitCode> {
   const resolved = await gatherSettings(command, host);
+  if (command.getOptionValue('check') === true) {
+    return await (await import('./check.ts')).checkSettings(resolved, host);
+  }
   const { settings } = resolved;
   // Loaded here, so that the other commands start without it.
   const { MemberRemovedError, launchServer } = await import('../../server/internal.ts');

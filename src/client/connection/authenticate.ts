@@ -1,4 +1,8 @@
-import { AUTHENTICATE_REQUEST, AUTHENTICATE_RESPONSE } from '../../api/etcd/auth.ts';
+import {
+  AUTHENTICATE_REQUEST,
+  AUTHENTICATE_RESPONSE,
+  LOCAL_LOGIN_HEADER,
+} from '../../api/etcd/auth.ts';
 import { KvError } from '../../api/index.ts';
 import type { Timer } from '../../io/index.ts';
 import { DecodeError, EMPTY_BYTES, nullOn } from '../../lib/index.ts';
@@ -13,6 +17,8 @@ const FAILED_PRECONDITION = '9';
 export interface Credentials {
   readonly user: string;
   readonly password: string;
+  /** See `acceptLocalTokens`. */
+  readonly mayBeLocal?: boolean;
 }
 
 /** Progress reports and cancellation for a login. */
@@ -30,11 +36,12 @@ export interface LoginWait {
 export async function authenticate(
   endpoint: Endpoint,
   { clock, dial }: ConnectionIo,
-  { user, password }: Credentials,
+  { user, password, mayBeLocal }: Credentials,
   { signal, onProgress }: LoginWait,
 ): Promise<string | null> {
   const message = AUTHENTICATE_REQUEST.encode({ name: user, password });
-  const request = { path: '/etcdserverpb.Auth/Authenticate', message };
+  const headers = mayBeLocal === true ? { [LOCAL_LOGIN_HEADER]: '1' } : {};
+  const request = { path: '/etcdserverpb.Auth/Authenticate', message, headers };
   const exchange = new Exchange(endpoint, { clock, dial, login: null }, request, {
     signal,
     cancelled: ['CANCELLED_NOT_APPLIED', 'the login was cancelled'],

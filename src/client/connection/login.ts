@@ -19,6 +19,16 @@ interface Refused {
   readonly error: KvError;
 }
 
+const LOCAL = new WeakSet<Login>();
+
+/**
+ * Lets a member without a leader check the password too. Its token then opens only its status, its
+ * member list and its local snapshot.
+ */
+export function acceptLocalTokens(login: Login): void {
+  LOCAL.add(login);
+}
+
 /**
  * One login for many calls. They share the token, which is valid on all members. A refused token is
  * replaced, and calls that fail together cause only one new login.
@@ -140,7 +150,12 @@ export class Login {
       const password = await this.#read(() => readSecret(secret, 'password'), io, wait);
       if (password !== refused?.password) {
         try {
-          const token = await authenticate(endpoint, io, { user, password }, wait);
+          const token = await authenticate(
+            endpoint,
+            io,
+            { user, password, mayBeLocal: LOCAL.has(this) },
+            wait,
+          );
           this.#hasLoggedIn ||= token !== null;
           return token;
         } catch (error) {

@@ -49,6 +49,7 @@ export interface MemberRequest {
    * window grows if it limits the rate.
    */
   readonly windowBytes?: number;
+  readonly headers?: Readonly<Record<string, string>>;
 }
 
 /** A call's callbacks. Never called from inside the constructor or a method, or after `close`. */
@@ -128,7 +129,7 @@ export class MemberCall {
     const { path, message, windowBytes = CLERK_LIMITS.receiveWindowBytes } = this.#request;
     let held = this.#request.mayChange === true ? message : null;
     const connection = new GrpcConnection(this.#endpoint, this.#io, {
-      headers: token === null ? {} : { authorization: token },
+      headers: { ...this.#request.headers, ...(token !== null && { authorization: token }) },
       pings: true,
       messageBytesMax: ANSWER_BYTES_MAX,
       windowBytes,

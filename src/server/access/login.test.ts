@@ -49,6 +49,33 @@ function proof(token: string | null, commonName: string | null = null): Proof {
   return { token, commonName, remote: ann.remote };
 }
 
+describe('without a leader', () => {
+  const local = (token: string): Proof => ({ ...proof(token), isLocal: true });
+  const asked = { ...ann, mayBeLocal: true };
+
+  test('a password opens only the methods that show the own state, for a minute', async () => {
+    const member = login({ hasLeader: () => false });
+    await expect(member.authenticate({ ...asked, password: 'x' })).rejects.toMatchObject(WRONG);
+    const token = await member.authenticate(asked);
+    expect(users.commands).toEqual([]);
+    expect(member.callerOf(local(token))).toEqual({ user: 'ann', revision: users.revision });
+    expect(() => member.callerOf(proof(token))).toThrow(INVALID.message);
+    expect(() => member.callerOf(local('local.other'))).toThrow(INVALID.message);
+    clock.advance(60_000);
+    expect(() => member.callerOf(local(token))).toThrow(INVALID.message);
+  });
+
+  test('only a caller that asks gets such a token, and a leader ends it', async () => {
+    let hasLeader = false;
+    const member = login({ hasLeader: () => hasLeader });
+    expect(await member.authenticate(ann)).not.toContain('local.');
+    const token = await member.authenticate(asked);
+    hasLeader = true;
+    expect(() => member.callerOf(local(token))).toThrow(INVALID.message);
+    expect(await member.authenticate(asked)).not.toContain('local.');
+  });
+});
+
 describe('a password', () => {
   test('becomes a token that says whose it is, at once', async () => {
     const member = login();

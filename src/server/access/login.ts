@@ -9,6 +9,7 @@ import { costOf, decoyHash } from './bcrypt.ts';
 import { CertifiedUsers } from './certified-users.ts';
 import { Confirmations } from './confirmations.ts';
 import { isJwt, JwtTokens } from './jwt-tokens.ts';
+import { isLocalToken, LocalTokens } from './local-tokens.ts';
 import { LoginDelays, type Visitor } from './login-delays.ts';
 import { notEnabled, tokenInvalid } from './login-errors.ts';
 import { LOGIN_LIMITS } from './login-limits.ts';
@@ -25,9 +26,13 @@ export interface Proof {
   readonly commonName: string | null;
   /** Address of the client, without its port. */
   readonly remote: string;
+  /** The method shows only this member's own state. */
+  readonly isLocal?: boolean;
 }
 
 export interface LoginParts {
+  /** Default: true. */
+  readonly hasLeader?: () => boolean;
   readonly view: () => AccessView;
   /**
    * Resolves when this member has all that was acknowledged before; rejects when nobody confirms
@@ -46,6 +51,8 @@ export interface LoginParts {
 
 export interface LoginRequest extends Visitor {
   readonly password: string;
+  /** The caller can use a token of local-tokens.ts. */
+  readonly mayBeLocal?: boolean;
 }
 
 /** Issues tokens for passwords, and identifies callers by token or certificate. */
@@ -55,6 +62,7 @@ export class Login {
   readonly #delays: LoginDelays;
   readonly #certified: CertifiedUsers;
   readonly #simple: Tokens;
+  readonly #local: LocalTokens;
   /** Null if this member has no key for signed tokens. */
   readonly #jwt: Tokens | null;
   /** Unusable hashes that were logged: the auth revision of each, by user name. */
@@ -69,6 +77,7 @@ export class Login {
     this.#delays = new LoginDelays(clock);
     this.#certified = new CertifiedUsers(tokenParts);
     this.#simple = new SimpleTokens(tokenParts, tokens.ttlMs);
+    this.#local = new LocalTokens(parts);
     this.#jwt = tokens.jwt === null ? null : new JwtTokens(tokenParts, tokens.jwt);
   }
 
@@ -81,6 +90,12 @@ export class Login {
       const seconds = Math.ceil(waitMs / 1_000);
       const text = `too many wrong passwords: try again in ${seconds} s`;
       throw etcdError('RESOURCE_EXHAUSTED', text);
+    }
+    if (request.mayBeLocal === true && this.#isLeaderless()) {
+      return this.#local.issue({
+        user: request.name,
+        revision: await this.#checkPassword(request),
+      });
     }
     for (let attempt = 0; attempt < LOGIN_LIMITS.attemptsMax; attempt++) {
       await this.#confirmations.join();
@@ -96,12 +111,16 @@ export class Login {
    * Identifies the caller, synchronously if this member knows the token. Called only while clients
    * have to log in. Throws or rejects with a GrpcError in etcd's words.
    */
-  callerOf({ token, commonName }: Proof): Caller | Promise<Caller> {
+  callerOf({ token, commonName, isLocal }: Proof): Caller | Promise<Caller> {
     if (token === null) {
       if (commonName === null || commonName === '') {
         throw etcdError('INVALID_ARGUMENT', 'user name is empty');
       }
       return this.#certified.callerOf(commonName);
+    }
+    if (isLocalToken(token)) {
+      if (isLocal !== true || !this.#isLeaderless()) throw tokenInvalid();
+      return this.#local.callerOf(token);
     }
     // Both kinds of token are accepted, so that members can be switched one by one.
     if (!isJwt(token)) return this.#simple.callerOf(token);
@@ -112,6 +131,10 @@ export class Login {
   /** Refuses the logins that are delayed. Safe to call twice. */
   close(): void {
     this.#delays.close();
+  }
+
+  #isLeaderless(): boolean {
+    return this.#parts.hasLeader?.() === false;
   }
 
   /** The auth revision at which the password was right. */

@@ -1,8 +1,9 @@
 import { chown, readFile, stat, writeFile } from 'node:fs/promises';
 import { decodeAuthReply, encodeAuthCommand, encodeCall } from '../../api/index.ts';
 import { isBcryptHash } from '../../etcd/file/index.ts';
-import { type Io, renameWithRetries, sleep } from '../../io/index.ts';
+import { type Io, renameWithRetries, sleep, systemDisk } from '../../io/index.ts';
 import { codeOf } from '../../lib/index.ts';
+import { ROOT_RESET_FILE } from '../base/directory-entries.ts';
 import type { Member } from '../member/member.ts';
 import { newRootPassword } from './root-password.ts';
 
@@ -11,18 +12,17 @@ import { newRootPassword } from './root-password.ts';
  * it gives all data anyway. The member proposes the change, so all states stay equal.
  */
 
-/** Holds the bcrypt hash of the new password, until the cluster has it. */
-const FILE = 'RESET-ROOT';
 const RETRY_MS = 200;
 
 /** Leaves the request for the member's next start, and returns the new password. */
 export async function requestRootReset(dataDir: string): Promise<string> {
   const { uid, gid } = await stat(`${dataDir}/wal`);
   const { password, hash } = await newRootPassword();
-  const draft = `${dataDir}/${FILE}.${process.pid}`;
+  const draft = `${dataDir}/${ROOT_RESET_FILE}.${process.pid}`;
   await writeFile(draft, hash, { flag: 'wx', mode: 0o600, flush: true });
   if (process.geteuid?.() === 0) await chown(draft, uid, gid);
-  await renameWithRetries(draft, `${dataDir}/${FILE}`);
+  await renameWithRetries(draft, `${dataDir}/${ROOT_RESET_FILE}`);
+  await systemDisk.syncDirectory(dataDir);
   return password;
 }
 
@@ -32,7 +32,7 @@ export async function maybeResetRoot(
   { requests: { service }, state }: Pick<Member, 'requests' | 'state'>,
   { clock, log, disk, signal }: Pick<Io, 'clock' | 'log' | 'disk'> & { signal: AbortSignal },
 ): Promise<void> {
-  const file = `${dataDir}/${FILE}`;
+  const file = `${dataDir}/${ROOT_RESET_FILE}`;
   const passwordHash = await readFile(file, 'utf8').catch((error: unknown) => {
     if (codeOf(error) === 'ENOENT') return null;
     throw error;

@@ -77,6 +77,7 @@ export function openLogin({ member, io, tokens, passwords }: OpenLoginParts): Lo
     ...io,
     tokens,
     view: () => member.access,
+    hasLeader: () => member.requests.hasLeader,
     passwords,
     confirm: () => {
       const { promise, resolve, reject } = deferred<void>();

@@ -50,7 +50,7 @@ export class FindingNote {
 }
 
 /** Why a diverged member stops, and refuses to start. Only its operator may give up its data. */
-export function divergedText({ dataDir, startEmpty }: FindingPlace): string {
+export function divergedText({ dataDir, startEmpty }: Omit<FindingPlace, keyof WalPlace>): string {
   return (
     `'${dataDir}' has another history than the majority, because disks were reverted or copied. ` +
     'It may hold the only copy of acknowledged writes, so do not delete it. To continue with ' +

@@ -16,8 +16,8 @@ const NAME = /^(.*)\.(rescued|spare)-(\d+T\d+Z)-(\d+)(\.unfinished)?$/;
 export type RescueKind = 'rescued' | 'spare';
 
 /** A service may not write beside its directory. systemd gives it one that outlives the process. */
-function placesOf(dataDir: string): readonly string[] {
-  const [cache = ''] = process.env['CACHE_DIRECTORY']?.split(':') ?? [];
+function placesOf(dataDir: string, cacheDirs = process.env['CACHE_DIRECTORY']): readonly string[] {
+  const [cache = ''] = cacheDirs?.split(':') ?? [];
   const temporary = temporaryOf(dataDir);
   const places = [dirname(dataDir), cache, dataDir, isForeign(temporary) ? '' : temporary];
   return places.filter((place) => place !== '');
@@ -102,19 +102,22 @@ async function inFirstPlace(
   throw new Error([...reasons].join('; '));
 }
 
-/** Whether `saveSomewhere` has given this name. */
+/** Whether `saveSomewhere` has given this name. A repair adds `.kept`. */
 export function isSavedState(name: string): boolean {
-  return NAME.test(name.replace(/\.part$/, ''));
+  return NAME.test(name.replace(/\.(part|kept)$/, ''));
 }
 
 /** A state that an earlier run of a member has saved, or tried to save. */
-export interface SavedState {
+export interface SavedFile {
   readonly path: string;
   readonly kind: RescueKind;
   /** If false, `path` is only a marker. */
   readonly isComplete: boolean;
   /** The member had applied the log up to here. */
   readonly index: number;
+}
+
+export interface SavedState extends SavedFile {
   /** Whether the data directory holds a log now. */
   readonly hasLog: boolean;
 }
@@ -126,17 +129,28 @@ export async function findSaved(
 ): Promise<SavedState | null> {
   if (disk.identify === undefined) return null;
   const hasLog = (await namesIn(disk, logFolder)).some((name) => name.endsWith('.wal'));
-  let newest: (SavedState & { readonly time: string }) | null = null;
-  for (const place of placesOf(dataDir)) {
+  const [newest] = await listSaved(disk, dataDir);
+  return newest === undefined ? null : { ...newest, hasLog };
+}
+
+/** All of them, the newest first. `cacheDirs` defaults to this process's `CACHE_DIRECTORY`. */
+export async function listSaved(
+  disk: Disk,
+  dataDir: string,
+  cacheDirs?: string,
+): Promise<SavedFile[]> {
+  const found: (SavedFile & { readonly time: string })[] = [];
+  for (const place of new Set(placesOf(dataDir, cacheDirs))) {
     for (const name of await namesIn(disk, place)) {
       const [, owner, kind, time = '', index, suffix] = NAME.exec(name) ?? [];
-      if (owner !== basename(dataDir) || (newest !== null && time < newest.time)) continue;
-      if (newest !== null && time === newest.time && newest.isComplete) continue;
+      if (owner !== basename(dataDir)) continue;
       const [path, isComplete] = [join(place, name), suffix === undefined];
-      newest = { path, kind: kind as RescueKind, isComplete, index: Number(index), hasLog, time };
+      found.push({ path, kind: kind as RescueKind, isComplete, index: Number(index), time });
     }
   }
-  return newest;
+  return found.sort(
+    (a, b) => b.time.localeCompare(a.time) || Number(b.isComplete) - Number(a.isComplete),
+  );
 }
 
 /** Advice for a member that finds a marker. `restore` is the last remedy. */

@@ -204,7 +204,7 @@ export class Pipeline implements Stages {
     if (pendingLogin !== null) return pendingLogin;
     if (row.need === 'open' || !this.#parts.access.state.enabled) return null;
     try {
-      const caller = this.#parts.callerOf(proofIn(door));
+      const caller = this.#parts.callerOf(proofIn(door, row));
       return caller instanceof Promise ? caller.catch(refusalIn) : caller;
     } catch (error) {
       return refusalIn(error);
@@ -336,12 +336,13 @@ function refusalsOf(call: Call, overloaded: () => GrpcError) {
 const BEARER = /^Bearer +/i;
 
 /** As etcd: metadata `token`, else `authorization`. */
-function proofIn(call: GrpcCall): Proof {
+function proofIn(call: GrpcCall, { isLocal }: Row): Proof {
   const token = call.metadata('token') ?? call.metadata('authorization');
   return {
     token: token?.includes(' ') === true ? token.replace(BEARER, '') : token,
     commonName: call.commonName,
     remote: call.remote,
+    isLocal: isLocal === true,
   };
 }
 

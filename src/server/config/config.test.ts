@@ -61,6 +61,14 @@ describe('resolveConfig', () => {
     expect(listenPeers.map(({ host }) => host)).toEqual(['127.0.0.1', '::1']);
   });
 
+  test("a founder on the loopback is also called at its client port's host", () => {
+    const clientUrls = ['http://10.0.0.1:2379'];
+    const founder = { memberId: 1n, name: 'a', peerUrls: ['http://127.0.0.1:2380'], clientUrls };
+    const from = (own: string) => resolveConfig({ listenPeerUrls: [own] }).peerOf(founder).maybeAt;
+    expect(from('http://10.0.0.2:2380')).toMatchObject([{ host: '10.0.0.1', port: 2380 }]);
+    expect(from('http://127.0.0.1:2381')).toBeUndefined();
+  });
+
   test('a cluster that turns TLS on stays the same cluster', () => {
     const secure = CLUSTER.map(({ name, peerUrls }) => {
       return { name, peerUrls: peerUrls.map((url) => url.replace('http:', 'https:')) };

@@ -9,13 +9,14 @@ import { readMembership } from '../membership/members-file.ts';
 import {
   type ConfiguredMember,
   type Membership,
+  ownPeerUrls,
   type StoredMembership,
   settleMembership,
 } from '../membership/membership.ts';
 import { type FilledOptions, SERVER_DEFAULTS, withDefaults } from '../settings/derived.ts';
 import { ConfigError, type FoundingRule, type ServerOptions } from '../settings/options.ts';
-import { IPV4_LOOPBACK, isAnyHost, localhostAddress } from '../settings/own-address.ts';
-import { bindAddress, type Place, parseUrl } from '../settings/url.ts';
+import { IPV4_LOOPBACK, isAnyHost, isLoopback, localhostAddress } from '../settings/own-address.ts';
+import { bindAddress, isPeerUrl, type Place, parseUrl } from '../settings/url.ts';
 import type { AutoCompactionPolicy } from '../upkeep/ages.ts';
 import { withExclusivePorts } from './exclusive-ports.ts';
 import { type AccessConfig, accessWarnings, resolveAccess } from './token-settings.ts';
@@ -265,13 +266,32 @@ function peerOf(
     bindAddress(parseUrl('--initial-cluster', url), localhost),
   );
   const [address, ...alsoAt] = urls as [Place, ...Place[]];
-  const maybeAt = listedPlaces(options, member).map((place) => bindAddress(place, localhost));
+  const maybeAt = [
+    ...listedPlaces(options, member).map((place) => bindAddress(place, localhost)),
+    ...besideClientPort(options, member, address),
+  ];
   return {
     memberId,
     address,
     ...(alsoAt.length > 0 && { alsoAt }),
     ...(maybeAt.length > 0 && { maybeAt }),
   };
+}
+
+/**
+ * A founder that kept the default peer URL cannot be called from other machines. If it loses its
+ * disk, it listens for a moment at its client port's host, to learn that its cluster exists.
+ */
+function besideClientPort(
+  options: ServerOptions,
+  { clientUrls = [] }: Omit<ConfiguredMember, 'role'> & { readonly clientUrls?: readonly string[] },
+  recorded: Place,
+): Place[] {
+  const isLocal = (url: string): boolean => isLoopback(parseUrl('--listen-peer-urls', url).host);
+  if (!isLoopback(recorded.host) || ownPeerUrls(options).every(isLocal)) return [];
+  return clientUrls
+    .filter((url) => isPeerUrl(url) && !isLocal(url))
+    .map((url) => ({ ...recorded, host: parseUrl('--advertise-client-urls', url).host }));
 }
 
 function isVoter({ role = 'voter' }: ConfiguredMember): boolean {

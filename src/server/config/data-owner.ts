@@ -3,13 +3,11 @@ import { access, type FileHandle, lstat, open, readdir, stat } from 'node:fs/pro
 import { userInfo } from 'node:os';
 import { DiskError } from '../../io/index.ts';
 import { codeOf } from '../../lib/index.ts';
+import { entryOf, KEPT_PREFIX } from '../base/directory-entries.ts';
 import { SERVER_DEFAULTS } from '../settings/derived.ts';
 import type { ServerOptions } from '../settings/options.ts';
 import { resolveDataDir } from './config.ts';
 
-/** The entries of a data directory that a member or an offline command writes. */
-const OUR_NAME =
-  /^(DISCARD|DUAL_STACK|FORCED|LOCK|MEMBERS|RESTORING|TIMELINE|TIMES|state|wal)(\.new)?$/;
 const ROOT = 0;
 
 /**
@@ -21,17 +19,18 @@ export async function refuseOthersFiles(options: ServerOptions): Promise<void> {
   const dataDir = resolveDataDir(options, options.name ?? SERVER_DEFAULTS.name);
   const uid = process.geteuid?.() ?? ROOT;
   if (dataDir === null || uid === ROOT) return;
-  const path = await firstDenied(dataDir, uid, (name) => OUR_NAME.test(name));
+  const isUsed = (name: string): boolean => entryOf(name) !== null && !name.startsWith(KEPT_PREFIX);
+  const path = await firstDenied(dataDir, uid, isUsed);
   if (path === null) return;
   const message = `EACCES: '${path}' belongs to another user: ${ownerAdvice(dataDir)}`;
   throw new DiskError('EACCES', path, { message });
 }
 
 /** The cure for a data directory that this process may not use. It ends with a command. */
-export function ownerAdvice(dataDir: string): string {
+export function ownerAdvice(dataDir: string, user: string | number = nameOfUser()): string {
   return (
     'if this is the right directory, give it to the user that runs this member (mode 0700): ' +
-    `chown -R ${nameOfUser()} ${forShell(dataDir)}`
+    `chown -R ${user} ${forShell(dataDir)}`
   );
 }
 
@@ -89,7 +88,7 @@ export async function returnToOwner(dataDir: string): Promise<void> {
   if (process.geteuid?.() !== ROOT) return;
   const owner = await stat(dataDir);
   if (owner.uid === ROOT) return;
-  const names = (await readdir(dataDir)).filter((name) => OUR_NAME.test(name));
+  const names = (await readdir(dataDir)).filter((name) => entryOf(name) !== null);
   for (const name of names) await give(`${dataDir}/${name}`, owner);
 }
 

@@ -1,5 +1,5 @@
-import type { Disk } from '../../io/index.ts';
-import { DUAL_STACK_FILE } from '../base/file-names.ts';
+import { type Disk, writeMarker } from '../../io/index.ts';
+import { DUAL_STACK_FILE } from '../base/directory-entries.ts';
 import { namesIn } from '../membership/members-file.ts';
 import type { ServerOptions } from '../settings/options.ts';
 import type { ServerConfig } from './config.ts';
@@ -34,10 +34,9 @@ export async function withDualStack(
 /** Marks a directory durably. Call it before the directory holds a member. @throws DiskError */
 export async function allowDualStack(disk: Disk, directory: string): Promise<void> {
   await disk.makeDirectory(directory);
-  if (!(await isMarked(disk, directory))) {
-    await (await disk.open(`${directory}/${DUAL_STACK_FILE}`, { create: true })).close();
-  }
-  await disk.syncDirectory(directory);
+  // A killed process may have left the marker unsynced.
+  if (await isMarked(disk, directory)) await disk.syncDirectory(directory);
+  else await writeMarker(disk, { directory, name: DUAL_STACK_FILE });
 }
 
 async function isMarked(disk: Disk, directory: string): Promise<boolean> {

@@ -58,10 +58,15 @@ export function resolveTls(options: ServerOptions, config: ServerConfig): Server
   const protocol = protocolOf(options);
   const clientTls = absoluteFiles(options.clientTls);
   const peerTls = absoluteFiles(options.peerTls);
-  return {
-    client: resolveClient({ ...options, clientTls }, config, protocol),
-    peer: resolvePeer({ ...options, peerTls }, config, protocol),
-  };
+  const client = resolveClient({ ...options, clientTls }, config, protocol);
+  const peer = resolvePeer({ ...options, peerTls }, config, protocol);
+  if (options.admitByCertificate === true && peer?.proveHosts !== true) {
+    throw new ConfigError(
+      '--admit-by-certificate: members do not prove their hosts, so anybody could join: give ' +
+        'https peer URLs and --peer-trusted-ca-file, and keep the check of host names',
+    );
+  }
+  return { client, peer };
 }
 
 /** The files are reloaded while the member runs, and the working directory may change. */

@@ -6,7 +6,7 @@ import { encodeCommand, type KvService } from '../../api/index.ts';
 import { Clerk } from '../../client/index.ts';
 import { silentLog, systemClock } from '../../io/index.ts';
 import { EMPTY_BYTES, utf8Bytes } from '../../lib/index.ts';
-import { TIMELINE_FILE } from '../base/file-names.ts';
+import { TIMELINE_FILE } from '../base/directory-entries.ts';
 import { startServer } from '../server.ts';
 import { DASHBOARD_LIMITS } from './limits.ts';
 import { Sampler } from './sampler.ts';

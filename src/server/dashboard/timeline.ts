@@ -1,7 +1,7 @@
 import { appendFile, readFile, writeFile } from 'node:fs/promises';
 import type { TimelineEvent } from '../../dashboard/index.ts';
 import type { Io, Log, LogFields } from '../../io/index.ts';
-import { TIMELINE_FILE } from '../base/file-names.ts';
+import { TIMELINE_FILE } from '../base/directory-entries.ts';
 import { DASHBOARD_LIMITS } from './limits.ts';
 
 /*

@@ -219,6 +219,7 @@ function metricSources(
     quotaBytes: config.quotaBytes,
     electionTimeoutMs: config.timing.electionTimeoutMs,
     disagreeingMembers: () => member.disagreeing.length,
+    voters: () => member.members.members.filter(({ role }) => role === 'voter').length,
     isApart: () => member.isApart,
     lacksLogins: access.lacksLogins,
     isSuspended: () => member.isSuspended,

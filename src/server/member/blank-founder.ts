@@ -6,7 +6,7 @@ import type { MemberOptions } from './member-options.ts';
 import { EmptyLifeError } from './older-life.ts';
 
 /** A disk that is lost in the middle of a change leaves the peer without a quorum. */
-const IF_REPEATED = ". If this repeats while all others run, the cluster needs 'quorate recover'";
+const IF_REPEATED = ". If this repeats while all others run, the cluster needs 'quorate repair'";
 
 export interface BlankFounderParts {
   readonly config: Pick<MemberOptions['config'], 'memberId' | 'confState'>;

@@ -10,8 +10,10 @@ import type {
 import type { DatabaseFile } from '../../etcd/file/index.ts';
 import type { NeededFile } from '../../io/index.ts';
 import { type KvStateMachine, StateView } from '../../kv/index.ts';
+import type { Replica } from '../../replica/index.ts';
 import type { EngineImage, EngineUsage } from '../../store/index.ts';
 import type { MemberInfo, Transport } from '../../transport/index.ts';
+import type { Wal } from '../../wal/index.ts';
 import type { EntryCursor } from '../snapshots/entries.ts';
 import type { MemberState } from '../state/state.ts';
 import type { Forwarder } from './forwarder.ts';
@@ -85,6 +87,8 @@ export interface MemberAdministration {
   followLog(fromIndex: number | null): EntryCursor;
   /** The files that hold its log and state now. */
   files(): readonly NeededFile[];
+  /** The last entry of its log, and whether that log holds all that the member has promised. */
+  logEnd(): { readonly index: number; readonly term: number; readonly isWhole: boolean };
   /** Stops acknowledging, for good. The state stays open. */
   halt(): void;
 }
@@ -179,6 +183,15 @@ export function localStateOf(parts: FaceParts): LocalState {
     },
     confirm: (done) => service.replica.readBarrier(({ type }) => done(type === 'confirmed')),
   };
+}
+
+/** See `MemberAdministration.logEnd`. */
+export function logEndOf(replica: Replica, state: MemberState, wal: Wal) {
+  const { firstIndex, lastIndex: index } = replica.status();
+  const [last] =
+    index < firstIndex ? [] : replica.entries({ from: index, to: index, bytesMax: Infinity });
+  const term = last?.term ?? state.appliedTerm;
+  return { index, term, isWhole: term > (wal.floorTerm?.() ?? -1) };
 }
 
 /** See `LocalState.openImage`. */

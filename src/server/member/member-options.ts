@@ -1,4 +1,4 @@
-import { advise } from '../../advice/index.ts';
+import { REPAIR_HERE } from '../../advice/index.ts';
 import {
   DEFAULT_LIMITS,
   extraBytesOf,
@@ -75,8 +75,7 @@ export function directoryOf({ config }: Pick<MemberOptions, 'config'>): string {
 export function findingPlaceOf(options: MemberOptions): FindingPlace {
   const { disk, log } = options.io;
   const directory = directoryOf(options);
-  const startEmpty = advise('startEmpty', { directory, url: 'URL' });
-  return { disk, log, directory, dataDir: directory, startEmpty };
+  return { disk, log, directory, dataDir: directory, startEmpty: REPAIR_HERE };
 }
 
 /** The bounds that housekeeping enforces. */

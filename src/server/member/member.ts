@@ -28,6 +28,7 @@ import {
   type FaceParts,
   type LocalState,
   localStateOf,
+  logEndOf,
   type MemberAdministration,
   type MemberRequests,
   requestsOf,
@@ -104,6 +105,8 @@ export class Member {
   #leaving: Timer | null = null;
   #leader: MemberId | null = null;
   #leaderChanges = 0;
+  /** When it lost its leader; null while it has one, and after the warning. */
+  #leaderlessSinceMs: number | null = null;
   readonly failures: MemberFailures = { proposals: 0, reads: 0, slowReads: 0 };
 
   private constructor(
@@ -201,7 +204,18 @@ export class Member {
       this.#changes.look();
       this.#lookAgain();
       this.#duties.look();
+      this.#warnIfLeaderless();
     });
+  }
+
+  /** Each hand-over leaves the cluster without a leader for a moment, which is no fault. */
+  #warnIfLeaderless(): void {
+    const { io, config } = this.#options;
+    if (this.#leaderlessSinceMs === null) return;
+    const waitedMs = Math.round(io.clock.nowMs() - this.#leaderlessSinceMs);
+    if (waitedMs < 2 * config.timing.electionTimeoutMs) return;
+    this.#leaderlessSinceMs = null;
+    io.log.warn('still no leader', { waitedMs });
   }
 
   #openDuties(): Duties {
@@ -309,6 +323,7 @@ export class Member {
       openDatabase: (asked) => this.#snapshots.openDatabase(asked),
       followLog: (fromIndex) => this.#snapshots.followLog(fromIndex),
       files: () => [...(this.#wal.files?.() ?? []), ...this.#state.files()],
+      logEnd: () => logEndOf(this.#replica, this.#state, this.#wal),
       halt: () => this.#replica.halt(),
     };
   }
@@ -511,7 +526,9 @@ export class Member {
     this.#leader = status.leader;
     if (status.leader !== null) this.#leaderChanges++;
     const fields = { term: status.term, role: status.role };
-    if (status.leader === null) this.#options.io.log.warn('no leader', fields);
-    else this.#options.io.log.info('leader', { ...fields, leader: status.leader.toString(16) });
+    const { clock, log } = this.#options.io;
+    this.#leaderlessSinceMs = status.leader === null ? clock.nowMs() : null;
+    if (status.leader === null) log.info('no leader', fields);
+    else log.info('leader', { ...fields, leader: status.leader.toString(16) });
   }
 }

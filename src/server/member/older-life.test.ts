@@ -56,6 +56,6 @@ test('a member whose state is rebuilt from the log is not suspended by its own c
 test('a disk from before a restore does not advise emptying members that it has not met', () => {
   const error = vi.fn();
   expect(isSuspendedBy(3n, { isRestored: true, log: { ...silentLog, error } })).toBe(true);
-  const advice = expect.stringContaining('stop m1, move');
+  const advice = expect.stringContaining('stop m1, run');
   expect(error).toHaveBeenCalledWith(expect.stringContaining('holds a restored'), { advice });
 });

@@ -195,15 +195,13 @@ export class OlderLife {
       .filter(({ memberId }) => !isRestored || memberId === own || this.#isFellow(memberId))
       .map(({ name }) => name)
       .join(', ');
-    const url = info.clientUrls[0] ?? 'URL';
     const finding = isRestored
       ? `'${info.name}' holds a restored or recovered cluster, and this member another`
       : `this member began a new cluster, but '${info.name}' holds an older one`;
     log.error(`alarm: ${finding}. This member serves no client while that one runs`, {
       advice:
         `if the ${isRestored ? 'restored' : 'older'} cluster is the right one, ` +
-        `${advise('saveLife', { names })}, then ` +
-        `${advise('dropLife', { names, url })}. Otherwise stop its members`,
+        `${advise('dropLife', { names, name: info.name })}. Otherwise stop its members`,
     });
   }
 }

@@ -25,11 +25,12 @@ const ASKED_WITHIN_MS = 3_000;
 export type OnCaller = (caller: Caller, isRefused: boolean) => void;
 
 /** Links at the peer address, for a member that must ask the others before it opens. */
-export function askLinks(parts: PeerParts, onCaller: OnCaller = () => {}): OpenAskLink {
+export function askLinks(parts: WaitingParts, onCaller: OnCaller = () => {}): OpenAskLink {
+  const { answer: members = () => null } = parts;
   return async (onMessage, lineage, onRemoved) => {
     const transport = await openPeerTransport(
       { ...parts, clientUrls: [], lineage },
-      { onMessage, onBulk: () => {}, onUnreachable: () => {}, onRemoved, onCaller },
+      { onMessage, onBulk: () => {}, onUnreachable: () => {}, onRemoved, onCaller, members },
     );
     return {
       send: (messages) => transport.send(messages),
@@ -59,6 +60,11 @@ interface PeerParts {
   readonly config: ServerConfig;
   readonly secured: SecuredPorts;
   readonly io: Io;
+}
+
+export interface WaitingParts extends PeerParts {
+  /** Answers a question at the peer port while the member has not opened; null hangs up. */
+  readonly answer?: (question: Uint8Array | undefined) => Uint8Array | null;
 }
 
 interface PeerLinkParts extends PeerParts {

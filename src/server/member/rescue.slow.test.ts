@@ -55,7 +55,7 @@ test.each(Object.entries(LOSSES))('a sole member whose %s saves every write', as
   while (await put(acknowledged + 1)) if (++acknowledged === 5) lose(dataDir);
   const file = await savedBy(members, 'm1');
   remove(dataDir);
-  await expect(members.start('m1')).rejects.toThrow(`quorate snapshot restore ${file}`);
+  await expect(members.start('m1')).rejects.toThrow(`${file}': if the directory was only moved`);
   await restoreMember({ file, member: { name: 'm1', dataDir, initialCluster: members.founders } });
   await members.start('m1');
   expect(Number(await members.read())).toBeGreaterThanOrEqual(acknowledged);
@@ -257,7 +257,7 @@ test('the saved states of a lost majority hold the writes that the survivor lack
   const lost = ['m2', 'm3'];
   for (const name of lost) remove(members.directory(name));
   const files = await Promise.all(lost.map((name) => savedBy(members, name)));
-  expect(members.lines.join()).toMatch(/delete that file only when.*a majority.*quorate recover/);
+  expect(members.lines.join()).toMatch(/delete that file only when.*a majority.*quorate repair/);
   const opened = await openSurvivor({
     dataDir: members.directory('m1'),
     disk: systemDisk,

@@ -1,8 +1,8 @@
+import { REPAIR_HERE } from '../../advice/index.ts';
 import type { Disk, Io, Log } from '../../io/index.ts';
 import type { WalRecovery } from '../../wal/index.ts';
 import { FileWatch } from '../base/file-watch.ts';
 import {
-  findSaved,
   isOlderThan,
   type SavedState,
   saveSomewhere,
@@ -13,12 +13,9 @@ import { MemberRemovedError } from '../membership/removed.ts';
 import { ConfigError, type ServerOptions } from '../settings/options.ts';
 import type { Member } from './member.ts';
 
-const MAJORITY_LOST =
-  "if a majority has lost its files, run 'quorate recover' only on a survivor whose log reaches " +
-  'further than all such files. Otherwise restore all members from the file with the highest ' +
-  'last number';
-/** A restore verifies its file, and the member may have died just before the renaming. */
-const RESTORE = 'try to restore the .part file of the same name, and else a backup';
+const MAJORITY_LOST = `if a majority has lost its files, ${REPAIR_HERE}`;
+/** A repair also tries the file that the member was writing. */
+const RESTORE = REPAIR_HERE;
 
 interface RescueParts {
   readonly io: Io;
@@ -50,26 +47,18 @@ export function watchFiles(parts: RescueParts, shutdown: Shutdown): Promise<File
   return FileWatch.open({ ...parts.io, files, onLoss, rescue: () => rescue(parts), onFailure });
 }
 
-/**
- * The state that this member saved when it lost its files; null if there is none. A supervisor
- * restarts the member, which must not serve an empty store then.
- * @throws ConfigError for a sole voter without a log.
- */
-export async function checkSaved(
-  { disk, log }: Io,
-  dataDir: string | null,
-): Promise<SavedState | null> {
-  if (dataDir === null) return null;
-  const saved = await findSaved(disk, { dataDir, logFolder: `${dataDir}/wal` });
-  if (saved === null || saved.hasLog) return saved;
-  if (saved.kind === 'rescued') throw refusal(saved, dataDir, 'has no log');
-  log.warn(
-    saved.isComplete
-      ? `this member has saved its state in '${saved.path}', so it founds no new cluster: ` +
-          `${MAJORITY_LOST}. To begin anew, move the file away`
-      : unfinishedText(saved, RESTORE),
+/** A supervisor restarts a sole voter that has lost its files. It must not serve an empty store. */
+export function lostFilesError(saved: SavedState, dataDir: string): ConfigError {
+  return refusal(saved, dataDir, 'has no log');
+}
+
+/** For one of several voters that starts without the files which it has lost. */
+export function lostFilesWarning(saved: SavedState): string {
+  if (!saved.isComplete) return unfinishedText(saved, RESTORE);
+  return (
+    `this member has saved its state in '${saved.path}', so it founds no new cluster: ` +
+    `${MAJORITY_LOST}. To begin anew, move the file away`
   );
-  return saved;
 }
 
 /** A value for `MemberOptions.checkLog`, which refuses a copy that is older than `saved`. */
@@ -88,7 +77,7 @@ function refusal(saved: SavedState, dataDir: string, finding: string): ConfigErr
   }
   return new ConfigError(
     `--data-dir: '${dataDir}' ${finding}, and its member has saved its state in ` +
-      `'${saved.path}': ${adviceOf(saved, dataDir)}. To give that data up, or if the cluster ` +
+      `'${saved.path}': ${adviceOf(saved.kind)}. To give that data up, or if the cluster ` +
       'was restored or recovered since, move the file away',
   );
 }
@@ -102,20 +91,16 @@ async function rescue({ io, dataDir, member }: RescueParts): Promise<string> {
   const kind = isSole ? 'rescued' : 'spare';
   const index = member.status().appliedIndex;
   const path = await saveSomewhere(io, { dataDir, kind, index }, (to) => save(member, io.disk, to));
-  return `Its state is saved in '${path}': ${adviceOf({ path, kind }, dataDir)}`;
+  return `Its state is saved in '${path}': ${adviceOf(kind)}`;
 }
 
-function adviceOf({ path, kind }: Pick<SavedState, 'path' | 'kind'>, dataDir: string): string {
-  if (kind === 'spare') {
-    return (
-      'start the member with an empty directory, and delete that file only when the member is ' +
-      `ready again; ${MAJORITY_LOST}`
-    );
+function adviceOf(kind: SavedState['kind']): string {
+  if (kind === 'rescued') {
+    return `if the directory was only moved or hidden, bring it back; otherwise ${REPAIR_HERE}`;
   }
   return (
-    'if the directory was only moved or hidden, bring it back; otherwise run ' +
-    `'quorate snapshot restore ${path} --data-dir ${dataDir}' with this member's --name and ` +
-    '--initial-advertise-peer-urls. Delete that file afterwards, because it lacks all later writes'
+    'start the member with an empty directory, and delete that file only when the member is ' +
+    `ready again; ${MAJORITY_LOST}`
   );
 }
 

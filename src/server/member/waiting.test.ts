@@ -11,7 +11,6 @@ test('a member that hears nobody says once a minute whom it waits for', () => {
   const end = reportWaiting({
     clock,
     log: { ...silentLog, warn },
-    dataDir: '/data',
     others: () => [{ memberId: 2n, name: 'b', peerUrls: ['http://10.0.0.2:2380'] }],
     hears: () => hears,
   });
@@ -23,7 +22,7 @@ test('a member that hears nobody says once a minute whom it waits for', () => {
     'waiting: no other member answers, and none calls this one',
     {
       awaited: ['b=http://10.0.0.2:2380'],
-      advice: expect.stringContaining("it was removed while it was down: move '/data' away"),
+      advice: expect.stringContaining('removed while it was down, stop this member'),
     },
   ]);
   clock.advance(60_000);

@@ -1,4 +1,4 @@
-import { advise } from '../../advice/index.ts';
+import { advise, REPAIR_HERE } from '../../advice/index.ts';
 import type { Clock, Log } from '../../io/index.ts';
 import type { ConfiguredMember } from '../membership/membership.ts';
 
@@ -11,7 +11,6 @@ const LOOK_MS = 1_000;
 export interface WaitingParts {
   readonly clock: Clock;
   readonly log: Log;
-  readonly dataDir: string | null;
   /** All members but this one. */
   readonly others: () => readonly Omit<ConfiguredMember, 'role'>[];
   /** A leader or another member has been heard. */
@@ -24,7 +23,7 @@ export interface WaitingParts {
  * @returns a function that stops the reports
  */
 export function reportWaiting(parts: WaitingParts): () => void {
-  const { clock, log, dataDir, others, hears } = parts;
+  const { clock, log, others, hears } = parts;
   let heardMs = clock.nowMs();
   let reportedMs: number | null = null;
   const look = (): void => {
@@ -45,9 +44,8 @@ export function reportWaiting(parts: WaitingParts): () => void {
             .map(({ name }) => name)
             .join(', '),
         })}. ` +
-        "If the majority is lost for good, use 'quorate recover'. " +
-        'If the cluster runs without this member, it was removed while it was down: ' +
-        advise('startEmpty', { directory: dataDir ?? 'DIR', url: 'URL' }),
+        'If the majority is lost for good, or this member was removed while it was down, ' +
+        REPAIR_HERE,
     });
   };
   let timer = clock.setTimer(LOOK_MS, look);

@@ -1,4 +1,4 @@
-import { advise } from '../../advice/index.ts';
+import { advise, REPAIR_HERE } from '../../advice/index.ts';
 import type { Clock, Log, LogFields, Timer } from '../../io/index.ts';
 import { deferred } from '../../lib/index.ts';
 import type { MemberId, Message, PreVote } from '../../raft/index.ts';
@@ -32,11 +32,11 @@ const REPORT_EVERY_MS = 10_000;
 
 /** The member may have made promises to voters that it does not know. */
 export class OtherVotersError extends ConfigError {
-  constructor(directory: string | null) {
+  constructor() {
     super(
       'the members of the cluster have changed since this one was made, and its directory is ' +
         'new, outdated or damaged, so it cannot go on as the same member: ' +
-        advise('startEmpty', { directory: directory ?? 'DIR', url: 'URL' }),
+        REPAIR_HERE,
     );
   }
 }
@@ -216,13 +216,12 @@ class Asking<T> {
    */
   #hearStranger({ type }: Message): void {
     const leads = type === 'heartbeat' || type === 'appendEntries' || type === 'installSnapshot';
-    const { isNew, directory } = this.#options;
-    if (leads || isNew) this.#verdict.reject(new OtherVotersError(directory));
+    if (leads || this.#options.isNew) this.#verdict.reject(new OtherVotersError());
   }
 
   #check(): void {
     if ([...this.#answers.keys()].some((id) => this.#knowsOtherVoters(id))) {
-      return this.#verdict.reject(new OtherVotersError(this.#options.directory));
+      return this.#verdict.reject(new OtherVotersError());
     }
     if (this.#isOver || this.#linger !== null || this.#decideNow() === null) return;
     this.#askAll();
@@ -264,7 +263,7 @@ class Asking<T> {
     const level = this.#options.isNew && found.running.length === 0 ? 'info' : 'warn';
     log[level]('still waiting for the terms of the other members', {
       ...found,
-      ...adviceOf(found),
+      ...adviceOf(found, this.#options.isNew),
     });
   }
 }
@@ -274,12 +273,16 @@ export function isSameVoters(theirs: readonly MemberId[], own: readonly MemberId
   return theirs.length === own.length && theirs.every((each) => own.includes(each));
 }
 
-function adviceOf(found: Readonly<Record<'running' | 'silent', readonly string[]>>): LogFields {
+function adviceOf(
+  found: Readonly<Record<'running' | 'silent', readonly string[]>>,
+  isNew: boolean,
+): LogFields {
   const [survivor] = found.running;
   if (found.silent.length > 0) {
     return { advice: advise('startOthers', { names: found.silent.join(', ') }) };
   }
-  if (survivor === undefined) return {};
-  const next = advise('recover', { name: survivor, directory: 'DIR' });
+  if (survivor === undefined)
+    return isNew ? {} : { advice: `no majority is intact: ${REPAIR_HERE}` };
+  const next = advise('repair', { name: survivor });
   return { advice: `the majority has lost its data: ${next}` };
 }

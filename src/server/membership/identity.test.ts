@@ -5,7 +5,7 @@ import { ManualClock } from '../../io/testing/manual-clock.ts';
 import { codeOf, Users } from '../../kv/testing/users.ts';
 import type { Caller } from '../../transport/index.ts';
 import { openChanges } from '../member/open-changes.ts';
-import { askCaller, type StartParts } from '../recovery/empty-start.ts';
+import { askCallerPorts, type StartParts } from '../recovery/empty-start.ts';
 import { Members } from '../testing/members.ts';
 import { keepMembership, readMembership } from './members-file.ts';
 
@@ -38,7 +38,8 @@ test("an empty member ignores another cluster's list at a caller's address", asy
   const io = { network: systemNetwork, clock: systemClock, log: silentLog };
   const parts = { secured: { peer: null }, io } as StartParts;
   const info = { name: 'm1', clientUrls: [], peerUrls: [members.peerUrl('m1')] };
-  const ask = (clusterId: bigint) => askCaller(parts, { clusterId, info } as unknown as Caller);
+  const ask = (clusterId: bigint) =>
+    askCallerPorts(parts, { clusterId, info } as unknown as Caller);
   const { clusterId } = members.server('m1').status();
   expect(await ask(clusterId)).toMatchObject({ clusterId });
   expect(await ask(7n)).toBeNull();

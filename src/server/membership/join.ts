@@ -1,6 +1,6 @@
 import { readFile } from 'node:fs/promises';
 import { advise } from '../../advice/index.ts';
-import type { KnownMembers, MemberRecord } from '../../api/index.ts';
+import type { KnownMembers, MemberRecord, MemberRequest } from '../../api/index.ts';
 import {
   type ClerkTls,
   type ClusterMembers,
@@ -65,14 +65,27 @@ const ADVICE: Partial<Record<ErrorCode, string>> = {
   BAD_PEER: 'name the client URL of a member, not its peer URL',
 };
 
+/** How a member asks for the members, and for a change. */
+interface JoinPorts {
+  fetch(): Promise<KnownMembers>;
+  change(request: MemberRequest): Promise<bigint>;
+}
+
+/** Whether the client ports have refused a join for its login. */
+export function needsLogin({ cause }: JoinError): boolean {
+  return cause instanceof KvError && OF_LOGIN.includes(cause.code);
+}
+
 /**
  * `found`: the members, and this member's record among them, as far as the search knows them.
+ * `peerPorts` takes the place of the client ports.
  * @throws ConfigError, JoinError with one line: why it was not added.
  */
 export async function joinCluster(
   options: ServerOptions,
   found: { readonly known: KnownMembers | null; readonly self: MemberRecord | null },
   log: Log,
+  peerPorts?: JoinPorts,
 ): Promise<Membership> {
   const name = options.name ?? SERVER_DEFAULTS.name;
   // The URLs in the flags may be those of members that have left.
@@ -80,9 +93,14 @@ export async function joinCluster(
   const listed = others.flatMap(({ clientUrls }) => clientUrls.slice(0, 1));
   const endpoints = [...new Set([...(options.join ?? []), ...listed])];
   const asking = { ...(await credentialsOf(options)), endpoints, timeoutMs: ANSWERS_WITHIN_MS };
-  log.info(`joining: asking ${endpoints.join(', ')} for the members of the cluster`);
+  const { fetch, change }: JoinPorts = peerPorts ?? {
+    fetch: () => fetchMembers(asking),
+    change: (request) => changeMembers(asking, request),
+  };
+  const asked = peerPorts === undefined ? endpoints.join(', ') : 'the peer ports';
+  log.info(`joining: asking ${asked} for the members of the cluster`);
   try {
-    const known = await fetchMembers(asking);
+    const known = await fetch();
     const peerUrls = await calledAt(options, known, log);
     const self = newcomerOf({ name, peerUrls, members: known.members }, options, found.self);
     if (isNameTaken(self)) {
@@ -91,10 +109,11 @@ export async function joinCluster(
           `${advise('addReplace', { name })} if that one has lost its disk`,
       );
     }
-    const added = await addSelf(self, (change) => changeMembers(asking, change));
+    const added = await addSelf(self, change);
     const { memberId } = added;
     // A sole member may have corrected its own address first.
-    const { members } = added.members.length === 2 ? await fetchMembers(asking) : added;
+    const { members } = added.members.length === 2 ? await fetch() : added;
+    warnOfLoopback(known, peerUrls, log);
     const { clusterId, firstVoters } = known;
     log.info('joining: added to the cluster; its state comes next', {
       clusterId: clusterId.toString(16),
@@ -171,7 +190,7 @@ export function advertisedUrls(options: ServerOptions): readonly string[] {
  */
 async function calledAt(
   options: ServerOptions,
-  { members }: ClusterMembers,
+  { members }: KnownMembers,
   log: Log,
 ): Promise<readonly string[]> {
   const given = advertisedUrls(options);
@@ -199,6 +218,21 @@ async function calledAt(
     );
   }
   return urls;
+}
+
+/** Such a member works, because it calls the others. But two of them could not reach each other. */
+function warnOfLoopback({ members }: KnownMembers, own: readonly string[], log: Log): void {
+  if (own.some(isLoopbackUrl)) return;
+  for (const { name, peerUrls } of members.filter((each) => each.peerUrls.every(isLoopbackUrl))) {
+    log.warn(
+      `joining: other machines cannot call '${name}' at ${peerUrls}. Restart it with ` +
+        `--listen-peer-urls of its machine, and ${advise('updateAddress', { name, url: 'URL' })}`,
+    );
+  }
+}
+
+function isLoopbackUrl(url: string): boolean {
+  return isLoopback(parseUrl('--join', url).host);
 }
 
 /** Uses the client port's certificates, which the other members trust. */

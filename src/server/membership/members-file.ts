@@ -3,6 +3,7 @@ import { type Disk, DiskError, type Log, replaceFile } from '../../io/index.ts';
 import type { Members } from '../../kv/index.ts';
 import { utf8Bytes, utf8String } from '../../lib/index.ts';
 import { readWalOwner } from '../../wal/index.ts';
+import { DISCARD_FILE, MEMBERS_FILE } from '../base/directory-entries.ts';
 import type { ConfiguredMember, Membership, StoredMembership } from './membership.ts';
 import { withNewerUrls } from './roster.ts';
 
@@ -17,10 +18,7 @@ import { withNewerUrls } from './roster.ts';
  * If the file is missing or damaged, the members come from the flags, which must match the log.
  */
 
-export const MEMBERS_FILE = 'MEMBERS';
-/** Takes the place of MEMBERS while the data is discarded (recovery/discard.ts). */
-export const DISCARD_FILE = 'DISCARD';
-const NEW_NAME = 'MEMBERS.new';
+const NEW_NAME = `${MEMBERS_FILE}.new`;
 const HEAD = 'quorate members 1\n';
 const LENGTH_MAX = 1024 * 1024;
 

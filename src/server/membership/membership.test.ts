@@ -1,7 +1,8 @@
 import { describe, expect, test } from 'vitest';
 import { memoryDisk } from '../../io/index.ts';
+import { MEMBERS_FILE } from '../base/directory-entries.ts';
 import { ConfigError, type ServerOptions } from '../settings/options.ts';
-import { keepMembership, MEMBERS_FILE, readMembership } from './members-file.ts';
+import { keepMembership, readMembership } from './members-file.ts';
 import { type Membership, type StoredMembership, settleMembership } from './membership.ts';
 
 const [U, V, W] = ['http://127.0.0.1:1', 'http://127.0.0.1:2', 'http://127.0.0.1:3'] as const;

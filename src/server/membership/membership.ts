@@ -53,7 +53,7 @@ export interface Settled {
 }
 
 /** The id of a member that the cluster has not added yet. */
-const UNDECIDED = 0n;
+export const UNDECIDED = 0n;
 const MEMBERS_MAX = 9;
 const NAME_BYTES_MAX = 128;
 

@@ -60,8 +60,8 @@ const SILENT =
   'this directory';
 
 const SOLE_LOSS =
-  'this sole member has lost its log and its state. Stop it, move its directory away, and ' +
-  `${advise('restoreBackup', {})}. To begin without data, empty the directory instead`;
+  `this sole member has lost its log and its state: ${advise('restoreBackup', {})}. ` +
+  'To begin without data, empty the directory instead';
 
 /** The next step of a member with an empty directory. */
 export function decide(seeker: Seeker, heard: Heard): Plan {
@@ -188,6 +188,6 @@ function otherClusterLine(known: KnownMembers, self: MemberRecord | null): strin
 function noMajorityLine({ members }: KnownMembers, self: MemberRecord): string {
   const others = members.filter((member) => member !== self);
   const survivor = others.find(({ role }) => role === 'voter') ?? others[0];
-  const next = advise('recover', { name: survivor?.name || 'NAME', directory: 'DIR' });
+  const next = advise('repair', { name: survivor?.name || 'NAME' });
   return `this member has lost its data, and the cluster has no majority without it: ${next}`;
 }

@@ -1,4 +1,4 @@
-import { advise } from '../../advice/index.ts';
+import { advise, REPAIR_HERE } from '../../advice/index.ts';
 import { encodeMemberReply, encodeMemberRequest } from '../../api/index.ts';
 import { recognizeCopies } from '../../lib/index.ts';
 import type { MemberId } from '../../raft/index.ts';
@@ -6,8 +6,7 @@ import type { MemberId } from '../../raft/index.ts';
 /** This member was removed from its cluster; its data are of no use to it any more. */
 export class MemberRemovedError extends Error {
   constructor(name: string, directory: string | null) {
-    const next = directory && advise('startEmpty', { directory, url: 'URL' });
-    const again = next === null ? '' : ` To use this machine again, ${next}`;
+    const again = directory === null ? '' : ` To use this machine again, ${REPAIR_HERE}`;
     super(`'${name}' was removed from the cluster and cannot come back with its data.${again}`);
     this.name = 'MemberRemovedError';
   }

@@ -8,8 +8,8 @@ import {
   type MemberRecord,
   type MemberRequest,
 } from '../../api/index.ts';
-import { systemClock, systemRandom } from '../../io/index.ts';
-import { type RenewalParts, renew, renewalDesk } from './renewal.ts';
+import { silentLog, systemClock, systemRandom } from '../../io/index.ts';
+import { type PeerPorts, peerRequestHandler, renew } from './renewal.ts';
 
 function voter(memberId: bigint, name: string): MemberRecord {
   const peerUrls = [`http://${name}:1`];
@@ -18,7 +18,9 @@ function voter(memberId: bigint, name: string): MemberRecord {
 
 const ATTEMPT: MemberRecord = { ...voter(3n, 'a'), role: 'joining', replaces: 1n };
 const NEWCOMER: MemberRecord = { ...voter(4n, 'd'), role: 'joining', replaces: 2n };
-const members = [voter(1n, 'a'), voter(2n, 'b'), ATTEMPT, NEWCOMER];
+const AT_D: MemberRecord = { ...voter(5n, 'e'), peerUrls: ['http://d:3'] };
+const LEARNER: MemberRecord = { ...voter(6n, 'f'), role: 'learner' };
+const members = [voter(1n, 'a'), voter(2n, 'b'), ATTEMPT, NEWCOMER, AT_D, LEARNER];
 const KNOWN = { clusterId: 0n, firstVoters: [1n, 2n], members };
 const ADD = {
   type: 'add',
@@ -28,25 +30,23 @@ const ADD = {
   replaces: 1n,
 } as const;
 
-function openDesk() {
+/** The asker's certificate names the host d. */
+function openDesk(admits = false) {
   const executed: MemberRequest[] = [];
   const execute = (command: Uint8Array, done: (answer: Uint8Array) => void): void => {
     executed.push(decodeMemberRequest(decodeCall(command).command));
     queueMicrotask(() => done(encodeMemberReply({ type: 'changed', memberId: 9n })));
   };
   const service = { execute };
-  return { executed, answer: renewalDesk({ members: KNOWN, service, requests: { service } }) };
+  const member = { members: KNOWN, service, requests: { service } };
+  const handler = peerRequestHandler(member, { admits, log: silentLog });
+  const asker = { remote: 'd:2', provesHost: (host: string) => host === 'd' };
+  return { executed, answer: (question: Uint8Array) => handler(question, asker) };
 }
 
-function renewAt(ask: RenewalParts['ask'], known = KNOWN) {
-  return renew({
-    clock: systemClock,
-    random: systemRandom,
-    signal: undefined,
-    self: ATTEMPT,
-    known,
-    ask,
-  });
+function renewAt(ask: PeerPorts['ask'], known = KNOWN) {
+  const io = { clock: systemClock, random: systemRandom };
+  return renew({ ...io, signal: undefined, name: 'a', known, ask }, ATTEMPT);
 }
 
 test('a renewal removes the earlier attempt, and repeated questions act once', async () => {
@@ -75,4 +75,27 @@ test.each<[string, MemberRequest]>([
   const { executed, answer } = openDesk();
   const reply = answer(Buffer.concat([new Uint8Array(16), encodeMemberRequest(request)]));
   expect([String(reply), executed]).toEqual([expect.stringContaining('only renews'), []]);
+});
+
+const OWN = { ...ADD, name: 'd', peerUrls: ['https://d:1'], replaces: null };
+
+test.each<[string, MemberRequest, boolean]>([
+  ['its own addition', OWN, true],
+  ['its own addition in place of a voter', { ...OWN, replaces: 2n }, true],
+  ['the removal of its own attempt', { type: 'remove', memberId: 4n }, true],
+  ['another host', { ...OWN, peerUrls: ['https://x:1'] }, false],
+  ['a second URL at another host', { ...OWN, peerUrls: ['https://d:1', 'https://x:1'] }, false],
+  ['no URL', { ...OWN, peerUrls: [] }, false],
+  ['a malformed URL', { ...OWN, peerUrls: ['d'] }, false],
+  ['the removal of another member', { type: 'remove', memberId: 2n }, false],
+  ['the removal of a voter at its host', { type: 'remove', memberId: 5n }, false],
+  ['the removal of the learner of another host', { type: 'remove', memberId: 6n }, false],
+  ['its own promotion', { type: 'promote', memberId: 4n }, false],
+])('with --admit-by-certificate, a new member asks for %s', (_, request, isAdmitted) => {
+  const question = Buffer.concat([new Uint8Array(16), encodeMemberRequest(request)]);
+  for (const admits of [true, false]) {
+    const { executed, answer } = openDesk(admits);
+    answer(question);
+    expect(executed).toEqual(admits && isAdmitted ? [request] : []);
+  }
 });

@@ -9,9 +9,11 @@ import {
   type MemberReply,
   type MemberRequest,
 } from '../../api/index.ts';
-import { type Io, sleep } from '../../io/index.ts';
+import { type Io, type Log, sleep } from '../../io/index.ts';
 import { ByteReader, ByteWriter, DecodeError, EMPTY_BYTES, nullOn } from '../../lib/index.ts';
 import type { MemberId } from '../../raft/index.ts';
+import type { Asker } from '../../transport/index.ts';
+import { isPeerUrl, parseUrl } from '../settings/url.ts';
 import { addSelf, leaverFor } from './add-self.ts';
 import { JoinError } from './join.ts';
 import type { Membership } from './membership.ts';
@@ -19,6 +21,7 @@ import type { Membership } from './membership.ts';
 /*
  * A voter that has lost its data asks for a new id on the peer port, which needs no login. That
  * port could already speak as the old id. Name and URLs stay, so no other machine gains access.
+ * With `--admit-by-certificate`, a new member may ask too, for the hosts of its certificate.
  *
  *   question := nonce:u64  clusterId:u64  MemberRequest      repeated until it has a reply
  *   answer   := nonce:u64  [MemberReply | error]             older builds send their list instead
@@ -49,6 +52,20 @@ function isAllowed(request: MemberRequest, members: readonly MemberRecord[]): bo
   return request.type === 'remove' && named?.role === 'joining' && isRenewable(named, members);
 }
 
+/** Whether the asker adds itself, or removes an attempt of its own that has no vote. */
+function isOwn(request: MemberRequest, members: readonly MemberRecord[], asker: Asker): boolean {
+  const isProved = (urls: readonly string[]): boolean =>
+    urls.length > 0 &&
+    urls.every((url) => isPeerUrl(url) && asker.provesHost(parseUrl('peer URL', url).host));
+  if (request.type === 'add') return isProved(request.peerUrls);
+  const named = members.find(({ memberId }) => memberId === request.memberId);
+  if (request.type !== 'remove' || named === undefined) return false;
+  return named.role !== 'voter' && isProved(named.peerUrls);
+}
+
+/** Begins the refusal of a request that the peer port does not take. */
+export const NOT_ADMITTED = 'the peer port only renews a listed voter, with its name and URLs';
+
 interface Service {
   execute(command: Uint8Array, done: (answer: Uint8Array) => void): void;
 }
@@ -62,12 +79,21 @@ interface Answering {
 }
 
 /** Returns a running member's handler for questions. It gives null for bytes that are none. */
-export function renewalDesk(member: Answering): (question: Uint8Array) => Uint8Array | null {
+export function peerRequestHandler(
+  member: Answering,
+  { admits, log }: { readonly admits: boolean; readonly log: Log },
+): (question: Uint8Array, asker: Asker) => Uint8Array | null {
   const kept = new Map<bigint, { reply: Uint8Array }>();
-  const begin = (clusterId: bigint, request: MemberRequest): { reply: Uint8Array } => {
-    if (clusterId !== member.members.clusterId || !isAllowed(request, member.members.members)) {
-      const text = 'the peer port only renews a listed voter, with its name and URLs';
+  const begin = (clusterId: bigint, request: MemberRequest, asker: Asker) => {
+    const { members } = member.members;
+    const isAdmitted = admits && isOwn(request, members, asker);
+    if (clusterId !== member.members.clusterId || !(isAllowed(request, members) || isAdmitted)) {
+      const text = admits ? "its peer certificate does not name its peer URL's host" : NOT_ADMITTED;
       return { reply: encodeMemberReply({ type: 'refused', reason: 'notFound', text }) };
+    }
+    if (isAdmitted && request.type === 'add') {
+      const fields = { name: request.name, peerUrls: request.peerUrls, remote: asker.remote };
+      log.info('a member asks to join, and its peer certificate admits it', fields);
     }
     const outcome: { reply: Uint8Array } = { reply: EMPTY_BYTES };
     // A follower may not know yet that the earlier attempt has got its vote.
@@ -80,48 +106,57 @@ export function renewalDesk(member: Answering): (question: Uint8Array) => Uint8A
     );
     return outcome;
   };
-  return (question) =>
+  return (question, asker) =>
     nullOn(DecodeError, () => {
       const reader = new ByteReader(question);
       const [nonce, clusterId] = [reader.u64(), reader.u64()];
       const request = decodeMemberRequest(reader.raw(reader.remaining));
-      const outcome = kept.get(nonce) ?? begin(clusterId, request);
+      const outcome = kept.get(nonce) ?? begin(clusterId, request, asker);
       kept.set(nonce, outcome);
       for (const old of [...kept.keys()].slice(0, -ANSWERS_MAX)) kept.delete(old);
       return Buffer.concat([question.subarray(0, NONCE_BYTES), outcome.reply]);
     });
 }
 
-export interface RenewalParts extends Pick<Io, 'clock' | 'random'> {
+export interface PeerPorts extends Pick<Io, 'clock' | 'random'> {
   readonly known: KnownMembers;
-  readonly self: MemberRecord;
+  /** The name of the member that asks. */
+  readonly name: string;
   readonly signal: AbortSignal | undefined;
   /** Null if that port does not answer. */
   readonly ask: (peerUrl: string, question: Uint8Array) => Promise<Uint8Array | null>;
 }
 
 /** Gets a new id in place of the record `self`. @throws JoinError, the signal's reason */
-export async function renew(parts: RenewalParts): Promise<Membership> {
-  const { known, self } = parts;
-  const { members } = known;
-  const urls = members.flatMap(({ name, peerUrls }) => (name === self.name ? [] : peerUrls));
-  const change = async (request: MemberRequest): Promise<MemberId> => {
-    let reason = 'there is no leader, or the members run a build before 0.3.0';
-    for (const url of urls) {
-      const reply = await replyFrom(url, request, parts);
-      if (reply?.type === 'changed') return reply.memberId;
-      if (reply !== null) reason = reply.text;
+export async function renew(ports: PeerPorts, self: MemberRecord): Promise<Membership> {
+  const { members } = ports.known;
+  const newcomer = { ...self, members, replaces: leaverFor(self, members) };
+  const added = await addSelf(newcomer, (request) => changeAtPeerPorts(ports, request));
+  return { ...ports.known, ...added, token: null };
+}
+
+/** Asks one member after the other. @throws JoinError, the signal's reason */
+export async function changeAtPeerPorts(
+  ports: PeerPorts,
+  request: MemberRequest,
+): Promise<MemberId> {
+  const others = ports.known.members.filter(({ name }) => name !== ports.name);
+  let reason = 'there is no leader, or the members run a build before 0.3.0';
+  for (const url of others.flatMap(({ peerUrls }) => peerUrls)) {
+    const reply = await replyFrom(url, request, ports);
+    if (reply?.type === 'changed') return reply.memberId;
+    // The answer of a member that takes such requests says more.
+    if (reply !== null && (reply.text !== NOT_ADMITTED || reason.startsWith('there is no'))) {
+      reason = reply.text;
     }
-    throw new JoinError(`'${self.name}' got no new id: ${reason}`, undefined, true);
-  };
-  const added = await addSelf({ ...self, members, replaces: leaverFor(self, members) }, change);
-  return { ...known, ...added, token: null };
+  }
+  throw new JoinError(`'${ports.name}' got no new id: ${reason}`, undefined, true);
 }
 
 async function replyFrom(
   url: string,
   request: MemberRequest,
-  { ask, clock, random, known, signal }: RenewalParts,
+  { ask, clock, random, known, signal }: PeerPorts,
 ): Promise<MemberReply | null> {
   const nonce = Buffer.from(random.bytes(NONCE_BYTES));
   const writer = new ByteWriter();

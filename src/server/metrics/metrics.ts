@@ -51,6 +51,7 @@ export interface MetricSources {
   readonly intake: { readonly waiting: number };
   /** Members whose state is not this one's: etcd's CORRUPT alarm. */
   readonly disagreeingMembers: () => number;
+  readonly voters: () => number;
   /** Whether a peer reported data of another life of the cluster. */
   readonly isApart: () => boolean;
   /** Whether it serves no client, because an older cluster lists it. */
@@ -177,6 +178,7 @@ function ownGauges(sources: MetricSources): Readings {
     ],
     ['quorate_clients_slowed', 'Connections whose input waits.', () => sources.intake.waiting],
     ['quorate_peers_connected', 'Established links to peers.', () => peers.connected().length],
+    ['quorate_voters', 'Members that have a vote.', sources.voters],
     ['quorate_members_disagreeing', 'Members whose state differs.', disagreeingMembers],
     ['quorate_other_life_seen', '1 while a peer holds another life.', () => +sources.isApart()],
     [

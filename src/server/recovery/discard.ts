@@ -1,13 +1,7 @@
 import { resetState } from '../../store/index.ts';
+import { DISCARD_FILE, MEMBERS_FILE } from '../base/directory-entries.ts';
 import type { MemberOptions } from '../member/member-options.ts';
-import {
-  DISCARD_FILE,
-  isDiscarded,
-  MEMBERS_FILE,
-  namesIn,
-  readNote,
-  writeNote,
-} from '../membership/members-file.ts';
+import { isDiscarded, namesIn, readNote, writeNote } from '../membership/members-file.ts';
 import type { Membership } from '../membership/membership.ts';
 
 /*

@@ -125,7 +125,7 @@ describe('the first member of a grown cluster loses its disk', () => {
       initialCluster: machines.listed('a'),
       join: machines.urls('b'),
     });
-    await machines.says('a', /no majority without it: stop b, run 'quorate recover/);
+    await machines.says('a', /no majority without it: stop b, run 'quorate repair/);
     await recover('b');
     await Promise.all([machines.start('b'), started]);
     await machines.haveVoters('a', 'b');
@@ -216,7 +216,7 @@ test('doctor advises recover while the majority waits with empty directories', a
   await machines.haveVoters('a', 'b', 'c');
   await machines.loseDisk('b', 'c');
   for (const name of ['b', 'c']) void machines.start(name, first);
-  const next = expect.stringMatching(/^Only if .* stop a, run 'quorate recover/);
+  const next = expect.stringMatching(/^Only if .* stop a, run 'quorate repair/);
   await expect
     .poll(() => problemsAt('a'), { timeout: 20_000 })
     .toMatchObject([{ kind: 'majority-lost', next }]);

@@ -1,31 +1,33 @@
 import { advise } from '../../advice/index.ts';
 import { decodeMembers, type KnownMembers, type MemberRecord } from '../../api/index.ts';
 import { KvError, parseEndpoint } from '../../client/index.ts';
-import { hostLookup, type Io } from '../../io/index.ts';
-import { DecodeError, nullOn } from '../../lib/index.ts';
+import { type Address, hostLookup } from '../../io/index.ts';
+import { codeOf, DecodeError, nullOn } from '../../lib/index.ts';
 import { type Caller, overhear } from '../../transport/index.ts';
-import type { ServerConfig } from '../config/config.ts';
-import type { SecuredPorts } from '../config/secured-ports.ts';
-import { askPeerForMembers, networkOf } from '../member/peer-links.ts';
+import { askPeerForMembers, networkOf, type WaitingParts } from '../member/peer-links.ts';
 import { lossLog } from '../member/rescue.ts';
-import { advertisedUrls, askClientPorts, JoinError, joinCluster } from '../membership/join.ts';
+import { askCaller } from '../membership/ask-caller.ts';
+import {
+  advertisedUrls,
+  askClientPorts,
+  JoinError,
+  joinCluster,
+  needsLogin,
+} from '../membership/join.ts';
 import { findInCluster } from '../membership/join-existing.ts';
 import { keepNote, readNote } from '../membership/members-file.ts';
 import { findsItself, isUndecided, type Membership } from '../membership/membership.ts';
-import { isRenewable, renew } from '../membership/renewal.ts';
+import { changeAtPeerPorts, isRenewable, NOT_ADMITTED, renew } from '../membership/renewal.ts';
 import { type Opening, seek } from '../membership/seek.ts';
 import { withDefaults } from '../settings/derived.ts';
 import type { ServerOptions } from '../settings/options.ts';
-import { dialableUrls, localhostAddress } from '../settings/own-address.ts';
+import { dialableUrls, isLoopback, localhostAddress } from '../settings/own-address.ts';
 import { bindAddress, parseUrl } from '../settings/url.ts';
 
 /* Connects the search for a member's cluster (seek.ts) to the network and the data directory. */
 
-export interface StartParts {
+export interface StartParts extends WaitingParts {
   readonly options: ServerOptions;
-  readonly config: ServerConfig;
-  readonly secured: SecuredPorts;
-  readonly io: Io;
 }
 
 /**
@@ -36,8 +38,8 @@ export async function startEmpty<T>(
   parts: StartParts,
   open: (opening: Pick<Opening, 'membership'> & Partial<Opening>) => Promise<T>,
 ): Promise<T> {
-  const { options, config, secured, io } = parts;
-  const { dataDir, name, membership: listed, peers, listenPeers } = config;
+  const { options, config, io } = parts;
+  const { dataDir, name, membership: listed, peers } = config;
   const note = async (membership: Membership): Promise<void> => {
     if (dataDir !== null) await keepNote(io.disk, dataDir, membership);
   };
@@ -62,9 +64,6 @@ export async function startEmpty<T>(
     rule: withDefaults(options).founding,
     isPatient: options.initialCluster !== undefined,
   };
-  // The default port is for development, where the first start should not wait.
-  const isCallable =
-    options.listenPeerUrls !== undefined && listenPeers.every(({ port }) => port > 0);
   return await seek({
     ...io,
     seeker,
@@ -76,10 +75,31 @@ export async function startEmpty<T>(
     },
     askJoin: () => askClientPorts(options, options.join ?? []),
     askPeer: (url) => askPeer(parts, url),
-    askCaller: (caller) => askCaller(parts, caller),
-    overhear: isCallable ? overhear.bind(null, networkOf(secured, io), listenPeers) : null,
+    askCaller: (caller) => askCallerPorts(parts, caller),
+    overhear: overhearing(parts),
     join: join.bind(null, parts),
   });
+}
+
+/** Listens where a cluster would call this member. Null if none can know such an address. */
+function overhearing({ options, config, secured, io, answer }: StartParts) {
+  const { listenPeers, listenClients } = config;
+  const listen = (places: readonly Address[], onCaller: (caller: Caller) => void) =>
+    overhear(networkOf(secured, io), places, onCaller, answer);
+  if (options.listenPeerUrls !== undefined) {
+    return listenPeers.every(({ port }) => port > 0) ? listen.bind(null, listenPeers) : null;
+  }
+  // The default port is on the loopback, so members that have joined also try the client port's
+  // host (`peerOf`). By the default rule, which is for development, the first start does not wait.
+  const { host } = listenClients.find((place) => !isLoopback(place.host)) ?? {};
+  if (host === undefined || withDefaults(options).founding === 'majority') return null;
+  const places = listenPeers.map(({ port }) => ({ host, port }));
+  return (onCaller: (caller: Caller) => void) =>
+    listen(places, onCaller).catch((error: unknown) => {
+      // The member itself does not need that address.
+      if (codeOf(error) !== 'EADDRINUSE') throw error;
+      return async () => {};
+    });
 }
 
 /** True for a sole member that has run in this directory. No peer can give it its data back. */
@@ -91,35 +111,49 @@ function beginsAgain(noted: Membership | null, { memberId, members }: Membership
 function warnOfLoss({ options, config, io }: StartParts): void {
   lossLog(options, io.log).warn(
     `'${config.dataDir}' has lost its log and its state, so this sole member starts empty. ` +
-      'If that is not intended, stop it, move the directory away, and ' +
-      advise('restoreBackup', {}),
+      `If that is not intended, ${advise('restoreBackup', {})}`,
   );
 }
 
-/** Asks at the client ports. A voter that must not keep its id also tries the peer ports. */
+/**
+ * Asks at the client ports. A voter that must not keep its id also tries the peer ports. So does a
+ * new member that has a peer certificate instead of a login.
+ */
 async function join(parts: StartParts, known: KnownMembers | null, self: MemberRecord | null) {
-  const { options, io } = parts;
+  const { options, config, secured, io } = parts;
   try {
     return await joinCluster(options, { known, self }, io.log);
   } catch (error) {
-    if (!(error instanceof JoinError) || withDefaults(options).founding === 'majority') throw error;
-    if (known === null || self === null || !isRenewable(self, known.members)) throw error;
-    io.log.info('joining: asking the peer ports for a new id', { reason: error.message });
-    const ask = askAt.bind(null, parts);
-    return await renew({ ...io, known, self, ask, signal: options.signal });
+    if (!(error instanceof JoinError) || known === null) throw error;
+    const { name } = config;
+    const ports = { ...io, known, name, ask: askAt.bind(null, parts), signal: options.signal };
+    if (self !== null && isRenewable(self, known.members)) {
+      if (withDefaults(options).founding === 'majority') throw error;
+      io.log.info('joining: asking the peer ports for a new id', { reason: error.message });
+      return await renew(ports, self);
+    }
+    if (!needsLogin(error) || secured.peer?.tls.askCertificate !== true) throw error;
+    const urls = known.members.flatMap((each) => (each.name === name ? [] : each.peerUrls));
+    const [others, ask] = [{ peerUrls: urls }, askPeer.bind(null, parts)];
+    const peerPorts = {
+      fetch: async () => (await askCaller({ ...known, info: others }, ask)) ?? known,
+      change: changeAtPeerPorts.bind(null, ports),
+    };
+    return await joinCluster(options, { known, self }, io.log, peerPorts).catch((cause: Error) => {
+      throw cause.message.endsWith(NOT_ADMITTED) ? error : cause;
+    });
   }
 }
 
 /** The members that a caller knows; null if it does not tell. */
-export async function askCaller(parts: StartParts, caller: Caller): Promise<KnownMembers | null> {
-  const { info, clusterId } = caller;
-  for (const url of info.peerUrls ?? []) {
-    const known = await askPeer(parts, url);
-    // A former address may belong to another cluster by now.
-    if (known?.clusterId === clusterId) return known;
-  }
+export async function askCallerPorts(
+  parts: StartParts,
+  caller: Caller,
+): Promise<KnownMembers | null> {
+  const { info } = caller;
+  if (info.peerUrls !== undefined) return await askCaller(caller, (url) => askPeer(parts, url));
   // Older builds name only their client port. It gets no login, because the caller is unproven.
-  if (info.peerUrls !== undefined || info.clientUrls.length === 0) return null;
+  if (info.clientUrls.length === 0) return null;
   const { joinAuth: _, ...anonymous } = parts.options;
   const answer = await askClientPorts(anonymous, info.clientUrls);
   return answer === 'locked' ? null : answer;

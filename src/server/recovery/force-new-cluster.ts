@@ -1,5 +1,6 @@
 import { advise } from '../../advice/index.ts';
-import type { Disk, Io } from '../../io/index.ts';
+import { type Disk, type Io, writeMarker } from '../../io/index.ts';
+import { FORCED_FILE } from '../base/directory-entries.ts';
 import type { ServerConfig } from '../config/config.ts';
 import { askTerms, type OpenAskLink } from '../membership/ask-terms.ts';
 import { readMembership } from '../membership/members-file.ts';
@@ -13,8 +14,6 @@ import { type OpenedSurvivor, openOwnSurvivor } from './recover.ts';
  * first start with the flag acts, even if that start had nothing to do.
  */
 
-/** An empty file. It records that the directory was started with the flag. */
-const FORCED_FILE = 'FORCED';
 const FLAG = '--force-new-cluster';
 const LEAVE_OUT = advise('leaveOutFlag', { flag: FLAG });
 
@@ -118,13 +117,7 @@ async function majorityAnswers(parts: ForceParts, { lineage }: OpenedSurvivor): 
 async function recordFlag(disk: Disk, dataDir: string): Promise<void> {
   const lock = await disk.lock(dataDir);
   try {
-    const file = await disk.open(`${dataDir}/${FORCED_FILE}`, { create: true });
-    try {
-      await file.sync();
-    } finally {
-      await file.close();
-    }
-    await disk.syncDirectory(dataDir);
+    await writeMarker(disk, { directory: dataDir, name: FORCED_FILE });
   } finally {
     await lock.release();
   }

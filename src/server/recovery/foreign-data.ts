@@ -1,8 +1,9 @@
 import { advise } from '../../advice/index.ts';
 import { type Disk, DiskError, type Io } from '../../io/index.ts';
+import { KEPT_PREFIX, RESTORE_MARK } from '../base/directory-entries.ts';
 import { namesIn } from '../membership/members-file.ts';
 import { ConfigError } from '../settings/options.ts';
-import { partOf, RESTORE_MARK } from '../snapshots/restore-folder.ts';
+import { partOf } from '../snapshots/restore-folder.ts';
 
 /** The file in which `quorate local` keeps the ports of its members. */
 export const LOCAL_FILE = 'local.json';
@@ -49,18 +50,27 @@ export function wrongLayout(layout: Layout, directory: string): ConfigError {
 }
 
 /**
- * Refuses to start empty in a directory with data in another layout, because the operator expects
- * to keep that data.
- * @throws ConfigError; DiskError when the directory cannot be read.
+ * The refusal to start empty in a directory with data in another layout, because the operator
+ * expects to keep that data. Null if there is none.
+ * @throws DiskError when the directory cannot be read.
  */
-export async function refuseForeignData(
+export async function foreignDataError(disk: Disk, directory: string): Promise<ConfigError | null> {
+  const layout = await layoutOf(disk, directory);
+  if (layout === 'member') return null;
+  return layout === null ? await unfinishedBeside(disk, directory) : wrongLayout(layout, directory);
+}
+
+/** Names the data in folders of the directory, which the member does not use. @throws DiskError */
+export async function reportNestedData(
   { disk, log }: Pick<Io, 'disk' | 'log'>,
   directory: string,
 ): Promise<void> {
-  const layout = await layoutOf(disk, directory);
-  if (layout === 'member') return;
-  if (layout !== null) throw wrongLayout(layout, directory);
-  await refuseUnfinishedRestore(disk, directory);
+  const kept = (await namesIn(disk, directory)).filter((name) => name.startsWith(KEPT_PREFIX));
+  if (kept.length > 0) {
+    const said = 'these folders hold the data from before a repair: delete them when all is well';
+    log.info(said, { directory, folders: kept });
+  }
+  if ((await layoutOf(disk, directory)) !== null) return;
   const nested = await nestedMember(disk, directory);
   if (nested === null) return;
   // Only a warning, because old data on a mounted volume is often moved aside into a folder.
@@ -71,17 +81,17 @@ export async function refuseForeignData(
 }
 
 /** An interrupted restore of a new directory leaves its data beside that directory. */
-async function refuseUnfinishedRestore(disk: Disk, directory: string): Promise<void> {
+async function unfinishedBeside(disk: Disk, directory: string): Promise<ConfigError | null> {
   const part = partOf(directory.replace(/\/+$/, ''));
   try {
-    if ((await layoutOf(disk, part)) === null) return;
+    if ((await layoutOf(disk, part)) === null) return null;
   } catch (error) {
     if (!(error instanceof DiskError)) throw error;
-    if (error.code === 'ENOTDIR' || error.code === 'ENAMETOOLONG') return;
+    if (error.code === 'ENOTDIR' || error.code === 'ENAMETOOLONG') return null;
     // Only root can look into the remains of its restore.
     if (error.code !== 'EACCES') throw error;
   }
-  throw new ConfigError(
+  return new ConfigError(
     `--data-dir: '${directory}' is empty, and '${part}' is an unfinished restore: ` +
       `${RESTORE_AGAIN}, or remove that folder`,
   );
@@ -89,6 +99,7 @@ async function refuseUnfinishedRestore(disk: Disk, directory: string): Promise<v
 
 async function nestedMember(disk: Disk, directory: string): Promise<string | null> {
   for (const name of (await namesIn(disk, directory)).slice(0, LOOKS_MAX)) {
+    if (name.startsWith(KEPT_PREFIX)) continue;
     const path = `${directory}/${name}`;
     try {
       if ((await layoutOf(disk, path)) === 'member') return path;

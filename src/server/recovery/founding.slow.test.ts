@@ -77,7 +77,7 @@ test('with founding all, one of two founders waits for its volume or a recovery'
   await machines.haveVoters('a', 'b');
   await machines.loseDisk('a');
   void machines.start('a', two);
-  await machines.says('a', /quorate recover/);
+  await machines.says('a', /quorate repair/);
 });
 
 test('doctor advises never to a sole founder, which then waits for its cluster', async () => {
@@ -179,7 +179,7 @@ test('founders that are all empty begin nothing beside a learner with the data',
   for (const name of ALL) void machines.start(name, manual());
   for (const name of ALL) await machines.says(name, /joining: asking/);
   const advice = () => quorate('doctor', '--endpoints', machines.clientUrl('d'));
-  await expect.poll(advice).toContain("stop d, run 'quorate recover");
+  await expect.poll(advice).toContain("stop d, run 'quorate repair");
 });
 
 test('a misspelled rule is refused, because it would mean a majority', async () => {

@@ -7,8 +7,8 @@ import { type ConfState, type MemberId, membersOf } from '../../raft/index.ts';
 import { replayEntries } from '../../replica/apply.ts';
 import { lmdbEngines } from '../../store/index.ts';
 import type { Lineage } from '../../transport/index.ts';
-import { openWal, removeFinding, type Wal } from '../../wal/index.ts';
-import { TIMELINE_FILE, TIMES_FILE } from '../base/file-names.ts';
+import { openWal, readFinding, removeFinding, type Wal } from '../../wal/index.ts';
+import { entryOf } from '../base/directory-entries.ts';
 import { returnToOwner } from '../config/data-owner.ts';
 import { lineageOf } from '../member/founding.ts';
 import type { MemberOptions } from '../member/member-options.ts';
@@ -17,7 +17,7 @@ import type { Membership, StoredMembership } from '../membership/membership.ts';
 import { SERVER_DEFAULTS } from '../settings/derived.ts';
 import { ConfigError } from '../settings/options.ts';
 import { MemberState } from '../state/state.ts';
-import { refuseForeignData } from './foreign-data.ts';
+import { foreignDataError } from './foreign-data.ts';
 
 /*
  * After the loss of the majority, one survivor becomes a cluster of its own, with a new life:
@@ -67,6 +67,11 @@ export interface OpenedSurvivor {
   close(): Promise<void>;
 }
 
+const FINDINGS = {
+  olderCopy: 'It was set back to an older copy, so another member had newer data.',
+  diverged: 'It has another history than the majority had, and lacks the writes of that one.',
+} as const;
+
 export interface SurvivorOptions {
   readonly dataDir: string;
   readonly disk: Disk;
@@ -80,8 +85,12 @@ export interface SurvivorOptions {
  */
 export async function openSurvivor(options: SurvivorOptions): Promise<OpenedSurvivor> {
   const opened = await openOwnSurvivor(options);
+  const { survivor } = opened;
+  const finding = await readFinding({ disk: options.disk, directory: survivor.dataDir });
+  const doubts = [...survivor.doubts, ...(finding === null ? [] : [FINDINGS[finding]])];
   return {
     ...opened,
+    survivor: { ...survivor, doubts },
     async close() {
       await opened.close();
       await returnToOwner(opened.survivor.dataDir);
@@ -95,8 +104,8 @@ export async function openOwnSurvivor(options: SurvivorOptions): Promise<OpenedS
   const dataDir = await realPath(options.dataDir);
   const stored = await readMembership(disk, dataDir);
   if (stored === null) {
-    await refuseForeignData({ disk, log }, dataDir);
-    throw new ConfigError(`--data-dir: '${dataDir}' holds no data of a member`);
+    const foreign = await foreignDataError(disk, dataDir);
+    throw foreign ?? new ConfigError(`--data-dir: '${dataDir}' holds no data of a member`);
   }
   const io = { disk, log, clock: systemClock, random: systemRandom };
   const written = await lastWrite(dataDir);
@@ -158,8 +167,12 @@ export async function openStoredSurvivor(options: StoredSurvivor): Promise<Opene
 
 /** When the log or the state was last written. Call it before they are opened. */
 async function lastWrite(dataDir: string): Promise<Date> {
-  const all = await readdir(dataDir, { recursive: true });
-  const names = all.filter((name) => name !== TIMELINE_FILE && !name.startsWith(TIMES_FILE));
+  const names: string[] = [];
+  for (const name of (await readdir(dataDir)).filter((each) => entryOf(each)?.isData)) {
+    const isFolder = (await stat(`${dataDir}/${name}`)).isDirectory();
+    const inside = isFolder ? await readdir(`${dataDir}/${name}`) : [];
+    names.push(name, ...inside.map((each) => `${name}/${each}`));
+  }
   const files = await Promise.all(names.map((name) => stat(`${dataDir}/${name}`)));
   const written = files.filter((file) => file.isFile()).map(({ mtimeMs }) => mtimeMs);
   return new Date(Math.max(0, ...written));

@@ -1,6 +1,6 @@
-import { advise } from '../../advice/index.ts';
+import { advise, REPAIR_HERE } from '../../advice/index.ts';
 import type { ClusterState } from '../../kv/index.ts';
-import { settled } from '../../lib/index.ts';
+import { assert, settled } from '../../lib/index.ts';
 import type { MemberId } from '../../raft/index.ts';
 import { replayEntries } from '../../replica/apply.ts';
 import type { StatePosition } from '../../replica/index.ts';
@@ -17,10 +17,9 @@ import {
   WalError,
   type WalPlace,
 } from '../../wal/index.ts';
-import { divergedText } from '../base/finding-note.ts';
 import { lineageOf } from '../member/founding.ts';
 import { Member } from '../member/member.ts';
-import { directoryOf, findingPlaceOf, type MemberOptions } from '../member/member-options.ts';
+import { directoryOf, type MemberOptions } from '../member/member-options.ts';
 import {
   type Answers,
   askTerms,
@@ -32,6 +31,7 @@ import { hasState } from '../membership/members-file.ts';
 import { REJOIN_MEMBERS_MIN } from '../membership/place.ts';
 import { ConfigError } from '../settings/options.ts';
 import { MemberState, type MemberStateOptions } from '../state/state.ts';
+import { isAhead, type WaitingCopy } from './copy-report.ts';
 import { emptyStartOf, floorOf, hasHistory, majorityOf } from './floor.ts';
 import { rejoinOlderCopy } from './older-copy.ts';
 
@@ -49,6 +49,8 @@ export interface OpenMemberOptions extends MemberOptions {
   readonly signal?: AbortSignal | undefined;
   /** Called before an empty member takes its old id again. It throws to prevent that. */
   readonly beforeReturn?: (() => void) | undefined;
+  /** Called before a member with data waits for the others. */
+  readonly onWait?: (copy: WaitingCopy) => void;
 }
 
 /**
@@ -127,10 +129,7 @@ async function floorOfListed(options: OpenMemberOptions): Promise<number | null>
   const voterCount = voterCountOf(options);
   if (voterCount < REJOIN_MEMBERS_MIN) {
     const directory = directoryOf(options);
-    const next =
-      voterCount === 1
-        ? advise('restoreBackup', {})
-        : advise('startEmpty', { directory, url: 'URL' });
+    const next = voterCount === 1 ? advise('restoreBackup', {}) : REPAIR_HERE;
     throw new ConfigError(`--data-dir: the member in '${directory}' has lost its log: ${next}`);
   }
   // The log starts with the first voters, so this member must never take the cluster for new.
@@ -211,20 +210,31 @@ async function actOnFinding(options: OpenMemberOptions): Promise<void> {
   const place = { ...walPlace(options), limits };
   const finding = await readFinding(place);
   if (finding === null) return;
-  if (finding === 'diverged') {
-    throw new ConfigError(`--data-dir: ${divergedText(findingPlaceOf(options))}`);
-  }
+  assert(finding === 'olderCopy', 'the plan of the start refuses another history');
   const voterCount = voterCountOf(options);
-  if (voterCount === 1) throw new OtherVotersError(config.dataDir);
-  await withState(options, (state) =>
-    rejoinOlderCopy({
+  if (voterCount === 1) throw new OtherVotersError();
+  await withState(options, async (state) => {
+    options.onWait?.(waitingCopy('olderCopy', keptOf(state), await salvageWal(place)));
+    await rejoinOlderCopy({
       place,
       state,
       voterCount,
       confState: config.confState,
       ask: (decide) => ask(options, { isNew: false, state: keptOf(state) }, decide),
-    }),
-  );
+    });
+  });
+}
+
+function waitingCopy(
+  state: WaitingCopy['state'],
+  kept: KeptState | null,
+  { entries }: Salvage,
+): WaitingCopy {
+  const last = entries.at(-1);
+  const newest =
+    last !== undefined && isAhead(last, kept?.position ?? null) ? last : kept?.position;
+  const end = newest === undefined ? null : { term: newest.term, index: newest.index };
+  return { state, cluster: kept?.cluster ?? null, end };
 }
 
 // ── damage ──────────────────────────────────────────────────────────────────────────────────────
@@ -241,8 +251,7 @@ async function heal(options: OpenMemberOptions, damage: Damage): Promise<void> {
   const voterCount = voterCountOf(options);
   if (voterCount >= REJOIN_MEMBERS_MIN) return await rejoin(options, state);
   if (voterCount > 1 || options.truncateDamagedLog !== true || state === null) {
-    const directory = directoryOf(options);
-    throw refusal(damage, { directory, isAlone: voterCount === 1, isStateGood: state !== null });
+    throw refusal(damage, { isAlone: voterCount === 1, isStateGood: state !== null });
   }
   await truncate(options, state.position);
 }
@@ -254,6 +263,7 @@ async function rejoin(options: OpenMemberOptions, kept: KeptState | null): Promi
   const salvage = await salvageOf(options, state);
   const voterCount = voterCountOf(options);
   const needsAll = !salvage.isTermCertain || (await readFinding(walPlace(options))) !== null;
+  options.onWait?.(waitingCopy('damaged', kept, salvage));
   io.log.warn(
     'asking the other members for their terms, because this one may have lost what it promised',
     { answersNeeded: needsAll ? voterCount - 1 : majorityOf(voterCount) },
@@ -283,15 +293,9 @@ function freshLog(
 
 function refusal(
   damage: Damage,
-  {
-    directory,
-    isAlone,
-    isStateGood,
-  }: { directory: string; isAlone: boolean; isStateGood: boolean },
+  { isAlone, isStateGood }: { isAlone: boolean; isStateGood: boolean },
 ): Damage {
-  let advice = isAlone
-    ? advise('restoreBackup', {})
-    : advise('startEmpty', { directory, url: 'URL' });
+  let advice = isAlone && !isStateGood ? advise('restoreBackup', {}) : REPAIR_HERE;
   if (isAlone && isStateGood) {
     advice += ', or start once with --truncate-damaged-log to discard the log after the damage';
   }

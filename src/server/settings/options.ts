@@ -140,6 +140,12 @@ export interface ServerOptions {
    * [--join-user, --join-password-file, none].
    */
   readonly joinAuth?: ClerkAuth;
+  /**
+   * Adds a new member without a login, if its peer certificate names the hosts of its peer URLs.
+   * Needs `peerTls.trustedCaFile`, whose authority must sign only for members
+   * [--admit-by-certificate, false].
+   */
+  readonly admitByCertificate?: boolean;
   /** Name or id of the member that leaves when this one has caught up [--replace, none]. */
   readonly replace?: string;
   /** With `join`: it never votes, unless it is promoted [--learner, false]. */

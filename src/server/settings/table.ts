@@ -112,6 +112,10 @@ export const SETTINGS = {
     help: 'with --join: a user with the role root, if clients have to log in',
   }),
   'join-password-file': kind.file(null, { help: 'the file with the password of --join-user' }),
+  'admit-by-certificate': kind.boolean('admitByCertificate', {
+    help: 'add a new member without a login, if its peer certificate names its host',
+    default: false,
+  }),
   instance: kind.text(null, {
     argument: 'ID',
     help: "with --join: a removed member joins anew once this changes, such as a pod's UID",

@@ -2,9 +2,8 @@ import { mkdir, readdir, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { DiskError, type DiskLock, renameWithRetries, systemDisk } from '../../io/index.ts';
 import { asError, codeOf } from '../../lib/index.ts';
-import { DUAL_STACK_FILE, TIMELINE_FILE, TIMES_FILE } from '../base/file-names.ts';
+import { entryOf, RESTORE_MARK } from '../base/directory-entries.ts';
 import { isSavedState } from '../base/rescue-place.ts';
-import { MEMBERS_FILE } from '../membership/members-file.ts';
 import { ConfigError } from '../settings/options.ts';
 
 /*
@@ -16,26 +15,20 @@ import { ConfigError } from '../settings/options.ts';
  *                         DIR/RESTORING/data and moved up. No member starts before that.
  */
 
-/** The folder that marks an unfinished directory. */
-export const RESTORE_MARK = 'RESTORING';
 const CONTENT = 'data';
 /** Entries in the root of a new file system. */
 const FILE_SYSTEM_OWN = 'lost+found';
 
-/** An unfinished directory is removed only if it has no names but these. */
-const KNOWN_NAMES: readonly string[] = [
-  'LOCK',
-  DUAL_STACK_FILE,
-  MEMBERS_FILE,
-  'state',
-  'wal',
-  RESTORE_MARK,
-];
+/** An unfinished directory is removed only if it has no other entries. */
+function isRestored(name: string): boolean {
+  return entryOf(name)?.isRestored === true;
+}
 
-/** A member writes these also into an empty directory. They hold no data. */
-const NOTES: readonly string[] = [DUAL_STACK_FILE, TIMES_FILE, TIMELINE_FILE, MEMBERS_FILE].flatMap(
-  (name) => [name, `${name}.new`],
-);
+/** A restore leaves these entries alone, or removes them because they hold no data. */
+function isHarmless(name: string): boolean {
+  if (name === FILE_SYSTEM_OWN || isSavedState(name)) return true;
+  return (entryOf(name)?.onRestore ?? 'refuse') !== 'refuse';
+}
 
 /** A data directory that is being built. */
 export interface UnfinishedFolder {
@@ -88,7 +81,7 @@ async function beginInside(directory: string): Promise<UnfinishedFolder> {
   const lock = await lockLeftover(directory);
   const clear = async (): Promise<void> => {
     for (const name of (await namesIn(directory)) ?? []) {
-      if (name === RESTORE_MARK || ![...KNOWN_NAMES, ...NOTES].includes(name)) continue;
+      if (name === RESTORE_MARK || (entryOf(name)?.onRestore ?? 'keep') === 'keep') continue;
       await rm(`${directory}/${name}`, { recursive: true });
     }
     await rm(path, { recursive: true, force: true });
@@ -121,11 +114,8 @@ async function beginInside(directory: string): Promise<UnfinishedFolder> {
  */
 export async function checkFolder(directory: string): Promise<void> {
   const present = await namesIn(directory);
-  const names = (present ?? []).filter(
-    (name) => name !== FILE_SYSTEM_OWN && !NOTES.includes(name) && !isSavedState(name),
-  );
-  const isLeftover =
-    names.includes(RESTORE_MARK) && names.every((name) => KNOWN_NAMES.includes(name));
+  const names = (present ?? []).filter((name) => !isHarmless(name));
+  const isLeftover = names.includes(RESTORE_MARK) && names.every(isRestored);
   if (names.length > 0 && !isLeftover) {
     throw new ConfigError(
       `--data-dir: '${directory}' is not empty: name a new directory, or move that one away`,
@@ -141,10 +131,18 @@ export async function checkFolder(directory: string): Promise<void> {
   );
 }
 
+/** Changes nothing. @throws ConfigError if the directory holds more than a member's files. */
+export async function checkReplaceable(directory: string): Promise<void> {
+  const names = (await namesIn(directory)) ?? [];
+  const foreign = names.find((name) => !isHarmless(name) && entryOf(name) === null);
+  if (foreign === undefined) return;
+  throw new ConfigError(`--data-dir: a restore needs '${directory}' alone: move '${foreign}' away`);
+}
+
 /** An entry of the directory that no interrupted attempt left; null if there is none. */
 async function foreignIn(path: string): Promise<string | null> {
   const names = (await namesIn(path)) ?? [];
-  const foreign = names.find((name) => !KNOWN_NAMES.includes(name));
+  const foreign = names.find((name) => !isRestored(name));
   if (foreign !== undefined) return `'${foreign}'`;
   return names.length === 0 || names.includes(RESTORE_MARK) ? null : 'data of a member';
 }

@@ -98,10 +98,18 @@ export function restoreMember(options: RestoreOptions): Promise<Restored> {
   return restoreWithLife(options, async () => {});
 }
 
-/** Like `restoreMember`. `onLife` gets the provisional life before the directory gets its data. */
+/** Verifies a file as a restore does. @throws SnapshotError; the signal's reason. */
+export async function checkRestorable(file: string, options: SnapshotFileOptions): Promise<void> {
+  await verified({ file }, () => options);
+}
+
+/**
+ * Like `restoreMember`. `onLife` gets the provisional life and the finished data, before they move
+ * into the directory.
+ */
 export async function restoreWithLife(
   options: RestoreOptions,
-  onLife: (life: string) => Promise<void>,
+  onLife: (life: string, built: string) => Promise<void>,
 ): Promise<Restored> {
   const { member, onProgress, signal, bumpRevision = null } = options;
   checkBump(bumpRevision);
@@ -126,7 +134,7 @@ export async function restoreWithLife(
     await makeLog(making, content.position);
     await keepMembership(systemDisk, folder.path, config.membership);
     await allowDualStack(systemDisk, folder.path);
-    await onLife(life);
+    await onLife(life, folder.path);
     await folder.finish();
   } catch (cause) {
     await folder.discard();
@@ -145,7 +153,7 @@ type Fill = (engine: Engine, options: SnapshotFileOptions) => Promise<Content>;
 
 /** Verifies the whole file, and returns the function that imports it. */
 async function verified(
-  { file, skipHashCheck = false }: RestoreOptions,
+  { file, skipHashCheck = false }: Pick<RestoreOptions, 'file' | 'skipHashCheck'>,
   stage: (number: 0) => SnapshotFileOptions,
 ): Promise<Fill> {
   if (await isDatabaseFile(file)) {

@@ -2,9 +2,9 @@ import { silentLog, systemDisk } from '../../io/index.ts';
 import type { ClusterLife } from '../../kv/index.ts';
 import { lmdbEngines, StoreError } from '../../store/index.ts';
 import { salvageWal } from '../../wal/index.ts';
+import { RESTORE_MARK } from '../base/directory-entries.ts';
 import { hasState, namesIn, readMembership } from '../membership/members-file.ts';
 import { MemberState } from '../state/state.ts';
-import { RESTORE_MARK } from './restore-folder.ts';
 
 /** The contents of a data directory. An `unusable` state is missing, damaged or in use. */
 export type StoredLife =

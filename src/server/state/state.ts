@@ -93,6 +93,8 @@ export interface MemberStateOptions {
   readonly pacer?: Pacer;
   /** The simulator lowers them, so that small commands pause too. */
   readonly pauses?: PauseLimits | undefined;
+  /** See `StateHomeOptions.isInspected`. */
+  readonly isInspected?: boolean;
 }
 
 /**
@@ -154,9 +156,16 @@ export class MemberState implements StateMachine {
 
   /** @throws StoreError */
   static async open(options: MemberStateOptions): Promise<MemberState> {
-    const { disk, engines, log } = options;
+    const { disk, engines, log, isInspected } = options;
     const directory = `${options.directory}/state`;
-    const home = await openStateHome({ disk, engines, log, directory, packed: PACKED_TABLES });
+    const home = await openStateHome({
+      disk,
+      engines,
+      log,
+      directory,
+      packed: PACKED_TABLES,
+      isInspected,
+    });
     try {
       return new MemberState(options, home);
     } catch (error) {

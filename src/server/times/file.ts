@@ -2,7 +2,7 @@ import { appendFile, readFile, writeFile } from 'node:fs/promises';
 import type { TimeMark } from '../../api/index.ts';
 import { checksumOf, type Log, renameWithRetries } from '../../io/index.ts';
 import { asError, codeOf } from '../../lib/index.ts';
-import { TIMES_FILE } from '../base/file-names.ts';
+import { TIMES_FILE } from '../base/directory-entries.ts';
 import { TIME_LIMITS } from './limits.ts';
 
 /*

@@ -135,7 +135,11 @@ export const LOSS_BUGS: readonly Bug[] = [
   {
     name: 'the record of an older copy is not synced',
     patches: [
-      { file: 'wal/findings.js', find: '}\n    await disk.syncDirectory(', put: '}\n    void (' },
+      {
+        file: 'wal/findings.js',
+        find: 'await writeMarker(disk,',
+        put: 'await writeMarker({ open: (...all) => disk.open(...all), syncDirectory() {} },',
+      },
     ],
     run: after('noticed'),
   },

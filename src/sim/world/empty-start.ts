@@ -3,6 +3,7 @@ import type { Io } from '../../io/index.ts';
 import type { MemberId } from '../../raft/index.ts';
 import {
   addSelf,
+  askCaller,
   JoinError,
   keepNote,
   leaverFor,
@@ -49,12 +50,14 @@ export class NewId extends Error {
 export class HeldBack extends Error {}
 
 /** The members that a caller knows. */
-export function askCaller(
+export function askSimCaller(
   { ports }: Pick<MemberParts, 'ports'>,
   host: Host,
-  { info }: Caller,
+  { info, clusterId }: Caller,
 ): Promise<KnownMembers | null> {
-  return ports.ask(host, info.peerUrls?.at(-1) ?? '');
+  // A machine that moves has two addresses here. A real one names only its present address.
+  const named = { ...info, peerUrls: info.peerUrls?.slice(-1) ?? [] };
+  return askCaller({ info: named, clusterId }, (url) => ports.ask(host, url));
 }
 
 /** Opens a member through the production search for its cluster. @throws NewId, HeldBack */
@@ -80,7 +83,7 @@ export async function startEmpty(start: EmptyStart, parts: MemberParts): Promise
       const known = (await Promise.all(asked)).find((list) => list !== null) ?? null;
       return known === null || flags.hasLogin ? known : 'locked';
     },
-    askCaller: (caller) => askCaller(parts, host, caller).then(heard),
+    askCaller: (caller) => askSimCaller(parts, host, caller).then(heard),
     overhear: async (hear) => {
       const close = ports.open({ ...host, speaker: null, onCaller: (each) => hear(heard(each)) });
       return async () => close();

@@ -15,7 +15,7 @@ import { watched } from '../oracles/patience.ts';
 import { Violation } from '../violation.ts';
 import { askLinks } from './asking.ts';
 import type { ClientDoor } from './client-network.ts';
-import { askCaller } from './empty-start.ts';
+import { askSimCaller } from './empty-start.ts';
 import type { Holdings } from './holdings.ts';
 import type { MemberParts } from './member-parts.ts';
 import type { MembersNote } from './members-note.ts';
@@ -51,7 +51,7 @@ export function optionsOf(starting: Starting, parts: MemberParts): OpenMemberOpt
     walLimits: { segmentBytes: parts.segmentBytes },
     openLink: askLinks({ host, holdings, peers: note.peersOf(memberId), onCaller }, parts),
     onMembers: (members) => note.follow(parts.world, process, members),
-    askCaller: askCaller.bind(null, parts, host),
+    askCaller: askSimCaller.bind(null, parts, host),
   };
 }
 

@@ -1,7 +1,9 @@
 import type { Disk } from '../../io/index.ts';
 import type { MemberId } from '../../raft/index.ts';
 import {
+  type DirectoryFacts,
   discardLife,
+  EMPTY_DIRECTORY,
   EmptyLifeError,
   JoinError,
   type Member,
@@ -9,6 +11,7 @@ import {
   MemberRemovedError,
   type Opening,
   openMember,
+  planStart,
   settleDiscard,
 } from '../../server/internal.ts';
 import { FLOODING_USER } from '../access/plan.ts';
@@ -184,7 +187,11 @@ export class SimMember {
     };
     world.movePromises();
     const empty = { host, flags, io, dataDir, isWiped: this.#isWiped, open };
-    const begin = () => (this.#isEmpty ? startEmpty(empty, this.#parts) : open());
+    const begin = (): Promise<Member> => {
+      const plan = planStart(this.#facts);
+      if (plan.type === 'refuse') return Promise.reject(new Error(`refused: ${plan.reason}`));
+      return plan.type === 'seek' ? startEmpty(empty, this.#parts) : open();
+    };
     const settle = () => settleDiscard({ config: { dataDir }, io, engines });
     (this.device.has('/DISCARD') ? settle().then(begin) : begin()).then(
       (member) => this.#opened(host, member),
@@ -192,11 +199,14 @@ export class SimMember {
     );
   }
 
-  /** As `readMembership` decides it. A member that was just added already knows its place. */
-  get #isEmpty(): boolean {
+  /** As `inspectDirectory` finds them. A member that was just added already knows its place. */
+  get #facts(): DirectoryFacts {
     const { isAdded, note } = this.#machine;
-    const hasState = note.noted !== null && this.device.has('/CURRENT');
-    return !this.device.has('.wal') && !hasState && (!isAdded || this.#isWiped);
+    const { device } = this;
+    const hasRun = (note.noted !== null && device.has('/CURRENT')) || (isAdded && !this.#isWiped);
+    const member = device.has('.wal') ? 'stored' : hasRun ? 'noLog' : 'none';
+    const older = device.has('/OLDER_COPY') ? 'olderCopy' : null;
+    return { ...EMPTY_DIRECTORY, member, finding: device.has('/DIVERGED') ? 'diverged' : older };
   }
 
   /** Ends an unwritten second life as `startServer` does, and starts again. */
@@ -428,7 +438,7 @@ export class SimMember {
     const { world, counters } = this.#parts;
     const reason = error instanceof Error ? error : new Error(String(error));
     world.trace(process.name, `exits: ${reason.message}`);
-    const isSeeking = this.#state === 'starting' && this.#isEmpty;
+    const isSeeking = this.#state === 'starting' && this.#facts.member === 'none';
     this.#end(process);
     this.device.afterKill();
     if (reason instanceof NewId) {

@@ -1,0 +1,109 @@
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
+import { planRepair, Repair, type RepairFacts, SnapshotError } from '../../server/internal.ts';
+import { type RevisionFlags, raiseOf, revisionChangeOf } from '../admin/new-revision.ts';
+import type { ReplayFlags } from '../backup/archive-flags.ts';
+import { callOptions } from '../client-command.ts';
+import { confirm } from '../confirm.ts';
+import { CliError, EXIT, type ExitCode, oneLine, usageError } from '../exit.ts';
+import type { Host } from '../host.ts';
+import { isTerminal } from '../password-input.ts';
+import { gatherSettings } from '../serve/gather-settings.ts';
+import type { ServeArguments } from '../serve/serve-arguments.ts';
+import { serverOptions } from '../serve/server-options.ts';
+import { startFailure } from '../serve/start-failure.ts';
+import { snapshotOfBackup } from './backup-file.ts';
+import { copiesText } from './copies-text.ts';
+import { doneText, planText, type Telling } from './plan-text.ts';
+import { unitEnvironment } from './unit-environment.ts';
+
+export interface RepairFlags extends ReplayFlags, RevisionFlags {
+  readonly dryRun?: true;
+  readonly yes?: true;
+  readonly backup?: string;
+  readonly from?: string;
+  readonly restore?: string;
+  readonly timeout: string;
+  readonly environmentFile?: string;
+}
+
+export async function repair(
+  command: ServeArguments,
+  flags: RepairFlags,
+  host: Host,
+): Promise<ExitCode> {
+  for (const name of ['backup', 'from', 'restore'] as const) {
+    if (flags[name] === '')
+      throw usageError(`--${name}: is empty; give it a value or leave it out`);
+  }
+  const { timeoutMs, signal } = callOptions(flags, host);
+  const { environment, cacheDir } = await unitEnvironment(command.texts, flags, host);
+  const resolved = await gatherSettings(command, { environment, signal });
+  for (const warning of resolved.warnings) host.err(`warning: ${warning}`);
+  const settings = serverOptions(resolved.settings);
+  const { backup: archive, workDir = tmpdir() } = flags;
+  let scratch: string | null = null;
+  const backup = async (life: string | null): Promise<string> => {
+    scratch = await mkdtemp(join(workDir, 'quorate-repair-'));
+    const file = join(scratch, 'backup.snap');
+    await snapshotOfBackup({ archive: archive ?? '', life, file }, flags, host);
+    return file;
+  };
+  const options = { settings, timeoutMs, signal, cacheDir, backup: archive ? backup : null };
+  try {
+    const opened = await Repair.open(options);
+    const telling = { archive, mayJoin: settings.join !== undefined };
+    return await mend(opened, telling, { flags, host }).finally(() => opened.close());
+  } catch (error) {
+    if (signal.aborted) return EXIT.interrupted;
+    if (error instanceof SnapshotError) throw new CliError(EXIT.failed, oneLine(error.message));
+    throw startFailure(error, resolved);
+  } finally {
+    if (scratch !== null) await rm(scratch, { recursive: true, force: true });
+  }
+}
+
+async function mend(
+  opened: Repair,
+  given: Pick<Telling, 'archive' | 'mayJoin'>,
+  { flags, host }: { readonly flags: RepairFlags; readonly host: Host },
+): Promise<ExitCode> {
+  const facts = await opened.examine(flags);
+  const plan = planRepair(facts, flags);
+  const revision = revisionChangeOf(flags);
+  const raise = raiseOf(revision);
+  // A refusal of --short-revision must come before the question.
+  if (plan.type === 'recover' || plan.type === 'restore') raise(revisionOf(facts, plan));
+  const telling = { ...given, facts, choice: flags, revision };
+  await host.out(`${copiesText(facts, given.archive)}\n${planText(plan, telling)}`);
+  if (plan.type === 'blocked') return EXIT.failed;
+  if (plan.type === 'nothing' || flags.dryRun) return EXIT.ok;
+  if (!flags.yes) {
+    if (!isTerminal(host.stdin)) {
+      throw usageError('--yes: is needed without a terminal; nothing was changed');
+    }
+    if (!(await confirm('Go ahead?', host))) throw new CliError(EXIT.failed, 'nothing was changed');
+  }
+  // The question or a large backup may have taken minutes, in which members may have returned.
+  if (!flags.yes || facts.files.length > 0) {
+    const now = planRepair({ ...facts, ...(await opened.askAround()) }, flags);
+    if (now.type !== plan.type || (now.type !== 'refill' && !isDeepStrictEqual(now, plan))) {
+      const said = 'the other members have changed meanwhile, so nothing was changed: run it again';
+      throw new CliError(EXIT.failed, said);
+    }
+  }
+  await host.out(doneText(plan, await opened.carryOut(plan, facts, raise), telling));
+  return EXIT.ok;
+}
+
+/** The revision of the data that continue; 0 for a file that the operator has chosen. */
+function revisionOf(
+  { own, files }: RepairFacts,
+  plan: { readonly type: string; readonly path?: string },
+): number {
+  if (plan.path === undefined) return own.type === 'copy' ? own.copy.revision : 0;
+  const { content } = files.find(({ path }) => path === plan.path) ?? {};
+  return typeof content === 'object' ? content.revision : 0;
+}

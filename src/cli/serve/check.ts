@@ -1,0 +1,32 @@
+import { checkServer } from '../../server/internal.ts';
+import { EXIT, type ExitCode, oneLine } from '../exit.ts';
+import type { Host } from '../host.ts';
+import type { ResolvedSettings } from '../serve-settings.ts';
+import { idleSettings } from './idle-settings.ts';
+import { Instance } from './instance.ts';
+import { serverOptions } from './server-options.ts';
+import { startFailure } from './start-failure.ts';
+
+const STARTS = {
+  open: 'would start with its data',
+  rejoin: 'would ask the other members first, because its data are an older copy',
+  seek: 'has no data, and would look for its cluster',
+} as const;
+
+/** `quorate serve --check`. It listens at no port, and calls no member. */
+export async function checkSettings(resolved: ResolvedSettings, host: Host): Promise<ExitCode> {
+  const { settings } = resolved;
+  const warnings = [...resolved.warnings, ...idleSettings(settings)];
+  const warn = (line: string): void => void warnings.push(line);
+  const log = { debug: () => {}, info: () => {}, warn, error: warn };
+  try {
+    Instance.of(settings, log);
+    const { name, dataDir, start } = await checkServer({ ...serverOptions(settings), log });
+    await host.out(`${oneLine(`${name} in ${dataDir} ${STARTS[start]}`)}\n`);
+  } catch (error) {
+    throw startFailure(error, resolved);
+  } finally {
+    for (const warning of warnings) host.err(`warning: ${oneLine(warning)}`);
+  }
+  return warnings.length === 0 ? EXIT.ok : EXIT.failed;
+}

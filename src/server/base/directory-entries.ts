@@ -1,0 +1,55 @@
+/*
+ * The entries of a data directory (docs/internals/STORAGE.md). Every list of names derives from the
+ * table below, so a new entry needs one row. The log and the state own the files in their folders.
+ */
+
+/** Lists the members (membership/members-file.ts). */
+export const MEMBERS_FILE = 'MEMBERS';
+/** Takes the place of MEMBERS while the data is discarded (recovery/discard.ts). */
+export const DISCARD_FILE = 'DISCARD';
+/** The dashboard's record of events. A recovery removes it. */
+export const TIMELINE_FILE = 'TIMELINE';
+/** The map between wall time and revision. */
+export const TIMES_FILE = 'TIMES';
+/** Empty. `--dual-stack-if-new` takes effect in this directory. */
+export const DUAL_STACK_FILE = 'DUAL_STACK';
+/** Empty. The directory was started with `--force-new-cluster`. */
+export const FORCED_FILE = 'FORCED';
+/** The bcrypt hash of root's next password, until the cluster has it. */
+export const ROOT_RESET_FILE = 'RESET-ROOT';
+/** The folder that marks an unfinished restore (snapshots/restore-folder.ts). */
+export const RESTORE_MARK = 'RESTORING';
+/** Begins the names of the folders in which `quorate repair` keeps the earlier data. */
+export const KEPT_PREFIX = 'before-repair-';
+
+export interface DirectoryEntry {
+  /** A complete copy of the member needs it. */
+  readonly isData: boolean;
+  /** A restore creates it, so it may be the remains of an interrupted one. */
+  readonly isRestored: boolean;
+  /** What a restore does if it finds the entry outside of such remains. */
+  readonly onRestore: 'refuse' | 'remove' | 'keep';
+}
+
+const ENTRIES: ReadonlyMap<string, DirectoryEntry> = new Map([
+  ['wal', { isData: true, isRestored: true, onRestore: 'refuse' }],
+  ['state', { isData: true, isRestored: true, onRestore: 'refuse' }],
+  [MEMBERS_FILE, { isData: true, isRestored: true, onRestore: 'remove' }],
+  [DUAL_STACK_FILE, { isData: false, isRestored: true, onRestore: 'remove' }],
+  [TIMES_FILE, { isData: false, isRestored: false, onRestore: 'remove' }],
+  [TIMELINE_FILE, { isData: false, isRestored: false, onRestore: 'remove' }],
+  ['LOCK', { isData: false, isRestored: true, onRestore: 'refuse' }],
+  [RESTORE_MARK, { isData: false, isRestored: true, onRestore: 'refuse' }],
+  [DISCARD_FILE, { isData: false, isRestored: false, onRestore: 'refuse' }],
+  [FORCED_FILE, { isData: false, isRestored: false, onRestore: 'refuse' }],
+  [ROOT_RESET_FILE, { isData: false, isRestored: false, onRestore: 'refuse' }],
+  // The certificates of --auto-tls and --peer-auto-tls.
+  ['tls', { isData: false, isRestored: false, onRestore: 'keep' }],
+  [KEPT_PREFIX, { isData: false, isRestored: false, onRestore: 'keep' }],
+]);
+
+/** Null for a name that no member and no command writes. `NAME.new` replaces a file. */
+export function entryOf(name: string): DirectoryEntry | null {
+  const key = name.startsWith(KEPT_PREFIX) ? KEPT_PREFIX : name.replace(/\.new$/, '');
+  return ENTRIES.get(key) ?? null;
+}

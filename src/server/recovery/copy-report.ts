@@ -1,0 +1,98 @@
+import type { ClusterState } from '../../kv/index.ts';
+import { equalBytes, utf8Bytes, utf8String } from '../../lib/index.ts';
+import type { Member } from '../member/member.ts';
+
+/*
+ * `quorate repair` asks each peer port what its member holds. That needs neither a leader nor a
+ * login, and the answer has positions only. Builds up to 0.4.0 send their member list instead.
+ *
+ *   question := "copy"          answer := a CopyReport as JSON
+ */
+
+export const COPY_QUESTION: Uint8Array = utf8Bytes('copy');
+
+/** The last entry of a log. Of two logs, the one with the higher term, then index, is newer. */
+export interface LogEnd {
+  readonly term: number;
+  readonly index: number;
+}
+
+const STATES = ['running', 'suspended', 'empty', 'damaged', 'olderCopy'] as const;
+
+/** A member's description of its own data. */
+export interface CopyReport {
+  readonly name: string;
+  /** In the last three states, the member waits for its peers. */
+  readonly state: (typeof STATES)[number];
+  /** Null without a readable state, and until a member that began empty has learnt its life. */
+  readonly cluster: ClusterState | null;
+  readonly end: LogEnd | null;
+  /** Of the state that it saved when its files were gone. */
+  readonly savedEnd: LogEnd | null;
+  /** It is a voter, and its log holds all that it has promised. */
+  readonly canVote: boolean;
+  readonly isLeader: boolean;
+  /** Its state differs from another member's. */
+  readonly differs: boolean;
+}
+
+/** What a member knows of its data while it waits for the terms of its peers. */
+export type WaitingCopy = Pick<CopyReport, 'state' | 'cluster' | 'end'>;
+
+/** The report of a member that has not opened yet, and holds nothing. */
+export function emptyReport(name: string): CopyReport {
+  const flags = { canVote: false, isLeader: false, differs: false };
+  return { name, state: 'empty', cluster: null, end: null, savedEnd: null, ...flags };
+}
+
+/** The report of a member that has opened its log. */
+export function runningReport(member: Member): CopyReport {
+  const { name, memberId, role } = member.status();
+  const { isWhole, ...end } = member.administration.logEnd();
+  const { level, life } = member.state;
+  return {
+    ...emptyReport(name),
+    state: member.isSuspended ? 'suspended' : 'running',
+    cluster: member.lineage.isEmpty ? null : { level, life },
+    end,
+    canVote: isWhole && member.lineage.voters?.includes(memberId) === true,
+    isLeader: role === 'leader',
+    differs: member.disagreeing.length > 0,
+  };
+}
+
+/** Null for other questions. */
+export function answerWith(
+  question: Uint8Array | undefined,
+  report: () => CopyReport,
+): Uint8Array | null {
+  if (question === undefined || !equalBytes(question, COPY_QUESTION)) return null;
+  return utf8Bytes(JSON.stringify(report()));
+}
+
+/** Null for other answers. */
+export function decodeReport(answer: Uint8Array): CopyReport | null {
+  let report: Partial<CopyReport>;
+  try {
+    report = Object(JSON.parse(utf8String(answer) ?? ''));
+  } catch (error) {
+    if (error instanceof SyntaxError) return null;
+    throw error;
+  }
+  const { name, state, cluster, end, savedEnd } = report;
+  const isCluster =
+    cluster === null ||
+    (Number.isInteger(cluster?.level) &&
+      (cluster?.life === null || typeof cluster?.life?.id === 'string'));
+  const isNamed = typeof name === 'string' && STATES.some((each) => each === state);
+  return isNamed && isCluster && isEnd(end) && isEnd(savedEnd) ? (report as CopyReport) : null;
+}
+
+function isEnd(end: LogEnd | null | undefined): boolean {
+  return end === null || (Number.isSafeInteger(end?.term) && Number.isSafeInteger(end?.index));
+}
+
+/** True if `one` reaches further than `other`. */
+export function isAhead(one: LogEnd, other: LogEnd | null): boolean {
+  return other === null || (one.term - other.term || one.index - other.index) > 0;
+}

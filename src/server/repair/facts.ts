@@ -1,0 +1,75 @@
+import type { KnownMembers } from '../../api/index.ts';
+import type { ClusterState } from '../../kv/index.ts';
+import type { HistoryFinding, MemberId } from '../../raft/index.ts';
+import type { CopyReport, LogEnd } from '../recovery/copy-report.ts';
+
+/** A state that was read. */
+export interface Content {
+  readonly end: LogEnd;
+  readonly cluster: ClusterState;
+  readonly revision: number;
+  readonly keys: number;
+}
+
+/** The data in this member's directory, with its whole log applied. */
+export interface OwnCopy extends Content {
+  readonly memberId: MemberId;
+  readonly voters: readonly MemberId[];
+  readonly isRemoved: boolean;
+  readonly finding: HistoryFinding | null;
+  /** An earlier run has marked the state as damaged, but all its rows are intact now. */
+  readonly isMarked: boolean;
+  /** The state is unusable, and the log alone holds everything. */
+  readonly needsRebuild: boolean;
+  /** The log is damaged or missing after `end`. */
+  readonly isCut: boolean;
+  /** It had lost its data, and has not caught up. */
+  readonly isRefilling: boolean;
+  /** The cluster has had a continuous backup. */
+  readonly expectsBackup: boolean;
+}
+
+export type OwnDirectory =
+  | { readonly type: 'empty' | 'running' }
+  | { readonly type: 'unreadable'; readonly reason: string; readonly end: LogEnd | null }
+  | { readonly type: 'copy'; readonly copy: OwnCopy };
+
+/** What a peer port has answered. */
+export type PeerAnswer =
+  | { readonly type: 'silent'; readonly reason: string }
+  /** Something listens there, but tells nothing. */
+  | { readonly type: 'unclear'; readonly reason: string }
+  | {
+      readonly type: 'report';
+      /** An older build tells neither life nor position. */
+      readonly report: CopyReport;
+      /** Null unless the member runs. */
+      readonly known: KnownMembers | null;
+    };
+
+export interface Peer {
+  readonly name: string;
+  readonly url: string;
+  readonly answer: PeerAnswer;
+}
+
+/** A state that this member saved, or the newest one of a backup. */
+export interface SnapshotCopy {
+  readonly source: 'saved' | 'backup';
+  readonly path: string;
+  /** The reason if it cannot be used. */
+  readonly content: Content | string;
+}
+
+/** All that a repair knows. */
+export interface RepairFacts {
+  readonly name: string;
+  readonly dataDir: string;
+  readonly own: OwnDirectory;
+  /** A start would end at once, because of the directory's markers or a saved state. */
+  readonly isStartRefused: boolean;
+  /** The answer at this member's recorded address: its own process, or the original of a copy. */
+  readonly self: Peer | null;
+  readonly peers: readonly Peer[];
+  readonly files: readonly SnapshotCopy[];
+}

@@ -1,0 +1,159 @@
+import { type Disk, type Log, memoryDisk } from '../../io/index.ts';
+import { StateView } from '../../kv/index.ts';
+import { settled } from '../../lib/index.ts';
+import { type ConfState, type Entry, votersOf } from '../../raft/index.ts';
+import { replayEntries } from '../../replica/apply.ts';
+import {
+  isMarkedDamaged,
+  lmdbEngines,
+  memoryEngines,
+  removeDamage,
+  resetState,
+  StoreError,
+} from '../../store/index.ts';
+import {
+  readFinding,
+  replaceWal,
+  type Salvage,
+  salvageWal,
+  writeFinding,
+} from '../../wal/index.ts';
+import type { ServerConfig } from '../config/config.ts';
+import { hasState, namesIn } from '../membership/members-file.ts';
+import { SnapshotCheck, SnapshotError } from '../snapshots/file.ts';
+import { MemberState } from '../state/state.ts';
+import type { OwnCopy, OwnDirectory } from './facts.ts';
+
+/** The directory of a stopped member. */
+export interface Stopped {
+  readonly disk: Disk;
+  readonly log: Log;
+  readonly dataDir: string;
+  readonly config: Pick<ServerConfig, 'clusterId' | 'memberId' | 'confState'>;
+}
+
+/**
+ * Reads as much of a member's data as is intact, and stores nothing. With `checksRows`, it reads
+ * every row, which takes as long as a snapshot.
+ * @throws DiskError, WalError, StoreError for other reasons than damage.
+ */
+export async function readOwnCopy(stopped: Stopped, checksRows: boolean): Promise<OwnDirectory> {
+  const { disk, log, dataDir, config } = stopped;
+  const isMarked = await isMarkedDamaged({ disk, directory: `${dataDir}/state` });
+  const stored = await openState(stopped, checksRows);
+  const needsRebuild = typeof stored === 'string';
+  const inMemory = { disk: memoryDisk(), engines: memoryEngines(), log, directory: 'memory' };
+  const state = needsRebuild ? await MemberState.open({ ...inMemory, ...config }) : stored;
+  try {
+    const salvage = await salvageAfter(stopped, state);
+    const last = salvage.entries.at(-1);
+    if (needsRebuild && salvage.damage !== null) {
+      return { type: 'unreadable', reason: stored, end: last ?? null };
+    }
+    const conf = replay(state, salvage, config.confState);
+    const { machine, appliedIndex: index, appliedTerm: term } = state;
+    if (index === 0) return { type: 'empty' };
+    const hasLog = (await namesIn(disk, `${dataDir}/wal`)).length > 0;
+    const copy: OwnCopy = {
+      end: { index, term },
+      cluster: { level: machine.level, life: machine.life },
+      revision: machine.revision,
+      keys: machine.keys,
+      memberId: config.memberId,
+      voters: votersOf(conf),
+      isRemoved: machine.members?.removed.includes(config.memberId) === true,
+      finding: hasLog ? await readFinding({ disk, directory: dataDir }) : null,
+      isMarked: isMarked && !needsRebuild,
+      needsRebuild,
+      isCut: salvage.damage !== null,
+      isRefilling: salvage.rejoinFloorTerm !== null && term <= salvage.rejoinFloorTerm,
+      expectsBackup: new StateView(state.store, machine).archivedUntilMs() !== null,
+    };
+    return { type: 'copy', copy };
+  } finally {
+    await state.close();
+  }
+}
+
+/** Lets the next start use a state that was marked as damaged. */
+export function unmark({ disk, dataDir }: Stopped): Promise<void> {
+  return removeDamage({ disk, directory: `${dataDir}/state` });
+}
+
+/** Makes the files hold exactly what `readOwnCopy` has read, so that `recover` can open them. */
+export async function makeReadable(stopped: Stopped, copy: OwnCopy): Promise<void> {
+  const { disk, dataDir, config } = stopped;
+  if (copy.needsRebuild) {
+    return await resetState({ disk, engines: lmdbEngines(), directory: `${dataDir}/state` });
+  }
+  const place = logOf(stopped);
+  // A member that has dropped entries must never vote in its old cluster, also after a crash here.
+  if (copy.isCut && copy.finding !== 'diverged') {
+    await disk.makeDirectory(`${dataDir}/wal`);
+    await writeFinding(place, 'diverged');
+  }
+  await unmark(stopped);
+  if (!copy.isCut) return;
+  const state = await MemberState.open({ ...place, ...config, engines: lmdbEngines() });
+  try {
+    const salvage = await salvageAfter(stopped, state);
+    replay(state, salvage, config.confState);
+    await settled((done) => state.flush(done));
+    const { hardState } = salvage;
+    await replaceWal(place, { ...config, hardState, base: copy.end, rejoinFloorTerm: null });
+  } finally {
+    await state.close();
+  }
+}
+
+/** The state, or why it cannot be used. */
+async function openState(stopped: Stopped, checksRows: boolean): Promise<MemberState | string> {
+  const { disk, log, dataDir: directory, config } = stopped;
+  if (!(await hasState(disk, directory))) return 'its state is missing';
+  let state: MemberState | null = null;
+  try {
+    const options = { disk, log, directory, engines: lmdbEngines(), isInspected: true };
+    state = await MemberState.open({ ...options, ...config });
+    if (checksRows && state.durable.index > 0) checkRows(state);
+    return state;
+  } catch (error) {
+    await state?.close();
+    const isCorrupt = error instanceof StoreError && error.code === 'CORRUPT';
+    if (isCorrupt || error instanceof SnapshotError)
+      return `its state is damaged (${error.message})`;
+    throw error;
+  }
+}
+
+/** @throws StoreError, SnapshotError */
+function checkRows(state: MemberState): void {
+  const check = new SnapshotCheck();
+  const reader = state.readRows();
+  try {
+    for (let chunk = reader.next(); chunk !== null; chunk = reader.next()) check.push(chunk);
+    check.finish();
+  } finally {
+    reader.close();
+  }
+}
+
+async function salvageAfter(stopped: Stopped, { durable }: MemberState): Promise<Salvage> {
+  const folder = `${stopped.dataDir}/wal`;
+  if ((await namesIn(stopped.disk, folder)).length > 0) {
+    return await salvageWal({ ...logOf(stopped), base: durable.index === 0 ? null : durable });
+  }
+  const nothing = { hardState: null, isTermCertain: false, entries: [], rejoinFloorTerm: null };
+  return { ...nothing, damage: { file: folder, offset: 0 } };
+}
+
+/** Applies the entries that continue the state. A snapshot may have replaced them all. */
+function replay(state: MemberState, { entries }: Salvage, firstConf: ConfState): ConfState {
+  const { index, term } = state.durable;
+  const isStale = (entry: Entry): boolean =>
+    entry.index === index ? entry.term !== term : entry.index > index && entry.term < term;
+  return replayEntries(state, entries.some(isStale) ? [] : entries, firstConf);
+}
+
+function logOf({ disk, log, dataDir, config: { clusterId, memberId } }: Stopped) {
+  return { disk, log, directory: dataDir, identity: { clusterId, memberId } };
+}

@@ -1,0 +1,161 @@
+import { expect, test } from 'vitest';
+import type { MemberRecord } from '../../api/index.ts';
+import { seedsOr } from '../../io/testing/variables.ts';
+import { Prng } from '../../lib/index.ts';
+import { type CopyReport, decodeReport, emptyReport, isAhead } from '../recovery/copy-report.ts';
+import type { OwnCopy, Peer, RepairFacts, SnapshotCopy } from './facts.ts';
+import { planRepair, type RepairChoice, reportsOf, running, serving } from './plan.ts';
+
+const life = (digit: string) => ({
+  level: 5,
+  life: { id: digit.repeat(32), previous: 'f'.repeat(31) + digit, isProvisional: false },
+});
+const [OURS, OTHER] = [life('1'), life('2')];
+const at = (index: number) => ({ term: 2, index });
+const VOTERS = ['a', 'b', 'c'].map(
+  (name, number): MemberRecord => ({
+    ...{ memberId: BigInt(number + 1), name, peerUrls: [], clientUrls: [] },
+    ...{ role: 'voter', replaces: null },
+  }),
+);
+
+function own(changes: Partial<OwnCopy> = {}): RepairFacts['own'] {
+  const flaws = { isRemoved: false, isMarked: false, needsRebuild: false, isCut: false };
+  const rest = { finding: null, isRefilling: false, expectsBackup: false, revision: 9, keys: 1 };
+  const copy = {
+    ...flaws,
+    ...rest,
+    end: at(10),
+    cluster: OURS,
+    memberId: 1n,
+    voters: [1n, 2n, 3n],
+  };
+  return { type: 'copy', copy: { ...copy, ...changes } };
+}
+
+function runs(name: string, changes: Partial<CopyReport> = {}, members = VOTERS): Peer {
+  const open = { state: 'running', cluster: OURS, end: at(10), canVote: true } as const;
+  const report = { ...emptyReport(name), ...open, ...changes };
+  const known = { clusterId: 1n, firstVoters: [], members };
+  return { name, url: '', answer: { type: 'report', report, known } };
+}
+
+function waits(name: string, changes: Partial<CopyReport> = {}): Peer {
+  const report = { ...emptyReport(name), ...changes };
+  return { name, url: '', answer: { type: 'report', report, known: null } };
+}
+
+const silent = (name: string): Peer => ({ name, url: '', answer: { type: 'silent', reason: '' } });
+const unclear = (name: string): Peer => ({
+  name,
+  url: '',
+  answer: { type: 'unclear', reason: '' },
+});
+const alone = (name: string): Peer =>
+  runs(
+    name,
+    { cluster: OTHER },
+    VOTERS.filter((each) => each.name === name),
+  );
+const joining = (name: string, to: string): Peer =>
+  runs(
+    name,
+    { cluster: null, end: at(0), canVote: false },
+    VOTERS.filter((each) => each.name === to),
+  );
+
+const file = (index: number, cluster = OURS): SnapshotCopy => ({
+  ...{ source: 'backup', path: 'file' },
+  content: { end: at(index), cluster, revision: 1, keys: 1 },
+});
+
+const LOST: RepairFacts = {
+  ...{ name: 'a', dataDir: '', own: own(), isStartRefused: false, self: null, files: [] },
+  peers: [silent('b'), silent('c')],
+};
+const WELL = [runs('b', { isLeader: true }), runs('c')];
+const damaged = (name: string, index = 10): Peer =>
+  waits(name, { state: 'damaged', end: at(index) });
+
+test.each<[string, Partial<RepairFacts> & RepairChoice, string]>([
+  ['the others are lost', {}, 'recover'],
+  ['the others are well', { peers: WELL }, 'nothing'],
+  ['one other runs', { peers: [runs('b'), silent('c')] }, 'nothing'],
+  ['the other has lost its vote', { peers: [runs('b', { canVote: false })] }, 'recover'],
+  ['a sole member is intact', { own: own({ voters: [1n] }), peers: [] }, 'nothing'],
+  ['a learner is left', { own: own({ voters: [2n] }) }, 'recover'],
+  ['this one has diverged', { own: own({ finding: 'diverged' }), peers: WELL }, 'refill'],
+  ['this one was replaced', { own: own({ memberId: 9n }), peers: WELL }, 'refill'],
+  ['another was recovered', { peers: [alone('b'), silent('c')] }, 'refill'],
+  ['a third one is joining it', { peers: [joining('b', 'c'), alone('c')] }, 'refill'],
+  ['an old member still runs', { peers: [alone('b'), runs('c')] }, 'stopOthers'],
+  ['two lives serve', { peers: [alone('b'), { ...runs('c', {}, VOTERS.slice(2)) }] }, 'choose'],
+  ['this one was recovered', { own: own({ voters: [1n], cluster: OTHER }), peers: WELL }, 'choose'],
+  ['states differ', { peers: [runs('b', { differs: true }), runs('c')] }, 'choose'],
+  ['the leader is chosen', { peers: WELL, from: 'b' }, 'refill'],
+  ['a follower is chosen', { peers: WELL, from: 'c' }, 'notLeader'],
+  ['a silent member is chosen', { from: 'b' }, 'notServing'],
+  ['this one is chosen beside a majority', { peers: WELL, from: 'a' }, 'stopOthers'],
+  ['a file is chosen beside a majority', { peers: WELL, restore: 'x' }, 'stopOthers'],
+  ['an empty directory is chosen', { own: { type: 'empty' }, from: 'a' }, 'notUsable'],
+  ['this is a copy', { peers: WELL, self: runs('a') }, 'recover'],
+  ['two are marked', { own: own({ isMarked: true }), peers: [damaged('b')] }, 'unmark'],
+  ['a damaged one is ahead', { peers: [damaged('b', 11), damaged('c')] }, 'newerElsewhere'],
+  ['a saved state is ahead', { peers: [waits('b', { savedEnd: at(11) })] }, 'newerElsewhere'],
+  ['the backup is ahead', { files: [file(11)] }, 'restore'],
+  ['the backup is ahead of a majority', { peers: [runs('b')], files: [file(11)] }, 'restore'],
+  ['the backup is equal', { files: [file(10)] }, 'recover'],
+  ['the backup is of another life', { files: [file(11, OTHER)] }, 'choose'],
+  ['a peer tells nothing', { peers: [unclear('b'), silent('c')] }, 'unclear'],
+  ['nothing is left', { own: { type: 'empty' } }, 'noCopy'],
+  ['it runs in a majority', { own: { type: 'running' }, self: runs('a'), peers: WELL }, 'nothing'],
+  ['it runs alone', { own: { type: 'running' }, self: runs('a') }, 'running'],
+])('%s', (_, changes, outcome) => {
+  const plan = planRepair({ ...LOST, ...changes }, changes);
+  expect(plan.type === 'blocked' ? plan.obstacle : plan.type).toBe(outcome);
+});
+
+function drawFacts(prng: Prng): RepairFacts {
+  const pick = <T>(all: readonly T[]): T => all[prng.below(all.length)] as T;
+  const index = (): number => 9 + prng.below(3);
+  const peerOf = (name: string): Peer =>
+    pick([
+      ...[silent(name), unclear(name), alone(name), damaged(name, index())],
+      waits(name, { savedEnd: pick([null, at(index())]) }),
+      ...[true, true, false].map((canVote) => runs(name, { canVote, end: at(index()) })),
+    ]);
+  const flaw = pick<Partial<OwnCopy>>([
+    ...[{}, {}, { isMarked: true }, { isCut: true }, { isRefilling: true }, { cluster: OTHER }],
+    ...[{ finding: 'olderCopy' } as const, { finding: 'diverged' } as const],
+  ]);
+  return {
+    ...LOST,
+    own: pick([own(flaw), own(flaw), { type: 'empty' } as const]),
+    peers: [peerOf('b'), peerOf('c')],
+    files: pick([[], [file(index(), pick([OURS, OURS, OTHER]))]]),
+  };
+}
+
+test.each(seedsOr(3))('seed %i: no plan splits a cluster, or passes over newer data', (seed) => {
+  const prng = new Prng(seed);
+  for (let round = 0; round < 1_000; round++) {
+    const facts = drawFacts(prng);
+    const plan = planRepair(facts);
+    const replay = `round ${round}: SEED=${seed} npx vitest run src/server/repair/plan`;
+    const hasMajority = serving(running(facts.peers)).length > 0;
+    if (plan.type === 'refill') expect(hasMajority, replay).toBe(true);
+    if (plan.type !== 'recover' && plan.type !== 'restore') continue;
+    expect(hasMajority, replay).toBe(false);
+    const ownEnd = facts.own.type === 'copy' ? facts.own.copy.end : null;
+    const fileEnds = facts.files.map(({ content }) => Object(content).end);
+    const peerEnds = reportsOf(facts.peers).flatMap(({ end, savedEnd }) => [end, savedEnd]);
+    const kept = plan.type === 'recover' ? ownEnd : fileEnds[0];
+    const newer = [ownEnd, ...fileEnds, ...peerEnds].filter((end) => end && isAhead(end, kept));
+    expect(newer, replay).toEqual([]);
+  }
+});
+
+test.each(['', 'null', '{}', '\b\u0001', '{"name":"a","state":"running","cluster":{}}'])(
+  'the answer %j is no report',
+  (text) => expect(decodeReport(Buffer.from(text))).toBeNull(),
+);

@@ -1,0 +1,230 @@
+import type { KnownMembers } from '../../api/index.ts';
+import type { ClusterState } from '../../kv/index.ts';
+import { conflictBetween } from '../../transport/index.ts';
+import { lineageOf } from '../member/founding.ts';
+import { type CopyReport, isAhead, type LogEnd } from '../recovery/copy-report.ts';
+import type { OwnCopy, Peer, RepairFacts } from './facts.ts';
+
+/*
+ * Chooses a repair. Every situation ends in one of three ways: a majority of the others refills
+ * this member, the newest copy becomes a cluster of one, or a snapshot is restored.
+ *
+ * Two invariants hold for every plan. It begins no new life beside a majority that runs. And it
+ * prefers no copy to a newer one of the same life, unless the operator has named it. Lives cannot
+ * be compared, so the operator chooses between them.
+ */
+
+/** The operator's decision, which overrides the comparison. */
+export interface RepairChoice {
+  /** The member whose data continue. */
+  readonly from?: string | undefined;
+  /** A snapshot file that continues. */
+  readonly restore?: string | undefined;
+}
+
+/** A peer that has opened its log. */
+export interface RunningPeer {
+  readonly name: string;
+  readonly report: CopyReport;
+  readonly known: KnownMembers;
+}
+
+export type Obstacle =
+  /** This member's process holds the directory. */
+  | 'running'
+  /** The named members would go on with other data. */
+  | 'stopOthers'
+  /** The named member has newer data. */
+  | 'newerElsewhere'
+  /** The named members hold data that cannot be compared. */
+  | 'choose'
+  /** The named members listen, but tell nothing. */
+  | 'unclear'
+  /** The chosen member is in no running majority, or does not lead it. */
+  | 'notServing'
+  | 'notLeader'
+  /** This directory was chosen, and has no usable data. */
+  | 'notUsable'
+  | 'noCopy';
+
+export type RepairPlan =
+  | { readonly type: 'nothing' }
+  /** Let the next start try the marked state again. */
+  | { readonly type: 'unmark' }
+  | { readonly type: 'refill'; readonly source: RunningPeer }
+  | { readonly type: 'recover' }
+  | { readonly type: 'restore'; readonly path: string }
+  | { readonly type: 'blocked'; readonly obstacle: Obstacle; readonly names: readonly string[] };
+
+export function planRepair(facts: RepairFacts, choice: RepairChoice = {}): RepairPlan {
+  const { own, self, name } = facts;
+  const isChosen = choice.from !== undefined || choice.restore !== undefined;
+  if (own.type === 'running') {
+    const all = running([...facts.peers, ...(self === null ? [] : [self])]);
+    const isWell =
+      serving(all).some((peer) => peer.name === name) &&
+      all.every((peer) => !peer.report.differs && isSameLife(peer.report.cluster, lifeOf(self)));
+    return isWell && !isChosen ? { type: 'nothing' } : blocked('running');
+  }
+  // The peers of a copied directory belong to the original, and stay as they are.
+  const isCopy = self?.answer.type === 'report';
+  const servers = isCopy ? [] : serving(running(facts.peers));
+  if (choice.restore !== undefined || choice.from === name || (isCopy && !isChosen)) {
+    if (servers.length > 0) return blocked('stopOthers', running(facts.peers));
+    if (choice.restore !== undefined) return { type: 'restore', path: choice.restore };
+    return own.type === 'copy' ? { type: 'recover' } : blocked('notUsable');
+  }
+  if (servers.length > 0) return besideMajority(facts, servers, choice.from);
+  return choice.from === undefined ? withoutMajority(facts) : blocked('notServing');
+}
+
+function besideMajority(
+  facts: RepairFacts,
+  servers: readonly RunningPeer[],
+  from: string | undefined,
+): RepairPlan {
+  const withLife = servers.find(({ report }) => report.cluster !== null) ?? servers[0];
+  const source = from === undefined ? withLife : servers.find(({ name }) => name === from);
+  if (source === undefined) return blocked('notServing');
+  const { cluster } = source.report;
+  const copy = facts.own.type === 'copy' ? facts.own.copy : null;
+  const isSame = copy !== null && isSameLife(copy.cluster, cluster);
+  if (from === undefined) {
+    const isSplit = servers.some(({ report }) => !isSameLife(report.cluster, cluster));
+    // A sole voter is a majority too, although it is stopped now.
+    const isRival = copy !== null && !isSame && isAlone(copy) && isIntact(copy);
+    if (isSplit || isRival) return blocked('choose', servers);
+  }
+  // An empty member would return to whichever life answers first.
+  const strays = running(facts.peers).filter(({ report }) => !isSameLife(report.cluster, cluster));
+  if (strays.length > 0) return blocked('stopOthers', strays);
+  const isListed = source.known.members.some(({ memberId }) => memberId === copy?.memberId);
+  if (copy === null || !isSame || !isListed || !isIntact(copy) || facts.isStartRefused) {
+    return { type: 'refill', source };
+  }
+  if (from === undefined) {
+    const differs = servers.some(({ report }) => report.differs);
+    return differs ? blocked('choose', servers) : { type: 'nothing' };
+  }
+  // Only the leader sends its state, and it may be the one that differs.
+  const mayLead = source.report.isLeader || source.report.end === null;
+  return mayLead ? { type: 'refill', source } : blocked('notLeader', [source]);
+}
+
+/** A copy that could continue. `peer` and `path` are null for this directory. */
+interface Candidate {
+  readonly end: LogEnd;
+  /** Null if it is not known. */
+  readonly cluster: ClusterState | null;
+  readonly peer: string | null;
+  readonly path: string | null;
+}
+
+function withoutMajority(facts: RepairFacts): RepairPlan {
+  const copy = facts.own.type === 'copy' ? facts.own.copy : null;
+  const all = candidatesOf(facts);
+  const { cluster = null } = all.find((each) => each.cluster !== null) ?? {};
+  const best = newestOf(all.filter((each) => isSameLife(each.cluster, cluster)));
+  // Saved states and backups hold only committed entries, so a start without them would lose some.
+  if (copy !== null && (best?.path ?? null) === null && !facts.isStartRefused) {
+    const plan = withOwnVote(facts, copy);
+    if (plan !== null) return plan;
+  }
+  const unclear = facts.peers.filter(({ answer }) => answer.type === 'unclear');
+  const unknown = running(facts.peers).filter(({ report }) => report.end === null);
+  if (unclear.length + unknown.length > 0) return blocked('unclear', [...unclear, ...unknown]);
+  const isApart = (each: Candidate): boolean =>
+    !isSameLife(each.cluster, cluster) || (copy?.finding === 'diverged' && each !== all[0]);
+  if (all.some(isApart) || copy?.isRemoved === true) {
+    const names = new Set(all.flatMap(({ peer }) => peer ?? []));
+    return { type: 'blocked', obstacle: 'choose', names: [...names] };
+  }
+  if (best === undefined) return blocked('noCopy');
+  if (best.peer !== null) return blocked('newerElsewhere', [{ name: best.peer }]);
+  return best.path === null ? { type: 'recover' } : { type: 'restore', path: best.path };
+}
+
+/** A plan that keeps the life, if this member's vote completes a majority; else null. */
+function withOwnVote({ peers }: RepairFacts, copy: OwnCopy): RepairPlan | null {
+  const { voters, memberId, finding, isCut, isRefilling, isMarked } = copy;
+  if (finding !== null || isCut || isRefilling || !voters.includes(memberId)) return null;
+  const fellows = running(peers).filter(
+    ({ report, known }) =>
+      report.canVote &&
+      isSameLife(report.cluster, copy.cluster) &&
+      known.members.some((member) => member.memberId === memberId),
+  );
+  // The marks of the others may be removed in the same way.
+  const marked = isMarked ? reportsOf(peers).filter(({ state }) => state === 'damaged') : [];
+  if (1 + fellows.length + marked.length <= voters.length / 2) return null;
+  return { type: isMarked ? 'unmark' : 'nothing' };
+}
+
+/** This directory comes first, and then this machine's files, so they win a tie. */
+function candidatesOf({ own, files, peers }: RepairFacts): Candidate[] {
+  const here = { peer: null, path: null };
+  return [
+    ...(own.type === 'copy' ? [{ ...own.copy, ...here }] : []),
+    ...files.flatMap(({ path, content }) =>
+      typeof content === 'string' ? [] : { ...content, peer: null, path },
+    ),
+    ...reportsOf(peers).flatMap(({ name: peer, cluster, end, savedEnd }) => [
+      ...(end === null || end.index === 0 ? [] : [{ end, cluster, peer, path: null }]),
+      ...(savedEnd === null ? [] : [{ end: savedEnd, cluster: null, peer, path: null }]),
+    ]),
+  ];
+}
+
+function newestOf([first, ...rest]: readonly Candidate[]): Candidate | undefined {
+  return first && rest.reduce((best, each) => (isAhead(each.end, best.end) ? each : best), first);
+}
+
+/** The peers that run in a majority of their own voters. */
+export function serving(peers: readonly RunningPeer[]): RunningPeer[] {
+  return peers.filter(({ report, known }) => {
+    const voters = known.members.filter(({ role }) => role === 'voter');
+    const isVoting = (name: string): boolean =>
+      peers.some(
+        (other) =>
+          other.name === name &&
+          other.report.canVote &&
+          isSameLife(other.report.cluster, report.cluster),
+      );
+    const votes = voters.filter(({ name }) => isVoting(name)).length;
+    return report.state === 'running' && votes > voters.length / 2;
+  });
+}
+
+export function running(peers: readonly Peer[]): RunningPeer[] {
+  return peers.flatMap(({ name, answer }) =>
+    answer.type === 'report' && answer.known !== null
+      ? { name, report: answer.report, known: answer.known }
+      : [],
+  );
+}
+
+export function reportsOf(peers: readonly Peer[]): CopyReport[] {
+  return peers.flatMap(({ answer }) => (answer.type === 'report' ? answer.report : []));
+}
+
+/** True unless both are known, and members with them would refuse each other. */
+export function isSameLife(one: ClusterState | null, other: ClusterState | null): boolean {
+  if (one === null || other === null) return true;
+  return conflictBetween(lineageOf(one, false), lineageOf(other, false)) !== 'life';
+}
+
+function lifeOf(peer: Peer | null): ClusterState | null {
+  return peer?.answer.type === 'report' ? peer.answer.report.cluster : null;
+}
+
+function isAlone({ voters, memberId }: OwnCopy): boolean {
+  return voters.length === 1 && voters[0] === memberId;
+}
+
+function isIntact({ finding, isCut, isMarked, isRemoved }: OwnCopy): boolean {
+  return finding === null && !isCut && !isMarked && !isRemoved;
+}
+
+function blocked(obstacle: Obstacle, peers: readonly { name: string }[] = []): RepairPlan {
+  return { type: 'blocked', obstacle, names: peers.map(({ name }) => name) };
+}
