@@ -15,9 +15,9 @@ import {
   type DirectoryFacts,
   divergedText,
   EMPTY_DIRECTORY,
-  type FindingPlace,
   findSaved,
   isOlderThan,
+  type MarkerLocation,
   MemberRemovedError,
   OtherVotersError,
   planStart,
@@ -32,7 +32,7 @@ import { type Beginning, begin, PLAIN } from './join.ts';
 import { type Config, refusal } from './options.ts';
 import { decodeOwner, encodeOwner, type Owner } from './owner.ts';
 import { askOptionsOf } from './peers.ts';
-import { clusterIdOf, firstConfOf, type MemberList, type Place } from './place.ts';
+import { clusterIdOf, firstConfOf, type MemberIdentity, type MemberList } from './place.ts';
 import { lookAround, type Seeker } from './seek.ts';
 
 /*
@@ -183,7 +183,7 @@ function startOf(config: Config, facts: DirectoryFacts): StartPlan['type'] {
 /** For a directory that an earlier start found to be an older copy. @throws ConfigError */
 async function rejoin(
   seeker: Seeker,
-  { place, life }: { readonly place: Place; readonly life: string | null },
+  { place, life }: { readonly place: MemberIdentity; readonly life: string | null },
   state: StateMachine,
 ): Promise<void> {
   const { config, signal } = seeker;
@@ -205,7 +205,7 @@ async function rejoin(
 }
 
 /** Where the member records a finding about its history. */
-export function findingPlaceOf({ io: { disk }, log, dataDir }: Config): FindingPlace {
+export function findingPlaceOf({ io: { disk }, log, dataDir }: Config): MarkerLocation {
   return { disk, log, dataDir, directory: `${dataDir}/log`, startEmpty: START_EMPTY };
 }
 
@@ -225,12 +225,12 @@ async function openLog(
   return await openWal({ ...logPlace, clock: config.io.clock, confState, base, onFailure });
 }
 
-export function logPlaceOf({ io, log, dataDir }: Config, { clusterId, memberId }: Place) {
+export function logPlaceOf({ io, log, dataDir }: Config, { clusterId, memberId }: MemberIdentity) {
   return { disk: io.disk, log, directory: `${dataDir}/log`, identity: { clusterId, memberId } };
 }
 
 /** @throws ConfigError if the options describe another member; MemberRemovedError */
-async function placeOf(owner: Owner, seeker: Seeker): Promise<Place> {
+async function placeOf(owner: Owner, seeker: Seeker): Promise<MemberIdentity> {
   const { dataDir, name } = seeker.config;
   const place = owner.place ?? (await founderPlaceOf(owner, seeker));
   if (owner.name !== name) {
@@ -241,7 +241,7 @@ async function placeOf(owner: Owner, seeker: Seeker): Promise<Place> {
 }
 
 /** Other names are right if the members changed while this founder was down. */
-async function founderPlaceOf(owner: Owner, seeker: Seeker): Promise<Place> {
+async function founderPlaceOf(owner: Owner, seeker: Seeker): Promise<MemberIdentity> {
   const { dataDir, members, founding } = seeker.config;
   const clusterId = clusterIdOf(owner.members);
   if (clusterId === founding.clusterId) return founding;

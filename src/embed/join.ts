@@ -14,7 +14,7 @@ import {
 import { overhear } from '../transport/index.ts';
 import { type Config, refusal, wrongCount } from './options.ts';
 import { askFloorTerm, PATIENCE_MS } from './peers.ts';
-import { addressTextOf, namesOf, type Place, urlOf } from './place.ts';
+import { addressTextOf, type MemberIdentity, namesOf, urlOf } from './place.ts';
 import { type Answer, encodeQuestion } from './questions.ts';
 import { ask, type Contact, lookAround, type Seeker } from './seek.ts';
 
@@ -28,7 +28,7 @@ const OUTDATED_MAX = 3;
 
 /** How a member begins. */
 export interface Beginning {
-  readonly place: Place;
+  readonly place: MemberIdentity;
   /** This start has got a new id from the cluster. */
   readonly hasJoined: boolean;
   /** The member that leaves for that new id. */

@@ -46,7 +46,7 @@ import { ReplicaError, reasonOf } from './error.ts';
 import { encodeState } from './guarded-machine.ts';
 import { EMBED_DEFAULTS, EMBED_LIMITS } from './limits.ts';
 import { Names, namedLog } from './named-log.ts';
-import { foundingPlace, type Listed, type Place } from './place.ts';
+import { foundingPlace, type Listed, type MemberIdentity } from './place.ts';
 import type {
   CheckMachineOptions,
   Machine,
@@ -102,7 +102,7 @@ export const MEMORY_DIRECTORY = '/memory';
 /** Checked options. */
 export interface Config extends Listed {
   /** This member's place if the option `members` lists the founders. */
-  readonly founding: Place;
+  readonly founding: MemberIdentity;
   /** The option `founding`. */
   readonly rule: FoundingRule;
   /** `join` or `replace` was given. */

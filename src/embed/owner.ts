@@ -1,6 +1,6 @@
 import { decodeMembers, encodeMembers } from '../api/index.ts';
 import { hex, utf8Bytes } from '../lib/index.ts';
-import type { Place } from './place.ts';
+import type { MemberIdentity } from './place.ts';
 import { textOf } from './values.ts';
 
 /** The file `owner/state`, as JSON. */
@@ -14,7 +14,7 @@ export interface Owner {
    * Null until the members first change. A restart needs their addresses before it knows which log
    * entries are committed. Stored as `{ memberId, list }` in hexadecimal, the list a MembersResult.
    */
-  readonly place: Place | null;
+  readonly place: MemberIdentity | null;
 }
 
 export function encodeOwner({ place, ...rest }: Owner): Uint8Array {

@@ -23,7 +23,7 @@ import {
   type TransportHandlers,
 } from '../transport/index.ts';
 import { type Config, MEMORY_DIRECTORY, refusal } from './options.ts';
-import { type MemberList, type Place, peerOf, urlOf } from './place.ts';
+import { type MemberIdentity, type MemberList, peerOf, urlOf } from './place.ts';
 import { decodeListAnswer } from './questions.ts';
 import type { ReplicaTls } from './types.ts';
 
@@ -87,7 +87,7 @@ export interface Peers {
 /** Listens, and connects to the other members. */
 export function openLinks(
   { config, network }: Peers,
-  { place, lineage }: { readonly place: Place; readonly lineage: Lineage },
+  { place, lineage }: { readonly place: MemberIdentity; readonly lineage: Lineage },
   handlers: TransportHandlers,
 ): Promise<Transport> {
   const { name, members, listen, log, timing } = config;
@@ -115,7 +115,10 @@ export function openLinks(
 /** How a member without a replica asks the other voters for their terms. */
 export function askOptionsOf(
   peers: Peers,
-  asker: { readonly place: Place; readonly life: string | null } & Pick<Opening, 'onCaller'>,
+  asker: { readonly place: MemberIdentity; readonly life: string | null } & Pick<
+    Opening,
+    'onCaller'
+  >,
 ): Omit<AskOptions, 'signal' | 'isNew'> {
   const { name, dataDir: directory, log, io } = peers.config;
   const { place, life, onCaller } = asker;

@@ -18,12 +18,12 @@ export interface MemberList extends KnownMembers {
 }
 
 /** This member's id and its cluster. */
-export interface Place extends MemberList {
+export interface MemberIdentity extends MemberList {
   readonly memberId: MemberId;
 }
 
 /** The ids of founders follow from the names alone, so that addresses may change. */
-export function foundingPlace(name: string, listed: readonly Listed[]): Place {
+export function foundingPlace(name: string, listed: readonly Listed[]): MemberIdentity {
   const members = listed
     .map((each) => recordOf(each, { memberId: founderIdOf(each.name), role: 'voter' }))
     .sort((a, b) => (a.memberId < b.memberId ? -1 : 1));
@@ -53,7 +53,7 @@ export function founderIdOf(name: string): MemberId {
 }
 
 /** The configuration at the start of the log. */
-export function firstConfOf({ firstVoters: voters }: Place): ConfState {
+export function firstConfOf({ firstVoters: voters }: MemberIdentity): ConfState {
   return { voters, outgoingVoters: [], learners: [], learnersNext: [], autoLeave: false };
 }
 

@@ -10,7 +10,7 @@ import {
   readMembersRow,
 } from '../server/shared.ts';
 import { GuardedMachine, type GuardOptions } from './guarded-machine.ts';
-import { founderIdOf, type Place } from './place.ts';
+import { founderIdOf, type MemberIdentity } from './place.ts';
 import type { AppliedAt, Machine } from './types.ts';
 import { textOf } from './values.ts';
 
@@ -151,7 +151,7 @@ export class SessionMachine implements SimpleMachine {
 }
 
 /** A founder's row has its name. Later members use their ids, because names may be used again. */
-export function rowNameOf(name: string, { memberId, firstVoters }: Place): string {
+export function rowNameOf(name: string, { memberId, firstVoters }: MemberIdentity): string {
   return firstVoters.includes(memberId) ? name : `#${memberId.toString(16)}`;
 }
 

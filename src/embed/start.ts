@@ -1,6 +1,6 @@
 import { LogThrottle, onAbort } from '../io/index.ts';
 import { deferred } from '../lib/index.ts';
-import { Closers, FindingNote, Shutdown, sharesAddress } from '../server/shared.ts';
+import { Closers, DivergenceMarker, Shutdown, sharesAddress } from '../server/shared.ts';
 import { findingPlaceOf, openDirectory } from './directory.ts';
 import { reasonOf } from './error.ts';
 import { EmbeddedMember } from './member.ts';
@@ -104,7 +104,7 @@ async function open<M extends Machine>(
   shutdown.addLinks(transport);
   signal?.throwIfAborted();
   if (shutdown.failure !== null) throw shutdown.failure;
-  const note = new FindingNote(findingPlaceOf(config), onFailure);
+  const note = new DivergenceMarker(findingPlaceOf(config), onFailure);
   shutdown.addDiskCloser(() => note.written);
   const parts = { config, directory, transport, machine, sessions };
   const member = new EmbeddedMember({ ...parts, onFailure: note.onFailure });

@@ -12,7 +12,7 @@ import { expectType } from './errors.ts';
  * Executes a command that is safe to repeat. Retries for up to `sessionRetryMs` while leader
  * changes leave its outcome unknown.
  */
-export async function decided(
+export async function executeWithRetry(
   { member, clock, limits }: EtcdContext,
   command: Command,
 ): Promise<Answer> {
@@ -32,6 +32,6 @@ export async function executeRepeatable<T extends Operation['type']>(
   context: EtcdContext,
   operation: Operation & { readonly type: T },
 ): Promise<AnswerTo<T>> {
-  const answer = await decided(context, { type: 'operation', session: null, operation });
+  const answer = await executeWithRetry(context, { type: 'operation', session: null, operation });
   return expectType<T>(answer, operation.type);
 }

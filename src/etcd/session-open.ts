@@ -3,7 +3,7 @@ import type { GrpcCall } from '../grpc/index.ts';
 import { utf8Bytes } from '../lib/index.ts';
 import type { EtcdContext, EtcdMember } from './context.ts';
 import { errorOf, etcdError } from './errors.ts';
-import { decided } from './repeatable.ts';
+import { executeWithRetry } from './repeatable.ts';
 
 /** Session metadata (docs/reference/SESSIONS.md). etcd ignores all of it. */
 export const SESSION_METADATA = {
@@ -45,7 +45,7 @@ export async function openSession(
   const ttlMs = ttlSeconds * 1000;
   // The nonce makes a repetition harmless.
   const command = { type: 'openSession', name: utf8Bytes(name), nonce, ttlMs } as const;
-  const opened = await decided(context, command);
+  const opened = await executeWithRetry(context, command);
   if (opened.type === 'error') throw errorOf(opened);
   if (opened.type !== 'openSession') throw new Error(`unexpected answer: ${opened.type}`);
   call.setHeader(SESSION_METADATA.session, tokenOf(opened, context.member));
@@ -62,7 +62,7 @@ export async function closeSession(
 ): Promise<void> {
   const { life, ...place } = sessionOf(token, SESSION_METADATA.close);
   if (isOfThisLife(life, context.member)) {
-    const closed = await decided(context, { type: 'closeSession', ...place });
+    const closed = await executeWithRetry(context, { type: 'closeSession', ...place });
     if (closed.type === 'error' && closed.code !== 'SESSION_EXPIRED') throw errorOf(closed);
   }
   call.setHeader(SESSION_METADATA.close, token);

@@ -12,8 +12,8 @@ export {
   readMembersRow,
 } from '../kv/index.ts';
 export { Closers } from './base/closers.ts';
+export { DivergenceMarker, divergedText, type MarkerLocation } from './base/divergence-marker.ts';
 export { FileWatch } from './base/file-watch.ts';
-export { divergedText, FindingNote, type FindingPlace } from './base/finding-note.ts';
 export {
   findSaved,
   isOlderThan,

@@ -1,6 +1,6 @@
 import { type Disk, writeMarker } from '../io/index.ts';
 import type { HistoryFinding } from '../raft/index.ts';
-import type { WalPlace } from './types.ts';
+import type { WalLocation } from './types.ts';
 
 /*
  * An intact log may still not fit its cluster's history. An empty file beside the segments records
@@ -13,7 +13,7 @@ export const FINDING_FILES: Readonly<Record<HistoryFinding, string>> = {
   diverged: 'DIVERGED',
 };
 
-type LogLocation = Pick<WalPlace, 'disk' | 'directory'>;
+type LogLocation = Pick<WalLocation, 'disk' | 'directory'>;
 
 /** Records the finding durably. @throws DiskError */
 export async function writeFinding(place: LogLocation, finding: HistoryFinding): Promise<void> {

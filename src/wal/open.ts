@@ -11,13 +11,13 @@ import { repair } from './repair.ts';
 import { createSegment, firstBlocks } from './segment-files.ts';
 import { SegmentedWal, type WalParts } from './segmented-wal.ts';
 import { readTerms } from './terms-file.ts';
-import type { LogPosition, Wal, WalPlace, WalTail } from './types.ts';
+import type { LogPosition, Wal, WalLocation, WalTail } from './types.ts';
 
 const RESET_ADVICE =
   'harmless after a crash; if wal/ and state/ are copies of different age, writes may be missing';
 
 /** A log's location, identity and dependencies. */
-export interface OpenWalOptions extends WalPlace {
+export interface OpenWalOptions extends WalLocation {
   readonly clock: Clock;
   /** The log's initial configuration. Used only when the log is created. */
   readonly confState: ConfState;
@@ -137,7 +137,7 @@ async function create(
 
 /** The log in the folder; null when there is none. */
 async function readSegments(
-  { disk, identity }: WalPlace,
+  { disk, identity }: WalLocation,
   { directory, segments }: WalFolder,
 ): Promise<LogReading | null> {
   const reader = new LogReader(directory, identity);

@@ -9,7 +9,7 @@ import { reconcile } from './reconcile.ts';
 import { decodePreamble, decodeRecords } from './records.ts';
 import { readBatchAt } from './scan.ts';
 import { createSegment, firstBlocks } from './segment-files.ts';
-import type { LogPosition, WalPlace } from './types.ts';
+import type { LogPosition, WalLocation } from './types.ts';
 
 /*
  * A member with a damaged log must not forget its term and its vote, or it could vote twice in one
@@ -44,7 +44,7 @@ export interface Salvage {
  * @throws WalError as `openWal`, except CORRUPT
  */
 export async function salvageWal(
-  options: WalPlace & { readonly base?: LogPosition | null },
+  options: WalLocation & { readonly base?: LogPosition | null },
 ): Promise<Salvage> {
   return await exclusively(options, async () => {
     const { disk, identity, base = null } = options;
@@ -141,7 +141,7 @@ class HardStateSearch {
  * True if the directory has, or ever had, a log. Its only side effect is to create the directory.
  * @throws WalError LOCKED, IO
  */
-export async function hasWal(place: WalPlace): Promise<boolean> {
+export async function hasWal(place: WalLocation): Promise<boolean> {
   return await exclusively(place, async () => {
     const directory = `${place.directory}/wal`;
     await place.disk.makeDirectory(directory);
@@ -166,7 +166,7 @@ export interface FreshLog {
  * @throws WalError LOCKED, IO
  */
 export async function replaceWal(
-  options: WalPlace & { readonly limits?: Partial<WalLimits> },
+  options: WalLocation & { readonly limits?: Partial<WalLimits> },
   fresh: FreshLog,
 ): Promise<void> {
   const { segmentBytes } = walLimits(options.limits);
@@ -196,7 +196,7 @@ function hardStateAt({ hardState, base }: FreshLog): HardState | null {
 }
 
 /** Runs `work` while holding the directory lock. */
-async function exclusively<T>(place: WalPlace, work: () => Promise<T>): Promise<T> {
+async function exclusively<T>(place: WalLocation, work: () => Promise<T>): Promise<T> {
   const release = await lockDirectory(place);
   try {
     return await work();

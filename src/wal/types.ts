@@ -8,7 +8,7 @@ export interface WalIdentity {
 }
 
 /** A log's location and owner. */
-export interface WalPlace {
+export interface WalLocation {
   readonly disk: Disk;
   readonly log: Log;
   /** The member's data directory; the log takes the folder `wal` in it, and locks it. */

@@ -1,12 +1,12 @@
 import { BlockList, isIP } from 'node:net';
 import type { Clock, Log, Timer } from '../../io/index.ts';
-import { formatUrl, type Place } from '../settings/url.ts';
+import { formatUrl, type UrlAddress } from '../settings/url.ts';
 import { askBarrier, type BarrierMember } from './barrier.ts';
 
 /** How the client ports are protected. */
 export interface Protection {
   /** Where clients are served. */
-  readonly places: readonly Place[];
+  readonly places: readonly UrlAddress[];
   /** TLS ports require a client certificate from the trusted authority. */
   readonly needsCertificate: boolean;
   /** Clients have to log in. */

@@ -16,7 +16,7 @@ import {
 import { type FilledOptions, SERVER_DEFAULTS, withDefaults } from '../settings/derived.ts';
 import { ConfigError, type FoundingRule, type ServerOptions } from '../settings/options.ts';
 import { IPV4_LOOPBACK, isAnyHost, isLoopback, localhostAddress } from '../settings/own-address.ts';
-import { bindAddress, isPeerUrl, type Place, parseUrl } from '../settings/url.ts';
+import { bindAddress, isPeerUrl, parseUrl, type UrlAddress } from '../settings/url.ts';
 import type { AutoCompactionPolicy } from '../upkeep/ages.ts';
 import { withExclusivePorts } from './exclusive-ports.ts';
 import { type AccessConfig, accessWarnings, resolveAccess } from './token-settings.ts';
@@ -39,11 +39,11 @@ export interface ServerConfig {
     /** The names of the members that they list as founders. */
     readonly founders: readonly string[];
   };
-  readonly listenClients: readonly Place[];
+  readonly listenClients: readonly UrlAddress[];
   /** More client addresses, which are not advertised. */
-  readonly listenMore: readonly Place[];
+  readonly listenMore: readonly UrlAddress[];
   /** Only for the pages of operators. */
-  readonly listenMetrics: readonly Place[];
+  readonly listenMetrics: readonly UrlAddress[];
   /** `*`: all. */
   readonly corsOrigins: readonly string[];
   /** `*`: all. */
@@ -53,7 +53,7 @@ export interface ServerConfig {
   /** As given; null: advertise the door's real address. See `dialableUrls`. */
   readonly advertiseClientUrls: readonly string[] | null;
   /** At least one. */
-  readonly listenPeers: readonly Place[];
+  readonly listenPeers: readonly UrlAddress[];
   /** This member's peer URLs according to its flags, which may be out of date; maybe none. */
   readonly namedPeerUrls: readonly string[];
   readonly peers: readonly Peer[];
@@ -231,12 +231,12 @@ function listenPlaces(
   option: string,
   urls: readonly string[],
   localhost: string,
-): readonly Place[] {
+): readonly UrlAddress[] {
   if (urls.length === 0) throw new ConfigError(`${option}: needs at least one URL`);
   return places(option, urls, localhost);
 }
 
-function places(option: string, urls: readonly string[], localhost: string): readonly Place[] {
+function places(option: string, urls: readonly string[], localhost: string): readonly UrlAddress[] {
   return urls.map((url) => bindAddress(parseUrl(option, url), localhost));
 }
 
@@ -265,7 +265,7 @@ function peerOf(
   const urls = member.peerUrls.map((url) =>
     bindAddress(parseUrl('--initial-cluster', url), localhost),
   );
-  const [address, ...alsoAt] = urls as [Place, ...Place[]];
+  const [address, ...alsoAt] = urls as [UrlAddress, ...UrlAddress[]];
   const maybeAt = [
     ...listedPlaces(options, member).map((place) => bindAddress(place, localhost)),
     ...besideClientPort(options, member, address),
@@ -285,8 +285,8 @@ function peerOf(
 function besideClientPort(
   options: ServerOptions,
   { clientUrls = [] }: Omit<ConfiguredMember, 'role'> & { readonly clientUrls?: readonly string[] },
-  recorded: Place,
-): Place[] {
+  recorded: UrlAddress,
+): UrlAddress[] {
   const isLocal = (url: string): boolean => isLoopback(parseUrl('--listen-peer-urls', url).host);
   if (!isLoopback(recorded.host) || ownPeerUrls(options).every(isLocal)) return [];
   return clientUrls

@@ -1,7 +1,7 @@
 import type { AllowedNames, Io, TlsMaterial } from '../../io/index.ts';
 import { assert } from '../../lib/index.ts';
 import type { Closers } from '../base/closers.ts';
-import type { Place } from '../settings/url.ts';
+import type { UrlAddress } from '../settings/url.ts';
 import { openPortTls, type PortTls, type ServerTls } from './tls.ts';
 
 /** The TLS settings of a door. */
@@ -51,7 +51,7 @@ export async function openSecured({ tls, io, closers }: SecuringParts): Promise<
 }
 
 /** Null: it speaks no TLS. */
-export function tlsOf(place: Place, { client }: SecuredPorts): DoorTls | null {
+export function tlsOf(place: UrlAddress, { client }: SecuredPorts): DoorTls | null {
   if (!place.tls) return null;
   assert(client !== null, 'an https URL without certificates');
   const { tls, material } = client;

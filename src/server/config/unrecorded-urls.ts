@@ -2,7 +2,7 @@ import { isIP } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import type { MemberRecord } from '../../api/index.ts';
 import { isAnyHost, ownAddress } from '../settings/own-address.ts';
-import { formatUrl, maybeSamePlace, type Place, parseUrl } from '../settings/url.ts';
+import { formatUrl, maybeSamePlace, parseUrl, type UrlAddress } from '../settings/url.ts';
 import type { ServerConfig } from './config.ts';
 
 type Own = Pick<ServerConfig, 'memberId' | 'listenPeers' | 'namedPeerUrls'>;
@@ -22,11 +22,11 @@ export function unrecordedUrls(
   if (record === undefined || listeners.length === 0) return [];
   const interfaces = listeners.some(({ host }) => isAnyHost(host)) ? interfacesOf() : {};
   if (interfaces === null) return [];
-  const mayLeadHere = (place: Place): boolean =>
+  const mayLeadHere = (place: UrlAddress): boolean =>
     listeners.some((listener) => mayLead(place, listener, interfaces));
   const recorded = record.peerUrls.map(placeOf);
   const named = namedPeerUrls.map(placeOf);
-  const isRecorded = ({ host, port }: Place): boolean =>
+  const isRecorded = ({ host, port }: UrlAddress): boolean =>
     recorded.some((place) => place.host === host && place.port === port);
   const fitting = recorded.filter(mayLeadHere);
   if (fitting.some(({ host }) => isIP(host) !== 0)) return [];
@@ -41,13 +41,13 @@ export function unrecordedUrls(
 }
 
 /** The scheme does not count, because the listener decides it. */
-function mayLead(place: Place, listener: Place, interfaces: Interfaces): boolean {
+function mayLead(place: UrlAddress, listener: UrlAddress, interfaces: Interfaces): boolean {
   const own = Object.values(interfaces).flatMap((each = []) => each.map(({ address }) => address));
   const hosts = isAnyHost(listener.host) ? [listener.host, ...own] : [listener.host];
   return hosts.some((host) => maybeSamePlace(place, { host, port: listener.port, tls: place.tls }));
 }
 
-function placeOf(url: string): Place {
+function placeOf(url: string): UrlAddress {
   return parseUrl('--initial-advertise-peer-urls', url);
 }
 

@@ -74,7 +74,7 @@ function rangeOf(folder: string): KeyRange {
   return prefixRange(Buffer.from(folder, 'latin1'));
 }
 
-interface Place {
+interface LockWaiter {
   readonly id: ChangeId;
   readonly token: number;
 }
@@ -121,9 +121,9 @@ function* placesOf(
   reader: Reader,
   range: KeyRange,
   costMax: number,
-): Work<{ places: Place[]; isWhole: boolean }> {
+): Work<{ places: LockWaiter[]; isWhole: boolean }> {
   const cursor = new KeyCursor(reader, range, false);
-  const places: Place[] = [];
+  const places: LockWaiter[] = [];
   while (cursor.cost < costMax && places.length < DASHBOARD_LIMITS.queuedMax) {
     const found = yield* cursor.take();
     if (found === null) break;
@@ -140,7 +140,7 @@ interface Introduced {
 }
 
 /** Reads the names of the first callers from their values. */
-function* frontOf(reader: Reader, places: readonly Place[]): Work<Introduced[]> {
+function* frontOf(reader: Reader, places: readonly LockWaiter[]): Work<Introduced[]> {
   const room = new Room();
   const front: Introduced[] = [];
   for (const { id, token } of places) {
@@ -171,7 +171,7 @@ interface Exit {
 /** The uncompacted exits since the oldest caller came, newest first. Null if they cost too much. */
 function* exitsOf(
   reader: Reader,
-  { range, places, costMax }: { range: KeyRange; places: readonly Place[]; costMax: number },
+  { range, places, costMax }: { range: KeyRange; places: readonly LockWaiter[]; costMax: number },
 ): Work<Exit[] | null> {
   const start = (): number => Math.max(places[0]?.token ?? 0, reader.rows.span.compactRevision);
   // A waiter may have held before, with the same lease and so with the same key.

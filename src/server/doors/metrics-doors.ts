@@ -4,7 +4,7 @@ import type { Io } from '../../io/index.ts';
 import type { Closers } from '../base/closers.ts';
 import type { ServerConfig } from '../config/config.ts';
 import type { DoorTls } from '../config/secured-ports.ts';
-import type { Place } from '../settings/url.ts';
+import type { UrlAddress } from '../settings/url.ts';
 import { openDoor } from './door.ts';
 import { createHttpHandler, type HttpHandlerOptions } from './http.ts';
 
@@ -12,7 +12,7 @@ export interface MetricsDoorParts {
   readonly config: Pick<ServerConfig, 'listenMetrics'>;
   readonly io: Pick<Io, 'clock' | 'log'>;
   readonly closers: Closers;
-  readonly tlsOf: (place: Place) => DoorTls | null;
+  readonly tlsOf: (place: UrlAddress) => DoorTls | null;
   readonly host: ExchangeHost;
   readonly onDefect: (error: unknown) => void;
 }

@@ -12,7 +12,7 @@ import type { MemberId } from '../../raft/index.ts';
 import type { Engines } from '../../store/index.ts';
 import type { Caller } from '../../transport/index.ts';
 import { openWal, type Wal, type WalLimits, type WalRecovery } from '../../wal/index.ts';
-import type { FindingPlace } from '../base/finding-note.ts';
+import type { MarkerLocation } from '../base/divergence-marker.ts';
 import type { ServerConfig } from '../config/config.ts';
 import { SERVER_DEFAULTS } from '../settings/derived.ts';
 import type { MemberState, MemberStateOptions, StateTimers } from '../state/state.ts';
@@ -72,7 +72,7 @@ export function directoryOf({ config }: Pick<MemberOptions, 'config'>): string {
 }
 
 /** Where the member records a finding about its history. */
-export function findingPlaceOf(options: MemberOptions): FindingPlace {
+export function findingPlaceOf(options: MemberOptions): MarkerLocation {
   const { disk, log } = options.io;
   const directory = directoryOf(options);
   return { disk, log, directory, dataDir: directory, startEmpty: REPAIR_HERE };

@@ -14,7 +14,7 @@ import type { StoreError } from '../../store/index.ts';
 import type { Lineage, Transport, TransportHandlers } from '../../transport/index.ts';
 import type { Wal } from '../../wal/index.ts';
 import type { WatchHub } from '../../watch/index.ts';
-import { FindingNote } from '../base/finding-note.ts';
+import { DivergenceMarker } from '../base/divergence-marker.ts';
 import type { MemberChanges } from '../membership/member-changes.ts';
 import { MemberRemovedError, removalOf, stayMs } from '../membership/removed.ts';
 import { Roster } from '../membership/roster.ts';
@@ -22,8 +22,8 @@ import { Bystanders } from '../state/bystanders.ts';
 import { MemberState } from '../state/state.ts';
 import { accessView } from './access-view.ts';
 import { refusalOf } from './admission.ts';
+import { BackgroundTasks } from './background-tasks.ts';
 import { Beats } from './beats.ts';
-import { Duties } from './duties.ts';
 import {
   type FaceParts,
   type LocalState,
@@ -81,9 +81,9 @@ export class Member {
   readonly #options: MemberOptions;
   readonly #wal: Wal;
   readonly #replica: Replica;
-  readonly #finding: FindingNote;
+  readonly #finding: DivergenceMarker;
   readonly #state: MemberState;
-  readonly #duties: Duties;
+  readonly #tasks: BackgroundTasks;
   readonly bystanders: Bystanders;
   readonly #beats: Beats;
   readonly #roster: Roster;
@@ -124,7 +124,7 @@ export class Member {
       onFailure(error);
     };
     this.#onRemoved = onFailure;
-    this.#finding = new FindingNote(findingPlaceOf(options), onFailure);
+    this.#finding = new DivergenceMarker(findingPlaceOf(options), onFailure);
     this.#replica = new Replica({
       ...replicaOptionsOf(options, () => this.#transport),
       wal,
@@ -132,14 +132,14 @@ export class Member {
       pacer,
       onChange: (status) => this.#reportChange(status),
       onBehind: (reads) => this.#lookBehind(reads),
-      onConfiguration: () => this.#duties.founding.tellPeers(),
+      onConfiguration: () => this.#tasks.founding.tellPeers(),
       onFailure: this.#finding.onFailure,
     });
     this.bystanders = new Bystanders(this.#replica, state);
     this.#beats = new Beats(this.#replica, io.clock);
     this.held = new HeldCommands({ replica: this.#replica, state, clock: io.clock });
     this.#roster = this.#openRoster();
-    this.#duties = this.#openDuties();
+    this.#tasks = this.#openTasks();
     const parts = this.#serviceParts();
     const feed = new MemberFeed(parts);
     this.#changes = openChanges({
@@ -150,7 +150,7 @@ export class Member {
       transport: () => this.#transport,
       isConnected: (id) => this.#isConnected(id),
       handOver: () => this.handOver(),
-      awaited: () => this.#duties.founding.awaited,
+      awaited: () => this.#tasks.founding.awaited,
     });
     this.hub = openWatchHub(state, feed, { ...options, pacer });
     this.#service = createService(parts, this.hub);
@@ -171,7 +171,7 @@ export class Member {
     this.access = accessView(state, () => this.#replica.logTimeMs());
     state.onAnswers = (batch, answers) => this.#forwarder.computed(batch, answers);
     state.onApplied = (index) => {
-      this.#duties.applied(index);
+      this.#tasks.applied(index);
       this.#roster.afterApply();
       feed.applied();
       this.#forwarder.applied(index);
@@ -190,7 +190,7 @@ export class Member {
       service: parts,
       config: this.#options.config,
       replica: this.#replica,
-      duties: this.#duties,
+      tasks: this.#tasks,
       forwarder: this.#forwarder,
       transport: () => this.#transport,
       onEmpty: this.#stopFor,
@@ -203,7 +203,7 @@ export class Member {
     this.#look = this.#options.io.clock.setTimer(this.#changes.lookAfterMs, () => {
       this.#changes.look();
       this.#lookAgain();
-      this.#duties.look();
+      this.#tasks.look();
       this.#warnIfLeaderless();
     });
   }
@@ -218,8 +218,8 @@ export class Member {
     io.log.warn('still no leader', { waitedMs });
   }
 
-  #openDuties(): Duties {
-    return new Duties({
+  #openTasks(): BackgroundTasks {
+    return new BackgroundTasks({
       pacer: this.pacer,
       options: this.#options,
       state: this.#state,
@@ -275,7 +275,7 @@ export class Member {
       replica: this.#replica,
       held: this.held,
       bystanders: this.bystanders,
-      delayed: () => this.#duties.housekeeping.delayed,
+      delayed: () => this.#tasks.housekeeping.delayed,
       machine: () => this.#state.machine,
       longReads: this.#state.longReads,
       hintOf: (leader) => this.#hintOf(leader),
@@ -284,10 +284,10 @@ export class Member {
       status: () => this.status(),
       isOpen: () => this.#closing === null,
       refusalOf: (command) => {
-        this.#duties.founding.beforeCommand();
+        this.#tasks.founding.beforeCommand();
         return refusalOf(command, {
-          quota: this.#duties.housekeeping,
-          diskRefusal: this.#duties.room.refusal,
+          quota: this.#tasks.housekeeping,
+          diskRefusal: this.#tasks.room.refusal,
           alarms: this.#state.machine.alarms,
           level: this.#state.machine.level,
           leads: () => this.#replica.status().role === 'leader',
@@ -308,14 +308,14 @@ export class Member {
       forwarder: this.#forwarder,
       feed,
       state: this.#state,
-      alarms: () => this.#duties.alarms,
+      alarms: () => this.#tasks.alarms,
       transport: () => this.#transport,
     };
   }
 
   #administration(): MemberAdministration {
     return {
-      recallAges: (times) => this.#duties.housekeeping.space.recall(times),
+      recallAges: (times) => this.#tasks.housekeeping.space.recall(times),
       defragment: () => this.#state.defragment(),
       campaign: () => this.#replica.campaign(),
       transferLeadership: (to) => this.#replica.transferLeadership(to),
@@ -362,22 +362,22 @@ export class Member {
 
   /** The lineage of the member's data, which the transport reports to peers. */
   get lineage(): Lineage {
-    return this.#duties.founding.lineage;
+    return this.#tasks.founding.lineage;
   }
 
   /** Whether a peer reported data of another life. */
   get isApart(): boolean {
-    return this.isSuspended || this.isCalledByOtherLife || this.#duties.founding.isApart;
+    return this.isSuspended || this.isCalledByOtherLife || this.#tasks.founding.isApart;
   }
 
   /** Whether members of another life run now, and call this one. */
   get isCalledByOtherLife(): boolean {
-    return this.#duties.olderLife.isCalled;
+    return this.#tasks.olderLife.isCalled;
   }
 
   /** Whether it serves no client, because an older cluster lists it. */
   get isSuspended(): boolean {
-    return this.#duties.olderLife.isSuspended;
+    return this.#tasks.olderLife.isSuspended;
   }
 
   /** Resolves when a leader is known for the first time. */
@@ -392,7 +392,7 @@ export class Member {
 
   /** True while further requests would only wait, so the doors should read none. */
   get isCongested(): boolean {
-    const { delayed } = this.#duties.housekeeping;
+    const { delayed } = this.#tasks.housekeeping;
     return delayed.isWaiting || this.#replica.isCongested(this.#forwarder.backlog);
   }
 
@@ -413,7 +413,7 @@ export class Member {
 
   /** Members whose state was not this one's when they were last compared. */
   get disagreeing(): readonly MemberId[] {
-    return this.#duties.divergence.disagreeing;
+    return this.#tasks.divergence.disagreeing;
   }
 
   /** True if its own data may be wrong, or an operator has raised the alarm CORRUPT. */
@@ -422,22 +422,22 @@ export class Member {
       .rows()
       ?.alarms()
       .some(({ kind }) => kind === 'corrupt');
-    return isRaised === true || this.#duties.divergence.isInDoubt;
+    return isRaised === true || this.#tasks.divergence.isInDoubt;
   }
 
   /** Completed scrubs that found no damage. */
   get scrubs(): number {
-    return this.#duties.scrub.passes;
+    return this.#tasks.scrub.passes;
   }
 
   /** The effects of the quota. */
-  get quotaTally(): Duties['housekeeping']['tally'] {
-    return this.#duties.housekeeping.tally;
+  get quotaTally(): BackgroundTasks['housekeeping']['tally'] {
+    return this.#tasks.housekeeping.tally;
   }
 
   /** Bytes that the disk takes before writes stop; null if unknown. */
   get roomBytes(): number | null {
-    return this.#duties.disk.roomBytes;
+    return this.#tasks.disk.roomBytes;
   }
 
   /** Index of the last entry whose effect survives a crash without the log. */
@@ -451,10 +451,10 @@ export class Member {
       replica: this.#replica,
       state: this.#state,
       logBytes: this.#wal.sizeBytes,
-      room: this.#duties.housekeeping.space.room,
-      alarms: this.#duties.alarms,
+      room: this.#tasks.housekeeping.space.room,
+      alarms: this.#tasks.alarms,
       hintOf: (leader) => this.#hintOf(leader),
-      awaited: this.#duties.founding.awaited,
+      awaited: this.#tasks.founding.awaited,
       isSuspended: this.isSuspended,
       nameOf: (memberId) => this.#roster.nameOf(memberId),
     });
@@ -470,7 +470,7 @@ export class Member {
     this.#handingOver ??= handOver({
       ...config,
       clock: io.clock,
-      successors: () => this.#duties.room.ranked(this.#replica.successors).filter(mayLead),
+      successors: () => this.#tasks.room.ranked(this.#replica.successors).filter(mayLead),
       isConnected: (id) => this.#isConnected(id),
       leader: () => this.#replica.status().leader,
       transferTo: (heir) => this.#replica.transferLeadership(heir),
@@ -499,7 +499,7 @@ export class Member {
   async #close(): Promise<void> {
     this.#look?.cancel();
     this.#leaving?.cancel();
-    this.#duties.close();
+    this.#tasks.close();
     this.#changes.close();
     this.held.close();
     this.#beats.close();
@@ -521,7 +521,7 @@ export class Member {
   #reportChange(status: ReplicaStatus): void {
     if (status.leader !== null) this.#ready.resolve();
     this.#forwarder.leaderChanged();
-    this.#duties.leadershipChanged();
+    this.#tasks.leadershipChanged();
     if (status.leader === this.#leader) return;
     this.#leader = status.leader;
     if (status.leader !== null) this.#leaderChanges++;

@@ -1,15 +1,15 @@
 import type { Replica } from '../../replica/index.ts';
 import type { TransportHandlers } from '../../transport/index.ts';
+import type { BackgroundTasks } from './background-tasks.ts';
 import { type BlankFounderParts, guardBlankFounder } from './blank-founder.ts';
 import { receiveBulk } from './bulk.ts';
-import type { Duties } from './duties.ts';
 import type { Forwarder } from './forwarder.ts';
 import type { ServiceParts } from './service.ts';
 
 interface HandlerParts extends BlankFounderParts {
   readonly service: ServiceParts;
   readonly replica: Replica;
-  readonly duties: Duties;
+  readonly tasks: BackgroundTasks;
   readonly forwarder: Forwarder;
   readonly onRemoved: () => void;
 }
@@ -17,7 +17,7 @@ interface HandlerParts extends BlankFounderParts {
 /** Passes the transport's events to the parts of a member. */
 export function peerHandlers(parts: HandlerParts): TransportHandlers {
   const { service, replica, forwarder, onRemoved } = parts;
-  const { divergence, olderLife } = parts.duties;
+  const { divergence, olderLife } = parts.tasks;
   const step = guardBlankFounder(parts);
   const bulkParts = { ...service, divergence, forwarder };
   return {

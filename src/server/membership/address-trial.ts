@@ -4,7 +4,7 @@ import type { ClusterState, Members } from '../../kv/index.ts';
 import type { MemberId } from '../../raft/index.ts';
 import type { Peer, Transport } from '../../transport/index.ts';
 import { isAnyHost } from '../settings/own-address.ts';
-import { formatUrl, type Place, parseUrl } from '../settings/url.ts';
+import { formatUrl, parseUrl, type UrlAddress } from '../settings/url.ts';
 import type { ConfiguredMember } from './membership.ts';
 
 /* A wrong address that costs the quorum cannot be corrected, so the leader tries it first. */
@@ -38,7 +38,7 @@ interface Leader {
 export function addressTrial(
   config: {
     readonly peerOf?: (member: Omit<ConfiguredMember, 'role'>) => Peer;
-    readonly listenPeers?: readonly Place[];
+    readonly listenPeers?: readonly UrlAddress[];
     readonly namedPeerUrls?: readonly string[];
   },
   transport: () => Transport | null,

@@ -4,7 +4,7 @@ import type { Log } from '../../io/index.ts';
 import { DecodeError } from '../../lib/index.ts';
 import type { Peer } from '../../transport/index.ts';
 import { ConfigError } from '../settings/options.ts';
-import { formatUrl, type Place } from '../settings/url.ts';
+import { formatUrl, type UrlAddress } from '../settings/url.ts';
 import { JoinError } from './join.ts';
 import { type Membership, maybeSame } from './membership.ts';
 
@@ -22,7 +22,7 @@ export interface ExistingParts {
   /** The other members of that list. */
   readonly peers: readonly Peer[];
   /** Asks a peer port; rejects with the reason. */
-  readonly ask: (place: Place) => Promise<Uint8Array>;
+  readonly ask: (place: UrlAddress) => Promise<Uint8Array>;
   readonly log: Log;
 }
 
@@ -90,7 +90,7 @@ function ranBefore({ name }: MemberRecord, wanted: string): ConfigError {
 async function askPeers({ peers, ask }: ExistingParts): Promise<KnownMembers> {
   const failures: string[] = [];
   for (const { address, alsoAt = [] } of peers) {
-    for (const place of [address, ...alsoAt] as Place[]) {
+    for (const place of [address, ...alsoAt] as UrlAddress[]) {
       try {
         return decodeMembers(await ask(place));
       } catch (cause) {

@@ -1,5 +1,5 @@
 import type { InitialMember, ServerOptions } from '../settings/options.ts';
-import { isPeerUrl, type Place, parseUrl } from '../settings/url.ts';
+import { isPeerUrl, parseUrl, type UrlAddress } from '../settings/url.ts';
 
 /*
  * Once a member has data, `--initial-cluster` decides nothing. Its addresses are still dialled
@@ -14,7 +14,10 @@ interface Recorded {
 }
 
 /** The addresses that the flag gives for this member's name, and that its record lacks. */
-export function listedPlaces(flags: Flags, { name, peerUrls }: InitialMember): readonly Place[] {
+export function listedPlaces(
+  flags: Flags,
+  { name, peerUrls }: InitialMember,
+): readonly UrlAddress[] {
   return listedUrls(flags, name)
     .filter((url) => !peerUrls.includes(url) && isDialable(url))
     .map((url) => parseUrl('--initial-cluster', url));

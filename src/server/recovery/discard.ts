@@ -15,14 +15,17 @@ import type { Membership } from '../membership/membership.ts';
  * DISCARD means nothing beside MEMBERS. So it cannot harm data that an older build stores later.
  */
 
-interface Place {
+interface DataDirectory {
   readonly config: Pick<MemberOptions['config'], 'dataDir'>;
   readonly io: Pick<MemberOptions['io'], 'disk'>;
   readonly engines: MemberOptions['engines'];
 }
 
 /** Empties the directory of a closed member, and notes the cluster that it belongs to. */
-export async function discardLife(place: Place, membership: Membership | null): Promise<void> {
+export async function discardLife(
+  place: DataDirectory,
+  membership: Membership | null,
+): Promise<void> {
   const { dataDir } = place.config;
   const { disk } = place.io;
   if (dataDir === null) return;
@@ -34,7 +37,7 @@ export async function discardLife(place: Place, membership: Membership | null): 
 }
 
 /** Completes or abandons a discard that a crash has interrupted. Each start calls it first. */
-export async function settleDiscard(place: Place): Promise<void> {
+export async function settleDiscard(place: DataDirectory): Promise<void> {
   const { dataDir } = place.config;
   const { disk } = place.io;
   if (dataDir === null || !(await namesIn(disk, dataDir)).includes(DISCARD_FILE)) return;
@@ -45,7 +48,10 @@ export async function settleDiscard(place: Place): Promise<void> {
   });
 }
 
-async function removeData({ io: { disk }, engines }: Place, dataDir: string): Promise<void> {
+async function removeData(
+  { io: { disk }, engines }: DataDirectory,
+  dataDir: string,
+): Promise<void> {
   // Step 2 must be durable first, also if a killed process has made it.
   await disk.syncDirectory(dataDir);
   await resetState({ disk, engines, directory: `${dataDir}/state` });
@@ -57,7 +63,11 @@ async function removeData({ io: { disk }, engines }: Place, dataDir: string): Pr
   await disk.syncDirectory(dataDir);
 }
 
-async function locked({ io }: Place, dataDir: string, work: () => Promise<void>): Promise<void> {
+async function locked(
+  { io }: DataDirectory,
+  dataDir: string,
+  work: () => Promise<void>,
+): Promise<void> {
   const lock = await io.disk.lock(dataDir);
   try {
     await work();

@@ -7,7 +7,7 @@ import {
   replaceWal,
   salvageWal,
   type WalLimits,
-  type WalPlace,
+  type WalLocation,
 } from '../../wal/index.ts';
 import type { Answers, Decide } from '../membership/ask-terms.ts';
 import { REJOIN_MEMBERS_MIN } from '../membership/place.ts';
@@ -15,7 +15,7 @@ import { floorOf } from './floor.ts';
 
 /** A closed member that has found its directory to be an older copy. */
 export interface OlderCopy {
-  readonly place: WalPlace & { readonly limits?: Partial<WalLimits> };
+  readonly place: WalLocation & { readonly limits?: Partial<WalLimits> };
   readonly state: StateMachine;
   /** The configuration before the first entry. */
   readonly confState: ConfState;

@@ -15,7 +15,7 @@ import {
   type Salvage,
   salvageWal,
   WalError,
-  type WalPlace,
+  type WalLocation,
 } from '../../wal/index.ts';
 import { lineageOf } from '../member/founding.ts';
 import { Member } from '../member/member.ts';
@@ -405,7 +405,7 @@ function votersOf({ voters, confState }: OpenMemberOptions['config']): readonly 
   return voters ?? confState.voters;
 }
 
-function walPlace(options: OpenMemberOptions): WalPlace {
+function walPlace(options: OpenMemberOptions): WalLocation {
   const { config, io } = options;
   const identity = { clusterId: config.clusterId, memberId: config.memberId };
   return { disk: io.disk, log: io.log, directory: directoryOf(options), identity };

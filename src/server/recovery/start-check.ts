@@ -2,7 +2,7 @@ import { REPAIR_HERE } from '../../advice/index.ts';
 import type { Disk, Io } from '../../io/index.ts';
 import { assert, unreachable } from '../../lib/index.ts';
 import { readFinding } from '../../wal/index.ts';
-import { divergedText } from '../base/finding-note.ts';
+import { divergedText } from '../base/divergence-marker.ts';
 import { findSaved, type SavedState } from '../base/rescue-place.ts';
 import {
   type DirectoryFacts,

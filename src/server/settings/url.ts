@@ -6,7 +6,7 @@ import { ConfigError } from './options.ts';
 const PORT_MAX = 65_535;
 
 /** Where a URL leads. */
-export interface Place extends Address {
+export interface UrlAddress extends Address {
   /** `https`. */
   readonly tls: boolean;
 }
@@ -15,7 +15,7 @@ export interface Place extends Address {
  * Reads `http://host:port` or `https://host:port`; `[v6]` hosts in brackets.
  * @throws ConfigError naming the option and what is wrong with the URL.
  */
-export function parseUrl(option: string, text: string): Place {
+export function parseUrl(option: string, text: string): UrlAddress {
   if (String(text).includes('@')) {
     throw new ConfigError(`${option}: '${withoutLogin(text)}' has a login: write http://HOST:PORT`);
   }
@@ -48,13 +48,13 @@ export function isPeerUrl(text: string): boolean {
   return !text.endsWith('/') && (nullOn(ConfigError, () => parseUrl('', text).port) ?? 0) > 0;
 }
 
-export function formatUrl({ host, port, tls }: Place): string {
+export function formatUrl({ host, port, tls }: UrlAddress): string {
   const bracketed = host.includes(':') ? `[${host}]` : host;
   return `${tls ? 'https' : 'http'}://${bracketed}:${port}`;
 }
 
 /** The address to bind or dial. The host name localhost is replaced by the given address. */
-export function bindAddress(place: Place, localhost: string): Place {
+export function bindAddress(place: UrlAddress, localhost: string): UrlAddress {
   return place.host.toLowerCase() === 'localhost' ? { ...place, host: localhost } : place;
 }
 
@@ -62,7 +62,7 @@ export function bindAddress(place: Place, localhost: string): Place {
  * Whether two places may be one, however they are spelled. A host name may stand for any address;
  * `localhost` only for those of the loopback.
  */
-export function maybeSamePlace(a: Place, b: Place): boolean {
+export function maybeSamePlace(a: UrlAddress, b: UrlAddress): boolean {
   if (a.port !== b.port || a.tls !== b.tls) return false;
   const [left, right] = [plainHost(a.host), plainHost(b.host)];
   if (left === right) return true;

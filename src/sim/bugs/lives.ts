@@ -95,7 +95,7 @@ export const LIFE_BUGS: readonly Bug[] = [
       },
       // Three members with three different states have no majority.
       {
-        file: 'server/member/duties.js',
+        file: 'server/member/background-tasks.js',
         find: 'stateHash: () => state.machine.stateHash(),',
         put: 'stateHash: () => String(parts.options.config.memberId).repeat(32),',
       },

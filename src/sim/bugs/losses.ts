@@ -125,7 +125,7 @@ export const LOSS_BUGS: readonly Bug[] = [
     name: 'an older copy forgets that it has noticed',
     patches: [
       {
-        file: 'server/base/finding-note.js',
+        file: 'server/base/divergence-marker.js',
         find: 'await writeFinding(place, finding);',
         put: "if (finding === 'diverged') await writeFinding(place, finding);",
       },

@@ -8,7 +8,9 @@ const BRIEF: PlanChanges = { members: 1, safetyMs: 1_000, faults: [], watchers: 
 export const SPACE_BUGS: readonly Bug[] = [
   {
     name: "holds end only for the leader's own disk",
-    patches: [{ file: 'server/member/duties.js', find: ' || room.hasShortPeer', put: '' }],
+    patches: [
+      { file: 'server/member/background-tasks.js', find: ' || room.hasShortPeer', put: '' },
+    ],
     run: { ...BRIEF, smallDisks: 'quota' },
   },
   {

@@ -8,7 +8,7 @@ import {
   type Wal,
   type WalBatch,
   type WalLimits,
-  type WalPlace,
+  type WalLocation,
 } from '../index.ts';
 import type { OpenWalOptions } from '../open.ts';
 
@@ -23,7 +23,7 @@ export const CONF_STATE: ConfState = {
 };
 
 /** The log's location in all tests. */
-export function place(disk: MemoryDisk): WalPlace {
+export function place(disk: MemoryDisk): WalLocation {
   return { disk, log: silentLog, directory: DATA, identity: IDENTITY };
 }
 

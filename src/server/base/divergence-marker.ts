@@ -1,22 +1,22 @@
 import { advise } from '../../advice/index.ts';
 import { asError } from '../../lib/index.ts';
 import { HistoryError } from '../../raft/index.ts';
-import { type WalPlace, writeFinding } from '../../wal/index.ts';
+import { type WalLocation, writeFinding } from '../../wal/index.ts';
 
 /** A member's log, and the words for its operator. */
-export interface FindingPlace extends Pick<WalPlace, 'disk' | 'log' | 'directory'> {
+export interface MarkerLocation extends Pick<WalLocation, 'disk' | 'log' | 'directory'> {
   readonly dataDir: string;
   /** A clause that says how to start this member without its data. */
   readonly startEmpty: string;
 }
 
 /** Passes on a replica's failure. A finding about its history goes to the disk first. */
-export class FindingNote {
-  readonly #place: FindingPlace;
+export class DivergenceMarker {
+  readonly #place: MarkerLocation;
   readonly #onFailure: (error: Error) => void;
   #written: Promise<void> = Promise.resolve();
 
-  constructor(place: FindingPlace, onFailure: (error: Error) => void) {
+  constructor(place: MarkerLocation, onFailure: (error: Error) => void) {
     this.#place = place;
     this.#onFailure = onFailure;
   }
@@ -50,7 +50,10 @@ export class FindingNote {
 }
 
 /** Why a diverged member stops, and refuses to start. Only its operator may give up its data. */
-export function divergedText({ dataDir, startEmpty }: Omit<FindingPlace, keyof WalPlace>): string {
+export function divergedText({
+  dataDir,
+  startEmpty,
+}: Omit<MarkerLocation, keyof WalLocation>): string {
   return (
     `'${dataDir}' has another history than the majority, because disks were reverted or copied. ` +
     'It may hold the only copy of acknowledged writes, so do not delete it. To continue with ' +

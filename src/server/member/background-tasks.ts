@@ -17,7 +17,7 @@ import { Founding, mayJoinAnyLife } from './founding.ts';
 import { boundsOf, type MemberOptions } from './member-options.ts';
 import { OlderLife } from './older-life.ts';
 
-export interface DutyParts {
+export interface TaskParts {
   readonly options: MemberOptions;
   readonly pacer: Pace;
   readonly state: MemberState;
@@ -38,7 +38,7 @@ export interface DutyParts {
 }
 
 /** A member's background work: it watches over its state, its disk and the life of its cluster. */
-export class Duties {
+export class BackgroundTasks {
   readonly divergence: Divergence;
   readonly housekeeping: Housekeeping;
   readonly disk: DiskSpace;
@@ -46,9 +46,9 @@ export class Duties {
   readonly founding: Founding;
   readonly room: Room;
   readonly olderLife: OlderLife;
-  readonly #parts: DutyParts;
+  readonly #parts: TaskParts;
 
-  constructor(parts: DutyParts) {
+  constructor(parts: TaskParts) {
     this.#parts = parts;
     this.divergence = openDivergence(parts);
     this.disk = openDiskSpace(parts, () => {
@@ -113,8 +113,8 @@ export class Duties {
   }
 }
 
-/** The dependencies that most duties share. */
-function commonOf({ options, state, replica, transport }: DutyParts) {
+/** The dependencies that most tasks share. */
+function commonOf({ options, state, replica, transport }: TaskParts) {
   return {
     ...options.io,
     memberId: options.config.memberId,
@@ -125,7 +125,7 @@ function commonOf({ options, state, replica, transport }: DutyParts) {
   };
 }
 
-function openDivergence(parts: DutyParts): Divergence {
+function openDivergence(parts: TaskParts): Divergence {
   const { state, replica, transport, onDamage } = parts;
   return new Divergence({
     ...commonOf(parts),
@@ -139,7 +139,7 @@ function openDivergence(parts: DutyParts): Divergence {
   });
 }
 
-function openDiskSpace({ options, state }: DutyParts, onChange: () => void): DiskSpace {
+function openDiskSpace({ options, state }: TaskParts, onChange: () => void): DiskSpace {
   return new DiskSpace({
     ...options.io,
     ...boundsOf(options.config),
@@ -152,14 +152,14 @@ function openDiskSpace({ options, state }: DutyParts, onChange: () => void): Dis
   });
 }
 
-function openScrub({ options, state, pacer, onDamage }: DutyParts): Scrub {
+function openScrub({ options, state, pacer, onDamage }: TaskParts): Scrub {
   const intervalMs = boundsOf(options.config).scrubIntervalMs;
   return new Scrub({ ...options.io, pacer, store: () => state.store, intervalMs, onDamage });
 }
 
 function openHousekeeping(
-  parts: DutyParts,
-  { disk, room }: Pick<Duties, 'disk' | 'room'>,
+  parts: TaskParts,
+  { disk, room }: Pick<BackgroundTasks, 'disk' | 'room'>,
 ): Housekeeping {
   const { options, replica, execute, forward, onDamage } = parts;
   const common = commonOf(parts);
@@ -179,7 +179,7 @@ function openHousekeeping(
   });
 }
 
-function openFounding(parts: DutyParts, disk: DiskSpace): Founding {
+function openFounding(parts: TaskParts, disk: DiskSpace): Founding {
   const { options, state, recovery, replica, transport, givenUp } = parts;
   const { memberId } = options.config;
   return new Founding({
@@ -197,7 +197,7 @@ function openFounding(parts: DutyParts, disk: DiskSpace): Founding {
   });
 }
 
-function openRoom(parts: DutyParts): Room {
+function openRoom(parts: TaskParts): Room {
   const { options, replica, roster, isConnected, handOver } = parts;
   return new Room({
     ...commonOf(parts),
@@ -209,7 +209,7 @@ function openRoom(parts: DutyParts): Room {
   });
 }
 
-function openOlderLife(parts: DutyParts): OlderLife {
+function openOlderLife(parts: TaskParts): OlderLife {
   const { options, recovery, replica, roster, transport, onEmptyLife } = parts;
   return new OlderLife({
     ...commonOf(parts),
