@@ -152,6 +152,8 @@ class SessionWriter {
       }
       isInDoubt ||= ends.some(mayHaveHappened);
       const next = this.#next(attempt);
+      if (next === 'again') await until(deadlineMs - pauseMs, place.numbers.untilRetry(place.seq));
+      else place.numbers.stopRetries(place.seq);
       if (next === 'reopen' && !isInDoubt) {
         place = await this.#take(endMs, place.numbers);
         continue;
@@ -242,7 +244,10 @@ class SessionWriter {
         return;
       }
       const next = this.#next(attempt);
-      if (['fenced', 'reopen', 'closed', 'denied'].includes(next)) return;
+      if (['fenced', 'reopen', 'closed', 'denied'].includes(next)) {
+        return place.numbers.stopRetries(place.seq);
+      }
+      await place.numbers.untilRetry(place.seq);
       // Nobody waits for this: it does not keep the process alive.
       await pause(pauseMs, undefined, { ref: false });
     }

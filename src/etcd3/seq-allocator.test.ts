@@ -19,3 +19,21 @@ test('the acknowledged numbers end below the first one without an answer', () =>
   numbers.end(4);
   expect(numbers.ackedBelow(6)).toBe(5);
 });
+
+test.each(['end', 'stopRetries'] as const)(
+  'later retries wait until %s of the oldest',
+  async (how) => {
+    const numbers = new SeqAllocator({ token: '1/1', lastSeq: 0 });
+    const began: number[] = [];
+    // The first attempt of 1 is still under way, and holds nobody up.
+    const [second, ...later] = [2, 4, 3].map(async (seq) => {
+      await numbers.untilRetry(seq);
+      began.push(seq);
+    });
+    await second;
+    expect(began).toEqual([2]);
+    numbers[how](2);
+    await Promise.all(later);
+    expect(began).toEqual([2, 4, 3]);
+  },
+);

@@ -16,6 +16,8 @@ export class SeqAllocator {
   #acked: number;
   /** Used-up seqs above `#acked`. */
   readonly #ended = new Set<number>();
+  /** The seqs that are being retried, each with the later ones that wait for it. */
+  readonly #retried = new Map<number, (() => void)[]>();
 
   constructor({ token, lastSeq }: OpenedSession) {
     this.token = token;
@@ -33,8 +35,27 @@ export class SeqAllocator {
     return Math.min(this.#acked, seq - 1);
   }
 
+  /**
+   * Resolves when the oldest write that is being retried has stopped, or at once for that write.
+   * An open circuit breaker of etcd3 lets single calls through. A later write would use up that
+   * chance in vain, because the member makes it wait for the oldest one.
+   */
+  untilRetry(seq: number): Promise<void> {
+    if (!this.#retried.has(seq)) this.#retried.set(seq, []);
+    const oldest = Math.min(...this.#retried.keys());
+    if (oldest === seq) return Promise.resolve();
+    return new Promise((resolve) => this.#retried.get(oldest)?.push(resolve));
+  }
+
+  /** Must follow `untilRetry`, whatever the write's outcome is. */
+  stopRetries(seq: number): void {
+    for (const resolve of this.#retried.get(seq) ?? []) resolve();
+    this.#retried.delete(seq);
+  }
+
   /** The number is used up, and nobody will ask for its answer again. */
   end(seq: number): void {
+    this.stopRetries(seq);
     this.#ended.add(seq);
     while (this.#ended.delete(this.#acked + 1)) this.#acked++;
   }
