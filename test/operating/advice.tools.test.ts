@@ -226,7 +226,7 @@ const STORIES: readonly (readonly [ids: readonly AdviceId[], play: () => Promise
       // A cluster from an earlier `init` lacks this setting.
       edit(A, CONFIG, (text) => text.replace(/^admit-by-certificate.*/m, ''));
       await on(A, 'systemctl stop quorate', restore, 'systemctl start quorate');
-      await on(B, 'quorate repair');
+      await on(B, `quorate repair --from ${A}`);
       machines.launch(B);
       await hear('addLogin', B);
       writeFileSync(join(root, 'password'), machines.password);

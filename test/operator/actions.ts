@@ -197,8 +197,11 @@ async function refill(
     const flags = kept === undefined ? [] : ['--from', kept.name];
     const { code, output, errors } = await page.repair(site, machine, [...flags, '--dry-run']);
     if (code === 2) throw new Error(`repair: ${errors}`);
+    const [, offered] = /For that of \S+, add --from (\S+)\./.exec(output) ?? [];
     if (output.includes('Empty the directory')) await page.repair(site, machine, flags);
-    else await page.empty(site, machine);
+    else if (offered && (await page.repair(site, machine, ['--from', offered])).code === 0) {
+      site.tell(`    ${machine.name} has chosen the data of ${offered}`);
+    } else await page.empty(site, machine);
     machine.hasCopy = false;
     machine.era = site.ledger.era;
   }

@@ -21,7 +21,11 @@ export function copiesText(facts: RepairFacts, archive: string | undefined): str
       : []),
     ...peers.map((peer) => `${peer.name} (${peer.url}): ${answerText(peer.answer)}`),
     ...files.map(({ source, path, content }) => {
-      const place = source === 'backup' ? `the backup (${archive})` : `a saved state (${path})`;
+      const place = {
+        backup: `the backup (${archive})`,
+        saved: `a saved state (${path})`,
+        chosen: `the snapshot (${path})`,
+      }[source];
       const text = typeof content === 'string' ? `unusable: ${content}` : contentText(content);
       return `${place}: ${text}`;
     }),

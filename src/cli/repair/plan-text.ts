@@ -57,11 +57,21 @@ function obstacleLines(obstacle: Obstacle, list: readonly string[], telling: Tel
   const { facts, choice } = telling;
   const names = list.join(', ');
   const own = `--from ${quotedHere(facts.name)}`;
-  const ifOwn = (line: string): string[] => (facts.own.type === 'copy' ? [line] : []);
+  const ifOwn = (line: string): string[] =>
+    facts.own.type === 'copy' && !facts.own.copy.isRemoved ? [line] : [];
   const lines: Record<Obstacle, readonly string[]> = {
     running: ['This member runs. Stop it, and run this command again.'],
+    copy: [
+      `${facts.name} runs, but not with this directory. Check --data-dir and the other settings.`,
+      ...ifOwn(`If this is a copy that should become a cluster of its own, add ${own}.`),
+    ],
     stopOthers: [
-      `These members would go on with other data: ${names}. Stop them first.`,
+      ...(choice.restore === undefined
+        ? []
+        : [
+            `Only one member is restored. To join ${list[0]}, give --from ${quotedHere(list[0] ?? '')} in place of --restore.`,
+          ]),
+      `These members would go on with other data: ${names}. To give those up, stop them first.`,
       ...(choice.from === facts.name
         ? ["For a drill on a copy, use 'quorate recover' instead."]
         : []),
@@ -84,6 +94,7 @@ function obstacleLines(obstacle: Obstacle, list: readonly string[], telling: Tel
     unclear: [
       `It is unknown what these members hold: ${names}. Check that this command has the member's ` +
         'TLS settings. If they are right, stop those members, and compare a dry run on each.',
+      "If other programs have those ports now, use 'quorate recover' or 'quorate snapshot restore'.",
     ],
     notServing: [
       `No majority runs with a member named '${choice.from}'. To go on with its data, run ` +
@@ -141,8 +152,8 @@ function newLifeText(path: string | null, telling: Telling): string {
   const isCopy = self?.answer.type === 'report';
   const isChosen = choice.from !== undefined || choice.restore !== undefined;
   let happened = `No majority can start with intact data. The newest copy found is ${source}.`;
-  if (isChosen) happened = `You have chosen ${source}.`;
-  else if (isCopy) happened = `${name} runs elsewhere, so this directory is a copy.`;
+  if (isCopy) happened = `${name} runs elsewhere, so this directory is a copy.`;
+  else if (isChosen) happened = `You have chosen ${source}.`;
   const plan = [
     ...(own.type === 'empty' ? [] : [`Keep the present data ${KEPT}.`]),
     `Make ${name} a cluster of one, with the data of ${source}.`,
@@ -163,9 +174,10 @@ function lossesOf(path: string | null, { facts, archive, choice }: Telling): str
   const { content } = files.find((each) => each.path === path) ?? {};
   const kept = path === null && own.type === 'copy' ? own.copy : content;
   if (typeof kept !== 'object') {
-    return ['The cluster will lack every write after the snapshot.', ...silentLines(facts)];
+    return ['The cluster will lack every write after the snapshot.'];
   }
   const ends = [
+    ...(own.type === 'copy' ? [{ name: 'This directory', end: own.copy.end }] : []),
     ...(own.type === 'unreadable' ? [{ name: "this member's log", end: own.end }] : []),
     ...peers.flatMap(({ name, answer }) =>
       answer.type === 'report' ? { ...answer.report, name } : [],
@@ -183,10 +195,10 @@ function lossesOf(path: string | null, { facts, archive, choice }: Telling): str
     ...files.flatMap(({ path: name, content }) =>
       typeof content === 'string' ? `${name} may have held more, but cannot be read.` : [],
     ),
-    ...(lacksBackup && choice.from === undefined
+    ...(lacksBackup && (choice.from ?? choice.restore) === undefined
       ? ['This cluster has a continuous backup, which may be newer: add --backup ARCHIVE.']
       : []),
-    ...silentLines(facts),
+    ...(choice.restore === undefined ? silentLines(facts) : []),
   ];
 }
 

@@ -55,9 +55,9 @@ async function mend(name: string, words: RegExp, ...more: string[]): Promise<str
   return said;
 }
 
-async function refill(name: string, from: string, ...more: string[]): Promise<void> {
+async function refill(name: string, from: string): Promise<void> {
   await members.stop(name);
-  await mend(name, /Empty the directory/, ...more);
+  await mend(name, /Empty the directory/, '--from', from);
   await members.start(name, { join: members.urls(from) });
 }
 
@@ -195,6 +195,7 @@ test('members that took intact states for damaged go on in the same life', async
   }
   const waiting = [members.start('m2'), members.start('m3')];
   for (const name of ['m2', 'm3']) await members.says(name, /asking the other members/);
+  expect((await repair('m2', '--yes', '--from', 'm2')).said).toContain('This member runs');
   await mend('m1', /waits with damaged files.*all its rows are intact/s, '--timeout', '3s');
   await members.start('m1');
   const [second, third] = waiting.map((start) => Promise.allSettled([start]));
@@ -249,13 +250,13 @@ test('a backup that is newer than the survivor is restored', async () => {
 test('of two lives, the operator chooses one', async () => {
   await found(3);
   await members.stop('m1');
-  expect((await repair('m1', '--yes', '--from', 'm1')).said).toContain('Stop them first');
+  expect((await repair('m1', '--yes', '--from', 'm1')).said).toContain('stop them first');
   await members.stop('m2', 'm3');
   await mend('m1', /cluster of one/);
   await members.startAll(['m2', 'm3']);
   await members.append('y');
   expect((await repair('m1', '--yes')).said).toContain('For that of m2, add --from m2');
-  await refill('m1', 'm2', '--from', 'm2');
+  await refill('m1', 'm2');
   await members.haveVoters('m1', 'm2', 'm3');
   expect(await members.read()).toBe('xy');
 });
@@ -266,7 +267,11 @@ test('a copy of a running member becomes a cluster of its own', async () => {
   const copy = join(members.root, 'copy');
   cpSync(members.directory('m1'), copy, { recursive: true });
   await members.start('m1');
-  await mend('m1', /this directory is a copy/, '--data-dir', copy, '--keep-revision');
+  expect((await repair('m1', '--yes', '--data-dir', copy)).said).toContain('Check --data-dir');
+  const file = join(members.root, 'm1.yaml');
+  writeFileSync(file, `name: m1\ndata-dir: '${members.directory('m1')}'\n`);
+  const flags = ['--config-file', file, '--data-dir', copy, '--from', 'm1', '--keep-revision'];
+  await mend('m1', /is a copy/, ...flags);
   await members.append('y');
   await members.start('reader', { name: 'm1', dataDir: copy, join: ['a:1'] });
   expect(await members.use((clerk) => clerk.get('k'), ['reader'])).toBe('x');
@@ -323,6 +328,8 @@ test.each(['recover', 'restore'])(
     await quorate('snapshot', 'save', file, '--endpoints', members.clientUrl('m1'));
     await members.stop('m1', 'm2', 'm3');
     const more = ['--timeout', '1ms', ...(kind === 'restore' ? ['--restore', file] : [])];
+    const { said } = await repair('m1', '--dry-run', ...more);
+    expect(said.includes('a.snap): 1 key at revision 3')).toBe(kind === 'restore');
     const copies = await interrupted(...more);
     expect(copies.length).toBeGreaterThan(4);
     for (const copy of copies) {

@@ -40,7 +40,10 @@ export async function repair(
   }
   const { timeoutMs, signal } = callOptions(flags, host);
   const { environment, cacheDir } = await unitEnvironment(command.texts, flags, host);
-  const resolved = await gatherSettings(command, { environment, signal });
+  const resolved = await gatherSettings(
+    { texts: command.texts, problems: command.problems, keepsDataDir: true },
+    { environment, signal },
+  );
   for (const warning of resolved.warnings) host.err(`warning: ${warning}`);
   const settings = serverOptions(resolved.settings);
   const { backup: archive, workDir = tmpdir() } = flags;
@@ -98,7 +101,7 @@ async function mend(
   return EXIT.ok;
 }
 
-/** The revision of the data that continue; 0 for a file that the operator has chosen. */
+/** The revision of the data that continue; 0 for a file of etcd. */
 function revisionOf(
   { own, files }: RepairFacts,
   plan: { readonly type: string; readonly path?: string },

@@ -28,12 +28,16 @@ const CONFIG_VARIABLES = (['QUORATE', 'ETCD'] as const).map((prefix) =>
  *   directory cannot be read.
  */
 export async function gatherSettings(
-  command: Pick<ServeArguments, 'texts' | 'problems'>,
+  command: Pick<ServeArguments, 'texts' | 'problems'> & {
+    /** `--data-dir` overrides the file, so that a tool never changes another directory. */
+    readonly keepsDataDir?: boolean;
+  },
   { environment, signal }: Pick<Host, 'environment' | 'signal'>,
   dns?: Dns,
 ): Promise<ResolvedSettings> {
   const flags = command.texts;
-  const file = await configFileOf(flags, environment);
+  const named = await configFileOf(flags, environment);
+  const file = command.keepsDataDir ? withDataDir(named, flags['data-dir']) : named;
   const written = readSettings({ flags, environment, file });
   // Loaded here, so that the other commands start without it.
   const { checkOptions, hasData } = await import('../../server/internal.ts');
@@ -67,6 +71,12 @@ export async function gatherSettings(
   if (unneeded.length === 0) return read;
   const warning = `${unneeded.join(', ')}: ignored because the member has data`;
   return { ...read, warnings: [...read.warnings, warning] };
+}
+
+function withDataDir(file: ConfigFile | null, text: string | undefined): ConfigFile | null {
+  if (file === null || text === undefined) return file;
+  const value = { line: 1, ...file.values.get('data-dir'), key: '--data-dir', text };
+  return { ...file, values: new Map([...file.values, ['data-dir', value]]) };
 }
 
 /** The file that a flag or a variable names; null if none does. */

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { existsSync, lstatSync } from 'node:fs';
+import { existsSync, lstatSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { type Disk, DiskError, type Io } from '../../io/index.ts';
@@ -19,7 +19,7 @@ export type RescueKind = 'rescued' | 'spare';
 function placesOf(dataDir: string, cacheDirs = process.env['CACHE_DIRECTORY']): readonly string[] {
   const [cache = ''] = cacheDirs?.split(':') ?? [];
   const temporary = temporaryOf(dataDir);
-  const places = [dirname(dataDir), cache, dataDir, isForeign(temporary) ? '' : temporary];
+  const places = [dirname(dataDir), cache, dataDir, isForeign(temporary, dataDir) ? '' : temporary];
   return places.filter((place) => place !== '');
 }
 
@@ -29,9 +29,11 @@ function temporaryOf(dataDir: string): string {
   return join(tmpdir(), `quorate-saved-${hash.slice(0, 16)}`);
 }
 
-/** Another user of the temporary directory must not offer this member a state. */
-function isForeign(path: string): boolean {
-  return existsSync(path) && lstatSync(path).uid !== (process.getuid?.() ?? 0);
+/** Another user of the temporary directory must not offer a state. Root acts for the owner. */
+function isForeign(path: string, dataDir: string): boolean {
+  if (!existsSync(path)) return false;
+  const [{ uid }, own] = [lstatSync(path), process.getuid?.() ?? 0];
+  return uid !== own && !(own === 0 && existsSync(dataDir) && uid === statSync(dataDir).uid);
 }
 
 /**

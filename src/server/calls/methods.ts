@@ -272,10 +272,10 @@ const QUORATE = [
     OpenSession: row(CLERK.OpenSession, { need: 'login', audit: 'write' }),
     CloseSession: row(CLERK.CloseSession, { need: 'login', audit: 'write' }),
     Resolve: row(CLERK.Resolve, STATUS),
-    Status: row(CLERK.Status, { ...STATUS, isLocal: true }),
+    Status: row(CLERK.Status, { ...STATUS, isLocal: () => true }),
   }),
   ...service('quorate.v1.Maintenance', OURS, {
-    Members: row(MEMBERS.Members, { ...STATUS, isLocal: true }),
+    Members: row(MEMBERS.Members, { ...STATUS, isLocal: () => true }),
     KeyHistory: row(HISTORY, { ...READS, target: target.key }),
     RevisionTimes: row(TIMES, STATUS),
     ChangeMembers: row(MEMBERS.ChangeMembers, { ...ADMIN, target: target.memberChange }),
@@ -288,7 +288,7 @@ const QUORATE = [
       target: ({ prefix }) => target.key({ key: prefix }),
     }),
     Quotas: row(LIMITS.Quotas, ROOT_READS),
-    Snapshot: row(SNAPSHOT, { ...ADMIN, isLocal: true }),
+    Snapshot: row(SNAPSHOT, { ...ADMIN, isLocal: ({ local }) => local }),
     Entries: row(ENTRIES, ADMIN),
     BackupReceipt: row(BACKUP_RECEIPT, {
       ...ADMIN,

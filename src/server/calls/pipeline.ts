@@ -96,7 +96,8 @@ export class Pipeline implements Stages {
     if (this.audit !== null) this.#describe(call, request);
     this.#checkSettled(call.row);
     const kept = call.row.stream === 'outlivesToken' ? call.caller : null;
-    const login = known === undefined ? (kept ?? this.#logIn(call)) : known;
+    const isLocal = call.row.isLocal?.(request) === true;
+    const login = known === undefined ? (kept ?? this.#logIn(call, isLocal)) : known;
     if (login instanceof Promise) return this.#runLater(call, bytes, login);
     if (login instanceof GrpcError) return this.#refuseLogin(call, request, login);
     call.caller = login;
@@ -200,11 +201,11 @@ export class Pipeline implements Stages {
     if (!this.#parts.isSettled() && !BEFORE_FIRST_USER.test(path)) throw NOT_SETTLED;
   }
 
-  #logIn({ row, door, pendingLogin }: Call): Login | Promise<Login> {
+  #logIn({ row, door, pendingLogin }: Call, isLocal = false): Login | Promise<Login> {
     if (pendingLogin !== null) return pendingLogin;
     if (row.need === 'open' || !this.#parts.access.state.enabled) return null;
     try {
-      const caller = this.#parts.callerOf(proofIn(door, row));
+      const caller = this.#parts.callerOf(proofIn(door, isLocal));
       return caller instanceof Promise ? caller.catch(refusalIn) : caller;
     } catch (error) {
       return refusalIn(error);
@@ -336,13 +337,13 @@ function refusalsOf(call: Call, overloaded: () => GrpcError) {
 const BEARER = /^Bearer +/i;
 
 /** As etcd: metadata `token`, else `authorization`. */
-function proofIn(call: GrpcCall, { isLocal }: Row): Proof {
+function proofIn(call: GrpcCall, isLocal: boolean): Proof {
   const token = call.metadata('token') ?? call.metadata('authorization');
   return {
     token: token?.includes(' ') === true ? token.replace(BEARER, '') : token,
     commonName: call.commonName,
     remote: call.remote,
-    isLocal: isLocal === true,
+    isLocal,
   };
 }
 

@@ -34,8 +34,8 @@ export interface Rules<Request> {
   steps?(request: Request): number;
   /** The error above `CALL_LIMITS.fieldsMax`, if clients know one. */
   readonly tooManyFields?: GrpcError;
-  /** It shows only the member's own state, so a login without a leader is enough. */
-  readonly isLocal?: true;
+  /** Whether it shows only the member's present state, so a login without a leader is enough. */
+  isLocal?(request: Request): boolean;
   /** Whether a learner serves it. Default: only our own services. */
   learners?(request: Request): boolean;
   /** Rewords the refusal of a login. */

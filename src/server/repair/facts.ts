@@ -53,9 +53,9 @@ export interface Peer {
   readonly answer: PeerAnswer;
 }
 
-/** A state that this member saved, or the newest one of a backup. */
+/** A state that this member saved, the newest one of a backup, or the file of `--restore`. */
 export interface SnapshotCopy {
-  readonly source: 'saved' | 'backup';
+  readonly source: 'saved' | 'backup' | 'chosen';
   readonly path: string;
   /** The reason if it cannot be used. */
   readonly content: Content | string;

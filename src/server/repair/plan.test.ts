@@ -84,11 +84,12 @@ test.each<[string, Partial<RepairFacts> & RepairChoice, string]>([
   ['the other has lost its vote', { peers: [runs('b', { canVote: false })] }, 'recover'],
   ['a sole member is intact', { own: own({ voters: [1n] }), peers: [] }, 'nothing'],
   ['a learner is left', { own: own({ voters: [2n] }) }, 'recover'],
-  ['this one has diverged', { own: own({ finding: 'diverged' }), peers: WELL }, 'refill'],
+  ['this one has diverged', { own: own({ finding: 'diverged' }), peers: WELL }, 'choose'],
   ['this one was replaced', { own: own({ memberId: 9n }), peers: WELL }, 'refill'],
-  ['another was recovered', { peers: [alone('b'), silent('c')] }, 'refill'],
-  ['a third one is joining it', { peers: [joining('b', 'c'), alone('c')] }, 'refill'],
-  ['an old member still runs', { peers: [alone('b'), runs('c')] }, 'stopOthers'],
+  ['another was recovered', { peers: [alone('b'), silent('c')] }, 'choose'],
+  ['the recovered one is chosen', { peers: [alone('b'), silent('c')], from: 'b' }, 'refill'],
+  ['a third one is joining it', { peers: [joining('b', 'c'), alone('c')], from: 'c' }, 'refill'],
+  ['an old member still runs', { peers: [alone('b'), runs('c')], from: 'b' }, 'stopOthers'],
   ['two lives serve', { peers: [alone('b'), { ...runs('c', {}, VOTERS.slice(2)) }] }, 'choose'],
   ['this one was recovered', { own: own({ voters: [1n], cluster: OTHER }), peers: WELL }, 'choose'],
   ['states differ', { peers: [runs('b', { differs: true }), runs('c')] }, 'choose'],
@@ -98,7 +99,21 @@ test.each<[string, Partial<RepairFacts> & RepairChoice, string]>([
   ['this one is chosen beside a majority', { peers: WELL, from: 'a' }, 'stopOthers'],
   ['a file is chosen beside a majority', { peers: WELL, restore: 'x' }, 'stopOthers'],
   ['an empty directory is chosen', { own: { type: 'empty' }, from: 'a' }, 'notUsable'],
-  ['this is a copy', { peers: WELL, self: runs('a') }, 'recover'],
+  ['this is a copy', { peers: WELL, self: runs('a') }, 'copy'],
+  ['a copy is chosen', { peers: WELL, self: runs('a'), from: 'a' }, 'recover'],
+  [
+    'a copy lacks certificates',
+    { peers: [unclear('b')], self: unclear('a'), from: 'a' },
+    'recover',
+  ],
+  ['its own process waits', { peers: WELL, self: damaged('a'), from: 'a' }, 'running'],
+  ['a file is chosen beside unclear peers', { peers: [unclear('b')], restore: 'x' }, 'unclear'],
+  ['a removed member is left', { own: own({ isRemoved: true }) }, 'noCopy'],
+  [
+    'a running voter has all of the backup',
+    { peers: [runs('b', { end: at(11) })], files: [file(11)] },
+    'nothing',
+  ],
   ['two are marked', { own: own({ isMarked: true }), peers: [damaged('b')] }, 'unmark'],
   ['a damaged one is ahead', { peers: [damaged('b', 11), damaged('c')] }, 'newerElsewhere'],
   ['a saved state is ahead', { peers: [waits('b', { savedEnd: at(11) })] }, 'newerElsewhere'],
@@ -144,6 +159,10 @@ test.each(seedsOr(3))('seed %i: no plan splits a cluster, or passes over newer d
     const replay = `round ${round}: SEED=${seed} npx vitest run src/server/repair/plan`;
     const hasMajority = serving(running(facts.peers)).length > 0;
     if (plan.type === 'refill') expect(hasMajority, replay).toBe(true);
+    if (plan.type === 'refill' && facts.own.type === 'copy') {
+      expect(facts.own.copy.cluster, replay).toEqual(plan.source.report.cluster);
+      expect(facts.own.copy.finding, replay).not.toBe('diverged');
+    }
     if (plan.type !== 'recover' && plan.type !== 'restore') continue;
     expect(hasMajority, replay).toBe(false);
     const ownEnd = facts.own.type === 'copy' ? facts.own.copy.end : null;

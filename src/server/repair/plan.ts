@@ -32,6 +32,8 @@ export interface RunningPeer {
 export type Obstacle =
   /** This member's process holds the directory. */
   | 'running'
+  /** The same member runs with another directory. */
+  | 'copy'
   /** The named members would go on with other data. */
   | 'stopOthers'
   /** The named member has newer data. */
@@ -59,6 +61,7 @@ export type RepairPlan =
 export function planRepair(facts: RepairFacts, choice: RepairChoice = {}): RepairPlan {
   const { own, self, name } = facts;
   const isChosen = choice.from !== undefined || choice.restore !== undefined;
+  if (isWaiting(self)) return blocked('running');
   if (own.type === 'running') {
     const all = running([...facts.peers, ...(self === null ? [] : [self])]);
     const isWell =
@@ -68,11 +71,16 @@ export function planRepair(facts: RepairFacts, choice: RepairChoice = {}): Repai
   }
   // The peers of a copied directory belong to the original, and stay as they are.
   const isCopy = self?.answer.type === 'report';
-  const servers = isCopy ? [] : serving(running(facts.peers));
-  if (choice.restore !== undefined || choice.from === name || (isCopy && !isChosen)) {
-    if (servers.length > 0) return blocked('stopOthers', running(facts.peers));
+  if (isCopy && !isChosen) return blocked('copy');
+  const others = isCopy ? [] : facts.peers;
+  const servers = serving(running(others));
+  if (choice.restore !== undefined || choice.from === name) {
+    if (servers.length > 0) return blocked('stopOthers', running(others));
+    // Without the right certificates, a majority looks like this. So does a copy's original.
+    const unclear = others.filter(({ answer }) => answer.type === 'unclear');
+    if (unclear.length > 0 && self?.answer.type !== 'unclear') return blocked('unclear', unclear);
     if (choice.restore !== undefined) return { type: 'restore', path: choice.restore };
-    return own.type === 'copy' ? { type: 'recover' } : blocked('notUsable');
+    return own.type === 'copy' && !own.copy.isRemoved ? { type: 'recover' } : blocked('notUsable');
   }
   if (servers.length > 0) return besideMajority(facts, servers, choice.from);
   return choice.from === undefined ? withoutMajority(facts) : blocked('notServing');
@@ -91,8 +99,8 @@ function besideMajority(
   const isSame = copy !== null && isSameLife(copy.cluster, cluster);
   if (from === undefined) {
     const isSplit = servers.some(({ report }) => !isSameLife(report.cluster, cluster));
-    // A sole voter is a majority too, although it is stopped now.
-    const isRival = copy !== null && !isSame && isAlone(copy) && isIntact(copy);
+    // The majority may be an accident, such as empty founders or reverted machines.
+    const isRival = copy !== null && (!isSame || copy.finding === 'diverged');
     if (isSplit || isRival) return blocked('choose', servers);
   }
   // An empty member would return to whichever life answers first.
@@ -126,7 +134,10 @@ function withoutMajority(facts: RepairFacts): RepairPlan {
   const { cluster = null } = all.find((each) => each.cluster !== null) ?? {};
   const best = newestOf(all.filter((each) => isSameLife(each.cluster, cluster)));
   // Saved states and backups hold only committed entries, so a start without them would lose some.
-  if (copy !== null && (best?.path ?? null) === null && !facts.isStartRefused) {
+  const isHeld = ({ report }: RunningPeer): boolean =>
+    report.canVote && best !== undefined && !isAhead(best.end, report.end);
+  const isFileAhead = (best?.path ?? null) !== null && !running(facts.peers).some(isHeld);
+  if (copy !== null && !isFileAhead && !facts.isStartRefused) {
     const plan = withOwnVote(facts, copy);
     if (plan !== null) return plan;
   }
@@ -135,7 +146,7 @@ function withoutMajority(facts: RepairFacts): RepairPlan {
   if (unclear.length + unknown.length > 0) return blocked('unclear', [...unclear, ...unknown]);
   const isApart = (each: Candidate): boolean =>
     !isSameLife(each.cluster, cluster) || (copy?.finding === 'diverged' && each !== all[0]);
-  if (all.some(isApart) || copy?.isRemoved === true) {
+  if (all.some(isApart)) {
     const names = new Set(all.flatMap(({ peer }) => peer ?? []));
     return { type: 'blocked', obstacle: 'choose', names: [...names] };
   }
@@ -164,7 +175,7 @@ function withOwnVote({ peers }: RepairFacts, copy: OwnCopy): RepairPlan | null {
 function candidatesOf({ own, files, peers }: RepairFacts): Candidate[] {
   const here = { peer: null, path: null };
   return [
-    ...(own.type === 'copy' ? [{ ...own.copy, ...here }] : []),
+    ...(own.type === 'copy' && !own.copy.isRemoved ? [{ ...own.copy, ...here }] : []),
     ...files.flatMap(({ path, content }) =>
       typeof content === 'string' ? [] : { ...content, peer: null, path },
     ),
@@ -177,6 +188,11 @@ function candidatesOf({ own, files, peers }: RepairFacts): Candidate[] {
 
 function newestOf([first, ...rest]: readonly Candidate[]): Candidate | undefined {
   return first && rest.reduce((best, each) => (isAhead(each.end, best.end) ? each : best), first);
+}
+
+/** A member that waits for its peers holds no lock on its directory yet, but answers. */
+export function isWaiting(self: Peer | null): boolean {
+  return self?.answer.type === 'report' && self.answer.known === null;
 }
 
 /** The peers that run in a majority of their own voters. */
@@ -215,10 +231,6 @@ export function isSameLife(one: ClusterState | null, other: ClusterState | null)
 
 function lifeOf(peer: Peer | null): ClusterState | null {
   return peer?.answer.type === 'report' ? peer.answer.report.cluster : null;
-}
-
-function isAlone({ voters, memberId }: OwnCopy): boolean {
-  return voters.length === 1 && voters[0] === memberId;
 }
 
 function isIntact({ finding, isCut, isMarked, isRemoved }: OwnCopy): boolean {

@@ -34,7 +34,7 @@ import { type Asking, askPeer, askPeers } from './ask-peers.ts';
 import type { OwnDirectory, RepairFacts, SnapshotCopy } from './facts.ts';
 import { keepData } from './keep-data.ts';
 import { makeReadable, readOwnCopy, type Stopped, unmark } from './own-copy.ts';
-import { type RepairChoice, type RepairPlan, running, serving } from './plan.ts';
+import { isWaiting, type RepairChoice, type RepairPlan, running, serving } from './plan.ts';
 import { readSnapshotCopy, retire, snapshotOf } from './snapshot-copies.ts';
 
 /*
@@ -95,9 +95,10 @@ export class Repair {
     const { disk, dataDir } = this.#stopped;
     const { signal, cacheDir } = this.#options;
     if (choice.restore !== undefined) await checkRestorable(choice.restore, { signal });
-    const isRunning = existsSync(dataDir) && !(await this.#tryLock());
+    const isLocked = existsSync(dataDir) && !(await this.#tryLock());
     const directory = await inspectDirectory(disk, dataDir);
-    const { self, peers } = await this.askAround(isRunning);
+    const { self, peers } = await this.askAround(isLocked);
+    const isRunning = isLocked || isWaiting(self);
     // The rows matter only if this directory may have to continue.
     const isNeeded = !isRunning && serving(running(peers)).length === 0;
     const checksRows = isNeeded && choice.restore === undefined;
@@ -110,6 +111,11 @@ export class Repair {
     const isStartRefused =
       planStart(directory).type === 'refuse' || this.#saved.some((file) => file.index > index);
     const files = checksRows ? await this.#readFiles(own) : [];
+    if (choice.restore !== undefined) {
+      const chosen = await readSnapshotCopy('chosen', choice.restore, signal);
+      // The file was verified above. One of etcd has no position to compare.
+      if (typeof chosen.content === 'object') files.push(chosen);
+    }
     return { name: this.#config.name, dataDir, own, isStartRefused, self, peers, files };
   }
 
@@ -130,10 +136,10 @@ export class Repair {
     const joined = settings.join && (await askClientPorts(settings, settings.join));
     const lists = [config.members, noted?.members, settings.initialCluster];
     const listed = [...lists, joined === 'locked' ? [] : joined?.members].flatMap((it) => it ?? []);
-    const { name, members, memberId, isEmpty } = config;
+    const { name, members, memberId } = config;
     const [url] = members.find((each) => each.memberId === memberId)?.peerUrls ?? [];
     // Another sole member on this machine may use the same default name and address.
-    const asksSelf = url !== undefined && (isRunning || (!isEmpty && members.length > 1));
+    const asksSelf = url !== undefined && (isRunning || members.length > 1);
     const [self, peers] = await Promise.all([
       asksSelf ? askPeer({ ...asking, timeoutMs: 0 }, { name, url }) : null,
       askPeers(asking, { listed, ownName: name }),
