@@ -110,7 +110,7 @@ function majorityLost(
       `The cluster takes no writes until ${majority} do (${reasons}).`,
     next:
       `${scaledDown(lost)}${starts.join('')}Only if the data of the majority is lost, ` +
-      `${advise('repair', { name })}.`,
+      `${advise('repair', { name })}. Members that run with empty directories wait for that.`,
   };
 }
 

@@ -57,11 +57,6 @@ export async function refuseDamaged(
   await removeDamage({ disk, directory });
 }
 
-/** Whether an earlier run has left a note. @throws StoreError (rejects) `IO`. */
-export async function isMarkedDamaged(place: StateFolder): Promise<boolean> {
-  return (await readDamage(place)) !== null;
-}
-
 /** Removes the note, durably; nothing happens when there is none. */
 export async function removeDamage({ disk, directory }: StateFolder): Promise<void> {
   if (!(await disk.list(directory)).includes(NAME)) return;
@@ -69,7 +64,8 @@ export async function removeDamage({ disk, directory }: StateFolder): Promise<vo
   await disk.syncDirectory(directory);
 }
 
-async function readDamage({ disk, directory }: StateFolder): Promise<string | null> {
+/** The note of an earlier run, or null. @throws StoreError (rejects) `IO`. */
+export async function readDamage({ disk, directory }: StateFolder): Promise<string | null> {
   const path = `${directory}/${NAME}`;
   try {
     const file = await disk.open(path, { create: false });

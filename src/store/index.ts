@@ -26,7 +26,7 @@
  * `testing/` holds the conformance suites of stores and engines.
  */
 
-export { isMarkedDamaged, removeDamage } from './damage-file.ts';
+export { readDamage, removeDamage } from './damage-file.ts';
 export { durableStore } from './durable-store.ts';
 export { StoreError } from './error.ts';
 export { imageBytes, isImage } from './image-format.ts';

@@ -46,6 +46,7 @@ export function flawsOf(copy: OwnCopy): string[] {
     copy.isRemoved && 'it was removed from its cluster',
     copy.finding === 'olderCopy' && 'it was set back to an older copy',
     copy.finding === 'diverged' && 'it has another history than the majority had',
+    copy.isOutvoted && 'a majority had another state',
     copy.isMarked && 'an earlier run took its state for damaged',
     copy.needsRebuild && 'its state is unusable, but its log holds everything',
     copy.isCut && 'the rest of its log is damaged or missing',

@@ -233,6 +233,12 @@ function nextSteps(action: RepairAction, { facts, mayJoin }: Telling): string[] 
   const names = facts.peers.map(({ name }) => name).join(', ');
   if (names === '') return ['Start this member.'];
   const joining = advise('dropLife', { names, name: quotedHere(facts.name) });
+  if (facts.self?.answer.type === 'unclear') {
+    return [
+      `Another process has this member's address. If this is a copy, leave ${names} alone, and ` +
+        "start it at addresses of its own, without the original's --join.",
+    ];
+  }
   return ['Start this member.', `Then ${joining}. They join it with empty directories.`];
 }
 

@@ -196,6 +196,11 @@ test('members that took intact states for damaged go on in the same life', async
   const waiting = [members.start('m2'), members.start('m3')];
   for (const name of ['m2', 'm3']) await members.says(name, /asking the other members/);
   expect((await repair('m2', '--yes', '--from', 'm2')).said).toContain('This member runs');
+  const note = join(members.directory('m1'), 'state', 'DAMAGED');
+  const checksum = readFileSync(note, 'utf8');
+  writeFileSync(note, `${checksum.trim()}: it differs from that of 2 others\n`);
+  expect((await repair('m1', '--yes')).said).toMatch(/had another state.*Nothing was changed/s);
+  writeFileSync(note, checksum);
   await mend('m1', /waits with damaged files.*all its rows are intact/s, '--timeout', '3s');
   await members.start('m1');
   const [second, third] = waiting.map((start) => Promise.allSettled([start]));
@@ -338,7 +343,7 @@ test.each(['recover', 'restore'])(
       // A start must not find the directory empty.
       const check = ['serve', '--check', '--data-dir', members.directory('m1')];
       expect((await quorate(...check)).said, copy).not.toContain('has no data');
-      await mend('m1', /Done|Nothing needs/, ...more);
+      expect(await mend('m1', /Done|Nothing needs/, ...more), copy).not.toContain('): no data');
       expect(
         keptIn('m1').some((kept) => existsSync(join(kept, 'state', 'CURRENT'))),
         copy,

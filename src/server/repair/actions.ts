@@ -2,7 +2,13 @@ import { rm } from 'node:fs/promises';
 import type { KnownMembers } from '../../api/index.ts';
 import { type Io, systemDisk } from '../../io/index.ts';
 import { lmdbEngines } from '../../store/index.ts';
-import { entryOf, RESTORE_MARK, TIMELINE_FILE, TIMES_FILE } from '../base/directory-entries.ts';
+import {
+  DUAL_STACK_FILE,
+  entryOf,
+  RESTORE_MARK,
+  TIMELINE_FILE,
+  TIMES_FILE,
+} from '../base/directory-entries.ts';
 import { advertisedUrls } from '../membership/join.ts';
 import { namesIn } from '../membership/members-file.ts';
 import { UNDECIDED } from '../membership/membership.ts';
@@ -62,6 +68,9 @@ export async function restore({ disk, log, dataDir }: Directory, how: Restoring)
   };
   // No member starts beside this mark, and a restore takes the old data for its own remains.
   const mark = (): Promise<void> => disk.makeDirectory(`${dataDir}/${RESTORE_MARK}`);
+  const before = await namesIn(disk, dataDir);
+  // A member that listened only on IPv4 must not open IPv6 because of a repair.
+  const staysIpv4 = before.includes('wal') && !before.includes(DUAL_STACK_FILE);
   await mark();
   await how.unlock();
   for (const entry of await namesIn(disk, dataDir)) {
@@ -70,9 +79,10 @@ export async function restore({ disk, log, dataDir }: Directory, how: Restoring)
   }
   try {
     // A recovery records the members, so settings that list all founders stay valid.
-    await restoreWithLife({ file, member, signal }, (_life, built) =>
-      recover({ disk: systemDisk, log, dataDir: built }, raise),
-    );
+    await restoreWithLife({ file, member, signal }, async (_life, built) => {
+      if (staysIpv4) await rm(`${built}/${DUAL_STACK_FILE}`);
+      await recover({ disk: systemDisk, log, dataDir: built }, raise);
+    });
   } catch (error) {
     // A sole member must not start empty now.
     await mark();

@@ -19,6 +19,8 @@ export interface OwnCopy extends Content {
   readonly finding: HistoryFinding | null;
   /** An earlier run has marked the state as damaged, but all its rows are intact now. */
   readonly isMarked: boolean;
+  /** That mark says that a majority had another state. Intact rows do not refute it. */
+  readonly isOutvoted: boolean;
   /** The state is unusable, and the log alone holds everything. */
   readonly needsRebuild: boolean;
   /** The log is damaged or missing after `end`. */

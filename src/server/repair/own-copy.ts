@@ -4,9 +4,9 @@ import { settled } from '../../lib/index.ts';
 import { type ConfState, type Entry, votersOf } from '../../raft/index.ts';
 import { replayEntries } from '../../replica/apply.ts';
 import {
-  isMarkedDamaged,
   lmdbEngines,
   memoryEngines,
+  readDamage,
   removeDamage,
   resetState,
   StoreError,
@@ -24,6 +24,9 @@ import { SnapshotCheck, SnapshotError } from '../snapshots/file.ts';
 import { MemberState } from '../state/state.ts';
 import type { OwnCopy, OwnDirectory } from './facts.ts';
 
+/** Words of upkeep/divergence.ts, which all releases have written into the note of damage. */
+const OUTVOTED = 'differs from that of';
+
 /** The directory of a stopped member. */
 export interface Stopped {
   readonly disk: Disk;
@@ -39,7 +42,7 @@ export interface Stopped {
  */
 export async function readOwnCopy(stopped: Stopped, checksRows: boolean): Promise<OwnDirectory> {
   const { disk, log, dataDir, config } = stopped;
-  const isMarked = await isMarkedDamaged({ disk, directory: `${dataDir}/state` });
+  const damage = await readDamage({ disk, directory: `${dataDir}/state` });
   const stored = await openState(stopped, checksRows);
   const needsRebuild = typeof stored === 'string';
   const inMemory = { disk: memoryDisk(), engines: memoryEngines(), log, directory: 'memory' };
@@ -63,7 +66,8 @@ export async function readOwnCopy(stopped: Stopped, checksRows: boolean): Promis
       voters: votersOf(conf),
       isRemoved: machine.members?.removed.includes(config.memberId) === true,
       finding: hasLog ? await readFinding({ disk, directory: dataDir }) : null,
-      isMarked: isMarked && !needsRebuild,
+      isMarked: damage !== null && !needsRebuild,
+      isOutvoted: damage?.includes(OUTVOTED) === true && !needsRebuild,
       needsRebuild,
       isCut: salvage.damage !== null,
       isRefilling: salvage.rejoinFloorTerm !== null && term <= salvage.rejoinFloorTerm,

@@ -21,7 +21,14 @@ const VOTERS = ['a', 'b', 'c'].map(
 
 function own(changes: Partial<OwnCopy> = {}): RepairFacts['own'] {
   const flaws = { isRemoved: false, isMarked: false, needsRebuild: false, isCut: false };
-  const rest = { finding: null, isRefilling: false, expectsBackup: false, revision: 9, keys: 1 };
+  const rest = {
+    isOutvoted: false,
+    finding: null,
+    isRefilling: false,
+    expectsBackup: false,
+    revision: 9,
+    keys: 1,
+  };
   const copy = {
     ...flaws,
     ...rest,
@@ -115,6 +122,11 @@ test.each<[string, Partial<RepairFacts> & RepairChoice, string]>([
     'nothing',
   ],
   ['two are marked', { own: own({ isMarked: true }), peers: [damaged('b')] }, 'unmark'],
+  [
+    'a majority had outvoted this one',
+    { own: own({ isMarked: true, isOutvoted: true }), peers: [runs('b')] },
+    'choose',
+  ],
   ['a damaged one is ahead', { peers: [damaged('b', 11), damaged('c')] }, 'newerElsewhere'],
   ['a saved state is ahead', { peers: [waits('b', { savedEnd: at(11) })] }, 'newerElsewhere'],
   ['the backup is ahead', { files: [file(11)] }, 'restore'],

@@ -146,7 +146,7 @@ function withoutMajority(facts: RepairFacts): RepairPlan {
   if (unclear.length + unknown.length > 0) return blocked('unclear', [...unclear, ...unknown]);
   const isApart = (each: Candidate): boolean =>
     !isSameLife(each.cluster, cluster) || (copy?.finding === 'diverged' && each !== all[0]);
-  if (all.some(isApart)) {
+  if (all.some(isApart) || copy?.isOutvoted === true) {
     const names = new Set(all.flatMap(({ peer }) => peer ?? []));
     return { type: 'blocked', obstacle: 'choose', names: [...names] };
   }
@@ -165,6 +165,7 @@ function withOwnVote({ peers }: RepairFacts, copy: OwnCopy): RepairPlan | null {
       isSameLife(report.cluster, copy.cluster) &&
       known.members.some((member) => member.memberId === memberId),
   );
+  if (copy.isOutvoted) return null;
   // The marks of the others may be removed in the same way.
   const marked = isMarked ? reportsOf(peers).filter(({ state }) => state === 'damaged') : [];
   if (1 + fellows.length + marked.length <= voters.length / 2) return null;

@@ -13,6 +13,7 @@ import {
 import { assert, unreachable } from '../../lib/index.ts';
 import { loadLmdb } from '../../store/index.ts';
 import { Closers } from '../base/closers.ts';
+import { KEPT_PREFIX } from '../base/directory-entries.ts';
 import { listSaved, type SavedFile } from '../base/rescue-place.ts';
 import { planStart } from '../base/start-plan.ts';
 import { readConfig, type ServerConfig } from '../config/config.ts';
@@ -21,7 +22,7 @@ import { openSecured } from '../config/secured-ports.ts';
 import { resolveTls } from '../config/tls.ts';
 import { askPeerForMembers } from '../member/peer-links.ts';
 import { askClientPorts } from '../membership/join.ts';
-import { readNote } from '../membership/members-file.ts';
+import { namesIn, readNote } from '../membership/members-file.ts';
 import { layoutOf, wrongLayout } from '../recovery/foreign-data.ts';
 import { inspectDirectory } from '../recovery/start-check.ts';
 import { ConfigError, type ServerOptions } from '../settings/options.ts';
@@ -103,7 +104,9 @@ export class Repair {
     const isNeeded = !isRunning && serving(running(peers)).length === 0;
     const checksRows = isNeeded && choice.restore === undefined;
     let own: OwnDirectory = { type: isRunning ? 'running' : 'empty' };
-    if (!isRunning && !directory.isForeign && directory.member !== 'none') {
+    if (!isRunning && (await layoutOf(disk, dataDir)) === 'restoring') {
+      own = { type: 'unreadable', reason: await this.#unfinishedRestore(), end: null };
+    } else if (!isRunning && !directory.isForeign && directory.member !== 'none') {
       own = await readOwnCopy(this.#stopped, checksRows || self?.answer.type === 'report');
     }
     this.#saved = await listSaved(disk, dataDir, cacheDir);
@@ -202,6 +205,14 @@ export class Repair {
       default:
         return unreachable(action);
     }
+  }
+
+  async #unfinishedRestore(): Promise<string> {
+    const { disk, dataDir } = this.#stopped;
+    const kept = (await namesIn(disk, dataDir)).filter((name) => name.startsWith(KEPT_PREFIX));
+    const earlier =
+      kept.length === 0 ? '' : `; earlier data are in its folder ${kept.sort().at(-1)}`;
+    return `a restore was interrupted, and should be repeated${earlier}`;
   }
 
   /** False if a member holds the directory. */
