@@ -89,7 +89,7 @@ function obstacleLines(obstacle: Obstacle, list: readonly string[], telling: Tel
         if (source === 'saved') return `For the saved state, add --restore ${quotedHere(path)}.`;
         return "For the backup, give --restore the file that 'quorate backup snapshot' writes.";
       }),
-      ...ifOwn(`For this directory, add ${own}.`),
+      ...ifOwn(`For this directory, add ${own}, or just start it if it belongs to a majority.`),
     ],
     unclear: [
       `It is unknown what these members hold: ${names}. Check that this command has the member's ` +

@@ -23,6 +23,7 @@ test('good settings pass, and nothing is created', async () => {
 
 test.each([
   ['an unknown key', 'quota_backend_bytes: 1', 1, 'did you mean quota-backend-bytes'],
+  ['a forgotten recovery', 'force-new-cluster: true', 1, 'a cluster of one'],
   ['a bad value', 'election-timeout: soon', 2, '--election-timeout'],
   ['an admission without certificates', 'admit-by-certificate: true', 2, 'anybody could join'],
   [

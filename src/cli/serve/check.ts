@@ -19,6 +19,9 @@ export async function checkSettings(resolved: ResolvedSettings, host: Host): Pro
   const warnings = [...resolved.warnings, ...idleSettings(settings)];
   const warn = (line: string): void => void warnings.push(line);
   const log = { debug: () => {}, info: () => {}, warn, error: warn };
+  if (settings['force-new-cluster'] === true) {
+    warn('--force-new-cluster: each start makes this member a cluster of one; leave it out');
+  }
   try {
     Instance.of(settings, log);
     const { name, dataDir, start } = await checkServer({ ...serverOptions(settings), log });

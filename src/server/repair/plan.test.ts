@@ -97,6 +97,7 @@ test.each<[string, Partial<RepairFacts> & RepairChoice, string]>([
   ['the recovered one is chosen', { peers: [alone('b'), silent('c')], from: 'b' }, 'refill'],
   ['a third one is joining it', { peers: [joining('b', 'c'), alone('c')], from: 'c' }, 'refill'],
   ['an old member still runs', { peers: [alone('b'), runs('c')], from: 'b' }, 'stopOthers'],
+  ['a stale one was recovered beside a majority', { peers: [alone('b'), runs('c')] }, 'choose'],
   ['two lives serve', { peers: [alone('b'), { ...runs('c', {}, VOTERS.slice(2)) }] }, 'choose'],
   ['this one was recovered', { own: own({ voters: [1n], cluster: OTHER }), peers: WELL }, 'choose'],
   ['states differ', { peers: [runs('b', { differs: true }), runs('c')] }, 'choose'],

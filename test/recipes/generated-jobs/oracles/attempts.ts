@@ -29,11 +29,11 @@ export function* miscounted(evidence: Evidence): Iterable<Finding> {
   }
 }
 
-/** A `retry` from this time on can reset the count. That of a parent acts in its next run. */
+/** A `retry` from this time on can reset the count. That of a parent acts during its next run. */
 function reopenableSinceMs({ log }: Evidence, { job, startMs }: Span): number {
   const [root = job] = job.split('/');
   if (root === job) return startMs;
-  return log.of('run', root).findLast((run) => run.startMs <= startMs)?.startMs ?? 0;
+  return log.of('run', root).findLast((run) => overMs(run) <= startMs)?.startMs ?? 0;
 }
 
 /** The handler gets a step's error after the last attempt, and never before it. */
