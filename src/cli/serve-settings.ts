@@ -123,7 +123,9 @@ function withoutText(line: string, text: string): string {
   const values = items.map((item) => item.slice(item.indexOf('=') + 1).trim());
   let told = line;
   for (const secret of [text, ...items, ...values]) {
-    if (secret !== '') told = told.replaceAll(`'${secret}'`, 'its value');
+    if (secret === '') continue;
+    told = told.replaceAll(`no member '${secret}'`, 'no such member');
+    told = told.replaceAll(`'${secret}'`, 'its value');
   }
   return told;
 }

@@ -181,7 +181,7 @@ const STORIES: readonly (readonly [ids: readonly AdviceId[], play: () => Promise
       await deploy();
       const [port] = await findFreePorts(1);
       await stop(B);
-      const update = `quorate member update ${C} --peer-urls https://${C}:${port}`;
+      const update = `quorate member update ${C} --peer-urls https://${D}:${port}`;
       await on(WORKSTATION, `quorate move-leader ${A}`);
       expect(hostsOf((await hear('moveFirst', update)).name)).toEqual([C]);
       for (const host of FOUNDERS) await stop(host);

@@ -9,7 +9,7 @@ export const ADVICE_IDS = Object.keys(ADVICE) as AdviceId[];
 
 /** What each blank may hold. Placeholders such as URL match too. */
 const BLANKS: Readonly<Record<string, string>> = {
-  name: String.raw`[\w-]+(?: [\w-]+){0,5}?`,
+  name: String.raw`[\w-]+(?:\.\d+)*(?: [\w-]+){0,5}?`,
   names: String.raw`[\w:/.-]*\w(?:(?:, | and )(?!or\b|one\b)[\w:/.-]*\w)*`,
   url: String.raw`[^\s']*[\w/]`,
   flag: String.raw`--[\w-]+`,

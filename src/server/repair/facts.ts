@@ -13,6 +13,8 @@ export interface Content {
 
 /** The data in this member's directory, with its whole log applied. */
 export interface OwnCopy extends Content {
+  /** The entries up to here were committed; later ones may not be. */
+  readonly committedIndex: number;
   readonly memberId: MemberId;
   readonly voters: readonly MemberId[];
   readonly isRemoved: boolean;

@@ -53,12 +53,14 @@ export async function readOwnCopy(stopped: Stopped, checksRows: boolean): Promis
     if (needsRebuild && salvage.damage !== null) {
       return { type: 'unreadable', reason: stored, end: last ?? null };
     }
+    const committedIndex = Math.max(state.durable.index, salvage.hardState?.commitIndex ?? 0);
     const conf = replay(state, salvage, config.confState);
     const { machine, appliedIndex: index, appliedTerm: term } = state;
     if (index === 0) return { type: 'empty' };
     const hasLog = (await namesIn(disk, `${dataDir}/wal`)).length > 0;
     const copy: OwnCopy = {
       end: { index, term },
+      committedIndex,
       cluster: { level: machine.level, life: machine.life },
       revision: machine.revision,
       keys: machine.keys,

@@ -100,7 +100,9 @@ function besideMajority(
   if (from === undefined) {
     const isSplit = servers.some(({ report }) => !isSameLife(report.cluster, cluster));
     // The majority may be an accident, such as empty founders or reverted machines.
-    const isRival = copy !== null && (!isSame || copy.finding === 'diverged');
+    const leaderEnd = servers.find(({ report }) => report.isLeader)?.report.end?.index ?? Infinity;
+    const isRival =
+      copy !== null && (!isSame || copy.finding === 'diverged' || copy.committedIndex > leaderEnd);
     if (isSplit || isRival) return blocked('choose', servers);
   }
   // An empty member would return to whichever life answers first.
