@@ -75,6 +75,7 @@ describe('a lost peer', () => {
     world.clock.advance(10_000);
     const again = await restart(two);
     expect(world.log.troubles).toEqual([]);
+    world.clock.advance(10_000);
     const third = await restart(again);
     expect(world.log.troubles).toContain('connection to peer lost; trying again');
     await world.close(one, third);

@@ -346,12 +346,14 @@ export class OutboundLane {
     return self.lineage.isEmpty || clock.nowMs() < this.#startingUntilMs;
   }
 
-  /** Whether this loss may belong to a restart of the peer. Notes when a restart begins. */
-  #noteRestart(wasOpen: boolean): boolean {
+  /**
+   * Whether this loss may belong to a restart of the peer, which may be slow to answer just after
+   * it. Notes when a restart begins.
+   */
+  #noteRestart(isClosedByPeer: boolean): boolean {
     const nowMs = this.#context.clock.nowMs();
     const sinceMs = nowMs - (this.#restartMs ?? Number.NEGATIVE_INFINITY);
-    if (!wasOpen) return sinceMs < RESTART_MS;
-    if (sinceMs < RESTART_EVERY_MS) return false;
+    if (!isClosedByPeer || sinceMs < RESTART_EVERY_MS) return sinceMs < RESTART_MS;
     this.#restartMs = nowMs;
     return true;
   }
@@ -363,7 +365,8 @@ export class OutboundLane {
     if (reason.kind === 'replaced') return log.debug('connection to peer left', fields);
     const trouble = wasOpen ? 'connection to peer lost' : UNREACHED;
     const isDown = NOT_STARTED.test(reason.text);
-    const level = isDown && (this.#isStarting() || this.#noteRestart(wasOpen)) ? 'notice' : 'warn';
+    const isExpected = (isDown && this.#isStarting()) || this.#noteRestart(isDown && wasOpen);
+    const level = isExpected ? 'notice' : 'warn';
     log[level](`${trouble} ${idText(this.memberId)}`, `${trouble}; trying again`, fields);
   }
 
