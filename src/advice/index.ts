@@ -13,7 +13,7 @@ export const ADVICE = {
   addLogin: 'add --join-user and --join-password-file of a user with the role root',
   repair: "stop {name}, run 'quorate repair' on its machine, and start it again",
   replaceMember:
-    "prepare a machine as 'quorate init --host' does, and start it with --join {url} --replace {name}",
+    "prepare a machine with 'quorate init --host', and start it with --join {url} --replace {name}",
   removeMember: "run 'quorate member remove {name}'",
   updateAddress: "run 'quorate member update {name} --peer-urls {url}'",
   moveFirst: 'correct the URL, or restart {name} at the new address first',

@@ -69,7 +69,8 @@ function obstacleLines(obstacle: Obstacle, list: readonly string[], telling: Tel
       ...(choice.restore === undefined
         ? []
         : [
-            `Only one member is restored. To join ${list[0]}, give --from ${quotedHere(list[0] ?? '')} in place of --restore.`,
+            `Only one member is restored. To join ${list[0]}, give ` +
+              `--from ${quotedHere(list[0] ?? '')} in place of --restore.`,
           ]),
       `These members would go on with other data: ${names}. To give those up, stop them first.`,
       ...(choice.from === facts.name
@@ -94,7 +95,7 @@ function obstacleLines(obstacle: Obstacle, list: readonly string[], telling: Tel
     unclear: [
       `It is unknown what these members hold: ${names}. Check that this command has the member's ` +
         'TLS settings. If they are right, stop those members, and compare a dry run on each.',
-      "If other programs have those ports now, use 'quorate recover' or 'quorate snapshot restore'.",
+      "If other programs have those ports, use 'quorate recover' or 'quorate snapshot restore'.",
     ],
     notServing: [
       `No majority runs with a member named '${choice.from}'. To go on with its data, run ` +

@@ -297,7 +297,7 @@ test('a port that listens without answering is not taken for a lost member', asy
   expect([code, said]).toEqual([1, expect.stringContaining('TLS settings')]);
 });
 
-test('a bad file, or a foreign one in the directory, stops a restore before any change', async () => {
+test('a bad file, or a foreign one in the directory, stops a restore at once', async () => {
   await found(1);
   const file = join(members.root, 'a.snap');
   await quorate('snapshot', 'save', file, '--endpoints', members.clientUrl('m1'));

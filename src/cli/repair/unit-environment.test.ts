@@ -3,7 +3,8 @@ import { expect, test } from 'vitest';
 import { parseVariables, UNIT } from './unit-environment.ts';
 
 test('variables are read as systemd reads them', () => {
-  const text = `# A=1\r\n ; B=2\r\n C = "a b" \r\nD='x'\r\nE=a#b\r\nF=1,\\\r\n2\r\nexport G=1\r\nH=\r\n`;
+  const text =
+    `# A=1\r\n ; B=2\r\n C = "a b" \r\nD='x'\r\n` + 'E=a#b\r\nF=1,\\\r\n2\r\nexport G=1\r\nH=\r\n';
   expect(parseVariables(text)).toEqual({ C: 'a b', D: 'x', E: 'a#b', F: '1,2', H: '' });
 });
 

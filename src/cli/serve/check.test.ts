@@ -28,7 +28,7 @@ test.each([
   ['an admission without certificates', 'admit-by-certificate: true', 2, 'anybody could join'],
   [
     'a missing certificate',
-    'listen-client-urls: https://localhost:1\nclient-transport-security: {cert-file: a, key-file: b}',
+    'listen-client-urls: https://[::1]:1\nclient-transport-security: {cert-file: a, key-file: b}',
     2,
     '--cert-file',
   ],
