@@ -107,7 +107,7 @@ describe('the first member of a grown cluster loses its disk', () => {
     await machines.start('a');
     await put('a', 'stray');
     await Promise.all([machines.start('b'), machines.start('c')]);
-    await machines.says('a', /alarm: this member began a new cluster.*snapshot save.*--join http/);
+    await machines.says('a', /alarm: this member began a new cluster.*quorate repair --from [bc]/);
     expect((await fetch(`${machines.clientUrl('a')}/readyz`)).status).toBe(503);
     expect(await valueAt('a')).toBeNull();
     const body = JSON.stringify({ key: btoa('k') });
