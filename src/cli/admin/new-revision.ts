@@ -10,7 +10,7 @@ export interface RevisionFlags {
 
 const RISES = 'The revision will rise above all earlier ones, and the history will be compacted.';
 
-/** What each choice means, as sentences. */
+/** The sentences that explain each choice to the operator. */
 export const REVISIONS = {
   raised: [
     RISES,

@@ -40,7 +40,7 @@ function ownText(own: OwnDirectory): string {
   return `unusable: ${own.reason}${log}`;
 }
 
-/** What is wrong with a directory, as clauses. */
+/** Returns one clause for each fault of the directory. */
 export function flawsOf(copy: OwnCopy): string[] {
   const flaws = [
     copy.isRemoved && 'it was removed from its cluster',

@@ -27,7 +27,7 @@ export interface Telling {
 
 const KEPT = 'in a folder before-repair-TIME of the data directory';
 
-/** What has happened, what the plan does, and what it would lose. */
+/** Describes the situation, the plan, and the writes that it would lose. */
 export function planText(plan: RepairPlan, telling: Telling): string {
   const { own } = telling.facts;
   switch (plan.type) {

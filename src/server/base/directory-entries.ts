@@ -27,7 +27,7 @@ export interface DirectoryEntry {
   readonly isData: boolean;
   /** A restore creates it, so it may be the remains of an interrupted one. */
   readonly isRestored: boolean;
-  /** What a restore does if it finds the entry outside of such remains. */
+  /** A restore's action on this entry, unless an unfinished restore has left it. */
   readonly onRestore: 'refuse' | 'remove' | 'keep';
 }
 

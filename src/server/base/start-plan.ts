@@ -13,7 +13,7 @@ export interface DirectoryFacts {
   readonly isForeign: boolean;
   /** `noLog`: other files show that a member has run here. */
   readonly member: 'none' | 'noLog' | 'stored';
-  /** What an earlier run has found out about its history. */
+  /** Set if an earlier run found that the directory is an older copy, or has diverged. */
   readonly finding: HistoryFinding | null;
   /** The newest state that an earlier run saved, because its files were gone. */
   readonly saved: Pick<SavedState, 'kind' | 'hasLog'> | null;

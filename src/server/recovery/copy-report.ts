@@ -27,7 +27,7 @@ export interface CopyReport {
   /** Null without a readable state, and until a member that began empty has learnt its life. */
   readonly cluster: ClusterState | null;
   readonly end: LogEnd | null;
-  /** Of the state that it saved when its files were gone. */
+  /** The last entry of the state that it saved when its files were gone. */
   readonly savedEnd: LogEnd | null;
   /** It is a voter, and its log holds all that it has promised. */
   readonly canVote: boolean;
@@ -36,7 +36,7 @@ export interface CopyReport {
   readonly differs: boolean;
 }
 
-/** What a member knows of its data while it waits for the terms of its peers. */
+/** The part of the report that a member can give while it waits for its peers. */
 export type WaitingCopy = Pick<CopyReport, 'state' | 'cluster' | 'end'>;
 
 /** The report of a member that has not opened yet, and holds nothing. */

@@ -38,7 +38,7 @@ export type OwnDirectory =
   | { readonly type: 'unreadable'; readonly reason: string; readonly end: LogEnd | null }
   | { readonly type: 'copy'; readonly copy: OwnCopy };
 
-/** What a peer port has answered. */
+/** The answer of a peer port. */
 export type PeerAnswer =
   | { readonly type: 'silent'; readonly reason: string }
   /** Something listens there, but tells nothing. */
