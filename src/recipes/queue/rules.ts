@@ -143,3 +143,5 @@ export const FAILED_RULES: Rules<FailedOptions> = {
   after: NAME,
 };
 export const LIST_RULES: Rules<ListOptions> = { ...FAILED_RULES, after: STRING };
+
+export const WAIT_RULES = { timeoutMs: DELAY, nullAsUndefined: BOOLEAN };

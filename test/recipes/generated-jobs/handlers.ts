@@ -233,7 +233,7 @@ export class HandlerRun {
   }
 
   #waitFor(name: string, timeoutMs: number | null): Promise<unknown> {
-    const options = timeoutMs === null ? {} : { timeoutMs };
+    const options = timeoutMs === null ? {} : { timeoutMs, nullAsUndefined: true };
     return this.#logged({ kind: 'wait', name }, () => this.#tools.waitFor(name, options));
   }
 

@@ -14,7 +14,7 @@ import { NEVER_MS, type StoredCheckpoint } from '../../format/index.ts';
 import { HandlerTx } from '../handler-tx.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
 import { dueAfter } from '../moves.ts';
-import { CHILD_RULES, DELAY, STEP_RULES } from '../rules.ts';
+import { CHILD_RULES, DELAY, STEP_RULES, WAIT_RULES } from '../rules.ts';
 import type { ChildOptions, StepOptions, WaitOptions } from '../worker/context.ts';
 import { Postponement } from '../worker/failed-runs.ts';
 import { Admission, type StepLocation } from './admission.ts';
@@ -181,12 +181,10 @@ export class StepRunner {
   /** See `JobRun.waitFor`. */
   waitFor(name: string, options: WaitOptions = {}): Promise<unknown> {
     return this.#serve('waitFor', name, (request) => {
-      checkOptions(`${this.#call.context.keys.what}: ${request.what}`, options, {
-        timeoutMs: DELAY,
-      });
-      const { timeoutMs } = options;
-      return () =>
-        this.#wait(request, 'waitFor', timeoutMs === undefined ? NEVER_MS : dueAfter(timeoutMs));
+      checkOptions(`${this.#call.context.keys.what}: ${request.what}`, options, WAIT_RULES);
+      const { timeoutMs, nullAsUndefined } = options;
+      const dueMs = (): number => (timeoutMs === undefined ? NEVER_MS : dueAfter(timeoutMs));
+      return () => this.#wait(request, 'waitFor', dueMs(), nullAsUndefined);
     });
   }
 
@@ -399,7 +397,12 @@ export class StepRunner {
     return { error };
   }
 
-  async #wait(request: Request, kind: 'sleep' | 'waitFor', dueMs: number): Promise<Outcome> {
+  async #wait(
+    request: Request,
+    kind: 'sleep' | 'waitFor',
+    dueMs: number,
+    nullAsUndefined = false,
+  ): Promise<Outcome> {
     const { store, waits, failures, name, key } = request;
     let row = store.get(key);
     if (row === null) {
@@ -411,8 +414,8 @@ export class StepRunner {
     if (row.isOver !== true) {
       await this.#idle(request, kind, row.dueMs ?? 0);
       const { value: data, isTimeout } = (kind === 'waitFor' && waits.events.get(name)) || {};
-      // Null must mean the timeout. A wait that has ended keeps the value that its handler saw.
-      const value = data === null && row.dueMs !== NEVER_MS ? undefined : data;
+      // A wait that has ended keeps the value that its handler saw.
+      const value = data === null && nullAsUndefined ? undefined : data;
       const [position, isOptional] = [store.order.reserve(key), request.isNested || undefined];
       row = { ...row, isOver: true, endedMs: Date.now(), position, isOptional, isTimeout, value };
       await store.put({ [key]: row });

@@ -204,11 +204,11 @@ test('a retry that names one parcel leaves the other one in doubt for later retr
     await expect(jobs.retry('a')).rejects.toThrow('step "slow" failed or fell behind');
   }));
 
-test('null from a wait with a timeout always means that timeout', () =>
+test('with nullAsUndefined, null always means the timeout', () =>
   withJob(async ({ jobs, work, end }) => {
     for (const name of ['timed', 'plain']) await jobs.send('a', name, null);
     work(async (_, { waitFor, sleep }) => {
-      const timed = await waitFor('timed', { timeoutMs: HOUR_MS });
+      const timed = await waitFor('timed', { timeoutMs: HOUR_MS, nullAsUndefined: true });
       const others = [await waitFor('plain'), await waitFor('late', { timeoutMs: 1 })];
       await sleep('replay', 1_000);
       return [timed, ...others].map(String);

@@ -50,6 +50,8 @@ export interface StepOptions
 export interface WaitOptions {
   /** It counts from the first run that reaches the call. Default: no limit. */
   readonly timeoutMs?: number;
+  /** The data null arrives as undefined, so null means only the timeout. Default false. */
+  readonly nullAsUndefined?: boolean;
 }
 
 /** Options of `child`. `keepMs` and `keepHistory` default to those of the parent. */
@@ -114,8 +116,8 @@ export interface JobRun<D extends ValueAs = 'text'> {
     options?: ChildOptions,
   ) => Promise<Jsonified<T>>;
   /**
-   * Suspends the job until this event is sent. Returns its data, or null at the timeout. With a
-   * timeout, null means nothing else: the data null then arrives as undefined. See
+   * Suspends the job until this event is sent. Returns its data, or null at the timeout. If the
+   * data can be null too, give `nullAsUndefined`. See
    * docs/reference/JOBS.md#sleeps-and-waits.
    * @example
    * jobs.work(async (job, { waitFor }) => {
