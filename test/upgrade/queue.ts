@@ -64,6 +64,21 @@ export async function shareQueue(main: string): Promise<void> {
     queue(clerk, 'w', { keepHistory: true }),
     released('../recipes/index.js').queue(oldClerk, 'w'),
   );
+  await refuseSeparateData(queue(clerk, 's'), released('../recipes/index.js').queue(oldClerk, 's'));
+}
+
+/** A released worker must not run a job without its data, and must not lose that job. */
+async function refuseSeparateData(present: Queue, old: Queue): Promise<void> {
+  const large = 'x'.repeat(5_000);
+  await old.add(large, { id: 'a' });
+  const later: JobHandler = (_, { retryAfter }) => Promise.reject(retryAfter(3_600_000));
+  const stop = start(present, later, { separateData: true });
+  await untilDelayed(present, 'a');
+  await stop();
+  await present.reschedule('a', 0);
+  await expect(old.work(() => 'ran without data')).rejects.toThrow('has format 2');
+  start(present, ({ data }) => data);
+  expect(await present.result('a')).toBe(large);
 }
 
 /**

@@ -59,10 +59,10 @@ test('after an undo of any deletion in a queue, each job commits once, in order'
   });
 });
 
-test('undo and import bring back checkpoints and a pause, but no cancelled job', async () => {
+test('undo and import bring back steps, data and a pause, but no cancelled job', async () => {
   const { clerk, quorate } = await openCluster();
   const jobs = queue(clerk, 'pay');
-  for (const id of ['cancelled', 'a/b']) await jobs.add(1, { id });
+  for (const id of ['cancelled', 'a/b']) await jobs.add('x'.repeat(5_000), { id });
   const stop = new AbortController();
   await jobs.work(
     async ({ id }, { checkpoint, sleep }) => {
@@ -70,7 +70,7 @@ test('undo and import bring back checkpoints and a pause, but no cancelled job',
       if (id === 'a/b') stop.abort();
       await sleep('night', 3_600_000);
     },
-    { signal: stop.signal, leaseTtlMs: 60_000 },
+    { signal: stop.signal, leaseTtlMs: 60_000, separateData: true },
   );
   await jobs.pause();
   const { revision } = await clerk.put('k', '');
@@ -79,7 +79,7 @@ test('undo and import bring back checkpoints and a pause, but no cancelled job',
   const stored = async (from: Clerk) =>
     (await from.range({ prefix: 'queue/' })).entries.map(({ key, value }) => [key, value]);
   const before = await stored(clerk);
-  expect(before).toHaveLength(5);
+  expect(before).toHaveLength(6);
   for (const [deleted, undone] of [
     [[''], ''],
     [['checkpoint/'], 'checkpoint/'],

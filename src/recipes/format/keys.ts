@@ -85,6 +85,11 @@ export class Keys {
     return `${this.checkpoints}${segment(id)}/${order === null ? '' : order + SECTIONS[section]}`;
   }
 
+  /** The row with a job's separate data. It sorts before all sections. */
+  dataOf(id: string, order: string): string {
+    return `${this.checkpointsOf(id, null)}${order}.data`;
+  }
+
   /** The prefix of the notices that events have arrived for a job. */
   noticesOf(id: string): string {
     return `${this.notices}${segment(id)}/`;

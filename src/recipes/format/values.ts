@@ -2,6 +2,8 @@ import type { Entry } from '../../client/index.ts';
 import { FOREIGN, type Keys, orderOf, unreadable } from './keys.ts';
 
 const VERSION = 1;
+/** Only a job with `hasSeparateData` has it. Older releases would run that job without data. */
+const SEPARATE_VERSION = 2;
 
 export interface StoredJob {
   readonly id: string;
@@ -12,6 +14,8 @@ export interface StoredJob {
   readonly addedMs: number;
   readonly keepMs: number;
   readonly data: unknown;
+  /** The data have a row of their own. See `queue/separate-data.ts`. */
+  readonly hasSeparateData?: true | undefined;
   readonly name?: string | undefined;
   /** These replace the worker's options. */
   readonly policy?: JobPolicy | undefined;
@@ -104,7 +108,7 @@ export interface Located {
   readonly job: StoredJob;
 }
 
-/** A row below `checkpoint/`: a step's outcome or failed attempts, a sleep, a wait or an event. */
+/** A row below `checkpoint/`: a step's outcome or attempts, a sleep, a wait, an event, or data. */
 export interface StoredCheckpoint {
   /** The end of a step, the arrival of an event, or the start of anything else. */
   readonly atMs: number;
@@ -253,6 +257,8 @@ type Mark =
 export function encode(
   fields: StoredJob | StoredFailure | StoredCheckpoint | (JobStatus & Whereabouts & Kept) | Mark,
 ): string {
+  if ('hasSeparateData' in fields && fields.hasSeparateData)
+    return JSON.stringify({ v: SEPARATE_VERSION, ...fields, data: undefined });
   return JSON.stringify({ v: VERSION, ...fields });
 }
 
@@ -395,8 +401,9 @@ function decode<T>(keys: Keys, { key, value }: Row, isValid: (found: T) => boole
   let cause: unknown;
   try {
     const { v, ...fields } = JSON.parse(value);
-    if (v === VERSION && isValid(fields)) return fields;
-    if (v > VERSION) said = `has format ${v}, and this build reads ${VERSION}; upgrade quorate`;
+    const version = fields.hasSeparateData === true ? SEPARATE_VERSION : VERSION;
+    if (v === version && isValid(fields)) return fields;
+    if (v > version) said = `has format ${v}, and this build reads ${version}; upgrade quorate`;
   } catch (error) {
     cause = error;
   }

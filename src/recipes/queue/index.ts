@@ -10,6 +10,7 @@
  *   lanes.ts             a group that runs several jobs at a time
  *   schedules.ts         stored schedules
  *   parents.ts           the step by which a child tells its parent of its end
+ *   separate-data.ts     large data in a row of their own
  *   timeline.ts          a job's steps as `inspect` shows them
  *   tracing.ts metrics.ts   spans and figures for OpenTelemetry
  *   lookup.ts            finds a job by its id

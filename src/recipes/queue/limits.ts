@@ -4,6 +4,8 @@ export const QUEUE_LIMITS = {
   keepMs: 10 * 60_000,
   /** Bytes of a job's data or result as JSON. On etcd, a job and a full `move` share 1.5 MiB. */
   valueBytesMax: 256 * 1024,
+  /** With `separateData`, data of this size get a row of their own. */
+  separateBytesMin: 4 * 1024,
   /** A full store accepts an awaited event up to this size. */
   reserveEventBytesMax: 4 * 1024,
   progressBytesMax: 4 * 1024,

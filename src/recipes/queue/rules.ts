@@ -134,6 +134,7 @@ export const WORK_RULES: Rules<WorkOptions> = {
   onCompleted: FUNCTION,
   onFailed: FUNCTION,
   freeSlotInBackoff: BOOLEAN,
+  separateData: BOOLEAN,
   globalConcurrency: integer(1, QUEUE_LIMITS.concurrencyMax),
   keepFailedMs: KEEP,
 };

@@ -14,6 +14,7 @@ import {
 } from '../format/index.ts';
 import { QUEUE_LIMITS } from './limits.ts';
 import { everyKey, type QueueStore } from './lookup.ts';
+import { lacksData, withData } from './separate-data.ts';
 
 /**
  * A step, a sleep or an event of a job. A step appears when its first attempt has ended. A call of
@@ -202,7 +203,9 @@ export async function readHistory(
   const order = orderOf(entry.key);
   const timeline =
     store === null ? [] : timelineOf(await readRows(store, keys, { id: job.id, order }, calls));
-  return { job, order, endedMs: Date.now(), timeline: fitted(timeline) };
+  const found = store && lacksData(job) ? await withData(store, keys, { job, order }, calls) : job;
+  const whole = { ...found, hasSeparateData: undefined };
+  return { job: whole, order, endedMs: Date.now(), timeline: fitted(timeline) };
 }
 
 /** The history is part of one value. The largest entries lose their details, then the oldest go. */

@@ -10,12 +10,14 @@ import {
   orderOf,
   priorityOf,
   runsOf,
+  type StoredFailure,
   type StoredJob,
   statusOf,
 } from '../../format/index.ts';
 import { givenGroup } from '../lanes.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
 import { findJob, type JobState, prefixOf, type QueueStore, stateOf } from '../lookup.ts';
+import { lacksData, withData } from '../separate-data.ts';
 import { filled, readRows, shownEntry, type TimelineEntry, timelineOf } from '../timeline.ts';
 import { matchesError } from './failures.ts';
 import { RetryPlan } from './retry-plan.ts';
@@ -135,12 +137,13 @@ export interface JobPage<Data = unknown> {
 export async function* failedJobs(
   store: QueueStore,
   keys: Keys,
-  { after, ...options }: FailedOptions & { readonly limit: number },
+  { after, limit, ...calls }: FailedOptions & { readonly limit: number },
 ): AsyncGenerator<FailedJob> {
   const from = after === undefined ? keys.failed : `${keys.failed}${after}\0`;
-  for await (const entry of store.scan({ prefix: keys.failed, from }, options)) {
+  for await (const entry of store.scan({ prefix: keys.failed, from }, { ...calls, limit })) {
     const job = failureOf(keys, entry);
-    const { id, data, attempts, error, stack = null, addedMs, failedMs } = job;
+    const { id, order, attempts, error, stack = null, addedMs, failedMs } = job;
+    const { data } = await withData(store, keys, { job, order }, calls);
     const [addedAt, failedAt] = [new Date(addedMs), new Date(failedMs)];
     const [runs, errorFields] = [runsOf(job), filled(job.errorFields)];
     yield {
@@ -182,10 +185,11 @@ export async function listJobs(
   for await (const entry of store.scan({ prefix, from }, { ...calls, limit: readsMax + 1 })) {
     const isFull = jobs.length === limit || characters >= listedCharactersMax;
     if (isFull || reads++ === readsMax) return { jobs, next };
-    const job = hasEnded ? endedJob(keys, entry) : listedJob(keys, entry);
+    const pending = hasEnded ? null : await readListed(store, keys, entry, calls);
+    const job = pending?.job ?? endedJob(keys, entry);
     if (job !== null && (filter === null || matchesError(job.error ?? '', filter)))
       jobs.push(state === 'running' ? { ...job, ...(await runOf(entry)) } : job);
-    characters += entry.value.length;
+    characters += pending?.characters ?? entry.value.length;
     next = entry.key.slice(prefix.length);
   }
   return { jobs, next: null };
@@ -211,8 +215,8 @@ export async function inspectJob(
   }
   const { status, place, revision } = found;
   const { entry } = place;
-  const job = listedJob(keys, entry);
   const options = { ...calls, revision };
+  const { job } = await readListed(store, keys, entry, options);
   const failure = job.state === 'failed' ? failureOf(keys, entry) : null;
   const order = failure?.order ?? orderOf(entry.key);
   const rows = await readRows(store, keys, { id, order }, options);
@@ -258,10 +262,27 @@ function namesOf(
   return { ...(job.name !== undefined && { name: job.name }), group: givenGroup(job) };
 }
 
-function listedJob(keys: Keys, entry: Entry): ListedJob {
+/** A job that has not ended, and the length of all that was read for it. */
+async function readListed(
+  store: QueueStore,
+  keys: Keys,
+  entry: Entry,
+  options: Parameters<typeof withData>[3],
+): Promise<{ job: ListedJob; characters: number }> {
+  const failure = stateOf(keys, entry.key) === 'failed' ? failureOf(keys, entry) : null;
+  const [stored, order] = [failure ?? jobOf(keys, entry), failure?.order ?? orderOf(entry.key)];
+  const job = await withData(store, keys, { job: stored, order }, options);
+  const separate = lacksData(stored) ? (JSON.stringify(job.data)?.length ?? 0) : 0;
+  return { job: listedJob(keys, entry, job, failure), characters: entry.value.length + separate };
+}
+
+function listedJob(
+  keys: Keys,
+  entry: Entry,
+  job: StoredJob,
+  failure: StoredFailure | null,
+): ListedJob {
   const state = stateOf(keys, entry.key);
-  const failure = state === 'failed' ? failureOf(keys, entry) : null;
-  const job = failure ?? jobOf(keys, entry);
   const { id, data, attempts, error = null, stack = null } = job;
   const { sleep = null, retryingStep = null, waitsFor = [] } = state === 'delayed' ? job : {};
   const dueMs = state === 'delayed' ? keys.dueMsOf(entry.key) : NEVER_MS;

@@ -18,6 +18,7 @@ import { QUEUE_LIMITS } from '../limits.ts';
 import { countEnd } from '../metrics.ts';
 import { advance, fenceOf, markSuspension, requeue, woken } from '../moves.ts';
 import { tellParent } from '../parents.ts';
+import { lacksData, lostDataError, rejoined, separated, withData } from '../separate-data.ts';
 import { detailsOf, failedStepsOf } from '../steps/step-error.ts';
 import { type Job, type WorkerContext, withOptions, write } from './context.ts';
 import { afterEnd } from './job-ends.ts';
@@ -91,17 +92,42 @@ export async function postpone(
     const key = { prefix: keys.checkpointsOf(job.id, order, 'events') };
     compares.push({ key, is: 'less', modRevision: suspension.eventsRevision + 1 });
   }
+  const delayed = delay(context, { entry, job });
   const { succeeded, revision } = await write(context, {
     compares,
-    success: [...requeue(keys, entry.key, job), ...markSuspension(keys, job)],
+    success: [...delayed.steps, ...markSuspension(keys, job)],
   });
   if (succeeded)
     return {
       entry: { key: keys.dueAt(dueMs) + order, modRevision: revision },
-      job: withoutLane(job),
+      job: withoutLane(delayed.job),
     };
   if (compares.length > 1) await putBack(context, { entry, job: woken(job) });
   return null;
+}
+
+/** The steps that put a job back until its `dueMs`, and the job that they store. */
+function delay({ keys, options }: WorkerContext, taken: Located): ReturnType<typeof separated> {
+  const { job, steps } = options.separateData ? separated(keys, taken) : { ...taken, steps: [] };
+  return { job, steps: [...requeue(keys, taken.entry.key, job), ...steps] };
+}
+
+/** Reads a job's separate data, if it has any. */
+async function loaded({ clerk, keys, signal }: WorkerContext, taken: Located): Promise<Located> {
+  const { entry, job } = taken;
+  const place = { job, order: orderOf(entry.key) };
+  return { entry, job: await withData(clerk, keys, place, withoutTimeout(signal)) };
+}
+
+/** Returns the jobs with their data. One whose data are gone fails, unless it has ended. */
+export async function loadOrFail(
+  context: WorkerContext,
+  jobs: readonly Located[],
+): Promise<Located[]> {
+  const all = await Promise.all(jobs.map((taken) => loaded(context, taken)));
+  for (const taken of all.filter(({ job }) => lacksData(job)))
+    await recordError(context, taken, lostDataError(context.keys, taken), 'final');
+  return all.filter(({ job }) => !lacksData(job));
 }
 
 /** Records an error in a living worker. */
@@ -118,10 +144,11 @@ export function recordError(
 /** Records that the job's worker is gone. */
 export async function recordDeath(
   context: WorkerContext,
-  taken: Located,
+  found: Located,
   worker: string,
 ): Promise<void> {
   const { clerk, keys, signal } = context;
+  const taken = lacksData(found.job) ? await loaded(context, found) : found;
   const { entry } = taken;
   const rowsOfRun = async (section: Section, keysOnly: boolean) => {
     const span = { prefix: keys.checkpointsOf(taken.job.id, orderOf(entry.key), section) };
@@ -168,14 +195,16 @@ async function record(
   let success: Step[];
   if (next.action === 'fail') {
     const failedSteps = steps.length > 0 ? steps : undefined;
-    const failure = { ...job, order: orderOf(key), failedMs: Date.now(), failedSteps };
+    const whole = rejoined(keys, { entry: taken.entry, job });
+    const failure = { ...whole.job, order: orderOf(key), failedMs: Date.now(), failedSteps };
     success = [
       { delete: key },
       { put: keys.id(id), value: failedStatus(failure) },
       { put: keys.failed + id, value: encode(failure) },
+      ...whole.steps,
     ];
     if (group !== null) success.push(advance(keys, group, null));
-  } else success = requeue(keys, key, job);
+  } else success = delay(context, { entry: taken.entry, job }).steps;
   const told =
     next.action === 'fail' ? tellParent(keys, job, { code: 'JOB_FAILED', message: text }) : [];
   const compares = [fenceOf(taken)];

@@ -15,11 +15,12 @@ import { withoutTimeout } from '../../holding.ts';
 import { RECIPE_LIMITS } from '../../limits.ts';
 import { isOfStore } from '../../runner.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
+import { lacksData } from '../separate-data.ts';
 import { CompletionBatcher } from './completions.ts';
 import { makeReady, type WorkerContext, write } from './context.ts';
 import { Deferrals } from './deferrals.ts';
 import { addScheduledJobs } from './due-schedules.ts';
-import { putBack } from './failed-runs.ts';
+import { loadOrFail, putBack } from './failed-runs.ts';
 import { FairTakes } from './fair-takes.ts';
 import { HandlerScheduler } from './handler-scheduler.ts';
 import { Healer } from './healing.ts';
@@ -299,7 +300,8 @@ class Worker {
     const fair = this.#fair.isDue ? await this.#fair.plan(limit) : null;
     const jobs = (await this.#fetcher.take(limit, fair)).map((entry) => this.#jobAt(entry));
     this.#fair.note(jobs, fair);
-    this.#buffer.add(jobs);
+    const needsReads = jobs.some(({ job }) => lacksData(job));
+    this.#buffer.add(needsReads ? await loadOrFail(this.#context, jobs) : jobs);
     this.#requested -= limit;
     this.#wake();
   }
