@@ -36,6 +36,7 @@ const ROWS = {
   workerUs: '  CPU of the worker, µs a job',
   slow: 'jobs of 1 to 20 ms per second',
   pickup: 'from an add to its handler, p50, ms',
+  handOver: 'the same, added by another client',
   removed: 'finished jobs removed per second',
   whole: 'jobs added, run and removed per second',
 };

@@ -43,14 +43,17 @@ export async function work(queue, { handlers, jobs }, handle) {
   return (1_000 * jobs) / ms;
 }
 
-/** The median time from an add to its handler. @param {JobQueue} queue @param {number} jobs */
-export async function pickupMs(queue, jobs) {
+/**
+ * The median time from an add to its handler.
+ * @param {JobQueue} queue @param {number} jobs @param {JobQueue} [producer]
+ */
+export async function pickupMs(queue, jobs, producer = queue) {
   let onJob = () => {};
   const stop = queue.work(1, () => onJob());
   const pickUp = () =>
     new Promise((resolve, reject) => {
       onJob = () => resolve(null);
-      queue.add(DATA).catch(reject);
+      producer.add(DATA).catch(reject);
     });
   const times = [];
   while (times.length < jobs) times.push(await sleep(20).then(() => timeMs(pickUp)));

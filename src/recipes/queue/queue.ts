@@ -60,6 +60,7 @@ import {
 import { traceAdd } from './tracing.ts';
 import type { JobHandler, JobHandlers, QueueWorker, WorkOptions } from './worker/context.ts';
 import { startWorker } from './worker/start.ts';
+import type { WorkerHandle } from './worker/worker.ts';
 
 /** Options of `queue`. */
 export interface QueueOptions {
@@ -225,7 +226,10 @@ export function queue(owner: Clerk, name: string, options: QueueOptions = {}): Q
   check('queue: name', name, NAME);
   checkOptions('queue', options, { keepMs: KEEP, keepHistory: BOOLEAN });
   const keys = new Keys(name);
-  const producer = new Producer(clerk, name, { ...options });
+  const workers = new Set<WorkerHandle>();
+  const producer = new Producer(clerk, name, { ...options }, () => {
+    for (const { present } of workers) if (present?.takeIfIdle() === true) return;
+  });
   const checkDeduplication = (method: string, { deduplication }: AddOptions): void => {
     const what = `${keys.what}: ${method}: deduplication`;
     if (deduplication !== undefined) checkOptions(what, deduplication, DEDUPLICATION_RULES);
@@ -252,7 +256,7 @@ export function queue(owner: Clerk, name: string, options: QueueOptions = {}): Q
     work(handlers, given = {}) {
       const { what, root, notices } = keys;
       return startWorker(
-        { ...context, keys },
+        { ...context, keys, workers },
         { ...untyped, what, root, notices },
         handlers,
         given,

@@ -72,6 +72,7 @@ export class Producer {
   readonly #name: string;
   readonly #keys: Keys;
   readonly #defaults: Kept;
+  readonly #onSent: () => void;
   readonly #id = randomName();
   #turn: Turn | null = null;
   #ids = 0;
@@ -82,12 +83,14 @@ export class Producer {
   /** The last add of each deduplication key that is under way. The next one follows it. */
   readonly #lastAdds = new Map<string, Promise<unknown>>();
 
-  constructor(clerk: Clerk, name: string, defaults: Kept) {
+  /** `onSent` is called while the command that adds a job without a delay waits for its message. */
+  constructor(clerk: Clerk, name: string, defaults: Kept, onSent = (): void => {}) {
     this.#clerk = clerk;
     this.#clock = contextOf('queue', clerk).clock;
     this.#name = name;
     this.#keys = new Keys(name);
     this.#defaults = defaults;
+    this.#onSent = onSent;
   }
 
   async add(data: unknown, options: AddOptions, origin: Origin = {}): Promise<AddOutcome> {
@@ -260,6 +263,7 @@ export class Producer {
       return group === null && !repeated.has(id);
     };
     for (const command of packed(parts, mayShare)) void this.#send(command, calls);
+    if (parts.some(({ request }) => request.fresh.job.dueMs === undefined)) this.#onSent();
   }
 
   /** Settles the request of each part. */

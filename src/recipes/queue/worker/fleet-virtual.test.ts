@@ -124,6 +124,43 @@ test(`a job, a cancel and a stop take few requests with ${MANY} workers`, () =>
     expect(await requestsOf(() => jobs.cancel(id))).toBeLessThanOrEqual(15);
   }));
 
+test('an idle worker takes the job of its own process at once, and leaves the next to others', () =>
+  withFleet(async ({ jobs, start, requestsOf }) => {
+    const [seen, stop] = [[] as string[], new AbortController()];
+    await start(3, (job, run) => seen.push(`other ${job.data}`) && hang(job, run));
+    const own: JobHandler = (job, run) => seen.push(`own ${job.data}`) && hang(job, run);
+    const options = { concurrency: 5, graceMs: 0, leaseTtlMs: 600_000, signal: stop.signal };
+    const working = jobs.work(own, options);
+    await wait(10_000);
+    await jobs.add('delayed', { delayMs: 600_000 });
+    await wait(1_000);
+    // A read, the add and the take. No worker is woken.
+    expect(await requestsOf(() => jobs.add(1))).toBe(3);
+    await requestsOf(() => jobs.add(2));
+    expect(seen).toEqual(['own 1', 'other 2']);
+    stop.abort();
+    await working;
+  }));
+
+test('a job begins after its add has returned, and not in a paused queue', () =>
+  withFleet(async ({ jobs }) => {
+    const [seen, stop] = [[] as string[], new AbortController()];
+    const working = jobs.work(({ data }) => seen.push(`ran ${data}`), { signal: stop.signal });
+    for (const data of ['first', 'paused']) {
+      await wait(1_000);
+      if (data === 'paused') await jobs.pause();
+      await jobs.add(data);
+      seen.push(`added ${data}`);
+    }
+    await wait(1_000);
+    expect(seen).toEqual(['added first', 'ran first', 'added paused']);
+    await jobs.resume();
+    await wait(1_000);
+    expect(seen.at(-1)).toBe('ran paused');
+    stop.abort();
+    await working;
+  }));
+
 test(`${MANY} workers do not all race for each job under a rate`, () =>
   withFleet(async ({ jobs, start, requestsOf }) => {
     const handler = vi.fn();

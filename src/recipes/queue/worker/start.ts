@@ -4,20 +4,20 @@ import type { RecipeContext } from '../../context.ts';
 import type { Keys } from '../../format/index.ts';
 import { HANDLERS, RATE_RULES, WORK_RULES } from '../rules.ts';
 import type { JobHandler, JobHandlers, QueueWorker, WorkOptions } from './context.ts';
-import { work } from './worker.ts';
+import { type WorkerHandle, work } from './worker.ts';
 
 type WatchedQueue = Parameters<ReturnType<typeof simulator>['worker']>[0];
 
-/** See `Queue.work`. A wrong argument rejects the result. */
+/** See `Queue.work`. A wrong argument rejects the result. `workers` has those that run. */
 export function startWorker(
-  context: RecipeContext & { readonly keys: Keys },
+  { workers, ...context }: RecipeContext & { keys: Keys; workers: Set<WorkerHandle> },
   watched: WatchedQueue,
   handlers: JobHandler | JobHandlers,
   given: WorkOptions,
 ): QueueWorker {
   const what = `${context.keys.what}: work`;
   const options = { ...given };
-  const resizes = new Set<() => void>();
+  const handle: WorkerHandle = { present: null };
   const run = async (): Promise<void> => {
     const isMap = typeof handlers === 'object' && handlers !== null;
     check(`${what}: handler`, handlers, isMap ? HANDLERS : FUNCTION);
@@ -31,14 +31,19 @@ export function startWorker(
       typeof handlers === 'function' ? handlers : dispatch,
     );
     const names = byName && { has: (name = 'default') => byName.has(name) };
-    await work({ ...context, handler, ...(names && { names }), options }, resizes);
+    workers.add(handle);
+    try {
+      await work({ ...context, handler, ...(names && { names }), options }, handle);
+    } finally {
+      workers.delete(handle);
+    }
   };
   return Object.defineProperty(run(), 'concurrency', {
     get: () => options.concurrency ?? 1,
     set(concurrency: number) {
       check(`${what}: concurrency`, concurrency, WORK_RULES.concurrency);
       options.concurrency = concurrency;
-      for (const resize of resizes) resize();
+      handle.present?.resize();
     },
     // `defineProperty` does not tell the type checker of the new property.
   }) as QueueWorker;

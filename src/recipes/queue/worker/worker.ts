@@ -41,8 +41,13 @@ import { promoteDueJobs, recoverJobs } from './upkeep.ts';
 
 type WorkerSetup = Omit<WorkerContext, 'worker' | 'signal'>;
 
-/** See `Queue.work`. The caller calls the members of `resizes` after a change of `concurrency`. */
-export async function work(setup: WorkerSetup, resizes: Set<() => void>): Promise<void> {
+/** Leads to the worker of one call of `work`, which is replaced with its lease. */
+export interface WorkerHandle {
+  present: Pick<Worker, 'resize' | 'takeIfIdle'> | null;
+}
+
+/** See `Queue.work`. */
+export async function work(setup: WorkerSetup, handle: WorkerHandle): Promise<void> {
   const { clerk, keys, options } = setup;
   const { signal, leaseTtlMs: ttlMs = RECIPE_LIMITS.leaseTtlMs } = options;
   const isStopped = (): boolean => signal?.aborted === true;
@@ -57,8 +62,7 @@ export async function work(setup: WorkerSetup, resizes: Set<() => void>): Promis
       const name = newWorkerName(options);
       key = new LeasedKey(setup, { key: keys.workers + name, lease, ownsLease: true });
       worker = new Worker({ ...setup, worker: name }, key);
-      resizes.clear();
-      resizes.add(worker.resize.bind(worker));
+      handle.present = worker;
       return await worker.work(followsOutage);
     } catch (error) {
       if (isStopped() && (key === null || hasCode(error, 'CLOSED'))) return;
@@ -105,6 +109,8 @@ class Worker {
   readonly #deferrals: Deferrals;
   #isFillingLanes = false;
   #isRunningAlone = false;
+  /** The next take must leave with the clerk's present message. */
+  #followsAdd = false;
   #stoppedMs: number | null = null;
   #failure: { readonly error: unknown } | null = null;
   #wake = (): void => {};
@@ -154,9 +160,27 @@ class Worker {
     });
   }
 
+  /** Call after a change of `concurrency`. */
   resize(): void {
     this.#slots.serve();
     this.#wake();
+  }
+
+  /**
+   * Call when this worker's clerk is about to send a job. The take then follows the add in the same
+   * message, so both share a round trip and a sync. Only a worker without any job does so, because
+   * jobs would otherwise gather in the process that adds them. False if it takes nothing.
+   */
+  takeIfIdle(): boolean {
+    const { rate, globalConcurrency } = this.#context.options;
+    const jobs = this.#runs.size + this.#buffer.jobs.length + this.#requested;
+    // A take under these limits begins with a read.
+    const mustRead = (rate ?? globalConcurrency) !== undefined;
+    if (jobs > 0 || mustRead || this.#fetcher.mayHaveJobs || !this.#isTaking) return false;
+    this.#fetcher.expectJobs();
+    this.#followsAdd = true;
+    this.#wake();
+    return true;
   }
 
   get #isTaking(): boolean {
@@ -256,7 +280,8 @@ class Worker {
       if (limit === 0) {
         await this.#untilWoken();
         // Jobs that end in the same turn share the next command.
-        await new Promise<void>((resolve) => this.#context.clock.defer(resolve));
+        if (!this.#followsAdd) await new Promise<void>((go) => this.#context.clock.defer(go));
+        this.#followsAdd = false;
         continue;
       }
       // Suspects come in rows.
