@@ -182,11 +182,9 @@ export const CAMPAIGNS = [
     guards: [...PROCESSES, ...src('etcd gateway undo recipes watch'), 'proto/'],
   },
   {
-    // `etcdctl check perf` measures speed.
     name: 'etcd',
-    phase: 'last',
+    phase: 'foreground',
     files: ['test/etcd/'],
-    workers: 1,
     guards: [...PROCESSES, ...src('etcd etcd3 gateway watch bbolt recipes'), 'proto/', '.ci/etcd'],
   },
   {
@@ -210,12 +208,13 @@ export const CAMPAIGNS = [
     guards: [...src('api kv server cli grpc etcd watch'), 'packaging/'],
   },
   {
+    // `etcdctl check perf` judges speed, so it runs alone.
     name: 'operator',
     phase: 'last',
-    files: ['test/operator/', 'test/members/move.slow.test.ts'],
+    files: ['test/operator/', ...tests('test', 'members/move.slow etcd/etcdctl.tools')],
     workers: 1,
     variables: { PARALLEL: '3' },
-    guards: [...PROCESSES, ...src('advice doctor backup')],
+    guards: [...PROCESSES, ...src('advice doctor backup etcd watch bbolt'), '.ci/etcd'],
   },
   {
     // Sockets, TLS, native code and the timers of `quorate/sim` differ between versions of Node.

@@ -21,7 +21,7 @@ declare -A conda=(
 )
 
 declare -A nodes=([install]='20.19 22 26' [nodes]=26)
-declare -A real_etcd=([etcd]=yes [system]=yes)
+declare -A real_etcd=([etcd]=yes [operator]=yes [system]=yes)
 
 mkdir "$report/bin"
 export PATH="$report/bin:$PATH"
