@@ -2,7 +2,7 @@ import { crc32 } from 'node:zlib';
 import { decodeCommand, encodeCommand } from '../../src/api/index.ts';
 import { type Clock, silentLog } from '../../src/io/index.ts';
 import { assert } from '../../src/lib/index.ts';
-import type { MemberId } from '../../src/raft/index.ts';
+import { entryBytes, type MemberId } from '../../src/raft/index.ts';
 import {
   type CompactionLimits,
   Replica,
@@ -21,7 +21,7 @@ import type { Transport } from '../../src/transport/index.ts';
 import type { WalBatch } from '../../src/wal/index.ts';
 import { TIMING } from './profile.ts';
 
-/** Allowance for the empty entries of successive leaders that committed nothing. */
+/** Allowance for empty entries that are on disk, and no longer in memory. */
 const EMPTY_ENTRIES_BYTES = 64;
 
 /** Applies a command and returns its answer. */
@@ -233,7 +233,15 @@ export class RaftServer {
     const { bytesMax } = options.compaction ?? {};
     if (bytesMax === undefined) return;
     const { sizeBytes } = this.wal;
-    if (Math.max(logBytes, sizeBytes) <= 2 * bytesMax + EMPTY_ENTRIES_BYTES) return;
+    const excess = Math.max(logBytes, sizeBytes) - 2 * bytesMax - EMPTY_ENTRIES_BYTES;
+    if (excess <= 0 || excess <= this.#emptyBytes()) return;
     throw new Error(`log of ${this.#id}: ${logBytes} bytes in memory, ${sizeBytes} on disk`);
+  }
+
+  /** A full log must take the empty entry of each new leader, or nothing could commit. */
+  #emptyBytes(): number {
+    const { firstIndex: from, lastIndex: to } = this.replica.status();
+    const entries = this.replica.entries({ from, to, bytesMax: Number.POSITIVE_INFINITY });
+    return entries.reduce((sum, each) => sum + (each.kind === 'empty' ? entryBytes(each) : 0), 0);
   }
 }
