@@ -137,7 +137,11 @@ const STORIES: readonly (readonly [ids: readonly AdviceId[], play: () => Promise
       expect(hostsOf(names).sort()).toEqual([B, C]);
       await repairEach(hostsOf(name));
       for (const host of hostsOf(names)) machines.launch(host);
-      const words = await hear('dropLife');
+      // Doctor names only the members that have started.
+      const words = await eventually('advice about both', WITHIN_MS, async () => {
+        const heard = await hear('dropLife');
+        return hostsOf(heard.names).length === 2 ? heard : null;
+      });
       await repairEach(hostsOf(words.names), `--from ${words.name}`);
       await expectWell(3);
     },

@@ -12,8 +12,13 @@ function* beyondLimit(working: Span[], limit: number, what: string): Iterable<Fi
   }
 }
 
-export function* overLimit({ log, scenario }: Evidence): Iterable<Finding> {
-  const working = [...log.of('attempt'), ...log.of('effect')];
+/** A cancel ends a job before its worker learns of it. `groupOverlap` judges the time between. */
+export function* overLimit(evidence: Evidence): Iterable<Finding> {
+  const { log, scenario } = evidence;
+  const working = [...log.of('attempt'), ...log.of('effect')].map((span) => ({
+    ...span,
+    abortMs: Math.min(span.abortMs, cancelMsOf(evidence, span.job)),
+  }));
   yield* beyondLimit(working, scenario.options.globalConcurrency ?? Infinity, 'the queue');
   for (const group of new Set(scenario.jobs.flatMap((job) => job.group ?? []))) {
     const names = scenario.jobs.flatMap((job) => (job.group === group ? job.name : []));
