@@ -305,6 +305,7 @@ test('so do those that resume one by one, and each gets its events once', () => 
   for (let n = 0; n < 30; n++) {
     create({ key: utf8Bytes(`k${n}`), start_revision: 1 });
     for (let turn = 0; turn < 2; turn++) world.clock.step(world.clock.nowMs());
+    if (n > 0) world.clock.advance(5);
   }
   world.clock.advance(100);
   const responses = stream.take();

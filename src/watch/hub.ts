@@ -92,6 +92,8 @@ export class WatchHub {
   #later: Timer | null = null;
   #rest: Timer | null = null;
   #join: Timer | null = null;
+  /** The latest time at which the joining followers go on. */
+  #joinEndMs = 0;
   /** Null while the hub has no reason to read the history. */
   #unsubscribe: (() => void) | null = null;
 
@@ -129,7 +131,12 @@ export class WatchHub {
     this.add(follower, from);
     if (!isBusy || this.#revision - from < this.limits.pageChangesMax) return;
     this.#become(this.#cursors.get(follower) as Cursor, 'joining');
-    this.#join ??= this.clock.setTimer(this.limits.joinMs, () => {
+    const { joinMs, joinMsMax } = this.limits;
+    const nowMs = this.clock.nowMs();
+    if (this.#join === null) this.#joinEndMs = nowMs + joinMsMax;
+    this.#join?.cancel();
+    const waitMs = Math.max(0, Math.min(joinMs, Math.ceil(this.#joinEndMs - nowMs)));
+    this.#join = this.clock.setTimer(waitMs, () => {
       this.#join = null;
       for (const cursor of this.#joining) this.#moveTo(cursor, cursor.next);
       this.#schedule();

@@ -4,8 +4,9 @@ export const WATCH_LIMITS = {
   pageChangesMax: 500,
   /** Key and value bytes per page. A single revision may exceed it. */
   pageBytesMax: 256 * 1024,
-  /** Watchers that resume far behind wait this long for each other, to share their pages. */
-  joinMs: 50,
+  /** Watchers that resume far behind wait so long for a further one, and so long in all. */
+  joinMs: 25,
+  joinMsMax: 200,
   /** A lagging query gathers pages for one answer: for this long, and all within this memory. */
   gatherMs: 250,
   gatheredBytesMax: 64 * 1024 * 1024,
