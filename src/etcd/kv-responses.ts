@@ -45,12 +45,16 @@ export const KEYS_WRITER = {
 
 /** The size of one key in such a part. */
 export function keyValueBytes(kv: KeyValue): number {
+  return fieldBytes(contentBytes(kv));
+}
+
+function contentBytes(kv: KeyValue): number {
   const { key, value, createRevision, modRevision, version, lease = 0n } = kv;
   const numbers = numberBytes(createRevision) + numberBytes(modRevision) + numberBytes(version);
   const leaseBytes =
     lease === 0n ? 0 : 1 + Math.ceil(BigInt.asUintN(64, lease).toString(2).length / 7);
   const valueBytes = value.length === 0 ? 0 : fieldBytes(value.length);
-  return fieldBytes(fieldBytes(key.length) + numbers + valueBytes + leaseBytes);
+  return (key.length === 0 ? 0 : fieldBytes(key.length)) + numbers + valueBytes + leaseBytes;
 }
 
 /** Encoded size of a field with `length` payload bytes and a field number below 16. */
@@ -82,12 +86,11 @@ function beginWith(header: Partial<ResponseHeader>): void {
 
 /** Field 2 of both responses. */
 function writeKeyValue(kv: KeyValue): void {
-  const start = WRITER.begin(2);
+  WRITER.head(2, contentBytes(kv));
   WRITER.bytes(1, kv.key);
   WRITER.uint(2, kv.createRevision);
   WRITER.uint(3, kv.modRevision);
   WRITER.uint(4, kv.version);
   WRITER.bytes(5, kv.value);
   if (kv.lease !== undefined) WRITER.uint64(6, kv.lease);
-  WRITER.end(start);
 }

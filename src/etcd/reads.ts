@@ -31,12 +31,12 @@ import { isAscending, planRange, type RangePlan } from './ranges/range-plan.ts';
 interface ReadOptions {
   /** True if this member's local state is recent enough. */
   readonly serializable: boolean;
+  /** True if each piece of a large answer is a message. Only the last one has the header. */
+  readonly isStream?: boolean;
 }
 
 interface RangeOptions extends ReadOptions {
   readonly reply: GrpcReply;
-  /** True if the header of a large answer belongs into its last piece. */
-  readonly isHeaderLast?: boolean;
 }
 
 type Response = Uint8Array | MessageSource;
@@ -60,14 +60,14 @@ export function readRange(context: EtcdContext, range: Range, options: RangeOpti
 }
 
 function listRange(context: EtcdContext, range: Range, options: RangeOptions): void {
-  const { reply, isHeaderLast = false } = options;
+  const { reply, isStream = false } = options;
   function* plan({ revision, count }: RangeResult, held: AnswerReservation): Work<Parts | null> {
     if ((range.revision ?? 0) > revision) throw errorOf({ code: 'FUTURE_REVISION', message: '' });
     // Planning derives the count at a past revision from the current one.
     const at = { revision, count: (range.revision ?? revision) === revision ? count : null };
     const header = headerOf(context, revision);
     const parts = yield* rangeParts(context, range, { ...at, header, held });
-    return parts === null || !isHeaderLast ? parts : [parts[1], parts[0], parts[2]];
+    return parts === null || !isStream ? parts : [parts[1], parts[0], parts[2]];
   }
   planned(context, countOf({ ...range, revision: null }), { ...options, plan }).then(
     (message) =>
@@ -137,7 +137,7 @@ interface PlanningOptions<Counted> extends ReadOptions {
 async function planned<Type extends 'range' | 'txn'>(
   context: EtcdContext,
   counts: (Range | Txn) & { readonly type: Type },
-  { serializable, plan }: PlanningOptions<AnswerTo<Type>>,
+  { serializable, isStream, plan }: PlanningOptions<AnswerTo<Type>>,
 ): Promise<Response> {
   const { limits, pacer, answerMemory } = context;
   for (let attempt = 0; attempt < limits.readAttemptsMax; attempt++) {
@@ -158,7 +158,7 @@ async function planned<Type extends 'range' | 'txn'>(
         });
       });
       if (parts === null) continue;
-      const message = new PlannedMessage(context, parts, held);
+      const message = new PlannedMessage(context, parts, held, isStream);
       if (message.length <= limits.heldAnswerBytesMax) return message.whole();
       source = message;
       return source;

@@ -20,9 +20,13 @@ export class AnswerRoom {
     this.#largeBytes = 0;
   }
 
+  get freeBytes(): number {
+    return this.#bytesMax - this.#bytes;
+  }
+
   /** No more keys than this fit. */
   get keysMax(): number {
-    return Math.floor((this.#bytesMax - this.#bytes) / KEY_VALUE_OVERHEAD_BYTES);
+    return Math.floor(this.freeBytes / KEY_VALUE_OVERHEAD_BYTES);
   }
 
   /** @throws KvError TOO_LARGE */

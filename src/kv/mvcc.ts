@@ -17,7 +17,14 @@ import {
   type RangeResult,
   type RequestLimits,
 } from '../api/index.ts';
-import { assert, EMPTY_BYTES, isShared, type RangeSpan, type Work } from '../lib/index.ts';
+import {
+  assert,
+  briefCopy,
+  EMPTY_BYTES,
+  isShared,
+  type RangeSpan,
+  type Work,
+} from '../lib/index.ts';
 import { Quotas } from './access/quotas.ts';
 import { AnswerRoom, KEY_VALUE_OVERHEAD_BYTES } from './answer-room.ts';
 import { changesFrom } from './changes.ts';
@@ -361,9 +368,16 @@ export class Mvcc {
 
   #answerWith(key: Uint8Array, row: KeyRow, keysOnly: boolean): KeyValue {
     const { createRevision, modRevision, version, lease } = row;
-    const value = keysOnly ? EMPTY_BYTES : this.valueOf(row);
+    const value = keysOnly ? EMPTY_BYTES : this.#valueToSpend(row);
     const kv = { key, value, createRevision, modRevision, version };
     return this.spend(lease === null ? kv : { ...kv, lease });
+  }
+
+  /** A value that exceeds the caller's limit is not copied, because `spend` will refuse it. */
+  #valueToSpend(row: KeyRow): Uint8Array {
+    if (!this.#room.isMetered) return this.valueOf(row);
+    const value = valueAt(this.#tables, { revision: row.modRevision, sub: row.modSub }, true);
+    return value.length > this.#room.freeBytes ? value : briefCopy(value);
   }
 
   /**

@@ -132,9 +132,9 @@ export class Tables {
     this.#store = store;
   }
 
-  /** The row, or null. It is a view, valid until the table's next change. */
-  get(table: TableName, key: Uint8Array): Uint8Array | null {
-    const row = this.#store.get(table, key);
+  /** The row, or null. It is a view, valid until the table's next change. See `OrderedStore`. */
+  get(table: TableName, key: Uint8Array, isBrief?: boolean): Uint8Array | null {
+    const row = this.#store.get(table, key, isBrief);
     this.effort.addRow(row?.length ?? 0);
     return row;
   }

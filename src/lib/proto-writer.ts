@@ -131,6 +131,13 @@ export class ProtoWriter {
     this.bytesAlways(field, utf8Bytes(value));
   }
 
+  /** Begins a nested message whose length is known. Unlike `end`, this moves no bytes. */
+  head(field: number, length: number): void {
+    this.#reserve(2 * VARINT_BYTES_MAX);
+    this.#varint((field << 3) | LENGTH);
+    this.#varint(length);
+  }
+
   /** Begins a nested message. Write its fields, then pass the result to `end`. */
   begin(field: number): number {
     this.#reserve(VARINT_BYTES_MAX + 1);
@@ -168,7 +175,9 @@ export class ProtoWriter {
       this.#start = this.#length;
       return new Uint8Array(this.#buffer, this.#slabAt - length, length);
     }
-    const out = this.#bytes.slice(this.#start, this.#length);
+    // A buffer that would be dropped needs no copy, if the message nearly fills it.
+    const isGiven = this.#bytes.length > RETAINED_BYTES_MAX && length > 0.9 * this.#bytes.length;
+    const out = this.#bytes[isGiven ? 'subarray' : 'slice'](this.#start, this.#length);
     this.clear();
     return out;
   }

@@ -12,7 +12,7 @@
  *   durable-store.ts   changes in memory (buffer/) over an engine
  *   engine.ts          tables, checksums (row.ts), small rows in blocks (packing.ts) and
  *                      commits, on a raw store:
- *     stored-view.ts     reads one state of it
+ *     stored-view.ts     reads one state of it, and keeps recent blocks (block-cache.ts)
  *     row-encoder.ts     encodes the changes of one commit
  *     annex.ts           room for rows that LMDB cannot hold well (long-keys.ts, large-values.ts)
  *     movable-store.ts   moves it to a compact file while it serves

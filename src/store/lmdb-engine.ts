@@ -57,6 +57,7 @@ const FREE_BYTES_MIN = 16 * 1024 * 1024;
 /** Space that a commit may need beyond twice its rows, for branch pages and page lists. */
 const COMMIT_BYTES_MIN = 1024 * 1024;
 const EIO = 5;
+const SHORT_SPAN_ROWS = 200;
 
 /** The parts of the `lmdb` package that we use. Its own types omit half of them. */
 interface Lmdb {
@@ -366,6 +367,8 @@ class LmdbView implements RawView {
 
   keyAt(span: RawSpan, offset: number): Uint8Array | null {
     if (compareBytes(span.from, span.to) >= 0) return null;
+    // The package passes `offset` keys, also beyond the end of the span. Most spans are short.
+    if (offset > 4 * SHORT_SPAN_ROWS && this.keyAt(span, SHORT_SPAN_ROWS) === null) return null;
     const [key] = this.#lmdb.getKeys({ ...this.#lmdbSpan(span), offset, limit: 1 });
     return key ?? null;
   }

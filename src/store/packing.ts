@@ -25,7 +25,7 @@ export interface Packing {
 }
 
 /** With its checksum and LMDB's header, a block of this size fills one page. */
-const BLOCK_BYTES_MAX = 4_064;
+export const BLOCK_BYTES_MAX = 4_064;
 /** Maximum size of a packed row's suffix and value. */
 const PACKED_ROW_BYTES_MAX = 1_000;
 const SUFFIX_BYTES_MAX = 255;
@@ -247,7 +247,8 @@ function valueLength(block: Uint8Array, at: number): number {
   return (block[at + 1] as number) | ((block[at + 2] as number) << 8);
 }
 
-function isSameGroup({ prefixBytes, freeBits }: Packing, a: Uint8Array, b: Uint8Array): boolean {
+export function isSameGroup(packing: Packing, a: Uint8Array, b: Uint8Array): boolean {
+  const { prefixBytes, freeBits } = packing;
   const last = prefixBytes - 1;
   for (let i = 0; i < last; i++) if (a[i] !== b[i]) return false;
   return lastOfGroup(a[last] as number, freeBits) === lastOfGroup(b[last] as number, freeBits);

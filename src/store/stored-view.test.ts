@@ -49,3 +49,32 @@ test("the checksum that loads with LMDB equals zlib's, also on shared memory", a
     }
   }
 });
+
+test('each view reads its own blocks, also where groups and tables share a place', async () => {
+  const packing = { prefixBytes: 3, freeBits: 4 };
+  const packed = new Map(['a', 'b'].map((table) => [table, packing]));
+  const directory = await mkdtemp(`${tmpdir()}/quorate-view-`);
+  const engine = await lmdbEngines().open(`${directory}/1.lmdb`, { create: true, packed });
+  onTestFinished(() => engine.close().then(() => rm(directory, { recursive: true })));
+  // Each multiple of 0x4000 has the same place in the cache.
+  const keys = [0, 1, 16, 0x4000, 0x8001].map((n) => Uint8Array.of(0, n >> 8, n & 0xff, 0));
+  const rowOf = (state: number, table: string, at: number) =>
+    (state + at) % 3 === 0 ? null : Uint8Array.of(state, table.charCodeAt(0), at);
+  const keyAt = (at: number) => keys[at] as Uint8Array;
+  const views: Pick<typeof engine, 'get'>[] = [];
+  for (const state of [0, 1, 2]) {
+    const changes = ['a', 'b'].flatMap((table) =>
+      keys.map((key, at) => ({ table, key, value: rowOf(state, table, at) })),
+    );
+    for (const { table, key } of changes) engine.get(table, key);
+    expect(await settled((done) => engine.commit(changes, done))).toBeUndefined();
+    views.push(state < 2 ? engine.view() : engine);
+  }
+  const read = fc.tuple(fc.nat(2), fc.constantFrom('a', 'b'), fc.nat(keys.length - 1));
+  fc.assert(
+    fc.property(fc.array(read), (reads) => {
+      const found = reads.map(([state, table, at]) => views[state]?.get(table, keyAt(at)));
+      expect(found).toEqual(reads.map((each) => rowOf(...each)));
+    }),
+  );
+});

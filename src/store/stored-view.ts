@@ -1,10 +1,11 @@
 import { briefCopy, compareBytes, EMPTY_BYTES } from '../lib/index.ts';
 import { ANNEX_START, CATALOG, nameOf, type Slot, type Slots } from './annex.ts';
+import { BlockCache } from './block-cache.ts';
 import { corruptState, StoreError, storeError } from './error.ts';
 import { readInPieces, readWhole, STUB } from './large-values.ts';
 import { SHORT_KEY_BYTES_MAX } from './limits.ts';
 import { countOfTree, isLong, rangeOfTree, slotOf } from './long-keys.ts';
-import { groupOf, groupStart, type Packing, rowInBlock, type Stored, unpacked } from './packing.ts';
+import { groupStart, type Packing, rowInBlock, type Stored, unpacked } from './packing.ts';
 import type { RawImage, RawSpan, RawView } from './raw-store.ts';
 import { briefRawKey, checkedValue, rawKey, rawSpan, uncheckedValue } from './row.ts';
 import type {
@@ -83,8 +84,7 @@ export class StoredView implements EngineView {
   #hasAnnex: boolean | null = null;
   /** The large value read last. Its readers share it, and it takes no memory after them. */
   #lastLarge: { readonly name: string; readonly buffer: WeakRef<ArrayBufferLike> } | null = null;
-  /** The group read last. Its block is copied only once it is read twice in a row. */
-  #lastBlock: { table: number; group: Uint8Array; block?: Uint8Array | null } | null = null;
+  readonly #blocks = new BlockCache((table, group) => this.#getSlot(table, group, true));
 
   readonly slots: Slots = {
     get: ({ table, key }, isBrief) => this.#getSlot(table, key, isBrief),
@@ -198,16 +198,8 @@ export class StoredView implements EngineView {
     return isLong(key) ? this.slots.get(slotOf(table, key)) : this.#getSlot(table, key, isBrief);
   }
 
-  /** Rows that were written together are often read together. Others need no copy of a block. */
   #packedRow(table: number, packing: Packing, key: Uint8Array, isBrief = false): Uint8Array | null {
-    const group = groupOf(packing, key);
-    const last = this.#lastBlock;
-    if (last?.table === table && compareBytes(last.group, group) === 0) {
-      if (last.block === undefined) last.block = this.#get(table, group);
-      return last.block && rowInBlock(packing, last.block, key);
-    }
-    this.#lastBlock = { table, group };
-    const block = this.#getSlot(table, group, true);
+    const block = this.#blocks.blockOf(table, packing, key);
     const row = block && rowInBlock(packing, block, key);
     return row === null || isBrief ? row : briefCopy(row);
   }

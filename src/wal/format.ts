@@ -1,4 +1,5 @@
 import { crc32 } from 'node:zlib';
+import { checksumOf } from '../io/index.ts';
 import type { WalIdentity } from './types.ts';
 
 /*
@@ -166,7 +167,7 @@ export function sealBatch(
 ): number {
   const mask = chooseMask(batch, header.payloadBytes);
   applyMask(batch, header.payloadBytes, mask);
-  const chain = crc32(batch.subarray(BATCH_HEADER_BYTES), header.previousChain);
+  const chain = checksumOf(batch, BATCH_HEADER_BYTES, batch.length, header.previousChain);
   batch.fill(0, 0, BATCH_HEADER_BYTES);
   const view = viewOf(batch);
   view.setUint32(0, BATCH_MAGIC, true);

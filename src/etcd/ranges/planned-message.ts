@@ -36,19 +36,23 @@ function lengthOf(parts: Parts): number {
 
 /**
  * Gives out the encoded keys of its plans, and builds the others from the history on demand. A
- * piece holds whole keys. Encoded parts join the keys before them, because Kubernetes stops reading
- * a RangeStream at the last key of its page.
+ * piece holds whole keys. In a RangeStream, encoded parts always join the keys before them, because
+ * Kubernetes stops reading at the last key of its page.
  */
 export class PlannedMessage implements MessageSource {
   readonly length: number;
   readonly #context: EtcdContext;
   readonly #parts: Parts;
   readonly #held: AnswerReservation;
+  readonly #isStream: boolean;
+  /** Pieces that were too large to join. */
+  #ready: Uint8Array[] = [];
   #part = 0;
   /** The next change of the present part. */
   #change = 0;
 
-  constructor(context: EtcdContext, parts: Parts, held: AnswerReservation) {
+  constructor(context: EtcdContext, parts: Parts, held: AnswerReservation, isStream = false) {
+    this.#isStream = isStream;
     this.#context = context;
     this.#parts = parts;
     this.#held = held;
@@ -56,7 +60,13 @@ export class PlannedMessage implements MessageSource {
   }
 
   next(): Uint8Array {
-    return joined(this.#nextPieces());
+    const ready = this.#ready.shift();
+    if (ready !== undefined) return ready;
+    const pieces = this.#nextPieces();
+    const isLarge = ({ length }: Uint8Array) => length > this.#context.limits.heldAnswerBytesMax;
+    if (this.#isStream || !pieces.some(isLarge)) return joined(pieces);
+    this.#ready = pieces.filter(({ length }) => length > 0);
+    return this.next();
   }
 
   /** The whole message, in the place of `next`. */
