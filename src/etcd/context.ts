@@ -30,6 +30,7 @@ import type { OpenDatabase } from './file/snapshot-file.ts';
 import type { HistorySpan, PastCounts, StateRows } from './file/state-rows.ts';
 import type { EtcdLimits } from './limits.ts';
 import type { AnswerMemory } from './ranges/answer-memory.ts';
+import type { RenewalBatch } from './shared-renewals.ts';
 
 /** The parts of a member that the etcd services use. */
 export interface EtcdMember {
@@ -94,6 +95,7 @@ export interface EtcdContext {
   readonly random: Random;
   readonly limits: EtcdLimits;
   readonly answerMemory: AnswerMemory;
+  readonly renewals: RenewalBatch;
   /** The limits of this member's commands. */
   readonly raised: RequestLimits;
   /** Resolves with a token; rejects with a GrpcError. Default: nobody can log in. */

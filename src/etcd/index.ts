@@ -10,6 +10,7 @@
  *   session-*.ts            exactly-once writes in sessions (docs/reference/SESSIONS.md)
  *   reorder-buffer.ts       session writes that arrived before their predecessor
  *   lease-service.ts        leases; keep-alives are answered in order
+ *   shared-renewals.ts      lets frequent keep-alives share a log entry
  *   file/                   the state in the form of etcd's file; an entry of its own
  *   hash-kv.ts  database-hash.ts   etcd's hashes of that form
  *   watch-stream.ts         one stream's watchers: cursors of the member's hub (../watch)

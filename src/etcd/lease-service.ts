@@ -15,6 +15,7 @@ import { etcdError } from './errors.ts';
 import { watchLeader } from './leader-watch.ts';
 import { executeRepeatable } from './repeatable.ts';
 import { operationUnary } from './session-writes.ts';
+import { StreamLeases } from './shared-renewals.ts';
 import { unary } from './unary.ts';
 
 /** Answers each request in order. A lease that no longer exists gets TTL 0. */
@@ -23,10 +24,11 @@ const KEEP_ALIVE: BidiHandler<EtcdContext, { readonly ID: bigint }> = {
   request: LEASE_ID_REQUEST,
   open(context, call, stream) {
     const queue = new OrderedAnswers(stream, context);
+    const leases = new StreamLeases();
     const noLeader = (): void => stream.end(NO_LEADER);
     const leaderTimer = wantsLeader(call) ? watchLeader(context, noLeader) : null;
     return {
-      onRequest: ({ ID }, report) => queue.add(keepAlive(context, ID), report),
+      onRequest: ({ ID }, report) => queue.add(keepAlive(context, ID, leases), report),
       onEnd: () => queue.finish(),
       onClosed: () => leaderTimer?.cancel(),
       onStopping: () => stream.end(etcdError('UNAVAILABLE', 'server stopped')),
@@ -83,16 +85,26 @@ async function timeToLive(context: EtcdContext, ID: bigint, keys: boolean) {
   }
 }
 
-async function keepAlive(context: EtcdContext, ID: bigint): Promise<Uint8Array> {
+async function keepAlive(
+  context: EtcdContext,
+  ID: bigint,
+  leases: StreamLeases,
+): Promise<Uint8Array> {
+  const { clock, renewals } = context;
+  const askedMs = clock.nowMs();
+  const release = leases.mayWait(ID, askedMs) ? renewals.join(clock) : null;
+  if (release !== null) await release;
   try {
     const { revision, ttlMs } = await executeRepeatable(context, {
       type: 'leaseKeepAlive',
       lease: ID,
     });
+    leases.noteAnswer(ID, { askedMs, ttlMs }, clock.nowMs());
     const TTL = Math.ceil(ttlMs / 1000);
     return LEASE_KEEP_ALIVE_RESPONSE.encode({ header: headerOf(context, revision), ID, TTL });
   } catch (error) {
     if (!isStatus(error, 'NOT_FOUND')) throw error;
+    leases.noteAnswer(ID, { askedMs, ttlMs: 0 }, clock.nowMs());
     const header = headerOf(context, context.member.feed.revision);
     return LEASE_KEEP_ALIVE_RESPONSE.encode({ header, ID });
   }

@@ -4,6 +4,7 @@ import type { EtcdContext, EtcdMember } from './context.ts';
 import { ETCD_LIMITS, type EtcdLimits } from './limits.ts';
 import { ReorderBuffer } from './reorder-buffer.ts';
 import { SessionWrites } from './session-writes.ts';
+import { RenewalBatch } from './shared-renewals.ts';
 
 /** The argument of every handler: one caller's context, and the state that all callers share. */
 export interface EtcdScope extends EtcdContext {
@@ -13,7 +14,8 @@ export interface EtcdScope extends EtcdContext {
   readonly files: { sending: number };
 }
 
-export interface EtcdOptions extends Omit<EtcdContext, 'limits' | 'raised' | 'answerMemory'> {
+export interface EtcdOptions
+  extends Omit<EtcdContext, 'limits' | 'raised' | 'answerMemory' | 'renewals'> {
   readonly hub: WatchHub;
   readonly files?: EtcdScope['files'];
   /** Default ETCD_LIMITS. */
@@ -26,7 +28,8 @@ export interface EtcdOptions extends Omit<EtcdContext, 'limits' | 'raised' | 'an
 export function etcdScopes(options: EtcdOptions): (member: EtcdMember) => EtcdScope {
   const limits = { ...ETCD_LIMITS, ...options.limits };
   const answerMemory = { freeBytes: limits.answerMemoryBytesMax };
-  const shared: EtcdContext = { raised: DEFAULT_LIMITS, answerMemory, ...options, limits };
+  const own = { raised: DEFAULT_LIMITS, answerMemory, renewals: new RenewalBatch() };
+  const shared: EtcdContext = { ...own, ...options, limits };
   const { hub, files = { sending: 0 } } = options;
   const reorder = new ReorderBuffer(shared);
   return (member) => {

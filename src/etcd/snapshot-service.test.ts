@@ -8,6 +8,7 @@ import { ManualClock } from '../io/testing/manual-clock.ts';
 import type { EtcdMember } from './context.ts';
 import type { DatabaseFile, OpenDatabase } from './file/snapshot-file.ts';
 import { ETCD_LIMITS } from './limits.ts';
+import { RenewalBatch } from './shared-renewals.ts';
 import { SNAPSHOT } from './snapshot-service.ts';
 
 const LIMITS = {
@@ -92,6 +93,7 @@ function world(openDatabase: OpenDatabase) {
     limits: LIMITS,
     raised: DEFAULT_LIMITS,
     answerMemory: { freeBytes: 0 },
+    renewals: new RenewalBatch(),
     files: { sending: 0 },
   };
   const call = () => {

@@ -12,6 +12,7 @@ import type { WatchLimits } from '../../watch/limits.ts';
 import type { EtcdContext, EtcdMember } from '../context.ts';
 import type { StateRows } from '../file/state-rows.ts';
 import { ETCD_LIMITS, type EtcdLimits } from '../limits.ts';
+import { RenewalBatch } from '../shared-renewals.ts';
 
 /** A state machine and a service context in one process, with a manual clock. */
 export class WatchWorld {
@@ -68,6 +69,7 @@ export class WatchWorld {
       raised: DEFAULT_LIMITS,
       limits: { ...ETCD_LIMITS, ...limits },
       answerMemory: { freeBytes: ETCD_LIMITS.answerMemoryBytesMax },
+      renewals: new RenewalBatch(),
     };
     const auth = () => member.auth;
     this.hub = new WatchHub({

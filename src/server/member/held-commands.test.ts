@@ -1,11 +1,9 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { encodeCall, encodeCommand } from '../../api/index.ts';
+import { encodeCall } from '../../api/index.ts';
 import { ManualClock } from '../../io/testing/manual-clock.ts';
 import type { ReplicaStatus } from '../../replica/index.ts';
-import { HeldCommands, HOLD_MS_MAX, RENEWAL_PAUSE_MS } from './held-commands.ts';
-
-const TTL_MS = 10_000;
+import { HeldCommands, HOLD_MS_MAX } from './held-commands.ts';
 
 /** A member at which the user `busy` floods. */
 class Flooded {
@@ -13,42 +11,16 @@ class Flooded {
   readonly held: HeldCommands;
   /** Commands that reached the replica. */
   readonly proposed: { id: number; waitedMs: number }[] = [];
-  /** The times at which they did. */
-  readonly entries = new Set<number>();
-  readonly renewedMs = new Map<bigint, number>();
   role: ReplicaStatus['role'] = 'leader';
   sent = 0;
 
   constructor() {
     const status = () => ({ role: this.role }) as ReplicaStatus;
-    const { clock } = this;
-    const renewable = (lease: bigint) => {
-      const renewedMs = this.renewedMs.get(lease);
-      return renewedMs === undefined ? null : { ttlMs: TTL_MS, deadlineMs: renewedMs + TTL_MS };
-    };
-    this.held = new HeldCommands({
-      replica: {
-        status,
-        logTimeMs: () => clock.nowMs(),
-        propose: (answer, done) => {
-          this.entries.add(clock.nowMs());
-          done({ type: 'applied', answer });
-        },
-      },
-      state: { machine: { renewable } },
-      clock,
-    });
+    this.held = new HeldCommands(
+      { status, propose: (answer, done) => done({ type: 'applied', answer }) },
+      this.clock,
+    );
     this.held.isFlooding = (user) => user === 'busy';
-  }
-
-  /** Renews a lease that was last renewed `ageMs` ago; null: it has ended. */
-  renew(ageMs: number | null): void {
-    const [id, sentMs] = [this.sent++, this.clock.nowMs()];
-    const operation = { type: 'leaseKeepAlive', lease: BigInt(id + 1) } as const;
-    if (ageMs !== null) this.renewedMs.set(operation.lease, sentMs - ageMs);
-    this.held.propose(encodeCommand({ type: 'operation', session: null, operation }), () => {
-      this.proposed.push({ id, waitedMs: this.clock.nowMs() - sentMs });
-    });
   }
 
   /** Null is the cluster itself, and undefined a client that is not logged in. */
@@ -77,49 +49,6 @@ test('a follower holds nothing, because it only refuses or forwards', () => {
   member.role = 'follower';
   member.send('busy');
   expect(member.proposed).toHaveLength(1);
-});
-
-test('frequent keep-alives share their entries', () => {
-  const member = new Flooded();
-  for (let ms = 0; ms < 1_000; ms += 10) {
-    member.renew(TTL_MS / 3);
-    member.clock.advance(10);
-  }
-  expect([member.proposed.length, member.entries.size]).toEqual([100, 11]);
-});
-
-test('a loop that renews one lease after the other waits once', () => {
-  const member = new Flooded();
-  for (let renewed = 1; renewed <= 300; renewed++) {
-    member.renew(TTL_MS / 3);
-    while (member.proposed.length < renewed) member.clock.advance(1);
-    member.clock.advance(1);
-  }
-  expect(member.proposed.filter(({ waitedMs }) => waitedMs > 0)).toHaveLength(1);
-});
-
-test('a keep-alive waits only while its lease is safe, and delays no other command', () => {
-  const step = fc.record({
-    what: fc.oneof(fc.nat(TTL_MS), fc.constantFrom(null, 'busy', 'calm')),
-    pauseMs: fc.nat(RENEWAL_PAUSE_MS),
-  });
-  fc.assert(
-    fc.property(fc.array(step, { size: 'medium' }), (steps) => {
-      const member = new Flooded();
-      for (const { what, pauseMs } of steps) {
-        if (typeof what === 'string') member.send(what);
-        else member.renew(what);
-        member.clock.advance(pauseMs);
-      }
-      member.clock.advance(RENEWAL_PAUSE_MS);
-      expect(member.proposed.map(({ id }) => id)).toEqual([...steps.keys()]);
-      for (const [id, { what }] of steps.entries()) {
-        const isSafe = typeof what === 'number' && what <= TTL_MS / 2;
-        const waitMs = isSafe ? RENEWAL_PAUSE_MS : what === 'busy' ? HOLD_MS_MAX : 0;
-        expect(member.proposed[id]?.waitedMs).toBeLessThanOrEqual(waitMs);
-      }
-    }),
-  );
 });
 
 test('a member that closes holds nothing', () => {

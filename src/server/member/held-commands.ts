@@ -1,64 +1,40 @@
 import { decodeCallHead, isCall } from '../../api/index.ts';
 import type { Clock, Timer } from '../../io/index.ts';
-import { type KvStateMachine, renewedBy } from '../../kv/index.ts';
 import type { ProposeDone, Replica } from '../../replica/index.ts';
 
-/** Longest time for which a flooding user's command is held, milliseconds. */
+/** Longest time for which a command is held, milliseconds. */
 export const HOLD_MS_MAX = 10;
-/** Keep-alives start at most one entry in this time. */
-export const RENEWAL_PAUSE_MS = 100;
-/** A lease that was renewed more recently is not renewed by a timer, so its caller may wait. */
-const RENEWED_MS_MIN = 500;
-/** After a keep-alive has waited for others in vain, none waits for this long. */
-const LONELY_MS = 5_000;
-
-type Log = Pick<Replica, 'propose' | 'status' | 'logTimeMs'>;
-
-interface HeldParts {
-  readonly replica: Log;
-  readonly state: { readonly machine: Pick<KvStateMachine, 'renewable'> };
-  readonly clock: Pick<Clock, 'setTimer' | 'nowMs'>;
-}
 
 /**
- * The way of clients' commands into the log. An entry costs a sync and several messages on every
- * member, which is far more than one more command in it. So a leader holds two kinds of commands
- * until another one starts an entry: those of a user who floods it, and frequent keep-alives.
- * Commands keep their order.
+ * The way of clients' commands into the log. A leader holds those of a user who floods it, until
+ * another user's command starts an entry. An entry costs a sync and several messages on every
+ * member, which is far more than one more command in it. Commands keep their order.
+ * Without it, the benchmark `flood` misses its goal on members that share their cores.
  */
 export class HeldCommands {
   /** True if the user has requests that wait above its rate. Set by the limits of users. */
   isFlooding: (user: string) => boolean = () => false;
-  readonly #parts: HeldParts;
+  readonly #replica: Pick<Replica, 'propose' | 'status'>;
+  readonly #clock: Pick<Clock, 'setTimer'>;
   readonly #held: { readonly command: Uint8Array; readonly done: ProposeDone }[] = [];
   /** Set while commands are held. */
-  #hold: { readonly timer: Timer; readonly untilMs: number } | null = null;
-  /** When the pause after the last entry with a keep-alive ends. */
-  #pauseEndMs = Number.NEGATIVE_INFINITY;
-  #lonelyUntilMs = Number.NEGATIVE_INFINITY;
-  #heldRenewals = 0;
+  #timer: Timer | null = null;
   #isClosed = false;
 
-  constructor(parts: HeldParts) {
-    this.#parts = parts;
+  constructor(replica: Pick<Replica, 'propose' | 'status'>, clock: Pick<Clock, 'setTimer'>) {
+    this.#replica = replica;
+    this.#clock = clock;
   }
 
   /** Like `Replica.propose`. The command's header must be well-formed. */
   propose(command: Uint8Array, done: ProposeDone): void {
-    const { replica, clock } = this.#parts;
-    const head = isCall(command) ? decodeCallHead(command) : null;
-    const lease = renewedBy(head === null ? command : command.subarray(head.commandAt));
-    const isFlood = head !== null && head.caller !== null && this.isFlooding(head.caller.user);
-    if ((isFlood || lease !== null) && !this.#isClosed && replica.status().role === 'leader') {
-      const waitMs = lease === null || isFlood ? HOLD_MS_MAX : this.#renewalWaitMs(lease);
-      if (lease !== null) this.#heldRenewals++;
-      if (waitMs > 0) {
-        this.#held.push({ command, done });
-        return this.#holdUntil(clock.nowMs() + waitMs);
-      }
+    if (this.#mayWait(command)) {
+      this.#held.push({ command, done });
+      this.#timer ??= this.#clock.setTimer(HOLD_MS_MAX, () => this.#release());
+      return;
     }
     this.#release();
-    replica.propose(command, done);
+    this.#replica.propose(command, done);
   }
 
   /** Passes the held commands on, and holds no more. Safe to call twice. */
@@ -67,36 +43,17 @@ export class HeldCommands {
     this.#release();
   }
 
-  /** Only a lease with half of its time left waits, so the delay cannot end it. */
-  #renewalWaitMs(lease: bigint): number {
-    const { replica, state, clock } = this.#parts;
-    const nowMs = clock.nowMs();
-    if (nowMs >= this.#pauseEndMs || nowMs < this.#lonelyUntilMs) return 0;
-    const life = state.machine.renewable(lease, null);
-    const usedMs = life === null ? 0 : life.ttlMs - (life.deadlineMs - replica.logTimeMs());
-    const isRoutine = life !== null && usedMs >= RENEWED_MS_MIN && usedMs <= life.ttlMs / 2;
-    return isRoutine ? this.#pauseEndMs - nowMs : 0;
-  }
-
-  #holdUntil(untilMs: number): void {
-    const { clock } = this.#parts;
-    if (this.#hold !== null && this.#hold.untilMs <= untilMs) return;
-    this.#hold?.timer.cancel();
-    const timer = clock.setTimer(Math.max(0, untilMs - clock.nowMs()), () => {
-      // It may come from a loop that renews one lease after the other.
-      if (this.#heldRenewals === 1) this.#lonelyUntilMs = clock.nowMs() + LONELY_MS;
-      this.#release();
-    });
-    this.#hold = { timer, untilMs };
+  #mayWait(command: Uint8Array): boolean {
+    if (this.#isClosed || !isCall(command)) return false;
+    const { caller } = decodeCallHead(command);
+    if (caller === null || !this.isFlooding(caller.user)) return false;
+    return this.#replica.status().role === 'leader';
   }
 
   #release(): void {
-    const { replica, clock } = this.#parts;
-    if (this.#heldRenewals > 0) this.#pauseEndMs = clock.nowMs() + RENEWAL_PAUSE_MS;
-    this.#heldRenewals = 0;
-    if (this.#hold === null) return;
-    this.#hold.timer.cancel();
-    this.#hold = null;
-    for (const { command, done } of this.#held.splice(0)) replica.propose(command, done);
+    if (this.#timer === null) return;
+    this.#timer.cancel();
+    this.#timer = null;
+    for (const { command, done } of this.#held.splice(0)) this.#replica.propose(command, done);
   }
 }

@@ -137,7 +137,7 @@ export class Member {
     });
     this.bystanders = new Bystanders(this.#replica, state);
     this.#beats = new Beats(this.#replica, io.clock);
-    this.held = new HeldCommands({ replica: this.#replica, state, clock: io.clock });
+    this.held = new HeldCommands(this.#replica, io.clock);
     this.#roster = this.#openRoster();
     this.#tasks = this.#openTasks();
     const parts = this.#serviceParts();

@@ -7,6 +7,7 @@ import { DEFAULT_LIMITS, type KeyValue, type StateFeed } from '../../api/index.t
 import { databaseOf } from '../../bbolt/testing/tables.ts';
 import { hashKeys } from '../../etcd/hash-kv.ts';
 import { ETCD_LIMITS, type EtcdMember } from '../../etcd/index.ts';
+import { RenewalBatch } from '../../etcd/shared-renewals.ts';
 import { Pacer, systemClock } from '../../io/index.ts';
 import { onFixedSeeds, SEED } from '../../io/testing/variables.ts';
 import { StateView } from '../../kv/index.ts';
@@ -113,6 +114,7 @@ describe('a snapshot that a real etcd made', () => {
       raised: DEFAULT_LIMITS,
       limits: ETCD_LIMITS,
       answerMemory: { freeBytes: 0 },
+      renewals: new RenewalBatch(),
     };
     const { hash } = await hashKeys(context, 0);
     // etcdctl's JSON output. The cast is safe, because a wrong shape fails the comparison.
