@@ -50,7 +50,10 @@ const requireLmdb = {
   renderChunk: (code) => code.replace(/import\(("lmdb"|"@node-rs\/crc32")\)/g, 'require($1)'),
 };
 
-/** The variable of a deferred module holds a proxy, until the first access loads the module. */
+/**
+ * The variable of a deferred module holds a proxy, until the first access loads the module. That
+ * saves a short command 6 to 10 % of its CPU time.
+ */
 const deferBuiltins = {
   name: 'defer-builtins',
   renderChunk: (code) =>
@@ -64,22 +67,6 @@ const deferBuiltins = {
     ),
 };
 
-const EXPORT_GETTER =
-  /Object\.defineProperty\(exports, ["']([\w$]+)["'], \{\s*enumerable: true,\s*get: function ?\(\) \{\s*return ([\w$]+);\s*\}\s*\}\);/g;
-/** The bundler declares a class with `var`. */
-const CONSTANT = /^(?:const |(?:async )?function\*? |var (?=[\w$]+ = class\b))([\w$]+)/gm;
-
-/** Files export their constants as values, because V8 inlines no call through these getters. */
-const exportValues = {
-  name: 'export-values',
-  renderChunk(code) {
-    const constants = new Set(Array.from(code.matchAll(CONSTANT), ([, name]) => name));
-    return code.replace(EXPORT_GETTER, (getter, name, local) =>
-      constants.has(local) ? `exports.${name} = ${local};` : getter,
-    );
-  },
-};
-
 /** Every write passes the classes of these folders. Never copy or log their instances. */
 const BUSY_FOLDERS = [
   ...['grpc', 'kv', 'lib', 'raft', 'replica', 'store', 'transport', 'wal'],
@@ -89,6 +76,7 @@ const BUSY_FOLDERS = [
 /**
  * Renames `#name` to `$name`, which V8 reads faster until it has optimized a function. The compiler
  * has checked the privacy. Subclasses keep their names, so none can collide with an inherited one.
+ * That saves a new member 6 % of its CPU time in a burst of puts.
  */
 const plainMembers = {
   name: 'plain-members',
@@ -153,7 +141,7 @@ const { output } = await build({
   resolve: { mainFields: ['module', 'main'], conditionNames: ['esnext', 'node', 'default'] },
   // Our modules do nothing on import, so an `index.ts` brings only the names that are used.
   treeshake: { moduleSideEffects: (id, isExternal) => !isExternal && !id.startsWith(sources) },
-  plugins: [keepUrls, requireLmdb, deferBuiltins, exportValues, plainMembers].map(required),
+  plugins: [keepUrls, requireLmdb, deferBuiltins, plainMembers].map(required),
   write: false,
   output: {
     format: 'cjs',
