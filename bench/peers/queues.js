@@ -35,7 +35,8 @@ export async function quorate({ urls, dist, prefetch }, clerks = []) {
     add: (data, group) => jobs.add(data, group === undefined ? {} : { group }),
     work(concurrency, onJob) {
       const stop = new AbortController();
-      const options = { concurrency, signal: stop.signal, ...(prefetch && { prefetch }) };
+      const quick = prefetch && { prefetch, takeOwnJobs: true };
+      const options = { concurrency, signal: stop.signal, ...quick };
       const working = jobs.work(() => onJob(), options);
       return () => {
         stop.abort();

@@ -72,7 +72,7 @@ export interface RangeOutcome<A extends ValueAs = 'text'> {
   readonly entries: readonly Entry<A>[];
   /** Keys were left out because of the limit. */
   readonly more: boolean;
-  /** Keys in the span, before the limit. */
+  /** Keys in the span. As in etcd, neither the limit nor the filters by revision change it. */
   readonly count: number;
 }
 

@@ -135,6 +135,7 @@ export const WORK_RULES: Rules<WorkOptions> = {
   onFailed: FUNCTION,
   freeSlotInBackoff: BOOLEAN,
   separateData: BOOLEAN,
+  takeOwnJobs: BOOLEAN,
   globalConcurrency: integer(1, QUEUE_LIMITS.concurrencyMax),
   keepFailedMs: KEEP,
 };

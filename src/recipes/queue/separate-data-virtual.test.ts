@@ -145,6 +145,17 @@ test('a job whose data were deleted fails without a run, until they are back', (
     expect(await end()).toEqual(LARGE);
   }));
 
+test('a list leaves out a job that ends while it reads, and shows none without its data', () =>
+  withQueue(async ({ jobs, work }) => {
+    for (const id of 'abcde') await jobs.add(LARGE, { id });
+    work(asleep, SEPARATE);
+    await wait(9_000);
+    const [page] = await Promise.all([jobs.list('delayed'), jobs.cancel('e')]);
+    expect(page.jobs.map(({ id, data }) => [id, data])).toEqual(
+      [...'abcd'].map((id) => [id, LARGE]),
+    );
+  }));
+
 test('separate data are stored as in the fixture', async () => {
   let stored = '';
   await withQueue(async ({ clerk, jobs, work }) => {

@@ -187,7 +187,9 @@ export async function listJobs(
     if (isFull || reads++ === readsMax) return { jobs, next };
     const pending = hasEnded ? null : await readListed(store, keys, entry, calls);
     const job = pending?.job ?? endedJob(keys, entry);
-    if (job !== null && (filter === null || matchesError(job.error ?? '', filter)))
+    // A job that has ended since the scan has lost its separate data.
+    const isGone = pending?.lacksData === true && !(await isStored(store, entry, calls));
+    if (job !== null && !isGone && (filter === null || matchesError(job.error ?? '', filter)))
       jobs.push(state === 'running' ? { ...job, ...(await runOf(entry)) } : job);
     characters += pending?.characters ?? entry.value.length;
     next = entry.key.slice(prefix.length);
@@ -268,12 +270,17 @@ async function readListed(
   keys: Keys,
   entry: Entry,
   options: Parameters<typeof withData>[3],
-): Promise<{ job: ListedJob; characters: number }> {
+): Promise<{ job: ListedJob; characters: number; lacksData: boolean }> {
   const failure = stateOf(keys, entry.key) === 'failed' ? failureOf(keys, entry) : null;
   const [stored, order] = [failure ?? jobOf(keys, entry), failure?.order ?? orderOf(entry.key)];
   const job = await withData(store, keys, { job: stored, order }, options);
   const separate = lacksData(stored) ? (JSON.stringify(job.data)?.length ?? 0) : 0;
-  return { job: listedJob(keys, entry, job, failure), characters: entry.value.length + separate };
+  const characters = entry.value.length + separate;
+  return { job: listedJob(keys, entry, job, failure), characters, lacksData: lacksData(job) };
+}
+
+async function isStored(store: QueueStore, { key }: Entry, calls: CallOptions): Promise<boolean> {
+  return (await store.range(key, { ...calls, countOnly: true })).count > 0;
 }
 
 function listedJob(

@@ -208,6 +208,12 @@ export interface WorkOptions<Data = unknown, Result = unknown, J = Job<Data>> {
    */
   readonly separateData?: boolean;
   /**
+   * While it has no job, the worker takes one that this same queue object adds, together with the
+   * `add`. The job begins about a third sooner. But other workers cannot get it if this process
+   * then blocks or exits. It has no effect with `rate` or `globalConcurrency`. Default: false.
+   */
+  readonly takeOwnJobs?: boolean;
+  /**
    * Takes up to so many short jobs before handlers are free: at most 1,000, or 300 for `true`. See
    * docs/reference/JOBS.md#prefetch. Default: 0.
    */

@@ -124,13 +124,13 @@ test(`a job, a cancel and a stop take few requests with ${MANY} workers`, () =>
     expect(await requestsOf(() => jobs.cancel(id))).toBeLessThanOrEqual(15);
   }));
 
-test('an idle worker takes the job of its own process at once, and leaves the next to others', () =>
+test('with takeOwnJobs, an idle worker takes its own job at once, but not the next one', () =>
   withFleet(async ({ jobs, start, requestsOf }) => {
     const [seen, stop] = [[] as string[], new AbortController()];
     await start(3, (job, run) => seen.push(`other ${job.data}`) && hang(job, run));
     const own: JobHandler = (job, run) => seen.push(`own ${job.data}`) && hang(job, run);
     const options = { concurrency: 5, graceMs: 0, leaseTtlMs: 600_000, signal: stop.signal };
-    const working = jobs.work(own, options);
+    const working = jobs.work(own, { ...options, takeOwnJobs: true });
     await wait(10_000);
     await jobs.add('delayed', { delayMs: 600_000 });
     await wait(1_000);
@@ -142,10 +142,25 @@ test('an idle worker takes the job of its own process at once, and leaves the ne
     await working;
   }));
 
+test('without that option, a job is not taken yet when its add returns', () =>
+  withFleet(async ({ clerk, jobs, start }) => {
+    const [seen, stop] = [[] as string[], new AbortController()];
+    await start(1, () => seen.push('other'));
+    const working = jobs.work(() => seen.push('own'), { signal: stop.signal });
+    await wait(1_000);
+    const txn = vi.spyOn(clerk, 'txn');
+    await jobs.add(1);
+    expect(txn).toHaveBeenCalledTimes(1);
+    stop.abort();
+    await working.then(() => wait(1_000));
+    expect(seen).toEqual(['other']);
+  }));
+
 test('a job begins after its add has returned, and not in a paused queue', () =>
   withFleet(async ({ jobs }) => {
     const [seen, stop] = [[] as string[], new AbortController()];
-    const working = jobs.work(({ data }) => seen.push(`ran ${data}`), { signal: stop.signal });
+    const options = { takeOwnJobs: true, signal: stop.signal };
+    const working = jobs.work(({ data }) => seen.push(`ran ${data}`), options);
     for (const data of ['first', 'paused']) {
       await wait(1_000);
       if (data === 'paused') await jobs.pause();

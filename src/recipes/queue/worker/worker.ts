@@ -167,12 +167,13 @@ class Worker {
   }
 
   /**
-   * Call when this worker's clerk is about to send a job. The take then follows the add in the same
+   * Call when its clerk is about to send a job. With `takeOwnJobs`, the take follows in the same
    * message, so both share a round trip and a sync. Only a worker without any job does so, because
    * jobs would otherwise gather in the process that adds them. False if it takes nothing.
    */
   takeIfIdle(): boolean {
-    const { rate, globalConcurrency } = this.#context.options;
+    const { takeOwnJobs, rate, globalConcurrency } = this.#context.options;
+    if (takeOwnJobs !== true) return false;
     const jobs = this.#runs.size + this.#buffer.jobs.length + this.#requested;
     // A take under these limits begins with a read.
     const mustRead = (rate ?? globalConcurrency) !== undefined;
