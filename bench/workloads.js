@@ -2,7 +2,7 @@ import { installedStores } from './harness/clusters.js';
 import { alternate, print, printColumns } from './harness/figures.js';
 import { median } from './harness/loops.js';
 import { build, count, define, flag, settings, sized, text } from './harness/options.js';
-import { idleShareOf, measure } from './workloads/measure.js';
+import { measure } from './workloads/measure.js';
 import { openSide } from './workloads/side.js';
 
 /**
@@ -98,13 +98,12 @@ async function measureGroup(group, { rows, builds, rounds }) {
   for (let cluster = 0; cluster < clusters; cluster++) {
     const opened = [];
     for (const each of cluster % 2 === 0 ? builds : builds.toReversed()) {
-      const side = await openSide(each, group === 'tls');
-      opened.push({ of: each, side, idleShare: await idleShareOf(side) });
+      opened.push({ of: each, side: await openSide(each, group === 'tls') });
     }
     for (const row of rows) {
       const sides = opened;
       const measured = await alternate({ rounds: rounds / clusters, sides }, (each) =>
-        measure(each.side, { ...row, idleShare: each.idleShare }),
+        measure(each.side, row),
       );
       results.push({
         row: row.name,

@@ -1,29 +1,34 @@
 /** Measures one row on one side. */
 import { memberOf, startMember } from '../harness/clusters.js';
 import { post } from '../harness/etcd-api.js';
-import { median, sleep, until } from '../harness/loops.js';
+import { sleep, until } from '../harness/loops.js';
 import { countCpu, threadsCpuMs } from '../harness/machine.js';
 
 /** @import { Side } from './side.js' */
 
-/** The CPU time of its members for each idle millisecond. @param {Side} side */
-export async function idleShareOf({ cluster: { members } }) {
+/**
+ * The CPU time of its members for each idle millisecond. It takes the least of its samples, because
+ * a late flush or compilation would be subtracted from the row.
+ * @param {Side} side
+ */
+async function idleShareOf({ cluster: { members } }) {
   const shares = [];
-  while (shares.length < 5) {
+  while (shares.length < 3) {
     const [beforeMs, startMs] = [threadsCpuMs(members), performance.now()];
-    await sleep(200);
+    await sleep(150);
     shares.push((threadsCpuMs(members) - beforeMs) / (performance.now() - startMs));
   }
-  return median(shares);
+  return Math.min(...shares);
 }
 
 /**
  * A row that writes also pays for the flush after it.
- * @param {Side} side @param {{ name: string, writes: boolean, idleShare: number }} row
+ * @param {Side} side @param {{ name: string, writes: boolean }} row
  */
-export async function measure(side, { name, writes, idleShare }) {
+export async function measure(side, { name, writes }) {
   await side.ask(`prepare ${name}`);
   if (writes) await sleep(side.flushMs);
+  const idleShare = await idleShareOf(side);
   const { members } = side.cluster;
   const victim = name === 'restart' ? memberOf(side.cluster, side.followerAt) : null;
   await victim?.member.kill();

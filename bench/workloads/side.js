@@ -1,7 +1,7 @@
 /** Three members of one store, with a driver of their own. */
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { readdirSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
@@ -73,7 +73,7 @@ export async function openSide({ dist }, hasTls) {
         'initial-advertise-peer-urls': peers[at],
         'initial-cluster': peers.map((peer, i) => `m${i + 1}=${peer}`).join(','),
         'election-timeout': 2_000,
-        'log-level': 'error',
+        'log-level': dist === null ? 'error' : 'info',
         ...(dist && { 'request-timeout': '30s' }),
         ...tls,
       },
@@ -81,7 +81,11 @@ export async function openSide({ dist }, hasTls) {
   );
   const store = dist === null ? 'etcd' : 'quorate';
   const cluster = await runCluster({ store, dist: dist ?? '', directory, urls, members });
-  const { ask, stop } = startDriver(driver, [urls.join(), ...(tls ? [tls['cert-file']] : [])]);
+  const args = [urls.join(), ...(tls ? [tls['cert-file']] : [])];
+  const logs = () => urls.map((_, at) => readFileSync(join(directory, `m${at + 1}.log`), 'utf8'));
+  const { ask, stop } = startDriver(driver, args, () =>
+    [`The logs of ${store} end with:`, ...logs().map((log) => log.slice(-1_000))].join('\n'),
+  );
   const { leader } = await ask(null);
   await ask('prepare warm');
   await ask('run');
@@ -95,8 +99,8 @@ export async function openSide({ dist }, hasTls) {
   };
 }
 
-/** @param {string} program @param {string[]} args */
-function startDriver(program, args) {
+/** @param {string} program @param {string[]} args @param {() => string} describeMembers */
+function startDriver(program, args, describeMembers) {
   const child = spawn(program, args, { stdio: 'pipe' });
   const exited = once(child, 'exit');
   let said = '';
@@ -109,8 +113,8 @@ function startDriver(program, args) {
     async ask(line) {
       if (line !== null) child.stdin.write(`${line}\n`);
       const { value } = await lines.next();
-      if (value === undefined) throw new Error(`the driver has failed at '${line}': ${said}`);
-      return JSON.parse(value);
+      if (value !== undefined) return JSON.parse(value);
+      throw new Error(`the driver has failed at '${line}': ${said}\n${describeMembers()}`);
     },
     async stop() {
       child.kill('SIGKILL');
