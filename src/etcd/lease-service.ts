@@ -92,7 +92,7 @@ async function keepAlive(
 ): Promise<Uint8Array> {
   const { clock, renewals } = context;
   const askedMs = clock.nowMs();
-  const release = leases.mayWait(ID, askedMs) ? renewals.join(clock) : null;
+  const release = leases.allowWait(ID, askedMs) ? renewals.join(clock) : null;
   if (release !== null) await release;
   try {
     const { revision, ttlMs } = await executeRepeatable(context, {

@@ -25,7 +25,7 @@ function gapsOf(ttls: number[], pauses: { between: number; after: number }, wait
   for (let [round, nowMs] = [0, 0]; round < 5; round++, nowMs += pauses.after) {
     for (const [id, ttlMs] of ttls.entries()) {
       const askedMs = nowMs;
-      if (leases.mayWait(BigInt(id), nowMs)) nowMs += waitMs;
+      if (leases.allowWait(BigInt(id), nowMs)) nowMs += waitMs;
       if (round > 0) gaps[id] = Math.max(gaps[id] ?? 0, nowMs - (last[id] ?? 0));
       last[id] = nowMs;
       leases.noteAnswer(BigInt(id), { askedMs, ttlMs }, nowMs);
@@ -39,7 +39,7 @@ test('a timer that renews its lease after a third of its time may wait', () => {
   expect(gapsOf([9_000], { between: 0, after: 3_000 }, pauseMs)).toEqual([3_000 + pauseMs]);
 });
 
-test('a loop over leases waits once in a round, and loses none that had a quarter to spare', () => {
+test('a loop over leases waits once in a round, and costs each at most a twentieth', () => {
   const ttls = fc.array(fc.constantFrom(3_000, 5_000, 20_000, 60_000), { maxLength: 70 });
   const pauses = fc.record({ between: fc.nat(1_000), after: fc.nat(20_000) });
   fc.assert(
@@ -48,7 +48,7 @@ test('a loop over leases waits once in a round, and loses none that had a quarte
       for (const [id, ttlMs] of all.entries()) {
         const [before = 0, after = 0] = [plain[id], waited[id]];
         if (pause.between < quietMs) expect(after).toBeLessThanOrEqual(before + pauseMs);
-        if (before <= 0.75 * ttlMs) expect(after).toBeLessThan(ttlMs);
+        if (before <= ttlMs) expect(after - before).toBeLessThanOrEqual(ttlMs / 20);
       }
     }),
   );

@@ -7,6 +7,7 @@ import type { Clock } from '../io/index.ts';
  * The wait must end no lease. A client may renew its leases one after the other, and the waits
  * would then add up. Only its stream shows that. So a keep-alive waits only if its stream was
  * quiet, has renewed this lease before, and knows no lease that has used half of its time.
+ * The waits between two renewals of a lease are bounded too.
  */
 
 export const RENEWAL_LIMITS = {
@@ -14,8 +15,8 @@ export const RENEWAL_LIMITS = {
   pauseMs: 250,
   /** A request that follows an answer sooner may have waited for it. */
   quietMs: 500,
-  /** A shorter lease needs its time for a change of the leader. */
-  ttlMsMin: 5_000,
+  /** All waits of a stream between two renewals take at most this share of the lease's time. */
+  waitedShareMax: 1 / 20,
   /** A stream with more leases renews many at once, and never waits. */
   leasesMax: 64,
 } as const;
@@ -45,26 +46,36 @@ export class RenewalBatch {
   }
 }
 
+interface Renewal {
+  readonly askedMs: number;
+  readonly ttlMs: number;
+}
+
 /** The leases that one stream has renewed. */
 export class StreamLeases {
   /** Null once they were too many. */
-  #leases: Map<bigint, { readonly askedMs: number; readonly ttlMs: number }> | null = new Map();
+  #leases: Map<bigint, Renewal & { readonly waitsBefore: number }> | null = new Map();
   #answeredMs = Number.NEGATIVE_INFINITY;
+  #waits = 0;
 
-  mayWait(lease: bigint, nowMs: number): boolean {
-    const { quietMs, ttlMsMin } = RENEWAL_LIMITS;
+  /** True if this keep-alive may wait. It then counts as a whole pause. */
+  allowWait(lease: bigint, nowMs: number): boolean {
+    const { quietMs, pauseMs, waitedShareMax } = RENEWAL_LIMITS;
     if (nowMs - this.#answeredMs < quietMs || this.#leases === null) return false;
-    for (const [id, { askedMs, ttlMs }] of this.#leases) {
+    for (const [id, { askedMs, ttlMs, waitsBefore }] of this.#leases) {
+      const waitedMs = (this.#waits + 1 - waitsBefore) * pauseMs;
       if (nowMs - askedMs > ttlMs) this.#leases.delete(id);
-      else if (ttlMs < ttlMsMin || nowMs - askedMs > ttlMs / 2) return false;
+      else if (waitedMs > waitedShareMax * ttlMs || nowMs - askedMs > ttlMs / 2) return false;
     }
-    return this.#leases.has(lease);
+    if (!this.#leases.has(lease)) return false;
+    this.#waits++;
+    return true;
   }
 
   /** `ttlMs` is 0 for a lease that is gone. */
-  noteAnswer(lease: bigint, renewal: { askedMs: number; ttlMs: number }, nowMs: number): void {
+  noteAnswer(lease: bigint, renewal: Renewal, nowMs: number): void {
     this.#answeredMs = nowMs;
-    this.#leases?.set(lease, renewal);
+    this.#leases?.set(lease, { ...renewal, waitsBefore: this.#waits });
     if ((this.#leases?.size ?? 0) > RENEWAL_LIMITS.leasesMax) this.#leases = null;
   }
 }
