@@ -105,7 +105,7 @@ test('a wait that ends inside once is a failure of the work, and no reason to ru
     expect(work).toHaveBeenCalledOnce();
   }));
 
-test('a schedule reports a conflict, and does not repeat the run', () =>
+test('a schedule reports a conflict at once, so that onError can prevent the repeat', () =>
   withVirtualCluster(async ({ clerk }) => {
     const stop = new AbortController();
     const error = new KvError('CONFLICT', 'a key keeps changing');

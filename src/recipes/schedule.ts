@@ -1,7 +1,7 @@
 import type { Cron } from 'croner';
 import { KvError } from '../api/index.ts';
 import type { Clerk, Transaction, ValueAs } from '../client/index.ts';
-import { traitsOf } from '../client/internal.ts';
+import { mayEnterAgain, traitsOf } from '../client/internal.ts';
 import { simulator, sleepUntil } from '../io/index.ts';
 import { check, checkOptions, FUNCTION, NAME, type Rules, STRING, TIMEOUT } from './arguments.ts';
 import { contextOf, type RecipeContext } from './context.ts';
@@ -24,11 +24,16 @@ export interface ScheduleOptions extends HoldOptions {
    */
   readonly timeoutMs?: number;
   /**
-   * Gets the error of a failed run. If it throws, the call rejects, and the run stays due. It also
-   * gets each error after which a run is repeated; a throw then only warns. A lost leadership
-   * causes a process warning instead, unless it ends the run for good. Default: a process warning.
+   * Gets the error of a failed run. If it throws, the call rejects, and the run stays due. Without
+   * `onRepeat`, it also gets a conflict or an outage after which the run is repeated; a throw then
+   * only warns. Default: a process warning.
    */
   readonly onError?: (error: unknown, dueAt: Date) => unknown;
+  /**
+   * Gets each error after which a run stays due, also the end of a lease or a session.
+   * `onError` then hears only of runs that are given up. If it throws, that only warns.
+   */
+  readonly onRepeat?: (error: unknown, dueAt: Date) => unknown;
 }
 
 /** The argument of scheduled work. */
@@ -48,6 +53,7 @@ interface Job extends RecipeContext {
   readonly pattern: string;
   readonly work: (run: ScheduledRun) => unknown;
   readonly onError: ScheduleOptions['onError'];
+  readonly onRepeat: ScheduleOptions['onRepeat'];
   readonly catchUp: NonNullable<ScheduleOptions['catchUp']>;
   /** The run that this process began last. */
   begun: BegunRun | null;
@@ -76,6 +82,7 @@ const RULES: Rules<ScheduleOptions> = {
   },
   timeoutMs: TIMEOUT,
   onError: FUNCTION,
+  onRepeat: FUNCTION,
 };
 
 /**
@@ -119,6 +126,7 @@ export async function schedule<D extends ValueAs = 'text'>(
     pattern: JSON.stringify({ cron, timezone }),
     work: (run) => watched({ ...run, tx: context.shown<D>(run.tx) }),
     onError: options.onError,
+    onRepeat: options.onRepeat,
     catchUp,
     begun: null,
   };
@@ -204,10 +212,10 @@ async function runOverdue(
   job.begun = begun;
   const { attempts, dueMs } = begun;
   const dueAt = new Date(dueMs);
-  const { subject, report, reportRepeat } = reportsOf(job, dueAt);
+  const { subject, reportFailure, reportRepeat } = reportsOf(job, dueAt);
   const finish = (tx: Transaction): void => tx.put(job.lastKey, dueAt.toISOString());
   const fail = async (error: unknown): Promise<Date> => {
-    await report(error, 'failed');
+    await reportFailure(error);
     await record(held, job, finish);
     return dueAt;
   };
@@ -242,9 +250,8 @@ async function runOverdue(
     }
   } catch (error) {
     begun.final = attempts.count(what, error);
-    // No release calls `onError` for a loss, so programs do not expect that.
     const isLost = traitsOf(error).blame === 'lease';
-    if (begun.final === null && isLost) warn(`${subject} stays due`, error);
+    if (begun.final === null && isLost) await reportRepeat(error);
     throw error;
   }
   if (traitsOf(failure).blame !== 'store') return await fail(failure);
@@ -260,20 +267,23 @@ async function runOverdue(
   });
 }
 
-/** Passes the errors of one due time to `onError`, or warns of them. */
-function reportsOf({ what, onError }: Job, dueAt: Date) {
+/** Passes the errors of one due time to the callbacks, or warns of them. */
+function reportsOf({ what, onError, onRepeat }: Job, dueAt: Date) {
   const subject = `${what}: the run of ${dueAt.toISOString()}`;
-  const report = (error: unknown, end: string): unknown =>
-    onError === undefined ? warn(`${subject} ${end}`, error) : onError(error, new Date(dueAt));
-  // An `onError` that throws at a failed run must not end the schedule at a passing fault.
+  const reportFailure = (error: unknown): unknown =>
+    onError === undefined ? warn(`${subject} failed`, error) : onError(error, new Date(dueAt));
   const reportRepeat = async (error: unknown): Promise<void> => {
+    // No release tells `onError` of an ended lease or session, so programs do not expect that.
+    const callback = onRepeat ?? (mayEnterAgain(error) ? undefined : onError);
+    if (callback === undefined) return warn(`${subject} stays due`, error);
     try {
-      await report(error, 'stays due');
+      await callback(error, new Date(dueAt));
     } catch (thrown) {
-      warn(`${subject} stays due, and onError has thrown`, thrown);
+      // An `onError` that throws at a failed run must not end the schedule at a passing fault.
+      warn(`${subject} stays due, and ${onRepeat ? 'onRepeat' : 'onError'} has thrown`, thrown);
     }
   };
-  return { subject, report, reportRepeat };
+  return { subject, reportFailure, reportRepeat };
 }
 
 /** A run that replaces an unfinished one inherits its faults, so that they reach `onError`. */

@@ -77,28 +77,36 @@ test.each([{ graceMs: 1_000 }, { graceMs: 1_000, timeoutMs: 600_000 }, { timeout
 );
 
 test.each([
-  ['a conflict', ['CONFLICT'], 'onError has thrown'],
-  ['a loss', [], 'stays due'],
-])(
-  'after %s, a schedule says so and repeats the run, even if onError throws',
-  (fault, errors, said) =>
-    withVirtualCluster(async ({ clerk }) => {
-      const [rival, codes] = [await connect(), [] as string[]];
-      await clerk.put('schedule/s/last', new Date(0).toISOString());
-      const work = async ({ tx, run }: Run): Promise<void> => {
-        tx.put('report', `${await tx.get('orders')}`);
-        if (fault === 'a conflict' && codes.length === 0) await rival.increment('orders');
-        if (fault === 'a loss' && run === 1) await rival.delete({ prefix: 'schedule/s/leader/' });
-        await wait(2_000);
-      };
-      const onError = (error: unknown): never => {
-        codes.push((error as KvError).code);
-        throw error;
-      };
-      await schedule(clerk, 's', '0 0 0 1 1 * 2001', work, { onError });
-      expect([codes, await clerk.get('report')]).toEqual([errors, `${await clerk.get('orders')}`]);
-      expect(vi.mocked(process.emitWarning).mock.calls.join()).toContain(said);
-    }),
+  { code: 'CONFLICT', hasOnRepeat: false, told: 'onError' },
+  { code: 'LEASE_LOST', hasOnRepeat: false, told: null },
+  { code: 'SESSION_LOST_UNKNOWN', hasOnRepeat: false, told: null },
+  { code: 'CONFLICT', hasOnRepeat: true, told: 'onRepeat' },
+  { code: 'LEASE_LOST', hasOnRepeat: true, told: 'onRepeat' },
+  { code: 'SESSION_LOST_UNKNOWN', hasOnRepeat: true, told: 'onRepeat' },
+])('a schedule repeats a run, even if its report throws: %o', ({ code, hasOnRepeat, told }) =>
+  withVirtualCluster(async ({ clerk }) => {
+    const [rival, calls] = [await connect(), [] as unknown[]];
+    const warnings = vi.mocked(process.emitWarning).mockClear().mock;
+    await clerk.put('schedule/s/last', new Date(0).toISOString());
+    const work = async ({ tx, run }: Run): Promise<void> => {
+      tx.put('report', `${await tx.get('orders')}`);
+      if (code === 'CONFLICT' && calls.length === 0) await rival.increment('orders');
+      if (code === 'LEASE_LOST' && run === 1) await rival.delete({ prefix: 'schedule/s/leader/' });
+      if (code === 'SESSION_LOST_UNKNOWN' && run === 1) throw new KvError(code, 'it has ended');
+      await wait(2_000);
+    };
+    const callback = (name: string) => (error: unknown, dueAt: Date) => {
+      calls.push([name, (error as KvError).code, dueAt]);
+      throw error;
+    };
+    await schedule(clerk, 's', '0 0 0 1 1 * 2001', work, {
+      onError: callback('onError'),
+      ...(hasOnRepeat && { onRepeat: callback('onRepeat') }),
+    });
+    expect(await clerk.get('report')).toBe(`${await clerk.get('orders')}`);
+    expect(calls).toEqual(told === null ? [] : [[told, code, new Date('2001')]]);
+    expect(warnings.calls.join()).toContain(told === null ? 'stays due' : `${told} has thrown`);
+  }),
 );
 
 test('onLost learns of a deleted key on a given lease', () =>
