@@ -52,6 +52,8 @@ export interface Simulator {
   scheduled<F extends Handler>(schedule: WatchedSchedule, work: F): F;
   /** The same for a worker, whose jobs the simulation also waits for. */
   worker<F extends Handler>(queue: WatchedQueue, handler: F): F;
+  /** True if a seed must replay this run anywhere, so that no path may reach the store. */
+  mustReplay?(): boolean;
 }
 
 /**

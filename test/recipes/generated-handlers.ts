@@ -42,7 +42,8 @@ interface World {
 
 interface State {
   readonly programs: Program[];
-  readonly webhooks: { id: string; name: string }[];
+  /** The job of each webhook that has not been sent. */
+  readonly webhooks: Map<string, string>;
   readonly winners: Map<string, number>;
   readonly keys: Map<string, string>;
   readonly breaches: string[];
@@ -168,6 +169,9 @@ function jobWorld(clerk: Clerk, state: State, id: string, run: JobRun): World {
       if (kind === 'sleep') return await run.sleep(name, ms).then(() => null);
       if (kind === 'child')
         await run.step(name, ({ tx }) => queue(clerk, 'children').add({ id, name }, { tx }));
+      // A quick partner answers while the run is being suspended.
+      if (kind === 'webhook' && ms < 100)
+        void wait(Math.random() * 200).then(() => sendWebhook(clerk, state, name));
       return await run.waitFor(name, kind === 'timeout' ? { timeoutMs: ms } : {});
     },
     race: async (name, branches) =>
@@ -196,6 +200,14 @@ async function pauseAfter(error: unknown): Promise<void> {
   await wait(200);
 }
 
+/** Does nothing if it has been sent. A repeat would wake a job that has missed the first. */
+async function sendWebhook(clerk: Clerk, { webhooks }: State, name: string): Promise<void> {
+  const id = webhooks.get(name);
+  if (id === undefined) return;
+  const sent = await queue(clerk, 'jobs').send(id, name, name).catch(pauseAfter);
+  if (sent !== undefined) webhooks.delete(name);
+}
+
 async function service({
   clerk,
   state,
@@ -213,13 +225,9 @@ async function service({
     onError() {},
   };
   const sendWebhooks = async (): Promise<void> => {
-    for (
-      let [next] = state.webhooks;
-      next !== undefined && !signal.aborted;
-      [next] = state.webhooks
-    ) {
-      const sent = await jobs.send(next.id, next.name, next.name).catch(pauseAfter);
-      if (sent !== undefined && state.webhooks[0] === next) state.webhooks.shift();
+    while (state.webhooks.size > 0 && !signal.aborted) {
+      const [name = ''] = state.webhooks.keys();
+      await sendWebhook(clerk, state, name);
       await wait((Math.random() * 100_000) / state.programs.length);
     }
   };
@@ -275,11 +283,10 @@ export function generatedHandlers(length: number): SimulateOptions<State> {
           }),
         ),
       );
-      const webhooks = programs.flatMap((program) =>
-        leavesOf(program).flatMap(({ kind, name }) =>
-          kind === 'webhook' ? { id: program.name, name } : [],
-        ),
-      );
+      const webhooks = new Map<string, string>();
+      for (const program of programs)
+        for (const { kind, name } of leavesOf(program))
+          if (kind === 'webhook') webhooks.set(name, program.name);
       return { programs, webhooks, winners: new Map(), keys: new Map(), breaches: [] };
     },
     processes: { a: service, b: service },

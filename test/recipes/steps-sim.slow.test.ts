@@ -1,6 +1,7 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import * as scopes from '../../src/client/coordination/scopes.ts';
 import { GIVEN_SEEDS, seedsOr, sized } from '../../src/io/testing/variables.ts';
+import { orderOf } from '../../src/recipes/format/index.ts';
 import { CheckpointStore } from '../../src/recipes/queue/steps/checkpoint-store.ts';
 import { OutcomeOrder } from '../../src/recipes/queue/steps/outcome-order.ts';
 import * as failedRuns from '../../src/recipes/queue/worker/failed-runs.ts';
@@ -32,6 +33,23 @@ async function verdictOf(seed: number): Promise<string> {
 const { postpone, Postponement } = failedRuns;
 const { write } = CheckpointStore.prototype;
 
+/**
+ * Ignores the events that have just arrived. Such a job gets no mark either. A mark ends after five
+ * minutes, but these workers end sooner, and their end would wake the job.
+ */
+const postponeBlindly: typeof postpone = async (context, { entry, job }, postponement) => {
+  const { dueMs, suspension } = postponement;
+  if (suspension === null) return await postpone(context, { entry, job }, postponement);
+  // A slow write widens the window.
+  await new Promise((resolve) => setTimeout(resolve, 100));
+  const prefix = context.keys.checkpointsOf(job.id, orderOf(entry.key), 'events');
+  const { entries } = await context.clerk.range({ prefix });
+  const hasMissed = entries.some(({ modRevision }) => modRevision > suspension.eventsRevision);
+  const taken = { entry, job: hasMissed ? { ...job, suspendedBy: undefined } : job };
+  const blind = new Postponement(dueMs, { ...suspension, eventsRevision: 2 ** 50 });
+  return await postpone(context, taken, blind);
+};
+
 const BUGS: [name: string, verdict: RegExp, plant: () => void][] = [
   [
     'a replay in another order',
@@ -58,18 +76,7 @@ const BUGS: [name: string, verdict: RegExp, plant: () => void][] = [
   [
     'a suspension that misses a new event',
     /stuck/,
-    () =>
-      vi
-        .spyOn(failedRuns, 'postpone')
-        .mockImplementation(async (context, taken, { dueMs, suspension }) => {
-          // A slow write widens the window.
-          await new Promise((resolve) => setTimeout(resolve, 100));
-          return await postpone(
-            context,
-            taken,
-            new Postponement(dueMs, suspension && { ...suspension, eventsRevision: 2 ** 50 }),
-          );
-        }),
+    () => vi.spyOn(failedRuns, 'postpone').mockImplementation(postponeBlindly),
   ],
   [
     'a suspension inside a lock',

@@ -175,7 +175,7 @@ function clerks(): Restore[] {
     return own.call({ what: given[0], request: given[1] }, () => real(...given) as Call['answer']);
   };
   const connect = (own: Incarnation, [options]: [ClerkOptions]) => own.connect(options);
-  const simulator = { ...NO_SIMULATOR };
+  const simulator = { ...NO_SIMULATOR, mustReplay: () => false };
   return [
     define(globalThis, SIMULATOR, { value: simulator }),
     route(simulator, 'connect', connect),
@@ -184,6 +184,7 @@ function clerks(): Restore[] {
     route(ClerkCore.prototype, 'write', observed),
     route(ClerkCore.prototype, 'ask', observed),
     route(simulator, 'currentProcess', hostOfReplicas),
+    route(simulator, 'mustReplay', (own) => own.mustReplay),
     route(simulator, 'worker', (own, given: [WatchedQueue, Real]) => own.worker(...given)),
     route(simulator, 'scheduled', (own, given: [WatchedSchedule, Real]) => own.scheduled(...given)),
     route(simulator, 'watched', (own, given: [string, Real]) => own.watched(...given)),

@@ -72,6 +72,11 @@ export class Incarnation {
     return this.#scene.isOver;
   }
 
+  /** See `Simulator`. */
+  get mustReplay(): boolean {
+    return this.#scene.mustReplay;
+  }
+
   /** The value of `Date.now()`. */
   get dateMs(): number {
     return Math.floor(this.clock.wallMs()) + this.#scene.backlog.skippedMs;

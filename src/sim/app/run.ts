@@ -61,6 +61,7 @@ export async function runApp(
         })
       : aimedPlan(seed, aiming.faultsMs);
   const scene = new Scene(plan, recording);
+  scene.mustReplay = true;
   const { stage, journal } = scene;
   const { world, clients, counters, matrix } = stage;
   const machines: Machine[] = [];

@@ -35,6 +35,8 @@ export class Scene {
   leaseTtlMs = 0;
   /** The end of a downtime. Only runs with aimed faults have one, and their member may sleep. */
   downUntilMs: number | null = null;
+  /** True under `simulate`, and false in the world without faults. */
+  mustReplay = false;
   nextPid = FIRST_PID;
   isOver = false;
 

@@ -9,15 +9,8 @@ import { QUEUE_LIMITS } from '../limits.ts';
 import { fenceOf } from '../moves.ts';
 import { traceStep } from '../tracing.ts';
 import { type StepOptions, type StepRun, withOptions } from '../worker/context.ts';
-import {
-  mayRetry,
-  Postponement,
-  policyOf,
-  report,
-  shownJob,
-  stackOf,
-  textOf,
-} from '../worker/failed-runs.ts';
+import { stackOf, textOf } from '../worker/error-text.ts';
+import { mayRetry, Postponement, policyOf, report, shownJob } from '../worker/failed-runs.ts';
 import { nextState, type RunEnd } from '../worker/retry-policy.ts';
 import type { Call, CheckpointStore } from './checkpoint-store.ts';
 import { detailsOf, failedStepsOf, fieldsOf } from './step-error.ts';

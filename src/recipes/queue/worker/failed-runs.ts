@@ -1,4 +1,3 @@
-import { inspect } from 'node:util';
 import { KvError } from '../../../api/index.ts';
 import type { Step } from '../../../client/index.ts';
 import { hasCode, warn } from '../../failures.ts';
@@ -21,6 +20,7 @@ import { tellParent } from '../parents.ts';
 import { lacksData, lostDataError, rejoined, separated, withData } from '../separate-data.ts';
 import { detailsOf, failedStepsOf } from '../steps/step-error.ts';
 import { type Job, type WorkerContext, withOptions, write } from './context.ts';
+import { stackOf, textOf } from './error-text.ts';
 import { afterEnd } from './job-ends.ts';
 import { type Blame, type NextState, nextState, type RunEnd } from './retry-policy.ts';
 
@@ -273,34 +273,4 @@ export function shownJob(job: StoredJob, runs: number): Job {
     run: runsOf(job) + runs,
     addedAt: new Date(addedMs),
   };
-}
-
-/** The stacks of an error and its cause. Long messages are cut, so that the frames remain. */
-export function stackOf(error: unknown): string | undefined {
-  const { errorCharactersMax, stackCharactersMax } = QUEUE_LIMITS;
-  const stacks = [error, Object(error).cause].flatMap((each: unknown) => {
-    const { stack } = Object(each);
-    if (typeof stack !== 'string') return [];
-    const framesAt = Math.max(0, stack.indexOf('\n    at '));
-    return stack.slice(0, Math.min(framesAt, errorCharactersMax)) + stack.slice(framesAt);
-  });
-  return stacks.length === 0
-    ? undefined
-    : stacks.join('\nCaused by: ').slice(0, stackCharactersMax);
-}
-
-/** Includes the cause, without which `fetch` only says "fetch failed". */
-export function textOf(error: unknown): string {
-  const { cause } = Object(error);
-  const own = wordsOf(error);
-  const more = cause === undefined ? '' : wordsOf(cause);
-  const text = own.includes(more) ? own : `${own}: ${more}`;
-  return text.slice(0, QUEUE_LIMITS.errorCharactersMax);
-}
-
-/** A handler can throw anything, also a value that `String` refuses. */
-function wordsOf(error: unknown): string {
-  const { message } = Object(error);
-  const said = typeof message === 'string' && message !== '' ? message : error;
-  return typeof said === 'string' ? said : inspect(said);
 }
