@@ -35,8 +35,16 @@ const GOALS = {
 /**
  * @typedef {import('./workloads/side.js').Build} Build
  * @typedef {{ name: string, writes: boolean }} Row
- * @typedef {(row: string, side: Build, figure: 'cpuUs' | 'p50' | 'p99') => number[]} Figures
+ * @typedef {'cpuUs' | 'p50' | 'p99' | 'putP99'} Figure
+ * @typedef {(row: string, side: Build, figure: Figure) => number[]} Figures
  */
+
+/** Only some rows have a second client that puts. @type {[Figure, string][]} */
+const LATENCIES = [
+  ['p50', 'p50'],
+  ['p99', 'p99'],
+  ['putP99', 'p99 of puts beside it'],
+];
 
 export const benchmark = define({
   title: "other people's workloads, under etcd's Go client",
@@ -74,8 +82,9 @@ ${Object.entries(GROUPS)
         const [own, baseline] = [figures(name, ours, 'cpuUs'), figures(name, base, 'cpuUs')];
         print(`${name}, µs`, own, { baseline, goal: hasEtcd ? GOALS[name] : undefined });
         ratios.push(median(baseline.map((each, round) => (own[round] ?? NaN) / each)));
-        for (const p of latencies ? /** @type {const} */ (['p50', 'p99']) : []) {
-          print(`  ${p}, ms`, figures(name, ours, p), { baseline: figures(name, base, p) });
+        for (const [figure, label] of latencies ? LATENCIES : []) {
+          const [ms, baseline] = [figures(name, ours, figure), figures(name, base, figure)];
+          if (ms.some((each) => each > 0)) print(`  ${label}, ms`, ms, { baseline });
         }
       }
       if (group === 'upkeep') printPutsWithCompaction(figures, ours, base);
@@ -91,9 +100,7 @@ ${Object.entries(GROUPS)
  */
 async function measureGroup(group, { rows, builds, rounds }) {
   const clusters = group === 'upkeep' ? rounds : 1;
-  /**
-   * @type {{ row: string, figures: (side: Build, figure: Parameters<Figures>[2]) => number[] }[]}
-   */
+  /** @type {{ row: string, figures: (side: Build, figure: Figure) => number[] }[]} */
   const results = [];
   for (let cluster = 0; cluster < clusters; cluster++) {
     const opened = [];

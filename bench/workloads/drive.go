@@ -19,6 +19,8 @@ type result struct {
 	Ops int     `json:"ops"`
 	P50 float64 `json:"p50,omitempty"`
 	P99 float64 `json:"p99,omitempty"`
+	// Of another client's puts meanwhile.
+	PutP99 float64 `json:"putP99,omitempty"`
 }
 type run = func() result
 type op = func(c *v3.Client, worker, i int)
@@ -80,7 +82,7 @@ func drive(cs []*v3.Client, workers, n int, f op) result {
 	}
 	wg.Wait()
 	sort.Float64s(ms)
-	return result{n, ms[n/2], ms[n*99/100]}
+	return result{Ops: n, P50: ms[n/2], P99: ms[n*99/100]}
 }
 
 // A third of the calls warm up first.

@@ -34,12 +34,13 @@ export async function measure(side, { name, writes }) {
   await victim?.member.kill();
   const counted = countCpu(members.filter((member) => member !== victim?.member));
   const startMs = performance.now();
-  const { ops, p50, p99 } = await (victim === null ? side.ask('run') : restart(victim));
+  const { ops, ...took } = await (victim === null ? side.ask('run') : restart(victim));
   const durationMs = performance.now() - startMs;
   if (writes) await sleep(side.flushMs);
   const ofVictim = victim === null ? 0 : threadsCpuMs([victim.member]);
   const cpuMs = counted().cpuMs + ofVictim - idleShare * (performance.now() - startMs);
-  return { cpuUs: (1_000 * cpuMs) / ops, p50: p50 ?? durationMs, p99: p99 ?? durationMs };
+  const { p50 = durationMs, p99 = durationMs, putP99 = 0 } = took;
+  return { cpuUs: (1_000 * cpuMs) / ops, p50, p99, putP99 };
 }
 
 /**

@@ -49,8 +49,8 @@ func paged() op {
 	}
 }
 
-// Another client puts 50 times a second meanwhile. The percentiles are those of the row, or of these puts.
-func beside(r run, ofPuts bool) run {
+// Another client puts 50 times a second meanwhile.
+func beside(r run) run {
 	c := conns(1)[0]
 	return func() result {
 		done, tick, ms := make(chan result), time.NewTicker(20*time.Millisecond), []float64{0}
@@ -59,9 +59,8 @@ func beside(r run, ofPuts bool) run {
 		for {
 			select {
 			case out := <-done:
-				if sort.Float64s(ms); ofPuts {
-					out.P50, out.P99 = ms[len(ms)/2], ms[len(ms)*99/100]
-				}
+				sort.Float64s(ms)
+				out.PutP99 = ms[len(ms)*99/100]
 				return out
 			case <-tick.C:
 				start := time.Now()
@@ -206,7 +205,7 @@ func onBulk(before func(*v3.Client), f func(*v3.Client)) run {
 		bulk()
 	}
 	before(c)
-	return beside(func() result { f(c); return result{Ops: bulkKeys} }, true)
+	return beside(func() result { f(c); return result{Ops: bulkKeys} })
 }
 func nothing(*v3.Client)  {}
 func remove(c *v3.Client) { must(c.Delete(ctx, "b/", v3.WithPrefix())) }
