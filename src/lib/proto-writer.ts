@@ -6,6 +6,8 @@ import { setVarint } from './writer.ts';
 
 /** A buffer that grew beyond this is given back after the message. */
 const RETAINED_BYTES_MAX = 256 * 1024;
+/** A message that fills so much of such a buffer keeps it, and is not copied. */
+const GIVEN_SHARE_MIN = 0.9;
 /** Messages up to this size share one allocation, like Node's Buffers. That saves 400 ns each. */
 const SHARED_BYTES_MAX = 1024;
 const SLAB_BYTES = 8192;
@@ -175,8 +177,8 @@ export class ProtoWriter {
       this.#start = this.#length;
       return new Uint8Array(this.#buffer, this.#slabAt - length, length);
     }
-    // A buffer that would be dropped needs no copy, if the message nearly fills it.
-    const isGiven = this.#bytes.length > RETAINED_BYTES_MAX && length > 0.9 * this.#bytes.length;
+    const capacity = this.#bytes.length;
+    const isGiven = capacity > RETAINED_BYTES_MAX && length > GIVEN_SHARE_MIN * capacity;
     const out = this.#bytes[isGiven ? 'subarray' : 'slice'](this.#start, this.#length);
     this.clear();
     return out;

@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { concatBytes } from '../../lib/index.ts';
 import { framesIn } from '../testing/frames.ts';
 import { ByteQueue } from './byte-queue.ts';
-import { Outbox } from './outbox.ts';
+import { Outbox, type Output } from './outbox.ts';
 import { FRAME, FRAME_BYTES_MAX } from './protocol.ts';
 
 const SIZES = fc.oneof(fc.nat(40), fc.integer({ min: 2000, max: 2100 }), fc.nat(50_000));
@@ -48,12 +48,51 @@ describe('ByteQueue', () => {
   });
 });
 
+function bytesOf(outputs: readonly Output[]): Uint8Array {
+  return concatBytes(outputs.map(({ bytes }) => bytes));
+}
+
 describe('Outbox', () => {
+  test('never writes into a buffer that a connection has not sent yet', () => {
+    const step = fc.record({ at: fc.nat(2), size: fc.nat(200_000), sends: fc.nat(4) });
+    const check = fc.property(fc.array(step, { maxLength: 20 }), (steps) => {
+      const connections = [0, 1, 2].map(() => ({ outbox: new Outbox(), unsent: [] as Output[] }));
+      const copies = new Map<Output, Buffer>();
+      for (const [i, { at, size, sends }] of steps.entries()) {
+        const { outbox, unsent } = connections[at] as (typeof connections)[0];
+        outbox.data(1, new Uint8Array(size).fill(i + 1));
+        const { length } = outbox;
+        const outputs = outbox.take();
+        expect(bytesOf(outputs).length).toBe(length);
+        for (const output of outputs) copies.set(output, Buffer.from(output.bytes));
+        unsent.push(...outputs);
+        for (const output of unsent.splice(0, sends)) {
+          copies.delete(output);
+          output.onSent?.();
+        }
+        for (const [{ bytes }, copy] of copies) expect(copy.equals(bytes)).toBe(true);
+      }
+    });
+    fc.assert(check, { numRuns: 30 });
+  });
+
+  test('uses the buffers of a large answer again', () => {
+    const [outbox, buffers] = [new Outbox(), new Set<ArrayBufferLike>()];
+    for (let answers = 0; answers < 10; answers++) {
+      outbox.data(1, new Uint8Array(8 * FRAME_BYTES_MAX));
+      for (const { bytes, onSent } of outbox.take()) {
+        buffers.add(bytes.buffer);
+        onSent?.();
+      }
+    }
+    expect(buffers.size).toBe(2);
+  });
+
   test('puts DATA into full frames, one after the other for a stream, never across streams', () => {
     const piece = fc.record({ stream: fc.constantFrom(1, 3), size: SIZES });
     const check = fc.property(fc.array(piece, { maxLength: 30 }), fc.nat(30), (pieces, cut) => {
       const outbox = new Outbox();
-      const taken: Uint8Array[] = [];
+      const taken: Output[] = [];
       const sent = new Map<number, Uint8Array[]>([
         [1, []],
         [3, []],
@@ -62,11 +101,11 @@ describe('Outbox', () => {
         const bytes = Uint8Array.from({ length: size }, (_, at) => at + i);
         sent.get(stream)?.push(bytes);
         outbox.data(stream, bytes);
-        if (i === cut) taken.push(outbox.take());
+        if (i === cut) taken.push(...outbox.take());
       }
-      taken.push(outbox.take());
+      taken.push(...outbox.take());
       expect(outbox.length).toBe(0);
-      const frames = framesIn(concatBytes(taken));
+      const frames = framesIn(bytesOf(taken));
       for (const [stream, parts] of sent) {
         const payloads = frames.filter((f) => f.stream === stream).map((f) => f.payload);
         expect(Buffer.concat(payloads).equals(concatBytes(parts))).toBe(true);
@@ -81,7 +120,7 @@ describe('Outbox', () => {
     const block = Uint8Array.from({ length: 2 * FRAME_BYTES_MAX + 1 }, (_, i) => i);
     outbox.headers(5, block, true);
     outbox.frame(FRAME.PING, 0, 0, new Uint8Array(8));
-    const frames = framesIn(outbox.take());
+    const frames = framesIn(bytesOf(outbox.take()));
     expect(frames.map(({ type, flags, stream }) => [type, flags, stream])).toEqual([
       ['HEADERS', 1, 5],
       ['CONTINUATION', 0, 5],

@@ -198,7 +198,9 @@ export class FrameScheduler {
       this.#onStuck();
       return;
     }
-    if (this.#wire.write(this.#outbox.take())) this.#pump();
+    let hasRoom = true;
+    for (const { bytes, onSent } of this.#outbox.take()) hasRoom = this.#wire.write(bytes, onSent);
+    if (hasRoom) this.#pump();
   }
 
   /** Bytes that may be put before the wire counts as full. */

@@ -1,19 +1,32 @@
 import { copyBytes } from '../../lib/index.ts';
 import { FLAG, FRAME, FRAME_BYTES_MAX, FRAME_HEAD_BYTES } from './protocol.ts';
 
-/** Bytes of a pooled buffer: what a busy connection writes in one turn. */
-const BUFFER_BYTES = 16 * 1024;
-/** The next size holds a step of a large answer. */
-const LARGE_BYTES = 66 * 1024;
-/** Buffers kept for later; connections that write in the same turn need one each. */
-const BUFFERS_KEPT_MAX = 256;
+/*
+ * Frames are written into buffers of two sizes, which all connections share. V8 starts a full
+ * collection after each 64 MiB of new buffers, so large answers must not allocate their own.
+ */
 
-/** Buffers return here between turns, so idle connections hold none. */
-const pool: Uint8Array[] = [];
+/** What a busy connection writes in one turn. */
+const SMALL_BYTES = 16 * 1024;
+/** Holds a step of a large answer. */
+const LARGE_BYTES = 66 * 1024;
+/** Free buffers, at most 4 MiB of the small and 2 MiB of the large. Idle connections hold none. */
+const SMALL = { free: [] as Uint8Array[], freeMax: 256 };
+const LARGE = { free: [] as Uint8Array[], freeMax: 32 };
 const NONE = new Uint8Array(0);
 
-/** A connection's unsent frames, in one buffer. */
+/** Bytes for one write. */
+export interface Output {
+  readonly bytes: Uint8Array;
+  /** Lets their buffer be used again. Call it at most once, when nothing reads them any more. */
+  readonly onSent?: () => void;
+}
+
+/** A connection's unsent frames. */
 export class Outbox {
+  /** The large buffers that had no room for the next frame. */
+  #full: Output[] = [];
+  #fullBytes = 0;
   #bytes: Uint8Array = NONE;
   #length = 0;
   /** Offset and stream of the last frame if it is DATA that can still grow, otherwise −1. */
@@ -22,7 +35,7 @@ export class Outbox {
 
   /** Bytes waiting. */
   get length(): number {
-    return this.#length;
+    return this.#fullBytes + this.#length;
   }
 
   /** Adds a frame with this payload. */
@@ -63,34 +76,43 @@ export class Outbox {
     let from = 0;
     if (this.#openDataAt >= 0 && this.#openDataStream === streamId) {
       const open = this.#length - this.#openDataAt - FRAME_HEAD_BYTES;
-      from = Math.min(payload.length, FRAME_BYTES_MAX - open);
+      from = Math.min(payload.length, FRAME_BYTES_MAX - open, LARGE_BYTES - this.#length);
+      this.#reserve(from);
       this.#appendPart(payload, 0, from);
       this.#writeLength(this.#openDataAt, open + from);
     }
     while (from < payload.length) {
       const to = Math.min(payload.length, from + FRAME_BYTES_MAX);
-      const at = this.#length;
       this.#head(FRAME.DATA, 0, streamId, to - from);
+      this.#openDataAt = this.#length - FRAME_HEAD_BYTES;
       this.#appendPart(payload, from, to);
-      this.#openDataAt = at;
       this.#openDataStream = streamId;
       from = to;
     }
   }
 
-  /** Empties the outbox and returns its bytes, which the caller then owns. */
-  take(): Uint8Array {
-    const bytes = this.#bytes;
-    const length = this.#length;
+  /** Empties the outbox, and returns its bytes in order. */
+  take(): Output[] {
+    const last = this.#takeBuffer();
+    if (this.#fullBytes === 0) return [last];
+    const all = [...this.#full, last];
+    this.#full = [];
+    this.#fullBytes = 0;
+    return all;
+  }
+
+  #takeBuffer(): Output {
+    const buffer = this.#bytes;
+    const bytes = buffer.subarray(0, this.#length);
     this.#bytes = NONE;
     this.#length = 0;
     this.#openDataAt = -1;
-    // Large output keeps its buffer. Small output is copied, so the buffer can be reused.
-    if (length > BUFFER_BYTES / 2) return bytes.subarray(0, length);
-    const copy = Buffer.allocUnsafe(length);
-    copy.set(bytes.subarray(0, length));
-    if (bytes.length === BUFFER_BYTES && pool.length < BUFFERS_KEPT_MAX) pool.push(bytes);
-    return copy;
+    if (bytes.length > SMALL_BYTES / 2) return { bytes, onSent: () => recycle(buffer) };
+    // Little output is copied, so that a slow client holds no more than it has to read.
+    const copy = Buffer.allocUnsafe(bytes.length);
+    copy.set(bytes);
+    recycle(buffer);
+    return { bytes: copy };
   }
 
   #head(type: number, flags: number, streamId: number, payloadBytes: number): void {
@@ -120,22 +142,32 @@ export class Outbox {
   }
 
   #append(payload: Uint8Array): void {
-    this.#reserve(payload.length);
     copyBytes(this.#bytes, this.#length, payload);
     this.#length += payload.length;
   }
 
+  /** Makes room for at most one frame. If a large buffer has none, the offsets begin again. */
   #reserve(more: number): void {
-    const wanted = this.#length + more;
-    if (wanted <= this.#bytes.length) return;
-    if (wanted <= BUFFER_BYTES) {
-      this.#bytes = pool.pop() ?? new Uint8Array(BUFFER_BYTES);
-      return;
+    if (this.#length + more <= this.#bytes.length) return;
+    if (this.#length + more > LARGE_BYTES) {
+      this.#fullBytes += this.#length;
+      this.#full.push(this.#takeBuffer());
     }
-    // Only the written bytes are sent, so the buffer need not be zeroed.
-    const size = Math.max(wanted, this.#bytes.length * 2, LARGE_BYTES);
-    const larger = new Uint8Array(Buffer.allocUnsafeSlow(size).buffer);
-    larger.set(this.#bytes.subarray(0, this.#length));
-    this.#bytes = larger;
+    const before = this.#bytes;
+    const isSmall = this.#length + more <= SMALL_BYTES && this.#fullBytes === 0;
+    this.#bytes = (isSmall ? SMALL : LARGE).free.pop() ?? allocate(isSmall);
+    if (before === NONE) return;
+    this.#bytes.set(before.subarray(0, this.#length));
+    recycle(before);
   }
+}
+
+/** Only the written bytes are sent, so a buffer need not be zeroed. */
+function allocate(isSmall: boolean): Uint8Array {
+  return new Uint8Array(Buffer.allocUnsafeSlow(isSmall ? SMALL_BYTES : LARGE_BYTES).buffer);
+}
+
+function recycle(buffer: Uint8Array): void {
+  const { free, freeMax } = buffer.length === SMALL_BYTES ? SMALL : LARGE;
+  if (buffer !== NONE && free.length < freeMax) free.push(buffer);
 }

@@ -6,8 +6,9 @@ import type { Connection, ConnectionHandlers, Inlet, Intake } from '../../io/ind
  * The byte stream under an HTTP/2 connection: a TCP or TLS socket, or what a simulation or a test
  * puts in its place.
  */
-export interface Wire
-  extends Pick<Connection, 'remote' | 'bufferedBytes' | 'start' | 'write' | 'destroy'> {
+export interface Wire extends Pick<Connection, 'remote' | 'bufferedBytes' | 'start' | 'destroy'> {
+  /** As in `Connection`. A wire may call `onSent`, after which the bytes may change. */
+  write(bytes: Uint8Array, onSent?: () => void): boolean;
   /** Common name of the verified client certificate. Default: null, none was shown. */
   readonly commonName?: string | null;
   /** True while received bytes wait for their turn in the intake. Default: false. */
@@ -65,7 +66,7 @@ export function socketWire(socket: Socket, intake: Intake): Wire {
       if (socket.closed) process.nextTick(() => handlers.onClose(failure));
       socket.resume();
     },
-    write: (bytes) => !socket.destroyed && socket.write(bytes),
+    write: (bytes, onSent) => !socket.destroyed && socket.write(bytes, onSent),
     end: () => void socket.end(),
     destroy: () => void socket.destroy(),
   };

@@ -250,9 +250,9 @@ export class Page {
   }
 }
 
-/** Doubles for pages of ordinary size. Larger pages get 25% spare. */
+/** Doubles for pages of ordinary size. A larger one holds one entry, or is about to be split. */
 function capacityFor(bytes: number): number {
   let capacity = CAPACITY_BYTES_MIN;
   while (capacity < bytes && capacity < PAGE_BYTES_MAX) capacity *= 2;
-  return capacity >= bytes ? capacity : bytes + (bytes >> 2);
+  return Math.max(capacity, bytes);
 }
