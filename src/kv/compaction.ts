@@ -121,7 +121,7 @@ export class Compaction {
    */
   #removeChange(id: ChangeId): number {
     const key = changeKey(id);
-    const row = this.#tables.get('history', key);
+    const row = this.#tables.get('history', key, true);
     if (row === null) return 0;
     const bytes = row.length;
     this.#tables.remove('history', key, row);

@@ -1,4 +1,4 @@
-import { ByteWriter, compareBytes, copyBytes } from '../lib/index.ts';
+import { ByteWriter, compareBytes, EMPTY_BYTES } from '../lib/index.ts';
 import type { RangeSpan, StoreEntry } from './types.ts';
 
 /*
@@ -55,22 +55,13 @@ export function groupStart(packing: Packing, from: Uint8Array): Uint8Array {
 
 /** The row's value as a view of the block; null when it is not in there. */
 export function rowInBlock(
-  { prefixBytes }: Packing,
+  packing: Packing,
   block: Uint8Array,
   key: Uint8Array,
 ): Uint8Array | null {
-  const skipped = prefixBytes - 1;
-  const suffixBytes = key.length - skipped;
-  for (let at = 0; at < block.length; ) {
-    const start = at + ROW_HEAD_BYTES;
-    const suffixEnd = start + (block[at] as number);
-    const end = suffixEnd + valueLength(block, at);
-    if (suffixEnd - start === suffixBytes) {
-      let i = 0;
-      while (i < suffixBytes && block[start + i] === key[skipped + i]) i++;
-      if (i === suffixBytes) return block.subarray(suffixEnd, end);
-    }
-    at = end;
+  for (let at = 0; at < block.length; at = rowEnd(block, at)) {
+    if (compareRow(packing, block, at, key) !== 0) continue;
+    return block.subarray(at + ROW_HEAD_BYTES + (block[at] as number), rowEnd(block, at));
   }
   return null;
 }
@@ -140,11 +131,12 @@ interface RowChange {
 /** The group whose changes are being merged with its block. */
 interface OpenGroup {
   readonly key: Uint8Array;
-  /** The block's rows that are not merged yet, the next one last. */
-  readonly rows: StoreEntry[];
+  /** Its stored block, which is empty if there is none. */
+  readonly value: Uint8Array;
+  /** The offset of the first row in there that is not merged yet. */
+  at: number;
   /** True if it lies above all stored keys. */
   readonly isNew: boolean;
-  readonly hasBlock: boolean;
 }
 
 /** Converts ascending row changes into changes of blocks and unpacked rows. */
@@ -168,14 +160,8 @@ export class Packer {
   change(key: Uint8Array, value: Uint8Array | null): void {
     if (this.#group !== null && !isSameGroup(this.#packing, this.#group.key, key)) this.finish();
     this.#group ??= this.#open(groupOf(this.#packing, key));
-    const { rows, isNew } = this.#group;
-    let row = rows.at(-1);
-    for (; row !== undefined && compareBytes(row.key, key) < 0; row = rows.at(-1)) {
-      if (!this.#pack(row)) this.#beside.push(row);
-      rows.pop();
-    }
-    const wasPacked = row !== undefined && compareBytes(row.key, key) === 0;
-    if (wasPacked) rows.pop();
+    const { isNew } = this.#group;
+    const wasPacked = this.#mergeUpTo(this.#group, key);
     const isPacked = value !== null && this.#pack({ key, value });
     if (value !== null && !isPacked) this.#beside.push({ key, value });
     else if (!isNew && !wasPacked && (value === null || this.#stored.has(key))) {
@@ -188,10 +174,10 @@ export class Packer {
   /** Emits the pending changes. */
   finish(): void {
     if (this.#group === null) return;
-    const { key, rows, hasBlock } = this.#group;
-    for (const row of rows.reverse()) if (!this.#pack(row)) this.#beside.push(row);
+    const { key, value } = this.#group;
+    this.#mergeUpTo(this.#group, null);
     if (this.#block.length > 0) this.#emit(key, this.#block.view());
-    else if (hasBlock) this.#emit(key, null);
+    else if (value.length > 0) this.#emit(key, null);
     this.#emitBeside();
     this.#group = null;
   }
@@ -199,10 +185,25 @@ export class Packer {
   #open(key: Uint8Array): OpenGroup {
     this.#last ??= this.#stored.last();
     const isNew = this.#last === null || compareBytes(key, this.#last) > 0;
-    const value = isNew ? null : this.#stored.get(key);
-    const rows = value === null ? [] : rowsOf(this.#packing, { key, value }).reverse();
+    const value = (isNew ? null : this.#stored.get(key)) ?? EMPTY_BYTES;
     this.#block.clear();
-    return { key, rows, isNew, hasBlock: value !== null };
+    return { key, value, at: 0, isNew };
+  }
+
+  /** Keeps the stored rows below `key`, or all. Drops the row of `key`, and says if it existed. */
+  #mergeUpTo(group: OpenGroup, key: Uint8Array | null): boolean {
+    const { value: block } = group;
+    while (group.at < block.length) {
+      const { at } = group;
+      const order = key === null ? -1 : compareRow(this.#packing, block, at, key);
+      if (order > 0) break;
+      group.at = rowEnd(block, at);
+      if (order === 0) return true;
+      const fits = this.#block.length + group.at - at <= BLOCK_BYTES_MAX;
+      if (fits) this.#block.raw(block.subarray(at, group.at));
+      else this.#beside.push(rowAt(this.#packing, group, at));
+    }
+    return false;
   }
 
   #emitBeside(): void {
@@ -226,25 +227,40 @@ export class Packer {
   }
 }
 
-/** The rows of a block. Keys are copies, and values are views. */
-function rowsOf({ prefixBytes }: Packing, { key: group, value: block }: StoreEntry): StoreEntry[] {
-  const skipped = prefixBytes - 1;
+function rowsOf(packing: Packing, block: StoreEntry): StoreEntry[] {
   const rows: StoreEntry[] = [];
-  for (let at = 0; at < block.length; ) {
-    const suffixAt = at + ROW_HEAD_BYTES;
-    const valueAt = suffixAt + (block[at] as number);
-    const end = valueAt + valueLength(block, at);
-    const key = new Uint8Array(skipped + valueAt - suffixAt);
-    copyBytes(key, 0, group.subarray(0, skipped));
-    copyBytes(key, skipped, block.subarray(suffixAt, valueAt));
-    rows.push({ key, value: block.subarray(valueAt, end) });
-    at = end;
+  for (let at = 0; at < block.value.length; at = rowEnd(block.value, at)) {
+    rows.push(rowAt(packing, block, at));
   }
   return rows;
 }
 
-function valueLength(block: Uint8Array, at: number): number {
-  return (block[at + 1] as number) | ((block[at + 2] as number) << 8);
+/** The row at an offset of a block. Its key is a copy, and its value a view. */
+function rowAt(packing: Packing, { key: group, value: block }: StoreEntry, at: number): StoreEntry {
+  const skipped = packing.prefixBytes - 1;
+  const suffixAt = at + ROW_HEAD_BYTES;
+  const suffixBytes = block[at] as number;
+  const key = new Uint8Array(skipped + suffixBytes);
+  for (let i = 0; i < skipped; i++) key[i] = group[i] as number;
+  for (let i = 0; i < suffixBytes; i++) key[skipped + i] = block[suffixAt + i] as number;
+  return { key, value: block.subarray(suffixAt + suffixBytes, rowEnd(block, at)) };
+}
+
+/** Orders the row at an offset of a block, and a key of the same group. */
+function compareRow(packing: Packing, block: Uint8Array, at: number, key: Uint8Array): number {
+  const skipped = packing.prefixBytes - 1;
+  const ownBytes = block[at] as number;
+  const otherBytes = key.length - skipped;
+  for (let i = 0; i < ownBytes && i < otherBytes; i++) {
+    const difference = (block[at + ROW_HEAD_BYTES + i] as number) - (key[skipped + i] as number);
+    if (difference !== 0) return difference;
+  }
+  return ownBytes - otherBytes;
+}
+
+function rowEnd(block: Uint8Array, at: number): number {
+  const valueBytes = (block[at + 1] as number) | ((block[at + 2] as number) << 8);
+  return at + ROW_HEAD_BYTES + (block[at] as number) + valueBytes;
 }
 
 export function isSameGroup(packing: Packing, a: Uint8Array, b: Uint8Array): boolean {
