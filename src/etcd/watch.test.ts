@@ -3,6 +3,7 @@ import { FILTER, WATCH_REQUEST, type WatchCreateRequest } from '../api/etcd/watc
 import { keyRange, type Operation, prefixRange } from '../api/index.ts';
 import type { Draft } from '../lib/index.ts';
 import { Prng, utf8Bytes } from '../lib/index.ts';
+import { WATCH_LIMITS } from '../watch/limits.ts';
 import { TestStream, WatchWorld } from './testing/world.ts';
 import { WatchStream } from './watch-stream.ts';
 
@@ -53,9 +54,36 @@ test('history from a revision comes before what is new, without a gap', () => {
   const { stream, create } = open(world);
   create({ key: utf8Bytes('a'), start_revision: 4 });
   world.apply(put('a'));
+  world.clock.advance(WATCH_LIMITS.joinMs);
   for (let turn = 0; turn < 8; turn++) world.clock.advance(0);
   const expected = [4, 5, 6, 7, 8, 9, 10, 11].map((revision) => `PUT a@${revision}`);
   expect(eventsIn(stream.take())).toEqual(expected);
+});
+
+test('watchers that resume one after the other read the history once', () => {
+  const world = new WatchWorld({}, { pageChangesMax: 10 });
+  const keys = ['a', 'b', 'c', 'd'];
+  for (let i = 0; i < 100; i++) world.apply(put(keys[i % 4] ?? ''));
+  const [{ stream, create }, reads] = [open(world), vi.spyOn(world.machine, 'changes')];
+  for (const key of keys) {
+    create({ key: utf8Bytes(key), start_revision: 2 });
+    world.clock.advance(WATCH_LIMITS.joinMs - 1);
+  }
+  world.clock.advance(1_000);
+  const responses = stream.take();
+  expect(keys.map((_, id) => eventsIn(responses, id).length)).toEqual([25, 25, 25, 25]);
+  expect(reads).toHaveBeenCalledTimes(10);
+});
+
+test('further watchers delay one that resumes only for a bounded time', () => {
+  const world = new WatchWorld({}, { pageChangesMax: 2, joinMs: 25, joinMsMax: 200 });
+  for (let i = 0; i < 9; i++) world.apply(put('a'));
+  const { stream, create } = open(world);
+  for (let ms = 0; ms < 200; ms += 10) {
+    create({ key: utf8Bytes('a'), start_revision: 2 });
+    world.clock.advance(10);
+  }
+  expect(eventsIn(stream.take())[0]).toBe('PUT a@2');
 });
 
 test('a start in the future is waited for', () => {

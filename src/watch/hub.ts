@@ -124,12 +124,11 @@ export class WatchHub {
 
   /**
    * The same for a watcher that resumes. After a failure they come one by one, and each would read
-   * the history alone. So while one does, those that are far behind wait briefly for each other.
+   * the history alone. So those that are far behind wait briefly for each other.
    */
   addResuming(follower: Follower, from: number): void {
-    const isBusy = this.#lagging.size > 0 || this.#joining.size > 0;
     this.add(follower, from);
-    if (!isBusy || this.#revision - from < this.limits.pageChangesMax) return;
+    if (this.#revision - from < this.limits.pageChangesMax) return;
     this.#become(this.#cursors.get(follower) as Cursor, 'joining');
     const { joinMs, joinMsMax } = this.limits;
     const nowMs = this.clock.nowMs();
