@@ -150,6 +150,7 @@ class Drawing {
     return {
       ...counts,
       freeSlotInBackoff: true,
+      separateData: this.#seed % 2 === 1,
       graceMs: this.#ms(graceMs),
       backoffMs: this.#ms(backoffMs),
       backoffMsMax: this.#ms(12_000),

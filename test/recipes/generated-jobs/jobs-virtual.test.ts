@@ -1,5 +1,6 @@
 import { beforeEach, expect, test, vi } from 'vitest';
 import { seedsOr, sized } from '../../../src/io/testing/variables.ts';
+import { QUEUE_LIMITS } from '../../../src/recipes/queue/limits.ts';
 import { THEME_NAMES } from './draw.ts';
 import { verdictOf } from './verdict.ts';
 
@@ -8,7 +9,12 @@ const seeds = seedsOr(sized({ quick: THEME_NAMES.length, wide: 100, full: 250, e
 
 beforeEach(() => {
   const warned = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
-  return () => warned.mockRestore();
+  // The data of these jobs are small, and `separateData` should apply to all of them.
+  const limit = vi.spyOn(QUEUE_LIMITS, 'separateBytesMin', 'get').mockReturnValue(1);
+  return () => {
+    warned.mockRestore();
+    limit.mockRestore();
+  };
 });
 
 test.each(seeds)("one job's trouble harms no other job with SEED=%i", async (seed) => {

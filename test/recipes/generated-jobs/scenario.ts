@@ -85,6 +85,7 @@ export interface WorkerOptions {
   /** The oracles judge the promises that hold with this option. */
   readonly freeSlotInBackoff: true;
   readonly prefetch: number;
+  readonly separateData: boolean;
   readonly rate?: { readonly jobs: number; readonly perMs: number };
   readonly timeoutMs?: number;
   readonly graceMs: number;
