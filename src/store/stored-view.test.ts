@@ -4,7 +4,7 @@ import { crc32 } from 'node:zlib';
 import fc from 'fast-check';
 import { expect, onTestFinished, test } from 'vitest';
 import { checksumOf } from '../io/index.ts';
-import { hex, Prng, settled } from '../lib/index.ts';
+import { compareBytes, hex, Prng, settled } from '../lib/index.ts';
 import { lmdbEngines } from './index.ts';
 import { loadLmdb } from './lmdb-package.ts';
 
@@ -77,4 +77,34 @@ test('each view reads its own blocks, also where groups and tables share a place
       expect(found).toEqual(reads.map((each) => rowOf(...each)));
     }),
   );
+});
+
+test('a count is exact after any split, also if a commit came between', async () => {
+  const directory = await mkdtemp(`${tmpdir()}/quorate-view-`);
+  const engine = await lmdbEngines().open(`${directory}/1.lmdb`, { create: true });
+  onTestFinished(() => engine.close().then(() => rm(directory, { recursive: true })));
+  const keyAt = (n: number) => Uint8Array.of(n >> 8, n & 0xff);
+  const stored = { a: new Set<number>(), b: new Set<number>() };
+  const toggle = async (table: 'a' | 'b', numbers: number[]): Promise<void> => {
+    const changes = numbers.map((n) => {
+      if (!stored[table].delete(n)) stored[table].add(n);
+      return { table, key: keyAt(n), value: stored[table].has(n) ? keyAt(n) : null };
+    });
+    expect(await settled((done) => engine.commit(changes, done))).toBeUndefined();
+  };
+  await toggle('a', [...Array(2_000).keys()]);
+  await toggle('b', [0, 700, 1_400]);
+  const drawn = fc.tuple(fc.nat(2_000), fc.nat(2_100), fc.integer({ min: 1, max: 1_200 }));
+  const check = fc.asyncProperty(drawn, async ([first, end, rows]) => {
+    const [from, to] = [keyAt(first), keyAt(end)];
+    const bound = engine.split('a', { from, to }, rows) ?? to;
+    if (first % 10 === 0) await toggle('a', [first]);
+    expect(compareBytes(bound, to)).toBeLessThanOrEqual(0);
+    const last = Buffer.from(bound).readUInt16BE();
+    for (const table of ['a', 'b'] as const) {
+      const inside = [...stored[table]].filter((n) => n >= first && n < last);
+      expect(engine.count(table, { from, to: bound })).toBe(inside.length);
+    }
+  });
+  await fc.assert(check);
 });

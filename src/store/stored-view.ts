@@ -1,4 +1,4 @@
-import { briefCopy, compareBytes, EMPTY_BYTES } from '../lib/index.ts';
+import { briefCopy, compareBytes, EMPTY_BYTES, equalBytes } from '../lib/index.ts';
 import { ANNEX_START, CATALOG, nameOf, type Slot, type Slots } from './annex.ts';
 import { BlockCache } from './block-cache.ts';
 import { corruptState, StoreError, storeError } from './error.ts';
@@ -84,13 +84,15 @@ export class StoredView implements EngineView {
   #hasAnnex: boolean | null = null;
   /** The large value read last. Its readers share it, and it takes no memory after them. */
   #lastLarge: { readonly name: string; readonly buffer: WeakRef<ArrayBufferLike> } | null = null;
+  /** The span before the last bound of `split`. It is counted next, and needs no second pass. */
+  #lastSplit: (RawSpan & { readonly rows: number }) | null = null;
   readonly #blocks = new BlockCache((table, group) => this.#getSlot(table, group, true));
 
   readonly slots: Slots = {
     get: ({ table, key }, isBrief) => this.#getSlot(table, key, isBrief),
     has: ({ table, key }) => this.#getRaw(rawKey(table, key)) !== null,
     range: (table, span) => this.#rangeOfSlots(table, span),
-    count: (table, span) => this.#guard(() => this.#raw.count(rawSpan(table, span))),
+    count: (table, span) => this.#countRaw(rawSpan(table, span)),
     damage: (what) => this.#reported(corruptState(what, this.#path)),
   };
 
@@ -158,6 +160,7 @@ export class StoredView implements EngineView {
     const short = (key: Uint8Array): Uint8Array => key.subarray(0, SHORT_KEY_BYTES_MAX);
     const raw = rawSpan(known.number, { from: short(span.from), to: span.to && short(span.to) });
     const found = this.#guard(() => keyAt(this.#raw, raw, rows));
+    this.#lastSplit = found && { from: raw.from, to: found.slice(), rows };
     const bound = found && short(found.subarray(1));
     return bound !== null && compareBytes(bound, span.from) > 0 ? bound : null;
   }
@@ -191,6 +194,13 @@ export class StoredView implements EngineView {
     this.#isClosed = true;
     this.#raw.release();
     this.#onClose();
+  }
+
+  #countRaw(span: RawSpan): number {
+    const last = this.#lastSplit;
+    const isLast =
+      last !== null && equalBytes(last.from, span.from) && equalBytes(last.to, span.to);
+    return isLast ? last.rows : this.#guard(() => this.#raw.count(span));
   }
 
   /** A row or a block. */
