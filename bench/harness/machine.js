@@ -55,13 +55,19 @@ export async function idleCpuPercent(members, seconds) {
  */
 async function cpuPercent(members, seconds) {
   const startMs = performance.now();
-  const before = new Map(members.flatMap(threadsOf));
+  const counters = members.map((member) => countThreadsCpu([member]));
   await sleep(seconds * 1_000);
-  const elapsedNs = (performance.now() - startMs) * 1e6;
-  const usedNs = members.map((member) =>
-    sum(threadsOf(member).map(([id, ns]) => ns - (before.get(id) ?? 0))),
-  );
-  return (100 * Math.max(...usedNs)) / elapsedNs;
+  const elapsedMs = performance.now() - startMs;
+  return (100 * Math.max(...counters.map((usedMs) => usedMs()))) / elapsedMs;
+}
+
+/**
+ * Starts to count the members' CPU time without steps. It leaves out threads that end meanwhile.
+ * @param {Member[]} members
+ */
+export function countThreadsCpu(members) {
+  const before = new Map(members.flatMap(threadsOf));
+  return () => sum(members.flatMap(threadsOf).map(([id, ns]) => ns - (before.get(id) ?? 0))) / 1e6;
 }
 
 /** The CPU time of the members' living threads, which has no steps. @param {Member[]} members */

@@ -2,9 +2,13 @@
 import { memberOf, startMember } from '../harness/clusters.js';
 import { post } from '../harness/etcd-api.js';
 import { sleep, until } from '../harness/loops.js';
-import { countCpu, threadsCpuMs } from '../harness/machine.js';
+import { countCpu, countThreadsCpu, threadsCpuMs } from '../harness/machine.js';
 
 /** @import { Side } from './side.js' */
+
+/** Members that use more of a core are still at work, as after a large deletion. */
+const IDLE_SHARE_MAX = 0.1;
+const SAMPLES_MAX = 200;
 
 /**
  * The CPU time of its members for each idle millisecond. It takes the least of its samples, because
@@ -13,10 +17,11 @@ import { countCpu, threadsCpuMs } from '../harness/machine.js';
  */
 async function idleShareOf({ cluster: { members } }) {
   const shares = [];
-  while (shares.length < 3) {
-    const [beforeMs, startMs] = [threadsCpuMs(members), performance.now()];
+  while (shares.length < 3 || Math.min(...shares) > IDLE_SHARE_MAX) {
+    if (shares.length === SAMPLES_MAX) throw new Error('the members do not come to rest');
+    const [usedMs, startMs] = [countThreadsCpu(members), performance.now()];
     await sleep(150);
-    shares.push((threadsCpuMs(members) - beforeMs) / (performance.now() - startMs));
+    shares.push(usedMs() / (performance.now() - startMs));
   }
   return Math.min(...shares);
 }
