@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { type ClientHttp2Session, connect } from 'node:http2';
-import { type AddressInfo, createServer } from 'node:net';
+import { type AddressInfo, createServer, type Socket } from 'node:net';
 import { createServer as createTlsServer } from 'node:tls';
 import { Client, credentials, type ServiceError } from '@grpc/grpc-js';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
@@ -119,6 +119,24 @@ describe('node:http2', () => {
       const bodies = sizes.map((size) => Buffer.alloc(size, size & 0xff));
       await Promise.all(bodies.map((body) => echoed(session, body)));
     });
+  });
+
+  test('gets its own bytes if they wait in the socket while others are answered', async () => {
+    const listener = createServer().listen(0, '127.0.0.1');
+    await once(listener, 'listening');
+    const slow = connect(`http://127.0.0.1:${(listener.address() as AddressInfo).port}`);
+    const [socket] = (await once(listener, 'connection')) as [Socket];
+    socket.cork();
+    grpc.handleSocket(socket);
+    const head = { ':method': 'POST', ':path': '/t/Count', 'content-type': 'application/grpc' };
+    const stream = slow.request(head).end(message(Uint8Array.of(6)));
+    await expect.poll(() => socket.writableLength).toBeGreaterThan(60_000);
+    await withSession({}, (session) => echoed(session, Buffer.alloc(400_000, 0xee)));
+    socket.uncork();
+    const expected = [0, 1, 2, 3, 4, 5].map((i) => message(Buffer.alloc(10_000, i)));
+    expect(Buffer.concat(await stream.toArray()).equals(Buffer.concat(expected))).toBe(true);
+    slow.close();
+    await new Promise((resolve) => listener.close(resolve));
   });
 
   test('makes a thousand calls at once on a hundred streams', async () => {
