@@ -105,7 +105,7 @@ test('a wait that ends inside once is a failure of the work, and no reason to ru
     expect(work).toHaveBeenCalledOnce();
   }));
 
-test('a schedule reports a conflict at once, so that onError can prevent the repeat', () =>
+test('a schedule reports a conflict at once, so that onRepeat can prevent the repeat', () =>
   withVirtualCluster(async ({ clerk }) => {
     const stop = new AbortController();
     const error = new KvError('CONFLICT', 'a key keeps changing');
@@ -113,10 +113,10 @@ test('a schedule reports a conflict at once, so that onError can prevent the rep
       await wait(1_000);
       throw error;
     });
-    const onError = vi.fn(() => stop.abort());
-    await schedule(clerk, 'n', '* * * * * *', work, { signal: stop.signal, onError });
+    const onRepeat = vi.fn(() => stop.abort());
+    await schedule(clerk, 'n', '* * * * * *', work, { signal: stop.signal, onRepeat });
     expect(work).toHaveBeenCalledOnce();
-    expect(onError.mock.calls).toEqual([[error, work.mock.lastCall?.[0].dueAt]]);
+    expect(onRepeat.mock.calls).toEqual([[error, work.mock.lastCall?.[0].dueAt]]);
   }));
 
 test('a transaction runs again if the job that its send missed is added before the commit', () =>

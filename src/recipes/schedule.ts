@@ -1,7 +1,7 @@
 import type { Cron } from 'croner';
 import { KvError } from '../api/index.ts';
 import type { Clerk, Transaction, ValueAs } from '../client/index.ts';
-import { mayEnterAgain, traitsOf } from '../client/internal.ts';
+import { traitsOf } from '../client/internal.ts';
 import { simulator, sleepUntil } from '../io/index.ts';
 import { check, checkOptions, FUNCTION, NAME, type Rules, STRING, TIMEOUT } from './arguments.ts';
 import { contextOf, type RecipeContext } from './context.ts';
@@ -24,14 +24,13 @@ export interface ScheduleOptions extends HoldOptions {
    */
   readonly timeoutMs?: number;
   /**
-   * Gets the error of a failed run. If it throws, the call rejects, and the run stays due. Without
-   * `onRepeat`, it also gets a conflict or an outage after which the run is repeated; a throw then
-   * only warns. Default: a process warning.
+   * Gets the error of a failed run, which is not repeated. If it throws, the call rejects, and the
+   * run stays due. Default: a process warning.
    */
   readonly onError?: (error: unknown, dueAt: Date) => unknown;
   /**
-   * Gets each error after which a run stays due, also the end of a lease or a session.
-   * `onError` then hears only of runs that are given up. If it throws, that only warns.
+   * Gets each error after which a run stays due, such as a conflict, an outage or a lost lease.
+   * If it throws, that only warns. Default: a process warning.
    */
   readonly onRepeat?: (error: unknown, dueAt: Date) => unknown;
 }
@@ -267,20 +266,20 @@ async function runOverdue(
   });
 }
 
-/** Passes the errors of one due time to the callbacks, or warns of them. */
+/**
+ * Passes the errors of one due time to the callbacks, or warns of them. A program may make up for a
+ * run in `onError`, so that must never get the error of a run that can still commit.
+ */
 function reportsOf({ what, onError, onRepeat }: Job, dueAt: Date) {
   const subject = `${what}: the run of ${dueAt.toISOString()}`;
   const reportFailure = (error: unknown): unknown =>
     onError === undefined ? warn(`${subject} failed`, error) : onError(error, new Date(dueAt));
   const reportRepeat = async (error: unknown): Promise<void> => {
-    // No release tells `onError` of an ended lease or session, so programs do not expect that.
-    const callback = onRepeat ?? (mayEnterAgain(error) ? undefined : onError);
-    if (callback === undefined) return warn(`${subject} stays due`, error);
+    if (onRepeat === undefined) return warn(`${subject} stays due`, error);
     try {
-      await callback(error, new Date(dueAt));
+      await onRepeat(error, new Date(dueAt));
     } catch (thrown) {
-      // An `onError` that throws at a failed run must not end the schedule at a passing fault.
-      warn(`${subject} stays due, and ${onRepeat ? 'onRepeat' : 'onError'} has thrown`, thrown);
+      warn(`${subject} stays due, and onRepeat has thrown`, thrown);
     }
   };
   return { subject, reportFailure, reportRepeat };

@@ -77,7 +77,7 @@ test.each([{ graceMs: 1_000 }, { graceMs: 1_000, timeoutMs: 600_000 }, { timeout
 );
 
 test.each([
-  { code: 'CONFLICT', hasOnRepeat: false, told: 'onError' },
+  { code: 'CONFLICT', hasOnRepeat: false, told: null },
   { code: 'LEASE_LOST', hasOnRepeat: false, told: null },
   { code: 'SESSION_LOST_UNKNOWN', hasOnRepeat: false, told: null },
   { code: 'CONFLICT', hasOnRepeat: true, told: 'onRepeat' },
@@ -90,7 +90,7 @@ test.each([
     await clerk.put('schedule/s/last', new Date(0).toISOString());
     const work = async ({ tx, run }: Run): Promise<void> => {
       tx.put('report', `${await tx.get('orders')}`);
-      if (code === 'CONFLICT' && calls.length === 0) await rival.increment('orders');
+      if (code === 'CONFLICT' && warnings.calls.length === 0) await rival.increment('orders');
       if (code === 'LEASE_LOST' && run === 1) await rival.delete({ prefix: 'schedule/s/leader/' });
       if (code === 'SESSION_LOST_UNKNOWN' && run === 1) throw new KvError(code, 'it has ended');
       await wait(2_000);
@@ -108,6 +108,21 @@ test.each([
     expect(warnings.calls.join()).toContain(told === null ? 'stays due' : `${told} has thrown`);
   }),
 );
+
+test('an onError that makes up for a scheduled run does not double it', () =>
+  withVirtualCluster(async ({ clerk }) => {
+    const [rival, calmMs] = [await connect(), Date.now() + 45_000];
+    await clerk.put('schedule/s/last', new Date(0).toISOString());
+    const work = async ({ tx }: Run): Promise<void> => {
+      await tx.get('orders');
+      tx.increment('reports');
+      if (Date.now() < calmMs) await rival.increment('orders');
+      await wait(2_000);
+    };
+    const onError = () => clerk.increment('reports');
+    await schedule(clerk, 's', '0 0 0 1 1 * 2001', work, { onError });
+    expect(await clerk.get('reports')).toBe('1');
+  }));
 
 test('onLost learns of a deleted key on a given lease', () =>
   withVirtualCluster(async ({ clerk }) => {

@@ -109,7 +109,7 @@ export const ROWS = {
     prefix: (name) => `schedule/${name}/leader/`,
     prepare: (clerk, name) => clerk.put(`schedule/${name}/last`, new Date(0).toISOString()),
     run(p) {
-      const options = { ...p.options, ...p.limit, onError: p.onError };
+      const options = { ...p.options, ...p.limit, onError: p.onError, onRepeat: p.onError };
       return schedule(p.clerk, p.name, '0 0 0 1 1 * 2001,2200', (run) => inTx(p, run), options);
     },
   },

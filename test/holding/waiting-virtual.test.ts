@@ -121,12 +121,13 @@ test('a burst of claims shares one grant, which no single caller can cancel', ()
 test('a schedule reports each error of a store that works, and gives the run up after ten', () =>
   withVirtualCluster(async ({ clerk }) => {
     using _quiet = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
-    const [error, onError] = [new KvError('DEADLINE_NOT_APPLIED', 'of another cluster'), vi.fn()];
-    const work = vi.fn(() => Promise.reject(error));
+    const error = new KvError('DEADLINE_NOT_APPLIED', 'of another cluster');
+    const [work, onError, onRepeat] = [vi.fn(() => Promise.reject(error)), vi.fn(), vi.fn()];
     await clerk.put('schedule/s/last', new Date(0).toISOString());
-    await schedule(clerk, 's', '0 0 0 1 1 * 2001', work, { ...LONG, onError });
+    await schedule(clerk, 's', '0 0 0 1 1 * 2001', work, { ...LONG, onError, onRepeat });
     expect(work).toHaveBeenCalledTimes(10);
-    expect(onError.mock.calls).toEqual(Array(10).fill([error, new Date('2001')]));
+    expect(onRepeat.mock.calls).toEqual(Array(9).fill([error, new Date('2001')]));
+    expect(onError.mock.calls).toEqual([[error, new Date('2001')]]);
   }));
 
 test.each<[string, (clerk: Clerk) => Promise<unknown>]>([

@@ -6,7 +6,7 @@ import { FLAG, FRAME, FRAME_BYTES_MAX, FRAME_HEAD_BYTES } from './protocol.ts';
  * collection after each 64 MiB of new buffers, so large answers must not allocate their own.
  */
 
-/** What a busy connection writes in one turn. */
+/** Holds the output of a busy connection in one turn. */
 const SMALL_BYTES = 16 * 1024;
 /** Holds a step of a large answer. */
 const LARGE_BYTES = 66 * 1024;
