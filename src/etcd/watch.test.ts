@@ -75,6 +75,19 @@ test('watchers that resume one after the other read the history once', () => {
   expect(reads).toHaveBeenCalledTimes(10);
 });
 
+test.each([0, 24, 25])('a compaction after %i ms overtakes no watcher that had to wait', (ms) => {
+  const world = new WatchWorld({}, { pageChangesMax: 2, joinMs: 25 });
+  for (let i = 0; i < 40; i++) world.apply(put('a'));
+  const { stream, create } = open(world);
+  create({ key: utf8Bytes('a'), start_revision: 2 });
+  if (ms > 0) world.clock.advance(ms);
+  if (world.hub.mustCatchUp) Array.from(world.hub.catchUp());
+  expect(world.hub.mustCatchUp).toBe(false);
+  world.apply({ type: 'compact', revision: 41 });
+  world.clock.advance(1_000);
+  expect(eventsIn(stream.take())).toHaveLength(40);
+});
+
 test('further watchers delay one that resumes only for a bounded time', () => {
   const world = new WatchWorld({}, { pageChangesMax: 2, joinMs: 25, joinMsMax: 200 });
   for (let i = 0; i < 9; i++) world.apply(put('a'));

@@ -72,6 +72,8 @@ export class WatchHub {
   readonly #lagging = new Set<Cursor>();
   readonly #blocked = new Set<Cursor>();
   readonly #joining = new Set<Cursor>();
+  /** Those that are joining or were, until they are live. See `catchUp`. */
+  readonly #delayed = new Set<Cursor>();
   #afterTurn = new Set<() => void>();
   /** The number of followers that want previous values. */
   #prevKvs = 0;
@@ -135,11 +137,14 @@ export class WatchHub {
     if (this.#join === null) this.#joinEndMs = nowMs + joinMsMax;
     this.#join?.cancel();
     const waitMs = Math.max(0, Math.min(joinMs, Math.ceil(this.#joinEndMs - nowMs)));
-    this.#join = this.clock.setTimer(waitMs, () => {
-      this.#join = null;
-      for (const cursor of this.#joining) this.#moveTo(cursor, cursor.next);
-      this.#schedule();
-    });
+    this.#join = this.clock.setTimer(waitMs, () => this.#endJoin());
+  }
+
+  #endJoin(): void {
+    this.#join?.cancel();
+    this.#join = null;
+    for (const cursor of this.#joining) this.#moveTo(cursor, cursor.next);
+    this.#schedule();
   }
 
   /** Safe to call twice. */
@@ -175,13 +180,29 @@ export class WatchHub {
     return page !== null && 'nextSub' in page;
   }
 
-  /** Serves the live followers now. Call it before the history that they need is compacted. */
+  /** True if a compaction could overtake a follower only because the hub has let it wait. */
+  get mustCatchUp(): boolean {
+    return this.hasNews || this.#delayed.size > 0;
+  }
+
+  /**
+   * Serves the live followers now, and reads the pages that joining ones have missed by waiting.
+   * Call it before the history that they need is compacted.
+   */
   *catchUp(): Work<void> {
     this.#contained(() => this.#checkRights());
     for (let pages = 0; this.hasNews; pages++) {
       if (pages > 0) yield;
       if (this.hasNews) this.#contained(() => this.#serveLive());
     }
+    if (this.#join !== null) this.#endJoin();
+    const isLagging = ({ state }: Cursor): boolean => state === 'lagging';
+    for (let pages = 0; pages < this.limits.joinPagesMax; pages++) {
+      if (this.#isClosed || ![...this.#delayed].some(isLagging)) break;
+      this.#contained(() => this.#serveLagging());
+      yield;
+    }
+    this.#delayed.clear();
   }
 
   /** Stops reading, before the state closes. Followers are not told. Safe to call twice. */
@@ -494,6 +515,8 @@ export class WatchHub {
     if (cursor.state === 'joining') this.#joining.delete(cursor);
     cursor.state = state;
     if (state === 'joining') this.#joining.add(cursor);
+    if (state === 'joining') this.#delayed.add(cursor);
+    if (state === 'live' || state === 'removed') this.#delayed.delete(cursor);
     if (state === 'lagging') this.#lagging.add(cursor);
     if (state === 'blocked') this.#blocked.add(cursor);
   }

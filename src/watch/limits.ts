@@ -7,6 +7,8 @@ export const WATCH_LIMITS = {
   /** Watchers that resume far behind wait so long for a further one, and so long in all. */
   joinMs: 25,
   joinMsMax: 200,
+  /** A compaction waits for so many of their pages, about as many as they could have read. */
+  joinPagesMax: 100,
   /** A lagging query gathers pages for one answer: for this long, and all within this memory. */
   gatherMs: 250,
   gatheredBytesMax: 64 * 1024 * 1024,

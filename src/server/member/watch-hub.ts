@@ -22,7 +22,7 @@ export function openWatchHub(
   });
   // One turn may apply many entries. If the hub missed some, even idle watchers would have to end.
   state.onApplying = (commands) =>
-    hub.hasNews && commands.some(isCompaction) ? hub.catchUp() : null;
+    hub.mustCatchUp && commands.some(isCompaction) ? hub.catchUp() : null;
   return hub;
 }
 
