@@ -76,6 +76,8 @@ export interface EtcdMember {
   usage(): { readonly usedBytes: number; readonly fileBytes: number; readonly quotaBytes: number };
   /** This member's automatic alarms, then the manual ones. */
   alarms(): readonly Alarm[];
+  /** Why that voter would pass the leadership on at once; null if it would keep it. */
+  refusalOfHeir(heir: bigint): Promise<string | null>;
   /** Starts a leadership transfer. False if this member cannot transfer to that target. */
   transferLeadership(to: bigint): boolean;
 }

@@ -84,7 +84,8 @@ async function moveLeader({ member, clock, limits }: EtcdContext, target: bigint
   if (service.status().role !== 'leader') throw etcdError('FAILED_PRECONDITION', 'not leader');
   if (target === memberId) return;
   const heir = member.members().find((each) => each.memberId === target);
-  if (heir === undefined || heir.isLearner || !member.transferLeadership(target)) {
+  const mayLead = heir?.isLearner === false && (await member.refusalOfHeir(target)) === null;
+  if (!mayLead || !member.transferLeadership(target)) {
     throw etcdError('FAILED_PRECONDITION', 'bad leader transferee');
   }
   const endMs = clock.nowMs() + limits.moveLeaderMs;

@@ -296,6 +296,9 @@ async function fillDisk(): Promise<void> {
       .poll(() => machines.complaints(C).join(), { timeout: WITHIN_MS })
       .toContain('disk is full');
     rmSync(ballast);
+    await expect
+      .poll(() => said('quorate doctor'), { timeout: WITHIN_MS })
+      .not.toContain('is full');
     await on(WORKSTATION, `quorate move-leader ${C}`, 'quorate put later write');
     await expectWell(3);
   } finally {

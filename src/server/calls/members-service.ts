@@ -22,7 +22,7 @@ export interface MembersScope {
   readonly cluster: Pick<Member, 'members' | 'handOver' | 'status' | 'service' | 'requests'>;
   /** As the caller sees it. */
   readonly member: Pick<MemberRequests, 'service'> &
-    Pick<MemberAdministration, 'transferLeadership'>;
+    Pick<MemberAdministration, 'refusalOfHeir' | 'transferLeadership'>;
   readonly clock: Clock;
 }
 
@@ -78,7 +78,7 @@ async function moveLeader(scope: MembersScope, to: bigint): Promise<MoveLeaderRe
   const { memberId } = known;
   if (role !== 'leader') await tryCatchingUp(scope);
   if (to === member.status().leader?.memberId) return { type: 'moved', leader: to };
-  const problem = to === 0n ? null : refusalOfHeir(member, to);
+  const problem = to === 0n ? null : await refusalOfHeir(scope, to);
   if (problem !== null) return { type: 'refused', text: problem };
   if (role !== 'leader') {
     if (!(await askLeaderToMove(member, to))) return { type: 'elsewhere', leader: known };
@@ -110,14 +110,15 @@ async function askLeaderToMove({ requests }: Cluster, to: bigint): Promise<boole
 }
 
 /** The reason why that member cannot lead; null if it can. */
-function refusalOfHeir({ members }: Cluster, to: bigint): string | null {
+async function refusalOfHeir(scope: MembersScope, to: bigint): Promise<string | null> {
+  const { members } = scope.cluster;
   const heir = members.members.find(({ memberId }) => memberId === to);
   if (heir === undefined) return `there is no member ${to.toString(16)}`;
   if (heir.role !== 'voter') {
     const advice = heir.role === 'learner' ? ': promote it first' : ' until it has caught up';
     return `${nameOf({ members }, to)} cannot lead: it has no vote${advice}`;
   }
-  return null;
+  return await scope.member.refusalOfHeir(to);
 }
 
 function whyNot({ members }: Cluster): string {

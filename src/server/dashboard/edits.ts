@@ -80,6 +80,8 @@ export async function moveLeader({ sources, request }: Asked): Promise<Done> {
   if (leader === null || term !== present) throw outdated(`an election followed term ${term}`);
   const heir = member.members.members.find((each) => each.memberId === to);
   if (heir?.role !== 'voter') throw refused('only a member with a vote can lead: choose another');
+  const problem = await member.administration.refusalOfHeir(to);
+  if (problem !== null) throw refused(problem);
   const question = { type: 'moveLeader', to: to.toString(16), term } as const;
   if (leader.memberId === memberId) answerPeer(sources, question);
   else if (peers.understands(leader.memberId)) await peers.ask(leader.memberId, question);

@@ -77,6 +77,8 @@ export interface MemberAdministration {
   defragment(): Promise<void>;
   /** Starts an election now. Members that hear a leader refuse it. */
   campaign(): void;
+  /** Why that voter would pass the leadership on at once; null if it would keep it. */
+  refusalOfHeir(heir: bigint): Promise<string | null>;
   /** Starts a leadership transfer. False if this member cannot transfer to that target. */
   transferLeadership(to: bigint): boolean;
   /** Ends the peers' forwarding to this member, before it is closed. */

@@ -318,6 +318,7 @@ export class Member {
       recallAges: (times) => this.#tasks.housekeeping.space.recall(times),
       defragment: () => this.#state.defragment(),
       campaign: () => this.#replica.campaign(),
+      refusalOfHeir: (heir) => this.#tasks.room.refusalOfHeir(heir),
       transferLeadership: (to) => this.#replica.transferLeadership(to),
       sayFarewell: (peers) => this.#forwarder.sayFarewell(peers),
       openDatabase: (asked) => this.#snapshots.openDatabase(asked),

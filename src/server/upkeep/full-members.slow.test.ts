@@ -117,6 +117,36 @@ describe.skipIf(!canMount())('a cluster of three', () => {
     expect(shells.map((shell) => shell.exitCode)).toEqual([null, null, null]);
   });
 
+  test('moves the leadership to a full follower only when that has room again', async () => {
+    const first = (await leader()) ?? 'a';
+    const [full = '', third = ''] = NAMES.filter((name) => name !== first);
+    await fill(full);
+    const { header, raftTerm } = await call(full, 'maintenance/status');
+    const { member_id: targetID } = header as { member_id: string };
+    const move = (at: string) =>
+      quorate(['move-leader', full, '--endpoints', `${urls[NAMES.indexOf(at)]}`]);
+    const reason = `${full} cannot lead while its disk is full: make the disk of ${full} larger`;
+    for (const { code, stderr } of await Promise.all([first, full, third].map(move))) {
+      expect([code, stderr]).toEqual([1, expect.stringContaining(reason)]);
+    }
+    const [inEtcd, onPage] = await Promise.all([
+      call(first, 'maintenance/transfer-leadership', { targetID }),
+      fetch(`${urls[NAMES.indexOf(third)]}/dashboard/api/MoveLeader`, {
+        method: 'POST',
+        headers: { 'content-type': 'application/json' },
+        body: JSON.stringify({ member: BigInt(targetID).toString(16), term: Number(raftTerm) }),
+      }),
+    ]);
+    expect(inEtcd).toMatchObject({ message: 'etcdserver: bad leader transferee' });
+    expect(await onPage.text()).toContain(reason);
+    expect(await call(first, 'maintenance/status')).toMatchObject({ raftTerm });
+
+    rmSync(join(root, full, 'full'));
+    await expect.poll(() => call(full, 'maintenance/alarm'), within).not.toHaveProperty('alarms');
+    expect(await move(third)).toMatchObject({ code: 0, stderr: '' });
+    expect([await put(), await leader()]).toEqual(['OK', full]);
+  });
+
   test('refuses new data with two full followers, and still deletes and compacts', async () => {
     const first = await leader();
     const followers = NAMES.filter((name) => name !== first);

@@ -8,8 +8,8 @@ import { Room } from './room.ts';
 function scene(disks: string, outgoingVoters: readonly bigint[] = []) {
   const clock = new ManualClock();
   const ids = [...disks].map((_, at) => BigInt(at + 1));
-  const diskOf = (id: bigint): string => disks.charAt(Number(id) - 1);
-  const state = { leads: true, heirs: [] as bigint[][] };
+  const diskOf = (id: bigint): string => state.disks.charAt(Number(id) - 1);
+  const state = { disks, leads: true, heirs: [] as bigint[][] };
   const room: Room = new Room({
     memberId: 1n,
     clock,
@@ -68,4 +68,27 @@ test('a full follower refuses nothing, so that its clients reach the leader', ()
   state.leads = false;
   room.look();
   expect(room.refusal).toBeNull();
+});
+
+test.each([
+  ['rfr', 2n],
+  ['frr', 1n],
+])('a voter that would hand over at once is no heir (%s, %s)', async (disks, heir) => {
+  const { clock, room, state } = scene(disks);
+  state.leads = false;
+  const refusal = room.refusalOfHeir(heir);
+  clock.advance(2_000);
+  expect(await refusal).toMatch(`m${heir} cannot lead while its disk is full: make the disk of`);
+});
+
+test('an heir may lead as soon as it reports the room that was just made', async () => {
+  const { clock, room, state } = scene('rfr');
+  const refusal = room.refusalOfHeir(2n);
+  state.disks = 'rrr';
+  clock.advance(100);
+  expect(await refusal).toBeNull();
+});
+
+test.each(['rrf', 'ror', 'ffr', 'rf-'])('an heir keeps the lead with disks %s', async (disks) => {
+  expect(await scene(disks).room.refusalOfHeir(2n)).toBeNull();
 });

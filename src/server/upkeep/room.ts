@@ -1,6 +1,6 @@
 import { advise } from '../../advice/index.ts';
 import { errorAnswer } from '../../api/index.ts';
-import type { Clock, Log } from '../../io/index.ts';
+import { type Clock, type Log, sleep } from '../../io/index.ts';
 import type { ConfState, MemberId } from '../../raft/index.ts';
 import type { Lineage } from '../../transport/index.ts';
 
@@ -12,13 +12,17 @@ import type { Lineage } from '../../transport/index.ts';
  *   no such quorum                    refuse new data, and keep the lead
  *   such a quorum, own disk is full   hand over to a voter with room
  *
- * Leadership moves only from a full disk to one with room, so it does not move back.
+ * Leadership moves only from a full disk to one with room, so it does not move back. An operator
+ * cannot move it to a voter that would hand it over at once.
  */
 
 /** A hand-over holds up all commands. After a failed one, wait this many election timeouts. */
 const PAUSE_TIMEOUTS = 5;
 /** Builds report their room from this feature level on. */
 const REPORTING_LEVEL = 3;
+/** A full member checks its disk ten times a second, so new room is reported within this time. */
+const REPORTED_WITHIN_MS = 2_000;
+const LOOK_MS = 20;
 
 export interface RoomParts {
   readonly memberId: MemberId;
@@ -74,6 +78,23 @@ export class Room {
     return successors.toSorted((a, b) => rankOf(a) - rankOf(b));
   }
 
+  /**
+   * Why that voter would not keep the leadership; null if it would. The operator may have just made
+   * room, so a refusal first waits for a newer report.
+   */
+  async refusalOfHeir(heir: MemberId): Promise<string | null> {
+    const { clock, nameOf } = this.#parts;
+    const endMs = clock.nowMs() + REPORTED_WITHIN_MS;
+    while (this.#isHeard(heir) && this.#isFull(heir) && this.#hasQuorums()) {
+      if (clock.nowMs() >= endMs) {
+        const name = nameOf(heir);
+        return `${name} cannot lead while its disk is full: ${advise('makeRoom', { name })}`;
+      }
+      await sleep(clock, LOOK_MS);
+    }
+    return null;
+  }
+
   /** Called periodically, and when the leader or the own disk's room changes. */
   look(): void {
     const { clock, confState, leads, isDiskFull } = this.#parts;
@@ -86,8 +107,7 @@ export class Room {
     const full = [...new Set([...voters, ...outgoingVoters])].filter((id) => this.#isFull(id));
     if (full.length === 0) return;
     const isPaused = this.#pausedUntilMs !== null && clock.nowMs() < this.#pausedUntilMs;
-    const hasQuorum = this.#hasQuorum(voters) && this.#hasQuorum(outgoingVoters);
-    if (!hasQuorum || (isDiskFull() && isPaused)) this.#refusal = this.#refusalFor(full);
+    if (!this.#hasQuorums() || (isDiskFull() && isPaused)) this.#refusal = this.#refusalFor(full);
     else if (isDiskFull() && !this.#isHandingOver) void this.#handOver();
   }
 
@@ -96,10 +116,17 @@ export class Room {
     return id === memberId ? isDiskFull() : lineageOf(id)?.lacksRoom === true;
   }
 
-  #hasQuorum(voters: readonly MemberId[]): boolean {
-    const { memberId, isConnected } = this.#parts;
-    const able = voters.filter((id) => !this.#isFull(id) && (id === memberId || isConnected(id)));
-    return voters.length === 0 || able.length * 2 > voters.length;
+  #isHeard(id: MemberId): boolean {
+    return id === this.#parts.memberId || this.#parts.isConnected(id);
+  }
+
+  /** True if the connected voters with room are a quorum, in a joint configuration both. */
+  #hasQuorums(): boolean {
+    const { voters, outgoingVoters } = this.#parts.confState();
+    return [voters, outgoingVoters].every((ids) => {
+      const able = ids.filter((id) => !this.#isFull(id) && this.#isHeard(id));
+      return ids.length === 0 || able.length * 2 > ids.length;
+    });
   }
 
   #refusalFor(full: readonly MemberId[]): Uint8Array {
