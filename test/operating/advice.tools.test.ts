@@ -295,10 +295,10 @@ async function fillDisk(): Promise<void> {
     await expect
       .poll(() => machines.complaints(C).join(), { timeout: WITHIN_MS })
       .toContain('disk is full');
+    const isFull = async () => /The disk of \S+ is full/.test(await said('quorate doctor'));
+    await expect.poll(isFull, { timeout: WITHIN_MS }).toBe(true);
     rmSync(ballast);
-    await expect
-      .poll(() => said('quorate doctor'), { timeout: WITHIN_MS })
-      .not.toContain('is full');
+    await expect.poll(isFull, { timeout: WITHIN_MS }).toBe(false);
     await on(WORKSTATION, `quorate move-leader ${C}`, 'quorate put later write');
     await expectWell(3);
   } finally {
