@@ -45,5 +45,5 @@ export { asError, codeOf, nullOn } from './thrown.ts';
 export { sharedTimeLimit } from './time-limit.ts';
 export { utf8Bytes, utf8String } from './utf8.ts';
 export { withoutLogin } from './without-login.ts';
-export { atOnce, concatInSteps, sortInSteps, type Work } from './work.ts';
+export { asStep, atOnce, concatInSteps, sortInSteps, type Work } from './work.ts';
 export { ByteWriter } from './writer.ts';

@@ -52,3 +52,9 @@ export function* concatInSteps(pieces: readonly Uint8Array[]): Work<Uint8Array> 
   }
   return whole;
 }
+
+/** Makes a short call a step of work, so that a pacer counts its time. */
+// biome-ignore lint/correctness/useYield: one step has no pause
+export function* asStep<Result>(call: () => Result): Work<Result> {
+  return call();
+}

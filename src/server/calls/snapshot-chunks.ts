@@ -1,6 +1,6 @@
 import { GrpcError } from '../../grpc/index.ts';
 import type { Log, Pace, ScratchFile, Work } from '../../io/index.ts';
-import { asError, deferred } from '../../lib/index.ts';
+import { asError, asStep, deferred } from '../../lib/index.ts';
 import type { SnapshotLimits } from '../base/limits.ts';
 import type { OpenedSnapshot } from '../member/member-snapshots.ts';
 
@@ -59,11 +59,12 @@ export class SnapshotChunks {
     await this.#file?.close();
   }
 
-  // biome-ignore lint/correctness/useYield: this work has only one step
-  *#read(): Work<Uint8Array | null> {
-    const data = this.#isClosed ? null : this.#opened.reader.next();
-    this.#readBytes += data?.length ?? 0;
-    return data;
+  #read(): Work<Uint8Array | null> {
+    return asStep(() => {
+      const data = this.#isClosed ? null : this.#opened.reader.next();
+      this.#readBytes += data?.length ?? 0;
+      return data;
+    });
   }
 
   async #spool(): Promise<void> {

@@ -17,7 +17,7 @@ import {
 import type { RangeOptions, Span } from '../../client/index.ts';
 import { randomLeaseId, rangeOf, rangeOutcomeOf, txnOf } from '../../client/internal.ts';
 import type { Random, Work } from '../../io/index.ts';
-import { assert, deferred } from '../../lib/index.ts';
+import { asStep, assert, deferred } from '../../lib/index.ts';
 import type { QueueStore } from '../../recipes/queue/index.ts';
 
 /* Lets the dashboard and the metrics use the recipe `queue` inside a member, without a clerk. */
@@ -54,12 +54,6 @@ export function queueStoreOf(parts: StoreParts): QueueStore {
       return answer;
     },
   };
-}
-
-/** Makes a short call a step of the pacer, which then counts its time. */
-// biome-ignore lint/correctness/useYield: one step has no pause
-export function* asStep<Result>(call: () => Result): Work<Result> {
-  return call();
 }
 
 /** With a limit it reads one page, which does not count the rest of the span. */

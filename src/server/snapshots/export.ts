@@ -1,14 +1,9 @@
 import type { ClusterMember } from '../../api/index.ts';
 import { type BoltBucketRows, writeBolt } from '../../bbolt/index.ts';
 import { type DatabaseFile, type DatabaseRow, databaseBuckets } from '../../etcd/file/index.ts';
-import {
-  type Disk,
-  openScratchFile,
-  type Pace,
-  type ScratchFile,
-  type Work,
-} from '../../io/index.ts';
+import { type Disk, openScratchFile, type Pace, type ScratchFile } from '../../io/index.ts';
 import { positionOf, StateView } from '../../kv/index.ts';
+import { asStep } from '../../lib/index.ts';
 import type { EngineView } from '../../store/index.ts';
 
 /** The content and location of an export in etcd's format. */
@@ -77,10 +72,7 @@ async function* paced(
   signal: AbortSignal,
 ): AsyncGenerator<readonly DatabaseRow[], void, undefined> {
   const iterator = batches[Symbol.iterator]();
-  // biome-ignore lint/correctness/useYield: this work has only one step
-  function* read(): Work<IteratorResult<readonly DatabaseRow[]>> {
-    return iterator.next();
-  }
+  const read = () => asStep(() => iterator.next());
   try {
     for (;;) {
       const next = await pacer.run('awaited', read());
