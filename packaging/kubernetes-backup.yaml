@@ -35,7 +35,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: backup
-          image: "quorate:0.5.0"
+          image: "quorate:0.6.0"
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
