@@ -2,7 +2,7 @@ import { KvError, prefixRange, singleKey, type Txn } from '../api/index.ts';
 import type { TxnRequest } from '../client/index.ts';
 import { txnOf } from '../client/internal.ts';
 import { utf8Bytes } from '../lib/index.ts';
-import { encode, recipeOf } from '../recipes/format/index.ts';
+import { recipeOf } from '../recipes/format/index.ts';
 import {
   addToFamily,
   classify,
@@ -11,8 +11,8 @@ import {
   jobOf,
   type Keys,
   markOf,
+  restore,
   statusFor,
-  woken,
 } from '../recipes/queue/index.ts';
 import { UNDO_LIMITS } from './limits.ts';
 import { type Losses, lostValue, rowOf } from './lost.ts';
@@ -43,20 +43,11 @@ export async function* returningJobs(
     const { keys, order } = lost;
     const old = { key: lost.key, value: await lostValue(store, lost) };
     const job = jobOf(keys, rowOf(old));
-    const { group, waitsFor } = job;
-    // The notice of an event may be lost too, so a waiting job looks for its events again.
-    if (waitsFor !== undefined) old.value = utf8Bytes(encode({ ...woken(job), dueMs: undefined }));
-    const row = rowOf(old);
-    const id = { put, value: statusFor(keys, row) };
-    if (row.key.startsWith(keys.failed)) {
-      yield { ...old, id, busy: null };
-    } else if (group !== null) {
-      yield { ...old, key: utf8Bytes(keys.line(group) + order), id, busy: keys.busy(group) };
-    } else {
-      const isDelayed = row.key.startsWith(keys.later) && waitsFor === undefined;
-      const key = isDelayed ? old.key : utf8Bytes(keys.ready + order);
-      yield { ...old, key, id, busy: null };
-    }
+    const restored = restore(keys, { key: rowOf(old).key, order }, job);
+    const value = restored.value === null ? old.value : utf8Bytes(restored.value);
+    const id = { put, value: statusFor(keys, rowOf({ ...old, value })) };
+    const busy = restored.key.startsWith(keys.lines) ? keys.busyOfLine(restored.key) : null;
+    yield { key: utf8Bytes(restored.key), value, id, busy };
   }
 }
 

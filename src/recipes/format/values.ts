@@ -355,7 +355,7 @@ export function rateOf(keys: Keys, row: Row): StoredRate {
 }
 
 /** @throws KvError as `jobOf`. */
-export function holderOf(keys: Keys, row: Row): string {
+export function processOf(keys: Keys, row: Row): string {
   return decode<{ holder: string }>(keys, row, ({ holder }) => typeof holder === 'string').holder;
 }
 

@@ -15,7 +15,8 @@ export function packed<T extends Share>(
   const { sharedStepsMax, sharedCharactersMax } = QUEUE_LIMITS;
   const commands: T[][] = [];
   let open: T[] | null = null;
-  let [steps, characters] = [0, 0];
+  let steps = 0;
+  let characters = 0;
   for (const share of shares) {
     const isAlone = !mayShare(share);
     steps += share.steps.length;

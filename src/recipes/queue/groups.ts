@@ -1,30 +1,32 @@
 import type { Entry, Step, TxnRequest } from '../../client/index.ts';
-import { encode, jobOf, KEY_KINDS, type Keys, kindOf, orderOf } from '../format/index.ts';
+import { jobOf, KEY_KINDS, type Keys, kindOf, orderOf } from '../format/index.ts';
 import { QUEUE_LIMITS } from './limits.ts';
+import { reorder } from './transitions/moves.ts';
+import { markOf } from './writes.ts';
 
 /* Finds and repairs broken groups in a running queue. Workers and `undo` share this code. */
 
-interface Found {
+interface StoredKey {
   readonly key: string;
   readonly modRevision: number;
 }
 
 /** The keys that belong to one `busy/GROUP` or `id/ID`, at one revision. See healing.ts. */
 export interface Family {
-  claim: Found | null;
+  claim: StoredKey | null;
   /** A sound family has one: the job of the id, or the group's job that may run. */
-  readonly holders: Found[];
+  readonly holders: StoredKey[];
   /** The oldest job in the group's line, or a step of the job. */
-  firstDependent: Found | null;
+  firstDependent: StoredKey | null;
 }
 
-export type Role = 'claim' | 'holder' | 'dependent';
-export type Visit = (claim: string, role: Role, entry: Found) => void;
+export type Relation = 'claim' | 'holder' | 'dependent';
+export type Visit = (claim: string, relation: Relation, entry: StoredKey) => void;
 
 /** Visits each family of a key. A job whose value was not read counts only for its line. */
 export function classify(
   keys: Keys,
-  entry: Found & Pick<Entry, 'value' | 'lease'>,
+  entry: StoredKey & Pick<Entry, 'value' | 'lease'>,
   visit: Visit,
 ): void {
   const { key, value, lease } = entry;
@@ -43,13 +45,13 @@ export function classify(
 export function addToFamily(
   families: Map<string, Family>,
   claim: string,
-  role: Role,
-  { key, modRevision }: Found,
+  relation: Relation,
+  { key, modRevision }: StoredKey,
 ): void {
   const family = families.get(claim) ?? { claim: null, holders: [], firstDependent: null };
   families.set(claim, family);
-  if (role === 'claim') family.claim = { key, modRevision };
-  else if (role === 'holder') family.holders.push({ key, modRevision });
+  if (relation === 'claim') family.claim = { key, modRevision };
+  else if (relation === 'holder') family.holders.push({ key, modRevision });
   else family.firstDependent ??= { key, modRevision };
 }
 
@@ -57,7 +59,7 @@ export function addToFamily(
 export function groupRepair(keys: Keys, busyKey: string, family: Family): TxnRequest | null {
   const { claim: busy, holders: active, firstDependent: first } = family;
   const line = `${keys.lines}${busyKey.slice(keys.busy('').length)}/`;
-  const move = ({ key }: Found, to: string): Step => ({ move: key, to: to + orderOf(key) });
+  const move = ({ key }: StoredKey, to: string): Step => reorder(keys, key, to);
   const mark = markOf(busyKey);
   if (busy === null) return { success: [mark] };
   const [oldest, ...others] = active.sort((a, b) => (orderOf(a.key) < orderOf(b.key) ? -1 : 1));
@@ -72,9 +74,4 @@ export function groupRepair(keys: Keys, busyKey: string, family: Family): TxnReq
   const isAhead = first !== null && orderOf(first.key) < orderOf(oldest.key);
   if (!isAhead || oldest.key.startsWith(keys.taken)) return null;
   return { compares: [oldest, first], success: [move(oldest, line), move(first, keys.ready)] };
-}
-
-/** The step that marks a group as busy. */
-export function markOf(busy: string): Step {
-  return { put: busy, value: encode({}) };
 }

@@ -6,7 +6,9 @@
  *   worker/              `work`: takes jobs, runs them, and repairs the queue
  *   steps/               `step`, `sleep`, `waitFor` and `child` inside one run
  *   admin/               an operator's calls, also for the command, dashboard and metrics
- *   moves.ts groups.ts   the transaction steps that move jobs and keep a group in order
+ *   transitions/         the state machine: its table, and a function for each move of a job
+ *   writes.ts            the conditions and steps that accompany a move
+ *   groups.ts            finds and repairs broken groups
  *   lanes.ts             a group that runs several jobs at a time
  *   schedules.ts         stored schedules
  *   parents.ts           the step by which a child tells its parent of its end
@@ -47,9 +49,8 @@ export {
   listJobs,
 } from './admin/listing.ts';
 export { countDone, NOT_SENT, type QueueReport, type RunReport, reportOn } from './admin/report.ts';
-export { addToFamily, classify, type Family, groupRepair, markOf } from './groups.ts';
+export { addToFamily, classify, type Family, groupRepair } from './groups.ts';
 export { JOB_STATES, type JobState, type QueueStore } from './lookup.ts';
-export { woken } from './moves.ts';
 export {
   type JobId,
   type JobTypes,
@@ -66,6 +67,7 @@ export { type Queue, type QueueOptions, queue } from './queue.ts';
 export type { Schedule, ScheduleSpec, SchedulesOptions } from './schedules.ts';
 export { StepError } from './steps/step-error.ts';
 export type { TimelineEntry } from './timeline.ts';
+export { restore } from './transitions/moves.ts';
 export type {
   CheckpointRun,
   ChildOptions,
@@ -80,3 +82,4 @@ export type {
   WaitOptions,
   WorkOptions,
 } from './worker/context.ts';
+export { markOf } from './writes.ts';

@@ -55,7 +55,8 @@ export function measureRun<T>(
   const own = instruments();
   if (own === null) return run();
   const { keys, job, isFirstCall, isFailure } = about;
-  const [attributes, startMs] = [attributesOf(keys, 'process', job), Date.now()];
+  const attributes = attributesOf(keys, 'process', job);
+  const startMs = Date.now();
   const secondsSince = (ms: number): number => Math.max(0, Date.now() - ms) / 1_000;
   if (isFirstCall) own.waits.record(secondsSince(job.dueMs ?? job.addedMs), attributes);
   const record = (more: Attributes): void =>

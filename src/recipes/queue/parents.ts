@@ -22,7 +22,8 @@ export function eventOf(end: ChildEnd): string {
  */
 export function tellParent(keys: Keys, { parent }: StoredJob, end: ChildEnd): Step[] {
   if (parent === undefined) return [];
-  const [{ id, order, name }, own] = [parent, keys.sibling(parent.queue)];
+  const { id, order, name } = parent;
+  const own = keys.sibling(parent.queue);
   const key = own.checkpointsOf(id, order, 'retries') + name;
   const success = [
     { put: own.checkpointsOf(id, order, 'events') + name, value: eventOf(end) },

@@ -4,7 +4,7 @@ import { utf8Bytes } from '../../lib/index.ts';
 import { carryOutUndo, clerkStore, keysAt, planUndo } from '../../undo/index.ts';
 import { encode, orderOf } from '../format/index.ts';
 import { beforeTxn, type QueueScene, queueScene, sharedMember } from '../testing/races.ts';
-import { addToFamily, type Family, groupRepair, type Role } from './groups.ts';
+import { addToFamily, type Family, groupRepair, type Relation } from './groups.ts';
 import { QUEUE_LIMITS } from './limits.ts';
 import { recordError } from './worker/failed-runs.ts';
 import { Healer } from './worker/healing.ts';
@@ -144,7 +144,11 @@ test("the end of a group's job makes the next one ready", async () => {
 });
 
 const [MARK, FIRST, READY] = ['busy/g', 'line/g/1', 'ready/2'];
-const ROLES: Record<string, Role> = { [MARK]: 'claim', [FIRST]: 'dependent', [READY]: 'holder' };
+const ROLES: Record<string, Relation> = {
+  [MARK]: 'claim',
+  [FIRST]: 'dependent',
+  [READY]: 'holder',
+};
 
 test.each([
   [[MARK], MARK],
@@ -159,7 +163,7 @@ test.each([
   for (const name of present) {
     const key = keys.root + name;
     const { revision: modRevision } = await clerk.put(key, '');
-    addToFamily(families, MARK, ROLES[name] as Role, { key, modRevision });
+    addToFamily(families, MARK, ROLES[name] as Relation, { key, modRevision });
   }
   const { compares = [] } = groupRepair(keys, keys.busy('g'), families.get(MARK) as Family) ?? {};
   expect((await clerk.txn({ compares })).succeeded).toBe(true);

@@ -97,7 +97,8 @@ export async function upsertSchedule(
   if (cron === undefined && timezone !== undefined) refuse('timezone needs cron');
   checkTogether(what, { ...options, id });
   const json = jsonOf(`${what}: data`, data, QUEUE_LIMITS.valueBytesMax, refuseLoss);
-  const [timing, nowMs] = [{ cron, timezone, everyMs }, Date.now()];
+  const timing = { cron, timezone, everyMs };
+  const nowMs = Date.now();
   const firstMs =
     timesOf(timing, nowMs).nextRun(new Date(nowMs))?.getTime() ??
     refuse(`cron ${JSON.stringify(cron)} has no time in the future`);

@@ -69,10 +69,8 @@ export async function readRows(
     waits: new Map(),
     steps: new Map(),
   };
-  const [stem, sections] = [
-    keys.checkpointsOf(id, null) + order,
-    Object.keys(SECTIONS) as Section[],
-  ];
+  const stem = keys.checkpointsOf(id, null) + order;
+  const sections = Object.keys(SECTIONS) as Section[];
   let eventBytes = 0;
   for await (const entry of everyKey(store, stem, options)) {
     const section = sections.find((each) => entry.key.startsWith(SECTIONS[each], stem.length));
@@ -104,7 +102,8 @@ export function timelineOf({ events, retries, waits, steps }: JobRows): Line[] {
   for (const [name, row] of new Map([...events, ...waits])) {
     // This event is a child's message to its parent.
     if (retries.get(name)?.child !== undefined) continue;
-    const [entry, event] = [waitEntry('event', name, row), events.get(name)];
+    const entry = waitEntry('event', name, row);
+    const event = events.get(name);
     if (row.isOver === true || event === undefined || event.isTimeout === true)
       found.push([row, entry]);
     else {

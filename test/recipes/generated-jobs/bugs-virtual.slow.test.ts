@@ -6,7 +6,6 @@ import { fixedSeeds } from '../../../src/io/testing/variables.ts';
 import * as retryPlans from '../../../src/recipes/queue/admin/retry-plan.ts';
 import * as woken from '../../../src/recipes/queue/admin/woken.ts';
 import { QUEUE_LIMITS } from '../../../src/recipes/queue/limits.ts';
-import * as moves from '../../../src/recipes/queue/moves.ts';
 import * as parents from '../../../src/recipes/queue/parents.ts';
 import { Admission } from '../../../src/recipes/queue/steps/admission.ts';
 import * as cutAttempts from '../../../src/recipes/queue/steps/cut-attempts.ts';
@@ -19,6 +18,7 @@ import { JobFetcher } from '../../../src/recipes/queue/worker/job-fetcher.ts';
 import { RecentSuspensions } from '../../../src/recipes/queue/worker/recent-suspensions.ts';
 import { Slots } from '../../../src/recipes/queue/worker/slots.ts';
 import { StoppingRuns } from '../../../src/recipes/queue/worker/stopping-runs.ts';
+import * as writes from '../../../src/recipes/queue/writes.ts';
 import { THEME_NAMES, type ThemeName } from './draw.ts';
 import { verdictOf } from './verdict.ts';
 
@@ -159,8 +159,8 @@ const BUGS: [name: string, theme: ThemeName, check: string, plant: () => void][]
     'groups',
     'exclusion/groupOverlap',
     () => {
-      const [{ holdGroup }, { hold }] = [moves, StoppingRuns.prototype];
-      const held = vi.spyOn(moves, 'holdGroup').mockReturnValue([]);
+      const [{ holdGroup }, { hold }] = [writes, StoppingRuns.prototype];
+      const held = vi.spyOn(writes, 'holdGroup').mockReturnValue([]);
       // The worker's own marks stay.
       vi.spyOn(StoppingRuns.prototype, 'hold').mockImplementation(function (
         this: StoppingRuns,

@@ -9,29 +9,25 @@ import {
   type Keys,
   type Located,
   orderOf,
-  pendingStatus,
   pointedIdOf,
-  runsOf,
   type StoredFailure,
   statusOf,
 } from '../../format/index.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
 import { type Found, findJob, type QueueStore, stateOf } from '../lookup.ts';
-import {
-  advance,
-  dueAfter,
-  enter,
-  fenceOf,
-  forget,
-  freeKey,
-  holdGroup,
-  requeue,
-  unmark,
-  useReserve,
-  woken,
-} from '../moves.ts';
 import { tellParent } from '../parents.ts';
 import { type JobRows, readHistory, readRows } from '../timeline.ts';
+import {
+  along,
+  cancel,
+  cancelLost,
+  type Move,
+  remove,
+  reschedule,
+  retry,
+} from '../transitions/moves.ts';
+import { waitReasonOf } from '../transitions/wait-reason.ts';
+import { dueAfter, fenceOf, forget, freeKey, holdGroup, unmark, useReserve } from '../writes.ts';
 import { changePages } from './pages.ts';
 import { type RetryChoice, RetryPlan } from './retry-plan.ts';
 
@@ -44,40 +40,28 @@ export function cancelJob(
   id: string,
   calls: CallOptions,
 ): Promise<boolean> {
-  return changePending(store, keys, id, calls, (place) =>
-    cancelSteps(store, keys, id, place, calls),
+  return changePending(store, keys, id, calls, async ({ place, claim }) =>
+    place === null ? cancelLost(keys, id, claim) : await planCancel(store, keys, place, calls),
   );
 }
 
-/** The steps that remove a pending job. `place` is null if somebody has deleted its key. */
-export async function cancelSteps(
+/** The transaction that removes a pending job. */
+export async function planCancel(
   store: QueueStore,
   keys: Keys,
-  id: string,
-  place: Located | null,
+  place: Located,
   calls: CallOptions,
-): Promise<Step[]> {
-  const history = place?.job.keepHistory && (await readHistory(store, keys, place, calls));
-  const value = encode({
-    cancelledFrom: place?.entry.key.slice(keys.root.length) ?? null,
-    history,
-  });
-  const steps: Step[] = [
-    ...forget(keys, id),
-    { put: keys.cancelled + id, value, ttlMs: place?.job.keepMs ?? QUEUE_LIMITS.keepMs },
-  ];
-  if (place === null) return steps;
-  const [{ key }, { group }] = [place.entry, place.job];
+): Promise<Move> {
+  const history = place.job.keepHistory && (await readHistory(store, keys, place, calls));
   const end = { code: 'JOB_CANCELLED', message: 'the child job was cancelled' } as const;
   const told = tellParent(keys, place.job, end);
   const held = await holdIfRunning(store, keys, place, calls);
-  steps.push({ delete: key }, ...unmark(keys, place.job), ...told, ...held);
+  const steps = [...unmark(keys, place.job), ...told, ...held];
   const txn = freeKey(keys, place.job);
   if (txn !== null) steps.push({ txn });
   if (held.length === 0 && (history !== undefined || told.length > 0))
-    steps.push(useReserve(keys, id));
-  if (group === null || stateOf(keys, key) === 'waiting') return steps;
-  return [...steps, advance(keys, group, { stem: orderOf(key), inGroup: null })];
+    steps.push(useReserve(keys, place.job.id));
+  return along(cancel(keys, place, history), steps);
 }
 
 /** The group of a running job waits for its handler, for as long as that worker's `graceMs`. */
@@ -109,31 +93,27 @@ export function rescheduleJob(
   { sleep, ...calls }: RescheduleOptions,
 ): Promise<boolean> {
   const dueMs = dueAfter(delayMs);
-  return changePending(store, keys, id, calls, async (place) => {
+  return changePending(store, keys, id, calls, async ({ place }) => {
     if (place === null) return null;
     const { entry, job } = place;
     if (!['ready', 'delayed'].includes(stateOf(keys, entry.key))) return null;
-    // It waits for an earlier job with its deduplication key, and not for a time.
-    if (job.after !== undefined && job.deferrals !== undefined) return null;
-    const name = sleep ?? job.sleep ?? job.retryingStep;
-    if (name === undefined) return requeue(keys, entry.key, { ...job, dueMs });
+    const reason = waitReasonOf(job);
+    if (reason.type === 'predecessor') return null;
+    const moveTo = (ms: number): Move => reschedule(keys, place, { dueMs: ms }, Date.now());
+    const name = sleep ?? ('name' in reason ? reason.name : undefined);
+    if (name === undefined) return moveTo(dueMs);
     const order = orderOf(entry.key);
     const waits = openWaitsOf(await readRows(store, keys, { id, order }, calls));
     const moved = waits.find((wait) => wait.name === name && wait.section !== 'waits');
     if (moved !== undefined) {
       const others = waits.flatMap((wait) => (wait === moved ? [] : (wait.row.dueMs ?? [])));
       const { createRevision: _, ...row } = moved.row;
-      return [
-        ...requeue(keys, entry.key, { ...job, dueMs: Math.min(dueMs, ...others) }),
-        {
-          put: keys.checkpointsOf(id, order, moved.section) + name,
-          value: encode({ ...row, dueMs }),
-        },
-      ];
+      const put = keys.checkpointsOf(id, order, moved.section) + name;
+      return along(moveTo(Math.min(dueMs, ...others)), [{ put, value: encode({ ...row, dueMs }) }]);
     }
     if (sleep !== undefined) return null;
     // Release 0.2.0 leaves the name of an earlier sleep in the job.
-    return requeue(keys, entry.key, { ...job, dueMs });
+    return moveTo(dueMs);
   });
 }
 
@@ -147,13 +127,13 @@ function openWaitsOf(rows: JobRows) {
   );
 }
 
-/** False if the job is not pending, or if there are no steps for it. */
+/** False if the job is not pending, or if there is no move for it. */
 async function changePending(
   store: QueueStore,
   keys: Keys,
   id: string,
   calls: CallOptions,
-  stepsFor: (place: Found['place']) => Promise<Step[] | null>,
+  moveFor: (found: Found) => Promise<Move | null>,
 ): Promise<boolean> {
   const { retriesMax } = QUEUE_LIMITS;
   for (let retries = 0; retries < retriesMax; retries++) {
@@ -162,9 +142,9 @@ async function changePending(
     });
     if (found === undefined) continue;
     if (found?.status.state !== 'pending') return false;
-    const success = await stepsFor(found.place);
-    if (success === null) return false;
-    const compares = [fenceOf(found.place ?? { entry: found.claim })];
+    const move = await moveFor(found);
+    if (move === null) return false;
+    const compares: Condition[] = [];
     // A kept timeline must have each committed step, but fast steps must not prevent a cancel.
     if (found.place?.job.keepHistory && retries < retriesMax / 10)
       compares.push({
@@ -172,7 +152,7 @@ async function changePending(
         is: 'less',
         modRevision: found.revision + 1,
       });
-    if (await commit(store, { compares, success }, calls)) return true;
+    if (await commit(store, along(move, [], compares), calls)) return true;
   }
   const said = `job ${JSON.stringify(id)} moved on in each of ${retriesMax} tries`;
   throw new KvError('CONFLICT', `${keys.what}: ${said}: pause the queue first`);
@@ -301,25 +281,8 @@ async function tryRetry(
     if (!(await store.txn({ compares, success }, calls).catch(failPreparation)).succeeded)
       return false;
   }
-  const { order, failedMs: _failedMs, failedSteps: _failedSteps, ...kept } = failure;
-  const forgotten = { error: undefined, stack: undefined, errorFields: undefined };
-  const job = {
-    ...woken(kept),
-    ...forgotten,
-    attempts: 0,
-    runs: runsOf(failure),
-    excuses: undefined,
-    aloneIn: undefined,
-    dueMs: Date.now(),
-  };
-  const success = [
-    { delete: entry.key },
-    { put: keys.id(id), value: pendingStatus(job, order) },
-    enter(keys, job.group, [{ order, value: encode(job) }]),
-    ...reopened.flat(),
-    ...key.steps,
-  ];
-  return await commit(store, { compares, success }, calls);
+  const move = retry(keys, entry, failure, Date.now());
+  return await commit(store, along(move, [...reopened.flat(), ...key.steps], key.compares), calls);
 }
 
 /** The writes that give a step new attempts. */
@@ -346,13 +309,11 @@ export async function discardJob(
   const [claim] = (await store.range(keys.id(id), calls)).entries;
   const state = claim && statusOf(keys, claim).state;
   if (entry === undefined && state !== 'failed') return false;
-  const compares: Condition[] = [
-    { key, modRevision: entry?.modRevision ?? 0 },
-    { key: keys.id(id), modRevision: claim?.modRevision ?? 0 },
-  ];
+  const move = remove(keys, { key, modRevision: entry?.modRevision ?? 0 });
+  const compares = [{ key: keys.id(id), modRevision: claim?.modRevision ?? 0 }];
   // After the deletion of its status, a newer job may have the id.
-  const success = [{ delete: key }, ...((state ?? 'failed') === 'failed' ? forget(keys, id) : [])];
-  return await commit(store, { compares, success }, calls);
+  const steps = (state ?? 'failed') === 'failed' ? forget(keys, id) : [];
+  return await commit(store, along(move, steps, compares), calls);
 }
 
 /** The result of `retryAllJobs`. */

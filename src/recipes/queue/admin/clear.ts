@@ -6,8 +6,9 @@ import { failedStatus, failureOf, jobOf, type Keys, statusOf } from '../../forma
 import { packed, type Share } from '../batches.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
 import { prefixOf, type QueueStore } from '../lookup.ts';
-import { fenceOf, forget } from '../moves.ts';
-import { cancelSteps, commit } from './actions.ts';
+import { along, type Move, remove } from '../transitions/moves.ts';
+import { forget } from '../writes.ts';
+import { commit, planCancel } from './actions.ts';
 import { changePages } from './pages.ts';
 
 /** In the order in which jobs pass through them, so that none slips past a `clear` of several. */
@@ -26,7 +27,7 @@ export interface ClearOptions extends CallOptions {
 
 /** The removal of one job, if it has not moved. */
 interface Removal extends Share {
-  readonly fence: Condition;
+  readonly compares: readonly Condition[];
   readonly steps: readonly Step[];
   /** The step that lets a group go on counts as a write of all ready keys. */
   readonly isAlone: boolean;
@@ -48,18 +49,20 @@ export async function clearJobs(
   const isChosen = (job: { readonly name?: string | undefined }, atMs: number): boolean =>
     atMs <= latestMs && (name === undefined || job.name === name);
   const removalOf = async (state: ClearedState, entry: Entry): Promise<Removal[]> => {
-    let [steps, isAlone]: [Step[] | null, boolean] = [null, false];
+    let move: Move | null = null;
+    let isAlone = false;
     if (state === 'done')
-      steps = statusOf(keys, entry).state === 'done' ? [{ delete: entry.key }] : null;
-    else if (state === 'failed') steps = discardSteps(keys, entry, isChosen);
+      move = statusOf(keys, entry).state === 'done' ? remove(keys, entry) : null;
+    else if (state === 'failed') move = planDiscard(keys, entry, isChosen);
     else {
       const job = jobOf(keys, entry);
-      if (isChosen(job, job.addedMs))
-        steps = await cancelSteps(store, keys, job.id, { entry, job }, calls);
+      if (isChosen(job, job.addedMs)) move = await planCancel(store, keys, { entry, job }, calls);
       isAlone = job.keepHistory === true || (job.group !== null && state !== 'waiting');
     }
     const characters = 4 * entry.key.length;
-    return steps === null ? [] : [{ fence: fenceOf({ entry }), steps, characters, isAlone }];
+    return move === null
+      ? []
+      : [{ compares: move.compares, steps: move.success, characters, isAlone }];
   };
   let changed = 0;
   for (const state of CLEARED_STATES.filter((each) => states.includes(each))) {
@@ -74,17 +77,19 @@ export async function clearJobs(
       const planned = Promise.all(present.map((entry) => removalOf(state, entry)));
       const commands = planned.then((all) => packed(all.flat(), ({ isAlone }) => !isAlone));
       // A page has at most one command for each job.
-      return present.map(async (_, at) => await remove(store, (await commands)[at] ?? [], calls));
+      return present.map(
+        async (_, at) => await commitRemovals(store, (await commands)[at] ?? [], calls),
+      );
     });
   }
   return changed;
 }
 
-function discardSteps(
+function planDiscard(
   keys: Keys,
   entry: Entry,
   isChosen: (job: { readonly name?: string | undefined }, atMs: number) => boolean,
-): Step[] | null {
+): Move | null {
   const job = failureOf(keys, entry);
   if (!isChosen(job, job.failedMs)) return null;
   // After the deletion of its status, a newer job may have the id.
@@ -94,20 +99,18 @@ function discardSteps(
     { key: keys.id(job.id), is: 'less', value: `${start}~` },
   ];
   // The nested steps count for the size of a command too.
-  return [
-    { delete: entry.key },
-    ...forget(keys, job.id).map((step) => ({ txn: { compares, success: [step] } })),
-  ];
+  const steps = forget(keys, job.id).map((step) => ({ txn: { compares, success: [step] } }));
+  return along(remove(keys, entry), steps);
 }
 
 /** If one of the jobs has moved, each of the others is removed alone. */
-async function remove(
+async function commitRemovals(
   store: QueueStore,
   removals: readonly Removal[],
   calls: CallOptions,
 ): Promise<number> {
   if (removals.length === 0) return 0;
-  const compares = removals.map(({ fence }) => fence);
+  const compares = removals.flatMap((removal) => removal.compares);
   const success = removals.flatMap(({ steps }) => steps);
   const isDone = await commit(store, { compares, success }, calls).catch((error: unknown) => {
     if (removals.length === 1 || !hasCode(error, 'TOO_LARGE', 'INVALID_ARGUMENT')) throw error;
@@ -116,7 +119,7 @@ async function remove(
   if (isDone || removals.length === 1) return isDone ? removals.length : 0;
   let count = 0;
   for (const removal of removals) {
-    count += await remove(store, [removal], calls).catch((error: unknown) =>
+    count += await commitRemovals(store, [removal], calls).catch((error: unknown) =>
       Promise.reject(count > 0 ? asPartial(error, 'call again') : error),
     );
   }

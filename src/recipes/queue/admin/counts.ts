@@ -13,6 +13,7 @@ import {
 } from '../../format/index.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
 import type { QueueStore } from '../lookup.ts';
+import { waitReasonOf } from '../transitions/wait-reason.ts';
 import { type LongRun, longestRuns } from './runs.ts';
 import { type Tolerate, wokenJobs } from './woken.ts';
 
@@ -119,7 +120,7 @@ export async function summarize(
     );
     // Workers put back a job whose name they lack. It waits for a worker, although it is delayed.
     const job = entry.value.includes('"deferrals"') ? tolerate(() => jobOf(keys, entry)) : null;
-    if (job?.deferrals !== undefined && job.after === undefined) unknown.push(job.addedMs);
+    if (job !== null && waitReasonOf(job).type === 'unknownName') unknown.push(job.addedMs);
   }
   const past = { from: keys.dueAt(0), to: keys.dueAt(nowMs + 1) };
   const overdue =

@@ -107,7 +107,8 @@ export async function forecastRetry(
 ): Promise<RetryForecast> {
   const { limit: _limit, ...calls } = options;
   const steps = new Map<string, RetryForecast['steps'][number]>();
-  let [jobs, inDoubt] = [0, 0];
+  let jobs = 0;
+  let inDoubt = 0;
   const coverage = await visitFailures(store, keys, options, async (failure) => {
     if (filter !== null && !matchesError(failure.error, filter)) return;
     const plan = new RetryPlan(failure, await readRows(store, keys, failure, calls));
@@ -129,7 +130,8 @@ async function visitFailures(
   { limit, ...calls }: CallOptions & { readonly limit: number },
   visit: (failure: StoredFailure) => unknown,
 ): Promise<Coverage> {
-  let [examined, characters] = [0, 0];
+  let examined = 0;
+  let characters = 0;
   for await (const entry of everyKey(store, keys.failed, calls)) {
     if (examined === limit || characters > limit * QUEUE_LIMITS.charactersPerFailure)
       return { examined, isWhole: false };

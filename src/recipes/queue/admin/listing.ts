@@ -2,13 +2,13 @@ import type { CallOptions, Entry } from '../../../client/index.ts';
 import {
   failureOf,
   historyOf,
-  holderOf,
   type JobAddress,
   jobOf,
   type Keys,
   NEVER_MS,
   orderOf,
   priorityOf,
+  processOf,
   runsOf,
   type StoredFailure,
   type StoredJob,
@@ -144,8 +144,10 @@ export async function* failedJobs(
     const job = failureOf(keys, entry);
     const { id, order, attempts, error, stack = null, addedMs, failedMs } = job;
     const { data } = await withData(store, keys, { job, order }, calls);
-    const [addedAt, failedAt] = [new Date(addedMs), new Date(failedMs)];
-    const [runs, errorFields] = [runsOf(job), filled(job.errorFields)];
+    const addedAt = new Date(addedMs);
+    const failedAt = new Date(failedMs);
+    const runs = runsOf(job);
+    const errorFields = filled(job.errorFields);
     yield {
       id,
       ...namesOf(job),
@@ -181,7 +183,9 @@ export async function listJobs(
     : Math.max(limit, filter === null ? 0 : filteredJobsMax);
   const runOf = runReader(store, keys, calls);
   const jobs: ListedJob[] = [];
-  let [reads, characters, next] = [0, 0, ''];
+  let reads = 0;
+  let characters = 0;
+  let next = '';
   for await (const entry of store.scan({ prefix, from }, { ...calls, limit: readsMax + 1 })) {
     const isFull = jobs.length === limit || characters >= listedCharactersMax;
     if (isFull || reads++ === readsMax) return { jobs, next };
@@ -208,10 +212,8 @@ export async function inspectJob(
   if (found?.place == null) {
     const last = found?.claim ?? (await store.range(keys.cancelled + id, calls)).entries[0];
     if (last === undefined) return null;
-    const [ended, timeline = []] = [
-      endedJob(keys, last),
-      historyOf(keys, last)?.timeline.map((each) => shownEntry(each, false)),
-    ];
+    const ended = endedJob(keys, last);
+    const timeline = historyOf(keys, last)?.timeline.map((each) => shownEntry(each, false)) ?? [];
     const none = { waits: [], failedSteps: [], checkpoints: [] };
     return ended && { ...ended, progress: undefined, worker: null, timeline, ...none };
   }
@@ -239,7 +241,7 @@ export async function inspectJob(
   return {
     ...shown,
     progress: status.state === 'pending' ? status.progress : undefined,
-    worker: holder === undefined ? null : holderOf(keys, holder),
+    worker: holder === undefined ? null : processOf(keys, holder),
     timeline,
     waits: waitsOf(shown, timeline),
     failedSteps: open.map((name) => ({ name, isInDoubt: inDoubt.includes(name) })),
@@ -272,7 +274,8 @@ async function readListed(
   options: Parameters<typeof withData>[3],
 ): Promise<{ job: ListedJob; characters: number; lacksData: boolean }> {
   const failure = stateOf(keys, entry.key) === 'failed' ? failureOf(keys, entry) : null;
-  const [stored, order] = [failure ?? jobOf(keys, entry), failure?.order ?? orderOf(entry.key)];
+  const stored = failure ?? jobOf(keys, entry);
+  const order = failure?.order ?? orderOf(entry.key);
   const job = await withData(store, keys, { job: stored, order }, options);
   const separate = lacksData(stored) ? (JSON.stringify(job.data)?.length ?? 0) : 0;
   const characters = entry.value.length + separate;
@@ -320,10 +323,8 @@ function listedJob(
 
 /** Null for the id of an unfinished job, and for a cancelled job without a history. */
 function endedJob(keys: Keys, entry: Entry): ListedJob | null {
-  const [history, state] = [
-    historyOf(keys, entry),
-    entry.key.startsWith(keys.cancelled) ? 'cancelled' : 'done',
-  ] as const;
+  const history = historyOf(keys, entry);
+  const state = entry.key.startsWith(keys.cancelled) ? 'cancelled' : 'done';
   const status = state === 'done' ? statusOf(keys, entry) : null;
   const counts = status?.state === 'done' ? status : history?.job;
   if (counts === undefined) return null;

@@ -61,7 +61,8 @@ export async function reportOn(
   if (unattended > 0) troubles.push('no worker');
   else if (!isPaused && (oldestMs ?? 0) > SLOW_MS) troubles.push('slow');
   if (failed > 0) troubles.push('failed jobs');
-  const [longestRun, blockingRun] = [runReport(summary.longestRun), runReport(summary.blockingRun)];
+  const longestRun = runReport(summary.longestRun);
+  const blockingRun = runReport(summary.blockingRun);
   const blockedMs = blockingRun?.ms ?? 0;
   const blockage = blockedMs > SLOW_MS ? 'stuck' : blockedMs > BLOCKED_MS ? 'blocked' : null;
   const backlog = ready + waiting + due;

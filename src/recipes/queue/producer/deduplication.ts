@@ -1,19 +1,16 @@
-import type { CallOptions, Condition, Step } from '../../../client/index.ts';
+import type { CallOptions, Condition } from '../../../client/index.ts';
 import { backoffMs, type Clock, sleep } from '../../../io/index.ts';
 import {
-  encode,
   type Keys,
   type Located,
-  orderOf,
-  pendingStatus,
   pointedIdOf,
   runsOf,
   type StoredJob,
-  withField,
 } from '../../format/index.ts';
 import { withoutLane } from '../lanes.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
 import { findJob, type QueueStore, stateOf } from '../lookup.ts';
+import { type Move, replace } from '../transitions/moves.ts';
 import type { NewJob } from './tx-adds.ts';
 
 /*
@@ -37,12 +34,7 @@ export interface Deduplication {
 /** The effect of an `add`. It holds if the condition does at the commit. */
 export type Plan =
   | { readonly type: 'keep'; readonly id: string; readonly condition: Condition }
-  | {
-      readonly type: 'replace';
-      readonly id: string;
-      readonly condition: Condition;
-      readonly steps: readonly Step[];
-    }
+  | { readonly type: 'replace'; readonly id: string; readonly move: Move }
   | {
       readonly type: 'add';
       readonly condition: Condition;
@@ -65,7 +57,8 @@ export async function planAdd(
   given: Deduplication,
   looks = 0,
 ): Promise<Plan> {
-  const [{ store, keys, txKeys, clock, calls }, { id: key, replace = false }] = [request, given];
+  const { store, keys, txKeys, clock, calls } = request;
+  const { id: key } = given;
   const [pointer] = (await store.range(keys.unique + key, calls())).entries;
   const found = pointer && (await findJob(store, keys, pointedIdOf(keys, pointer), calls()));
   const place = found?.status.state === 'pending' ? found.place : null;
@@ -73,7 +66,7 @@ export async function planAdd(
   // A job with a given id may have got the id of the one that the key names.
   if (place?.job.deduplication !== key) return { type: 'add', condition, after: undefined };
   const { entry, job } = place;
-  if (!replace) return { type: 'keep', id: job.id, condition };
+  if (given.replace !== true) return { type: 'keep', id: job.id, condition };
   const isTaken = stateOf(keys, entry.key) === 'running';
   // A worker that finds the predecessor pending puts this job back in a moment.
   if (isTaken && job.after !== undefined && looks < QUEUE_LIMITS.successorLooksMax) {
@@ -85,12 +78,7 @@ export async function planAdd(
     key: txKeys.root + entry.key.slice(keys.root.length),
     modRevision: entry.modRevision,
   };
-  return {
-    type: 'replace',
-    id: job.id,
-    condition: own,
-    steps: replacing(txKeys, { entry: own, job }, fresh),
-  };
+  return { type: 'replace', id: job.id, move: replacing(txKeys, { entry: own, job }, fresh) };
 }
 
 /** A successor begins as delayed, so that edits can replace it. Its predecessor wakes it. */
@@ -101,30 +89,14 @@ export function successorOf(job: StoredJob, after: string | undefined): StoredJo
   return { ...withoutLane(job), after, dueMs, deferrals: 1 };
 }
 
-/** The job keeps its id, its place and its group. Leaving a lane is left to a worker. */
-function replacing(keys: Keys, { entry, job: old }: Located, fresh: NewJob): Step[] {
+function replacing(keys: Keys, { entry, job: old }: Located, fresh: NewJob): Move {
   const { name, policy, trace } = fresh.job;
-  const [order, isGrouped] = [orderOf(entry.key), old.group !== null];
+  const isGrouped = old.group !== null;
   const isDeferred = old.after !== undefined && stateOf(keys, entry.key) === 'delayed';
   // A successor that became ready would be taken, and the next edit could not replace it.
   const kept = isDeferred && fresh.job.dueMs === undefined ? old : fresh.job;
   const dueMs = isGrouped && old.limit === undefined ? undefined : kept.dueMs;
   const isReplaced = (isGrouped && dueMs !== undefined) || undefined;
-  const job = {
-    ...old,
-    name,
-    policy,
-    trace,
-    dueMs,
-    isReplaced,
-    deferrals: kept.deferrals,
-    data: undefined,
-  };
-  let to = (dueMs === undefined || isGrouped ? keys.ready : keys.dueAt(dueMs)) + order;
-  if (stateOf(keys, entry.key) === 'waiting') to = entry.key;
-  return [
-    ...(to === entry.key ? [] : [{ delete: entry.key }]),
-    { put: to, value: withField(encode(job), 'data', fresh.json) },
-    { put: keys.id(job.id), value: pendingStatus(job, order) },
-  ];
+  const changes = { name, policy, trace, dueMs, isReplaced, deferrals: kept.deferrals };
+  return replace(keys, { entry, job: old }, changes, fresh.json);
 }

@@ -20,11 +20,12 @@ import { laneStem } from '../lanes.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
 import { withinLimit } from '../lookup.ts';
 import { countAdd } from '../metrics.ts';
-import { dueAfter } from '../moves.ts';
+import { add } from '../transitions/moves.ts';
+import { dueAfter } from '../writes.ts';
 import { type Deduplication, planAdd, successorOf } from './deduplication.ts';
 import { type AddOptions, checkTogether, policyOf } from './options.ts';
 import { RevisionSequencer } from './revisions.ts';
-import { type NewJob, place, TxAdds, unlessTaken } from './tx-adds.ts';
+import { type NewJob, TxAdds, unlessTaken } from './tx-adds.ts';
 
 /** The result of `add`. */
 export interface AddOutcome {
@@ -188,27 +189,28 @@ export class Producer {
       throw new KvError('INVALID_ARGUMENT', `${this.#keys.what}: add: ${said}: add the last data`);
     }
     if (earlier !== undefined) return { id: (await earlier).id, added: false };
-    const add = async (): Promise<AddOutcome> => {
+    const apply = async (): Promise<AddOutcome> => {
       const plan = await planAdd(
         { store: this.#clerk, keys: this.#keys, txKeys, clock: this.#clock, calls },
         fresh,
         given,
       );
+      if (plan.type === 'replace') {
+        adds.rewrite(plan.move);
+        return { id: plan.id, added: false, replaced: true };
+      }
       // A handler would run again whenever a slow job ends before it does.
       if (plan.type !== 'keep' || (isGiven && HandlerTx.of(tx) === null))
         tx.require(plan.condition);
       if (plan.type === 'keep') return { id: plan.id, added: false };
-      if (plan.type === 'replace') {
-        adds.rewrite(plan.steps);
-        return { id: plan.id, added: false, replaced: true };
-      }
+
       const job = successorOf(fresh.job, plan.after);
       const value = withField(encode(job), 'data', fresh.json);
       const { id, added } = await this.#addIn(tx, { ...fresh, job, value }, calls);
       if (added) tx.put(txKeys.unique + given.id, encode({ jobId: id }), { as: 'text' });
       return { id, added };
     };
-    const adding = add();
+    const adding = apply();
     adds.byKey.set(given.id, adding);
     return await adding;
   }
@@ -250,10 +252,11 @@ export class Producer {
       const { job, value, rank } = request.fresh;
       const order = `${rank}${stem}${request.count}`;
       const claim = { put: keys.id(job.id), value: pendingStatus(job, order) };
-      const steps = [claim, place(keys, job, [{ order, value }])];
+      const steps = [claim, add(keys, job, [{ order, value }])];
       return { request, steps, characters: value.length + 3 * claim.put.length };
     });
-    const [ids, repeated] = [new Set<string>(), new Set<string>()];
+    const ids = new Set<string>();
+    const repeated = new Set<string>();
     for (const { fresh } of requests) {
       if (fresh.mayExist) (ids.has(fresh.job.id) ? repeated : ids).add(fresh.job.id);
     }

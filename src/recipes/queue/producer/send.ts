@@ -15,7 +15,7 @@ import { jsonOf, refuseLoss } from '../../json.ts';
 import { HandlerTx } from '../handler-tx.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
 import { findJob, type QueueStore } from '../lookup.ts';
-import { useReserve } from '../moves.ts';
+import { useReserve } from '../writes.ts';
 
 /** Options of `send`. */
 export interface SendOptions extends CallOptions {
@@ -98,11 +98,10 @@ export async function sendEventIn(
   into: { readonly tx: Transaction<ValueAs>; readonly keys: Keys },
   ...[store, keys, event, calls]: Parameters<typeof sendEvent>
 ): Promise<SendOutcome> {
-  const [{ tx }, value] = [into, rowOf(keys, event)];
-  const [sent, key] = [
-    keysByTx.get(tx) ?? new Set<string>(),
-    into.keys.noticesOf(event.id) + event.name,
-  ];
+  const { tx } = into;
+  const value = rowOf(keys, event);
+  const sent = keysByTx.get(tx) ?? new Set<string>();
+  const key = into.keys.noticesOf(event.id) + event.name;
   keysByTx.set(tx, sent);
   const target = await targetOf(store, keys, event, calls);
   if ('reason' in target) {
@@ -125,7 +124,9 @@ function checked(
   reason: SendOutcome['reason'],
   conditions: readonly Condition[],
 ): SendOutcome {
-  const [handler, unchecked, sent] = [HandlerTx.of(tx), [...conditions], reason === null];
+  const handler = HandlerTx.of(tx);
+  const unchecked = [...conditions];
+  const sent = reason === null;
   const look = <T>(field: T): T => {
     if (handler?.isOpen !== false)
       for (const condition of unchecked.splice(0)) tx.require(condition);
@@ -154,10 +155,8 @@ function requestOf(
   { order, createRevision }: Target,
   value: string,
 ): { compares: Condition[]; success: Step[] } {
-  const [status, key] = [
-    keys.id(event.id),
-    keys.checkpointsOf(event.id, order, 'events') + event.name,
-  ];
+  const status = keys.id(event.id);
+  const key = keys.checkpointsOf(event.id, order, 'events') + event.name;
   return {
     compares: [
       { key: status, createRevision },

@@ -3,7 +3,8 @@ import { type Keys, pendingStatus, type StoredJob } from '../../format/index.ts'
 import { HandlerTx } from '../handler-tx.ts';
 import { isLane } from '../lanes.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
-import { advance, enter, type Placed, type Several } from '../moves.ts';
+import { advance, type Placed, type Several } from '../transitions/group-moves.ts';
+import { add, type Move } from '../transitions/moves.ts';
 
 /** A job that has no order yet. */
 export interface NewJob {
@@ -79,7 +80,9 @@ export class TxAdds {
     { job, value, rank, mayExist }: NewJob,
     { stem, index }: { stem: string; index: string },
   ): void {
-    const [tx, keys, { id, group }] = [this.#tx, this.#keys, job];
+    const tx = this.#tx;
+    const keys = this.#keys;
+    const { id, group } = job;
     const order = `${rank}${stem}-${index}`;
     const jobs: [Placed, ...Placed[]] = [{ order, value }];
     if (group !== null) {
@@ -91,7 +94,9 @@ export class TxAdds {
     }
     this.#stem = stem;
     this.#hasPriority ||= rank !== '';
-    const [key, status, step] = [keys.id(id), pendingStatus(job, order), place(keys, job, jobs)];
+    const key = keys.id(id);
+    const status = pendingStatus(job, order);
+    const step = add(keys, job, jobs);
     const options = { ...TEXT, name: group === null ? key : keys.busy(group) };
     const isOfJob = mayExist && HandlerTx.of(tx) !== null;
     const claim = (): void => {
@@ -130,9 +135,10 @@ export class TxAdds {
   }
 
   /** Adds the steps that change an existing job. */
-  rewrite(steps: readonly Step[]): void {
+  rewrite({ compares, success }: Move): void {
     this.#hasRewritten = true;
-    for (const step of steps) this.#tx.step(step, TEXT);
+    for (const condition of compares) this.#tx.require(condition);
+    for (const step of success) this.#tx.step(step, TEXT);
   }
 
   /**
@@ -159,12 +165,6 @@ export class TxAdds {
     this.#required.add(id);
     this.#tx.require({ key: this.#keys.id(id), is: isFree ? 'equal' : 'greater', version: 0 });
   }
-}
-
-/** The step that stores new jobs. Several must have the same group. */
-export function place(keys: Keys, { group, dueMs }: StoredJob, jobs: Several): Step {
-  if (dueMs === undefined) return enter(keys, group, jobs);
-  return { put: `${keys.dueAt(dueMs)}${jobs[0].order}`, value: jobs[0].value };
 }
 
 /** The steps are in `failure`, because that branch has a limit of its own. */

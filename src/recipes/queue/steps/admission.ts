@@ -42,7 +42,8 @@ export class Admission {
 
   /** The rest of the worker's grace; null before a stop. */
   get graceLeftMs(): number | null {
-    const [{ clock, options }, stoppedMs] = [this.#call.context, this.#call.stoppedMs()];
+    const { clock, options } = this.#call.context;
+    const stoppedMs = this.#call.stoppedMs();
     const { graceMs = QUEUE_LIMITS.graceMs } = options;
     return stoppedMs === null ? null : stoppedMs + graceMs - clock.nowMs();
   }

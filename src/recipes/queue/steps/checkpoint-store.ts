@@ -12,12 +12,12 @@ import {
 } from '../../format/index.ts';
 import { withoutTimeout } from '../../holding.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
-import { fenceOf } from '../moves.ts';
 import type { RunningFunctions } from '../worker/activity.ts';
 import { type WorkerContext, write } from '../worker/context.ts';
 import type { HandlerScheduler } from '../worker/handler-scheduler.ts';
 import type { Slot } from '../worker/slots.ts';
 import type { StallMonitor } from '../worker/stall-monitor.ts';
+import { fenceOf } from '../writes.ts';
 import { OutcomeOrder } from './outcome-order.ts';
 
 /** One call of a handler. */
@@ -117,7 +117,8 @@ export class CheckpointStore {
   /** A lost job may have lost its rows too, and must not repeat their effects. */
   async #load(): Promise<void> {
     const { context, taken, stop, checkFence } = this.#call;
-    const [from, steps] = [this.keyOf('retries', ''), this.keyOf('steps', '')];
+    const from = this.keyOf('retries', '');
+    const steps = this.keyOf('steps', '');
     const span = {
       prefix: context.keys.checkpointsOf(taken.job.id, null),
       from,

@@ -13,11 +13,11 @@ import {
 import { withoutTimeout } from '../../holding.ts';
 import { retryJob } from '../admin/actions.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
-import { fenceOf, useReserve } from '../moves.ts';
 import { type ChildEnd, eventOf } from '../parents.ts';
 import { Producer } from '../producer/producer.ts';
 import { traceAdd } from '../tracing.ts';
 import type { ChildOptions } from '../worker/context.ts';
+import { fenceOf, useReserve } from '../writes.ts';
 import type { Call, CheckpointStore } from './checkpoint-store.ts';
 
 /*
@@ -47,7 +47,8 @@ export class Child {
 
   /** @throws KvError INVALID_ARGUMENT for a child that could never start. */
   constructor(call: Call, store: CheckpointStore, given: ChildCall) {
-    const [{ keys }, { job }] = [call.context, call.taken];
+    const { keys } = call.context;
+    const { job } = call.taken;
     const { queue = keys.name, group } = given.options;
     const { groupConcurrency } = given.options;
     const isBusy = busyGroupsOf(call).some((held) => held[0] === queue && held[1] === group);
@@ -102,14 +103,18 @@ export class Child {
     const status = child === undefined ? null : await this.#statusOf(child);
     this.#readFromMs = Date.now() + 1;
     if (status?.state === 'pending') return null;
-    const [key, value] = [this.#store.keyOf('events', this.#given.name), eventOf(endOf(status))];
+    const key = this.#store.keyOf('events', this.#given.name);
+    const value = eventOf(endOf(status));
     return checkpointOf(this.#call.context.keys, (await this.#event()) ?? { key, value });
   }
 
   /** Stores the outcome for the child's event. */
   async finish({ value, caught }: StoredCheckpoint): Promise<void> {
-    const [store, { name, isOptional }, atMs] = [this.#store, this.#given, Date.now()];
-    const [key, row] = [store.keyOf('steps', name), { atMs, ...store.get(this.#retries) }];
+    const store = this.#store;
+    const { name, isOptional } = this.#given;
+    const atMs = Date.now();
+    const key = store.keyOf('steps', name);
+    const row = { atMs, ...store.get(this.#retries) };
     const outcome = { atMs, startedMs: row.atMs, position: store.order.reserve(key), isOptional };
     store.hasProgress = true;
     if (caught === undefined) return await store.put({ [key]: { ...outcome, value } });
@@ -122,10 +127,12 @@ export class Child {
 
   async #add(row: StoredCheckpoint): Promise<void> {
     const { context, taken, stop, checkFence } = this.#call;
-    const [{ clerk, keys }, { name, data }] = [context, this.#given];
+    const { clerk, keys } = context;
+    const { name, data } = this.#given;
     const { queue = keys.name, ...options } = this.#given.options;
     const { id, keepMs, keepHistory = false } = taken.job;
-    const [order, held] = [orderOf(taken.entry.key), busyGroupsOf(this.#call)];
+    const order = orderOf(taken.entry.key);
+    const held = busyGroupsOf(this.#call);
     const parent = {
       queue: keys.name,
       id,

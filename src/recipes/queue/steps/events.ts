@@ -1,7 +1,7 @@
 import { untilChange } from '../../../client/internal.ts';
 import { checkpointOf, encode, type StoredCheckpoint } from '../../format/index.ts';
 import { withoutTimeout } from '../../holding.ts';
-import { useReserve } from '../moves.ts';
+import { useReserve } from '../writes.ts';
 import type { Call, CheckpointStore } from './checkpoint-store.ts';
 
 type Arrived = StoredCheckpoint & { readonly modRevision: number };
@@ -26,7 +26,8 @@ export class Events {
   }
 
   async read(names: readonly string[]): Promise<void> {
-    const [{ clerk, keys }, prefix] = [this.#call.context, this.#prefix];
+    const { clerk, keys } = this.#call.context;
+    const prefix = this.#prefix;
     const calls = withoutTimeout(this.#call.stop.signal);
     const { entries, revision } = await clerk.range({ prefix }, { ...calls, keysOnly: true });
     const present = new Set(entries.map(({ key }) => key.slice(prefix.length)));

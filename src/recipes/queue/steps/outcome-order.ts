@@ -4,7 +4,7 @@ import { QUEUE_LIMITS } from '../limits.ts';
 import type { HandlerScheduler } from '../worker/handler-scheduler.ts';
 
 /** An outcome that the handler has not seen in this run. */
-interface Slot {
+interface Undelivered {
   /** Null for an outcome of this run. */
   readonly stored: StoredCheckpoint | null;
   /** Null while the outcome is being written, or while the handler has not asked for it. */
@@ -19,7 +19,7 @@ export class OutcomeOrder {
   readonly #clock: Clock;
   readonly #scheduler: HandlerScheduler;
   /** By key, in the order of delivery. */
-  readonly #slots = new Map<string, Slot>();
+  readonly #undelivered = new Map<string, Undelivered>();
   /** When the stored outcomes that the handler has got came about. */
   readonly #replayedEndsMs: number[] = [];
   #position = 0;
@@ -44,7 +44,7 @@ export class OutcomeOrder {
     const rank = (row: (typeof rows)[number]): number =>
       hasPositions ? Number(row.stored.position) : row.modRevision;
     for (const { key, stored } of rows.sort((a, b) => rank(a) - rank(b))) {
-      this.#slots.set(key, { stored, asked: null });
+      this.#undelivered.set(key, { stored, asked: null });
       this.#position = Math.max(this.#position, stored.position ?? 0);
     }
   }
@@ -57,20 +57,20 @@ export class OutcomeOrder {
 
   /** Returns the position of a new outcome. Call `deliver` or `release` after its write. */
   reserve(key: string): number {
-    this.#slots.set(key, { stored: null, asked: null });
+    this.#undelivered.set(key, { stored: null, asked: null });
     return ++this.#position;
   }
 
   release(key: string): void {
-    if (this.#slots.delete(key)) this.#deliverSoon();
+    if (this.#undelivered.delete(key)) this.#deliverSoon();
   }
 
   /** Resolves when the handler may see the outcome of work that began at this wall time. */
   deliver(key: string, startedMs: number): Promise<void> {
     return new Promise((deliver) => {
-      const stored = this.#slots.get(key)?.stored ?? null;
+      const stored = this.#undelivered.get(key)?.stored ?? null;
       if (stored !== null) this.#replayed++;
-      this.#slots.set(key, { stored, asked: { startedMs, deliver } });
+      this.#undelivered.set(key, { stored, asked: { startedMs, deliver } });
       this.#deliverSoon();
     });
   }
@@ -78,8 +78,8 @@ export class OutcomeOrder {
   /** Ends all waiting, because the run is over. */
   close(): void {
     this.#timer?.cancel();
-    for (const { asked } of this.#slots.values()) asked?.deliver();
-    this.#slots.clear();
+    for (const { asked } of this.#undelivered.values()) asked?.deliver();
+    this.#undelivered.clear();
   }
 
   #deliverSoon(): void {
@@ -88,7 +88,7 @@ export class OutcomeOrder {
 
   #deliverNext(): void {
     const missing = new Map<string, StoredCheckpoint>();
-    for (const [key, { stored, asked }] of this.#slots) {
+    for (const [key, { stored, asked }] of this.#undelivered) {
       if (asked === null) {
         if (stored === null) break;
         if (stored.position !== undefined && stored.isOptional !== true) missing.set(key, stored);
@@ -124,7 +124,7 @@ export class OutcomeOrder {
       this.#timer = undefined;
       this.#hasSkipped = true;
       for (const key of missing.keys())
-        if (this.#slots.get(key)?.asked === null) this.#slots.delete(key);
+        if (this.#undelivered.get(key)?.asked === null) this.#undelivered.delete(key);
       this.#deliverSoon();
     };
     return this.#clock.setTimer(Math.min(this.#hasSkipped ? laterMs : min + overlapMs, max), skip);

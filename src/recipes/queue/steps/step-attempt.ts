@@ -6,12 +6,12 @@ import { jsonOf, refuseLoss, warnOfLoss } from '../../json.ts';
 import { isStoreSilent, runInTime } from '../../runner.ts';
 import { HandlerTx } from '../handler-tx.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
-import { fenceOf } from '../moves.ts';
 import { traceStep } from '../tracing.ts';
 import { type StepOptions, type StepRun, withOptions } from '../worker/context.ts';
 import { stackOf, textOf } from '../worker/error-text.ts';
-import { mayRetry, Postponement, policyOf, report, shownJob } from '../worker/failed-runs.ts';
+import { mayRetry, Postponement, report, retryPolicyOf, shownJob } from '../worker/failed-runs.ts';
 import { nextState, type RunEnd } from '../worker/retry-policy.ts';
+import { fenceOf } from '../writes.ts';
 import type { Call, CheckpointStore } from './checkpoint-store.ts';
 import { detailsOf, failedStepsOf, fieldsOf } from './step-error.ts';
 
@@ -70,11 +70,13 @@ export interface OpenStep {
  */
 export async function attemptStep(step: OpenStep): Promise<{ error: unknown } | null> {
   const { call, store, kind, name, what, startedMs, isOptional } = step;
-  const [{ clerk, keys }, { signal }] = [call.context, call.stop];
+  const { clerk, keys } = call.context;
+  const { signal } = call.stop;
   const key = store.keyOf('steps', name);
   const onLoss =
     kind === 'step' ? refuseLoss : warnOfLoss(`${keys.what}: the value of a checkpoint`);
-  let [runs, isInWork] = [0, false];
+  let runs = 0;
+  let isInWork = false;
   const commit = async (inner: Transaction): Promise<string> => {
     store.order.release(key);
     if (runs++ > 0) await call.checkFence();
@@ -113,7 +115,8 @@ export async function attemptStep(step: OpenStep): Promise<{ error: unknown } | 
 
 async function callWork(step: OpenStep, tx: HandlerTx): Promise<unknown> {
   const { call, store, name, what, running, work: ownWork } = step;
-  const [{ timeoutMs }, { signal }] = [step.options, call.stop];
+  const { timeoutMs } = step.options;
+  const { signal } = call.stop;
   const attempt = (store.get(store.keyOf('retries', name))?.attempts ?? 0) + 1;
   const given = { tx: tx.shown, key: `${orderOf(call.taken.entry.key)}:${name}`, attempt };
   const scope = new StepScope(step, tx);
@@ -158,12 +161,14 @@ export async function recordAttempt(
   const { call, store, name, startedMs, isOptional } = step;
   const { timeoutMs: _, ...own } = step.options;
   const context = withOptions(call.context, own);
-  const [key, retries] = [store.keyOf('steps', name), store.keyOf('retries', name)];
+  const key = store.keyOf('steps', name);
+  const retries = store.keyOf('retries', name);
   const { attempts = 0, errors = [], isInDoubt, openMs, reopenedMs } = store.get(retries) ?? {};
   const job = shownJob(call.taken.job, call.calls);
   const end = await endOf(step, error, () => mayRetry(context, job, error));
-  const next = nextState({ attempts }, end, policyOf(context));
-  const [{ action, dueMs }, atMs] = [next, Date.now()];
+  const next = nextState({ attempts }, end, retryPolicyOf(context));
+  const { action, dueMs } = next;
+  const atMs = Date.now();
   if (action === 'fail' && !mayBeLast) return false;
   const last = action === 'delay' ? [] : [{ atMs, message: textOf(error) }];
   const row = {
@@ -204,7 +209,9 @@ async function endOf(
   error: unknown,
   retryIf: () => Promise<boolean>,
 ): Promise<RunEnd> {
-  const [{ clerk, keys }, { blame }, hasProgress] = [call.context, traitsOf(error), false];
+  const { clerk, keys } = call.context;
+  const { blame } = traitsOf(error);
+  const hasProgress = false;
   if (error instanceof Postponement) return { type: 'postponed', dueMs: error.dueMs, hasProgress };
   // From that limit on, such errors would cost the job's attempts, and no `catch` would run.
   const isExcused = (call.taken.job.excuses ?? 0) < QUEUE_LIMITS.storeErrorsMax;

@@ -13,10 +13,10 @@ import { warn } from '../../failures.ts';
 import { NEVER_MS, type StoredCheckpoint } from '../../format/index.ts';
 import { HandlerTx } from '../handler-tx.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
-import { dueAfter } from '../moves.ts';
 import { CHILD_RULES, DELAY, STEP_RULES, WAIT_RULES } from '../rules.ts';
 import type { ChildOptions, StepOptions, WaitOptions } from '../worker/context.ts';
 import { Postponement } from '../worker/failed-runs.ts';
+import { dueAfter } from '../writes.ts';
 import { Admission, type StepLocation } from './admission.ts';
 import { type Call, CheckpointStore } from './checkpoint-store.ts';
 import { Child } from './child.ts';
@@ -270,10 +270,8 @@ export class StepRunner {
     admission.usesSteps = this.#usesSteps;
     const key = store.keyOf(kind === 'waitFor' ? 'waits' : 'steps', name);
     // The next attempt of an outer step uses the same names again.
-    const [before, outer = null] = [
-      used.get(key),
-      around.scopes.findLast((scope) => scope instanceof StepScope),
-    ];
+    const before = used.get(key);
+    const outer = around.scopes.findLast((scope) => scope instanceof StepScope) ?? null;
     if (before !== undefined && !(before?.hasEnded === true && before.what === outer?.what)) {
       const advice =
         kind === 'waitFor' ? 'keep its promise, and await that again' : 'add a counter to it';
@@ -416,7 +414,8 @@ export class StepRunner {
       const { value: data, isTimeout } = (kind === 'waitFor' && waits.events.get(name)) || {};
       // A wait that has ended keeps the value that its handler saw.
       const value = data === null && nullAsUndefined ? undefined : data;
-      const [position, isOptional] = [store.order.reserve(key), request.isNested || undefined];
+      const position = store.order.reserve(key);
+      const isOptional = request.isNested || undefined;
       row = { ...row, isOver: true, endedMs: Date.now(), position, isOptional, isTimeout, value };
       await store.put({ [key]: row });
     }

@@ -98,8 +98,10 @@ export class Waits {
   }
 
   #stayOf({ kind, dueMs }: Wait): number {
-    const [{ clockSkewMs, backoffInMemoryMsMax }, nowMs] = [QUEUE_LIMITS, Date.now()];
-    const [{ options }, { limit }] = [this.#call.context, this.#call.taken.job];
+    const { clockSkewMs, backoffInMemoryMsMax } = QUEUE_LIMITS;
+    const nowMs = Date.now();
+    const { options } = this.#call.context;
+    const { limit } = this.#call.taken.job;
     // A job in memory counts for a limit of all workers, whether it has a slot or not.
     const isLimited = (options.globalConcurrency ?? limit) && options.freeSlotInBackoff;
     const pauseMsMax = isLimited ? QUEUE_LIMITS.lentPauseMsMin : backoffInMemoryMsMax;

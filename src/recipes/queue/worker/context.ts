@@ -1,8 +1,8 @@
-import type { Transaction, TxnOutcome, TxnRequest, ValueAs } from '../../../client/index.ts';
+import type { Step, Transaction, TxnOutcome, TxnRequest, ValueAs } from '../../../client/index.ts';
 import { traitsOf } from '../../../client/internal.ts';
 import type { RecipeContext } from '../../context.ts';
 import { hasCode, whenThereIsRoom } from '../../failures.ts';
-import { type Keys, orderOf } from '../../format/index.ts';
+import type { Keys } from '../../format/index.ts';
 import { withoutTimeout } from '../../holding.ts';
 import type { Jsonified } from '../../json.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
@@ -303,10 +303,11 @@ export function withOptions(context: WorkerContext, own: object | undefined): Wo
 /** Moves jobs to `ready/` unchanged, and returns their number. It skips those that have left. */
 export async function makeReady(
   context: WorkerContext,
+  transition: (keys: Keys, key: string) => Step,
   jobs: readonly { key: string }[],
 ): Promise<number> {
   let moved = 0;
-  const moves = jobs.map(({ key }) => ({ move: key, to: context.keys.ready + orderOf(key) }));
+  const moves = jobs.map(({ key }) => transition(context.keys, key));
   // On etcd, the move of a single key takes three conditions.
   let count = QUEUE_LIMITS.movedJobsMax / 2;
   while (moves.length > 0) {

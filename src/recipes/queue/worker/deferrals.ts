@@ -1,11 +1,12 @@
 import { backoffMs, warnOnce } from '../../../io/index.ts';
-import { type Located, runsOf, type StoredJob, storedStatusOf } from '../../format/index.ts';
+import { type Located, runsOf, storedStatusOf } from '../../format/index.ts';
 import { withoutTimeout } from '../../holding.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
-import { fenceOf, requeue, woken } from '../moves.ts';
+import { along, defer } from '../transitions/moves.ts';
+import { fenceOf } from '../writes.ts';
 import { type WorkerContext, write } from './context.ts';
-import { putBack } from './failed-runs.ts';
-import { enterLane } from './lane-upkeep.ts';
+import { returnJob } from './failed-runs.ts';
+import { assignLane } from './lane-upkeep.ts';
 
 /**
  * A take moves keys, and cannot look into jobs. So a worker puts back a job that must not begin
@@ -23,20 +24,22 @@ export class Deferrals {
 
   /** Null if the job may surely begin. Otherwise the promise tells whether it has gone back. */
   deferIfNeeded(taken: Located): Promise<boolean> | null {
-    const [{ names }, { job }] = [this.#context, taken];
+    const { names } = this.#context;
+    const { job } = taken;
     const isPlain = job.after === undefined && job.limit === undefined;
     return isPlain && names?.has(job.name) !== false ? null : this.#defer(taken);
   }
 
   async #defer(taken: Located): Promise<boolean> {
-    const [context, { job }] = [this.#context, taken];
+    const context = this.#context;
+    const { job } = taken;
     // A debounced job can get a new delay while it is in its lane.
     if (job.isReplaced === true && Number(job.dueMs) > Date.now())
-      await putBack(context, { ...taken, job: { ...job, isReplaced: undefined } });
+      await returnJob(context, taken, { isReplaced: undefined });
     else if (context.names?.has(job.name) === false) await this.#deferUnknown(taken);
     else if (await this.#deferSuccessor(taken)) return true;
     else if (job.limit !== undefined && job.group === null)
-      await enterLane(context, taken, job.limit);
+      await assignLane(context, taken, job.limit);
     else return false;
     return true;
   }
@@ -47,7 +50,8 @@ export class Deferrals {
    */
   async #deferUnknown({ entry, job }: Located): Promise<void> {
     const { clock, keys, random } = this.#context;
-    const [{ deferralPause, deferralMsPerJob }, nowMs] = [QUEUE_LIMITS, clock.nowMs()];
+    const { deferralPause, deferralMsPerJob } = QUEUE_LIMITS;
+    const nowMs = clock.nowMs();
     const error =
       job.name === undefined
         ? 'a worker has no handler "default", for jobs without a name'
@@ -58,13 +62,15 @@ export class Deferrals {
     this.#countedMs = nowMs;
     const longestMs = deferralPause.firstMs + this.#recent * deferralMsPerJob;
     const pauseMs = Math.min(longestMs, deferralPause.maxMs) * (0.5 + random() / 2);
-    const changed = { ...deferred(job, Math.ceil(pauseMs)), error, stack: undefined };
-    await putBack(this.#context, { entry, job: changed });
+    const wallMs = Date.now();
+    const changes = { dueMs: wallMs + Math.ceil(pauseMs), error, stack: undefined };
+    await write(this.#context, defer(keys, { entry, job }, changes, wallMs));
   }
 
   /** The end of the earlier job wakes this one (job-ends.ts), unless an old worker has run it. */
   async #deferSuccessor(taken: Located): Promise<boolean> {
-    const [context, { entry, job }] = [this.#context, taken];
+    const context = this.#context;
+    const { job } = taken;
     const { clerk, keys, signal } = context;
     if (job.after === undefined || runsOf(job) > 0) return false;
     const status = await clerk.getEntry(keys.id(job.after), withoutTimeout(signal));
@@ -72,14 +78,11 @@ export class Deferrals {
     const { state, group } = storedStatusOf(keys, status);
     // After a forced retry, the earlier job can wait behind this one in their group.
     if (state !== 'pending' || (job.limit === undefined && group === job.group)) return false;
-    const pauseMs = backoffMs(job.deferrals ?? 0, QUEUE_LIMITS.deferralPause);
-    const compares = [fenceOf(taken), fenceOf({ entry: status })];
-    const success = requeue(keys, entry.key, deferred(job, pauseMs));
-    if (!(await write(context, { compares, success })).succeeded) await putBack(context, taken);
+    const pauseMs = backoffMs(Math.max(0, Number(job.deferrals) || 0), QUEUE_LIMITS.deferralPause);
+    const nowMs = Date.now();
+    const move = defer(keys, taken, { dueMs: nowMs + pauseMs }, nowMs);
+    if (!(await write(context, along(move, [], [fenceOf({ entry: status })]))).succeeded)
+      await returnJob(context, taken);
     return true;
   }
-}
-
-function deferred(job: StoredJob, pauseMs: number): StoredJob {
-  return { ...woken(job), dueMs: Date.now() + pauseMs, deferrals: (job.deferrals ?? 0) + 1 };
 }

@@ -52,7 +52,8 @@ async function advance(
   // Another worker was faster, or somebody has deleted the schedule by hand.
   if (stored?.nextMs !== wasDueMs) return tx.delete(dueKey);
   const { changedMs, ...kept } = stored;
-  const [times, first] = [timesOf(stored, changedMs ?? wasDueMs), new Date(wasDueMs)];
+  const times = timesOf(stored, changedMs ?? wasDueMs);
+  const first = new Date(wasDueMs);
   const isSingle = stored.catchUp === 'all' || changedMs !== undefined;
   const dueAt = isSingle ? first : latestDue(times, { first, now: new Date() });
   const nextMs = times.nextRun(new Date(changedMs ?? dueAt))?.getTime();

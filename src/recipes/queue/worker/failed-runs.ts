@@ -1,10 +1,8 @@
 import { KvError } from '../../../api/index.ts';
-import type { Step } from '../../../client/index.ts';
+import type { Condition } from '../../../client/index.ts';
 import { hasCode, warn } from '../../failures.ts';
 import {
   checkpointOf,
-  encode,
-  failedStatus,
   type Located,
   orderOf,
   runsOf,
@@ -15,10 +13,19 @@ import { withoutTimeout } from '../../holding.ts';
 import { givenGroup, withoutLane } from '../lanes.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
 import { countEnd } from '../metrics.ts';
-import { advance, fenceOf, markSuspension, requeue, woken } from '../moves.ts';
 import { tellParent } from '../parents.ts';
 import { lacksData, lostDataError, rejoined, separated, withData } from '../separate-data.ts';
 import { detailsOf, failedStepsOf } from '../steps/step-error.ts';
+import {
+  afterRun,
+  along,
+  backOff,
+  type Changes,
+  fail,
+  putBack,
+  suspend,
+} from '../transitions/moves.ts';
+import { markSuspension } from '../writes.ts';
 import { type Job, type WorkerContext, withOptions, write } from './context.ts';
 import { stackOf, textOf } from './error-text.ts';
 import { afterEnd } from './job-ends.ts';
@@ -50,7 +57,7 @@ export class Postponement extends Error {
   }
 }
 
-export function policyOf({ options, random }: WorkerContext): Parameters<typeof nextState>[2] {
+export function retryPolicyOf({ options, random }: WorkerContext): Parameters<typeof nextState>[2] {
   return { ...options, nowMs: Date.now(), jitter: random() };
 }
 
@@ -58,20 +65,16 @@ export function policyOf({ options, random }: WorkerContext): Parameters<typeof 
 export function afterRuns(job: StoredJob, runs: number, hasProgress: boolean): StoredJob {
   const { counters } = nextState(job, { type: 'stop', hasProgress }, { nowMs: 0, jitter: 0 });
   const rechecks = hasProgress ? undefined : job.rechecks;
-  return {
-    ...woken(job),
-    runs: runsOf(job) + runs,
-    ...counters,
-    rechecks,
-    deferrals: undefined,
-    after: undefined,
-  };
+  return afterRun(job, { runs: runsOf(job) + runs, ...counters, rechecks }, Date.now());
 }
 
 /** Returns a changed job to the queue. False if the job has moved on. */
-export async function putBack(context: WorkerContext, taken: Located): Promise<boolean> {
-  const success = requeue(context.keys, taken.entry.key, taken.job);
-  return (await write(context, { compares: [fenceOf(taken)], success })).succeeded;
+export async function returnJob(
+  context: WorkerContext,
+  taken: Located,
+  changes: Changes<'putBack'> = {},
+): Promise<boolean> {
+  return (await write(context, putBack(context.keys, taken, changes, Date.now()))).succeeded;
 }
 
 /** Delays a job, or makes it ready if an event has just arrived. Null unless it is delayed now. */
@@ -79,37 +82,49 @@ export async function postpone(
   context: WorkerContext,
   taken: Located,
   { dueMs, suspension }: Postponement,
+  kept: Pick<StoredJob, 'progress' | 'lingerMs' | 'suspendedBy'> = {},
 ): Promise<Located | null> {
-  const [{ keys }, { entry }] = [context, taken];
+  const { keys } = context;
+  const { entry } = taken;
   const { counters } = nextState(
     taken.job,
     { type: 'postponed', dueMs, hasProgress: false },
-    policyOf(context),
+    retryPolicyOf(context),
   );
-  const job = { ...taken.job, ...counters, dueMs, ...suspension?.fields };
-  const [compares, order] = [[fenceOf(taken)], orderOf(entry.key)];
+  const data = separatedIfWanted(context, taken);
+  const changes = { ...kept, ...counters, dueMs, ...suspension?.fields };
+  const job = { ...data.job, ...changes };
+  const order = orderOf(entry.key);
+  const compares: Condition[] = [];
   if (suspension?.fields.waitsFor !== undefined) {
     const key = { prefix: keys.checkpointsOf(job.id, order, 'events') };
     compares.push({ key, is: 'less', modRevision: suspension.eventsRevision + 1 });
   }
-  const delayed = delay(context, { entry, job });
-  const { succeeded, revision } = await write(context, {
-    compares,
-    success: [...delayed.steps, ...markSuspension(keys, job)],
-  });
+  const move = suspend(
+    keys,
+    taken,
+    { ...changes, hasSeparateData: job.hasSeparateData },
+    Date.now(),
+  );
+  const steps = [...data.steps, ...markSuspension(keys, job)];
+  const { succeeded, revision } = await write(context, along(move, steps, compares));
   if (succeeded)
     return {
       entry: { key: keys.dueAt(dueMs) + order, modRevision: revision },
-      job: withoutLane(delayed.job),
+      job: withoutLane(job),
     };
-  if (compares.length > 1) await putBack(context, { entry, job: woken(job) });
+  if (compares.length === 0) return null;
+  const nowMs = Date.now();
+  const due = { ...kept, ...counters, dueMs: Math.min(dueMs, nowMs), suspendedBy: undefined };
+  await write(context, suspend(keys, taken, due, nowMs));
   return null;
 }
 
-/** The steps that put a job back until its `dueMs`, and the job that they store. */
-function delay({ keys, options }: WorkerContext, taken: Located): ReturnType<typeof separated> {
-  const { job, steps } = options.separateData ? separated(keys, taken) : { ...taken, steps: [] };
-  return { job, steps: [...requeue(keys, taken.entry.key, job), ...steps] };
+function separatedIfWanted(
+  { keys, options }: WorkerContext,
+  taken: Located,
+): ReturnType<typeof separated> {
+  return options.separateData ? separated(keys, taken) : { job: taken.job, steps: [] };
 }
 
 /** Reads a job's separate data, if it has any. */
@@ -133,11 +148,10 @@ export async function loadOrFail(
 /** Records an error in a living worker. */
 export function recordError(
   context: WorkerContext,
-  { entry, job }: Located,
+  taken: Located,
   error: unknown,
   blame: Blame,
 ): Promise<void> {
-  const taken = { entry, job: { ...job, stack: stackOf(error), errorFields: detailsOf(error) } };
   return record(context, taken, error, { type: 'error', blame, hasProgress: false });
 }
 
@@ -161,7 +175,7 @@ export async function recordDeath(
   const attempts = counted.deaths ? await rowsOfRun('retries', false) : [];
   const isCleared = attempts.some((row) => checkpointOf(keys, row).stack !== undefined);
   const deaths = isCleared ? undefined : counted.deaths;
-  const job = { ...counted, deaths, stack: undefined, errorFields: undefined };
+  const job = { ...counted, deaths };
   const error = new KvError(
     'LEASE_LOST',
     'its worker died, or was silent for longer than leaseTtlMs',
@@ -180,39 +194,35 @@ async function record(
   error: unknown,
   end: RunEnd,
 ): Promise<void> {
-  const [{ keys }, { key }] = [context, taken.entry];
-  const next = nextState(taken.job, end, policyOf(context));
+  const { keys } = context;
+  const next = nextState(taken.job, end, retryPolicyOf(context));
   const steps = failedStepsOf(error).slice(0, QUEUE_LIMITS.storedNamesMax);
   const text = (steps.length > 0 ? `step ${JSON.stringify(steps[0])}: ` : '') + textOf(error);
-  const job = {
-    ...taken.job,
+  const job = { ...taken.job, ...next.counters };
+  const { id, attempts } = job;
+  const data =
+    next.action === 'fail'
+      ? rejoined(keys, { ...taken, job })
+      : separatedIfWanted(context, { ...taken, job });
+  const changes = {
     ...next.counters,
-    dueMs: next.dueMs,
+    stack: end.type === 'death' ? undefined : stackOf(error),
+    errorFields: end.type === 'death' ? undefined : detailsOf(error),
     error: text,
-    progress: undefined,
+    hasSeparateData: data.job.hasSeparateData,
   };
-  const { id, group, attempts } = job;
-  let success: Step[];
-  if (next.action === 'fail') {
-    const failedSteps = steps.length > 0 ? steps : undefined;
-    const whole = rejoined(keys, { entry: taken.entry, job });
-    const failure = { ...whole.job, order: orderOf(key), failedMs: Date.now(), failedSteps };
-    success = [
-      { delete: key },
-      { put: keys.id(id), value: failedStatus(failure) },
-      { put: keys.failed + id, value: encode(failure) },
-      ...whole.steps,
-    ];
-    if (group !== null) success.push(advance(keys, group, null));
-  } else success = delay(context, { entry: taken.entry, job }).steps;
+  const failedSteps = steps.length > 0 ? steps : undefined;
+  const move =
+    next.action === 'fail'
+      ? fail(keys, taken, { ...changes, failedSteps }, Date.now())
+      : backOff(keys, taken, { ...changes, dueMs: next.dueMs }, Date.now());
   const told =
     next.action === 'fail' ? tellParent(keys, job, { code: 'JOB_FAILED', message: text }) : [];
-  const compares = [fenceOf(taken)];
-  const { succeeded } = await write(context, { compares, success: [...success, ...told] }).catch(
+  const { succeeded } = await write(context, along(move, [...data.steps, ...told])).catch(
     (refusal: unknown) => {
       if (told.length === 0 || !hasCode(refusal, 'PERMISSION_DENIED')) throw refusal;
       warn(`${keys.what}: the parent of job ${JSON.stringify(id)} learns late of its end`, refusal);
-      return write(context, { compares, success });
+      return write(context, along(move, data.steps));
     },
   );
   if (!succeeded) return;
@@ -228,7 +238,8 @@ export async function report(
   { keys, options }: WorkerContext,
   { job, error, next, step }: { job: Job; error: unknown; next: NextState; step: string | null },
 ): Promise<void> {
-  const [{ attempts }, { attempts: most = QUEUE_LIMITS.attempts }] = [next.counters, options];
+  const { attempts } = next.counters;
+  const { attempts: most = QUEUE_LIMITS.attempts } = options;
   if (options.onError !== undefined) {
     const attempt = step === null ? job.attempt : attempts;
     return void (await options.onError(error, job, {

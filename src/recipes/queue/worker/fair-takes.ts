@@ -55,7 +55,8 @@ export class FairTakes {
         if (this.#walk?.priority !== priorityOf(order))
           this.#walk = this.#walkFrom(order, entry.modRevision);
       }
-      const [walk, next] = [this.#walk, `${this.#context.keys.ready}${order}\0`];
+      const walk = this.#walk;
+      const next = `${this.#context.keys.ready}${order}\0`;
       if (walk?.priority === priorityOf(order) && next > walk.from) walk.from = next;
     }
   }
@@ -68,7 +69,8 @@ export class FairTakes {
   /** Null if the next take should come from the front. */
   async plan(room: number): Promise<FairTake | null> {
     const { clerk, keys, signal } = this.#context;
-    const [walk, wanted] = [this.#walk, Math.min(room, this.#earned)];
+    const walk = this.#walk;
+    const wanted = Math.min(room, this.#earned);
     this.#earned -= wanted;
     const options = { ...withoutTimeout(signal), keysOnly: true };
     const front = await clerk.range({ prefix: keys.ready }, { ...options, limit: 1 });
@@ -95,9 +97,11 @@ export class FairTakes {
 
   /** An order begins with the revision of its `add`. After an import, that can be any number. */
   #walkFrom(order: string, revision: number): Walk {
-    const [{ ready }, priority] = [this.#context.keys, priorityOf(order)];
+    const { ready } = this.#context.keys;
+    const priority = priorityOf(order);
     const start = ready + rankOf(priority ?? undefined);
-    const [from, now] = [`${ready}${order}\0`, start + String(revision).padStart(16, '0')];
+    const from = `${ready}${order}\0`;
+    const now = start + String(revision).padStart(16, '0');
     const end = priority === null ? afterFolder(ready) : `${start}~`;
     return { priority, revision, from, to: from < now ? now : end };
   }

@@ -6,7 +6,7 @@ import { type Call, CheckpointStore } from '../steps/checkpoint-store.ts';
 import { Events } from '../steps/events.ts';
 import { CompletionBatcher } from './completions.ts';
 import type { JobHandler, JobRun, WorkerContext } from './context.ts';
-import { Postponement, postpone, putBack } from './failed-runs.ts';
+import { Postponement, postpone, returnJob } from './failed-runs.ts';
 import { HandlerScheduler } from './handler-scheduler.ts';
 import { JobFetcher } from './job-fetcher.ts';
 import { Progress } from './job-run.ts';
@@ -97,7 +97,7 @@ const stage = {
 };
 
 test.each<[string, (context: WorkerContext, taken: Located) => Promise<unknown>]>([
-  ['puts it back', putBack],
+  ['puts it back', returnJob],
   ['records its start', recordStart],
   ['runs it alone', (context, taken) => runAlone(context, taken, stage)],
 ])('only the worker that still has a job %s', async (_, write) => {

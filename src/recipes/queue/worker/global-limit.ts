@@ -31,10 +31,8 @@ export class GlobalLimit {
   /** Waits until fewer jobs run than the limit allows. The condition fails after any other take. */
   async untilRoom(limit: number, signal: AbortSignal): Promise<GlobalRoom> {
     const { clerk, clock, keys, random } = this.#context;
-    const [span, options] = [
-      { prefix: keys.taken },
-      { ...withoutTimeout(signal), countOnly: true },
-    ];
+    const span = { prefix: keys.taken };
+    const options = { ...withoutTimeout(signal), countOnly: true };
     for (;;) {
       // The first look of a busy worker usually comes before its own job has ended.
       const losses = this.#looks++ - 2;

@@ -11,7 +11,7 @@ import {
   classify,
   type Family,
   groupRepair,
-  type Role,
+  type Relation,
   type Visit,
 } from '../groups.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
@@ -29,8 +29,8 @@ import type { WorkerContext } from './context.ts';
  * claim, and a second one collects the keys of uneven counts.
  */
 
-const SEEN: Readonly<Record<Role, number>> = { claim: 0, holder: 1, dependent: 2 };
-const WEIGHT: Readonly<Record<Role, number>> = { claim: 1, holder: -1, dependent: 0 };
+const SEEN: Readonly<Record<Relation, number>> = { claim: 0, holder: 1, dependent: 2 };
+const WEIGHT: Readonly<Record<Relation, number>> = { claim: 1, holder: -1, dependent: 0 };
 /** A group can need its mark, then its order, then a last look. */
 const ROUNDS_MAX = 3;
 
@@ -138,23 +138,24 @@ export class Healer {
     const { healSlots, healedNamesMax } = QUEUE_LIMITS;
     // The size varies, so that names which hide each other part in the next search.
     const size = Math.min(healSlots.min + 4 * keyCount, healSlots.max) + (this.#searched % 1_000);
-    const [balances, seen] = [new Int16Array(size), new Uint8Array(size)];
+    const balances = new Int16Array(size);
+    const seen = new Uint8Array(size);
     const isUneven = (slot: number): boolean =>
       balances[slot] !== 0 || seen[slot] === SEEN.dependent;
     let uneven = 0;
-    await this.#walk((claim, role) => {
+    await this.#walk((claim, relation) => {
       const slot = crc32(claim) % size;
       if (isUneven(slot)) uneven--;
-      balances[slot] = (balances[slot] ?? 0) + WEIGHT[role];
-      seen[slot] = (seen[slot] ?? 0) | SEEN[role];
+      balances[slot] = (balances[slot] ?? 0) + WEIGHT[relation];
+      seen[slot] = (seen[slot] ?? 0) | SEEN[relation];
       if (isUneven(slot)) uneven++;
     });
     const families = new Map<string, Family>();
     if (uneven === 0) return families;
-    await this.#walk((claim, role, entry) => {
+    await this.#walk((claim, relation, entry) => {
       if (!isUneven(crc32(claim) % size)) return;
       if (families.size === healedNamesMax && !families.has(claim)) return;
-      addToFamily(families, claim, role, entry);
+      addToFamily(families, claim, relation, entry);
     });
     return families;
   }

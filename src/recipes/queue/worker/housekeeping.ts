@@ -5,7 +5,7 @@ import { pointedIdOf, statusOf } from '../../format/index.ts';
 import { withoutTimeout } from '../../holding.ts';
 import { clearJobs } from '../admin/clear.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
-import { fenceOf, useReserve } from '../moves.ts';
+import { fenceOf, useReserve } from '../writes.ts';
 import { type WorkerContext, write } from './context.ts';
 import type { Assignment } from './roles.ts';
 
@@ -32,7 +32,8 @@ export function expireFailedJobs(
 
 /** Deletes the deduplication keys that a crash or an older worker has left. They block no `add`. */
 export async function deleteStaleKeys(context: WorkerContext, own: Assignment): Promise<never> {
-  const [{ clerk, clock, keys }, { signal }] = [context, own];
+  const { clerk, clock, keys } = context;
+  const { signal } = own;
   const calls = withoutTimeout(signal);
   await sleepOrThrow(clock, QUEUE_LIMITS.expiryPauseMs.max, signal);
   return await repeat(context, signal, QUEUE_LIMITS.expiryPauseMs.max, async () => {

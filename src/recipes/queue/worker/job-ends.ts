@@ -4,7 +4,9 @@ import { pointedIdOf, type StoredJob } from '../../format/index.ts';
 import { withoutTimeout } from '../../holding.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
 import { countEnd } from '../metrics.ts';
-import { fenceOf, freeKey, requeue, useReserve, woken } from '../moves.ts';
+import { along, wakeSuccessor } from '../transitions/moves.ts';
+import { waitReasonOf } from '../transitions/wait-reason.ts';
+import { freeKey, useReserve } from '../writes.ts';
 import { type Job, type WorkerContext, write } from './context.ts';
 import { delayedJob } from './wake-jobs.ts';
 
@@ -60,9 +62,8 @@ async function releaseKey(
   for (let tries = 0; tries < QUEUE_LIMITS.retriesMax; tries++) {
     const next = await delayedJob(context, pointedIdOf(keys, pointer));
     // Without a deferral, its own delay has not passed.
-    if (next?.job.after !== job.id || next.job.deferrals === undefined) return;
-    const free = { ...woken(next.job), after: undefined, deferrals: undefined };
-    const wake = [...requeue(keys, next.entry.key, free), useReserve(keys, job.id)];
-    if ((await write(context, { compares: [fenceOf(next)], success: wake })).succeeded) return;
+    if (next?.job.after !== job.id || waitReasonOf(next.job).type !== 'predecessor') return;
+    const move = along(wakeSuccessor(keys, next, Date.now()), [useReserve(keys, job.id)]);
+    if ((await write(context, move)).succeeded) return;
   }
 }

@@ -4,6 +4,7 @@ import { abortable, onAbort } from '../../../io/index.ts';
 import { lostError, withoutTimeout } from '../../holding.ts';
 import { keysLeftBy, revisionOf, untilChange } from '../changes.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
+import { giveBack, take } from '../transitions/moves.ts';
 import { makeReady, type WorkerContext, write } from './context.ts';
 import type { FairTake } from './fair-takes.ts';
 import { GlobalLimit, type GlobalRoom } from './global-limit.ts';
@@ -73,7 +74,8 @@ export class JobFetcher {
    * @throws KvError LEASE_LOST if the worker's key is gone.
    */
   async take(room: number, fair: FairTake | null): Promise<readonly Entry[]> {
-    const [{ rate, globalConcurrency }, { draining }] = [this.#context.options, this.#listener];
+    const { rate, globalConcurrency } = this.#context.options;
+    const { draining } = this.#listener;
     if (globalConcurrency !== undefined) {
       this.#room = await this.#unlessDraining(this.#limit.untilRoom(globalConcurrency, draining));
       if (this.#room === null) return [];
@@ -132,7 +134,7 @@ export class JobFetcher {
         ...(this.#room === null ? [] : [this.#room.condition]),
       ],
       success: [
-        { move: fair?.span ?? { prefix: keys.ready }, to: keys.takenBy(worker), limit },
+        take(keys, fair?.span ?? { prefix: keys.ready }, worker, limit),
         { range: { prefix: keys.stopping }, countOnly: true },
       ],
     };
@@ -185,12 +187,13 @@ export class JobFetcher {
           { range: { prefix: keys.workers }, countOnly: true },
         ],
       });
-      const [{ results, revision }, entries] = [outcome, this.#jobsOf(outcome, booking.jobs, fair)];
+      const { results, revision } = outcome;
+      const entries = this.#jobsOf(outcome, booking.jobs, fair);
       const [first, present, workers] = results;
       if (entries !== null) {
         this.#backoff.reset();
         if (await allowance.confirm(booking, { jobs: entries.length, revision })) return entries;
-        await makeReady(context, entries);
+        await makeReady(context, giveBack, entries);
         return [];
       }
       const hasLostRace = first?.type === 'txn' && first.succeeded;

@@ -5,9 +5,9 @@ import { withoutTimeout } from '../../holding.ts';
 import { jsonOf, warnOfLoss } from '../../json.ts';
 import type { HandlerTx } from '../handler-tx.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
-import { dueAfter, fenceOf } from '../moves.ts';
 import { DELAY } from '../rules.ts';
 import type { StepRunner } from '../steps/step-runner.ts';
+import { dueAfter, fenceOf } from '../writes.ts';
 import type { JobRun, WorkerContext } from './context.ts';
 import { Postponement } from './failed-runs.ts';
 
@@ -86,7 +86,8 @@ export class Progress {
   }
 
   async #send(): Promise<void> {
-    const [{ clerk, keys, signal }, { job, entry }] = [this.#context, this.#taken];
+    const { clerk, keys, signal } = this.#context;
+    const { job, entry } = this.#taken;
     try {
       while (!this.#isStored) {
         this.#isStored = true;

@@ -1,18 +1,11 @@
 import { sleepOrThrow } from '../../../io/index.ts';
 import { segment } from '../../arguments.ts';
-import {
-  encode,
-  type GroupLimit,
-  jobOf,
-  type Located,
-  orderOf,
-  pendingStatus,
-} from '../../format/index.ts';
+import { type GroupLimit, jobOf, type Located } from '../../format/index.ts';
 import { withoutTimeout } from '../../holding.ts';
-import { markOf } from '../groups.ts';
 import { laneStem } from '../lanes.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
-import { enter, fenceOf, useReserve, woken } from '../moves.ts';
+import { along, changeLane, enterLane } from '../transitions/moves.ts';
+import { useReserve } from '../writes.ts';
 import { type WorkerContext, write } from './context.ts';
 
 /* Keeps all lanes of a group in use. ../lanes.ts explains them. */
@@ -34,7 +27,7 @@ async function freeLane(
 }
 
 /** Puts a taken job that was delayed into a lane. */
-export async function enterLane(
+export async function assignLane(
   context: WorkerContext,
   taken: Located,
   limit: GroupLimit,
@@ -42,13 +35,7 @@ export async function enterLane(
   const { keys, random } = context;
   const anyLane = laneStem(limit.group) + Math.floor(random() * limit.concurrency);
   const group = (await freeLane(context, limit)) ?? anyLane;
-  const [job, order] = [{ ...woken(taken.job), group }, orderOf(taken.entry.key)];
-  const success = [
-    { delete: taken.entry.key },
-    { put: keys.id(job.id), value: pendingStatus(job, order) },
-    enter(keys, group, [{ order, value: encode(job) }]),
-  ];
-  await write(context, { compares: [fenceOf(taken)], success });
+  await write(context, enterLane(keys, taken, group, Date.now()));
 }
 
 /** Moves jobs that wait in busy lanes to free ones. */
@@ -96,17 +83,8 @@ export class LaneUpkeep {
     if (waiting.limit?.concurrency !== limit.concurrency)
       group = waiting.limit === undefined ? null : await freeLane(context, waiting.limit);
     if (group === null) return false;
-    const [job, order] = [{ ...waiting, group }, orderOf(entry.key)];
-    await write(context, {
-      compares: [fenceOf({ entry }), { key: keys.busy(group), version: 0 }],
-      success: [
-        { delete: entry.key },
-        markOf(keys.busy(group)),
-        { put: keys.ready + order, value: encode(job) },
-        { put: keys.id(job.id), value: pendingStatus(job, order) },
-        useReserve(keys, job.id),
-      ],
-    });
+    const move = changeLane(keys, { entry, job: waiting }, group);
+    await write(context, along(move, [useReserve(keys, waiting.id)]));
     return true;
   }
 }

@@ -1,9 +1,9 @@
 import type { Clerk } from '../../../client/index.ts';
 import { type Clock, onAbort } from '../../../io/index.ts';
 import { deferred } from '../../../lib/index.ts';
-import { encode, type Located } from '../../format/index.ts';
+import type { Located } from '../../format/index.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
-import { fenceOf } from '../moves.ts';
+import { isolate } from '../transitions/moves.ts';
 import { type WorkerContext, write } from './context.ts';
 
 /* Nobody knows which of a dead worker's jobs killed it. So each of them runs alone. */
@@ -30,16 +30,16 @@ export async function runAlone(
   { others, draining, start }: Stage,
 ): Promise<void> {
   await forAWhile(context.clock, others, draining);
-  const [before, turn] = [lastTurns.get(context.clerk), deferred<void>()];
+  const before = lastTurns.get(context.clerk);
+  const turn = deferred<void>();
   lastTurns.set(context.clerk, turn.promise);
   try {
     if (before !== undefined) await forAWhile(context.clock, before, draining);
     if (draining.aborted) return;
     const { key } = taken.entry;
     // Only from now on is the job to blame for a death.
-    const job = { ...taken.job, aloneIn: context.worker };
-    const request = { compares: [fenceOf(taken)], success: [{ put: key, value: encode(job) }] };
-    const { succeeded, revision: modRevision } = await write(context, request);
+    const { move, job } = isolate(context.keys, taken, context.worker);
+    const { succeeded, revision: modRevision } = await write(context, move);
     if (succeeded)
       await forAWhile(context.clock, start({ entry: { key, modRevision }, job }), draining);
   } finally {

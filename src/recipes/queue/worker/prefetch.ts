@@ -2,8 +2,8 @@ import type { Clock } from '../../../io/index.ts';
 import { type Located, orderOf, pendingStatus } from '../../format/index.ts';
 import { withoutTimeout } from '../../holding.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
-import { fenceOf } from '../moves.ts';
 import { randomName } from '../producer/producer.ts';
+import { fenceOf } from '../writes.ts';
 import { type WorkerContext, type WorkOptions, write } from './context.ts';
 
 /*

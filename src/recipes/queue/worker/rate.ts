@@ -139,7 +139,8 @@ export class RateBudget {
     const { baseVersion, size, reserved, used } = this.#block;
     // The last condition fails if a worker with a higher rate has begun the block.
     if (size > jobsMax || used === reserved || reserved - used > this.jobs) return null;
-    const [{ key, createRevision }, stampedMs] = [this.#entry, Date.now()];
+    const { key, createRevision } = this.#entry;
+    const stampedMs = Date.now();
     const takes: Take[] = [
       [baseVersion, size],
       [stampedMs, reserved],
@@ -221,7 +222,8 @@ export async function bookOne(
 
 function blockOf({ takes: [first, second], hasBlock }: StoredRate, version: number): Block | null {
   if (hasBlock !== true || first === undefined || second === undefined) return null;
-  const [[baseVersion, size], [lastMs, reserved]] = [first, second];
+  const [baseVersion, size] = first;
+  const [lastMs, reserved] = second;
   // After an undo or an import, the version may no longer fit.
   const used =
     version > baseVersion ? Math.min((version - baseVersion) * size, reserved) : reserved;

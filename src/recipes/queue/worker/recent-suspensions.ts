@@ -4,7 +4,8 @@ import { afterFolder, type StoredJob } from '../../format/index.ts';
 import { withoutTimeout } from '../../holding.ts';
 import { untilChange } from '../changes.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
-import { fenceOf, markOfSuspension, requeue, tidy, useReserve, woken } from '../moves.ts';
+import { along, wake } from '../transitions/moves.ts';
+import { markOfSuspension, tidy, useReserve } from '../writes.ts';
 import { type WorkerContext, write } from './context.ts';
 import type { Assignment } from './roles.ts';
 import { delayedJob } from './wake-jobs.ts';
@@ -93,9 +94,6 @@ async function recheck(context: WorkerContext, { key }: Entry): Promise<void> {
   const success = [{ delete: key }, useReserve(keys, id)];
   if (place === null || markOfSuspension(keys, place.job) !== key)
     return void (await write(context, { success }));
-  const job = { ...woken(place.job), rechecks: (place.job.rechecks ?? 0) + 1 };
-  await write(context, {
-    compares: [fenceOf(place)],
-    success: [...success, ...requeue(keys, place.entry.key, job)],
-  });
+  const rechecks = (place.job.rechecks ?? 0) + 1;
+  await write(context, along(wake(keys, place, Date.now(), { rechecks }), success));
 }

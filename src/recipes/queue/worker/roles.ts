@@ -41,7 +41,8 @@ export async function followRole(
   for (;;) {
     const { entries, count, revision: after } = await clerk.range(upToOwn, options);
     if (entries[0]?.key !== own) throw lostError(keys.what);
-    const [rank, role] = [count - 1, LEADING_ROLES[entries.length - 1] ?? 'other'] as const;
+    const rank = count - 1;
+    const role = LEADING_ROLES[entries.length - 1] ?? 'other';
     if (assignment?.role === role) assignment.rank = rank;
     else {
       end();

@@ -1,4 +1,4 @@
-import type { Step, Transaction } from '../../../client/index.ts';
+import type { Transaction } from '../../../client/index.ts';
 import { traitsOf } from '../../../client/internal.ts';
 import type { Timer } from '../../../io/index.ts';
 import { warn } from '../../failures.ts';
@@ -9,7 +9,6 @@ import { isStoreSilent, startRunTimer } from '../../runner.ts';
 import type { HandlerTx } from '../handler-tx.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
 import { measureRun } from '../metrics.ts';
-import { advance, fenceOf, tidy, useReserve, woken } from '../moves.ts';
 import { tellParent } from '../parents.ts';
 import { cancelledError } from '../producer/results.ts';
 import { TxAdds } from '../producer/tx-adds.ts';
@@ -19,6 +18,9 @@ import { failedStepsOf } from '../steps/step-error.ts';
 import { StepRunner } from '../steps/step-runner.ts';
 import { readHistory } from '../timeline.ts';
 import { traceRun } from '../tracing.ts';
+import { advance } from '../transitions/group-moves.ts';
+import { complete, wake } from '../transitions/moves.ts';
+import { fenceOf, tidy, useReserve } from '../writes.ts';
 import { RunningFunctions } from './activity.ts';
 import type { Completion, CompletionBatcher } from './completions.ts';
 import { type WorkerContext, withOptions, write } from './context.ts';
@@ -27,7 +29,6 @@ import {
   mayRetry,
   Postponement,
   postpone,
-  putBack,
   recordError,
   shownJob,
 } from './failed-runs.ts';
@@ -167,7 +168,8 @@ export class Run {
   }
 
   async #afterCommit({ value, json, group }: Sent, isKnown: boolean): Promise<void> {
-    const [{ context, onFree }, { job }] = [this.#services, this.taken];
+    const { context, onFree } = this.#services;
+    const { job } = this.taken;
     const { clerk, keys, options, signal } = context;
     // No other run has the same counts, so only this one can have stored that status.
     if (!isKnown && (await clerk.get(keys.id(job.id), withoutTimeout(signal))) !== value) return;
@@ -175,7 +177,8 @@ export class Run {
     onFree(this);
     if (group !== null) {
       // The healer may have let the group go on meanwhile.
-      const [key, modRevision] = [keys.busy(group), this.taken.entry.modRevision + 1];
+      const key = keys.busy(group);
+      const modRevision = this.taken.entry.modRevision + 1;
       await write(context, {
         compares: [
           { key, is: 'greater', version: 0 },
@@ -238,7 +241,7 @@ export class Run {
       result,
     );
     const put = keys.id(job.id);
-    const steps: Step[] = [{ delete: entry.key }, { put, value, ttlMs: job.keepMs }];
+    const steps = complete(keys, this.taken, value);
     if (this.#hasCheckpoints) steps.push(tidy(keys.checkpointsOf(job.id, null)));
     if (job.parent !== undefined) steps.push(...tellParent(keys, job, { json: result }));
     const fence = fenceOf(this.taken);
@@ -272,7 +275,9 @@ export class Run {
   /** Rejects as soon as the handler's signal aborts, so that a hanging handler blocks nothing. */
   async #callHandler(inner: Transaction): Promise<{ returned: unknown; tx: HandlerTx }> {
     const { context, scheduler, stalls, bookRetry, stoppedMs, fail: failWorker } = this.#services;
-    const [{ taken }, calls, stop] = [this, this.#calls, new AbortController()];
+    const { taken } = this;
+    const calls = this.#calls;
+    const stop = new AbortController();
     let timer: Timer | undefined;
     let reject: ((reason: unknown) => void) | null = null;
     const interrupt = (reason: unknown): void => {
@@ -322,13 +327,9 @@ export class Run {
     this.#interrupt = interrupt;
     stalls.count('handlers', 1);
     try {
-      const about = {
-        keys: context.keys,
-        job: taken.job,
-        count: runsOf(taken.job) + calls,
-        isFirstCall: calls === 1,
-        isFailure,
-      };
+      const { job } = taken;
+      const count = runsOf(job) + calls;
+      const about = { keys: context.keys, job, count, isFirstCall: calls === 1, isFailure };
       return { returned: await traceRun(stop, about, () => measureRun(about, call)), tx };
     } finally {
       reject = null;
@@ -375,16 +376,12 @@ export class Run {
   }
 
   async #postpone(given: Postponement): Promise<void> {
-    const [{ context, suspensions }, { entry, job }] = [this.#services, this.counted];
+    const { context, suspensions } = this.#services;
+    const { entry, job } = this.counted;
     const postponement = this.#lingerMs === job.lingerMs ? given : new Postponement(Date.now());
     const suspendedBy = postponement.suspension?.needsMark ? suspensions.nameFor(job) : undefined;
-    const changed = {
-      ...job,
-      progress: this.#progress.last,
-      lingerMs: this.#lingerMs,
-      suspendedBy,
-    };
-    this.#postponed = postpone(context, { entry, job: changed }, postponement);
+    const kept = { progress: this.#progress.last, lingerMs: this.#lingerMs, suspendedBy };
+    this.#postponed = postpone(context, { entry, job }, postponement, kept);
     await this.#postponed;
   }
 
@@ -395,7 +392,7 @@ export class Run {
     try {
       const delayed = await this.#postponed;
       if (delayed !== null)
-        await putBack(context, { ...delayed, job: { ...woken(delayed.job), lingerMs } });
+        await write(context, wake(context.keys, delayed, Date.now(), { lingerMs }));
     } catch (error) {
       const what = `${context.keys.what}: job ${JSON.stringify(this.taken.job.id)}`;
       warn(`${what} awaited something beside a wait, and goes on only after that wait`, error);

@@ -3,7 +3,7 @@ import { backoffMs, sleep } from '../../../io/index.ts';
 import { groupOf, type Located, orderOf } from '../../format/index.ts';
 import { withoutTimeout } from '../../holding.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
-import { holdGroup, useReserve } from '../moves.ts';
+import { holdGroup, useReserve } from '../writes.ts';
 import type { RunningFunctions } from './activity.ts';
 import { type WorkerContext, write } from './context.ts';
 import type { Slot } from './slots.ts';

@@ -6,8 +6,9 @@ import { afterFolder, jobOf } from '../../format/index.ts';
 import { withoutTimeout } from '../../holding.ts';
 import { keysLeftBy, revisionOf, untilChange } from '../changes.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
+import { promote } from '../transitions/moves.ts';
 import { makeReady, type WorkerContext } from './context.ts';
-import { putBack, recordDeath } from './failed-runs.ts';
+import { recordDeath, returnJob } from './failed-runs.ts';
 import { countsAsBegun } from './prefetch.ts';
 import type { Assignment } from './roles.ts';
 import { wakeJobs } from './wake-jobs.ts';
@@ -22,7 +23,7 @@ export function promoteDueJobs(context: WorkerContext, own: Assignment): Promise
     const notices = entries.filter(({ key }) => !key.startsWith(keys.later));
     const [woken, moved] = await Promise.all([
       wakeJobs(context, notices),
-      makeReady(context, entries.slice(notices.length)),
+      makeReady(context, promote, entries.slice(notices.length)),
     ]);
     return woken + moved > 0 || (own.role === 'keeper' && notices.length > 0);
   });
@@ -164,8 +165,7 @@ async function recoverFrom(context: WorkerContext, worker: string): Promise<void
     const job = jobOf(keys, entry);
     if (await countsAsBegun(context, { entry, job }, worker))
       await recordDeath(context, { entry, job }, worker);
-    else if (await putBack(context, { entry, job: { ...job, deaths: job.deaths ?? 0 } }))
-      uncounted++;
+    else if (await returnJob(context, { entry, job }, { deaths: job.deaths ?? 0 })) uncounted++;
   }
   // Most of these jobs never began, so `onError` would blame them for nothing.
   if (uncounted > 0) {

@@ -2,7 +2,8 @@ import type { Entry, Step } from '../../../client/index.ts';
 import { FOREIGN, jobOf, type Located, storedStatusOf, unreadable } from '../../format/index.ts';
 import { withoutTimeout } from '../../holding.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
-import { fenceOf, requeue, unmark, woken } from '../moves.ts';
+import { along, wake } from '../transitions/moves.ts';
+import { unmark } from '../writes.ts';
 import { type WorkerContext, write } from './context.ts';
 
 /*
@@ -35,10 +36,11 @@ async function wakeJob(context: WorkerContext, id: string, notices: Notice[]): P
   const isAwaited =
     names.length >= QUEUE_LIMITS.storedNamesMax ||
     notices.some(({ key }) => names.includes(key.slice(keys.noticesOf(id).length)));
-  const fences = place !== null && isAwaited ? [fenceOf(place)] : [];
-  if (place !== null && isAwaited)
-    success.push(...requeue(keys, place.entry.key, woken(place.job)), ...unmark(keys, place.job));
-  return (await write(context, { compares: [...notices, ...fences], success })).succeeded;
+  const move =
+    place !== null && isAwaited
+      ? along(wake(keys, place, Date.now()), unmark(keys, place.job))
+      : { compares: [], success: [] };
+  return (await write(context, along(move, success, notices))).succeeded;
 }
 
 /** Null unless the job is delayed. */

@@ -16,11 +16,12 @@ import { RECIPE_LIMITS } from '../../limits.ts';
 import { isOfStore } from '../../runner.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
 import { lacksData } from '../separate-data.ts';
+import { giveBack, giveBackAll } from '../transitions/moves.ts';
 import { CompletionBatcher } from './completions.ts';
 import { makeReady, type WorkerContext, write } from './context.ts';
 import { Deferrals } from './deferrals.ts';
 import { addScheduledJobs } from './due-schedules.ts';
-import { loadOrFail, putBack } from './failed-runs.ts';
+import { loadOrFail, returnJob } from './failed-runs.ts';
 import { FairTakes } from './fair-takes.ts';
 import { HandlerScheduler } from './handler-scheduler.ts';
 import { Healer } from './healing.ts';
@@ -224,7 +225,8 @@ class Worker {
 
   async #serve(followsOutage: boolean): Promise<void> {
     const context = this.#context;
-    const [{ signal }, key] = [context, this.#key];
+    const { signal } = context;
+    const key = this.#key;
     const { graceMs = QUEUE_LIMITS.graceMs } = context.options;
     key.lost.throwIfAborted();
     const value = encode({ holder: processName(), graceMs });
@@ -348,6 +350,7 @@ class Worker {
   async #release(jobs: readonly Located[]): Promise<void> {
     await makeReady(
       this.#context,
+      giveBack,
       jobs.map(({ entry }) => entry),
     );
   }
@@ -452,13 +455,11 @@ class Worker {
     const waits = this.metOutage && options.signal?.aborted !== true;
     const timer = waits ? undefined : clock.setTimer(this.#key.lease.ttlMs / 2, () => late.abort());
     const forget = onAbort(waits ? options.signal : null, () => late.abort());
-    const rest = {
-      move: { prefix: keys.takenBy(worker) },
-      to: keys.ready,
-      limit: QUEUE_LIMITS.movedJobsMax,
-    };
+    const rest = giveBackAll(keys, worker);
     try {
-      await Promise.all(Array.from(this.#runs.keys(), ({ counted }) => putBack(context, counted)));
+      await Promise.all(
+        Array.from(this.#runs.keys(), ({ counted }) => returnJob(context, counted)),
+      );
       for (;;) {
         const [moved] = (await write(context, { success: [rest] })).results;
         if (moved?.type !== 'move' || moved.entries.length === 0) return;
