@@ -1,4 +1,5 @@
 import { advise, sentence } from '../advice/index.ts';
+import { certificateProblems } from './certificate-rules.ts';
 import { states } from './cluster-rules.ts';
 import {
   counted,
@@ -26,6 +27,7 @@ export const MACHINE_RULES: readonly Rule[] = [
   slowDisks,
   callBudgets,
   certificates,
+  certificateProblems,
   alarms,
   unread,
 ];

@@ -58,7 +58,7 @@ export function olderBuildText(name: string): string {
 /** @throws ConfigError for certificates that cannot be used. */
 export async function openNetwork(
   tls: ReplicaTls | undefined,
-  { log, hasTls, io: { clock, network } }: Config,
+  { log, hasTls, address, io: { clock, network } }: Config,
   closers: Closers,
 ): Promise<Network> {
   if (tls === undefined || !hasTls) return network;
@@ -71,9 +71,11 @@ export async function openNetwork(
     crlFile: null,
   };
   try {
-    const material = await openTlsMaterial({ files, protocol: TLS_PROTOCOL, clock, log });
+    const rules = { allowed: ALL_NAMES, proveHosts: true };
+    const role = { port: 'peer', hosts: [address.host], ...rules } as const;
+    const material = await openTlsMaterial({ files, role, protocol: TLS_PROTOCOL, clock, log });
     closers.add(async () => material.close());
-    return tlsNetwork({ material, allowed: ALL_NAMES, proveHosts: true, clock, log });
+    return tlsNetwork({ material, ...rules, clock, log });
   } catch (cause) {
     throw cause instanceof TlsError ? refusal(`tls: ${cause.message}`, { cause }) : cause;
   }

@@ -67,9 +67,11 @@ export {
   type Subject,
   TlsAuthority,
 } from './tls/authority.ts';
-export { TlsError, type TlsFiles } from './tls/credentials.ts';
+export { allowsUsage, isSignedBy, relatedAuthorities, signersOf } from './tls/chains.ts';
+export { certificatesIn, TlsError, type TlsFiles } from './tls/credentials.ts';
 export { openTlsMaterial, type TlsMaterial } from './tls/material.ts';
 export { tlsNetwork } from './tls/network.ts';
+export type { CertificateRole } from './tls/own-check.ts';
 export { TLS_PROTOCOL, type TlsProtocol, tlsProtocol } from './tls/protocol.ts';
 export { ALL_NAMES, type AllowedNames } from './tls/rules.ts';
 export { keepSelfSigned } from './tls/self-signed.ts';

@@ -43,6 +43,8 @@ export interface Connection {
   readonly remote: string;
   /** Bytes accepted by `write` that have not left yet. */
   readonly bufferedBytes: number;
+  /** The other side's verified certificate in DER, if it has shown one. */
+  readonly certificate?: Uint8Array | undefined;
   start(handlers: ConnectionHandlers): void;
   /**
    * Queues bytes; false means: wait for `onDrain` before writing bulk. The array must not change

@@ -1,4 +1,5 @@
 import { type ListenOptions, type Server, Socket } from 'node:net';
+import { codeOf } from '../lib/index.ts';
 import { systemClock } from './clock.ts';
 import type { Address, Connection, ConnectionHandlers, Listener } from './network.ts';
 
@@ -16,11 +17,23 @@ export class SocketConnection implements Connection {
     this.#kind = kind;
     this.remote = remote;
     socket.on('error', (error) => {
-      this.#error = error;
+      const isHangUp = codeOf(error) === 'ECONNRESET' || codeOf(error) === 'EPIPE';
+      this.#error = (isHangUp ? this.#earlyHangUp() : null) ?? error;
     });
     // The other side has finished sending, and our protocols use no half-open connections.
-    socket.on('end', () => socket.destroy());
+    socket.on('end', () => socket.destroy(this.#earlyHangUp() ?? undefined));
     socket.on('close', () => this.#handlers?.onClose(this.#error));
+  }
+
+  /** Explains why the other side has closed without an answer, if the kind knows a reason. */
+  #earlyHangUp(): Error | null {
+    const { bytesRead, bytesWritten } = this.#socket;
+    const text = bytesRead === 0 && bytesWritten > 0 ? this.#kind.explainHangUp?.() : null;
+    return text ? new Error(text) : null;
+  }
+
+  get certificate(): Uint8Array | undefined {
+    return this.#kind.certificate?.();
   }
 
   get bufferedBytes(): number {
@@ -69,6 +82,8 @@ export interface SocketKind {
   /** The event after which an outgoing connection may be written to. */
   readonly openEvent: 'connect' | 'secureConnect';
   readonly provesHost: (host: string) => boolean;
+  readonly certificate?: () => Uint8Array | undefined;
+  readonly explainHangUp?: () => string | null;
 }
 
 export const PLAIN: SocketKind = { openEvent: 'connect', provesHost: () => true };

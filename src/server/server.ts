@@ -23,6 +23,7 @@ import { readConfig, type ServerConfig } from './config/config.ts';
 import { refuseOthersFiles } from './config/data-owner.ts';
 import { allowDualStack, withDualStack } from './config/dual-stack.ts';
 import { openSecured, type SecuredPorts } from './config/secured-ports.ts';
+import { admissionRefusal } from './config/shared-authority.ts';
 import { resolveTls } from './config/tls.ts';
 import { openDashboard } from './dashboard/open.ts';
 import { Timeline } from './dashboard/timeline.ts';
@@ -35,6 +36,7 @@ import {
   askLinks,
   type OnCaller,
   openPeerTransport,
+  tryReloadsAtPeers,
   type WaitingParts,
 } from './member/peer-links.ts';
 import { lossLog, refusingOlder, watchFiles } from './member/rescue.ts';
@@ -185,7 +187,7 @@ export async function checkServer(wanted: ServerOptions) {
   const closers = new Closers();
   // Certificates that the member signs itself are made at its start.
   const client = options.clientTls?.auto === true ? null : tls.client;
-  const peer = options.peerTls?.auto === true ? null : tls.peer;
+  const peer = tls.peer?.selfSigned ? null : tls.peer;
   await openSecured({ tls: { ...tls, client, peer }, io, closers }).finally(() => closers.close());
   await firstRootHash(options);
   if (config.dataDir !== null) await reportNestedData(io, config.dataDir);
@@ -332,6 +334,7 @@ async function openServer(parts: Parts): Promise<LaunchedServer> {
     ...listHandlers(member, parts),
   });
   member.connect(transport);
+  tryReloadsAtPeers(parts, () => member.members.members);
   awaitPeers(member, transport, parts);
   shutdown.addLinks(transport);
   // Closed first, so that pending requests are answered while the doors are still open.
@@ -386,9 +389,10 @@ function addFarewell(
 }
 
 /** The transport's questions about the list of members. */
-function listHandlers(member: Member, { options, io }: Parts) {
+function listHandlers(member: Member, { options, secured, io }: Parts) {
+  const refusalOf = admissionRefusal.bind(null, secured);
   const admits = options.admitByCertificate === true;
-  const requests = peerRequestHandler(member, { admits, log: io.log });
+  const requests = peerRequestHandler(member, { admits, refusalOf, log: io.log });
   return {
     members: (question: Uint8Array | undefined, asker: Asker) =>
       answerWith(question, () => runningReport(member)) ??

@@ -228,7 +228,7 @@ export interface TransportHandlers {
 }
 
 /** The connection on which a question has arrived. */
-export type Asker = Pick<Connection, 'remote' | 'provesHost'>;
+export type Asker = Pick<Connection, 'remote' | 'provesHost' | 'certificate'>;
 
 /** Dependencies and settings of a transport. */
 export interface TransportOptions {

@@ -1,4 +1,4 @@
-import { KvError, type MembersOptions } from '../../client/index.ts';
+import { type ErrorCode, KvError, type MembersOptions, parseEndpoint } from '../../client/index.ts';
 import {
   type ClientFlags,
   callerOptions,
@@ -37,4 +37,44 @@ export async function changed<T>(
     const said = `${oneLine(error.message)} (outcome unknown: see quorate member list)`;
     throw new CliError(EXIT.unknown, said, { cause: error });
   }
+}
+
+/** With these codes, a member may have been waiting for a leader. */
+const UNEXPLAINED: readonly ErrorCode[] = [
+  'CONNECTION_LOST',
+  'REQUEST_TIMEOUT',
+  'LEADERSHIP_LOST',
+  'UNREACHABLE',
+];
+/** A member without a leader says so at once. */
+const HEALTH_WITHIN_MS = 2_000;
+
+/** Runs a call. If it fails and the members that answer know no leader, its error says so. */
+export async function namingNoLeader<T>(options: MembersOptions, call: Promise<T>): Promise<T> {
+  try {
+    return await call;
+  } catch (cause) {
+    const isUnexplained = cause instanceof KvError && UNEXPLAINED.includes(cause.code);
+    if (!isUnexplained || !(await lacksLeader(options))) throw cause;
+    const said = "there is no leader: start a majority of the members, or ask 'quorate doctor'";
+    throw new KvError(cause.code, `${cause.message}; ${said}`, { cause });
+  }
+}
+
+/** Asks `/health`, because a login by password needs a leader. */
+async function lacksLeader({
+  endpoints,
+  tls,
+  signal = new AbortController().signal,
+}: MembersOptions): Promise<boolean> {
+  const { fetchPage, PageError } = await import('../../doctor/index.ts');
+  const page = { path: '/health?exclude=NOSPACE&exclude=CORRUPT' };
+  const asking = { tls, signal, timeoutMs: HEALTH_WITHIN_MS };
+  const ask = async (url: string) =>
+    await fetchPage(parseEndpoint(url.trim(), tls !== undefined), page, asking);
+  const answers = await Promise.allSettled(String(endpoints).split(',').map(ask));
+  const reasons = answers.flatMap((each) => (each.status === 'rejected' ? [each.reason] : []));
+  const saysSo = (reason: unknown) =>
+    reason instanceof PageError && reason.body.includes('NO LEADER');
+  return reasons.length === answers.length && reasons.some(saysSo);
 }

@@ -12,7 +12,7 @@ import { type ClientFlags, clientCommand, endpointsOf, print } from '../client-c
 import { usageError } from '../exit.ts';
 import type { Host } from '../host.ts';
 import { id } from '../output.ts';
-import { asked, changed, membersOptions } from './member-call.ts';
+import { asked, changed, membersOptions, namingNoLeader } from './member-call.ts';
 import { memberText } from './member-words.ts';
 
 /** It includes the lookup of a name that does not exist, which tries each search domain. */
@@ -54,7 +54,7 @@ async function shrink(
   host: Host,
 ): Promise<MemberRecord[]> {
   const options = await membersOptions(flags, host);
-  const { members } = await asked(() => fetchMembers(options));
+  const { members } = await asked(() => namingNoLeader(options, fetchMembers(options)));
   const numberOf = ({ name }: MemberRecord): number => Number(name.slice(prefix.length));
   const numbered = members.filter(
     ({ name }) => name.startsWith(prefix) && /^\d+$/.test(name.slice(prefix.length)),
@@ -69,7 +69,11 @@ async function shrink(
   }
   for (const member of leaving) {
     await changed(
-      () => changeMembers(options, { type: 'remove', memberId: member.memberId }),
+      () =>
+        namingNoLeader(
+          options,
+          changeMembers(options, { type: 'remove', memberId: member.memberId }),
+        ),
       `${member.name} and those below it stay`,
     );
   }

@@ -9,7 +9,7 @@ import { type ClientFlags, clientCommand, print, settingOf } from '../client-com
 import { usageError } from '../exit.ts';
 import type { Host } from '../host.ts';
 import { id } from '../output.ts';
-import { asked, changed, membersOptions } from './member-call.ts';
+import { asked, changed, membersOptions, namingNoLeader } from './member-call.ts';
 import { shrinkCommand } from './member-shrink.ts';
 import { memberJson, memberLine, memberOf, memberText, peerUrlsOf } from './member-words.ts';
 import { demandsOf, startCommand } from './start-command.ts';
@@ -48,7 +48,9 @@ function listCommand(host: Host): Command {
     .alias('ls')
     .action(async (flags: ClientFlags) => {
       const options = await membersOptions(flags, host);
-      const { clusterId, members } = await asked(() => fetchMembers(options));
+      const { clusterId, members } = await asked(() =>
+        namingNoLeader(options, fetchMembers(options)),
+      );
       const header = { cluster_id: id(clusterId) };
       const text = members.map((member) => `${memberLine(member)}\n`).join('');
       await print(flags, host, { text, value: { header, members: members.map(memberJson) } });
@@ -72,11 +74,11 @@ function addCommand(host: Host): Command {
       if (name === '') throw usageError('the name is empty');
       const peerUrls = peerUrlsOf(flags.peerUrls);
       const options = await membersOptions(flags, host);
-      const known = await asked(() => fetchMembers(options));
+      const known = await asked(() => namingNoLeader(options, fetchMembers(options)));
       const replaces = flags.replace === undefined ? null : memberOf(known, flags.replace).memberId;
       const isLearner = flags.learner === true;
       const change = { type: 'add', name, peerUrls, isLearner, replaces } as const;
-      const memberId = await changed(() => changeMembers(options, change));
+      const memberId = await changed(() => namingNoLeader(options, changeMembers(options, change)));
       const role = isLearner ? 'learner' : 'joining';
       const member = { memberId, name, peerUrls, clientUrls: [], role, replaces } as const;
       const user = settingOf(flags.user, 'user', host).text?.split(':')[0] || 'root';
@@ -128,9 +130,9 @@ async function changeOne(
   },
 ): Promise<void> {
   const options = await membersOptions(flags, what.host);
-  const known = await asked(() => fetchMembers(options));
+  const known = await asked(() => namingNoLeader(options, fetchMembers(options)));
   const member = memberOf(known, wanted);
-  await changed(() => changeMembers(options, what.change(member)));
+  await changed(() => namingNoLeader(options, changeMembers(options, what.change(member))));
   const { memberId, name } = member;
   const text = `${memberText(member)} ${what.done}\n`;
   await print(flags, what.host, { text, value: { member: { ID: id(memberId), name } } });

@@ -3,7 +3,7 @@ import { fetchMembers, moveLeader } from '../../client/index.ts';
 import { type ClientFlags, clientCommand, print } from '../client-command.ts';
 import type { Host } from '../host.ts';
 import { id } from '../output.ts';
-import { asked, changed, membersOptions } from './member-call.ts';
+import { asked, changed, membersOptions, namingNoLeader } from './member-call.ts';
 import { memberOf, memberText } from './member-words.ts';
 
 const EXAMPLES = `
@@ -20,9 +20,9 @@ export function makeCommand(host: Host): Command {
     .addHelpText('after', EXAMPLES)
     .action(async (wanted: string | undefined, flags: ClientFlags) => {
       const options = await membersOptions(flags, host);
-      const known = await asked(() => fetchMembers(options));
+      const known = await asked(() => namingNoLeader(options, fetchMembers(options)));
       const to = wanted === undefined ? null : memberOf(known, wanted).memberId;
-      const memberId = await changed(() => moveLeader(options, to));
+      const memberId = await changed(() => namingNoLeader(options, moveLeader(options, to)));
       const name = known.members.find((member) => member.memberId === memberId)?.name ?? '';
       const text = `${memberText({ memberId, name })} leads now\n`;
       await print(flags, host, { text, value: { leader: { ID: id(memberId), name } } });

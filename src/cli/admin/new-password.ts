@@ -49,10 +49,14 @@ export async function newPassword(
     host.err(`${PASSWORD_IS_VISIBLE}: use --new-user-password-file`);
     return shown;
   }
-  if (path !== undefined) {
-    return await readPasswordFile({ path, source: '--new-user-password-file' }, host);
+  if (path !== undefined || isFromInput) {
+    const source = isFromInput ? '--interactive' : '--new-user-password-file';
+    const read = await readPasswordFile({ path: path ?? '-', source }, host);
+    if (read !== read.trim()) {
+      host.err('warning: the spaces around the new password count as a part of it');
+    }
+    return read;
   }
-  if (isFromInput) return await readPasswordFile({ path: '-', source: '--interactive' }, host);
   if (!isTerminal(host.stdin)) {
     throw usageError('there is no terminal to ask for the new password: --interactive=false');
   }

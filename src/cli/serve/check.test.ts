@@ -42,3 +42,14 @@ test('a directory that a start would refuse is reported', async () => {
   );
   expect(result).toMatchObject({ code: 2, said: expect.stringContaining('unfinished restore') });
 });
+
+test("the unit's variables are read as by repair, but only for a check", async () => {
+  const root = mkdtempSync(join(tmpdir(), 'quorate-check-'));
+  onTestFinished(() => rmSync(root, { recursive: true }));
+  const file = join(root, 'variables');
+  writeFileSync(file, `\ufeffQUORATE_NAME=unit\r\nQUORATE_DATA_DIR=${join(root, 'data')}\r\n`);
+  const host = new TestHost();
+  expect(await run(['serve', '--check', '--environment-file', file], host)).toBe(0);
+  expect(host.output).toMatch(/^unit in .*data has no data/);
+  expect(await run(['serve', '--environment-file', file], host)).toBe(2);
+});

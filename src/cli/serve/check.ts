@@ -1,9 +1,12 @@
+import type { LogFields } from '../../io/index.ts';
 import { checkServer } from '../../server/internal.ts';
 import { EXIT, type ExitCode, oneLine } from '../exit.ts';
 import type { Host } from '../host.ts';
-import type { ResolvedSettings } from '../serve-settings.ts';
+import { unitEnvironment } from '../repair/unit-environment.ts';
+import { gatherSettings } from './gather-settings.ts';
 import { idleSettings } from './idle-settings.ts';
 import { Instance } from './instance.ts';
+import type { ServeArguments } from './serve-arguments.ts';
 import { serverOptions } from './server-options.ts';
 import { startFailure } from './start-failure.ts';
 
@@ -14,10 +17,14 @@ const STARTS = {
 } as const;
 
 /** `quorate serve --check`. It listens at no port, and calls no member. */
-export async function checkSettings(resolved: ResolvedSettings, host: Host): Promise<ExitCode> {
+export async function checkSettings(command: ServeArguments, host: Host): Promise<ExitCode> {
+  const { environment } = await unitEnvironment(command.texts, command.opts(), host);
+  const resolved = await gatherSettings(command, { environment, signal: host.signal });
   const { settings } = resolved;
   const warnings = [...resolved.warnings, ...idleSettings(settings)];
-  const warn = (line: string): void => void warnings.push(line);
+  const warn = (line: string, { file, expires }: LogFields = {}): void => {
+    warnings.push(expires === undefined ? line : `${line}: ${file}, ${expires}`);
+  };
   const log = { debug: () => {}, info: () => {}, warn, error: warn };
   if (settings['force-new-cluster'] === true) {
     warn('--force-new-cluster: each start makes this member a cluster of one; leave it out');

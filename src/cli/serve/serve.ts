@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import type { LaunchedServer, Server } from '../../server/internal.ts';
 import { SETTINGS } from '../../server/settings/index.ts';
-import { EXIT, type ExitCode, reasonOf } from '../exit.ts';
+import { EXIT, type ExitCode, reasonOf, usageError } from '../exit.ts';
 import type { Host } from '../host.ts';
 import { readVersion } from '../version.ts';
 import { gatherSettings } from './gather-settings.ts';
@@ -34,17 +34,27 @@ export function makeCommand(host: Host, finish: (code: ExitCode) => void): Comma
     .version(readVersion(), '--version', 'print the version')
     .addHelpText('after', EXAMPLES);
   command.option('--check', 'only check the settings and the data directory; 1: a warning');
+  command.option('--environment-file <FILE>', 'with --check: in place of /etc/default/quorate');
   addSettingFlags(command);
   return command.optionsGroup('').action(async () => {
-    finish(await serve(command, host));
+    finish(await checkOrServe(command, host));
   });
+}
+
+async function checkOrServe(command: ServeArguments, host: Host): Promise<ExitCode> {
+  if (command.getOptionValue('check') === true) {
+    return await (await import('./check.ts')).checkSettings(command, host);
+  }
+  if (command.getOptionValue('environmentFile') !== undefined) {
+    throw usageError(
+      '--environment-file: needs --check; a start takes the variables of its process',
+    );
+  }
+  return await serve(command, host);
 }
 
 async function serve(command: ServeArguments, host: Host): Promise<ExitCode> {
   const resolved = await gatherSettings(command, host);
-  if (command.getOptionValue('check') === true) {
-    return await (await import('./check.ts')).checkSettings(resolved, host);
-  }
   const { settings } = resolved;
   // Loaded here, so that the other commands start without it.
   const { MemberRemovedError, launchServer } = await import('../../server/internal.ts');

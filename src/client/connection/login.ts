@@ -160,7 +160,7 @@ export class Login {
           return token;
         } catch (error) {
           if (!(error instanceof KvError) || error.code !== 'LOGIN_REQUIRED') throw error;
-          refused = { password, error };
+          refused = { password, error: withSpacesNamed(error, password) };
         }
       }
       const mayChange = typeof secret === 'function' && this.#hasLoggedIn;
@@ -171,6 +171,13 @@ export class Login {
   }
 }
 recognizeCopies(Login, 'Login');
+
+/** Spaces are hard to see in a file. They are not removed, because a password may have them. */
+function withSpacesNamed(error: KvError, password: string): KvError {
+  if (password === password.trim()) return error;
+  const hint = 'the given password begins or ends with white space, which counts as a part of it';
+  return new KvError(error.code, `${error.message}; ${hint}`, { cause: error });
+}
 
 /** Converts the `auth` option to a `Login`. An existing `Login` is shared. */
 export function loginOf(auth: ClerkAuth | Login | undefined): Login | null {

@@ -54,16 +54,17 @@ export class Authority {
   /** High bit set: as a signed number it needs a byte more. */
   #serial = 0xa0n;
 
-  constructor(name = 'test authority') {
+  /** With a `parent`, this is an intermediate authority. */
+  constructor(name = 'test authority', { parent, ...dates }: Wanted & { parent?: Authority } = {}) {
     const { publicKey, privateKey } = newKeys();
     this.#signer = { commonNames: [name], key: privateKey };
     const text = {
-      ...this.#text({}),
+      ...this.#text(dates),
       commonNames: [name],
       hosts: [],
       usage: ['authority'],
     } as const;
-    writeFileSync(this.caFile, makeCertificate(text, publicKey, this.#signer));
+    writeFileSync(this.caFile, makeCertificate(text, publicKey, (parent ?? this).#signer));
   }
 
   issue(wanted: Wanted = {}): Issued {

@@ -43,6 +43,29 @@ export interface TlsCredentials {
   readonly firstEnd: CertificateEnd;
   /** Same bytes in all files, same fingerprint. */
   readonly fingerprint: string;
+  readonly listening: OwnChain;
+  readonly dialling: OwnChain;
+  /** The trusted authorities; empty: Node's built-in ones. */
+  readonly authorities: readonly X509Certificate[];
+  readonly contents: TlsContents;
+}
+
+/** The certificates that one side of a connection shows. */
+export interface OwnChain {
+  readonly file: string;
+  readonly leaf: X509Certificate;
+  /** The leaf, and then the intermediate authorities. */
+  readonly certificates: readonly X509Certificate[];
+}
+
+/** The bytes of `TlsFiles`. */
+export interface TlsContents {
+  readonly cert: Content;
+  readonly key: Content;
+  readonly clientCert: Content | null;
+  readonly clientKey: Content | null;
+  readonly ca: Content | null;
+  readonly crl: Content | null;
 }
 
 /** The expiry of a certificate. */
@@ -58,18 +81,29 @@ interface Content {
   readonly bytes: Buffer;
 }
 
-/** @throws TlsError for files that are missing, broken or do not fit together. */
-export async function readCredentials(
-  files: TlsFiles,
+/** @throws TlsError for files that are missing or too large. */
+export async function readContents(files: TlsFiles): Promise<TlsContents> {
+  return {
+    cert: await readOne(files.certFile),
+    key: await readOne(files.keyFile),
+    clientCert: await readOptional(files.clientCertFile),
+    clientKey: await readOptional(files.clientKeyFile),
+    ca: await readOptional(files.trustedCaFile),
+    crl: await readOptional(files.crlFile),
+  };
+}
+
+export function fingerprintOf({ cert, key, clientCert, clientKey, ca, crl }: TlsContents): string {
+  return [cert, key, clientCert, clientKey, ca, crl].map(digestOf).join(' ');
+}
+
+/** @throws TlsError for files that are broken or do not fit together. */
+export async function credentialsOf(
+  contents: TlsContents,
   protocol: TlsProtocol,
 ): Promise<TlsCredentials> {
-  const cert = await readOne(files.certFile);
-  const key = await readOne(files.keyFile);
-  const clientCert = await readOptional(files.clientCertFile);
-  const clientKey = await readOptional(files.clientKeyFile);
-  const ca = await readOptional(files.trustedCaFile);
-  const crl = await readOptional(files.crlFile);
-
+  const { cert, key, clientCert, clientKey, ca, crl } = contents;
+  const authorities = ca === null ? [] : certificatesIn(ca);
   const server = contextOptions(cert, key, ca, protocol);
   const client = contextOptions(clientCert ?? cert, clientKey ?? key, ca, protocol);
   const ends = [cert, clientCert].flatMap((content) => (content === null ? [] : endsOf(content)));
@@ -79,8 +113,17 @@ export async function readCredentials(
     client: attempt((clientCert ?? cert).file, () => createSecureContext(client)),
     revoked: crl === null ? new Set() : await revokedIn(crl),
     firstEnd: ends.reduce((a, b) => (a.expiresMs <= b.expiresMs ? a : b)),
-    fingerprint: [cert, key, clientCert, clientKey, ca, crl].map(digestOf).join(' '),
+    fingerprint: fingerprintOf(contents),
+    listening: chainIn(cert),
+    dialling: chainIn(clientCert ?? cert),
+    authorities,
+    contents,
   };
+}
+
+function chainIn(content: Content): OwnChain {
+  const certificates = certificatesIn(content);
+  return { file: content.file, leaf: certificates[0] as X509Certificate, certificates };
 }
 
 function contextOptions(
@@ -95,9 +138,7 @@ function contextOptions(
     throw new TlsError(key.file, `is not the key of the certificate in ${cert.file}`);
   }
   const own = { ...contextBase(protocol), cert: cert.bytes, key: key.bytes };
-  if (ca === null) return own;
-  attempt(ca.file, () => certificatesIn(ca));
-  return { ...own, ca: ca.bytes };
+  return ca === null ? own : { ...own, ca: ca.bytes };
 }
 
 async function revokedIn({ file, bytes }: Content): Promise<ReadonlySet<bigint>> {
@@ -114,10 +155,11 @@ function endsOf(content: Content): CertificateEnd[] {
   });
 }
 
-const CERTIFICATE = /-----BEGIN CERTIFICATE-----[A-Za-z0-9+/=\s]*-----END CERTIFICATE-----/g;
+const CERTIFICATE =
+  /-----BEGIN (TRUSTED |X509 |)CERTIFICATE-----[A-Za-z0-9+/=\s]*-----END \1CERTIFICATE-----/g;
 
 /** @throws TlsError when there is none, or a broken one. */
-function certificatesIn({ file, bytes }: Content): X509Certificate[] {
+export function certificatesIn({ file, bytes }: Content): X509Certificate[] {
   const blocks = bytes.toString('latin1').match(CERTIFICATE);
   if (blocks === null) throw new TlsError(file, 'holds no certificate in PEM');
   return blocks.map((block) => attempt(file, () => new X509Certificate(block)));

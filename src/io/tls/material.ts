@@ -1,16 +1,36 @@
 import type { Clock, Timer } from '../clock.ts';
 import type { Log } from '../log.ts';
 import { LogThrottle } from '../log-throttle.ts';
-import { readCredentials, type TlsCredentials, TlsError, type TlsFiles } from './credentials.ts';
+import {
+  credentialsOf,
+  fingerprintOf,
+  readContents,
+  type TlsContents,
+  type TlsCredentials,
+  TlsError,
+  type TlsFiles,
+} from './credentials.ts';
 import { TLS_LIMITS } from './limits.ts';
+import {
+  type CertificateProblem,
+  type CertificateRole,
+  checkOwnCertificates,
+} from './own-check.ts';
 import { TLS_PROTOCOL, type TlsProtocol } from './protocol.ts';
+import { planReload, type ReloadParts } from './reload-plan.ts';
 
 /**
- * The current credentials, reloaded whenever the files change. If the new files are unusable, the
- * old credentials stay, and a warning is logged until the files are fixed.
+ * The current credentials, reloaded whenever the files change. If the new files are unusable, or
+ * others would refuse them, the old certificate stays, and a warning is logged until that changes.
  */
 export interface TlsMaterial {
   readonly current: TlsCredentials;
+  /** The problems of `current`, as of the last look at the files. */
+  readonly problems: readonly CertificateProblem[];
+  /** Whether the files have a content that is not in force. */
+  readonly hasRefusedFiles: boolean;
+  /** Lets later checks use the running cluster. */
+  follow(cluster: RunningCluster): void;
   /** Calls `listener` when new credentials take effect. Returns a function that unsubscribes. */
   onChange(listener: () => void): () => void;
   /** Checks the files now; true if new credentials took effect. Never rejects. */
@@ -19,7 +39,17 @@ export interface TlsMaterial {
   close(): void;
 }
 
+/** The part of the material that connections use. */
+export type MaterialInUse = Pick<TlsMaterial, 'current' | 'problems' | 'onChange'>;
+
+export interface RunningCluster extends Pick<ReloadParts, 'callPeers'> {
+  /** Replaces the hosts of the role, because a member's URLs can change. */
+  readonly hosts: () => readonly string[];
+}
+
 export interface TlsMaterialOptions {
+  /** Without a role, the certificates only have to be readable and to fit their keys. */
+  readonly role?: CertificateRole | undefined;
   readonly files: TlsFiles;
   /** Default TLS_PROTOCOL. */
   readonly protocol?: TlsProtocol;
@@ -30,13 +60,21 @@ export interface TlsMaterialOptions {
 /** @throws TlsError for files that are missing, broken or do not fit together. */
 export async function openTlsMaterial(options: TlsMaterialOptions): Promise<TlsMaterial> {
   const protocol = options.protocol ?? TLS_PROTOCOL;
-  const material = new WatchedMaterial(options, await readCredentials(options.files, protocol));
+  const credentials = await credentialsOf(await readContents(options.files), protocol);
+  const material = new WatchedMaterial(options, credentials);
+  await material.reportProblems();
   material.watch();
   return material;
 }
 
 class WatchedMaterial implements TlsMaterial {
   current: TlsCredentials;
+  problems: readonly CertificateProblem[] = [];
+  hasRefusedFiles = false;
+  /** See `ReloadPlan.settled`. */
+  #settled: TlsContents;
+  #cluster: RunningCluster | null = null;
+  readonly #role: CertificateRole | undefined;
   readonly #files: TlsFiles;
   readonly #protocol: TlsProtocol;
   readonly #clock: Clock;
@@ -50,6 +88,8 @@ class WatchedMaterial implements TlsMaterial {
 
   constructor(options: TlsMaterialOptions, credentials: TlsCredentials) {
     this.current = credentials;
+    this.#settled = credentials.contents;
+    this.#role = options.role;
     this.#files = options.files;
     this.#protocol = options.protocol ?? TLS_PROTOCOL;
     this.#clock = options.clock;
@@ -71,26 +111,65 @@ class WatchedMaterial implements TlsMaterial {
     return () => this.#listeners.delete(listener);
   }
 
+  follow(cluster: RunningCluster): void {
+    this.#cluster = cluster;
+  }
+
   async reload(): Promise<boolean> {
-    try {
-      const read = await readCredentials(this.#files, this.#protocol);
-      if (this.#closed || read.fingerprint === this.current.fingerprint) return false;
-      this.current = read;
-    } catch (error) {
+    const before = this.current;
+    const refusal = await this.#takeFiles().catch((error: unknown) => {
       if (!(error instanceof TlsError)) throw error;
-      this.#complaints.warn(error.message, 'certificates on disk cannot be used', {
-        problem: error.message,
+      return error.message;
+    });
+    if (this.#closed) return false;
+    this.hasRefusedFiles = refusal !== null;
+    if (refusal !== null) {
+      this.#complaints.warn(refusal, 'certificates on disk cannot be used', {
+        problem: refusal,
         advice: 'the current certificates stay in use until the files are fixed',
       });
-      return false;
     }
-    this.#log.info('new certificates are in force', this.#end());
-    for (const listener of this.#listeners) listener();
-    return true;
+    const isChanged = this.current !== before;
+    if (isChanged && refusal === null) this.#log.info('new certificates are in force', this.#end());
+    if (isChanged) for (const listener of this.#listeners) listener();
+    await this.reportProblems();
+    return isChanged;
+  }
+
+  /** Checks the current certificates, and logs each problem once. */
+  async reportProblems(): Promise<void> {
+    const known = this.problems.map(({ text }) => text);
+    this.problems = await this.#check(this.current);
+    for (const { text } of this.problems) {
+      if (!known.includes(text)) this.#log.warn(`${this.#role?.port} port: ${text}`);
+    }
+  }
+
+  /** Returns why the files are not wholly in force, or null. @throws TlsError */
+  async #takeFiles(): Promise<string | null> {
+    const read = await readContents(this.#files);
+    if (this.#closed || fingerprintOf(read) === this.current.fingerprint) return null;
+    const build = (contents: TlsContents) => credentialsOf(contents, this.#protocol);
+    const { next, settled, refusal } = await planReload(this.#settled, await build(read), {
+      isMutual: this.#role?.port === 'peer',
+      build,
+      check: (credentials) => this.#check(credentials),
+      callPeers: this.#cluster?.callPeers ?? (async () => new Map()),
+    });
+    this.#settled = settled;
+    if (next.fingerprint !== this.current.fingerprint) this.current = next;
+    return refusal;
+  }
+
+  async #check(credentials: TlsCredentials): Promise<readonly CertificateProblem[]> {
+    if (this.#role === undefined) return [];
+    const hosts = this.#cluster?.hosts() ?? this.#role.hosts;
+    return await checkOwnCertificates(credentials, { ...this.#role, hosts }, this.#clock.wallMs());
   }
 
   close(): void {
     this.#closed = true;
+    this.#cluster = null;
     this.#timer?.cancel();
     this.#listeners.clear();
   }

@@ -13,7 +13,7 @@ import {
   type SocketKind,
   startListening,
 } from '../socket-connection.ts';
-import type { TlsMaterial } from './material.ts';
+import type { MaterialInUse } from './material.ts';
 import {
   ALL_NAMES,
   type AllowedNames,
@@ -26,7 +26,7 @@ import { createTlsServer, SocketsByCertificate, type TlsServerOptions } from './
 
 export interface TlsNetworkOptions {
   /** Must name a trusted authority. Every certificate that it signed counts as ours. */
-  readonly material: TlsMaterial;
+  readonly material: MaterialInUse;
   /** Default: everybody the authority has signed. */
   readonly allowed?: AllowedNames;
   /**
@@ -77,7 +77,7 @@ class MutualTlsNetwork implements Network {
     const { host, port } = address;
     const remote = `${host}:${port}`;
     let shown: ShownCertificate | null = null;
-    const kind = kindOf(() => shown);
+    const kind = { ...kindOf(() => shown), explainHangUp: () => shown && this.#hangUpText() };
     try {
       const socket = connectTls({
         host,
@@ -102,6 +102,13 @@ class MutualTlsNetwork implements Network {
     }
   }
 
+  /** A listener judges the caller's certificate after the handshake, and sends no reason. */
+  #hangUpText(): string {
+    const [problem] = this.#options.material.problems;
+    const guess = "it is starting, or refuses this member's certificate and logs why";
+    return `closed by the other side after the TLS handshake: ${problem?.text ?? guess}`;
+  }
+
   /** Called when the authority's signature was found good. */
   #refusalOfListener(shown: ShownCertificate | null, host: string): string | null {
     if (shown === null) return 'no certificate was shown';
@@ -115,6 +122,7 @@ class MutualTlsNetwork implements Network {
 function kindOf(shown: () => ShownCertificate | null): SocketKind {
   return {
     openEvent: 'secureConnect',
+    certificate: () => shown()?.leaf.raw,
     provesHost: (host) => {
       const certificate = shown();
       return certificate !== null && coversHost(certificate.leaf, host);

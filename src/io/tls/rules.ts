@@ -49,7 +49,7 @@ export function readShown(peer: DetailedPeerCertificate): ShownCertificate | nul
 }
 
 /** Hexadecimal, negative in certificates made carelessly. */
-function serialOf(hex: string): bigint {
+export function serialOf(hex: string): bigint {
   return hex.startsWith('-') ? -BigInt(`0x${hex.slice(1)}`) : BigInt(`0x${hex}`);
 }
 

@@ -6,7 +6,7 @@ import type { Log } from '../log.ts';
 import { LogThrottle } from '../log-throttle.ts';
 import { remoteOf } from '../socket-connection.ts';
 import { TLS_LIMITS } from './limits.ts';
-import type { TlsMaterial } from './material.ts';
+import type { MaterialInUse } from './material.ts';
 import {
   type AllowedNames,
   isRevoked,
@@ -16,7 +16,7 @@ import {
 } from './rules.ts';
 
 export interface TlsServerOptions {
-  readonly material: TlsMaterial;
+  readonly material: MaterialInUse;
   /** Callers must show a certificate of the trusted authority; otherwise none is asked for. */
   readonly askCertificate: boolean;
   /** With `askCertificate`: callers without a certificate are accepted too. Default false. */
@@ -118,7 +118,7 @@ export class SocketsByCertificate {
   readonly #sockets = new Map<TLSSocket, ShownCertificate>();
   readonly #forget: () => void;
 
-  constructor(material: TlsMaterial) {
+  constructor(material: MaterialInUse) {
     this.#forget = material.onChange(() => {
       for (const [socket, shown] of this.#sockets) {
         if (isRevoked(shown, material.current.revoked)) socket.destroy();

@@ -33,5 +33,8 @@ export async function firstRootHash(options: ServerOptions): Promise<string | nu
   if (!/^.+$/.test(password) || Buffer.byteLength(password) > BYTES_MAX) {
     throw new ConfigError(`${flag}: ${file} must hold one line of 1 to ${BYTES_MAX} bytes`);
   }
+  if (password !== password.trim()) {
+    options.log?.warn(`${flag}: the spaces around the password in ${file} count as a part of it`);
+  }
   return await (await importBcrypt()).hash(password, bcryptCost ?? PASSWORD_COST.default);
 }

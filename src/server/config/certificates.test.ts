@@ -115,7 +115,12 @@ test.each<[string, PeerTlsOptions, Issued, string]>([
 });
 
 test("an embedded member checks its peers' authority and address", async () => {
-  const config = { log: io.log, hasTls: true, io } as unknown as Parameters<typeof openNetwork>[1];
+  const config = {
+    log: io.log,
+    hasTls: true,
+    address: { host: 'localhost' },
+    io,
+  } as unknown as Parameters<typeof openNetwork>[1];
   const network = await openNetwork({ ...good, trustedCaFile: caFile }, config, closersOfTest());
   expect(await verdictOf(network, good)).toBe('proven');
   expect(await verdictOf(network, foreign)).toBe('refused');

@@ -1,7 +1,8 @@
-import type { AllowedNames, Io, TlsMaterial } from '../../io/index.ts';
+import type { AllowedNames, CertificateRole, Io, TlsMaterial } from '../../io/index.ts';
 import { assert } from '../../lib/index.ts';
 import type { Closers } from '../base/closers.ts';
 import type { UrlAddress } from '../settings/url.ts';
+import { sharedAuthorities, sharedAuthorityWarning } from './shared-authority.ts';
 import { openPortTls, type PortTls, type ServerTls } from './tls.ts';
 
 /** The TLS settings of a door. */
@@ -41,13 +42,37 @@ interface SecuringParts {
 
 /** Reads the certificates, and checks them periodically until `closers` are called. */
 export async function openSecured({ tls, io, closers }: SecuringParts): Promise<SecuredPorts> {
-  const open = async (port: PortTls | null): Promise<Secured | null> => {
-    if (port === null) return null;
-    const material = await openPortTls(port, io);
+  const open = async (port: PortTls, role: CertificateRole): Promise<Secured> => {
+    const material = await openPortTls(port, role, io);
     closers.add(async () => material.close());
     return { tls: port, material };
   };
-  return { client: await open(tls.client), peer: await open(tls.peer) };
+  let peer: Secured | null = null;
+  const peerAuthorities = () => peer?.material.current.authorities ?? [];
+  const ofClients = { port: 'client', servesJoins: false, peerAuthorities } as const;
+  const client = tls.client && (await open(tls.client, { ...ofClients, ...tls.client }));
+  peer = tls.peer && (await open(tls.peer, { port: 'peer', ...tls.peer }));
+  const secured = { client, peer };
+  const warn = (): void => {
+    const warning = sharedAuthorityWarning(secured);
+    if (warning !== null) io.log.warn(warning);
+  };
+  warn();
+  for (const port of [client, peer]) port?.material.onChange(warn);
+  return secured;
+}
+
+/** The labels of `quorate_tls_certificate_problem`. They name no file, because it is public. */
+export function certificateProblems(secured: SecuredPorts): { port: string; kind: string }[] {
+  const found = (['client', 'peer'] as const).flatMap((port) => {
+    const { problems = [], hasRefusedFiles = false } = secured[port]?.material ?? {};
+    const kinds = new Set<string>(problems.map(({ kind }) => kind));
+    if (hasRefusedFiles) kinds.add('not-reloaded');
+    return [...kinds].map((kind) => ({ port, kind }));
+  });
+  if (sharedAuthorities(secured).length === 0) return found;
+  const kind = secured.peer?.tls.admits === 'all' ? 'admits-clients' : 'shared-authority';
+  return [...found, { port: 'peer', kind }];
 }
 
 /** Null: it speaks no TLS. */

@@ -3,6 +3,7 @@ import {
   ALL_NAMES,
   type AllowedNames,
   absolutePath,
+  type CertificateRole,
   type Clock,
   keepSelfSigned,
   type Log,
@@ -23,6 +24,7 @@ import {
 import { SETTINGS } from '../settings/table.ts';
 import { parseUrl } from '../settings/url.ts';
 import type { ServerConfig } from './config.ts';
+import { ownClientHosts, ownPeerHosts } from './own-hosts.ts';
 
 /** The checked TLS settings of one port. */
 export interface PortTls {
@@ -39,6 +41,12 @@ export interface PortTls {
   readonly allowed: AllowedNames;
   /** Members prove their host with their certificate. */
   readonly proveHosts: boolean;
+  /** The port's certificate must cover one of these; empty if they are unknown. */
+  readonly hosts: readonly string[];
+  /** For the client port: the settings have `--join`, so members call such ports. */
+  readonly servesJoins?: boolean;
+  /** For the peer port: the authorities whose certificates admit a new member. Default: none. */
+  readonly admits?: 'all' | 'unshared';
 }
 
 /** TLS of both ports; null for a port that is plain. */
@@ -86,12 +94,19 @@ function absoluteFiles<Options extends ClientTlsOptions | PeerTlsOptions>(
  */
 export async function openPortTls(
   tls: PortTls,
+  role: CertificateRole,
   { clock, log }: { readonly clock: Clock; readonly log: Log },
 ): Promise<TlsMaterial> {
   const { files, protocol, selfSigned } = tls;
   try {
     if (selfSigned !== null) await keepSelfSigned({ ...files, ...selfSigned, clock, log });
-    return await openTlsMaterial({ files, protocol, clock, log });
+    return await openTlsMaterial({
+      files,
+      ...(selfSigned === null && { role }),
+      protocol,
+      clock,
+      log,
+    });
   } catch (error) {
     if (!(error instanceof TlsError)) throw error;
     const [flag = '--auto-tls'] = [...tls.flags].find(([, file]) => file === error.file) ?? [];
@@ -151,6 +166,8 @@ function resolveClient(
     mayShowNone: given.certOptional === true,
     allowed: { ...ALL_NAMES, hostnames: given.allowedHostnames ?? [] },
     proveHosts: false,
+    hosts: ownClientHosts(config),
+    servesJoins: options.join !== undefined,
   };
 }
 
@@ -260,6 +277,10 @@ function resolvePeer(
       hostnames: given.allowedHostnames ?? [],
     },
     proveHosts: given.skipHostProof !== true,
+    hosts: ownPeerHosts(config, config.members),
+    ...(options.admitByCertificate === true && {
+      admits: options.admitSharedAuthority === false ? 'unshared' : 'all',
+    }),
   };
 }
 
@@ -288,6 +309,7 @@ function unprovenPeer(config: ServerConfig, protocol: TlsProtocol): PortTls {
     mayShowNone: false,
     allowed: ALL_NAMES,
     proveHosts: false,
+    hosts: [],
   };
 }
 

@@ -1,7 +1,7 @@
 import { encodeStatus } from '../../api/index.ts';
 import { Clerk, parseEndpoint } from '../../client/index.ts';
 import { fetchPage } from '../../doctor/index.ts';
-import { tlsOf } from '../membership/join.ts';
+import { tlsOf } from '../membership/join-tls.ts';
 import type { ServerOptions } from '../settings/options.ts';
 import { DASHBOARD_LIMITS } from './limits.ts';
 import type { Report } from './report.ts';

@@ -23,7 +23,12 @@ import type { Threads } from '../calls/etcd-member.ts';
 import { KeysHasher } from '../calls/keys-hash.ts';
 import { type Calls, openCalls } from '../calls/open.ts';
 import type { ServerConfig } from '../config/config.ts';
-import { certificateEnds, type SecuredPorts, tlsOf } from '../config/secured-ports.ts';
+import {
+  certificateEnds,
+  certificateProblems,
+  type SecuredPorts,
+  tlsOf,
+} from '../config/secured-ports.ts';
 import { unrecordedUrls } from '../config/unrecorded-urls.ts';
 import type { Dashboard } from '../dashboard/open.ts';
 import type { Member } from '../member/member.ts';
@@ -227,6 +232,7 @@ function metricSources(
     scrubs: () => member.scrubs,
     quotaTally: () => member.quotaTally,
     certificateEnds: () => certificateEnds(secured),
+    certificateProblems: () => certificateProblems(secured),
   };
 }
 

@@ -1,4 +1,4 @@
-import { decodeMembers } from '../../api/index.ts';
+import { decodeMembers, type MemberRecord } from '../../api/index.ts';
 import {
   type Address,
   encryptedNetwork,
@@ -16,6 +16,7 @@ import {
   type TransportHandlers,
 } from '../../transport/index.ts';
 import type { ServerConfig } from '../config/config.ts';
+import { ownPeerHosts } from '../config/own-hosts.ts';
 import type { Secured, SecuredPorts } from '../config/secured-ports.ts';
 import type { OpenAskLink } from '../membership/ask-terms.ts';
 
@@ -53,6 +54,31 @@ export function askPeerForMembers(
     address,
     timeoutMs: ASKED_WITHIN_MS,
     ...(question && { question }),
+  });
+}
+
+/** Lets a reload try a new peer certificate at the other members before it takes effect. */
+export function tryReloadsAtPeers(
+  { config, secured: { peer }, io: { clock, log } }: PeerParts,
+  members: () => readonly MemberRecord[],
+): void {
+  if (peer?.tls.askCertificate !== true) return;
+  peer.material.follow({
+    hosts: () => ownPeerHosts(config, members()),
+    async callPeers(current) {
+      const material = { current, problems: [], onChange: () => () => {} };
+      const network = tlsNetwork({ material, allowed: peer.tls.allowed, clock, log });
+      const ask = (address: Address) =>
+        askMembers({ network, clock, address, timeoutMs: ASKED_WITHIN_MS });
+      const call = async (member: MemberRecord): Promise<Uint8Array> => {
+        const { address, alsoAt = [], maybeAt = [] } = config.peerOf(member);
+        return await Promise.any([address, ...alsoAt, ...maybeAt].map(ask));
+      };
+      const others = members().filter(({ memberId }) => memberId !== config.memberId);
+      const calls = await Promise.allSettled(others.map(call));
+      const names = others.map(({ name, peerUrls }) => name || String(peerUrls));
+      return new Map(names.map((name, at) => [name, calls[at]?.status === 'fulfilled']));
+    },
   });
 }
 

@@ -1,8 +1,6 @@
-import { readFile } from 'node:fs/promises';
 import { advise } from '../../advice/index.ts';
 import type { KnownMembers, MemberRecord, MemberRequest } from '../../api/index.ts';
 import {
-  type ClerkTls,
   type ClusterMembers,
   changeMembers,
   type ErrorCode,
@@ -19,6 +17,7 @@ import { ConfigError, type ServerOptions } from '../settings/options.ts';
 import { dialableUrls, isAnyHost, isLoopback } from '../settings/own-address.ts';
 import { parseUrl } from '../settings/url.ts';
 import { addSelf, isAttempt, isNameTaken, leaverFor, type Newcomer } from './add-self.ts';
+import { tlsOf } from './join-tls.ts';
 import { type Membership, ownPeerUrls } from './membership.ts';
 
 /*
@@ -64,6 +63,15 @@ const ADVICE: Partial<Record<ErrorCode, string>> = {
   PERMISSION_DENIED: advise('addLogin', {}),
   BAD_PEER: 'name the client URL of a member, not its peer URL',
 };
+
+export const TLS_ADVICE =
+  "--trusted-ca-file must verify the members' client ports. If those require a certificate, " +
+  '--cert-file needs their authority and the usage clientAuth';
+
+/** A client's errors have no code of their own for TLS; `dial.ts` makes these words. */
+export function isTlsFailure({ message }: Error): boolean {
+  return /TLS: |after the TLS handshake/.test(message);
+}
 
 /** How a member asks for the members, and for a change. */
 interface JoinPorts {
@@ -123,7 +131,7 @@ export async function joinCluster(
     return { clusterId, memberId, token: null, members, firstVoters };
   } catch (cause) {
     if (!(cause instanceof KvError)) throw cause;
-    const advice = ADVICE[cause.code];
+    const advice = isTlsFailure(cause) ? TLS_ADVICE : ADVICE[cause.code];
     const said = advice === undefined ? cause.message : `${cause.message}: ${advice}`;
     const isPassing = cause instanceof MembersChangingError;
     throw new JoinError(`--join: '${name}' was not added: ${said}`, cause, isPassing);
@@ -134,12 +142,14 @@ export async function joinCluster(
 export async function askClientPorts(
   options: ServerOptions,
   endpoints: readonly string[],
+  onTlsFailure: (reason: string) => void = () => {},
 ): Promise<JoinAnswer> {
   try {
     const asking = { ...(await credentialsOf(options)), endpoints, timeoutMs: LOOK_WITHIN_MS };
     return await fetchMembers(asking);
   } catch (error) {
     if (!(error instanceof KvError)) throw error;
+    if (isTlsFailure(error)) onTlsFailure(error.message);
     return OF_LOGIN.includes(error.code) ? 'locked' : null;
   }
 }
@@ -233,16 +243,4 @@ function warnOfLoopback({ members }: KnownMembers, own: readonly string[], log: 
 
 function isLoopbackUrl(url: string): boolean {
   return isLoopback(parseUrl('--join', url).host);
-}
-
-/** Uses the client port's certificates, which the other members trust. */
-export async function tlsOf({ clientTls }: ServerOptions): Promise<ClerkTls | undefined> {
-  if (clientTls === undefined) return undefined;
-  const { trustedCaFile, certFile, keyFile, auto = false } = clientTls;
-  const [ca, cert, key] = await Promise.all(
-    [trustedCaFile, certFile, keyFile].map((file) => (file === undefined ? null : readFile(file))),
-  );
-  // Self-signed certificates prove nothing, on either side.
-  const insecureSkipVerify = auto && ca === null;
-  return { ...(ca && { ca }), ...(cert && { cert }), ...(key && { key }), insecureSkipVerify };
 }

@@ -31,7 +31,7 @@ const ADD = {
 } as const;
 
 /** The asker's certificate names the host d. */
-function openDesk(admits = false) {
+function openDesk(admits = false, refusal: string | null = null) {
   const executed: MemberRequest[] = [];
   const execute = (command: Uint8Array, done: (answer: Uint8Array) => void): void => {
     executed.push(decodeMemberRequest(decodeCall(command).command));
@@ -39,12 +39,17 @@ function openDesk(admits = false) {
   };
   const service = { execute };
   const member = { members: KNOWN, service, requests: { service } };
-  const handler = peerRequestHandler(member, { admits, log: silentLog });
+  const handler = peerRequestHandler(member, { admits, refusalOf: () => refusal, log: silentLog });
   const asker = { remote: 'd:2', provesHost: (host: string) => host === 'd' };
   return { executed, answer: (question: Uint8Array) => handler(question, asker) };
 }
 
-function renewAt(ask: PeerPorts['ask'], known = KNOWN) {
+function renewAt(
+  answer: (url: string, question: Uint8Array) => Promise<Uint8Array | null>,
+  known = KNOWN,
+) {
+  const ask: PeerPorts['ask'] = async (...asked) =>
+    (await answer(...asked)) ?? new Error('hung up');
   const io = { clock: systemClock, random: systemRandom };
   return renew({ ...io, signal: undefined, name: 'a', known, ask }, ATTEMPT);
 }
@@ -98,4 +103,15 @@ test.each<[string, MemberRequest, boolean]>([
     answer(question);
     expect(executed).toEqual(admits && isAdmitted ? [request] : []);
   }
+});
+
+test('a certificate that admits no new member still renews a listed voter', async () => {
+  const { executed, answer } = openDesk(true, 'same authority');
+  const reply = answer(Buffer.concat([new Uint8Array(16), encodeMemberRequest(OWN)]));
+  expect([String(reply), executed]).toEqual([expect.stringContaining('same authority'), []]);
+  expect((await renewAt(async (_, question) => answer(question))).memberId).toBe(9n);
+});
+
+test('peer ports that do not answer are not blamed on a missing leader', async () => {
+  await expect(renewAt(async () => null)).rejects.toThrow('got no new id: http://b:1: hung up');
 });

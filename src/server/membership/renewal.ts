@@ -32,6 +32,7 @@ const NONCE_BYTES = 8;
 const ANSWERS_MAX = 16;
 const POLL_MS = 100;
 const POLLS_MAX = 100;
+const NO_REPLY = 'there is no leader, or the members run a build before 0.3.0';
 
 /** Whether the record is a voter's, or that of an earlier attempt to renew one. */
 export function isRenewable(self: MemberRecord, members: readonly MemberRecord[]): boolean {
@@ -78,17 +79,26 @@ interface Answering {
   readonly requests: { readonly service: Service };
 }
 
+interface Admission {
+  /** `--admit-by-certificate`. */
+  readonly admits: boolean;
+  /** Why this asker's certificate admits nobody, whatever hosts it names; null if it may. */
+  readonly refusalOf: (asker: Asker) => string | null;
+  readonly log: Log;
+}
+
 /** Returns a running member's handler for questions. It gives null for bytes that are none. */
 export function peerRequestHandler(
   member: Answering,
-  { admits, log }: { readonly admits: boolean; readonly log: Log },
+  { admits, refusalOf, log }: Admission,
 ): (question: Uint8Array, asker: Asker) => Uint8Array | null {
   const kept = new Map<bigint, { reply: Uint8Array }>();
   const begin = (clusterId: bigint, request: MemberRequest, asker: Asker) => {
     const { members } = member.members;
-    const isAdmitted = admits && isOwn(request, members, asker);
+    const refusal = admits ? refusalOf(asker) : NOT_ADMITTED;
+    const isAdmitted = refusal === null && isOwn(request, members, asker);
     if (clusterId !== member.members.clusterId || !(isAllowed(request, members) || isAdmitted)) {
-      const text = admits ? "its peer certificate does not name its peer URL's host" : NOT_ADMITTED;
+      const text = refusal ?? "its peer certificate does not name its peer URL's host";
       return { reply: encodeMemberReply({ type: 'refused', reason: 'notFound', text }) };
     }
     if (isAdmitted && request.type === 'add') {
@@ -123,8 +133,8 @@ export interface PeerPorts extends Pick<Io, 'clock' | 'random'> {
   /** The name of the member that asks. */
   readonly name: string;
   readonly signal: AbortSignal | undefined;
-  /** Null if that port does not answer. */
-  readonly ask: (peerUrl: string, question: Uint8Array) => Promise<Uint8Array | null>;
+  /** Gives the reason if that port does not answer. */
+  readonly ask: (peerUrl: string, question: Uint8Array) => Promise<Uint8Array | Error>;
 }
 
 /** Gets a new id in place of the record `self`. @throws JoinError, the signal's reason */
@@ -141,15 +151,17 @@ export async function changeAtPeerPorts(
   request: MemberRequest,
 ): Promise<MemberId> {
   const others = ports.known.members.filter(({ name }) => name !== ports.name);
-  let reason = 'there is no leader, or the members run a build before 0.3.0';
+  let refusal: string | null = null;
+  const failures = new Set<string>();
   for (const url of others.flatMap(({ peerUrls }) => peerUrls)) {
     const reply = await replyFrom(url, request, ports);
-    if (reply?.type === 'changed') return reply.memberId;
+    if (reply === null) failures.add(NO_REPLY);
+    else if (reply instanceof Error) failures.add(`${url}: ${reply.message}`);
+    else if (reply.type === 'changed') return reply.memberId;
     // The answer of a member that takes such requests says more.
-    if (reply !== null && (reply.text !== NOT_ADMITTED || reason.startsWith('there is no'))) {
-      reason = reply.text;
-    }
+    else if (reply.text !== NOT_ADMITTED || refusal === null) refusal = reply.text;
   }
+  const reason = refusal ?? ([...failures].join('; ') || NO_REPLY);
   throw new JoinError(`'${ports.name}' got no new id: ${reason}`, undefined, true);
 }
 
@@ -157,7 +169,7 @@ async function replyFrom(
   url: string,
   request: MemberRequest,
   { ask, clock, random, known, signal }: PeerPorts,
-): Promise<MemberReply | null> {
+): Promise<MemberReply | Error | null> {
   const nonce = Buffer.from(random.bytes(NONCE_BYTES));
   const writer = new ByteWriter();
   writer.raw(nonce);
@@ -167,7 +179,8 @@ async function replyFrom(
   for (let polls = 0; polls < POLLS_MAX; polls++) {
     signal?.throwIfAborted();
     const answer = await ask(url, question);
-    if (answer === null || !nonce.equals(answer.subarray(0, NONCE_BYTES))) return null;
+    if (answer instanceof Error) return answer;
+    if (!nonce.equals(answer.subarray(0, NONCE_BYTES))) return null;
     const reply = answer.subarray(NONCE_BYTES);
     if (reply.length > 0) return nullOn(DecodeError, () => decodeMemberReply(reply));
     await sleep(clock, POLL_MS, signal);

@@ -76,6 +76,7 @@ export interface MetricSources {
   readonly scrubs: () => number;
   /** One for each TLS port. */
   readonly certificateEnds: () => readonly CertificateEnd[];
+  readonly certificateProblems: () => readonly { port: string; kind: string }[];
 }
 
 type Readings = readonly [name: string, help: string, read: (status: MemberStatus) => number][];
@@ -126,17 +127,7 @@ export function createMetrics(sources: MetricSources): () => Promise<string> {
   labelled('etcd_cluster_version', 'The compatible etcd cluster version.', {
     cluster_version: ETCD_CLUSTER_VERSION.replace(/\.0$/, ''),
   });
-  new Gauge({
-    name: 'quorate_tls_certificate_expires_seconds',
-    help: 'Earliest expiry of the local certificates, seconds since 1970.',
-    labelNames: ['port'],
-    registers: [registry],
-    collect() {
-      for (const { port, expiresMs } of sources.certificateEnds()) {
-        this.set({ port }, expiresMs / 1000);
-      }
-    },
-  });
+  addCertificateGauges(registry, sources);
   let calls: (() => string) | null = null;
   return async () => {
     readProcess();
@@ -388,6 +379,30 @@ function registerLimits(registry: Registry, refused: Readonly<Record<LimitName, 
     collect() {
       this.reset();
       for (const name of LIMIT_NAMES) this.inc({ limit: LABELS[name] }, refused[name]);
+    },
+  });
+}
+
+function addCertificateGauges(registry: Registry, sources: MetricSources): void {
+  new Gauge({
+    name: 'quorate_tls_certificate_expires_seconds',
+    help: 'Earliest expiry of the local certificates, seconds since 1970.',
+    labelNames: ['port'],
+    registers: [registry],
+    collect() {
+      for (const { port, expiresMs } of sources.certificateEnds()) {
+        this.set({ port }, expiresMs / 1000);
+      }
+    },
+  });
+  new Gauge({
+    name: 'quorate_tls_certificate_problem',
+    help: "1 for each kind of problem that the member finds in a port's own certificates.",
+    labelNames: ['port', 'kind'],
+    registers: [registry],
+    collect() {
+      this.reset();
+      for (const labels of sources.certificateProblems()) this.set(labels, 1);
     },
   });
 }

@@ -1,8 +1,8 @@
 import { advise } from '../../advice/index.ts';
 import { decodeMembers, type KnownMembers, type MemberRecord } from '../../api/index.ts';
 import { KvError, parseEndpoint } from '../../client/index.ts';
-import { type Address, hostLookup } from '../../io/index.ts';
-import { codeOf, DecodeError, nullOn } from '../../lib/index.ts';
+import { type Address, hostLookup, LogThrottle } from '../../io/index.ts';
+import { asError, codeOf, DecodeError, nullOn } from '../../lib/index.ts';
 import { type Caller, overhear } from '../../transport/index.ts';
 import { askPeerForMembers, networkOf, type WaitingParts } from '../member/peer-links.ts';
 import { lossLog } from '../member/rescue.ts';
@@ -10,11 +10,15 @@ import { askCaller } from '../membership/ask-caller.ts';
 import {
   advertisedUrls,
   askClientPorts,
+  isTlsFailure,
+  type JoinAnswer,
   JoinError,
   joinCluster,
   needsLogin,
+  TLS_ADVICE,
 } from '../membership/join.ts';
 import { findInCluster } from '../membership/join-existing.ts';
+import { tlsOf } from '../membership/join-tls.ts';
 import { keepNote, readNote } from '../membership/members-file.ts';
 import { findsItself, isUndecided, type Membership } from '../membership/membership.ts';
 import { changeAtPeerPorts, isRenewable, NOT_ADMITTED, renew } from '../membership/renewal.ts';
@@ -22,7 +26,7 @@ import { type Opening, seek } from '../membership/seek.ts';
 import { withDefaults } from '../settings/derived.ts';
 import type { ServerOptions } from '../settings/options.ts';
 import { dialableUrls, isLoopback, localhostAddress } from '../settings/own-address.ts';
-import { bindAddress, parseUrl } from '../settings/url.ts';
+import { bindAddress, formatUrl, parseUrl } from '../settings/url.ts';
 
 /* Connects the search for a member's cluster (seek.ts) to the network and the data directory. */
 
@@ -44,10 +48,7 @@ export async function startEmpty<T>(
     if (dataDir !== null) await keepNote(io.disk, dataDir, membership);
   };
   // A slow name server must not make the cluster look absent.
-  const hosts = [
-    ...peers.map(({ address }) => address),
-    ...(options.join ?? []).flatMap((url) => nullOn(KvError, () => parseEndpoint(url)) ?? []),
-  ];
+  const hosts = [...peers.map(({ address }) => address), ...endpointsIn(options.join ?? [])];
   await Promise.all(hosts.map(({ host }) => hostLookup.prepare(host, options.signal)));
   if (findsItself(options)) {
     const ask = askPeerForMembers.bind(null, parts);
@@ -73,12 +74,51 @@ export async function startEmpty<T>(
       if (beginsAgain(seeker.noted, opening.membership)) warnOfLoss(parts);
       return open(opening);
     },
-    askJoin: () => askClientPorts(options, options.join ?? []),
+    askJoin: askJoin.bind(null, parts, new LogThrottle(io.log, io.clock)),
     askPeer: (url) => askPeer(parts, url),
     askCaller: (caller) => askCallerPorts(parts, caller),
     overhear: overhearing(parts),
     join: join.bind(null, parts),
   });
+}
+
+/**
+ * Asks the URLs of `--join` for the members. A client port may tell nothing to a member that has no
+ * certificate for it. That member then tries the same hosts at the number of its own peer port.
+ */
+async function askJoin(parts: StartParts, log: LogThrottle): Promise<JoinAnswer> {
+  const { options } = parts;
+  const { join: urls = [] } = options;
+  let reason: string | null = null;
+  const answer = await askClientPorts(options, urls, (said) => {
+    reason = said;
+  });
+  const isRefused = answer === 'locked' || reason !== null;
+  if (isRefused && (await hasOnlyPeerCertificate(parts))) {
+    const ports = new Set(advertisedUrls(options).map((url) => parseUrl('peer URL', url).port));
+    const joined = endpointsIn(urls);
+    const places = joined.flatMap(({ host }) =>
+      [...ports].map((port) => ({ host, port, tls: true })),
+    );
+    const lists = await Promise.all(places.map((place) => askPeer(parts, formatUrl(place))));
+    // Another cluster may have that peer port.
+    const isJoined = ({ clientUrls }: MemberRecord): boolean =>
+      endpointsIn(clientUrls).some(({ host, port }) =>
+        joined.some((each) => each.host === host && each.port === port),
+      );
+    const known = lists.find((list) => list?.members.some(isJoined));
+    if (known) return known;
+  }
+  if (reason !== null) log.warn('join', '--join: TLS fails', { reason, advice: TLS_ADVICE });
+  return answer;
+}
+
+async function hasOnlyPeerCertificate({ options, secured }: StartParts): Promise<boolean> {
+  return secured.peer?.tls.askCertificate === true && (await tlsOf(options))?.cert === undefined;
+}
+
+function endpointsIn(urls: readonly string[]): readonly Address[] {
+  return urls.flatMap((url) => nullOn(KvError, () => parseEndpoint(url)) ?? []);
 }
 
 /** Listens where a cluster would call this member. Null if none can know such an address. */
@@ -132,7 +172,9 @@ async function join(parts: StartParts, known: KnownMembers | null, self: MemberR
       io.log.info('joining: asking the peer ports for a new id', { reason: error.message });
       return await renew(ports, self);
     }
-    if (!needsLogin(error) || secured.peer?.tls.askCertificate !== true) throw error;
+    const isRefused =
+      needsLogin(error) || (isTlsFailure(error) && (await hasOnlyPeerCertificate(parts)));
+    if (!isRefused || secured.peer?.tls.askCertificate !== true) throw error;
     const urls = known.members.flatMap((each) => (each.name === name ? [] : each.peerUrls));
     const [others, ask] = [{ peerUrls: urls }, askPeer.bind(null, parts)];
     const peerPorts = {
@@ -161,7 +203,7 @@ export async function askCallerPorts(
 
 async function askPeer(parts: StartParts, url: string): Promise<KnownMembers | null> {
   const bytes = await askAt(parts, url);
-  return bytes && nullOn(DecodeError, () => decodeMembers(bytes));
+  return bytes instanceof Error ? null : nullOn(DecodeError, () => decodeMembers(bytes));
 }
 
 async function askAt(parts: StartParts, url: string, question?: Uint8Array) {
@@ -170,6 +212,6 @@ async function askAt(parts: StartParts, url: string, question?: Uint8Array) {
     return await askPeerForMembers(parts, address, question);
   } catch (error) {
     parts.io.log.debug('no list of members', { url, reason: String(error) });
-    return null;
+    return asError(error);
   }
 }

@@ -146,6 +146,11 @@ export interface ServerOptions {
    * [--admit-by-certificate, false].
    */
   readonly admitByCertificate?: boolean;
+  /**
+   * With false, `admitByCertificate` ignores an authority that the client port has too, unless
+   * `peerTls` lists the allowed names [--admit-shared-authority, true].
+   */
+  readonly admitSharedAuthority?: boolean;
   /** Name or id of the member that leaves when this one has caught up [--replace, none]. */
   readonly replace?: string;
   /** With `join`: it never votes, unless it is promoted [--learner, false]. */

@@ -116,6 +116,10 @@ export const SETTINGS = {
     help: 'add a new member without a login, if its peer certificate names its host',
     default: false,
   }),
+  'admit-shared-authority': kind.boolean('admitSharedAuthority', {
+    help: 'with --admit-by-certificate: also if the client port has the same authority',
+    default: true,
+  }),
   instance: kind.text(null, {
     argument: 'ID',
     help: "with --join: a removed member joins anew once this changes, such as a pod's UID",

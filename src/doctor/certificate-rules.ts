@@ -1,0 +1,51 @@
+import type { Examination, Problem } from './examination.ts';
+
+const SEPARATE =
+  'Give the members their own authority, or name them with --peer-cert-allowed-cn. ' +
+  'docs/reference/TLS.md shows how to replace an authority.';
+
+/** By the metric's label `kind`: the end of the sentence, and a next step if it has its own. */
+const FINDINGS: Readonly<Record<string, readonly [text: string, next?: string]>> = {
+  host: ['does not cover the host of its URL'],
+  authority: ['is not from an authority that this port trusts'],
+  usage: ['lacks a usage that this port needs'],
+  dates: ['is not valid at this time, or its authority is not'],
+  revoked: ['is revoked'],
+  name: ['has none of the allowed names'],
+  'not-reloaded': [
+    'differs from its files, because the member has refused their new content',
+    'Its log says why. Correct the files before its next start, which would use them.',
+  ],
+  'shared-authority': [
+    "has the same authority as its client port, so a client's certificate opens the peer port",
+    SEPARATE,
+  ],
+  'admits-clients': [
+    'has the same authority as its client port. With --admit-by-certificate, an application can ' +
+      'join and read all data',
+    SEPARATE,
+  ],
+};
+
+/** Reports what each member's check of its own certificates has found. */
+export function certificateProblems({ present, nowMs }: Examination): readonly Problem[] {
+  return present.flatMap(({ name, metrics }) =>
+    (metrics?.all('quorate_tls_certificate_problem') ?? []).flatMap(({ labels }) => {
+      const { port = '', kind = '' } = labels;
+      const endSeconds =
+        metrics?.value('quorate_tls_certificate_expires_seconds', { port }) ?? null;
+      // Another rule reports an expired certificate, with its date.
+      if (kind === 'dates' && endSeconds !== null && endSeconds * 1000 < nowMs) return [];
+      const [text, next] = FINDINGS[kind] ?? [`has a problem (${kind})`];
+      return {
+        kind: 'certificate' as const,
+        members: [name],
+        text: `The certificate of ${name}'s ${port} port ${text}.`,
+        next:
+          next ??
+          `Run \`quorate serve --check\` on the machine of ${name}, and correct the file that it ` +
+            'names. The member reads it without a restart.',
+      };
+    }),
+  );
+}

@@ -1,0 +1,177 @@
+import type { X509Certificate } from 'node:crypto';
+import { isIP } from 'node:net';
+import { commonNamesOf } from './authority.ts';
+import { allowsUsage, signersOf, type Usage } from './chains.ts';
+import type { OwnChain, TlsCredentials } from './credentials.ts';
+import { ownHandshake, type Verdicts } from './own-handshake.ts';
+import { type AllowedNames, coversHost, isRevoked, refusalOf, serialOf } from './rules.ts';
+
+/* The one check of a member's own certificates, for start, reload, `serve --check` and doctor. */
+
+/** A reason for which others would refuse a member's own certificate. */
+export interface CertificateProblem {
+  readonly kind: 'host' | 'authority' | 'usage' | 'dates' | 'revoked' | 'name';
+  /** One line with the file, the cause and the cure. */
+  readonly text: string;
+  /** The operator may intend this, so a reload takes the certificate all the same. */
+  readonly mayBeMeant?: boolean;
+}
+
+/** The demands on the certificates of one port. */
+export type CertificateRole = PeerRole | ClientRole;
+
+interface PeerRole {
+  readonly port: 'peer';
+  /** The certificate must cover one of these; empty if they are unknown. */
+  readonly hosts: readonly string[];
+  /** The certificate for dialling must cover one too. */
+  readonly proveHosts: boolean;
+  readonly allowed: AllowedNames;
+}
+
+interface ClientRole {
+  readonly port: 'client';
+  readonly hosts: readonly string[];
+  /** Joining members verify this port by its trusted authorities. Clients may trust any other. */
+  readonly servesJoins: boolean;
+  readonly peerAuthorities: () => readonly X509Certificate[];
+}
+
+/** Finds the problems that show without asking anybody. */
+export async function checkOwnCertificates(
+  credentials: TlsCredentials,
+  role: CertificateRole,
+  nowMs: number,
+): Promise<readonly CertificateProblem[]> {
+  const verdicts = await verdictsOf(credentials, nowMs);
+  if (verdicts instanceof Error) {
+    const reason = 'reason' in verdicts ? verdicts.reason : verdicts.message;
+    const text = `fails every handshake (${reason}): compare its key with --cipher-suites`;
+    return [problem('usage', credentials.listening, text)];
+  }
+  const sides = role.port === 'peer' ? SIDES : SIDES.slice(0, 1);
+  const found = sides.flatMap(([side, usage]) => {
+    const chain = credentials[side];
+    const needsHost = side === 'listening' || (role.port === 'peer' && role.proveHosts);
+    const ofLeaf = [...dateProblems(chain, [chain.leaf], nowMs), ...usageProblems(chain, usage)];
+    const ofChain = chainProblems(chain, verdicts[side], { credentials, role, nowMs });
+    return [
+      ...ofLeaf,
+      ...ofChain.filter(({ kind }) => ofLeaf.every((each) => each.kind !== kind)),
+      ...(needsHost ? hostProblems(chain, role) : []),
+      ...(role.port === 'peer' ? listProblems(chain, role, credentials) : []),
+    ];
+  });
+  return [...new Map(found.map((each) => [each.text, each])).values()];
+}
+
+const SIDES = [
+  ['listening', 'serverAuth'],
+  ['dialling', 'clientAuth'],
+] as const;
+
+const VERDICTS = new WeakMap<TlsCredentials, { dates: string; verdicts: Verdicts | Error }>();
+
+/** A handshake blocks the event loop, so an accepted one is repeated only when a date passes. */
+async function verdictsOf(credentials: TlsCredentials, nowMs: number): Promise<Verdicts | Error> {
+  const { listening, dialling, authorities } = credentials;
+  const all = [...listening.certificates, ...dialling.certificates, ...authorities];
+  const dates = all.map((each) => dateFaultOf(each, nowMs)).join();
+  const known = VERDICTS.get(credentials);
+  if (known?.dates === dates) return known.verdicts;
+  const verdicts = await ownHandshake(credentials);
+  // OpenSSL's clock is coarser, so it may reach the first second a moment later.
+  const isEarly = Object.values(verdicts).includes('CERT_NOT_YET_VALID');
+  if (!isEarly) VERDICTS.set(credentials, { dates, verdicts });
+  return verdicts;
+}
+
+function dateFaultOf({ validFrom, validTo }: X509Certificate, nowMs: number): string | null {
+  const [from, to] = [new Date(validFrom), new Date(validTo)];
+  if (nowMs >= to.getTime()) return `expired at ${to.toISOString()}: renew it`;
+  if (nowMs < from.getTime()) return `is not valid before ${from.toISOString()}: check the clocks`;
+  return null;
+}
+
+function dateProblems(chain: OwnChain, certificates: readonly X509Certificate[], nowMs: number) {
+  return certificates.flatMap((each) => {
+    const fault = dateFaultOf(each, nowMs);
+    const whose = each === chain.leaf ? '' : `needs the authority ${quoted(each.subject)}, which `;
+    return fault === null ? [] : [problem('dates', chain, `${whose}${fault}`)];
+  });
+}
+
+function usageProblems(chain: OwnChain, usage: Usage): CertificateProblem[] {
+  if (allowsUsage(chain.leaf, usage)) return [];
+  return [problem('usage', chain, `lacks the usage ${usage}: get one that has it`)];
+}
+
+/** Puts OpenSSL's verdict into words. */
+function chainProblems(
+  chain: OwnChain,
+  code: string | null,
+  {
+    credentials,
+    role,
+    nowMs,
+  }: { credentials: TlsCredentials; role: CertificateRole; nowMs: number },
+): CertificateProblem[] {
+  if (code === null) return [];
+  const { certificates, leaf } = chain;
+  if (code === 'INVALID_PURPOSE') {
+    const text = 'has a key usage or an authority that does not allow this use: get another one';
+    return [problem('usage', chain, text)];
+  }
+  if (code === 'CERT_HAS_EXPIRED' || code === 'CERT_NOT_YET_VALID') {
+    return dateProblems(chain, [...certificates, ...credentials.authorities], nowMs).slice(0, 1);
+  }
+  const { ca } = credentials.contents;
+  if (ca === null || (role.port === 'client' && !role.servesJoins)) return [];
+  const text =
+    `is signed by ${quoted(leaf.issuer)}, and the authorities in ${ca.file} do not verify it ` +
+    `(${code}): correct one of the files, or append the intermediate certificates to the first`;
+  const mayBeMeant =
+    role.port === 'client' && signersOf(certificates, role.peerAuthorities()).length === 0;
+  return [{ ...problem('authority', chain, text), mayBeMeant }];
+}
+
+function hostProblems(chain: OwnChain, { port, hosts }: CertificateRole): CertificateProblem[] {
+  const { leaf } = chain;
+  // Unlike members, clients fall back on the common name.
+  const covers = (host: string): boolean =>
+    port === 'client' && isIP(host) === 0
+      ? leaf.checkHost(host.replace(/\.$/, '')) !== undefined
+      : coversHost(leaf, host);
+  if (hosts.length === 0 || hosts.some(covers)) return [];
+  const text =
+    `does not cover ${hosts.join(' or ')}, the host of this member's ${port} URL. It names ` +
+    `${leaf.subjectAltName ?? 'no host'}: use this machine's certificate, or correct the URL`;
+  return [problem('host', chain, text)];
+}
+
+/** The revocation list and the allowed names, which the peers are assumed to share. */
+function listProblems(chain: OwnChain, { allowed }: PeerRole, credentials: TlsCredentials) {
+  const { leaf, certificates } = chain;
+  const { revoked, authorities } = credentials;
+  const [first = null, ...more] = commonNamesOf(leaf);
+  const links = [...certificates, ...signersOf(certificates, authorities)];
+  const serials = links.map(({ serialNumber }) => serialOf(serialNumber));
+  const shown = { leaf, serials, commonName: more.length === 0 ? first : null };
+  if (isRevoked(shown, revoked)) return [problem('revoked', chain, 'is revoked: get a new one')];
+  if (refusalOf(shown, allowed, revoked) === null) return [];
+  const flags = '--peer-cert-allowed-cn or --peer-cert-allowed-hostname';
+  return [problem('name', chain, `has no name that ${flags} lists: add its name on all members`)];
+}
+
+function problem(
+  kind: CertificateProblem['kind'],
+  { file }: OwnChain,
+  text: string,
+): CertificateProblem {
+  return { kind, text: `the certificate in ${file} ${text}` };
+}
+
+/** Node gives a name as lines, and an empty one as undefined. */
+function quoted(name = ''): string {
+  return `'${name.replaceAll('\n', ', ')}'`;
+}

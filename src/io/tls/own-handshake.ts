@@ -1,0 +1,48 @@
+import { duplexPair } from 'node:stream';
+import { connect, createServer, type TLSSocket } from 'node:tls';
+import type { TlsCredentials } from './credentials.ts';
+
+/** OpenSSL's error code for each of the two certificates; null if it accepts that one. */
+export interface Verdicts {
+  readonly listening: string | null;
+  readonly dialling: string | null;
+}
+
+/**
+ * Connects the credentials to themselves in memory. OpenSSL thus judges chains, constraints and
+ * usages exactly as in a peer that trusts the same authorities.
+ * @returns the error if the handshake fails before a verdict
+ */
+export async function ownHandshake(credentials: TlsCredentials): Promise<Verdicts | Error> {
+  const [near, far] = duplexPair();
+  const server = createServer({
+    ...credentials.server,
+    requestCert: true,
+    rejectUnauthorized: false,
+  });
+  const client = connect({
+    socket: near,
+    secureContext: credentials.client,
+    rejectUnauthorized: false,
+    checkServerIdentity: () => undefined,
+  });
+  try {
+    return await new Promise((resolve) => {
+      const connected = new Promise((done) => client.once('secureConnect', done));
+      client.on('error', resolve);
+      server.on('tlsClientError', resolve);
+      server.on('secureConnection', (accepted) => {
+        accepted.on('error', resolve);
+        const verdicts = () => ({ listening: verdictOf(client), dialling: verdictOf(accepted) });
+        void connected.then(verdicts).then(resolve);
+      });
+      server.emit('connection', far);
+    });
+  } finally {
+    for (const stream of [client, near, far]) stream.destroy();
+  }
+}
+
+function verdictOf({ authorized, authorizationError }: TLSSocket): string | null {
+  return authorized ? null : String(authorizationError);
+}

@@ -1,0 +1,86 @@
+import { signersOf } from './chains.ts';
+import type { TlsContents, TlsCredentials } from './credentials.ts';
+import type { CertificateProblem } from './own-check.ts';
+
+/* Decides how much of changed files takes effect. A new revocation list always does. */
+
+export interface ReloadParts {
+  /** The port's callers have certificates like its own, so it must go on trusting that one. */
+  readonly isMutual: boolean;
+  readonly build: (contents: TlsContents) => Promise<TlsCredentials>;
+  readonly check: (credentials: TlsCredentials) => Promise<readonly CertificateProblem[]>;
+  /** Calls every other member with these credentials. Tells by name whether it has answered. */
+  readonly callPeers: (credentials: TlsCredentials) => Promise<ReadonlyMap<string, boolean>>;
+}
+
+export interface ReloadPlan {
+  readonly next: TlsCredentials;
+  /** The `settled` of the next reload: `next` without authorities that it trusts only for now. */
+  readonly settled: TlsContents;
+  /** Why `next` differs from the files; null if it does not. */
+  readonly refusal: string | null;
+}
+
+/** @throws TlsError as `build`. */
+export async function planReload(
+  settled: TlsContents,
+  read: TlsCredentials,
+  parts: ReloadParts,
+): Promise<ReloadPlan> {
+  const { build, check } = parts;
+  const { ca, crl } = read.contents;
+  const taken = { next: read, settled: read.contents, refusal: null };
+  const old = await build({ ...settled, crl });
+  const known = (await check(old)).filter((each) => !each.mayBeMeant).map(({ kind }) => kind);
+  // Nobody accepts the old certificate, so there is nothing to lose.
+  if (known.includes('dates') || known.includes('revoked')) return taken;
+  // Some setups work despite a problem, and their certificates must stay renewable.
+  const newProblemOf = async (credentials: TlsCredentials) =>
+    (await check(credentials)).find(({ kind, mayBeMeant }) => !mayBeMeant && !known.includes(kind));
+  const problem = await newProblemOf(read);
+  const refusal = problem?.text ?? (await refusalByPeers(old, read, parts));
+  if (refusal === null) return taken;
+  const newTrust = await build({ ...old.contents, ca });
+  if (!parts.isMutual || (await newProblemOf(newTrust)) === undefined) {
+    if (newTrust.fingerprint === read.fingerprint) return taken;
+    return { next: newTrust, settled: newTrust.contents, refusal };
+  }
+  // If all members get a new authority and its certificates at once, each waits for the others. So
+  // each trusts both authorities meanwhile.
+  const next = problem === undefined ? await build(trustingBoth(old, read)) : old;
+  return { next, settled: old.contents, refusal };
+}
+
+/** Only the peers know their own authorities and lists. */
+async function refusalByPeers(
+  old: TlsCredentials,
+  read: TlsCredentials,
+  { build, callPeers }: ReloadParts,
+): Promise<string | null> {
+  const sides = (['listening', 'dialling'] as const).filter(
+    (side) => String(old[side].certificates) !== String(read[side].certificates),
+  );
+  if (sides.length === 0) return null;
+  const trial = await build(trustingBoth(read, old));
+  const [before, after] = await Promise.all([callPeers(old), callPeers(trial)]);
+  const names = [...after.keys()];
+  const lost = names.filter((name) => before.get(name) && !after.get(name));
+  const gained = names.filter((name) => !before.get(name) && after.get(name));
+  const subject = `the certificate in ${read.dialling.file}`;
+  const cure = 'add its authority to the trusted ones of all members';
+  if (lost.length > gained.length) {
+    return `${subject} is refused by ${lost.join(', ')}: see the log there, or ${cure}`;
+  }
+  const isForeign = sides.some(
+    (side) => signersOf(read[side].certificates, old.authorities).length === 0,
+  );
+  if (!isForeign || names.length === 0 || names.some((name) => after.get(name))) return null;
+  return `${subject} has a new authority, and no other member has accepted it yet: ${cure}`;
+}
+
+function trustingBoth({ contents }: TlsCredentials, other: TlsCredentials): TlsContents {
+  const [own, more] = [contents.ca, other.contents.ca];
+  if (own === null || more === null) return contents;
+  const blocks = other.authorities.map(String).join('');
+  return { ...contents, ca: { ...own, bytes: Buffer.concat([Buffer.from(blocks), own.bytes]) } };
+}

@@ -1,0 +1,32 @@
+import type { MemberRecord } from '../../api/index.ts';
+import { isAnyHost } from '../settings/own-address.ts';
+import { parseUrl, type UrlAddress } from '../settings/url.ts';
+import type { ServerConfig } from './config.ts';
+
+/* The hosts under which others call this member. Its certificates must cover them. */
+
+/** The others dial the recorded URLs. A sole or new member may still record those of its flags. */
+export function ownPeerHosts(
+  { memberId, namedPeerUrls, listenPeers }: ServerConfig,
+  members: readonly Pick<MemberRecord, 'memberId' | 'peerUrls'>[],
+): readonly string[] {
+  const recorded = members.find((each) => each.memberId === memberId)?.peerUrls ?? [];
+  const isSettled = members.length > 1 && recorded.length > 0;
+  const urls = isSettled ? recorded : [...recorded, ...namedPeerUrls];
+  const places = urls.map((url) => parseUrl('--initial-advertise-peer-urls', url));
+  // Members dial localhost by its address.
+  const loopback = [...(isSettled ? [] : ['localhost']), '127.0.0.1', '::1'];
+  const hosts = hostsOf(places.length > 0 ? places : listenPeers);
+  return hosts.flatMap((host) => (host.toLowerCase() === 'localhost' ? loopback : host));
+}
+
+/** Empty without advertised URLs, because clients may then use any name of the machine. */
+export function ownClientHosts({ advertiseClientUrls }: ServerConfig): readonly string[] {
+  const places = (advertiseClientUrls ?? []).map((url) => parseUrl('--advertise-client-urls', url));
+  return hostsOf(places.filter(({ tls }) => tls));
+}
+
+function hostsOf(places: readonly UrlAddress[]): readonly string[] {
+  const hosts = [...new Set(places.map(({ host }) => host))];
+  return hosts.some(isAnyHost) ? [] : hosts;
+}

@@ -1,0 +1,44 @@
+import { X509Certificate } from 'node:crypto';
+import { advise } from '../../advice/index.ts';
+import { isSignedBy, relatedAuthorities } from '../../io/index.ts';
+import type { Asker } from '../../transport/index.ts';
+import type { SecuredPorts } from './secured-ports.ts';
+
+/* A certificate shows that its owner is a member only if its authority signs for nobody else. */
+
+const CURE =
+  'give the members their own authority, or name them with --peer-cert-allowed-cn ' +
+  '(docs/reference/TLS.md)';
+
+/** The peer port's authorities that serve the client port too, if that matters for admission. */
+export function sharedAuthorities({ client, peer }: SecuredPorts): readonly X509Certificate[] {
+  if (client === null || peer?.tls.admits === undefined) return [];
+  const { commonNames, hostnames } = peer.tls.allowed;
+  if (commonNames.length + hostnames.length > 0) return [];
+  const { authorities, listening } = client.material.current;
+  const ofClients = authorities.length > 0 ? authorities : listening.certificates;
+  return relatedAuthorities(peer.material.current.authorities, ofClients);
+}
+
+/** One line for the log; null if the ports share no authority. */
+export function sharedAuthorityWarning(secured: SecuredPorts): string | null {
+  if (sharedAuthorities(secured).length === 0) return null;
+  const effect =
+    secured.peer?.tls.admits === 'all'
+      ? 'an application with a certificate of it can join and read all data'
+      : 'its certificates admit no new member, but they still open the peer port';
+  return `--admit-by-certificate: both ports have the same authority, so ${effect}: ${CURE}`;
+}
+
+/** Why the asker's certificate admits no new member; null if it may. */
+export function admissionRefusal(secured: SecuredPorts, { certificate }: Asker): string | null {
+  const shared = sharedAuthorities(secured);
+  if (secured.peer?.tls.admits !== 'unshared' || shared.length === 0) return null;
+  const own = secured.peer.material.current.authorities.filter((each) => !shared.includes(each));
+  const leaf = certificate && new X509Certificate(certificate);
+  if (leaf && own.some((authority) => isSignedBy(leaf, authority))) return null;
+  return (
+    'its peer certificate admits no member, because the client port has the same authority: ' +
+    `${advise('addLogin', {})}; or ${CURE}`
+  );
+}
