@@ -35,7 +35,9 @@ const moduleOf = (id) => /[\\/]src[\\/](?!.*[\\/]src[\\/])(.*)\.c?ts$/.exec(id)?
 const PARTS = [
   ['base', (module) => BASE.includes(module)],
   ['client', (module) => /^client\/(?!on-etcd)/.test(module)],
-  // Each copy keeps its own rate limiter, which finds an optional package from its own folder.
+  // An application's bundler can drop only whole parts, so locks must not bring the queue.
+  ['locks', (module) => /^recipes\/(exclusive|once|semaphore)$/.test(module)],
+  // Each copy keeps its own rate limiter, which finds its library from its own folder.
   ['recipes', (module) => /^recipes\/(?!index$|rate-(limiter|library)$)/.test(module)],
 ];
 

@@ -26,8 +26,8 @@ const manifest = {
   typesVersions: { '*': pick(whole.typesVersions['*'], 'recipes') },
   exports: pick(whole.exports, '.', './recipes', './package.json'),
   dependencies: pick(whole.dependencies, '@opentelemetry/api', 'croner'),
+  // It is not optional, because webpack reports a missing package even if no code uses it.
   peerDependencies: pick(whole.peerDependencies, 'rate-limiter-flexible'),
-  peerDependenciesMeta: pick(whole.peerDependenciesMeta, 'rate-limiter-flexible'),
 };
 
 /** @param {string} cwd The folder of a package. */

@@ -30,7 +30,7 @@ describe('limits of different folders fit together', () => {
   });
 
   test('a session keeps all answers that a clerk may leave unacknowledged', () => {
-    expect(CLERK_LIMITS.windowRequestsMax + CLERK_LIMITS.explicitSeqKept).toBeLessThan(
+    expect(Math.max(CLERK_LIMITS.windowRequestsMax, CLERK_LIMITS.explicitSeqKept)).toBeLessThan(
       KV_LIMITS.sessionAnswersMax,
     );
   });

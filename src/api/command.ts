@@ -341,12 +341,14 @@ export interface SkipResult {
   readonly type: 'skip';
 }
 
+/** The answer to a compaction. */
 export interface CompactResult {
   readonly type: 'compact';
   /** The store's current revision: compaction does not change it. */
   readonly revision: number;
 }
 
+/** The answer to the grant of a lease. */
 export interface LeaseGrantResult {
   readonly type: 'leaseGrant';
   /** The store's current revision: a grant does not change it. */
@@ -355,6 +357,7 @@ export interface LeaseGrantResult {
   readonly ttlMs: number;
 }
 
+/** The answer to the renewal of a lease. */
 export interface LeaseKeepAliveResult {
   readonly type: 'leaseKeepAlive';
   readonly revision: number;
@@ -362,6 +365,7 @@ export interface LeaseKeepAliveResult {
   readonly ttlMs: number;
 }
 
+/** The answer to the revocation of a lease. */
 export interface LeaseRevokeResult {
   readonly type: 'leaseRevoke';
   /** The store's revision afterwards; unchanged when the lease had no keys. */

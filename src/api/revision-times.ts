@@ -12,6 +12,7 @@ export interface TimeMark {
   readonly newestMs: number | null;
 }
 
+/** A member's map between wall time and revision. */
 export interface RevisionTimes {
   /** The member's clock when it made this copy. */
   readonly nowMs: number;

@@ -16,6 +16,8 @@
  */
 import './check-require.ts';
 
+export type { KeyRange, KeyValue } from '../api/index.ts';
+export type { BucketCall, BucketItem, ListCall } from '../io/bucket/index.ts';
 export {
   type Bucket,
   BucketError,
@@ -24,8 +26,16 @@ export {
   type S3Options,
 } from '../io/bucket/index.ts';
 export { BackupError } from './error.ts';
-export type { ArchiveOptions, BackupOptions, ReplayOptions, RestoreOptions } from './options.ts';
+export type {
+  ArchiveOptions,
+  BackupOptions,
+  OnProgress,
+  ReplayOptions,
+  RestoreOptions,
+} from './options.ts';
 export { type BackupState, openBackup } from './restore.ts';
 export { endBackups, runBackup } from './run.ts';
+export type { Moment } from './status.ts';
 export { backupStatus, type LifeStatus } from './status.ts';
+export type { VerifyOptions } from './verify.ts';
 export { type Verification, verifyBackup } from './verify.ts';

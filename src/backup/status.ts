@@ -3,7 +3,8 @@ import { SegmentChain } from './chain.ts';
 import { LifeFolder, type Point } from './life.ts';
 import { ARCHIVE_RULES, type ArchiveOptions, checkOptions } from './options.ts';
 
-interface Moment {
+/** A revision, and the time at which the cluster had it. */
+export interface Moment {
   readonly time: Date;
   readonly revision: number;
 }

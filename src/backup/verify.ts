@@ -6,7 +6,7 @@ import { checkOptions, type ReplayOptions, VERIFY_RULES } from './options.ts';
 import { type Goal, LogPlayer } from './player.ts';
 import { Replay } from './replay.ts';
 
-interface VerifyOptions extends ReplayOptions {
+export interface VerifyOptions extends ReplayOptions {
   /** Verifies only what restores from this time on need. Default: everything. */
   readonly since?: Date | undefined;
 }

@@ -33,6 +33,7 @@ export interface WriteFlags extends ClientFlags {
   readonly session?: string;
   readonly seq?: string;
   readonly strictSeq?: boolean;
+  readonly refuseExpiredSession?: boolean;
 }
 
 /** How long each call of a clerk waits. */
@@ -90,6 +91,7 @@ export function writeCommand(name: string, description: string): Command {
     .option('--session <NAME>', 'run as a command of this session: repeating it runs it once')
     .option('--seq <N>', "the command's number in the session, from 1 (default: the next one)")
     .option('--strict-seq', 'fail, instead of warning, if --seq was used with other keys')
+    .option('--refuse-expired-session', 'fail, instead of warning, if --session has expired before')
     .optionsGroup('');
 }
 
@@ -243,6 +245,8 @@ export function callerOptions(flags: ClientFlags, host: Host): CallerOptions {
 
 /** The number given with --seq; null for none. */
 export function seqFlag(flags: WriteFlags): number | null {
+  if (flags.refuseExpiredSession === true && flags.session === undefined)
+    throw usageError('--refuse-expired-session: needs --session NAME');
   if (flags.seq === undefined) return null;
   if (flags.session === undefined)
     throw usageError('--seq: needs --session NAME, because it numbers the commands of a session');
@@ -261,6 +265,7 @@ export async function connect(
     endpoints: endpointsOf(flags, host),
     requestTimeoutMs: timeoutMs,
     strictSeq: flags.strictSeq === true,
+    refuseExpiredSession: flags.refuseExpiredSession === true,
     ...rest,
     ...(tls === undefined ? {} : { tls }),
   };
@@ -293,7 +298,7 @@ function writeFailure(error: KvError, session: string | null, seq: number | null
     case 'applied':
       return new CliError(EXIT.applied, `${message} (applied earlier)`, { cause: error });
     case 'unknown': {
-      if (isForgotten(error)) {
+      if (isForgotten(error) || (error.cause instanceof KvError && isForgotten(error.cause))) {
         return new CliError(EXIT.forgotten, `${message} (outcome unknown)`, { cause: error });
       }
       const advice =

@@ -152,7 +152,10 @@ describe('a wrong command line ends with one line and exit code 2', () => {
       ['resolve', '--seq', '1'],
       'error: --session is missing: name the session that sent the command',
     ],
-    [['resolve', '--session', 's'], 'error: --seq is missing: give the number of the command'],
+    [
+      ['put', 'k', 'v', '--refuse-expired-session'],
+      'error: --refuse-expired-session: needs --session NAME',
+    ],
     [
       ['txn', '--file', resolve('/nonexistent/script')],
       `error: --file: ENOENT: no such file or directory, open '${resolve('/nonexistent/script')}'`,

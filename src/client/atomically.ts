@@ -106,7 +106,7 @@ export interface Transaction<D extends ValueAs = 'text'> {
     options?: Format<A> & { readonly name?: string },
   ): void;
   /** Adds a condition of `clerk.txn` to the commit. If it fails, the function runs again. */
-  require(condition: Condition<Input<D>>): void;
+  require(condition: Condition<Input<D> | Bytes>): void;
   /** As `clerk.prefix`. */
   readonly prefix: Uint8Array;
 }
@@ -142,9 +142,10 @@ interface Internals {
   hasWrites(): boolean;
 }
 
-const INTERNALS = Symbol('internals');
+/** Copies of the package share it, as after a hot reload. So `Internals` may only grow. */
+export const INTERNALS = Symbol.for('quorate.internals');
 
-/** Null for a transaction of another copy of the package. */
+/** Null for a transaction of a release before 0.6.0. */
 export function internalsOf(tx: Transaction): Internals | null {
   return Reflect.get(tx, INTERNALS) ?? null;
 }

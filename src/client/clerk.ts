@@ -1,9 +1,10 @@
 import { KvError, type MemberStatus } from '../api/index.ts';
 import { simulator, systemClock, systemRandom } from '../io/index.ts';
-import { assert, EMPTY_BYTES } from '../lib/index.ts';
+import { assert } from '../lib/index.ts';
 import {
   type AtomicOptions,
   atomically,
+  INTERNALS,
   type Transaction,
   type UpdateOptions,
   type UpdateOutcome,
@@ -89,10 +90,8 @@ export function holderOf<D extends ValueAs>(given: Clerk<D>): Holder {
   const known = holders.get(given);
   if (known !== undefined) return known;
   const own = cores.get(given);
-  const isText = own === undefined || own.as === 'text';
-  const clerk = isText
-    ? (given as unknown as Clerk)
-    : new Clerk(namespaced(own, EMPTY_BYTES, 'text'));
+  const needsView = INTERNALS in given && given.format !== 'text';
+  const clerk = needsView ? given.within('', { as: 'text' }) : (given as unknown as Clerk);
   // A clerk of another copy of the package hides its core. Its calls tell when it is closed.
   const core = own ?? {
     clock: systemClock,
@@ -132,6 +131,8 @@ export class Clerk<D extends ValueAs = 'text'> {
   constructor(core: Core) {
     this.#core = core;
     cores.set(this, core);
+    // Tells other copies of the package that its transactions can change their format.
+    Object.defineProperty(this, INTERNALS, { value: true });
     this.#leases = new Leases(core);
   }
 
@@ -148,12 +149,12 @@ export class Clerk<D extends ValueAs = 'text'> {
   static async connect<D extends ValueAs = 'text'>(options: ClerkOptions<D>): Promise<Clerk<D>> {
     const simulated = simulator().connect(options) as Promise<Clerk<D>> | null;
     if (simulated !== null) return await simulated;
-    checkOptions(options);
+    const { refuseExpiredSession: notesNames } = checkOptions(options);
     const system = { clock: systemClock, random: systemRandom };
     const [dial, login] = [dialer(options.tls), loginOf(options.auth)];
     const channels =
       options.store === 'etcd'
-        ? (await import('./on-etcd/index.ts')).etcdChannels({ ...system, dial, login })
+        ? (await import('./on-etcd/index.ts')).etcdChannels({ ...system, dial, login, notesNames })
         : grpcChannels(systemClock, dial, login);
     return await createClerk(options, { ...system, channels });
   }
@@ -163,6 +164,7 @@ export class Clerk<D extends ValueAs = 'text'> {
    * expiry, until the next write.
    */
   get session(): OpenedSession | null {
+    this.#core.nameCheck.isSessionShown = true;
     return this.#core.session;
   }
 

@@ -82,7 +82,7 @@ export class ClerkCore {
   readonly #link: Link;
   readonly #sideLink: SideLink;
   readonly #session: ClientSession;
-  readonly #nameCheck: ExpiredNameCheck;
+  readonly nameCheck: ExpiredNameCheck;
   readonly #reads: Reads;
   /** Kept separate, because a lease is lost if its keep-alive waits behind other calls. */
   readonly #keepAlives: Reads;
@@ -118,7 +118,7 @@ export class ClerkCore {
       limits: () => this.limits,
       life: () => this.life,
     });
-    this.#nameCheck = new ExpiredNameCheck(this, options.refuseExpiredSession);
+    this.nameCheck = new ExpiredNameCheck(this, options.refuseExpiredSession);
     const [readsMax, pollsMax] = [() => CLERK_LIMITS.readsInFlightMax, () => this.#link.pollsMax];
     const withdraw = (id: number) => this.#link.withdraw(id);
     const asking = { trouble, withdraw };
@@ -194,6 +194,7 @@ export class ClerkCore {
       const patience = this.#patience(what, options);
       refuse(what, validateOperation(asked, this.limitsOf(seq)), clarified);
       const operation = this.#expiries.withLeases(asked, options);
+      if (seq === undefined) this.nameCheck.noteUnnumbered(this.#session.opened);
       written =
         seq === undefined
           ? this.#enqueue({ what, operation, wantedSeq: null }, patience)
@@ -361,8 +362,8 @@ export class ClerkCore {
     const lookup = () => ({ timeoutMs: rest().timeoutMs, ...(signal && { signal }) });
     if (this.#session.isGivenUp(seq)) await this.ending(seq, lookup());
     if (this.#session.opened === null) await this.#open(patience);
-    const checked = this.#session.opened && this.#nameCheck.of(this.#session.opened, seq, lookup());
-    if (this.#nameCheck.isStrict) await checked;
+    const checked = this.#session.opened && this.nameCheck.of(this.#session.opened, seq, lookup());
+    if (this.nameCheck.isStrict) await checked;
     this.#checkUsable(what, signal);
     const { opened } = this.#session;
     if (opened === null || seq > this.#session.answeredSeq) {

@@ -19,6 +19,19 @@
  *
  * @module
  */
+
+export type {
+  CommandPlace,
+  CompactResult,
+  KnownMembers,
+  LeaseGrantResult,
+  LeaseKeepAliveResult,
+  LeaseRevokeResult,
+  MemberRequest,
+  QuotaChange,
+  RevisionTimes,
+  TimeMark,
+} from '../api/index.ts';
 export {
   type ErrorCode,
   KvError,
@@ -73,6 +86,8 @@ export type { ClerkAuth, Secret } from './connection/credentials.ts';
 export { type Endpoint, endpointText, parseEndpoint } from './connection/endpoint.ts';
 export { grpcChannels } from './connection/grpc-channel.ts';
 export { Login } from './connection/login.ts';
+export type { UnaryOptions } from './connection/unary.ts';
+export type { CandidacyOptions } from './coordination/candidacy.ts';
 export type { ElectOptions, Leadership, ObserveOptions } from './coordination/election.ts';
 export type { FollowOptions, LiveMap, LiveMapEvents } from './coordination/follow.ts';
 export type {
@@ -93,6 +108,8 @@ export type { GetOptions, ReadOptions } from './queries.ts';
 export type {
   Condition,
   Expiring,
+  IncrementFields,
+  MoveFields,
   OnLease,
   RangeOptions,
   Span,
@@ -113,7 +130,8 @@ export type {
 } from './result.ts';
 export type { ScanOptions } from './scan.ts';
 export type { OpenedSession } from './session/opening.ts';
-export type { As, Bytes, Format, Input, Json, Out, Value, ValueAs } from './text.ts';
+export type { WriteError } from './session/resolve.ts';
+export type { As, Bytes, Format, Input, Json, JsonOptions, Out, Value, ValueAs } from './text.ts';
 export type {
   IncrementOptions,
   IncrementOutcome,

@@ -32,6 +32,6 @@ export { asPartial, failCommit, failPreparation, inDoubt } from './in-doubt.ts';
 export { refuseUnknown } from './option-names.ts';
 export { rangeOf, txnOf } from './request.ts';
 export { rangeOutcomeOf } from './result.ts';
-export { COMMITS_UNTIL, ON_NO_SPACE } from './retries.ts';
+export { COMMITS_UNTIL, IS_UNATTENDED, ON_NO_SPACE } from './retries.ts';
 export { randomLeaseId } from './session/ttl-leases.ts';
 export { lazyInstruments } from './telemetry.ts';

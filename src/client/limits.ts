@@ -52,6 +52,8 @@ export const CLERK_LIMITS = {
   selfWaitMs: 60_000,
   /** A silent cluster ends the wait for a lock at most so long after its `waitMs`. */
   waitSpareMs: 500,
+  /** If fake timers end a `waitMs`, the cluster has this much real time for its answer. */
+  fakedWaitMs: 2_000,
   /** A stopped holder without `graceMs` may commit for this long. */
   graceMs: 20_000,
   /** After `waitMs`, a caller waits this long for the removal of its key. */
@@ -66,7 +68,11 @@ export const CLERK_LIMITS = {
   /** Default time to live of the lease for a lock or election, as in etcd. */
   leaseTtlMs: 60_000,
   /** With caller-chosen seqs, this many answers stay unacknowledged for retries. */
-  explicitSeqKept: 64,
+  explicitSeqKept: 8_000,
+  /** A full session gives up its newest so many answers only if they fill it by themselves. */
+  explicitSeqKeptLongest: 64,
+  /** No session reaches this seq, so a lookup of it does not depend on the writes in flight. */
+  unreachedSeq: 2 ** 52,
   /** Given-up commands whose outcome is kept for `resolve`. */
   endingsKept: 1_024,
   /** Keys that `scan` asks for at a time. */
@@ -92,6 +98,8 @@ export const CLERK_LIMITS = {
   reservationSpacing: 3,
   /** A commit waits for reservations for this share of its time limit. */
   yieldedShare: 0.9,
+  /** The commit of a job waits at least this long, which still fits into `graceMs`. */
+  unattendedYieldMs: 15_000,
   /** Reads that a transaction searches for the key that defeated it. */
   searchedReadsMax: 100,
   /** Reservations of one clerk at a time. Each commit is compared with all of them. */

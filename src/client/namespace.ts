@@ -30,6 +30,7 @@ export function namespaced(core: Core, prefix: Uint8Array, as: ValueAs): Core {
     suspensions,
     waiters: waitersWithin(core.waiters, prefix),
     sessionKeeper: core.sessionKeeper,
+    nameCheck: core.nameCheck,
     rivals: core.rivals,
     reservations: core.reservations,
     stalls: core.stalls,

@@ -126,6 +126,7 @@ export interface IncrementFields extends Expiring {
 
 export const INCREMENT_NAMES: OptionNames<IncrementFields> = { by: true, ...EXPIRING_NAMES };
 
+/** The options of a move, as a call or as a step. */
 export interface MoveFields {
   /** At most this many keys, 1 to 1,000; fewer once they hold 1 MiB. Default: 1. */
   readonly limit?: number;

@@ -26,15 +26,19 @@ import type { Written } from './session/write-queue.ts';
  */
 
 /** An option for recipes. It waits for space, and then the same commit is sent again. */
-export const ON_NO_SPACE: unique symbol = Symbol('onNoSpace');
+export const ON_NO_SPACE: unique symbol = Symbol.for('quorate.onNoSpace');
 
 /** An option for recipes. After this signal aborts, no commit is sent. One in flight goes on. */
-export const COMMITS_UNTIL: unique symbol = Symbol('commitsUntil');
+export const COMMITS_UNTIL: unique symbol = Symbol.for('quorate.commitsUntil');
+
+/** An option for jobs. No caller waits for the commit, so it lets a long reserved run finish. */
+export const IS_UNATTENDED: unique symbol = Symbol.for('quorate.isUnattended');
 
 export interface RetryOptions extends CallOptions {
   readonly retryForMs?: number;
   readonly [ON_NO_SPACE]?: (error: KvError) => Promise<void>;
   readonly [COMMITS_UNTIL]?: AbortSignal;
+  readonly [IS_UNATTENDED]?: boolean;
 }
 
 interface Committed<T> {
@@ -77,7 +81,8 @@ export class TransactionRetrier {
     this.#untilMs = core.clock.nowMs() + this.#retryForMs;
     const { timeoutMs = CLERK_LIMITS.timeoutMsMax } = options;
     const limitMs = timeoutMs < CLERK_LIMITS.timeoutMsMax ? timeoutMs : core.requestTimeoutMs;
-    this.#yieldsMs = limitMs * CLERK_LIMITS.yieldedShare;
+    const leastMs = options[IS_UNATTENDED] ? CLERK_LIMITS.unattendedYieldMs : 0;
+    this.#yieldsMs = Math.max(leastMs, limitMs * CLERK_LIMITS.yieldedShare);
   }
 
   /** @throws the error of `run`; KvError CONFLICT, or as a write. */
@@ -101,6 +106,12 @@ export class TransactionRetrier {
     return Math.floor(this.#untilMs - this.#core.clock.nowMs());
   }
 
+  get #slowHint(): string {
+    const neededMs = Math.ceil(this.#runMs / CLERK_LIMITS.yieldedShare);
+    if (neededMs <= this.#core.requestTimeoutMs) return '';
+    return `; this clerk's other transactions wait for it if their timeoutMs is above ${neededMs}`;
+  }
+
   async #afterConflict(attempt: TransactionAttempt, attempts: number): Promise<void> {
     const core = this.#core;
     if (attempts === 1 && !this.#isStrict) this.#untilMs = core.clock.nowMs() + this.#retryForMs;
@@ -111,7 +122,7 @@ export class TransactionRetrier {
       const key = await attempt.contendedKey();
       const said = `others changed its keys in each attempt (${tries})${key && `, last ${key}`}`;
       const advice = 'let all writers take a lock, read fewer keys, or raise retryForMs';
-      throw new KvError('CONFLICT', `${this.#what}: ${said}: ${advice}`);
+      throw new KvError('CONFLICT', `${this.#what}: ${said}: ${advice}${this.#slowHint}`);
     }
     const { conflictPauseMsMax, conflictPauseRunsMax } = CLERK_LIMITS;
     const hasTurn = this.#turn !== null;

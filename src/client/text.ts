@@ -36,7 +36,11 @@ export type JsonOptions<D extends ValueAs, O> = D extends 'json'
   : [options: O & { readonly as: 'json' }];
 
 /** The type of a key that is read as `A`: a `Uint8Array` for `bytes`, and otherwise a string. */
-export type Out<A extends ValueAs> = A extends 'bytes' ? Uint8Array : string;
+export type Out<A extends ValueAs> = A extends 'bytes'
+  ? Uint8Array
+  : A extends { readonly keys: infer K extends string }
+    ? K
+    : string;
 
 const LONE_SURROGATE = /\p{Surrogate}/u;
 const ASCII = /^[ -~]*$/;

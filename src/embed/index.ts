@@ -24,6 +24,8 @@
  *
  * @module
  */
+
+export type { ConfState, Role } from '../raft/index.ts';
 export * from '../replica/index.ts';
 export { ConfigError, MemberRemovedError } from '../server/shared.ts';
 export { checkMachine } from './check-machine.ts';

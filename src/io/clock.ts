@@ -5,8 +5,22 @@ import timers from 'node:timers';
 const { setTimeout, clearTimeout, setImmediate, clearImmediate } = timers;
 const { now: wallMs } = Date;
 
-/** Node's own `process.nextTick`, which Jest fakes too. */
-export const { nextTick } = process;
+/** Like Node's own `process.nextTick`, which Jest may have faked before this module loads. */
+export const nextTick: typeof process.nextTick =
+  process.nextTick.name === 'nextTick' ? process.nextTick : nextTickOrImmediate;
+
+function nextTickOrImmediate(...[callback, ...args]: Parameters<typeof process.nextTick>): void {
+  let hasRun = false;
+  const run = (): void => {
+    if (hasRun) return;
+    hasRun = true;
+    clearImmediate(immediate);
+    callback(...args);
+  };
+  const immediate = setImmediate(run);
+  process.nextTick(run);
+}
+
 /** Node's own `setTimeout`. */
 export const realSetTimeout: unknown = setTimeout;
 

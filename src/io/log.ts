@@ -3,9 +3,13 @@ export type LogFields = Readonly<Record<string, unknown>>;
 
 /** Structured log lines. Never blocks the caller; a slow sink loses lines rather than time. */
 export interface Log {
+  /** Details for the search of a fault. */
   debug(message: string, fields?: LogFields): void;
+  /** A normal event. */
   info(message: string, fields?: LogFields): void;
+  /** A problem that may need the operator. */
   warn(message: string, fields?: LogFields): void;
+  /** A failure. */
   error(message: string, fields?: LogFields): void;
 }
 

@@ -7,6 +7,8 @@ type Timers = Pick<Clock, 'setTimer'>;
 
 /** A wait for a wall time reads that clock at least this often, because it can jump. */
 const WALL_CHECK_MS = 10_000;
+/** The same under fake timers. A test can also set its date without firing any timer. */
+const FAKE_CHECK_MS = 100;
 /** Doubling further would reach Infinity, whose product with 0 is no number. */
 const DOUBLINGS_MAX = 64;
 
@@ -45,7 +47,8 @@ export async function sleepUntil(
 ): Promise<void> {
   signal.throwIfAborted();
   for (let restMs = dateMs - Date.now(); restMs > 0; restMs = dateMs - Date.now()) {
-    await sleepOrThrow(clock, Math.min(restMs, WALL_CHECK_MS), signal);
+    const checkMs = globalThis.setTimeout === realSetTimeout ? WALL_CHECK_MS : FAKE_CHECK_MS;
+    await sleepOrThrow(clock, Math.min(restMs, checkMs), signal);
   }
 }
 

@@ -52,7 +52,7 @@ export const WARNINGS = {
     advice: 'Give each write its own number. `strictSeq` refuses such a write.',
   },
   QUORATE_SESSION_EXPIRED: {
-    cause: 'A session of this name has expired before, so numbered writes may run again.',
+    cause: 'A session of this name has expired before, so the writes of a batch may run again.',
     advice: 'Give each batch its own name, and a `sessionTtlMs` that outlasts its restarts.',
   },
   QUORATE_STALL: {

@@ -16,7 +16,7 @@ export interface RecipeContext extends Holder {
 }
 
 const CLERK = withMethod('atomically', 'the result of await Clerk.connect()');
-/** A clerk of another copy of the package has no text view. That of 0.1.0 names no format. */
+/** A clerk of a release before 0.6.0 has no text view. That of 0.1.0 names no format. */
 const TEXT_FORMAT: Rule = {
   expected: `"text", as of clerk.within('', { as: 'text' })`,
   accepts: (format) => format === undefined || format === 'text',
@@ -37,7 +37,9 @@ export function contextOf<D extends ValueAs>(what: string, given: Clerk<D>): Rec
     clock: core.clock,
     random: () => core.random.uint32() / 2 ** 32,
     shown: <A extends ValueAs>(tx: Transaction) =>
-      (Object.is(clerk, given) ? tx : internalsOf(tx)?.inFormat(given.format)) as Transaction<A>,
+      (Object.is(clerk, given)
+        ? tx
+        : internalsOf(tx)?.inFormat<ValueAs>(given.format)) as Transaction<A>,
   };
   contexts.set(given, context);
   return context;

@@ -11,6 +11,7 @@ import {
   wasUsed,
 } from '../client/internal.ts';
 import { processName, simulator, sleep } from '../io/index.ts';
+import type { AnyFormat } from './any-format.ts';
 import { check, checkOptions, FUNCTION, NAME, STRING } from './arguments.ts';
 import { contextOf, type RecipeContext } from './context.ts';
 import { warn, whenThereIsRoom } from './failures.ts';
@@ -26,6 +27,7 @@ import {
   inScope,
 } from './holding.ts';
 import { RECIPE_LIMITS } from './limits.ts';
+import { stopErrorOf } from './stops.ts';
 
 /** Options of `whileLeader`. */
 export interface WhileLeaderOptions extends HoldOptions {
@@ -41,7 +43,7 @@ export interface WhileLeaderOptions extends HoldOptions {
  * @example
  * await withLock(clerk, 'stock', ({ atomically }) => atomically((tx) => tx.increment('orders')));
  */
-export async function withLock<T, D extends ValueAs = 'text'>(
+export async function withLock<T, D extends AnyFormat = 'text'>(
   clerk: Clerk<D>,
   name: string,
   work: (held: Held<D>) => T | Promise<T>,
@@ -73,7 +75,7 @@ export async function holdOnce<T, D extends ValueAs>(
     lease,
     signal,
     waitMs,
-  }).catch((error: unknown) => Promise.reject(signal?.aborted ? signal.reason : error));
+  }).catch((error: unknown) => Promise.reject(signal?.aborted ? stopErrorOf(signal) : error));
   let own: Hold | undefined;
   const run = (hold: Hold): T | Promise<T> => {
     own = hold;
@@ -106,7 +108,7 @@ export async function holdOnce<T, D extends ValueAs>(
  *   }
  * }, { signal });
  */
-export async function whileLeader<D extends ValueAs = 'text'>(
+export async function whileLeader<D extends AnyFormat = 'text'>(
   clerk: Clerk<D>,
   name: string,
   work: (held: Held<D>) => unknown,

@@ -1,5 +1,6 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import type { Clerk, ValueAs } from '../client/index.ts';
+import type { Clerk } from '../client/index.ts';
+import type { AnyFormat } from './any-format.ts';
 import { contextOf, type RecipeContext } from './context.ts';
 import { observeErrors, wrapLayers } from './express-errors.ts';
 import { unknownInternals, warn } from './failures.ts';
@@ -40,7 +41,7 @@ const what = 'expressOnce';
  */
 export function expressOnce<
   R extends HttpRequest = HttpRequest & Express.Request,
-  D extends ValueAs = 'text',
+  D extends AnyFormat = 'text',
 >(
   clerk: Clerk<D>,
   options: HttpOnceOptions<R>,

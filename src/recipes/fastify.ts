@@ -2,6 +2,7 @@ import type { ServerResponse } from 'node:http';
 import { Socket } from 'node:net';
 import type { Clerk, ValueAs } from '../client/index.ts';
 import { deferred } from '../lib/index.ts';
+import type { AnyFormat } from './any-format.ts';
 import { contextOf, type RecipeContext } from './context.ts';
 import { unknownInternals } from './failures.ts';
 import { type HttpHandler, respondWith } from './http-handler.ts';
@@ -18,16 +19,21 @@ import { overlay } from './overlay.ts';
 import { ResponseBuffer, send } from './response-buffer.ts';
 
 /** The methods of Fastify's reply that the hooks use. */
-interface Reply {
+export interface Reply {
   statusCode: number;
+  /** The headers so far. */
   getHeaders(): HttpHeaders;
+  /** Sets a header. */
   header(name: string, value: unknown): unknown;
+  /** Removes a header. */
   removeHeader(name: string): unknown;
   readonly raw: { removeHeader(name: string): void };
+  /** Sends the response. */
   send(...payload: never[]): unknown;
 }
 
-interface SendDone {
+/** The callback of Fastify's hook `onSend`. */
+export interface SendDone {
   (error: Error): void;
   (error: null, payload: unknown): void;
 }
@@ -57,12 +63,12 @@ const what = 'fastifyOnce';
  * `Response`.
  * @throws KvError INVALID_ARGUMENT
  */
-export function fastifyOnce<R extends HttpRequest = HttpRequest, D extends ValueAs = 'text'>(
+export function fastifyOnce<R extends HttpRequest = HttpRequest, D extends AnyFormat = 'text'>(
   clerk: Clerk<D>,
   options: HttpOnceOptions<R>,
   handler: HttpHandler<R, D>,
 ): FastifyOnceHandler;
-export function fastifyOnce<R extends HttpRequest = HttpRequest, D extends ValueAs = 'text'>(
+export function fastifyOnce<R extends HttpRequest = HttpRequest, D extends AnyFormat = 'text'>(
   clerk: Clerk<D>,
   options: HttpOnceOptions<R>,
 ): FastifyOnce;

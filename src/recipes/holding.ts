@@ -29,6 +29,8 @@ import {
   withMethod,
 } from './arguments.ts';
 import type { RecipeContext } from './context.ts';
+import { RECIPE_LIMITS } from './limits.ts';
+import { stopErrorOf, watchForOutage } from './stops.ts';
 
 /*
  * A holder can pause for longer than its lease lives, and wake up after another one has taken over.
@@ -40,9 +42,6 @@ import type { RecipeContext } from './context.ts';
  */
 
 export { withoutTimeout };
-
-/** Errors can be each other's cause. */
-const CAUSES_MAX = 5;
 
 /**
  * Options of every recipe that holds a key on a lease. These recipes wait without a deadline, also
@@ -127,12 +126,17 @@ export interface Run<D extends ValueAs = 'text'> extends Fenced {
 }
 
 type Body<T> = (tx: Transaction) => T | Promise<T>;
-type OnNoSpace = (error: KvError) => Promise<void>;
+
+interface FencedOptions {
+  /** Waits for space. The same commit is then sent again, without another run. */
+  readonly onNoSpace?: (error: KvError) => Promise<void>;
+  /** The body cannot commit after this aborts, so it need not outwait an outage. */
+  readonly until?: AbortSignal;
+}
 
 /** A held key as its recipe sees it. Its transactions are in text. */
 export interface Hold extends Held {
-  /** `onNoSpace` waits for space. The same commit is then sent again, without another run. */
-  readonly atomically: <T>(body: Body<T>, onNoSpace?: OnNoSpace) => Promise<T>;
+  readonly atomically: <T>(body: Body<T>, options?: FencedOptions) => Promise<T>;
   /** The signal of work that has a `tx`. Its return counts as done only before this aborts. */
   readonly runSignal: AbortSignal;
   /** True once a transaction with writes has committed. */
@@ -166,6 +170,8 @@ export async function holding<T>(
   const late = stop.graceMs === undefined ? null : eitherOf(grace?.over, key.lost);
   if (late !== null) noteHolder(late.signal, key, stop.signal);
   const commits = new Set<Promise<unknown>>();
+  const outage = grace && new AbortController();
+  const requests = eitherOf(key.lost, outage?.signal);
   const hold: Hold = {
     signal,
     runSignal: late?.signal ?? signal,
@@ -175,6 +181,8 @@ export async function holding<T>(
     atomically: fencedBy(context, key, {
       over: grace?.over,
       commits,
+      signal: requests.signal,
+      cancel: () => outage?.abort(signal.reason),
       onCommit: () => {
         hold.hasCommitted = true;
       },
@@ -191,38 +199,43 @@ export async function holding<T>(
     }
     // One pause can end several leases. The fence tells whether this key is among them.
     if (traitsOf(error).blame === 'lease' && !signal.aborted) await hold.atomically(() => {});
-    throw explained(error, signal);
+    const thrown = explained(error, signal);
+    throw stop.signal?.aborted && thrown === stop.signal.reason ? stopErrorOf(stop.signal) : thrown;
   } finally {
     release();
     late?.release();
+    requests.release();
     grace?.close();
-    await key.abandon();
+    await key.abandon(outage?.signal.aborted ? { timeoutMs: RECIPE_LIMITS.outageReleaseMs } : {});
   }
 }
 
 interface Fence {
-  /** Lets no commit begin. One that is in flight goes on, so that its outcome gets known. */
+  /** Lets no commit begin. One that is in flight goes on while the store answers. */
   readonly over: AbortSignal | undefined;
   /** Has the transactions whose commit is in flight. */
   readonly commits: Set<Promise<unknown>>;
   readonly onCommit: () => void;
+  /** Ends all requests, at the loss of the key or after `cancel`. */
+  readonly signal: AbortSignal;
+  readonly cancel: () => void;
 }
 
 function fencedBy(
-  { clerk }: RecipeContext,
+  context: RecipeContext,
   key: LeasedKey,
-  { over, commits, onCommit }: Fence,
+  { over, commits, onCommit, signal, cancel }: Fence,
 ): Hold['atomically'] {
   // A claim was put just now, so its first transaction need not read it.
   let isFresh = key.uniqueValue !== null;
-  const fenced = async <T>(body: Body<T>, onNoSpace?: OnNoSpace): Promise<T> => {
+  const fenced = async <T>(body: Body<T>, { onNoSpace, until }: FencedOptions = {}): Promise<T> => {
     let hasWrites = false;
     const options = {
-      ...withoutTimeout(key.lost),
+      ...withoutTimeout(signal),
       [ON_NO_SPACE]: onNoSpace,
       [COMMITS_UNTIL]: over,
     };
-    const call: Promise<T> = clerk.atomically(async (tx) => {
+    const call: Promise<T> = context.clerk.atomically(async (tx) => {
       if (hasWrites) commits.delete(call);
       over?.throwIfAborted();
       if (isFresh) tx.require(key.fence);
@@ -239,7 +252,15 @@ function fencedBy(
       if (hasWrites) commits.add(call);
       return returned;
     }, options);
-    const result = await call.finally(() => commits.delete(call));
+    const onOutage = (): void => {
+      if (over?.aborted || !commits.has(call)) cancel();
+    };
+    const unwatch =
+      over && watchForOutage(context, { key: key.key, after: until ?? over, onOutage });
+    const result = await call.finally(() => {
+      commits.delete(call);
+      unwatch?.();
+    });
     if (hasWrites) onCommit();
     return result;
   };
@@ -248,7 +269,7 @@ function fencedBy(
       .catch((error) =>
         traitsOf(error).retry === 'request' ? fenced(...given) : Promise.reject(error),
       )
-      .catch((error) => Promise.reject(explained(error, key.lost)));
+      .catch((error) => Promise.reject(explained(error, signal)));
 }
 
 /** Runs `hold` so that the steps and sleeps inside it know of it. See `Scope`. */
@@ -280,7 +301,7 @@ function explained(error: unknown, { aborted, reason }: AbortSignal): unknown {
 /** The error of a write that may have run, also if the work has wrapped it. */
 function writeIn(error: unknown, depth = 0): KvError | null {
   if (error instanceof KvError) return error.outcome === 'notApplied' ? null : error;
-  if (!(error instanceof Error) || depth === CAUSES_MAX) return null;
+  if (!(error instanceof Error) || depth === RECIPE_LIMITS.causesMax) return null;
   const inner: unknown[] = error instanceof AggregateError ? error.errors : [error.cause];
   return inner.map((each) => writeIn(each, depth + 1)).find((each) => each !== null) ?? null;
 }

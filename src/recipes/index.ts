@@ -19,16 +19,21 @@
  *
  * @module
  */
+
+export type { AnyFormat } from './any-format.ts';
 export { type WhileLeaderOptions, whileLeader, withLock } from './exclusive.ts';
 export { type ExpressOnce, expressOnce } from './express.ts';
+export type { Reply as FastifyOnceReply, SendDone as FastifySendDone } from './fastify.ts';
 export { type FastifyOnce, type FastifyOnceHandler, fastifyOnce } from './fastify.ts';
 export { type FencedFile, fencedFile } from './fenced-file.ts';
+export type { JobAddress } from './format/index.ts';
 export type { Held, HolderOptions, HoldOptions, Run } from './holding.ts';
 export type { HttpHandler } from './http-handler.ts';
 export { onceOf } from './http-once.ts';
 export type { HttpOnceOptions, HttpRequest } from './http-request.ts';
 export type { Jsonified } from './json.ts';
 export { type OnceOptions, once } from './once.ts';
+export type { LongRun, RunningStep } from './queue/admin/runs.ts';
 export {
   type AddOptions,
   type AddOutcome,
@@ -77,6 +82,7 @@ export {
   type WaitOptions,
   type WorkOptions,
 } from './queue/index.ts';
+export type { RateLimiterCounts } from './rate-limiter.ts';
 export {
   type RateLimiter,
   type RateLimiterOptions,

@@ -44,4 +44,8 @@ export const RECIPE_LIMITS = {
   cookieDriftMs: 100,
   /** Attempts to remove the directory of a former holder that still creates files in it. */
   removalsMax: 20,
+  /** Errors can be each other's cause, so a search follows only so many. */
+  causesMax: 5,
+  /** In a known outage, a stopped call waits this long for the removal of its key. */
+  outageReleaseMs: 500,
 } as const;

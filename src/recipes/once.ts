@@ -12,6 +12,7 @@ import {
   warnOfSelfWait,
 } from '../client/internal.ts';
 import { simulator, type Timer } from '../io/index.ts';
+import type { AnyFormat } from './any-format.ts';
 import { check, checkOptions, FUNCTION, KEEP, NAME, STRING, TIMEOUT } from './arguments.ts';
 import { type Claim, claim, putAnswer, type Task } from './claim.ts';
 import { contextOf, type RecipeContext } from './context.ts';
@@ -26,6 +27,7 @@ import {
 } from './holding.ts';
 import { RECIPE_LIMITS } from './limits.ts';
 import { FaultCounter, runInTime } from './runner.ts';
+import { stopErrorOf } from './stops.ts';
 
 /** Options of `once`. */
 export interface OnceOptions extends HoldOptions {
@@ -60,7 +62,7 @@ export interface OnceOptions extends HoldOptions {
  *   return 'welcome';
  * });
  */
-export async function once<T, D extends ValueAs = 'text'>(
+export async function once<T, D extends AnyFormat = 'text'>(
   clerk: Clerk<D>,
   key: string,
   work: (run: Run<D>) => T | Promise<T>,
@@ -99,17 +101,20 @@ async function runUntilDone<D extends ValueAs>(
   let isCommitting = false;
   const commit = async (hold: Hold, key: LeasedKey): Promise<unknown> => {
     const answer = await hold
-      .atomically(async (tx) => {
-        isCommitting = false;
-        const run = {
-          tx: context.shown<D>(tx),
-          fencingToken: hold.fencingToken,
-          run: ++attempts.runs,
-        };
-        const returned = await runInTime({ clock, what, timeoutMs }, hold.runSignal, run, work);
-        isCommitting = true;
-        return putAnswer(tx, task, returned);
-      })
+      .atomically(
+        async (tx) => {
+          isCommitting = false;
+          const run = {
+            tx: context.shown<D>(tx),
+            fencingToken: hold.fencingToken,
+            run: ++attempts.runs,
+          };
+          const returned = await runInTime({ clock, what, timeoutMs }, hold.runSignal, run, work);
+          isCommitting = true;
+          return putAnswer(tx, task, returned);
+        },
+        { until: hold.runSignal },
+      )
       .catch((error: unknown) => {
         if (isCommitting && error instanceof KvError && error.outcome === 'unknown') doubt = error;
         throw error;
@@ -142,7 +147,7 @@ async function runUntilDone<D extends ValueAs>(
     }
   } catch (error) {
     const isStop = signal?.aborted === true;
-    const thrown: unknown = isStop ? signal.reason : error;
+    const thrown: unknown = isStop ? stopErrorOf(signal) : error;
     if (doubt === null || thrown === doubt || !(isStop || thrown instanceof KvError)) throw thrown;
     throw inDoubt(
       thrown instanceof KvError

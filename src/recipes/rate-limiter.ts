@@ -1,5 +1,6 @@
 import { KvError } from '../api/index.ts';
-import type { Clerk, ValueAs } from '../client/index.ts';
+import type { Clerk } from '../client/index.ts';
+import type { AnyFormat } from './any-format.ts';
 import {
   BOOLEAN,
   check,
@@ -20,7 +21,7 @@ import {
   startWindow,
 } from './rate-windows.ts';
 
-/* rate-limiter-flexible is optional. It is loaded on first use, and no type here refers to it. */
+/* rate-limiter-flexible may be missing. It is loaded on first use, and no type refers to it. */
 
 /**
  * Options of a store in rate-limiter-flexible, with the names and meanings that they have there.
@@ -46,7 +47,8 @@ export interface RateLimiterOptions {
   readonly insuranceLimiter?: Pick<RateLimiter, 'consume'>;
 }
 
-interface Counts {
+/** The points of one key in its present window. */
+export interface RateLimiterCounts {
   readonly remainingPoints: number;
   readonly consumedPoints: number;
   /** Until the window ends; −1 if it never does. */
@@ -55,9 +57,9 @@ interface Counts {
 }
 
 /** An instance of the library's `RateLimiterRes`. */
-export interface RateLimiterResult extends Counts {
+export interface RateLimiterResult extends RateLimiterCounts {
   /** The four properties as a plain object. */
-  toJSON(): Counts;
+  toJSON(): RateLimiterCounts;
 }
 
 type Key = string | number;
@@ -127,7 +129,7 @@ const RULES: Rules<RateLimiterOptions> = {
  * const limiter = rateLimiter(clerk, { points: 10, duration: 60 });
  * await limiter.consume('user-7');
  */
-export function rateLimiter<D extends ValueAs = 'text'>(
+export function rateLimiter<D extends AnyFormat = 'text'>(
   given: Clerk<D>,
   options: RateLimiterOptions,
 ): RateLimiter {

@@ -3,6 +3,7 @@ import { KvError } from '../api/index.ts';
 import type { Clerk, Transaction, ValueAs } from '../client/index.ts';
 import { traitsOf } from '../client/internal.ts';
 import { simulator, sleepUntil } from '../io/index.ts';
+import type { AnyFormat } from './any-format.ts';
 import { check, checkOptions, FUNCTION, NAME, type Rules, STRING, TIMEOUT } from './arguments.ts';
 import { contextOf, type RecipeContext } from './context.ts';
 import { latestDue, parseCron } from './due-times.ts';
@@ -95,7 +96,7 @@ const RULES: Rules<ScheduleOptions> = {
  *   tx.put(`report/${dueAt.toISOString()}`, 'done');
  * }, { timezone: 'Europe/Berlin', signal });
  */
-export async function schedule<D extends ValueAs = 'text'>(
+export async function schedule<D extends AnyFormat = 'text'>(
   clerk: Clerk<D>,
   name: string,
   cron: string,
@@ -229,11 +230,14 @@ async function runOverdue(
   };
   let failure: unknown;
   try {
-    await atomically(async (tx) => {
-      const run = { tx, fencingToken, run: ++attempts.runs, dueAt: new Date(dueAt) };
-      await runInTime(job, runSignal, run, work);
-      finish(tx);
-    }, awaitSpace);
+    await atomically(
+      async (tx) => {
+        const run = { tx, fencingToken, run: ++attempts.runs, dueAt: new Date(dueAt) };
+        await runInTime(job, runSignal, run, work);
+        finish(tx);
+      },
+      { onNoSpace: awaitSpace, until: runSignal },
+    );
     return dueAt;
   } catch (error) {
     failure = error;
@@ -241,7 +245,7 @@ async function runOverdue(
   try {
     // The next leader repeats an interrupted run. The fence throws if the leadership is lost.
     if (signal.aborted) throw failure;
-    const isSilent = await isStoreSilent(clock, () => atomically(() => {}));
+    const isSilent = await isStoreSilent(clock, () => atomically(() => {}, { until: runSignal }));
     if (isSilent && Object(failure).name === 'TimeoutError') {
       failure = new KvError('DEADLINE_UNKNOWN', 'the run timed out in an outage', {
         cause: failure,

@@ -1,4 +1,5 @@
-import type { Clerk, ValueAs } from '../client/index.ts';
+import type { Clerk } from '../client/index.ts';
+import type { AnyFormat } from './any-format.ts';
 import { check, checkOptions, FUNCTION, integer, NAME, segment } from './arguments.ts';
 import { contextOf } from './context.ts';
 import { holdOnce } from './exclusive.ts';
@@ -24,7 +25,7 @@ const PERMITS = integer(1);
  *   permits: 5,
  * });
  */
-export async function semaphore<T, D extends ValueAs = 'text'>(
+export async function semaphore<T, D extends AnyFormat = 'text'>(
   clerk: Clerk<D>,
   name: string,
   work: (held: Held<D>) => T | Promise<T>,

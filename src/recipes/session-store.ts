@@ -1,5 +1,6 @@
-import type { Clerk, ValueAs } from '../client/index.ts';
+import type { Clerk } from '../client/index.ts';
 import { nextTick } from '../io/index.ts';
+import type { AnyFormat } from './any-format.ts';
 import { check, checkOptions, KEEP, withMethod } from './arguments.ts';
 import { contextOf } from './context.ts';
 import { warn } from './failures.ts';
@@ -23,7 +24,7 @@ const LIBRARY = withMethod('Store', 'the default export of express-session');
  * docs/reference/RECIPES.md#sessionstore.
  * @throws KvError INVALID_ARGUMENT
  */
-export function sessionStore<S extends object, D extends ValueAs = 'text'>(
+export function sessionStore<S extends object, D extends AnyFormat = 'text'>(
   given: Clerk<D>,
   library: { readonly Store: abstract new () => S },
   options: SessionStoreOptions = {},

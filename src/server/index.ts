@@ -10,13 +10,17 @@
 
 import './base/check-require.ts';
 
+export type { Log } from '../io/index.ts';
+export type { KvPosition } from '../kv/index.ts';
 export { newRootPassword } from './access/root-password.ts';
 export { checkOptions } from './config/check-options.ts';
 export * from './deprecated.ts';
 export { MemberRemovedError } from './membership/removed.ts';
+export type { ConnectClerk } from './own-clerks.ts';
 export { type Server, startServer } from './server.ts';
 export type { AuditEntry } from './settings/audit-entry.ts';
 export { SERVER_DEFAULTS } from './settings/derived.ts';
+export type { ClientTlsOptions, PeerTlsOptions, TlsProtocolOptions } from './settings/options.ts';
 export {
   ConfigError,
   type InitialMember,
@@ -37,3 +41,4 @@ export {
   type RestoreOptions,
   restoreMember,
 } from './snapshots/restore.ts';
+export type { KvSnapshotMeta } from './state/snapshot-meta.ts';

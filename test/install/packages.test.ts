@@ -25,7 +25,7 @@ beforeAll(async () => {
 
   const later = join(modules, 'later-client');
   cpSync(client, later, { recursive: true });
-  for (const part of ['base', 'client', 'recipes']) {
+  for (const part of ['base', 'client', 'locks', 'recipes']) {
     const file = join(later, 'dist', 'esm', `part-${part}.js`);
     const origin = '"version":"9.0.0","build":"other"';
     writeFileSync(file, readFileSync(file, 'utf8').replace(/"version":.*?"build":"\w+"/, origin));

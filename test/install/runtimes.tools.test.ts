@@ -4,7 +4,7 @@ import { beforeAll, expect, test } from 'vitest';
 import { requireTools } from '../../src/io/testing/tools.ts';
 import { testMember } from '../../src/server/calls/testing/member.ts';
 import { blocksOf } from '../examples/pages.ts';
-import { pack, run, useDirectory, withoutNpm } from './places.ts';
+import { pack, run, typeErrors, useDirectory, withoutNpm } from './places.ts';
 
 requireTools('npm');
 
@@ -30,6 +30,7 @@ beforeAll(async () => {
   write('package.json', '{ "private": true }');
   const tools = [
     'jest@30',
+    'webpack@5',
     'ts-jest@29',
     'typescript@5',
     '@types/node@20',
@@ -37,6 +38,7 @@ beforeAll(async () => {
     `${DENO}@2`,
   ];
   await run('npm', ['install', '--no-audit', ...Object.values(await pack(cwd)), ...tools], place);
+  await run('npx', ['quorate', 'init', 'cluster', '--host', '127.0.0.1'], place);
 });
 
 test('Jest with ts-jest needs no flag, and gets a member as the reference says', async () => {
@@ -78,7 +80,33 @@ test.each([
   ['Deno', `node_modules/${DENO}/deno`, ['run', '-A'], IMPORTS],
   ['a process with both forms', 'node', ['--no-experimental-require-module'], BOTH_FORMS],
 ])('%s takes a lock, and runs work once', async (_, program, flags, imports) => {
-  const { url } = await testMember();
-  write('a.mjs', `${imports} const endpoints = '${url}'; ${WORK} console.log(counted);`);
-  expect(await run(program, [...flags, 'a.mjs'], place)).toBe('1\n');
+  const file = (name: string): string => join(cwd, 'cluster', name);
+  const clientTls = {
+    certFile: file('127.0.0.1/client-port.crt'),
+    keyFile: file('127.0.0.1/client-port.key'),
+  };
+  const tls = JSON.stringify({ caFile: file('ca.crt') });
+  for (const options of [{}, { listenClientUrls: ['https://127.0.0.1:0'], clientTls }]) {
+    const { url } = await testMember(options);
+    const work = url.startsWith('https')
+      ? WORK.replace('endpoints,', `endpoints, tls: ${tls},`)
+      : WORK;
+    write('a.mjs', `${imports} const endpoints = '${url}'; ${work} console.log(counted);`);
+    expect(await run(program, [...flags, 'a.mjs'], place)).toBe('1\n');
+  }
+});
+
+test('webpack reports no missing package', async () => {
+  write('entry.mjs', "import { once } from 'quorate-client/recipes'; console.log(once);");
+  const program = `require('webpack')({ entry: './entry.mjs', target: 'node', mode: 'none' },
+    (error, stats) => console.log(error ?? stats.toString('errors-warnings')));`;
+  expect(await run('node', ['--eval', program], place)).toBe('webpack compiled successfully\n');
+});
+
+test('a package with `declaration` can export what it spreads', async () => {
+  const head = "import type { Queue } from 'quorate-client/recipes'; declare const jobs: Queue;";
+  const program = `${head} export const summary = async () => ({ ...(await jobs.summary()) });
+    export const rows = async () => (await jobs.list('failed')).jobs.map((job) => ({ ...job }));`;
+  const flags = '--module nodenext --declaration --skipLibCheck --ignoreConfig';
+  expect(await typeErrors({ 'spread.mts': program }, flags, place)).toBe('');
 });

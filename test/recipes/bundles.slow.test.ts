@@ -52,6 +52,41 @@ test.each([
   expect(stdout).toBe('answer true\n'.repeat(2));
 });
 
+test('a bundle with only withLock leaves out the queue and the schedules', async () => {
+  const folder = await mkdtemp(join(tmpdir(), 'quorate-bundle-'));
+  onTestFinished(() => rm(folder, { recursive: true, force: true }));
+  const input = join(folder, 'source.mjs');
+  await writeFile(input, `export { withLock } from ${JSON.stringify(entryOf('recipes'))};`);
+  const output = { minify: true, codeSplitting: false };
+  const [chunk] = (await build({ input, platform: 'node', write: false, output })).output;
+  expect(chunk.code.match(/globalConcurrency|CronPattern/g)).toBeNull();
+  expect(chunk.code.length).toBeLessThan(340_000);
+});
+
+test.each([true, false])(
+  'recipes that load under a fake nextTick answer (restored: %s)',
+  async (isRestored) => {
+    const program = `
+    const real = process.nextTick;
+    // Jest gives a test its own \`process\`, so Node itself keeps the real function.
+    globalThis.process = Object.create(process, { nextTick: { value() {}, writable: true } });
+    const { Clerk } = require(${JSON.stringify(entryOf('client'))});
+    const { queue, sessionStore } = require(${JSON.stringify(entryOf('recipes'))});
+    if (${isRestored}) process.nextTick = real;
+    Clerk.connect({ endpoints: process.argv[1], requestTimeoutMs: 20000 }).then(async (clerk) => {
+      const stop = new AbortController();
+      await queue(clerk, 'q').add(null);
+      await queue(clerk, 'q').work(() => stop.abort(), { signal: stop.signal });
+      await new Promise((done) => sessionStore(clerk, { Store: class {} }).get('id', done));
+      console.log('answered');
+      await clerk.close();
+    });`;
+    const words = ['--eval', program, ...(await startMember())];
+    const { stdout } = await promisify(execFile)(process.execPath, words, { timeout: 60_000 });
+    expect(stdout).toBe('answered\n');
+  },
+);
+
 describe('with a second copy of the package', () => {
   const client: typeof import('../../src/client/index.ts') = require(entryOf('client'));
   const recipes: typeof import('../../src/recipes/index.ts') = require(entryOf('recipes'));
@@ -88,6 +123,19 @@ describe('with a second copy of the package', () => {
       await clerk.leases.keepAlive(12_345n);
     });
     expect(await recipes.once(clerk, 'key', work)).toBe('second');
+  });
+
+  test("a recipe takes the other copy's clerk for JSON, as after a hot reload", async () => {
+    const clerk = (await connect()).within('app/', { as: 'json' });
+    await recipes.once(clerk, 'key', ({ tx }) => tx.put('a', { n: 1 }));
+    await recipes.withLock(clerk, 'l', (held) => held.atomically((tx) => tx.put('b', [2])));
+    const jobs = recipes.queue(clerk, 'q');
+    const stop = new AbortController();
+    const worker = jobs.work(({ data }, { tx }) => tx.put('c', data), { signal: stop.signal });
+    await jobs.result((await jobs.add('three')).id);
+    stop.abort();
+    await worker;
+    expect(await clerk.getMany([...'abc'])).toEqual([{ n: 1 }, [2], 'three']);
   });
 
   test("a handler finds the transaction of the other copy's middleware", async () => {

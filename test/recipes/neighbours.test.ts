@@ -6,6 +6,8 @@ import { startReplica } from '../../src/embed/index.ts';
 import { checkedOptions } from '../../src/embed/options.ts';
 import { withExactlyOnce } from '../../src/etcd3/index.ts';
 import { BucketError } from '../../src/io/bucket/index.ts';
+import { sleepUntil } from '../../src/io/index.ts';
+import { ManualClock } from '../../src/io/testing/manual-clock.ts';
 import {
   once,
   queue,
@@ -93,6 +95,29 @@ test('each recipe works under fake timers, which can end its limits', async () =
   expect(await useEachRecipe(clerk.within('', { as: 'json' }), {})).toEqual(NAMES);
   const hang = () => new Promise(() => vi.advanceTimersByTime(3_600_000));
   await expect(once(clerk, 'slow', hang, { timeoutMs: 3_600_000 })).rejects.toThrow('timeoutMs');
+});
+
+test('fake timers end waitMs only for a busy lock, even before the cluster answers', async () => {
+  const clerk = await newClerk();
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  const lock = (): Promise<unknown> => {
+    const call = clerk.lock('l', { waitMs: 3_600_000 });
+    vi.advanceTimersByTime(3_600_000);
+    return call;
+  };
+  await lock();
+  await expect(lock()).rejects.toThrow('it is busy');
+});
+
+test('a wait for a due time soon sees that the fake date has moved', async () => {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  const clock = new ManualClock();
+  const due = sleepUntil(clock, Date.now() + 60_000, new AbortController().signal);
+  vi.advanceTimersByTime(60_000);
+  clock.advance(100);
+  await expect(due).resolves.toBeUndefined();
 });
 
 test('a schedule whose commit exceeds a quota waits for space, and runs once', async () => {

@@ -20,7 +20,8 @@ interface EndingOptions {
 /**
  * The end of a command under a lock, after its exit, a stop or a loss. While the lock is held, the
  * command decides about its own processes: a script may finish its step, or leave a daemon. They
- * are ended only if the lock is lost, if the command died of a signal, or on request.
+ * are ended only if the lock is lost, if the command died of a signal, if they outlast a stopped
+ * command, or on request.
  */
 export class Ending {
   readonly #group: ProcessGroup;
@@ -36,7 +37,7 @@ export class Ending {
     group.exited.then(note, note);
   }
 
-  /** Resolves when the lock may be released. True if it has signalled other processes. */
+  /** Resolves when the lock may be released. True if it has cut the command's work short. */
   async run(): Promise<boolean> {
     const [group, { host, graceMs, killsGroup, stop, lost }] = [this.#group, this.#options];
     const isOver = (): boolean => !group.isRunning;
@@ -51,7 +52,10 @@ export class Ending {
       await this.#awaitDrain(() => this.#hasExited);
       if (lost.aborted || group.wasKilled) return await this.#endAll();
       if (await this.#until(isOver, graceMs, lost)) return false;
-      if (lost.aborted) return await this.#endAll();
+      // A standby would begin beside them. The command did not await them, so its code stands.
+      host.err('warning: ending the processes that the stopped command has left');
+      await this.#endAll();
+      return false;
     }
     const { others } = group;
     const ids = others.length === 0 ? '' : ` (${others.slice(0, NAMED_MAX).join(', ')})`;

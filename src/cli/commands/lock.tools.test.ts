@@ -96,6 +96,28 @@ describe.each([{ onTerminal: false }, { onTerminal: true }])('terminal: $onTermi
     await expect.poll(run.output).toContain('finished');
   });
 
+  test.each([0, 143])('a wrapper that exits with %i at a stop leaves no worker', async (code) => {
+    const run = await lock(`trap "exit ${code}" TERM; ${worker('trap "" HUP')} & wait`, where);
+    const next = (await run.member.clerk()).lock('l');
+    process.kill(run.holder, 'SIGTERM');
+    await next;
+    expect([run.isWorking(), await run.exited]).toEqual([false, code]);
+  });
+
+  test.each([
+    ['forwards SIGTERM and exits', `'kill $!; exit 0'`],
+    ['ignores SIGTERM', `''`],
+  ])('the worker of a wrapper that %s drains under the lock', async (_, action) => {
+    const step = `sh -c 'trap "" TERM HUP; echo pids $$ $0.; read line; echo finished' $PPID`;
+    const run = await lock(`exec 3<&0; trap ${action} TERM; ${step} <&3 & wait`, where);
+    process.kill(run.holder, 'SIGTERM');
+    await expect.poll(run.output).toContain('the lock is held until the command has ended');
+    expect(await (await run.member.clerk()).tryLock('l')).toBeNull();
+    run.type('\n');
+    expect(await run.exited).toBe(0);
+    await expect.poll(run.output).toContain('finished');
+  });
+
   test('the command does not outlive kill -9 of the holder', async () => {
     const run = await lock(`exec ${worker('trap "" TERM HUP')}`, where);
     process.kill(run.holder, 'SIGKILL');

@@ -1,6 +1,13 @@
 import type { Command } from 'commander';
 import { forgottenWithName, isForgotten, KvError } from '../../api/index.ts';
-import { callOptions, connect, seqFlag, type WriteFlags, writeCommand } from '../client-command.ts';
+import {
+  callOptions,
+  connect,
+  print,
+  seqFlag,
+  type WriteFlags,
+  writeCommand,
+} from '../client-command.ts';
 import { CliError, EXIT, type ExitCode, oneLine, usageError } from '../exit.ts';
 import type { Host } from '../host.ts';
 import { formatResolution } from '../output.ts';
@@ -10,10 +17,12 @@ Prints whether the command was executed, and its answer. The session changes han
 command: a program that still uses it under the same name is shut out. If the store no longer
 knows, as after the session's expiry, the exit code is 6.
 
+Without --seq, prints the last number that the session has used, or 0.
+
 Example:
   quorate resolve --session deploy --seq 7`;
 
-/** `quorate resolve --session NAME --seq N`. */
+/** `quorate resolve --session NAME [--seq N]`. */
 export function makeCommand(host: Host, finish: (code: ExitCode) => void): Command {
   return writeCommand('resolve', 'Tells what became of a command of a session.')
     .addHelpText('after', EXAMPLES)
@@ -24,9 +33,15 @@ async function resolve(flags: WriteFlags, host: Host): Promise<ExitCode> {
   if (flags.session === undefined)
     throw usageError('--session is missing: name the session that sent the command');
   const seq = seqFlag(flags);
-  if (seq === null) throw usageError('--seq is missing: give the number of the command');
   const clerk = await connect(flags, host, flags.session);
   try {
+    if (seq === null) {
+      const lastSeq = clerk.session?.lastSeq ?? 0;
+      // A 0 would be false for a name that has expired. The lookup fails for such a name.
+      if (lastSeq === 0) await clerk.resolve(1, callOptions(flags, host));
+      await print(flags, host, { text: `${lastSeq}\n`, value: { last_seq: lastSeq } });
+      return EXIT.ok;
+    }
     // Such a number stems from an earlier session, even if an older release left no trace of it.
     if (clerk.session?.lastSeq === 0 && seq > 1) throw forgottenWithName(seq);
     const resolution = await clerk.resolve(seq, callOptions(flags, host));

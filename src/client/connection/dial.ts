@@ -27,8 +27,8 @@ export function dialer(tls: ClerkTls | undefined): Dial {
       host,
       port,
       lookup,
-      // An IP address must not be sent as a server name (RFC 6066, section 3).
-      servername: isIP(host) === 0 ? host : '',
+      // An IP address must not be sent as a server name (RFC 6066). Deno refuses an empty one.
+      ...(isIP(host) === 0 && { servername: host }),
       ALPNProtocols: ['h2'],
       rejectUnauthorized: tls?.insecureSkipVerify !== true,
       secureContext: loaded?.context,

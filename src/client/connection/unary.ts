@@ -17,6 +17,7 @@ import { decoded, type MemberIo } from './member-call.ts';
  * Calls with one request and one answer, outside any session, to the first member that serves.
  */
 
+/** Options of the functions that need no clerk. */
 export interface UnaryOptions {
   /** Members' client addresses, as for a clerk. The first that answers is used. */
   readonly endpoints: string | readonly string[];

@@ -25,7 +25,7 @@ export interface CandidacyOptions {
   /** Cancels the wait. Afterwards it has an effect only with `graceMs`. */
   readonly signal?: AbortSignal;
   /**
-   * Limits the wait, from the moment at which the lock is found busy; 0 tries once. The call then
+   * Limits the wait for a busy lock, and never refuses a free one; 0 tries once. The call then
    * rejects with DEADLINE_NOT_APPLIED, whose `cause.code` is CONFLICT. That code is UNREACHABLE if
    * the cluster is silent for `waitMs` and up to 500 ms more; with 0, for `requestTimeoutMs`.
    * Default: no limit.

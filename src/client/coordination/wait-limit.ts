@@ -4,8 +4,8 @@ import { type EitherSignal, eitherOf } from '../either-signal.ts';
 import { CLERK_LIMITS } from '../limits.ts';
 
 /**
- * The `waitMs` of one caller of a lock. It counts from the moment at which the lock is found busy,
- * so a short wait never refuses a free lock. Until then, it limits the silence of the cluster.
+ * The `waitMs` of one caller of a lock. It counts from the call, but ends only the wait for a busy
+ * lock, so a short one never refuses a free lock. Until then, it limits the silence of the cluster.
  */
 export class WaitLimit {
   readonly #clock: Clock;
@@ -14,7 +14,10 @@ export class WaitLimit {
   readonly #answerMs: number;
   readonly #late = new AbortController();
   readonly #either: EitherSignal;
+  readonly #deadline: Timer;
   #timer: Timer;
+  /** Two times must pass: `waitMs` since the call, and a short one since the lock was busy. */
+  #timesLeft = 2;
   #isBusy = false;
 
   constructor(
@@ -32,7 +35,8 @@ export class WaitLimit {
     const spareMs = waitMs === 0 ? requestTimeoutMs : waitMs + CLERK_LIMITS.waitSpareMs;
     this.#answerMs = Math.max(waitMs, Math.min(spareMs, requestTimeoutMs));
     this.#either = eitherOf(caller.signal, this.#late.signal);
-    this.#timer = setApplicationTimer(clock, this.#answerMs, () => this.#late.abort());
+    this.#deadline = setApplicationTimer(clock, waitMs, () => this.#countDown());
+    this.#timer = this.#limitSilence();
   }
 
   /** Aborted by the caller's signal, or when the time is over. */
@@ -49,7 +53,7 @@ export class WaitLimit {
   heard(): void {
     if (this.#isBusy) return;
     this.#timer.cancel();
-    this.#timer = setApplicationTimer(this.#clock, this.#answerMs, () => this.#late.abort());
+    this.#timer = this.#limitSilence();
   }
 
   /** Somebody else holds the lock. Only the first call counts. */
@@ -57,8 +61,23 @@ export class WaitLimit {
     if (this.#isBusy) return;
     this.#isBusy = true;
     this.#timer.cancel();
-    if (this.#waitMs === 0) this.#late.abort();
-    else this.#timer = setApplicationTimer(this.#clock, this.#waitMs, () => this.#late.abort());
+    const leastMs = Math.min(this.#waitMs, CLERK_LIMITS.waitSpareMs);
+    if (leastMs === 0) this.#late.abort();
+    else this.#timer = setApplicationTimer(this.#clock, leastMs, () => this.#countDown());
+  }
+
+  #countDown(): void {
+    if (--this.#timesLeft === 0) this.#late.abort();
+  }
+
+  #limitSilence(): Timer {
+    const dueMs = this.#clock.nowMs() + this.#answerMs;
+    return setApplicationTimer(this.#clock, this.#answerMs, () => {
+      // A test can move its fake time before any cluster could answer.
+      const restMs = Math.min(dueMs - this.#clock.nowMs(), CLERK_LIMITS.fakedWaitMs);
+      if (restMs < 1) this.#late.abort();
+      else this.#timer = this.#clock.setTimer(restMs, () => this.#late.abort());
+    });
   }
 
   /** The code of its cause is CONFLICT or UNREACHABLE. `trouble`: the connection's last error. */
@@ -72,6 +91,7 @@ export class WaitLimit {
   }
 
   close(): void {
+    this.#deadline.cancel();
     this.#timer.cancel();
     this.#either.release();
   }

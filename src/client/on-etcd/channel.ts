@@ -23,6 +23,8 @@ import { hasSafeProgress, Watches } from './watches.ts';
 /** The I/O that a channel to etcd needs. */
 export interface EtcdIo extends MemberIo {
   readonly random: Random;
+  /** See used-names.ts. */
+  readonly notesNames?: boolean;
 }
 
 /** A channel to one member of etcd: it logs in, connects, says hello, then executes requests. */
@@ -95,7 +97,7 @@ export class EtcdChannel implements ClerkChannel {
         if (this.#isClosed) return;
         this.#status = status;
         this.#watches = new Watches(etcd, status !== null && hasSafeProgress(status.version));
-        this.#executor = new Executor(etcd, this.#watches, this.#io.random);
+        this.#executor = new Executor(etcd, this.#watches, this.#io);
         this.#handlers.onHello(hello);
       },
       (error: unknown) => this.#fail(error),

@@ -6,7 +6,6 @@ import {
   type Range,
   type Txn,
 } from '../../api/index.ts';
-import type { Random } from '../../io/index.ts';
 import { assert } from '../../lib/index.ts';
 import { answerOf } from './answers.ts';
 import type { Connection } from './connection.ts';
@@ -15,6 +14,7 @@ import { visibleRange } from './keys.ts';
 import { commit, read } from './kv.ts';
 import { keepAlive, listLeases, timeToLive } from './leases.ts';
 import { planOf } from './plan.ts';
+import type { SessionIo } from './session-open.ts';
 import { resolve, Sessions } from './sessions.ts';
 import { compactRevisionOf } from './watcher.ts';
 import type { Watches } from './watches.ts';
@@ -27,10 +27,10 @@ export class Executor {
   /** Commands run one after the other, because etcd keeps no order between calls. */
   #lastCommand: Promise<unknown> = Promise.resolve();
 
-  constructor(etcd: Connection, watches: Watches, random: Random) {
+  constructor(etcd: Connection, watches: Watches, io: SessionIo) {
     this.#etcd = etcd;
     this.#watches = watches;
-    this.#sessions = new Sessions(etcd, random);
+    this.#sessions = new Sessions(etcd, io);
   }
 
   execute(command: Command): Promise<Answer> {

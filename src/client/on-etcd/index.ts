@@ -5,6 +5,7 @@
  *
  *   channel.ts  executor.ts              login, hello, and the dispatch of requests
  *   sessions.ts  session-*.ts  keys.ts   exactly once: session keys change with each command
+ *   used-names.ts                        names that outlive their sessions
  *   plan.ts  conditions.ts  view.ts      an operation becomes one flat, guarded transaction
  *   answers.ts                           its answer, from the response or from the history
  *   leases.ts                            calls that fit into no transaction

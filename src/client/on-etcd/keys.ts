@@ -10,6 +10,7 @@ import { compareBytes, concatBytes, utf8Bytes } from '../../lib/index.ts';
  *   ff×8 quorate/1/ID/owner            changed by each clerk that opens the session
  *   ff×8 quorate/1/ID/progress         changed by each command
  *   ff×8 quorate/1/ID/receipts/SEQ     one for each answer that is not acknowledged
+ *   ff×8 quorate/1/used/XX             names that have written; see used-names.ts
  *
  * The 1 is the version of this format.
  */
@@ -23,6 +24,10 @@ const SEQ_DIGITS = 16;
 
 export function nameKey(name: Uint8Array, nonce: Uint8Array): Uint8Array {
   return concatBytes(name.length > 0 ? [reserved('names/'), name] : [reserved('nonces/'), nonce]);
+}
+
+export function usedNamesKey(fingerprint: string): Uint8Array {
+  return reserved(`used/${fingerprint.slice(0, 2)}`);
 }
 
 export function ownerKey(sessionId: number): Uint8Array {

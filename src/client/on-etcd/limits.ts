@@ -19,6 +19,8 @@ export const ON_ETCD_LIMITS = {
   sessionRenewalShare: 0.1,
   /** A named session remembers the nonces of this many incarnations. */
   sessionNoncesMax: 17,
+  /** Each of the 256 keys of used-names.ts remembers so many names. */
+  usedNamesPerKeyMax: 64,
   /** Runs in a session's history. They are few, because each command writes them all. */
   historyEndsMax: 64,
   historyWritersMax: 8,

@@ -35,7 +35,7 @@ function client() {
   const handlers = { onProgress() {}, onHeader() {}, onLost() {} };
   const etcd = new Connection(parseEndpoint(members.clientUrl('m1')), io, null, handlers);
   onTestFinished(() => etcd.close());
-  const sessions = new Sessions(etcd, systemRandom);
+  const sessions = new Sessions(etcd, { random: systemRandom });
   return {
     async open(name: string, nonceByte: number) {
       const command = { name: text(name), nonce: nonce(nonceByte), ttlMs: 60_000 };

@@ -9,6 +9,14 @@ import { keepAlive, secondsOf } from './leases.ts';
 import { ON_ETCD_LIMITS } from './limits.ts';
 import { METHODS } from './methods.ts';
 import { decodeRow, holdsRow, putRow, readSession, type Session } from './session-rows.ts';
+import { fingerprintOf, isUsed } from './used-names.ts';
+
+/** The clerk's part in the making of sessions. */
+export interface SessionIo {
+  readonly random: Random;
+  /** See used-names.ts. */
+  readonly notesNames?: boolean;
+}
 
 /**
  * Creates the session, or takes it over and fences its last clerk. A repetition changes nothing.
@@ -17,12 +25,12 @@ import { decodeRow, holdsRow, putRow, readSession, type Session } from './sessio
 export async function claimSession(
   etcd: Connection,
   command: OpenSession,
-  random: Random,
+  io: SessionIo,
 ): Promise<Session> {
   try {
     for (;;) {
       const name = await readKey(etcd, nameKey(command.name, command.nonce));
-      const claim = name === null ? create(etcd, command, random) : resume(etcd, command, name);
+      const claim = name === null ? create(etcd, command, io) : resume(etcd, command, name);
       const session = await nullOn('LEASE_NOT_FOUND', claim);
       if (session !== null) return session;
     }
@@ -42,7 +50,7 @@ export function fenced({ id, owner }: Session): KvError {
 async function create(
   etcd: Connection,
   command: OpenSession,
-  random: Random,
+  { random, notesNames }: SessionIo,
 ): Promise<Session | null> {
   const { sessionTtlMsMax, sessionRenewalShare } = ON_ETCD_LIMITS;
   const ttlMs = Math.min(command.ttlMs, sessionTtlMsMax);
@@ -51,7 +59,15 @@ async function create(
   if ((await nullOn('LEASE_EXISTS', etcd.call(METHODS.grant, grant))) === null) return null;
   // 52 random bits make a safe integer.
   const id = 1 + random.uint32() * 2 ** 20 + (random.uint32() >>> 12);
-  const owner = { incarnation: 1, nonces: [hex(command.nonce)], lease, ttlMs };
+  const fingerprint = notesNames && command.name.length > 0 && fingerprintOf(command.name);
+  const name = fingerprint && { fingerprint, hasExpired: await isUsed(etcd, fingerprint) };
+  const owner = {
+    incarnation: 1,
+    nonces: [hex(command.nonce)],
+    lease,
+    ttlMs,
+    ...(name && { name }),
+  };
   const progress = { lastSeq: 0, ackedSeq: 0, intent: null };
   const rows = [
     putRow(nameKey(command.name, command.nonce), id, lease),

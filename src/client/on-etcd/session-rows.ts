@@ -26,6 +26,8 @@ export interface Owner {
   /** All keys of the session end with this lease. */
   readonly lease: bigint;
   readonly ttlMs: number;
+  /** Only if its first clerk had `refuseExpiredSession`. Older clerks keep the field. */
+  readonly name?: { readonly fingerprint: string; readonly hasExpired: boolean };
 }
 
 export interface Progress {

@@ -7,6 +7,7 @@ import {
   encodeAnswer,
   endOf,
   forgotten,
+  forgottenWithName,
   KvError,
   keysHashOf,
   markedRepeat,
@@ -19,7 +20,8 @@ import {
   type SessionRef,
   withSeq,
 } from '../../api/index.ts';
-import { backoffMs, type Random } from '../../io/index.ts';
+import { backoffMs } from '../../io/index.ts';
+import { CLERK_LIMITS } from '../limits.ts';
 import { answerOf } from './answers.ts';
 import type { Connection } from './connection.ts';
 import { hasCode, isFinal, nullOn, refusalOf } from './errors.ts';
@@ -29,7 +31,7 @@ import { type Intent, intentOf, keepAlive, perform } from './leases.ts';
 import { ON_ETCD_LIMITS } from './limits.ts';
 import { METHODS } from './methods.ts';
 import { planOf } from './plan.ts';
-import { claimSession, fenced } from './session-open.ts';
+import { claimSession, fenced, type SessionIo } from './session-open.ts';
 import {
   holdsRow,
   type Progress,
@@ -40,6 +42,7 @@ import {
   receiptOf,
   type Session,
 } from './session-rows.ts';
+import { noteUsed } from './used-names.ts';
 
 /** The application's part of a transaction. */
 interface Work {
@@ -66,23 +69,23 @@ const NO_WORK: Work = { guards: [], steps: [] };
  */
 export class Sessions {
   readonly #etcd: Connection;
-  readonly #random: Random;
+  readonly #io: SessionIo;
   /** The session after the last read or commit; null after a conflict or an error. */
   #known: Session | null = null;
   /** When the session's lease was last renewed on this connection. */
   #renewedAtMs: number | null = null;
 
-  constructor(etcd: Connection, random: Random) {
+  constructor(etcd: Connection, io: SessionIo) {
     this.#etcd = etcd;
-    this.#random = random;
+    this.#io = io;
   }
 
   async open(command: OpenSession): Promise<Answer> {
     const startMs = this.#etcd.clock.nowMs();
-    let session = await claimSession(this.#etcd, command, this.#random);
+    let session = await claimSession(this.#etcd, command, this.#io);
     while (session.progress.intent !== null) {
       await this.#finish({ session, ackedSeq: 0 }, session.progress.intent, true);
-      session = await claimSession(this.#etcd, command, this.#random);
+      session = await claimSession(this.#etcd, command, this.#io);
     }
     this.#known = session;
     this.#renewedAtMs = startMs;
@@ -111,6 +114,8 @@ export class Sessions {
       await this.#maybeRenew(session);
       if (ref.seq <= session.progress.lastSeq) return await repeat(this.#etcd, session, ref);
       checkOrder(session, ref);
+      const { name } = session.owner;
+      if (ref.seq === 1 && name !== undefined) await noteUsed(this.#etcd, name.fingerprint);
       const startMs = clock.nowMs();
       const answer = await this.#attempt({ session, ackedSeq: ref.ackedSeq }, operation);
       if (answer !== null) return answer;
@@ -118,7 +123,7 @@ export class Sessions {
         firstMs: 1 + clock.nowMs() - startMs,
         maxMs: ON_ETCD_LIMITS.conflictPauseMsMax,
       };
-      const share = this.#random.uint32() / 2 ** 32;
+      const share = this.#io.random.uint32() / 2 ** 32;
       await this.#etcd.pause(share * backoffMs(conflicts, pauses));
     }
   }
@@ -264,6 +269,8 @@ async function repeat(etcd: Connection, { progress }: Session, ref: SessionRef):
 /** Says what became of a command. @throws KvError SESSION_EXPIRED, SESSION_LOST_UNKNOWN */
 export async function resolve(etcd: Connection, query: Resolve): Promise<Answer> {
   const { owner, progress } = await readSession(etcd, query.sessionId);
+  const isOfName = query.seq === CLERK_LIMITS.unreachedSeq;
+  if (isOfName && owner.name?.hasExpired) throw forgottenWithName(query.seq);
   const { history = NO_HISTORY, lastSeq, intent } = progress;
   if (query.seq === lastSeq + 1 && intent !== null) {
     return { type: 'resolve', state: 'notExecuted', answer: null };

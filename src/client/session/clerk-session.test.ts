@@ -107,17 +107,17 @@ describe('seqs that the caller counts', () => {
     expect(world.cluster.store.text('k')).toBe('ab');
   });
 
-  it('a script that starts over gets the answers of its last 64 commands', async () => {
+  it('a script that starts over gets the answers of its last commands', async () => {
     const world = new World();
     const count = CLERK_LIMITS.explicitSeqKept + 10;
-    const answers: unknown[] = [];
+    let answers: unknown[] = [];
     for (let run = 0; run < 2; run++) {
       const clerk = await world.clerk({ session: 'script' });
-      for (let seq = run === 0 ? 1 : 11; seq <= count; seq++) {
-        const answer = await world.run(clerk.append('k', 'x', { seq }));
-        if (run === 0) answers[seq] = answer;
-        else expect(answer).toEqual(answers[seq]);
-      }
+      const all = Array.from({ length: count }, (_, at) => at + 1);
+      const seqs = run === 0 ? all : [11, 12, count - 64, count];
+      const got = await world.run(Promise.all(seqs.map((seq) => clerk.append('k', 'x', { seq }))));
+      if (run === 0) answers = got;
+      else expect(got).toEqual(seqs.map((seq) => answers[seq - 1]));
       await world.run(clerk.close());
     }
     const clerk = await world.clerk({ session: 'script' });

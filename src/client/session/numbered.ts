@@ -2,6 +2,7 @@ import { type CommandPlace, isForgotten, KvError } from '../../api/index.ts';
 import type { Core } from '../core.ts';
 import { asRefusal } from '../error-traits.ts';
 import { inDoubt } from '../in-doubt.ts';
+import { CLERK_LIMITS } from '../limits.ts';
 import type { CallOptions } from '../options.ts';
 import type { OpenedSession } from './opening.ts';
 
@@ -29,13 +30,17 @@ export function errorOfRepeat(error: unknown, place: CommandPlace): unknown {
 /**
  * The name of an expired session opens a new one, whose numbers begin at 1 again. So a clerk's
  * first numbered write asks the cluster whether its name was used before. It asks also if the
- * session has commands, because those may be unnumbered writes, which pass no check.
+ * session has commands, because those may be unnumbered writes, which are never refused.
  */
 export class ExpiredNameCheck {
   readonly #core: Pick<Core, 'ask'>;
-  /** Whether a used name refuses the writes. Otherwise it causes one warning. */
+  /** Whether a used name refuses numbered writes. Otherwise it causes one warning. */
   readonly isStrict: boolean;
+  /** True once the application has got `clerk.session`, so that it may rely on `lastSeq`. */
+  isSessionShown = false;
   #last: { readonly session: OpenedSession; readonly verdict: Promise<void> } | null = null;
+  #unnumbered: OpenedSession | null = null;
+  #warned: OpenedSession | null = null;
 
   constructor(core: Pick<Core, 'ask'>, isStrict: boolean) {
     this.#core = core;
@@ -47,25 +52,59 @@ export class ExpiredNameCheck {
     // A seq that this session has used does not run again, so a warning would be false.
     if (seq <= session.lastSeq && !this.isStrict) return null;
     if (this.#last?.session !== session)
-      this.#last = { session, verdict: this.#ask(session, options) };
+      this.#last = { session, verdict: this.#check(session, options) };
     return this.#last.verdict;
   }
 
-  async #ask({ id, name }: OpenedSession, options: CallOptions): Promise<void> {
-    // No session reaches this seq, so the answer does not depend on the writes in flight.
-    const query = { type: 'resolve', sessionId: id, seq: 2 ** 52, byName: true } as const;
-    const asked = this.#core.ask('checking the session', { serializable: false, query }, options);
-    const answer = await asked.catch(asRefusal);
-    if (!(answer instanceof KvError)) return;
-    if (!isForgotten(answer)) {
-      this.#last = null;
-      if (this.isStrict) throw answer;
-      return;
-    }
-    const said = `session ${JSON.stringify(name)} has expired before, so its numbered writes`;
-    const advice = 'give each batch its own name, and a sessionTtlMs that outlasts its restarts';
-    if (this.isStrict) throw new KvError('SESSION_LOST_UNKNOWN', `${said} may have run; ${advice}`);
-    const kind = { type: 'QuorateWarning', code: 'QUORATE_SESSION_EXPIRED' };
-    process.emitWarning(`${said} may run again; ${advice}, or set refuseExpiredSession`, kind);
+  /**
+   * Warns if a write without a seq begins a new session under an expired name. The write does not
+   * wait for that, because a service that merely reuses its name must keep working.
+   */
+  noteUnnumbered(session: OpenedSession | null): void {
+    if (session === null || session.name === null || session.lastSeq > 0) return;
+    if (this.#unnumbered === session || !(this.isStrict || this.isSessionShown)) return;
+    this.#unnumbered = session;
+    void this.#ask(session, {}).then((refusal) => {
+      if (refusal === null) return;
+      const risk = 'writes that continue after its lastSeq may run again';
+      if (isForgotten(refusal)) this.#warn(session, `${risk}; ${UNNUMBERED_ADVICE}`);
+      else this.#unnumbered = null;
+    });
   }
+
+  async #check(session: OpenedSession, options: CallOptions): Promise<void> {
+    const cause = await this.#ask(session, options);
+    if (cause === null) return;
+    if (!isForgotten(cause)) {
+      this.#last = null;
+      if (this.isStrict) throw cause;
+    } else if (this.isStrict) {
+      const said = `its numbered writes may have run; read their keys to find out; ${ADVICE}`;
+      throw new KvError('SESSION_LOST_UNKNOWN', expired(session, said), { cause });
+    } else {
+      const advice = `${ADVICE}, or set refuseExpiredSession`;
+      this.#warn(session, `its numbered writes may run again; ${advice}`);
+    }
+  }
+
+  async #ask({ id }: OpenedSession, options: CallOptions): Promise<KvError | null> {
+    const seq = CLERK_LIMITS.unreachedSeq;
+    const query = { type: 'resolve', sessionId: id, seq, byName: true } as const;
+    const asked = this.#core.ask('checking the session', { serializable: false, query }, options);
+    return await asked.then(() => null, asRefusal);
+  }
+
+  #warn(session: OpenedSession, risk: string): void {
+    if (this.#warned === session) return;
+    this.#warned = session;
+    const kind = { type: 'QuorateWarning', code: 'QUORATE_SESSION_EXPIRED' };
+    process.emitWarning(expired(session, risk), kind);
+  }
+}
+
+const ADVICE = 'give each batch its own name, and a sessionTtlMs that outlasts its restarts';
+const UNNUMBERED_ADVICE = 'give each write its seq, so that refuseExpiredSession can refuse it';
+
+function expired({ name }: OpenedSession, risk: string): string {
+  return `session ${JSON.stringify(name)} has expired before, so ${risk}`;
 }

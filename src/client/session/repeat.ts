@@ -48,6 +48,10 @@ async function withTrueOutcome(repeat: Repeat, error: KvError): Promise<KvError>
   if (isUnverifiedStale(error) && !repeat.wasApplied) {
     return refused(what, 'SESSION_LOST_UNKNOWN', forgotten(place.seq), place);
   }
+  if (error.code === 'SESSION_STALE') {
+    const advice = "go on with the next seq, or begin at the session's last one";
+    return new KvError(error.code, `${error.message}: ${advice}`, { cause: error, place });
+  }
   if (isSessionLoss(error)) {
     return new KvError('SESSION_LOST_UNKNOWN', error.message, { cause: error, place });
   }

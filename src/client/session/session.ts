@@ -31,6 +31,7 @@ import {
   sessionLoss,
   unfitError,
 } from './refusals.ts';
+import { AnswerRetention } from './retention.ts';
 import type { Outgoing, Source, Urgency, Verdict } from './source.ts';
 import { SeqWindow, type Slot } from './window.ts';
 import { type Write, WriteQueue, type Written } from './write-queue.ts';
@@ -56,6 +57,9 @@ interface Live {
   isRenewed: boolean;
   readonly window: SeqWindow<Write>;
   readonly endings: AbandonedWrites;
+  readonly retention: AnswerRetention;
+  /** True if the caller has numbered the latest write. A skip then keeps the answers too. */
+  isNumbered: boolean;
   /** A seq whose final answer this version could not decode. The seq may still be unused. */
   unreadableSeq: number | null;
 }
@@ -180,7 +184,8 @@ export class ClientSession implements Source {
   /** Fetches the stored answer of an executed seq. It is a skip, which even a full member takes. */
   encodeRepetition(seq: number): Uint8Array {
     assert(this.#state.type === 'open' && seq <= this.answeredSeq, 'not executed yet', { seq });
-    const ref = refOf(this.#state.live, seq, ackedSeqFor(seq, true, seq - 1));
+    const { live } = this.#state;
+    const ref = refOf(live, seq, live.retention.ackedSeqMax(seq));
     const session = { ...ref, marksRepeat: true } as const;
     return encodeCommand({ type: 'operation', session, operation: SKIP });
   }
@@ -323,9 +328,10 @@ export class ClientSession implements Source {
     } else {
       const [window, endings] = [new SeqWindow<Write>(end.lastSeq), new AbandonedWrites()];
       const session = { info: end, life: this.#clerk.life(), opening, activeAt: sentAt };
+      const numbered = { retention: new AnswerRetention(), isNumbered: false };
       this.#state = {
         type: 'open',
-        live: { ...session, window, endings, isRenewed: false, unreadableSeq: null },
+        live: { ...session, ...numbered, window, endings, isRenewed: false, unreadableSeq: null },
       };
       if (end.lastSeq > 0) this.#lastUsed = { sessionId: end.id, seq: end.lastSeq };
     }
@@ -362,6 +368,7 @@ export class ClientSession implements Source {
       this.#windowCount++;
       this.#windowBytes += write.bytes;
       write.slot = window.add(write);
+      live.isNumbered = write.wantedSeq !== null;
       if (live.info.name !== null)
         this.#lastUsed = { sessionId: live.info.id, seq: write.slot.seq };
       return write.slot;
@@ -373,8 +380,9 @@ export class ClientSession implements Source {
     const { window } = live;
     live.isRenewed = false;
     const isSkip = slot.item === null;
-    const wanted = slot.item !== null && slot.item.wantedSeq !== null;
-    const ackedSeq = ackedSeqFor(slot.seq, wanted, window.answeredSeq);
+    const isNumbered = slot.item === null ? live.isNumbered : slot.item.wantedSeq !== null;
+    const ackedSeqMax = isNumbered ? live.retention.ackedSeqMax(slot.seq) : slot.seq - 1;
+    const ackedSeq = Math.min(window.answeredSeq, ackedSeqMax);
     // An earlier attempt may have run with higher limits or more room. A skip fetches its answer.
     const excess =
       slot.item && (slot.refusal ?? excessOf(slot.item.operation, this.#clerk.limits()));
@@ -395,7 +403,9 @@ export class ClientSession implements Source {
             ? this.#answeredError(live, slot, answer, isSkip)
             : this.#answeredForGood(live, slot, answer);
         this.#maybeFinishLoss();
-        return verdict;
+        const isFull = answer.type === 'error' && answer.code === 'SESSION_WINDOW_FULL';
+        const isFullOfKept = isFull && isNumbered && ackedSeq === ackedSeqMax;
+        return isFullOfKept && live.retention.release(slot.seq) ? 'again' : verdict;
       },
       lost: () => {
         window.takeBack(slot, true);
@@ -543,15 +553,4 @@ export class ClientSession implements Source {
 
 function refOf({ info }: Live, seq: number, ackedSeq: number): SessionRef {
   return { sessionId: info.id, incarnation: info.incarnation, seq, ackedSeq };
-}
-
-/**
- * The `ackedSeq` to send with a command. With caller-chosen seqs, some answers stay unacknowledged,
- * because the caller may ask for them again after a restart.
- */
-function ackedSeqFor(seq: number, wanted: boolean, answeredSeq: number): number {
-  const ackedSeq = Math.min(answeredSeq, seq - 1);
-  return wanted
-    ? Math.max(0, Math.min(ackedSeq, seq - 1 - CLERK_LIMITS.explicitSeqKept))
-    : ackedSeq;
 }

@@ -1,6 +1,7 @@
 /** A larger object is not ours, and is not read into memory. S3 takes up to 5 GB in one put. */
 export const OBJECT_BYTES_MAX = 256 * 1024 * 1024;
 
+/** Options of every call of a bucket. */
 export interface BucketCall {
   readonly signal?: AbortSignal | undefined;
 }
@@ -15,6 +16,7 @@ export function isListed(name: string, { after = '', before }: ListCall): boolea
   return name > after && (before === undefined || name < before);
 }
 
+/** An object or a subfolder in a listing. */
 export interface BucketItem {
   /** Without the listed folder. The name of a subfolder ends with a slash. */
   readonly name: string;

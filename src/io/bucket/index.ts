@@ -4,6 +4,7 @@
  */
 
 export { findS3Options } from './aws-settings.ts';
+export type { BucketCall, BucketItem } from './bucket.ts';
 export { type Bucket, BucketError, type ListCall } from './bucket.ts';
 export { directoryBucket } from './directory.ts';
 export { memoryBucket } from './memory.ts';

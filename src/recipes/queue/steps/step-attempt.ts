@@ -4,6 +4,7 @@ import { encode, orderOf, withField } from '../../format/index.ts';
 import { withoutTimeout } from '../../holding.ts';
 import { jsonOf, refuseLoss, warnOfLoss } from '../../json.ts';
 import { isStoreSilent, runInTime } from '../../runner.ts';
+import { isCausedByStop } from '../../stops.ts';
 import { HandlerTx } from '../handler-tx.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
 import { traceStep } from '../tracing.ts';
@@ -151,7 +152,7 @@ async function callWork(step: OpenStep, tx: HandlerTx): Promise<unknown> {
 /**
  * Stores a failed attempt with the time of the next one, or with the step's final failure.
  * Returns false, and stores nothing, for a final failure that is not allowed.
- * @throws the error if the store has caused it. The job then runs again.
+ * @throws the error if the store or a stop has caused it. The job then runs again.
  */
 export async function recordAttempt(
   step: OpenStep,
@@ -213,6 +214,7 @@ async function endOf(
   const { blame } = traitsOf(error);
   const hasProgress = false;
   if (error instanceof Postponement) return { type: 'postponed', dueMs: error.dueMs, hasProgress };
+  if (isCausedByStop(error, call.context.options.signal)) throw error;
   // From that limit on, such errors would cost the job's attempts, and no `catch` would run.
   const isExcused = (call.taken.job.excuses ?? 0) < QUEUE_LIMITS.storeErrorsMax;
   if (blame === 'store' && isExcused) throw error;

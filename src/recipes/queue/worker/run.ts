@@ -1,11 +1,12 @@
 import type { Transaction } from '../../../client/index.ts';
-import { traitsOf } from '../../../client/internal.ts';
+import { IS_UNATTENDED, traitsOf } from '../../../client/internal.ts';
 import type { Timer } from '../../../io/index.ts';
 import { warn } from '../../failures.ts';
 import { countsOf, encode, type Located, runsOf, withField } from '../../format/index.ts';
 import { lostError, withoutTimeout } from '../../holding.ts';
 import { jsonOf, warnOfLoss } from '../../json.ts';
 import { isStoreSilent, startRunTimer } from '../../runner.ts';
+import { isCausedByStop } from '../../stops.ts';
 import type { HandlerTx } from '../handler-tx.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
 import { measureRun } from '../metrics.ts';
@@ -152,10 +153,8 @@ export class Run {
     const { context, completions } = this.#services;
     let isDone = false;
     try {
-      const shared = await context.clerk.atomically(
-        (tx) => this.#attempt(tx),
-        withoutTimeout(context.signal),
-      );
+      const options = { ...withoutTimeout(context.signal), [IS_UNATTENDED]: true };
+      const shared = await context.clerk.atomically((tx) => this.#attempt(tx), options);
       isDone = shared === null || (await completions.add(shared));
     } catch (error) {
       context.signal.throwIfAborted();
@@ -345,6 +344,8 @@ export class Run {
   async #recordEnd(error: unknown): Promise<void> {
     if (error instanceof Postponement) return await this.#postpone(error);
     const { context } = this.#services;
+    if (isCausedByStop(error, context.options.signal))
+      return await this.#postpone(new Postponement(Date.now()));
     const read = () => context.clerk.get(context.keys.paused, withoutTimeout(context.signal));
     const isOutage = this.#stage === 'late' && (await isStoreSilent(context.clock, read));
     if (!isOutage && (await this.#countCutAttempts(error)))

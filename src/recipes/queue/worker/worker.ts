@@ -14,6 +14,7 @@ import { encode, jobOf, type Located, orderOf } from '../../format/index.ts';
 import { withoutTimeout } from '../../holding.ts';
 import { RECIPE_LIMITS } from '../../limits.ts';
 import { isOfStore } from '../../runner.ts';
+import { watchForOutage } from '../../stops.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
 import { lacksData } from '../separate-data.ts';
 import { giveBack, giveBackAll } from '../transitions/moves.ts';
@@ -455,6 +456,8 @@ class Worker {
     const waits = this.metOutage && options.signal?.aborted !== true;
     const timer = waits ? undefined : clock.setTimer(this.#key.lease.ttlMs / 2, () => late.abort());
     const forget = onAbort(waits ? options.signal : null, () => late.abort());
+    const outage = { key: this.#key.key, onOutage: () => late.abort() };
+    const unwatch = options.signal && watchForOutage(context, { ...outage, after: options.signal });
     const rest = giveBackAll(keys, worker);
     try {
       await Promise.all(
@@ -471,6 +474,7 @@ class Worker {
       await this.#key.abandon(withoutTimeout(late.signal));
       timer?.cancel();
       forget();
+      unwatch?.();
       late.abort();
     }
   }

@@ -1,0 +1,68 @@
+import { asRefusal, hasCode } from '../client/internal.ts';
+import { onAbort, sleep } from '../io/index.ts';
+import type { RecipeContext } from './context.ts';
+import { RECIPE_LIMITS } from './limits.ts';
+
+/* The effects of a stop on work that is nested, or that waits for the store. */
+
+/** The reasons with which a stopped recipe has rejected. */
+const thrownReasons = new WeakSet<object>();
+
+/** The error for the caller of a stopped recipe. */
+export function stopErrorOf({ reason }: AbortSignal): unknown {
+  thrownReasons.add(Object(reason));
+  return reason;
+}
+
+/**
+ * True if the stop has caused this error. A handler may also stop its worker with its own error,
+ * and then throw it. So such a reason counts only if a cancelled call has thrown it.
+ */
+export function isCausedByStop(error: unknown, stop: AbortSignal | undefined): boolean {
+  if (stop?.aborted !== true) return false;
+  const { reason } = stop;
+  const search = (each: unknown, depth: number, isCancelled: boolean): boolean => {
+    const { name, cause, errors } = Object(each);
+    const isAbort =
+      isCancelled ||
+      name === 'AbortError' ||
+      hasCode(each, 'CANCELLED_NOT_APPLIED', 'CANCELLED_UNKNOWN');
+    if (each === reason) return isAbort || typeof reason !== 'object' || thrownReasons.has(reason);
+    const inner: unknown[] = Array.isArray(errors) ? errors : [cause];
+    return depth < RECIPE_LIMITS.causesMax && inner.some((it) => search(it, depth + 1, isAbort));
+  };
+  return search(error, 0, false);
+}
+
+interface OutageWatch {
+  /** Any key that the clerk may read. */
+  readonly key: string;
+  /** Nothing is asked before this aborts. */
+  readonly after: AbortSignal;
+  /** Called after each read that has timed out. */
+  readonly onOutage: () => void;
+}
+
+/**
+ * Looks for an outage until the result is called. The requests of a holder have no time limit, so
+ * stopped work would otherwise wait for the end of its lease.
+ */
+export function watchForOutage(
+  { clerk, clock }: Pick<RecipeContext, 'clerk' | 'clock'>,
+  { key, after, onOutage }: OutageWatch,
+): () => void {
+  const ended = new AbortController();
+  const probe = async (): Promise<void> => {
+    for (const { signal } = ended; !signal.aborted; ) {
+      const end = await clerk.range(key, { keysOnly: true, signal }).catch(asRefusal);
+      if (hasCode(end, 'DEADLINE_NOT_APPLIED', 'DEADLINE_UNKNOWN')) onOutage();
+      await sleep(clock, RECIPE_LIMITS.outageMsMin, signal);
+    }
+  };
+  const forget = onAbort(after, () => void probe());
+  if (after.aborted) void probe();
+  return () => {
+    forget();
+    if (after.aborted) ended.abort();
+  };
+}

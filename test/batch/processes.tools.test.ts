@@ -1,0 +1,85 @@
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { expect, inject, onTestFinished, test } from 'vitest';
+import { EXIT } from '../../src/cli/exit.ts';
+import { requireTools } from '../../src/io/testing/tools.ts';
+import { sized } from '../../src/io/testing/variables.ts';
+import { type TestMember, testMember } from '../../src/server/calls/testing/member.ts';
+import { blocksOf } from '../examples/pages.ts';
+import { APPEND_ALL } from './batches.ts';
+
+requireTools('sh');
+
+/** Runs a shell script beside `lines.txt`. It is killed as soon as `mustDie` is true. */
+function runnerOf({ url }: TestMember, lines: readonly string[], program = '') {
+  const cwd = mkdtempSync(join(tmpdir(), 'quorate-batch-'));
+  onTestFinished(() => rmSync(cwd, { recursive: true, force: true }));
+  writeFileSync(join(cwd, 'lines.txt'), lines.join('\n'));
+  writeFileSync(join(cwd, 'batch.mjs'), program);
+  const env = {
+    ...process.env,
+    QUORATE_ENDPOINTS: url,
+    NODE: process.execPath,
+    MAIN: inject('quorateMain'),
+  };
+  return async (script: string, mustDie?: () => Promise<boolean>): Promise<number | null> => {
+    const words = ['-c', `quorate() { "$NODE" "$MAIN" "$@"; }\n${script}`];
+    const child = spawn('sh', words, { cwd, env, detached: true, stdio: 'ignore' });
+    const exited = once(child, 'exit');
+    const kill = (): void => {
+      if ((child.exitCode ?? child.signalCode) === null)
+        process.kill(-Number(child.pid), 'SIGKILL');
+    };
+    onTestFinished(kill);
+    if (mustDie !== undefined) {
+      await expect.poll(mustDie, { interval: 5 }).toBe(true);
+      kill();
+    }
+    return (await exited)[0];
+  };
+}
+
+const SCRIPT =
+  blocksOf('docs/reference/CLI.md', 'sh').find((text) => /lines\.txt/.test(text)) ?? '';
+
+test("the manual's batch survives kill -9", async () => {
+  const { length, kills } = sized({
+    quick: { length: 600, kills: 3 },
+    full: { length: 9_000, kills: 20 },
+  });
+  const member = await testMember();
+  const clerk = await member.clerk();
+  const lines = Array.from({ length }, (_, at) => `${at.toString(36)};`);
+  const client = pathToFileURL(join(inject('quorateMain'), '../../client/index.js'));
+  const program = `import { Clerk } from '${client}';
+    ${APPEND_ALL.replace('127.0.0.1:2379', member.url)}
+    await appendAll('b', ${JSON.stringify(lines)});`;
+  const run = runnerOf(member, [], program);
+  for (let kill = 1; kill <= kills; kill++) {
+    const stored = async () => (await clerk.getEntry('payslips'))?.version ?? 0;
+    await run('"$NODE" batch.mjs', async () => (await stored()) > (kill * length) / (kills + 1));
+  }
+  expect(await run('"$NODE" batch.mjs')).toBe(0);
+  expect(await clerk.get('payslips')).toBe(lines.join(''));
+});
+
+test('the batch of the command line survives kill -9, and refuses an expired name', async () => {
+  const member = await testMember();
+  const clerk = await member.clerk();
+  const lines = ['a b', '--x', '', '"$c\\'];
+  const run = runnerOf(member, lines);
+  await run(SCRIPT, async () => Number((await clerk.getEntry('audit'))?.version) >= 2);
+  expect([await run(SCRIPT), await run(SCRIPT)]).toEqual([0, 0]);
+
+  const brief = await member.clerk({ session: 'import-2027-01', sessionTtlMs: 1_000 });
+  const sessionId = brief.session?.id ?? 0;
+  const lookUp = () => clerk.put('tick', '').then(() => clerk.resolve(1, { sessionId }));
+  await expect.poll(() => lookUp().then(String, String)).toContain('is over');
+  for (const script of [SCRIPT, SCRIPT.replace(/^last=.*/, 'last=0')])
+    expect(await run(script)).toBe(EXIT.forgotten);
+  expect(await clerk.get('audit')).toBe(`${lines.join(';')};`);
+});

@@ -1,0 +1,94 @@
+import fc from 'fast-check';
+import { expect, test, vi } from 'vitest';
+import type { KvError } from '../../src/client/index.ts';
+import { CLERK_LIMITS } from '../../src/client/limits.ts';
+import { MachineWorld } from '../../src/client/testing/machine-world.ts';
+import { sleep } from '../../src/io/index.ts';
+import { sized } from '../../src/io/testing/variables.ts';
+import { KV_LIMITS } from '../../src/kv/index.ts';
+import { batchesAround, checkBatch, checkExpiredName, manualBatch } from './batches.ts';
+
+const HOUR_MS = 3_600_000;
+const { windowRequestsMax, explicitSeqKept } = CLERK_LIMITS;
+const LIMITS = [2, 64, 512, windowRequestsMax, explicitSeqKept, KV_LIMITS.sessionAnswersMax];
+
+test("the manual's batch stores each line once and in order, wherever it is killed", async () => {
+  const batches = batchesAround(sized({ quick: LIMITS.slice(0, 2), wide: LIMITS }));
+  const rooms = fc.constantFrom({}, { sessionAnswersMax: 64 }, { sessionAnswerBytesMax: 100 });
+  const property = fc.asyncProperty(batches, rooms, async (batch, limits) => {
+    const world = new MachineWorld(1, limits);
+    await world.run(
+      checkBatch((options) => world.connect(options), 'b', batch),
+      HOUR_MS,
+    );
+  });
+  await fc.assert(property, { numRuns: sized({ quick: 12, wide: 30 }) });
+});
+
+test('a batch that starts over gets its answers of any size, or learns that they ran', async () => {
+  const roomBytes = 20_000;
+  const draws = fc.constantFrom(1, 230, 2_000, roomBytes + 1).chain((bytes) =>
+    fc.record({
+      bytes: fc.constant(bytes),
+      count: fc.integer({ min: 1, max: Math.min(120, Math.ceil((4 * roomBytes) / bytes)) }),
+      isAwaited: fc.boolean(),
+    }),
+  );
+  const property = fc.asyncProperty(draws, async ({ bytes, count, isAwaited }) => {
+    const world = new MachineWorld(1, { sessionAnswerBytesMax: roomBytes });
+    const run = async (length: number): Promise<object[]> => {
+      const clerk = await world.connect({ session: 'b', requestTimeoutMs: 60_000 });
+      const ends: Promise<object>[] = [];
+      for (let seq = 1; seq <= length; seq++) {
+        const put = clerk.put('k', 'x'.repeat(bytes), { seq, prevKv: true });
+        ends.push(put.catch((error: KvError) => error));
+        if (isAwaited || seq === count) await Promise.all(ends);
+      }
+      const all = await Promise.all(ends);
+      expect((await clerk.getEntry('k'))?.version).toBe(length);
+      return all;
+    };
+    const first = await world.run(run(count), HOUR_MS);
+    const again = (await world.run(run(count + 3), HOUR_MS)).slice(0, count);
+    const dropped = again.filter((end) => end instanceof Error);
+    const ran = { outcome: 'applied', message: expect.stringContaining('go on with the next seq') };
+    for (const error of dropped) expect(error).toMatchObject(ran);
+    expect(again.slice(dropped.length)).toEqual(first.slice(dropped.length));
+    const keptMin = { 1: count, 230: 64 }[bytes] ?? 1;
+    expect(count - dropped.length).toBeGreaterThanOrEqual(Math.min(count, keptMin));
+  });
+  await fc.assert(property, { numRuns: sized({ quick: 16, wide: 200 }) });
+});
+
+test("the manual's batch refuses an expired name", async () => {
+  const world = new MachineWorld();
+  const expire = () => sleep(world.clock, 5_000);
+  await world.run(checkExpiredName((options) => world.connect(options), expire));
+});
+
+test("the manual's batch does not pass over a write that has failed", async () => {
+  const world = new MachineWorld(1, { valueBytesMax: 4 });
+  const run = manualBatch((options) => world.connect(options));
+  for (const _start of [1, 2])
+    expect((await world.refusal(run('b', ['a', 'large', 'c']))).outcome).toBe('notApplied');
+  expect(await world.run((await world.clerk()).get('payslips'))).toBe('a');
+});
+
+test.each([false, true])(
+  'writes after lastSeq warn once of an expired name, and run (refuseExpiredSession: %s)',
+  async (refuseExpiredSession) => {
+    using warned = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+    const world = new MachineWorld();
+    const warningsOf = async (lines: string): Promise<number> => {
+      warned.mockClear();
+      const clerk = await world.clerk({ session: 'b', sessionTtlMs: 2_000, refuseExpiredSession });
+      for (const line of lines.slice(clerk.session?.lastSeq))
+        await world.run(clerk.append('k', line));
+      await world.run(clerk.close());
+      return warned.mock.calls.length;
+    };
+    expect([await warningsOf('a'), await warningsOf('ab')]).toEqual([0, 0]);
+    await world.clock.advanceAsync(5_000);
+    expect([await warningsOf('abc'), await warningsOf('abcd')]).toEqual([1, 0]);
+  },
+);

@@ -1,0 +1,30 @@
+import fc from 'fast-check';
+import { expect, onTestFinished, test } from 'vitest';
+import { Clerk, type ClerkOptions } from '../../src/client/index.ts';
+import { CLERK_LIMITS } from '../../src/client/limits.ts';
+import { requireTools } from '../../src/io/testing/tools.ts';
+import { sized } from '../../src/io/testing/variables.ts';
+import { batchesAround, checkBatch, checkExpiredName } from '../batch/batches.ts';
+import { RealEtcd } from './real-etcd.ts';
+
+requireTools('etcd');
+
+test("on etcd, the manual's batch survives kills, and refuses an expired name", async () => {
+  const etcd = await RealEtcd.start(null, { logger: 'zap' });
+  onTestFinished(() => etcd.stop());
+  const common = { endpoints: etcd.urls.client, store: 'etcd', requestTimeoutMs: 60_000 } as const;
+  const connect = (options: Partial<ClerkOptions>) => Clerk.connect({ ...common, ...options });
+  let count = 0;
+  const check = (limits: number[], numRuns: number) =>
+    fc.assert(
+      fc.asyncProperty(batchesAround(limits), (batch) => checkBatch(connect, `${count++}/`, batch)),
+      { numRuns },
+    );
+  await check([2, 64], sized({ quick: 5, wide: 20 }));
+  await check([sized({ quick: 128, full: CLERK_LIMITS.explicitSeqKept + 3 })], 1);
+  await using other = await connect({});
+  await checkExpiredName(connect, async (sessionId) => {
+    const lookUp = () => other.resolve(1, { sessionId }).then(String, String);
+    await expect.poll(lookUp).toContain('is over');
+  });
+});
