@@ -2,7 +2,7 @@ import { KvError, validateOperation } from '../api/index.ts';
 import type { OptionNames } from '../io/index.ts';
 import { assert } from '../lib/index.ts';
 import { expected, expectFunction, expectObject } from './arguments.ts';
-import type { TransactionAttempt } from './attempt.ts';
+import type { Reviser, TransactionAttempt } from './attempt.ts';
 import { type Core, refuse } from './core.ts';
 import { rejectUnknownOptions } from './option-names.ts';
 import { CALL_NAMES, type CallOptions } from './options.ts';
@@ -140,6 +140,11 @@ interface Internals {
   /** The same transaction with another default format. */
   inFormat<A extends ValueAs>(as: A): Transaction<A>;
   hasWrites(): boolean;
+  /**
+   * A view whose calls of `step` and `require` are taken back if only they cause a conflict.
+   * `replan` then makes them again, without another run of the function. Absent up to 0.5.0.
+   */
+  revisable?(replan: Reviser): Pick<Transaction, 'step' | 'require'>;
 }
 
 /** Copies of the package share it, as after a hot reload. So `Internals` may only grow. */
@@ -154,6 +159,7 @@ function transactionOf<D extends ValueAs>(
   core: Core,
   as: ValueAs,
   open: () => TransactionAttempt,
+  reviser: Reviser | null = null,
 ): Transaction<D> {
   const view = { as };
   const checkRoom = (what: string): void => {
@@ -202,12 +208,12 @@ function transactionOf<D extends ValueAs>(
       const { name = null } = options;
       if (name !== null && typeof name !== 'string') throw expected('name', 'a string', name);
       expectObject(step, 'tx.step');
-      open().step(stepOf(step, formatOf(view, options)), name);
+      open().step(stepOf(step, formatOf(view, options)), name, reviser);
       checkRoom('tx.step');
     },
     require(condition) {
       expectObject(condition, 'tx.require');
-      open().require(comparesOf(condition, as));
+      open().require(comparesOf(condition, as), reviser);
     },
     // A getter of its own would keep each transaction until a full collection.
     prefix: core.prefix.slice(),
@@ -215,8 +221,24 @@ function transactionOf<D extends ValueAs>(
   const internals: Internals = {
     inFormat: (other) => transactionOf(core, other, open),
     hasWrites: () => open().writes > 0,
+    revisable: (replan) => revisableView(core, open, replan),
   };
   return Object.defineProperty(tx, INTERNALS, { value: internals });
+}
+
+/** It is also open while `replan` runs. */
+function revisableView(core: Core, open: () => TransactionAttempt, replan: Reviser): Transaction {
+  const attempt = open();
+  let isReplanning = false;
+  const reviser: Reviser = async (options) => {
+    isReplanning = true;
+    try {
+      return await replan(options);
+    } finally {
+      isReplanning = false;
+    }
+  };
+  return transactionOf(core, 'text', () => (isReplanning ? attempt : open()), reviser);
 }
 
 /** See `clerk.update`. */

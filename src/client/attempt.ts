@@ -53,6 +53,9 @@ interface Seen {
   readonly modRevision: number | null;
 }
 
+/** Adds a recipe's steps and conditions again. False if the whole function must run again. */
+export type Reviser = (options: CallOptions) => Promise<boolean>;
+
 /** A write whose result depends on the stored value. */
 type Change = Increment | Append;
 
@@ -84,7 +87,10 @@ export class TransactionAttempt {
   readonly #deletedSpans: KeyRange[] = [];
   /** The caller's own steps and conditions. They go into the commit unchanged. */
   readonly #steps = new Map<string | symbol, TxnOperation>();
-  readonly #required: Compare[] = [];
+  #required: Compare[] = [];
+  /** Those of them that `#reviser` can plan again. Null for none. */
+  #revisable: Set<TxnOperation | Compare> | null = null;
+  #reviser: Reviser | null = null;
 
   constructor(core: Reader, what: string, options: CallOptions) {
     this.#core = core;
@@ -155,12 +161,40 @@ export class TransactionAttempt {
   }
 
   /** Adds a step, or replaces the step of that name. Reads do not see its effect. */
-  step(step: TxnOperation, name: string | null): void {
+  step(step: TxnOperation, name: string | null, reviser: Reviser | null): void {
+    if (reviser !== null) this.#markRevisable([step], reviser);
     this.#steps.set(name ?? Symbol(), step);
   }
 
-  require(compares: readonly Compare[]): void {
+  require(compares: readonly Compare[], reviser: Reviser | null): void {
+    if (reviser !== null) this.#markRevisable(compares, reviser);
     for (const compare of compares) this.#required.push(compare);
+  }
+
+  /** After a conflict of only these parts, `revise` replaces them. An attempt has one reviser. */
+  #markRevisable(parts: readonly (TxnOperation | Compare)[], reviser: Reviser): void {
+    this.#reviser = reviser;
+    this.#revisable ??= new Set();
+    for (const part of parts) this.#revisable.add(part);
+  }
+
+  /** Call after a failed commit. True if all conditions hold that are not revisable. */
+  async mayRevise({ compares: all }: Txn): Promise<boolean> {
+    const compares = all.filter((compare) => this.#revisable?.has(compare) !== true);
+    if (compares.length === all.length) return false;
+    const query: Txn = { type: 'txn', compares, success: [], failure: [] };
+    const answer = await this.#core.ask(this.#what, { serializable: false, query }, this.#options);
+    return answer.type === 'txn' && answer.succeeded;
+  }
+
+  /** True if the commit may be tried again. */
+  async revise(): Promise<boolean> {
+    const outdated = this.#revisable;
+    if (outdated === null || this.#reviser === null) return false;
+    this.#revisable = null;
+    this.#required = this.#required.filter((compare) => !outdated.has(compare));
+    for (const [name, step] of this.#steps) if (outdated.has(step)) this.#steps.delete(name);
+    return await this.#reviser(this.#options);
   }
 
   /** Number of writes so far. */
