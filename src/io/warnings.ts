@@ -7,6 +7,10 @@ export const WARNINGS = {
     cause: 'The name of a lock or an election is an array, which is joined into a single name.',
     advice: 'Take one lock for each element, or pass a string.',
   },
+  QUORATE_BACKOFF: {
+    cause: 'Jobs have waited for seconds, while steps kept their slots between two attempts.',
+    advice: 'Set `freeSlotInBackoff` to true, or to false if handlers hold a connection.',
+  },
   QUORATE_BUNDLED: {
     cause: '`simulate` runs in a bundle, so it names no lines, and aims no faults at your timers.',
     advice: 'Keep `quorate` external to the bundle.',
@@ -47,6 +51,10 @@ export const WARNINGS = {
     cause: 'A `fencedFile` is on a network file system, where the fence does not hold.',
     advice: 'Use a local file system.',
   },
+  QUORATE_SCHEDULE_TIMEOUT: {
+    cause: "The `timeoutMs` of a queue's `schedule` limits only that call, and no run.",
+    advice: 'Give `jobTimeoutMs` to limit each run.',
+  },
   QUORATE_SEQ_REUSED: {
     cause: "A write has the `seq` of one with other keys. It got that write's answer instead.",
     advice: 'Give each write its own number. `strictSeq` refuses such a write.',
@@ -54,6 +62,10 @@ export const WARNINGS = {
   QUORATE_SESSION_EXPIRED: {
     cause: 'A session of this name has expired before, so the writes of a batch may run again.',
     advice: 'Give each batch its own name, and a `sessionTtlMs` that outlasts its restarts.',
+  },
+  QUORATE_SKIPPED_STEP: {
+    cause: 'A job has gone on without a stored outcome, because its handler did not ask in time.',
+    advice: 'Unless you have removed or moved that step, put the `await` before it into a step.',
   },
   QUORATE_STALL: {
     cause: 'Work hangs: a run, the handlers of a worker, a stop, or a lock that waits for itself.',

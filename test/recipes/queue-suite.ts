@@ -185,6 +185,14 @@ export function queueSuite(fresh: () => Clerk): void {
     expect(started.size).toBe(8);
   });
 
+  test('large delayed jobs all run, although one answer does not hold them', async () => {
+    const jobs = queue<string>(fresh(), 'q');
+    const ids = Array.from({ length: 34 }, (_, at) => `${at}`);
+    for (const id of ids) await jobs.add('x'.repeat(260_000), { id, delayMs: 1 });
+    start(jobs, ({ id }) => id, { concurrency: 9 });
+    expect(await Promise.all(ids.map((id) => jobs.result(id)))).toEqual(ids);
+  });
+
   test('a hanging handler times out, and its late writes are refused', async () => {
     const clerk = fresh();
     const jobs = queue(clerk, 'q');

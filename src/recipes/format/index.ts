@@ -30,6 +30,7 @@ export {
   SECTIONS,
   type Section,
   unreadable,
+  WORKER_NAME_ENDS,
 } from './keys.ts';
 export {
   isDone,
@@ -49,9 +50,8 @@ export {
   failedStatus,
   failureOf,
   type GroupLimit,
-  graceOf,
-  groupOf,
   historyOf,
+  ifReadable,
   type JobAddress,
   type JobStatus,
   jobOf,
@@ -73,7 +73,9 @@ export {
   scheduleOf,
   statusFor,
   statusOf,
+  stoppingOf,
   storedStatusOf,
+  storedWorkerOf,
   type Take,
   type Whereabouts,
   withField,

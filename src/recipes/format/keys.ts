@@ -8,6 +8,9 @@ export const FOREIGN = 'holds other data; delete it';
 /** All queues are below this prefix. */
 export const QUEUES = 'queue/';
 
+/** The end of a worker's name shows these options to others, without a read. */
+export const WORKER_NAME_ENDS = { prefetch: 'ffff', globalConcurrency: 'fffe' };
+
 /** The due time of a job that waits for an event without a timeout: the year 9999. */
 export const NEVER_MS = Date.UTC(9999, 0);
 

@@ -1,3 +1,4 @@
+import { KvError } from '../../api/index.ts';
 import type { Entry } from '../../client/index.ts';
 import { FOREIGN, type Keys, orderOf, unreadable } from './keys.ts';
 
@@ -124,6 +125,10 @@ export interface StoredCheckpoint {
   readonly position?: number;
   /** A later run may never ask for this outcome. */
   readonly isOptional?: true | undefined;
+  /** So many replays in a row have missed a row. See `queue/steps/missing-outcomes.ts`. */
+  readonly misses?: number | undefined;
+  /** A run has gone on without it, and has given it a later position. */
+  readonly isSkipped?: true | undefined;
   readonly startedMs?: number;
   readonly endedMs?: number;
   /** The wait has ended without an event. As an event, this row refuses a late one. */
@@ -241,13 +246,29 @@ export interface StoredRun {
   }[];
 }
 
+/** The value of `worker/WORKER`. Release 0.4.0 writes only `holder`, and 0.5.0 also `graceMs`. */
+interface StoredWorker {
+  readonly holder?: string;
+  readonly graceMs?: number;
+
+  /** The names of its handlers. Without them, it may know any name. */
+  readonly names?: readonly string[] | undefined;
+}
+
+/** The value of a key below `control/stopping/`. */
+interface StoredStopping {
+  /** Empty for a job without one, because release 0.5.0 needs a string. */
+  readonly group: string;
+  readonly deduplication?: string | undefined;
+}
+
 type Mark =
   | { readonly jobId: string }
   | Pick<StoredSchedule, 'nextMs'>
   | { readonly runs: readonly StoredRun[] }
-  | { readonly group: string }
+  | StoredStopping
   | { readonly suspendedMs: number }
-  | { readonly holder?: string; readonly graceMs?: number }
+  | StoredWorker
   | { readonly pausedMs: number }
   | { readonly sentMs: number }
   | ({ readonly cancelledFrom: string | null } & Kept)
@@ -359,15 +380,26 @@ export function processOf(keys: Keys, row: Row): string {
   return decode<{ holder: string }>(keys, row, ({ holder }) => typeof holder === 'string').holder;
 }
 
-/** The `graceMs` of a worker; 0 for one of release 0.4.0. @throws KvError as `jobOf`. */
-export function graceOf(keys: Keys, row: Row): number {
-  const isValid = ({ graceMs = 0 }: { graceMs?: number }): boolean => Number.isFinite(graceMs);
-  return decode(keys, row, isValid).graceMs ?? 0;
+/** @throws KvError as `jobOf`. */
+export function storedWorkerOf(keys: Keys, row: Row): StoredWorker {
+  const isValid = ({ graceMs = 0, names = [] }: StoredWorker): boolean =>
+    Number.isFinite(graceMs) && Array.isArray(names);
+  return decode(keys, row, isValid);
 }
 
-/** The group that a key below `control/stopping/` holds. @throws KvError as `jobOf`. */
-export function groupOf(keys: Keys, row: Row): string {
-  return decode<{ group: string }>(keys, row, ({ group }) => typeof group === 'string').group;
+/** @throws KvError as `jobOf`. */
+export function stoppingOf(keys: Keys, row: Row): StoredStopping {
+  return decode<StoredStopping>(keys, row, ({ group }) => typeof group === 'string');
+}
+
+/** Null for a value with other data. Use it where another reader reports that key. */
+export function ifReadable<T>(read: () => T): T | null {
+  try {
+    return read();
+  } catch (error) {
+    if (error instanceof KvError && error.code === 'INVALID_ARGUMENT') return null;
+    throw error;
+  }
 }
 
 /** The job that a deduplication key names. @throws KvError as `jobOf`. */

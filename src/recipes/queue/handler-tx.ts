@@ -1,7 +1,13 @@
-import type { Transaction } from '../../client/index.ts';
+import type { CallOptions, Transaction } from '../../client/index.ts';
+import { internalsOf } from '../../client/internal.ts';
 
 /** Runs a read of the transaction. `isOwn`: the queue makes it, and ignores its result. */
 export type AroundRead = <T>(read: () => Promise<T>, isOwn: boolean) => Promise<T>;
+
+/** Repeats a call of the queue. False if the handler has seen an outcome that is now wrong. */
+type Replan = (calls: CallOptions) => Promise<boolean>;
+
+type Writer = Pick<Transaction, 'step' | 'require'>;
 
 const byTx = new WeakMap<object, HandlerTx>();
 
@@ -13,10 +19,15 @@ export class HandlerTx {
   mayConflict = false;
   /** False once the result is stored. */
   isOpen = true;
+  /** The queue has begun to plan its own writes again so often, after conflicts of its keys. */
+  replans = 0;
+  isReplanning = false;
   readonly #inner: Transaction;
   readonly #around: AroundRead;
   readonly #check: (tx: HandlerTx) => void;
   #shown: Transaction | null = null;
+  #writer: Writer | null = null;
+  readonly #calls: Replan[] = [];
 
   /** `check` may refuse each use. */
   constructor(inner: Transaction, around: AroundRead, check: (tx: HandlerTx) => void) {
@@ -41,7 +52,33 @@ export class HandlerTx {
 
   /** Reads a key that nobody writes. */
   fixRevision(key: string): Promise<unknown> {
+    if (this.isReplanning) return Promise.resolve();
     return this.#around(() => this.#inner.get(key), true);
+  }
+
+  /** The transaction for one of the queue's own writes. Its cause must be known to `onReplan`. */
+  writerFor(method: keyof Writer): Writer {
+    if (!this.isReplanning) this.#check(this);
+    this.isUsed = true;
+    this.mayConflict ||= method === 'require';
+    this.#writer ??=
+      internalsOf(this.#inner)?.revisable?.((calls) => this.#replan(calls)) ?? this.#inner;
+    return this.#writer;
+  }
+
+  onReplan(call: Replan): void {
+    this.#calls.push(call);
+  }
+
+  async #replan(calls: CallOptions): Promise<boolean> {
+    this.replans++;
+    this.isReplanning = true;
+    try {
+      for (const call of this.#calls) if (!(await call(calls))) return false;
+      return true;
+    } finally {
+      this.isReplanning = false;
+    }
   }
 
   #member(name: string | symbol): unknown {

@@ -1,12 +1,13 @@
-import type { StoredJob } from '../format/index.ts';
+import type { GroupLimit, StoredJob } from '../format/index.ts';
 
 /*
  * A group with `groupConcurrency: N` is stored as N ordinary groups, its *lanes*. So the cluster
  * keeps the limit without a counter, and so does a worker of an earlier release. A job's `group` is
  * its lane, and its `limit` has the group that the application gave.
  *
- * A delayed job has no lane, because it must not occupy one. The worker that takes it puts it into
- * a lane. Workers also move a waiting job to a lane that has become free (worker/lane-upkeep.ts).
+ * A delayed job has no lane, because it must not occupy one. The worker that finds it due puts
+ * it into a lane. Workers also move a waiting job to a lane that has become free, and give it the
+ * lane of a job with a lower priority (worker/lane-upkeep.ts).
  */
 
 const SEPARATOR = '\u001f';
@@ -28,4 +29,19 @@ export function givenGroup({ group, limit }: Pick<StoredJob, 'group' | 'limit'>)
 /** A job as it is stored while it is delayed. */
 export function withoutLane(job: StoredJob): StoredJob {
   return job.limit === undefined ? job : { ...job, group: null };
+}
+
+/** True for a job that must enter a lane before it may run. */
+export function lacksLane(job: StoredJob): boolean {
+  return job.group === null && limitOf(job) !== null;
+}
+
+/** Null if the job has no limit, or if somebody has made it unreadable. */
+export function limitOf({ limit }: StoredJob): GroupLimit | null {
+  return typeof limit?.group === 'string' && limit.concurrency >= 1 ? limit : null;
+}
+
+/** The group in which the job keeps a strict order; null for none. */
+export function orderedGroupOf({ group, limit }: StoredJob): string | null {
+  return limit === undefined ? group : null;
 }

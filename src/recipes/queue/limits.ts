@@ -26,6 +26,8 @@ export const QUEUE_LIMITS = {
   /** A shorter pause keeps its slot, unless its run has had so many pauses already. */
   lentPauseMsMin: 50,
   keptPausesMax: 2,
+  /** After pauses have kept slots for so long in all, a worker warns of a job that is this late. */
+  reportedPauseMs: 3_000,
   /** Runs of one worker that stay in memory without a slot, and the length of their data. */
   lentSlotsMax: 1_000,
   lentCharactersMax: 32 * 1024 * 1024,
@@ -57,7 +59,13 @@ export const QUEUE_LIMITS = {
   childReadsPerPause: 6,
   /** Pause of a job that a worker cannot begin yet. */
   deferralPause: { firstMs: 1_000, maxMs: 30_000 },
-  /** For an unknown name, it grows by this with each such job that a worker has just met. */
+  /** A successor looks again after this time, even if its predecessor is delayed for longer. */
+  successorPauseMsMax: 5 * 60_000,
+  /** The same for a name that no worker knows. Other jobs are often due at round times. */
+  unknownNamePeriodMs: 299_993,
+  /** A worker's key lists the names of its handlers if they fit into this length. */
+  workerNamesCharactersMax: 16 * 1024,
+  /** If another worker may know the name, the pause grows by this with each recent such job. */
   deferralMsPerJob: 10,
   /** An `add` looks so often whether a taken successor goes back, for 150 ms in all. */
   successorLooksMax: 4,
@@ -67,6 +75,10 @@ export const QUEUE_LIMITS = {
   /** A worker looks this often for jobs behind its running ones; less often with many groups. */
   laneLookMs: 1_000,
   laneLookMsPerGroup: 20,
+  /** Before a job begins, its worker searches so many lanes for a higher priority. */
+  searchedLanesMax: 4,
+  /** It searches so often if other workers get those jobs first. */
+  laneSearchesMax: 3,
   /** Longest pause of a worker after others have won the room of `globalConcurrency`. */
   roomPause: { firstMs: 10, maxMs: 800 },
   /** Jobs in one page of `clear`. */
@@ -89,6 +101,15 @@ export const QUEUE_LIMITS = {
   lockedWaitMs: 1_000,
   /** A replay waits so long for the handler to ask for the next stored outcome. */
   replayWaitMs: { min: 1_000, max: 30_000 },
+  /** The same in each of three runs, for an outcome that may have won a race. */
+  rivalWaitsMs: {
+    unknown: [30_000, 80_000, 0],
+    /** The two steps began together, so there was probably no `await` between them. */
+    together: [10_000, 45_000, 0],
+    late: [30_000, 600_000, 600_000],
+  },
+  /** A worker remembers for so many pairs of steps whether the first one is late or removed. */
+  rememberedPairsMax: 10_000,
   /** A worker warns if nothing has ended for so long. */
   stallMinutes: { outsideSteps: 2, inStep: 10 },
   stackCharactersMax: 4_000,
@@ -156,6 +177,8 @@ export const QUEUE_LIMITS = {
   rateBlockPauseMs: 60_000,
   /** A take tries so many blocks before its worker pauses. */
   rateBlockTriesMax: 3,
+  /** Tries to free the start of a job that did not begin. */
+  refundTriesMax: 10,
   /** A take is late after this time, or after a tenth of the rate's period if that is longer. */
   lateTakeMsMin: 250,
   /** Pause between two searches for damage. It grows with the keys and bytes to read. */
@@ -171,6 +194,8 @@ export const QUEUE_LIMITS = {
   healedNamesMax: 10_000,
   /** Tries to change a job that workers keep moving. */
   retriesMax: 100,
+  /** `retryAll` keeps the order of so many jobs in groups. */
+  sortedRetriesMax: 100_000,
   /** Default and largest number of jobs in one answer. */
   listedJobs: 100,
   listedJobsMax: 10_000,

@@ -55,6 +55,7 @@ import {
   type Schedule,
   type ScheduleSpec,
   type SchedulesOptions,
+  specOf,
   upsertSchedule,
 } from './schedules.ts';
 import { traceAdd } from './tracing.ts';
@@ -118,7 +119,8 @@ export interface Queue<Data = unknown, Result = unknown, D extends ValueAs = 'te
   /**
    * Stores or replaces a schedule, and returns it. The queue's workers add one job for each of its
    * due times, also while the queue is paused. A changed timing counts from now, but an overdue job
-   * is still added. See docs/reference/JOBS.md#stored-schedules.
+   * is still added. `spec` may be an entry of `schedules`, whose `id` and `nextAt` are ignored. See
+   * docs/reference/JOBS.md#stored-schedules.
    * @throws KvError INVALID_ARGUMENT for a wrong pattern or time zone.
    * @example
    * await jobs.schedule('daily', { cron: '0 7 * * *', timezone: 'Europe/Berlin', data: 'report' });
@@ -262,7 +264,8 @@ export function queue(owner: Clerk, name: string, options: QueueOptions = {}): Q
         given,
       );
     },
-    async schedule(id, spec) {
+    async schedule(id, entry) {
+      const spec = specOf(entry);
       check(`${keys.what}: schedule: id`, id, SCHEDULE_ID);
       checkOptions(`${keys.what}: schedule`, spec, SCHEDULE_RULES);
       checkDeduplication('schedule', spec);

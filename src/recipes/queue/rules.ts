@@ -67,7 +67,11 @@ const JOB_RULES: Rules<JobOptions> = {
   ...RETRY_POLICY_RULES,
   jobTimeoutMs: integer(1, timerMsMax),
 };
-export const DEDUPLICATION_RULES: Rules<Deduplication> = { id: NAME, replace: BOOLEAN };
+export const DEDUPLICATION_RULES: Rules<Deduplication> = {
+  id: NAME,
+  replace: BOOLEAN,
+  delayMsMax: integer(0, keepMsMax),
+};
 const DEDUPLICATION: Rule = {
   expected: 'an object with an id, as in { id: "doc-7", replace: true }',
   accepts: (given) => Object(given).id !== undefined,
@@ -131,6 +135,7 @@ export const WORK_RULES: Rules<WorkOptions> = {
   rate: RATE,
   ...STEP_RULES,
   onError: FUNCTION,
+  reportOnce: BOOLEAN,
   onCompleted: FUNCTION,
   onFailed: FUNCTION,
   freeSlotInBackoff: BOOLEAN,

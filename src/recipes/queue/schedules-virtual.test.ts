@@ -1,7 +1,9 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import type { JobHandler } from '../index.ts';
-import { down, HOUR_MS, withQueue } from '../testing/job-scene.ts';
+import { collectWarnings, down, HOUR_MS, withQueue } from '../testing/job-scene.ts';
+
+const warnings = collectWarnings();
 
 test('each due time adds one job, through upserts and a change, until the removal', () =>
   withQueue(async ({ clerk, jobs, work }) => {
@@ -113,4 +115,22 @@ test('bad options get one line, and nothing is stored', () =>
     for (const end of await Promise.allSettled(calls))
       expect(end).toMatchObject({ reason: oneLine });
     expect((await clerk.range({ prefix: '' })).count).toBe(0);
+  }));
+
+test('schedule takes an entry of schedules, but no id for its jobs', () =>
+  withQueue(async ({ jobs }) => {
+    const stored = await jobs.schedule('s', { everyMs: HOUR_MS, data: 1, priority: 2 });
+    for (const entry of await jobs.schedules())
+      await jobs.schedule(entry.id, { ...entry, data: 2 });
+    expect(await jobs.schedules()).toEqual([{ ...stored, data: 2 }]);
+    const spec = { everyMs: HOUR_MS, id: 'job' };
+    await expect(jobs.schedule('s', spec)).rejects.toThrow('id');
+  }));
+
+test('timeoutMs without jobTimeoutMs causes a warning', () =>
+  withQueue(async ({ jobs }) => {
+    await jobs.schedule('s', { everyMs: HOUR_MS, timeoutMs: 5_000, jobTimeoutMs: 1_000 });
+    expect(warnings()).toBe('');
+    await jobs.schedule('s', { everyMs: HOUR_MS, timeoutMs: 5_000 });
+    expect(warnings()).toContain('give jobTimeoutMs');
   }));

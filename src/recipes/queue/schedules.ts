@@ -1,5 +1,6 @@
 import { KvError } from '../../api/index.ts';
 import type { CallOptions, Clerk, Transaction } from '../../client/index.ts';
+import { warnOnce } from '../../io/index.ts';
 import { type DueTimes, everyFrom, parseCron } from '../due-times.ts';
 import { encode, type Keys, type StoredSchedule, scheduleOf, withField } from '../format/index.ts';
 import { jsonOf, refuseLoss } from '../json.ts';
@@ -81,6 +82,17 @@ export function writeSchedule(
   tx.put(dueKeyOf(keys, id, nextMs), encode({ nextMs }));
 }
 
+/** Removes the fields that an entry of `schedules` has beyond a spec. It checks nothing. */
+export function specOf(given: ScheduleSpec): ScheduleSpec {
+  if (!('nextAt' in Object(given) && 'id' in given)) return given;
+  const {
+    id: _id,
+    nextAt: _nextAt,
+    ...spec
+  }: ScheduleSpec & { id?: unknown; nextAt?: unknown } = given;
+  return spec;
+}
+
 /** See `Queue.schedule`. */
 export async function upsertSchedule(
   clerk: Clerk,
@@ -96,6 +108,10 @@ export async function upsertSchedule(
   if ((cron === undefined) === (everyMs === undefined)) refuse('give either cron or everyMs');
   if (cron === undefined && timezone !== undefined) refuse('timezone needs cron');
   checkTogether(what, { ...options, id });
+  if (timeoutMs !== undefined && options.jobTimeoutMs === undefined) {
+    const said = 'timeoutMs limits only this call; give jobTimeoutMs to limit each run';
+    warnOnce('QUORATE_SCHEDULE_TIMEOUT', `${what}: ${said}`);
+  }
   const json = jsonOf(`${what}: data`, data, QUEUE_LIMITS.valueBytesMax, refuseLoss);
   const timing = { cron, timezone, everyMs };
   const nowMs = Date.now();

@@ -1,5 +1,12 @@
 import type { Condition, Step } from '../../client/index.ts';
-import { encode, type Keys, type Located, type StoredJob } from '../format/index.ts';
+import {
+  encode,
+  type JobStatus,
+  type Keys,
+  type Located,
+  type StoredJob,
+  withField,
+} from '../format/index.ts';
 import { RECIPE_LIMITS } from '../limits.ts';
 
 /* Conditions and steps that accompany the moves of transitions/. None of them moves a job. */
@@ -46,12 +53,18 @@ export function unmark(keys: Keys, job: StoredJob): Step[] {
   return key === null ? [] : [{ delete: key }];
 }
 
-/** Lets the group of a running job wait for its functions. See worker/stopping-runs.ts. */
-export function holdGroup(keys: Keys, { entry, job }: Located, graceMs: number): Step[] {
-  if (job.group === null || graceMs === 0) return [];
+/** True if another job may have to wait for the end of this one's handler. */
+export function excludesOthers(job: StoredJob, hasGlobalLimit: boolean): boolean {
+  return hasGlobalLimit || job.group !== null || job.deduplication !== undefined;
+}
+
+/** Lets those jobs wait for the functions of a running job. See worker/stopping-runs.ts. */
+export function markStopping(keys: Keys, { entry, job }: Located, graceMs: number): Step[] {
+  if (graceMs === 0) return [];
   const put = keys.stopping + entry.key.slice(keys.taken.length);
   const ttlMs = Math.max(Math.ceil(graceMs), RECIPE_LIMITS.ttlMsMin);
-  return [{ put, value: encode({ group: job.group }), ttlMs }, useReserve(keys, job.id)];
+  const value = encode({ group: job.group ?? '', deduplication: job.deduplication });
+  return [{ put, value, ttlMs }, useReserve(keys, job.id)];
 }
 
 /** Deletes a key that never exists. A full store then accepts the command, as a worker's. */
@@ -74,4 +87,13 @@ export function dueAfter(delayMs: number): number {
 /** The step that marks a group as busy. */
 export function markOf(busy: string): Step {
   return { put: busy, value: encode({}) };
+}
+
+/** True while the key `id/ID` has this state. */
+export function hasState(key: string, state: JobStatus['state']): Condition[] {
+  const start = withField(encode({}), 'state', JSON.stringify(state)).slice(0, -1);
+  return [
+    { key, is: 'greater', value: start },
+    { key, is: 'less', value: `${start}~` },
+  ];
 }

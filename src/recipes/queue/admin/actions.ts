@@ -5,14 +5,17 @@ import { hasCode } from '../../failures.ts';
 import {
   encode,
   failureOf,
-  graceOf,
+  ifReadable,
   type Keys,
   type Located,
   orderOf,
   pointedIdOf,
   type StoredFailure,
   statusOf,
+  storedWorkerOf,
+  WORKER_NAME_ENDS,
 } from '../../format/index.ts';
+import { orderedGroupOf } from '../lanes.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
 import { type Found, findJob, type QueueStore, stateOf } from '../lookup.ts';
 import { tellParent } from '../parents.ts';
@@ -27,8 +30,17 @@ import {
   retry,
 } from '../transitions/moves.ts';
 import { waitReasonOf } from '../transitions/wait-reason.ts';
-import { dueAfter, fenceOf, forget, freeKey, holdGroup, unmark, useReserve } from '../writes.ts';
-import { changePages } from './pages.ts';
+import {
+  dueAfter,
+  excludesOthers,
+  fenceOf,
+  forget,
+  freeKey,
+  markStopping,
+  unmark,
+  useReserve,
+} from '../writes.ts';
+import { changePages, countChanges } from './pages.ts';
 import { type RetryChoice, RetryPlan } from './retry-plan.ts';
 
 /* Changes by an operator. The recipe, the command and the dashboard share this code. */
@@ -54,7 +66,10 @@ export async function planCancel(
 ): Promise<Move> {
   const history = place.job.keepHistory && (await readHistory(store, keys, place, calls));
   const end = { code: 'JOB_CANCELLED', message: 'the child job was cancelled' } as const;
-  const told = tellParent(keys, place.job, end);
+  const told = [
+    ...tellParent(keys, place.job, end),
+    ...(await tellSuccessor(store, keys, place, calls)),
+  ];
   const held = await holdIfRunning(store, keys, place, calls);
   const steps = [...unmark(keys, place.job), ...told, ...held];
   const txn = freeKey(keys, place.job);
@@ -64,7 +79,7 @@ export async function planCancel(
   return along(cancel(keys, place, history), steps);
 }
 
-/** The group of a running job waits for its handler, for as long as that worker's `graceMs`. */
+/** The jobs that a running one excludes wait for its handler, within its worker's `graceMs`. */
 async function holdIfRunning(
   store: QueueStore,
   keys: Keys,
@@ -72,10 +87,27 @@ async function holdIfRunning(
   calls: CallOptions,
 ): Promise<Step[]> {
   const { entry, job } = place;
-  if (job.group === null || stateOf(keys, entry.key) !== 'running') return [];
-  const [name] = entry.key.slice(keys.taken.length).split('/');
+  if (stateOf(keys, entry.key) !== 'running') return [];
+  const [name = ''] = entry.key.slice(keys.taken.length).split('/');
+  if (!excludesOthers(job, name.endsWith(WORKER_NAME_ENDS.globalConcurrency))) return [];
   const [worker] = (await store.range(keys.workers + name, calls)).entries;
-  return worker === undefined ? [] : holdGroup(keys, place, graceOf(keys, worker));
+  if (worker === undefined) return [];
+  return markStopping(keys, place, storedWorkerOf(keys, worker).graceMs ?? 0);
+}
+
+/** Lets a worker wake the job that waits for this one's end. */
+async function tellSuccessor(
+  store: QueueStore,
+  keys: Keys,
+  { job }: Located,
+  calls: CallOptions,
+): Promise<Step[]> {
+  if (job.deduplication === undefined) return [];
+  const [pointer] = (await store.range(keys.unique + job.deduplication, calls)).entries;
+  const id = (pointer && ifReadable(() => pointedIdOf(keys, pointer))) ?? job.id;
+  return id === job.id
+    ? []
+    : [{ put: keys.noticesOf(id) + job.id, value: encode({ sentMs: Date.now() }) }];
 }
 
 /** Options of `reschedule`. */
@@ -188,8 +220,10 @@ export async function retryJob(
   id: string,
   options: RetryOptions,
 ): Promise<boolean> {
-  const outcome = await tryRetry(store, keys, id, options);
-  if (typeof outcome === 'boolean') return outcome;
+  const { force: _force, from: _from, ...calls } = options;
+  const outcome = await planRetry(store, keys, id, options);
+  if (outcome === null) return false;
+  if ('success' in outcome) return await commit(store, outcome, calls);
   throw new KvError('INVALID_ARGUMENT', `${keys.what}: job ${JSON.stringify(id)} ${outcome.said}`);
 }
 
@@ -248,16 +282,19 @@ async function parentsRefusal(
   return { said: `${said}: inspect both, then retry it with force or discard it`, steps: [] };
 }
 
-async function tryRetry(
+/** Null if no such job has failed, or if `isWanted` says no. */
+async function planRetry(
   store: QueueStore,
   keys: Keys,
   id: string,
   options: RetryOptions,
-): Promise<boolean | Refusal> {
+  isWanted = (_: StoredFailure): boolean => true,
+): Promise<Move | Refusal | null> {
   const { force: _force, from: _from, ...calls } = options;
   const [entry] = (await store.range(keys.failed + id, calls)).entries;
-  if (entry === undefined) return false;
+  if (entry === undefined) return null;
   const failure = failureOf(keys, entry);
+  if (!isWanted(failure)) return null;
   const rows = await readRows(store, keys, failure, calls);
   const plan = new RetryPlan(failure, rows);
   const key = await keyOf(store, keys, failure, calls);
@@ -279,10 +316,10 @@ async function tryRetry(
   while (reopened.length > QUEUE_LIMITS.largeJobsMax) {
     const success = reopened.splice(-QUEUE_LIMITS.largeJobsMax).flat();
     if (!(await store.txn({ compares, success }, calls).catch(failPreparation)).succeeded)
-      return false;
+      return null;
   }
   const move = retry(keys, entry, failure, Date.now());
-  return await commit(store, along(move, [...reopened.flat(), ...key.steps], key.compares), calls);
+  return along(move, [...reopened.flat(), ...key.steps], key.compares);
 }
 
 /** The writes that give a step new attempts. */
@@ -334,13 +371,35 @@ export async function retryAllJobs(
   const { force: _force, from: _from, ...calls } = options;
   const steps = new Set<string>();
   let skipped = 0;
-  const retried = await changeAllFailed(store, keys, calls, async (id) => {
-    const outcome = await tryRetry(store, keys, id, options);
-    if (typeof outcome === 'boolean') return outcome;
+  const apply = async (outcome: Move | Refusal | null): Promise<boolean> => {
+    if (outcome === null) return false;
+    if ('success' in outcome) return await commit(store, outcome, calls);
     skipped++;
     for (const name of outcome.steps) if (steps.size < QUEUE_LIMITS.storedNamesMax) steps.add(name);
     return false;
-  });
+  };
+  // The first job that returns begins its group, so such jobs return last, in their old order.
+  const grouped: Pick<StoredFailure, 'id' | 'order'>[] = [];
+  const mayGoNow = (job: StoredFailure): boolean => {
+    if (orderedGroupOf(job) === null || grouped.length === QUEUE_LIMITS.sortedRetriesMax)
+      return true;
+    grouped.push({ id: job.id, order: job.order });
+    return false;
+  };
+  let retried = await changeAllFailed(store, keys, calls, (id) =>
+    planRetry(store, keys, id, options, mayGoNow).then(apply),
+  );
+  grouped.sort((a, b) => (a.order < b.order ? -1 : 1));
+  while (grouped.length > 0) {
+    const plans = grouped
+      .splice(0, QUEUE_LIMITS.movedJobsMax)
+      .map(({ id }) => planRetry(store, keys, id, options));
+    await Promise.allSettled(plans);
+    retried = await countChanges(
+      retried,
+      plans.map((plan) => plan.then(apply)),
+    );
+  }
   return { retried, skipped, steps: [...steps] };
 }
 

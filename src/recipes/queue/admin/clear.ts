@@ -2,12 +2,12 @@ import { KvError } from '../../../api/index.ts';
 import type { CallOptions, Condition, Entry, Step } from '../../../client/index.ts';
 import { asPartial } from '../../../client/internal.ts';
 import { hasCode } from '../../failures.ts';
-import { failedStatus, failureOf, jobOf, type Keys, statusOf } from '../../format/index.ts';
+import { failureOf, jobOf, type Keys, statusOf } from '../../format/index.ts';
 import { packed, type Share } from '../batches.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
 import { prefixOf, type QueueStore } from '../lookup.ts';
 import { along, type Move, remove } from '../transitions/moves.ts';
-import { forget } from '../writes.ts';
+import { forget, hasState } from '../writes.ts';
 import { commit, planCancel } from './actions.ts';
 import { changePages } from './pages.ts';
 
@@ -93,11 +93,7 @@ function planDiscard(
   const job = failureOf(keys, entry);
   if (!isChosen(job, job.failedMs)) return null;
   // After the deletion of its status, a newer job may have the id.
-  const start = failedStatus(job).replace(/,"attempts".*/s, '');
-  const compares: Condition[] = [
-    { key: keys.id(job.id), is: 'greater', value: start },
-    { key: keys.id(job.id), is: 'less', value: `${start}~` },
-  ];
+  const compares = hasState(keys.id(job.id), 'failed');
   // The nested steps count for the size of a command too.
   const steps = forget(keys, job.id).map((step) => ({ txn: { compares, success: [step] } }));
   return along(remove(keys, entry), steps);

@@ -13,7 +13,7 @@ import {
 } from '../../format/index.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
 import type { QueueStore } from '../lookup.ts';
-import { waitReasonOf } from '../transitions/wait-reason.ts';
+import { unknownNamesDueMs, waitReasonOf } from '../transitions/wait-reason.ts';
 import { type LongRun, longestRuns } from './runs.ts';
 import { type Tolerate, wokenJobs } from './woken.ts';
 
@@ -113,14 +113,22 @@ export async function summarize(
   const later = { prefix: keys.later, from: keys.later };
   const limit = onUnreadable === undefined ? 1 : QUEUE_LIMITS.sampledJobs;
   const unknown: number[] = [];
+  // Workers put back a job whose name they lack. It waits for a worker, although it is delayed.
+  const noteUnknownName = (entry: Entry): void => {
+    const job = entry.value.includes('"deferrals"') ? tolerate(() => jobOf(keys, entry)) : null;
+    if (job !== null && waitReasonOf(job).type === 'unknownName') unknown.push(job.addedMs);
+  };
   for await (const entry of store.scan(later, { ...calls, limit })) {
     note(
       tolerate(() => keys.dueMsOf(entry.key)),
       nowMs,
     );
-    // Workers put back a job whose name they lack. It waits for a worker, although it is delayed.
-    const job = entry.value.includes('"deferrals"') ? tolerate(() => jobOf(keys, entry)) : null;
-    if (job !== null && waitReasonOf(job).type === 'unknownName') unknown.push(job.addedMs);
+    noteUnknownName(entry);
+  }
+  if (counts.delayed > limit) {
+    const prefix = keys.dueAt(unknownNamesDueMs(nowMs));
+    for await (const entry of store.scan({ prefix, from: prefix }, { ...calls, limit }))
+      noteUnknownName(entry);
   }
   const past = { from: keys.dueAt(0), to: keys.dueAt(nowMs + 1) };
   const overdue =

@@ -22,10 +22,7 @@ export async function changePages(
   change: (page: readonly Entry[]) => Promise<number | boolean>[],
 ): Promise<number> {
   let count = changed;
-  const failWith = (error: unknown, mayHaveChanged = false): never => {
-    const done = `at least ${count} jobs were changed: call again for the others`;
-    throw count > 0 || mayHaveChanged ? asPartial(error, done) : error;
-  };
+
   for (let from = prefix; ; ) {
     const page: Entry[] = [];
     let requests: ReturnType<typeof change> = [];
@@ -33,17 +30,30 @@ export async function changePages(
       for await (const entry of store.scan({ prefix, from }, options)) page.push(entry);
       requests = change(page);
     } catch (error) {
-      failWith(error);
+      failWith(error, count);
     }
-    const ends = await Promise.allSettled(requests);
-    for (const end of ends) if (end.status === 'fulfilled') count += Number(end.value);
-    const errors: unknown[] = ends.flatMap((end) =>
-      end.status === 'rejected' ? [end.reason] : [],
-    );
-    // The fate of one request does not tell that of the others, so no error can be resolved.
-    const doubt = errors.find((error) => Object(error).outcome === 'unknown');
-    if (errors.length > 0) failWith(doubt ?? errors[0], doubt !== undefined);
+    count = await countChanges(count, requests);
     if (page.length < options.limit) return count;
     from = `${page.at(-1)?.key}\0`;
   }
+}
+
+/** Adds the jobs that these requests change to `before`. @throws KvError as `changePages`. */
+export async function countChanges(
+  before: number,
+  requests: readonly Promise<number | boolean>[],
+): Promise<number> {
+  let count = before;
+  const ends = await Promise.allSettled(requests);
+  for (const end of ends) if (end.status === 'fulfilled') count += Number(end.value);
+  const errors: unknown[] = ends.flatMap((end) => (end.status === 'rejected' ? [end.reason] : []));
+  // The fate of one request does not tell that of the others, so no error can be resolved.
+  const doubt = errors.find((error) => Object(error).outcome === 'unknown');
+  if (errors.length > 0) failWith(doubt ?? errors[0], count, doubt !== undefined);
+  return count;
+}
+
+function failWith(error: unknown, count: number, mayHaveChanged = false): never {
+  const done = `at least ${count} jobs were changed: call again for the others`;
+  throw count > 0 || mayHaveChanged ? asPartial(error, done) : error;
 }

@@ -1,5 +1,6 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import { expect, test } from 'vitest';
+import { queue } from '../../index.ts';
 import { down, HOUR_MS, withQueue } from '../../testing/job-scene.ts';
 
 const once = { deduplication: { id: 'doc' } };
@@ -104,4 +105,71 @@ test('a key that an older worker has left blocks nothing, and is deleted', () =>
       work(() => 1, { leaseTtlMs: HOUR_MS }),
     );
     expect((await clerk.range({ prefix: 'queue/q/control/' })).count).toBe(0);
+  }));
+
+test.each([{}, { group: 'g', groupConcurrency: 2 }])(
+  'edits that never pause run after delayMsMax, given %j',
+  (more) =>
+    withQueue(async ({ jobs, work }) => {
+      const ran: unknown[] = [];
+      const deduplication = { ...last.deduplication, delayMsMax: 1_100 };
+      work(({ data }) => ran.push(data));
+      for (let n = 0; n < 9; n++)
+        await wait(300, await jobs.add(n, { ...more, deduplication, delayMs: 500 }));
+      expect(await wait(400, ran)).toEqual([3, 7, 8]);
+      await expect(jobs.add(1, { deduplication: { id: 'doc', delayMsMax: 1 } })).rejects.toThrow(
+        'needs replace',
+      );
+    }),
+);
+
+test.each([once, last, { ...last, group: 'g' }])(
+  'no handler repeats for an add with %j in its tx',
+  (options) =>
+    withQueue(async ({ clerk, jobs, work, end }) => {
+      const index = queue(clerk, 'index');
+      const ids = ['a', 'b', 'c', 'd', 'e', 'f'];
+      const mails: string[] = [];
+      await Promise.all(ids.map((id, at) => jobs.add(1, { id, group: `${at % 3}` })));
+      work(
+        async ({ id }, { tx }) => {
+          mails.push(id);
+          await index.add(id, { ...options, tx });
+        },
+        { concurrency: 6 },
+      );
+      await Promise.all(ids.map((id) => end(id)));
+      expect(mails.sort()).toEqual(ids);
+      expect(await index.counts()).toMatchObject({ ready: 1, waiting: 0, delayed: 0 });
+    }),
+);
+
+test.each(['outcome', 'key'])(
+  'a handler still runs again if the %s that it has read changes',
+  (what) =>
+    withQueue(async ({ clerk, jobs, work, end }) => {
+      const index = queue(clerk, 'index');
+      await jobs.add(1, { id: 'a' });
+      work(async ({ run }, { tx }) => {
+        const outcome = await index.add(1, { ...once, tx });
+        const seen = what === 'key' ? (await tx.get('k')) === null : outcome.added;
+        if (run === 1) await Promise.all([index.add(2, once), clerk.put('k', '')]);
+        return [run, seen];
+      });
+      expect(await end()).toEqual([2, false]);
+    }),
+);
+
+test('adds with and without a key keep their order in a group, also through retryAll', () =>
+  withQueue(async ({ jobs, work, end }) => {
+    const ids = ['d', 'c', 'b', 'a'];
+    const ran: string[] = [];
+    work(({ id }) => ran.push(id) && down(), { attempts: 1, onError() {} });
+    await Promise.all(
+      ids.map((id, at) =>
+        jobs.add(1, { id, group: 'g', ...(at % 2 === 0 && { deduplication: { id } }) }),
+      ),
+    );
+    expect(await end().then(() => jobs.retryAll())).toBe(4);
+    expect(await wait(500, ran)).toEqual([...ids, ...ids]);
   }));

@@ -7,7 +7,7 @@ import {
   runsOf,
   type StoredJob,
 } from '../../format/index.ts';
-import { withoutLane } from '../lanes.ts';
+import { lacksLane, withoutLane } from '../lanes.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
 import { findJob, type QueueStore, stateOf } from '../lookup.ts';
 import { type Move, replace } from '../transitions/moves.ts';
@@ -24,11 +24,15 @@ export interface Deduplication {
   readonly id: string;
   /**
    * The last data win. A job that has not begun gets the new data, name, delay and retry options,
-   * and keeps the others. A job that has begun gets one successor. Await such an `add` if later
-   * ones must follow it. It excludes the `id` of `add`, and a transaction can replace a key once.
-   * Default: false.
+   * and keeps the others. A job that has begun gets one successor. It excludes the `id` of `add`,
+   * and a transaction can replace a key once. Default: false.
    */
   readonly replace?: boolean;
+  /**
+   * With `replace`, the job is due at most so long after its first `add`, even if edits never
+   * pause. Give it with each edit. Default: no limit.
+   */
+  readonly delayMsMax?: number;
 }
 
 /** The effect of an `add`. It holds if the condition does at the commit. */
@@ -78,7 +82,11 @@ export async function planAdd(
     key: txKeys.root + entry.key.slice(keys.root.length),
     modRevision: entry.modRevision,
   };
-  return { type: 'replace', id: job.id, move: replacing(txKeys, { entry: own, job }, fresh) };
+  return {
+    type: 'replace',
+    id: job.id,
+    move: replacing(txKeys, { entry: own, job }, fresh, given),
+  };
 }
 
 /** A successor begins as delayed, so that edits can replace it. Its predecessor wakes it. */
@@ -89,13 +97,26 @@ export function successorOf(job: StoredJob, after: string | undefined): StoredJo
   return { ...withoutLane(job), after, dueMs, deferrals: 1 };
 }
 
-function replacing(keys: Keys, { entry, job: old }: Located, fresh: NewJob): Move {
+function replacing(
+  keys: Keys,
+  { entry, job: old }: Located,
+  fresh: NewJob,
+  { delayMsMax }: Deduplication,
+): Move {
   const { name, policy, trace } = fresh.job;
   const isGrouped = old.group !== null;
   const isDeferred = old.after !== undefined && stateOf(keys, entry.key) === 'delayed';
+  const nowMs = Date.now();
+  const latestMs = old.addedMs + (delayMsMax ?? Number.POSITIVE_INFINITY);
+  let wantedMs = fresh.job.dueMs;
+  if (wantedMs !== undefined && wantedMs > latestMs)
+    wantedMs = latestMs > nowMs ? latestMs : undefined;
   // A successor that became ready would be taken, and the next edit could not replace it.
-  const kept = isDeferred && fresh.job.dueMs === undefined ? old : fresh.job;
-  const dueMs = isGrouped && old.limit === undefined ? undefined : kept.dueMs;
+  const kept =
+    isDeferred && wantedMs === undefined ? old : { dueMs: wantedMs, deferrals: undefined };
+  let dueMs = isGrouped && old.limit === undefined ? undefined : kept.dueMs;
+  // The keeper gives a lane to a job that is due.
+  if (lacksLane(old)) dueMs ??= nowMs;
   const isReplaced = (isGrouped && dueMs !== undefined) || undefined;
   const changes = { name, policy, trace, dueMs, isReplaced, deferrals: kept.deferrals };
   return replace(keys, { entry, job: old }, changes, fresh.json);

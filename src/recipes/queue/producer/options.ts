@@ -16,8 +16,7 @@ export interface JobOptions {
   /**
    * So many jobs of the group run at a time instead, up to 1,000, in all workers together. Their
    * order and priorities hold only roughly. Give all jobs of a group the same number. A free place
-   * can stay unused for about a second. After a delay, a sleep or a pause, the job counts twice for
-   * a `rate`.
+   * can stay unused for about a second.
    */
   readonly groupConcurrency?: number;
   /**
@@ -84,6 +83,8 @@ export function checkTogether(what: string, options: Omit<AddOptions, 'tx'>): vo
     const [option, noun] = delayMs > 0 ? ['delayMs', 'delay'] : ['priority', 'priority'];
     refuse(`give group or ${option}, not both, because a ${noun} would break the order`);
   }
+  if (deduplication?.delayMsMax !== undefined && deduplication.replace !== true)
+    refuse('deduplication.delayMsMax needs replace: true, because only that renews a delay');
   if (/\p{Surrogate}/u.test(`${id} ${group} ${deduplication?.id}`))
     refuse('id or group has half a surrogate pair');
 }

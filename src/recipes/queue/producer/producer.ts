@@ -1,7 +1,7 @@
 import { KvError } from '../../../api/index.ts';
 import type { CallOptions, Clerk, Step, Transaction, ValueAs } from '../../../client/index.ts';
-import { type Clock, nextTick, onAbort } from '../../../io/index.ts';
-import { deferred, equalBytes, utf8String } from '../../../lib/index.ts';
+import { type Clock, nextTick } from '../../../io/index.ts';
+import { equalBytes, utf8String } from '../../../lib/index.ts';
 import { contextOf } from '../../context.ts';
 import { hasCode } from '../../failures.ts';
 import {
@@ -16,13 +16,15 @@ import {
 import { jsonOf, refuseLoss } from '../../json.ts';
 import { packed, type Share } from '../batches.ts';
 import { HandlerTx } from '../handler-tx.ts';
-import { laneStem } from '../lanes.ts';
+import { laneStem, orderedGroupOf } from '../lanes.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
 import { withinLimit } from '../lookup.ts';
 import { countAdd } from '../metrics.ts';
 import { add } from '../transitions/moves.ts';
 import { dueAfter } from '../writes.ts';
+import { CallOrder } from './call-order.ts';
 import { type Deduplication, planAdd, successorOf } from './deduplication.ts';
+import { replannable } from './handler-adds.ts';
 import { type AddOptions, checkTogether, policyOf } from './options.ts';
 import { RevisionSequencer } from './revisions.ts';
 import { type NewJob, TxAdds, unlessTaken } from './tx-adds.ts';
@@ -81,13 +83,13 @@ export class Producer {
   readonly #revisions = new RevisionSequencer();
   /** The adds so far, for groups with lanes. */
   readonly #laneCounts = new Map<string, number>();
-  /** The last add of each deduplication key that is under way. The next one follows it. */
-  readonly #lastAdds = new Map<string, Promise<unknown>>();
+  readonly #callOrder: CallOrder;
 
   /** `onSent` is called while the command that adds a job without a delay waits for its message. */
   constructor(clerk: Clerk, name: string, defaults: Kept, onSent = (): void => {}) {
     this.#clerk = clerk;
     this.#clock = contextOf('queue', clerk).clock;
+    this.#callOrder = new CallOrder(this.#clock);
     this.#name = name;
     this.#keys = new Keys(name);
     this.#defaults = defaults;
@@ -105,14 +107,18 @@ export class Producer {
     const calls = { ...(signal && { signal }), ...(timeoutMs && { timeoutMs }) };
     const fresh = this.#jobOf(data, options, origin);
     if (tx !== undefined) {
-      const rest = withinLimit(calls);
-      return await (deduplication === undefined
-        ? this.#addIn(tx, fresh, rest)
-        : this.#addUniqueIn(tx, fresh, deduplication, rest));
+      const addIn = (own: CallOptions): Promise<AddOutcome> =>
+        deduplication === undefined
+          ? this.#addIn(tx, fresh, withinLimit(own))
+          : this.#addUniqueIn(tx, fresh, deduplication, withinLimit(own));
+      const handler = HandlerTx.of(tx);
+      if (handler === null) return await addIn(calls);
+      const mayChange = fresh.mayExist || deduplication !== undefined;
+      return await replannable(handler, { first: addIn(calls), again: addIn, mayChange });
     }
     if (deduplication !== undefined)
       return await this.#addUnique(fresh, deduplication, withinLimit(calls));
-    const added = await this.#addSoon(fresh, calls);
+    const added = await this.#addInOrder(fresh, calls);
     if (added) countAdd(this.#keys, fresh.job);
     return { id: fresh.job.id, added };
   }
@@ -122,7 +128,8 @@ export class Producer {
     const { keepMs = this.#defaults.keepMs, keepHistory = this.#defaults.keepHistory } = options;
     const what = `${this.#keys.what}: add: data`;
     const json = jsonOf(what, data, QUEUE_LIMITS.valueBytesMax, refuseLoss);
-    const dueMs = delayMs > 0 ? dueAfter(delayMs) : undefined;
+    const waitMs = Math.min(delayMs, options.deduplication?.delayMsMax ?? delayMs);
+    const dueMs = waitMs > 0 ? dueAfter(waitMs) : undefined;
     const limit =
       group === null || groupConcurrency === undefined
         ? undefined
@@ -156,21 +163,24 @@ export class Producer {
     return laneStem(group) + (count % concurrency);
   }
 
+  /** An add with a deduplication key reads more, so a plain one of its group could pass it. */
+  #addInOrder(fresh: NewJob, given: CallOptions): Promise<boolean> {
+    const names = groupNamesOf(fresh.job);
+    if (!this.#callOrder.hasAny(names)) return this.#addSoon(fresh, given);
+    const calls = withinLimit(given);
+    // The next add need not wait for this one's commit, because turns keep their order.
+    const enqueue = async () => ({ added: this.#addSoon(fresh, calls()) });
+    return this.#callOrder.run(names, calls(), enqueue).then(({ added }) => added);
+  }
+
   async #addUnique(fresh: NewJob, given: Deduplication, calls: Calls): Promise<AddOutcome> {
-    const before = this.#lastAdds.get(given.id);
-    const adding = (async () => {
-      // An earlier add may have a longer time limit, which must not become this one's.
-      if (before !== undefined) await untilSettled(this.#clock, before, calls());
-      const body = (tx: Transaction) => this.#addUniqueIn(tx, fresh, given, calls, false);
-      const outcome = await this.#clerk.atomically(body, calls());
-      if (outcome.added) countAdd(this.#keys, fresh.job);
-      return outcome;
-    })();
-    const ended = Promise.allSettled([before, adding]).then(() => {
-      if (this.#lastAdds.get(given.id) === ended) this.#lastAdds.delete(given.id);
-    });
-    this.#lastAdds.set(given.id, ended);
-    return await adding;
+    const names = [`key ${given.id}`, ...groupNamesOf(fresh.job)];
+    const body = (tx: Transaction) => this.#addUniqueIn(tx, fresh, given, calls, false);
+    const outcome = await this.#callOrder.run(names, calls(), () =>
+      this.#clerk.atomically(body, calls()),
+    );
+    if (outcome.added) countAdd(this.#keys, fresh.job);
+    return outcome;
   }
 
   /** `isGiven`: the transaction is the caller's, and may commit much later. */
@@ -189,6 +199,7 @@ export class Producer {
       throw new KvError('INVALID_ARGUMENT', `${this.#keys.what}: add: ${said}: add the last data`);
     }
     if (earlier !== undefined) return { id: (await earlier).id, added: false };
+    const position = ++adds.count;
     const apply = async (): Promise<AddOutcome> => {
       const plan = await planAdd(
         { store: this.#clerk, keys: this.#keys, txKeys, clock: this.#clock, calls },
@@ -201,13 +212,13 @@ export class Producer {
       }
       // A handler would run again whenever a slow job ends before it does.
       if (plan.type !== 'keep' || (isGiven && HandlerTx.of(tx) === null))
-        tx.require(plan.condition);
+        adds.require(plan.condition);
       if (plan.type === 'keep') return { id: plan.id, added: false };
 
       const job = successorOf(fresh.job, plan.after);
       const value = withField(encode(job), 'data', fresh.json);
-      const { id, added } = await this.#addIn(tx, { ...fresh, job, value }, calls);
-      if (added) tx.put(txKeys.unique + given.id, encode({ jobId: id }), { as: 'text' });
+      const { id, added } = await this.#addIn(tx, { ...fresh, job, value }, calls, position);
+      if (added) adds.step({ put: txKeys.unique + given.id, value: encode({ jobId: id }) });
       return { id, added };
     };
     const adding = apply();
@@ -298,10 +309,16 @@ export class Producer {
     }
   }
 
-  async #addIn(tx: Transaction<ValueAs>, fresh: NewJob, calls: Calls): Promise<AddOutcome> {
+  /** `position` is that of the call among the transaction's adds. Default: the next one. */
+  async #addIn(
+    tx: Transaction<ValueAs>,
+    fresh: NewJob,
+    calls: Calls,
+    position?: number,
+  ): Promise<AddOutcome> {
     const { id } = fresh.job;
     const adds = TxAdds.of(tx, this.keysIn(tx, 'add'));
-    const index = digits(++adds.count, 4);
+    const index = digits(position ?? ++adds.count, 4);
     while (adds.ids.has(id)) {
       if (await adds.ids.get(id)) return { id, added: false };
     }
@@ -383,19 +400,9 @@ export class Producer {
   }
 }
 
-/** Also resolves when the call's own time or signal ends. Its next request then fails. */
-async function untilSettled(
-  clock: Clock,
-  task: Promise<unknown>,
-  { signal, timeoutMs }: CallOptions,
-): Promise<void> {
-  const { promise, resolve } = deferred<unknown>();
-  const timer =
-    timeoutMs === undefined ? undefined : clock.setTimer(timeoutMs, () => resolve(null));
-  const forget = onAbort(signal, () => resolve(null));
-  await Promise.race([task, promise]);
-  timer?.cancel();
-  forget();
+function groupNamesOf(job: StoredJob): string[] {
+  const group = orderedGroupOf(job);
+  return group === null ? [] : [`group ${group}`];
 }
 
 /** True for an error that one of the jobs in a command may have caused. */

@@ -1,4 +1,4 @@
-import type { Step, Transaction, ValueAs } from '../../../client/index.ts';
+import type { Condition, Step, Transaction, ValueAs } from '../../../client/index.ts';
 import { type Keys, pendingStatus, type StoredJob } from '../../format/index.ts';
 import { HandlerTx } from '../handler-tx.ts';
 import { isLane } from '../lanes.ts';
@@ -42,19 +42,27 @@ export class TxAdds {
   /** By group: call it before the step that checks an id is replaced. */
   readonly #beforeReplacing = new Map<string, () => void>();
   readonly #required = new Set<string>();
+  /** See `HandlerTx.replans`. Each plan has its own object. */
+  readonly #replans: number;
+  /** The results of `ownLookup`. They are reads of the transaction, so they hold in each plan. */
+  readonly #lookups: Map<string, Promise<boolean>>;
   /** Null until a job is added. */
   #stem: string | null = null;
   #hasPriority = false;
   #hasRewritten = false;
 
-  constructor(tx: Transaction<ValueAs>, keys: Keys) {
+  constructor(tx: Transaction<ValueAs>, keys: Keys, earlier: TxAdds | undefined) {
+    this.#replans = HandlerTx.of(tx)?.replans ?? 0;
+    this.#lookups = earlier === undefined ? new Map() : earlier.#lookups;
     this.#tx = tx;
     this.#keys = keys;
   }
 
   static of(tx: Transaction<ValueAs>, keys: Keys): TxAdds {
     const ofTx = byTx.get(tx) ?? new Map<string, TxAdds>();
-    const adds = ofTx.get(keys.root) ?? new TxAdds(tx, keys);
+    const known = ofTx.get(keys.root);
+    if (known !== undefined && known.#replans === (HandlerTx.of(tx)?.replans ?? 0)) return known;
+    const adds = new TxAdds(tx, keys, known);
     byTx.set(tx, ofTx.set(keys.root, adds));
     return adds;
   }
@@ -70,9 +78,15 @@ export class TxAdds {
    * conditions, so it reads the further ones itself, and joins their conditions.
    */
   ownLookup(id: string): Promise<boolean> | null {
-    if (this.ids.size < QUEUE_LIMITS.checkedIdsMax) return null;
-    this.#required.add(id);
-    return this.#tx.get(this.#keys.id(id), TEXT).then((status) => status !== null);
+    if (this.#replans === 0 && this.ids.size >= QUEUE_LIMITS.checkedIdsMax) {
+      const read = this.#tx.get(this.#keys.id(id), TEXT);
+      this.#lookups.set(
+        id,
+        read.then((status) => status !== null),
+      );
+    }
+    if (this.#lookups.has(id)) this.#required.add(id);
+    return this.#lookups.get(id) ?? null;
   }
 
   /** Adds the steps for a job whose id was free. */
@@ -97,18 +111,18 @@ export class TxAdds {
     const key = keys.id(id);
     const status = pendingStatus(job, order);
     const step = add(keys, job, jobs);
-    const options = { ...TEXT, name: group === null ? key : keys.busy(group) };
+    const name = group === null ? key : keys.busy(group);
     const isOfJob = mayExist && HandlerTx.of(tx) !== null;
     const claim = (): void => {
-      if (isOfJob) this.#require(id, true);
-      tx.put(key, status, TEXT);
+      if (isOfJob) this.#requireId(id, true);
+      this.step({ put: key, value: status });
     };
     if (isOfJob && jobs.length === 1) {
-      tx.step(unlessTaken(key, [{ put: key, value: status }, step]), options);
+      this.step(unlessTaken(key, [{ put: key, value: status }, step]), name);
       if (group !== null) this.#beforeReplacing.set(group, claim);
     } else {
       claim();
-      tx.step(step, options);
+      this.step(step, name);
     }
   }
 
@@ -119,11 +133,11 @@ export class TxAdds {
   outcome(id: string, added: boolean): { readonly id: string; readonly added: boolean } {
     const handler = HandlerTx.of(this.#tx);
     if (handler === null) {
-      this.#require(id, added);
+      this.#requireId(id, added);
       return { id, added };
     }
     const look = (): boolean => {
-      if (handler.isOpen) this.#require(id, added);
+      if (handler.isOpen || handler.isReplanning) this.#requireId(id, added);
       return added;
     };
     return {
@@ -134,11 +148,21 @@ export class TxAdds {
     };
   }
 
+  /** Adds a step, or replaces the one with that name. */
+  step(step: Step, name?: string): void {
+    const tx = HandlerTx.of(this.#tx)?.writerFor('step') ?? this.#tx;
+    tx.step(step, name === undefined ? TEXT : { ...TEXT, name });
+  }
+
+  require(condition: Condition): void {
+    (HandlerTx.of(this.#tx)?.writerFor('require') ?? this.#tx).require(condition);
+  }
+
   /** Adds the steps that change an existing job. */
   rewrite({ compares, success }: Move): void {
     this.#hasRewritten = true;
-    for (const condition of compares) this.#tx.require(condition);
-    for (const step of success) this.#tx.step(step, TEXT);
+    for (const condition of compares) this.require(condition);
+    for (const step of success) this.step(step);
   }
 
   /**
@@ -149,7 +173,7 @@ export class TxAdds {
     if (this.#hasRewritten || (this.#hasPriority && isLane(group))) return false;
     const stem = this.#stem;
     const touched = stem === null ? null : { stem, inGroup: this.#replace(group) };
-    this.#tx.step(advance(this.#keys, group, touched), { ...TEXT, name: this.#keys.busy(group) });
+    this.step(advance(this.#keys, group, touched), this.#keys.busy(group));
     return true;
   }
 
@@ -160,10 +184,10 @@ export class TxAdds {
     return this.#groups.get(group) ?? null;
   }
 
-  #require(id: string, isFree: boolean): void {
+  #requireId(id: string, isFree: boolean): void {
     if (this.#required.has(id)) return;
     this.#required.add(id);
-    this.#tx.require({ key: this.#keys.id(id), is: isFree ? 'equal' : 'greater', version: 0 });
+    this.require({ key: this.#keys.id(id), is: isFree ? 'equal' : 'greater', version: 0 });
   }
 }
 

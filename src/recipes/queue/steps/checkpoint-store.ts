@@ -18,6 +18,7 @@ import type { HandlerScheduler } from '../worker/handler-scheduler.ts';
 import type { Slot } from '../worker/slots.ts';
 import type { StallMonitor } from '../worker/stall-monitor.ts';
 import { fenceOf } from '../writes.ts';
+import { MissingOutcomes } from './missing-outcomes.ts';
 import { OutcomeOrder } from './outcome-order.ts';
 
 /** One call of a handler. */
@@ -52,6 +53,7 @@ export class CheckpointStore {
   /** Resolves when the stored rows are known. */
   readonly loaded: Promise<void>;
   readonly order: OutcomeOrder;
+  readonly missing: MissingOutcomes;
   /** True once this call has stored an outcome, or has begun a wait. */
   hasProgress = false;
   readonly #call: Call;
@@ -62,7 +64,8 @@ export class CheckpointStore {
 
   constructor(call: Call) {
     this.#call = call;
-    this.order = new OutcomeOrder(call.context.clock, call.scheduler);
+    this.missing = new MissingOutcomes(call, this);
+    this.order = new OutcomeOrder(call.context.clock, call.scheduler, this.missing);
     this.loaded = this.#load();
   }
 
@@ -130,6 +133,7 @@ export class CheckpointStore {
       const { value: _, ...stored } = checkpointOf(context.keys, entry);
       this.reserve(key, value);
       this.remember(key, value);
+      this.missing.noteRow(key, stored);
       const hasEnded = stored.dueMs === undefined || stored.isOver === true;
       if (hasEnded && !key.startsWith(from)) outcomes.push({ key, modRevision, stored });
     }

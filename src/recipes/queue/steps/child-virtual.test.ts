@@ -1,7 +1,7 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import { expect, test, vi } from 'vitest';
 import { type JobHandler, queue } from '../../index.ts';
-import { down, HOUR_MS, type Scene, withJob } from '../../testing/job-scene.ts';
+import { down, HOUR_MS, type Scene, withJob, withQueue } from '../../testing/job-scene.ts';
 import * as parents from '../parents.ts';
 
 const quiet = { onError() {}, attempts: 1 };
@@ -104,4 +104,15 @@ test("a descendant in its ancestor's group is refused", () =>
       quiet,
     );
     expect(await end('b')).toContain('give it another group');
+  }));
+
+test('the children of a group run in the order of their calls', () =>
+  withQueue(async ({ jobs, work, end }) => {
+    const parts = [0, 1, 2, 3, 4, 5, 6, 7];
+    let ran = 0;
+    await jobs.add(null, { id: 'a' });
+    work(({ id }, { child }) =>
+      id === 'a' ? Promise.all(parts.map((n) => child(`${n}`, n, { group: 'ann' }))) : ran++,
+    );
+    expect(await end()).toEqual(parts);
   }));

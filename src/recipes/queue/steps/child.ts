@@ -14,6 +14,7 @@ import { withoutTimeout } from '../../holding.ts';
 import { retryJob } from '../admin/actions.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
 import { type ChildEnd, eventOf } from '../parents.ts';
+import { CallOrder } from '../producer/call-order.ts';
 import { Producer } from '../producer/producer.ts';
 import { traceAdd } from '../tracing.ts';
 import type { ChildOptions } from '../worker/context.ts';
@@ -34,6 +35,35 @@ interface ChildCall {
   readonly data: unknown;
   readonly options: ChildOptions;
   readonly isOptional: true | undefined;
+  readonly siblings: Siblings;
+}
+
+/** The children of one call of a handler. They keep their order, as the adds of one queue do. */
+export class Siblings {
+  readonly #call: Call;
+  readonly #order: CallOrder;
+  readonly #producers = new Map<string, Producer>();
+
+  constructor(call: Call) {
+    this.#call = call;
+    this.#order = new CallOrder(call.context.clock);
+  }
+
+  producerOf(queue: string): Producer {
+    const { keepMs, keepHistory = false } = this.#call.taken.job;
+    const producer =
+      this.#producers.get(queue) ??
+      new Producer(this.#call.context.clerk, queue, { keepMs, keepHistory });
+    this.#producers.set(queue, producer);
+    return producer;
+  }
+
+  /** The first job that commits begins its group, so those of a group commit one by one. */
+  inOrder(options: ChildOptions, start: () => Promise<void>): Promise<void> {
+    const { queue = this.#call.context.keys.name, group, groupConcurrency } = options;
+    if (group === undefined || groupConcurrency !== undefined) return start();
+    return this.#order.run([JSON.stringify([queue, group])], {}, start);
+  }
 }
 
 /** A call of `child` that has no outcome yet. */
@@ -78,7 +108,11 @@ export class Child {
   }
 
   /** Adds the child, or retries the one that has failed. */
-  async start(): Promise<void> {
+  start(): Promise<void> {
+    return this.#given.siblings.inOrder(this.#given.options, () => this.#start());
+  }
+
+  async #start(): Promise<void> {
     const row = { atMs: Date.now(), attempts: 0, ...this.#store.get(this.#retries) };
     const started = { ...row, startedMs: Date.now() };
     this.#readFromMs = Date.now() + 1;
@@ -130,7 +164,7 @@ export class Child {
     const { clerk, keys } = context;
     const { name, data } = this.#given;
     const { queue = keys.name, ...options } = this.#given.options;
-    const { id, keepMs, keepHistory = false } = taken.job;
+    const { id } = taken.job;
     const order = orderOf(taken.entry.key);
     const held = busyGroupsOf(this.#call);
     const parent = {
@@ -140,7 +174,7 @@ export class Child {
       name,
       groups: held.length > 0 ? held : undefined,
     };
-    const producer = new Producer(clerk, queue, { keepMs, keepHistory });
+    const producer = this.#given.siblings.producerOf(queue);
     const calls = withoutTimeout(stop.signal);
     let tries = 0;
     const value = await clerk.atomically(async (tx) => {

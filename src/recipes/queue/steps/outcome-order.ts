@@ -2,6 +2,7 @@ import type { Clock, Timer } from '../../../io/index.ts';
 import type { StoredCheckpoint } from '../../format/index.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
 import type { HandlerScheduler } from '../worker/handler-scheduler.ts';
+import type { Gap, MissingOutcomes } from './missing-outcomes.ts';
 
 /** An outcome that the handler has not seen in this run. */
 interface Undelivered {
@@ -16,6 +17,11 @@ interface Undelivered {
  * An outcome takes its position before it is written. It waits for all earlier ones.
  */
 export class OutcomeOrder {
+  /** False if the job has rows of release 0.3.0. */
+  hasPositions = true;
+  readonly #missing: MissingOutcomes;
+  /** The start of each call that has no outcome yet, by key. */
+  readonly #openSinceMs = new Map<string, number>();
   readonly #clock: Clock;
   readonly #scheduler: HandlerScheduler;
   /** By key, in the order of delivery. */
@@ -27,8 +33,11 @@ export class OutcomeOrder {
   #timer: Timer | undefined;
   #replayed = 0;
   #hasSkipped = false;
+  /** True while the decision about a gap is being stored. */
+  #isDeciding = false;
 
-  constructor(clock: Clock, scheduler: HandlerScheduler) {
+  constructor(clock: Clock, scheduler: HandlerScheduler, missing: MissingOutcomes) {
+    this.#missing = missing;
     this.#clock = clock;
     this.#scheduler = scheduler;
   }
@@ -38,14 +47,21 @@ export class OutcomeOrder {
     return this.#replayed > 0 || this.#timer !== undefined;
   }
 
+  /** True while the handler lacks an outcome of an earlier run that it should ask for. */
+  get hasStoredOutcomes(): boolean {
+    return [...this.#undelivered.values()].some(
+      ({ stored }) => stored !== null && stored.isOptional !== true,
+    );
+  }
+
   /** Revisions order the rows of release 0.3.0. Positions also survive an undo or an import. */
   load(rows: { key: string; modRevision: number; stored: StoredCheckpoint }[]): void {
-    const hasPositions = rows.every(({ stored }) => stored.position !== undefined);
+    this.hasPositions = rows.every(({ stored }) => stored.position !== undefined);
     const rank = (row: (typeof rows)[number]): number =>
-      hasPositions ? Number(row.stored.position) : row.modRevision;
+      this.hasPositions ? Number(row.stored.position) : row.modRevision;
     for (const { key, stored } of rows.sort((a, b) => rank(a) - rank(b))) {
       this.#undelivered.set(key, { stored, asked: null });
-      this.#position = Math.max(this.#position, stored.position ?? 0);
+      this.#position = Math.max(this.#position, Math.ceil(stored.position ?? 0));
     }
   }
 
@@ -55,6 +71,18 @@ export class OutcomeOrder {
     return () => this.#replayedEndsMs[at];
   }
 
+  noteStart(key: string): void {
+    this.#openSinceMs.set(key, Date.now());
+  }
+
+  /** A step's end follows the start of each open call, so that a replay sees their overlap. */
+  endMsOf(key: string): number {
+    const nowMs = Date.now();
+    for (const [other, sinceMs] of this.#openSinceMs)
+      if (other !== key && sinceMs === nowMs) return nowMs + 1;
+    return nowMs;
+  }
+
   /** Returns the position of a new outcome. Call `deliver` or `release` after its write. */
   reserve(key: string): number {
     this.#undelivered.set(key, { stored: null, asked: null });
@@ -62,16 +90,17 @@ export class OutcomeOrder {
   }
 
   release(key: string): void {
-    if (this.#undelivered.delete(key)) this.#deliverSoon();
+    if (this.#undelivered.delete(key)) this.deliverSoon();
   }
 
   /** Resolves when the handler may see the outcome of work that began at this wall time. */
   deliver(key: string, startedMs: number): Promise<void> {
+    this.#openSinceMs.delete(key);
     return new Promise((deliver) => {
       const stored = this.#undelivered.get(key)?.stored ?? null;
       if (stored !== null) this.#replayed++;
       this.#undelivered.set(key, { stored, asked: { startedMs, deliver } });
-      this.#deliverSoon();
+      this.deliverSoon();
     });
   }
 
@@ -82,31 +111,63 @@ export class OutcomeOrder {
     this.#undelivered.clear();
   }
 
-  #deliverSoon(): void {
+  deliverSoon(): void {
     void this.#scheduler.turn().then(() => this.#deliverNext());
   }
 
-  #deliverNext(): void {
+  /** The first outcome that the handler has asked for; null if a write precedes it. */
+  #next(): (Gap & Pick<Undelivered, 'stored'> & { readonly deliver: () => void }) | null {
     const missing = new Map<string, StoredCheckpoint>();
     for (const [key, { stored, asked }] of this.#undelivered) {
-      if (asked === null) {
-        if (stored === null) break;
-        if (stored.position !== undefined && stored.isOptional !== true) missing.set(key, stored);
-        continue;
+      if (asked !== null) {
+        const calls = this.#missing.uncalledDuring(key, asked.startedMs);
+        return { key, stored, missing: new Map([...missing, ...calls]), ...asked };
       }
-      if (missing.size > 0) this.#timer ??= this.#skipLater(missing, asked.startedMs);
-      else {
-        this.#timer?.cancel();
-        this.#timer = undefined;
-        if (stored !== null) {
-          this.#replayed--;
-          this.#replayedEndsMs.push(stored.endedMs ?? stored.atMs);
-        }
-        this.release(key);
-        asked.deliver();
-      }
-      break;
+      if (stored === null) break;
+      if (stored.position !== undefined && stored.isOptional !== true) missing.set(key, stored);
     }
+    return null;
+  }
+
+  #deliverNext(): void {
+    const next = this.#isDeciding ? null : this.#next();
+    if (next === null) return;
+    if (next.missing.size > 0) {
+      this.#missing.noteGap(next);
+      this.#timer ??= this.#decideAfter(this.#usualWaitMs(next), 0);
+      return;
+    }
+    this.#timer?.cancel();
+    this.#timer = undefined;
+    if (next.stored !== null) {
+      this.#replayed--;
+      this.#replayedEndsMs.push(next.stored.endedMs ?? next.stored.atMs);
+    }
+    this.release(next.key);
+    next.deliver();
+  }
+
+  #decideAfter(pauseMs: number, waitedMs: number): Timer {
+    return this.#clock.setTimer(pauseMs, () => void this.#decide(waitedMs + pauseMs));
+  }
+
+  async #decide(waitedMs: number): Promise<void> {
+    const gap = this.#next();
+    if (gap !== null && gap.missing.size > 0) {
+      const decision = this.#missing.decide(gap, waitedMs);
+      if (decision === 'wait') {
+        this.#timer = this.#decideAfter(QUEUE_LIMITS.replayWaitMs.min, waitedMs);
+        return;
+      }
+      this.#isDeciding = true;
+      if (decision === 'rerun') return await this.#missing.rerun(gap);
+      this.#hasSkipped = true;
+      for (const key of gap.missing.keys()) this.#undelivered.delete(key);
+      await this.#missing.skip(gap);
+      this.#isDeciding = false;
+    }
+    this.#timer = undefined;
+    this.deliverSoon();
   }
 
   /**
@@ -114,19 +175,12 @@ export class OutcomeOrder {
    * more. But after one outcome was skipped, the code has probably changed, and a removed step of a
    * loop must not cost that second in each round. A sibling of the waiting call gets no time then.
    */
-  #skipLater(missing: Map<string, StoredCheckpoint>, sinceMs: number): Timer {
+  #usualWaitMs({ missing, startedMs: sinceMs }: Gap): number {
     const { min, max } = QUEUE_LIMITS.replayWaitMs;
     const [first] = missing.values();
     const overlapMs = Math.max(0, (first?.endedMs ?? first?.atMs ?? 0) - sinceMs);
     const apartMs = Math.abs((first?.startedMs ?? first?.atMs ?? 0) - sinceMs);
     const laterMs = apartMs <= QUEUE_LIMITS.togetherMs ? 0 : overlapMs;
-    const skip = (): void => {
-      this.#timer = undefined;
-      this.#hasSkipped = true;
-      for (const key of missing.keys())
-        if (this.#undelivered.get(key)?.asked === null) this.#undelivered.delete(key);
-      this.#deliverSoon();
-    };
-    return this.#clock.setTimer(Math.min(this.#hasSkipped ? laterMs : min + overlapMs, max), skip);
+    return Math.min(this.#hasSkipped ? laterMs : min + overlapMs, max);
   }
 }

@@ -97,7 +97,8 @@ export async function attemptStep(step: OpenStep): Promise<{ error: unknown } | 
       onLoss,
     );
     tx.isOpen = false;
-    const row = { atMs: Date.now(), startedMs, position: store.order.reserve(key), isOptional };
+    const atMs = isOptional ? Date.now() : store.order.endMsOf(key);
+    const row = { atMs, startedMs, position: store.order.reserve(key), isOptional };
     const value = withField(encode(row), 'value', json);
     store.reserve(key, value);
     inner.require(fenceOf(call.taken));

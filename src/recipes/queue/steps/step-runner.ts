@@ -19,7 +19,7 @@ import { Postponement } from '../worker/failed-runs.ts';
 import { dueAfter } from '../writes.ts';
 import { Admission, type StepLocation } from './admission.ts';
 import { type Call, CheckpointStore } from './checkpoint-store.ts';
-import { Child } from './child.ts';
+import { Child, Siblings } from './child.ts';
 import type { CutAttempt } from './cut-attempts.ts';
 import { SeenFailures } from './seen-failures.ts';
 import { attemptStep, type OpenStep, recordAttempt, StepScope } from './step-attempt.ts';
@@ -43,6 +43,7 @@ interface Parts {
   readonly admission: Admission;
   readonly waits: Waits;
   readonly failures: SeenFailures;
+  readonly siblings: Siblings;
   /** The keys that this call has used, each with the step around it. */
   readonly used: Map<string, StepScope | null>;
   /** An outer step's next attempt joins its inner ones, which may still run. */
@@ -192,7 +193,8 @@ export class StepRunner {
   child(name: string, data: unknown, options: ChildOptions = {}): Promise<unknown> {
     return this.#serve('child', name, (request) => {
       checkOptions(`${this.#call.context.keys.what}: ${request.what}`, options, CHILD_RULES);
-      const given = { name, data, options, isOptional: request.isNested || undefined };
+      const { siblings, isNested } = request;
+      const given = { name, data, options, siblings, isOptional: isNested || undefined };
       return () => this.#child(request, new Child(this.#call, request.store, given));
     });
   }
@@ -263,12 +265,17 @@ export class StepRunner {
   #claim(kind: Kind, name: string, around: Surroundings): Request {
     check(`${this.#call.context.keys.what}: ${kind}: name`, name, NAME);
     const what = `${kind} ${JSON.stringify(name)}`;
+    const section = kind === 'waitFor' ? 'waits' : 'steps';
+    this.#parts?.store.missing.noteCall(section, name);
     this.#resumeIfSuspended();
     this.#checkOpen(what);
-    this.#parts ??= this.#makeParts();
+    if (this.#parts === null) {
+      this.#parts = this.#makeParts();
+      this.#parts.store.missing.noteCall(section, name);
+    }
     const { store, used, admission } = this.#parts;
     admission.usesSteps = this.#usesSteps;
-    const key = store.keyOf(kind === 'waitFor' ? 'waits' : 'steps', name);
+    const key = store.keyOf(section, name);
     // The next attempt of an outer step uses the same names again.
     const before = used.get(key);
     const outer = around.scopes.findLast((scope) => scope instanceof StepScope) ?? null;
@@ -297,6 +304,7 @@ export class StepRunner {
       admission,
       waits,
       failures: new SeenFailures(this.#call.context.keys.what, store),
+      siblings: new Siblings(this.#call),
       used: new Map(),
       nested: new Map(),
       running: new Set(),
@@ -312,6 +320,7 @@ export class StepRunner {
   #open(request: Request, given: Pick<OpenStep, 'kind' | 'work' | 'options'>): OpenStep {
     const { store, name, what, isNested, running } = request;
     const startedMs = store.get(store.keyOf('retries', name))?.atMs ?? Date.now();
+    store.order.noteStart(request.key);
     const isOptional = isNested || given.kind === 'checkpoint' || undefined;
     const checkUse = (tx: HandlerTx): void => this.#checkUse(tx);
     const outer = request.scopes.find((scope) => scope instanceof StepScope)?.name;
@@ -404,7 +413,8 @@ export class StepRunner {
     const { store, waits, failures, name, key } = request;
     let row = store.get(key);
     if (row === null) {
-      row = { atMs: Date.now(), dueMs, isOver: false };
+      row = { atMs: Date.now(), dueMs, isOver: false, isOptional: request.isNested || undefined };
+      store.order.noteStart(key);
       if (!waits.hasReturned) await failures.markHandled();
       await store.put({ [key]: row });
       store.hasProgress = true;
@@ -442,8 +452,12 @@ export class StepRunner {
     this.#checkOpen(what);
     // A reopened step has not overlapped with the refund that followed its failure.
     const reopenedMs = store.get(store.keyOf('retries', name))?.reopenedMs ?? 0;
+
     await store.order.deliver(key, Math.max(row.startedMs ?? row.atMs, reopenedMs));
     this.#checkOpen(what);
+    // This write must not delay the outcome, because later ones would overtake it.
+    const clearing = store.missing.clearMisses();
+    if (clearing !== null) void this.#busy(clearing);
   }
 
   /** Waits inside `#busy`, and does not count as running meanwhile. */
@@ -482,6 +496,7 @@ export class StepRunner {
     this.#endHandler();
     if (this.#parts === null) return;
     this.#parts.waits.hasReturned = true;
+    this.#parts.store.missing.hasReturned = true;
     this.#parts.failures.forgetSteps(failedStepsOf(thrown?.error));
     this.#isUnwinding =
       this.#usesSteps && thrown !== null && !(thrown.error instanceof Postponement);

@@ -139,10 +139,13 @@ export class Waits {
 
   /** A very short pause keeps its slot, but a step that polls like that must let other jobs run. */
   #offerSlot(waits: readonly Pending[]): void {
-    if (++this.#pauses <= QUEUE_LIMITS.keptPausesMax || this.#isBusy() || this.#isStopping) return;
+    this.#pauses++;
+    if (this.#isBusy() || this.#isStopping) return;
     const isLocked = waits.some(({ scopes }) => scopes.some((scope) => scope.isOpen()));
     if (isLocked || mayHoldLock(waits) || this.#worksInSection()) return;
-    if (Date.now() >= this.#lingersUntilMs) this.#lendSlot();
+    this.#call.slot.notePause(Date.now() - this.#activeMs);
+    if (this.#pauses > QUEUE_LIMITS.keptPausesMax && Date.now() >= this.#lingersUntilMs)
+      this.#lendSlot();
   }
 
   #lendSlot(): void {

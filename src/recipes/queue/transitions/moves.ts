@@ -13,7 +13,7 @@ import {
   type StoredJob,
   withField,
 } from '../../format/index.ts';
-import { withoutLane } from '../lanes.ts';
+import { lacksLane, withoutLane } from '../lanes.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
 import { stateOf } from '../lookup.ts';
 import { fenceOf, forget, markOf } from '../writes.ts';
@@ -25,6 +25,7 @@ import {
   type Transition,
   type TransitionName,
 } from './table.ts';
+import { lastFailureOf } from './wait-reason.ts';
 
 /*
  * One function for each row of table.ts, without I/O, clock or randomness. The assertions concern
@@ -70,11 +71,17 @@ export function replace(
   changes: Changes<'replace'>,
   json: string | undefined,
 ): Move {
-  const job = changed(TRANSITIONS.replace, old, { ...changes, data: undefined });
+  const job = changed(TRANSITIONS.replace, old, {
+    ...changes,
+    error: lastFailureOf(old),
+    data: undefined,
+  });
   const { dueMs, group } = job;
   const folder = dueMs === undefined || group !== null ? keys.ready : keys.dueAt(dueMs);
-  const to = stateOf(keys, entry.key) === 'waiting' ? entry.key : folder + orderOf(entry.key);
-  return rewrite('replace', keys, { entry, job }, to, withField(encode(job), 'data', json));
+  const value = withField(encode(job), 'data', json);
+  return stateOf(keys, entry.key) === 'waiting'
+    ? rewrite('replaceInLine', keys, { entry, job }, entry.key, value)
+    : rewrite('replace', keys, { entry, job }, folder + orderOf(entry.key), value);
 }
 
 /** Makes a waiting job ready in a lane that is free. */
@@ -82,6 +89,15 @@ export function changeLane(keys: Keys, { entry, job: old }: Located, lane: strin
   const job = changed(TRANSITIONS.changeLane, old, { group: lane });
   const move = rewrite('changeLane', keys, { entry, job }, keys.ready + orderOf(entry.key));
   return along(move, [markOf(keys.busy(lane))], [{ key: keys.busy(lane), version: 0 }]);
+}
+
+/** A job that has not begun gives its lane to one that waits in any lane of its group. */
+export function yieldLane(keys: Keys, taken: Located, lane: string, urgent: Located): Move {
+  const own = { ...taken, job: changed(TRANSITIONS.yieldLane, taken.job, {}) };
+  const other = { ...urgent, job: changed(TRANSITIONS.changeLane, urgent.job, { group: lane }) };
+  const back = rewrite('yieldLane', keys, own, keys.line(lane) + orderOf(own.entry.key));
+  const ahead = rewrite('changeLane', keys, other, keys.ready + orderOf(other.entry.key));
+  return along(back, ahead.success, ahead.compares);
 }
 
 /** Makes a due job ready. */
@@ -96,7 +112,7 @@ export function wake(
   nowMs: number,
   changes: Changes<'wake'> = {},
 ): Move {
-  return requeue('wake', keys, place, { ...changes, dueMs: dueBy(place.job, nowMs) }, nowMs);
+  return requeue('wake', keys, place, { ...changes, ...endOfWait(place.job, nowMs) }, nowMs);
 }
 
 /** Ends the wait for the earlier job with the same deduplication key. */
@@ -157,7 +173,7 @@ export function enterLane(
   lane: string,
   nowMs: number,
 ): Move {
-  const job = changed(TRANSITIONS.enterLane, old, { dueMs: dueBy(old, nowMs), group: lane });
+  const job = changed(TRANSITIONS.enterLane, old, { ...endOfWait(old, nowMs), group: lane });
   return reenter('enterLane', keys, { entry, job }, orderOf(entry.key));
 }
 
@@ -291,14 +307,22 @@ export function afterRun(
   changes: Values<typeof END_OF_RUN>,
   nowMs: number,
 ): StoredJob {
-  return changed(END_OF_RUN, { ...job, dueMs: dueBy(job, nowMs) }, changes);
+  const cleared = job.error === lastFailureOf(job) ? changes : { ...changes, error: undefined };
+  return changed(END_OF_RUN, { ...job, dueMs: dueBy(job, nowMs) }, cleared);
+}
+
+function endOfWait(job: StoredJob, nowMs: number): Pick<StoredJob, 'dueMs' | 'error'> {
+  return { dueMs: dueBy(job, nowMs), error: lastFailureOf(job) };
 }
 
 function dueBy({ dueMs }: StoredJob, nowMs: number): number | undefined {
   return dueMs === undefined ? undefined : Math.min(dueMs, nowMs);
 }
 
-/** Stores a job as delayed, or as ready if it is due. Its group stays busy, but no lane. */
+/**
+ * Stores a job as delayed, or as ready if it is due. Its group stays busy, but no lane. A job
+ * without a lane is never made ready, because a tenant's backlog would stand before other jobs.
+ */
 function requeue<Name extends TransitionName>(
   name: Name,
   keys: Keys,
@@ -310,6 +334,13 @@ function requeue<Name extends TransitionName>(
   const { group, dueMs = 0 } = given;
   const order = orderOf(entry.key);
   const isDelayed = dueMs > nowMs;
+  if (!isDelayed && lacksLane(given))
+    return rewrite(
+      name,
+      keys,
+      { entry, job: { ...given, dueMs: nowMs } },
+      keys.dueAt(nowMs) + order,
+    );
   if (!isDelayed) return rewrite(name, keys, { entry, job: given }, keys.ready + order);
   const job = withoutLane(given);
   const move = rewrite(name, keys, { entry, job }, keys.dueAt(dueMs) + order);

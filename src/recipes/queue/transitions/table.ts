@@ -30,36 +30,35 @@ const SUSPENSION = ['sleep', 'retryingStep', 'waitsFor', 'suspendedBy'] as const
 const DEFERRAL = ['deferrals', 'after'] as const;
 const ERROR = ['error', 'stack', 'errorFields'] as const;
 const COUNTERS = ['attempts', 'deaths', 'excuses'] as const;
+const REPLACED = {
+  sets: ['name', 'policy', 'trace', 'dueMs', 'isReplaced', 'deferrals', 'data', 'error'],
+  clears: [],
+} as const;
 const SAME_FIELDS = { sets: [], clears: [] } as const;
 
 /** These changes precede each move of a job whose handler was called. */
 export const END_OF_RUN = {
-  sets: ['dueMs', 'runs', 'rechecks', ...COUNTERS],
+  sets: ['dueMs', 'runs', 'rechecks', 'error', ...COUNTERS],
   clears: [...SUSPENSION, ...DEFERRAL],
 } as const;
 
 export const TRANSITIONS = {
   add: { from: ['none'], to: QUEUED, fence: 'id', ...SAME_FIELDS },
-  replace: {
-    from: QUEUED,
-    to: QUEUED,
-    fence: 'revision',
-    sets: ['name', 'policy', 'trace', 'dueMs', 'isReplaced', 'deferrals', 'data'],
-    clears: [],
-  },
+  replace: { from: READY_OR_DELAYED, to: READY_OR_DELAYED, fence: 'revision', ...REPLACED },
+  replaceInLine: { from: ['waiting'], to: ['waiting'], fence: 'revision', ...REPLACED },
   advance: { from: ['waiting'], to: ['ready'], fence: 'key', ...SAME_FIELDS },
   changeLane: { from: ['waiting'], to: ['ready'], fence: 'revision', sets: ['group'], clears: [] },
   promote: { from: ['delayed'], to: ['ready'], fence: 'key', ...SAME_FIELDS },
   wake: {
     from: ['delayed'],
-    to: ['ready'],
+    to: READY_OR_DELAYED,
     fence: 'revision',
-    sets: ['dueMs', 'lingerMs', 'rechecks'],
+    sets: ['dueMs', 'lingerMs', 'rechecks', 'error'],
     clears: [...SUSPENSION, 'aloneIn'],
   },
   wakeSuccessor: {
     from: ['delayed'],
-    to: ['ready'],
+    to: READY_OR_DELAYED,
     fence: 'revision',
     sets: ['dueMs'],
     clears: [...SUSPENSION, ...DEFERRAL],
@@ -70,22 +69,29 @@ export const TRANSITIONS = {
     from: ['running'],
     to: READY_OR_DELAYED,
     fence: 'revision',
-    sets: ['deaths', 'isReplaced'],
+    sets: ['dueMs', 'deaths', 'isReplaced'],
     clears: ['aloneIn'],
   },
   isolate: { from: ['running'], to: ['running'], fence: 'revision', sets: ['aloneIn'], clears: [] },
-  enterLane: {
+  yieldLane: {
     from: ['running'],
+    to: ['waiting'],
+    fence: 'revision',
+    sets: [],
+    clears: ['aloneIn'],
+  },
+  enterLane: {
+    from: ['delayed', 'running'],
     to: ['ready', 'waiting'],
     fence: 'revision',
-    sets: ['dueMs', 'group'],
+    sets: ['dueMs', 'group', 'error'],
     clears: SUSPENSION,
   },
   defer: {
-    from: ['running'],
+    from: ['delayed', 'running'],
     to: ['delayed'],
     fence: 'revision',
-    sets: ['dueMs', 'deferrals', 'error', 'stack'],
+    sets: ['dueMs', 'deferrals', 'after', 'error'],
     clears: [...SUSPENSION, 'aloneIn'],
   },
   suspend: {

@@ -1,4 +1,12 @@
-import type { Step, Transaction, TxnOutcome, TxnRequest, ValueAs } from '../../../client/index.ts';
+import type {
+  RangeOutcome,
+  Span,
+  Step,
+  Transaction,
+  TxnOutcome,
+  TxnRequest,
+  ValueAs,
+} from '../../../client/index.ts';
 import { traitsOf } from '../../../client/internal.ts';
 import type { RecipeContext } from '../../context.ts';
 import { hasCode, whenThereIsRoom } from '../../failures.ts';
@@ -190,8 +198,8 @@ export interface WorkOptions<Data = unknown, Result = unknown, J = Job<Data>> {
   readonly concurrency?: number;
   /**
    * All workers with this option together run at most so many jobs. The jobs of a dead worker count
-   * until its lease ends. Idle workers compete for a free place, and a loser pauses for up to 0.8
-   * s. Default: no limit.
+   * until its lease ends, and an aborted handler for up to `graceMs`. Idle workers compete for a
+   * free place, and a loser pauses for up to 0.8 s. Default: no limit.
    */
   readonly globalConcurrency?: number;
   /**
@@ -254,6 +262,11 @@ export interface WorkOptions<Data = unknown, Result = unknown, J = Job<Data>> {
    */
   readonly onError?: (error: unknown, job: J, attempt?: FailedAttempt) => unknown;
   /**
+   * If the handler lets a `StepError` through, `onError` gets only that step's last attempt, and
+   * not also the failure of the job. `onFailed` still does. Default: false.
+   */
+  readonly reportOnce?: boolean;
+  /**
    * Called at most once, after a job's completion is stored. A crash in between skips the call. A
    * throw causes a warning. A stop awaits it within `graceMs`. A slow hook slows its worker down,
    * and one that takes a minute causes a warning.
@@ -285,7 +298,7 @@ export interface WorkerContext extends RecipeContext {
   readonly keys: Keys;
   readonly handler: JobHandler;
   /** The names that the handler knows. Absent if it takes all jobs. */
-  readonly names?: { has(name: string | undefined): boolean };
+  readonly names?: ReadonlySet<string>;
   readonly options: WorkOptions;
   /** Its name in keys. It is never used again. */
   readonly worker: string;
@@ -298,6 +311,21 @@ export function withOptions(context: WorkerContext, own: object | undefined): Wo
   if (own === undefined) return context;
   const given = Object.entries(own).filter(([, value]) => value !== undefined);
   return { ...context, options: { ...context.options, ...Object.fromEntries(given) } };
+}
+
+/** Reads as many jobs of a span as one command moves, or fewer if they are large. */
+export async function readPage(
+  { clerk }: WorkerContext,
+  span: Span,
+  signal: AbortSignal,
+): Promise<RangeOutcome> {
+  const read = (limit: number) => clerk.range(span, { ...withoutTimeout(signal), limit });
+  try {
+    return await read(QUEUE_LIMITS.movedJobsMax);
+  } catch (error) {
+    if (!hasCode(error, 'TOO_LARGE')) throw error;
+    return await read(QUEUE_LIMITS.largeJobsMax);
+  }
 }
 
 /** Moves jobs to `ready/` unchanged, and returns their number. It skips those that have left. */

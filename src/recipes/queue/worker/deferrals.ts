@@ -1,88 +1,120 @@
-import { backoffMs, warnOnce } from '../../../io/index.ts';
-import { type Located, runsOf, storedStatusOf } from '../../format/index.ts';
+import type { Entry } from '../../../client/index.ts';
+import { backoffMs } from '../../../io/index.ts';
+import { ifReadable, jobOf, type Located, runsOf, storedStatusOf } from '../../format/index.ts';
 import { withoutTimeout } from '../../holding.ts';
+import { lacksLane } from '../lanes.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
-import { along, defer } from '../transitions/moves.ts';
-import { fenceOf } from '../writes.ts';
-import { type WorkerContext, write } from './context.ts';
+import { along, defer, type Move, promote, wake } from '../transitions/moves.ts';
+import { lastFailureOf } from '../transitions/wait-reason.ts';
+import { hasState, useReserve } from '../writes.ts';
+import { makeReady, type WorkerContext, write } from './context.ts';
 import { returnJob } from './failed-runs.ts';
-import { assignLane } from './lane-upkeep.ts';
+import { assignLanes, findUrgent, yieldToUrgent } from './lane-upkeep.ts';
+import { hasHandler, UnknownNames } from './unknown-names.ts';
 
-/**
- * A take moves keys, and cannot look into jobs. So a worker puts back a job that must not begin
- * yet. That counts neither a run nor an attempt.
+/*
+ * Some jobs must not begin although their time has come. The keeper keeps most of them out of
+ * `ready/`. But a take moves keys, and cannot look into jobs, so each worker checks again. Putting
+ * a job back counts neither a run nor an attempt, and costs no `rate`.
  */
+
+/** Moves due jobs to their next state, and returns the number of those that had not left. */
+export async function moveDueJobs(context: WorkerContext, due: readonly Entry[]): Promise<number> {
+  const { keys } = context;
+  const plain = new Set(due);
+  const laneless: Located[] = [];
+  const moves: Move[] = [];
+  const plan = async (entry: Entry): Promise<void> => {
+    const job = ifReadable(() => jobOf(keys, entry));
+    if (job === null) return;
+    const place = { entry, job };
+    const reserve = [useReserve(keys, job.id)];
+    const deferral = await deferralOfSuccessor(context, place);
+    if (deferral !== null) moves.push(along(deferral, reserve));
+    else if (lacksLane(job)) laneless.push(place);
+    else if (job.error !== lastFailureOf(job))
+      moves.push(along(wake(keys, place, Date.now()), reserve));
+    else return;
+    plain.delete(entry);
+  };
+  await Promise.all(due.map(plan));
+  const counts = await Promise.all([
+    makeReady(context, promote, [...plain]),
+    assignLanes(context, laneless),
+    ...moves.map(async (move) => Number((await write(context, move)).succeeded)),
+  ]);
+  return counts.reduce((sum, count) => sum + count);
+}
+
+/** The check of one worker before it calls a handler. */
 export class Deferrals {
   readonly #context: WorkerContext;
-  /** Jobs with unknown names in about the last `deferralPause.maxMs` before `#countedMs`. */
-  #recent = 0;
-  #countedMs = Number.NEGATIVE_INFINITY;
+  readonly #unknownNames: UnknownNames;
+  readonly #searches = new WeakMap<Located, Promise<Located | null>>();
 
   constructor(context: WorkerContext) {
     this.#context = context;
+    this.#unknownNames = new UnknownNames(context);
+  }
+
+  /** Begins the reads of the check, so that a prefetched job does not spend its slot on them. */
+  noteTake(jobs: readonly Located[]): void {
+    for (const taken of jobs) {
+      if (taken.job.limit === undefined) continue;
+      const search = findUrgent(this.#context, taken);
+      this.#searches.set(taken, search);
+      // The check gets the error. A job that goes back before its check needs no result.
+      void Promise.allSettled([search]);
+    }
   }
 
   /** Null if the job may surely begin. Otherwise the promise tells whether it has gone back. */
   deferIfNeeded(taken: Located): Promise<boolean> | null {
-    const { names } = this.#context;
     const { job } = taken;
     const isPlain = job.after === undefined && job.limit === undefined;
-    return isPlain && names?.has(job.name) !== false ? null : this.#defer(taken);
+    return isPlain && hasHandler(this.#context.names, job) ? null : this.#defer(taken);
   }
 
   async #defer(taken: Located): Promise<boolean> {
     const context = this.#context;
     const { job } = taken;
     // A debounced job can get a new delay while it is in its lane.
-    if (job.isReplaced === true && Number(job.dueMs) > Date.now())
+    if (job.isReplaced === true && Number(job.dueMs) > Date.now()) {
       await returnJob(context, taken, { isReplaced: undefined });
-    else if (context.names?.has(job.name) === false) await this.#deferUnknown(taken);
-    else if (await this.#deferSuccessor(taken)) return true;
-    else if (job.limit !== undefined && job.group === null)
-      await assignLane(context, taken, job.limit);
-    else return false;
+      return true;
+    }
+    const deferral = await deferralOfSuccessor(context, taken);
+    if (deferral !== null) {
+      if (!(await write(context, deferral)).succeeded) await returnJob(context, taken);
+    } else if (!hasHandler(context.names, job)) await this.#unknownNames.defer(taken);
+    else if (lacksLane(job)) await assignLanes(context, [taken]);
+    else return await yieldToUrgent(context, taken, (await this.#searches.get(taken)) ?? null);
     return true;
   }
+}
 
-  /**
-   * Another worker may know the name, and be free a moment later. So the pause is short and random.
-   * It grows with the number of such jobs, which would otherwise keep the store busy.
-   */
-  async #deferUnknown({ entry, job }: Located): Promise<void> {
-    const { clock, keys, random } = this.#context;
-    const { deferralPause, deferralMsPerJob } = QUEUE_LIMITS;
-    const nowMs = clock.nowMs();
-    const error =
-      job.name === undefined
-        ? 'a worker has no handler "default", for jobs without a name'
-        : `a worker has no handler for the name ${JSON.stringify(job.name)}`;
-    const advice = 'such jobs and their groups wait for a worker that has one';
-    warnOnce('QUORATE_UNKNOWN_JOB', `${keys.what}: ${error}; ${advice}`);
-    this.#recent = 1 + this.#recent * Math.exp((this.#countedMs - nowMs) / deferralPause.maxMs);
-    this.#countedMs = nowMs;
-    const longestMs = deferralPause.firstMs + this.#recent * deferralMsPerJob;
-    const pauseMs = Math.min(longestMs, deferralPause.maxMs) * (0.5 + random() / 2);
-    const wallMs = Date.now();
-    const changes = { dueMs: wallMs + Math.ceil(pauseMs), error, stack: undefined };
-    await write(this.#context, defer(keys, { entry, job }, changes, wallMs));
-  }
-
-  /** The end of the earlier job wakes this one (job-ends.ts), unless an old worker has run it. */
-  async #deferSuccessor(taken: Located): Promise<boolean> {
-    const context = this.#context;
-    const { job } = taken;
-    const { clerk, keys, signal } = context;
-    if (job.after === undefined || runsOf(job) > 0) return false;
-    const status = await clerk.getEntry(keys.id(job.after), withoutTimeout(signal));
-    if (status === null) return false;
-    const { state, group } = storedStatusOf(keys, status);
-    // After a forced retry, the earlier job can wait behind this one in their group.
-    if (state !== 'pending' || (job.limit === undefined && group === job.group)) return false;
-    const pauseMs = backoffMs(Math.max(0, Number(job.deferrals) || 0), QUEUE_LIMITS.deferralPause);
-    const nowMs = Date.now();
-    const move = defer(keys, taken, { dueMs: nowMs + pauseMs }, nowMs);
-    if (!(await write(context, along(move, [], [fenceOf({ entry: status })]))).succeeded)
-      await returnJob(context, taken);
-    return true;
-  }
+/**
+ * Null unless the earlier job with the same key is pending. Its end wakes this one (job-ends.ts).
+ * The due time matters only after a crash at that moment, or if an old release has ended it.
+ */
+async function deferralOfSuccessor(
+  { clerk, keys, signal }: WorkerContext,
+  place: Located,
+): Promise<Move | null> {
+  const { job } = place;
+  if (job.after === undefined || runsOf(job) > 0) return null;
+  const status = await clerk.getEntry(keys.id(job.after), withoutTimeout(signal));
+  if (status === null) return null;
+  const { state, group, dueMs } = storedStatusOf(keys, status);
+  // After a forced retry, the earlier job can wait behind this one in their group.
+  if (state !== 'pending' || (job.limit === undefined && group === job.group)) return null;
+  const { deferralPause, successorPauseMsMax } = QUEUE_LIMITS;
+  const nowMs = Date.now();
+  const pauseMs = Math.max(
+    backoffMs(Math.max(0, Number(job.deferrals) || 0), deferralPause),
+    Math.min(Number(dueMs) - nowMs || 0, successorPauseMsMax),
+  );
+  const move = defer(keys, place, { dueMs: nowMs + Math.ceil(pauseMs) }, nowMs);
+  // A report of progress changes the status too, and must not make this write fail for ever.
+  return along(move, [], hasState(status.key, 'pending'));
 }

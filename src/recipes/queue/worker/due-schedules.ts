@@ -2,7 +2,10 @@ import type { Entry, Transaction } from '../../../client/index.ts';
 import { traitsOf } from '../../../client/internal.ts';
 import { latestDue } from '../../due-times.ts';
 import { hasCode, warn, whenThereIsRoom } from '../../failures.ts';
+import { scheduleOf } from '../../format/index.ts';
 import { withoutTimeout } from '../../holding.ts';
+import { CallOrder } from '../producer/call-order.ts';
+import type { JobOptions } from '../producer/options.ts';
 import { Producer } from '../producer/producer.ts';
 import { dueKeyOf, readSchedule, timesOf, writeSchedule } from '../schedules.ts';
 import type { WorkerContext } from './context.ts';
@@ -34,9 +37,28 @@ export function addScheduledJobs(context: WorkerContext, own: Assignment): Promi
   };
   const folder = { from: keys.dueSchedules, prefix: keys.dueSchedules };
   return followDueKeys(context, own, folder, async (entries) => {
-    await Promise.all(entries.map(serve));
+    const groups = entries.length > 1 ? await groupsOf(context, entries) : [];
+    const order = new CallOrder(context.clock);
+    await Promise.all(
+      entries.map((entry, at) => order.run(groups[at] ?? [], {}, () => serve(entry))),
+    );
     return entries.length > 0;
   });
+}
+
+/** For each due key, the group in which its job must follow those of the earlier keys, if any. */
+async function groupsOf(
+  { clerk, keys, signal }: WorkerContext,
+  due: readonly Entry[],
+): Promise<string[][]> {
+  const read = async ({ key }: Entry): Promise<string[]> => {
+    const id = key.slice(dueKeyOf(keys, '', 0).length);
+    const entry = await clerk.getEntry(keys.schedules + id, withoutTimeout(signal));
+    const { group, groupConcurrency }: JobOptions =
+      (entry && scheduleOf(keys, entry).options) ?? {};
+    return group === undefined || groupConcurrency !== undefined ? [] : [group];
+  };
+  return await Promise.all(due.map(read));
 }
 
 /** Without a producer, the schedule only moves on. */

@@ -15,7 +15,7 @@ import { QUEUE_LIMITS } from '../limits.ts';
 import { countEnd } from '../metrics.ts';
 import { tellParent } from '../parents.ts';
 import { lacksData, lostDataError, rejoined, separated, withData } from '../separate-data.ts';
-import { detailsOf, failedStepsOf } from '../steps/step-error.ts';
+import { detailsOf, failedStepsOf, StepError } from '../steps/step-error.ts';
 import {
   afterRun,
   along,
@@ -230,7 +230,13 @@ async function record(
   const shown = (): Job => ({ ...shownJob(job, 0), attempt });
   if (next.action !== 'fail') countEnd(keys, job, 'retried');
   const ended = next.action === 'fail' ? afterEnd(context, job, { error }, shown) : null;
-  await Promise.all([report(context, { job: shown(), error, next, step: null }), ended]);
+  // A call of `child` has no attempts of its own, which `onError` could have got.
+  const isOfStep = error instanceof StepError && error['child'] === undefined;
+  const isReported = isOfStep && context.options.reportOnce === true;
+  await Promise.all([
+    isReported || report(context, { job: shown(), error, next, step: null }),
+    ended,
+  ]);
 }
 
 /** Tells the application of a failed run, or of a step's failed attempt. @throws as `onError`. */

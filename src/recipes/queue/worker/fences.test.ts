@@ -1,21 +1,25 @@
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { rethrow } from '../../../lib/index.ts';
 import { encode, type Located } from '../../format/index.ts';
 import { beforeTxn, type QueueScene, queueScene, sharedMember } from '../../testing/races.ts';
 import { type Call, CheckpointStore } from '../steps/checkpoint-store.ts';
 import { Events } from '../steps/events.ts';
+import { unknownNamesDueMs } from '../transitions/wait-reason.ts';
 import { CompletionBatcher } from './completions.ts';
 import type { JobHandler, JobRun, WorkerContext } from './context.ts';
+import { moveDueJobs } from './deferrals.ts';
 import { Postponement, postpone, returnJob } from './failed-runs.ts';
 import { HandlerScheduler } from './handler-scheduler.ts';
 import { JobFetcher } from './job-fetcher.ts';
 import { Progress } from './job-run.ts';
+import { findUrgent, yieldToUrgent } from './lane-upkeep.ts';
 import { runAlone } from './poison-jobs.ts';
 import { recordStart } from './prefetch.ts';
 import { RateBudget } from './rate.ts';
 import { RecentSuspensions } from './recent-suspensions.ts';
 import { Run, type RunServices } from './run.ts';
 import { StoppingRuns } from './stopping-runs.ts';
+import { UnknownNames } from './unknown-names.ts';
 import { wakeJobs } from './wake-jobs.ts';
 
 /* The conditions of a worker's writes. Nothing tells the worker of a rival's change in time. */
@@ -35,7 +39,7 @@ function servicesOf(context: WorkerContext): RunServices {
     stalls,
     suspensions: new RecentSuspensions(context),
     stopping: new StoppingRuns(context),
-    slotOf: () => ({ lend() {}, reclaim: () => null }),
+    slotOf: () => ({ lend() {}, notePause() {}, reclaim: () => null }),
     bookRetry: async () => true,
     stoppedMs: () => null,
     fail: rethrow,
@@ -223,6 +227,36 @@ test.each<[string, (scene: QueueScene, run: JobRun) => Promise<unknown>, unknown
   });
   expect(await scene.jobs.result('a')).toBe(result);
   expect(await scene.jobs.inspect('b')).toMatchObject({ data: 'rival' });
+});
+
+test('a job does not wait long for its name if a worker has just arrived', async () => {
+  const warned = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+  onTestFinished(() => warned.mockRestore());
+  const { clerk, context, keys, keysIn, take } = await queueScene(newClerk());
+  const taken = await take();
+  beforeTxn(clerk, () => clerk.put(`${keys.workers}new`, encode({ holder: 'new' })));
+  await new UnknownNames(context).defer(taken);
+  expect(await keysIn(keys.later)).toHaveLength(1);
+  expect(await keysIn(keys.dueAt(unknownNamesDueMs(Date.now())))).toEqual([]);
+});
+
+test('a successor is not delayed again if its predecessor has just ended', async () => {
+  const { clerk, context, jobs, keys, take } = await queueScene(newClerk());
+  const edit = { priority: 1, deduplication: { id: 'doc', replace: true } };
+  const { id } = await jobs.add(1, edit);
+  await take().then(() => jobs.add(2, edit));
+  beforeTxn(clerk, () => jobs.cancel(id));
+  expect(await moveDueJobs(context, (await clerk.range({ prefix: keys.later })).entries)).toBe(0);
+});
+
+test('an urgent job gets no lane if it has just been cancelled', async () => {
+  const { context, jobs, take } = await queueScene(newClerk());
+  const tenant = { group: 't', groupConcurrency: 1 };
+  for (const priority of [2, 1]) await jobs.add(1, { ...tenant, id: `${priority}`, priority });
+  const taken = await take();
+  const urgent = await findUrgent(context, taken);
+  expect(await jobs.cancel(String(urgent?.job.id))).toBe(true);
+  expect(await yieldToUrgent(context, taken, urgent)).toBe(false);
 });
 
 const RATE = { jobs: 100, perMs: HOUR_MS };

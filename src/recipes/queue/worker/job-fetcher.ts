@@ -8,7 +8,7 @@ import { giveBack, take } from '../transitions/moves.ts';
 import { makeReady, type WorkerContext, write } from './context.ts';
 import type { FairTake } from './fair-takes.ts';
 import { GlobalLimit, type GlobalRoom } from './global-limit.ts';
-import { bookOne, RaceBackoff, type Rate, RateBudget } from './rate.ts';
+import { bookOne, RaceBackoff, type Rate, RateBudget, RateRefunds } from './rate.ts';
 
 /*
  * Many workers want the same jobs, and a worker that read a job and then claimed it would often
@@ -41,8 +41,9 @@ export class JobFetcher {
   hasBacklog = false;
   /** A take waits for the end of the queue's pause. */
   isPaused = false;
-  /** Jobs that were taken while some group waited for an aborted function. */
+  /** Jobs that were taken while an aborted function had a mark. */
   readonly mayBeHeld = new WeakSet<object>();
+  readonly refunds: RateRefunds;
   readonly #backoff = new RaceBackoff();
   /** Takes and retries wait for the rate in this order, so that neither side always wins. */
   #lastTurn: Promise<unknown> = Promise.resolve();
@@ -60,6 +61,7 @@ export class JobFetcher {
   constructor(context: WorkerContext, listener: Listener) {
     this.#context = context;
     this.#listener = listener;
+    this.refunds = new RateRefunds(context);
     this.#limit = new GlobalLimit(context);
     onAbort(listener.draining, () => this.#stopWatching());
   }
@@ -103,7 +105,7 @@ export class JobFetcher {
     if (rate === undefined) return true;
     try {
       await abortable(
-        this.#inTurn(() => bookOne(context, rate, signal)),
+        this.#inTurn(() => bookOne(context, rate, signal, this.refunds)),
         signal,
       );
       return true;
@@ -125,28 +127,32 @@ export class JobFetcher {
     return this.#jobsOf(outcome, limit, fair);
   }
 
-  #requestFor(limit: number, fair: FairTake | null): Required<Omit<TxnRequest, 'failure'>> {
+  #requestFor(limit: number, fair: FairTake | null): Required<TxnRequest> {
     const { keys, worker } = this.#context;
+    const marks = { range: { prefix: keys.stopping }, countOnly: true };
     return {
       compares: [
         { key: keys.workers + worker, is: 'greater', version: 0 },
         { key: keys.paused, version: 0 },
-        ...(this.#room === null ? [] : [this.#room.condition]),
+        ...(this.#room?.conditions ?? []),
       ],
-      success: [
-        take(keys, fair?.span ?? { prefix: keys.ready }, worker, limit),
-        { range: { prefix: keys.stopping }, countOnly: true },
-      ],
+      success: [take(keys, fair?.span ?? { prefix: keys.ready }, worker, limit), marks],
+      failure: this.#room === null ? [] : [marks],
     };
   }
 
   /** Null if the take was refused. */
   #jobsOf(
-    { results: [moved, marks], revision }: TxnOutcome,
+    { results, revision }: TxnOutcome,
     limit: number,
     fair: FairTake | null,
   ): readonly Entry[] | null {
-    if (moved?.type !== 'move') return null;
+    const [moved, marks] = results;
+    if (moved?.type !== 'move') {
+      const last = results.at(-1);
+      if (this.#room !== null && last?.type === 'range' && last.count > 0) this.#limit.noteMarks();
+      return null;
+    }
     const { entries } = moved;
     if (marks?.type === 'range' && marks.count > 0)
       for (const entry of entries) this.mayBeHeld.add(entry);
@@ -176,7 +182,7 @@ export class JobFetcher {
     let { allowance } = plan;
     let booking = allowance.book({ ready: plan.ready, room });
     for (let tries = 0; ; tries++) {
-      const { compares, success } = this.#requestFor(booking.jobs, fair);
+      const { compares, success, failure } = this.#requestFor(booking.jobs, fair);
       const startMs = context.clock.nowMs();
       const outcome = await write(context, {
         compares: [...compares, ...booking.compares],
@@ -185,6 +191,7 @@ export class JobFetcher {
           { txn: { compares } },
           { range: keys.rate },
           { range: { prefix: keys.workers }, countOnly: true },
+          ...failure,
         ],
       });
       const { results, revision } = outcome;
@@ -192,6 +199,7 @@ export class JobFetcher {
       const [first, present, workers] = results;
       if (entries !== null) {
         this.#backoff.reset();
+        this.refunds.noteTake(entries, booking);
         if (await allowance.confirm(booking, { jobs: entries.length, revision })) return entries;
         await makeReady(context, giveBack, entries);
         return [];
@@ -217,7 +225,7 @@ export class JobFetcher {
     await this.#backoff.pause(this.#context, draining);
     let ready: ReadyCount | null = await this.#countReady();
     while (ready?.count !== 0) {
-      const allowance = await RateBudget.next(this.#context, rate, draining);
+      const allowance = await RateBudget.next(this.#context, rate, draining, this.refunds.signal);
       if (allowance === null) {
         ready = null;
         await this.#backoff.pause(this.#context, draining);

@@ -1,41 +1,109 @@
+import type { Entry } from '../../../client/index.ts';
 import { sleepOrThrow } from '../../../io/index.ts';
 import { segment } from '../../arguments.ts';
-import { type GroupLimit, jobOf, type Located } from '../../format/index.ts';
+import {
+  type GroupLimit,
+  ifReadable,
+  jobOf,
+  type Located,
+  orderOf,
+  priorityOf,
+  rankOf,
+} from '../../format/index.ts';
 import { withoutTimeout } from '../../holding.ts';
-import { laneStem } from '../lanes.ts';
+import { laneStem, limitOf } from '../lanes.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
-import { along, changeLane, enterLane } from '../transitions/moves.ts';
+import { along, changeLane, enterLane, yieldLane } from '../transitions/moves.ts';
 import { useReserve } from '../writes.ts';
 import { type WorkerContext, write } from './context.ts';
 
 /* Keeps all lanes of a group in use. ../lanes.ts explains them. */
 
-/** Null if all are busy. */
-async function freeLane(
+async function freeLanes(
   { clerk, keys, signal }: WorkerContext,
   { group, concurrency }: GroupLimit,
-): Promise<string | null> {
+): Promise<string[]> {
   const stem = laneStem(group);
   const options = { ...withoutTimeout(signal), keysOnly: true };
   const { entries } = await clerk.range({ prefix: keys.busy(stem) }, options);
   // Jobs with an earlier, higher limit may still use other lanes.
-  if (entries.length >= concurrency) return null;
+  if (entries.length >= concurrency) return [];
   const busy = new Set(entries.map(({ key }) => key));
-  let lane = 0;
-  while (busy.has(keys.busy(stem + lane))) lane++;
-  return stem + lane;
+  const free: string[] = [];
+  const count = Math.min(concurrency - busy.size, QUEUE_LIMITS.movedJobsMax);
+  for (let lane = 0; free.length < count; lane++)
+    if (!busy.has(keys.busy(stem + lane))) free.push(stem + lane);
+  return free;
 }
 
-/** Puts a taken job that was delayed into a lane. */
-export async function assignLane(
+/** Puts jobs that were delayed into lanes, and returns the number of those that had not moved. */
+export async function assignLanes(
+  context: WorkerContext,
+  jobs: readonly Located[],
+): Promise<number> {
+  const { keys, random } = context;
+  const groups = new Map<string, { limit: GroupLimit; places: Located[] }>();
+  for (const place of jobs.toSorted((a, b) => byOrder(a.entry, b.entry))) {
+    const limit = limitOf(place.job);
+    if (limit === null) continue;
+    const name = laneStem(limit.group) + limit.concurrency;
+    groups.set(name, { limit, places: [...(groups.get(name)?.places ?? []), place] });
+  }
+  const outcomes = await Promise.all(
+    Array.from(groups.values(), async ({ limit, places }) => {
+      const free = await freeLanes(context, limit);
+      const first = Math.floor(random() * limit.concurrency);
+      const writes = places.map((place, at) => {
+        const lane = free[at] ?? laneStem(limit.group) + ((first + at) % limit.concurrency);
+        const move = enterLane(keys, place, lane, Date.now());
+        return write(context, along(move, [useReserve(keys, place.job.id)]));
+      });
+      return await Promise.all(writes);
+    }),
+  );
+  return outcomes.flat().filter(({ succeeded }) => succeeded).length;
+}
+
+/** The waiting job of the same group that has the highest priority above this one's, or null. */
+export async function findUrgent(
+  { clerk, keys, random, signal }: WorkerContext,
+  { entry, job }: Located,
+): Promise<Located | null> {
+  const limit = limitOf(job);
+  const priority = priorityOf(orderOf(entry.key));
+  if (limit === null || job.group === null || priority === 1) return null;
+  const stem = laneStem(limit.group);
+  const first = Math.floor(random() * limit.concurrency);
+  const length = Math.min(limit.concurrency, QUEUE_LIMITS.searchedLanesMax);
+  const reads = Array.from({ length }, (_, at) => {
+    const prefix = keys.line(stem + ((first + at) % limit.concurrency));
+    const to = prefix + (priority === null ? '0' : rankOf(priority));
+    return clerk.range({ prefix, to }, { ...withoutTimeout(signal), limit: 1 });
+  });
+  const [best] = (await Promise.all(reads)).flatMap(({ entries }) => entries).sort(byOrder);
+  const urgent = best && ifReadable(() => jobOf(keys, best));
+  if (!best || !urgent || urgent.id === job.id) return null;
+  // A job with a lower limit must stay within its own lanes.
+  const fits = Number(job.group.slice(stem.length)) < (urgent.limit?.concurrency ?? 0);
+  return fits ? { entry: best, job: urgent } : null;
+}
+
+/** True if the taken job has given its lane to `found`, or to another urgent job. */
+export async function yieldToUrgent(
   context: WorkerContext,
   taken: Located,
-  limit: GroupLimit,
-): Promise<void> {
-  const { keys, random } = context;
-  const anyLane = laneStem(limit.group) + Math.floor(random() * limit.concurrency);
-  const group = (await freeLane(context, limit)) ?? anyLane;
-  await write(context, enterLane(keys, taken, group, Date.now()));
+  found: Located | null,
+): Promise<boolean> {
+  const lane = taken.job.group;
+  for (let urgent = found, searches = 1; urgent !== null && lane !== null; searches++) {
+    if ((await write(context, yieldLane(context.keys, taken, lane, urgent))).succeeded) return true;
+    urgent = searches < QUEUE_LIMITS.laneSearchesMax ? await findUrgent(context, taken) : null;
+  }
+  return false;
+}
+
+function byOrder(a: Pick<Entry, 'key'>, b: Pick<Entry, 'key'>): number {
+  return orderOf(a.key) < orderOf(b.key) ? -1 : 1;
 }
 
 /** Moves jobs that wait in busy lanes to free ones. */
@@ -64,8 +132,8 @@ export class LaneUpkeep {
     const { laneLookMs, laneLookMsPerGroup } = QUEUE_LIMITS;
     for (let groups = 0; ; ) {
       await sleepOrThrow(clock, Math.max(laneLookMs, groups * laneLookMsPerGroup), signal);
-      const limits = new Map(running().map(({ job }) => [job.limit?.group, job.limit]));
-      for (const limit of limits.values()) if (limit !== undefined) await this.fill(limit);
+      const limits = new Map(running().map(({ job }) => [job.limit?.group, limitOf(job)]));
+      for (const limit of limits.values()) if (limit !== null) await this.fill(limit);
       groups = limits.size;
     }
   }
@@ -74,15 +142,16 @@ export class LaneUpkeep {
   async #moveOne(limit: GroupLimit): Promise<boolean> {
     const context = this.#context;
     const { clerk, keys, signal } = context;
-    let group = await freeLane(context, limit);
-    if (group === null) return false;
+    let [group] = await freeLanes(context, limit);
+    if (group === undefined) return false;
     const lines = { prefix: keys.lines + segment(laneStem(limit.group)) };
     const [entry] = (await clerk.range(lines, { ...withoutTimeout(signal), limit: 1 })).entries;
     if (entry === undefined) return false;
     const waiting = jobOf(keys, entry);
-    if (waiting.limit?.concurrency !== limit.concurrency)
-      group = waiting.limit === undefined ? null : await freeLane(context, waiting.limit);
-    if (group === null) return false;
+    const own = limitOf(waiting);
+    if (own?.concurrency !== limit.concurrency)
+      [group] = own === null ? [] : await freeLanes(context, own);
+    if (group === undefined) return false;
     const move = changeLane(keys, { entry, job: waiting }, group);
     await write(context, along(move, [useReserve(keys, waiting.id)]));
     return true;

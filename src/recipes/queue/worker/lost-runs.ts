@@ -46,7 +46,7 @@ export class LostRuns {
         .runs()
         .filter(({ taken }) => taken.job.id === id && taken.entry.modRevision < modRevision);
       for (const run of runs) spawn(run.lose());
-      if (runs.some(({ taken }) => taken.job.group !== null)) spawn(stopping.release());
+      if (runs.some((run) => stopping.excludesOthers(run))) spawn(stopping.release());
       return !runs.some(({ taken }) => markOf(taken.entry.key) === event.entry.value);
     };
     for (let after = registered; ; ) {

@@ -1,5 +1,5 @@
 import type { Clock } from '../../../io/index.ts';
-import { type Located, orderOf, pendingStatus } from '../../format/index.ts';
+import { type Located, orderOf, pendingStatus, WORKER_NAME_ENDS } from '../../format/index.ts';
 import { withoutTimeout } from '../../holding.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
 import { randomName } from '../producer/producer.ts';
@@ -12,7 +12,6 @@ import { type WorkerContext, type WorkOptions, write } from './context.ts';
  * was written after the take. The worker writes the status of a run that lasts. It writes it before
  * the run if the job has lost a worker, so that a job which kills its workers is still found.
  */
-const NAME_END = 'ffff';
 
 /** The most jobs that a worker may hold before it has a handler for them. */
 export function prefetchOf({ prefetch = 0, rate, globalConcurrency }: WorkOptions): number {
@@ -24,8 +23,10 @@ export function prefetchOf({ prefetch = 0, rate, globalConcurrency }: WorkOption
 /** Members recognise a worker's keys by their 15 hexadecimal digits. */
 export function newWorkerName(options: WorkOptions): string {
   const name = randomName();
-  if (prefetchOf(options) > 0) return name.slice(0, -NAME_END.length) + NAME_END;
-  return name.endsWith(NAME_END) ? `${name.slice(0, -1)}0` : name;
+  const endingIn = (end: string): string => name.slice(0, -end.length) + end;
+  if (prefetchOf(options) > 0) return endingIn(WORKER_NAME_ENDS.prefetch);
+  if (options.globalConcurrency !== undefined) return endingIn(WORKER_NAME_ENDS.globalConcurrency);
+  return Object.values(WORKER_NAME_ENDS).some((end) => name.endsWith(end)) ? endingIn('0') : name;
 }
 
 /** Does nothing if the job has moved on, or has reported progress. */
@@ -48,7 +49,7 @@ export async function countsAsBegun(
   { entry, job }: Located,
   worker: string,
 ): Promise<boolean> {
-  if (!worker.endsWith(NAME_END)) return true;
+  if (!worker.endsWith(WORKER_NAME_ENDS.prefetch)) return true;
   const spans = [keys.id(job.id), { prefix: keys.checkpointsOf(job.id, orderOf(entry.key)) }];
   const options = { ...withoutTimeout(signal), keysOnly: true };
   const found = await Promise.all(spans.map((span) => clerk.range(span, options)));

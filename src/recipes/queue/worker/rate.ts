@@ -1,4 +1,5 @@
-import type { Condition, Entry, Step } from '../../../client/index.ts';
+import type { Condition, Entry, Step, TxnRequest } from '../../../client/index.ts';
+import { eitherOf } from '../../../client/internal.ts';
 import { backoffMs, sleepOrThrow, sleepUntil } from '../../../io/index.ts';
 import { encode, rateOf, type StoredRate, type Take } from '../../format/index.ts';
 import { withoutTimeout } from '../../holding.ts';
@@ -94,13 +95,21 @@ export class RateBudget {
     context: WorkerContext,
     rate: Rate,
     signal: AbortSignal,
+    refunded: AbortSignal,
   ): Promise<RateBudget | null> {
     const entry = await context.clerk.getEntry(context.keys.rate, withoutTimeout(signal));
     const allowance = new RateBudget(context, rate, entry);
     if (allowance.jobs > 0) return allowance;
     // The entry of a clock that is far ahead ends with the key's time to live.
     const oldestMs = Math.min(Date.now(), ...allowance.#recent.map(([wallMs]) => wallMs));
-    await sleepUntil(context.clock, oldestMs + rate.perMs, signal);
+    const either = eitherOf(signal, refunded);
+    try {
+      await sleepUntil(context.clock, oldestMs + rate.perMs, either.signal);
+    } catch (error) {
+      if (signal.aborted || !refunded.aborted) throw error;
+    } finally {
+      either.release();
+    }
     return null;
   }
 
@@ -111,7 +120,7 @@ export class RateBudget {
     if (fromBlock?.jobs === jobs) return fromBlock;
     const share = Math.min(ready, this.jobs, this.#rate.jobs * QUEUE_LIMITS.rateBlockShare);
     const reserved = jobs * Math.floor(share / jobs);
-    const compares = [{ key: this.#context.keys.rate, modRevision: this.revision }];
+    const compares = [this.#unchanged];
     const stampedMs = Date.now();
     return {
       jobs,
@@ -180,6 +189,29 @@ export class RateBudget {
     return (await write(context, { compares, success: [step] })).succeeded;
   }
 
+  /**
+   * The write that frees one start for each of these times of a booking. Null if none counts any
+   * more. An entry has the time of its last take, so the oldest one that is not earlier is safe.
+   */
+  refund(stampsMs: readonly number[]): TxnRequest | null {
+    const counted = stampsMs.filter((ms) => ms > Date.now() - this.#rate.perMs);
+    if (counted.length === 0 || this.#recent.length === 0) return null;
+    const left = this.#recent
+      .map(([wallMs, jobs]) => ({ wallMs, jobs }))
+      .sort((a, b) => a.wallMs - b.wallMs);
+    for (const stampedMs of counted) {
+      const take = left.find(({ wallMs, jobs }) => wallMs >= stampedMs && jobs > 0);
+      if (take !== undefined) take.jobs--;
+    }
+    const takes = left.flatMap(({ wallMs, jobs }): Take[] => (jobs > 0 ? [[wallMs, jobs]] : []));
+    const { hasBlock: _, ...kept } = this.#stored;
+    return { compares: [this.#unchanged], success: [this.#put(encode({ ...kept, takes }))] };
+  }
+
+  get #unchanged(): Condition {
+    return { key: this.#context.keys.rate, modRevision: this.revision };
+  }
+
   /** Records a take now. It begins a block if `reserved` leaves room for another take. */
   #record({ jobs, reserved }: { jobs: number; reserved: number }): Step {
     const nowMs = Date.now();
@@ -201,15 +233,65 @@ export class RateBudget {
   }
 }
 
+/** Frees the starts that were booked for jobs which then did not begin. */
+export class RateRefunds {
+  readonly #context: WorkerContext;
+  /** The time of the booking, by the entry of a taken job. */
+  readonly #stamps = new WeakMap<object, number>();
+  /** The refunds that share the next write. */
+  readonly #waiting: number[] = [];
+  #written = Promise.resolve();
+  #next = new AbortController();
+
+  constructor(context: WorkerContext) {
+    this.#context = context;
+  }
+
+  /** Aborts after the next refund. */
+  get signal(): AbortSignal {
+    return this.#next.signal;
+  }
+
+  noteTake(entries: readonly Entry[], { stampedMs }: Booking): void {
+    for (const entry of entries) this.#stamps.set(entry, stampedMs);
+  }
+
+  /** Does nothing without a rate, or for a second time. */
+  async refund(entry: object): Promise<void> {
+    const { rate } = this.#context.options;
+    const stampedMs = this.#stamps.get(entry);
+    if (rate === undefined || stampedMs === undefined) return;
+    this.#stamps.delete(entry);
+    if (this.#waiting.push(stampedMs) === 1)
+      this.#written = this.#written.then(() => this.#write(rate));
+    await this.#written;
+  }
+
+  /** If other workers keep winning the key, the rate has room anyway. */
+  async #write(rate: Rate): Promise<void> {
+    const context = this.#context;
+    let stampsMs: number[] | undefined;
+    for (let tries = 0; tries < QUEUE_LIMITS.refundTriesMax; tries++) {
+      const entry = await context.clerk.getEntry(context.keys.rate, withoutTimeout(context.signal));
+      stampsMs ??= this.#waiting.splice(0);
+      const request = new RateBudget(context, rate, entry).refund(stampsMs);
+      if (request === null || (await write(context, request)).succeeded) break;
+    }
+    this.#next.abort();
+    this.#next = new AbortController();
+  }
+}
+
 /** Waits until the rate allows one start, and counts it. @throws the reason of the signal. */
 export async function bookOne(
   context: WorkerContext,
   rate: Rate,
   signal: AbortSignal,
+  refunds: RateRefunds,
 ): Promise<void> {
   for (let losses = 0; ; ) {
     signal.throwIfAborted();
-    const allowance = await RateBudget.next(context, rate, signal);
+    const allowance = await RateBudget.next(context, rate, signal, refunds.signal);
     if (allowance === null) continue;
     const booking = allowance.book({ ready: 1, room: 1 });
     const request = { compares: booking.compares, success: [booking.step] };

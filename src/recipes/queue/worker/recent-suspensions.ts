@@ -8,6 +8,7 @@ import { along, wake } from '../transitions/moves.ts';
 import { markOfSuspension, tidy, useReserve } from '../writes.ts';
 import { type WorkerContext, write } from './context.ts';
 import type { Assignment } from './roles.ts';
+import { wakeKnownNames } from './unknown-names.ts';
 import { delayedJob } from './wake-jobs.ts';
 
 /*
@@ -51,14 +52,13 @@ export class RecentSuspensions {
   }
 }
 
-/** The keeper's task: makes the marked jobs of workers that are gone ready. */
+/** The keeper's task: wakes the marked jobs of workers that are gone, and jobs for new workers. */
 export async function recheckJobs(context: WorkerContext, { signal }: Assignment): Promise<never> {
   const span = { prefix: context.keys.workers };
   for (;;) {
     const after = await recheckAll(context, signal);
-    await untilChange(context.clerk, { span, after, signal }, (events) =>
-      events.some(({ type }) => type === 'delete'),
-    );
+    await wakeKnownNames(context, signal);
+    await untilChange(context.clerk, { span, after, signal }, () => true);
   }
 }
 

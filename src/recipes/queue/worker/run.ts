@@ -115,6 +115,8 @@ export class Run {
 
   /** The job with the calls of this run counted. */
   get counted(): Located {
+    // A job that has not begun may still have to wait for its predecessor.
+    if (this.#calls === 0) return this.taken;
     return {
       entry: this.taken.entry,
       job: afterRuns(this.taken.job, this.#calls, this.#hasProgress),
@@ -160,7 +162,7 @@ export class Run {
       context.signal.throwIfAborted();
       // If the commit is in doubt, the fence lets either it or this failure count.
       if (this.#end !== null) return;
-      if (this.#mayOutlast) await this.#holdGroup();
+      if (this.#mayOutlast) await this.#markStopping();
       await this.#recordEnd(error);
     }
     if (this.#sent !== null) await this.#afterCommit(this.#sent, isDone);
@@ -190,12 +192,12 @@ export class Run {
     await afterEnd(context, job, { result }, () => shownJob(job, this.#calls));
   }
 
-  /** True if a function of this run could overlap with the next job of its group. */
+  /** True if a function of this run could overlap with a job that it excludes. */
   get #mayOutlast(): boolean {
-    return this.taken.job.group !== null && !this.activity.isQuiet;
+    return !this.activity.isQuiet && this.#services.stopping.excludesOthers(this);
   }
 
-  async #holdGroup(): Promise<void> {
+  async #markStopping(): Promise<void> {
     // A function that obeys its signal at once needs no mark.
     await this.#services.scheduler.turn();
     if (this.#mayOutlast) await this.#services.stopping.hold(this);
@@ -223,7 +225,7 @@ export class Run {
     );
     tx.isOpen = false;
     this.#stage = 'commit';
-    if (this.#mayOutlast) await this.#holdGroup();
+    if (this.#mayOutlast) await this.#markStopping();
     const { entry, job } = this.taken;
     const counts = countsOf({ attempts: job.attempts + 1, runs: runsOf(job) + this.#calls });
     const history =
@@ -244,19 +246,30 @@ export class Run {
     if (this.#hasCheckpoints) steps.push(tidy(keys.checkpointsOf(job.id, null)));
     if (job.parent !== undefined) steps.push(...tellParent(keys, job, { json: result }));
     const fence = fenceOf(this.taken);
-    let group: string | null = null;
+    this.#sent = { value, json: result, group: null };
     if (tx.isUsed) {
       inner.require(fence);
       for (const step of steps) inner.step(step);
-      if (job.group !== null && !TxAdds.of(tx.shown, keys).advance(job.group)) group = job.group;
+      if (job.group !== null) this.#advanceIn(tx, job.group, this.#sent);
     } else if (job.group !== null) steps.push(advance(keys, job.group, null));
-    this.#sent = { value, json: result, group };
+
     if (!tx.mayConflict) {
       this.#stage = 'lastCommit';
       this.#services.onFree(this);
     }
     const characters = value.length * (job.parent ? 2 : 1) + put.length + 2 * entry.key.length;
     return tx.isUsed ? null : { fence, steps, characters, hasGroup: job.group !== null };
+  }
+
+  /** The step that lets the group go on depends on the transaction's adds. */
+  #advanceIn(tx: HandlerTx, group: string, sent: Sent): void {
+    const plan = (): true => {
+      const isInTx = TxAdds.of(tx.shown, this.#services.context.keys).advance(group);
+      this.#sent = { ...sent, group: isInTx ? null : group };
+      return true;
+    };
+    plan();
+    tx.onReplan(async () => plan());
   }
 
   /** After a conflict, the fence may be the cause. */

@@ -19,6 +19,8 @@ import type { WorkerContext } from './context.ts';
 export interface Slot {
   /** The run keeps its slot if too many have lent theirs. */
   lend(): void;
+  /** A step's pause of this length has ended, during which the run needed no slot. */
+  notePause(pauseMs: number): void;
   /** Null if the run holds a slot now. An urgent run gets one beyond `concurrency`. */
   reclaim(isUrgent: boolean): Promise<void> | null;
 }
@@ -29,6 +31,7 @@ interface Owner {
   readonly promised: () => number;
   readonly hasNewJobs: () => boolean;
   readonly onLent: () => void;
+  readonly onPause: (taken: Located, pauseMs: number) => void;
 }
 
 interface Return {
@@ -77,7 +80,11 @@ export class Slots<Run extends Holder> {
   }
 
   of(run: Run): Slot {
-    return { lend: () => this.#lend(run), reclaim: (isUrgent) => this.#reclaim(run, isUrgent) };
+    return {
+      lend: () => this.#lend(run),
+      notePause: (pauseMs) => this.#owner.onPause(run.taken, pauseMs),
+      reclaim: (isUrgent) => this.#reclaim(run, isUrgent),
+    };
   }
 
   /** The run needs no slot any more. False if it has said so before. */

@@ -30,7 +30,7 @@ export function startWorker(
       watched,
       typeof handlers === 'function' ? handlers : dispatch,
     );
-    const names = byName && { has: (name = 'default') => byName.has(name) };
+    const names = byName && new Set(byName.keys());
     workers.add(handle);
     try {
       await work({ ...context, handler, ...(names && { names }), options }, handle);

@@ -1,9 +1,9 @@
 import { KvError } from '../../../api/index.ts';
 import { backoffMs, sleep } from '../../../io/index.ts';
-import { groupOf, type Located, orderOf } from '../../format/index.ts';
+import { type Located, orderOf, stoppingOf } from '../../format/index.ts';
 import { withoutTimeout } from '../../holding.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
-import { holdGroup, useReserve } from '../writes.ts';
+import { excludesOthers, markStopping, useReserve } from '../writes.ts';
 import type { RunningFunctions } from './activity.ts';
 import { type WorkerContext, write } from './context.ts';
 import type { Slot } from './slots.ts';
@@ -14,9 +14,12 @@ import type { Slot } from './slots.ts';
  * `control/stopping/WORKER/ORDER`. The group's next job is taken as usual, but its handler is not
  * called while that mark exists. The worker deletes the mark when the function has ended. Otherwise
  * the mark expires after `graceMs`, so neither a hanging function nor a crash blocks a group.
+ *
+ * The next job with the same deduplication key waits in the same way, and `globalConcurrency`
+ * counts each mark as a running job.
  */
 
-/** A run of a job with a group. */
+/** A run of a job that excludes others. */
 interface Tracked {
   readonly taken: Located;
   readonly activity: RunningFunctions;
@@ -32,8 +35,12 @@ export class StoppingRuns {
     this.#context = context;
   }
 
+  excludesOthers({ taken }: Tracked): boolean {
+    return excludesOthers(taken.job, this.#context.options.globalConcurrency !== undefined);
+  }
+
   noteStart(run: Tracked): void {
-    if (run.taken.job.group !== null) this.#runs.set(run, false);
+    if (this.excludesOthers(run)) this.#runs.set(run, false);
   }
 
   noteEnd(run: Tracked): void {
@@ -55,7 +62,7 @@ export class StoppingRuns {
   /** Call this before the write that ends a run whose functions still execute. */
   async hold(run: Tracked): Promise<void> {
     const { keys, options } = this.#context;
-    const success = holdGroup(keys, run.taken, options.graceMs ?? QUEUE_LIMITS.graceMs);
+    const success = markStopping(keys, run.taken, options.graceMs ?? QUEUE_LIMITS.graceMs);
     if (success.length === 0) return;
     this.#runs.set(run, true);
     await write(this.#context, { success });
@@ -89,21 +96,31 @@ export class StoppingRuns {
   }
 }
 
-/** Resolves when no other job of the group still executes, or at `isOver`. True if it waited. */
-export async function untilGroupIsQuiet(
+interface RivalWait {
+  readonly slot: Slot;
+  readonly isOver: () => boolean;
+  /** Called once, if the job must wait. */
+  readonly onHeld: () => Promise<void>;
+}
+
+/** Resolves when no other job of its group or key executes, or at `isOver`. True if it waited. */
+export async function untilRivalsAreQuiet(
   { clerk, clock, keys, signal }: WorkerContext,
   { entry, job }: Located,
-  { slot, isOver }: { readonly slot: Slot; readonly isOver: () => boolean },
+  { slot, isOver, onHeld }: RivalWait,
 ): Promise<boolean> {
   for (let looks = 0; !isOver(); looks++) {
     const { entries } = await clerk.range({ prefix: keys.stopping }, withoutTimeout(signal));
-    const isHeld = entries.some(
-      (mark) => groupOf(keys, mark) === job.group && orderOf(mark.key) !== orderOf(entry.key),
-    );
+    const isHeld = entries.some((mark) => {
+      const { group, deduplication = null } = stoppingOf(keys, mark);
+      const isRival = group === job.group || deduplication === job.deduplication;
+      return isRival && orderOf(mark.key) !== orderOf(entry.key);
+    });
     if (!isHeld) {
       await slot.reclaim(false);
       return looks > 0;
     }
+    if (looks === 0) await onHeld();
     slot.lend();
     await sleep(clock, backoffMs(looks, QUEUE_LIMITS.groupLookPause), signal);
   }

@@ -6,8 +6,8 @@ import { afterFolder, jobOf } from '../../format/index.ts';
 import { withoutTimeout } from '../../holding.ts';
 import { keysLeftBy, revisionOf, untilChange } from '../changes.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
-import { promote } from '../transitions/moves.ts';
-import { makeReady, type WorkerContext } from './context.ts';
+import { readPage, type WorkerContext } from './context.ts';
+import { moveDueJobs } from './deferrals.ts';
 import { recordDeath, returnJob } from './failed-runs.ts';
 import { countsAsBegun } from './prefetch.ts';
 import type { Assignment } from './roles.ts';
@@ -23,7 +23,7 @@ export function promoteDueJobs(context: WorkerContext, own: Assignment): Promise
     const notices = entries.filter(({ key }) => !key.startsWith(keys.later));
     const [woken, moved] = await Promise.all([
       wakeJobs(context, notices),
-      makeReady(context, promote, entries.slice(notices.length)),
+      moveDueJobs(context, entries.slice(notices.length)),
     ]);
     return woken + moved > 0 || (own.role === 'keeper' && notices.length > 0);
   });
@@ -44,12 +44,12 @@ export async function followDueKeys(
 ): Promise<never> {
   const { clerk, keys } = context;
   const { signal, role } = own;
-  const { movedJobsMax: limit, backupDelayMs, overdueCheckMsMax } = QUEUE_LIMITS;
+  const { backupDelayMs, overdueCheckMsMax } = QUEUE_LIMITS;
   const options = { ...withoutTimeout(signal), keysOnly: true };
   const delayMs = delayMsOf(own);
   for (;;) {
     const due = { from: folder.from, to: keys.dueAt(Date.now() - delayMs + 1, folder.prefix) };
-    const { entries, revision } = await clerk.range(due, { ...options, limit });
+    const { entries, revision } = await readPage(context, due, signal);
     if (await serve(entries)) continue;
     if (role === 'other' || (role === 'backup' && entries.length > 0)) {
       // With squares, all these workers together read about once a second.

@@ -3,6 +3,7 @@ import { FOREIGN, jobOf, type Located, storedStatusOf, unreadable } from '../../
 import { withoutTimeout } from '../../holding.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
 import { along, wake } from '../transitions/moves.ts';
+import { waitReasonOf } from '../transitions/wait-reason.ts';
 import { unmark } from '../writes.ts';
 import { type WorkerContext, write } from './context.ts';
 
@@ -32,7 +33,9 @@ async function wakeJob(context: WorkerContext, id: string, notices: Notice[]): P
   const { keys } = context;
   const success: Step[] = notices.map(({ key }) => ({ delete: key }));
   const place = await delayedJob(context, id);
-  const names = place?.job.waitsFor ?? [];
+  const reason = place && waitReasonOf(place.job);
+  // The notice of a cancel has the id of the cancelled predecessor.
+  const names = reason?.type === 'predecessor' ? [reason.id] : (place?.job.waitsFor ?? []);
   const isAwaited =
     names.length >= QUEUE_LIMITS.storedNamesMax ||
     notices.some(({ key }) => names.includes(key.slice(keys.noticesOf(id).length)));

@@ -15,9 +15,12 @@ import { withoutTimeout } from '../../holding.ts';
 import { RECIPE_LIMITS } from '../../limits.ts';
 import { isOfStore } from '../../runner.ts';
 import { watchForOutage } from '../../stops.ts';
+import { limitOf } from '../lanes.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
 import { lacksData } from '../separate-data.ts';
 import { giveBack, giveBackAll } from '../transitions/moves.ts';
+import { excludesOthers } from '../writes.ts';
+import { BackoffMonitor } from './backoff-monitor.ts';
 import { CompletionBatcher } from './completions.ts';
 import { makeReady, type WorkerContext, write } from './context.ts';
 import { Deferrals } from './deferrals.ts';
@@ -38,7 +41,8 @@ import { followRole, isEndOf } from './roles.ts';
 import { Run, type RunServices } from './run.ts';
 import { Slots } from './slots.ts';
 import { StallMonitor } from './stall-monitor.ts';
-import { StoppingRuns, untilGroupIsQuiet } from './stopping-runs.ts';
+import { StoppingRuns, untilRivalsAreQuiet } from './stopping-runs.ts';
+import { listedNames } from './unknown-names.ts';
 import { promoteDueJobs, recoverJobs } from './upkeep.ts';
 
 type WorkerSetup = Omit<WorkerContext, 'worker' | 'signal'>;
@@ -148,12 +152,15 @@ class Worker {
     this.#fair = new FairTakes(context);
     this.#lanes = new LaneUpkeep(context);
     this.#deferrals = new Deferrals(context);
+    const backoffs = new BackoffMonitor(context);
     this.#slots = new Slots(context, {
       promised: () =>
         this.#prefetch === 0 && this.#isTaking ? this.#requested + this.#buffer.jobs.length : 0,
       hasNewJobs: () =>
         this.#isTaking && (this.#buffer.jobs.length > 0 || this.#fetcher.mayHaveJobs),
       onLent: () => this.#wake(),
+      onPause: ({ job }, pauseMs) =>
+        this.#spawn(backoffs.notePause(job, pauseMs, this.#slots.free === 0)),
     });
     this.#lost = new LostRuns(context, {
       runs: () => [...this.#runs.keys()].filter((run) => run.needsHandler),
@@ -230,7 +237,13 @@ class Worker {
     const key = this.#key;
     const { graceMs = QUEUE_LIMITS.graceMs } = context.options;
     key.lost.throwIfAborted();
-    const value = encode({ holder: processName(), graceMs });
+
+    const value = encode({
+      holder: processName(),
+      graceMs,
+
+      names: listedNames(context),
+    });
     const success = [{ put: key.key, value, lease: key.lease.id }];
     await key.put(() => write(context, { success }), withoutTimeout(signal));
     const healer = new Healer(context);
@@ -330,7 +343,9 @@ class Worker {
     const jobs = (await this.#fetcher.take(limit, fair)).map((entry) => this.#jobAt(entry));
     this.#fair.note(jobs, fair);
     const needsReads = jobs.some(({ job }) => lacksData(job));
-    this.#buffer.add(needsReads ? await loadOrFail(this.#context, jobs) : jobs);
+    const loaded = needsReads ? await loadOrFail(this.#context, jobs) : jobs;
+    this.#deferrals.noteTake(loaded);
+    this.#buffer.add(loaded);
     this.#requested -= limit;
     this.#wake();
   }
@@ -354,6 +369,7 @@ class Worker {
       giveBack,
       jobs.map(({ entry }) => entry),
     );
+    await Promise.all(jobs.map(({ entry }) => this.#fetcher.refunds.refund(entry)));
   }
 
   /** Handlers that have become slow must not keep jobs from other workers. */
@@ -395,21 +411,25 @@ class Worker {
     const { taken } = run;
     const isOver = (): boolean =>
       this.#draining.signal.aborted || run.isAborted || this.#lost.isLost(run);
+    const refund = (): Promise<void> => this.#fetcher.refunds.refund(taken.entry);
     this.#services.stopping.noteStart(run);
     try {
       const deferral = this.#deferrals.deferIfNeeded(taken);
-      if (deferral !== null && (await deferral)) return this.#forget(run);
+      if (deferral !== null && (await deferral)) {
+        await refund();
+        return this.#forget(run);
+      }
       if (taken.job.limit !== undefined) this.#keepFillingLanes();
-      if (taken.job.group !== null && this.#fetcher.mayBeHeld.has(taken.entry)) {
-        const wait = { slot: this.#slots.of(run), isOver };
+      if (excludesOthers(taken.job, false) && this.#fetcher.mayBeHeld.has(taken.entry)) {
+        const wait = { slot: this.#slots.of(run), isOver, onHeld: refund };
         // After a wait, the take lies too far back to count for the rate.
-        if (await untilGroupIsQuiet(this.#context, taken, wait))
+        if (await untilRivalsAreQuiet(this.#context, taken, wait))
           await this.#fetcher.bookRetry(this.#draining.signal);
       }
       if (this.#prefetch > 0 && taken.job.deaths !== undefined)
         await recordStart(this.#context, taken);
       await this.#services.scheduler.turn();
-      if (!isOver()) await run.execute();
+      await (isOver() ? refund() : run.execute());
       this.#forget(run);
     } catch (error) {
       this.#fail(error);
@@ -419,10 +439,10 @@ class Worker {
   }
 
   #forget(run: Run): void {
-    const { limit } = run.taken.job;
+    const limit = limitOf(run.taken.job);
     this.#runs.delete(run);
     this.#free(run);
-    if (limit !== undefined) this.#spawn(this.#lanes.fill(limit));
+    if (limit !== null) this.#spawn(this.#lanes.fill(limit));
   }
 
   #keepFillingLanes(): void {

@@ -1,0 +1,114 @@
+import { setTimeout as wait } from 'node:timers/promises';
+import { expect, test } from 'vitest';
+import type { JobHandler } from '../../index.ts';
+import { collectWarnings, HOUR_MS, type Scene, withJob } from '../../testing/job-scene.ts';
+
+const warnings = collectWarnings();
+const IDLE = { leaseTtlMs: HOUR_MS };
+
+/** Shipping races a rival. `readMs` gives the time of the read before it; null: it was removed. */
+function order(readMs: () => number | null, rival = 'sleep'): JobHandler {
+  return async (_, { step, sleep, waitFor }) => {
+    const ms = readMs();
+    const ship = () => step('ship', () => 'shipped');
+    const late = rival === 'sleep' ? sleep('deadline', 1_000) : step('slow', () => wait(500));
+    const shipping = ms === null ? [] : [ms === 0 ? ship() : wait(ms).then(ship)];
+    const winner = await Promise.race([...shipping, late.then(() => 'refunded')]);
+    await waitFor('first');
+    await waitFor('second');
+    return winner;
+  };
+}
+
+/** Another worker has decided the race, so the next one knows nothing about the handler. */
+async function decide({ work }: Scene, readMs = 10, rival = 'sleep'): Promise<void> {
+  await (
+    await wait(
+      4_000,
+      work(
+        order(() => readMs, rival),
+        { concurrency: 2 },
+      ),
+    )
+  )();
+}
+
+async function finish({ jobs }: Scene, id = 'a'): Promise<unknown> {
+  for (const name of ['first', 'second']) await jobs.send(id, name);
+  return await jobs.result(id);
+}
+
+test.each([
+  ['sleep', 10, [2_000]],
+  ['step', 0, [2_000]],
+  ['sleep', 10, [40_000, 100_000]],
+  ['step', 10, [HOUR_MS, 10]],
+])(
+  'a race against a %s stays decided if a read of %i ms later takes %j',
+  (rival, firstMs, laterMs) =>
+    withJob(async (scene) => {
+      await decide(scene, firstMs, rival);
+      let runs = 0;
+      scene.work(
+        order(() => laterMs[runs++] ?? 10, rival),
+        { ...IDLE, timeoutMs: 5_000 },
+      );
+      expect(await finish(scene)).toBe('shipped');
+      expect(warnings()).not.toMatch(/skip|winner/);
+    }),
+);
+
+test('a removed rival delays a worker and a job only once, and a later call of it warns', () =>
+  withJob(async (scene) => {
+    const { jobs, work } = scene;
+    await jobs.add(1, { id: 'b' });
+    await decide(scene);
+    const stop = work(
+      order(() => null),
+      IDLE,
+    );
+    for (const id of ['a', 'b']) await jobs.send(id, 'first');
+    await wait(150_000).then(stop);
+    const waiting = { waitsFor: ['second'], attempts: 0 };
+    expect((await jobs.list('delayed')).jobs).toMatchObject([waiting, waiting]);
+    expect(warnings()).toContain('no longer calls "ship"');
+    const startMs = Date.now();
+    const stopNext = work(order(() => null));
+    expect([await finish(scene), Date.now() - startMs < 900]).toEqual(['refunded', true]);
+    await stopNext();
+    work(order(() => 0));
+    expect(await finish(scene, 'b')).toBe('refunded');
+    expect(warnings()).toContain('job "b" has called "ship" after later outcomes');
+  }));
+
+test.each(['sleep', 'child'])(
+  'a slow read after the winning step changes no race, if only a %s has followed',
+  (next) =>
+    withJob(async ({ work, end }) => {
+      work(async ({ id, run }, { step, sleep, child }) => {
+        if (id !== 'a') return null;
+        const shipping = step('ship', () => 1).then(() => wait(run === 1 ? 10 : 3_000, 'shipped'));
+        if ((await Promise.race([shipping, sleep('deadline', 1_000)])) !== 'shipped')
+          return 'refunded';
+        await (next === 'sleep' ? sleep('survey', 2_000) : child('survey', 1, { delayMs: 2_000 }));
+        return 'shipped';
+      });
+      expect([await end(), warnings()]).toEqual(['shipped', '']);
+    }),
+);
+
+test('steps that get two permits in another order on replay delay only the first job', () =>
+  withJob(async ({ jobs, work }) => {
+    work(async ({ run }, { step, sleep }) => {
+      const items = run === 1 ? [0, 1, 2, 3, 4, 5] : [1, 5, 4, 3, 2, 0];
+      const drain = async (): Promise<void> => {
+        for (let n = items.shift(); n !== undefined; n = items.shift())
+          await step(`item-${n}`, () => wait(100));
+      };
+      await Promise.all([drain(), wait(50).then(drain)]);
+      await sleep('night', 1_000);
+      return run;
+    }, IDLE);
+    expect(await jobs.result('a')).toBeLessThanOrEqual(4);
+    expect(await jobs.result((await jobs.add(1)).id)).toBe(2);
+  }));
