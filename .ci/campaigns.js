@@ -95,7 +95,7 @@ export const CAMPAIGNS = [
       ...tests('src/recipes/queue/worker', 'fleet-virtual'),
       ...tests('test', 'outcomes/outcomes-virtual'),
       ...tests('test', 'holding/table-virtual recipes/queue-sim.slow recipes/steps-sim.slow'),
-      ...tests('test/recipes/generated-jobs', 'jobs-virtual bugs-virtual.slow'),
+      ...tests('test/recipes/generated-jobs', 'jobs-virtual bugs-virtual.slow pairs-virtual.slow'),
     ],
     guards: [...SIMULATED, ...src('recipes undo backup cli')],
   },

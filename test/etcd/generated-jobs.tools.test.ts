@@ -4,16 +4,14 @@ import { Relay } from '../../src/io/testing/relay.ts';
 import { requireTools } from '../../src/io/testing/tools.ts';
 import { seedsOr } from '../../src/io/testing/variables.ts';
 import { drawScenario, THEME_NAMES, type ThemeName } from '../recipes/generated-jobs/draw.ts';
+import { pairVerdictOn } from '../recipes/generated-jobs/pairs/properties.ts';
 import { type Rig, runScenario } from '../recipes/generated-jobs/run.ts';
-import { verdictOn } from '../recipes/generated-jobs/verdict.ts';
+import { UNTIMED, verdictOn } from '../recipes/generated-jobs/verdict.ts';
 import { RealEtcd } from './real-etcd.ts';
 
 requireTools('etcd', 'etcdctl');
 
 const THEMES: readonly ThemeName[] = ['tenants', 'global', 'edits', 'names', 'children'];
-/** A busy machine can delay anything, so only the checks that need no clock count. */
-const UNTIMED =
-  /^(options\/|waking\/(stranded|mistakenEvent)|retries\/(repeatedStep|childAfterParent))/;
 
 let etcd: RealEtcd;
 
@@ -54,5 +52,15 @@ test.concurrent.each(seeds)(
     const replay = `SEED=${first} npx vitest run test/etcd/generated-jobs`;
     const { broken, report } = verdictOn({ scenario, log, slackMs: 200 }, replay, UNTIMED);
     expect(broken, report).toEqual([]);
+  },
+);
+
+test.concurrent.each([0, 1].map((at) => 2 * first + at))(
+  'pairs of features work on etcd, pair %i',
+  async (seed) => {
+    const options = { store: 'etcd', requestTimeoutMs: 60_000 } as const;
+    await using clerk = await Clerk.connect({ ...options, endpoints: etcd.address });
+    const { broken, report } = await pairVerdictOn(clerk, seed, ['order', 'exclusion', 'repeats']);
+    expect(broken, `${report}\non etcd: SEED=${first}`).toEqual([]);
   },
 );

@@ -14,6 +14,7 @@ import { sleep, type World } from '../kill/world.ts';
 import { RELEASES } from '../released/releases.ts';
 import { runRealShop } from '../shop/real.ts';
 import { ExpiringLoad } from './expiring-load.ts';
+import { shareGeneratedJobs } from './generated-jobs.ts';
 import { shareLocks } from './locks.ts';
 import { type BuildName, type Builds, MixedBuild } from './mixed-build.ts';
 import { shareQueue } from './queue.ts';
@@ -79,6 +80,10 @@ export function testUpgradeFrom(commit: string): void {
     );
     test(`recipes share their locks with release ${commit}`, () => shareLocks(builds.released));
   }
+
+  if (release === RELEASES.at(-1))
+    test(`generated jobs run beside workers of release ${commit}`, () =>
+      shareGeneratedJobs(builds.released));
 
   describe(`a cluster of release ${commit} and this build`, () => {
     const plans: [string, Plan][] = [

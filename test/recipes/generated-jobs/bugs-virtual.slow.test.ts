@@ -5,21 +5,30 @@ import type { Clock } from '../../../src/io/index.ts';
 import { fixedSeeds } from '../../../src/io/testing/variables.ts';
 import * as retryPlans from '../../../src/recipes/queue/admin/retry-plan.ts';
 import * as woken from '../../../src/recipes/queue/admin/woken.ts';
+import { HandlerTx } from '../../../src/recipes/queue/handler-tx.ts';
 import { QUEUE_LIMITS } from '../../../src/recipes/queue/limits.ts';
 import * as parents from '../../../src/recipes/queue/parents.ts';
+import { CallOrder } from '../../../src/recipes/queue/producer/call-order.ts';
 import { Admission } from '../../../src/recipes/queue/steps/admission.ts';
 import * as cutAttempts from '../../../src/recipes/queue/steps/cut-attempts.ts';
+import { MissingOutcomes } from '../../../src/recipes/queue/steps/missing-outcomes.ts';
 import * as orders from '../../../src/recipes/queue/steps/outcome-order.ts';
 import { StepRunner } from '../../../src/recipes/queue/steps/step-runner.ts';
+import * as moves from '../../../src/recipes/queue/transitions/moves.ts';
+import { makeReady } from '../../../src/recipes/queue/worker/context.ts';
+import * as deferrals from '../../../src/recipes/queue/worker/deferrals.ts';
 import { Deferrals } from '../../../src/recipes/queue/worker/deferrals.ts';
 import { FairTakes } from '../../../src/recipes/queue/worker/fair-takes.ts';
 import { GlobalLimit } from '../../../src/recipes/queue/worker/global-limit.ts';
 import { JobFetcher } from '../../../src/recipes/queue/worker/job-fetcher.ts';
+import { RateRefunds } from '../../../src/recipes/queue/worker/rate.ts';
 import { RecentSuspensions } from '../../../src/recipes/queue/worker/recent-suspensions.ts';
 import { Slots } from '../../../src/recipes/queue/worker/slots.ts';
 import { StoppingRuns } from '../../../src/recipes/queue/worker/stopping-runs.ts';
 import * as writes from '../../../src/recipes/queue/writes.ts';
 import { THEME_NAMES, type ThemeName } from './draw.ts';
+import { type Property, pairOf, pairVerdictOf } from './pairs/properties.ts';
+import type { Way } from './pairs/ways.ts';
 import { verdictOf } from './verdict.ts';
 
 /* Each bug removes one mechanism of the engine. A scenario of its theme must then break a check. */
@@ -44,9 +53,9 @@ class TrustingPlan extends RetryPlan {
 
 /** It waits a second for each outcome that the handler does not ask for. */
 class PatientOrder extends OutcomeOrder {
-  constructor(...[clock, scheduler]: ConstructorParameters<typeof OutcomeOrder>) {
+  constructor(...[clock, ...rest]: ConstructorParameters<typeof OutcomeOrder>) {
     const setTimer: Clock['setTimer'] = (ms, run) => clock.setTimer(Math.max(ms, 1_000), run);
-    super({ ...clock, setTimer }, scheduler);
+    super({ ...clock, setTimer }, ...rest);
   }
 }
 
@@ -58,12 +67,22 @@ function constructorOf<T extends new (...given: never[]) => object>(Class: T): T
 const forgetSuspensions = () =>
   vi.spyOn(RecentSuspensions.prototype, 'nameFor').mockReturnValue(undefined);
 
+function deferNothing(): void {
+  vi.spyOn(Deferrals.prototype, 'deferIfNeeded').mockReturnValue(null);
+  vi.spyOn(deferrals, 'moveDueJobs').mockImplementation((context, due) =>
+    makeReady(context, moves.promote, due),
+  );
+}
+
 const BUGS: [name: string, theme: ThemeName, check: string, plant: () => void][] = [
   [
     'a pause that keeps its slot',
     'pauses',
     'pauses/idleSlot',
-    () => vi.spyOn(Slots.prototype, 'of').mockReturnValue({ lend: () => {}, reclaim: () => null }),
+    () =>
+      vi
+        .spyOn(Slots.prototype, 'of')
+        .mockReturnValue({ lend: () => {}, notePause() {}, reclaim: () => null }),
   ],
   [
     'a retry that takes no slot back',
@@ -159,14 +178,14 @@ const BUGS: [name: string, theme: ThemeName, check: string, plant: () => void][]
     'groups',
     'exclusion/groupOverlap',
     () => {
-      const [{ holdGroup }, { hold }] = [writes, StoppingRuns.prototype];
-      const held = vi.spyOn(writes, 'holdGroup').mockReturnValue([]);
+      const [{ markStopping }, { hold }] = [writes, StoppingRuns.prototype];
+      const held = vi.spyOn(writes, 'markStopping').mockReturnValue([]);
       // The worker's own marks stay.
       vi.spyOn(StoppingRuns.prototype, 'hold').mockImplementation(function (
         this: StoppingRuns,
         run,
       ) {
-        held.mockImplementationOnce(holdGroup);
+        held.mockImplementationOnce(markStopping);
         return hold.call(this, run);
       });
     },
@@ -204,21 +223,27 @@ const BUGS: [name: string, theme: ThemeName, check: string, plant: () => void][]
     'global',
     'options/overLimit',
     () =>
-      vi
-        .spyOn(GlobalLimit.prototype, 'untilRoom')
-        .mockResolvedValue({ jobs: 9, condition: { key: 'none', version: 0 } }),
+      vi.spyOn(GlobalLimit.prototype, 'untilRoom').mockResolvedValue({ jobs: 9, conditions: [] }),
+  ],
+  ['a delayed job that needs no lane', 'tenants', 'options/overLimit', deferNothing],
+  ['an edit that runs beside the one before', 'edits', 'options/lostEdit', deferNothing],
+  [
+    'a slow read that counts as a removed step',
+    'races',
+    'replay/flippedRace',
+    () => vi.spyOn(MissingOutcomes.prototype, 'decide').mockReturnValue('skip'),
   ],
   [
-    'a delayed job that needs no lane',
-    'tenants',
-    'options/overLimit',
-    () => vi.spyOn(Deferrals.prototype, 'deferIfNeeded').mockReturnValue(null),
-  ],
-  [
-    'an edit that runs beside the one before',
-    'edits',
-    'options/lostEdit',
-    () => vi.spyOn(Deferrals.prototype, 'deferIfNeeded').mockReturnValue(null),
+    'a move that changes a field outside the table',
+    'approvals',
+    'moves/unlisted',
+    () => {
+      const { afterRun } = moves;
+      vi.spyOn(moves, 'afterRun').mockImplementation((...given) => ({
+        ...afterRun(...given),
+        trace: 'x',
+      }));
+    },
   ],
   [
     'a retry that reopens nothing',
@@ -239,4 +264,59 @@ test.each(BUGS)('the oracles reveal %s', async (_, theme, check, plant) => {
     vi.clearAllMocks();
   }
   expect([...broken]).toContain(check);
+});
+
+test.each<[string, Way, Property, () => void]>([
+  [
+    'an add that overtakes one with a key',
+    'key',
+    'order',
+    () => vi.spyOn(CallOrder.prototype, 'hasAny').mockReturnValue(false),
+  ],
+  [
+    'a deferral that costs rate',
+    'name',
+    'rate',
+    () => vi.spyOn(RateRefunds.prototype, 'refund').mockResolvedValue(),
+  ],
+  [
+    'a successor that polls',
+    'replace',
+    'writes',
+    () => vi.spyOn(QUEUE_LIMITS, 'successorPauseMsMax', 'get').mockReturnValue(0),
+  ],
+  [
+    'due jobs that become ready without a lane',
+    'delay',
+    'turn',
+    () =>
+      vi
+        .spyOn(deferrals, 'moveDueJobs')
+        .mockImplementation((context, due) => makeReady(context, moves.promote, due)),
+  ],
+  [
+    'a priority that holds only in its lane',
+    'lane',
+    'priority',
+    () => vi.spyOn(Deferrals.prototype, 'noteTake').mockImplementation(() => {}),
+  ],
+  [
+    'a key or a limit that ignores an aborted handler',
+    'key',
+    'exclusion',
+    () => vi.spyOn(writes, 'excludesOthers').mockImplementation(({ group }) => group !== null),
+  ],
+  [
+    'a new plan that loses its adds',
+    'replace',
+    'repeats',
+    () => vi.spyOn(HandlerTx.prototype, 'onReplan').mockImplementation(() => {}),
+  ],
+])('the pairs reveal %s', async (_, way, property, plant) => {
+  plant();
+  const broken: string[] = [];
+  for (const seed of fixedSeeds(45).filter((each) => pairOf(each).includes(way))) {
+    if (broken.length === 0) broken.push(...(await pairVerdictOf(seed, [property])).broken);
+  }
+  expect(broken).toContain(property);
 });

@@ -75,6 +75,12 @@ const THEMES = {
   },
   edits: { parts: ['step', 'plain'], actions: ['kill', 'deploy'], workers: 2 },
   names: { parts: ['step', 'child', 'approval'], actions: ['deploy'], workers: 1 },
+  races: {
+    parts: ['race'],
+    actions: ['deploy'],
+    options: { concurrency: 10, graceMs: 20_000 },
+    isPure: true,
+  },
   mixed: { parts: MIXED, actions: ['deploy', 'cancel', 'retry'] },
 } satisfies Record<string, Theme>;
 
@@ -113,9 +119,9 @@ class Drawing {
       this.#name === theme || (this.#theme.isPure !== true && this.#random.chance(0.15));
     const groupConcurrency = isDrawn('tenants') ? this.#pick(1, 2, 2, 3) : null;
     const jobs = Array.from({ length: JOBS }, (_, at) => this.#job(at, groupConcurrency !== null));
-    // The jobs of a schedule and of an unknown name use the rate, and the log does not show them.
+    // The jobs of a schedule use the rate, and the log does not show them.
     const hasRate = this.#options.rate !== undefined;
-    const lacks = this.#name === 'names' && !hasRate;
+    const lacks = this.#name === 'names';
     return {
       seed: this.#seed,
       theme: this.#name,
@@ -186,6 +192,15 @@ class Drawing {
         const afterRefund = this.#pick('rethrow', 'throwOwn', 'throwOwn', 'goOn');
         return { type, parcels, deadlineMs, refund, afterRefund };
       }
+      case 'race':
+        return {
+          type,
+          rival: this.#pick('sleep', 'timeout', 'step'),
+          rivalMs: this.#ms(300, 2_000, 4_000),
+          readsMs: [this.#ms(1, 10, 400), this.#ms(10, 2_500), this.#ms(3_000, 8_000, 40_000)],
+          readsFirst: this.#random.chance(0.7),
+          ms: this.#ms(1, 200),
+        };
       case 'poll':
         return this.#poll();
       case 'approval':

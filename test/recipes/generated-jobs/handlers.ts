@@ -2,10 +2,11 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { KvError } from '../../../src/api/index.ts';
 import type { Clerk } from '../../../src/client/index.ts';
 import { onAbort } from '../../../src/io/index.ts';
-import {
-  type Job,
-  type JobOptions,
-  type JobRun,
+import type {
+  Job,
+  JobOptions,
+  JobRun,
+  queue,
   semaphore,
   withLock,
 } from '../../../src/recipes/index.ts';
@@ -27,6 +28,20 @@ export interface Outside {
   readonly beginOutage: (ms: number) => void;
 }
 
+/** The functions of one release. */
+export interface Recipes {
+  readonly queue: typeof queue;
+  readonly semaphore: typeof semaphore;
+  readonly withLock: typeof withLock;
+}
+
+interface Place {
+  readonly outside: Outside;
+  readonly process: Process;
+  readonly clerk: Clerk;
+  readonly recipes: Recipes;
+}
+
 type PartOf<T> = Part & { readonly type: T };
 
 /** One call of a handler. The names of a part's steps begin with its index. */
@@ -34,18 +49,16 @@ export class HandlerRun {
   readonly #outside: Outside;
   readonly #process: Process;
   readonly #clerk: Clerk;
+  readonly #recipes: Recipes;
   readonly #job: Job<JobData>;
   readonly #tools: JobRun;
   #run: Span | null = null;
 
-  constructor(
-    { outside, process, clerk }: { outside: Outside; process: Process; clerk: Clerk },
-    job: Job<JobData>,
-    tools: JobRun,
-  ) {
+  constructor({ outside, process, clerk, recipes }: Place, job: Job<JobData>, tools: JobRun) {
     this.#outside = outside;
     this.#process = process;
     this.#clerk = clerk;
+    this.#recipes = recipes;
     this.#job = job;
     this.#tools = tools;
   }
@@ -70,6 +83,8 @@ export class HandlerRun {
         return this.#effect(`${prefix}plain`, part.service);
       case 'order':
         return this.#order(part, prefix);
+      case 'race':
+        return this.#race(part, prefix);
       case 'poll':
         return this.#poll(part, prefix);
       case 'approval':
@@ -98,6 +113,33 @@ export class HandlerRun {
       if (afterRefund === 'rethrow') throw error;
       if (afterRefund === 'throwOwn') throw new Error('the order was refunded');
     }
+  }
+
+  async #race(part: PartOf<'race'>, prefix: string): Promise<void> {
+    const { rival, rivalMs, readsMs, readsFirst, ms } = part;
+    const work = (name: string, forMs: number) =>
+      this.#stepOf(prefix + name, () => this.#wait(forMs));
+    const { run, data } = this.#job;
+    const fulfil = async (): Promise<string> => {
+      if (!readsFirst) await work('deliver', ms);
+      await this.#read(
+        `${prefix}address`,
+        readsMs[run === 1 ? 0 : (run + data.failures) % readsMs.length] ?? 0,
+      );
+      if (readsFirst) await work('deliver', ms);
+      return 'delivered';
+    };
+    const name = `${prefix}limit`;
+    const rivals = {
+      sleep: () => this.#sleep(name, rivalMs),
+      timeout: () => this.#waitFor(name, rivalMs),
+      step: () => work('limit', rivalMs),
+    };
+    const winner = await this.#logged({ kind: 'race', name: `${prefix}race` }, () =>
+      Promise.race([fulfil(), rivals[rival]().then(() => 'late')]),
+    );
+    await work(winner, ms);
+    await this.#sleep(`${prefix}survey`, 2 * rivalMs);
   }
 
   async #poll({ pausesWith, ms, pauseMs, forMs }: PartOf<'poll'>, prefix: string): Promise<void> {
@@ -132,7 +174,12 @@ export class HandlerRun {
     const pay = () => this.#step(`${prefix}pay`, service);
     if (outside === 'read') await this.#read(`${prefix}account`, readMs);
     if (outside !== 'permit') await pay();
-    else await this.#holding('permit', (work) => semaphore(this.#clerk, 'bank', work, BANK), pay);
+    else
+      await this.#holding(
+        'permit',
+        (work) => this.#recipes.semaphore(this.#clerk, 'bank', work, BANK),
+        pay,
+      );
   }
 
   async #question({ readMs, service }: PartOf<'question'>, prefix: string): Promise<void> {
@@ -154,7 +201,11 @@ export class HandlerRun {
     const steps = async (): Promise<void> => {
       for (const [at, each] of services.entries()) await this.#step(`${prefix}locked-${at}`, each);
     };
-    return this.#holding('section', (work) => withLock(this.#clerk, 'invoices', work), steps);
+    return this.#holding(
+      'section',
+      (work) => this.#recipes.withLock(this.#clerk, 'invoices', work),
+      steps,
+    );
   }
 
   async #checkpoints(services: readonly Service[], prefix: string): Promise<void> {
@@ -183,7 +234,9 @@ export class HandlerRun {
   #outage({ waitMs, outageMs }: PartOf<'outage'>, name: string): Promise<unknown> {
     const reserve = () => {
       this.#outside.beginOutage(outageMs);
-      return withLock(this.#clerk, `stock/${this.#job.data.name}`, () => 'reserved', { waitMs });
+      return this.#recipes.withLock(this.#clerk, `stock/${this.#job.data.name}`, () => 'reserved', {
+        waitMs,
+      });
     };
     return this.#stepOf(name, reserve, { attempts: 1 });
   }

@@ -1,4 +1,5 @@
 import type { JobDetails, QueueSummary } from '../../../src/recipes/index.ts';
+import type { ObservedMove } from './observed-moves.ts';
 
 /*
  * Everything that a user could have observed: what the handlers did, and what the public methods
@@ -24,6 +25,7 @@ export type Abort = 'timeout' | 'cancel' | 'other';
  * - `step`, `wait`, `child`: a call of such a function of the handler's second argument.
  * - `attempt`: a call of a step's function. `effect` is the same outside steps.
  * - `read`: an `await` outside steps, which includes the wait for a lock or a permit.
+ * - `race`: a `Promise.race`, whose outcome is the winner.
  * - `section`, `permit`: the function of a lock or of a semaphore.
  */
 type Kind =
@@ -34,6 +36,7 @@ type Kind =
   | 'attempt'
   | 'effect'
   | 'read'
+  | 'race'
   | 'section'
   | 'permit';
 
@@ -97,6 +100,8 @@ export class Log {
   readonly completed: string[] = [];
   /** The commits of the schedule's jobs, by their due time since the first one. */
   readonly ticks = new Map<number, number>();
+  /** The history of the queue's keys. */
+  moves: readonly ObservedMove[] = [];
   /** The last workers were stopped after this time. */
   idleMs = Infinity;
   /** The time in which the store stood still. */

@@ -40,6 +40,16 @@ export type Part =
       readonly readMs: number;
       readonly service: Service;
     }
+  /** A read outside steps, and a step, race a rival. The job then sleeps, and replays the race. */
+  | {
+      readonly type: 'race';
+      readonly rival: 'sleep' | 'timeout' | 'step';
+      readonly rivalMs: number;
+      /** The read takes another of these times in each run. */
+      readonly readsMs: readonly number[];
+      readonly readsFirst: boolean;
+      readonly ms: number;
+    }
   /** One branch waits for the answer. The other reads outside steps, and then asks in a step. */
   | { readonly type: 'question'; readonly readMs: number; readonly service: Service }
   | { readonly type: 'section' | 'checkpoints'; readonly services: readonly Service[] }

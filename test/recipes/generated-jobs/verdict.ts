@@ -38,3 +38,7 @@ export function verdictOn(evidence: Evidence, replay: string, chosen = /^/): Ver
   ];
   return { broken: violations.map(({ oracle }) => oracle), report: lines.join('\n') };
 }
+
+/** A busy machine or an older worker can delay anything. These checks need no clock. */
+export const UNTIMED =
+  /^(options|moves|waking\/(stranded|mistakenEvent)|retries\/(repeatedStep|childAfterParent))/;

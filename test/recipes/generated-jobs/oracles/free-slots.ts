@@ -9,8 +9,7 @@ export const TAKEOVER_MS = 11_000;
 /** Finds the jobs that lacked only a worker, while a worker had nothing to do. */
 export function* needlessWaits(evidence: Evidence, times: readonly ReadyTime[]): Iterable<Finding> {
   const { scenario, slackMs } = evidence;
-  // A take counts for the rate even if its job must then enter a lane, and the log shows no take.
-  if (scenario.options.rate !== undefined && scenario.groupConcurrency !== null) return;
+
   const hasFreeSlot = freeSlotsOf(evidence);
   for (const { job, fromMs, toMs } of times) {
     let [idleMs, streak] = [0, 0];
@@ -19,7 +18,7 @@ export function* needlessWaits(evidence: Evidence, times: readonly ReadyTime[]):
       // A slot is free for a moment between any two jobs.
       if (streak > 2) idleMs += slackMs;
     }
-    // A job that must wait for its group uses the rate twice, and the log shows only its start.
+    // A worker that waits for the rate does not learn of a start that another one has freed.
     if (idleMs > IDLE_MS_MAX * (scenario.options.rate === undefined ? 1 : 2))
       yield { job, said: `waited from ${fromMs} to ${toMs}, and a slot was idle for ${idleMs} ms` };
   }

@@ -1,10 +1,17 @@
+import { unlistedMoves } from '../observed-moves.ts';
 import { miscounted, wrongCatch } from './attempts.ts';
 import { dividedSection, groupOverlap, skippedFinally } from './exclusion.ts';
 import { starved } from './fairness.ts';
 import { lostEdit, missedTick, overLimit, wrongHook } from './options.ts';
 import type { Check, Evidence, Finding } from './oracle.ts';
 import { concurrency, idleSlot, rate, slowReplay } from './pauses.ts';
-import { childAfterParent, repeatedStep, shippedAfterRefund, uselessRetry } from './retries.ts';
+import {
+  childAfterParent,
+  flippedRace,
+  repeatedStep,
+  shippedAfterRefund,
+  uselessRetry,
+} from './retries.ts';
 import {
   lateWake,
   mistakenChild,
@@ -14,7 +21,7 @@ import {
   unseenWait,
 } from './waking.ts';
 
-/** The six oracles of steps and the one of options, each with its checks. */
+/** The oracles, each with its checks. */
 const ORACLES: Readonly<Record<string, Readonly<Record<string, Check>>>> = {
   pauses: { idleSlot, slowReplay, concurrency, rate },
   waking: { stranded, lateWake, uncounted, unseenWait, mistakenEvent, mistakenChild },
@@ -23,6 +30,8 @@ const ORACLES: Readonly<Record<string, Readonly<Record<string, Check>>>> = {
   attempts: { miscounted, wrongCatch },
   retries: { shippedAfterRefund, childAfterParent, repeatedStep, uselessRetry },
   options: { overLimit, lostEdit, missedTick, wrongHook },
+  replay: { flippedRace },
+  moves: { unlisted: ({ log }) => unlistedMoves(log.moves) },
 };
 
 export interface Violation extends Finding {

@@ -83,3 +83,14 @@ export function* uselessRetry(evidence: Evidence): Iterable<Finding> {
     }
   }
 }
+
+/** Each run of a job sees the same winner, however long its awaits outside steps take. */
+export function* flippedRace({ log }: Evidence): Iterable<Finding> {
+  const winners = new Map<string, unknown>();
+  for (const { job, name, end, outcome } of log.of('race')) {
+    if (end !== 'returned') continue;
+    const first = winners.get(job + name) ?? outcome;
+    winners.set(job + name, first);
+    if (outcome !== first) yield { job, said: `saw ${first} win ${name}, and later ${outcome}` };
+  }
+}
