@@ -69,7 +69,9 @@ export const CLERK_LIMITS = {
   leaseTtlMs: 60_000,
   /** With caller-chosen seqs, this many answers stay unacknowledged for retries. */
   explicitSeqKept: 8_000,
-  /** A full session gives up its newest so many answers only if they fill it by themselves. */
+  /** Fewer stay if they could exceed these bytes. */
+  explicitSeqKeptBytes: 1024 * 1024,
+  /** This many answers stay at any size, unless they fill the session. */
   explicitSeqKeptLongest: 64,
   /** No session reaches this seq, so a lookup of it does not depend on the writes in flight. */
   unreachedSeq: 2 ** 52,

@@ -27,7 +27,7 @@ import {
   inScope,
 } from './holding.ts';
 import { RECIPE_LIMITS } from './limits.ts';
-import { stopErrorOf } from './stops.ts';
+import { stoppable } from './stops.ts';
 
 /** Options of `whileLeader`. */
 export interface WhileLeaderOptions extends HoldOptions {
@@ -57,7 +57,10 @@ export async function withLock<T, D extends AnyFormat = 'text'>(
 }
 
 /** `withLock` and `semaphore`, for arguments that are already checked. */
-export async function holdOnce<T, D extends ValueAs>(
+export const holdOnce: typeof acquireAndHold = (context, lock, work, options) =>
+  stoppable(context, options.signal, work, (own) => acquireAndHold(context, lock, own, options));
+
+async function acquireAndHold<T, D extends ValueAs>(
   context: RecipeContext,
   { what, name }: { readonly what: string; readonly name: string },
   work: (held: Held<D>) => T | Promise<T>,
@@ -75,7 +78,7 @@ export async function holdOnce<T, D extends ValueAs>(
     lease,
     signal,
     waitMs,
-  }).catch((error: unknown) => Promise.reject(signal?.aborted ? stopErrorOf(signal) : error));
+  }).catch((error: unknown) => Promise.reject(signal?.aborted ? signal.reason : error));
   let own: Hold | undefined;
   const run = (hold: Hold): T | Promise<T> => {
     own = hold;

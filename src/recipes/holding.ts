@@ -30,7 +30,7 @@ import {
 } from './arguments.ts';
 import type { RecipeContext } from './context.ts';
 import { RECIPE_LIMITS } from './limits.ts';
-import { stopErrorOf, watchForOutage } from './stops.ts';
+import { watchForOutage } from './stops.ts';
 
 /*
  * A holder can pause for longer than its lease lives, and wake up after another one has taken over.
@@ -199,8 +199,7 @@ export async function holding<T>(
     }
     // One pause can end several leases. The fence tells whether this key is among them.
     if (traitsOf(error).blame === 'lease' && !signal.aborted) await hold.atomically(() => {});
-    const thrown = explained(error, signal);
-    throw stop.signal?.aborted && thrown === stop.signal.reason ? stopErrorOf(stop.signal) : thrown;
+    throw explained(error, signal);
   } finally {
     release();
     late?.release();

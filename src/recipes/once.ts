@@ -27,7 +27,7 @@ import {
 } from './holding.ts';
 import { RECIPE_LIMITS } from './limits.ts';
 import { FaultCounter, runInTime } from './runner.ts';
-import { stopErrorOf } from './stops.ts';
+import { stoppable } from './stops.ts';
 
 /** Options of `once`. */
 export interface OnceOptions extends HoldOptions {
@@ -86,7 +86,9 @@ export async function once<T, D extends AnyFormat = 'text'>(
     leaseTtlMs: options.leaseTtlMs ?? RECIPE_LIMITS.leaseTtlMs,
     keepMs: options.keepMs ?? RECIPE_LIMITS.keepMs,
   };
-  return (await runUntilDone(context, task, simulator().watched('once', work), options)) as T;
+  return (await stoppable(context, options.signal, simulator().watched('once', work), (own) =>
+    runUntilDone(context, task, own, options),
+  )) as T;
 }
 
 async function runUntilDone<D extends ValueAs>(
@@ -147,7 +149,7 @@ async function runUntilDone<D extends ValueAs>(
     }
   } catch (error) {
     const isStop = signal?.aborted === true;
-    const thrown: unknown = isStop ? stopErrorOf(signal) : error;
+    const thrown: unknown = isStop ? signal.reason : error;
     if (doubt === null || thrown === doubt || !(isStop || thrown instanceof KvError)) throw thrown;
     throw inDoubt(
       thrown instanceof KvError

@@ -5,20 +5,45 @@ import { RECIPE_LIMITS } from './limits.ts';
 
 /* The effects of a stop on work that is nested, or that waits for the store. */
 
-/** The reasons with which a stopped recipe has rejected. */
+/*
+ * Work may stop its process with its own error, and then throw that. So an `Error` as the reason
+ * shows a stop only during the turn in which a stopped recipe has put it in place of a result.
+ */
 const thrownReasons = new WeakSet<object>();
 
-/** The error for the caller of a stopped recipe. */
-export function stopErrorOf({ reason }: AbortSignal): unknown {
-  thrownReasons.add(Object(reason));
-  return reason;
+/** Calls a recipe, so that `isCausedByStop` knows its error. */
+export function stoppable<Given, T, R>(
+  { clock }: RecipeContext,
+  signal: AbortSignal | undefined,
+  work: (given: Given) => T | Promise<T>,
+  recipe: (work: (given: Given) => T | Promise<T>) => Promise<R>,
+): Promise<R> {
+  if (signal == null) return recipe(work);
+  let isOwn = false;
+  return recipe(async (given) => {
+    try {
+      return await work(given);
+    } catch (error) {
+      isOwn = error === signal.reason && !isCausedByStop(error, { signal });
+      throw error;
+    }
+  }).catch((error: unknown) => {
+    if (error instanceof Object && error === signal.reason && !isOwn) {
+      thrownReasons.add(error);
+      clock.defer(() => thrownReasons.delete(error));
+    }
+    throw error;
+  });
 }
 
-/**
- * True if the stop has caused this error. A handler may also stop its worker with its own error,
- * and then throw it. So such a reason counts only if a cancelled call has thrown it.
- */
-export function isCausedByStop(error: unknown, stop: AbortSignal | undefined): boolean {
+/** True if the stop has caused this error. `retryIf` judges one that the work has wrapped. */
+export function isCausedByStop(
+  error: unknown,
+  {
+    signal: stop,
+    retryIf,
+  }: { readonly signal?: AbortSignal | undefined; readonly retryIf?: unknown },
+): boolean {
   if (stop?.aborted !== true) return false;
   const { reason } = stop;
   const search = (each: unknown, depth: number, isCancelled: boolean): boolean => {
@@ -28,6 +53,7 @@ export function isCausedByStop(error: unknown, stop: AbortSignal | undefined): b
       name === 'AbortError' ||
       hasCode(each, 'CANCELLED_NOT_APPLIED', 'CANCELLED_UNKNOWN');
     if (each === reason) return isAbort || typeof reason !== 'object' || thrownReasons.has(reason);
+    if (!isAbort && retryIf !== undefined) return false;
     const inner: unknown[] = Array.isArray(errors) ? errors : [cause];
     return depth < RECIPE_LIMITS.causesMax && inner.some((it) => search(it, depth + 1, isAbort));
   };

@@ -92,3 +92,18 @@ test.each([false, true])(
     expect([await warningsOf('abc'), await warningsOf('abcd')]).toEqual([1, 0]);
   },
 );
+
+test.each([1, 70])(
+  '%i clerks keep only 64 large answers, which count for the quota',
+  async (count) => {
+    const world = new MachineWorld();
+    world.put('k', 'x'.repeat(20_000));
+    let clerk = await world.clerk({ session: 'b' });
+    for (let seq = 1; seq <= 70; seq++) {
+      if (seq < count) clerk = await world.clerk({ session: 'b' });
+      await world.run(clerk.txn({ success: [{ range: 'k' }] }, { seq }));
+    }
+    const ends = await world.run(Promise.all([clerk.resolve(5), clerk.resolve(6)]));
+    expect(ends.map(({ state }) => state)).toEqual(['acknowledged', 'executed']);
+  },
+);

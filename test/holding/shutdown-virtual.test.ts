@@ -83,16 +83,24 @@ test('one signal for a worker and the calls of its handler costs no attempt', ()
 });
 
 test("a handler's own error costs an attempt, also if it is the reason of the stop", () =>
-  forEach([false, true], async (isReason, clerk) => {
+  forEach(['other', 'reason', 'in a lock', 'beside a lock', 'retryIf'], async (kind, clerk) => {
     const jobs = queue(clerk, 'q');
     const stop = new AbortController();
+    const { signal } = stop;
     await jobs.add(null, { id: 'a' });
-    const handler = (): never => {
-      const error = new Error('declined');
-      stop.abort(isReason ? error : undefined);
-      throw error;
+    const fail = async (): Promise<never> => {
+      const error = await wait(500, new Error('declined', { cause: 'SIGTERM' }));
+      stop.abort(kind === 'other' ? undefined : kind === 'retryIf' ? error.cause : error);
+      throw await wait(500, error);
     };
-    await jobs.work(handler, { attempts: 1, signal: stop.signal });
+    const handler = kind === 'in a lock' ? () => withLock(clerk, 'l', fail, { signal }) : fail;
+    await Promise.allSettled([
+      jobs.work(handler, {
+        signal,
+        ...(kind === 'retryIf' ? { retryIf: () => false } : { attempts: 1 }),
+      }),
+      kind === 'beside a lock' && NESTED.withLock(clerk, signal),
+    ]);
     expect(await jobs.status('a')).toMatchObject({ state: 'failed' });
   }));
 

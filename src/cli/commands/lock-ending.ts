@@ -4,6 +4,8 @@ import type { ProcessGroup } from './process-group.ts';
 
 /** Time between two looks at processes that are about to end. */
 const POLL_MS = 25;
+/** Processes may outlast a stopped command for this long, which is the grace of a worker. */
+const DRAIN_MS_MIN = 20_000;
 /** Process ids in one warning. */
 const NAMED_MAX = 10;
 
@@ -37,7 +39,7 @@ export class Ending {
     group.exited.then(note, note);
   }
 
-  /** Resolves when the lock may be released. True if it has cut the command's work short. */
+  /** Resolves when the lock may be released. True if it has signalled other processes. */
   async run(): Promise<boolean> {
     const [group, { host, graceMs, killsGroup, stop, lost }] = [this.#group, this.#options];
     const isOver = (): boolean => !group.isRunning;
@@ -52,10 +54,8 @@ export class Ending {
       await this.#awaitDrain(() => this.#hasExited);
       if (lost.aborted || group.wasKilled) return await this.#endAll();
       if (await this.#until(isOver, graceMs, lost)) return false;
-      // A standby would begin beside them. The command did not await them, so its code stands.
-      host.err('warning: ending the processes that the stopped command has left');
-      await this.#endAll();
-      return false;
+      if (await this.#awaitLeftovers()) return false;
+      return await this.#endAll();
     }
     const { others } = group;
     const ids = others.length === 0 ? '' : ` (${others.slice(0, NAMED_MAX).join(', ')})`;
@@ -63,6 +63,19 @@ export class Ending {
       `warning: processes of the command${ids} run on without the lock; --kill-group ends them`,
     );
     return false;
+  }
+
+  /**
+   * A standby must not begin beside the processes of a stopped command. The command may have passed
+   * the signal on, and a second one kills many programs that drain. So they first get time.
+   */
+  async #awaitLeftovers(): Promise<boolean> {
+    const { host, graceMs, lost } = this.#options;
+    const restMs = DRAIN_MS_MIN - graceMs;
+    if (restMs <= 0 || lost.aborted) return false;
+    const next = `SIGTERM follows in ${Math.ceil(restMs / 1_000)} s (at once with --kill-group)`;
+    host.err(`the lock is held until the command's processes have ended; ${next}`);
+    return await this.#until(() => !this.#group.isRunning, restMs, lost);
   }
 
   async #endAll(): Promise<boolean> {

@@ -96,22 +96,16 @@ describe.each([{ onTerminal: false }, { onTerminal: true }])('terminal: $onTermi
     await expect.poll(run.output).toContain('finished');
   });
 
-  test.each([0, 143])('a wrapper that exits with %i at a stop leaves no worker', async (code) => {
-    const run = await lock(`trap "exit ${code}" TERM; ${worker('trap "" HUP')} & wait`, where);
-    const next = (await run.member.clerk()).lock('l');
-    process.kill(run.holder, 'SIGTERM');
-    await next;
-    expect([run.isWorking(), await run.exited]).toEqual([false, code]);
-  });
-
   test.each([
     ['forwards SIGTERM and exits', `'kill $!; exit 0'`],
     ['ignores SIGTERM', `''`],
   ])('the worker of a wrapper that %s drains under the lock', async (_, action) => {
-    const step = `sh -c 'trap "" TERM HUP; echo pids $$ $0.; read line; echo finished' $PPID`;
+    // A second SIGTERM would kill it.
+    const drain = 'trap "trap - TERM" TERM';
+    const step = `sh -c '${drain}; echo pids $$ $0.; read x || read x; echo finished' $PPID`;
     const run = await lock(`exec 3<&0; trap ${action} TERM; ${step} <&3 & wait`, where);
     process.kill(run.holder, 'SIGTERM');
-    await expect.poll(run.output).toContain('the lock is held until the command has ended');
+    await expect.poll(run.output).toContain('the lock is held until the command');
     expect(await (await run.member.clerk()).tryLock('l')).toBeNull();
     run.type('\n');
     expect(await run.exited).toBe(0);
@@ -166,4 +160,12 @@ test('a suspended holder suspends its command', async () => {
   process.kill(run.holder, 'SIGTSTP');
   await expect.poll(run.state).toMatch(/^T/);
   await expect.poll(() => process.kill(run.holder, 'SIGCONT') && run.state()).not.toMatch(/^T/);
+});
+
+test('a wrapper that exits at a stop leaves no worker beside the standby', async () => {
+  const run = await lock(`trap "exit 0" TERM; ${worker()} & wait`, { onTerminal: false });
+  const next = (await run.member.clerk()).lock('l');
+  process.kill(run.holder, 'SIGTERM');
+  await next;
+  expect([run.isWorking(), await run.exited]).toEqual([false, 1]);
 });

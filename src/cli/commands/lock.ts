@@ -17,10 +17,10 @@ exit code; the command finds the key in QUORATE_LOCK_KEY and the fencing token, 
 every holder, in QUORATE_LOCK_TOKEN. Give the token to what you protect: a stopped holder may go on
 after its lease has ended.
 
-SIGTERM goes to the command alone, which keeps the lock until it ends. Processes that outlast it by
---kill-after then get SIGTERM too, and are awaited. If the command ends without a stop, they run on
-without the lock, unless you give --kill-group. When the lock is lost, all of them get SIGTERM and
-then SIGKILL, and the exit code is 1.
+SIGTERM goes to the command alone, and the lock is held until all its processes have ended. Those
+that outlast it by 20 s, or by a longer --kill-after, get SIGTERM too. If the command ends without a
+stop, they run on without the lock, unless you give --kill-group. When the lock is lost, all of them
+get SIGTERM and then SIGKILL. The exit code is never 0 if one of them was killed.
 
 Examples:
   quorate lock backup

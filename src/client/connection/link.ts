@@ -337,10 +337,10 @@ export class Link {
       if (answer.type === 'error' && wantsLogin(answer.code)) {
         denial = denialBy(place.text, answer.code, answer.message);
         // The request is valid and was not executed. Retry it after the login.
-        outgoing.answered({ ...answer, code: 'STOPPING' });
+        outgoing.answered({ ...answer, code: 'STOPPING' }, reply.answer.length);
         continue;
       }
-      const verdict = outgoing.answered(answer);
+      const verdict = outgoing.answered(answer, reply.answer.length);
       seen.add(verdict);
       if (answer.type === 'error' && (verdict === 'elsewhere' || verdict === 'later')) {
         const error = new KvError(answer.code, `${place.text}: ${answer.message}`);

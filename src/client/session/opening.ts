@@ -45,6 +45,8 @@ export interface SessionOptions {
 export class SessionOpener {
   /** The idle timeout that the cluster has granted; before that, the requested one. */
   ttlMs: number;
+  /** The size of the predecessor's last answer. */
+  lastAnswerBytes = 0;
   readonly #options: SessionOptions;
   readonly #trouble: () => KvError | null;
   readonly #nonce: Uint8Array;
@@ -140,6 +142,7 @@ export class SessionOpener {
 
   #openedBy(result: OpenSessionResult): OpenedSession | KvError {
     this.ttlMs = result.ttlMs;
+    this.lastAnswerBytes = result.lastAnswer?.length ?? 0;
     try {
       return {
         id: result.sessionId,

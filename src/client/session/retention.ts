@@ -3,15 +3,23 @@ import { CLERK_LIMITS } from '../limits.ts';
 /**
  * Chooses the `ackedSeq` of numbered writes. Their answers stay unacknowledged, because the caller
  * may ask for them again after a restart. Only the cluster knows how many bytes a session holds,
- * so the clerk gives answers up when the session reports that it is full.
+ * so the clerk also gives answers up when the session reports that it is full.
  */
 export class AnswerRetention {
   /** The answers up to this seq were given up to make room. Monotonic. */
   #releasedSeq = 0;
+  /** Falls with the largest answer, because kept answers count for the cluster's quota. */
+  #keptMax: number = CLERK_LIMITS.explicitSeqKept;
+
+  noteAnswer(bytes: number): void {
+    const { explicitSeqKeptBytes, explicitSeqKeptLongest } = CLERK_LIMITS;
+    const fitting = Math.max(explicitSeqKeptLongest, Math.floor(explicitSeqKeptBytes / bytes));
+    this.#keptMax = Math.min(this.#keptMax, fitting);
+  }
 
   /** The highest seq that the numbered write `seq` may acknowledge. */
   ackedSeqMax(seq: number): number {
-    return Math.min(seq - 1, Math.max(this.#releasedSeq, seq - 1 - CLERK_LIMITS.explicitSeqKept));
+    return Math.min(seq - 1, Math.max(this.#releasedSeq, seq - 1 - this.#keptMax));
   }
 
   /** Gives up the older half of the answers before `seq`. False if none is left. */

@@ -329,6 +329,7 @@ export class ClientSession implements Source {
       const [window, endings] = [new SeqWindow<Write>(end.lastSeq), new AbandonedWrites()];
       const session = { info: end, life: this.#clerk.life(), opening, activeAt: sentAt };
       const numbered = { retention: new AnswerRetention(), isNumbered: false };
+      numbered.retention.noteAnswer(opening.lastAnswerBytes);
       this.#state = {
         type: 'open',
         live: { ...session, ...numbered, window, endings, isRenewed: false, unreadableSeq: null },
@@ -394,7 +395,8 @@ export class ClientSession implements Source {
     return {
       body: { type: 'command', command },
       bytes: command.length,
-      answered: (given) => {
+      answered: (given, bytes) => {
+        if (isNumbered && given.type !== 'error') live.retention.noteAnswer(bytes);
         if (given.type === 'skip' && slot.refusal !== null) slot.doubt = false;
         if (given.type !== 'error') live.activeAt = sentAt;
         const answer = given.type === 'skip' ? (excess ?? given) : given;

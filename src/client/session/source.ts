@@ -21,7 +21,8 @@ export interface Outgoing {
   readonly waitMs?: number;
   /** Receives the request's id, for `withdraw`. */
   sent?(id: number): void;
-  answered(answer: Answer): Verdict;
+  /** `bytes` is the size of the encoded answer. */
+  answered(answer: Answer, bytes: number): Verdict;
   /** The channel ended without an answer. The request may have run, or may still run. */
   lost(): void;
 }

@@ -215,7 +215,7 @@ async function endOf(
   const { blame } = traitsOf(error);
   const hasProgress = false;
   if (error instanceof Postponement) return { type: 'postponed', dueMs: error.dueMs, hasProgress };
-  if (isCausedByStop(error, call.context.options.signal)) throw error;
+  if (isCausedByStop(error, { ...call.context.options, ...options })) throw error;
   // From that limit on, such errors would cost the job's attempts, and no `catch` would run.
   const isExcused = (call.taken.job.excuses ?? 0) < QUEUE_LIMITS.storeErrorsMax;
   if (blame === 'store' && isExcused) throw error;

@@ -357,7 +357,7 @@ export class Run {
   async #recordEnd(error: unknown): Promise<void> {
     if (error instanceof Postponement) return await this.#postpone(error);
     const { context } = this.#services;
-    if (isCausedByStop(error, context.options.signal))
+    if (isCausedByStop(error, context.options))
       return await this.#postpone(new Postponement(Date.now()));
     const read = () => context.clerk.get(context.keys.paused, withoutTimeout(context.signal));
     const isOutage = this.#stage === 'late' && (await isStoreSilent(context.clock, read));
