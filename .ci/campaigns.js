@@ -128,6 +128,13 @@ export const CAMPAIGNS = [
     guards: [...PROCESSES, ...src('backup')],
   },
   {
+    name: 'accidents',
+    phase: 'foreground',
+    files: ['test/accidents/'],
+    workers: 1,
+    guards: [...PROCESSES, ...src('advice backup doctor')],
+  },
+  {
     name: 'faults',
     phase: 'foreground',
     files: ['test/disk-faults/', 'test/kill/', 'test/kill/kill.test.ts'],

@@ -150,11 +150,14 @@ groups:
           runbook: Members that differ
 
       - alert: QuorateTwoLives
-        expr: quorate_other_life_seen == 1
+        # A restored member has another cluster id, so only the second leader shows it.
+        expr: |
+          quorate_other_life_seen == 1
+            or (quorate_server_is_leader == 1 and on (job) sum by (job) (quorate_server_is_leader) > 1)
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: '{{ $labels.instance }} met a member of another life of the cluster'
+          summary: '{{ $labels.instance }} runs beside another life of the cluster'
           description: >-
             Some members were restored, recovered or begun anew without the others. Two clusters may take
             writes. `quorate doctor` names the groups.

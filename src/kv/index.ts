@@ -39,6 +39,7 @@ export {
   encodeClusterCommand,
   isClusterCommand,
   LEVEL_MAX,
+  NEW_REVISION_LEVEL,
 } from './cluster.ts';
 export { type ImportTotals, StateImport } from './import.ts';
 export { KV_LIMITS, type KvLimits, type PauseLimits } from './limits.ts';
@@ -49,6 +50,7 @@ export {
   type Members,
   membersAfterChange,
   membersAfterCommand,
+  membersIn,
   readMembersRow,
 } from './members.ts';
 export { clusterKeepAlive, LeaseForecast, renewedBy } from './operations/lease-forecast.ts';

@@ -132,3 +132,10 @@ export function readMembersRow(row: Uint8Array | null): Members | null {
   while (reader.remaining > 0) removed.push(reader.u64());
   return { firstVoters, members, removed };
 }
+
+/** Reads the members from the rows of a snapshot. */
+export function membersIn(
+  get: (table: string, key: Uint8Array) => Uint8Array | null,
+): Members | null {
+  return readMembersRow(get('counters', MEMBERS_KEY));
+}

@@ -3,6 +3,7 @@
  * public but deprecated, so they are named here again.
  */
 
+export { LEVEL_MAX } from '../kv/index.ts';
 export { lineOf as auditLine } from './access/audit.ts';
 export { serviceOf } from './access/caller-service.ts';
 export { requestRootReset } from './access/root-reset.ts';
@@ -30,16 +31,40 @@ export { forceNewCluster } from './recovery/force-new-cluster.ts';
 export { LOCAL_FILE, layoutOf, wrongLayout } from './recovery/foreign-data.ts';
 export { openStoredSurvivor, openSurvivor, type Survivor } from './recovery/recover.ts';
 export { type OpenMemberOptions, openMember } from './recovery/rejoin.ts';
-export type { Content, OwnCopy, OwnDirectory, PeerAnswer, RepairFacts } from './repair/facts.ts';
 export {
+  type Copy,
+  copiesIn,
+  copiesOf,
+  holds,
   isSameLife,
+  lacks,
+  newestOf,
+} from './repair/copies.ts';
+export type {
+  ArchivedState,
+  Content,
+  OwnCopy,
+  OwnDirectory,
+  PeerAnswer,
+  RepairFacts,
+  SnapshotCopy,
+} from './repair/facts.ts';
+export {
   type Obstacle,
   planRepair,
   type RepairChoice,
   type RepairPlan,
   type RunningPeer,
+  running,
+  serving,
 } from './repair/plan.ts';
-export { Repair, type RepairAction } from './repair/repair.ts';
+export {
+  type BackupFile,
+  type BackupReader,
+  Repair,
+  type RepairAction,
+  type Repaired,
+} from './repair/repair.ts';
 export { checkServer, type LaunchedServer, launchServer } from './server.ts';
 export type { FoundingRule } from './settings/options.ts';
 export { restoreWithLife } from './snapshots/restore.ts';

@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs';
 import { encodeMembers, type MemberStatus } from '../api/index.ts';
 import {
   type Address,
@@ -62,8 +63,10 @@ import { discardLife, settleDiscard } from './recovery/discard.ts';
 import { askCallerPorts, startEmpty } from './recovery/empty-start.ts';
 import { forceNewCluster } from './recovery/force-new-cluster.ts';
 import { reportNestedData } from './recovery/foreign-data.ts';
+import { readFormerNames } from './recovery/former-members.ts';
 import { type OpenMemberOptions, openMember } from './recovery/rejoin.ts';
 import { checkStart } from './recovery/start-check.ts';
+import { keepingLock } from './recovery/start-lock.ts';
 import { savedEndOf } from './repair/snapshot-copies.ts';
 import { boundErrors, withDefaults } from './settings/derived.ts';
 import { meantOptions } from './settings/meant-options.ts';
@@ -198,10 +201,11 @@ export async function checkServer(wanted: ServerOptions) {
 export async function launchServer(wanted: ServerOptions): Promise<LaunchedServer> {
   const { options, config, io: given, tls, start } = await prepareStart(wanted);
   const times = diskTimes();
-  const disk = timedDisk(given.disk, times.onDurable);
+  const closers = new Closers();
+  const timed = timedDisk(given.disk, times.onDurable);
+  const { disk, lock } = keepingLock(timed, config.dataDir, closers);
   const timeline = new Timeline(given);
   const io: Io = { ...given, disk, log: timeline.log };
-  const closers = new Closers();
   try {
     const { truncateDamagedLog, auditLogLevel, signal } = withDefaults(options);
     let report = { ...emptyReport(config.name), savedEnd: await savedEndOf(start.saved) };
@@ -216,11 +220,14 @@ export async function launchServer(wanted: ServerOptions): Promise<LaunchedServe
     await settleDiscard({ config, io, engines: lmdbEngines() });
     const secured = await openSecured({ tls, io, closers });
     const rootHash = await firstRootHash(options);
+    // The operator may move a lost directory back, so the lock must not create another.
+    if (start.mayBootstrap || existsSync(config.dataDir ?? '')) await lock();
+    const formerNames = await readFormerNames(disk, config.dataDir);
     const decided = await maybeAlone(options, { config, secured, io });
     const audit = await openAudit(options.auditLog, auditLogLevel, io);
     closers.add(() => audit.close());
     const parts = { audit, config: decided, secured, io, closers, choices, limits, rootHash };
-    const all = { ...parts, options, timeline, diskTimes: times, answer };
+    const all = { ...parts, options, timeline, diskTimes: times, answer, formerNames };
     // Joining comes last, because it makes this member known to the others.
     return await (start.type === 'seek' ? openEmpty(all) : openServer(all));
   } catch (error) {
@@ -248,6 +255,7 @@ interface Parts {
   /** bcrypt hash for the first user; null: a new cluster has no users. */
   readonly rootHash: string | null;
   readonly diskTimes: DiskTimes;
+  readonly formerNames: readonly string[];
   readonly answer: NonNullable<WaitingParts['answer']>;
 }
 
@@ -389,13 +397,13 @@ function addFarewell(
 }
 
 /** The transport's questions about the list of members. */
-function listHandlers(member: Member, { options, secured, io }: Parts) {
+function listHandlers(member: Member, { options, secured, io, formerNames }: Parts) {
   const refusalOf = admissionRefusal.bind(null, secured);
   const admits = options.admitByCertificate === true;
   const requests = peerRequestHandler(member, { admits, refusalOf, log: io.log });
   return {
     members: (question: Uint8Array | undefined, asker: Asker) =>
-      answerWith(question, () => runningReport(member)) ??
+      answerWith(question, () => runningReport(member, { admits, formerNames })) ??
       (question && requests(question, asker)) ??
       encodeMembers(member.members),
     isReplaced: (id: MemberId) => sharesAddress(member.members.members, id),

@@ -26,6 +26,19 @@ tests:
       - { eval_time: 30m, alertname: QuorateClockDrift }
       - { eval_time: 30m, alertname: QuorateDiskFilling }
 
+  - name: two leaders in one cluster, and a change of leader in another
+    interval: 1m
+    input_series:
+      - { series: 'quorate_server_is_leader{job="q",instance="a"}', values: '1x9' }
+      - { series: 'quorate_server_is_leader{job="q",instance="b"}', values: '1x9' }
+      - { series: 'quorate_server_is_leader{job="r",instance="c"}', values: '1 1 1 1 0' }
+      - { series: 'quorate_server_is_leader{job="r",instance="d"}', values: '0 0 0 1 1' }
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing",severity="critical"})
+        eval_time: 3m
+        exp_samples:
+          - { labels: '{alertname="QuorateTwoLives", job="q"}', value: 2 }
+
   - name: all members of one cluster are down, and one member of another
     interval: 1m
     input_series:

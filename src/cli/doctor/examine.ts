@@ -53,7 +53,7 @@ export async function examine(options: ExamineOptions): Promise<Examination> {
   const others = answers.filter((each) => !first.includes(each));
   const own = [
     ...(await withBalanced(first, listed, options)),
-    ...(await relativesOf(listed, others, options)),
+    ...(await relativesOf({ listed, first }, others, options)),
   ];
   const strays = others
     .filter((each) => !own.includes(each))
@@ -119,22 +119,35 @@ async function lookAtAll(
   return seen;
 }
 
+/** No cluster gets this far by writes. A repair has raised such a revision. */
+const RAISED_REVISION_MIN = 1e12;
+
 /**
- * The answers of other clusters that have a member with the name and peer URL of a listed one. They
- * are another life, because a restore with other members or another token changes the cluster's id.
+ * The answers of other clusters that are another life of the first one. A restore with other
+ * members or another token changes the cluster's id. It keeps a member's name and address.
  */
 async function relativesOf(
-  listed: readonly Listed[],
+  {
+    listed,
+    first,
+  }: { readonly listed: readonly ListedMember[]; readonly first: readonly Answer[] },
   others: readonly Answer[],
   options: PageOptions,
 ): Promise<readonly Answer[]> {
-  const isShared = ({ name, peerUrls }: Listed): boolean =>
-    listed.some((one) => one.name === name && one.peerUrls.some((url) => peerUrls.includes(url)));
+  const urlsOf = ({ peerUrls, clientUrls }: ListedMember) => [...peerUrls, ...clientUrls];
+  const isShared = (other: ListedMember): boolean =>
+    listed.some(
+      (one) => one.name === other.name && urlsOf(one).some((url) => urlsOf(other).includes(url)),
+    );
+  const isRaised = ({ status }: Answer): boolean => status.revision >= RAISED_REVISION_MIN;
   const lists = await Promise.all(others.map((each) => findMembers([each], options)));
-  // Unrelated sole members often have the default name and peer URL.
-  const isRelated = (members: readonly Listed[] = []): boolean =>
-    members.length + listed.length > 2 && members.some(isShared);
-  return others.filter((_, at) => isRelated(lists[at]?.members));
+  return others.filter((answer, at) => {
+    const members = lists[at]?.members ?? [];
+    // Machines that were repaired one by one no longer list each other.
+    if (isRaised(answer) && first.some(isRaised)) return true;
+    // Unrelated sole members often have the default name and peer URL.
+    return members.length + listed.length > 2 && members.some(isShared);
+  });
 }
 
 function isMemberOf({ memberId }: MemberStatus): (member: Listed) => boolean {
@@ -216,6 +229,8 @@ async function look(
     if ('reason' in answer) reasons.push(answer.reason);
     else if (id(answer.status.memberId) === member.id) {
       return await readPages(member, answer, options);
+    } else if (oneLine(answer.status.name) === member.name) {
+      reasons.push(`${url} leads to a new member of that name, so add it to --endpoints`);
     } else reasons.push(`${url} leads to member ${oneLine(answer.status.name)}`);
   }
   const endpoints = [...tried.map(({ endpoint }) => endpoint), ...others.map(([, url]) => url)];

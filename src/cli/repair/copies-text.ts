@@ -12,7 +12,7 @@ import { oneLine } from '../exit.ts';
 
 /** Lists every place that may hold the data, and what it holds. */
 export function copiesText(facts: RepairFacts, archive: string | undefined): string {
-  const { name, dataDir, own, self, peers, files } = facts;
+  const { name, dataDir, own, self, peers, files, unreadLives } = facts;
   const isRunning = own.type === 'running' && self?.answer.type === 'report';
   const lines = [
     `${name} (this member, in ${dataDir}): ${isRunning ? answerText(self.answer) : ownText(own)}`,
@@ -20,14 +20,20 @@ export function copiesText(facts: RepairFacts, archive: string | undefined): str
       ? [`${name} (another process, at ${self.url}): ${answerText(self.answer)}`]
       : []),
     ...peers.map((peer) => `${peer.name} (${peer.url}): ${answerText(peer.answer)}`),
-    ...files.map(({ source, path, content }) => {
+    ...files.map(({ source, path, content, archived }) => {
+      const until = archived === undefined ? '' : `; until ${archived.time.toISOString()}`;
+      const fork = archived?.isForked ? ', after which the archive has another history' : '';
       const place = {
         backup: `the backup (${archive})`,
         saved: `a saved state (${path})`,
         chosen: `the snapshot (${path})`,
       }[source];
       const text = typeof content === 'string' ? `unusable: ${content}` : contentText(content);
-      return `${place}: ${text}`;
+      return `${place}: ${text}${until}${fork}`;
+    }),
+    ...unreadLives.map(({ life, revision, time }) => {
+      const end = `revision ${revision} in life ${life.slice(0, 8)}; until ${time.toISOString()}`;
+      return `the backup (${archive}): ${end}; to compare it, give --life ${life.slice(0, 8)}`;
     }),
   ];
   return `Copies of the data:\n${lines.map((line) => `  ${oneLine(line)}\n`).join('')}`;
@@ -44,7 +50,7 @@ function ownText(own: OwnDirectory): string {
 export function flawsOf(copy: OwnCopy): string[] {
   const flaws = [
     copy.isRemoved && 'it was removed from its cluster',
-    copy.finding === 'olderCopy' && 'it was set back to an older copy',
+    copy.finding === 'olderCopy' && 'it was set back to an older copy, or its log was cut',
     copy.finding === 'diverged' && 'it has another history than the majority had',
     copy.isOutvoted && 'a majority had another state',
     copy.isMarked && 'an earlier run took its state for damaged',
@@ -66,10 +72,11 @@ const STATES: Readonly<Record<CopyReport['state'], string>> = {
 function answerText(answer: PeerAnswer): string {
   if (answer.type === 'silent') return `does not answer (${answer.reason})`;
   if (answer.type === 'unclear') return `listens, but tells nothing (${answer.reason})`;
-  const { state, isLeader, end, savedEnd, cluster, differs } = answer.report;
+  const { state, isLeader, end, savedEnd, cluster, differs, revision } = answer.report;
   const parts = [
     isLeader ? 'leads' : STATES[state],
     state === 'running' && end === null && 'its build does not tell what it holds',
+    revision !== undefined && `revision ${revision}`,
     end !== null && `up to ${endText(end)}${lifeText(cluster)}`,
     savedEnd !== null && `it has saved a state up to ${endText(savedEnd)}`,
     differs && "its state differs from another member's",

@@ -1,34 +1,45 @@
-import { advise, sentence } from '../../advice/index.ts';
+import { advise } from '../../advice/index.ts';
 import { unreachable } from '../../lib/index.ts';
 import {
+  type Copy,
+  copiesIn,
+  copiesOf,
+  holds,
   isAhead,
   isSameLife,
+  LEVEL_MAX,
+  lacks,
+  newestOf,
   type Obstacle,
-  type RepairAction,
-  type RepairChoice,
   type RepairFacts,
   type RepairPlan,
   type RunningPeer,
+  running,
 } from '../../server/internal.ts';
-import { REVISIONS, type RevisionChange } from '../admin/new-revision.ts';
-import { oneLine } from '../exit.ts';
+import { REVISIONS } from '../admin/new-revision.ts';
 import { quotedHere } from '../shell-words.ts';
+import { choiceLines } from './choices.ts';
 import { endText, flawsOf } from './copies-text.ts';
-
-/** All that the texts depend on. */
-export interface Telling {
-  readonly facts: RepairFacts;
-  readonly choice: RepairChoice;
-  readonly revision: RevisionChange;
-  readonly archive: string | undefined;
-  /** The member's settings have `--join`. */
-  readonly mayJoin: boolean;
-}
+import { peerGroups } from './next-steps.ts';
+import { copyName, fileName, section, type Telling } from './telling.ts';
 
 const KEPT = 'in a folder before-repair-TIME of the data directory';
 
 /** Describes the situation, the plan, and the writes that it would lose. */
 export function planText(plan: RepairPlan, telling: Telling): string {
+  return settingsText(telling) + outcomeText(plan, telling);
+}
+
+/** An operator's shell often lacks the settings, and the defaults then describe another member. */
+function settingsText({ facts, settings }: Telling): string {
+  if (!facts.isMissing || settings.dataDir !== undefined) return '';
+  return section('No setting names a data directory', [
+    `A repair would create ${facts.dataDir}, for a member named '${facts.name}'.`,
+    'For an existing member, give its --config-file, its --environment-file or its flags.',
+  ]);
+}
+
+function outcomeText(plan: RepairPlan, telling: Telling): string {
   const { own } = telling.facts;
   switch (plan.type) {
     case 'nothing':
@@ -61,6 +72,14 @@ function obstacleLines(obstacle: Obstacle, list: readonly string[], telling: Tel
     facts.own.type === 'copy' && !facts.own.copy.isRemoved ? [line] : [];
   const lines: Record<Obstacle, readonly string[]> = {
     running: ['This member runs. Stop it, and run this command again.'],
+    serving: servingLines(list, telling),
+    needed: [
+      `This member has the data of ${choice.from}, which has no majority without it. Start it.`,
+    ],
+    noMajority: [
+      `${choice.from} runs without a majority. Start ${names}, and run this command again.`,
+      `If their data are lost, stop ${choice.from}, and run this command on its machine first.`,
+    ],
     copy: [
       `${facts.name} runs, but not with this directory. Check --data-dir and the other settings.`,
       ...ifOwn(`If this is a copy that should become a cluster of its own, add ${own}.`),
@@ -82,24 +101,16 @@ function obstacleLines(obstacle: Obstacle, list: readonly string[], telling: Tel
       ...silentLines(facts),
       ...ifOwn(`If those data prove unusable, run this command again with ${own}.`),
     ],
-    choose: [
-      'The copies have different histories, which cannot be merged. Choose the one to keep.',
-      ...list.map((name) => `For that of ${name}, add --from ${quotedHere(name)}.`),
-      ...facts.files.flatMap(({ source, path, content }) => {
-        if (typeof content === 'string') return [];
-        if (source === 'saved') return `For the saved state, add --restore ${quotedHere(path)}.`;
-        return "For the backup, give --restore the file that 'quorate backup snapshot' writes.";
-      }),
-      ...ifOwn(`For this directory, add ${own}, or just start it if it belongs to a majority.`),
-    ],
+    choose: [...choiceLines(list, telling), ...silentLines(facts)],
     unclear: [
       `It is unknown what these members hold: ${names}. Check that this command has the member's ` +
         'TLS settings. If they are right, stop those members, and compare a dry run on each.',
+      'A member that is just starting or stopping looks the same, so first run this command again.',
       "If other programs have those ports, use 'quorate recover' or 'quorate snapshot restore'.",
     ],
     notServing: [
-      `No majority runs with a member named '${choice.from}'. To go on with its data, run ` +
-        'this command on its machine first, and start it.',
+      `No majority runs with a member named '${choice.from}'. To go on with its data, ` +
+        'stop it, run this command on its machine first, and start it.',
     ],
     notLeader: [
       `Only the leader refills a member. Run 'quorate move-leader ${quotedHere(names)}' first.`,
@@ -116,6 +127,22 @@ function obstacleLines(obstacle: Obstacle, list: readonly string[], telling: Tel
   return [...lines[obstacle]];
 }
 
+/** `strays`: the running members of another life. */
+function servingLines(strays: readonly string[], { facts, choice }: Telling): string[] {
+  const drop = advise('dropLife', { names: strays.join(', '), name: quotedHere(facts.name) });
+  const refill = 'To refill it all the same, stop it while the others have a majority without it.';
+  return [
+    'This member runs in a majority, and needs no repair. Leave it running.',
+    ...(strays.length === 0 ? [] : [`Other members hold another life. To give that up, ${drop}.`]),
+    ...(choice.from === undefined ? [] : [refill]),
+  ];
+}
+
+function directoryLines({ own, isMissing, dataDir }: RepairFacts): string[] {
+  if (isMissing) return [`Create the directory ${dataDir}, which does not exist.`];
+  return own.type === 'empty' ? [] : [`Keep the present data ${KEPT}.`];
+}
+
 function refillText({ name, report, known }: RunningPeer, { facts, choice }: Telling): string {
   const { own } = facts;
   const copy = own.type === 'copy' ? own.copy : null;
@@ -127,19 +154,22 @@ function refillText({ name, report, known }: RunningPeer, { facts, choice }: Tel
     ...(copy !== null && !isApart && !isListed && !copy.isRemoved ? ['it was replaced'] : []),
   ];
   const other = choice.from === undefined ? 'it is older than a saved state' : 'you chose them';
+  const kept = newestOf(running(facts.peers).flatMap((peer) => copiesIn(peer.report)));
+  const files = copiesOf(facts).filter(({ file }) => file !== null);
   const mayLose = isApart || copy?.finding === 'diverged' || choice.from !== undefined;
   return [
     section('What happened', [
       `${name} runs in a majority. This member needs their data, because ${flaws[0] ?? other}.`,
     ]),
     section('Plan', [
-      ...(own.type === 'empty' ? [] : [`Keep the present data ${KEPT}.`]),
+      ...directoryLines(facts),
       'Empty the directory, so that the next start fetches the data of that majority.',
     ]),
     section('What would be lost', [
       mayLose && copy !== null
         ? 'The cluster will lack the writes that only this member holds. They stay in that folder.'
         : 'Nothing that the majority has.',
+      ...(kept === undefined ? [] : files.flatMap((file) => lossLine(kept, file))),
     ]),
   ].join('');
 }
@@ -147,7 +177,7 @@ function refillText({ name, report, known }: RunningPeer, { facts, choice }: Tel
 /** `path`: the snapshot that continues; null for the directory. */
 function newLifeText(path: string | null, telling: Telling): string {
   const { facts, choice, revision, archive } = telling;
-  const { own, name, self } = facts;
+  const { name, self } = facts;
   const file = facts.files.find((each) => each.path === path);
   const source = file?.source === 'backup' ? `the backup ${archive}` : (path ?? 'this directory');
   const isCopy = self?.answer.type === 'report';
@@ -156,9 +186,11 @@ function newLifeText(path: string | null, telling: Telling): string {
   if (isCopy) happened = `${name} runs elsewhere, so this directory is a copy.`;
   else if (isChosen) happened = `You have chosen ${source}.`;
   const plan = [
-    ...(own.type === 'empty' ? [] : [`Keep the present data ${KEPT}.`]),
+    ...directoryLines(facts),
     `Make ${name} a cluster of one, with the data of ${source}.`,
     ...REVISIONS[revision],
+    ...levelLines(keptCopy(path, facts), telling),
+    ...(isCopy ? [] : oldMajorityLines(facts)),
   ];
   return [
     section('What happened', [happened]),
@@ -170,36 +202,60 @@ function newLifeText(path: string | null, telling: Telling): string {
   ].join('');
 }
 
-function lossesOf(path: string | null, { facts, archive, choice }: Telling): string[] {
-  const { own, peers, files } = facts;
-  const { content } = files.find((each) => each.path === path) ?? {};
-  const kept = path === null && own.type === 'copy' ? own.copy : content;
-  if (typeof kept !== 'object') {
-    return ['The cluster will lack every write after the snapshot.'];
-  }
-  const ends = [
-    ...(own.type === 'copy' ? [{ name: 'This directory', end: own.copy.end }] : []),
-    ...(own.type === 'unreadable' ? [{ name: "this member's log", end: own.end }] : []),
-    ...peers.flatMap(({ name, answer }) =>
-      answer.type === 'report' ? { ...answer.report, name } : [],
-    ),
-    ...files.flatMap(({ path: name, content }) =>
-      typeof content === 'object' ? { ...content, name } : [],
-    ),
+function keptCopy(path: string | null, facts: RepairFacts): Copy | undefined {
+  return copiesOf(facts).find(({ peer, file }) => peer === null && (file?.path ?? null) === path);
+}
+
+function levelLines(kept: Copy | undefined, { settings }: Telling): string[] {
+  const level = kept?.cluster?.level ?? LEVEL_MAX;
+  if (level === LEVEL_MAX || (settings.holdFeatureLevel === true && level > 1)) return [];
+  const cure =
+    level > 1 ? ' To keep it, give this command and the member --hold-feature-level.' : '';
+  return [`The feature level will rise above ${level}, which ends a rollback.${cure}`];
+}
+
+/** Nothing stops the old members, because a mistaken repair must not stop a healthy majority. */
+function oldMajorityLines(facts: RepairFacts): string[] {
+  const { own, peers } = facts;
+  const { withData, silent } = peerGroups(facts);
+  const names = [...withData, ...silent].sort();
+  const voters = own.type === 'copy' ? own.copy.voters.length : peers.length + 1;
+  if (names.length <= voters / 2) return [];
+  return [
+    `If ${names.join(', ')} start with their old data, they take writes as a second cluster. ` +
+      'A service starts at boot, so disable it or disconnect the machine until its repair.',
   ];
+}
+
+/** Says whether `other` has writes that the kept copy lacks. */
+function lossLine(kept: Copy, other: Copy): string[] {
+  const [name, end] = [copyName(other), endText(other.end)];
+  if (lacks(kept, other)) return [`Acknowledged writes of ${name}, which reaches ${end}.`];
+  if (!isSameLife(kept.cluster, other.cluster) || holds(kept, other) === true) return [];
+  return [`Perhaps writes of ${name}: the kept data are not known to have its ${end}.`];
+}
+
+function lossesOf(path: string | null, { facts, archive, choice }: Telling): string[] {
+  const { own, files } = facts;
+  const kept = keptCopy(path, facts);
+  if (kept === undefined) return ['The cluster will lack every write after the snapshot.'];
+  const logEnd = own.type === 'unreadable' ? own.end : null;
   const lacksBackup = own.type === 'copy' && own.copy.expectsBackup && archive === undefined;
   return [
     `Any write that was acknowledged after ${endText(kept.end)}.`,
-    ...ends.flatMap(({ name, end }) =>
-      end !== null && isAhead(end, kept.end) ? `${name} reaches further, to ${endText(end)}.` : [],
-    ),
-    ...files.flatMap(({ path: name, content }) =>
-      typeof content === 'string' ? `${name} may have held more, but cannot be read.` : [],
+    ...copiesOf(facts).flatMap((other) => lossLine(kept, other)),
+    ...(logEnd !== null && isAhead(logEnd, kept.end)
+      ? [`This member's log reaches further, to ${endText(logEnd)}.`]
+      : []),
+    ...files.flatMap((file) =>
+      typeof file.content === 'string'
+        ? `Perhaps writes of ${fileName(file)}, which cannot be read.`
+        : [],
     ),
     ...(lacksBackup && (choice.from ?? choice.restore) === undefined
       ? ['This cluster has a continuous backup, which may be newer: add --backup ARCHIVE.']
       : []),
-    ...(choice.restore === undefined ? silentLines(facts) : []),
+    ...silentLines(facts),
   ];
 }
 
@@ -210,39 +266,4 @@ function silentLines({ peers }: RepairFacts): string[] {
     `These members may hold newer data: ${names.join(', ')}. If their disks still exist, start ` +
       "them instead, or compare 'quorate repair --dry-run' on their machines.",
   ];
-}
-
-/** The operator's next steps. `kept`: the paths of earlier data. */
-export function doneText(action: RepairAction, kept: readonly string[], telling: Telling): string {
-  const keeping = kept.map((path) => `Earlier data are in ${path}. Delete that when all is well.`);
-  return `\n${section('Done', [...keeping, ...nextSteps(action, telling)])}`;
-}
-
-function nextSteps(action: RepairAction, { facts, mayJoin }: Telling): string[] {
-  if (action.type === 'unmark') {
-    return ["Start this member. If no leader is elected, run 'quorate repair' on another machine."];
-  }
-  if (action.type === 'refill') {
-    const { members } = action.source.known;
-    const others = members.filter(({ name }) => name !== facts.name);
-    const url = others.flatMap(({ clientUrls }) => clientUrls.slice(0, 1)).join(',') || 'URL';
-    return [mayJoin ? 'Start this member.' : sentence(advise('addJoin', { url }))];
-  }
-  if (facts.self?.answer.type === 'report') {
-    return ["Start this member at addresses of its own, without the original's --join."];
-  }
-  const names = facts.peers.map(({ name }) => name).join(', ');
-  if (names === '') return ['Start this member.'];
-  const joining = advise('dropLife', { names, name: quotedHere(facts.name) });
-  if (facts.self?.answer.type === 'unclear') {
-    return [
-      `Another process has this member's address. If this is a copy, leave ${names} alone, and ` +
-        "start it at addresses of its own, without the original's --join.",
-    ];
-  }
-  return ['Start this member.', `Then ${joining}. They join it with empty directories.`];
-}
-
-function section(title: string, lines: readonly string[]): string {
-  return `${title}:\n${lines.map((line) => `  ${oneLine(line)}\n`).join('')}`;
 }

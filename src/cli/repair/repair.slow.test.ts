@@ -12,8 +12,10 @@ import {
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
+import { unpackSnapshot } from '../../../test/released/stored.ts';
 import { runBackup } from '../../backup/index.ts';
-import { systemDisk } from '../../io/index.ts';
+import { backUp, startBackup } from '../../backup/testing/rig.ts';
+import { DiskError, systemDisk } from '../../io/index.ts';
 import { Members } from '../../server/testing/members.ts';
 import { run } from '../program.ts';
 import { TestHost } from '../testing/host.ts';
@@ -354,3 +356,134 @@ test.each(['recover', 'restore'])(
     }
   },
 );
+
+async function saveSnapshot(): Promise<string> {
+  const file = join(members.root, 'a.snap');
+  await quorate('snapshot', 'save', file, '--endpoints', members.clientUrl('m1'));
+  return file;
+}
+
+test('an interrupted repair of a damaged log is repeated beside other copies', async () => {
+  await found(1);
+  const archive = join(members.root, 'archive');
+  await backUp({ archive, endpoints: members.urls('m1') });
+  for (const text of 'abcdefgh') await members.append(text);
+  await members.stop('m1');
+  const segment = join(members.directory('m1'), 'wal', '0000000000000001.wal');
+  const bytes = readFileSync(segment);
+  const last = bytes.lastIndexOf('QBAT') - 6 * 4096;
+  writeFileSync(segment, bytes.fill(1, last + 8, last + 16));
+  for (const copy of await interrupted('--backup', archive)) {
+    await mend('m1', /Done|Nothing needs/, '--data-dir', copy, '--backup', archive);
+  }
+});
+
+test('a backup that has followed a reverted member still offers the earlier writes', async () => {
+  await found(1);
+  const [archive, image] = [join(members.root, 'archive'), join(members.root, 'image')];
+  const options = { archive, endpoints: members.urls('m1') };
+  await members.stop('m1');
+  cpSync(members.directory('m1'), image, { recursive: true });
+  await members.start('m1');
+  for (const text of 'yz') await members.append(text);
+  await backUp(options);
+  await members.loseDisk('m1');
+  renameSync(image, members.directory('m1'));
+  await members.start('m1');
+  for (const text of 'abcdef') await members.append(text);
+  const look = async () => (await repair('m1', '--yes', '--backup', archive)).said;
+  expect(await look()).toContain('change nothing. It lacks writes of the backup');
+  await (await startBackup({ ...options, newBase: true }, { segmentMs: 0 })).stop();
+  await members.stop('m1');
+  const [, flags = ''] = /FILE (--life \w+ --at \S+)'/.exec(await look()) ?? [];
+  const file = join(members.root, 'earlier.snap');
+  await quorate('backup', 'snapshot', archive, file, ...flags.split(' '));
+  await mend('m1', /Acknowledged writes of this directory/, '--restore', file, '--backup', archive);
+  await members.start('m1');
+  expect(await members.read()).toBe('xyz');
+});
+
+test('an empty life hides no backup, and a replaced life needs no choice', async () => {
+  await found(1);
+  const archive = join(members.root, 'archive');
+  const options = { archive, endpoints: members.urls('m1') };
+  await backUp(options);
+  await members.loseDisk('m1');
+  await members.start('m1');
+  await backUp(options);
+  await members.stop('m1');
+  expect((await repair('m1', '--yes', '--backup', archive)).said).toMatch(/1 key.*Choose/s);
+  await members.loseDisk('m1');
+  await mend('m1', /Create the directory .*m1/, '--backup', archive);
+  await members.start('m1');
+  expect(await members.read()).toBe('x');
+  await backUp(options);
+  await mend('m1', /give --life.*give --life.*Nothing needs/s, '--backup', archive);
+  await mend('m1', /unusable.*Nothing needs/s, '--backup', `${archive}-typo`);
+});
+
+test('a restore that runs out of space leaves the member as it was', async () => {
+  await found(1);
+  const file = await saveSnapshot();
+  await members.append('y');
+  await members.stop('m1');
+  const before = hashOf(members.directory('m1'));
+  const { open } = systemDisk;
+  const spy = vi.spyOn(systemDisk, 'open').mockImplementation(async (path, options) => {
+    if (options.create && path.includes('.wal')) throw new DiskError('ENOSPC', path);
+    return await open(path, options);
+  });
+  const { code } = await repair('m1', '--yes', '--restore', file).finally(() => spy.mockRestore());
+  expect([code, hashOf(members.directory('m1'))]).toEqual([1, before]);
+});
+
+test('empty members lock their directories, join by themselves, and replace nobody', async () => {
+  await found(3);
+  const file = await saveSnapshot();
+  await members.loseDisk('m1', 'm2', 'm3');
+  const joining = { join: members.urls('m1'), initialCluster: members.founders };
+  const waiting = members.start('m2', { ...joining, replace: 'm1' });
+  await members.says('m2', /waiting/);
+  expect((await repair('m2', '--yes', '--restore', file)).said).toContain('This member runs');
+  const restore = ['snapshot', 'restore', file, '--data-dir', members.directory('m2')];
+  expect((await quorate(...restore)).said).toContain('stop that member first');
+  const flags = ['--restore', file, '--join', members.clientUrl('m1'), '--timeout', '5s'];
+  await mend('m1', /without data: m2. They join by themselves.*did not answer: m3/s, ...flags);
+  await members.start('m1');
+  await waiting;
+  await members.start('m3', { ...joining, replace: 'gone' });
+  await members.haveVoters('m1', 'm2', 'm3');
+  expect((await repair('m2', '--yes', '--from', 'm1')).said).toContain('Leave it running');
+});
+
+test('a repair warns of the old majority, and doctor names the lives of each split', async () => {
+  await found(3);
+  const file = await saveSnapshot();
+  await members.stop('m1', 'm2', 'm3');
+  const doctor = async () =>
+    (await quorate('doctor', '--endpoints', `${members.urls(...members.servers.keys())}`)).said;
+  await mend('m1', /If m2, m3 start with their old data.*What would be lost/s, '--restore', file);
+  await members.startAll();
+  await expect.poll(doctor).toMatch(/different lives.*m2\s+and\s+m3\s+\(/s);
+  await members.stop('m1', 'm2', 'm3');
+  await mend('m2', /cluster of one/, '--restore', file);
+  await members.startAll(['m1', 'm2']);
+  await expect.poll(doctor).toContain('different lives');
+});
+
+test('without settings, a repair names the directory that it would create', async () => {
+  members = await Members.open({ names: [] });
+  const { said } = await quorate('repair', '--dry-run', '--name', 'unknown');
+  expect(said).toContain(`would create ${join(process.cwd(), 'unknown.quorate')}`);
+});
+
+test('a restore keeps a held feature level, and otherwise says that it rises', async () => {
+  members = await Members.open({ names: ['m1'] });
+  const file = unpackSnapshot('b0eb98e', 'solo.snap', members.root);
+  await mend('m1', /ends a rollback/, '--restore', file, '--dry-run');
+  await mend('m1', /Done/, '--restore', file, '--hold-feature-level');
+  const server = await members.start('m1', { holdFeatureLevel: true });
+  await expect.poll(() => server.status().life).toBeTruthy();
+  expect(server.status().level).toBe(3);
+  expect(server.status().revision).toBeGreaterThan(1e15);
+});

@@ -31,12 +31,8 @@ export function makeCommand(host: Host, finish: (code: ExitCode) => void): Comma
     .option('--dry-run', 'only say what it would do')
     .option('--yes', 'do not ask for confirmation')
     .option('--backup <ARCHIVE>', 'also compare the newest state of a continuous backup')
-    .addOption(
-      new Option('--from <NAME>', 'go on with the data of this member').conflicts('backup'),
-    )
-    .addOption(
-      new Option('--restore <FILE>', 'go on with this snapshot').conflicts(['from', 'backup']),
-    )
+    .option('--from <NAME>', 'go on with the data of this member')
+    .addOption(new Option('--restore <FILE>', 'go on with this snapshot').conflicts('from'))
     .option('--keep-revision', 'keep revision and history; fencing tokens may then repeat')
     .addOption(
       new Option('--short-revision', 'raise it to 14 digits only, for clients in Lua').conflicts(

@@ -1,6 +1,3 @@
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { planRepair, Repair, type RepairFacts, SnapshotError } from '../../server/internal.ts';
 import { type RevisionFlags, raiseOf, revisionChangeOf } from '../admin/new-revision.ts';
@@ -14,9 +11,11 @@ import { gatherSettings } from '../serve/gather-settings.ts';
 import type { ServeArguments } from '../serve/serve-arguments.ts';
 import { serverOptions } from '../serve/server-options.ts';
 import { startFailure } from '../serve/start-failure.ts';
-import { snapshotOfBackup } from './backup-file.ts';
+import { backupReader } from './backup-file.ts';
 import { copiesText } from './copies-text.ts';
-import { doneText, planText, type Telling } from './plan-text.ts';
+import { doneText } from './next-steps.ts';
+import { planText } from './plan-text.ts';
+import type { Telling } from './telling.ts';
 import { unitEnvironment } from './unit-environment.ts';
 
 export interface RepairFlags extends ReplayFlags, RevisionFlags {
@@ -46,31 +45,25 @@ export async function repair(
   );
   for (const warning of resolved.warnings) host.err(`warning: ${warning}`);
   const settings = serverOptions(resolved.settings);
-  const { backup: archive, workDir = tmpdir() } = flags;
-  let scratch: string | null = null;
-  const backup = async (life: string | null): Promise<string> => {
-    scratch = await mkdtemp(join(workDir, 'quorate-repair-'));
-    const file = join(scratch, 'backup.snap');
-    await snapshotOfBackup({ archive: archive ?? '', life, file }, flags, host);
-    return file;
-  };
-  const options = { settings, timeoutMs, signal, cacheDir, backup: archive ? backup : null };
+  const { backup: archive } = flags;
+  const backup = archive === undefined ? null : backupReader(archive, flags, host);
+  const options = { settings, timeoutMs, signal, cacheDir, backup };
   try {
     const opened = await Repair.open(options);
-    const telling = { archive, mayJoin: settings.join !== undefined };
+    const telling = { archive, settings };
     return await mend(opened, telling, { flags, host }).finally(() => opened.close());
   } catch (error) {
     if (signal.aborted) return EXIT.interrupted;
     if (error instanceof SnapshotError) throw new CliError(EXIT.failed, oneLine(error.message));
     throw startFailure(error, resolved);
   } finally {
-    if (scratch !== null) await rm(scratch, { recursive: true, force: true });
+    await backup?.close();
   }
 }
 
 async function mend(
   opened: Repair,
-  given: Pick<Telling, 'archive' | 'mayJoin'>,
+  given: Pick<Telling, 'archive' | 'settings'>,
   { flags, host }: { readonly flags: RepairFlags; readonly host: Host },
 ): Promise<ExitCode> {
   const facts = await opened.examine(flags);
@@ -97,7 +90,12 @@ async function mend(
       throw new CliError(EXIT.failed, said);
     }
   }
-  await host.out(doneText(plan, await opened.carryOut(plan, facts, raise), telling));
+  const repaired = await opened.carryOut(plan, facts, raise).catch(async (error: unknown) => {
+    const kept = await opened.keptText();
+    if (kept !== null) host.err(kept);
+    throw error;
+  });
+  await host.out(doneText(plan, repaired, telling));
   return EXIT.ok;
 }
 

@@ -19,6 +19,10 @@ export const FORCED_FILE = 'FORCED';
 export const ROOT_RESET_FILE = 'RESET-ROOT';
 /** The folder that marks an unfinished restore (snapshots/restore-folder.ts). */
 export const RESTORE_MARK = 'RESTORING';
+/** The folder in which `quorate repair` builds restored data. A start ignores it. */
+export const STAGING_FOLDER = 'STAGING';
+/** Names the members from before a repair (recovery/former-members.ts). */
+export const FORMER_FILE = 'FORMER';
 /** Begins the names of the folders in which `quorate repair` keeps the earlier data. */
 export const KEPT_PREFIX = 'before-repair-';
 
@@ -38,7 +42,9 @@ const ENTRIES: ReadonlyMap<string, DirectoryEntry> = new Map([
   [DUAL_STACK_FILE, { isData: false, isRestored: true, onRestore: 'remove' }],
   [TIMES_FILE, { isData: false, isRestored: false, onRestore: 'remove' }],
   [TIMELINE_FILE, { isData: false, isRestored: false, onRestore: 'remove' }],
-  ['LOCK', { isData: false, isRestored: true, onRestore: 'refuse' }],
+  [FORMER_FILE, { isData: false, isRestored: false, onRestore: 'remove' }],
+  [STAGING_FOLDER, { isData: false, isRestored: false, onRestore: 'remove' }],
+  ['LOCK', { isData: false, isRestored: true, onRestore: 'keep' }],
   [RESTORE_MARK, { isData: false, isRestored: true, onRestore: 'refuse' }],
   [DISCARD_FILE, { isData: false, isRestored: false, onRestore: 'refuse' }],
   [FORCED_FILE, { isData: false, isRestored: false, onRestore: 'refuse' }],

@@ -89,8 +89,8 @@ export interface MemberAdministration {
   followLog(fromIndex: number | null): EntryCursor;
   /** The files that hold its log and state now. */
   files(): readonly NeededFile[];
-  /** The last entry of its log, and whether that log holds all that the member has promised. */
-  logEnd(): { readonly index: number; readonly term: number; readonly isWhole: boolean };
+  /** The end and the terms of its log, and whether it holds all that the member has promised. */
+  logEnd(): ReturnType<typeof logEndOf>;
   /** Stops acknowledging, for good. The state stays open. */
   halt(): void;
 }
@@ -193,7 +193,12 @@ export function logEndOf(replica: Replica, state: MemberState, wal: Wal) {
   const [last] =
     index < firstIndex ? [] : replica.entries({ from: index, to: index, bytesMax: Infinity });
   const term = last?.term ?? state.appliedTerm;
-  return { index, term, isWhole: term > (wal.floorTerm?.() ?? -1) };
+  return {
+    index,
+    term,
+    isWhole: term > (wal.floorTerm?.() ?? -1),
+    termStarts: wal.termStarts ?? [],
+  };
 }
 
 /** See `LocalState.openImage`. */

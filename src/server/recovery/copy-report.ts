@@ -1,5 +1,6 @@
 import type { ClusterState } from '../../kv/index.ts';
 import { equalBytes, utf8Bytes, utf8String } from '../../lib/index.ts';
+import { areTermStarts, startsUpTo, type TermStarts } from '../../raft/index.ts';
 import type { Member } from '../member/member.ts';
 
 /*
@@ -11,7 +12,10 @@ import type { Member } from '../member/member.ts';
 
 export const COPY_QUESTION: Uint8Array = utf8Bytes('copy');
 
-/** The last entry of a log. Of two logs, the one with the higher term, then index, is newer. */
+/** A report names only the latest terms. */
+const TERMS_MAX = 256;
+
+/** The last entry of a log. In one history, a higher term, then a higher index, is newer. */
 export interface LogEnd {
   readonly term: number;
   readonly index: number;
@@ -34,10 +38,18 @@ export interface CopyReport {
   readonly isLeader: boolean;
   /** Its state differs from another member's. */
   readonly differs: boolean;
+  /** The entries up to here were committed. Builds up to 0.5.0 lack this field and the rest. */
+  readonly committedIndex?: number;
+  readonly termStarts?: TermStarts;
+  readonly revision?: number;
+  /** A new member must log in to join. */
+  readonly needsLogin?: boolean;
+  /** See former-members.ts. */
+  readonly formerNames?: readonly string[];
 }
 
 /** The part of the report that a member can give while it waits for its peers. */
-export type WaitingCopy = Pick<CopyReport, 'state' | 'cluster' | 'end'>;
+export type WaitingCopy = Pick<CopyReport, 'state' | 'cluster' | 'end' | 'committedIndex'>;
 
 /** The report of a member that has not opened yet, and holds nothing. */
 export function emptyReport(name: string): CopyReport {
@@ -46,9 +58,12 @@ export function emptyReport(name: string): CopyReport {
 }
 
 /** The report of a member that has opened its log. */
-export function runningReport(member: Member): CopyReport {
-  const { name, memberId, role } = member.status();
-  const { isWhole, ...end } = member.administration.logEnd();
+export function runningReport(
+  member: Member,
+  { admits, formerNames }: { readonly admits: boolean; readonly formerNames: readonly string[] },
+): CopyReport {
+  const { name, memberId, role, commitIndex, revision } = member.status();
+  const { isWhole, termStarts, ...end } = member.administration.logEnd();
   const { level, life } = member.state;
   return {
     ...emptyReport(name),
@@ -58,6 +73,11 @@ export function runningReport(member: Member): CopyReport {
     canVote: isWhole && member.lineage.voters?.includes(memberId) === true,
     isLeader: role === 'leader',
     differs: member.disagreeing.length > 0,
+    committedIndex: commitIndex,
+    termStarts: end.index === 0 ? [] : startsUpTo(termStarts, end).slice(-TERMS_MAX),
+    revision,
+    needsLogin: member.state.auth.enabled && !admits,
+    formerNames,
   };
 }
 
@@ -85,7 +105,18 @@ export function decodeReport(answer: Uint8Array): CopyReport | null {
     (Number.isInteger(cluster?.level) &&
       (cluster?.life === null || typeof cluster?.life?.id === 'string'));
   const isNamed = typeof name === 'string' && STATES.some((each) => each === state);
-  return isNamed && isCluster && isEnd(end) && isEnd(savedEnd) ? (report as CopyReport) : null;
+  const isValid = isNamed && isCluster && isEnd(end) && isEnd(savedEnd) && hasValidDetails(report);
+  return isValid ? (report as CopyReport) : null;
+}
+
+function hasValidDetails(report: Partial<CopyReport>): boolean {
+  const { committedIndex = 0, revision = 0, termStarts = [], formerNames = [] } = report;
+  return (
+    [committedIndex, revision].every(Number.isSafeInteger) &&
+    [termStarts, formerNames].every(Array.isArray) &&
+    termStarts.every((start) => start !== null && isEnd(start)) &&
+    areTermStarts(termStarts)
+  );
 }
 
 function isEnd(end: LogEnd | null | undefined): boolean {

@@ -27,6 +27,8 @@ import { withDefaults } from '../settings/derived.ts';
 import type { ServerOptions } from '../settings/options.ts';
 import { dialableUrls, isLoopback, localhostAddress } from '../settings/own-address.ts';
 import { bindAddress, formatUrl, parseUrl } from '../settings/url.ts';
+import { COPY_QUESTION, decodeReport } from './copy-report.ts';
+import { isLeftover } from './former-members.ts';
 
 /* Connects the search for a member's cluster (seek.ts) to the network and the data directory. */
 
@@ -78,7 +80,8 @@ export async function startEmpty<T>(
     askPeer: (url) => askPeer(parts, url),
     askCaller: (caller) => askCallerPorts(parts, caller),
     overhear: overhearing(parts),
-    join: join.bind(null, parts),
+    join: async (known, self) =>
+      join({ ...parts, options: await withoutLeftover(parts, known, seeker.noted) }, known, self),
   });
 }
 
@@ -153,6 +156,27 @@ function warnOfLoss({ options, config, io }: StartParts): void {
     `'${config.dataDir}' has lost its log and its state, so this sole member starts empty. ` +
       `If that is not intended, ${advise('restoreBackup', {})}`,
   );
+}
+
+/** The options without a `--replace` from an earlier life of the cluster. */
+async function withoutLeftover(
+  parts: StartParts,
+  known: KnownMembers | null,
+  noted: Membership | null,
+): Promise<ServerOptions> {
+  const { replace, ...rest } = parts.options;
+  if (replace === undefined || known === null) return parts.options;
+  const { name } = parts.config;
+  const urls = known.members.flatMap((each) => (each.name === name ? [] : each.peerUrls));
+  const answers = await Promise.all(urls.map((url) => askAt(parts, url, COPY_QUESTION)));
+  const reports = answers.flatMap((bytes) => (bytes && decodeReport(bytes)) ?? []);
+  const isRefilled = noted !== null && isUndecided(noted);
+  if (!isLeftover({ name, replace, isRefilled }, known, reports)) return parts.options;
+  parts.io.log.warn(
+    '--replace: ignored, because this member returns after a repair or a restore: delete that ' +
+      `setting. If '${replace}' is a member that should leave, use 'quorate member remove'`,
+  );
+  return rest;
 }
 
 /**

@@ -1,6 +1,6 @@
 import { advise } from '../../advice/index.ts';
 import { type Disk, DiskError, type Io } from '../../io/index.ts';
-import { KEPT_PREFIX, RESTORE_MARK } from '../base/directory-entries.ts';
+import { KEPT_PREFIX, RESTORE_MARK, STAGING_FOLDER } from '../base/directory-entries.ts';
 import { namesIn } from '../membership/members-file.ts';
 import { ConfigError } from '../settings/options.ts';
 import { partOf } from '../snapshots/restore-folder.ts';
@@ -57,7 +57,18 @@ export function wrongLayout(layout: Layout, directory: string): ConfigError {
 export async function foreignDataError(disk: Disk, directory: string): Promise<ConfigError | null> {
   const layout = await layoutOf(disk, directory);
   if (layout === 'member') return null;
+  if (layout === 'restoring') {
+    const { message } = wrongLayout(layout, directory);
+    return new ConfigError(message + (await keptDataText(disk, directory)));
+  }
   return layout === null ? await unfinishedBeside(disk, directory) : wrongLayout(layout, directory);
+}
+
+/** A clause that names the newest folder in which a repair has kept data. Empty without one. */
+export async function keptDataText(disk: Disk, directory: string): Promise<string> {
+  const isWhole = (name: string) => name.startsWith(KEPT_PREFIX) && !name.endsWith('.part');
+  const kept = (await namesIn(disk, directory)).findLast(isWhole);
+  return kept === undefined ? '' : `; earlier data are in its folder ${kept}, so keep that`;
 }
 
 /** Names the data in folders of the directory, which the member does not use. @throws DiskError */
@@ -99,7 +110,7 @@ async function unfinishedBeside(disk: Disk, directory: string): Promise<ConfigEr
 
 async function nestedMember(disk: Disk, directory: string): Promise<string | null> {
   for (const name of (await namesIn(disk, directory)).slice(0, LOOKS_MAX)) {
-    if (name.startsWith(KEPT_PREFIX)) continue;
+    if (name.startsWith(KEPT_PREFIX) || name === STAGING_FOLDER) continue;
     const path = `${directory}/${name}`;
     try {
       if ((await layoutOf(disk, path)) === 'member') return path;

@@ -1,7 +1,12 @@
 import { readdir, stat } from 'node:fs/promises';
 import { encodeMemberCommand, type MemberRecord } from '../../api/index.ts';
 import { type Disk, type Log, realPath, systemClock, systemRandom } from '../../io/index.ts';
-import { encodeClusterCommand, LEVEL_MAX, provisionalLifeRows } from '../../kv/index.ts';
+import {
+  encodeClusterCommand,
+  LEVEL_MAX,
+  MEMBERS_LEVEL,
+  provisionalLifeRows,
+} from '../../kv/index.ts';
 import { hex, settled } from '../../lib/index.ts';
 import { type ConfState, type MemberId, membersOf } from '../../raft/index.ts';
 import { replayEntries } from '../../replica/apply.ts';
@@ -98,9 +103,21 @@ export async function openSurvivor(options: SurvivorOptions): Promise<OpenedSurv
   };
 }
 
+interface OwnSurvivor extends OpenedSurvivor {
+  /** Access control is on. */
+  readonly hasLogins: boolean;
+}
+
+interface LevelChoice {
+  /** The new life keeps the feature level, unless `raisesRevision: true` needs a higher one. */
+  readonly holdsLevel?: boolean | undefined;
+}
+
 /** Like `openSurvivor`, for the member itself, which keeps its new files. */
-export async function openOwnSurvivor(options: SurvivorOptions): Promise<OpenedSurvivor> {
-  const { disk, log } = options;
+export async function openOwnSurvivor(
+  options: SurvivorOptions & LevelChoice,
+): Promise<OwnSurvivor> {
+  const { disk, log, holdsLevel } = options;
   const dataDir = await realPath(options.dataDir);
   const stored = await readMembership(disk, dataDir);
   if (stored === null) {
@@ -109,17 +126,24 @@ export async function openOwnSurvivor(options: SurvivorOptions): Promise<OpenedS
   }
   const io = { disk, log, clock: systemClock, random: systemRandom };
   const written = await lastWrite(dataDir);
-  return await openStoredSurvivor({ dataDir, stored, written, io, engines: lmdbEngines() });
+  return await openStoredSurvivor({
+    dataDir,
+    stored,
+    written,
+    io,
+    engines: lmdbEngines(),
+    holdsLevel,
+  });
 }
 
-interface StoredSurvivor extends Pick<MemberOptions, 'io' | 'engines' | 'walLimits'> {
+interface StoredSurvivor extends LevelChoice, Pick<MemberOptions, 'io' | 'engines' | 'walLimits'> {
   readonly dataDir: string;
   readonly stored: StoredMembership;
   readonly written: Date;
 }
 
 /** Like `openOwnSurvivor`, on the given I/O alone. */
-export async function openStoredSurvivor(options: StoredSurvivor): Promise<OpenedSurvivor> {
+export async function openStoredSurvivor(options: StoredSurvivor): Promise<OwnSurvivor> {
   const { dataDir, stored, written, engines, walLimits: limits = {} } = options;
   const { disk, log, clock, random } = options.io;
   const { clusterId, memberId } = stored;
@@ -145,13 +169,15 @@ export async function openStoredSurvivor(options: StoredSurvivor): Promise<Opene
     };
     try {
       const replayed = replay(parts);
+      const level = options.holdsLevel ? Math.max(state.machine.level, MEMBERS_LEVEL) : LEVEL_MAX;
       return {
+        hasLogins: state.machine.auth.state.enabled,
         survivor: survey(parts, replayed),
         lineage: lineageOf(state.machine, false),
         recover: ({ raisesRevision = false } = {}) =>
           new Promise((resolve, reject) => {
             onFailure = reject;
-            begin(parts, replayed, raisesRevision).then(resolve, reject);
+            begin(parts, replayed, { raisesRevision, level }).then(resolve, reject);
           }),
         close,
       };
@@ -258,7 +284,7 @@ function recordsOf({ state, noted }: Parts, conf: ConfState): readonly MemberRec
 async function begin(
   parts: Parts,
   { index, nextTerm: term, conf }: Replayed,
-  raisesRevision: boolean | number,
+  { raisesRevision, level }: { readonly raisesRevision: boolean | number; readonly level: number },
 ): Promise<void> {
   const { state, wal, disk, dataDir, memberId, clusterId, noted } = parts;
   const members = recordsOf(parts, conf);
@@ -273,9 +299,9 @@ async function begin(
     replaces: null,
   } as const;
   const timeMs = state.logTimeMs;
-  const level = encodeClusterCommand({ level: LEVEL_MAX, life: null, isProvisional: false });
+  const raise = encodeClusterCommand({ level, life: null, isProvisional: false });
   const found = encodeMemberCommand({ type: 'found', members });
-  state.apply({ index: index + 1, term, timeMs, commands: [level, found], confState: null });
+  state.apply({ index: index + 1, term, timeMs, commands: [raise, found], confState: null });
   // This removes all other members and retires their ids.
   const context = encodeMemberCommand({ type: 'put', member: record });
   const base = { index: index + 2, term };

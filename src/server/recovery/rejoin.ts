@@ -228,13 +228,14 @@ async function actOnFinding(options: OpenMemberOptions): Promise<void> {
 function waitingCopy(
   state: WaitingCopy['state'],
   kept: KeptState | null,
-  { entries }: Salvage,
+  { entries, hardState }: Salvage,
 ): WaitingCopy {
   const last = entries.at(-1);
   const newest =
     last !== undefined && isAhead(last, kept?.position ?? null) ? last : kept?.position;
   const end = newest === undefined ? null : { term: newest.term, index: newest.index };
-  return { state, cluster: kept?.cluster ?? null, end };
+  const committedIndex = Math.max(kept?.position.index ?? 0, hardState?.commitIndex ?? 0);
+  return { state, cluster: kept?.cluster ?? null, end, committedIndex };
 }
 
 // ── damage ──────────────────────────────────────────────────────────────────────────────────────

@@ -1,6 +1,6 @@
 import type { KnownMembers } from '../../api/index.ts';
 import type { ClusterState } from '../../kv/index.ts';
-import type { HistoryFinding, MemberId } from '../../raft/index.ts';
+import type { HistoryFinding, MemberId, TermStarts } from '../../raft/index.ts';
 import type { CopyReport, LogEnd } from '../recovery/copy-report.ts';
 
 /** A state that was read. */
@@ -9,12 +9,15 @@ export interface Content {
   readonly cluster: ClusterState;
   readonly revision: number;
   readonly keys: number;
+  /** The names of its members. */
+  readonly names: readonly string[];
 }
 
 /** The data in this member's directory, with its whole log applied. */
 export interface OwnCopy extends Content {
   /** The entries up to here were committed; later ones may not be. */
   readonly committedIndex: number;
+  readonly termStarts: TermStarts;
   readonly memberId: MemberId;
   readonly voters: readonly MemberId[];
   readonly isRemoved: boolean;
@@ -57,12 +60,23 @@ export interface Peer {
   readonly answer: PeerAnswer;
 }
 
+/** The last state of a history in an archive. */
+export interface ArchivedState {
+  readonly life: string;
+  readonly revision: number;
+  readonly time: Date;
+  /** Another history of the same life follows in the archive. */
+  readonly isForked: boolean;
+}
+
 /** A state that this member saved, the newest one of a backup, or the file of `--restore`. */
 export interface SnapshotCopy {
   readonly source: 'saved' | 'backup' | 'chosen';
   readonly path: string;
   /** The reason if it cannot be used. */
   readonly content: Content | string;
+  /** Its place in the backup. */
+  readonly archived?: ArchivedState;
 }
 
 /** All that a repair knows. */
@@ -76,4 +90,8 @@ export interface RepairFacts {
   readonly self: Peer | null;
   readonly peers: readonly Peer[];
   readonly files: readonly SnapshotCopy[];
+  /** The backup's other lives. They have no writes, or a later life has replaced them. */
+  readonly unreadLives: readonly ArchivedState[];
+  /** The directory does not exist. */
+  readonly isMissing: boolean;
 }

@@ -1,7 +1,15 @@
 import { type Disk, type Log, memoryDisk } from '../../io/index.ts';
 import { StateView } from '../../kv/index.ts';
 import { settled } from '../../lib/index.ts';
-import { type ConfState, type Entry, votersOf } from '../../raft/index.ts';
+import {
+  type ConfState,
+  type Entry,
+  joinStarts,
+  startsUpTo,
+  startsWithEntry,
+  type TermStarts,
+  votersOf,
+} from '../../raft/index.ts';
 import { replayEntries } from '../../replica/apply.ts';
 import {
   lmdbEngines,
@@ -13,6 +21,7 @@ import {
 } from '../../store/index.ts';
 import {
   readFinding,
+  readTerms,
   replaceWal,
   type Salvage,
   salvageWal,
@@ -58,9 +67,14 @@ export async function readOwnCopy(stopped: Stopped, checksRows: boolean): Promis
     const { machine, appliedIndex: index, appliedTerm: term } = state;
     if (index === 0) return { type: 'empty' };
     const hasLog = (await namesIn(disk, `${dataDir}/wal`)).length > 0;
+    const saved = hasLog ? await readTerms({ disk, log, directory: `${dataDir}/wal` }) : [];
+    const logged = salvage.entries.reduce<TermStarts>(startsWithEntry, []);
+    const isSole = String(votersOf(conf)) === String(config.memberId);
     const copy: OwnCopy = {
       end: { index, term },
-      committedIndex,
+      committedIndex: isSole ? index : committedIndex,
+      termStarts: joinStarts(saved, startsUpTo(logged, { index, term })),
+      names: machine.members?.members.map(({ name }) => name) ?? [],
       cluster: { level: machine.level, life: machine.life },
       revision: machine.revision,
       keys: machine.keys,
@@ -93,10 +107,10 @@ export async function makeReadable(stopped: Stopped, copy: OwnCopy): Promise<voi
     return await resetState({ disk, engines: lmdbEngines(), directory: `${dataDir}/state` });
   }
   const place = logOf(stopped);
-  // A member that has dropped entries must never vote in its old cluster, also after a crash here.
-  if (copy.isCut && copy.finding !== 'diverged') {
+  // A member that has dropped entries must not vote before it has rejoined, also after a crash.
+  if (copy.isCut && copy.finding === null) {
     await disk.makeDirectory(`${dataDir}/wal`);
-    await writeFinding(place, 'diverged');
+    await writeFinding(place, 'olderCopy');
   }
   await unmark(stopped);
   if (!copy.isCut) return;

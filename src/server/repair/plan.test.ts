@@ -3,8 +3,9 @@ import type { MemberRecord } from '../../api/index.ts';
 import { seedsOr } from '../../io/testing/variables.ts';
 import { Prng } from '../../lib/index.ts';
 import { type CopyReport, decodeReport, emptyReport, isAhead } from '../recovery/copy-report.ts';
+import { reportsOf } from './copies.ts';
 import type { OwnCopy, Peer, RepairFacts, SnapshotCopy } from './facts.ts';
-import { planRepair, type RepairChoice, reportsOf, running, serving } from './plan.ts';
+import { planRepair, type RepairChoice, running, serving } from './plan.ts';
 
 const life = (digit: string) => ({
   level: 5,
@@ -34,6 +35,8 @@ function own(changes: Partial<OwnCopy> = {}): RepairFacts['own'] {
     ...rest,
     end: at(10),
     committedIndex: 9,
+    termStarts: [at(1)],
+    names: [],
     cluster: OURS,
     memberId: 1n,
     voters: [1n, 2n, 3n],
@@ -74,16 +77,27 @@ const joining = (name: string, to: string): Peer =>
 
 const file = (index: number, cluster = OURS): SnapshotCopy => ({
   ...{ source: 'backup', path: 'file' },
-  content: { end: at(index), cluster, revision: 1, keys: 1 },
+  content: { end: at(index), cluster, revision: 9, keys: 1, names: [] },
 });
 
 const LOST: RepairFacts = {
   ...{ name: 'a', dataDir: '', own: own(), isStartRefused: false, self: null, files: [] },
   peers: [silent('b'), silent('c')],
+  unreadLives: [],
+  isMissing: false,
 };
 const WELL = [runs('b', { isLeader: true }), runs('c')];
 const damaged = (name: string, index = 10): Peer =>
   waits(name, { state: 'damaged', end: at(index) });
+
+/** A log that left term 2 after entry `last`, in an election. */
+const elected = (last: number, index: number) => ({
+  end: { term: 7, index },
+  committedIndex: index,
+  termStarts: [at(1), { term: 7, index: last + 1 }],
+});
+const REVERTED = [runs('b', { ...elected(5, 20), isLeader: true }), runs('c', elected(5, 20))];
+const RUNNING = { own: { type: 'running' }, self: runs('a') } as const;
 
 test.each<[string, Partial<RepairFacts> & RepairChoice, string]>([
   ['the others are lost', {}, 'recover'],
@@ -93,7 +107,11 @@ test.each<[string, Partial<RepairFacts> & RepairChoice, string]>([
   ['a sole member is intact', { own: own({ voters: [1n] }), peers: [] }, 'nothing'],
   ['a learner is left', { own: own({ voters: [2n] }) }, 'recover'],
   ['this one has diverged', { own: own({ finding: 'diverged' }), peers: WELL }, 'choose'],
-  ['the others were reverted', { own: own({ committedIndex: 11 }), peers: WELL }, 'choose'],
+  [
+    'the others were reverted',
+    { own: own({ committedIndex: 11, end: at(11) }), peers: WELL },
+    'choose',
+  ],
   ['this one was replaced', { own: own({ memberId: 9n }), peers: WELL }, 'refill'],
   ['another was recovered', { peers: [alone('b'), silent('c')] }, 'choose'],
   ['the recovered one is chosen', { peers: [alone('b'), silent('c')], from: 'b' }, 'refill'],
@@ -139,6 +157,34 @@ test.each<[string, Partial<RepairFacts> & RepairChoice, string]>([
   ['a peer tells nothing', { peers: [unclear('b'), silent('c')] }, 'unclear'],
   ['nothing is left', { own: { type: 'empty' } }, 'noCopy'],
   ['it runs in a majority', { own: { type: 'running' }, self: runs('a'), peers: WELL }, 'nothing'],
+  ['a reverted disk has a higher term', { own: own(elected(5, 6)), files: [file(10)] }, 'choose'],
+  ['it has also passed the backup', { own: own(elected(9, 20)), files: [file(10)] }, 'choose'],
+  ['an election followed the backup', { own: own(elected(10, 20)), files: [file(10)] }, 'recover'],
+  [
+    'a sole member was reverted',
+    { own: own({ ...elected(5, 20), voters: [1n] }), files: [file(10)] },
+    'choose',
+  ],
+  ['a sole member began empty', { own: own({ voters: [1n] }), files: [file(9, OTHER)] }, 'choose'],
+  ['a reverted peer would lead', { peers: REVERTED.slice(1) }, 'choose'],
+  ['a peer lacks an uncommitted entry', { peers: [runs('b', elected(9, 20))] }, 'nothing'],
+  ['a reverted majority has passed this one', { peers: REVERTED }, 'choose'],
+  ['its follower is chosen', { peers: REVERTED, from: 'c' }, 'refill'],
+  [
+    'it has passed the backup',
+    { own: { type: 'empty' }, peers: REVERTED, files: [file(10)] },
+    'choose',
+  ],
+  ['its own majority lacks the backup', { ...RUNNING, peers: WELL, files: [file(11)] }, 'choose'],
+  ['its own majority has the backup', { ...RUNNING, peers: WELL, files: [file(9)] }, 'nothing'],
+  ['it serves beside another life', { ...RUNNING, peers: [runs('b'), alone('c')] }, 'serving'],
+  ['it has joined the chosen one', { ...RUNNING, peers: WELL, from: 'b' }, 'serving'],
+  ['the chosen one needs its vote', { peers: [runs('b')], from: 'b' }, 'needed'],
+  [
+    'the chosen one needs a third',
+    { own: { type: 'empty' }, peers: [runs('b')], from: 'b' },
+    'noMajority',
+  ],
   ['it runs alone', { own: { type: 'running' }, self: runs('a') }, 'running'],
 ])('%s', (_, changes, outcome) => {
   const plan = planRepair({ ...LOST, ...changes }, changes);

@@ -1,8 +1,16 @@
 import type { KnownMembers } from '../../api/index.ts';
 import type { ClusterState } from '../../kv/index.ts';
-import { conflictBetween } from '../../transport/index.ts';
-import { lineageOf } from '../member/founding.ts';
-import { type CopyReport, isAhead, type LogEnd } from '../recovery/copy-report.ts';
+import { type CopyReport, isAhead } from '../recovery/copy-report.ts';
+import {
+  type Copy,
+  copiesIn,
+  copiesOf,
+  isDeliberate,
+  isSameLife,
+  lacks,
+  newestOf,
+  reportsOf,
+} from './copies.ts';
 import type { OwnCopy, Peer, RepairFacts } from './facts.ts';
 
 /*
@@ -10,8 +18,7 @@ import type { OwnCopy, Peer, RepairFacts } from './facts.ts';
  * this member, the newest copy becomes a cluster of one, or a snapshot is restored.
  *
  * Two invariants hold for every plan. It begins no new life beside a majority that runs. And it
- * prefers no copy to a newer one of the same life, unless the operator has named it. Lives cannot
- * be compared, so the operator chooses between them.
+ * gives up no committed entry that it has found, unless the operator has chosen another copy.
  */
 
 /** The operator's decision, which overrides the comparison. */
@@ -32,6 +39,12 @@ export interface RunningPeer {
 export type Obstacle =
   /** This member's process holds the directory. */
   | 'running'
+  /** It runs in a majority, so it should not be stopped. The named members hold another life. */
+  | 'serving'
+  /** It belongs to the chosen member's cluster, which has no majority without it. */
+  | 'needed'
+  /** The chosen member runs, and needs the named voters for a majority. */
+  | 'noMajority'
   /** The same member runs with another directory. */
   | 'copy'
   /** The named members would go on with other data. */
@@ -62,13 +75,7 @@ export function planRepair(facts: RepairFacts, choice: RepairChoice = {}): Repai
   const { own, self, name } = facts;
   const isChosen = choice.from !== undefined || choice.restore !== undefined;
   if (isWaiting(self)) return blocked('running');
-  if (own.type === 'running') {
-    const all = running([...facts.peers, ...(self === null ? [] : [self])]);
-    const isWell =
-      serving(all).some((peer) => peer.name === name) &&
-      all.every((peer) => !peer.report.differs && isSameLife(peer.report.cluster, lifeOf(self)));
-    return isWell && !isChosen ? { type: 'nothing' } : blocked('running');
-  }
+  if (own.type === 'running') return whileRunning(facts, choice);
   // The peers of a copied directory belong to the original, and stay as they are.
   const isCopy = self?.answer.type === 'report';
   if (isCopy && !isChosen) return blocked('copy');
@@ -83,7 +90,51 @@ export function planRepair(facts: RepairFacts, choice: RepairChoice = {}): Repai
     return own.type === 'copy' && !own.copy.isRemoved ? { type: 'recover' } : blocked('notUsable');
   }
   if (servers.length > 0) return besideMajority(facts, servers, choice.from);
-  return choice.from === undefined ? withoutMajority(facts) : blocked('notServing');
+  return choice.from === undefined ? withoutMajority(facts) : besideMinority(facts, choice.from);
+}
+
+function whileRunning(facts: RepairFacts, { from, restore }: RepairChoice): RepairPlan {
+  const { self, name } = facts;
+  const all = running([...facts.peers, ...(self === null ? [] : [self])]);
+  const strays = all.filter(({ report }) => !isSameLife(report.cluster, lifeOf(self)));
+  const servers = serving(all).filter((peer) => !strays.includes(peer));
+  const isWell =
+    servers.some((peer) => peer.name === name) && !all.some(({ report }) => report.differs);
+  const staysInLife =
+    from === undefined || (from !== name && servers.some((peer) => peer.name === from));
+  if (!isWell || !staysInLife || restore !== undefined) return blocked('running');
+  if (from !== undefined) return blocked('serving', strays);
+  if (hasRival(facts, servers)) return blocked('choose', [...servers, ...strays]);
+  return strays.length > 0 ? blocked('serving', strays) : { type: 'nothing' };
+}
+
+/** The chosen member is in no majority, so it cannot refill this one. */
+function besideMinority(facts: RepairFacts, from: string): RepairPlan {
+  const { own, name } = facts;
+  const all = running(facts.peers);
+  const source = all.find((peer) => peer.name === from);
+  if (source === undefined) return blocked('notServing');
+  const { report, known } = source;
+  const isFellow = own.type === 'copy' && isSameLife(own.copy.cluster, report.cluster);
+  if (isFellow && !hasRival(facts, [source]) && withOwnVote(facts, own.copy)?.type === 'nothing') {
+    return blocked('needed');
+  }
+  const voters = known.members.filter((each) => each.role === 'voter' && each.name !== name);
+  const stopped = voters.filter((each) => !all.some((peer) => peer.name === each.name));
+  return stopped.length > 0 ? blocked('noMajority', stopped) : blocked('notServing');
+}
+
+/** True if a copy on this machine has committed entries that all these members lack. */
+function hasRival(facts: RepairFacts, members: readonly RunningPeer[]): boolean {
+  // An older build tells no position, and may hold everything.
+  if (members.some(({ report }) => report.end === null)) return false;
+  const theirs = members.flatMap(({ report }) => copiesIn(report));
+  const isReplaced = ({ file, cluster }: Copy, by: Copy): boolean =>
+    file?.source === 'saved' && isDeliberate(by.cluster) && !isSameLife(cluster, by.cluster);
+  return copiesOf(facts).some(
+    (here) =>
+      here.peer === null && theirs.every((each) => lacks(each, here) && !isReplaced(here, each)),
+  );
 }
 
 function besideMajority(
@@ -97,13 +148,12 @@ function besideMajority(
   const { cluster } = source.report;
   const copy = facts.own.type === 'copy' ? facts.own.copy : null;
   const isSame = copy !== null && isSameLife(copy.cluster, cluster);
+  const isForked = hasRival(facts, servers);
   if (from === undefined) {
     const isSplit = servers.some(({ report }) => !isSameLife(report.cluster, cluster));
     // The majority may be an accident, such as empty founders or reverted machines.
-    const leaderEnd = servers.find(({ report }) => report.isLeader)?.report.end?.index ?? Infinity;
-    const isRival =
-      copy !== null && (!isSame || copy.finding === 'diverged' || copy.committedIndex > leaderEnd);
-    if (isSplit || isRival) return blocked('choose', servers);
+    const isApart = copy !== null && (!isSame || copy.finding === 'diverged');
+    if (isSplit || isApart || isForked) return blocked('choose', servers);
   }
   // An empty member would return to whichever life answers first.
   const strays = running(facts.peers).filter(({ report }) => !isSameLife(report.cluster, cluster));
@@ -118,43 +168,45 @@ function besideMajority(
   }
   // Only the leader sends its state, and it may be the one that differs.
   const mayLead = source.report.isLeader || source.report.end === null;
-  return mayLead ? { type: 'refill', source } : blocked('notLeader', [source]);
-}
-
-/** A copy that could continue. `peer` and `path` are null for this directory. */
-interface Candidate {
-  readonly end: LogEnd;
-  /** Null if it is not known. */
-  readonly cluster: ClusterState | null;
-  readonly peer: string | null;
-  readonly path: string | null;
+  return mayLead || isForked ? { type: 'refill', source } : blocked('notLeader', [source]);
 }
 
 function withoutMajority(facts: RepairFacts): RepairPlan {
   const copy = facts.own.type === 'copy' ? facts.own.copy : null;
-  const all = candidatesOf(facts);
+  const all = copiesOf(facts);
   const { cluster = null } = all.find((each) => each.cluster !== null) ?? {};
   const best = newestOf(all.filter((each) => isSameLife(each.cluster, cluster)));
   // Saved states and backups hold only committed entries, so a start without them would lose some.
   const isHeld = ({ report }: RunningPeer): boolean =>
     report.canVote && best !== undefined && !isAhead(best.end, report.end);
-  const isFileAhead = (best?.path ?? null) !== null && !running(facts.peers).some(isHeld);
-  if (copy !== null && !isFileAhead && !facts.isStartRefused) {
+  const isFileAhead = (best?.file ?? null) !== null && !running(facts.peers).some(isHeld);
+  // A peer of another life keeps its data, whatever this member does.
+  const compared = all.filter((each) => each.peer === null || isSameLife(each.cluster, cluster));
+  const isForked = best !== undefined && compared.some((each) => lacks(best, each));
+  if (copy !== null && !isFileAhead && !isForked && !facts.isStartRefused) {
     const plan = withOwnVote(facts, copy);
     if (plan !== null) return plan;
   }
   const unclear = facts.peers.filter(({ answer }) => answer.type === 'unclear');
   const unknown = running(facts.peers).filter(({ report }) => report.end === null);
   if (unclear.length + unknown.length > 0) return blocked('unclear', [...unclear, ...unknown]);
-  const isApart = (each: Candidate): boolean =>
+  const isApart = (each: Copy): boolean =>
     !isSameLife(each.cluster, cluster) || (copy?.finding === 'diverged' && each !== all[0]);
-  if (all.some(isApart) || copy?.isOutvoted === true) {
+  const isBackupUnread = facts.files.some(
+    ({ source, content }) => source === 'backup' && typeof content === 'string',
+  );
+  if (
+    isForked ||
+    (isBackupUnread && best !== undefined) ||
+    all.some(isApart) ||
+    copy?.isOutvoted === true
+  ) {
     const names = new Set(all.flatMap(({ peer }) => peer ?? []));
     return { type: 'blocked', obstacle: 'choose', names: [...names] };
   }
   if (best === undefined) return blocked('noCopy');
   if (best.peer !== null) return blocked('newerElsewhere', [{ name: best.peer }]);
-  return best.path === null ? { type: 'recover' } : { type: 'restore', path: best.path };
+  return best.file === null ? { type: 'recover' } : { type: 'restore', path: best.file.path };
 }
 
 /** A plan that keeps the life, if this member's vote completes a majority; else null. */
@@ -174,26 +226,7 @@ function withOwnVote({ peers }: RepairFacts, copy: OwnCopy): RepairPlan | null {
   return { type: isMarked ? 'unmark' : 'nothing' };
 }
 
-/** This directory comes first, and then this machine's files, so they win a tie. */
-function candidatesOf({ own, files, peers }: RepairFacts): Candidate[] {
-  const here = { peer: null, path: null };
-  return [
-    ...(own.type === 'copy' && !own.copy.isRemoved ? [{ ...own.copy, ...here }] : []),
-    ...files.flatMap(({ path, content }) =>
-      typeof content === 'string' ? [] : { ...content, peer: null, path },
-    ),
-    ...reportsOf(peers).flatMap(({ name: peer, cluster, end, savedEnd }) => [
-      ...(end === null || end.index === 0 ? [] : [{ end, cluster, peer, path: null }]),
-      ...(savedEnd === null ? [] : [{ end: savedEnd, cluster: null, peer, path: null }]),
-    ]),
-  ];
-}
-
-function newestOf([first, ...rest]: readonly Candidate[]): Candidate | undefined {
-  return first && rest.reduce((best, each) => (isAhead(each.end, best.end) ? each : best), first);
-}
-
-/** A member that waits for its peers holds no lock on its directory yet, but answers. */
+/** Up to 0.5.0, a member that waits for its peers holds no lock on its directory, but answers. */
 export function isWaiting(self: Peer | null): boolean {
   return self?.answer.type === 'report' && self.answer.known === null;
 }
@@ -220,16 +253,6 @@ export function running(peers: readonly Peer[]): RunningPeer[] {
       ? { name, report: answer.report, known: answer.known }
       : [],
   );
-}
-
-export function reportsOf(peers: readonly Peer[]): CopyReport[] {
-  return peers.flatMap(({ answer }) => (answer.type === 'report' ? answer.report : []));
-}
-
-/** True unless both are known, and members with them would refuse each other. */
-export function isSameLife(one: ClusterState | null, other: ClusterState | null): boolean {
-  if (one === null || other === null) return true;
-  return conflictBetween(lineageOf(one, false), lineageOf(other, false)) !== 'life';
 }
 
 function lifeOf(peer: Peer | null): ClusterState | null {

@@ -1,4 +1,5 @@
 import { existsSync } from 'node:fs';
+import { rm } from 'node:fs/promises';
 import {
   type Disk,
   DiskError,
@@ -10,10 +11,10 @@ import {
   systemNetwork,
   systemRandom,
 } from '../../io/index.ts';
-import { assert, unreachable } from '../../lib/index.ts';
+import { assert } from '../../lib/index.ts';
 import { loadLmdb } from '../../store/index.ts';
 import { Closers } from '../base/closers.ts';
-import { KEPT_PREFIX } from '../base/directory-entries.ts';
+import { STAGING_FOLDER } from '../base/directory-entries.ts';
 import { listSaved, type SavedFile } from '../base/rescue-place.ts';
 import { planStart } from '../base/start-plan.ts';
 import { readConfig, type ServerConfig } from '../config/config.ts';
@@ -22,17 +23,19 @@ import { openSecured } from '../config/secured-ports.ts';
 import { resolveTls } from '../config/tls.ts';
 import { askPeerForMembers } from '../member/peer-links.ts';
 import { askClientPorts } from '../membership/join.ts';
-import { namesIn, readNote } from '../membership/members-file.ts';
-import { layoutOf, wrongLayout } from '../recovery/foreign-data.ts';
+import { readNote } from '../membership/members-file.ts';
+import { keptDataText, layoutOf, wrongLayout } from '../recovery/foreign-data.ts';
+import { readFormerNames } from '../recovery/former-members.ts';
 import { inspectDirectory } from '../recovery/start-check.ts';
 import { ConfigError, type ServerOptions } from '../settings/options.ts';
 import { localhostAddress } from '../settings/own-address.ts';
 import { bindAddress, parseUrl } from '../settings/url.ts';
 import { checkRestorable } from '../snapshots/restore.ts';
-import { checkReplaceable } from '../snapshots/restore-folder.ts';
-import { empty, type Raise, recover, restore } from './actions.ts';
+import { checkReplaceable, replaceData } from '../snapshots/restore-folder.ts';
+import { empty, type Raise, recover, stage } from './actions.ts';
 import { type Asking, askPeer, askPeers } from './ask-peers.ts';
-import type { OwnDirectory, RepairFacts, SnapshotCopy } from './facts.ts';
+import { copiesOf, livesToRead } from './copies.ts';
+import type { ArchivedState, OwnDirectory, RepairFacts, SnapshotCopy } from './facts.ts';
 import { keepData } from './keep-data.ts';
 import { makeReadable, readOwnCopy, type Stopped, unmark } from './own-copy.ts';
 import { isWaiting, type RepairChoice, type RepairPlan, running, serving } from './plan.ts';
@@ -51,8 +54,27 @@ export interface RepairOptions {
   readonly signal: AbortSignal;
   /** The member's `CACHE_DIRECTORY`, where it may have saved its state. */
   readonly cacheDir: string;
-  /** Writes a backup's newest state to a file, and returns its path. `life` is the directory's. */
-  readonly backup: ((life: string | null) => Promise<string>) | null;
+  readonly backup: BackupReader | null;
+}
+
+export interface BackupReader {
+  /** The newest state of each life. `isNamed`: the operator wants only this one compared. */
+  lives(): Promise<readonly (ArchivedState & { readonly isNamed: boolean })[]>;
+  /** Writes each history of a life to a file. `failure` says why that was not possible. */
+  write(life: ArchivedState): Promise<readonly BackupFile[]>;
+}
+
+export interface BackupFile {
+  readonly archived: ArchivedState;
+  readonly path: string;
+  readonly failure: Error | null;
+}
+
+export interface Repaired {
+  /** The paths at which earlier data now lie. */
+  readonly kept: readonly string[];
+  /** A new life has begun, and has access control. */
+  readonly hasLogins: boolean;
 }
 
 /** A plan that changes something. */
@@ -96,7 +118,8 @@ export class Repair {
     const { disk, dataDir } = this.#stopped;
     const { signal, cacheDir } = this.#options;
     if (choice.restore !== undefined) await checkRestorable(choice.restore, { signal });
-    const isLocked = existsSync(dataDir) && !(await this.#tryLock());
+    const isMissing = !existsSync(dataDir);
+    const isLocked = !isMissing && !(await this.#tryLock());
     const directory = await inspectDirectory(disk, dataDir);
     const { self, peers } = await this.askAround(isLocked);
     const isRunning = isLocked || isWaiting(self);
@@ -105,7 +128,8 @@ export class Repair {
     const checksRows = isNeeded && choice.restore === undefined;
     let own: OwnDirectory = { type: isRunning ? 'running' : 'empty' };
     if (!isRunning && (await layoutOf(disk, dataDir)) === 'restoring') {
-      own = { type: 'unreadable', reason: await this.#unfinishedRestore(), end: null };
+      const said = 'a restore was interrupted, and should be repeated';
+      own = { type: 'unreadable', reason: said + (await keptDataText(disk, dataDir)), end: null };
     } else if (!isRunning && !directory.isForeign && directory.member !== 'none') {
       own = await readOwnCopy(this.#stopped, checksRows || self?.answer.type === 'report');
     }
@@ -113,13 +137,19 @@ export class Repair {
     const index = own.type === 'copy' ? own.copy.end.index : 0;
     const isStartRefused =
       planStart(directory).type === 'refuse' || this.#saved.some((file) => file.index > index);
-    const files = checksRows ? await this.#readFiles(own) : [];
+    const files = isRunning ? [] : await this.#readSaved();
+    const backup = await this.#readBackup({ own, self, peers, files }, checksRows);
+    files.push(...backup.files);
     if (choice.restore !== undefined) {
       const chosen = await readSnapshotCopy('chosen', choice.restore, signal);
       // The file was verified above. One of etcd has no position to compare.
       if (typeof chosen.content === 'object') files.push(chosen);
     }
-    return { name: this.#config.name, dataDir, own, isStartRefused, self, peers, files };
+    // A running cluster and its backup have both gone on since the first answers.
+    const isStale = backup.files.length > 0 && !isNeeded;
+    const answers = isStale ? await this.askAround(isLocked) : { self, peers };
+    const found = { own, isMissing, isStartRefused, files, unreadLives: backup.unreadLives };
+    return { name: this.#config.name, dataDir, ...found, ...answers };
   }
 
   /** Asks every member that the directory, the settings or another member names. */
@@ -150,27 +180,37 @@ export class Repair {
     return { self, peers };
   }
 
-  /**
-   * Keeps the earlier data, and then changes the directory.
-   * @returns the paths at which earlier data now lie
-   */
-  async carryOut(
-    action: RepairAction,
-    facts: RepairFacts,
-    raise: Raise,
-  ): Promise<readonly string[]> {
-    const stopped = this.#stopped;
-    const { disk, dataDir } = stopped;
-    if (action.type === 'unmark') return await unmark(stopped).then(() => []);
+  /** Builds any new data, keeps the earlier data, and only then changes the directory. */
+  async carryOut(action: RepairAction, facts: RepairFacts, raise: Raise): Promise<Repaired> {
+    const { disk, dataDir } = this.#stopped;
+    if (action.type === 'unmark') {
+      await unmark(this.#stopped);
+      return { kept: [], hasLogins: false };
+    }
     if (action.type === 'restore') await checkReplaceable(dataDir);
     await disk.makeDirectory(dataDir);
     this.#lock ??= await systemDisk.lock(dataDir);
-    const how = action.type === 'recover' ? 'copy' : 'link';
-    // The remains of a restore are no member's data. An earlier run has kept those.
-    const isRemains = (await layoutOf(disk, dataDir)) === 'restoring';
-    const kept = isRemains ? null : await keepData(this.#io, dataDir, how);
-    await this.#change(action, facts, raise);
-    return [...(kept === null ? [] : [kept]), ...(await retire(disk, this.#saved))];
+    const unstage = () => rm(`${dataDir}/${STAGING_FOLDER}`, { recursive: true, force: true });
+    await unstage();
+    try {
+      const change = await this.#prepare(action, facts, raise);
+      const how = action.type === 'recover' ? 'copy' : 'link';
+      // The remains of a restore are no member's data. An earlier run has kept those.
+      const isRemains = (await layoutOf(disk, dataDir)) === 'restoring';
+      const kept = isRemains ? null : await keepData(this.#io, dataDir, how);
+      const hasLogins = await change();
+      const retired = await retire(disk, this.#saved);
+      return { kept: kept === null ? retired : [kept, ...retired], hasLogins };
+    } finally {
+      await unstage();
+    }
+  }
+
+  /** After a failure: a sentence that names the earlier data. Null if no repair has kept any. */
+  async keptText(): Promise<string | null> {
+    const { disk, dataDir } = this.#stopped;
+    const kept = await keptDataText(disk, dataDir);
+    return kept === '' ? null : `the repair of '${dataDir}' has not finished: run it again${kept}`;
   }
 
   /** Leaves new files to the directory's owner. */
@@ -180,39 +220,30 @@ export class Repair {
     if (existsSync(this.#stopped.dataDir)) await returnToOwner(this.#stopped.dataDir);
   }
 
-  async #change(
+  /** Returns the step that changes the member's data. That step gives `hasLogins`. */
+  async #prepare(
     action: Exclude<RepairAction, { type: 'unmark' }>,
-    facts: RepairFacts,
+    { name, own, peers, files }: RepairFacts,
     raise: Raise,
-  ) {
+  ): Promise<() => Promise<boolean>> {
     const stopped = this.#stopped;
-    switch (action.type) {
-      case 'refill':
-        return await empty(stopped, action.source.known);
-      case 'recover':
-        assert(facts.own.type === 'copy', 'a recovery without data');
-        await makeReadable(stopped, facts.own.copy);
-        return await recover(stopped, raise);
-      case 'restore': {
-        const { settings: options, signal } = this.#options;
-        const unlock = async (): Promise<void> => {
-          await this.#lock?.release();
-          this.#lock = null;
-        };
-        const { name } = facts;
-        return await restore(stopped, { file: action.path, name, options, raise, signal, unlock });
-      }
-      default:
-        return unreachable(action);
+    const { disk, dataDir } = stopped;
+    if (action.type === 'refill')
+      return () => empty(stopped, action.source.known).then(() => false);
+    const { settings: options, signal } = this.#options;
+    const names = new Set([
+      ...(await readFormerNames(disk, dataDir)),
+      ...peers.map((peer) => peer.name),
+      ...(own.type === 'copy' ? own.copy.names : []),
+      ...files.flatMap(({ content }) => (typeof content === 'string' ? [] : content.names)),
+    ]);
+    const life = { options, raise, formerNames: [...names].filter((each) => each !== name) };
+    if (action.type === 'recover') {
+      assert(own.type === 'copy', 'a recovery without data');
+      return () => makeReadable(stopped, own.copy).then(() => recover(stopped, life));
     }
-  }
-
-  async #unfinishedRestore(): Promise<string> {
-    const { disk, dataDir } = this.#stopped;
-    const kept = (await namesIn(disk, dataDir)).filter((name) => name.startsWith(KEPT_PREFIX));
-    const earlier =
-      kept.length === 0 ? '' : `; earlier data are in its folder ${kept.sort().at(-1)}`;
-    return `a restore was interrupted, and should be repeated${earlier}`;
+    const hasLogins = await stage(stopped, { ...life, file: action.path, name, signal });
+    return () => replaceData(dataDir, `${dataDir}/${STAGING_FOLDER}`).then(() => hasLogins);
   }
 
   /** False if a member holds the directory. */
@@ -227,14 +258,37 @@ export class Repair {
     }
   }
 
-  async #readFiles(own: OwnDirectory): Promise<SnapshotCopy[]> {
-    const { backup, signal } = this.#options;
+  async #readSaved(): Promise<SnapshotCopy[]> {
     const files: SnapshotCopy[] = [];
     for (const path of new Set(this.#saved.map(snapshotOf))) {
-      files.push(await readSnapshotCopy('saved', path, signal));
+      files.push(await readSnapshotCopy('saved', path, this.#options.signal));
     }
-    if (backup === null) return files;
-    const life = own.type === 'copy' ? (own.copy.cluster.life?.id ?? null) : null;
-    return [...files, await readSnapshotCopy('backup', await backup(life), signal)];
+    return files;
+  }
+
+  /** An unreadable archive is an error only if it is needed. It must not hold up a refill. */
+  async #readBackup(
+    found: Parameters<typeof copiesOf>[0],
+    isNeeded: boolean,
+  ): Promise<Pick<RepairFacts, 'files' | 'unreadLives'>> {
+    const { backup, signal } = this.#options;
+    const files: SnapshotCopy[] = [];
+    if (backup === null) return { files, unreadLives: [] };
+    const lives = await backup.lives().catch((error: Error) => {
+      if (isNeeded || signal.aborted) throw error;
+      files.push({ source: 'backup', path: '', content: error.message });
+      return [];
+    });
+    const named = lives.filter(({ isNamed }) => isNamed);
+    const wanted = named.length > 0 ? named : livesToRead(lives, copiesOf(found));
+    const written: BackupFile[] = [];
+    for (const life of wanted) written.push(...(await backup.write(life)));
+    const [first] = written;
+    if (isNeeded && first && written.every(({ failure }) => failure !== null)) throw first.failure;
+    for (const { archived, path, failure } of written) {
+      const content = failure?.message ?? (await readSnapshotCopy('backup', path, signal)).content;
+      files.push({ source: 'backup', path, content, archived });
+    }
+    return { files, unreadLives: lives.filter((life) => !wanted.includes(life)) };
   }
 }

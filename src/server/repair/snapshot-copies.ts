@@ -1,6 +1,6 @@
 import { dirname } from 'node:path';
 import { type Disk, renameWithRetries } from '../../io/index.ts';
-import { type ClusterState, clusterOf } from '../../kv/index.ts';
+import { clusterOf, membersIn, type RowLookup } from '../../kv/index.ts';
 import { equalBytes } from '../../lib/index.ts';
 import { SnapshotParser } from '../../store/index.ts';
 import type { SavedFile } from '../base/rescue-place.ts';
@@ -17,7 +17,7 @@ export async function readSnapshotCopy(
   try {
     const { position, keys } = await checkSnapshotFile(path, { signal });
     const { index, term, revision } = position;
-    const content: Content = { end: { index, term }, revision, keys, cluster: await lifeIn(path) };
+    const content: Content = { end: { index, term }, revision, keys, ...(await clusterIn(path)) };
     return { source, path, content };
   } catch (error) {
     if (!(error instanceof SnapshotError)) throw error;
@@ -25,8 +25,8 @@ export async function readSnapshotCopy(
   }
 }
 
-/** Reads the rows of a verified file up to its counters, which hold the life. */
-async function lifeIn(path: string): Promise<ClusterState> {
+/** Reads the rows of a verified file up to its counters, which hold the life and the members. */
+async function clusterIn(path: string): Promise<Pick<Content, 'cluster' | 'names'>> {
   const parser = new SnapshotParser();
   const counters: { key: Uint8Array; value: Uint8Array }[] = [];
   reading: for await (const chunk of readChunks(path, {})) {
@@ -35,9 +35,9 @@ async function lifeIn(path: string): Promise<ClusterState> {
       else if (counters.length > 0) break reading;
     }
   }
-  return clusterOf(
-    (_table, key) => counters.find((row) => equalBytes(row.key, key))?.value ?? null,
-  );
+  const get: RowLookup = (_table, key) =>
+    counters.find((row) => equalBytes(row.key, key))?.value ?? null;
+  return { cluster: clusterOf(get), names: membersIn(get)?.members.map(({ name }) => name) ?? [] };
 }
 
 /** The file that holds a saved state. The member may have died just before it renamed that. */

@@ -77,13 +77,10 @@ async function beginNew(directory: string): Promise<UnfinishedFolder> {
 async function beginInside(directory: string): Promise<UnfinishedFolder> {
   const mark = `${directory}/${RESTORE_MARK}`;
   const path = `${mark}/${CONTENT}`;
-  await mkdir(mark, { recursive: true, mode: 0o700 });
-  const lock = await lockLeftover(directory);
+  await refuseWaitingMember(directory);
+  const lock = await markUnfinished(directory);
   const clear = async (): Promise<void> => {
-    for (const name of (await namesIn(directory)) ?? []) {
-      if (name === RESTORE_MARK || (entryOf(name)?.onRestore ?? 'keep') === 'keep') continue;
-      await rm(`${directory}/${name}`, { recursive: true });
-    }
+    await removeEntries(directory);
     await rm(path, { recursive: true, force: true });
   };
   await clear();
@@ -92,13 +89,7 @@ async function beginInside(directory: string): Promise<UnfinishedFolder> {
     path,
     async finish() {
       await systemDisk.syncDirectory(mark);
-      for (const name of await systemDisk.list(path)) {
-        await renameWithRetries(`${path}/${name}`, `${directory}/${name}`);
-      }
-      await systemDisk.syncDirectory(directory);
-      await lock.release();
-      await rm(mark, { recursive: true });
-      await systemDisk.syncDirectory(directory);
+      await moveIn(directory, path, lock);
     },
     async discard() {
       await clear();
@@ -106,6 +97,58 @@ async function beginInside(directory: string): Promise<UnfinishedFolder> {
       await rm(mark, { recursive: true });
     },
   };
+}
+
+/** Replaces the data of a locked directory by those in its folder `staging`. It takes no space. */
+export async function replaceData(directory: string, staging: string): Promise<void> {
+  const lock = await markUnfinished(directory);
+  try {
+    // No member starts beside the mark, so it must be durable before any data go.
+    await systemDisk.syncDirectory(directory);
+    const path = `${directory}/${RESTORE_MARK}/${CONTENT}`;
+    await rm(path, { recursive: true, force: true });
+    await renameWithRetries(staging, path);
+    await removeEntries(directory);
+    await moveIn(directory, path, lock);
+  } finally {
+    await lock.release();
+  }
+}
+
+async function markUnfinished(directory: string): Promise<DiskLock> {
+  await mkdir(`${directory}/${RESTORE_MARK}`, { recursive: true, mode: 0o700 });
+  return await lockLeftover(directory);
+}
+
+async function removeEntries(directory: string): Promise<void> {
+  for (const name of (await namesIn(directory)) ?? []) {
+    if (name === RESTORE_MARK || (entryOf(name)?.onRestore ?? 'keep') === 'keep') continue;
+    await rm(`${directory}/${name}`, { recursive: true });
+  }
+}
+
+/** Moves the content up, and removes the mark. The file of the directory's lock is not replaced. */
+async function moveIn(directory: string, content: string, markLock: DiskLock): Promise<void> {
+  const present = await systemDisk.list(directory);
+  for (const name of await systemDisk.list(content)) {
+    if (name === 'LOCK' && present.includes(name)) continue;
+    await renameWithRetries(`${content}/${name}`, `${directory}/${name}`);
+  }
+  await systemDisk.syncDirectory(directory);
+  await markLock.release();
+  await rm(`${directory}/${RESTORE_MARK}`, { recursive: true });
+  await systemDisk.syncDirectory(directory);
+}
+
+/** A member that waits for its cluster has no data yet. @throws ConfigError */
+async function refuseWaitingMember(directory: string): Promise<void> {
+  if (!(await namesIn(directory))?.includes('LOCK')) return;
+  try {
+    await (await systemDisk.lock(directory)).release();
+  } catch (cause) {
+    if (!(cause instanceof DiskError) || cause.code !== 'ELOCKED') throw cause;
+    throw new ConfigError(`--data-dir: ${cause.message}: stop that member first`, { cause });
+  }
 }
 
 /**

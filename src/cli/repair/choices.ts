@@ -1,0 +1,66 @@
+import {
+  type Copy,
+  copiesOf,
+  isSameLife,
+  lacks,
+  running,
+  type SnapshotCopy,
+  serving,
+} from '../../server/internal.ts';
+import { quotedHere } from '../shell-words.ts';
+import { copyName, type Telling } from './telling.ts';
+
+/** One line for each copy: how to go on with it, and whose writes it lacks. */
+export function choiceLines(names: readonly string[], telling: Telling): string[] {
+  const { facts } = telling;
+  const runs = facts.own.type === 'running';
+  const members = running(runs && facts.self !== null ? [facts.self, ...facts.peers] : facts.peers);
+  const servers = serving(members);
+  const all = copiesOf(facts);
+  const lossOf = (copy: Copy | undefined): string => {
+    const others = all.filter((other) => copy !== undefined && isRival(copy, other));
+    return others.length === 0 ? '' : ` It lacks writes of ${others.map(copyName).join(', ')}.`;
+  };
+  // A member of a majority that only lags will catch up.
+  const serves = (name: string | null): boolean => servers.some((each) => each.name === name);
+  const isRival = (copy: Copy, other: Copy): boolean =>
+    lacks(copy, other) &&
+    !(serves(copy.peer) && serves(other.peer) && isSameLife(copy.cluster, other.cluster));
+  const stop =
+    servers.length === 0 ? '' : `stop ${members.map(({ name }) => name).join(', ')}, and `;
+  const ownLife = members.find(({ name }) => name === facts.name)?.report.cluster ?? null;
+  const ofPeers = names.map((name) => {
+    const copy = all.find(({ peer }) => peer === name);
+    const from = `--from ${quotedHere(name)}`;
+    let step = `add ${from}`;
+    if (!serves(name))
+      step = `${stop || `stop ${name}, and `}run this command on its machine with ${from}`;
+    else if (runs && isSameLife(ownLife, copy?.cluster ?? null)) step = 'change nothing';
+    else if (runs) step = `stop ${facts.name}, and ${step}`;
+    return `For that of ${name}, ${step}.${lossOf(copy)}`;
+  });
+  const ofMachine = all
+    .filter(({ peer }) => peer === null)
+    .map((copy) => {
+      const { file } = copy;
+      const step = file === null ? `add --from ${quotedHere(facts.name)}` : fileStep(file, telling);
+      const name = file?.source === 'saved' ? 'the saved state' : copyName(copy);
+      return `For ${name}, ${stop}${step}.${lossOf(copy)}`;
+    });
+  const mayStart = facts.own.type === 'copy' && servers.length === 0 && !facts.isStartRefused;
+  return [
+    'The copies have different histories, which cannot be merged. Choose the one to keep.',
+    ...ofPeers,
+    ...ofMachine,
+    ...(mayStart ? ['If this directory belongs to a majority, you can also just start it.'] : []),
+  ];
+}
+
+function fileStep({ path, archived }: SnapshotCopy, { archive = '', choice }: Telling): string {
+  if (archived === undefined) return `add --restore ${quotedHere(path)}`;
+  const at = archived.isForked ? ` --at ${archived.time.toISOString()}` : '';
+  const words = `${quotedHere(archive)} FILE --life ${archived.life.slice(0, 8)}${at}`;
+  const hasFlags = Object.keys(choice).some((flag) => flag === 'identity' || flag.startsWith('s3'));
+  const flags = hasFlags ? ' with the same flags for the archive' : '';
+  return `run 'quorate backup snapshot ${words}'${flags}, and add --restore FILE`;
+}

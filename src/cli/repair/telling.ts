@@ -1,0 +1,35 @@
+import type {
+  Copy,
+  RepairChoice,
+  RepairFacts,
+  ServerOptions,
+  SnapshotCopy,
+} from '../../server/internal.ts';
+import type { RevisionChange } from '../admin/new-revision.ts';
+import type { ReplayFlags } from '../backup/archive-flags.ts';
+import { oneLine } from '../exit.ts';
+
+/** All that the texts of a repair depend on. */
+export interface Telling {
+  readonly facts: RepairFacts;
+  readonly choice: RepairChoice & ReplayFlags;
+  readonly revision: RevisionChange;
+  readonly archive: string | undefined;
+  /** This member's settings. Those of the others are usually alike. */
+  readonly settings: ServerOptions;
+}
+
+export function section(title: string, lines: readonly string[]): string {
+  return `${title}:\n${lines.map((line) => `  ${oneLine(line)}\n`).join('')}`;
+}
+
+export function copyName({ peer, file }: Copy): string {
+  return peer ?? (file === null ? 'this directory' : fileName(file));
+}
+
+export function fileName({ source, path, archived }: SnapshotCopy): string {
+  if (source !== 'backup') return path;
+  if (archived === undefined) return 'the backup';
+  const until = archived.isForked ? ` until ${archived.time.toISOString()}` : '';
+  return `the backup of life ${archived.life.slice(0, 8)}${until}`;
+}

@@ -1,0 +1,35 @@
+import type { Disk } from '../../io/index.ts';
+import { lockDirectory } from '../../wal/index.ts';
+import type { Closers } from '../base/closers.ts';
+
+/**
+ * Returns a disk that keeps the lock of the data directory until the member closes. A member may
+ * wait long before it opens its log, and no repair or restore may change the directory meanwhile.
+ * `lock` takes the lock at once, and creates the directory. It throws WalError.
+ */
+export function keepingLock(
+  inner: Disk,
+  dataDir: string | null,
+  closers: Closers,
+): { readonly disk: Disk; lock(): Promise<void> } {
+  let release = async (): Promise<void> => {};
+  closers.add(() => release());
+  const disk: Disk = {
+    ...inner,
+    async lock(directory) {
+      if (directory !== dataDir) return await inner.lock(directory);
+      // Each step locks again, because a volume may have been mounted over the locked file.
+      await release();
+      release = async () => {};
+      const held = await inner.lock(directory);
+      release = () => held.release();
+      return { release: async () => {} };
+    },
+  };
+  return {
+    disk,
+    async lock() {
+      if (dataDir !== null) await lockDirectory({ disk, directory: dataDir });
+    },
+  };
+}
