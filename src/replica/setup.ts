@@ -1,4 +1,4 @@
-import { membersOf, RAFT_LIMITS, Raft } from '../raft/index.ts';
+import { RAFT_LIMITS, Raft } from '../raft/index.ts';
 import { COMPACTION_LIMITS, type ReplicaLimits, SKIPPED_TERMS, SNAPSHOT_LIMITS } from './limits.ts';
 import type { ReplicaOptions, ReplicaTiming } from './options.ts';
 import { type RaftStart, raftStart } from './recovery.ts';
@@ -25,11 +25,9 @@ export function openRaft(options: ReplicaOptions): Raft {
   });
 }
 
-/** False for a new cluster, and for a member that has no peer. */
-function mayHaveOtherHistory({ applied, entries, confState }: RaftStart): boolean {
-  const hasPeers =
-    membersOf(confState).length > 1 || entries.some(({ kind }) => kind === 'confChange');
-  return hasPeers && applied + entries.length > 0;
+/** False for a new cluster. The other history of a sole member may be in its backup. */
+function mayHaveOtherHistory({ applied, entries }: RaftStart): boolean {
+  return applied + entries.length > 0;
 }
 
 /** Random, because the same copies may be started twice. */

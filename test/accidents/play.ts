@@ -52,15 +52,24 @@ async function beforeAccident(site: Site, { machines, backup }: Accident): Promi
   const writeEverywhere = async (prefix: string, holders: Machine[]): Promise<Writes> => {
     const keys = await write(site, first, prefix, 8);
     assert.equal(keys.length, 8);
-    if (backup !== 'none') await backUp(site, WITHIN_MS);
     // A member is ready when it has applied all committed entries.
     assert(await site.unite(site.machines, WITHIN_MS), 'a member lags');
     const names = holders.map(({ name }) => name);
     return { keys, holders: backup === 'none' ? names : [...names, BACKUP] };
   };
   const early = await writeEverywhere('early', having('intact', 'full', 'reverted'));
+  // A backup notices a revert by the older receipt in the image.
+  if (backup === 'follows') await backUp(site, WITHIN_MS);
   for (const machine of having('reverted')) machine.takeImage();
-  return [early, await writeEverywhere('late', having('intact', 'full'))];
+  if (machines.length === 1) {
+    // Both histories then begin with a start from the same data, and could share their terms.
+    await first.stop();
+    first.start();
+    assert(await site.unite([first], WITHIN_MS), 'the member does not start again');
+  }
+  const late = await writeEverywhere('late', having('intact', 'full'));
+  if (backup !== 'none') await backUp(site, WITHIN_MS);
+  return [early, late];
 }
 
 async function boot(site: Site, { machines, backup, writesMeanwhile }: Accident): Promise<Writes> {

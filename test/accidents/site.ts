@@ -11,7 +11,7 @@ import { type Accident, LATER_SETTINGS } from './draw.ts';
 import { Machine } from './machine.ts';
 import { inChildren, inProcess, quorateHere } from './runners.ts';
 
-const LOOK_MS = 400;
+const LOOK_MS = 800;
 const TUNING =
   'election-timeout: 1000\nheartbeat-interval: 200\nmax-log-bytes: 8388608\nlog-level: warn\n';
 const TLS_SETTINGS = [

@@ -80,7 +80,8 @@ function stepsOfOthers({ hasLogins }: Repaired, { facts, settings }: Telling): s
       : `Unless their settings have that, ${changes.join(', ')}, and restart them.`;
   const lines = [
     withData.length > 0 &&
-      `Then ${advise('dropLife', { names: withData.join(', '), name })}. They join it with empty directories.`,
+      `Then ${advise('dropLife', { names: withData.join(', '), name })}. ` +
+        'They join it with empty directories.',
     empty.length > 0 && `These members wait without data: ${empty.join(', ')}. ${joining}`,
     silent.length > 0 &&
       `These members did not answer: ${silent.join(', ')}. Run 'quorate repair --from ${name}' ` +

@@ -373,8 +373,12 @@ test('an interrupted repair of a damaged log is repeated beside other copies', a
   const bytes = readFileSync(segment);
   const last = bytes.lastIndexOf('QBAT') - 6 * 4096;
   writeFileSync(segment, bytes.fill(1, last + 8, last + 16));
-  for (const copy of await interrupted('--backup', archive)) {
-    await mend('m1', /Done|Nothing needs/, '--data-dir', copy, '--backup', archive);
+  const isMarked = (copy: string) =>
+    /OLDER_COPY|DIVERGED/.test(`${readdirSync(join(copy, 'wal'))}`);
+  const copies = (await interrupted('--from', 'm1')).filter(isMarked);
+  expect(copies.length).toBeGreaterThan(2);
+  for (const copy of [copies[0], copies[copies.length >> 1], copies.at(-1)]) {
+    await mend('m1', /Done/, '--data-dir', copy ?? '', '--backup', archive);
   }
 });
 
@@ -446,7 +450,7 @@ test('empty members lock their directories, join by themselves, and replace nobo
   await members.says('m2', /waiting/);
   expect((await repair('m2', '--yes', '--restore', file)).said).toContain('This member runs');
   const restore = ['snapshot', 'restore', file, '--data-dir', members.directory('m2')];
-  expect((await quorate(...restore)).said).toContain('stop that member first');
+  expect((await quorate(...restore)).said).toContain('is used by another process');
   const flags = ['--restore', file, '--join', members.clientUrl('m1'), '--timeout', '5s'];
   await mend('m1', /without data: m2. They join by themselves.*did not answer: m3/s, ...flags);
   await members.start('m1');

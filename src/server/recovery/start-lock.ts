@@ -15,7 +15,13 @@ export function keepingLock(
   let release = async (): Promise<void> => {};
   closers.add(() => release());
   const disk: Disk = {
-    ...inner,
+    open: (path, options) => inner.open(path, options),
+    makeDirectory: (path) => inner.makeDirectory(path),
+    list: (path) => inner.list(path),
+    rename: (from, to) => inner.rename(from, to),
+    remove: (path, options) => inner.remove(path, options),
+    syncDirectory: (path) => inner.syncDirectory(path),
+    identify: inner.identify?.bind(inner),
     async lock(directory) {
       if (directory !== dataDir) return await inner.lock(directory);
       // Each step locks again, because a volume may have been mounted over the locked file.
