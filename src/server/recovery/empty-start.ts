@@ -169,7 +169,7 @@ async function withoutLeftover(
   const { name } = parts.config;
   const urls = known.members.flatMap((each) => (each.name === name ? [] : each.peerUrls));
   const answers = await Promise.all(urls.map((url) => askAt(parts, url, COPY_QUESTION)));
-  const reports = answers.flatMap((bytes) => (bytes && decodeReport(bytes)) ?? []);
+  const reports = answers.flatMap((it) => (it instanceof Error ? null : decodeReport(it)) ?? []);
   const isRefilled = noted !== null && isUndecided(noted);
   if (!isLeftover({ name, replace, isRefilled }, known, reports)) return parts.options;
   parts.io.log.warn(
