@@ -20,7 +20,7 @@ import {
 import { lacksOnlyFreePages } from './lmdb-free-pages.ts';
 import { lmdbImage, lmdbTarget } from './lmdb-image.ts';
 import { commitInThread, hasCommitThread } from './lmdb-large-commit.ts';
-import { type LmdbPackage, loadLmdb } from './lmdb-package.ts';
+import { type LmdbPackage, loadLmdb, openWithOwnBuffer } from './lmdb-package.ts';
 import type { RawChange, RawImage, RawSpan, RawStore, RawView } from './raw-store.ts';
 import type { CommitOptions, Engine, Engines, EngineUsage, Removal, StoreEntry } from './types.ts';
 
@@ -200,10 +200,10 @@ class LmdbFile implements RawStore {
    */
   #failed: { readonly reason: unknown } | null = null;
 
-  constructor({ open }: LmdbPackage, path: string, { isNew }: { isNew: boolean }) {
+  constructor(lmdb: LmdbPackage, path: string, { isNew }: { isNew: boolean }) {
     this.path = path;
     this.#lastKey = isNew ? EMPTY_BYTES : null;
-    this.#lmdb = open(path, { ...OPEN_OPTIONS, ...CODECS }) as unknown as Lmdb;
+    this.#lmdb = openWithOwnBuffer(lmdb, path, { ...OPEN_OPTIONS, ...CODECS }) as Lmdb;
     this.#identity = identityOf(path);
   }
 
