@@ -82,10 +82,10 @@ test.each([0, 24, 25])('a compaction after %i ms overtakes no watcher that had t
   create({ key: utf8Bytes('a'), start_revision: 2 });
   if (ms > 0) world.clock.advance(ms);
   if (world.hub.mustCatchUp) Array.from(world.hub.catchUp());
-  expect(world.hub.mustCatchUp).toBe(false);
   world.apply({ type: 'compact', revision: 41 });
   world.clock.advance(1_000);
   expect(eventsIn(stream.take())).toHaveLength(40);
+  expect(world.hub.mustCatchUp).toBe(false);
 });
 
 test('further watchers delay one that resumes only for a bounded time', () => {

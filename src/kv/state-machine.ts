@@ -344,6 +344,20 @@ export class KvStateMachine {
     return this.#mvcc.changes(request);
   }
 
+  /** The history as it is now, until `close`. Null if the store has no frozen copies. */
+  freezeHistory():
+    | (Pick<Mvcc, 'revision' | 'compactRevision' | 'changes'> & { close(): void })
+    | null {
+    if (!this.#tables.canFreeze) return null;
+    const frozen = this.#mvcc.copyOn(this.#tables.freeze());
+    return {
+      revision: frozen.revision,
+      compactRevision: frozen.compactRevision,
+      changes: (request) => frozen.changes(request),
+      close: () => this.#tables.endFrozen(frozen.tables),
+    };
+  }
+
   /** The first key of a range, without its value. */
   firstKey(range: KeyRange): KeyValue | null {
     for (const { key, row } of this.#mvcc.keys(range)) {

@@ -47,6 +47,8 @@ export interface WatcherCounts {
 export interface Cursor {
   readonly follower: Follower;
   readonly range: KeyRange;
+  /** It came too late for the kept history below this revision. */
+  oldest: number;
   state: 'live' | 'lagging' | 'blocked' | 'joining' | 'removed';
   /** It wants no change below this revision. */
   next: number;

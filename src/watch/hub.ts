@@ -20,6 +20,7 @@ import {
   type Part,
   type WatcherCounts,
 } from './cursor.ts';
+import { type FrozenHistory, KeptHistory } from './kept-history.ts';
 import { WATCH_LIMITS, type WatchLimits } from './limits.ts';
 import { QuietRanges } from './quiet-ranges.ts';
 import { RangeIndex } from './range-index.ts';
@@ -44,6 +45,8 @@ export interface WatchHubParts {
   readonly auth: () => AuthState;
   /** Takes an exception that belongs to no follower. */
   readonly onDefect: (error: unknown) => void;
+  /** Absent or null if the state has no frozen copies. */
+  readonly freeze?: () => FrozenHistory | null;
   /** Default WATCH_LIMITS. */
   readonly limits?: Partial<WatchLimits>;
 }
@@ -66,6 +69,7 @@ export class WatchHub {
   readonly pacer: Pace;
   readonly #parts: WatchHubParts;
   readonly #quiet: QuietRanges;
+  readonly #kept: KeptHistory;
   readonly #cursors = new Map<Follower, Cursor>();
   readonly #index = new RangeIndex<Cursor>();
   /** In round-robin order. */
@@ -111,12 +115,16 @@ export class WatchHub {
     this.pacer = parts.pacer;
     this.limits = { ...WATCH_LIMITS, ...parts.limits };
     this.#quiet = new QuietRanges(this.limits);
+    this.#kept = new KeptHistory(this.limits);
   }
 
   /** The follower gets the changes from `sub` in revision `from` on, never during this call. */
   add(follower: Follower, from: number, sub = 0): void {
     this.#start();
-    const cursor: Cursor = { follower, range: follower.range, state: 'live', next: from, sub };
+    // A live poll ends with each delivery, and its client asks for the rest.
+    const oldest = Math.min(this.feed.compactRevision, this.#kept.liveFrom ?? this.feed.revision);
+    const { range } = follower;
+    const cursor: Cursor = { follower, range, oldest, state: 'live', next: from, sub };
     this.#cursors.set(follower, cursor);
     this.#index.add(cursor);
     if (follower.prevKv) this.#prevKvs++;
@@ -130,8 +138,12 @@ export class WatchHub {
    */
   addResuming(follower: Follower, from: number): void {
     this.add(follower, from);
+    const cursor = this.#cursors.get(follower) as Cursor;
+    // The hub itself may still read kept history, which this watcher has asked for too late.
+    cursor.oldest = this.feed.compactRevision;
+    if (from < cursor.oldest && !this.#kept.isEmpty) return this.#become(cursor, 'lagging');
     if (this.#revision - from < this.limits.pageChangesMax) return;
-    this.#become(this.#cursors.get(follower) as Cursor, 'joining');
+    this.#become(cursor, 'joining');
     const { joinMs, joinMsMax } = this.limits;
     const nowMs = this.clock.nowMs();
     if (this.#join === null) this.#joinEndMs = nowMs + joinMsMax;
@@ -186,23 +198,24 @@ export class WatchHub {
   }
 
   /**
-   * Serves the live followers now, and reads the pages that joining ones have missed by waiting.
-   * Call it before the history that they need is compacted.
+   * Call it before a compaction up to `revision`. It serves one page, and keeps a copy of the
+   * history for live and delayed followers that need more. It pauses only if it gets no copy.
    */
-  *catchUp(): Work<void> {
+  *catchUp(revision = this.feed.revision): Work<void> {
+    const liveFrom = this.#revision + 1;
+    const isBehind = (): boolean => this.hasNews && this.#revision < revision;
     this.#contained(() => this.#checkRights());
-    for (let pages = 0; this.hasNews; pages++) {
-      if (pages > 0) yield;
-      if (this.hasNews) this.#contained(() => this.#serveLive());
-    }
+    if (isBehind()) this.#contained(() => this.#serveLive());
+    if (this.#isClosed) return;
     if (this.#join !== null) this.#endJoin();
-    const isLagging = ({ state }: Cursor): boolean => state === 'lagging';
-    for (let pages = 0; pages < this.limits.joinPagesMax; pages++) {
-      if (this.#isClosed || ![...this.#delayed].some(isLagging)) break;
-      this.#contained(() => this.#serveLagging());
+    if (![...this.#delayed].some(({ state }) => state === 'lagging')) this.#delayed.clear();
+    if (!isBehind() && this.#delayed.size === 0) return;
+    this.#schedule();
+    if (this.#kept.keep({ revision, liveFrom }, this.#parts.freeze)) return;
+    while (isBehind()) {
       yield;
+      if (isBehind()) this.#contained(() => this.#serveLive());
     }
-    this.#delayed.clear();
   }
 
   /** Stops reading, before the state closes. Followers are not told. Safe to call twice. */
@@ -280,6 +293,7 @@ export class WatchHub {
   }
 
   #stop(): void {
+    this.#kept.clear();
     this.#quiet.clear();
     this.#later?.cancel();
     this.#later = null;
@@ -334,7 +348,11 @@ export class WatchHub {
   /** Serves one page of each kind. Further pages are long work. */
   #servePages(): void {
     if (this.hasNews) this.#serveLive();
+    if (!this.#kept.isEmpty) this.#removeCompacted();
     this.#serveLagging();
+    if (!this.#kept.isEmpty) {
+      this.#kept.release(this.#revision + 1, [...this.#lagging, ...this.#blocked]);
+    }
     if (!this.hasNews && this.#lagging.size === 0) return;
     this.#backlog ??= this.pacer.schedule('urgent', () => {
       this.#backlog = null;
@@ -426,8 +444,8 @@ export class WatchHub {
 
   #removeCompacted(): void {
     const { compactRevision } = this.feed;
-    for (const { follower, next } of this.#lagging) {
-      if (next >= compactRevision) continue;
+    for (const { follower, next, oldest } of this.#lagging) {
+      if (next >= compactRevision || (next >= oldest && this.#kept.find(next) !== null)) continue;
       this.remove(follower);
       follower.onCompacted(compactRevision);
     }
@@ -492,7 +510,11 @@ export class WatchHub {
   #read(wanted: Omit<ChangesRequest, 'changesMax' | 'bytesMax'>): ChangesPage | Failure | null {
     const { pageChangesMax: changesMax, pageBytesMax: bytesMax } = this.limits;
     try {
-      return this.feed.changes({ ...wanted, changesMax, bytesMax });
+      return (this.#kept.find(wanted.from) ?? this.feed).changes({
+        ...wanted,
+        changesMax,
+        bytesMax,
+      });
     } catch (error) {
       return error instanceof KvError && error.code === 'COMPACTED' ? null : { error };
     }

@@ -5,6 +5,7 @@
  *
  *   hub.ts           the cursors, and the pages that they share
  *   cursor.ts        a follower and its position
+ *   kept-history.ts  frozen copies, from which followers read on after a compaction
  *   bookmarks.ts     how far polls came in a large revision
  *   range-index.ts   finds the ranges that contain a key
  *   quiet-ranges.ts  remembers which ranges did not change, for watchers that come back

@@ -7,8 +7,10 @@ export const WATCH_LIMITS = {
   /** Watchers that resume far behind wait so long for a further one, and so long in all. */
   joinMs: 25,
   joinMsMax: 200,
-  /** A compaction waits for so many of their pages, about as many as they could have read. */
-  joinPagesMax: 100,
+  /** After a compaction, they may read so many more pages from a copy of the old history. */
+  keptPagesMax: 400,
+  /** Such copies at a time. A further compaction waits for the live followers alone. */
+  keptCopiesMax: 16,
   /** A lagging query gathers pages for one answer: for this long, and all within this memory. */
   gatherMs: 250,
   gatheredBytesMax: 64 * 1024 * 1024,

@@ -8,6 +8,7 @@ import { rethrow } from '../../lib/index.ts';
 import { memoryStore } from '../../store/index.ts';
 import { fragileStore } from '../../store/testing/index.ts';
 import { WatchHub } from '../../watch/index.ts';
+import type { FrozenHistory } from '../../watch/kept-history.ts';
 import type { WatchLimits } from '../../watch/limits.ts';
 import type { EtcdContext, EtcdMember } from '../context.ts';
 import type { StateRows } from '../file/state-rows.ts';
@@ -24,7 +25,7 @@ export class WatchWorld {
   readonly context: EtcdContext;
   readonly hub: WatchHub;
   hasLeader = true;
-  #index = 0;
+  readonly #batches: Parameters<KvStateMachine['apply']>[0][] = [];
   readonly #listeners = new Set<() => void>();
 
   constructor(limits: Partial<EtcdLimits> = {}, hubLimits: Partial<WatchLimits> = {}) {
@@ -79,7 +80,18 @@ export class WatchWorld {
       auth,
       onDefect: rethrow,
       limits: hubLimits,
+      freeze: () => this.#freeze(),
     });
+  }
+
+  /** This store has no frozen copies, so a second machine repeats the log. */
+  #freeze(): FrozenHistory {
+    const store = memoryStore();
+    const copy = new KvStateMachine({ store });
+    for (const batch of this.#batches) copy.apply(batch);
+    const { revision, compactRevision } = copy;
+    const changes = copy.changes.bind(copy);
+    return { revision, compactRevision, changes, isValid: () => true, close: store.close };
   }
 
   /** The number of change listeners. */
@@ -92,8 +104,15 @@ export class WatchWorld {
     const commands = operations.map((operation) =>
       encodeCommand({ type: 'operation', session: null, operation }),
     );
-    const batch = { term: 1, timeMs: 1_000_000, commands, conf: null };
-    this.machine.apply({ ...batch, index: ++this.#index });
+    const batch = {
+      index: this.#batches.length + 1,
+      term: 1,
+      timeMs: 1_000_000,
+      commands,
+      conf: null,
+    };
+    this.#batches.push(batch);
+    this.machine.apply(batch);
     for (const listener of [...this.#listeners]) listener();
   }
 }

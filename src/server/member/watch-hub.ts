@@ -19,10 +19,18 @@ export function openWatchHub(
     pacer,
     auth: () => state.machine.auth.state,
     onDefect,
+    freeze() {
+      const { machine } = state;
+      const history = machine.freezeHistory();
+      return history && { ...history, isValid: () => state.machine === machine };
+    },
   });
   // One turn may apply many entries. If the hub missed some, even idle watchers would have to end.
-  state.onApplying = (commands) =>
-    hub.mustCatchUp && commands.some(isCompaction) ? hub.catchUp() : null;
+  state.onApplying = (commands) => {
+    if (!hub.mustCatchUp) return null;
+    const revision = commands.reduce((most, bytes) => Math.max(most, compactedBy(bytes)), 0);
+    return revision > feed.compactRevision ? hub.catchUp(revision) : null;
+  };
   return hub;
 }
 
@@ -31,8 +39,10 @@ interface HubOptions extends Pick<MemberOptions, 'onDefect'> {
   readonly pacer: Pace;
 }
 
-function isCompaction(bytes: Uint8Array): boolean {
+/** The revision below which the command asks to remove the history. */
+function compactedBy(bytes: Uint8Array): number {
   const inner = innerOf(bytes);
   const command = inner === null ? null : decoded(inner);
-  return command?.type === 'operation' && command.operation.type === 'compact';
+  const operation = command?.type === 'operation' ? command.operation : null;
+  return operation?.type === 'compact' ? operation.revision : 0;
 }
