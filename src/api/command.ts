@@ -284,6 +284,8 @@ export interface Query {
   readonly answerBytesMax?: number;
   /** The calling user, or null for the cluster itself. Never sent. Default: not logged in. */
   readonly caller?: Caller | null;
+  /** A costly query is given up once this call is over. Never sent. */
+  readonly call?: { readonly isOver: boolean } | undefined;
   readonly query: Range | Txn | Resolve | LeaseTimeToLive | LeaseList | Changes;
 }
 

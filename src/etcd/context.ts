@@ -67,7 +67,7 @@ export interface EtcdMember {
   /** A stable view of the state, for reads that span turns. Null once the member is closed. */
   openState(): Promise<OpenState | null>;
   /** Runs `hashHistory` on another thread. Null if this thread must compute the hash. */
-  hashHistory?(span: HistorySpan): Promise<number | null>;
+  hashHistory?(span: HistorySpan, signal?: AbortSignal): Promise<number | null>;
   /** Returns a bcrypt hash, or null at once if too many passwords are queued. */
   hashPassword(password: string): Promise<string | null>;
   /** Whether a password has this hash; null as above. */

@@ -1,3 +1,4 @@
+import { type GrpcCall, whileOpen } from '../grpc/index.ts';
 import type { Work } from '../io/index.ts';
 import { bytesKey, utf8Bytes } from '../lib/index.ts';
 import type { EtcdContext } from './context.ts';
@@ -28,17 +29,17 @@ const ETCDS_OWN: Readonly<Record<string, readonly DatabaseRow[]>> = {
 
 /**
  * The hash of this member's state, and the store's revision in it.
- * @throws GrpcError (rejects) when the member is closed.
+ * @throws GrpcError (rejects) when the member is closed, or the call is over.
  */
-export async function hashDatabase({
-  member,
-  pacer,
-}: EtcdContext): Promise<{ readonly hash: number; readonly revision: number }> {
+export async function hashDatabase(
+  { member, pacer }: EtcdContext,
+  call: Pick<GrpcCall, 'isOver'>,
+): Promise<{ readonly hash: number; readonly revision: number }> {
   const opened = await member.openState();
   if (opened === null) throw errorOf({ code: 'STOPPING', message: '' });
   const { state, close } = opened;
   try {
-    const hash = await pacer.run('awaited', hashing(state, member));
+    const hash = await pacer.run('awaited', whileOpen(call, hashing(state, member)));
     return { hash, revision: state.rows.span.revision };
   } finally {
     close();

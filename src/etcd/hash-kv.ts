@@ -1,3 +1,4 @@
+import { type GrpcCall, whileOpen } from '../grpc/index.ts';
 import type { Work } from '../io/index.ts';
 import { utf8Bytes } from '../lib/index.ts';
 import type { EtcdContext } from './context.ts';
@@ -23,14 +24,20 @@ export interface KeysHash {
   readonly compactRevision: number;
 }
 
+type HashCall = Pick<GrpcCall, 'isOver'> & { readonly signal?: AbortSignal };
+
 const BUCKET_NAME = utf8Bytes('key');
 
 /**
  * The hash of this member's keys at a revision (0: the newest).
  * @throws GrpcError (rejects) if the revision is in the future or not above the compact revision,
- *   if compactions keep interrupting, or if the member is closed.
+ *   if compactions keep interrupting, if the call is over, or if the member is closed.
  */
-export async function hashKeys(context: EtcdContext, revision: number): Promise<KeysHash> {
+export async function hashKeys(
+  context: EtcdContext,
+  revision: number,
+  call: HashCall = { isOver: false },
+): Promise<KeysHash> {
   const { feed } = context.member;
   for (let attempt = 0; attempt < context.limits.hashAttemptsMax; attempt++) {
     await compactionsEnd(context);
@@ -39,8 +46,9 @@ export async function hashKeys(context: EtcdContext, revision: number): Promise<
     if (revision > now.revision) throw refusal('FUTURE_REVISION');
     const at = revision === 0 ? now.revision : revision;
     const span = { ...now, revision: at, compacting: false };
-    const elsewhere = (await context.member.hashHistory?.(span)) ?? null;
-    const hash = elsewhere ?? (await context.pacer.run('awaited', hashAt(context, span)));
+    const elsewhere = (await context.member.hashHistory?.(span, call.signal)) ?? null;
+    const hash =
+      elsewhere ?? (await context.pacer.run('awaited', whileOpen(call, hashAt(context, span))));
     if (hash !== null) return { hash, hashRevision: at, ...now };
   }
   throw refusal('REQUEST_TIMEOUT');

@@ -41,10 +41,10 @@ import { encodedUnary, unary } from './unary.ts';
 
 /** etcdserverpb.KV */
 export const KV = {
-  Range: encodedUnary(RANGE_REQUEST, RANGE_RESPONSE, (scope, request, _call, reply) => {
+  Range: encodedUnary(RANGE_REQUEST, RANGE_RESPONSE, (scope, request, call, reply) => {
     checkKey(request);
     const { serializable } = request;
-    readRange(scope, rangeOf(request), { serializable, reply });
+    readRange(scope, rangeOf(request), { serializable, call, reply });
   }),
   RangeStream: RANGE_STREAM,
   Put: operationUnary(PUT_REQUEST, PUT_RESPONSE, {
@@ -79,7 +79,7 @@ export const KV = {
       const refusal = isSmall && isNested(txn) ? validateOperation(txn) : null;
       if (refusal !== null) throw errorOf(refusal);
       if (isSmall && !write.isNumbered && isReadTxn(txn)) {
-        return readTxn(scope, txn, { serializable: isSerializable(request) });
+        return readTxn(scope, txn, { serializable: isSerializable(request), call });
       }
       const result = await write.execute(txn);
       const header = write.headerOf(result.revision);

@@ -27,12 +27,12 @@ export const MAINTENANCE = {
     // As in etcd, the response has no header.
     return {};
   }),
-  Hash: unary(EMPTY_REQUEST, HASH_RESPONSE, async (context) => {
-    const { hash, revision } = await hashDatabase(context);
+  Hash: unary(EMPTY_REQUEST, HASH_RESPONSE, async (context, _request, call) => {
+    const { hash, revision } = await hashDatabase(context, call);
     return { header: headerOf(context, revision), hash };
   }),
-  HashKV: unary(HASH_KV_REQUEST, HASH_KV_RESPONSE, async (context, request) => {
-    const { hash, revision, ...of } = await hashKeys(context, request.revision);
+  HashKV: unary(HASH_KV_REQUEST, HASH_KV_RESPONSE, async (context, request, call) => {
+    const { hash, revision, ...of } = await hashKeys(context, request.revision, call);
     return {
       header: headerOf(context, revision),
       hash,

@@ -33,7 +33,7 @@ export const RANGE_STREAM = {
     const { serializable } = request;
     const reply = new ChunkSender(context.clock, call, stream);
     Promise.resolve(leaderWanted(context, call))
-      .then(() => readRange(context, range, { serializable, reply, isStream: true }))
+      .then(() => readRange(context, range, { serializable, call, reply, isStream: true }))
       .catch((error: unknown) => reply.fail(error));
     return reply;
   },

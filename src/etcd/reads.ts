@@ -9,7 +9,7 @@ import {
   type TxnOperation,
   type TxnResult,
 } from '../api/index.ts';
-import type { GrpcReply, MessageSource } from '../grpc/index.ts';
+import { type GrpcCall, type GrpcReply, type MessageSource, whileOpen } from '../grpc/index.ts';
 import type { Draft, Work } from '../lib/index.ts';
 import { type AnswerTo, type EtcdContext, headerOf } from './context.ts';
 import { errorOf, expectAnswer, expectType } from './errors.ts';
@@ -29,6 +29,8 @@ import { isAscending, planRange, type RangePlan } from './ranges/range-plan.ts';
  */
 
 interface ReadOptions {
+  /** The read ends with it. */
+  readonly call: Pick<GrpcCall, 'isOver'>;
   /** True if this member's local state is recent enough. */
   readonly serializable: boolean;
   /** True if each piece of a large answer is a message. Only the last one has the header. */
@@ -43,10 +45,10 @@ type Response = Uint8Array | MessageSource;
 
 /** Answers a range. This hot path creates no promise for a single key. */
 export function readRange(context: EtcdContext, range: Range, options: RangeOptions): void {
-  const { serializable, reply } = options;
+  const { serializable, call, reply } = options;
   if (isList(range)) return listRange(context, range, options);
   const answerBytesMax = context.limits.heldAnswerBytesMax;
-  context.member.service.read({ serializable, answerBytesMax, query: range }, (bytes) => {
+  context.member.service.read({ serializable, answerBytesMax, call, query: range }, (bytes) => {
     try {
       const result = smallAnswer(bytes, 'range');
       // The first attempt has confirmed that the state is recent enough.
@@ -80,13 +82,13 @@ function listRange(context: EtcdContext, range: Range, options: RangeOptions): v
 export async function readTxn(
   context: EtcdContext,
   txn: Txn,
-  { serializable }: ReadOptions,
+  { serializable, call }: ReadOptions,
 ): Promise<Response> {
   const lists = hasList(txn);
   if (!lists) {
     const answerBytesMax = context.limits.heldAnswerBytesMax;
     const bytes = await new Promise<Uint8Array>((resolve) => {
-      context.member.service.read({ serializable, answerBytesMax, query: txn }, resolve);
+      context.member.service.read({ serializable, answerBytesMax, call, query: txn }, resolve);
     });
     const result = smallAnswer(bytes, 'txn');
     if (result !== null) {
@@ -96,6 +98,7 @@ export async function readTxn(
   // A count-only copy of the transaction determines the branch and the revision.
   return await planned(context, countsOf(txn), {
     serializable: serializable || !lists,
+    call,
     plan: (result, held) =>
       txnParts(context, txn, { result, header: headerOf(context, result.revision), held }),
   });
@@ -137,21 +140,21 @@ interface PlanningOptions<Counted> extends ReadOptions {
 async function planned<Type extends 'range' | 'txn'>(
   context: EtcdContext,
   counts: (Range | Txn) & { readonly type: Type },
-  { serializable, isStream, plan }: PlanningOptions<AnswerTo<Type>>,
+  { serializable, isStream, call, plan }: PlanningOptions<AnswerTo<Type>>,
 ): Promise<Response> {
   const { limits, pacer, answerMemory } = context;
   for (let attempt = 0; attempt < limits.readAttemptsMax; attempt++) {
     const held = new AnswerReservation(answerMemory);
     let source: PlannedMessage | null = null;
     try {
-      const query = { serializable: serializable || attempt > 0, query: counts };
+      const query = { serializable: serializable || attempt > 0, call, query: counts };
       const parts = await new Promise<Parts | null>((resolve, reject) => {
         // The first step runs in the callback, where the member limits the time for reads.
         context.member.service.read(query, (answer) => {
           try {
             const work = plan(expectAnswer<Type>(answer, counts.type), held);
             const step = work.next();
-            resolve(step.done === true ? step.value : pacer.run('awaited', work));
+            resolve(step.done === true ? step.value : pacer.run('awaited', whileOpen(call, work)));
           } catch (error) {
             reject(error);
           }

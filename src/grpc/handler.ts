@@ -85,12 +85,14 @@ export function demandRequest(request: Uint8Array | null): Uint8Array {
   return request;
 }
 
-/** Stops the work when the call is over, because the budget no longer counts its memory then. */
+/** Stops the work when the call is over, because nobody waits for it or counts its memory. */
 export function* whileOpen<T>(call: Pick<GrpcCall, 'isOver'>, work: Work<T>): Work<T> {
   while (!call.isOver) {
     const next = work.next();
     if (next.done) return next.value;
     yield;
   }
+  // This closes its cursors.
+  (work as Work<unknown>).return(null);
   throw new GrpcError('CANCELLED', 'the client has left');
 }

@@ -25,7 +25,7 @@ export interface Question {
 
 interface Read extends Question {
   readonly call: Call<Answer>;
-  /** Request id of a long poll while it is at a member; otherwise null. */
+  /** Request id of a query while it is at a member; otherwise null. */
   sentAs: number | null;
 }
 
@@ -142,7 +142,7 @@ export class Reads implements Source {
     this.#inFlightCount++;
     const { body, waitMs } = read;
     const sent = (id: number): void => {
-      read.sentAs = id;
+      if (body.type === 'query') read.sentAs = id;
     };
     const ended = (): void => {
       this.#inFlightCount--;
@@ -151,7 +151,8 @@ export class Reads implements Source {
     return {
       body,
       bytes: body.type === 'command' ? body.command.length : QUERY_BYTES,
-      ...(waitMs === undefined ? {} : { waitMs, sent }),
+      sent,
+      ...(waitMs === undefined ? {} : { waitMs }),
       answered: (answer) => {
         ended();
         return this.#answered(read, answer);

@@ -32,10 +32,16 @@ export function serviceOf(service: KvService, caller: Caller | undefined): KvSer
 
 /** Copies field by field, because a spread costs more than the rest of the path to the state. */
 function queryOf(asked: Query, caller: Caller): Query {
-  const { serializable, answerBytesMax, page, query } = asked;
+  const { serializable, answerBytesMax, page, call, query } = asked;
   if (page === true) return { ...asked, caller };
-  if (answerBytesMax === undefined) return { serializable, caller, query };
+  if (answerBytesMax === undefined) return { serializable, caller, call, query };
   // This type makes the compiler report a field that is not copied.
-  const whole: Required<Omit<Query, 'page'>> = { serializable, answerBytesMax, caller, query };
+  const whole: Required<Omit<Query, 'page'>> = {
+    serializable,
+    answerBytesMax,
+    caller,
+    call,
+    query,
+  };
   return whole;
 }

@@ -53,7 +53,7 @@ export function etcdMember(member: Member, { keys, passwords }: Threads): EtcdMe
     transferLeadership: administration.transferLeadership,
     defragment: () => administration.defragment().catch(notDefragmented),
     openDatabase: (asked) => administration.openDatabase(asked).catch(notExported),
-    hashHistory: (span) => keys.hash(span),
+    hashHistory: (span, signal) => keys.hash(span, signal),
     hashPassword: (password) => passwords.hash(password),
     verifyPassword: (...check) => passwords.verify(...check),
   };

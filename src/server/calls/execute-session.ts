@@ -12,6 +12,7 @@ import {
   errorAnswer,
   extraBytesOf,
   type IdentifiedAnswer,
+  isSingleKey,
   type KvService,
   type Query,
   REPLY_OVERHEAD_BYTES_MAX,
@@ -87,7 +88,7 @@ export class ExecuteSession {
   #inFlightBytes = 0;
   /** Those of them that wait for changes. The member's hub limits their number. */
   #polls = 0;
-  /** Cancel functions of waiting queries, by request id. */
+  /** Cancel functions of waiting and costly queries, by request id. */
   readonly #waiting = new Map<number, Withdraw>();
   /** Answers of this turn. */
   #answers: IdentifiedAnswer[] = [];
@@ -180,8 +181,17 @@ export class ExecuteSession {
     }
     const reply = this.#expect(id, bytes, observed, body.type === 'query');
     if (body.type === 'command') return service.execute(body.command, reply);
+    if (mayRunLong(body.query)) return this.#readLong(id, body.query, service, reply);
     const withdraw = service.read(body.query, isWaiting(body.query) ? this.#poll(reply) : reply);
     if (withdraw !== undefined) this.#waiting.set(id, withdraw);
+  }
+
+  #readLong(id: number, query: Query, service: KvService, reply: Reply): void {
+    const call = { isOver: false };
+    this.#waiting.set(id, () => {
+      call.isOver = true;
+    });
+    service.read({ ...query, call }, reply);
   }
 
   #poll(reply: Reply): Reply {
@@ -419,6 +429,10 @@ export class ExecuteSession {
     this.#answersBytes = 0;
     this.#options.send(message);
   }
+}
+
+function mayRunLong({ query }: Query): boolean {
+  return query.type === 'txn' || (query.type === 'range' && !isSingleKey(query.range));
 }
 
 function unreadable(error: unknown): Refusal {

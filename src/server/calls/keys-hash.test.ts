@@ -1,9 +1,9 @@
 import { dirname, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { afterEach, beforeEach, expect, inject, test } from 'vitest';
+import { afterEach, beforeEach, expect, inject, test, vi } from 'vitest';
 import { encodeCommand, type Operation } from '../../api/index.ts';
 import { hashHistory } from '../../etcd/file/index.ts';
-import { silentLog, systemDisk } from '../../io/index.ts';
+import { silentLog, systemDisk, Thread } from '../../io/index.ts';
 import { StateView } from '../../kv/index.ts';
 import { utf8Bytes } from '../../lib/index.ts';
 import { lmdbEngines } from '../../store/index.ts';
@@ -57,6 +57,15 @@ test('another thread gives the same hash, with what was not flushed yet', async 
   const hashes = await Promise.all([hasher.hash(span), hasher.hash(span)]);
   expect([hashes, said]).toEqual([[expected, expected], []]);
   expect(await hasher.hash({ ...span, compactRevision: 100 })).toBeNull();
+  const stop = new AbortController();
+  const run = vi.spyOn(Thread.prototype, 'run');
+  run.mockImplementation(function (this: Thread<unknown, unknown>, task) {
+    run.mockRestore();
+    queueMicrotask(() => stop.abort());
+    return this.run(task);
+  });
+  const left = [stop.signal, stop.signal, undefined].map((signal) => hasher.hash(span, signal));
+  expect([await Promise.all(left), said]).toEqual([[null, null, expected], []]);
   const closed = hasher.hash(span);
   hasher.close();
   expect(await closed).toBeNull();

@@ -40,12 +40,13 @@ export class KeysHasher {
   /**
    * The same hash as `hashHistory`. Null if the caller must compute it on the main thread: the
    * state has no file, was compacted meanwhile or is closed, or the worker failed.
+   * Also null after `signal`, which ends the thread.
    */
-  hash(span: HistorySpan): Promise<number | null> {
+  hash(span: HistorySpan, signal?: AbortSignal): Promise<number | null> {
     const hash = this.#last
-      .then(() => this.#hash(span))
+      .then(() => (signal?.aborted ? null : this.#hash(span, signal)))
       .catch((cause: Error) => {
-        if (!this.#isClosed)
+        if (!this.#isClosed && !signal?.aborted)
           this.#log.warn(`the thread that hashes the keys failed: ${cause.message}`);
         return null;
       });
@@ -58,7 +59,7 @@ export class KeysHasher {
     this.#thread?.end(new Error('the member has stopped'));
   }
 
-  async #hash(span: HistorySpan): Promise<number | null> {
+  async #hash(span: HistorySpan, signal?: AbortSignal): Promise<number | null> {
     const program = this.#program;
     if (this.#isClosed || program === null || !existsSync(fileURLToPath(program))) return null;
     const image = await this.#state.openImage();
@@ -67,18 +68,22 @@ export class KeysHasher {
       const { tree, view } = image;
       const { compactRevision, compacting } = new StateView(view).span;
       if (tree === null || compacting || compactRevision !== span.compactRevision) return null;
-      return this.#isClosed ? null : await this.#run({ tree, span }, program);
+      if (this.#isClosed || signal?.aborted) return null;
+      return await this.#run({ tree, span }, program, signal);
     } finally {
       image.close();
     }
   }
 
   /** Each task gets a new thread, so that none holds memory in between. */
-  async #run(task: KeysHashTask, program: URL): Promise<number> {
+  async #run(task: KeysHashTask, program: URL, signal?: AbortSignal): Promise<number> {
     this.#thread = new Thread(program);
+    const abandon = (): void => this.#thread?.end(new Error('the caller has left'));
+    signal?.addEventListener('abort', abandon);
     try {
       return await this.#thread.run(task);
     } finally {
+      signal?.removeEventListener('abort', abandon);
       this.#thread.end(new Error('the hash is done'));
     }
   }

@@ -27,6 +27,7 @@ const MOVES_WITHIN_MS = 5_000;
 const LOOK_MS = 20;
 
 export interface Asked {
+  readonly call: { readonly isOver: boolean };
   readonly sources: Sources;
   readonly seen: Seen;
   readonly request: Request;

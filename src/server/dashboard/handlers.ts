@@ -1,5 +1,6 @@
 import type { Calls } from '../../dashboard/index.ts';
 import {
+  type GrpcCall,
   type GrpcStream,
   type ServerStreamHandler,
   type StreamEvents,
@@ -13,7 +14,11 @@ import { Request } from './request.ts';
 export interface Pages {
   answer(
     name: keyof Calls,
-    asked: { readonly seen: Seen; readonly request: Request; readonly signal: AbortSignal },
+    asked: {
+      readonly seen: Seen;
+      readonly request: Request;
+      readonly call: Pick<GrpcCall, 'isOver'>;
+    },
   ): Promise<Uint8Array>;
   follow(seen: Seen, request: Request, stream: GrpcStream): StreamEvents;
 }
@@ -27,8 +32,8 @@ export interface PageScope {
 const REQUEST = { decode: Request.parse };
 
 function page(name: keyof Calls): UnaryHandler<PageScope, Request> {
-  return unaryHandler(REQUEST, ({ member: seen, pages }, request, { signal }) =>
-    pages().answer(name, { seen, request, signal }),
+  return unaryHandler(REQUEST, ({ member: seen, pages }, request, call) =>
+    pages().answer(name, { seen, request, call }),
   );
 }
 

@@ -249,8 +249,8 @@ function inQueue<T>(asked: Asked, run: (store: QueueStore, keys: Keys) => Promis
   return run(queueStoreOf(partsOf(asked)), new Keys(name)).catch(explain);
 }
 
-function partsOf({ seen: { service }, request, sources, paced }: Asked): StoreParts {
-  return { service, namespace: request.prefix('key'), random: sources.io.random, paced };
+function partsOf({ seen: { service }, request, sources, paced, call }: Asked): StoreParts {
+  return { service, namespace: request.prefix('key'), random: sources.io.random, paced, call };
 }
 
 function explain(error: unknown): never {

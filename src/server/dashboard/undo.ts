@@ -156,7 +156,7 @@ async function requestOf(
 }
 
 /** Reads of a past revision need no leader, so each is one step of the pacer. */
-function pacedStore({ seen: { service, caller }, sources, paced }: Asked): UndoStore {
+function pacedStore({ seen: { service, caller }, sources, paced, call }: Asked): UndoStore {
   const door: KvService = {
     status: () => service.status(),
     execute: (command, reply) => service.execute(command, reply),
@@ -169,7 +169,7 @@ function pacedStore({ seen: { service, caller }, sources, paced }: Asked): UndoS
       if (asked.type !== 'range' || asked.revision === null) return service.read(query, reply);
       function* step(): Work<void> {
         yield;
-        service.read({ ...query, serializable: true }, reply);
+        service.read({ ...query, serializable: true, call }, reply);
       }
       paced(step()).catch((error: unknown) => {
         if (!(error instanceof GrpcError)) sources.onDefect(error);

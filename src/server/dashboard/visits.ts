@@ -76,9 +76,9 @@ export function openPages(sources: Sources): Pages {
   const scans = new Scans(sources.member.pacer, 'awaited');
   const viewers = new Viewers(sources);
   return {
-    async answer(name, { seen, request, signal }) {
-      const paced: Asked['paced'] = (scan) => scans.run(scan, () => !signal.aborted);
-      return jsonLine(await CALLS[name]({ sources, seen, request, paced }));
+    async answer(name, { seen, request, call }) {
+      const paced: Asked['paced'] = (scan) => scans.run(scan, () => !call.isOver);
+      return jsonLine(await CALLS[name]({ sources, seen, request, paced, call }));
     },
     follow: (seen, request, stream) => viewers.add(seen, request.view(), stream),
   };

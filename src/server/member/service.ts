@@ -319,12 +319,15 @@ function readerOf<Refused>(
     }
   };
   const answer = (query: Query, done: Reply): void => {
+    if (query.call?.isOver === true) return done(WITHDRAWN);
     if (diverts?.(query, done) === true) return;
     const brief = answerTo(query);
     if (brief !== null) return done(brief);
     parts.longReads.answer(query).then(
-      (long) =>
-        done(typeof long === 'string' ? encodeRefusal({ type: long }, 'read', parts) : long),
+      (long) => {
+        if (typeof long !== 'string') return done(long);
+        done(long === 'withdrawn' ? WITHDRAWN : encodeRefusal({ type: long }, 'read', parts));
+      },
       (error: unknown) => done(encodeAnswer(failureOf(error, parts))),
     );
   };

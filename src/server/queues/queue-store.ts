@@ -30,6 +30,8 @@ export interface StoreParts {
   readonly namespace: Uint8Array;
   readonly random: Random;
   readonly paced: (work: Work<void>) => Promise<void>;
+  /** A long count ends with it. */
+  readonly call?: Query['call'];
 }
 
 /** Reads come from this member's copy, so they need no leader. Methods throw KvError. */
@@ -58,10 +60,10 @@ export function queueStoreOf(parts: StoreParts): QueueStore {
 
 /** With a limit it reads one page, which does not count the rest of the span. */
 async function read(parts: StoreParts, span: Span, options: RangeOptions): Promise<RangeResult> {
-  const { service, namespace, paced } = parts;
+  const { service, namespace, paced, call } = parts;
   const range = rangeWithin(rangeOf(span, options), namespace);
   const page = options.limit !== undefined;
-  const query: Query = { serializable: true, query: range, ...(page && { page }) };
+  const query: Query = { serializable: true, call, query: range, ...(page && { page }) };
   const refusal = validateQuery(query);
   if (refusal !== null) throw new KvError(refusal.code, refusal.message);
   const reply = deferred<Uint8Array>();

@@ -15,6 +15,9 @@ interface LongReadParts {
   readonly machine: () => KvStateMachine | null;
 }
 
+/** The member has stopped, or the caller has left. */
+type Ended = 'stopped' | 'withdrawn';
+
 type Read<Result> = (machine: KvStateMachine) => Work<Result>;
 
 /** Runs the reads that are too costly for one turn. */
@@ -29,7 +32,7 @@ export class LongReads {
   }
 
   /** For a query that `queryBriefly` gave up. Rejects after a bug, or if the state is damaged. */
-  async answer(query: Query): Promise<Uint8Array | 'stopped' | 'overloaded'> {
+  async answer(query: Query): Promise<Uint8Array | Ended | 'overloaded'> {
     if (this.#waiting.length >= WAITING_MAX) return 'overloaded';
     const waits = this.#running === RUNNING_MAX;
     if (waits) await new Promise<void>((resolve) => this.#waiting.push(resolve));
@@ -38,7 +41,7 @@ export class LongReads {
       return await this.#run(function* (machine) {
         // An earlier read may have cached the order of its span.
         return (waits ? machine.queryBriefly(query) : null) ?? (yield* machine.queryInSteps(query));
-      });
+      }, query.call);
     } finally {
       const next = this.#waiting.shift();
       if (next === undefined) this.#running--;
@@ -60,22 +63,23 @@ export class LongReads {
     return null;
   }
 
-  async #run<Result>(read: Read<Result>): Promise<Result | 'stopped'> {
-    const work = this.#steps(read);
+  async #run<Result>(read: Read<Result>, call?: Query['call']): Promise<Result | Ended> {
+    const work = this.#steps(read, call);
     return this.#parts.pacer?.run('awaited', work) ?? atOnce(work);
   }
 
   /** Starts again if a snapshot replaces the machine, because that closes its rows. */
-  *#steps<Result>(read: Read<Result | 'stopped'>): Work<Result | 'stopped'> {
+  *#steps<Result>(read: Read<Result | Ended>, call: Query['call']): Work<Result | Ended> {
     const current = this.#parts.machine;
     for (let machine = current(); machine !== null; machine = current()) {
       const work = read(machine);
-      while (machine === current()) {
+      while (machine === current() && call?.isOver !== true) {
         const step = work.next();
         if (step.done === true) return step.value;
         yield;
       }
       work.return('stopped');
+      if (call?.isOver === true) return 'withdrawn';
     }
     return 'stopped';
   }
