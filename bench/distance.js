@@ -1,10 +1,11 @@
+import { measureBadDisks } from './distance/bad-disks.js';
 import { compare, measureDisks, measureSites } from './distance/beside-etcd.js';
 import { LARGE, PATHS } from './distance/paths.js';
 import { OTHER_WRITES_PER_SECOND, watchLagMs } from './distance/watch-lag.js';
 import { alternate, print, printColumns } from './harness/figures.js';
 import { count, define, sized, someOf, text } from './harness/options.js';
 
-const PARTS = ['zones', 'regions', 'disks', 'narrow', 'long'];
+const PARTS = ['zones', 'regions', 'disks', 'stalls', 'narrow', 'long'];
 const LONG = { roundTripMs: 150, bytesPerSecond: 20e6 };
 
 export const benchmark = define({
@@ -12,10 +13,11 @@ export const benchmark = define({
   method: `
 Relays delay and throttle the connections. They lose nothing and have no slow start, so real links
 are worse. A slow disk waits before each sync, and has no other limit; it needs Linux and cc.
-All members have default settings, and the clients of the first three parts stand beside them.
+All members have default settings, and the clients of the first four parts stand beside them.
   zones    2 ms between three members, and syncs of 3 ms, beside etcd
   regions  the same with 70 ms
   disks    syncs of 40 ms, and one sync of 750 ms at the leader, beside etcd
+  stalls   the leader's disk stays slow, hangs or stalls once; then all disks stay slow
   narrow   each path of many bytes at 30 ms and --rate: the bytes sent for a useful one
   long     the same paths at 150 ms and 20 MB/s, and the lag of a watch`,
   options: {
@@ -32,6 +34,7 @@ All members have default settings, and the clients of the first three parts stan
       zones: () => compare(rounds, (cluster) => measureSites(cluster, 2)),
       regions: () => compare(rounds, (cluster) => measureSites(cluster, 70)),
       disks: () => compare(rounds, measureDisks),
+      stalls: () => measureBadDisks(rounds),
       narrow: () => movePaths({ roundTripMs: 30, bytesPerSecond: 1_000 * rate }),
       async long() {
         await movePaths(LONG);

@@ -14,21 +14,27 @@ const ZONE_SYNC_MS = 3;
 const SLOW_SYNC_MS = 40;
 const HICCUP_MS = 750;
 const AFTER_PAUSE = `put after a pause, syncs of ${SLOW_SYNC_MS} ms, p50, ms`;
-const FAILED = `puts that fail at one sync of ${HICCUP_MS} ms`;
+export const FAILED = `puts that fail at one sync of ${HICCUP_MS} ms`;
 
 /** @type {Record<string, import('../harness/figures.js').Goal>} */
 const GOALS = { [AFTER_PAUSE]: '≤ 1.15 ×', [FAILED]: '≤ 0' };
+
+/** @param {import('../harness/clusters.js').Store} store */
+export async function warmCluster(store) {
+  const cluster = await startDistantCluster({ store, hasSlowDisks: true });
+  // Node compiles the code of a put only after many of them.
+  const { leader } = await rolesOf(cluster);
+  const warmUp = { outstanding: 8, calls: sized({ full: 2_000, short: 20 }) };
+  await repeat(warmUp, () => put(leader.url, 'key', VALUE));
+  return cluster;
+}
 
 /** @param {number} rounds @param {(cluster: DistantCluster) => Promise<Figures>} measure */
 export async function compare(rounds, measure) {
   /** @type {string[]} */
   let labels = [];
   const figures = await alternate({ rounds, sides: installedStores() }, async (store) => {
-    const cluster = await startDistantCluster({ store, hasSlowDisks: true });
-    // Node compiles the code of a put only after many of them.
-    const { leader } = await rolesOf(cluster);
-    const warmUp = { outstanding: 8, calls: sized({ full: 2_000, short: 20 }) };
-    await repeat(warmUp, () => put(leader.url, 'key', VALUE));
+    const cluster = await warmCluster(store);
     const measured = await measure(cluster);
     labels = Object.keys(measured);
     await closeCluster(cluster);
@@ -67,7 +73,7 @@ export async function measureSites(cluster, roundTripMs) {
 }
 
 /** @param {DistantCluster} cluster @returns {Promise<Figures>} */
-export async function measureDisks(cluster) {
+export async function measureHiccup(cluster) {
   const { leader, follower } = await rolesOf(cluster);
   let failed = 0;
   const puts = steadily({ calls: sized({ full: 60, short: 25 }), everyMs: 50 }, () =>
@@ -78,9 +84,15 @@ export async function measureDisks(cluster) {
   await sleep(200);
   cluster.delaySyncs(0);
   const { max } = await puts;
+  return { [FAILED]: failed, 'the longest of those puts, ms': max };
+}
+
+/** @param {DistantCluster} cluster @returns {Promise<Figures>} */
+export async function measureDisks(cluster) {
+  const hiccup = await measureHiccup(cluster);
   cluster.delaySyncs(SLOW_SYNC_MS);
   const { url } = (await rolesOf(cluster)).leader;
   const loop = { calls: sized({ full: 50, short: 3 }), restMs: 15 };
   const { p50 } = await repeat(loop, () => put(url, 'key', VALUE));
-  return { [AFTER_PAUSE]: p50, [FAILED]: failed, 'the longest of those puts, ms': max };
+  return { [AFTER_PAUSE]: p50, ...hiccup };
 }

@@ -1,5 +1,6 @@
 import type { Raft } from '../raft/index.ts';
 import type { Backlog } from './backlog.ts';
+import { DiskLag } from './disk-lag.ts';
 import type { ReplicaOptions } from './options.ts';
 import { StallReport } from './stall-report.ts';
 
@@ -29,9 +30,10 @@ export interface StateWaits {
  *
  * A stalled log also ends the member's leadership. The leader first hands over, which fails no
  * command: those in its log can wait until its disk returns. It steps down only when they have
- * timed out.
+ * timed out. It also hands over if its disk stays much slower than those of a majority.
  */
 export class DiskWatch {
+  readonly lag: DiskLag;
   readonly #parts: Parts;
   readonly #raft: Raft;
   readonly #deadMs: number;
@@ -48,6 +50,7 @@ export class DiskWatch {
     this.#parts = parts;
     this.#raft = raft;
     this.#deadMs = deadMs;
+    this.lag = new DiskLag(raft, parts.clock, parts.timing.electionTimeoutMs);
     this.#report = new StallReport(parts.timing.requestTimeoutMs);
     this.#awokeMs = parts.clock.nowMs();
   }
@@ -99,13 +102,15 @@ export class DiskWatch {
       return raft.stepDown();
     }
     // A clerk needs the other half of its time to find the new leader.
-    if (waitingMs < Math.min(HICCUP_TIMEOUTS * electionTimeoutMs, requestTimeoutMs / 2)) return;
+    const hiccupMs = Math.min(HICCUP_TIMEOUTS * electionTimeoutMs, requestTimeoutMs / 2);
     // Another leader is faster only if the others commit without this disk, and are not slow too.
     const areAllSlow = this.#slowMs !== null && nowMs - this.#slowMs < SLOW_KEPT_MS;
-    if (areAllSlow || raft.commitIndex <= raft.durableIndex || raft.isTransferring) return;
+    if (!this.lag.isLasting && (waitingMs < hiccupMs || areAllSlow)) return;
+    if (raft.commitIndex <= raft.durableIndex || raft.isTransferring) return;
     const [heir] = raft.successors;
     if (heir === undefined) return;
     log.warn('the disk is stalled: handing over', { waitingMs });
+    this.lag.noteHandOver();
     raft.transferLeadership(heir);
   }
 

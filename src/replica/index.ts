@@ -11,6 +11,7 @@
  *   notices.ts            delays messages that only carry the commit index
  *   disk-pipeline.ts      writes Readies and installs snapshots, in order
  *   disk-watch.ts         judges a slow disk; backlog.ts: judges the waiting requests
+ *   disk-lag.ts           compares a leader's disk with those of a majority
  *   commit-watch.ts       notices commits that take longer than callers wait
  *   stall-report.ts       keeps the latest late wait of either watch for the status
  *   state-keeper.ts       flushes, cuts, transfers; compaction.ts: when, and how much

@@ -10,9 +10,15 @@ import type { ProposeOutcome, Refusal } from './outcome.ts';
  */
 export type ProposeDone = (outcome: ProposeOutcome, waitOn?: (done: ProposeDone) => void) => void;
 
-interface ParkedEntry {
+/** An entry that this member has appended as a leader. */
+export interface ProposedEntry {
   readonly index: number;
   readonly term: number;
+  /** The very arrays that were proposed. Absent for a change of members. */
+  readonly commands?: readonly Uint8Array[];
+}
+
+interface ParkedEntry extends ProposedEntry {
   readonly proposedMs: number;
   /** Size of the commands. Default 0. */
   readonly bytes?: number;
@@ -46,6 +52,10 @@ export class ParkedCommands {
   backlog(nowMs: number): Backlog {
     const ageMs = nowMs - (this.#entries[0]?.proposedMs ?? nowMs);
     return { count: this.#count, bytes: this.#bytes, ageMs };
+  }
+
+  upTo(index: number): readonly ProposedEntry[] {
+    return this.#entries.filter((entry) => entry.index <= index);
   }
 
   park(entry: ParkedEntry): void {

@@ -25,7 +25,7 @@ import { LogTime } from './log-time.ts';
 import { CommitNotices } from './notices.ts';
 import type { ReplicaOptions } from './options.ts';
 import type { Refusal } from './outcome.ts';
-import { ParkedCommands, type ProposeDone } from './parked.ts';
+import { ParkedCommands, type ProposeDone, type ProposedEntry } from './parked.ts';
 import { type Proposal, Proposals } from './proposals.ts';
 import { PendingReads, type ReadDone } from './reads.ts';
 import { electionTicksOf, keeperOptionsOf, openRaft } from './setup.ts';
@@ -233,6 +233,11 @@ export class Replica {
     });
   }
 
+  /** The proposed entries that have long waited only for this member's disk, in order. */
+  stalledEntries(): readonly ProposedEntry[] {
+    return this.#diskWatch.holdsUpCommits ? this.#parked.upTo(this.#raft.commitIndex) : [];
+  }
+
   /** Log time as a leader here would stamp it now, whole milliseconds. */
   logTimeMs(): number {
     return this.#logTime.stampMs();
@@ -365,6 +370,7 @@ export class Replica {
     if (ready.softState !== null) this.#leadershipChanged(ready.softState.role === 'leader');
     this.#send(ready.messages);
     if (ready.snapshot !== null) this.#keeper.accept(ready.snapshot);
+    this.#diskWatch.lag.observe();
     this.#disk.write(ready);
     for (const state of ready.readStates) this.#reads.confirm(state, this.#notLeader());
     for (const entry of ready.committedEntries) {
@@ -386,6 +392,7 @@ export class Replica {
     this.#guard(() => {
       this.#send(this.#notices.repliesOf(ready));
       this.#raft.appended(ready);
+      this.#diskWatch.lag.observe();
       if (ready.snapshot !== null) this.#installed(ready.snapshot);
       if (ready.snapshot !== null || this.#raft.hasReady()) this.#schedule();
     });
@@ -412,7 +419,7 @@ export class Replica {
       return;
     }
     const { index, term } = result;
-    this.#parked.park({ index, term, proposedMs: this.#awake.nowMs(), bytes, waiters });
+    this.#parked.park({ index, term, proposedMs: this.#awake.nowMs(), bytes, waiters, commands });
   }
 
   #onApplied(entry: Entry, answers: readonly Uint8Array[], isLate: boolean): void {

@@ -116,6 +116,7 @@ export const SLOWNESSES = [
   'clerkLink',
   'distantWatch',
   'disks',
+  'diskSweep',
 ] as const;
 export type Slowness = (typeof SLOWNESSES)[number];
 

@@ -4,6 +4,7 @@ import { Oracle } from './oracles/oracle.ts';
 import type { Plan, Slowness } from './plan.ts';
 import { type Replaced, type SequelOptions, setSequel } from './replacement.ts';
 import { awaitStep, hasLife } from './sequel-steps.ts';
+import { sweepDisks } from './slow/disk-sweep.ts';
 import { writeOnSlowDisks } from './slow/disks.ts';
 import {
   catchUpOverSlowLink,
@@ -32,6 +33,7 @@ const SCENARIOS: Readonly<Record<Slowness, Scenario>> = {
   clerkLink: { play: holdLeaseOverSlowLink, members: 3 },
   distantWatch: { play: watchFromAfar, members: 1 },
   disks: { play: writeOnSlowDisks, members: 3 },
+  diskSweep: { play: sweepDisks, members: 3 },
 };
 
 /**
@@ -54,7 +56,7 @@ export async function runSlowWorld(
     streamLimits: null,
     disk: { baseMs: 0.1, jitterMs: 0 },
     // On a slow disk, the many small writes would outrun the making of small segments.
-    segmentBytes: (slowness === 'disks' ? 8 : 1) * 1024 * 1024,
+    segmentBytes: (slowness === 'disks' || slowness === 'diskSweep' ? 8 : 1) * 1024 * 1024,
     keepsCommandsWhole: true,
     compaction: { entriesMax, bytesMax: LOG_BYTES_MAX },
     skewMax: 0,

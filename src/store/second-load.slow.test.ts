@@ -16,7 +16,8 @@ const { durableStore, lmdbEngines } = await import(url);
 const engine = await lmdbEngines().open(join(folder, '1.lmdb'), { create: true });
 const store = durableStore(engine);
 const fill = (table, rows, bytesOf) => new Promise((resolve, reject) => {
-  for (let n = 0; n < rows; n++) store.put(table, Buffer.from('k' + n), new Uint8Array(bytesOf(n)).fill(255 - n));
+  for (let n = 0; n < rows; n++)
+    store.put(table, Buffer.from('k' + n), new Uint8Array(bytesOf(n)).fill(255 - n));
   store.flush((error) => (error ? reject(error) : resolve()));
 });
 await fill('early', 10, (n) => 4 ** n);
@@ -24,7 +25,8 @@ let name = 'lmdb';
 if (how === 'a copy') {
   name = join(folder, 'lmdb');
   const binary = Object.keys(require.cache).find((file) => /lmdb.*[.]node$/.test(file));
-  for (const part of ['dist', 'package.json']) cpSync(join(require.resolve('lmdb'), '../..', part), join(name, part), { recursive: true });
+  for (const part of ['dist', 'package.json'])
+    cpSync(join(require.resolve('lmdb'), '../..', part), join(name, part), { recursive: true });
   cpSync(binary, join(name, 'build/Release', basename(binary)));
 } else for (const file of Object.keys(require.cache)) delete require.cache[file];
 const theirs = require(name).open(join(folder, 'theirs'));

@@ -65,6 +65,8 @@ export const FORWARD_LIMITS = {
   messageBytesMax: 2 * 1024 * 1024,
   /** A larger answer is not sent. Only raised limits allow one. */
   answerBytesMax: 12 * 1024 * 1024,
+  /** Memory of the answers that a member keeps, in case the leader's disk stalls. */
+  ownAnswersBytesMax: 32 * 1024 * 1024,
   /** Commands, or answers, in one message. */
   messageItemsMax: 10_000,
   /** A request that found no leader is retried after this long. */

@@ -35,6 +35,9 @@ class World {
   readonly told: MemberId[] = [];
   readonly expecting: MemberId[] = [];
 
+  /** If set, the leader's disk holds up the commands. They follow a rival's in entry 11. */
+  stalled: { command: Uint8Array; done: AttemptDone }[] | null = null;
+
   constructor(limits: Partial<ForwardLimits> = {}) {
     for (const id of [1n, 2n]) this.members.set(id, this.#member(id, limits));
   }
@@ -54,6 +57,10 @@ class World {
       mayTellIndex: () => this.mayTellIndex,
       expectCommit: (to) => void this.expecting.push(to),
       announceCommit: (to) => void this.told.push(to),
+      stalledEntries: () => {
+        const own = this.stalled?.map(({ command }) => command) ?? [];
+        return [{ index: 11, term: 1, commands: [utf8Bytes('a'), ...own] }];
+      },
       refusals: REFUSALS,
       limits,
     });
@@ -62,6 +69,7 @@ class World {
   #execute(at: MemberId, command: Uint8Array, done: AttemptDone): void {
     if (this.leader !== at) return done(null);
     this.executed.push(utf8String(command) ?? '');
+    if (this.stalled !== null) return void this.stalled.push({ command, done });
     done(utf8Bytes(`done ${utf8String(command)}`));
   }
 
@@ -377,4 +385,26 @@ test('a command that is forwarded a second time still ends at its deadline', () 
   world.members.get(2n)?.receive({ type: 'forwardReply', from: 1n, to: 2n, ...refused });
   world.clock.advance(1_100);
   expect(answers).toEqual(['timeout']);
+});
+
+test.each([
+  ['its own answer, if it applies before it learns the place', 1, 1, 1e6, 'own'],
+  ['its own answer, if it applies afterwards', 200, 1, 1e6, 'own'],
+  ["the leader's answer, if another term took that place", 1, 2, 1e6, 'late'],
+  ["the leader's answer, if its memory is full", 1, 1, 100, 'late'],
+])("at a leader's stalled disk, a follower gives %s", (_name, afterMs, term, bytes, expected) => {
+  const world = new World({ ownAnswersBytesMax: bytes });
+  world.applied.set(1n, 10).set(2n, 10);
+  world.stalled = [];
+  const answers = world.ask(2n, 'a');
+  world.clock.advance(afterMs);
+  expect(answers).toEqual([]);
+  const entry = { index: 11, term, commands: [utf8Bytes('a'), utf8Bytes('a')] };
+  world.applied.set(2n, 11);
+  world.members.get(2n)?.computed(entry, [utf8Bytes("the rival's"), utf8Bytes('own')]);
+  world.members.get(2n)?.applied(11);
+  world.clock.advance(200);
+  world.stalled[0]?.done(utf8Bytes('late'));
+  world.clock.advance(1);
+  expect(answers).toEqual([expected]);
 });

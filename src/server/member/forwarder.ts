@@ -3,11 +3,12 @@ import { type Clock, type Random, sleep, type Timer } from '../../io/index.ts';
 import { renewedBy } from '../../kv/index.ts';
 import { assert, equalBytes, IntMap, rethrow } from '../../lib/index.ts';
 import type { MemberId } from '../../raft/index.ts';
-import type { Backlog } from '../../replica/index.ts';
+import type { Backlog, Replica } from '../../replica/index.ts';
 import type { Forward, ForwardAnswer, ForwardReply } from '../../transport/index.ts';
 import { FORWARD_LIMITS, type ForwardLimits } from '../base/limits.ts';
 import { type AppliedEntry, isPlace, LargeAnswers } from './large-answers.ts';
 import { innerOf, refusesOversized } from './oversized.ts';
+import { decodePlace, encodePlace, OwnAnswers, PLACE_ID, type Place } from './own-answers.ts';
 
 /** Asks a peer to forward nothing more to the sender. Every member refuses it as a command. */
 const FAREWELL = Uint8Array.of(0, 1, 0x7f, 0);
@@ -49,6 +50,7 @@ export interface ForwarderParts {
   readonly expectCommit: (memberId: MemberId) => void;
   /** Tells that member at once how far the log is committed. */
   readonly announceCommit: (memberId: MemberId) => void;
+  readonly stalledEntries: Replica['stalledEntries'];
   /** True while there is a link to that member. */
   readonly isConnected: (memberId: MemberId) => boolean;
   readonly refusals: ForwardRefusals;
@@ -76,6 +78,8 @@ interface Pending extends Request {
   readonly id: number;
   readonly leader: MemberId;
   readonly term: number;
+  /** Its entry comes after this index. */
+  readonly afterIndex: number;
   deadlineMs: number;
   /** The answer if the deadline passes first. */
   refusal: Uint8Array;
@@ -96,6 +100,7 @@ interface Pending extends Request {
  * As in etcd, a client that has its answer sees the change at the member it called, even with a
  * serializable read. A member that is cut off meanwhile cannot apply the command. It still returns
  * the known answer after `applyWaitMs`. Only a serializable read may then miss the change.
+ * If the leader's disk stalls, this member answers from its own state (own-answers.ts).
  */
 export class Forwarder implements Pick<KvService, 'execute' | 'read'> {
   readonly #parts: ForwarderParts;
@@ -110,8 +115,14 @@ export class Forwarder implements Pick<KvService, 'execute' | 'read'> {
   #waiting: (() => void)[] = [];
   /** This turn's answers to commands that peers forwarded. */
   readonly #answers = new Map<MemberId, ForwardAnswer[]>();
-  /** Commands that peers forwarded, and that have no answer yet. */
-  #serving = 0;
+  /** Messages of peers in which a command has no answer yet. */
+  readonly #serving = new IntMap<Forward>();
+  #servedCount = 0;
+  /** Peers know the places of their commands up to this index. */
+  #placedIndex = 0;
+  /** Places of pending commands, until this member has applied them. */
+  #places: Place[] = [];
+  readonly #own: OwnAnswers;
   /** Size of the commands that are queued, pending or waiting. */
   #bytes = 0;
   /**
@@ -137,6 +148,7 @@ export class Forwarder implements Pick<KvService, 'execute' | 'read'> {
     this.#parts = parts;
     this.#limits = { ...FORWARD_LIMITS, ...parts.limits };
     this.#large = new LargeAnswers(this.#limits.answerBytesMax);
+    this.#own = new OwnAnswers(this.#limits.ownAnswersBytesMax);
   }
 
   /** The commands on their way to a leader and back. */
@@ -210,7 +222,7 @@ export class Forwarder implements Pick<KvService, 'execute' | 'read'> {
     if (!this.#hasLed || !mayTellIndex()) return;
     const endMs = clock.nowMs() + this.#limits.farewellMs;
     const isOpen = (): boolean =>
-      this.#serving > 0 || [...this.#farewells.keys()].some(isConnected);
+      this.#serving.size > 0 || [...this.#farewells.keys()].some(isConnected);
     for (let round = 0; round < 2; round++) {
       for (const to of peers) {
         const firstId = this.#takeIds(1);
@@ -296,6 +308,11 @@ export class Forwarder implements Pick<KvService, 'execute' | 'read'> {
     const ids: number[] = [];
     const endMs = this.#parts.clock.nowMs() + this.#limits.applyWaitMs;
     for (const { id, answer } of message.answers) {
+      if (id === PLACE_ID && answer !== null) {
+        const place = decodePlace(answer);
+        if (this.#pending.get(place.id)?.leader === message.from) this.#places.push(place);
+        continue;
+      }
       const pending = this.#pending.get(id);
       if (pending === undefined && this.#farewells.get(message.from) === id) {
         this.#farewells.delete(message.from);
@@ -313,15 +330,18 @@ export class Forwarder implements Pick<KvService, 'execute' | 'read'> {
       }
     }
     if (ids.length > 0) this.#answered.push({ index, ids });
+    if (this.#places.length > 0) this.#answerPlaced(this.#parts.appliedIndex());
   }
 
   /** Takes the answers of an entry, before `applied` and before they go to their callers. */
   computed(entry: AppliedEntry, answers: readonly Uint8Array[]): void {
     this.#large.note(entry, answers, this.#pending);
+    if (this.#pending.size > 0) this.#own.add(entry, answers);
   }
 
   /** This member has applied the log up to `index`. */
   applied(index: number): void {
+    if (this.#places.length > 0) this.#answerPlaced(index);
     while ((this.#answered[0]?.index ?? Number.POSITIVE_INFINITY) <= index) {
       for (const id of this.#answered.shift()?.ids ?? []) {
         const answer = this.#pending.get(id)?.answer ?? null;
@@ -330,22 +350,60 @@ export class Forwarder implements Pick<KvService, 'execute' | 'read'> {
     }
   }
 
-  #serve({ from, firstId, commands }: Forward): void {
+  #answerPlaced(appliedIndex: number): void {
+    const due = this.#places.filter(({ index }) => index <= appliedIndex);
+    this.#places = this.#places.filter(({ index }) => index > appliedIndex);
+    for (const place of due) {
+      const answer = this.#own.at(place);
+      if (answer !== null) this.#end(place.id, answer);
+    }
+  }
+
+  /** Tells peers the places of their commands that wait for this member's disk. */
+  #sendPlaces(): void {
+    const places = new Map<Uint8Array, Omit<Place, 'id'>>();
+    for (const { index, term, commands = [] } of this.#parts.stalledEntries()) {
+      if (index <= this.#placedIndex) continue;
+      this.#placedIndex = index;
+      for (const [offset, command] of commands.entries())
+        places.set(command, { index, term, offset });
+    }
+    if (places.size === 0) return;
+    for (const { from, firstId, commands } of this.#serving.values()) {
+      for (const [i, command] of commands.entries()) {
+        const place = places.get(command);
+        if (place === undefined) continue;
+        this.#addAnswer(from, { id: PLACE_ID, answer: encodePlace({ ...place, id: firstId + i }) });
+      }
+    }
+    this.#sendAnswers();
+  }
+
+  #addAnswer(to: MemberId, answer: ForwardAnswer): void {
+    const answers = this.#answers.get(to);
+    if (answers === undefined) this.#answers.set(to, [answer]);
+    else answers.push(answer);
+  }
+
+  #serve(message: Forward): void {
+    const { from, firstId, commands } = message;
     if (commands[0] !== undefined && equalBytes(commands[0], FAREWELL)) {
       const { leader, term } = this.#parts.leadership();
       if (leader === from) this.#leftTerm = term;
     }
     this.#parts.expectCommit(from);
-    this.#serving += commands.length;
+    const number = ++this.#servedCount;
+    let open = commands.length;
+    if (open > 0) this.#serving.set(number, message);
     for (const [i, command] of commands.entries()) {
       this.#parts.execute(command, (answer) => {
-        const answers = this.#answers.get(from) ?? [];
-        if (answers.length === 0) this.#answers.set(from, answers);
-        answers.push({ id: firstId + i, answer: answer && this.#large.toSend(answer) });
-        if (--this.#serving === 0) this.#sendAnswers();
+        this.#addAnswer(from, { id: firstId + i, answer: answer && this.#large.toSend(answer) });
+        if (--open === 0) this.#serving.delete(number);
+        if (this.#serving.size === 0) this.#sendAnswers();
         else this.#schedule();
       });
     }
+    if (open > 0) this.#arm();
   }
 
   #end(id: number, answer: Uint8Array): void {
@@ -374,6 +432,7 @@ export class Forwarder implements Pick<KvService, 'execute' | 'read'> {
     const { memberId, leadership, send, refusals } = this.#parts;
     const queue = this.#queue;
     this.#queue = [];
+    const afterIndex = this.#parts.appliedIndex();
     const { leader, term } = leadership();
     for (const part of partsOf(queue, ({ command }) => command.length, this.#limits)) {
       const commands = part.map(({ command }) => command);
@@ -397,6 +456,7 @@ export class Forwarder implements Pick<KvService, 'execute' | 'read'> {
           id,
           leader,
           term,
+          afterIndex,
           refusal,
           answer: null,
         };
@@ -445,7 +505,12 @@ export class Forwarder implements Pick<KvService, 'execute' | 'read'> {
       else this.#ageMs ||= nowMs + requestTimeoutMs - deadlineMs;
     }
     for (const attempt of this.#waiting.splice(0)) attempt();
-    if (this.#pending.size > 0) this.#arm();
+    let unneeded = this.#parts.appliedIndex();
+    for (const { afterIndex } of this.#pending.values()) unneeded = Math.min(unneeded, afterIndex);
+    this.#own.dropUpTo(unneeded);
+    this.#places = this.#places.filter(({ id }) => this.#pending.get(id) !== undefined);
+    if (this.#serving.size > 0) this.#sendPlaces();
+    if (this.#pending.size + this.#serving.size > 0) this.#arm();
   }
 }
 

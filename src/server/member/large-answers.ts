@@ -5,6 +5,7 @@ const PLACE = 0;
 
 export interface AppliedEntry {
   readonly index: number;
+  readonly term: number;
   readonly commands: readonly Uint8Array[];
 }
 

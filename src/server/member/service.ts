@@ -204,6 +204,7 @@ export function createForwarder(parts: ServiceParts, peers: ForwarderPeers): For
     mayTellIndex: () => machine().level > 1,
     expectCommit: (memberId) => replica.expectCommit(memberId),
     announceCommit: (memberId) => replica.announceCommit(memberId),
+    stalledEntries: () => replica.stalledEntries(),
     execute(command, done) {
       const heir = decodeMoveRequest(command);
       if (heir === null) execute(command, done);

@@ -135,7 +135,7 @@ test.each([
   expect([got.events, tally.copies]).toEqual([events, 0]);
 });
 
-test('many compactions in one turn make a limited number of copies, and end no watcher', async () => {
+test('many compactions in one turn make only a few copies, and end no watcher', async () => {
   const { tally, put, watch, compact, settle } = await withCopies();
   const live = watch();
   for (let round = 0; round < 20; round++) {

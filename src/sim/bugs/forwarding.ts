@@ -45,8 +45,8 @@ export const FORWARDING_BUGS: readonly Bug[] = [
     patches: [
       {
         file: 'server/member/forwarder.js',
-        find: 'answers.push({ id: firstId + i,',
-        put: 'answers.push({ id: firstId + commands.length - 1 - i,',
+        find: 'this.#addAnswer(from, { id: firstId + i,',
+        put: 'this.#addAnswer(from, { id: firstId + commands.length - 1 - i,',
       },
     ],
   },

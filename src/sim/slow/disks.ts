@@ -3,6 +3,7 @@ import { utf8Bytes } from '../../lib/index.ts';
 import { callOnce } from '../actors/single-calls.ts';
 import { Violation } from '../violation.ts';
 import type { Process } from '../world/process.ts';
+import type { SimMember } from '../world/sim-member.ts';
 import type { SlowScene } from './scene.ts';
 
 const HICCUPS = 3;
@@ -26,7 +27,7 @@ export async function writeOnSlowDisks(scene: SlowScene): Promise<void> {
   const stopClerk = scene.every(100, () => clerk.put('key', ''));
   const lease = await scene.finish((await scene.clerk('holder')).lease({ ttlMs: 2_000 }));
   const client = scene.process('etcd client');
-  const stopClient = scene.every(50, () => putOnce(scene, client));
+  const stopClient = scene.every(50, () => putOnce(scene, client, stream.pick(members)));
   for (let count = 0; count < HICCUPS; count++) {
     const { leader, term } = scene;
     const member = stream.pick([leader, stream.pick(members)]);
@@ -67,11 +68,11 @@ async function putAfterPauses(scene: SlowScene, syncMs: number, put: () => Promi
 }
 
 /** A put as etcd's clients make it: at any member, and without a second attempt. */
-function putOnce({ stage, stream }: SlowScene, client: Process): Promise<void> {
+export function putOnce({ stage }: SlowScene, client: Process, at: SimMember): Promise<void> {
   const [key, value] = [utf8Bytes('key'), utf8Bytes('')];
   const operation = { type: 'put', key, value, prevKv: false } as const;
   const command = encodeCommand({ type: 'operation', session: null, operation });
-  const route = { client, place: client.name, host: stream.pick(stage.members).name };
+  const route = { client, place: client.name, host: at.name };
   return new Promise((resolve, reject) => {
     callOnce(
       stage.clients,

@@ -57,13 +57,14 @@ export class SlowScene {
     return process;
   }
 
-  /** A clerk with default settings, at a place of its name. It has found the leader. */
-  async clerk(name: string): Promise<Clerk> {
+  /** A clerk with default settings, at a place of its name. It knows all members, or `only`. */
+  async clerk(name: string, only: SimMember | null = null): Promise<Clerk> {
     const { world, clients, observer } = this.stage;
     const process = this.process(name);
     const channels = clients.channels(process, name);
     const io = { clock: wakingClock(process, world), random: process.random, channels };
-    const clerk = await this.finish(createClerk({ endpoints: observer.endpoints }, io));
+    const endpoints = observer.endpoints.filter((url) => url.includes(only?.name ?? ''));
+    const clerk = await this.finish(createClerk({ endpoints, discover: only === null }, io));
     await this.finish(clerk.put(name, 'ready'));
     return clerk;
   }
