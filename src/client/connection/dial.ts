@@ -82,7 +82,7 @@ function secured(socket: TLSSocket): Dialled {
       const isSystem = failure === null || SYSTEM_CODE.test(String(code));
       if (isSystem) return null;
       // Use OpenSSL's reason, because its message is full of addresses. Node's message is readable.
-      return `TLS: ${String(code).startsWith('ERR_SSL_') ? reason : message}`;
+      return `TLS: ${String(code).startsWith('ERR_SSL_') ? (reason ?? message) : message}`;
     },
   };
 }
