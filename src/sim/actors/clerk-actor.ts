@@ -6,6 +6,7 @@ import {
   type Resolution,
   type Step,
 } from '../../client/index.ts';
+import { coreOf } from '../../client/internal.ts';
 import { asError, InvariantViolation, utf8Bytes } from '../../lib/index.ts';
 import { isWithheld } from '../access/judge.ts';
 import { judgeDelete, judgeResult, judgeWrite } from '../oracles/answer-judge.ts';
@@ -150,7 +151,7 @@ export class ClerkActor {
   /** @param ackedSeqs as they were when the clerk was started */
   #connected(process: Process, clerk: Clerk, ackedSeqs: ReadonlyMap<number, number>): void {
     if (!process.alive) return;
-    const { session } = clerk;
+    const { session } = coreOf(clerk);
     if (session !== null) {
       const ackedSeq = ackedSeqs.get(session.id) ?? 0;
       if (session.lastSeq < ackedSeq) {
@@ -252,8 +253,9 @@ export class ClerkActor {
     const { seq, ...outcome } = await clerk.txn(this.#draws.txn(), { as: 'bytes' });
     this.#revision = outcome.revision;
     this.#acknowledged(clerk, seq);
-    if (clerk.session === null) return;
-    judgeResult(label, replay.expectedOf(clerk.session.id, seq), { type: 'txn', ...outcome });
+    const { session } = coreOf(clerk);
+    if (session === null) return;
+    judgeResult(label, replay.expectedOf(session.id, seq), { type: 'txn', ...outcome });
   }
 
   async #look(clerk: Clerk): Promise<void> {
@@ -430,7 +432,7 @@ export class ClerkActor {
 
   /** @throws Violation when the command is not in the committed log. */
   #acknowledged(clerk: Clerk, seq: number): void {
-    const { session } = clerk;
+    const { session } = coreOf(clerk);
     if (session === null) return;
     this.#parts.oracle.acknowledged(session.id, seq);
     if (this.#bereft.delete(clerk)) {

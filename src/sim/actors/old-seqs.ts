@@ -1,5 +1,6 @@
 import { isForgotten } from '../../api/index.ts';
 import { type Clerk, KvError, type Resolution } from '../../client/index.ts';
+import { coreOf } from '../../client/internal.ts';
 import { Violation } from '../violation.ts';
 import type { Stream } from '../world/streams.ts';
 import type { ApplicationParts } from './application.ts';
@@ -37,7 +38,7 @@ export class OldSeqs {
 
   /** True for a restarted clerk that has not asked yet. */
   isDue(clerk: Clerk): boolean {
-    return clerk.session?.resumed === true && !this.#haveAsked.has(clerk);
+    return coreOf(clerk).session?.resumed === true && !this.#haveAsked.has(clerk);
   }
 
   /** Makes several calls at once. The clerk must have `strictSeq`. @throws Violation */
