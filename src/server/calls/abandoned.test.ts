@@ -36,17 +36,19 @@ const byClerk: Start = async (member) => {
   };
 };
 
-const byJson: Start = async (member) => {
-  const { socket, ended } = await member.socket();
-  const body = JSON.stringify({ key: b64('k'), range_end: b64('l') });
-  const head = `POST /v3/kv/range HTTP/1.1\r\nhost: localhost\r\ncontent-length: ${body.length}`;
-  socket.write(`${head}\r\n\r\n${body}`);
-  return async () => {
-    socket.resetAndDestroy();
-    await ended;
-    await member.json('kv/put', { key: b64('after') });
+function byJson(path: string, request: object): Start {
+  return async (member) => {
+    const { socket, ended } = await member.socket();
+    const body = JSON.stringify(request);
+    const head = `POST ${path} HTTP/1.1\r\nhost: localhost\r\ncontent-type: application/json`;
+    socket.write(`${head}\r\ncontent-length: ${body.length}\r\n\r\n${body}`);
+    return async () => {
+      socket.resetAndDestroy();
+      await ended;
+      await member.json('kv/put', { key: b64('after') });
+    };
   };
-};
+}
 
 const STARTS: Record<string, Start> = {
   'a list': byGrpc((etcd) => etcd.start(call.RANGE, ALL)),
@@ -54,7 +56,8 @@ const STARTS: Record<string, Start> = {
   'a transaction': byGrpc((etcd) => etcd.start(call.TXN, { success: [{ request_range: ALL }] })),
   'the hash of the keys': byGrpc((etcd) => etcd.start(call.HASH_KV, {})),
   'the hash of the database': byGrpc((etcd) => etcd.start(call.HASH, {})),
-  'a list in JSON': byJson,
+  'a list in JSON': byJson('/v3/kv/range', { key: b64('k'), range_end: b64('l') }),
+  "the dashboard's count": byJson('/dashboard/api/Count', { key: b64('k'), from: '' }),
   "a clerk's list": byClerk,
 };
 
@@ -90,7 +93,7 @@ async function holdWork(): Promise<() => Promise<number>> {
 }
 
 test('long work ends with its caller, at every door', async () => {
-  const member = await testMember();
+  const member = await testMember({ dashboard: true });
   const clerk = await member.clerk();
   await Promise.all(Array.from({ length: 4_000 }, (_, n) => clerk.put(`k${n}`, 'v'.repeat(300))));
   for (const [name, start] of Object.entries(STARTS)) {
