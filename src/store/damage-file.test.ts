@@ -1,5 +1,6 @@
 import { expect, test, vi } from 'vitest';
 import { DiskError, memoryDisk, silentLog } from '../io/index.ts';
+import { MisreadError } from './error.ts';
 import {
   type MemoryEngines,
   memoryEngines,
@@ -67,6 +68,17 @@ test('damage reported from outside counts too', async () => {
   home.reportDamage(new StoreError('CORRUPT', 'rows are missing'));
   await home.close();
   await expect(open(start)).rejects.toThrow('an earlier run found damage (rows are missing)');
+});
+
+test.each([
+  ['a row that was only misread leaves no note', new MisreadError('a row', 'a file'), false],
+  ['any other failed read leaves a note', new StoreError('IO', 'the tree is too deep'), true],
+])('%s', async (_name, finding, isNoted) => {
+  const start = machine();
+  const home = await open(start);
+  home.reportDamage(finding);
+  await home.close();
+  expect((await start.disk.list(DIRECTORY)).includes('DAMAGED')).toBe(isNoted);
 });
 
 test('a state that is removed, and one that took its place, are not the damaged one', async () => {

@@ -36,6 +36,14 @@ export function corruptState(what: string, file: string, cause?: unknown): Store
   );
 }
 
+/** A fault of this process, which leaves the file usable. */
+export class MisreadError extends StoreError {
+  constructor(what: string, file: string) {
+    const said = `${file}: this process misreads ${what}, which is intact in the file`;
+    super('IO', `${said}. Start the process again`, { file });
+  }
+}
+
 /** Error for a snapshot that was damaged in transit or on disk. It must be fetched again. */
 export function corruptSnapshot(what: string, offset: number): StoreError {
   return new StoreError(

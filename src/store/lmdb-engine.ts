@@ -21,6 +21,7 @@ import { lacksOnlyFreePages } from './lmdb-free-pages.ts';
 import { lmdbImage, lmdbTarget } from './lmdb-image.ts';
 import { commitInThread, hasCommitThread } from './lmdb-large-commit.ts';
 import { type LmdbPackage, loadLmdb, openWithOwnBuffer } from './lmdb-package.ts';
+import { isMisread } from './lmdb-pages.ts';
 import type { RawChange, RawImage, RawSpan, RawStore, RawView } from './raw-store.ts';
 import type { CommitOptions, Engine, Engines, EngineUsage, Removal, StoreEntry } from './types.ts';
 
@@ -208,7 +209,9 @@ class LmdbFile implements RawStore {
   }
 
   view(): RawView {
-    return new LmdbView(this.#lmdb, this.#cursors);
+    const view: RawView = new LmdbView(this.#lmdb, this.#cursors);
+    view.misreads = (key) => isMisread(view, this.path, key);
+    return view;
   }
 
   image(): RawImage | null {

@@ -75,7 +75,7 @@ class LmdbImage implements RawImage {
 }
 
 /** From the page cache: two small reads. */
-function newestMetaPage(path: string): MetaPage | null {
+export function newestMetaPage(path: string): MetaPage | null {
   const head = new Uint8Array(META_PAGES * PAGE_BYTES);
   const fd = openSync(path, 'r');
   try {

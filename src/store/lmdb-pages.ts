@@ -2,7 +2,9 @@ import { closeSync, openSync, readSync, statSync } from 'node:fs';
 import { assert, compareBytes, equalBytes } from '../lib/index.ts';
 import { openEngine } from './engine.ts';
 import { corruptState } from './error.ts';
+import { STUB } from './large-values.ts';
 import { PAGE_BYTES } from './lmdb-files.ts';
+import { newestMetaPage } from './lmdb-image.ts';
 import {
   HEAD_BYTES,
   IS_BRANCH,
@@ -14,6 +16,7 @@ import {
   PAGE_FLAGS,
 } from './lmdb-page-layout.ts';
 import type { RawChange, RawSpan, RawStore, RawView } from './raw-store.ts';
+import { checkedValue } from './row.ts';
 import type { Engine, EngineUsage, PageTree, Removal, StoreEntry } from './types.ts';
 
 /*
@@ -94,6 +97,19 @@ export class PageTreeView implements RawView {
       const key = keyOf(page, node);
       if (compareBytes(key, to) >= 0) return;
       yield { key, value: this.#valueOf(page, node) };
+    }
+  }
+
+  /** The rows of the page that would hold this key. */
+  *leafOf(key: Uint8Array): Generator<StoreEntry, void, undefined> {
+    if (this.#root === null) return;
+    const places: PageCursor[] = [];
+    this.#descend(places, this.#root, key);
+    // Reading the values may reuse the page's buffer.
+    const page = Uint8Array.from((places.at(-1) as PageCursor).page);
+    for (let at = 0; at < nodesOf(page); at++) {
+      const node = nodeAt(page, at);
+      yield { key: keyOf(page, node), value: this.#valueOf(page, node) };
     }
   }
 
@@ -284,4 +300,34 @@ class PageTreeStore implements RawStore {
   discard({ remove }: Removal): Promise<void> {
     return remove();
   }
+}
+
+/**
+ * True if `view` returns a bad row for this key, although the file holds a good one. It reads the
+ * file without LMDB. The open view keeps commits from reusing those pages.
+ *
+ * A damaged key may equal an intact one. So it asks the view by key, and checks the whole page.
+ */
+export function isMisread(view: RawView, path: string, key: Uint8Array): boolean {
+  let pages: PageTreeView | null = null;
+  try {
+    const value = view.get(key);
+    if (value === null || isIntact({ key, value })) return false;
+    pages = new PageTreeView({ path, root: newestMetaPage(path)?.root ?? null });
+    let isFound = false;
+    for (const row of pages.leafOf(key)) {
+      if (!isIntact(row)) return false;
+      isFound ||= equalBytes(row.key, key);
+    }
+    return isFound;
+  } catch {
+    // A file that cannot be read confirms the finding, which the caller reports.
+    return false;
+  } finally {
+    pages?.release();
+  }
+}
+
+function isIntact({ key, value }: StoreEntry): boolean {
+  return value.length === STUB.length || checkedValue(key, value) !== null;
 }

@@ -261,6 +261,7 @@ function counted(file: StoreFile, view: RawView): RawView {
     range: (span) => view.range(span),
     count: (span) => view.count(span),
     keyAt: view.keyAt?.bind(view),
+    misreads: view.misreads,
     release() {
       view.release();
       if (--file.views === 0) file.unused?.resolve();

@@ -22,6 +22,8 @@ export interface RawView {
   count(span: RawSpan): number;
   /** The key after the first `rows` of the span, or null. Absent if iterating is as quick. */
   keyAt?: ((span: RawSpan, rows: number) => Uint8Array | null) | undefined;
+  /** True if this row fails its checksum here, but not in the file. Absent without a file. */
+  misreads?: ((key: Uint8Array) => boolean) | undefined;
   /** Called once. */
   release(): void;
 }

@@ -3,7 +3,7 @@ import { assert, deferred } from '../lib/index.ts';
 import { currentPath, readCurrent, removeCurrent, writeCurrent } from './current-file.ts';
 import { refuseDamaged, removeDamage, writeDamage } from './damage-file.ts';
 import { durableStore } from './durable-store.ts';
-import { corruptState, StoreError, storeError } from './error.ts';
+import { corruptState, MisreadError, StoreError, storeError } from './error.ts';
 import { commitTraces, generationPath, listGenerations, removeGeneration } from './generations.ts';
 import { DEFRAGMENT_GAIN_BYTES_MIN } from './limits.ts';
 import { expectRoomToMove } from './movable-store.ts';
@@ -43,7 +43,7 @@ export interface StateHome {
   defragment(switched?: () => void, pacer?: Pace): Promise<void>;
   /**
    * Marks the current state as damaged, so that the next start refuses it. Damage found while
-   * reading rows is reported automatically.
+   * reading rows is reported automatically. A `MisreadError` does not count.
    */
   reportDamage(finding: StoreError): void;
   /** Waits for a running flush and unlocks the directory. Safe to call twice. */
@@ -317,7 +317,7 @@ class GenerationHome implements StateHome {
   }
 
   reportDamage(finding: StoreError): void {
-    this.#findings.add(this.#generation.number, finding);
+    if (!(finding instanceof MisreadError)) this.#findings.add(this.#generation.number, finding);
   }
 
   close(): Promise<void> {

@@ -1,7 +1,7 @@
 import { briefCopy, compareBytes, EMPTY_BYTES, equalBytes } from '../lib/index.ts';
 import { ANNEX_START, CATALOG, nameOf, type Slot, type Slots } from './annex.ts';
 import { BlockCache } from './block-cache.ts';
-import { corruptState, StoreError, storeError } from './error.ts';
+import { corruptState, MisreadError, StoreError, storeError } from './error.ts';
 import { readInPieces, readWhole, STUB } from './large-values.ts';
 import { SHORT_KEY_BYTES_MAX } from './limits.ts';
 import { countOfTree, isLong, rangeOfTree, slotOf } from './long-keys.ts';
@@ -282,7 +282,9 @@ export class StoredView implements EngineView {
     if (value !== null) return value;
     const name = [...this.#tables].find(([, { number }]) => number === key[0])?.[0] ?? 'catalog';
     const row = Buffer.from(key.subarray(1, 33)).toString('hex');
-    throw this.#reported(corruptState(`checksum of the row ${row} in table ${name}`, this.#path));
+    const what = `the row ${row} in table ${name}`;
+    if (this.#raw.misreads?.(key) === true) throw new MisreadError(what, this.#path);
+    throw this.#reported(corruptState(`checksum of ${what}`, this.#path));
   }
 
   #reported(error: StoreError): StoreError {
