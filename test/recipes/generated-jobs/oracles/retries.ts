@@ -88,7 +88,9 @@ export function* uselessRetry(evidence: Evidence): Iterable<Finding> {
 export function* flippedRace({ log }: Evidence): Iterable<Finding> {
   const winners = new Map<string, unknown>();
   for (const { job, name, end, outcome } of log.of('race')) {
-    if (end !== 'returned') continue;
+    // A run that has ended can still see an ordinary promise win, but it begins no step for that.
+    const next = `${Number.parseInt(name, 10)}-${outcome}`;
+    if (end !== 'returned' || !log.of('attempt', job).some((each) => each.name === next)) continue;
     const first = winners.get(job + name) ?? outcome;
     winners.set(job + name, first);
     if (outcome !== first) yield { job, said: `saw ${first} win ${name}, and later ${outcome}` };
