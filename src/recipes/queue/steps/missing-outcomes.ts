@@ -53,7 +53,7 @@ export class MissingOutcomes {
   /** The skip that ended the last of three runs. */
   #lastSkip: { readonly pair: string; readonly atMs: number } | null = null;
   /** The times from a step's failure to its `retry`. The handler no longer takes that branch. */
-  readonly #undone: { readonly fromMs: number; readonly toMs: number }[] = [];
+  readonly #undone: { fromMs: number; lastErrorMs: number; toMs: number }[] = [];
   /** True once this job has skipped a rival. */
   #hasPaid = false;
 
@@ -80,7 +80,8 @@ export class MissingOutcomes {
       if (this.#called.has(key)) this.#warnOfLateCall(key);
     }
     if (toMs === undefined) return;
-    this.#undone.push({ fromMs: errors.find((error) => error.atMs <= toMs)?.atMs ?? atMs, toMs });
+    const times = errors.map((error) => error.atMs).filter((ms) => ms <= toMs);
+    this.#undone.push({ fromMs: times[0] ?? atMs, lastErrorMs: times.at(-1) ?? atMs, toMs });
   }
 
   /** The calls that began while this one was open, and that this run has not made yet. */
@@ -96,6 +97,13 @@ export class MissingOutcomes {
       if (fromMs < ms && ms < toMs && !this.#isUndone(call)) found.push([other, call]);
     }
     return found;
+  }
+
+  /** True for work such as a refund, which began between a step's last error and its `retry`. */
+  followedFailure({ atMs, startedMs = atMs }: StoredCheckpoint): boolean {
+    return this.#undone.some(
+      ({ lastErrorMs, toMs }) => lastErrorMs <= startedMs && startedMs <= toMs,
+    );
   }
 
   noteGap({ key, missing }: Gap): void {

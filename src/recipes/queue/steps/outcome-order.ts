@@ -178,6 +178,8 @@ export class OutcomeOrder {
   #usualWaitMs({ missing, startedMs: sinceMs }: Gap): number {
     const { min, max } = QUEUE_LIMITS.replayWaitMs;
     const [first] = missing.values();
+    if (first !== undefined && this.#missing.followedFailure(first))
+      return this.#hasSkipped ? 0 : min;
     const overlapMs = Math.max(0, (first?.endedMs ?? first?.atMs ?? 0) - sinceMs);
     const apartMs = Math.abs((first?.startedMs ?? first?.atMs ?? 0) - sinceMs);
     const laterMs = apartMs <= QUEUE_LIMITS.togetherMs ? 0 : overlapMs;

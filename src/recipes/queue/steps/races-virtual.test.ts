@@ -1,7 +1,7 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import type { JobHandler } from '../../index.ts';
-import { collectWarnings, HOUR_MS, type Scene, withJob } from '../../testing/job-scene.ts';
+import { collectWarnings, down, HOUR_MS, type Scene, withJob } from '../../testing/job-scene.ts';
 
 const warnings = collectWarnings();
 const IDLE = { leaseTtlMs: HOUR_MS };
@@ -111,4 +111,23 @@ test('steps that get two permits in another order on replay delay only the first
     }, IDLE);
     expect(await jobs.result('a')).toBeLessThanOrEqual(4);
     expect(await jobs.result((await jobs.add(1)).id)).toBe(2);
+  }));
+
+test('after a retry, a refund that ran beside a long step delays the replay by only a second', () =>
+  withJob(async ({ jobs, work, end }) => {
+    work(
+      async ({ run }, { step }) => {
+        const startMs = Date.now();
+        const parcels = [
+          step('long', () => wait(9_000)),
+          step('ship', () => run > 1 || wait(8_000).then(down)),
+        ];
+        await Promise.all(parcels).catch(() => step('refund', () => 1).then(down));
+        return Date.now() - startMs;
+      },
+      { attempts: 1, onError() {} },
+    );
+    await end().then(() => jobs.retry('a', { from: 'ship' }));
+    expect(await end()).toBeLessThan(2_000);
+    expect(warnings()).toBe('');
   }));
