@@ -89,6 +89,11 @@ export class Operator {
       return await this.#afterFailure(step, code);
     if (text.includes('Done:')) return await this.#afterRepair(machine, text);
     if (text.includes('Choose the one')) return await this.#choose(machine, text);
+    const strays = find(/To give that up, stop (.*?), run/);
+    if (strays.length > 0 && machine === this.#kept) {
+      await this.#stop(strays, voters);
+      await this.#refill(strays, machine);
+    }
     if (/runs in a majority[.,]/.test(text)) return null;
     if (/have changed meanwhile|first run this command again/.test(text)) return step;
     if (text.includes('This member runs. Stop it')) {
@@ -156,6 +161,7 @@ export class Operator {
     const [how = '', lost = ''] = line.split(' It lacks writes of ');
     this.givenUp.push(lost);
     this.#kept = ownerOf(line);
+    const backup = this.#backup;
     this.#backup = [];
     if (how.includes('change nothing')) return null;
     await Promise.all(site.named(/stop (.*?), and /.exec(how)?.[1]).map((it) => it.stop()));
@@ -168,7 +174,10 @@ export class Operator {
     }
     const flags = wordsOf(/(--(?:from|restore) \S+)\.$/);
     assert(flags !== undefined, 'a choice names no step');
-    return { machine: how.includes('on its machine') ? this.#kept : here, flags };
+    return {
+      machine: how.includes('on its machine') ? this.#kept : here,
+      flags: [...backup, ...flags],
+    };
   }
 
   async #afterRepair(machine: Machine, text: string): Promise<null> {
@@ -186,13 +195,17 @@ export class Operator {
     // An operator may be slow, so members have time to join by themselves.
     await site.unite([machine, ...empty, ...stopped], PATIENCE_MS);
     await this.#stop(stopped, null);
-    for (const other of [...stopped, ...find(/did not answer: (.*?)\. Run/)]) {
-      await this.#follow({ machine: other, flags: ['--from', machine.name] });
-      assert(await site.unite([machine, other], WITHIN_MS), `${other.name} does not join`);
-    }
+    await this.#refill([...stopped, ...find(/did not answer: (.*?)\. Run/)], machine);
     for (const each of empty) each.start();
     assert(await site.unite([machine, ...empty], WITHIN_MS), 'an empty member does not join');
     return null;
+  }
+
+  async #refill(machines: readonly Machine[], source: Machine): Promise<void> {
+    for (const machine of machines) {
+      await this.#follow({ machine, flags: ['--from', source.name] });
+      assert(await this.#site.unite([source, machine], WITHIN_MS), `${machine.name} does not join`);
+    }
   }
 
   async #addLogin(machine: Machine): Promise<void> {
