@@ -48,7 +48,8 @@ export class OldSeqs {
   }
 
   async #askOnce(clerk: Clerk): Promise<void> {
-    const [{ session }, stream] = [clerk, this.#stream];
+    const { session } = coreOf(clerk);
+    const stream = this.#stream;
     if (session === null) return;
     const error = this.#errors.length > 0 && stream.chance(0.5) ? stream.pick(this.#errors) : null;
     if (error !== null && stream.chance(0.4))
