@@ -4,7 +4,7 @@ import { QUEUE_LIMITS } from '../../../src/recipes/queue/limits.ts';
 import { THEME_NAMES } from './draw.ts';
 import { verdictOf } from './verdict.ts';
 
-/** A seed has 20 jobs that share three handlers. `wide` runs 2,000 jobs, `full` 2,000 handlers. */
+/** A seed has 20 jobs that share three handlers. So `exhaustive` runs 2,000 handlers. */
 const seeds = seedsOr(sized({ quick: THEME_NAMES.length, wide: 100, full: 250, exhaustive: 675 }));
 
 beforeEach(() => {
