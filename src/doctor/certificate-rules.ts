@@ -27,11 +27,32 @@ const FINDINGS: Readonly<Record<string, readonly [text: string, next?: string]>>
   ],
 };
 
-/** Reports what each member's check of its own certificates has found. */
-export function certificateProblems({ present, nowMs }: Examination): readonly Problem[] {
+/** A cluster can serve with these kinds. If it does not, other rules report the failed calls. */
+const MAY_WORK = ['authority', 'name', 'shared-authority', 'admits-clients'];
+
+/** Reports the certificates that cannot work, by each member's own check. */
+export function certificateProblems(examination: Examination): readonly Problem[] {
+  return findings(examination, 'problem');
+}
+
+/** Reports the other findings of that check. */
+export function certificateNotices(examination: Examination): readonly Problem[] {
+  return findings(examination, 'notice');
+}
+
+function levelOf(port: string, kind: string, { present, missing, unlisted }: Examination) {
+  const isAlone = unlisted === null && present.length + missing.length === 1;
+  // Clients may call a balancer's name, and nobody calls the peer port of a sole member.
+  const mayWork = MAY_WORK.includes(kind) || (port === 'client' ? kind === 'host' : isAlone);
+  return mayWork ? 'notice' : 'problem';
+}
+
+function findings(examination: Examination, level: 'problem' | 'notice'): readonly Problem[] {
+  const { present, nowMs } = examination;
   return present.flatMap(({ name, metrics }) =>
     (metrics?.all('quorate_tls_certificate_problem') ?? []).flatMap(({ labels }) => {
       const { port = '', kind = '' } = labels;
+      if (levelOf(port, kind, examination) !== level) return [];
       const endSeconds =
         metrics?.value('quorate_tls_certificate_expires_seconds', { port }) ?? null;
       // Another rule reports an expired certificate, with its date.

@@ -20,6 +20,7 @@
  */
 
 import { withAddresses } from './addresses.ts';
+import { certificateNotices } from './certificate-rules.ts';
 import { CLUSTER_RULES, versions } from './cluster-rules.ts';
 import { farApart } from './distance.ts';
 import { duplicateMembers } from './duplicates.ts';
@@ -48,6 +49,7 @@ export function problemsOf(examination: Examination): readonly Problem[] {
 }
 
 const NOTICE_RULES: readonly Rule[] = [
+  certificateNotices,
   versions,
   farApart,
   slowNames,

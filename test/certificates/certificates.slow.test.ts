@@ -34,11 +34,35 @@ test('check, reload, start and doctor all name a wrong certificate', async () =>
     await site.says(A, words);
   }
   expect(site.log(A)).not.toContain(IN_FORCE);
-  expect(await site.asRoot(A, 'doctor')).toEqual(saying(1, 'differs from its files'));
+  expect((await site.asRoot(A, 'doctor')).said).toContain('differs from its files');
   await site.stop(A);
   await site.start(A);
   await site.says(A, /^peer port: .* lacks the usage/m);
-  expect(await site.asRoot(A, 'doctor')).toEqual(saying(1, 'lacks a usage'));
+  expect((await site.asRoot(A, 'doctor')).said).toContain('lacks a usage');
+});
+
+test("check and reload take a balancer's certificate, but not another member's", async () => {
+  const site = await Site.open(ALL, [D]);
+  await site.start(...ALL);
+  site.copy(`${B}/client-port`, `${A}/client-port`);
+  expect(await site.check(A)).toEqual(saying(1, `does not cover ${A}`));
+  await site.says(A, `does not cover ${A}`);
+  expect(site.log(A)).not.toContain(IN_FORCE);
+  expect(await site.asRoot(A, 'doctor')).toEqual(saying(1, 'differs from its files'));
+  site.copy(`${D}/client-port`, `${A}/client-port`);
+  expect(await site.check(A)).toEqual(saying(0, /notice: .*does not cover/));
+  await site.says(A, IN_FORCE);
+});
+
+test("the check passes a client port of another authority, and a sole member's peer port", async () => {
+  const site = await Site.open([A]);
+  site.copy(`${A}/peer-port`, `${A}/client-port`);
+  site.edit(A, '\njoin:', '\n#');
+  site.edit(A, '\nadmit-by', `\njoin: https://${B}:1\nadmit-by`);
+  expect(await site.check(A)).toEqual(saying(0, /notice: client port: .*is signed by/));
+  site.copy('root', `${A}/peer-port`);
+  for (const key of ['join:', 'admit-']) site.edit(A, `\n${key}`, '\n#');
+  expect(await site.check(A)).toEqual(saying(0, /notice: peer port: .*lacks the usage/));
 });
 
 test('one authority for both ports admits a member only with the settings of 0.5.0', async () => {
@@ -52,10 +76,10 @@ test('one authority for both ports admits a member only with the settings of 0.5
 
   site.edit(A, 'admit-shared-authority: false', '');
   const warning = /can\s+join\s.*--peer-cert-allowed-cn/s;
-  expect(await site.check(A)).toEqual(saying(1, warning));
+  expect(await site.check(A)).toEqual(saying(0, warning));
   await site.start(A);
   await site.says(A, warning);
-  expect(await site.asRoot(A, 'doctor')).toEqual(saying(1, warning));
+  expect((await site.asRoot(A, 'doctor')).said).toMatch(warning);
   await site.start(B);
 });
 

@@ -22,8 +22,10 @@ export async function checkSettings(command: ServeArguments, host: Host): Promis
   const resolved = await gatherSettings(command, { environment, signal: host.signal });
   const { settings } = resolved;
   const warnings = [...resolved.warnings, ...idleSettings(settings)];
-  const warn = (line: string, { file, expires }: LogFields = {}): void => {
-    warnings.push(expires === undefined ? line : `${line}: ${file}, ${expires}`);
+  const notices: string[] = [];
+  const warn = (line: string, { file, expires, mayWork }: LogFields = {}): void => {
+    if (mayWork === true) notices.push(line);
+    else warnings.push(expires === undefined ? line : `${line}: ${file}, ${expires}`);
   };
   const log = { debug: () => {}, info: () => {}, warn, error: warn };
   if (settings['force-new-cluster'] === true) {
@@ -37,6 +39,7 @@ export async function checkSettings(command: ServeArguments, host: Host): Promis
     throw startFailure(error, resolved);
   } finally {
     for (const warning of warnings) host.err(`warning: ${oneLine(warning)}`);
+    for (const notice of notices) host.err(`notice: ${oneLine(notice)}`);
   }
   return warnings.length === 0 ? EXIT.ok : EXIT.failed;
 }

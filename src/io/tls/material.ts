@@ -15,6 +15,7 @@ import {
   type CertificateProblem,
   type CertificateRole,
   checkOwnCertificates,
+  mayWork,
 } from './own-check.ts';
 import { TLS_PROTOCOL, type TlsProtocol } from './protocol.ts';
 import { planReload, type ReloadParts } from './reload-plan.ts';
@@ -138,10 +139,12 @@ class WatchedMaterial implements TlsMaterial {
 
   /** Checks the current certificates, and logs each problem once. */
   async reportProblems(): Promise<void> {
+    const role = this.#role;
+    if (role === undefined) return;
     const known = this.problems.map(({ text }) => text);
     this.problems = await this.#check(this.current);
-    for (const { text } of this.problems) {
-      if (!known.includes(text)) this.#log.warn(`${this.#role?.port} port: ${text}`);
+    for (const problem of this.problems.filter(({ text }) => !known.includes(text))) {
+      this.#log.warn(`${role.port} port: ${problem.text}`, { mayWork: mayWork(problem, role) });
     }
   }
 

@@ -27,11 +27,20 @@ interface PeerRole {
   /** The certificate for dialling must cover one too. */
   readonly proveHosts: boolean;
   readonly allowed: AllowedNames;
+  /** The member has no peers, and its settings expect none. */
+  readonly isAlone?: boolean;
+}
+
+interface Machines {
+  readonly own: readonly string[];
+  readonly others: readonly string[];
 }
 
 interface ClientRole {
   readonly port: 'client';
   readonly hosts: readonly string[];
+  /** The hosts of the peer URLs, which tell whose certificate this is. */
+  readonly machines?: Machines;
   /** Joining members verify this port by its trusted authorities. Clients may trust any other. */
   readonly servesJoins: boolean;
   readonly peerAuthorities: () => readonly X509Certificate[];
@@ -63,6 +72,13 @@ export async function checkOwnCertificates(
     ];
   });
   return [...new Map(found.map((each) => [each.text, each])).values()];
+}
+
+/** True if a cluster can serve with this problem, so that it must fail no script's check. */
+export function mayWork({ kind, mayBeMeant }: CertificateProblem, role: CertificateRole): boolean {
+  if (role.port === 'client') return kind === 'authority' || mayBeMeant === true;
+  // Each member may list only the names of the others.
+  return kind === 'name' || role.isAlone === true;
 }
 
 const SIDES = [
@@ -135,7 +151,8 @@ function chainProblems(
   return [{ ...problem('authority', chain, text), mayBeMeant }];
 }
 
-function hostProblems(chain: OwnChain, { port, hosts }: CertificateRole): CertificateProblem[] {
+function hostProblems(chain: OwnChain, role: CertificateRole): CertificateProblem[] {
+  const { port, hosts } = role;
   const { leaf } = chain;
   // Unlike members, clients fall back on the common name.
   const covers = (host: string): boolean =>
@@ -146,7 +163,11 @@ function hostProblems(chain: OwnChain, { port, hosts }: CertificateRole): Certif
   const text =
     `does not cover ${hosts.join(' or ')}, the host of this member's ${port} URL. It names ` +
     `${leaf.subjectAltName ?? 'no host'}: use this machine's certificate, or correct the URL`;
-  return [problem('host', chain, text)];
+  if (role.port === 'peer') return [problem('host', chain, text)];
+  const { own = [], others = [] } = role.machines ?? {};
+  // Clients may call a balancer's name. Another member's host shows that files were mixed up.
+  const mayBeMeant = own.some(covers) || !others.some(covers);
+  return [{ ...problem('host', chain, text), mayBeMeant }];
 }
 
 /** The revocation list and the allowed names, which the peers are assumed to share. */

@@ -55,7 +55,7 @@ export async function openSecured({ tls, io, closers }: SecuringParts): Promise<
   const secured = { client, peer };
   const warn = (): void => {
     const warning = sharedAuthorityWarning(secured);
-    if (warning !== null) io.log.warn(warning);
+    if (warning !== null) io.log.warn(warning, { mayWork: true });
   };
   warn();
   for (const port of [client, peer]) port?.material.onChange(warn);

@@ -45,6 +45,10 @@ export interface PortTls {
   readonly hosts: readonly string[];
   /** For the client port: the settings have `--join`, so members call such ports. */
   readonly servesJoins?: boolean;
+  /** For the client port: the hosts of the members' peer URLs. */
+  readonly machines?: { readonly own: readonly string[]; readonly others: readonly string[] };
+  /** For the peer port: the member has no peers, and its settings expect none. */
+  readonly isAlone?: boolean;
   /** For the peer port: the authorities whose certificates admit a new member. Default: none. */
   readonly admits?: 'all' | 'unshared';
 }
@@ -167,6 +171,10 @@ function resolveClient(
     allowed: { ...ALL_NAMES, hostnames: given.allowedHostnames ?? [] },
     proveHosts: false,
     hosts: ownClientHosts(config),
+    machines: {
+      own: ownPeerHosts(config, config.members),
+      others: config.peers.map(({ address }) => address.host),
+    },
     servesJoins: options.join !== undefined,
   };
 }
@@ -278,6 +286,7 @@ function resolvePeer(
     },
     proveHosts: given.skipHostProof !== true,
     hosts: ownPeerHosts(config, config.members),
+    isAlone: config.peers.length === 0 && options.join === undefined && !options.admitByCertificate,
     ...(options.admitByCertificate === true && {
       admits: options.admitSharedAuthority === false ? 'unshared' : 'all',
     }),
