@@ -1,4 +1,5 @@
 import { setTimeout as wait } from 'node:timers/promises';
+import { inspect } from 'node:util';
 import { expect, test } from 'vitest';
 import { queue } from '../../index.ts';
 import { down, HOUR_MS, withQueue } from '../../testing/job-scene.ts';
@@ -172,4 +173,17 @@ test('adds with and without a key keep their order in a group, also through retr
     );
     expect(await end().then(() => jobs.retryAll())).toBe(4);
     expect(await wait(500, ran)).toEqual([...ids, ...ids]);
+  }));
+
+test('a handler can log and change the outcome of its add', () =>
+  withQueue(async ({ jobs, work, end }) => {
+    await jobs.add(1, { id: 'a' });
+    work(async (_, { tx }) => {
+      const outcome = await jobs.add(2, { tx, delayMs: 60_000, deduplication: { id: 'doc' } });
+      return [inspect(outcome), Object.assign(outcome, { id: 'own' })];
+    });
+    expect(await end()).toEqual([
+      expect.stringContaining('added: true'),
+      { id: 'own', added: true },
+    ]);
   }));

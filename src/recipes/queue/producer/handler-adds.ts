@@ -38,7 +38,18 @@ export async function replannable(
       if (handler.isOpen) seen.set(field, value);
       return value;
     };
-    Object.defineProperty(shown, field, { get, enumerable: field in outcome });
+    const set = (value: unknown): void => {
+      Object.defineProperty(shown, field, { value, writable: true, enumerable: true });
+    };
+    Object.defineProperty(shown, field, {
+      get,
+      set,
+      enumerable: field in outcome,
+      configurable: true,
+    });
   }
-  return shown;
+  // A log would otherwise show `[Getter]` for each field.
+  return Object.defineProperty(shown, Symbol.for('nodejs.util.inspect.custom'), {
+    value: () => outcome,
+  });
 }

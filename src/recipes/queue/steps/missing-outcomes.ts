@@ -10,7 +10,8 @@ import type { Call, CheckpointStore } from './checkpoint-store.ts';
  * call was open, because it may have won a race against that call. Such an outcome is a *rival*.
  * So is a call that began while the next one was open, because it may follow a decided race.
  *
- * The handler gets three runs to ask for a rival. Then the skip is stored, so that a job pays once.
+ * The handler gets three runs to ask for a rival, or their time in one run if it awaits a step.
+ * Then the skip is stored, so that a job pays once.
  * A worker also remembers what it has learnt about its handler, so that a backlog pays once.
  */
 
@@ -25,7 +26,7 @@ export interface Gap {
 /**
  * The reason why the first step of a pair was missing.
  * - `late`: the handler asked for it, but only after its run was given up.
- * - `removed`: the handler did not ask in two runs.
+ * - `removed`: the handler did not ask in time.
  * - `blocked`: the handler asks only after the second step, as when both need one permit.
  */
 type Finding = 'late' | 'removed' | 'blocked';
@@ -50,7 +51,7 @@ export class MissingOutcomes {
   #misses = 0;
   #givenUpMs: number | null = null;
   #hasWarned = false;
-  /** The skip that ended the last of three runs. */
+  /** The skip that ended the full wait. */
   #lastSkip: { readonly pair: string; readonly atMs: number } | null = null;
   /** The times from a step's failure to its `retry`. The handler no longer takes that branch. */
   readonly #undone: { fromMs: number; lastErrorMs: number; toMs: number }[] = [];
@@ -132,16 +133,21 @@ export class MissingOutcomes {
   decide(gap: Gap, waitedMs: number): 'wait' | 'rerun' | 'skip' {
     const [rival] = this.#rivalsIn(gap);
     if (rival === undefined) return 'skip';
-    const finding = this.#findings.get(this.#pairOf(rival, gap.key));
+    const finding = this.#findingOf(rival, gap.key);
     if (finding === 'removed' || finding === 'blocked' || this.#hasPaid) return 'skip';
     const { startedMs = 0 } = gap.missing.get(rival) ?? {};
     const isStep = this.#store.get(gap.key)?.dueMs === undefined;
+    if (isStep && waitedMs >= this.#siblingWaitMsMax(rival, gap.key)) return 'skip';
     const isTogether = isStep && Math.abs(startedMs - gap.startedMs) <= QUEUE_LIMITS.togetherMs;
     const restMs = QUEUE_LIMITS.rivalWaitsMs[
       finding ?? (isTogether ? 'together' : 'unknown')
     ].slice(this.#misses);
-    // The end of the run would repeat the attempts that are under way.
-    const mayRerun = restMs.length > 1 && this.#call.activity.attempts.length === 0;
+    // The end of the run would repeat the attempts that are under way. It would also abandon the
+    // promises of steps, so that a permit or a connection around them would never be released.
+    const isInStep =
+      this.#call.activity.attempts.length > 0 ||
+      this.#store.order.askedKeys.some((key) => this.#store.get(key)?.dueMs === undefined);
+    const mayRerun = restMs.length > 1 && !isInStep;
     if (mayRerun) return waitedMs < (restMs[0] ?? 0) ? 'wait' : 'rerun';
     return waitedMs < restMs.reduce<number>((sum, ms) => sum + ms, 0) ? 'wait' : 'skip';
   }
@@ -169,8 +175,12 @@ export class MissingOutcomes {
     const [first] = rivals;
     if (first === undefined) return;
     const pair = this.#pairOf(first, gap.key);
-    if (!this.#hasPaid && this.#findings.get(pair) !== 'blocked') this.#learn(pair, 'removed');
-    if (this.#misses > 1) this.#lastSkip ??= { pair, atMs: Date.now() };
+    const finding = this.#findingOf(first, gap.key);
+    if (!this.#hasPaid && finding !== 'blocked') this.#learn(pair, 'removed');
+    if (this.#misses > 1 || (!this.#hasPaid && finding !== 'removed'))
+      this.#lastSkip ??= { pair: this.#widePairOf(first, gap.key), atMs: Date.now() };
+    // The wait must not use up the handler's `timeoutMs`.
+    this.#call.restartTimer();
     this.#hasPaid = true;
     const name = JSON.stringify(this.#patternOf(first));
     const said = `the handler no longer calls ${name}, so jobs skip its outcome`;
@@ -195,12 +205,31 @@ export class MissingOutcomes {
     this.#store.order.deliverSoon();
   }
 
-  #rivalsIn({ startedMs, missing }: Gap): string[] {
+  #rivalsIn(gap: Gap): string[] {
+    const { startedMs, missing } = gap;
     // Revisions order the rows of release 0.3.0, so a write would move its outcome.
-    if (this.hasReturned || !this.#store.order.hasPositions) return [];
+    if (this.hasReturned || !this.#store.order.hasPositions || this.#wasJoined(gap)) return [];
     return [...missing].flatMap(([key, row]) =>
       (row.endedMs ?? row.atMs) > startedMs && !this.#isUndone(row) ? key : [],
     );
+  }
+
+  /**
+   * True if the steps began together, and the handler went on only after the waiting one, as with
+   * `Promise.all`. After a race, its next call would have followed the winner.
+   */
+  #wasJoined({ key, startedMs, missing }: Gap): boolean {
+    const waiting = this.#store.get(key);
+    if (waiting === null || waiting.dueMs !== undefined) return false;
+    const isTogether = (row: StoredCheckpoint): boolean =>
+      Math.abs((row.startedMs ?? row.atMs) - startedMs) <= QUEUE_LIMITS.togetherMs;
+    const rows = [...missing.values()];
+    if (!rows.every(isTogether)) return false;
+    const leadMs = waiting.atMs - Math.max(...rows.map((row) => row.endedMs ?? row.atMs));
+    return [...this.#uncalled.values()].some((next) => {
+      const pauseMs = (next.startedMs ?? next.atMs) - waiting.atMs;
+      return pauseMs >= 0 && 2 * pauseMs + QUEUE_LIMITS.togetherMs < leadMs;
+    });
   }
 
   #isUndone({ atMs, startedMs = atMs }: StoredCheckpoint): boolean {
@@ -237,6 +266,29 @@ export class MissingOutcomes {
     this.#findings.set(pair, finding);
   }
 
+  /** Other jobs may wait for the permits of such steps, while their own `timeoutMs` runs. */
+  #siblingWaitMsMax(missing: string, waiting: string): number {
+    const { concurrency = 1, timeoutMs = Number.POSITIVE_INFINITY } = this.#call.context.options;
+    const word = this.#firstWordOf(missing);
+    const mayShare = concurrency > 1 && word !== '' && word === this.#firstWordOf(waiting);
+    return mayShare ? timeoutMs / 2 : Number.POSITIVE_INFINITY;
+  }
+
+  #findingOf(missing: string, waiting: string): Finding | undefined {
+    return (
+      this.#findings.get(this.#widePairOf(missing, waiting)) ??
+      this.#findings.get(this.#pairOf(missing, waiting))
+    );
+  }
+
+  /** Steps that share permits often have names such as `mail-ID`, which differ in each job. */
+  #widePairOf(missing: string, waiting: string): string {
+    const { context, taken } = this.#call;
+    const word = this.#firstWordOf(missing);
+    if (word !== this.#firstWordOf(waiting)) return this.#pairOf(missing, waiting);
+    return JSON.stringify([context.keys.name, taken.job.name, word]);
+  }
+
   #pairOf(missing: string, waiting: string): string {
     const { context, taken } = this.#call;
     return JSON.stringify([
@@ -250,6 +302,10 @@ export class MissingOutcomes {
   /** The rounds of a loop count as one step. */
   #patternOf(key: string): string {
     return this.#nameOf(key).replace(/\d+/g, 'N');
+  }
+
+  #firstWordOf(key: string): string {
+    return /^\p{L}*/u.exec(this.#nameOf(key))?.[0] ?? '';
   }
 
   #nameOf(key: string): string {

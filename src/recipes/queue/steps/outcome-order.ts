@@ -54,6 +54,11 @@ export class OutcomeOrder {
     );
   }
 
+  /** The keys of the outcomes that the handler has asked for, but not got. */
+  get askedKeys(): string[] {
+    return [...this.#undelivered].flatMap(([key, { asked }]) => (asked === null ? [] : key));
+  }
+
   /** Revisions order the rows of release 0.3.0. Positions also survive an undo or an import. */
   load(rows: { key: string; modRevision: number; stored: StoredCheckpoint }[]): void {
     this.hasPositions = rows.every(({ stored }) => stored.position !== undefined);

@@ -42,7 +42,8 @@ test.each([
   ['sleep', 10, [2_000]],
   ['step', 0, [2_000]],
   ['sleep', 10, [40_000, 100_000]],
-  ['step', 10, [HOUR_MS, 10]],
+  ['sleep', 10, [HOUR_MS, 10]],
+  ['step', 10, [100_000]],
 ])(
   'a race against a %s stays decided if a read of %i ms later takes %j',
   (rival, firstMs, laterMs) =>
@@ -99,18 +100,20 @@ test.each(['sleep', 'child'])(
 
 test('steps that get two permits in another order on replay delay only the first job', () =>
   withJob(async ({ jobs, work }) => {
-    work(async ({ run }, { step, sleep }) => {
+    work(async ({ id, run }, { step, sleep }) => {
       const items = run === 1 ? [0, 1, 2, 3, 4, 5] : [1, 5, 4, 3, 2, 0];
       const drain = async (): Promise<void> => {
         for (let n = items.shift(); n !== undefined; n = items.shift())
-          await step(`item-${n}`, () => wait(100));
+          await step(`item-${id}-${n}`, () => wait(100));
       };
       await Promise.all([drain(), wait(50).then(drain)]);
       await sleep('night', 1_000);
       return run;
     }, IDLE);
-    expect(await jobs.result('a')).toBeLessThanOrEqual(4);
+    expect(await jobs.result('a')).toBe(2);
+    const startMs = Date.now();
     expect(await jobs.result((await jobs.add(1)).id)).toBe(2);
+    expect(Date.now() - startMs).toBeLessThan(10_000);
   }));
 
 test('after a retry, a refund that ran beside a long step delays the replay by only a second', () =>
@@ -130,4 +133,41 @@ test('after a retry, a refund that ran beside a long step delays the replay by o
     await end().then(() => jobs.retry('a', { from: 'ship' }));
     expect(await end()).toBeLessThan(2_000);
     expect(warnings()).toBe('');
+  }));
+
+test('the wait for a removed step costs neither a permit around its sibling nor timeoutMs', () =>
+  withJob(async ({ jobs, work }) => {
+    let permits = 1;
+    work(
+      async ({ run }, { step, sleep }) => {
+        permits--;
+        const steps = [run === 1 && step('old', () => wait(50)), step('kept', () => wait(200))];
+        await Promise.all(steps).finally(() => permits++);
+        await (run === 1 ? wait(500).then(() => sleep('night', 5_000)) : wait(10_000));
+        return permits;
+      },
+      { ...IDLE, timeoutMs: 60_000, attempts: 1 },
+    );
+    expect(await jobs.result('a')).toBe(1);
+  }));
+
+test('a lower limit for steps lets no job time out that shares the permit', () =>
+  withJob(async ({ jobs, work, end }) => {
+    await jobs.add(1, { id: 'b' });
+    let last: Promise<unknown> = Promise.resolve();
+    work(
+      async ({ id, run }, { step, sleep }) => {
+        const mails = [200, 50].map((ms) => {
+          const send = () => step(`mail-${id}-${ms}`, () => wait(ms));
+          if (run === 1) return send();
+          last = last.then(send);
+          return last;
+        });
+        await Promise.all(mails).then(() => wait(500));
+        await sleep('night', 5_000);
+        return run;
+      },
+      { ...IDLE, concurrency: 2, timeoutMs: 10_000, attempts: 1 },
+    );
+    expect([await end(), await end('b')]).toEqual([2, 2]);
   }));

@@ -234,8 +234,10 @@ test.each(['after', 'beside'])(
         };
       await (await wait(10_000, work(handler(true))))();
       await jobs.send('a', 'end');
+      const deployedMs = Date.now();
       work(handler(false));
       expect(await end()).toBeLessThan(2_000);
+      expect(Date.now() - deployedMs).toBeLessThan(3_000);
     }),
 );
 

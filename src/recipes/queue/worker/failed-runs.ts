@@ -1,5 +1,6 @@
 import { KvError } from '../../../api/index.ts';
 import type { Condition } from '../../../client/index.ts';
+import { onAbort } from '../../../io/index.ts';
 import { hasCode, warn } from '../../failures.ts';
 import {
   checkpointOf,
@@ -28,7 +29,7 @@ import {
 import { markSuspension } from '../writes.ts';
 import { type Job, type WorkerContext, withOptions, write } from './context.ts';
 import { stackOf, textOf } from './error-text.ts';
-import { afterEnd } from './job-ends.ts';
+import { afterEnd, warnOfSlowHook } from './job-ends.ts';
 import { type Blame, type NextState, nextState, type RunEnd } from './retry-policy.ts';
 
 /* Stores the end of a run that has not completed its job. retry-policy.ts makes the decisions. */
@@ -241,18 +242,26 @@ async function record(
 
 /** Tells the application of a failed run, or of a step's failed attempt. @throws as `onError`. */
 export async function report(
-  { keys, options }: WorkerContext,
+  context: WorkerContext,
   { job, error, next, step }: { job: Job; error: unknown; next: NextState; step: string | null },
 ): Promise<void> {
+  const { keys, options, signal } = context;
   const { attempts } = next.counters;
   const { attempts: most = QUEUE_LIMITS.attempts } = options;
   if (options.onError !== undefined) {
     const attempt = step === null ? job.attempt : attempts;
-    return void (await options.onError(error, job, {
-      willRetry: next.action !== 'fail',
-      step,
-      attempt,
-    }));
+    const timer = warnOfSlowHook(context, 'onError', job.id);
+    const forget = onAbort(signal, () => timer.cancel());
+    try {
+      return void (await options.onError(error, job, {
+        willRetry: next.action !== 'fail',
+        step,
+        attempt,
+      }));
+    } finally {
+      timer.cancel();
+      forget();
+    }
   }
   const place = step === null ? '' : `step ${JSON.stringify(step)}, `;
   let cost = next.action === 'delay' ? 'which loses no attempt' : `attempt ${attempts} of ${most}`;

@@ -1,4 +1,4 @@
-import { abortable } from '../../../io/index.ts';
+import { abortable, type Timer } from '../../../io/index.ts';
 import { warn } from '../../failures.ts';
 import { pointedIdOf, type StoredJob } from '../../format/index.ts';
 import { withoutTimeout } from '../../holding.ts';
@@ -21,7 +21,7 @@ export function afterEnd(
   end: End,
   shown: () => Job,
 ): Promise<unknown> | null {
-  const { clock, keys, options, signal } = context;
+  const { keys, options, signal } = context;
   const hook = 'error' in end ? 'onFailed' : 'onCompleted';
   countEnd(keys, job, 'error' in end ? 'failed' : 'completed');
   if (options[hook] === undefined && job.deduplication === undefined) return null;
@@ -32,14 +32,19 @@ export function afterEnd(
       warn(`${keys.what}: ${hook} threw for job ${JSON.stringify(job.id)}`, error);
     }
   };
-  const timer = clock.setTimer(QUEUE_LIMITS.slowHookMs, () => {
-    const said = `has not ended after ${QUEUE_LIMITS.slowHookMs} ms, and holds up its worker`;
-    const what = `${keys.what}: ${hook} for job ${JSON.stringify(job.id)}`;
-    warn(what, `${said}; give its calls a timeout`);
-  });
+  const timer = warnOfSlowHook(context, hook, job.id);
   // A hook that hangs must not outlast `graceMs`.
   const called = abortable(callHook(), signal).finally(() => timer.cancel());
   return Promise.all([called, releaseKey(context, job, 'error' in end)]);
+}
+
+/** Cancel the timer when the hook or its worker ends. */
+export function warnOfSlowHook({ clock, keys }: WorkerContext, hook: string, id: string): Timer {
+  return clock.setTimer(QUEUE_LIMITS.slowHookMs, () => {
+    const said = `has not ended after ${QUEUE_LIMITS.slowHookMs} ms, and holds up its worker`;
+    const what = `${keys.what}: ${hook} for job ${JSON.stringify(id)}`;
+    warn(what, `${said}; give its calls a timeout`);
+  });
 }
 
 /**

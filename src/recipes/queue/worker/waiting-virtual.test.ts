@@ -160,3 +160,12 @@ test.each([
     expect(log).toEqual([...expected, 'failed', null]);
   }),
 );
+
+test('only a slow onError causes a warning', () =>
+  withQueue(async ({ jobs, work }) => {
+    work(down, { ...QUIET, attempts: 1, onError: (_, { data }) => wait(Number(data)) });
+    await jobs.add(1, { id: 'quick' });
+    await wait(63_000, await jobs.add(62_000, { id: 'slow' }));
+    expect(warnings()).toMatch(/onError for job "slow".*holds up its worker/);
+    expect(warnings()).not.toContain('quick');
+  }));
