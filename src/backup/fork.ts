@@ -1,3 +1,4 @@
+import type { TermStarts } from '../raft/index.ts';
 import { Archive } from './archive.ts';
 import { BackupError, findingOf } from './error.ts';
 import { LifeFolder, type Point } from './life.ts';
@@ -6,17 +7,24 @@ import type { ReplayOptions } from './options.ts';
 import { LogPlayer } from './player.ts';
 import { Replay } from './replay.ts';
 
+interface History {
+  /** The last state before a contradiction; null if the latest bases show none. */
+  readonly fork: Point | null;
+  /** The terms that lead up to the fork, or to the archive's end. */
+  readonly termStarts: TermStarts;
+}
+
 /**
  * A backup follows a cluster that was set back to older disks, so its newest state may lack writes
  * that it has stored before. A replay from an earlier base then contradicts a mark.
- * @returns the last state before that contradiction; null if the latest bases show none
  * @throws BackupError, BucketError; the signal's reason.
  */
 export async function findFork(
   options: ReplayOptions & { readonly life: string },
-): Promise<Point | null> {
+): Promise<History> {
   const life = new LifeFolder(await Archive.open(options), options.life);
   let reached = 0;
+  let termStarts: TermStarts = [];
   for (const listed of (await life.bases()).slice(-FORK_BASES_MAX)) {
     const base = listed.index <= reached ? null : await life.usable(listed);
     if (base === null) continue;
@@ -26,11 +34,13 @@ export async function findFork(
     try {
       const player = new LogPlayer(life, base, replay);
       const end = await player.play({ type: 'end' }, options.onProgress).catch(findingOf);
-      if (end instanceof BackupError && end.code === 'DAMAGED') return player.point;
+      termStarts = player.termStarts;
+      if (end instanceof BackupError && end.code === 'DAMAGED')
+        return { fork: player.point, termStarts };
       reached = player.chain.index;
     } finally {
       await replay.close();
     }
   }
-  return null;
+  return { fork: null, termStarts };
 }

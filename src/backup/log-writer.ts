@@ -86,5 +86,6 @@ export class LogWriter {
 
 function wentBack(index: number): BackupError {
   const said = `the cluster's log ends at entry ${index}, before the archive's`;
-  return new BackupError('DAMAGED', `${said}: if it runs from copied disks, use a new archive`);
+  const lost = "if machines were reverted, 'quorate repair --backup' finds their lost writes here";
+  return new BackupError('DAMAGED', `${said}: ${lost}; for a deliberate copy, use a new archive`);
 }

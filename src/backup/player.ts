@@ -1,4 +1,5 @@
 import type { Mark } from '../api/index.ts';
+import { startsWithEntry, type TermStarts } from '../raft/index.ts';
 import { laterOf, SegmentChain } from './chain.ts';
 import { BackupError, findingOf, timeText } from './error.ts';
 import type { Base, LifeFolder, Point, Segment } from './life.ts';
@@ -20,6 +21,8 @@ export class LogPlayer {
   /** The base, or the last mark that matched. */
   point: Point;
   marks = 0;
+  /** The terms of the base and of the entries since. */
+  termStarts: TermStarts;
   readonly #life: LifeFolder;
   readonly #base: Base;
   readonly #replay: Replay;
@@ -32,6 +35,7 @@ export class LogPlayer {
     this.#replay = replay;
     this.chain = new SegmentChain(life, base);
     this.point = base;
+    this.termStarts = [{ index: base.index, term: replay.state.appliedTerm }];
   }
 
   /** The reason why the log could not be read further, if that is an object. */
@@ -79,6 +83,7 @@ export class LogPlayer {
     const slot = index % SEGMENT_ENTRIES_MAX;
     if (index > this.#replay.state.appliedIndex) {
       this.#replay.apply(item.entry);
+      this.termStarts = startsWithEntry(this.termStarts, item.entry);
       this.#checksums[slot] = item.checksum;
     } else if (index > this.#base.index && this.#checksums[slot] !== item.checksum) {
       throw this.failure('DAMAGED', `${name} and an earlier object differ in entry ${index}`);

@@ -35,13 +35,16 @@ export function backupReader(
     lives: () => livesOf(archive, flags, host),
     async write(newest) {
       const { life } = newest;
-      const fork = await replaying(archive, flags, host, (all) => findFork({ ...all, life }));
-      if (fork === null) return [await write(newest)];
+      const { fork, termStarts } = await replaying(archive, flags, host, (all) =>
+        findFork({ ...all, life }),
+      );
+      if (fork === null) return [await write({ ...newest, termStarts })];
       const earlier = {
         life,
         revision: fork.revision,
         time: new Date(fork.wallMs),
         isForked: true,
+        termStarts,
       };
       return [await write(earlier), await write(newest)];
     },

@@ -76,7 +76,7 @@ function stepsOfOthers({ hasLogins }: Repaired, { facts, settings }: Telling): s
   ];
   const joining =
     changes.length === 0
-      ? 'They join by themselves, so leave them running.'
+      ? 'They join by themselves, so leave them running. If one is refused, its log says why.'
       : `Unless their settings have that, ${changes.join(', ')}, and restart them.`;
   const lines = [
     withData.length > 0 &&

@@ -16,6 +16,7 @@ import { unpackSnapshot } from '../../../test/released/stored.ts';
 import { runBackup } from '../../backup/index.ts';
 import { backUp, startBackup } from '../../backup/testing/rig.ts';
 import { DiskError, systemDisk } from '../../io/index.ts';
+import { SKIPPED_TERMS } from '../../replica/limits.ts';
 import { Members } from '../../server/testing/members.ts';
 import { run } from '../program.ts';
 import { TestHost } from '../testing/host.ts';
@@ -405,6 +406,28 @@ test('a backup that has followed a reverted member still offers the earlier writ
   await mend('m1', /Acknowledged writes of this directory/, '--restore', file, '--backup', archive);
   await members.start('m1');
   expect(await members.read()).toBe('xyz');
+});
+
+test('a backup in a higher term replaces an older disk, but not one that has written', async () => {
+  await found(1);
+  const [archive, image] = [join(members.root, 'archive'), join(members.root, 'image')];
+  const options = { archive, endpoints: members.urls('m1') };
+  await backUp(options);
+  await members.stop('m1');
+  cpSync(members.directory('m1'), image, { recursive: true });
+  const skipped = { ...SKIPPED_TERMS };
+  Object.assign(SKIPPED_TERMS, { min: skipped.max, max: 2 * skipped.max });
+  await members.start('m1').finally(() => Object.assign(SKIPPED_TERMS, skipped));
+  for (const text of 'abcdef') await members.append(text);
+  await backUp(options);
+  await members.loseDisk('m1');
+  renameSync(image, members.directory('m1'));
+  const look = async () => (await repair('m1', '--dry-run', '--backup', archive)).said;
+  expect(await look()).toContain('newest copy found is the backup');
+  await members.start('m1');
+  await members.append('y');
+  await members.stop('m1');
+  expect(await look()).toContain('different histories');
 });
 
 test('an empty life hides no backup, and a replaced life needs no choice', async () => {

@@ -40,7 +40,11 @@ export function copiesOf(facts: Pick<RepairFacts, 'own' | 'self' | 'files' | 'pe
     ...files.flatMap((file) => {
       const { content } = file;
       if (typeof content === 'string') return [];
-      return { ...content, committedIndex: content.end.index, peer: null, file };
+      const { index, term } = content.end;
+      const starts = file.archived?.termStarts?.filter((start) => start.index <= index) ?? [];
+      // The archive may have grown between the two replays.
+      const termStarts = starts.at(-1)?.term === term ? starts : [];
+      return { ...content, termStarts, committedIndex: index, peer: null, file };
     }),
     ...reportsOf(members).flatMap(copiesIn),
   ];
@@ -77,7 +81,9 @@ export function holds(copy: Copy, other: Copy, index = other.end.index): boolean
   if (shares) return true;
   const [own, wanted] = [termAt(copy, index), termAt(other, index)];
   if (own !== null && wanted !== null) return false;
-  return wanted !== null && wanted > copy.end.term ? false : null;
+  // Terms never fall, so the first known one bounds all earlier entries.
+  const [first = copy.end] = startsOf(copy);
+  return wanted !== null && wanted > first.term ? false : null;
 }
 
 /** True if `other` has committed entries that `copy` certainly lacks. */

@@ -67,6 +67,8 @@ export interface ArchivedState {
   readonly time: Date;
   /** Another history of the same life follows in the archive. */
   readonly isForked: boolean;
+  /** The terms of the archive's latest entries, once they have been replayed. */
+  readonly termStarts?: TermStarts;
 }
 
 /** A state that this member saved, the newest one of a backup, or the file of `--restore`. */
