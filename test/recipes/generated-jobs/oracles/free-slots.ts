@@ -44,7 +44,11 @@ function freeSlotsOf(evidence: Evidence): (atMs: number) => boolean {
       const isCrash = log.processes.some(
         ({ isKilled, endMs }) => isKilled && endMs <= atMs && atMs < endMs + TAKEOVER_MS,
       );
-      const stopping = log.spans.filter(({ abortMs, endMs }) => abortMs <= atMs && atMs < endMs);
+      // If a process exits during a cancelled or late function, that counts for its whole grace.
+      const stopping = log.spans.filter(({ abort, abortMs, end, endMs }) => {
+        const markMs = end === 'exit' && abort !== 'other' ? (scenario.options.graceMs ?? 0) : 0;
+        return abortMs <= atMs && atMs < Math.max(endMs, abortMs + markMs);
+      });
       // A job that has awaited something outside steps stays in memory for a while.
       const lingering = active.filter(({ kind, job }) => kind === 'run' && log.of('read', job)[0]);
       const taken = new Set([
