@@ -46,6 +46,8 @@ export const RECIPE_LIMITS = {
   removalsMax: 20,
   /** Errors can be each other's cause, so a search follows only so many. */
   causesMax: 5,
+  /** The pause before each read that looks for an outage. Most stops end sooner. */
+  probePauseMs: 250,
   /** In a known outage, a stopped call waits this long for the removal of its key. */
   outageReleaseMs: 500,
 } as const;

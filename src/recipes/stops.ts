@@ -80,9 +80,10 @@ export function watchForOutage(
   const ended = new AbortController();
   const probe = async (): Promise<void> => {
     for (const { signal } = ended; !signal.aborted; ) {
+      await sleep(clock, RECIPE_LIMITS.probePauseMs, signal);
+      if (signal.aborted) return;
       const end = await clerk.range(key, { keysOnly: true, signal }).catch(asRefusal);
       if (hasCode(end, 'DEADLINE_NOT_APPLIED', 'DEADLINE_UNKNOWN')) onOutage();
-      await sleep(clock, RECIPE_LIMITS.outageMsMin, signal);
     }
   };
   const forget = onAbort(after, () => void probe());

@@ -123,6 +123,8 @@ export interface StoredCheckpoint {
   readonly stack?: string | undefined;
   /** The place of this outcome among those of its job. Release 0.3.0 writes none. */
   readonly position?: number;
+  /** The call began beside another, when the handler had got the outcomes up to this position. */
+  readonly seenPosition?: number | undefined;
   /** A later run may never ask for this outcome. */
   readonly isOptional?: true | undefined;
   /** So many replays in a row have missed a row. See `queue/steps/missing-outcomes.ts`. */

@@ -100,7 +100,10 @@ export class CheckpointStore {
 
   /** Stores rows together, by key. */
   async put(rows: Record<string, StoredCheckpoint>): Promise<void> {
-    const puts = Object.entries(rows).map(([put, row]) => ({ put, value: encode(row) }));
+    const puts = Object.entries(rows).map(([put, row]) => ({
+      put,
+      value: encode(this.missing.withSeenPosition(put, row)),
+    }));
     for (const { put, value } of puts) this.reserve(put, value);
     await this.write(puts);
     for (const { put, value } of puts) this.remember(put, value);

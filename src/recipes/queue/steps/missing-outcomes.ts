@@ -43,7 +43,8 @@ export class MissingOutcomes {
   /** The key of the waiting call, by that of each missing outcome. */
   readonly #awaited = new Map<string, string>();
   readonly #skipped = new Set<string>();
-  readonly #called = new Set<string>();
+  /** The keys of this run's calls, with their `seenPosition`. */
+  readonly #called = new Map<string, number | undefined>();
   /** The rows of stored calls that this run has not made yet. */
   readonly #uncalled = new Map<string, StoredCheckpoint>();
   /** The rows with `misses`, and the highest such number. Each run may miss another row. */
@@ -95,7 +96,9 @@ export class MissingOutcomes {
     const found: [string, StoredCheckpoint][] = [];
     for (const [other, call] of this.#uncalled) {
       const ms = call.startedMs ?? call.atMs;
-      if (fromMs < ms && ms < toMs && !this.#isUndone(call)) found.push([other, call]);
+      // Times cannot tell if the call began while the outcome was being written.
+      const isEarlier = ms < toMs || (call.seenPosition ?? row.position) < row.position;
+      if (fromMs < ms && isEarlier && !this.#isUndone(call)) found.push([other, call]);
     }
     return found;
   }
@@ -113,14 +116,22 @@ export class MissingOutcomes {
 
   /** Call it for each call of the handler, also after the end of its run. */
   noteCall(section: 'steps' | 'waits', name: string): void {
+    const seenPosition = this.#store.order.noteCall(this.#store.keyOf(section, name));
     for (const part of section === 'steps' ? ([section, 'retries'] as const) : [section]) {
       const key = this.#store.keyOf(part, name);
-      this.#called.add(key);
+      this.#called.set(key, seenPosition);
       this.#uncalled.delete(key);
       if (this.#skipped.has(key)) this.#warnOfLateCall(key);
       const waiting = this.#awaited.get(key);
       if (waiting !== undefined) this.#learnFromCall(key, waiting);
     }
+  }
+
+  /** The row of a call as it is stored. */
+  withSeenPosition(key: string, row: StoredCheckpoint): StoredCheckpoint {
+    return row.isOptional
+      ? row
+      : { ...row, seenPosition: row.seenPosition ?? this.#called.get(key) };
   }
 
   /** Gives the next replay three runs again, once this one has got through. Null for no write. */

@@ -29,6 +29,10 @@ export class OutcomeOrder {
   /** When the stored outcomes that the handler has got came about. */
   readonly #replayedEndsMs: number[] = [];
   #position = 0;
+  /** The calls of this run that lack their outcome, with its position once that is known. */
+  readonly #openCalls = new Map<string, number | null>();
+  /** The highest position that the handler has got. */
+  #deliveredPosition = 0;
   /** Set while an outcome waits for a stored one, for which changed code may never ask. */
   #timer: Timer | undefined;
   #replayed = 0;
@@ -76,6 +80,11 @@ export class OutcomeOrder {
     return () => this.#replayedEndsMs[at];
   }
 
+  /** Returns `seenPosition` for the rows of a call; undefined if no other call is open. */
+  noteCall(key: string): number | undefined {
+    return this.#openCalls.set(key, null).size > 1 ? this.#deliveredPosition : undefined;
+  }
+
   noteStart(key: string): void {
     this.#openSinceMs.set(key, Date.now());
   }
@@ -91,7 +100,8 @@ export class OutcomeOrder {
   /** Returns the position of a new outcome. Call `deliver` or `release` after its write. */
   reserve(key: string): number {
     this.#undelivered.set(key, { stored: null, asked: null });
-    return ++this.#position;
+    this.#openCalls.set(key, ++this.#position);
+    return this.#position;
   }
 
   release(key: string): void {
@@ -148,6 +158,9 @@ export class OutcomeOrder {
       this.#replayed--;
       this.#replayedEndsMs.push(next.stored.endedMs ?? next.stored.atMs);
     }
+    const position = next.stored?.position ?? this.#openCalls.get(next.key) ?? 0;
+    this.#deliveredPosition = Math.max(this.#deliveredPosition, position);
+    this.#openCalls.delete(next.key);
     this.release(next.key);
     next.deliver();
   }

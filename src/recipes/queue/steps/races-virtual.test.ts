@@ -171,3 +171,22 @@ test('a lower limit for steps lets no job time out that shares the permit', () =
     );
     expect([await end(), await end('b')]).toEqual([2, 2]);
   }));
+
+test('a race stays decided if its loser ends while the winner is getting its next step', () =>
+  withJob(async ({ jobs, work }) => {
+    const effects = new Map<string, Set<string>>();
+    const handler: JobHandler = async ({ id, data, run }, { step, sleep }) => {
+      const readMs = run === 1 ? 80 + Number(data) : 300;
+      const shipping = step('ship', () => 1).then(() => wait(readMs, 'shipped'));
+      const late = step('slow', () => wait(100, 'refunded'));
+      const winner = await Promise.race([shipping, late]);
+      await step(winner, () => void effects.set(id, (effects.get(id) ?? new Set()).add(winner)));
+      await late;
+      await sleep('night', 2_000);
+    };
+    work(handler, { concurrency: 20 });
+    const adds = await Promise.all(Array.from({ length: 12 }, (_, n) => jobs.add(14 + n)));
+    await Promise.all(adds.map(({ id }) => jobs.result(id)));
+    const ends = new Set(Array.from(effects.values(), (each) => [...each].join()));
+    expect([...ends].sort()).toEqual(['refunded', 'shipped']);
+  }));

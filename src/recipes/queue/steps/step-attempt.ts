@@ -99,7 +99,7 @@ export async function attemptStep(step: OpenStep): Promise<{ error: unknown } | 
     tx.isOpen = false;
     const atMs = isOptional ? Date.now() : store.order.endMsOf(key);
     const row = { atMs, startedMs, position: store.order.reserve(key), isOptional };
-    const value = withField(encode(row), 'value', json);
+    const value = withField(encode(store.missing.withSeenPosition(key, row)), 'value', json);
     store.reserve(key, value);
     inner.require(fenceOf(call.taken));
     inner.put(key, value);

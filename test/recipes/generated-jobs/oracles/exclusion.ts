@@ -3,6 +3,9 @@ import { cancelMsOf, type Evidence, type Finding } from './oracle.ts';
 
 /* A stop never divides a locked section, and two jobs of a group never overlap within the grace. */
 
+/** The first backoff of a step in a section, with its jitter. */
+const BACKOFF_MS_MAX = 625;
+
 export function* dividedSection(evidence: Evidence): Iterable<Finding> {
   const { log, scenario } = evidence;
   for (const section of log.of('section')) {
@@ -10,7 +13,11 @@ export function* dividedSection(evidence: Evidence): Iterable<Finding> {
     const hasBegun = log
       .of('attempt', job)
       .some((each) => each.run === run && each.startMs >= startMs && each.end === 'returned');
-    if (hasBegun && isStoppedWithin(evidence, section, scenario.options.graceMs))
+    const last = log.of('attempt', job).findLast((each) => each.run === run);
+    // A backoff that would outlast the grace ends the run at once.
+    const hasFailed = last?.end === 'threw' || last?.abort === 'timeout';
+    const backoffMs = hasFailed ? BACKOFF_MS_MAX * 2 ** ((last.count ?? 1) - 1) : 0;
+    if (hasBegun && isStoppedWithin(evidence, section, scenario.options.graceMs - backoffMs))
       yield {
         job,
         said: `lost its lock between two steps, in the stop of ${section.process.name}`,

@@ -1,5 +1,12 @@
 import { isActiveAt, overMs, type Span } from '../log.ts';
-import { attemptsMaxOf, type Evidence, type Finding, type ReadyTime, startsOf } from './oracle.ts';
+import {
+  attemptsMaxOf,
+  cancelMsOf,
+  type Evidence,
+  type Finding,
+  type ReadyTime,
+  startsOf,
+} from './oracle.ts';
 
 /** A worker may lose a race for the rate, or wait for a frozen one: together a second and a half. */
 const IDLE_MS_MAX = 1_500;
@@ -45,9 +52,12 @@ function freeSlotsOf(evidence: Evidence): (atMs: number) => boolean {
         ({ isKilled, endMs }) => isKilled && endMs <= atMs && atMs < endMs + TAKEOVER_MS,
       );
       // If a process exits during a cancelled or late function, that counts for its whole grace.
-      const stopping = log.spans.filter(({ abort, abortMs, end, endMs }) => {
-        const markMs = end === 'exit' && abort !== 'other' ? (scenario.options.graceMs ?? 0) : 0;
-        return abortMs <= atMs && atMs < Math.max(endMs, abortMs + markMs);
+      const stopping = log.spans.filter(({ job, abort, abortMs, end, endMs }) => {
+        if (end !== 'exit' || abort === 'other') return abortMs <= atMs && atMs < endMs;
+        // A cancel cannot know that a process is dead while its lease lasts.
+        const fromMs = Math.min(abortMs, cancelMsOf(evidence, job));
+        const toMs = Math.max(endMs, fromMs + scenario.options.graceMs);
+        return fromMs < endMs + TAKEOVER_MS && fromMs <= atMs && atMs < toMs;
       });
       // A job that has awaited something outside steps stays in memory for a while.
       const lingering = active.filter(({ kind, job }) => kind === 'run' && log.of('read', job)[0]);
