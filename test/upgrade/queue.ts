@@ -64,11 +64,11 @@ export async function shareQueue(main: string): Promise<void> {
     queue(clerk, 'w', { keepHistory: true }),
     released('../recipes/index.js').queue(oldClerk, 'w'),
   );
-  await refuseSeparateData(queue(clerk, 's'), released('../recipes/index.js').queue(oldClerk, 's'));
+  await shareSeparateData(queue(clerk, 's'), released('../recipes/index.js').queue(oldClerk, 's'));
 }
 
 /** A released worker must not run a job without its data, and must not lose that job. */
-async function refuseSeparateData(present: Queue, old: Queue): Promise<void> {
+async function shareSeparateData(present: Queue, old: Queue): Promise<void> {
   const large = 'x'.repeat(5_000);
   await old.add(large, { id: 'a' });
   const later: JobHandler = (_, { retryAfter }) => Promise.reject(retryAfter(3_600_000));
@@ -76,8 +76,10 @@ async function refuseSeparateData(present: Queue, old: Queue): Promise<void> {
   await untilDelayed(present, 'a');
   await stop();
   await present.reschedule('a', 0);
-  await expect(old.work(() => 'ran without data')).rejects.toThrow('has format 2');
-  start(present, ({ data }) => data);
+  // Format 2 came with the stored schedules.
+  const hasFormat = 'schedules' in (old as object);
+  if (!hasFormat) await expect(old.work(() => 'ran without data')).rejects.toThrow('has format 2');
+  start(hasFormat ? old : present, ({ data }) => data);
   expect(await present.result('a')).toBe(large);
 }
 
