@@ -27,7 +27,7 @@ const RULES = (parse(readFileSync(FILE, 'utf8')) as { groups: { rules: Rule[] }[
 
 /** Words in expressions that are not metrics of a member. */
 const LANGUAGE =
-  /^(up|count|max|min|by|on|and|or|unless|group_right|increase|rate|predict_linear|max_over_time|time(stamp)?)$/;
+  /^(up|count|sum|max|min|by|on|and|or|unless|group_right|increase|rate|predict_linear|max_over_time|time(stamp)?)$/;
 
 let directory = '';
 const servers: Server[] = [];

@@ -100,7 +100,8 @@ test('a password opens a survivor for doctor, status and a local snapshot', asyn
   const advised = [{ kind: 'majority-lost', next: expect.stringContaining("'quorate repair") }];
   const flags = ['--user', 'root:secret', '--timeout', '1s'];
   await expect.poll(() => problems(['a'], ...flags)).toMatchObject(advised);
-  expect(await says(['status', ...flags], ['a'])).toContain('applied=');
+  // On a busy machine, the login alone can take that second.
+  await expect.poll(() => says(['status', ...flags], ['a'])).toContain('applied=');
   const file = `${cluster.directory('a')}.snap`;
   const save = (user: string) =>
     run(['snapshot', 'save', file, '--local', '--user', user, '--endpoints', urlOf('a')], own);

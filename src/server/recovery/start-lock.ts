@@ -1,4 +1,7 @@
+import { existsSync, readdirSync, rmdirSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
 import type { Disk } from '../../io/index.ts';
+import { nullOn } from '../../lib/index.ts';
 import { lockDirectory } from '../../wal/index.ts';
 import type { Closers } from '../base/closers.ts';
 
@@ -13,7 +16,14 @@ export function keepingLock(
   closers: Closers,
 ): { readonly disk: Disk; lock(): Promise<void> } {
   let release = async (): Promise<void> => {};
-  closers.add(() => release());
+  let created: string | null = null;
+  closers.add(async () => {
+    // A refused start leaves no directory, because scripts take one for the sign of a member.
+    const unused = created !== null && namesIn(created) === 'LOCK' ? created : null;
+    if (unused !== null) rmSync(join(unused, 'LOCK'), { force: true });
+    await release();
+    if (unused !== null && namesIn(unused) === '') rmdirSync(unused);
+  });
   const disk: Disk = {
     open: (path, options) => inner.open(path, options),
     makeDirectory: (path) => inner.makeDirectory(path),
@@ -35,7 +45,15 @@ export function keepingLock(
   return {
     disk,
     async lock() {
-      if (dataDir !== null) await lockDirectory({ disk, directory: dataDir });
+      if (dataDir === null) return;
+      const isNew = !existsSync(dataDir);
+      await lockDirectory({ disk, directory: dataDir });
+      if (isNew) created = dataDir;
     },
   };
+}
+
+/** The entries, joined by commas; null if the directory is gone or cannot be read. */
+function namesIn(directory: string): string | null {
+  return nullOn(Error, () => readdirSync(directory).join());
 }
