@@ -7,7 +7,7 @@ import { CLUSTER_KEY, type Tables } from './tables.ts';
  */
 
 /** Highest feature level that this build knows. Level 1 is the build without levels. */
-export const LEVEL_MAX = 5;
+export const LEVEL_MAX = 6;
 
 /** First feature level at which a new life can begin at a revision that its leader chooses. */
 export const NEW_REVISION_LEVEL = 5;

@@ -83,7 +83,7 @@ describe('quorate doctor', () => {
   test('says in one line that all is well', async () => {
     expect(await doctor(await member())).toEqual({
       code: EXIT.ok,
-      output: 'All is well: 1 member answers, a leads, feature level 5.\n',
+      output: 'All is well: 1 member answers, a leads, feature level 6.\n',
     });
   });
 
