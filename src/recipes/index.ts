@@ -37,6 +37,7 @@ export type { LongRun, RunningStep } from './queue/admin/runs.ts';
 export {
   type AddOptions,
   type AddOutcome,
+  type CancelOptions,
   type CheckpointRun,
   type ChildOptions,
   type ClearedState,

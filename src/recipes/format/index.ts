@@ -4,6 +4,7 @@
  *
  *   keys.ts      builds the keys of a queue
  *   values.ts    encodes and checks their values
+ *   fan-out.ts   builds the keys of a call of `fanOut`
  *   schedule.ts  builds the keys of the recipe `schedule`
  *   kinds.ts     parses any key, and has the table of their properties
  *
@@ -18,6 +19,7 @@
  * Release 0.2.0 keeps fields that it does not know, and ignores keys that it does not know. So
  * optional fields need no new version, but its workers may leave them outdated.
  */
+export { type FanOutKeys, fanOutKeys, fanOutOrder, fanOutStates, indexName } from './fan-out.ts';
 export {
   afterFolder,
   FOREIGN,
@@ -44,11 +46,13 @@ export {
 } from './kinds.ts';
 export { isFarAhead, scheduleKeys } from './schedule.ts';
 export {
+  cancelledFromOf,
   checkpointOf,
   countsOf,
   encode,
   failedStatus,
   failureOf,
+  fanOutOf,
   type GroupLimit,
   historyOf,
   ifReadable,
@@ -63,8 +67,10 @@ export {
   rateOf,
   runsOf,
   type StoredCheckpoint,
+  type StoredEnd,
   type StoredEntry,
   type StoredFailure,
+  type StoredFanOut,
   type StoredHistory,
   type StoredJob,
   type StoredRate,

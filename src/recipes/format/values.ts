@@ -154,6 +154,36 @@ export interface StoredCheckpoint {
   readonly child?: JobAddress | undefined;
 }
 
+/** The end of a child of `fanOut`: its result, or the `code` and `message` of its failure. */
+export interface StoredEnd extends Pick<StoredCheckpoint, 'value' | 'caught'> {
+  readonly index: number;
+}
+
+/** The state of a call of `fanOut`. */
+export interface StoredFanOut {
+  /** The latest end of a child, or the start of the call. */
+  readonly atMs: number;
+  /** The children's queue, and the start of their ids. */
+  readonly queue: string;
+  readonly idStem: string;
+  readonly total: number;
+  /** A hash of all items. */
+  readonly digest: string;
+  /** The first index that this round has not started. Each `retry` begins another round. */
+  readonly next: number;
+  /** The time of the `retry` that has begun this round. */
+  readonly reopenedMs?: number | undefined;
+  /** The indexes of the started children whose ends are unread. */
+  readonly pending: readonly (readonly [first: number, last: number])[];
+  readonly done: number;
+  readonly failed: number;
+  /** Bytes of all results. */
+  readonly bytes: number;
+  /** The number of rows with ends, and the ends that fill no row yet. A child's last end counts. */
+  readonly pages: number;
+  readonly ends: readonly StoredEnd[];
+}
+
 interface StoredError {
   readonly atMs: number;
   readonly message: string;
@@ -269,6 +299,7 @@ type Mark =
   | Pick<StoredSchedule, 'nextMs'>
   | { readonly runs: readonly StoredRun[] }
   | StoredStopping
+  | StoredFanOut
   | { readonly suspendedMs: number }
   | StoredWorker
   | { readonly pausedMs: number }
@@ -362,6 +393,22 @@ export function statusOf(keys: Keys, row: Row): JobStatus {
 /** @throws KvError as `jobOf`. */
 export function checkpointOf(keys: Keys, row: Row): StoredCheckpoint {
   return decode<StoredCheckpoint>(keys, row, ({ atMs }) => Number.isFinite(atMs));
+}
+
+/** @throws KvError as `jobOf`. */
+export function fanOutOf(keys: Keys, row: Row): StoredFanOut {
+  const isValid = ({ total, next, pending, ends }: StoredFanOut): boolean =>
+    next <= total &&
+    Array.isArray(ends) &&
+    pending.every(([first, last]) => first >= 0 && last < total);
+  return decode(keys, row, isValid);
+}
+
+/** The last key of a cancelled job, if it had one. @throws KvError as `jobOf`. */
+export function cancelledFromOf(keys: Keys, row: Row): string | null {
+  const isValid = ({ cancelledFrom: key }: { cancelledFrom: string | null }): boolean =>
+    key === null || typeof key === 'string';
+  return decode(keys, row, isValid).cancelledFrom;
 }
 
 /** Null unless the job had `keepHistory`. @throws KvError as `jobOf`. */

@@ -34,6 +34,12 @@ export {
   retryJob,
   setPaused,
 } from './admin/actions.ts';
+export {
+  type CancelOptions,
+  type ChildCounts,
+  cancelWithChildren,
+  countChildren,
+} from './admin/children.ts';
 export type { ClearedState, ClearOptions } from './admin/clear.ts';
 export { type QueueCounts, type QueueSummary, queueNames } from './admin/counts.ts';
 export { type ErrorGroup, forecastRetry, groupFailures, withError } from './admin/failures.ts';

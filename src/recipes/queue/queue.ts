@@ -13,6 +13,7 @@ import {
   retryJob,
   setPaused,
 } from './admin/actions.ts';
+import { type CancelOptions, cancelWithChildren } from './admin/children.ts';
 import { type ClearedState, type ClearOptions, clearJobs } from './admin/clear.ts';
 import { countJobs, type QueueCounts, type QueueSummary, summarize } from './admin/counts.ts';
 import {
@@ -35,6 +36,7 @@ import { type SendOptions, type SendOutcome, sendEvent, sendEventIn } from './pr
 import {
   ADD_RULES,
   CALL_RULES,
+  CANCEL_RULES,
   CLEAR_RULES,
   CLEARED_STATE,
   DEDUPLICATION_RULES,
@@ -157,9 +159,9 @@ export interface Queue<Data = unknown, Result = unknown, D extends ValueAs = 'te
   inspect(id: string, options?: CallOptions): Promise<JobDetails<Data> | null>;
   /**
    * Removes a pending job, frees its id and aborts its handler. After true, nothing more of the job
-   * commits. False if no such job is pending.
+   * commits. False if no such job is pending. Its children go on, unless you give `children`.
    */
-  cancel(id: string, options?: CallOptions): Promise<boolean>;
+  cancel(id: string, options?: CancelOptions): Promise<boolean>;
   /**
    * Lets a ready or delayed job start `delayMs` from now. That moves the end of the sleep or pause
    * that `inspect` names. False for any other job. It does not end a `waitFor`: the job runs, and
@@ -312,7 +314,6 @@ function operatorsMethods(
     pause: onQueue('pause', (store, own, calls) => setPaused(store, own, true, calls)),
     resume: onQueue('resume', (store, own, calls) => setPaused(store, own, false, calls)),
     inspect: onJob('inspect', inspectJob),
-    cancel: onJob('cancel', cancelJob),
     discard: onJob('discard', discardJob),
     unschedule: onJob('unschedule', (_, own, id, calls) => removeSchedule(clerk, own, id, calls)),
     async retry(id, given = {}) {
@@ -346,11 +347,18 @@ function operatorsMethods(
   };
 }
 
-type BulkMethod = 'retryAll' | 'clear' | 'schedules';
+type BulkMethod = 'cancel' | 'retryAll' | 'clear' | 'schedules';
 
 /** These take any number of jobs, so each of their requests has the whole time limit. */
 function bulkMethods(clerk: Clerk, keys: Keys): Pick<Queue, BulkMethod> {
   return {
+    async cancel(id, given = {}) {
+      check(`${keys.what}: cancel: id`, id, NAME);
+      checkOptions(`${keys.what}: cancel`, given, CANCEL_RULES);
+      const { children, ...calls } = given;
+      if (children === true) return (await cancelWithChildren(clerk, keys, id, calls)).cancelled;
+      return await cancelJob(limited(clerk, calls), keys, id, calls);
+    },
     async retryAll(given = {}) {
       checkOptions(`${keys.what}: retryAll`, given, RETRY_RULES);
       return (await retryAllJobs(clerk, keys, given)).retried;

@@ -116,6 +116,7 @@ export const HANDLERS: Rule = {
     return handlers.length > 0 && handlers.every(FUNCTION.accepts);
   },
 };
+export const CANCEL_RULES = { ...CALL_RULES, children: BOOLEAN };
 export const RESCHEDULE_RULES = { ...CALL_RULES, sleep: NAME };
 export const SEND_RULES = { ...CALL_RULES, tx: ADD_RULES.tx };
 const STEP_NAMES: Rule = {

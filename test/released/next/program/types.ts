@@ -29,6 +29,7 @@ import type {
 import type { ConfState, Role } from '../../../../src/embed/index.ts';
 import type {
   AnyFormat,
+  CancelOptions,
   FastifyOnceReply,
   FastifySendDone,
   JobAddress,
@@ -88,4 +89,5 @@ export type Reached = [
   KvSnapshotMeta,
   ConfState,
   Role,
+  CancelOptions,
 ];
