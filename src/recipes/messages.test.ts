@@ -39,8 +39,11 @@ const HTTP = [
   [clerk, { scope }, undefined],
   [clerk, work, { scope }],
 ];
-/** `namedQueue` is `queue` with other types. */
-const WRONG: Record<Exclude<keyof typeof recipes, 'StepError' | 'namedQueue'>, unknown[][]> = {
+/** `namedQueue` is `queue` with other types. `fanOut` needs a job, and has tests of its own. */
+const WRONG: Record<
+  Exclude<keyof typeof recipes, 'StepError' | 'namedQueue' | 'fanOut'>,
+  unknown[][]
+> = {
   once: [
     ...NAMED,
     ...after([clerk, 'key', work], { keepMs: Infinity }, { fingerprint: {} }, { ttlMs: 1 }),

@@ -34,8 +34,7 @@ export class Instance {
 }
 
 /** Installs a program beside the package. Its files and processes end with the test. */
-export async function installProgram(source: string) {
-  const main = inject('quorateMain');
+export async function installProgram(source: string, main = inject('quorateMain')) {
   const directory = await mkdtemp(join(tmpdir(), 'quorate-example-'));
   onTestFinished(() => rm(directory, { recursive: true, force: true }));
   const program = join(directory, 'program.mjs');

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { Clerk } from '../../src/client/index.ts';
-import { type JobHandler, queue } from '../../src/recipes/index.ts';
+import { fanOut, type JobHandler, queue } from '../../src/recipes/index.ts';
 import { gate, leftovers, PATIENCE, start } from './queue-suite.ts';
 
 const HOUR_MS = 3_600_000;
@@ -29,6 +29,25 @@ export function optionsSuite(fresh: () => Clerk): void {
     );
     expect(await parents.result((await parents.add(null)).id)).toEqual(numbers);
     expect([peak, await clerk.get('sum')]).toEqual([2, '21']);
+  });
+
+  test.each([
+    [70, 1, {}],
+    [30, 1, { group: 't' }],
+    [30, 1, { group: 't', groupConcurrency: 30, priority: 1 }],
+    [20, 250_000, {}],
+  ])('fanOut carries %i items of %i bytes with %j', async (length, bytes, given) => {
+    const clerk = fresh();
+    const jobs = queue(clerk, 'q');
+    const items = Array.from({ length }, (_, n) => `${n}`.padEnd(bytes));
+    const handler: JobHandler = async ({ data }, run) => {
+      if (data !== null) return data;
+      const ends = await fanOut(run, 'all', items, { ...given, pendingMax: 60 });
+      return ends.filter((end, n) => end.status === 'fulfilled' && end.value === items[n]).length;
+    };
+    start(jobs, handler, { concurrency: 4 });
+    expect(await jobs.result((await jobs.add(null)).id)).toBe(length);
+    expect((await clerk.range({ prefix: 'queue/q/checkpoint/' })).count).toBe(0);
   });
 
   test('rival edits leave one job, and an edit during its run leaves one more', async () => {

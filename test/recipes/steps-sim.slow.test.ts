@@ -44,7 +44,9 @@ const postponeBlindly: typeof postpone = async (context, { entry, job }, postpon
   await new Promise((resolve) => setTimeout(resolve, 100));
   const prefix = context.keys.checkpointsOf(job.id, orderOf(entry.key), 'events');
   const { entries } = await context.clerk.range({ prefix });
-  const hasMissed = entries.some(({ modRevision }) => modRevision > suspension.eventsRevision);
+  const hasMissed = entries.some(
+    ({ modRevision }) => modRevision > (suspension.eventsRevision ?? 0),
+  );
   const taken = { entry, job: hasMissed ? { ...job, suspendedBy: undefined } : job };
   const blind = new Postponement(dueMs, { ...suspension, eventsRevision: 2 ** 50 });
   return await postpone(context, taken, blind);

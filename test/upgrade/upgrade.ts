@@ -11,6 +11,7 @@ import { Prng } from '../../src/lib/index.ts';
 import { VERSION } from '../../src/server/base/version.ts';
 import { runCampaign } from '../kill/campaign.ts';
 import { sleep, type World } from '../kill/world.ts';
+import { fanOutThroughKills } from '../recipes/fan-out-kills.ts';
 import { RELEASES } from '../released/releases.ts';
 import { runRealShop } from '../shop/real.ts';
 import { ExpiringLoad } from './expiring-load.ts';
@@ -84,6 +85,16 @@ export function testUpgradeFrom(commit: string): void {
   if (release === RELEASES.at(-1))
     test(`generated jobs run beside workers of release ${commit}`, () =>
       shareGeneratedJobs(builds.released));
+
+  if (release === RELEASES.at(-1))
+    test(`wide parents run beside a worker of release ${commit}`, { timeout: 180_000 }, () =>
+      fanOutThroughKills({
+        children: 1_000,
+        kills: 1,
+        timeoutMs: 180_000,
+        released: builds.released,
+      }),
+    );
 
   describe(`a cluster of release ${commit} and this build`, () => {
     const plans: [string, Plan][] = [

@@ -1,5 +1,5 @@
 import { segment } from '../arguments.ts';
-import type { Keys } from './keys.ts';
+import { type Keys, unescaped } from './keys.ts';
 
 /*
  * The rows of a job's calls of `fanOut` have an order of their own, so no run or `retry` loads
@@ -22,6 +22,14 @@ export interface FanOutKeys {
 
 export function fanOutOrder(order: string): string {
   return `fan-${order}`;
+}
+
+/** The order and name under which a child's parent has stored the call that added it. */
+export function callOf<T extends { order: string; name: string }>(parent: T): T {
+  const start = fanOutOrder('');
+  if (!parent.order.startsWith(start)) return parent;
+  const name = unescaped(parent.name.slice(0, parent.name.indexOf('/')));
+  return { ...parent, order: parent.order.slice(start.length), name };
 }
 
 /** The prefix of the states of a job's calls. */

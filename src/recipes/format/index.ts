@@ -19,7 +19,14 @@
  * Release 0.2.0 keeps fields that it does not know, and ignores keys that it does not know. So
  * optional fields need no new version, but its workers may leave them outdated.
  */
-export { type FanOutKeys, fanOutKeys, fanOutOrder, fanOutStates, indexName } from './fan-out.ts';
+export {
+  callOf,
+  type FanOutKeys,
+  fanOutKeys,
+  fanOutOrder,
+  fanOutStates,
+  indexName,
+} from './fan-out.ts';
 export {
   afterFolder,
   FOREIGN,

@@ -11,6 +11,7 @@
  *   groups.ts            finds and repairs broken groups
  *   lanes.ts             a group that runs several jobs at a time
  *   schedules.ts         stored schedules
+ *   fan-out.ts           `fanOut`; steps/ does its work
  *   parents.ts           the step by which a child tells its parent of its end
  *   separate-data.ts     large data in a row of their own
  *   timeline.ts          a job's steps as `inspect` shows them
@@ -55,6 +56,7 @@ export {
   listJobs,
 } from './admin/listing.ts';
 export { countDone, NOT_SENT, type QueueReport, type RunReport, reportOn } from './admin/report.ts';
+export { type FanOutOptions, type FanOutResult, fanOut } from './fan-out.ts';
 export { addToFamily, classify, type Family, groupRepair } from './groups.ts';
 export { JOB_STATES, type JobState, type QueueStore } from './lookup.ts';
 export {

@@ -57,6 +57,35 @@ export const QUEUE_LIMITS = {
   /** A parent reads its child's status with this pause, which doubles after so many reads. */
   childReadMs: 5 * 60_000,
   childReadsPerPause: 6,
+  /** Calls of `child` in one job. They do not count for `checkpointsMax`. */
+  childCallsMax: 5_000,
+  /** The search for a deadlock of groups reads so many waiting jobs. */
+  crossedJobsMax: 100,
+  /** A run waits in memory if it has made so many calls, and its job has had so many runs. */
+  idleCallsMin: { child: 16, waitFor: 32 },
+  idleRunsMin: 4,
+  /** It is suspended if nothing has arrived for so long. */
+  idleMsPerCall: 60_000,
+  idleMsMax: 6 * 60 * 60_000,
+  /** Each of its calls counts so much for `lentCharactersMax`. */
+  charactersPerCall: 1_000,
+  /** While it waits for a slot, it looks this often whether another worker may be free. */
+  idleSlotLookMs: 3_000,
+  fanOutItemsMax: 100_000,
+  /** The handler gets all results at once. */
+  fanOutResultBytesMax: 32 * 1024 * 1024,
+  /** Default and largest `pendingMax`. */
+  fanOutPending: 1_000,
+  fanOutPendingMax: 10_000,
+  /** Further children start when this share of the pending ones has ended. */
+  fanOutRefillShare: 0.05,
+  /** So many children can wake a suspended parent. */
+  fanOutWakingMax: 8,
+  /** Children in one command. etcd takes 125 steps. */
+  fanOutAddsPerWrite: 25,
+  fanOutEndsPerWrite: 50,
+  fanOutPageCharactersMin: 500,
+  fanOutItemsPerTurn: 250,
   /** Pause of a job that a worker cannot begin yet. */
   deferralPause: { firstMs: 1_000, maxMs: 30_000 },
   /** A successor looks again after this time, even if its predecessor is delayed for longer. */

@@ -17,6 +17,7 @@ import { HOLD_RULES } from '../holding.ts';
 import { RECIPE_LIMITS } from '../limits.ts';
 import { CLEARED_STATES, type ClearOptions } from './admin/clear.ts';
 import type { FailedOptions, ListOptions } from './admin/listing.ts';
+import type { FanOutOptions } from './fan-out.ts';
 import { QUEUE_LIMITS } from './limits.ts';
 import { JOB_STATES } from './lookup.ts';
 import type { Deduplication } from './producer/deduplication.ts';
@@ -84,6 +85,11 @@ export const ADD_RULES: Rules<AddOptions> = {
   tx: withMethod('step', 'the tx of a handler, a recipe or clerk.atomically'),
 };
 export const CHILD_RULES: Rules<ChildOptions> = { queue: NAME, ...JOB_RULES };
+export const FAN_OUT_RULES: Rules<FanOutOptions> = {
+  ...CHILD_RULES,
+  pendingMax: integer(1, QUEUE_LIMITS.fanOutPendingMax),
+};
+export const ITEMS: Rule = { expected: 'an array', accepts: Array.isArray };
 export const SCHEDULE_ID: Rule = {
   expected: `a string of 1 to ${QUEUE_LIMITS.scheduleIdBytesMax} bytes`,
   accepts: (id) =>

@@ -1,6 +1,8 @@
 import type { CallOptions } from '../../client/index.ts';
 import {
   checkpointOf,
+  fanOutOf,
+  fanOutStates,
   type JobAddress,
   type Keys,
   type Located,
@@ -18,7 +20,7 @@ import { lacksData, withData } from './separate-data.ts';
 
 /**
  * A step, a sleep or an event of a job. A step appears when its first attempt has ended. A call of
- * `child` is a step that is `waiting` from its start.
+ * `child` or `fanOut` is a step that is `waiting` from its start.
  */
 export interface TimelineEntry {
   readonly kind: 'step' | 'sleep' | 'event';
@@ -42,6 +44,8 @@ export interface TimelineEntry {
   readonly errorFields: Readonly<Record<string, unknown>> | null;
   /** The job that this call of `child` has added. */
   readonly child: JobAddress | null;
+  /** Only for a call of `fanOut`: the number of its items, and of the ends that the job has read. */
+  readonly children?: { readonly total: number; readonly done: number; readonly failed: number };
   /** True while the job waits for it. A job that has ended or failed waits for nothing. */
   readonly isAwaited: boolean;
 }
@@ -50,9 +54,11 @@ export interface TimelineEntry {
 interface Line extends StoredEntry, Pick<StoredCheckpoint, 'child' | 'errorFields'> {
   /** The handler has asked for this unread outcome. */
   readonly isAwaited?: boolean;
+  readonly children?: TimelineEntry['children'];
 }
 
-type Row = StoredCheckpoint & { readonly createRevision: number; readonly isValueOmitted?: true };
+type Row = StoredCheckpoint &
+  Pick<Line, 'children'> & { readonly createRevision: number; readonly isValueOmitted?: true };
 
 /** The rows of one job, by section and name. */
 export type JobRows = Readonly<Record<Section, Map<string, Row>>>;
@@ -83,6 +89,14 @@ export async function readRows(
       fits ? row : withoutValue(row),
     );
   }
+  if ([...rows.retries.values()].every(({ child }) => child !== undefined)) return rows;
+  const states = fanOutStates(keys, { id, order });
+  for await (const entry of everyKey(store, states, options)) {
+    const name = entry.key.slice(states.length);
+    const row = rows.retries.get(name);
+    const { total, done, failed } = fanOutOf(keys, entry);
+    if (row !== undefined) rows.retries.set(name, { ...row, children: { total, done, failed } });
+  }
   return rows;
 }
 
@@ -92,10 +106,10 @@ export function timelineOf({ events, retries, waits, steps }: JobRows): Line[] {
   for (const [name, first] of new Map([...steps, ...retries])) {
     const row = steps.get(name);
     if (row?.dueMs !== undefined) found.push([first, waitEntry('sleep', name, row)]);
-    else if (row !== undefined || first.child === undefined)
+    else if (row !== undefined || (first.child ?? first.children) === undefined)
       found.push([first, stepEntry(name, first, row)]);
     else {
-      const state = events.has(name) ? 'unread' : 'waiting';
+      const state = first.child && events.has(name) ? 'unread' : 'waiting';
       found.push([first, { ...stepEntry(name, first, row), state, isAwaited: true }]);
     }
   }
@@ -118,7 +132,15 @@ export function timelineOf({ events, retries, waits, steps }: JobRows): Line[] {
 
 function stepEntry(name: string, first: Row, outcome: Row | undefined): Line {
   const { attempts = 0, errors, stack, dueMs, atMs, startedMs = atMs, child, errorFields } = first;
-  const entry = { kind: 'step', name, startedMs, errors, stack, child } as const;
+  const entry = {
+    kind: 'step',
+    name,
+    startedMs,
+    errors,
+    stack,
+    child,
+    children: first.children,
+  } as const;
   if (outcome === undefined) return { ...entry, state: 'retrying', attempts, dueMs, errorFields };
   const { atMs: endedMs, caught, value } = outcome;
   if (caught === undefined)
@@ -188,6 +210,7 @@ export function shownEntry(entry: Line, isPending: boolean): TimelineEntry {
     isValueOmitted,
     errorFields: filled(entry.errorFields),
     child: entry.child ?? null,
+    ...(entry.children && { children: entry.children }),
     isAwaited: isPending && isAwaited,
   };
 }

@@ -82,7 +82,12 @@ const BUGS: [name: string, theme: ThemeName, check: string, plant: () => void][]
     () =>
       vi
         .spyOn(Slots.prototype, 'of')
-        .mockReturnValue({ lend: () => {}, notePause() {}, reclaim: () => null }),
+        .mockReturnValue({
+          lend: () => {},
+          lendIdle: () => false,
+          notePause() {},
+          reclaim: () => null,
+        }),
   ],
   [
     'a retry that takes no slot back',

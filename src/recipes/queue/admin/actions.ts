@@ -3,6 +3,7 @@ import type { CallOptions, Condition, Step, TxnRequest } from '../../../client/i
 import { failCommit, failPreparation } from '../../../client/internal.ts';
 import { hasCode } from '../../failures.ts';
 import {
+  callOf,
   encode,
   failureOf,
   ifReadable,
@@ -267,10 +268,11 @@ async function keyOf(
 async function parentsRefusal(
   store: QueueStore,
   keys: Keys,
-  { parent }: StoredFailure,
+  failure: StoredFailure,
   calls: CallOptions,
 ): Promise<Refusal | null> {
-  if (parent === undefined) return null;
+  if (failure.parent === undefined) return null;
+  const parent = callOf(failure.parent);
   const own = keys.sibling(parent.queue);
   const rows = await readRows(store, own, parent, calls);
   const row = rows.retries.get(parent.name);

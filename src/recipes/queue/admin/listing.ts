@@ -240,6 +240,7 @@ export async function inspectJob(
   const { open = [], inDoubt = [] } = failure === null ? {} : new RetryPlan(failure, rows);
   return {
     ...shown,
+    ...(isRunning && { waitsFor: eventsOfIdleRun(timeline) }),
     progress: status.state === 'pending' ? status.progress : undefined,
     worker: holder === undefined ? null : processOf(keys, holder),
     timeline,
@@ -247,6 +248,14 @@ export async function inspectJob(
     failedSteps: open.map((name) => ({ name, isInDoubt: inDoubt.includes(name) })),
     checkpoints,
   };
+}
+
+/** A job with many calls can wait in its worker's memory, so its own value names no events. */
+function eventsOfIdleRun(timeline: readonly TimelineEntry[]): string[] {
+  const events = timeline.filter(({ kind, child }) => kind === 'event' || child !== null);
+  if (events.length < QUEUE_LIMITS.idleCallsMin.child) return [];
+  const awaited = events.filter(({ state }) => state === 'waiting');
+  return awaited.slice(0, QUEUE_LIMITS.storedNamesMax).map(({ name }) => name);
 }
 
 /** Nothing records that a wait has lost a race, but the newest wait is the least likely to have. */

@@ -1,5 +1,5 @@
 import type { CallOptions } from '../../../client/index.ts';
-import { checkpointOf, jobOf, type Keys, storedStatusOf } from '../../format/index.ts';
+import { checkpointOf, fanOutOrder, jobOf, type Keys, storedStatusOf } from '../../format/index.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
 import type { QueueStore } from '../lookup.ts';
 
@@ -33,14 +33,14 @@ export async function wokenJobs(
     if (order === undefined || dueMs <= nowMs) return [];
     const { waitsFor = [] } = (await read(keys.dueAt(dueMs) + order, jobOf)) ?? {};
     for (const name of names) {
-      const rowOf = (section: 'waits' | 'events') =>
-        read(keys.checkpointsOf(id, order, section) + name, checkpointOf);
+      const rowOf = (section: 'waits' | 'events', of = order) =>
+        read(keys.checkpointsOf(id, of, section) + name, checkpointOf);
       if (!waitsFor.includes(name)) {
         // A job's own value has only the first names.
         const wait = waitsFor.length < QUEUE_LIMITS.storedNamesMax ? null : await rowOf('waits');
         if (wait === null || wait.isOver === true) continue;
       }
-      const event = await rowOf('events');
+      const event = (await rowOf('events')) ?? (await rowOf('events', fanOutOrder(order)));
       if (event !== null) return [event.atMs];
     }
     return [];

@@ -39,7 +39,8 @@ export interface AddOutcome {
   readonly replaced?: true;
 }
 
-type Origin = Pick<StoredJob, 'trace' | 'parent'>;
+/** `freeId` replaces the generated id. The caller knows that no job has it. */
+type Origin = Pick<StoredJob, 'trace' | 'parent'> & { readonly freeId?: string };
 type Kept = Pick<AddOptions, 'keepMs' | 'keepHistory'>;
 
 /** An `add` outside a transaction. */
@@ -123,7 +124,7 @@ export class Producer {
     return { id: fresh.job.id, added };
   }
 
-  #jobOf(data: unknown, options: AddOptions, { trace, parent }: Origin): NewJob {
+  #jobOf(data: unknown, options: AddOptions, { trace, parent, freeId }: Origin): NewJob {
     const { id, name, group = null, groupConcurrency, delayMs = 0, priority } = options;
     const { keepMs = this.#defaults.keepMs, keepHistory = this.#defaults.keepHistory } = options;
     const what = `${this.#keys.what}: add: data`;
@@ -135,7 +136,7 @@ export class Producer {
         ? undefined
         : { group, concurrency: groupConcurrency };
     const job = {
-      id: id ?? `${this.#id}-${digits(++this.#ids, 1)}`,
+      id: id ?? freeId ?? `${this.#id}-${digits(++this.#ids, 1)}`,
       group: limit === undefined ? group : dueMs === undefined ? this.#nextLane(limit) : null,
       attempts: 0,
       addedMs: Date.now(),

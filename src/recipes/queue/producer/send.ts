@@ -202,7 +202,10 @@ async function targetOf(
     return refusal(checkpointOf(keys, earlier).isTimeout ? 'late' : 'duplicate');
   if (wait !== undefined && Number(checkpointOf(keys, wait).dueMs) < Date.now())
     return refusal('late');
-  if (wait !== undefined || count < QUEUE_LIMITS.checkpointsMax)
+  const excess = wait === undefined ? count - QUEUE_LIMITS.checkpointsMax : -1;
+  // The events of children do not count. Each child has a row of attempts.
+  const children = { prefix: keys.checkpointsOf(id, order, 'retries') };
+  if (excess < 0 || excess < (await store.range(children, { ...calls, countOnly: true })).count)
     return { order, createRevision, isAwaited: wait !== undefined };
   const most = grouped(QUEUE_LIMITS.checkpointsMax);
   const said = `job ${JSON.stringify(id)} has reached its limit of ${most} events`;

@@ -2,6 +2,7 @@ import { eitherOf, type Scope } from '../../../client/internal.ts';
 import { warn } from '../../failures.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
 import type { Call } from './checkpoint-store.ts';
+import { IdleRun } from './idle-run.ts';
 
 /** The place of a step in its handler. */
 export interface StepLocation {
@@ -24,6 +25,7 @@ export class Admission {
   usesSteps = false;
   /** Calls that wait for a slot or for the rate. That time is not the handler's. */
   waiting = 0;
+  readonly idle: IdleRun;
   readonly #call: Call;
   readonly #startMs = Date.now();
   readonly #sections = new Set<Scope>();
@@ -33,6 +35,7 @@ export class Admission {
 
   constructor(call: Call) {
     this.#call = call;
+    this.idle = new IdleRun(call);
   }
 
   get openSections(): Scope[] {
@@ -59,8 +62,10 @@ export class Admission {
 
   /** Takes back a slot that the run has lent. The holders of all slots may wait for its lock. */
   async reclaim({ scopes, possibleLocks }: StepLocation): Promise<void> {
-    const slot = this.#call.slot.reclaim([...scopes, ...possibleLocks].some((it) => it.isOpen()));
-    if (slot !== null) await this.#waitFor(slot);
+    const isUrgent = [...scopes, ...possibleLocks].some((it) => it.isOpen());
+    const reclaimed = this.#call.slot.reclaim(isUrgent);
+    const slot = this.idle.end(isUrgent) ?? reclaimed;
+    if (slot !== null) await this.untimed(slot);
   }
 
   /**
@@ -74,7 +79,7 @@ export class Admission {
     if (context.options.rate === undefined || isPaid) return true;
     const stopping = this.#mustFinish(place) ? undefined : context.options.signal;
     const { signal, release } = eitherOf(stop.signal, stopping);
-    return await this.#waitFor(bookRetry(signal)).finally(release);
+    return await this.untimed(bookRetry(signal)).finally(release);
   }
 
   noteReplay({ what, scopes }: StepLocation): void {
@@ -100,7 +105,8 @@ export class Admission {
     return scopes.some((scope) => !this.usesSteps || this.#sections.has(scope));
   }
 
-  async #waitFor<T>(task: Promise<T>): Promise<T> {
+  /** Awaits work of the queue, which does not count for the handler's `timeoutMs`. */
+  async untimed<T>(task: Promise<T>): Promise<T> {
     this.waiting++;
     try {
       return await task;

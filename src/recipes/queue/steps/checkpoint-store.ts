@@ -61,6 +61,10 @@ export class CheckpointStore {
   /** The bytes of each outcome, also of those that are not written yet. */
   readonly #sizes = new Map<string, number>();
   #bytes = 0;
+  /** The keys of the outcomes of `child`, which have a limit of their own. */
+  readonly #ofChildren = new Set<string>();
+  /** The number of the other outcomes. */
+  #count = 0;
 
   constructor(call: Call) {
     this.#call = call;
@@ -79,6 +83,18 @@ export class CheckpointStore {
     return value === undefined ? null : checkpointOf(this.#call.context.keys, { key, value });
   }
 
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  /** @throws KvError TOO_LARGE if the job has too many calls of `child`. */
+  noteChild(name: string): void {
+    const { childCallsMax } = QUEUE_LIMITS;
+    if (this.#ofChildren.add(this.keyOf('steps', name)).size <= childCallsMax) return;
+    const said = `a job has at most ${grouped(childCallsMax)} calls of child: use fanOut`;
+    throw new KvError('TOO_LARGE', `${this.#call.context.keys.what}: ${said}`);
+  }
+
   /** Makes room for a value. @throws KvError TOO_LARGE if the job has none. */
   reserve(key: string, value: string): void {
     // Each step has at most one such row, and its size is bounded.
@@ -86,8 +102,9 @@ export class CheckpointStore {
     const { checkpointsMax, checkpointBytesMax } = QUEUE_LIMITS;
     const size = Buffer.byteLength(value);
     this.#bytes += size - (this.#sizes.get(key) ?? 0);
-    if (this.#sizes.set(key, size).size <= checkpointsMax && this.#bytes <= checkpointBytesMax)
-      return;
+    if (!this.#sizes.has(key) && !this.#ofChildren.has(key)) this.#count++;
+    this.#sizes.set(key, size);
+    if (this.#count <= checkpointsMax && this.#bytes <= checkpointBytesMax) return;
     const [count, bytes] = [checkpointsMax, checkpointBytesMax].map(grouped);
     const most = `a job has at most ${count} steps, sleeps and waits, of ${bytes} bytes together`;
     throw new KvError('TOO_LARGE', `${this.#call.context.keys.what}: ${most}: split the job`);
@@ -134,6 +151,7 @@ export class CheckpointStore {
     for await (const entry of context.clerk.scan(span, withoutTimeout(stop.signal))) {
       const { key, value, modRevision } = entry;
       const { value: _, ...stored } = checkpointOf(context.keys, entry);
+      if (stored.child !== undefined) this.noteChild(key.slice(from.length));
       this.reserve(key, value);
       this.remember(key, value);
       this.missing.noteRow(key, stored);

@@ -1,4 +1,3 @@
-import { KvError } from '../../../api/index.ts';
 import type { Entry } from '../../../client/index.ts';
 import { hasCode } from '../../failures.ts';
 import {
@@ -8,6 +7,7 @@ import {
   type JobStatus,
   orderOf,
   type StoredCheckpoint,
+  type StoredJob,
   statusOf,
 } from '../../format/index.ts';
 import { withoutTimeout } from '../../holding.ts';
@@ -20,6 +20,7 @@ import { traceAdd } from '../tracing.ts';
 import type { ChildOptions } from '../worker/context.ts';
 import { fenceOf, useReserve } from '../writes.ts';
 import type { Call, CheckpointStore } from './checkpoint-store.ts';
+import { busyGroupsOf, checkGroup, warnOfCrossedGroups } from './child-groups.ts';
 
 /*
  * A call of `child` is stored like a step, so `retry` and `StepError` treat both alike. Its attempt
@@ -42,6 +43,7 @@ interface ChildCall {
 export class Siblings {
   readonly #call: Call;
   readonly #order: CallOrder;
+  readonly #checkedGroups = new Set<string>();
   readonly #producers = new Map<string, Producer>();
 
   constructor(call: Call) {
@@ -59,10 +61,14 @@ export class Siblings {
   }
 
   /** The first job that commits begins its group, so those of a group commit one by one. */
-  inOrder(options: ChildOptions, start: () => Promise<void>): Promise<void> {
+  async inOrder(options: ChildOptions, start: () => Promise<void>): Promise<void> {
     const { queue = this.#call.context.keys.name, group, groupConcurrency } = options;
-    if (group === undefined || groupConcurrency !== undefined) return start();
-    return this.#order.run([JSON.stringify([queue, group])], {}, start);
+    if (group === undefined || groupConcurrency !== undefined) return await start();
+    const name = JSON.stringify([queue, group]);
+    await this.#order.run([name], {}, start);
+    if (this.#checkedGroups.has(name)) return;
+    this.#checkedGroups.add(name);
+    await warnOfCrossedGroups(this.#call, [queue, group]);
   }
 }
 
@@ -77,15 +83,8 @@ export class Child {
 
   /** @throws KvError INVALID_ARGUMENT for a child that could never start. */
   constructor(call: Call, store: CheckpointStore, given: ChildCall) {
-    const { keys } = call.context;
     const { job } = call.taken;
-    const { queue = keys.name, group } = given.options;
-    const { groupConcurrency } = given.options;
-    const isBusy = busyGroupsOf(call).some((held) => held[0] === queue && held[1] === group);
-    if (isBusy && groupConcurrency === undefined) {
-      const said = `child ${JSON.stringify(given.name)} would wait for ever for a parent's group`;
-      throw new KvError('INVALID_ARGUMENT', `${keys.what}: ${said}: give it another group`);
-    }
+    checkGroup(call, `child ${JSON.stringify(given.name)}`, given.options);
     this.#call = call;
     this.#store = store;
     this.#given = given;
@@ -97,14 +96,8 @@ export class Child {
     return this.#store.get(this.#retries)?.startedMs !== undefined;
   }
 
-  /** The time of the next read. All children of a job share these times, which thin out. */
   get readAtMs(): number {
-    const { addedMs } = this.#call.taken.job;
-    const { childReadMs, childReadsPerPause } = QUEUE_LIMITS;
-    const ageMs = Math.max(1, this.#readFromMs - addedMs);
-    const doublings = Math.floor(Math.log2(Math.max(1, ageMs / childReadMs / childReadsPerPause)));
-    const pauseMs = childReadMs * 2 ** doublings;
-    return addedMs + Math.ceil(ageMs / pauseMs) * pauseMs;
+    return nextReadMs(this.#call, this.#readFromMs);
   }
 
   /** Adds the child, or retries the one that has failed. */
@@ -134,7 +127,7 @@ export class Child {
   /** The child's end by its status; null while it is pending. */
   async read(): Promise<StoredCheckpoint | null> {
     const { child } = this.#store.get(this.#retries) ?? {};
-    const status = child === undefined ? null : await this.#statusOf(child);
+    const status = child === undefined ? null : await statusOfChild(this.#call, child);
     this.#readFromMs = Date.now() + 1;
     if (status?.state === 'pending') return null;
     const key = this.#store.keyOf('events', this.#given.name);
@@ -164,16 +157,7 @@ export class Child {
     const { clerk, keys } = context;
     const { name, data } = this.#given;
     const { queue = keys.name, ...options } = this.#given.options;
-    const { id } = taken.job;
-    const order = orderOf(taken.entry.key);
-    const held = busyGroupsOf(this.#call);
-    const parent = {
-      queue: keys.name,
-      id,
-      order,
-      name,
-      groups: held.length > 0 ? held : undefined,
-    };
+    const parent = parentOf(this.#call, name);
     const producer = this.#given.siblings.producerOf(queue);
     const calls = withoutTimeout(stop.signal);
     let tries = 0;
@@ -204,17 +188,10 @@ export class Child {
         [{ key, modRevision }],
       );
     }
-    const status = await this.#statusOf(child);
+    const status = await statusOfChild(this.#call, child);
     if (status?.state === 'failed')
       await retryJob(clerk, keys.sibling(child.queue), child.id, withoutTimeout(stop.signal));
     return status !== null || (await this.#event()) !== null;
-  }
-
-  async #statusOf({ queue, id }: JobAddress): Promise<JobStatus | null> {
-    const { context, stop } = this.#call;
-    const keys = context.keys.sibling(queue);
-    const entry = await context.clerk.getEntry(keys.id(id), withoutTimeout(stop.signal));
-    return entry && statusOf(keys, entry);
   }
 
   #event(): Promise<Entry | null> {
@@ -224,14 +201,44 @@ export class Child {
   }
 }
 
-/** A lane is free while its job waits, but a plain group is not. */
-function busyGroupsOf({ context, taken: { job } }: Call): (readonly [string, string])[] {
-  const above = job.parent?.groups ?? [];
-  const isPlain = job.group !== null && job.limit === undefined;
-  return isPlain ? [...above, [context.keys.name, job.group]] : [...above];
+/** The pause between two reads of a child's status, which grows with the parent's age. */
+function readPauseMs(ageMs: number): number {
+  const { childReadMs, childReadsPerPause } = QUEUE_LIMITS;
+  const doublings = Math.floor(Math.log2(Math.max(1, ageMs / childReadMs / childReadsPerPause)));
+  return childReadMs * 2 ** doublings;
 }
 
-function endOf(status: JobStatus | null): ChildEnd {
+/** The first time of such a read from `fromMs` on. All children of a job share these times. */
+export function nextReadMs({ taken: { job } }: Call, fromMs: number): number {
+  const ageMs = Math.max(1, fromMs - job.addedMs);
+  const pauseMs = readPauseMs(ageMs);
+  return job.addedMs + Math.ceil(ageMs / pauseMs) * pauseMs;
+}
+
+/** The field `parent` of a child whose event has this name. */
+export function parentOf(call: Call, name: string): NonNullable<StoredJob['parent']> {
+  const { context, taken } = call;
+  const held = busyGroupsOf(call);
+  const groups = held.length > 0 ? held : undefined;
+  return {
+    queue: context.keys.name,
+    id: taken.job.id,
+    order: orderOf(taken.entry.key),
+    name,
+    groups,
+  };
+}
+
+export async function statusOfChild(
+  { context, stop }: Call,
+  { queue, id }: JobAddress,
+): Promise<JobStatus | null> {
+  const keys = context.keys.sibling(queue);
+  const entry = await context.clerk.getEntry(keys.id(id), withoutTimeout(stop.signal));
+  return entry && statusOf(keys, entry);
+}
+
+export function endOf(status: JobStatus | null): ChildEnd {
   if (status?.state === 'done') return { json: JSON.stringify(status.result) };
   if (status?.state === 'failed') return { code: 'JOB_FAILED', message: status.error };
   return { code: 'JOB_UNKNOWN', message: 'the child job was removed, or its keepMs has passed' };

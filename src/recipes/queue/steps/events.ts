@@ -1,6 +1,8 @@
 import { untilChange } from '../../../client/internal.ts';
 import { checkpointOf, encode, type StoredCheckpoint } from '../../format/index.ts';
 import { withoutTimeout } from '../../holding.ts';
+import { keysLeftBy, revisionOf } from '../changes.ts';
+import { QUEUE_LIMITS } from '../limits.ts';
 import { useReserve } from '../writes.ts';
 import type { Call, CheckpointStore } from './checkpoint-store.ts';
 
@@ -13,6 +15,10 @@ export class Events {
   readonly #call: Call;
   readonly #store: CheckpointStore;
   readonly #prefix: string;
+  /** The names of all events up to `#presentRevision`. Some may have been deleted since. */
+  readonly #present = new Set<string>();
+  #presentRevision = 0;
+  #isFollowing = false;
   readonly #arrived = new Map<string, Arrived>();
 
   constructor(call: Call, store: CheckpointStore) {
@@ -29,9 +35,14 @@ export class Events {
     const { clerk, keys } = this.#call.context;
     const prefix = this.#prefix;
     const calls = withoutTimeout(this.#call.stop.signal);
-    const { entries, revision } = await clerk.range({ prefix }, { ...calls, keysOnly: true });
-    const present = new Set(entries.map(({ key }) => key.slice(prefix.length)));
-    const fresh = names.filter((name) => present.has(name) && !this.#arrived.has(name));
+    // A job with many events must not list them all for each new one.
+    if (!this.#isFollowing || this.#present.size < QUEUE_LIMITS.storedNamesMax) {
+      const listed = await clerk.range({ prefix }, { ...calls, keysOnly: true });
+      for (const { key } of listed.entries) this.#present.add(key.slice(prefix.length));
+      this.#presentRevision = Math.max(this.#presentRevision, listed.revision);
+    }
+    const revision = this.#presentRevision;
+    const fresh = names.filter((name) => this.#present.has(name) && !this.#arrived.has(name));
     for (const entry of await Promise.all(
       fresh.map((name) => clerk.getEntry(prefix + name, calls)),
     )) {
@@ -52,10 +63,21 @@ export class Events {
       ],
       [{ key, version: 0 }],
     );
+    this.#present.add(name);
   }
 
-  untilNext(signal: AbortSignal): Promise<void> {
-    const watched = { span: { prefix: this.#prefix }, after: this.revision, signal };
-    return untilChange(this.#call.context.clerk, watched, () => true);
+  /** Calls `onEvents` after each arrival. It returns if a compaction has broken the watch. */
+  async follow(signal: AbortSignal, onEvents: () => void): Promise<void> {
+    const prefix = this.#prefix;
+    const watched = { span: { prefix }, after: this.revision, signal };
+    this.#isFollowing = true;
+    await untilChange(this.#call.context.clerk, watched, (events) => {
+      if (events.length === 0) return false;
+      for (const key of keysLeftBy(events)) this.#present.add(key.slice(prefix.length));
+      this.#presentRevision = Math.max(this.#presentRevision, revisionOf(events));
+      onEvents();
+      return false;
+    });
+    this.#isFollowing = false;
   }
 }

@@ -36,6 +36,8 @@ export class OutcomeOrder {
   /** Set while an outcome waits for a stored one, for which changed code may never ask. */
   #timer: Timer | undefined;
   #replayed = 0;
+  /** The handler has asked for these outcomes, but their values are still being read. */
+  readonly #reading = new Set<string>();
   #hasSkipped = false;
   /** True while the decision about a gap is being stored. */
   #isDeciding = false;
@@ -48,7 +50,7 @@ export class OutcomeOrder {
 
   /** True while the handler waits for the outcomes of earlier runs. */
   get isReplaying(): boolean {
-    return this.#replayed > 0 || this.#timer !== undefined;
+    return this.#replayed > 0 || this.#reading.size > 0 || this.#timer !== undefined;
   }
 
   /** True while the handler lacks an outcome of an earlier run that it should ask for. */
@@ -104,6 +106,11 @@ export class OutcomeOrder {
     return this.#position;
   }
 
+  /** Later outcomes wait until `deliver` is called for this one. */
+  noteReading(key: string): void {
+    this.#reading.add(key);
+  }
+
   release(key: string): void {
     if (this.#undelivered.delete(key)) this.deliverSoon();
   }
@@ -111,6 +118,7 @@ export class OutcomeOrder {
   /** Resolves when the handler may see the outcome of work that began at this wall time. */
   deliver(key: string, startedMs: number): Promise<void> {
     this.#openSinceMs.delete(key);
+    this.#reading.delete(key);
     return new Promise((deliver) => {
       const stored = this.#undelivered.get(key)?.stored ?? null;
       if (stored !== null) this.#replayed++;
@@ -138,7 +146,7 @@ export class OutcomeOrder {
         const calls = this.#missing.uncalledDuring(key, asked.startedMs);
         return { key, stored, missing: new Map([...missing, ...calls]), ...asked };
       }
-      if (stored === null) break;
+      if (stored === null || this.#reading.has(key)) break;
       if (stored.position !== undefined && stored.isOptional !== true) missing.set(key, stored);
     }
     return null;

@@ -11,6 +11,7 @@ import {
 import { check, checkOptions, FUNCTION, NAME } from '../../arguments.ts';
 import { warn } from '../../failures.ts';
 import { NEVER_MS, type StoredCheckpoint } from '../../format/index.ts';
+import type { FanOutOptions } from '../fan-out.ts';
 import { HandlerTx } from '../handler-tx.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
 import { CHILD_RULES, DELAY, STEP_RULES, WAIT_RULES } from '../rules.ts';
@@ -21,6 +22,7 @@ import { Admission, type StepLocation } from './admission.ts';
 import { type Call, CheckpointStore } from './checkpoint-store.ts';
 import { Child, Siblings } from './child.ts';
 import type { CutAttempt } from './cut-attempts.ts';
+import { checkedItems, FanOut } from './fan-out.ts';
 import { SeenFailures } from './seen-failures.ts';
 import { attemptStep, type OpenStep, recordAttempt, StepScope } from './step-attempt.ts';
 import { failedStepsOf, fieldsOf, StepError } from './step-error.ts';
@@ -52,7 +54,7 @@ interface Parts {
 }
 
 type Surroundings = Pick<Wait, 'scopes' | 'possibleLocks' | 'round'>;
-type Kind = 'step' | 'checkpoint' | 'sleep' | 'waitFor' | 'child';
+type Kind = 'step' | 'checkpoint' | 'sleep' | 'waitFor' | 'child' | 'fanOut';
 
 /** One call of a function of `JobRun`. */
 interface Request extends Parts, Surroundings, StepLocation {
@@ -193,9 +195,28 @@ export class StepRunner {
   child(name: string, data: unknown, options: ChildOptions = {}): Promise<unknown> {
     return this.#serve('child', name, (request) => {
       checkOptions(`${this.#call.context.keys.what}: ${request.what}`, options, CHILD_RULES);
+      request.store.noteChild(name);
       const { siblings, isNested } = request;
       const given = { name, data, options, siblings, isOptional: isNested || undefined };
       return () => this.#child(request, new Child(this.#call, request.store, given));
+    });
+  }
+
+  /** See the function `fanOut`. */
+  fanOut(name: string, given: readonly unknown[], options: FanOutOptions = {}): Promise<unknown> {
+    return this.#serve('fanOut', name, (request) => {
+      const call = new FanOut(this.#call, {
+        ...request,
+        items: checkedItems(`${this.#call.context.keys.what}: ${request.what}`, given, options),
+        options,
+        begin: () => this.#begin(request, null),
+        wait: (dueMs, ends) => this.#idle(request, 'fanOut', dueMs, ends),
+      });
+      return async () => {
+        const { row, results } = await call.run();
+        await this.#outcomeOf(request, row);
+        return { value: results };
+      };
     });
   }
 
@@ -290,6 +311,8 @@ export class StepRunner {
       throw this.#invalid(`${what}: a waitFor of this run has that name: take another`);
     if (kind === 'child') used.set(shared, outer);
     used.set(key, outer);
+    if (kind === 'waitFor') admission.idle.noteCall(kind);
+    if (kind === 'child' || kind === 'fanOut') admission.idle.noteCall('child');
     if (outer !== null) outer.hasInner = true;
     return { ...this.#parts, name, what, key, ...around, isNested: outer !== null };
   }
@@ -461,14 +484,22 @@ export class StepRunner {
   }
 
   /** Waits inside `#busy`, and does not count as running meanwhile. */
-  async #idle(request: Request, kind: Wait['kind'], dueMs: number): Promise<void> {
+  async #idle(
+    request: Request,
+    kind: Wait['kind'],
+    dueMs: number,
+    ends?: Wait['ends'],
+  ): Promise<void> {
     const { waits, admission, name, what, scopes, possibleLocks, round } = request;
     this.#checkOpen(what);
     this.#endTask();
-    await waits.until({ kind, name, dueMs, scopes, possibleLocks, round });
+    // The handler's `tx` would go on reading an old revision.
+    if (this.#view !== 'none') admission.idle.isAllowed = false;
+    await waits.until({ kind, name, dueMs, scopes, possibleLocks, round, ends });
     this.#running++;
     this.#checkOpen(what);
-    await admission.reclaim(request);
+    // `fanOut` needs no slot to start further children.
+    if (ends === undefined) await admission.reclaim(request);
     this.#checkOpen(what);
   }
 

@@ -1,24 +1,40 @@
 import { KvError } from '../../../api/index.ts';
+import type { Condition } from '../../../client/index.ts';
 import { onAbort, setApplicationTimer, type Timer } from '../../../io/index.ts';
+import { fanOutOrder, orderOf } from '../../format/index.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
 import { Postponement } from '../worker/failed-runs.ts';
 import type { Admission, StepLocation } from './admission.ts';
 import type { Call, CheckpointStore } from './checkpoint-store.ts';
 import { Events } from './events.ts';
 
+/** The children for which a call of `fanOut` waits. */
+export interface AwaitedEnds {
+  /** True if further children must be started. */
+  readonly hasItems: boolean;
+  /** The events that wake the job after a suspension. None has arrived up to `revision`. */
+  readonly names: readonly string[];
+  readonly revision: number;
+  /** Resolves when enough children have ended. */
+  readonly until: (signal: AbortSignal) => Promise<void>;
+}
+
 /** `backoff` is the pause before a step's next attempt. `held` is a step that must not begin. */
 export interface Wait extends Pick<StepLocation, 'scopes' | 'possibleLocks'> {
-  readonly kind: 'sleep' | 'waitFor' | 'child' | 'backoff' | 'held';
+  readonly kind: 'sleep' | 'waitFor' | 'child' | 'fanOut' | 'backoff' | 'held';
   readonly name: string;
   readonly dueMs: number;
   /** The handler had got so many outcomes when it made this call. */
   readonly round: number;
+  readonly ends?: AwaitedEnds | undefined;
 }
 
 interface Pending extends Wait {
   /** The run is not suspended before this wall time. */
   readonly staysUntilMs: number;
   readonly wake: () => void;
+  /** Set while its `ends` are watched. */
+  watch?: AbortController;
 }
 
 /**
@@ -43,6 +59,7 @@ export class Waits {
   /** The handler may be in an `await` of its own until this wall time. */
   #lingersUntilMs = 0;
   #pauses = 0;
+  #holds = 0;
   #mustRead = false;
   #isReading = false;
   #isWatching = false;
@@ -81,6 +98,17 @@ export class Waits {
     });
   }
 
+  /** Ends no wait during this task. */
+  async holdDuring<T>(task: Promise<T>): Promise<T> {
+    this.#holds++;
+    try {
+      return await task;
+    } finally {
+      this.#holds--;
+      this.#lookAfter(0);
+    }
+  }
+
   /** `hasEnded`: the handler gets an outcome now. */
   noteActivity(hasEnded: boolean): void {
     this.#activeMs = Date.now();
@@ -93,8 +121,14 @@ export class Waits {
     this.#timer?.cancel();
     this.#forgetStop();
     if (this.#isWatching) this.#closing.abort();
-    for (const { wake } of this.#pending) wake();
-    this.#pending.clear();
+    for (const wait of this.#pending) this.#end(wait);
+    this.#admission.idle.close();
+  }
+
+  #end(wait: Pending): void {
+    this.#pending.delete(wait);
+    wait.watch?.abort();
+    wait.wake();
   }
 
   #stayOf({ kind, dueMs }: Wait): number {
@@ -119,9 +153,9 @@ export class Waits {
 
   #look(): void {
     // The end of a read or a replay causes another look.
-    if (this.#isReading || this.#store.order.isReplaying) return;
+    if (this.#isReading || this.#holds > 0 || this.#store.order.isReplaying) return;
     const waits = [...this.#pending];
-    const awaited = waits.flatMap((wait) => (isForEvent(wait) ? wait.name : []));
+    const awaited = waits.filter(isForEvent).map(({ name }) => name);
     const next = this.#nextOf(waits);
     if (next === undefined) return;
     const hasEvent = isForEvent(next) && this.events.get(next.name) !== null;
@@ -130,8 +164,8 @@ export class Waits {
     else if (hasEvent || (isDue && next.kind !== 'waitFor')) {
       if (!this.#isBusy()) this.#call.restartTimer();
       if (next.kind === 'backoff') this.#offerSlot(waits);
-      this.#pending.delete(next);
-      next.wake();
+      if (hasEvent) this.#admission.idle.noteProgress();
+      this.#end(next);
       this.#lookAfter(0);
     } else if (isDue) void this.#read(awaited, next);
     else this.#stayOrSuspend(waits, next, awaited);
@@ -207,8 +241,11 @@ export class Waits {
     if (mayLend && !this.#isStopping) this.#lendSlot();
     const hasMoreWork =
       nowMs < untilMs || locked.length > 0 || waits.some(({ kind }) => kind === 'held');
-    if (isOccupied || this.hasReturned || (nowMs < untilMs && !this.#isStopping)) {
+    const mayIdle = locked.length === 0 && nowMs >= this.#activeMs + lingerMs;
+    const stays = (): boolean => (mayIdle && this.#keepIdle(waits)) || nowMs < untilMs;
+    if (isOccupied || this.hasReturned || (!this.#isStopping && stays())) {
       if (awaited.length > 0) void this.#watch();
+      for (const wait of waits) if (wait.ends !== undefined) void this.#watchEnds(wait, wait.ends);
       const laterMs = [this.#lingersUntilMs, idleFromMs, untilMs].filter((ms) => ms > nowMs);
       this.#lookAfter(Math.min(next.dueMs, ...laterMs) - nowMs);
     } else if (this.#isStopping && hasMoreWork) {
@@ -217,7 +254,32 @@ export class Waits {
     else this.#suspend(waits, next, awaited);
   }
 
-  #suspend(waits: readonly Pending[], next: Pending, awaited: string[]): void {
+  #keepIdle(waits: readonly Pending[]): boolean {
+    // A step's short pause has its own rules for the slot.
+    if (this.hasShortBackoff) return false;
+    const open = {
+      child: waits.some(({ kind }) => kind === 'child' || kind === 'fanOut'),
+      waitFor: waits.some(({ kind }) => kind === 'waitFor'),
+      hasItems: waits.some(({ ends }) => ends?.hasItems),
+    };
+    return this.#admission.idle.keep(open, this.#store.bytes);
+  }
+
+  /** They hold until a child ends that should wake the job. */
+  #conditionsOf(ends: readonly AwaitedEnds[]): Condition[] {
+    const { context, taken } = this.#call;
+    const order = fanOutOrder(orderOf(taken.entry.key));
+    const prefix = context.keys.checkpointsOf(taken.job.id, order, 'events');
+    const names = ends.flatMap((each) => each.names);
+    if (names.length < QUEUE_LIMITS.storedNamesMax)
+      return names.map((name) => ({ key: prefix + name, version: 0 }));
+    const modRevision = Math.min(...ends.map(({ revision }) => revision)) + 1;
+    return [{ key: { prefix }, is: 'less', modRevision }];
+  }
+
+  #suspend(waits: readonly Pending[], next: Pending, events: string[]): void {
+    const ends = waits.flatMap((wait) => wait.ends ?? []);
+    const awaited = [...events, ...ends.flatMap(({ names }) => names)];
     const { kind, name } = shownWait(waits, next);
     const fields = {
       sleep: kind === 'sleep' ? name : undefined,
@@ -230,8 +292,11 @@ export class Waits {
       (awaited.length > 0 || hasBranches) && next.dueMs - Date.now() > QUEUE_LIMITS.markedWaitMsMin;
     this.suspendedSinceMs = this.#activeMs;
     this.#call.stalls.noteSuspension();
-    const eventsRevision = this.events.revision;
-    this.#call.interrupt(new Postponement(next.dueMs, { fields, eventsRevision, needsMark }));
+    const conditions = this.#conditionsOf(ends);
+    const eventsRevision = events.length > 0 ? this.events.revision : undefined;
+    this.#call.interrupt(
+      new Postponement(next.dueMs, { fields, eventsRevision, conditions, needsMark }),
+    );
   }
 
   #lockedError({ kind, name, scopes }: Wait): KvError {
@@ -258,10 +323,24 @@ export class Waits {
   async #watch(): Promise<void> {
     if (this.#isWatching) return;
     this.#isWatching = true;
-    await this.events.untilNext(this.#closing.signal).catch(this.#call.interrupt);
+    const readSoon = (): void => {
+      this.#mustRead = true;
+      this.#lookAfter(0);
+    };
+    await this.events.follow(this.#closing.signal, readSoon).catch(this.#call.interrupt);
     this.#isWatching = false;
-    this.#mustRead = true;
-    this.#lookAfter(0);
+    readSoon();
+  }
+
+  async #watchEnds(wait: Pending, { until }: AwaitedEnds): Promise<void> {
+    if (wait.watch !== undefined) return;
+    wait.watch = new AbortController();
+    try {
+      await until(wait.watch.signal);
+      this.#end(wait);
+    } catch (error) {
+      if (!wait.watch.signal.aborted) this.#call.interrupt(error);
+    }
   }
 }
 
@@ -276,5 +355,5 @@ function mayHoldLock(waits: readonly Wait[]): boolean {
 /** The wait that operators see and move. An older one may have lost a race, so the newest count. */
 function shownWait(waits: readonly Wait[], next: Wait): Wait {
   const [newest = next] = waits.toSorted((a, b) => b.round - a.round || a.dueMs - b.dueMs);
-  return isForEvent(newest) ? next : newest;
+  return isForEvent(newest) || newest.kind === 'fanOut' ? next : newest;
 }

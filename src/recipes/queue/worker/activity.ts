@@ -4,6 +4,8 @@ type Attempt = StoredRun['steps'][number];
 
 /** The application's functions that still execute for one run. They can outlast it. */
 export class RunningFunctions {
+  /** The wall time at which the run began or ceased to be idle; null while it is idle. */
+  sinceMs: number | null = Date.now();
   /** The attempts of steps among them, the oldest first. */
   #attempts: Set<Attempt> | null = null;
   #count = 0;

@@ -4,6 +4,7 @@ import { onAbort } from '../../../io/index.ts';
 import { hasCode, warn } from '../../failures.ts';
 import {
   checkpointOf,
+  fanOutOrder,
   type Located,
   orderOf,
   runsOf,
@@ -37,8 +38,10 @@ import { type Blame, type NextState, nextState, type RunEnd } from './retry-poli
 /** The waits of a suspended run. */
 interface Suspension {
   readonly fields: Pick<StoredJob, 'sleep' | 'retryingStep' | 'waitsFor'>;
-  /** The run has seen all events up to this revision. */
-  readonly eventsRevision: number;
+  /** The run has seen all events up to this revision. Absent if it awaits none. */
+  readonly eventsRevision?: number | undefined;
+  /** They hold until a child of `fanOut` ends that should wake the job. */
+  readonly conditions?: readonly Condition[];
   /** See recent-suspensions.ts. */
   readonly needsMark: boolean;
 }
@@ -96,8 +99,8 @@ export async function postpone(
   const changes = { ...kept, ...counters, dueMs, ...suspension?.fields };
   const job = { ...data.job, ...changes };
   const order = orderOf(entry.key);
-  const compares: Condition[] = [];
-  if (suspension?.fields.waitsFor !== undefined) {
+  const compares = [...(suspension?.conditions ?? [])];
+  if (suspension?.eventsRevision !== undefined) {
     const key = { prefix: keys.checkpointsOf(job.id, order, 'events') };
     compares.push({ key, is: 'less', modRevision: suspension.eventsRevision + 1 });
   }
@@ -165,12 +168,15 @@ export async function recordDeath(
   const { clerk, keys, signal } = context;
   const taken = lacksData(found.job) ? await loaded(context, found) : found;
   const { entry } = taken;
-  const rowsOfRun = async (section: Section, keysOnly: boolean) => {
-    const span = { prefix: keys.checkpointsOf(taken.job.id, orderOf(entry.key), section) };
+  const order = orderOf(entry.key);
+  const rowsOfRun = async (section: Section, keysOnly: boolean, of = order) => {
+    const span = { prefix: keys.checkpointsOf(taken.job.id, of, section) };
     const { entries } = await clerk.range(span, { ...withoutTimeout(signal), keysOnly });
     return entries.filter(({ modRevision }) => modRevision > entry.modRevision);
   };
-  const hasProgress = (await rowsOfRun('steps', true)).length > 0;
+  const hasProgress =
+    (await rowsOfRun('steps', true)).length > 0 ||
+    (Boolean(taken.job.deaths) && (await rowsOfRun('waits', true, fanOutOrder(order))).length > 0);
   const counted = afterRuns(taken.job, 1, hasProgress);
   // Many jobs can be in a pause when their worker dies. An attempt that has failed clears them.
   const attempts = counted.deaths ? await rowsOfRun('retries', false) : [];

@@ -39,7 +39,7 @@ function servicesOf(context: WorkerContext): RunServices {
     stalls,
     suspensions: new RecentSuspensions(context),
     stopping: new StoppingRuns(context),
-    slotOf: () => ({ lend() {}, notePause() {}, reclaim: () => null }),
+    slotOf: () => ({ lend() {}, lendIdle: () => false, notePause() {}, reclaim: () => null }),
     bookRetry: async () => true,
     stoppedMs: () => null,
     fail: rethrow,

@@ -3,6 +3,7 @@ import { warn } from '../../failures.ts';
 import { type Located, orderOf, pendingStatus } from '../../format/index.ts';
 import { withoutTimeout } from '../../holding.ts';
 import { jsonOf, warnOfLoss } from '../../json.ts';
+import { FAN_OUT } from '../fan-out.ts';
 import type { HandlerTx } from '../handler-tx.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
 import { DELAY } from '../rules.ts';
@@ -43,7 +44,8 @@ function lazy(make: (sources: Sources) => unknown): PropertyDescriptor {
 /** The handler's second argument. The types of stored values are not checked. */
 export function toolsOf(sources: Sources): JobRun {
   const { context, taken, steps, progress } = sources;
-  const tools: Omit<JobRun, 'tx' | 'signal'> & WithSources = {
+  const tools: Omit<JobRun, 'tx' | 'signal'> & WithSources & { [FAN_OUT]: StepRunner['fanOut'] } = {
+    [FAN_OUT]: (name, items, options) => steps.fanOut(name, items, options),
     [SOURCES]: () => sources,
     fencingToken: taken.entry.modRevision,
     progress: (value) => progress.report(value),
@@ -58,7 +60,7 @@ export function toolsOf(sources: Sources): JobRun {
     },
   };
   Object.defineProperty(tools, 'tx', TX);
-  return Object.defineProperty(tools, 'signal', SIGNAL) as JobRun & WithSources;
+  return Object.defineProperty(tools, 'signal', SIGNAL) as JobRun & typeof tools;
 }
 
 /** The reports of one run. One write is in flight at a time, and only the newest report waits. */

@@ -39,8 +39,10 @@ function entriesOf(runs: Iterable<Run>): StoredRun[] {
   const { longRunMs, longRunsMax, longAttemptsMax } = QUEUE_LIMITS;
   const latestMs = Date.now() - longRunMs;
   const entries: StoredRun[] = [];
-  for (const { taken, sinceMs, activity } of runs) {
-    if (sinceMs > latestMs || entries.length === longRunsMax) break;
+  for (const { taken, activity } of runs) {
+    const { sinceMs } = activity;
+    if (entries.length === longRunsMax) break;
+    if (sinceMs === null || sinceMs > latestMs) continue;
     const steps = activity.attempts.filter((attempt) => attempt.sinceMs <= latestMs);
     const { key, modRevision: revision } = taken.entry;
     entries.push({
@@ -50,5 +52,5 @@ function entriesOf(runs: Iterable<Run>): StoredRun[] {
       steps: steps.slice(0, longAttemptsMax),
     });
   }
-  return entries;
+  return entries.sort((a, b) => a.sinceMs - b.sinceMs);
 }

@@ -82,8 +82,6 @@ const ON_LOSS = warnOfLoss('the result of a job');
 /** A taken job, until it is done or back in the queue. Each write checks its fence. */
 export class Run {
   readonly taken: Located;
-  /** The wall time of its start. */
-  readonly sinceMs = Date.now();
   readonly activity = new RunningFunctions();
   readonly #services: RunServices;
   /** Calls of the handler. A conflict causes another one. */

@@ -19,6 +19,8 @@ import type { WorkerContext } from './context.ts';
 export interface Slot {
   /** The run keeps its slot if too many have lent theirs. */
   lend(): void;
+  /** The same for an idle run of this size. False if it must leave the worker instead. */
+  lendIdle(characters: number): boolean;
   /** A step's pause of this length has ended, during which the run needed no slot. */
   notePause(pauseMs: number): void;
   /** Null if the run holds a slot now. An urgent run gets one beyond `concurrency`. */
@@ -29,6 +31,8 @@ export interface Slot {
 interface Owner {
   /** The free slots that are promised to jobs of a take. */
   readonly promised: () => number;
+  /** False after a stop, in a pause, and while a job must run alone. */
+  readonly isTaking: () => boolean;
   readonly hasNewJobs: () => boolean;
   readonly onLent: () => void;
   readonly onPause: (taken: Located, pauseMs: number) => void;
@@ -82,6 +86,11 @@ export class Slots<Run extends Holder> {
   of(run: Run): Slot {
     return {
       lend: () => this.#lend(run),
+      lendIdle: (characters) => {
+        if (!this.#owner.isTaking()) return false;
+        this.#lend(run, characters);
+        return this.#lenders.has(run);
+      },
       notePause: (pauseMs) => this.#owner.onPause(run.taken, pauseMs),
       reclaim: (isUrgent) => this.#reclaim(run, isUrgent),
     };
@@ -122,7 +131,7 @@ export class Slots<Run extends Holder> {
     return this.#lenders.delete(run);
   }
 
-  #lend(run: Run): void {
+  #lend(run: Run, otherCharacters = 0): void {
     const { clock, options } = this.#context;
     const { lentSlotsMax, lentCharactersMax } = QUEUE_LIMITS;
     const keeps = clock.nowMs() < this.#keepsUntilMs;
@@ -130,7 +139,7 @@ export class Slots<Run extends Holder> {
     // Under a global limit, the take for a lent slot could wait for the lender's own end.
     if (keeps || isFull || options.globalConcurrency !== undefined) return;
     if (!this.holders.delete(run)) return;
-    const characters = JSON.stringify(run.taken.job.data)?.length ?? 0;
+    const characters = otherCharacters + (JSON.stringify(run.taken.job.data)?.length ?? 0);
     this.#lenders.set(run, characters);
     this.#lentCharacters += characters;
     this.serve();
@@ -163,7 +172,8 @@ export class Slots<Run extends Holder> {
   #look(): void {
     const { slotStallMinutes, keepSlotsMs } = QUEUE_LIMITS;
     const nowMs = this.#context.clock.nowMs();
-    const [first] = this.#returns;
+    // A suspension would not have released the connections of an idle run either.
+    const first = [...this.#returns].find(([{ activity }]) => activity.sinceMs !== null);
     if (first === undefined || this.free > 0) return;
     const [run, { sinceMs }] = first;
     const isInStep = [...this.holders.keys()].some(({ activity }) => activity.attempts.length > 0);

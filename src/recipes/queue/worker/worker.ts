@@ -158,6 +158,7 @@ class Worker {
         this.#prefetch === 0 && this.#isTaking ? this.#requested + this.#buffer.jobs.length : 0,
       hasNewJobs: () =>
         this.#isTaking && (this.#buffer.jobs.length > 0 || this.#fetcher.mayHaveJobs),
+      isTaking: () => this.#isTaking,
       onLent: () => this.#wake(),
       onPause: ({ job }, pauseMs) =>
         this.#spawn(backoffs.notePause(job, pauseMs, this.#slots.free === 0)),

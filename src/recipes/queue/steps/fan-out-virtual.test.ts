@@ -1,0 +1,194 @@
+import { setTimeout as wait } from 'node:timers/promises';
+import { expect, test, vi } from 'vitest';
+import { Keys, orderOf } from '../../format/index.ts';
+import { type FanOutOptions, fanOut, type JobHandler, type JobRun, queue } from '../../index.ts';
+import {
+  collectWarnings,
+  down,
+  HOUR_MS,
+  type Scene,
+  withJob,
+  withQueue,
+} from '../../testing/job-scene.ts';
+import { countChildren } from '../admin/children.ts';
+import { findJob } from '../lookup.ts';
+import * as parents from '../parents.ts';
+
+const warnings = collectWarnings();
+const quiet = { onError() {}, attempts: 1 };
+const upTo = (length: number): number[] => Array.from({ length }, (_, n) => n);
+const echo: JobHandler = ({ data }) => data;
+const partsOf = ({ clerk }: Scene) => queue(clerk, 'parts');
+
+async function values(run: JobRun, items: unknown[], options?: FanOutOptions): Promise<unknown[]> {
+  const ends = await fanOut(run, 'a/b', items, { queue: 'parts', ...options });
+  return ends.map((end) => {
+    if (end.status === 'rejected') throw end.reason;
+    return end.value;
+  });
+}
+
+async function rowsLeft({ clerk }: Scene): Promise<number> {
+  return (await clerk.range({ prefix: 'queue/q/checkpoint/' })).count;
+}
+
+test('fanOut reports each end in order, also on replay, and leaves no row', () =>
+  withQueue(async (scene) => {
+    const { jobs, work, end } = scene;
+    const ran: unknown[] = [];
+    await jobs.add(null, { id: 'a', keepHistory: true });
+    work(async ({ id, data }, run) => {
+      if (id !== 'a') return ran.push(data) && (data === 7 ? down() : data);
+      const none = await fanOut(run, 'none', []);
+      const ends = await fanOut(run, 'parts', upTo(30), { pendingMax: 8 });
+      await run.sleep('pause', 1_000);
+      return [...none, ...ends].map((e) => (e.status === 'rejected' ? e.reason['code'] : e.value));
+    }, quiet);
+    expect(await end()).toEqual(upTo(30).map((n) => (n === 7 ? 'JOB_FAILED' : n)));
+    expect([ran, await rowsLeft(scene), await jobs.retryAll()]).toEqual([upTo(30), 0, 0]);
+    expect((await jobs.inspect('a'))?.timeline).toMatchObject([
+      { name: 'none', state: 'done' },
+      { name: 'parts', state: 'failed', children: { total: 30, done: 29, failed: 1 } },
+      { name: 'pause' },
+    ]);
+  }));
+
+test.each([{}, { globalConcurrency: 1 }, { timeoutMs: 300 }])(
+  'no more than pendingMax children are pending, with the worker %j',
+  (options) =>
+    withJob(async (scene) => {
+      let [running, most] = [0, 0];
+      scene.work((_, run) => values(run, upTo(9), { pendingMax: 3 }), { ...quiet, ...options });
+      const slow: JobHandler = async ({ data }) => {
+        most = Math.max(most, ++running);
+        return await wait(500, data).finally(() => running--);
+      };
+      scene.work(slow, { concurrency: 9 }, partsOf(scene));
+      expect([await scene.end(), most]).toEqual([upTo(9), 3]);
+    }),
+);
+
+test.each<[string, (run: JobRun) => unknown]>([
+  ['at most 100,000 fit', (run) => values(run, upTo(100_001))],
+  ['item 30 has', (run) => values(run, [...upTo(30), 'x'.repeat(300_000)])],
+  ['an array', (run) => values(run, new Set() as never)],
+  ['pendingMax', (run) => values(run, [1], { pendingMax: 0 })],
+  ['second argument', () => values({} as never, [1])],
+])('a wrong call adds no child, and says "%s"', (said, call) =>
+  withJob(async (scene) => {
+    scene.work((_, run) => call(run), { onError() {} });
+    expect(await scene.end()).toContain(said);
+    expect((await partsOf(scene).counts()).ready).toBe(0);
+  }),
+);
+
+test('a run with other items adds none of them', () =>
+  withJob(async (scene) => {
+    const { jobs, work, end } = scene;
+    let items = [1, 2, 3];
+    const parent: JobHandler = (_, run) => values(run, items, { pendingMax: 1 });
+    await wait(500, work(parent)).then((stop) => stop());
+    items = [2, 1, 3];
+    work(parent, quiet);
+    work(echo, {}, partsOf(scene));
+    expect(await end()).toContain('items differ');
+    items = [1, 2, 3];
+    await jobs.retry('a');
+    expect(await end()).toEqual(items);
+  }));
+
+test("a parent's retry runs only the children that have not succeeded", () =>
+  withJob(async (scene) => {
+    const { jobs, work, end } = scene;
+    const parts = partsOf(scene);
+    const done: unknown[] = [];
+    let isDown = true;
+    work((_, run) => values(run, upTo(8), { pendingMax: 2, keepMs: 2_000 }), quiet);
+    work(
+      ({ data }) => (isDown && Number(data) % 2 ? down() : done.push(data) && data),
+      quiet,
+      parts,
+    );
+    expect(await end()).toContain('step "a/b": 503');
+    await jobs.retry('a');
+    expect(await end()).toContain('503');
+    isDown = false;
+    const [first = '', second = ''] = (await parts.failed()).map(({ id }) => id);
+    await Promise.all([parts.retry(first), parts.discard(second), wait(5_000)]);
+    await jobs.retry('a');
+    expect([await end(), done.sort(), await parts.failed()]).toEqual([upTo(8), upTo(8), []]);
+  }));
+
+test.each([
+  [0, [0, 1]],
+  [4_000, 'late'],
+])('children of %i ms race a sleep by their times, also without a worker', (ms, winner) =>
+  withJob(async (scene) => {
+    const parent: JobHandler = async (_, run) => {
+      const deadline = run.sleep('deadline', 3_000).then(() => 'late');
+      const first = await Promise.race([deadline, values(run, [0, 1])]);
+      await run.sleep('replay', 2_000);
+      return first;
+    };
+    await wait(500, scene.work(parent)).then((stop) => stop());
+    scene.work(({ data }) => wait(ms, data), { concurrency: 2 }, partsOf(scene));
+    await wait(6_000).then(() => scene.work(parent));
+    expect([await scene.end(), warnings()]).toEqual([winner, '']);
+  }),
+);
+
+test('fanOut finds the ends of children that send none', () =>
+  withJob(async (scene) => {
+    const silent = vi.spyOn(parents, 'tellParent').mockReturnValue([]);
+    try {
+      scene.work((_, run) => values(run, [1, 2]), { leaseTtlMs: HOUR_MS });
+      scene.work(echo, { leaseTtlMs: HOUR_MS }, partsOf(scene));
+      await wait(270_000);
+      expect(await scene.end()).toEqual([1, 2]);
+    } finally {
+      silent.mockRestore();
+    }
+  }));
+
+test.each([false, true])(
+  'cancel includes descendants on request (after a plain one: %s)',
+  (isLate) =>
+    withJob(async (scene) => {
+      const { clerk, jobs, work } = scene;
+      const parts = partsOf(scene);
+      work(({ data }, run) => {
+        if (data === 'quick') return null;
+        if (data !== 1) return values(run, upTo(9), { pendingMax: 2 });
+        return Promise.all([
+          run.child('one', 'quick'),
+          run.child('two', 2),
+          fanOut(run, 'more', ['quick', 2]),
+        ]);
+      });
+      await parts.add('unrelated').then(() => wait(2_000));
+      const keys = new Keys('q');
+      const order = orderOf(String((await findJob(clerk, keys, 'a', {}))?.place?.entry.key));
+      expect(await countChildren(clerk, keys, { id: 'a', order }, {})).toEqual({
+        total: 4,
+        ended: 2,
+        failed: 0,
+      });
+      if (isLate) await jobs.cancel('a');
+      expect((await parts.counts()).ready).toBe(5);
+      expect(await jobs.cancel('a', { children: true })).toBe(!isLate);
+      await wait(500);
+      expect([(await parts.counts()).ready, await rowsLeft(scene)]).toEqual([1, 0]);
+    }),
+);
+
+test.each([
+  ['ann', true],
+  ['eve', false],
+])("a child in another parent's group warns only of a cycle (%s)", (group, isCycle) =>
+  withQueue(async ({ jobs, work }) => {
+    await Promise.all([jobs.add('bob', { group: 'ann' }), jobs.add(group, { group: 'bob' })]);
+    work(({ data }, { child }) => data && child('part', null, { group: String(data) }));
+    await wait(1_000);
+    expect(warnings().includes('may wait for ever')).toBe(isCycle);
+  }),
+);

@@ -1,0 +1,119 @@
+import { repeatEvery } from '../../../io/index.ts';
+import { runsOf } from '../../format/index.ts';
+import { withoutTimeout } from '../../holding.ts';
+import { QUEUE_LIMITS } from '../limits.ts';
+import { Postponement } from '../worker/failed-runs.ts';
+import type { Call } from './checkpoint-store.ts';
+
+/*
+ * Each run replays all calls of its handler. If each of many children or events woke the job, the
+ * work would grow with the square of their number. Waking it less often would delay a handler that
+ * races them. So such a run becomes *idle* instead: it keeps its job, lends its slot, and waits in
+ * memory. It is suspended after a quiet time that grows with the cost of its replay.
+ */
+
+/** A call that something outside the job ends. */
+type Kind = 'child' | 'waitFor';
+
+/** Decides whether one call of a handler waits in memory, and ends that wait. */
+export class IdleRun {
+  /** False once the run must be suspended as usual. */
+  isAllowed: boolean;
+  readonly #call: Call;
+  readonly #calls = { child: 0, waitFor: 0 };
+  /** The items of its calls of `fanOut`, and their length as JSON. */
+  #items = 0;
+  #itemCharacters = 0;
+  #progressMs: number | null = null;
+  #isIdle = false;
+  #ending: Promise<void> | null = null;
+
+  constructor(call: Call) {
+    this.#call = call;
+    // A taken job occupies its lane, which its children may need.
+    this.isAllowed = call.taken.job.limit === undefined;
+  }
+
+  noteCall(kind: Kind): void {
+    this.#calls[kind]++;
+  }
+
+  noteItems({ count, characters }: { count: number; characters: number }): void {
+    this.#items += count;
+    this.#itemCharacters += characters;
+  }
+
+  /** An event has arrived, or `fanOut` has started children. */
+  noteProgress(): void {
+    this.#progressMs = Date.now();
+  }
+
+  /** False if the run must be suspended. `hasItems`: a call of `fanOut` has children to start. */
+  keep(open: Record<Kind | 'hasItems', boolean>, storedBytes: number): boolean {
+    const { idleCallsMin, idleRunsMin, idleMsPerCall, idleMsMax } = QUEUE_LIMITS;
+    if (!this.isAllowed || this.#progressMs === null) return false;
+    const isWide = (kind: Kind): boolean => open[kind] && this.#calls[kind] >= idleCallsMin[kind];
+    const wakesOften = runsOf(this.#call.taken.job) >= idleRunsMin;
+    if (!open.hasItems && !(wakesOften && (isWide('child') || isWide('waitFor')))) return false;
+    const calls = this.#calls.child + this.#calls.waitFor;
+    const quietMsMax = Math.min((calls + this.#items) * idleMsPerCall, idleMsMax);
+    if (Date.now() - this.#progressMs > quietMsMax) return false;
+    const size = calls * QUEUE_LIMITS.charactersPerCall + this.#itemCharacters + storedBytes;
+    if (!this.#call.slot.lendIdle(size)) return false;
+    this.#setIdle(true);
+    // The timer also warns of a run that hangs.
+    this.#call.restartTimer();
+    return true;
+  }
+
+  /** Resolves when the run has a slot again, or has ended. Null unless it is idle. */
+  end(isInLock: boolean): Promise<void> | null {
+    if (isInLock) this.#setIdle(false);
+    if (this.#isIdle) this.#ending ??= this.#reclaim();
+    return this.#ending;
+  }
+
+  close(): void {
+    this.#setIdle(false);
+  }
+
+  async #reclaim(): Promise<void> {
+    const { context, slot, stop, interrupt } = this.#call;
+    const { clerk, clock, keys } = context;
+    const timer = repeatEvery(clock, QUEUE_LIMITS.idleSlotLookMs, () => {
+      this.#leaveToOthers().catch(interrupt);
+    });
+    try {
+      await slot.reclaim(false);
+      if ((await clerk.get(keys.paused, withoutTimeout(stop.signal))) !== null)
+        interrupt(new Postponement(Date.now()));
+    } finally {
+      timer.cancel();
+      this.#ending = null;
+      this.#setIdle(false);
+    }
+  }
+
+  /** Long jobs fill this worker. Another one may be free, unless ready jobs wait too. */
+  async #leaveToOthers(): Promise<void> {
+    const { context, stop, interrupt } = this.#call;
+    const { clerk, keys } = context;
+    const ending = this.#ending;
+    const has = async (prefix: string, limit: number): Promise<boolean> => {
+      const options = { ...withoutTimeout(stop.signal), keysOnly: true, limit };
+      let count = 0;
+      for await (const _ of clerk.scan({ prefix }, options)) count++;
+      return count === limit;
+    };
+    const mayBeFree = !(await has(keys.ready, 1)) && (await has(keys.workers, 2));
+    if (mayBeFree && this.#ending === ending) interrupt(new Postponement(Date.now()));
+  }
+
+  /** An idle run must look neither slow to operators, nor stalled to its worker. */
+  #setIdle(isIdle: boolean): void {
+    if (this.#isIdle === isIdle) return;
+    this.#isIdle = isIdle;
+    this.#call.stalls.count('handlers', isIdle ? -1 : 1);
+    this.#call.activity.sinceMs = isIdle ? null : Date.now();
+  }
+}
