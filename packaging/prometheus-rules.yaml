@@ -316,7 +316,22 @@ groups:
         annotations:
           summary: 'A job has waited for {{ $value | humanizeDuration }} in {{ $labels.prefix }}{{ or $labels.queue "a queue" }}'
           description: >-
-            Add workers, or look for handlers that hang with `quorate queue jobs NAME running`.
+            `quorate queue list` names a missing handler, an overdue schedule and long runs.
+            Otherwise add workers, or raise their `rate` or `globalConcurrency`.
+          runbook: Job queues
+
+      - alert: QuorateScheduleOverdue
+        expr: |
+          max by (job, prefix, queue) (
+            quorate_queue_schedule_overdue_seconds
+              and on (job, instance) quorate_server_has_leader == 1
+          ) > 60
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: 'A schedule is overdue by {{ $value | humanizeDuration }} in {{ $labels.prefix }}{{ or $labels.queue "a queue" }}'
+          description: >-
+            `quorate queue schedules NAME` names it. Start a worker, or read the warnings of those that run.
           runbook: Job queues
 
       - alert: QuorateQueueStuck

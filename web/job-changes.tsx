@@ -4,6 +4,7 @@ import { call } from './api.ts';
 import type { Change, Preview } from './change.tsx';
 import { BULK_MS_MAX, retryAll, retryOne } from './job-retries.tsx';
 import { Button } from './parts.tsx';
+import { clearQueue } from './queue-clear.tsx';
 import { type QueuePlace, Text } from './queue-parts.tsx';
 import { count } from './words.ts';
 
@@ -166,6 +167,7 @@ export function QueueButtons({ place, begin, queue }: Editor & { queue: QueueRow
     const shown = (
       <p>
         The queue <Text of={name} /> {effect}
+        {type === 'pause' && queue.schedules > 0 && ' Its schedules go on adding jobs.'}
       </p>
     );
     const request = { type, key, name, filter: type === 'discardAll' ? filter : null };
@@ -177,6 +179,7 @@ export function QueueButtons({ place, begin, queue }: Editor & { queue: QueueRow
     <div class="tools">
       {showsFailed && <Button onClick={() => begin(() => retryAll(place))}>Retry {which}</Button>}
       {showsFailed && button('discardAll')}
+      {id === '' && <Button onClick={() => begin(() => clearQueue(place, queue))}>Clear</Button>}
       {button(queue.isPaused ? 'resume' : 'pause')}
     </div>
   );

@@ -16,22 +16,16 @@ interface Choice {
 }
 
 export async function retryOne({ key, name }: QueuePlace, id: string): Promise<Change> {
-  const { failedSteps = [] } = (await call('Job', { key, name, id })).job ?? {};
-  const steps = failedSteps.map((step) => ({ ...step, jobs: 1, inDoubt: Number(step.isInDoubt) }));
-  const inDoubt = Number(steps.some(({ isInDoubt }) => isInDoubt));
-  return retryChange(
-    'Retry a job',
-    { jobs: 1, inDoubt, steps, examined: 1, isWhole: true },
-    {
-      subject: (
-        <>
-          the job <Text of={id} /> of the queue <Text of={name} />
-        </>
-      ),
-      apply: ({ step, isForced }) =>
-        call('ChangeJob', { type: isForced ? 'forceRetry' : 'retry', key, name, id, step }),
-    },
-  );
+  const plan = await call('PlanRetry', { key, name, id, filter: null });
+  return retryChange('Retry a job', plan, {
+    subject: (
+      <>
+        the job <Text of={id} /> of the queue <Text of={name} />
+      </>
+    ),
+    apply: ({ step, isForced }) =>
+      call('ChangeJob', { type: isForced ? 'forceRetry' : 'retry', key, name, id, step }),
+  });
 }
 
 export async function retryAll(place: QueuePlace): Promise<Change> {
@@ -56,29 +50,56 @@ function retryChange(
   plan: RetryPreview,
   { subject, apply }: { subject: VNode; apply: (choice: Choice) => Promise<Done> },
 ): Change {
+  // A forced retry of all outdated jobs would run old data after new data.
+  const hasChoices =
+    plan.steps.length > 0 || plan.parent > 0 || (plan.jobs === 1 && plan.outdated > 0);
   const preview = (field: (name: string) => string): Preview => {
-    const chosen = plan.steps.length === 0 ? 'safe' : field('resume');
+    const chosen = hasChoices ? field('resume') : 'safe';
     const step = plan.steps.find((_, at) => chosen === `${at}`);
     const choice = { step: step?.name ?? null, isForced: chosen === 'force' };
-    const retried = choice.isForced ? plan.jobs : (step?.jobs ?? plan.jobs - plan.inDoubt);
+    const left = choice.isForced ? [] : leftBy(plan, step);
+    const retried = left.reduce((rest, [jobs]) => rest - jobs, plan.jobs);
     const shown = (
       <>
         <p>This gives new attempts to {subject}. Finished steps do not run again.</p>
         <p>
           {!plan.isWhole && `Among the first ${count(plan.examined)} failed jobs by id: `}
           {jobCount(retried)} will be retried.
-          {retried < plan.jobs &&
-            ` ${jobCount(plan.jobs - retried)} will be left, because ${
-              step ? 'that step has not failed there' : 'the handler may have acted on the failure'
-            }.`}
+          {left.map(([jobs, reason]) => ` ${jobCount(jobs)} will be left, because ${reason}.`)}
         </p>
+        {choice.isForced && plan.outdated > 0 && (
+          <p class="alert warning">
+            This includes {jobCount(plan.outdated)} that a newer one has followed. Outdated data can
+            then overwrite newer data.
+          </p>
+        )}
+        {choice.isForced && plan.parent > 0 && (
+          <p class="alert warning">
+            This includes {jobCount(plan.parent)} whose parent may have gone on without the result.
+          </p>
+        )}
         {(choice.isForced || step) && <Risk step={choice.step} />}
       </>
     );
     return { shown, apply: retried === 0 && plan.isWhole ? null : () => apply(choice) };
   };
-  const fields = plan.steps.length > 0 && { fields: <Choices plan={plan} /> };
+  const fields = hasChoices && { fields: <Choices plan={plan} /> };
   return { title, preview, refusal: 'Leave it', ...fields };
+}
+
+/** The jobs that a retry without force leaves, by reason. */
+function leftBy(
+  { jobs, outdated, parent, inDoubt }: RetryPreview,
+  step: RetryPreview['steps'][number] | undefined,
+): [jobs: number, reason: string][] {
+  const all: [number, string][] = [
+    [outdated, 'a newer job with the same deduplication key has followed'],
+    [parent, 'the parent may have acted on the failure'],
+    step
+      ? [jobs - outdated - parent - step.jobs, 'that step has not failed there']
+      : [inDoubt, 'the handler may have acted on the failure'],
+  ];
+  return all.filter(([left]) => left > 0);
 }
 
 function Risk({ step }: { step: string | null }): VNode {
@@ -106,7 +127,10 @@ function Choices({ plan }: { plan: RetryPreview }): VNode {
       )}
       <label>
         <input type="radio" name="resume" value="safe" defaultChecked />
-        <span>Only where the handler has not acted on the failure</span>
+        <span>
+          Only where the handler has not acted on the failure
+          {plan.outdated + plan.parent > 0 && ', and no parent or newer job has gone on'}
+        </span>
       </label>
       {plan.steps.map(({ name, jobs, inDoubt }, at) => (
         <label key={name}>

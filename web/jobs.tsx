@@ -33,6 +33,7 @@ import {
   Text,
   usePolled,
 } from './queue-parts.tsx';
+import { Schedules } from './schedules.tsx';
 import { count, duration, jobCount } from './words.ts';
 
 /** One queue, with its jobs in one state or with one job. */
@@ -53,7 +54,7 @@ export function Jobs({ place }: { place: QueuePlace }): VNode {
   // The counts stay in place while another state loads.
   const last = useRef<Page | undefined>(undefined);
   if (value || error) last.current = value;
-  const { queue, mayWrite, points = [] } = last.current ?? {};
+  const { queue, mayWrite, points = [], schedules = [] } = last.current ?? {};
   const editor = isEditing && mayWrite ? { place, begin } : null;
   const buttons =
     editor && ((job: JobRow) => <JobButtons {...editor} job={job} mayAwait={id !== ''} />);
@@ -66,6 +67,9 @@ export function Jobs({ place }: { place: QueuePlace }): VNode {
     setRound(round + 1);
   };
   const backlog = queue && <Backlog queue={queue} points={points} />;
+  const timed = id === '' && queue && queue.schedules > 0 && (
+    <Schedules queue={queue} schedules={schedules} />
+  );
   const hint = mayWrite ? 'Enable editing to change jobs.' : 'You may only read this queue.';
   return (
     <>
@@ -73,6 +77,7 @@ export function Jobs({ place }: { place: QueuePlace }): VNode {
         {queue && (editor ? <QueueButtons {...editor} queue={queue} /> : <small>{hint}</small>)}
       </Head>
       <Alert text={error ?? opening.error} />
+      {queue?.overdueMs !== null && timed}
       {id === '' && state === 'failed' && Boolean(queue?.failed) && (
         <JobErrors place={place} round={round} />
       )}
@@ -94,6 +99,7 @@ export function Jobs({ place }: { place: QueuePlace }): VNode {
         </Card>
       )}
       {id === '' && state === 'failed' && backlog}
+      {queue?.overdueMs === null && timed}
       {change && <ChangeDialog change={change} onClose={onClose} />}
     </>
   );
@@ -151,9 +157,14 @@ function Head(props: {
           <Condition of={queue} />
           <small>
             Workers: {count(queue.workers)} · Oldest wait: {duration(queue.oldestMs)}
-            {queue.due > 0 && ` · Delayed, but due now: ${count(queue.due)}`}
+            {queue.due > 0 && ` · Delayed or scheduled, but due now: ${count(queue.due)}`}
           </small>
         </div>
+      )}
+      {queue?.missingHandler && (
+        <p>
+          Delayed jobs wait for a worker that has the handler <Text of={queue.missingHandler} />.
+        </p>
       )}
       {queue?.longestRun && <LongRun place={place} run={queue.longestRun} />}
       {queue?.blockingRun && queue.blockingRun.id !== queue.longestRun?.id && (
@@ -168,7 +179,7 @@ function Head(props: {
               aria-current={state === place.state && place.id === '' ? 'page' : undefined}
             >
               {STATES[state].title}{' '}
-              {queue && !hasEnded(state) && queue[state] > 0 && (
+              {queue && state !== 'cancelled' && queue[state] > 0 && (
                 <span class={`badge ${STATES[state].tone}`}>{count(queue[state])}</span>
               )}
             </a>

@@ -25,6 +25,23 @@ export function verdictOf(
   return { warnings: warningsOf(value.rows), caveat: caveats.filter(Boolean).join(' ') || null };
 }
 
+/** The report's troubles, and those that it tells in other fields. */
+export function troublesOf({ troubles, overdueSchedules, missingHandler }: QueueRow): string[] {
+  return [
+    ...(overdueSchedules > 0 ? ['overdue schedule'] : []),
+    ...(missingHandler ? ['no handler'] : []),
+    ...troubles,
+  ];
+}
+
+function overdueText(rows: readonly QueueRow[]): string {
+  const total = rows.reduce((sum, row) => sum + row.overdueSchedules, 0);
+  const delay = duration(rows.reduce((most, row) => Math.max(most, row.overdueMs ?? 0), 0));
+  return total === 1
+    ? `1 schedule is overdue by ${delay}.`
+    : `${count(total)} schedules are overdue, by up to ${delay}.`;
+}
+
 function blockedText(rows: readonly QueueRow[]): string {
   const runs = rows.flatMap(({ blockingRun }) => blockingRun ?? []);
   const { behind = 0, ms = 0 } = runs.sort((a, b) => b.ms - a.ms)[0] ?? {};
@@ -39,13 +56,22 @@ function warningsOf(rows: readonly QueueRow[]): Cluster['findings'] {
   const slow = rows.filter(({ troubles }) => troubles.includes('slow'));
   const oldest = duration(slow.reduce((most, row) => Math.max(most, row.oldestMs ?? 0), 0));
   const all = [
+    ['overdue schedule', overdueText(rows), 'A schedule needs a worker, and room for its job.'],
+    ['no handler', 'A job has a name that no worker knows.', 'Deploy its handler, or cancel it.'],
     ['no worker', `${jobs('unattended')} no worker.`, 'Start a worker for each marked queue.'],
     ['stuck', blockedText(rows), 'Look at that job, and cancel it if it hangs.'],
-    ['slow', `A job has waited for ${oldest}.`, 'Add workers, or look for handlers that hang.'],
+    [
+      'slow',
+      `A job has waited for ${oldest}.`,
+      'Add workers, raise their rate or limit, or look for handlers that hang.',
+    ],
     ['failed jobs', `${jobs('failed')} failed.`, 'Read the errors, then retry or discard.'],
     ['unreadable key', 'A queue has an unreadable key.', 'Its list of jobs names the key.'],
   ] as const;
-  const present = new Set(rows.flatMap(({ troubles, blockage }) => [...troubles, blockage]));
+  const present = new Set(rows.flatMap((row) => [...troublesOf(row), row.blockage]));
+  // More workers do not help if the wait has one of these causes.
+  if (slow.every((row) => row.ready === 0 && (row.missingHandler || row.overdueSchedules > 0)))
+    present.delete('slow');
   const found = all.filter(([kind]) => present.has(kind));
   const joined = (at: 1 | 2): string => found.map((each) => each[at]).join(' ');
   return found.length === 0 ? [] : [{ text: joined(1), next: joined(2) }];

@@ -2,6 +2,7 @@ import type { VNode } from 'preact';
 import { useContext, useEffect, useState } from 'preact/hooks';
 import type { Base64, JobLink, JobRow, JobState, QueueRow } from '../src/dashboard/protocol.ts';
 import { Literal, Visit, When } from './parts.tsx';
+import { troublesOf } from './queue-findings.ts';
 import { count, duration, sentence, time } from './words.ts';
 
 /* Parts that the views of queues and jobs share. */
@@ -13,7 +14,11 @@ const PACES = {
 };
 
 export const STATES = {
-  ready: { title: 'Ready', tone: '', about: 'These jobs wait for a free worker.' },
+  ready: {
+    title: 'Ready',
+    tone: '',
+    about: 'These jobs wait for a free worker, or for its rate or limit.',
+  },
   waiting: {
     title: 'Waiting',
     tone: '',
@@ -22,14 +27,18 @@ export const STATES = {
   delayed: {
     title: 'Delayed',
     tone: 'warning',
-    about: 'These jobs wait for their time, an event or a retry.',
+    about: 'These jobs wait for their time, an event, a retry, another job or a handler.',
   },
   running: {
     title: 'Running',
     tone: 'accent',
     about: 'A worker has taken these jobs. A run shows its start after some seconds.',
   },
-  failed: { title: 'Failed', tone: 'critical', about: 'These jobs stay until you act on them.' },
+  failed: {
+    title: 'Failed',
+    tone: 'critical',
+    about: 'These jobs stay until you act, or keepFailedMs ends.',
+  },
   done: { title: 'Done', tone: 'well', about: 'These jobs keep their result for a limited time.' },
   cancelled: { title: 'Cancelled', tone: '', about: 'Only jobs with keepHistory are kept.' },
 } as const;
@@ -126,7 +135,9 @@ export function At({ ms, as = 'age' }: { ms: number | null; as?: 'age' | 'full' 
   return <span title={time(ms)}>{as === 'full' ? `${wait} · ${time(ms)}` : wait}</span>;
 }
 
-export function Condition({ of: { isPaused, troubles, blockage } }: { of: QueueRow }): VNode {
+export function Condition({ of }: { of: QueueRow }): VNode {
+  const { isPaused, blockage } = of;
+  const troubles = troublesOf(of);
   return (
     <span class="tools">
       {isPaused && <span class="badge accent">paused</span>}

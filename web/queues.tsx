@@ -4,6 +4,7 @@ import type { Base64, Queues as Listing } from '../src/dashboard/protocol.ts';
 import { call } from './api.ts';
 import { Jobs } from './jobs.tsx';
 import { Alert, Button, Card, type Column, Name, Search, Table } from './parts.tsx';
+import { troublesOf } from './queue-findings.ts';
 import {
   addressOf,
   COUNTED,
@@ -34,7 +35,8 @@ function Overview(props: { namespace: Base64; all: All }): VNode {
   const [part, setPart] = useState('');
   const below = usePolled(key || null, () => call('Queues', { key, isDeep: true }));
   const { value, error } = key === '' ? props.all : below;
-  const isTroubled = (row: QueueRow): boolean => row.troubles.length > 0 || row.blockage !== null;
+  const isTroubled = (row: QueueRow): boolean =>
+    troublesOf(row).length > 0 || row.blockage !== null;
   const rows =
     value &&
     [...value.rows.filter(isTroubled), ...value.rows.filter((row) => !isTroubled(row))].filter(
@@ -61,7 +63,7 @@ function Overview(props: { namespace: Base64; all: All }): VNode {
       <Alert text={error} />
       <Table
         label="Queues"
-        columns={columnsOf(value?.rows.some((row) => row.key !== key) === true)}
+        columns={columnsOf(value?.rows ?? [], key)}
         rows={showsAll ? rows : rows?.slice(0, SHOWN_QUEUES)}
         idOf={(row) => `${row.key}:${row.name}`}
         empty="No queue has jobs or workers."
@@ -76,7 +78,7 @@ function Overview(props: { namespace: Base64; all: All }): VNode {
   );
 }
 
-function columnsOf(hasNamespaces: boolean): Column<QueueRow>[] {
+function columnsOf(rows: readonly QueueRow[], shownKey: Base64): Column<QueueRow>[] {
   const link = (row: QueueRow): VNode => {
     const first = COUNTED.find((each) => row[each] > 0) ?? 'done';
     const state = row.blockage ? 'running' : row.failed > 0 ? 'failed' : first;
@@ -104,11 +106,13 @@ function columnsOf(hasNamespaces: boolean): Column<QueueRow>[] {
     ],
   );
   const namespace: Column<QueueRow> = ['Namespace', ({ key }) => (key ? <Name of={key} /> : '–')];
+  const schedules: Column<QueueRow> = ['Schedules', (row) => count(row.schedules), 'figure'];
   return [
     ['Queue', link],
-    ...(hasNamespaces ? [namespace] : []),
+    ...(rows.some(({ key }) => key !== shownKey) ? [namespace] : []),
     ['Condition', (row) => <Condition of={row} />],
     ...counts,
+    ...(rows.some((row) => row.schedules > 0) ? [schedules] : []),
     ['Workers', ({ workers }) => count(workers), 'figure'],
     ['Oldest wait', ({ oldestMs }) => duration(oldestMs), 'figure'],
     ['Longest run', ({ longestRun }) => duration(longestRun?.ms ?? null), 'figure'],

@@ -33,13 +33,13 @@ export interface Calls {
     state: 'ready' | 'waiting' | 'delayed' | 'running' | 'failed' | 'done' | 'cancelled';
     after: string | null;
     hasValues: boolean;
-    /** For failed jobs. */
+    /** For failed and done jobs. */
     isNewestFirst?: boolean;
     filter?: ErrorFilter;
   }): Jobs;
   Job(request: { key: Base64; name: string; id: string }): { readonly job: JobDetail | null };
   Failures(request: { key: Base64; name: string }): Failures;
-  PlanRetry(request: { key: Base64; name: string; filter: ErrorFilter }): RetryPreview;
+  PlanRetry(request: { key: Base64; name: string; filter: ErrorFilter; id?: string }): RetryPreview;
   ChangeJob(request: {
     type: 'retry' | 'forceRetry' | 'discard' | 'cancel' | 'promote' | 'send';
     key: Base64;
@@ -53,13 +53,15 @@ export interface Calls {
     event?: string;
     data?: string;
   }): Done;
-  ChangeQueue(request: {
-    type: 'pause' | 'resume' | 'retryAll' | 'forceRetryAll' | 'discardAll';
-    key: Base64;
-    name: string;
-    step?: string | null;
-    filter?: ErrorFilter;
-  }): Done;
+  ChangeQueue(
+    request: {
+      type: 'pause' | 'resume' | 'retryAll' | 'forceRetryAll' | 'discardAll' | 'clear';
+      key: Base64;
+      name: string;
+      step?: string | null;
+      filter?: ErrorFilter;
+    } & ClearedStates,
+  ): Done;
   /** The page of version 0.2 calls this method and the next. */
   FailedJobs(request: { key: Base64; name: string; after: string | null }): {
     readonly rows: readonly FailedRow[];
@@ -69,6 +71,9 @@ export interface Calls {
   MoveLeader(request: { member: string; term: number }): Done;
   AddMember(request: NewMember): Done;
 }
+
+/** The states that `clear` empties. */
+type ClearedStates = Partial<Record<'ready' | 'waiting' | 'delayed' | 'failed' | 'done', boolean>>;
 
 export interface Queues {
   /** `key` is the queue's namespace. */
@@ -93,6 +98,21 @@ export interface QueueRow
   readonly blockingRun: RunRow | null;
   readonly blockage: 'blocked' | 'stuck' | null;
   readonly troubles: readonly ('no worker' | 'slow' | 'failed jobs' | 'unreadable key')[];
+  readonly schedules: number;
+  readonly overdueSchedules: number;
+  readonly overdueMs: number | null;
+  readonly missingHandler: string | null;
+}
+
+/** See `ScheduleReport`. */
+export interface ScheduleRow {
+  readonly id: string;
+  readonly name: string | null;
+  readonly cron: string | null;
+  readonly timezone: string | null;
+  readonly everyMs: number | null;
+  readonly nextMs: number;
+  readonly overdueMs: number | null;
 }
 
 export interface RunRow {
@@ -127,6 +147,8 @@ export interface Failures extends Coverage {
 /** See `RetryForecast`. */
 export interface RetryPreview extends Coverage {
   readonly jobs: number;
+  readonly outdated: number;
+  readonly parent: number;
   readonly inDoubt: number;
   readonly steps: readonly { name: string; jobs: number; inDoubt: number }[];
 }
@@ -149,6 +171,8 @@ export interface Jobs extends Rows<JobRow> {
   readonly queue: QueueRow;
   /** The oldest first. */
   readonly points: readonly BacklogPoint[];
+  /** The first ones by their next time. */
+  readonly schedules: readonly ScheduleRow[];
   readonly isNewestFirst: boolean;
   readonly mayWrite: boolean;
 }

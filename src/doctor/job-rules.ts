@@ -22,6 +22,7 @@ export function troubledJobs({ present }: Examination): readonly Problem[] {
       ? []
       : [`Queues have ${counted(failed, 'failed job')}, and ${unserved} without a worker.`]),
     ...ifLong('oldest_waiting_seconds', 'A job has waited for'),
+    ...ifLong('schedule_overdue_seconds', 'A schedule is overdue by'),
     ...ifLong('blocking_run_seconds', 'Jobs wait behind a job that has run for'),
   ];
   if (sentences.length === 0) return [];

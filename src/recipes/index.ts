@@ -42,6 +42,7 @@ export {
   type ChildOptions,
   type ClearedState,
   type ClearOptions,
+  type CountsOptions,
   type Deduplication,
   type FailedAttempt,
   type FailedJob,

@@ -5,7 +5,13 @@ import { afterAll, afterEach, beforeAll, expect, inject, test } from 'vitest';
 import { Clerk } from '../../src/client/index.ts';
 import { requireTools } from '../../src/io/testing/tools.ts';
 import { type JobHandler, type Queue, queue } from '../../src/recipes/index.ts';
-import { hangFirstJob, shipOrder, workUntil } from '../../src/recipes/testing/troubled-jobs.ts';
+import {
+  failEdits,
+  hangFirstJob,
+  missSchedule,
+  shipOrder,
+  workUntil,
+} from '../../src/recipes/testing/troubled-jobs.ts';
 import type { Server } from '../../src/server/index.ts';
 import { base64, CHROMIUM, launch, sees, Visitor } from './visitor.ts';
 
@@ -213,4 +219,56 @@ test('a parent links its child, and the child shows the step in which it hangs',
     stop.abort();
     await Promise.all(working);
   }
+});
+
+test('have the invoices stopped? An overdue schedule is on top, until a worker comes', async () => {
+  const bills = queue(shop, 'bills');
+  await bills.schedule('yearly', { cron: '0 7 1 1 *', timezone: 'Europe/Berlin', name: 'report' });
+  await missSchedule(shop, 'bills', 'invoices', 3.5 * HOUR_MS);
+  await visitor.follow('Queues');
+  await expect.poll(findings).toContain('1 schedule is overdue by 3.5 h.');
+  await sees(visitor.labelled('Queues'), 'bills shop/ overdue schedule no worker 0 0 0 0 0 2 0');
+  await visitor.inspect('call-overdue', 'light');
+  await visitor.page.getByRole('link', { name: 'bills', exact: true }).press('Enter');
+  const schedules = visitor.labelled('Schedules');
+  await sees(schedules, /invoices – every 60 min .* overdue by 3.5 h yearly report 0 7 1 1 \* Eu/);
+  await visitor.inspect('call-schedules', 'light', 'narrow');
+  const stop = new AbortController();
+  await bills.work(() => stop.abort(), { signal: stop.signal });
+  await sees(schedules, /invoices – every 60 min in \d+ min/);
+});
+
+test('a retry of debounced edits promises only the last one, and advises no force', async () => {
+  const search = queue(shop, 'search');
+  await failEdits(search);
+  await open({ name: 'search', state: 'failed' });
+  await sees(visitor.labelled('Errors'), /down \w+ 3 /);
+  await visitor.press('Retry all');
+  await sees(visitor.dialog, '1 job will be retried. 2 jobs will be left, because a newer job');
+  await visitor.press('Apply');
+  await sees(visitor.dialog, /1 job is back in the queue. 2 jobs are left, because a newer job/);
+  expect(await visitor.dialog.innerText()).not.toMatch(/force/i);
+  await visitor.inspect('call-outdated', 'light');
+  await visitor.press('Close', `Retry ${(await search.failed())[0]?.id}`, 'Preview');
+  await sees(visitor.dialog, '0 jobs will be retried. 1 job will be left, because a newer job');
+  await visitor.press('Back');
+  await visitor.dialog.getByLabel('Force').check();
+  await visitor.press('Preview');
+  await sees(visitor.dialog, 'Outdated data can then overwrite newer data.');
+  await visitor.press('Leave it');
+  expect((await search.list('ready')).jobs).toMatchObject([{ data: 3 }]);
+});
+
+test('can I drop the backlog? One dialog clears it, and leaves the failed jobs', async () => {
+  const search = queue(shop, 'search');
+  await addMany(search, 'page', 4, null, 'site');
+  await open({ name: 'search', state: 'ready' });
+  await sees(visitor.labelled('States'), 'Ready 2 Waiting 3');
+  await sees(visitor.labelled('Jobs'), 'page-1');
+  await visitor.press('Clear');
+  await visitor.inspect('call-clear', 'light');
+  await visitor.press('Preview');
+  await sees(visitor.dialog, /ready, waiting, and delayed jobs .* at present 5 jobs/);
+  await visitor.apply('5 jobs are deleted.');
+  expect(await search.counts()).toMatchObject({ ready: 0, waiting: 0, failed: 2 });
 });

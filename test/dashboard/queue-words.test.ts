@@ -30,3 +30,23 @@ test('the top line has no caveat only if all queues were seen, and none is block
     caveat: '2 jobs wait behind a run of 3 min.',
   });
 });
+
+test.each([
+  ['a fall after a burst', (s: number) => (s < 180 ? 0 : 1_180 - s), /^Shrinking by 60 .* 2 min/],
+  ['a slow fall', (s: number) => (s < 270 ? 0 : 9_000 - s / 5), /^Shrinking by 12 .* It was 0/],
+  ['a second burst', (s: number) => (s < 90 ? 900 : s < 200 ? 0 : 600 - s), /^Shrinking by 60 /],
+  ['a rise after a fall', (s: number) => Math.abs(s - 240), /^Growing by 60 .* It was 240/],
+  ['a standstill', (s: number) => (s < 60 ? 0 : 500), /^Unchanged over the last 4 min/],
+  ['a noisy rise', (s: number) => s + (s % 10) * 2, /^Growing by 60 .* 5 min\.$/],
+  ['a noisy fall', (s: number) => 400 - s - (s % 10) * 2, /^Shrinking by 60 .* 5 min/],
+])('the trend tells the present direction of %s', (_name, backlogAt, said) => {
+  expect(trendOf(Array.from({ length: 61 }, (_, at) => point(5 * at, backlogAt(5 * at))))).toMatch(
+    said,
+  );
+});
+
+test('a long wait for a missing handler brings no advice to add workers', () => {
+  const row = { troubles: ['slow'], blockage: null, ready: 0, missingHandler: 'crop' };
+  const { warnings } = verdictOf({ value: { rows: [Object(row)], hasMore: false } }, true);
+  expect(warnings.map(({ next }) => next)).toEqual(['Deploy its handler, or cancel it.']);
+});

@@ -243,18 +243,22 @@ tests:
       - { series: 'quorate_queue_blocking_run_seconds{job="q",instance="a",queue="hung"}', values: '900+60x15 0x15' }
       - { series: 'quorate_queue_blocking_run_seconds{job="q",instance="c",queue="hung"}', values: '900+60x30' }
       - { series: 'quorate_queue_blocking_run_seconds{job="q",instance="a",queue="busy"}', values: '600x30' }
+      - { series: 'quorate_queue_schedule_overdue_seconds{job="q",instance="a",queue="bills"}', values: '60+60x15 0x15' }
+      - { series: 'quorate_queue_schedule_overdue_seconds{job="q",instance="c",queue="mail"}', values: '60+60x30' }
+      - { series: 'quorate_queue_schedule_overdue_seconds{job="q",instance="a",queue="deployed"}', values: '0x7 60+60x3 0x20' }
       - { series: 'quorate_queue_longest_run_seconds{job="q",instance="a",queue="videos"}', values: '7200+60x30' }
       - { series: 'quorate_queue_jobs_without_worker{job="q",instance="a",queue="deployed"}', values: '0x7 5x3 0x20' }
       - { series: 'quorate_queue_jobs_without_worker{job="q",instance="a"}', values: '3x15 0x15' }
     promql_expr_test:
-      - expr: count by (alertname, queue) (ALERTS{alertstate="firing",alertname=~".*(Queue|Jobs).*"})
+      - expr: count by (alertname, queue) (ALERTS{alertstate="firing",alertname=~".*(Queue|Jobs|Schedule).*"})
         eval_time: 10m
         exp_samples:
           - { labels: '{alertname="QuorateJobsFailed", queue="mail"}', value: 1 }
           - { labels: '{alertname="QuorateQueueSlow", queue="slow"}', value: 1 }
           - { labels: '{alertname="QuorateQueueStuck", queue="hung"}', value: 1 }
           - { labels: '{alertname="QuorateQueueWithoutWorker"}', value: 1 }
-      - { expr: 'ALERTS{alertname=~".*(Queue|Jobs).*"}', eval_time: 20m, exp_samples: [] }
+          - { labels: '{alertname="QuorateScheduleOverdue", queue="bills"}', value: 1 }
+      - { expr: 'ALERTS{alertname=~".*(Queue|Jobs|Schedule).*"}', eval_time: 20m, exp_samples: [] }
     alert_rule_test:
       - eval_time: 10m
         alertname: QuorateQueueStuck

@@ -1,8 +1,15 @@
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { queue } from '../../recipes/index.ts';
 import { failAfterCheckpoint, failJobs, runOrder } from '../../recipes/testing/failed-jobs.ts';
-import { hangFirstJob, shipOrder, workUntil } from '../../recipes/testing/troubled-jobs.ts';
+import {
+  failEdits,
+  hangFirstJob,
+  missSchedule,
+  shipOrder,
+  workUntil,
+} from '../../recipes/testing/troubled-jobs.ts';
 import { openCluster } from '../data/testing/cluster.ts';
+import { TestHost } from '../testing/host.ts';
 
 test('list counts each queue, and passes over other keys below queue/', async () => {
   const { clerk, quorate } = await openCluster();
@@ -149,4 +156,54 @@ test('a misspelt name gets a hint, and pauses nothing', async () => {
   expect(await quorate('queue pause paymnets')).toMatchObject({ code: 1, err });
   expect((await quorate('queue pause paymnets --force')).out).toBe('paymnets is paused\n');
   expect((await quorate('queue jobs payments active')).err).toContain("did you mean 'running'?");
+});
+
+test('command and metrics show an overdue schedule, and a healthy one adds no line', async () => {
+  const { member, clerk, quorate } = await openCluster();
+  await queue(clerk, 'q').schedule('yearly', { cron: '0 0 1 1 *', name: 'no\x1b[2J' });
+  expect((await quorate('queue')).out).toMatch(/^queue .*\nq .* well\n$/);
+  await missSchedule(clerk, 'q', 'bills', 600_000);
+  expect((await quorate('queue')).out).toMatch(/no worker\n\n.* overdue +by\nq +2 +1 +1\dm\n$/);
+  expect((await quorate('queue schedules q')).out).toMatch(
+    /\nbills +- +every 3600s .*Z +1\dm\nyearly +"no\\x1b\[2J" +0 0 1 1 \* UTC .* -\n$/,
+  );
+  const first = JSON.parse((await quorate('queue schedules q --limit 1 -w json')).out);
+  expect(first).toMatchObject({ schedules: [{ id: 'bills', every_ms: 3_600_000 }], more: true });
+  const metrics = async () => (await fetch(`${member.url}/metrics`)).text();
+  await expect.poll(metrics).toMatch(/schedule_overdue_seconds{prefix="",queue="q"} [6-9]\d\d/);
+});
+
+test('retry --all names outdated jobs, and does not advise force', async () => {
+  const { clerk, quorate } = await openCluster();
+  await failEdits(queue(clerk, 'q'));
+  const listed = JSON.parse((await quorate('queue jobs q failed --newest-first -w json')).out);
+  expect(listed.jobs).toMatchObject([{ data: 3 }, { data: 2 }, { data: 1 }]);
+  const { out, err } = await quorate('queue retry q --all');
+  expect(out).toBe('1 job retried\n');
+  expect(err).toMatch(/^quorate: 2 jobs left, because a newer job (?!.*force)/);
+  expect((await quorate('queue retry q --all --force')).err).toContain('outdated jobs');
+});
+
+test('clear asks once, and leaves the states that it has not named', async () => {
+  const { clerk, quorate } = await openCluster();
+  const jobs = queue(clerk, 'clear');
+  await failJobs(jobs, ['lost'], 'down');
+  for (const options of [{ group: 'g' }, { group: 'g' }, { delayMs: 600_000 }])
+    await jobs.add(null, options);
+  const prompts = vi.spyOn(process.stderr, 'write').mockReturnValue(true);
+  onTestFinished(() => prompts.mockRestore());
+  const answer = (stdin: string) => {
+    const host = new TestHost({ stdin });
+    Object.assign(host.stdin, { isTTY: true });
+    return quorate('queue clear clear', host);
+  };
+  expect(await quorate('queue clear clear')).toMatchObject({
+    code: 2,
+    err: expect.stringMatching(/1 ready job, 1 waiting job, 1 delayed job .* add --yes/),
+  });
+  expect((await quorate('queue clear clear running --yes')).err).toContain('queue cancel');
+  expect(await answer('no\n')).toMatchObject({ code: 1, out: '' });
+  expect((await quorate('queue clear')).out).toMatch(/\nclear +1 +1 +1 +0 +1 /);
+  expect(await answer('yes\n')).toMatchObject({ code: 0, out: '3 jobs cleared\n' });
+  expect((await quorate('queue clear clear failed --yes -w json')).out).toBe('{"cleared":1}\n');
 });

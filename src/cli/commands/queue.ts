@@ -1,9 +1,9 @@
 import { Command } from 'commander';
-import { KvError } from '../../api/index.ts';
 import type { Clerk } from '../../client/index.ts';
 import { sleepOrThrow, systemClock } from '../../io/index.ts';
 import { suggest } from '../../lib/index.ts';
 import {
+  CLEARED_STATES,
   countDone,
   discardAllJobs,
   type FailedJob,
@@ -20,17 +20,11 @@ import {
   type RetryOptions,
   type RetryReport,
   reportOn,
+  reportOnSchedules,
   retryAllJobs,
   withError,
 } from '../../recipes/queue/index.ts';
-import {
-  type CallOptions,
-  type ClientFlags,
-  clientCommand,
-  positiveFlag,
-  print,
-  read,
-} from '../client-command.ts';
+import { type CallOptions, positiveFlag, print } from '../client-command.ts';
 import { confirm } from '../confirm.ts';
 import {
   errorsText,
@@ -38,17 +32,29 @@ import {
   jobText,
   type ListedQueue,
   queuesText,
-  skippedText,
+  schedulesText,
+  skippedLines,
   snakeCased,
   table,
   word,
 } from '../data/job-text.ts';
 import { brief, counted } from '../data/shown.ts';
-import { CliError, EXIT, oneLine, usageError } from '../exit.ts';
+import { CliError, EXIT, usageError } from '../exit.ts';
 import { didYouMean } from '../hints.ts';
 import type { Host } from '../host.ts';
 import { isTerminal } from '../password-input.ts';
 import { quotedHere } from '../shell-words.ts';
+import {
+  doubtAbout,
+  firstKeyOf,
+  inDoubt,
+  inNamespace,
+  inQueue,
+  noteDoubt,
+  type QueueFlags,
+  queueCommand,
+} from './queue-call.ts';
+import { clearQueue } from './queue-clear.ts';
 
 const HELP = `
 These are the queues of the recipe "queue". Waiting jobs wait for an earlier job of their group.
@@ -59,6 +65,8 @@ Examples:
   quorate queue list --trend 30
   quorate queue jobs payments running
   quorate queue errors payments
+  quorate queue schedules reports
+  quorate queue clear mail ready delayed
   quorate queue show payments order-7
   quorate queue send payments order-7 paid '{"cents":500}'
   quorate queue retry payments order-7
@@ -67,8 +75,6 @@ Examples:
 
 /** Jobs that are read at a time, and listed by default. */
 const PAGE_JOBS = 100;
-/** Names that are compared with a misspelt one. */
-const HINT_SEEKS_MAX = 1_000;
 const TREND_SECONDS_MAX = 3_600;
 const ERROR_FLAG = [
   '--error <TEXT>',
@@ -79,8 +85,8 @@ const BULLMQ_STATES = [
   ['completed', 'done'],
 ] as const;
 
-interface Flags extends ClientFlags {
-  readonly namespace?: string;
+interface Flags extends QueueFlags {
+  readonly newestFirst?: true;
   readonly limit?: string;
   readonly all?: true;
   readonly force?: true;
@@ -100,96 +106,82 @@ export function makeCommand(host: Host): Command {
     .addCommand(showCommand(host))
     .addCommand(failedCommand(host))
     .addCommand(errorsCommand(host))
+    .addCommand(schedulesCommand(host))
     .addCommand(changeCommand(host, 'retry'))
     .addCommand(changeCommand(host, 'discard'))
     .addCommand(changeCommand(host, 'cancel'))
     .addCommand(changeCommand(host, 'promote'))
+    .addCommand(clearCommand(host))
     .addCommand(sendCommand(host))
     .addCommand(pauseCommand(host))
     .addCommand(resumeCommand(host))
     .addHelpText('after', HELP);
 }
 
-function queueCommand(name: string, description: string): Command {
-  const about = 'the prefix that the application gives to clerk.within';
-  return clientCommand(name, description).option('--namespace <PREFIX>', about);
-}
-
-function inNamespace<T>(
-  flags: Flags,
-  host: Host,
-  run: (clerk: Clerk, calls: CallOptions) => Promise<T>,
-): Promise<T> {
-  return read(flags, host, (clerk, calls) => run(clerk.within(flags.namespace ?? ''), calls));
-}
-
-/** An idle queue has no keys, so a name without keys gets a note and no error. */
-function inQueue<T>(
-  { name, flags, host }: { name: string; flags: Flags; host: Host },
-  run: (jobs: Queue, calls: CallOptions, clerk: Clerk) => Promise<T>,
-): Promise<T> {
-  return inNamespace(flags, host, async (clerk, calls) => {
-    const jobs = queue(clerk, name);
-    noteDoubt(host, await doubtAbout(clerk, name, calls));
-    return await run(jobs, calls, clerk);
-  });
-}
-
-function noteDoubt(host: Host, doubt: string | null): void {
-  if (doubt !== null) host.err(`quorate: ${doubt}`);
-}
-
-/** Null if the queue has a key, or if the user may not know that. */
-async function doubtAbout(clerk: Clerk, name: string, calls: CallOptions): Promise<string | null> {
-  const said = `the queue ${word(name)} has no jobs and no workers`;
-  const first = firstKeyOf(clerk, calls);
-  const { root } = new Keys(name);
-  const names: string[] = [];
-  let [isEmpty, seeks] = [false, 0];
-  try {
-    isEmpty = (await first(root, Buffer.from(root))) === null;
-    if (!isEmpty) return null;
-    const some: typeof first = async (...at) => (++seeks > HINT_SEEKS_MAX ? null : first(...at));
-    for await (const other of queueNames(some)) names.push(other);
-  } catch (error) {
-    if (!(error instanceof KvError) || error.code !== 'PERMISSION_DENIED') throw error;
-    if (!isEmpty) return null;
-  }
-  const meant = suggest(name, names);
-  return said + (meant === null ? '; check its name and --namespace' : didYouMean(word(meant)));
-}
-
-function firstKeyOf(clerk: Clerk, calls: CallOptions): Parameters<typeof queueNames>[0] {
-  return async (prefix, from) => {
-    const options = { ...calls, as: 'bytes', keysOnly: true, limit: 1 } as const;
-    for await (const { key } of clerk.scan({ prefix, from }, options)) return key;
-    return null;
-  };
-}
-
 function listCommand(host: Host): Command {
   return queueCommand('list', 'Counts the jobs and workers of each queue, and names its troubles.')
     .argument('[names...]', 'only these queues, which needs no right to the others')
     .option('--trend <SECONDS>', 'look again after this time, and show how the backlog changes')
-    .action(async (names: string[], flags: Flags) => {
-      const seconds = positiveFlag('--trend', flags.trend);
-      if (seconds !== null && seconds > TREND_SECONDS_MAX)
-        throw usageError(`--trend: at most ${TREND_SECONDS_MAX} seconds`);
-      const queues = await inNamespace(flags, host, async (clerk, calls) => {
-        const rows: ListedQueue[] = [];
-        for (const name of names) {
-          // This refuses a name that no queue can have.
-          queue(clerk, name);
-          noteDoubt(host, await doubtAbout(clerk, name, calls));
-        }
-        for await (const name of names.length > 0 ? names : queueNames(firstKeyOf(clerk, calls))) {
-          rows.push({ name, ...(await reportOn(clerk, new Keys(name), calls)) });
-        }
-        return seconds === null ? rows : await withTrends(rows, seconds, { clerk, calls, host });
+    .action((names: string[], flags: Flags) => listQueues(names, flags, host));
+}
+
+async function listQueues(names: string[], flags: Flags, host: Host): Promise<void> {
+  const seconds = positiveFlag('--trend', flags.trend);
+  if (seconds !== null && seconds > TREND_SECONDS_MAX)
+    throw usageError(`--trend: at most ${TREND_SECONDS_MAX} seconds`);
+  const queues = await inNamespace(flags, host, async (clerk, calls) => {
+    const rows: ListedQueue[] = [];
+    for (const name of names) {
+      // This refuses a name that no queue can have.
+      queue(clerk, name);
+      noteDoubt(host, await doubtAbout(clerk, name, calls));
+    }
+    for await (const name of names.length > 0 ? names : queueNames(firstKeyOf(clerk, calls))) {
+      rows.push({ name, ...(await reportOn(clerk, new Keys(name), calls)) });
+    }
+    return seconds === null ? rows : await withTrends(rows, seconds, { clerk, calls, host });
+  });
+  const none = 'No queues. For those in a namespace, give --namespace PREFIX.\n';
+  const text = queues.length === 0 ? none : queuesText(queues, host);
+  await print(flags, host, { text, value: { queues: queues.map(snakeCased) } });
+}
+
+/** In release 0.5.0, the word of a newer subcommand named a queue. Alone, it still does. */
+function listNamesake(command: string, flags: Flags, host: Host): Promise<void> {
+  host.err(`quorate: this lists the queue "${command}"; the command is: queue ${command} NAME`);
+  return listQueues([command], flags, host);
+}
+
+function schedulesCommand(host: Host): Command {
+  return queueCommand('schedules', 'Lists stored schedules by their next time, overdue ones first.')
+    .usage('[options] <name>')
+    .argument('[name]', 'the queue')
+    .option('--limit <N>', `list at most so many (default: ${PAGE_JOBS})`)
+    .action(async (name: string | undefined, flags: Flags) => {
+      if (name === undefined) return await listNamesake('schedules', flags, host);
+      const limit = positiveFlag('--limit', flags.limit) ?? PAGE_JOBS;
+      const { found, more } = await inQueue({ name, flags, host }, async (_jobs, calls, clerk) => {
+        const keys = new Keys(name);
+        const report = await reportOn(clerk, keys, calls);
+        const found = await reportOnSchedules(clerk, keys, report, { ...calls, limit });
+        return { found, more: report.schedules > limit };
       });
-      const none = 'No queues. For those in a namespace, give --namespace PREFIX.\n';
-      const text = queues.length === 0 ? none : queuesText(queues);
-      await print(flags, host, { text, value: { queues: queues.map(snakeCased) } });
+      const rows = found.length === 0 ? `No schedules in ${word(name)}.\n` : schedulesText(found);
+      const text = more ? `${rows}There are more: raise --limit.\n` : rows;
+      await print(flags, host, { text, value: { schedules: found.map(snakeCased), more } });
+    });
+}
+
+function clearCommand(host: Host): Command {
+  return queueCommand('clear', 'Deletes all jobs in some states, after one question.')
+    .usage('[options] <name> [states...]')
+    .argument('[name]', 'the queue')
+    .argument('[states...]', `${CLEARED_STATES.join(', ')} (default: the first three)`)
+    .option('--yes', 'do not ask')
+    .action(async (name: string | undefined, states: string[], flags: Flags) => {
+      if (name !== undefined) return await clearQueue({ name, flags, host }, states);
+      if (flags.yes) throw usageError('name the queue: queue clear NAME --yes');
+      await listNamesake('clear', flags, host);
     });
 }
 
@@ -215,6 +207,7 @@ function jobsCommand(host: Host): Command {
     .argument('<name>', 'the queue')
     .argument('<state>', JOB_STATES.join(', '))
     .option('--limit <N>', `list at most so many (default: ${PAGE_JOBS})`)
+    .option('--newest-first', 'begin with the job that entered the state last')
     .action(async (name: string, given: string, flags: Flags) => {
       const limit = positiveFlag('--limit', flags.limit) ?? PAGE_JOBS;
       const state = JOB_STATES.find((each) => each === given);
@@ -224,8 +217,9 @@ function jobsCommand(host: Host): Command {
       }
       const jobs: ListedJob[] = [];
       await inQueue({ name, flags, host }, async (source, calls) => {
+        const options = { ...calls, limit: PAGE_JOBS, newestFirst: flags.newestFirst === true };
         for (let from = {}; jobs.length <= limit; ) {
-          const page = await source.list(state, { ...calls, ...from, limit: PAGE_JOBS });
+          const page = await source.list(state, { ...options, ...from });
           jobs.push(...page.jobs);
           if (page.next === null) return;
           from = { after: page.next };
@@ -353,7 +347,7 @@ function changeCommand(host: Host, verb: keyof typeof CHANGES): Command {
     const add = (step: string, steps: string[] = []): string[] => [...steps, step];
     command
       .option('--from <STEP>', 'run this failed step again; may be repeated', add)
-      .option('--force', 'also if the handler has acted on the failed step, as with a refund')
+      .option('--force', 'also after a refund or the like, and if a newer job has followed')
       .option('--yes', 'do not ask before --all with --from or --force');
   }
   return command.action(async (name: string, ids: string[], flags: Flags) => {
@@ -367,7 +361,8 @@ function changeCommand(host: Host, verb: keyof typeof CHANGES): Command {
       ...(flags.from && { from: flags.from }),
       ...(flags.sleep !== undefined && { sleep: flags.sleep }),
     };
-    if (flags.all && (flags.force || flags.from) && !flags.yes) await confirmRetry(name, host);
+    if (flags.all && (flags.force || flags.from) && !flags.yes)
+      await confirmRetry(name, flags, host);
     const missing: string[] = [];
     const outcome = await inQueue({ name, flags, host }, async (jobs, calls, clerk) => {
       const [keys, options] = [new Keys(name), { ...calls, ...choice }];
@@ -382,10 +377,12 @@ function changeCommand(host: Host, verb: keyof typeof CHANGES): Command {
     const report = typeof outcome === 'number' ? null : outcome;
     const count = report?.retried ?? Number(outcome);
     const text = `${counted(count, 'job')} ${done}\n`;
-    await print(flags, host, { text, value: report ?? { [done]: count } });
-    if (report?.skipped) host.err(`quorate: ${skippedText(report)}`);
+    const rest = report && { skipped: report.skipped, steps: report.steps };
+    await print(flags, host, { text, value: { [done]: count, ...rest } });
+    for (const line of report ? skippedLines(report) : []) host.err(`quorate: ${line}`);
     if (missing.length === 0) return;
-    const advice = `see quorate queue show ${quotedHere(name)} ID`;
+    const other = verb === 'promote' ? 'or it waits for an earlier job of its key; ' : '';
+    const advice = `${other}see quorate queue show ${quotedHere(name)} ID`;
     const such = flags.sleep === undefined ? 'jobs' : 'jobs with that sleep';
     throw new CliError(
       EXIT.failed,
@@ -395,8 +392,10 @@ function changeCommand(host: Host, verb: keyof typeof CHANGES): Command {
 }
 
 /** @throws CliError unless the operator agrees. */
-async function confirmRetry(name: string, host: Host): Promise<void> {
-  const risk = `this also retries the jobs of ${word(name)} that undid work, as with a refund`;
+async function confirmRetry(name: string, { force }: Flags, host: Host): Promise<void> {
+  const risk =
+    `this also retries the jobs of ${word(name)} that undid work, as with a refund` +
+    (force ? ', and outdated jobs, whose data can overwrite those of newer ones' : '');
   if (!isTerminal(host.stdin)) throw usageError(`${risk}; add --yes if you want that`);
   if (!(await confirm(`Careful: ${risk}. Go on?`, host)))
     throw new CliError(EXIT.failed, 'nothing was changed');
@@ -455,10 +454,4 @@ function resumeCommand(host: Host): Command {
       const text = `${word(name)} ${changed ? 'runs again' : 'was not paused'}\n`;
       await print(flags, host, { text, value: { is_paused: false, changed } });
     });
-}
-
-function inDoubt(cause: unknown): never {
-  if (!(cause instanceof KvError) || cause.outcome !== 'unknown') throw cause;
-  const said = `${oneLine(cause.message)}; look at the queue, and repeat it for the rest`;
-  throw new CliError(EXIT.unknown, said, { cause });
 }

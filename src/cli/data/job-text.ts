@@ -1,11 +1,13 @@
-import type {
-  ErrorGroup,
-  JobDetails,
-  ListedJob,
-  QueueReport,
-  RetryReport,
-  RunReport,
-  TimelineEntry,
+import {
+  type ErrorGroup,
+  explainLeft,
+  type JobDetails,
+  type ListedJob,
+  type QueueReport,
+  type RetryReport,
+  type RunReport,
+  type ScheduleReport,
+  type TimelineEntry,
 } from '../../recipes/queue/index.ts';
 import { brief, counted, safeJson, shown } from './shown.ts';
 
@@ -22,12 +24,16 @@ export interface ListedQueue extends QueueReport {
   readonly trend?: { readonly seconds: number; readonly change: number; readonly done: number };
 }
 
-export function queuesText(queues: readonly ListedQueue[]): string {
+/** Scripts parse the text about healthy queues, so only a terminal gets their schedules. */
+export function queuesText(
+  queues: readonly ListedQueue[],
+  { isTerminal }: { readonly isTerminal: boolean },
+): string {
   const rows = queues.map((row) => [
     word(row.name),
     ...COUNTS.map((name) => `${row[name]}`),
     row.oldestMs === null ? '-' : ageText(row.oldestMs),
-    [row.isPaused && 'paused', row.blockage, ...row.troubles].filter(Boolean).join(', ') || 'well',
+    conditionOf(row),
   ]);
   const runs = queues.flatMap(({ name, longestRun, blockingRun }) =>
     [longestRun, blockingRun?.id === longestRun?.id ? null : blockingRun].flatMap((run) =>
@@ -39,14 +45,45 @@ export function queuesText(queues: readonly ListedQueue[]): string {
     const change = `${trend.change > 0 ? '+' : ''}${trend.change} in ${trend.seconds}s`;
     return [[word(name), `${backlog}`, change, `${trend.done}`]];
   });
+  const schedules = queues
+    .filter((row) => (isTerminal ? row.schedules : row.overdueSchedules) > 0)
+    .map((row) => [word(row.name), `${row.schedules}`, `${row.overdueSchedules}`, delayText(row)]);
+  const handlers = queues.flatMap(({ name, missingHandler }) =>
+    missingHandler === null ? [] : [[word(name), word(missingHandler)]],
+  );
   return [
     [['queue', ...COUNTS, 'oldest', 'condition'], ...rows],
     [['queue', 'longest run', 'job', 'step', 'attempt', 'group', 'jobs behind it'], ...runs],
     [['queue', 'backlog', 'change', 'done within keepMs'], ...trends],
+    [['queue', 'schedules', 'overdue', 'by'], ...schedules],
+    [['queue', 'missing handler'], ...handlers],
   ]
     .filter((each) => each.length > 1)
     .map(table)
     .join('\n');
+}
+
+/** Scripts know the words of release 0.5.0, so a newer one only replaces a false "well". */
+function conditionOf(row: QueueReport): string {
+  const known = [row.isPaused && 'paused', row.blockage, ...row.troubles].filter(Boolean);
+  if (known.length > 0) return known.join(', ');
+  if (row.overdueSchedules > 0) return 'overdue schedule';
+  return row.missingHandler === null ? 'well' : 'no handler';
+}
+
+export function schedulesText(schedules: readonly ScheduleReport[]): string {
+  const rows = schedules.map((row) => [
+    word(row.id),
+    word(row.name ?? '-'),
+    word(row.everyMs === null ? `${row.cron} ${row.timezone}` : `every ${row.everyMs / 1_000}s`),
+    `${new Date(row.nextMs).toJSON()}`,
+    delayText(row),
+  ]);
+  return table([['id', 'job name', 'timing', 'next', 'overdue by'], ...rows]);
+}
+
+function delayText({ overdueMs }: Pick<ScheduleReport, 'overdueMs'>): string {
+  return overdueMs === null ? '-' : ageText(overdueMs);
 }
 
 function cellsOfRun({ ms, id, step, attempt, group, behind }: RunReport): string[] {
@@ -71,12 +108,11 @@ export function errorsText(groups: readonly ErrorGroup[], failed: number): strin
   return table([['group', 'jobs', 'last failed', 'error'], ...rows]);
 }
 
-export function skippedText({ skipped, steps }: RetryReport): string {
-  const left = `${counted(skipped, 'job')} left`;
-  if (steps.length === 0)
-    return `${left}, which a parent or a newer job has passed, or which lack a step of --from`;
-  const reason = `the handler may have acted on the failure of ${steps.map(word).join(', ')}`;
-  return `${left}, because ${reason}; look at one, then add --from STEP or --force`;
+export function skippedLines({ skipped, left, steps }: RetryReport): string[] {
+  // Force would also retry the jobs that are left for another reason.
+  const flags = left.inDoubt === skipped ? '--from STEP or --force' : '--from STEP';
+  const inDoubt = ` of ${steps.map(word).join(', ')}; look at one, then add ${flags}`;
+  return explainLeft(left, (jobs) => counted(jobs, 'job'), inDoubt);
 }
 
 /** Omits the columns that no job fills. */

@@ -41,8 +41,13 @@ export {
   cancelWithChildren,
   countChildren,
 } from './admin/children.ts';
-export type { ClearedState, ClearOptions } from './admin/clear.ts';
-export { type QueueCounts, type QueueSummary, queueNames } from './admin/counts.ts';
+export { CLEARED_STATES, type ClearedState, type ClearOptions, clearJobs } from './admin/clear.ts';
+export {
+  type CountsOptions,
+  type QueueCounts,
+  type QueueSummary,
+  queueNames,
+} from './admin/counts.ts';
 export { type ErrorGroup, forecastRetry, groupFailures, withError } from './admin/failures.ts';
 export {
   type FailedJob,
@@ -55,7 +60,17 @@ export {
   type ListOptions,
   listJobs,
 } from './admin/listing.ts';
-export { countDone, NOT_SENT, type QueueReport, type RunReport, reportOn } from './admin/report.ts';
+export { isNewestCursor } from './admin/newest.ts';
+export {
+  countDone,
+  NOT_SENT,
+  type QueueReport,
+  type RunReport,
+  reportOn,
+  reportOnSchedules,
+  type ScheduleReport,
+} from './admin/report.ts';
+export { explainLeft } from './admin/retry-plan.ts';
 export { type FanOutOptions, type FanOutResult, fanOut } from './fan-out.ts';
 export { addToFamily, classify, type Family, groupRepair } from './groups.ts';
 export { JOB_STATES, type JobState, type QueueStore } from './lookup.ts';

@@ -232,6 +232,11 @@ export const QUEUE_LIMITS = {
   listedCharactersMax: 8 * 1024 * 1024,
   /** Ids that a page of done jobs reads for each wanted job. */
   idsPerDoneJob: 10,
+  /** A page with `newestFirst` asks for so many keys at a time, and passes so many other ids. */
+  sortedKeys: { first: 128, max: 8_192 },
+  passedIdsMax: 50_000,
+  /** It reads so many jobs at a time. */
+  parallelReads: 16,
   /** The search for the longest wait reads so many jobs, of so many priorities. */
   sampledJobs: 5,
   sampledPriorities: 10,

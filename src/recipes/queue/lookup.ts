@@ -1,4 +1,4 @@
-import type { CallOptions, Entry, Span, TxnRequest } from '../../client/index.ts';
+import type { CallOptions, Entry, RangeOptions, Span, TxnRequest } from '../../client/index.ts';
 import { systemClock } from '../../io/index.ts';
 import { sharedTimeLimit } from '../../lib/index.ts';
 import {
@@ -25,7 +25,7 @@ interface ReadOptions extends CallOptions {
 export interface QueueStore {
   range(
     span: Span,
-    options: CallOptions & { readonly countOnly?: boolean; readonly revision?: number },
+    options: CallOptions & RangeOptions,
   ): Promise<{ revision: number; count: number; entries: readonly Entry[] }>;
   scan(
     span: { readonly prefix: string; readonly from: string },

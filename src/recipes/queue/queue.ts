@@ -15,7 +15,13 @@ import {
 } from './admin/actions.ts';
 import { type CancelOptions, cancelWithChildren } from './admin/children.ts';
 import { type ClearedState, type ClearOptions, clearJobs } from './admin/clear.ts';
-import { countJobs, type QueueCounts, type QueueSummary, summarize } from './admin/counts.ts';
+import {
+  type CountsOptions,
+  countJobs,
+  type QueueCounts,
+  type QueueSummary,
+  summarize,
+} from './admin/counts.ts';
 import {
   type FailedJob,
   type FailedOptions,
@@ -39,6 +45,7 @@ import {
   CANCEL_RULES,
   CLEAR_RULES,
   CLEARED_STATE,
+  COUNTS_RULES,
   DEDUPLICATION_RULES,
   DELAY,
   FAILED_RULES,
@@ -141,6 +148,14 @@ export interface Queue<Data = unknown, Result = unknown, D extends ValueAs = 'te
   result(id: string, options?: Pick<CallOptions, 'signal'>): Promise<Result>;
   /** The state of a job now. Null if it was never added, was cancelled, or is past its `keepMs`. */
   status(id: string, options?: CallOptions): Promise<JobStatus<Result> | null>;
+  /**
+   * With `withDone`, it also counts the done jobs, at the same revision.
+   * @example
+   * const { ready, done } = await jobs.counts({ withDone: true });
+   */
+  counts(
+    options: CountsOptions & { readonly withDone: boolean },
+  ): Promise<QueueCounts & { readonly done?: number }>;
   /** The numbers of jobs in each state, and of workers, at one revision. */
   counts(options?: CallOptions): Promise<QueueCounts>;
   /** The counts, the pause, and the longest wait for a worker. */
@@ -293,9 +308,13 @@ function operatorsMethods(
   keys: Keys,
 ): Omit<Queue, 'add' | 'send' | 'work' | 'result' | 'schedule' | BulkMethod> {
   const onQueue =
-    <T>(method: string, call: (store: QueueStore, keys: Keys, calls: CallOptions) => Promise<T>) =>
+    <T>(
+      method: string,
+      call: (store: QueueStore, keys: Keys, calls: CallOptions) => Promise<T>,
+      rules = CALL_RULES,
+    ) =>
     async (calls: CallOptions = {}): Promise<T> => {
-      checkOptions(`${keys.what}: ${method}`, calls, CALL_RULES);
+      checkOptions(`${keys.what}: ${method}`, calls, rules);
       return await call(limited(clerk, calls), keys, calls);
     };
   const checkCall = (method: string, id: string, calls: CallOptions): void => {
@@ -309,7 +328,7 @@ function operatorsMethods(
       return await call(limited(clerk, calls), keys, id, calls);
     };
   return {
-    counts: onQueue('counts', countJobs),
+    counts: onQueue('counts', countJobs, COUNTS_RULES),
     summary: onQueue('summary', summarize),
     pause: onQueue('pause', (store, own, calls) => setPaused(store, own, true, calls)),
     resume: onQueue('resume', (store, own, calls) => setPaused(store, own, false, calls)),

@@ -156,6 +156,11 @@ export const FAILED_RULES: Rules<FailedOptions> = {
   limit: integer(1, QUEUE_LIMITS.listedJobsMax),
   after: NAME,
 };
-export const LIST_RULES: Rules<ListOptions> = { ...FAILED_RULES, after: STRING };
+export const LIST_RULES: Rules<ListOptions> = {
+  ...FAILED_RULES,
+  after: STRING,
+  newestFirst: BOOLEAN,
+};
+export const COUNTS_RULES = { ...CALL_RULES, withDone: BOOLEAN };
 
 export const WAIT_RULES = { timeoutMs: DELAY, nullAsUndefined: BOOLEAN };

@@ -2,6 +2,7 @@ import { vi } from 'vitest';
 import type { Clerk } from '../../client/index.ts';
 import { encode, Keys, orderOf } from '../format/index.ts';
 import type { JobHandler, Queue } from '../index.ts';
+import { writeSchedule } from '../queue/schedules.ts';
 
 /**
  * Writes the keys of a worker that took the first ready job `ageMs` ago, and hangs in the second
@@ -54,3 +55,24 @@ export const shipOrder: JobHandler = async ({ id, data: status }, { step }) => {
     throw error;
   }
 };
+
+/** Stores an hourly schedule that was due `ageMs` ago. */
+export async function missSchedule(
+  clerk: Clerk,
+  name: string,
+  id: string,
+  ageMs: number,
+): Promise<void> {
+  const stored = { nextMs: Date.now() - ageMs, everyMs: 3_600_000, options: {} };
+  await clerk.atomically((tx) =>
+    writeSchedule(tx, new Keys(name), { id, wasDueMs: undefined }, stored),
+  );
+}
+
+/** Lets the debounced jobs with the data 1, 2 and 3 fail, one after the other. */
+export async function failEdits(jobs: Queue): Promise<void> {
+  for (const edit of [1, 2, 3]) {
+    await jobs.add(edit, { deduplication: { id: 'doc', replace: true } });
+    await workUntil(jobs, () => Promise.reject(new Error('down')), { failed: edit });
+  }
+}

@@ -55,11 +55,11 @@ export function detailOf(job: JobDetails): JobDetail {
   };
 }
 
-function waitOf({ waitsFor, sleep, retryingStep, after }: ListedJob): string | null {
+function waitOf({ waitsFor, sleep, retryingStep, after, state }: ListedJob): string | null {
   const waits = waitsFor.map((name) => `event ${name}`);
   if (retryingStep !== null) waits.push(`retry of step ${retryingStep}`);
   if (sleep !== null) waits.push(`end of sleep ${sleep}`);
-  if (after !== undefined) waits.push(`end of job ${after}`);
+  if (after !== undefined && state !== 'failed') waits.push(`end of job ${after}`);
   return waits.join(', ') || null;
 }
 

@@ -45,8 +45,8 @@ export const DASHBOARD_LIMITS = {
   undoneMax: 100_000,
   /** Folders below `queue/` that a list of queues examines. */
   queueSeeksMax: 2_000,
-  /** More failed jobs are listed by id, because finding the newest reads the keys of all. */
-  sortedFailuresMax: 100_000,
+  /** More ended jobs are listed by id, because finding the newest reads the keys of all. */
+  sortedJobsMax: 100_000,
   /** Failed jobs that are grouped by error, and that the preview of a retry examines. */
   examinedFailuresMax: 2_000,
   /** Characters of a job's data or error in a list, and on the job's own page. */

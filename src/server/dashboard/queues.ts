@@ -11,13 +11,17 @@ import type {
 import { GrpcError } from '../../grpc/index.ts';
 import { concatBytes, utf8Bytes, utf8String } from '../../lib/index.ts';
 import {
+  CLEARED_STATES,
   cancelJob,
+  clearJobs,
   discardAllJobs,
   discardJob,
+  explainLeft,
   failedJobs,
   forecastRetry,
   groupFailures,
   inspectJob,
+  isNewestCursor,
   JOB_STATES,
   Keys,
   listJobs,
@@ -26,6 +30,7 @@ import {
   type QueueStore,
   type RescheduleOptions,
   type RetryOptions,
+  reportOnSchedules,
   rescheduleJob,
   retryAllJobs,
   retryJob,
@@ -35,7 +40,6 @@ import {
 } from '../../recipes/queue/index.ts';
 import { backlogsOf } from '../queues/backlogs.ts';
 import { namespacesOf } from '../queues/namespaces.ts';
-import { newestFailures } from '../queues/newest-failures.ts';
 import { queueStoreOf, type StoreParts } from '../queues/queue-store.ts';
 import { surveyQueues } from '../queues/queue-survey.ts';
 import { type Asked, catchUp, errorOfEdit, outdated, refused } from './edits.ts';
@@ -94,18 +98,23 @@ export function listJobsOfState(asked: Asked): Promise<Jobs> {
     const points = backlogs.follow(namespace, keys);
     const filter = state === 'failed' ? filterOf(asked) : null;
     const [reader, page] = [new Reader(seen, sources), pageOf(asked, rowsMax)];
+    const { backlog, delayed, failed, done } = queue;
+    // Done jobs share their prefix with the ids of all others.
+    const sorted = state === 'failed' ? failed : backlog + delayed + failed + done;
     const isNewestFirst =
       request.flag('isNewestFirst') &&
-      state === 'failed' &&
+      (state === 'failed' || state === 'done') &&
       filter === null &&
-      queue.failed <= DASHBOARD_LIMITS.sortedFailuresMax;
-    // The report has counted the failed jobs with the user's rights.
-    const { jobs, next } = isNewestFirst
-      ? await newestFailures({ ...partsOf(asked), rows: () => reader.rows }, keys, page)
-      : await listJobs(store, keys, state, page, filter);
+      (page.after === undefined
+        ? sorted <= DASHBOARD_LIMITS.sortedJobsMax
+        : isNewestCursor(page.after));
+    const options = { ...page, newestFirst: isNewestFirst };
+    const { jobs, next } = await listJobs(store, keys, state, options, filter);
+    const schedules =
+      queue.schedules === 0 ? [] : await reportOnSchedules(store, keys, queue, { limit: rowsMax });
     const rows = jobs.map((job) => rowOf(job, jobExcerptCharacters, hasValues));
     const mayWrite = reader.mayWrite(fullKey(asked, keys.root));
-    return { queue, points, rows, next, mayWrite, isNewestFirst };
+    return { queue, points, schedules, rows, next, mayWrite, isNewestFirst };
   });
 }
 
@@ -129,7 +138,8 @@ export function listErrors(asked: Asked): Promise<Failures> {
 }
 
 export function planRetry(asked: Asked): Promise<RetryPreview> {
-  const options = { limit: examinedFailuresMax, filter: filterOf(asked) };
+  const one = asked.request.has('id') && { id: asked.request.text('id') };
+  const options = { limit: examinedFailuresMax, filter: filterOf(asked), ...one };
   return inQueue(asked, (store, keys) => forecastRetry(store, keys, options));
 }
 
@@ -159,7 +169,14 @@ const JOB_CHANGES = {
   promote: { run: promoteJob, needs: 'delayed', text: 'The job is due now.' },
 };
 const JOB_TYPES = ['retry', 'forceRetry', 'discard', 'cancel', 'promote', 'send'] as const;
-const QUEUE_TYPES = ['pause', 'resume', 'retryAll', 'forceRetryAll', 'discardAll'] as const;
+const QUEUE_TYPES = [
+  'pause',
+  'resume',
+  'retryAll',
+  'forceRetryAll',
+  'discardAll',
+  'clear',
+] as const;
 
 function promoteJob(
   store: QueueStore,
@@ -182,6 +199,9 @@ export function changeJob(
   return inQueue(asked, async (store, keys) => {
     await catchUp(asked.sources);
     if (await run(store, keys, id, options)) return { text };
+    const job = type === 'promote' && !sleep ? await inspectJob(store, keys, id, {}) : null;
+    if (job?.state === 'delayed' && job.after !== undefined)
+      throw refused('the job waits for an earlier one with its deduplication key');
     throw outdated(`the job is no longer ${sleep ? 'in that sleep' : needs}`);
   });
 }
@@ -206,18 +226,20 @@ export function changeQueue(asked: Asked): Promise<Done> {
       await setPaused(store, keys, type === 'pause', {});
       return { text: type === 'pause' ? 'The queue is paused.' : 'The queue runs again.' };
     }
+    if (type === 'clear') {
+      const states = CLEARED_STATES.filter((state) => asked.request.flag(state));
+      return { text: `${jobsAre(await clearJobs(store, keys, states, {}))} deleted.` };
+    }
     const chosen = withError(store, keys, filterOf(asked));
     if (type === 'discardAll')
       return { text: `${jobsAre(await discardAllJobs(chosen, keys, {}))} discarded.` };
     const options = retryOptionsOf(asked, type === 'forceRetryAll');
-    const { retried, skipped } = await retryAllJobs(chosen, keys, options);
+    const { retried, skipped, left } = await retryAllJobs(chosen, keys, options);
     const text = `${jobsAre(retried)} back in the queue.`;
     if (skipped === 0) return { text };
-    const reason =
-      options.from === undefined
-        ? 'the handler may have acted on the failure. Choose a step, or force the retry'
-        : 'the chosen step has not failed there';
-    return { text: `${text} ${jobsAre(skipped)} left, because ${reason}.`, isPartial: true };
+    // Force would also retry the jobs that are left for another reason.
+    const advice = `. Choose a step${left.inDoubt === skipped ? ', or force the retry' : ''}`;
+    return { text: `${text} ${explainLeft(left, jobsAre, advice).join('. ')}.`, isPartial: true };
   });
 }
 

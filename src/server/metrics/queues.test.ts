@@ -47,7 +47,18 @@ test('queues beyond the named ones are added up, and a paused one has no wait', 
   const run = { id: 'a', group: 'g', behind: 1, ms: 7_000, step: null, attempt: null };
   const queues = Array.from({ length: 1_000 }, (_, at) => ({
     ...{ ...counts, prefix: '', name: `q${at}`, unattended: 0, troubles: [] },
-    ...{ isPaused: at === 999, oldestMs: at * 1_000, due: 1, backlog: 2, done: 3, blockage: null },
+    ...{
+      isPaused: at === 999,
+      oldestMs: at * 1_000,
+      due: 1,
+      backlog: 2,
+      done: 3,
+      blockage: null,
+      schedules: 0,
+      overdueSchedules: 0,
+      overdueMs: null,
+      missingHandler: null,
+    },
     longestRun: { ...run, ms: at * 2_000 },
     blockingRun: at === 500 ? run : null,
   }));

@@ -75,10 +75,12 @@ export function textOf({ queues, isWhole }: Census, namedMax: number): Promise<s
   const paused = gauge('paused', 'Paused queues.');
   const unattended = gauge('jobs_without_worker', 'Jobs that could run, but have no worker.');
   const oldest = gauge('oldest_waiting_seconds', 'Wait of the oldest job that could run.');
-  const due = gauge('jobs_due', 'Delayed jobs whose time or awaited event has come.');
+  const due = gauge('jobs_due', 'Delayed jobs and schedules whose time or event has come.');
   const done = gauge('jobs_done_kept', 'Done jobs that are still within their keepMs.');
   const longest = gauge('longest_run_seconds', 'Duration of the longest run in progress.');
   const blocking = gauge('blocking_run_seconds', 'The same for runs that their group waits for.');
+  const schedules = gauge('schedules', 'Stored schedules.');
+  const overdue = gauge('schedule_overdue_seconds', 'Delay of the most overdue schedule.');
   gauge('census_complete', '1 if these metrics cover all queues.', []).set(Number(isWhole));
   const series = [
     ...queues.slice(0, namedMax).map((one) => ({ prefix: one.prefix, queue: one.name, of: [one] })),
@@ -98,6 +100,9 @@ export function textOf({ queues, isWhole }: Census, namedMax: number): Promise<s
     const waitSeconds = mostSeconds(({ isPaused, oldestMs }) => (isPaused ? 0 : oldestMs));
     const runSeconds = mostSeconds(({ longestRun }) => longestRun?.ms);
     const blockingSeconds = mostSeconds(({ blockingRun }) => blockingRun?.ms);
+    const overdueSeconds = mostSeconds(({ overdueMs }) => overdueMs);
+    schedules.set(labels, sum('schedules'));
+    overdue.set(labels, overdueSeconds);
     oldest.set(labels, waitSeconds);
     longest.set(labels, runSeconds);
     blocking.set(labels, blockingSeconds);

@@ -42,7 +42,7 @@ import {
   useReserve,
 } from '../writes.ts';
 import { changePages, countChanges } from './pages.ts';
-import { type RetryChoice, RetryPlan } from './retry-plan.ts';
+import { type LeftJobs, noLeftJobs, type RetryChoice, RetryPlan } from './retry-plan.ts';
 
 /* Changes by an operator. The recipe, the command and the dashboard share this code. */
 
@@ -208,6 +208,7 @@ export interface RetryOptions extends CallOptions, RetryChoice {}
 
 /** A failed job that `retry` leaves alone. */
 interface Refusal {
+  readonly reason: keyof LeftJobs;
   /** The rest of a sentence about the job. */
   readonly said: string;
   /** The steps among which the operator must choose. */
@@ -238,12 +239,20 @@ function refusalOf(plan: RetryPlan, { force, from = [] }: RetryChoice): Refusal 
   const unknown = named.filter((name) => !plan.open.includes(name));
   if (unknown.length > 0) {
     const advice = plan.open.length > 0 ? `choose from ${listOf(plan.open)}` : 'leave out from';
-    return { said: `has no failed step ${listOf(unknown)}: ${advice}`, steps: [] };
+    return {
+      reason: 'lacksStep',
+      said: `has no failed step ${listOf(unknown)}: ${advice}`,
+      steps: [],
+    };
   }
   if (force === true || named.length > 0 || plan.inDoubt.length === 0) return null;
   const said = `ran more steps after step ${listOf(plan.inDoubt)} failed or fell behind`;
   const advice = 'inspect the job, then name a step with from, retry it with force, or discard it';
-  return { said: `${said}: they may have undone its work; ${advice}`, steps: plan.inDoubt };
+  return {
+    reason: 'inDoubt',
+    said: `${said}: they may have undone its work; ${advice}`,
+    steps: plan.inDoubt,
+  };
 }
 
 /** A job takes its deduplication key back, unless a newer job has had it. */
@@ -260,7 +269,11 @@ async function keyOf(
     return { refusal: null, compares: [fenceOf({ entry })], steps };
   }
   const said = `was followed by a newer job for ${JSON.stringify(deduplication)}`;
-  const refusal = { said: `${said}: discard it, or retry it with force`, steps: [] };
+  const refusal: Refusal = {
+    reason: 'outdated',
+    said: `${said}: discard it, or retry it with force`,
+    steps: [],
+  };
   return { refusal, compares: [], steps: [] };
 }
 
@@ -281,7 +294,22 @@ async function parentsRefusal(
   const plan = failed && new RetryPlan(failureOf(own, failed), rows);
   if (plan?.inDoubt.length === 0 && plan.reopened({}).includes(parent.name)) return null;
   const said = `is a child of job ${JSON.stringify(parent.id)}, which may have acted on its end`;
-  return { said: `${said}: inspect both, then retry it with force or discard it`, steps: [] };
+  return {
+    reason: 'parent',
+    said: `${said}: inspect both, then retry it with force or discard it`,
+    steps: [],
+  };
+}
+
+/** The refusal that another job causes. Only `force` overrides it. */
+export async function refusalByOthers(
+  store: QueueStore,
+  keys: Keys,
+  failure: StoredFailure,
+  calls: CallOptions,
+): Promise<Refusal | null> {
+  const { refusal } = await keyOf(store, keys, failure, calls);
+  return refusal ?? (await parentsRefusal(store, keys, failure, calls));
 }
 
 /** Null if no such job has failed, or if `isWanted` says no. */
@@ -300,11 +328,16 @@ async function planRetry(
   const rows = await readRows(store, keys, failure, calls);
   const plan = new RetryPlan(failure, rows);
   const key = await keyOf(store, keys, failure, calls);
-  const refusal =
-    refusalOf(plan, options) ??
-    (options.force === true
+  const own = refusalOf(plan, options);
+  const other =
+    options.force === true
       ? null
-      : (key.refusal ?? (await parentsRefusal(store, keys, failure, calls))));
+      : (key.refusal ?? (await parentsRefusal(store, keys, failure, calls)));
+  // The operator must know both risks before she forces the retry.
+  const refusal =
+    own && other
+      ? { ...own, reason: other.reason, said: `${own.said}; it also ${other.said}` }
+      : (own ?? other);
   if (refusal !== null) return refusal;
   const compares = [fenceOf({ entry }), ...key.compares];
   const names = plan.reopened(options);
@@ -360,6 +393,7 @@ export interface RetryReport {
   readonly retried: number;
   /** Jobs that need the operator's choice, or that lack a step of `from`. */
   readonly skipped: number;
+  readonly left: LeftJobs;
   /** Some of the steps that those jobs have in doubt. */
   readonly steps: readonly string[];
 }
@@ -373,10 +407,12 @@ export async function retryAllJobs(
   const { force: _force, from: _from, ...calls } = options;
   const steps = new Set<string>();
   let skipped = 0;
+  const left = noLeftJobs();
   const apply = async (outcome: Move | Refusal | null): Promise<boolean> => {
     if (outcome === null) return false;
     if ('success' in outcome) return await commit(store, outcome, calls);
     skipped++;
+    left[outcome.reason]++;
     for (const name of outcome.steps) if (steps.size < QUEUE_LIMITS.storedNamesMax) steps.add(name);
     return false;
   };
@@ -402,7 +438,7 @@ export async function retryAllJobs(
       plans.map((plan) => plan.then(apply)),
     );
   }
-  return { retried, skipped, steps: [...steps] };
+  return { retried, skipped, left, steps: [...steps] };
 }
 
 /** Returns the number of discarded jobs. */

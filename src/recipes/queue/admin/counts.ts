@@ -10,6 +10,7 @@ import {
   priorityOf,
   QUEUES,
   rankOf,
+  type StoredJob,
 } from '../../format/index.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
 import type { QueueStore } from '../lookup.ts';
@@ -32,12 +33,21 @@ export interface QueueCounts {
   readonly workers: number;
 }
 
+/** Options of `counts`. */
+export interface CountsOptions extends CallOptions {
+  /** Adds `done`: the done jobs within their `keepMs`. The member counts keys, and reads no job. */
+  readonly withDone?: boolean;
+}
+
 /** The result of `summary`. */
 export interface QueueSummary extends QueueCounts {
   readonly isPaused: boolean;
   /** The start of the longest wait among the next jobs that lack only a worker; null for none. */
   readonly waitingSince: Date | null;
-  /** Delayed jobs whose time or awaited event has come. It examines at most 100 events. */
+  /**
+   * Delayed jobs whose time or awaited event has come, and one for each due schedule. It examines
+   * at most 100 events.
+   */
   readonly due: number;
   /**
    * Null unless a run has lasted for some seconds. It is
@@ -68,8 +78,8 @@ export async function* queueNames(
 export async function countJobs(
   store: QueueStore,
   keys: Keys,
-  calls: CallOptions,
-): Promise<QueueCounts> {
+  { withDone, ...calls }: CountsOptions,
+): Promise<QueueCounts & { readonly done?: number }> {
   const options = { ...calls, countOnly: true };
   const { revision, count: ready } = await store.range({ prefix: keys.ready }, options);
   const count = async (prefix: string): Promise<number> =>
@@ -81,16 +91,40 @@ export async function countJobs(
     count(keys.failed),
     count(keys.workers),
   ]);
-  return { ready, waiting, delayed, running, failed, workers };
+  const counts = { ready, waiting, delayed, running, failed, workers };
+  return withDone ? { ...counts, done: doneAmong(await count(keys.id('')), counts) } : counts;
 }
 
-/** See `Queue.summary`. With `onUnreadable`, a key with other data is left out and no error. */
+/** Each job has an id, and a done job has nothing else. */
+export function doneAmong(ids: number, counts: QueueCounts): number {
+  const { ready, waiting, delayed, running, failed } = counts;
+  return Math.max(0, ids - ready - waiting - delayed - running - failed);
+}
+
+/** See `Queue.summary`. */
 export async function summarize(
   store: QueueStore,
   keys: Keys,
   calls: CallOptions,
-  onUnreadable?: () => void,
 ): Promise<QueueSummary> {
+  return (await examineQueue(store, keys, calls)).summary;
+}
+
+interface Examination {
+  readonly summary: QueueSummary;
+  /** The wall time at which the most overdue schedule was due; null for none. */
+  readonly scheduleDueMs: number | null;
+  /** The name of a job that waits because workers lack its handler; null for none. */
+  readonly missingHandler: string | null;
+}
+
+/** With `onUnreadable`, a key with other data is left out and no error. */
+export async function examineQueue(
+  store: QueueStore,
+  keys: Keys,
+  calls: CallOptions,
+  onUnreadable?: () => void,
+): Promise<Examination> {
   const counts = await countJobs(store, keys, calls);
   const { count } = await store.range(keys.paused, { ...calls, countOnly: true });
   const tolerate: Tolerate = (read) => {
@@ -112,11 +146,11 @@ export async function summarize(
   // Without a worker, delayed jobs never become ready.
   const later = { prefix: keys.later, from: keys.later };
   const limit = onUnreadable === undefined ? 1 : QUEUE_LIMITS.sampledJobs;
-  const unknown: number[] = [];
+  const unknown: StoredJob[] = [];
   // Workers put back a job whose name they lack. It waits for a worker, although it is delayed.
   const noteUnknownName = (entry: Entry): void => {
     const job = entry.value.includes('"deferrals"') ? tolerate(() => jobOf(keys, entry)) : null;
-    if (job !== null && waitReasonOf(job).type === 'unknownName') unknown.push(job.addedMs);
+    if (job !== null && waitReasonOf(job).type === 'unknownName') unknown.push(job);
   };
   for await (const entry of store.scan(later, { ...calls, limit })) {
     note(
@@ -135,7 +169,8 @@ export async function summarize(
     times.length === 0 ? 0 : (await store.range(past, { ...calls, countOnly: true })).count;
   const woken =
     counts.delayed > overdue ? await wokenJobs(store, keys, { nowMs, tolerate }, calls) : [];
-  for (const ms of [...woken, ...unknown]) note(ms);
+  const schedules = await dueSchedules(store, keys, { nowMs, tolerate }, calls);
+  for (const ms of [...woken, ...unknown.map((job) => job.addedMs), schedules.firstMs]) note(ms);
   for await (const entry of counts.ready === 0 ? [] : nextReady(store, keys, calls)) {
     const job = tolerate(() => jobOf(keys, entry));
     if (job !== null) note(job.dueMs ?? job.addedMs ?? Number.NaN);
@@ -145,7 +180,41 @@ export async function summarize(
       ? { longestRun: null, blockingRun: null }
       : await longestRuns(store, keys, { hasWaiting: counts.waiting > 0, tolerate }, calls);
   const waitingSince = times.length === 0 ? null : new Date(Math.min(...times));
-  return { ...counts, isPaused: count > 0, waitingSince, due: overdue + woken.length, ...runs };
+  const due = overdue + woken.length + schedules.count;
+  return {
+    summary: { ...counts, isPaused: count > 0, waitingSince, due, ...runs },
+    scheduleDueMs: schedules.firstMs,
+    missingHandler: unknown[0] === undefined ? null : String(unknown[0].name ?? 'default'),
+  };
+}
+
+/** Only a worker adds the job of a due schedule, so no other key shows that work is waiting. */
+async function dueSchedules(
+  store: QueueStore,
+  keys: Keys,
+  { nowMs, tolerate }: { readonly nowMs: number; readonly tolerate: Tolerate },
+  calls: CallOptions,
+): Promise<{ count: number; firstMs: number | null }> {
+  const prefix = keys.dueSchedules;
+  const options = { ...calls, keysOnly: true, limit: 1 };
+  for await (const { key } of store.scan({ prefix, from: prefix }, options)) {
+    const firstMs = tolerate(() => keys.dueMsOf(key, prefix));
+    if (firstMs === null || firstMs <= nowMs)
+      return { count: await countDueSchedules(store, keys, nowMs, calls), firstMs };
+  }
+  return { count: 0, firstMs: null };
+}
+
+/** The schedules that were due up to this wall time. */
+export async function countDueSchedules(
+  store: QueueStore,
+  keys: Keys,
+  untilMs: number,
+  calls: CallOptions,
+): Promise<number> {
+  const folder = keys.dueSchedules;
+  const span = { from: keys.dueAt(0, folder), to: keys.dueAt(untilMs + 1, folder) };
+  return (await store.range(span, { ...calls, countOnly: true })).count;
 }
 
 /** The first ready jobs of each priority. */

@@ -4,7 +4,8 @@ import { failureOf, type Keys, type StoredFailure } from '../../format/index.ts'
 import { QUEUE_LIMITS } from '../limits.ts';
 import { everyKey, type QueueStore } from '../lookup.ts';
 import { readRows } from '../timeline.ts';
-import { RetryPlan } from './retry-plan.ts';
+import { refusalByOthers } from './actions.ts';
+import { noLeftJobs, RetryPlan } from './retry-plan.ts';
 
 /* Answers about many failed jobs at once. */
 
@@ -94,26 +95,41 @@ export async function groupFailures(
 export interface RetryForecast extends Coverage {
   /** The examined jobs that fit the filter. */
   readonly jobs: number;
-  /** So many of them need `from` or `force`. */
+  /** So many of them need `force`, because of a newer job or because of their parent. */
+  readonly outdated: number;
+  readonly parent: number;
+  /** So many of the others need `from` or `force`. */
   readonly inDoubt: number;
-  /** The choices for `from`, with the jobs in which the step has failed, and is in doubt. */
+  /** The choices for `from`, with the jobs that each would retry, and has in doubt. */
   readonly steps: readonly { name: string; jobs: number; inDoubt: number }[];
+}
+
+interface ForecastOptions extends CallOptions {
+  readonly limit: number;
+  readonly filter: string | null;
+  /** Only this job. */
+  readonly id?: string;
 }
 
 export async function forecastRetry(
   store: QueueStore,
   keys: Keys,
-  { filter, ...options }: CallOptions & { readonly limit: number; readonly filter: string | null },
+  { filter, ...options }: ForecastOptions,
 ): Promise<RetryForecast> {
-  const { limit: _limit, ...calls } = options;
+  const { limit: _limit, id: _id, ...calls } = options;
   const steps = new Map<string, RetryForecast['steps'][number]>();
+  const left = noLeftJobs();
   let jobs = 0;
-  let inDoubt = 0;
   const coverage = await visitFailures(store, keys, options, async (failure) => {
     if (filter !== null && !matchesError(failure.error, filter)) return;
-    const plan = new RetryPlan(failure, await readRows(store, keys, failure, calls));
     jobs++;
-    if (plan.inDoubt.length > 0) inDoubt++;
+    const refusal = await refusalByOthers(store, keys, failure, calls);
+    if (refusal !== null) {
+      left[refusal.reason]++;
+      return;
+    }
+    const plan = new RetryPlan(failure, await readRows(store, keys, failure, calls));
+    if (plan.inDoubt.length > 0) left.inDoubt++;
     for (const name of plan.open) {
       const step = steps.get(name) ?? { name, jobs: 0, inDoubt: 0 };
       step.jobs++;
@@ -121,18 +137,23 @@ export async function forecastRetry(
       if (steps.size < QUEUE_LIMITS.storedNamesMax) steps.set(name, step);
     }
   });
-  return { jobs, inDoubt, steps: [...steps.values()], ...coverage };
+  const { outdated, parent, inDoubt } = left;
+  return { jobs, outdated, parent, inDoubt, steps: [...steps.values()], ...coverage };
 }
 
 async function visitFailures(
   store: QueueStore,
   keys: Keys,
-  { limit, ...calls }: CallOptions & { readonly limit: number },
+  { limit, id, ...calls }: Omit<ForecastOptions, 'filter'>,
   visit: (failure: StoredFailure) => unknown,
 ): Promise<Coverage> {
   let examined = 0;
   let characters = 0;
-  for await (const entry of everyKey(store, keys.failed, calls)) {
+  const entries =
+    id === undefined
+      ? everyKey(store, keys.failed, calls)
+      : (await store.range(keys.failed + id, calls)).entries;
+  for await (const entry of entries) {
     if (examined === limit || characters > limit * QUEUE_LIMITS.charactersPerFailure)
       return { examined, isWhole: false };
     await visit(failureOf(keys, entry));

@@ -20,6 +20,7 @@ import { findJob, type JobState, prefixOf, type QueueStore, stateOf } from '../l
 import { lacksData, withData } from '../separate-data.ts';
 import { filled, readRows, shownEntry, type TimelineEntry, timelineOf } from '../timeline.ts';
 import { matchesError } from './failures.ts';
+import { newestJobs, type Position } from './newest.ts';
 import { RetryPlan } from './retry-plan.ts';
 import { NOT_RUNNING, type RunningFields, runReader, workerOf } from './runs.ts';
 
@@ -124,6 +125,11 @@ export interface ListOptions extends CallOptions {
   readonly limit?: number;
   /** The `next` of the previous page. */
   readonly after?: string;
+  /**
+   * Begins with the job that entered the state last. Give it for each page. See
+   * docs/reference/JOBS.md#lists.
+   */
+  readonly newestFirst?: boolean;
 }
 
 /** The result of `list`. */
@@ -164,14 +170,14 @@ export async function* failedJobs(
 }
 
 /**
- * See `Queue.list`. The cost of a page does not depend on the length of the queue. `filter` is one
- * of `matchesError`.
+ * See `Queue.list`. In the order of the keys, the cost of a page does not depend on the length of
+ * the queue. `filter` is one of `matchesError`.
  */
 export async function listJobs(
   store: QueueStore,
   keys: Keys,
   state: JobState,
-  { after, limit = QUEUE_LIMITS.listedJobs, ...calls }: ListOptions,
+  { after, newestFirst, limit = QUEUE_LIMITS.listedJobs, ...calls }: ListOptions,
   filter: string | null = null,
 ): Promise<JobPage> {
   const { idsPerDoneJob, listedJobs, listedCharactersMax, filteredJobsMax } = QUEUE_LIMITS;
@@ -186,9 +192,21 @@ export async function listJobs(
   let reads = 0;
   let characters = 0;
   let next = '';
-  for await (const entry of store.scan({ prefix, from }, { ...calls, limit: readsMax + 1 })) {
+  let passed = 0;
+  async function* inKeyOrder(): AsyncGenerator<Position> {
+    for await (const entry of store.scan({ prefix, from }, { ...calls, limit: readsMax + 1 }))
+      yield { entry, cursor: entry.key.slice(prefix.length) };
+  }
+  const positions = newestFirst
+    ? newestJobs(store, keys, state, { ...calls, after, limit })
+    : inKeyOrder();
+  for await (const { entry, cursor } of positions) {
     const isFull = jobs.length === limit || characters >= listedCharactersMax;
-    if (isFull || reads++ === readsMax) return { jobs, next };
+    const isAtLimit =
+      entry === null ? passed++ === QUEUE_LIMITS.passedIdsMax : reads++ === readsMax;
+    if (isFull || isAtLimit) return { jobs, next };
+    next = cursor;
+    if (entry === null) continue;
     const pending = hasEnded ? null : await readListed(store, keys, entry, calls);
     const job = pending?.job ?? endedJob(keys, entry);
     // A job that has ended since the scan has lost its separate data.
@@ -196,7 +214,6 @@ export async function listJobs(
     if (job !== null && !isGone && (filter === null || matchesError(job.error ?? '', filter)))
       jobs.push(state === 'running' ? { ...job, ...(await runOf(entry)) } : job);
     characters += pending?.characters ?? entry.value.length;
-    next = entry.key.slice(prefix.length);
   }
   return { jobs, next: null };
 }

@@ -32,6 +32,35 @@ export interface RetryChoice {
   readonly from?: string | readonly string[];
 }
 
+/** The reasons for which a retry leaves a job, with the next step. Each follows "because". */
+const LEFT_BECAUSE = {
+  inDoubt: 'the handler may have acted on the failure',
+  lacksStep: 'the chosen step has not failed there',
+  outdated: 'a newer job with the same deduplication key has followed; discard such outdated jobs',
+  parent: 'the parent may have acted on the failure; look at the parent first',
+} as const;
+
+/** The numbers of jobs that a retry leaves, by reason. */
+export type LeftJobs = Record<keyof typeof LEFT_BECAUSE, number>;
+
+export function noLeftJobs(): LeftJobs {
+  return { inDoubt: 0, lacksStep: 0, outdated: 0, parent: 0 };
+}
+
+/** A sentence for each reason. `inDoubt` ends the one about steps in doubt. */
+export function explainLeft(
+  left: LeftJobs,
+  subject: (jobs: number) => string,
+  inDoubt: string,
+): string[] {
+  return (['outdated', 'parent', 'lacksStep', 'inDoubt'] as const)
+    .filter((reason) => left[reason] > 0)
+    .map((reason) => {
+      const rest = reason === 'inDoubt' ? inDoubt : '';
+      return `${subject(left[reason])} left, because ${LEFT_BECAUSE[reason]}${rest}`;
+    });
+}
+
 /** The steps of a failed job that have not succeeded. */
 export class RetryPlan {
   /** Steps that have failed, or that had attempts left when the job failed. */

@@ -30,6 +30,7 @@ import type { ConfState, Role } from '../../../../src/embed/index.ts';
 import type {
   AnyFormat,
   CancelOptions,
+  CountsOptions,
   FastifyOnceReply,
   FastifySendDone,
   JobAddress,
@@ -68,6 +69,7 @@ export type Reached = [
   FastifyOnceReply,
   FastifySendDone,
   JobAddress,
+  CountsOptions,
   LongRun,
   RunningStep,
   RateLimiterCounts,

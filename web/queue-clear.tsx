@@ -1,0 +1,61 @@
+import type { QueueRow } from '../src/dashboard/protocol.ts';
+import { call } from './api.ts';
+import type { Change, Preview } from './change.tsx';
+import { BULK_MS_MAX } from './job-retries.tsx';
+import { type QueuePlace, STATES, Text } from './queue-parts.tsx';
+import { jobCount } from './words.ts';
+
+const CLEARED = ['ready', 'waiting', 'delayed', 'failed', 'done'] as const;
+
+/** The dialog that deletes all jobs in some states. */
+export function clearQueue({ key, name, state: shownState }: QueuePlace, queue: QueueRow): Change {
+  const hasEnded = (state: string): boolean => state === 'failed' || state === 'done';
+  const fields = (
+    <fieldset class="stack options">
+      <legend>The jobs to delete</legend>
+      {CLEARED.map((state) => (
+        <label key={state}>
+          <input
+            type="checkbox"
+            name={state}
+            defaultChecked={hasEnded(shownState) ? state === shownState : !hasEnded(state)}
+          />
+          <span>
+            {STATES[state].title} <small>({jobCount(queue[state])})</small>
+          </span>
+        </label>
+      ))}
+    </fieldset>
+  );
+  const preview = (field: (name: string) => string): Preview => {
+    const states = CLEARED.filter((state) => field(state) === 'on');
+    if (states.length === 0) throw new Error('choose at least one state');
+    const jobs = states.reduce((sum, state) => sum + queue[state], 0);
+    const shown = (
+      <>
+        <p>
+          The queue <Text of={name} /> deletes its {new Intl.ListFormat('en').format(states)} jobs
+          with their data, at present {jobCount(jobs)}. Running jobs, schedules and children in
+          other queues stay.
+        </p>
+        {states.includes('delayed') && (
+          <p class="alert warning">
+            Delayed jobs include begun ones that sleep, or wait for an event or a child. Their
+            effects so far stay.
+          </p>
+        )}
+        {states.includes('done') && (
+          <p class="alert warning">
+            The ids of done jobs become free, so a repeated add runs again.
+          </p>
+        )}
+      </>
+    );
+    const chosen = Object.fromEntries(states.map((state) => [state, true]));
+    return {
+      shown,
+      apply: () => call('ChangeQueue', { ...chosen, type: 'clear', key, name }, BULK_MS_MAX),
+    };
+  };
+  return { title: 'Clear the queue', fields, preview, refusal: 'Leave it' };
+}
