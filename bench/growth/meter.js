@@ -13,11 +13,16 @@ const BOUNDS = {
   requests: { ratio: 2.5, floor: 6 },
   KiB: { ratio: 4, floor: 10 },
   'µs of CPU': { ratio: 3, floor: 0 },
+  'rows read': { ratio: 1.5, floor: 0 },
+  'bytes of history': { ratio: 1.5, floor: 0 },
   ms: { ratio: 10, floor: 500 },
 };
 
+/** This key marks the start and the end of measured history. */
+const MARK = 'mark';
+
 /** The state of the run. `pid` is the member of the present scene. */
-export const meter = { requests: 0, pending: 0, pid: 0, rounds: 1, badRows: 0 };
+export const meter = { requests: 0, rows: 0, pending: 0, pid: 0, rounds: 1, badRows: 0 };
 
 /** Counts the requests of all clerks of this process. No public interface shows their polls. */
 export async function countRequests() {
@@ -26,10 +31,16 @@ export async function countRequests() {
   const end = () => meter.pending--;
   /** An empty poll is a cost of time, not of the work. @param {{ events?: unknown[] }} answer */
   const countPoll = ({ events }) => events?.length === 0 || count();
+  /** @param {{ count?: number, kvs?: unknown[], events?: unknown[] }} answer */
+  const countRows = ({ count = 0, kvs = [], events = [] }) => {
+    meter.rows += Math.max(count, kvs.length) + events.length;
+  };
   for (const name of ['write', 'ask', 'poll']) {
     const inner = ClerkCore.prototype[name];
     ClerkCore.prototype[name] = function (/** @type {unknown[]} */ ...given) {
       const answer = inner.apply(this, given);
+      // The clerk's caller gets the error.
+      if (name !== 'write') answer.then(countRows, () => {});
       if (name === 'poll') answer.then(countPoll, count);
       else {
         count();
@@ -71,6 +82,26 @@ export async function cost(units, work) {
   return Object.fromEntries(
     Object.entries(totals()).map(([name, total]) => [name, (total - (before[name] ?? 0)) / units]),
   );
+}
+
+/**
+ * Adds the rows that reads and watches return or count, and the bytes of all changes.
+ * @param {import('../harness/clusters.js').Clerk} clerk @param {number} units
+ * @param {() => Promise<unknown>} work
+ */
+export async function costWithRows(clerk, units, work) {
+  const { revision } = await clerk.put(MARK, '');
+  const before = meter.rows;
+  const figures = await cost(units, work);
+  const rows = meter.rows - before;
+  await clerk.delete(MARK);
+  let bytes = 0;
+  for await (const { events } of await clerk.watch({ prefix: '' }, { fromRevision: revision })) {
+    for (const event of events)
+      bytes += (event.type === 'put' ? event.entry.key + event.entry.value : event.key).length;
+    if (events.some((event) => event.type === 'delete' && event.key === MARK)) break;
+  }
+  return { ...figures, 'rows read': rows / units, 'bytes of history': bytes / units };
 }
 
 /** @param {number} calls @param {(n: number, caller: number) => Promise<unknown>} call */

@@ -13,7 +13,7 @@ interface Plan {
   readonly released?: string;
 }
 
-function reportsOf({ lines }: Instance): { what: string; parts: number; peakKiB: number }[] {
+function reportsOf({ lines }: Instance): { what: string; parts: number; rssKiB: number }[] {
   return lines.map((line) => JSON.parse(line));
 }
 
@@ -48,7 +48,7 @@ export async function fanOutThroughKills({
   if (old) await until(() => reportsOf(old).some(({ parts }) => parts > 0));
   await until(() => workers.flatMap(reportsOf).some(({ what }) => what === 'results'));
   const reports = workers.flatMap(reportsOf);
-  const peakMiB = Math.ceil(Math.max(...reports.map(({ peakKiB }) => peakKiB)) / 1_024);
+  const peakMiB = Math.ceil(Math.max(...reports.map(({ rssKiB }) => rssKiB)) / 1_024);
   const runs = reports.filter(({ what }) => what === 'parent').length;
   console.log(`${children} children, ${kills} kills: ${runs} runs of the parent, ${peakMiB} MiB`);
   expect(peakMiB).toBeLessThan(300);

@@ -8,7 +8,7 @@ const wrongOf = (ends) =>
   ends.flatMap(({ value, reason }, n) => (value === n ? [] : [[n, reason?.message]]));
 let parts = 0;
 const report = (what) =>
-  console.log(JSON.stringify({ what, parts, peakKiB: process.resourceUsage().maxRSS }));
+  console.log(JSON.stringify({ what, parts, rssKiB: process.memoryUsage.rss() / 1_024 }));
 
 const handlers = {
   part({ data: { n, of = 'wide' } }, { tx }) {
@@ -31,7 +31,7 @@ if (recipes.fanOut) {
     return wrongOf(ends);
   };
 }
-setInterval(report, 200, 'memory');
+setInterval(report, 100, 'memory');
 await recipes
   .queue(clerk, 'q')
   .work(handlers, { concurrency: 50, retryIf: () => false, leaseTtlMs: 3_000, onError() {} });

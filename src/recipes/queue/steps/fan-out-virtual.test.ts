@@ -11,6 +11,7 @@ import {
   withQueue,
 } from '../../testing/job-scene.ts';
 import { countChildren } from '../admin/children.ts';
+import { QUEUE_LIMITS } from '../limits.ts';
 import { findJob } from '../lookup.ts';
 import * as parents from '../parents.ts';
 
@@ -81,6 +82,26 @@ test.each<[string, (run: JobRun) => unknown]>([
     expect((await partsOf(scene).counts()).ready).toBe(0);
   }),
 );
+
+test('results above the limit fail the parent', () =>
+  withJob(async (scene) => {
+    const limits: { fanOutResultBytesMax: number } = QUEUE_LIMITS;
+    const limit = vi.spyOn(limits, 'fanOutResultBytesMax', 'get').mockReturnValue(9);
+    scene.work((_, run) => values(run, ['abc', 'def']), quiet);
+    scene.work(echo, {}, partsOf(scene));
+    expect(await scene.end().finally(() => limit.mockRestore())).toContain('at most 9 bytes');
+  }));
+
+test('a parent that has lost its job adds no more children', () =>
+  withJob(async (scene) => {
+    const parts = partsOf(scene);
+    scene.work((_, run) => values(run, upTo(500)), quiet);
+    for await (const _ of await scene.clerk.watch({ prefix: 'queue/parts/ready/' })) break;
+    await scene.clerk.delete({ prefix: 'queue/q/taken/' });
+    const { ready } = await parts.counts();
+    await wait(1_000);
+    expect([ready < 500, (await parts.counts()).ready]).toEqual([true, ready]);
+  }));
 
 test('a run with other items adds none of them', () =>
   withJob(async (scene) => {

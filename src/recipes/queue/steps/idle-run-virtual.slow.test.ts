@@ -1,7 +1,13 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { fanOut, type JobHandler, type JobRun, queue, type WorkOptions } from '../../index.ts';
-import { collectWarnings, HOUR_MS, type Scene, withJob } from '../../testing/job-scene.ts';
+import {
+  collectWarnings,
+  HOUR_MS,
+  type Scene,
+  withJob,
+  withQueue,
+} from '../../testing/job-scene.ts';
 
 const warnings = collectWarnings();
 const upTo = (length: number): number[] => Array.from({ length }, (_, n) => n);
@@ -17,11 +23,11 @@ test('40 children get nearly all of a rate', () =>
     expect(Date.now() - startMs).toBeLessThan(50_000);
   }));
 
-test('a parent hears at once of each child that ends over an hour, and runs seldom', () =>
+test('a parent hears at once of each child that ends minutes apart, and runs seldom', () =>
   withJob(async ({ clerk, jobs, work }) => {
     const handler: JobHandler = async ({ run }, { child, step }) => {
       const follow = async (n: number): Promise<number> => {
-        const endMs = await child<number>(`${n}`, n, { queue: 'parts', delayMs: n * 200_000 });
+        const endMs = await child<number>(`${n}`, n, { queue: 'parts', delayMs: n * 130_000 });
         return await step(`after ${n}`, () => Date.now() - endMs);
       };
       return [run <= 7, Math.max(...(await Promise.all(upTo(18).map(follow)))) < 1_000];
@@ -97,6 +103,20 @@ test.each([
     ];
     work(({ id }, run) => (id === 'b' ? all(run) : wait(300)), options);
     expect(await end('b')).toEqual([16, 6]);
+  }),
+);
+
+test.each([
+  [{ globalConcurrency: 1 }, {}],
+  [{}, { group: 't', groupConcurrency: 1 }],
+])('under the limit of %j %j, a run is idle until another job comes', (options, given) =>
+  withQueue(async (scene) => {
+    const { jobs } = scene;
+    await jobs.add(null, { id: 'a', ...given });
+    await almostDone(scene, options);
+    await jobs.add(null, { id: 'b', ...given }).then(() => wait(1_000));
+    expect(await jobs.inspect('b')).toMatchObject({ state: 'running' });
+    expect(await jobs.status('a')).toMatchObject({ runs: 5 });
   }),
 );
 

@@ -1,6 +1,9 @@
-import { repeatEvery } from '../../../io/index.ts';
+import { repeatEvery, sleepOrThrow } from '../../../io/index.ts';
+import { segment } from '../../arguments.ts';
 import { runsOf } from '../../format/index.ts';
 import { withoutTimeout } from '../../holding.ts';
+import { untilChange } from '../changes.ts';
+import { laneStem } from '../lanes.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
 import { Postponement } from '../worker/failed-runs.ts';
 import type { Call } from './checkpoint-store.ts';
@@ -18,7 +21,9 @@ type Kind = 'child' | 'waitFor';
 /** Decides whether one call of a handler waits in memory, and ends that wait. */
 export class IdleRun {
   /** False once the run must be suspended as usual. */
-  isAllowed: boolean;
+  isAllowed = true;
+  /** Called when another job needs the run's place under a limit. */
+  onDisplaced = (): void => {};
   readonly #call: Call;
   readonly #calls = { child: 0, waitFor: 0 };
   /** The items of its calls of `fanOut`, and their length as JSON. */
@@ -26,12 +31,12 @@ export class IdleRun {
   #itemCharacters = 0;
   #progressMs: number | null = null;
   #isIdle = false;
+  /** Set once the run looks for jobs that need its place. */
+  #closing: AbortController | null = null;
   #ending: Promise<void> | null = null;
 
   constructor(call: Call) {
     this.#call = call;
-    // A taken job occupies its lane, which its children may need.
-    this.isAllowed = call.taken.job.limit === undefined;
   }
 
   noteCall(kind: Kind): void {
@@ -63,6 +68,7 @@ export class IdleRun {
     this.#setIdle(true);
     // The timer also warns of a run that hangs.
     this.#call.restartTimer();
+    if (this.#closing === null) this.#followLimits();
     return true;
   }
 
@@ -74,6 +80,7 @@ export class IdleRun {
   }
 
   close(): void {
+    this.#closing?.abort();
     this.#setIdle(false);
   }
 
@@ -96,17 +103,45 @@ export class IdleRun {
 
   /** Long jobs fill this worker. Another one may be free, unless ready jobs wait too. */
   async #leaveToOthers(): Promise<void> {
-    const { context, stop, interrupt } = this.#call;
-    const { clerk, keys } = context;
+    const { ready, workers } = this.#call.context.keys;
     const ending = this.#ending;
-    const has = async (prefix: string, limit: number): Promise<boolean> => {
-      const options = { ...withoutTimeout(stop.signal), keysOnly: true, limit };
-      let count = 0;
-      for await (const _ of clerk.scan({ prefix }, options)) count++;
-      return count === limit;
-    };
-    const mayBeFree = !(await has(keys.ready, 1)) && (await has(keys.workers, 2));
-    if (mayBeFree && this.#ending === ending) interrupt(new Postponement(Date.now()));
+    const mayBeFree = !(await this.#has(ready, 1)) && (await this.#has(workers, 2));
+    if (mayBeFree && this.#ending === ending) this.#call.interrupt(new Postponement(Date.now()));
+  }
+
+  /** A taken job counts for `globalConcurrency` and occupies its lane, also while it is idle. */
+  #followLimits(): void {
+    const { context, taken, interrupt } = this.#call;
+    const { keys, options } = context;
+    const { limit } = taken.job;
+    this.#closing = new AbortController();
+    const { signal } = this.#closing;
+    const prefixes = options.globalConcurrency === undefined ? [] : [keys.ready];
+    if (limit !== undefined) prefixes.push(keys.lines + segment(laneStem(limit.group)));
+    for (const prefix of prefixes)
+      this.#giveWayTo(prefix, signal).catch((error) => signal.aborted || interrupt(error));
+  }
+
+  /** Ends the idle time as soon as jobs stay below this prefix. */
+  async #giveWayTo(prefix: string, signal: AbortSignal): Promise<void> {
+    const { clerk, clock } = this.#call.context;
+    do {
+      const { revision: after } = await clerk.range(prefix, withoutTimeout(signal));
+      if (!(await this.#has(prefix, 1)))
+        await untilChange(clerk, { span: { prefix }, after, signal }, () => true);
+      await sleepOrThrow(clock, QUEUE_LIMITS.lingerMs, signal);
+    } while (!(await this.#has(prefix, 1)));
+    this.isAllowed = false;
+    this.onDisplaced();
+  }
+
+  /** True if the prefix has at least so many keys. */
+  async #has(prefix: string, limit: number): Promise<boolean> {
+    const { context, stop } = this.#call;
+    const options = { ...withoutTimeout(stop.signal), keysOnly: true, limit };
+    let count = 0;
+    for await (const _ of context.clerk.scan({ prefix }, options)) count++;
+    return count === limit;
   }
 
   /** An idle run must look neither slow to operators, nor stalled to its worker. */

@@ -66,6 +66,7 @@ export class Waits {
 
   constructor(call: Call, store: CheckpointStore, admission: Admission, isBusy: () => boolean) {
     this.#admission = admission;
+    admission.idle.onDisplaced = () => this.#lookAfter(0);
     this.#call = call;
     this.#store = store;
     this.#isBusy = isBusy;

@@ -88,6 +88,8 @@ export class Slots<Run extends Holder> {
       lend: () => this.#lend(run),
       lendIdle: (characters) => {
         if (!this.#owner.isTaking()) return false;
+        // Such a run keeps its slot, but gives way to any job that stays ready.
+        if (this.#context.options.globalConcurrency !== undefined) return true;
         this.#lend(run, characters);
         return this.#lenders.has(run);
       },
