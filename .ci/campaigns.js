@@ -93,7 +93,7 @@ export const CAMPAIGNS = [
       'test/sim/',
       'src/sim/app/blows.slow.test.ts',
       ...tests('src/recipes/queue/worker', 'fleet-virtual'),
-      ...tests('test', 'outcomes/outcomes-virtual'),
+      ...tests('test', 'outcomes/outcomes-virtual recipes/fan-out-sim.slow'),
       ...tests('test', 'holding/table-virtual recipes/queue-sim.slow recipes/steps-sim.slow'),
       ...tests('test/recipes/generated-jobs', 'jobs-virtual bugs-virtual.slow pairs-virtual.slow'),
     ],

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { setTimeout as wait } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
-import type { JobHandlers } from '../index.ts';
+import { fanOut, type JobHandlers, queue } from '../index.ts';
 import { HOUR_MS, withQueue } from '../testing/job-scene.ts';
 
 /** Format 1 as release 0.5.0 writes it: names, children, lanes, deduplication and schedules. */
@@ -60,4 +60,17 @@ test('the jobs of the fixture finish', () =>
     );
     stop.abort();
     await working;
+  }));
+
+test('a call of fanOut that release 0.6.0 has begun finishes', () =>
+  withQueue(async ({ clerk, work, end }) => {
+    const text = readFileSync(new URL('golden/format-1-fan-out.json', import.meta.url), 'utf8');
+    for (const [key, value] of Object.entries(JSON.parse(text)))
+      await clerk.put(key, JSON.stringify(value));
+    work(async (_, run) => {
+      const ends = await fanOut(run, 'all', [0, 1, 2, 3, 4], { queue: 'parts' });
+      return ends.map((each) => (each.status === 'fulfilled' ? each.value : each.reason['code']));
+    });
+    work(() => 'new', {}, queue(clerk, 'parts'));
+    expect(await end()).toEqual(['x'.repeat(500), 'JOB_FAILED', 2, 'new', 'new']);
   }));

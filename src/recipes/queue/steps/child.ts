@@ -21,6 +21,7 @@ import type { ChildOptions } from '../worker/context.ts';
 import { fenceOf, useReserve } from '../writes.ts';
 import type { Call, CheckpointStore } from './checkpoint-store.ts';
 import { busyGroupsOf, checkGroup, warnOfCrossedGroups } from './child-groups.ts';
+import { StatusReads } from './status-reads.ts';
 
 /*
  * A call of `child` is stored like a step, so `retry` and `StepError` treat both alike. Its attempt
@@ -41,6 +42,7 @@ interface ChildCall {
 
 /** The children of one call of a handler. They keep their order, as the adds of one queue do. */
 export class Siblings {
+  readonly reads: StatusReads;
   readonly #call: Call;
   readonly #order: CallOrder;
   readonly #checkedGroups = new Set<string>();
@@ -48,6 +50,7 @@ export class Siblings {
 
   constructor(call: Call) {
     this.#call = call;
+    this.reads = new StatusReads(call);
     this.#order = new CallOrder(call.context.clock);
   }
 
@@ -127,8 +130,11 @@ export class Child {
   /** The child's end by its status; null while it is pending. */
   async read(): Promise<StoredCheckpoint | null> {
     const { child } = this.#store.get(this.#retries) ?? {};
-    const status = child === undefined ? null : await statusOfChild(this.#call, child);
+    const isSkipped =
+      child && (await this.#given.siblings.reads.maySkip(child.queue, this.readAtMs));
     this.#readFromMs = Date.now() + 1;
+    if (isSkipped) return null;
+    const status = child === undefined ? null : await statusOfChild(this.#call, child);
     if (status?.state === 'pending') return null;
     const key = this.#store.keyOf('events', this.#given.name);
     const value = eventOf(endOf(status));
@@ -143,6 +149,7 @@ export class Child {
     const key = store.keyOf('steps', name);
     const row = { atMs, ...store.get(this.#retries) };
     const outcome = { atMs, startedMs: row.atMs, position: store.order.reserve(key), isOptional };
+    this.#given.siblings.reads.ends++;
     store.hasProgress = true;
     if (caught === undefined) return await store.put({ [key]: { ...outcome, value } });
     const errors = [...(row.errors ?? []), { atMs, message: String(caught['message']) }];

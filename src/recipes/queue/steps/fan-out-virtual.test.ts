@@ -103,6 +103,13 @@ test('a parent that has lost its job adds no more children', () =>
     expect([ready < 500, (await parts.counts()).ready]).toEqual([true, ready]);
   }));
 
+test('a handler that ends before all children are added causes a warning', () =>
+  withJob(async ({ work, end }) => {
+    work((_, run) => void fanOut(run, 'all', upTo(3), { queue: 'parts', pendingMax: 2 }));
+    await end();
+    expect(warnings()).toContain('had started 2 of 3 children');
+  }));
+
 test('a run with other items adds none of them', () =>
   withJob(async (scene) => {
     const { jobs, work, end } = scene;

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { KvError } from '../../../api/index.ts';
 import { untilChange } from '../../../client/internal.ts';
 import { check, checkOptions, grouped } from '../../arguments.ts';
-import { hasCode } from '../../failures.ts';
+import { hasCode, warn } from '../../failures.ts';
 import {
   encode,
   type FanOutKeys,
@@ -121,11 +121,23 @@ export class FanOut {
       }
       await admission.untimed(this.#fill(log));
       if (log.state.pending.length === 0) continue;
-      await wait(nextReadMs(this.#call, this.#readFromMs), this.#awaitedEnds(log));
+      const waiting = wait(nextReadMs(this.#call, this.#readFromMs), this.#awaitedEnds(log));
+      await waiting.catch((error: unknown) => this.#giveUp(log, error));
       await admission.untimed(this.#collect(log));
     }
     await wait(Math.min(log.state.atMs, Date.now()));
     return log;
+  }
+
+  /** A forgotten `await` must not lose items in silence. */
+  #giveUp({ state: { next, total } }: FanOutLog, error: unknown): never {
+    const { context, taken } = this.#call;
+    const { waits, what } = this.#given;
+    if (waits.hasReturned && next < total) {
+      const job = `${context.keys.what}: job ${JSON.stringify(taken.job.id)}`;
+      warn(job, `its handler ended after ${what} had started ${next} of ${total} children`);
+    }
+    throw error;
   }
 
   async #create(): Promise<FanOutLog> {

@@ -387,7 +387,10 @@ export class StepRunner {
       if (child.hasStarted) {
         await this.#idle(request, 'child', child.readAtMs);
         const end = waits.events.get(name) ?? (await child.read());
-        if (end !== null) await child.finish(end);
+        if (end === null) continue;
+        await request.admission.reclaim(request);
+        this.#checkOpen(request.what);
+        await child.finish(end);
       } else {
         await this.#begin(request, null);
         await child.start();
@@ -498,8 +501,8 @@ export class StepRunner {
     await waits.until({ kind, name, dueMs, scopes, possibleLocks, round, ends });
     this.#running++;
     this.#checkOpen(what);
-    // `fanOut` needs no slot to start further children.
-    if (ends === undefined) await admission.reclaim(request);
+    // Starting further children, or reading their status, needs no slot.
+    if (ends === undefined && kind !== 'child') await admission.reclaim(request);
     this.#checkOpen(what);
   }
 

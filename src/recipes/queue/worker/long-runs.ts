@@ -19,15 +19,21 @@ export async function recordLongRuns(
   runs: () => Iterable<Run>,
 ): Promise<never> {
   let stored = new Set<string>();
+  let orders = new Set<string>();
   for (;;) {
     await sleepOrThrow(clock, QUEUE_LIMITS.longRunMs, signal);
     const entries = entriesOf(runs());
     const texts = entries.map((entry) => JSON.stringify(entry));
-    if (texts.every((text) => stored.has(text))) continue;
+    // An idle run keeps its job, so readers would take its entry for that of a slow run.
+    const hasIdle = [...runs()].some(
+      ({ activity, taken }) => activity.sinceMs === null && orders.has(orderOf(taken.entry.key)),
+    );
+    if (!hasIdle && texts.every((text) => stored.has(text))) continue;
     const success = [{ put: keys.longRuns + worker, value: encode({ runs: entries }), lease }];
     try {
       await clerk.txn({ success }, withoutTimeout(signal));
       stored = new Set(texts);
+      orders = new Set(entries.map(({ order }) => order));
     } catch (error) {
       // The next round tries again. No job depends on this key.
       if (traitsOf(error).retry === 'never') throw error;
