@@ -3,7 +3,7 @@ import type { Caller } from './caller.ts';
 import type { Operation } from './command.ts';
 import type { KvError } from './errors.ts';
 import type { KeyRange } from './key-range.ts';
-import type { Quota } from './quota.ts';
+import type { Quota } from './quotas/quota.ts';
 
 /** The owner of a valid token. */
 export interface TokenOwner {

@@ -1,6 +1,6 @@
 import { ByteReader, ByteWriter, DecodeError, utf8Bytes } from '../lib/index.ts';
 import { readText } from './member-record.ts';
-import type { QuotaChange } from './quota.ts';
+import type { QuotaChange } from './quotas/quota.ts';
 import {
   type LimitsChange,
   readLimitsChange,

@@ -277,6 +277,8 @@ export interface Query {
    * than the limit, and its `count` is meaningless.
    */
   readonly page?: true;
+  /** The answer to a short range also has `usages`. Members before 0.6.0 ignore this. */
+  readonly withUsages?: true;
   /**
    * A range or transaction is TOO_LARGE if it costs more than an answer of this size. The door can
    * then read it in pieces. Never sent. Default: the state machine's own limit.
@@ -321,6 +323,14 @@ export interface RangeResult {
   readonly more: boolean;
   /** Keys in the range, before the limit. */
   readonly count: number;
+  /** On request: the quotas that cover the first key, of the store and of prefixes. */
+  readonly usages?: readonly Usage[];
+}
+
+/** The live data under a quota. For the whole store, this is an estimate. */
+export interface Usage {
+  readonly usedBytes: number;
+  readonly limitBytes: number;
 }
 
 export interface TxnResult {

@@ -128,7 +128,8 @@ export {
   type Quota,
   type QuotaChange,
   quotaRefusal,
-} from './quota.ts';
+} from './quotas/quota.ts';
+export { RESERVE_ENDS, RESERVE_LEVEL, workerCommandOf } from './quotas/reserve.ts';
 export * from './raised.ts';
 export * from './revision-times.ts';
 export type {

@@ -1,3 +1,4 @@
+import type { Usage } from '../api/index.ts';
 import { KvError, type MemberStatus } from '../api/index.ts';
 import { simulator, systemClock, systemRandom } from '../io/index.ts';
 import { assert } from '../lib/index.ts';
@@ -52,6 +53,7 @@ import {
 import type { GetOptions, ReadOptions } from './queries.ts';
 import * as queries from './queries.ts';
 import type { Expiring, RangeOptions, Span, TxnRequest } from './request.ts';
+import { rangeOf } from './request.ts';
 import {
   type AppendOutcome,
   type CompactOutcome,
@@ -82,6 +84,18 @@ import type { PrevOptions, WriteOptions } from './writes.ts';
 import * as writes from './writes.ts';
 
 const cores = new WeakMap<object, Core>();
+
+/** The quotas that cover a key. None if the store or a clerk of another package does not tell. */
+export async function usagesOf(
+  clerk: Clerk,
+  key: string,
+  options: CallOptions,
+): Promise<readonly Usage[]> {
+  const query = rangeOf(key, { keysOnly: true });
+  const asked = { serializable: false, page: true, withUsages: true, query } as const;
+  const answer = await cores.get(clerk)?.ask('range', asked, options);
+  return (answer?.type === 'range' && answer.usages) || [];
+}
 
 const holders = new WeakMap<object, Holder>();
 

@@ -168,7 +168,7 @@ export class KvStateMachine {
   }
 
   /** Users and their logins. */
-  get auth(): Pick<Auth, 'state' | 'user' | 'tokenOwner' | 'quotas'> {
+  get auth(): Pick<Auth, 'state' | 'user' | 'tokenOwner' | 'quotas' | 'usagesOf'> {
     return this.#auth;
   }
 

@@ -22,6 +22,7 @@ import type {
   RangeResult,
   ResolveResult,
   TxnOperationResult,
+  Usage,
 } from '../command.ts';
 import { ERRORS, errorCodeOf } from '../errors.ts';
 import { KEY_VALUE } from './key-value.ts';
@@ -202,11 +203,15 @@ function writePutResult(writer: ProtoWriter, result: PutResult): void {
   if (result.prevKv !== null) writeInner(writer, 2, KEY_VALUE, result.prevKv);
 }
 
+const USAGE = new MessageType('Usage', { usedBytes: uint(1), limitBytes: uint(2) });
+
 function writeRangeResult(writer: ProtoWriter, result: RangeResult): void {
   writer.uint(1, result.revision);
   for (const kv of result.kvs) writeInner(writer, 2, KEY_VALUE, kv);
   writer.bool(3, result.more);
   writer.uint(4, result.count);
+  if (result.usages !== undefined)
+    for (const usage of result.usages) writeInner(writer, 5, USAGE, usage);
 }
 
 function readPutResult(reader: ProtoReader): PutResult {
@@ -232,6 +237,7 @@ function readRangeResult(reader: ProtoReader): RangeResult {
   const kvs: KeyValue[] = [];
   let more = false;
   let count = 0;
+  let usages: Usage[] | undefined;
   while (reader.next()) {
     switch (reader.field) {
       case 1:
@@ -246,11 +252,16 @@ function readRangeResult(reader: ProtoReader): RangeResult {
       case 4:
         count = reader.uint();
         break;
+      case 5:
+        usages ??= [];
+        usages.push(reader.message((fields) => USAGE.read(fields)));
+        break;
       default:
         reader.skip();
     }
   }
-  return { type: 'range', revision, kvs, more, count };
+  const result = { type: 'range', revision, kvs, more, count } as const;
+  return usages === undefined ? result : { ...result, usages };
 }
 
 /** An error as an encoded answer, without a hint at the leader. */

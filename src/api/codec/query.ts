@@ -59,24 +59,28 @@ export function decodeResolve(bytes: Uint8Array): Resolve {
 export function writeQuery(
   writer: ProtoWriter,
   field: number,
-  { serializable, page, query }: Query,
+  { serializable, page, withUsages, query }: Query,
 ): void {
   const start = writer.begin(field);
   writer.bool(1, serializable);
   BODY.write(writer, query);
   writer.bool(8, page === true);
+  writer.bool(9, withUsages === true);
   writer.end(start);
 }
 
 export function readQuery(reader: ProtoReader): Query {
   let serializable = false;
   let page = false;
+  let withUsages = false;
   let query: Query['query'] | null = null;
   while (reader.next()) {
     if (reader.field === 1) serializable = reader.bool();
     else if (reader.field === 8) page = reader.bool();
+    else if (reader.field === 9) withUsages = reader.bool();
     else query = BODY.readField(reader) ?? query;
   }
   if (query === null) throw reader.error('query without body');
+  if (withUsages) return { serializable, ...(page && { page }), withUsages, query };
   return page ? { serializable, page, query } : { serializable, query };
 }

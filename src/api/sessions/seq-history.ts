@@ -1,7 +1,7 @@
 import { encodeAnswer } from '../codec.ts';
 import type { Answer, ErrorResult, Resolve, ResolveResult } from '../command.ts';
 import { ERRORS, errorCodeOf, KvError } from '../errors.ts';
-import { QUOTA_REACHED } from '../quota.ts';
+import { QUOTA_REACHED } from '../quotas/quota.ts';
 
 /*
  * A session drops an answer when the client acknowledges it, but a later client may still ask

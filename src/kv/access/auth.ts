@@ -15,6 +15,7 @@ import {
   ROOT_ROLE,
   type Role,
   type TokenOwner,
+  type Usage,
   type User,
 } from '../../api/index.ts';
 import { compareBytes, DecodeError, equalBytes, utf8Bytes, utf8String } from '../../lib/index.ts';
@@ -90,6 +91,10 @@ export class Auth {
   /** Ascending by prefix. */
   get quotas(): readonly Quota[] {
     return this.#quotas.list;
+  }
+
+  usagesOf(key: Uint8Array): Usage[] {
+    return this.#quotas.usagesOf(key);
   }
 
   /** Null if no user has that name. */

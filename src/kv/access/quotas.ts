@@ -5,12 +5,18 @@ import {
   prefixRange,
   type Quota,
   quotaRefusal,
+  type Txn,
+  type Usage,
+  workerCommandOf,
 } from '../../api/index.ts';
 import { assert, ByteReader, ByteWriter, compareBytes } from '../../lib/index.ts';
 import { levelIn } from '../cluster.ts';
 import type { KvLimits } from '../limits.ts';
 import { type KeyRow, readKeyRow } from '../rows.ts';
 import { QUOTA_PREFIX, type Tables } from '../tables.ts';
+
+/** The first part of the reserve. A small quota needs more than its share to fit a few jobs. */
+const RESERVE = { share: 0.1, smallShare: 0.25, smallBytesMax: 2 * 1024 * 1024 } as const;
 
 /** A quota in memory. Its row is written at the end of each batch. */
 interface Kept {
@@ -69,6 +75,14 @@ export class Quotas {
     return this.#all.some(({ next }) => next !== null);
   }
 
+  /** The quotas that cover a key. */
+  usagesOf(key: Uint8Array): Usage[] {
+    const usages: Usage[] = [];
+    for (let quota = this.#innermost(key); quota !== null; quota = quota.parent)
+      usages.push({ usedBytes: quota.usedBytes, limitBytes: quota.limitBytes });
+    return usages;
+  }
+
   // ── the command in progress ──────────────────────────────────────────────────────────────────
 
   /** Discards the leftovers of a refused command. */
@@ -91,12 +105,16 @@ export class Quotas {
     }
   }
 
-  /** @throws KvError NO_SPACE when the command, as a whole, adds bytes beyond a limit. */
-  demandRoom(): void {
+  /**
+   * `txn` is the command, if it may use a reserve.
+   * @throws KvError NO_SPACE when the command, as a whole, adds bytes beyond a limit.
+   */
+  demandRoom(txn: Txn | null = null): void {
     for (const quota of this.#touched) {
       const { usedBytes, addedBytes, limitBytes } = quota;
       const wantedBytes = usedBytes + addedBytes;
       if (addedBytes <= 0 || wantedBytes <= limitBytes) continue;
+      if (txn !== null && wantedBytes <= limitBytes + reserveBytesFor(txn, quota)) continue;
       throw new KvError('NO_SPACE', quotaRefusal({ ...quota, isCounting: false }, wantedBytes));
     }
   }
@@ -219,6 +237,14 @@ export class Quotas {
       last = quota;
     }
   }
+}
+
+/** Only a quota that holds keys of the worker's queues has a reserve. */
+function reserveBytesFor(txn: Txn, { prefix, limitBytes, addedBytes }: Kept): number {
+  const command = workerCommandOf(txn);
+  if (command === null || !command.keys.some((key) => startsWith(key, prefix))) return 0;
+  const leastBytes = Math.min(RESERVE.smallShare * limitBytes, RESERVE.smallBytesMax);
+  return command.endFor(addedBytes) * Math.max(RESERVE.share * limitBytes, leastBytes);
 }
 
 function startsWith(key: Uint8Array, prefix: Uint8Array): boolean {

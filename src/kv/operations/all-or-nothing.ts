@@ -1,3 +1,4 @@
+import type { Txn } from '../../api/index.ts';
 import { atOnce, type Work } from '../../lib/index.ts';
 import type { Mvcc } from '../mvcc.ts';
 
@@ -9,9 +10,13 @@ type Change<Result> = (mvcc: Mvcc) => Work<Result>;
  * pause, readers see none of it.
  *
  * Most changes end in their first step, and run in place. Any other is rolled back after that step,
- * and starts again on a draft of the store (decision 0017).
+ * and starts again on a draft of the store (decision 0017). For `txn`, see `Quotas.demandRoom`.
  */
-export function* allOrNothing<Result>(mvcc: Mvcc, change: Change<Result>): Work<Result> {
+export function* allOrNothing<Result>(
+  mvcc: Mvcc,
+  change: Change<Result>,
+  txn: Txn | null = null,
+): Work<Result> {
   const { tables } = mvcc;
   const work = change(mvcc);
   tables.effort.startStep();
@@ -20,7 +25,7 @@ export function* allOrNothing<Result>(mvcc: Mvcc, change: Change<Result>): Work<
     const step = work.next();
     if (step.done === true || !tables.hasDrafts) {
       const result = step.done === true ? step.value : atOnce(work);
-      mvcc.quotas.demandRoom();
+      mvcc.quotas.demandRoom(txn);
       tables.dropJournal();
       return result;
     }
@@ -34,14 +39,14 @@ export function* allOrNothing<Result>(mvcc: Mvcc, change: Change<Result>): Work<
   mvcc.beginAgain();
   // The first step may have read a huge value.
   yield;
-  return yield* onDraft(mvcc, change);
+  return yield* onDraft(mvcc, change, txn);
 }
 
-function* onDraft<Result>(mvcc: Mvcc, change: Change<Result>): Work<Result> {
+function* onDraft<Result>(mvcc: Mvcc, change: Change<Result>, txn: Txn | null): Work<Result> {
   const draft = mvcc.draft();
   try {
     const result = yield* change(draft);
-    draft.quotas.demandRoom();
+    draft.quotas.demandRoom(txn);
     mvcc.adopt(draft);
     return result;
   } finally {

@@ -6,6 +6,7 @@ import {
   HOLDS_LEVEL,
   keyLimitAt,
   type Operation,
+  RESERVE_LEVEL,
   type RequestLimits,
   ROWS_LEVEL,
   type Skip,
@@ -104,8 +105,11 @@ export class Operations {
       case 'delete':
         return allOrNothing(this.#mvcc, (mvcc) => mvcc.delete(operation));
       case 'txn':
-        return allOrNothing(this.#mvcc, (mvcc) =>
-          executeTxn(mvcc, operation, rowsMax === null ? null : new RowMeter(rowsMax, level)),
+        return allOrNothing(
+          this.#mvcc,
+          (mvcc) =>
+            executeTxn(mvcc, operation, rowsMax === null ? null : new RowMeter(rowsMax, level)),
+          level < RESERVE_LEVEL ? null : operation,
         );
       case 'compact':
         return this.#compact(operation);

@@ -45,7 +45,6 @@ export {
   isDone,
   KEY_KINDS,
   kindOf,
-  mayUseReserve,
   nameOf,
   parseKey,
   recipeOf,

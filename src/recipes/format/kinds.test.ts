@@ -1,5 +1,12 @@
 import { expect, test } from 'vitest';
-import { Keys, mayUseReserve, SECTIONS, type Section } from './index.ts';
+import { workerCommandOf } from '../../api/index.ts';
+import { txnOf } from '../../client/internal.ts';
+import { Keys, SECTIONS, type Section } from './index.ts';
+
+function mayUseReserve(write: 'put' | 'delete', key: string): boolean {
+  const step = write === 'put' ? { put: key, value: '' } : { delete: key };
+  return workerCommandOf(txnOf({ success: [step] }, 'text')) !== null;
+}
 
 test("a worker's rows may use a full store's reserve, and a sender's may not", () => {
   const keys = new Keys('a/b', 'app/');

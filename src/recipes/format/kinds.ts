@@ -13,8 +13,6 @@ interface KeyKind {
   readonly state: 'ready' | 'waiting' | 'delayed' | 'running' | 'failed' | null;
   /** The start of its value. */
   readonly value: RegExp;
-  /** These writes may use a full store's reserve, if the key after its folder fits `rest`. */
-  readonly reserve: { readonly writes: readonly Write[]; readonly rest: RegExp } | null;
   /**
    * The treatment of a deleted key by `undo`.
    * - `requeue`: the job returns, unless it has moved on.
@@ -25,8 +23,6 @@ interface KeyKind {
    */
   readonly undo: 'requeue' | 'withJob' | 'restore' | 'ifNotAlone' | 'repair' | 'never';
 }
-
-type Write = 'put' | 'leasedPut' | 'delete';
 
 const FOLDERS = [
   'busy',
@@ -44,45 +40,37 @@ const FOLDERS = [
 ] as const;
 type Folder = (typeof FOLDERS)[number];
 
-const JOB = { value: /^\{"v":\d+,"id":/, reserve: null, undo: 'requeue' } as const;
-const WORKER = /^[0-9a-f]{15}(\/|$)/;
-/** Senders could use up the reserve with events that no job awaits. */
-const NO_EVENT = /^(?![^/]*\/[^/]*\.events\/)/;
-const ANY = /^/;
+const JOB = { value: /^\{"v":\d+,"id":/, undo: 'requeue' } as const;
 
 export const KEY_KINDS: Readonly<Record<Folder, KeyKind>> = {
   ready: { ...JOB, state: 'ready' },
   line: { ...JOB, state: 'waiting' },
   later: { ...JOB, state: 'delayed' },
   failed: { ...JOB, state: 'failed' },
-  taken: { ...JOB, state: 'running', reserve: { writes: ['put', 'delete'], rest: WORKER } },
-  id: { state: null, value: /^\{"v":\d+,"state":/, reserve: null, undo: 'restore' },
-  busy: { state: null, value: /^\{"v":\d+\}$/, reserve: null, undo: 'repair' },
+  taken: { ...JOB, state: 'running' },
+  id: { state: null, value: /^\{"v":\d+,"state":/, undo: 'restore' },
+  busy: { state: null, value: /^\{"v":\d+\}$/, undo: 'repair' },
   // A returning mark would look like the cancel of a newer job with that id.
-  cancelled: { state: null, value: /^\{"v":\d+,"cancelledFrom":/, reserve: null, undo: 'never' },
+  cancelled: { state: null, value: /^\{"v":\d+,"cancelledFrom":/, undo: 'never' },
   checkpoint: {
     state: null,
     value: /^\{"v":\d+,"atMs":/,
-    reserve: { writes: ['put'], rest: NO_EVENT },
     undo: 'withJob',
   },
   // A returning job that waits for events becomes ready, so it needs no notice.
   'later-notice': {
     state: null,
     value: /^\{"v":\d+,"sentMs":/,
-    reserve: { writes: ['delete'], rest: ANY },
     undo: 'never',
   },
   control: {
     state: null,
     value: /^\{"v":\d+,"(pausedMs|takes|runs|group|suspendedMs|jobId|nextMs)":/,
-    reserve: { writes: ['put', 'leasedPut'], rest: /^(rate|paused)$/ },
     undo: 'ifNotAlone',
   },
   worker: {
     state: null,
     value: /^\{"v":\d+,"holder":/,
-    reserve: { writes: ['leasedPut', 'delete'], rest: WORKER },
     undo: 'never',
   },
 };
@@ -135,14 +123,6 @@ export function nameOf(key: Uint8Array): string | null {
   if (parsed === null || !('root' in parsed)) return null;
   const { root, name } = parsed;
   return NAME.accepts(name) && root === `${QUEUES}${segment(name)}/` ? name : null;
-}
-
-/** True if this write lets a job go on. That also holds for the workers of older releases. */
-export function mayUseReserve(write: Write, key: string | Uint8Array): boolean {
-  const parsed = parseKey(key);
-  if (parsed === null || !('root' in parsed)) return false;
-  const { reserve } = KEY_KINDS[parsed.kind];
-  return reserve?.writes.includes(write) === true && reserve.rest.test(parsed.rest);
 }
 
 /** The recipe of a stored key; null for none. */

@@ -30,6 +30,8 @@ test('the new options are stored as in the fixture', async () => {
     const names: string[] = [];
     stored = JSON.stringify(Object.fromEntries(entries.map((e) => [e.key, e.value])), null, 2)
       .replace(/\d{16}-[0-9a-f]{15}-\w{8}/g, (order) => `ORDER-${numberOf(names, order)}`)
+      // The fixture is that of release 0.5.0, whose orders had no depth.
+      .replace(/(?<=ORDER-2-0001)-1/g, '')
       .replace(/(?<!\w)[0-9a-f]{15}-1/g, 'child')
       .replace(/(?<=suspended\/|"suspendedBy": ")[0-9a-f]{15}\/-?\d+/g, 'fedcba987654321/0')
       .replace(/(?<=(?<!every)Ms": |\/00)\d{13}/g, '1000000000000');

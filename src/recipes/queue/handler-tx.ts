@@ -1,5 +1,6 @@
 import type { CallOptions, Transaction } from '../../client/index.ts';
 import { internalsOf } from '../../client/internal.ts';
+import type { Keys } from '../format/index.ts';
 
 /** Runs a read of the transaction. `isOwn`: the queue makes it, and ignores its result. */
 export type AroundRead = <T>(read: () => Promise<T>, isOwn: boolean) => Promise<T>;
@@ -22,6 +23,10 @@ export class HandlerTx {
   /** The queue has begun to plan its own writes again so often, after conflicts of its keys. */
   replans = 0;
   isReplanning = false;
+  /** The key of its job. */
+  readonly jobKey: string;
+  /** The size of the jobs that it adds, by the root of their queue. */
+  added: Map<string, { readonly keys: Keys; readonly bytes: number }> | null = null;
   readonly #inner: Transaction;
   readonly #around: AroundRead;
   readonly #check: (tx: HandlerTx) => void;
@@ -30,7 +35,13 @@ export class HandlerTx {
   readonly #calls: Replan[] = [];
 
   /** `check` may refuse each use. */
-  constructor(inner: Transaction, around: AroundRead, check: (tx: HandlerTx) => void) {
+  constructor(
+    jobKey: string,
+    inner: Transaction,
+    around: AroundRead,
+    check: (tx: HandlerTx) => void,
+  ) {
+    this.jobKey = jobKey;
     this.#check = check;
     this.#inner = inner;
     this.#around = around;
@@ -64,6 +75,11 @@ export class HandlerTx {
     this.#writer ??=
       internalsOf(this.#inner)?.revisable?.((calls) => this.#replan(calls)) ?? this.#inner;
     return this.#writer;
+  }
+
+  noteAdd(keys: Keys, bytes: number): void {
+    this.added ??= new Map();
+    this.added.set(keys.root, { keys, bytes: bytes + (this.added.get(keys.root)?.bytes ?? 0) });
   }
 
   onReplan(call: Replan): void {

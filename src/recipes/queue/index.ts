@@ -5,6 +5,7 @@
  *   producer/            `add`, `send` and `result`
  *   worker/              `work`: takes jobs, runs them, and repairs the queue
  *   steps/               `step`, `sleep`, `waitFor` and `child` inside one run
+ *   room/                lets runs wait before they add data to a nearly full quota
  *   admin/               an operator's calls, also for the command, dashboard and metrics
  *   transitions/         the state machine: its table, and a function for each move of a job
  *   writes.ts            the conditions and steps that accompany a move

@@ -33,10 +33,10 @@ export function serviceOf(service: KvService, caller: Caller | undefined): KvSer
 /** Copies field by field, because a spread costs more than the rest of the path to the state. */
 function queryOf(asked: Query, caller: Caller): Query {
   const { serializable, answerBytesMax, page, call, query } = asked;
-  if (page === true) return { ...asked, caller };
+  if (page === true || asked.withUsages === true) return { ...asked, caller };
   if (answerBytesMax === undefined) return { serializable, caller, call, query };
   // This type makes the compiler report a field that is not copied.
-  const whole: Required<Omit<Query, 'page'>> = {
+  const whole: Required<Omit<Query, 'page' | 'withUsages'>> = {
     serializable,
     answerBytesMax,
     caller,

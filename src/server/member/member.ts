@@ -293,6 +293,7 @@ export class Member {
           leads: () => this.#replica.status().role === 'leader',
         });
       },
+      usagesOf: (key) => this.#tasks.housekeeping.space.usagesOf(key),
       failures: this.failures,
       handOver: () => void this.handOver(),
       onDefect: this.#options.onDefect ?? rethrow,

@@ -56,6 +56,7 @@ function doors({ leads = true } = {}) {
     isApart: () => false,
     status: testStatus,
     isOpen: () => true,
+    usagesOf: () => [],
     refusalOf: () => null,
     onDefect: rethrow,
     failures: { proposals: 0, reads: 0, slowReads: 0 },

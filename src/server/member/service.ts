@@ -1,5 +1,6 @@
 import {
   type Changes,
+  decodeAnswer,
   type ErrorCode,
   type ErrorResult,
   encodeAnswer,
@@ -15,6 +16,7 @@ import {
   type MemberStatus,
   type Query,
   type Reply,
+  type Usage,
   validateQuery,
 } from '../../api/index.ts';
 import { isClusterCommand, type KvStateMachine, renewedBy } from '../../kv/index.ts';
@@ -53,6 +55,8 @@ export interface ServiceParts {
   readonly isSuspended: () => boolean;
   /** The answer to a command that must not enter the log now; null for one that may. */
   readonly refusalOf: (command: Uint8Array) => Uint8Array | null;
+  /** The quotas that cover a key. */
+  readonly usagesOf: (key: Uint8Array) => readonly Usage[];
   /** Reports a bug in a query, or throws it to stop the member. */
   readonly onDefect: (error: unknown) => void;
   /** Starts to pass the leadership to the best successor. */
@@ -314,7 +318,8 @@ function readerOf<Refused>(
   const { replica, machine } = parts;
   const answerTo = (query: Query): Uint8Array | null => {
     try {
-      return machine().queryBriefly(query, replica.logTimeMs());
+      const brief = machine().queryBriefly(query, replica.logTimeMs());
+      return brief !== null && query.withUsages === true ? withUsages(brief, query, parts) : brief;
     } catch (error) {
       return encodeAnswer(failureOf(error, parts));
     }
@@ -344,6 +349,13 @@ function readerOf<Refused>(
       done(refuse(outcome));
     }, mayBeCostly(query));
   };
+}
+
+/** Only a caller that may read the key learns of its quotas. */
+function withUsages(bytes: Uint8Array, { query }: Query, { usagesOf }: ServiceParts): Uint8Array {
+  const answer = decodeAnswer(bytes);
+  if (answer.type !== 'range' || query.type !== 'range') return bytes;
+  return encodeAnswer({ ...answer, usages: usagesOf(query.range.from) });
 }
 
 function mayBeCostly({ query }: Query): boolean {

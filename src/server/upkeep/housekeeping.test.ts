@@ -11,6 +11,7 @@ import { memoryDisk, Pacer, silentLog } from '../../io/index.ts';
 import { ManualClock } from '../../io/testing/manual-clock.ts';
 import { encodeClusterCommand } from '../../kv/index.ts';
 import { del, inSession, put, span } from '../../kv/testing/harness.ts';
+import { WORKER_COMMANDS } from '../../kv/testing/worker-commands.ts';
 import { utf8Bytes } from '../../lib/index.ts';
 import { memoryEngines } from '../../store/index.ts';
 import { seededRandom } from '../../transport/testing/index.ts';
@@ -352,8 +353,38 @@ test('a full state takes what shrinks it, until its reserve is used up', async (
   });
   const operations = [put('new0', 'less'), swap('new0'), putOf('new0'), swap('missing')];
   expect(operations.map(refuses)).toEqual([false, false, true, true]);
-  store(250, () => 'k');
+  store(500, () => 'k');
   expect(operations.every(refuses)).toBe(true);
+});
+
+test('no kind of work can use up the reserve of the work that frees its space', async () => {
+  keepHouse({ mode: 'revision', retention: 1e9 });
+  await fill();
+  const refusals = () => WORKER_COMMANDS.map((each) => housekeeping.refuses(commandOf(each)));
+  for (const closed of [0, 1, 2, 3]) {
+    expect(refusals()).toEqual([closed > 0, closed > 1, closed > 2]);
+    store(closed === 0 ? 250 : 120, () => 'k');
+  }
+});
+
+test('a take passes after commands in flight have overshot the whole reserve', async () => {
+  keepHouse(null);
+  await fill();
+  store(520, (n) => `late${n}`);
+  await pass(8_000);
+  const refusals = WORKER_COMMANDS.map((each) => housekeeping.refuses(commandOf(each)));
+  expect(refusals).toEqual([true, true, false]);
+});
+
+test('a worker learns the size of the live data, and its history keeps no put out', () => {
+  keepHouse(null);
+  store(72, (n) => `live${n}`);
+  store(60, () => 'live0');
+  const [usage] = housekeeping.space.usagesOf(utf8Bytes('k'));
+  expect(Number(usage?.usedBytes) / QUOTA_BYTES).toBeCloseTo(0.6, 1);
+  expect([isFull(), housekeeping.refuses(commandOf(putOf('new')))]).toEqual([true, false]);
+  store(48, (n) => `more${n}`);
+  expect(housekeeping.refuses(commandOf(putOf('new')))).toBe(true);
 });
 
 test('the parts of a long command cost no history before it has run', async () => {

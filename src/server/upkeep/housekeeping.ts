@@ -1,11 +1,17 @@
-import { decodeAnswer, encodeCall, encodeCommand, type Operation } from '../../api/index.ts';
+import {
+  decodeAnswer,
+  encodeCall,
+  encodeCommand,
+  type Operation,
+  RESERVE_ENDS,
+} from '../../api/index.ts';
 import type { Random } from '../../io/index.ts';
 import { StateView } from '../../kv/index.ts';
 import { DelayedWrites } from './delayed-writes.ts';
 import { EarlyFlush } from './early-flush.ts';
-import { isOutOfQuota, mustWait } from './plan-space.ts';
+import { hasReserve, isOutOfQuota, mustWait } from './plan-space.ts';
 import { decoded, needsQuota } from './quota.ts';
-import { helpsToEmpty } from './reserve.ts';
+import { reserveEndOf } from './reserve.ts';
 import { Space, type SpaceParts } from './space.ts';
 import { Tasks } from './tasks.ts';
 
@@ -88,9 +94,14 @@ export class Housekeeping {
 
   /** True if the encoded command may use the quota's reserve now. */
   #spares(bytes: Uint8Array): boolean {
-    const { fullSinceMs, countedBytes, reserveEndBytes } = this.space.plan;
-    const command = fullSinceMs !== null && countedBytes < reserveEndBytes ? decoded(bytes) : null;
-    return command !== null && helpsToEmpty(command, new StateView(this.#parts.state.store));
+    const { plan, isFullOfHistory } = this.space;
+    if (plan.fullSinceMs === null || !hasReserve(plan, RESERVE_ENDS.freeing)) return false;
+    const command = decoded(bytes);
+    if (command === null) return false;
+    // Busy workers would keep the store full with new history, and so keep all others out.
+    if (isFullOfHistory) return true;
+    const end = reserveEndOf(command, new StateView(this.#parts.state.store));
+    return end !== null && hasReserve(plan, end);
   }
 
   #planStep({ mayHurry }: { readonly mayHurry: boolean }): void {

@@ -1,3 +1,5 @@
+import { RESERVE_ENDS } from '../../api/index.ts';
+
 /*
  * The one decision about space (decision 0024). It is pure: `Space` measures, and acts on the plan.
  * The level follows the bytes that count against the quota:
@@ -16,7 +18,7 @@ export const NEAR_SHARE = 0.8;
 export const ROOM_SHARE = 0.95;
 /** Multiples of the quota, with held history: writes wait, holds end, and enough have ended. */
 const ALLOWANCE = { full: 2, short: 2 * ROOM_SHARE, relieved: 1.85 } as const;
-/** Room beyond the quota for the commands that empty a full state. */
+/** The first part of the room beyond the quota, for the commands that empty a full state. */
 const RESERVE = { share: 0.1, bytesMin: 2 * 1024 * 1024 } as const;
 /** Longest wait of a write for space. It is shorter than the timeouts of requests. */
 export const DELAY_MS_MAX = 3_000;
@@ -128,12 +130,27 @@ export function planSpace(previous: SpacePlan | null, measured: Measured): Space
   };
   if (isFull) plan.level = previous?.level !== 'full' && mayFree(plan, 0) ? 'freeing' : 'full';
   if (plan.level !== previous?.level) {
-    const reserveBytes = Math.max(RESERVE.share * quotaBytes, RESERVE.bytesMin);
-    plan.reserveEndBytes = Math.max(countedBytes, quotaBytes) + reserveBytes;
+    plan.reserveEndBytes = Math.max(countedBytes, quotaBytes) + reserveBytesOf(quotaBytes);
   }
   plan.compaction = compactionOf(plan);
   plan.flush = flushOf(plan);
   return plan;
+}
+
+function reserveBytesOf(quotaBytes: number): number {
+  return Math.max(RESERVE.share * quotaBytes, RESERVE.bytesMin);
+}
+
+/** True if the reserve has room up to `end`, which is one of `RESERVE_ENDS`. */
+export function hasReserve(plan: SpacePlan, end: number): boolean {
+  const { countedBytes, reserveEndBytes, floorBytes, measured } = plan;
+  const { quotaBytes, hasRetention } = measured;
+  // Commands in flight can overshoot any part. The last one then begins after what they have left.
+  const followsFloor = end === RESERVE_ENDS.freeing && !hasRetention;
+  const overBytes = followsFloor
+    ? Math.min(Math.max(0, floorBytes - reserveEndBytes), quotaBytes)
+    : 0;
+  return countedBytes < reserveEndBytes + overBytes + (end - 1) * reserveBytesOf(quotaBytes);
 }
 
 /** True if the quota is exhausted, or has been reached for longer than a write waits. */

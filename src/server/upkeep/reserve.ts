@@ -2,37 +2,33 @@ import {
   type Command,
   isInside,
   type KeyRange,
+  RESERVE_ENDS,
   singleKey,
-  stepsOf,
   storedBytesOf,
   type TxnOperation,
+  workerCommandOf,
 } from '../../api/index.ts';
 import type { StateView } from '../../kv/index.ts';
 import { unreachable } from '../../lib/index.ts';
-import { mayUseReserve } from '../../recipes/format/index.ts';
 import { weightOf } from './history-gauge.ts';
 
 /** Stored keys that the check of one command may read. Further ones count as missing. */
 const LOOKS_MAX = 256;
 
 /**
- * True if the command helps a full store to empty itself: it shrinks or moves live data, or it is a
- * step of a queue's worker. Workers, `undo` and `export` also need a lease.
+ * The end of the command's part of the reserve (`RESERVE_ENDS`); null if it does not help a full
+ * store to empty itself. It helps if it shrinks or moves live data, or is a step of a queue's
+ * worker. Workers, `undo` and `export` also need a lease.
  */
-export function helpsToEmpty(command: Command, rows: StateView): boolean {
-  if (command.type !== 'operation') return false;
+export function reserveEndOf(command: Command, rows: StateView): number | null {
+  if (command.type !== 'operation') return null;
   const { operation, session } = command;
-  if (operation.type === 'leaseGrant') return session !== null || 'heldRevision' in operation;
-  if (operation.type !== 'txn' && operation.type !== 'put') return false;
-  return isOfWorker(operation) || growthOf(operation, { rows, looks: LOOKS_MAX }) <= 0;
-}
-
-/** A worker registers, or gets on with a job. The job's own writes are part of that step. */
-function isOfWorker(step: TxnOperation): boolean {
-  if (step.type === 'txn') return stepsOf(step).some(isOfWorker);
-  if (step.type === 'put')
-    return mayUseReserve(step.lease === undefined ? 'put' : 'leasedPut', step.key);
-  return step.type === 'delete' && mayUseReserve('delete', step.range.from);
+  if (operation.type === 'leaseGrant')
+    return session !== null || 'heldRevision' in operation ? RESERVE_ENDS.freeing : null;
+  if (operation.type !== 'txn' && operation.type !== 'put') return null;
+  const growthBytes = growthOf(operation, { rows, looks: LOOKS_MAX });
+  if (growthBytes <= 0) return RESERVE_ENDS.freeing;
+  return workerCommandOf(operation)?.endFor(growthBytes) ?? null;
 }
 
 interface Search {

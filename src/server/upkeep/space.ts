@@ -1,16 +1,25 @@
-import type { MemberStatus, RevisionTimes } from '../../api/index.ts';
+import type { MemberStatus, RevisionTimes, Usage } from '../../api/index.ts';
 import { type Clock, type Log, LogThrottle, type Pace } from '../../io/index.ts';
 import { StateView } from '../../kv/index.ts';
 import { StoreError } from '../../store/index.ts';
 import type { MemberState } from '../state/state.ts';
 import { Ages, type AutoCompactionPolicy, rhythmOf } from './ages.ts';
 import { type HeldEstimate, HeldHistory } from './held-history.ts';
-import { type Compaction, type Measured, planSpace, type SpacePlan } from './plan-space.ts';
+import { LiveData } from './live-data.ts';
+import {
+  type Compaction,
+  type Measured,
+  planSpace,
+  ROOM_SHARE,
+  type SpacePlan,
+} from './plan-space.ts';
 import { Tasks } from './tasks.ts';
 
 const DELAY_MS = { urgent: 10, soon: 200 } as const;
 /** Each hold that ends early is another loss, so the log names this many in a row. */
 const HOLD_WARNINGS_MAX = 10;
+/** A question about live data waits for so many steps of their measurement. */
+const AWAITED_STEPS_MAX = 4;
 
 export interface SpaceParts {
   readonly clock: Clock;
@@ -39,9 +48,10 @@ export class Space {
   /** Compactions that this member has caused because of the quota. */
   earlyCompactions = 0;
   readonly #parts: SpaceParts;
-  readonly #tasks: Tasks<'age' | 'measure' | 'compact' | 'retry' | 'flush'>;
+  readonly #tasks: Tasks<'age' | 'measure' | 'live' | 'compact' | 'retry' | 'flush'>;
   readonly #gate: LogThrottle;
   readonly #held: HeldHistory;
+  readonly #live = new LiveData();
   readonly #recent = new Ages({ everyMs: 100, ageMs: 1_000 });
   #old: Ages;
   #plan: SpacePlan;
@@ -89,6 +99,26 @@ export class Space {
     return { bytes, isMeasuring: !isFresh, hasQuotas: auth.quotas.length > 0 };
   }
 
+  /** True if the live data are known to leave room, and compaction may remove the rest. */
+  get isFullOfHistory(): boolean {
+    const { measured } = this.#plan;
+    const bytes = measured.hasRetention ? null : this.#live.mostBytes(measured);
+    return bytes !== null && bytes < ROOM_SHARE * measured.quotaBytes;
+  }
+
+  /** The quotas that cover a key. */
+  usagesOf(key: Uint8Array): Usage[] {
+    const { state, clock, quotaBytes } = this.#parts;
+    const ofPrefixes = state.machine.auth.usagesOf(key);
+    if (quotaBytes === 0) return ofPrefixes;
+    this.#live.noteQuestion(clock.nowMs());
+    // A small quota can fill up before the pacer has had a turn.
+    for (let n = 0; n < AWAITED_STEPS_MAX && this.#live.look(this.#plan.measured); n++)
+      this.#measure(this.#live);
+    const usedBytes = this.#live.likelyBytes(this.#plan.measured);
+    return [...ofPrefixes, { usedBytes, limitBytes: quotaBytes }];
+  }
+
   /** Takes the ages of revisions that the member recorded before this start. */
   recall({ nowMs, marks }: RevisionTimes): void {
     const offsetMs = this.#parts.clock.nowMs() - nowMs;
@@ -100,6 +130,7 @@ export class Space {
   /** Call when a snapshot has replaced the state. */
   restart(): void {
     this.#held.restart();
+    this.#live.restart();
   }
 
   /** Call after each entry, and when the room on a disk may have changed. */
@@ -107,7 +138,10 @@ export class Space {
     const [{ state }, tasks] = [this.#parts, this.#tasks];
     this.#plan = this.#planAfter(this.#plan, isAgeDue);
     tasks.after('age', this.#old.rhythm.everyMs, () => this.look(true));
-    if (this.#estimate?.isBehind === true) tasks.after('measure', 'awaited', () => this.#measure());
+    if (this.#estimate?.isBehind === true)
+      tasks.after('measure', 'awaited', () => this.#measure(this.#held));
+    if (this.#live.look(this.#plan.measured))
+      tasks.after('live', 'awaited', () => this.#measure(this.#live));
     const turn = this.#turnToCompact();
     if (turn !== null) tasks.start('compact', DELAY_MS[turn], (done) => this.#compact(done));
     // Deletes free pages only with a flush, but a full disk may fail each one.
@@ -225,10 +259,10 @@ export class Space {
     else state.flush(flushed);
   }
 
-  #measure(): void {
+  #measure(gauge: HeldHistory | LiveData): void {
     const { state, onDamage } = this.#parts;
     try {
-      this.#held.step(new StateView(state.store, state.machine));
+      gauge.step(new StateView(state.store, state.machine));
     } catch (error) {
       if (!(error instanceof StoreError)) throw error;
       // After any other error of the store, the next entry causes another try.

@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expectFunction } from '../../client/internal.ts';
+import type { Plan } from '../plan.ts';
 import type { Event } from '../world/event-queue.ts';
 import { SimulationError } from './error.ts';
 import { withVirtualGlobals } from './globals.ts';
@@ -33,12 +34,20 @@ export async function withVirtualCluster<T>(
   test: (cluster: VirtualCluster) => T | Promise<T>,
 ): Promise<T> {
   expectFunction(test, 'withVirtualCluster: test');
+  return await withCalmScene(calmPlan(), (cluster) => test(cluster));
+}
+
+/** The same with another plan, for this project's own tests. */
+export async function withCalmScene<T>(
+  plan: Plan,
+  test: (cluster: VirtualCluster, scene: Scene) => T | Promise<T>,
+): Promise<T> {
   return await withVirtualGlobals('withVirtualCluster', async () => {
-    const scene = new Scene(calmPlan(), null);
+    const scene = new Scene(plan, null);
     const machine: Machine = new Machine(
       scene,
       'test',
-      ({ clerk }) => test({ clerk, clock: clockOf(scene, machine) }),
+      ({ clerk }) => test({ clerk, clock: clockOf(scene, machine) }, scene),
       false,
     );
     try {

@@ -3,6 +3,8 @@ import { type Keys, pendingStatus, type StoredJob } from '../../format/index.ts'
 import { HandlerTx } from '../handler-tx.ts';
 import { isLane } from '../lanes.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
+import { suffixBelow } from '../room/depth.ts';
+import { bytesOfJob } from '../room/limits.ts';
 import { advance, type Placed, type Several } from '../transitions/group-moves.ts';
 import { add, type Move } from '../transitions/moves.ts';
 
@@ -91,13 +93,14 @@ export class TxAdds {
 
   /** Adds the steps for a job whose id was free. */
   put(
-    { job, value, rank, mayExist }: NewJob,
+    { job, value, json, rank, mayExist }: NewJob,
     { stem, index }: { stem: string; index: string },
   ): void {
     const tx = this.#tx;
     const keys = this.#keys;
     const { id, group } = job;
-    const order = `${rank}${stem}-${index}`;
+    const order = `${rank}${stem}-${index}${this.#suffixOf(job)}`;
+    HandlerTx.of(tx)?.noteAdd(keys, bytesOfJob(json));
     const jobs: [Placed, ...Placed[]] = [{ order, value }];
     if (group !== null) {
       for (const earlier of this.#replace(group) ?? []) jobs.push(earlier);
@@ -175,6 +178,14 @@ export class TxAdds {
     const touched = stem === null ? null : { stem, inGroup: this.#replace(group) };
     this.step(advance(this.#keys, group, touched), this.#keys.busy(group));
     return true;
+  }
+
+  /** See room/depth.ts. The first job that a handler adds to its own queue may continue a loop. */
+  #suffixOf({ parent }: StoredJob): string {
+    if (parent !== undefined) return suffixBelow(parent.order, false);
+    const key = HandlerTx.of(this.#tx)?.jobKey;
+    if (key === undefined) return '';
+    return suffixBelow(key, this.#stem === null && key.startsWith(this.#keys.root));
   }
 
   /** Returns the jobs that the new step of the group must add. */

@@ -12,6 +12,8 @@ import {
 } from '../../format/index.ts';
 import { withoutTimeout } from '../../holding.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
+import { ROOM_LIMITS } from '../room/limits.ts';
+import type { RunRoom } from '../room/run-room.ts';
 import type { RunningFunctions } from '../worker/activity.ts';
 import { type WorkerContext, write } from '../worker/context.ts';
 import type { HandlerScheduler } from '../worker/handler-scheduler.ts';
@@ -28,6 +30,7 @@ export interface Call {
   readonly stalls: StallMonitor;
   readonly activity: RunningFunctions;
   readonly slot: Slot;
+  readonly room: () => RunRoom;
   /** Waits until the rate allows a retry, and counts it. False if the signal has aborted. */
   readonly bookRetry: (signal: AbortSignal) => Promise<boolean>;
   /** The time on the worker's clock at which it was told to stop; null before. */
@@ -71,6 +74,16 @@ export class CheckpointStore {
     this.missing = new MissingOutcomes(call, this);
     this.order = new OutcomeOrder(call.context.clock, call.scheduler, this.missing);
     this.loaded = this.#load();
+  }
+
+  /** True once the job has stored a row. */
+  get hasRows(): boolean {
+    return this.#rows.size > 0;
+  }
+
+  /** The space that the job's outcomes take. */
+  get storedBytes(): number {
+    return this.#bytes + this.#sizes.size * ROOM_LIMITS.stepBytes;
   }
 
   keyOf(section: Section, name: string): string {

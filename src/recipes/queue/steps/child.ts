@@ -1,4 +1,4 @@
-import type { Entry } from '../../../client/index.ts';
+import type { Entry, Transaction } from '../../../client/index.ts';
 import { hasCode } from '../../failures.ts';
 import {
   checkpointOf,
@@ -11,11 +11,13 @@ import {
   statusOf,
 } from '../../format/index.ts';
 import { withoutTimeout } from '../../holding.ts';
+import { jsonOf, refuseLoss } from '../../json.ts';
 import { retryJob } from '../admin/actions.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
 import { type ChildEnd, eventOf } from '../parents.ts';
 import { CallOrder } from '../producer/call-order.ts';
 import { Producer } from '../producer/producer.ts';
+import { bytesOfJob } from '../room/limits.ts';
 import { traceAdd } from '../tracing.ts';
 import type { ChildOptions } from '../worker/context.ts';
 import { fenceOf, useReserve } from '../writes.ts';
@@ -168,7 +170,7 @@ export class Child {
     const producer = this.#given.siblings.producerOf(queue);
     const calls = withoutTimeout(stop.signal);
     let tries = 0;
-    const value = await clerk.atomically(async (tx) => {
+    const commit = async (tx: Transaction): Promise<string> => {
       if (tries++ > 0) await checkFence();
       const added = await traceAdd(keys.sibling(queue), options, (trace) =>
         producer.add(data, { ...options, ...calls, tx }, { trace, parent }),
@@ -179,7 +181,13 @@ export class Child {
       // An event that was sent with this name must not count as the child's result.
       tx.delete(this.#store.keyOf('events', name));
       return stored;
-    }, calls);
+    };
+    const target = keys.sibling(queue);
+    const json = jsonOf(`${target.what}: add: data`, data, QUEUE_LIMITS.valueBytesMax, refuseLoss);
+    const need = { keys: target, bytes: bytesOfJob(json), signal: stop.signal };
+    const value = await this.#call
+      .room()
+      .forChildren(need, (room) => clerk.atomically(commit, { ...calls, ...room }));
     this.#store.remember(this.#retries, value);
   }
 

@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto';
 import { KvError } from '../../../api/index.ts';
+import type { Transaction } from '../../../client/index.ts';
 import { untilChange } from '../../../client/internal.ts';
 import { check, checkOptions, grouped } from '../../arguments.ts';
 import { hasCode, warn } from '../../failures.ts';
@@ -22,6 +23,7 @@ import { QUEUE_LIMITS } from '../limits.ts';
 import { type ChildEnd, eventOf } from '../parents.ts';
 import { checkTogether } from '../producer/options.ts';
 import { randomName } from '../producer/producer.ts';
+import { ROOM_LIMITS } from '../room/limits.ts';
 import { FAN_OUT_RULES, ITEMS } from '../rules.ts';
 import { traceAdd } from '../tracing.ts';
 import { fenceOf, useReserve } from '../writes.ts';
@@ -273,7 +275,7 @@ export class FanOut {
     const target = context.keys.sibling(state.queue);
     const order = fanOutOrder(orderOf(taken.entry.key));
     let tries = 0;
-    await context.clerk.atomically(async (tx) => {
+    const commit = async (tx: Transaction): Promise<void> => {
       if (tries++ > 0) await checkFence();
       const adds = indexes.map((index) => {
         const child = log.childAt(index);
@@ -291,7 +293,13 @@ export class FanOut {
       await Promise.all(adds);
       tx.require(fenceOf(taken));
       tx.put(this.#keys.state, encode(state));
-    }, this.#calls);
+    };
+    const { lengths } = await this.#measure();
+    const bytes = indexes.reduce((sum, at) => sum + ROOM_LIMITS.jobBytes + (lengths[at] ?? 0), 0);
+    const need = { keys: target, bytes, signal: this.#call.stop.signal };
+    await this.#call
+      .room()
+      .forChildren(need, (room) => context.clerk.atomically(commit, { ...this.#calls, ...room }));
     log.state = state;
   }
 

@@ -7,6 +7,8 @@ import { isStoreSilent, runInTime } from '../../runner.ts';
 import { isCausedByStop } from '../../stops.ts';
 import { HandlerTx } from '../handler-tx.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
+import { ROOM_LIMITS } from '../room/limits.ts';
+import { needsOf } from '../room/run-room.ts';
 import { traceStep } from '../tracing.ts';
 import { type StepOptions, type StepRun, withOptions } from '../worker/context.ts';
 import { stackOf, textOf } from '../worker/error-text.ts';
@@ -76,13 +78,16 @@ export async function attemptStep(step: OpenStep): Promise<{ error: unknown } | 
   const key = store.keyOf('steps', name);
   const onLoss =
     kind === 'step' ? refuseLoss : warnOfLoss(`${keys.what}: the value of a checkpoint`);
+  const room = call.room().reserve(signal);
   let runs = 0;
   let isInWork = false;
   const commit = async (inner: Transaction): Promise<string> => {
     store.order.release(key);
+    room.end();
     if (runs++ > 0) await call.checkFence();
     signal.throwIfAborted();
     const tx = new HandlerTx(
+      call.taken.entry.key,
       call.context.shown(inner),
       (read) => call.scheduler.inTurn(read()),
       step.checkUse,
@@ -101,17 +106,25 @@ export async function attemptStep(step: OpenStep): Promise<{ error: unknown } | 
     const row = { atMs, startedMs, position: store.order.reserve(key), isOptional };
     const value = withField(encode(store.missing.withSeenPosition(key, row)), 'value', json);
     store.reserve(key, value);
+    const bytes = Buffer.byteLength(value) + ROOM_LIMITS.stepBytes;
+    const own = { keys, kind: store.hasRows ? 'step' : 'firstStep', bytes } as const;
+    await room.take([own, ...needsOf(tx)]);
     inner.require(fenceOf(call.taken));
     inner.put(key, value);
     return value;
   };
   try {
-    store.remember(key, await clerk.atomically(commit, withoutTimeout(signal)));
+    store.remember(
+      key,
+      await clerk.atomically(commit, { ...withoutTimeout(signal), ...room.options }),
+    );
     store.hasProgress = true;
     return null;
   } catch (error) {
     if (!isInWork || signal.aborted) throw error;
     return { error };
+  } finally {
+    room.end();
   }
 }
 

@@ -97,6 +97,11 @@ export class StepRunner {
     return this.#parts !== null;
   }
 
+  /** See `CheckpointStore.storedBytes`. */
+  get storedBytes(): number {
+    return this.#parts?.store.storedBytes ?? 0;
+  }
+
   get hasProgress(): boolean {
     return this.#parts?.store.hasProgress === true;
   }
@@ -148,6 +153,7 @@ export class StepRunner {
   /** Wraps the transaction that completes the job. */
   handlerTx(inner: Transaction): HandlerTx {
     this.#handlerTx = new HandlerTx(
+      this.#call.taken.entry.key,
       inner,
       (read, isOwn) => this.#aroundRead(read, isOwn),
       (tx) => this.#checkUse(tx),
@@ -374,10 +380,17 @@ export class StepRunner {
       const dueMs = store.get(store.keyOf('retries', name))?.dueMs;
       if (dueMs !== undefined) await this.#idle(request, 'backoff', dueMs);
       await this.#begin(request, dueMs ?? null);
-      const failed = await attemptStep(step);
+      const failed = await this.#attempt(request, step);
       if (failed !== null) await recordAttempt(step, failed.error);
     }
     return await this.#outcomeOf(request, row);
+  }
+
+  /** The run may have lent its slot while the outcome waited for room. */
+  async #attempt(request: Request, step: OpenStep): ReturnType<typeof attemptStep> {
+    const failed = await attemptStep(step);
+    await request.admission.reclaim(request);
+    return failed;
   }
 
   async #child(request: Request, child: Child): Promise<Outcome> {
@@ -415,7 +428,7 @@ export class StepRunner {
     let failed: { error: unknown } | null = null;
     if (store.get(key) === null) {
       await this.#begin(request, null);
-      failed = await attemptStep(step);
+      failed = await this.#attempt(request, step);
     }
     const row = store.get(key) ?? {
       atMs: Date.now(),

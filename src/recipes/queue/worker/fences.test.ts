@@ -2,6 +2,7 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { rethrow } from '../../../lib/index.ts';
 import { encode, type Located } from '../../format/index.ts';
 import { beforeTxn, type QueueScene, queueScene, sharedMember } from '../../testing/races.ts';
+import { WorkerRoom } from '../room/worker-room.ts';
 import { type Call, CheckpointStore } from '../steps/checkpoint-store.ts';
 import { Events } from '../steps/events.ts';
 import { unknownNamesDueMs } from '../transitions/wait-reason.ts';
@@ -39,6 +40,7 @@ function servicesOf(context: WorkerContext): RunServices {
     stalls,
     suspensions: new RecentSuspensions(context),
     stopping: new StoppingRuns(context),
+    room: new WorkerRoom(context),
     slotOf: () => ({ lend() {}, lendIdle: () => false, notePause() {}, reclaim: () => null }),
     bookRetry: async () => true,
     stoppedMs: () => null,

@@ -1,5 +1,6 @@
+import type { KvError } from '../../../api/index.ts';
 import type { Transaction } from '../../../client/index.ts';
-import { IS_UNATTENDED, traitsOf } from '../../../client/internal.ts';
+import { IS_UNATTENDED, ON_NO_SPACE, traitsOf } from '../../../client/internal.ts';
 import type { Timer } from '../../../io/index.ts';
 import { warn } from '../../failures.ts';
 import { countsOf, encode, type Located, runsOf, withField } from '../../format/index.ts';
@@ -13,6 +14,9 @@ import { measureRun } from '../metrics.ts';
 import { tellParent } from '../parents.ts';
 import { cancelledError } from '../producer/results.ts';
 import { TxAdds } from '../producer/tx-adds.ts';
+import { bytesOfJob } from '../room/limits.ts';
+import { needsOf, type Reservation, RunRoom } from '../room/run-room.ts';
+import type { WorkerRoom } from '../room/worker-room.ts';
 import type { Call } from '../steps/checkpoint-store.ts';
 import { type CutAttempt, countCutAttempts } from '../steps/cut-attempts.ts';
 import { failedStepsOf } from '../steps/step-error.ts';
@@ -60,6 +64,7 @@ export interface RunServices {
   readonly stalls: StallMonitor;
   readonly suspensions: RecentSuspensions;
   readonly stopping: StoppingRuns;
+  readonly room: WorkerRoom;
   readonly slotOf: (run: Run) => Slot;
   readonly bookRetry: Call['bookRetry'];
   readonly stoppedMs: Call['stoppedMs'];
@@ -101,6 +106,12 @@ export class Run {
   #cut: readonly CutAttempt[] = [];
   /** The last completion that was sent. */
   #sent: Sent | null = null;
+  /** Null until the run adds data. */
+  #room: RunRoom | null = null;
+  /** The room for the completion. */
+  #reservation: Reservation | null = null;
+  #restartTimer: (() => void) | null = null;
+  #stepBytes = 0;
 
   constructor(services: RunServices, taken: Located) {
     const context = withOptions(services.context, taken.job.policy);
@@ -124,6 +135,10 @@ export class Run {
   /** True while the handler runs or may run again. */
   get needsHandler(): boolean {
     return this.#stage !== 'lastCommit';
+  }
+
+  get hasAskedForRoom(): boolean {
+    return this.#room !== null;
   }
 
   get isAborted(): boolean {
@@ -153,7 +168,11 @@ export class Run {
     const { context, completions } = this.#services;
     let isDone = false;
     try {
-      const options = { ...withoutTimeout(context.signal), [IS_UNATTENDED]: true };
+      const options = {
+        ...withoutTimeout(context.signal),
+        [IS_UNATTENDED]: true,
+        [ON_NO_SPACE]: (error: KvError) => this.#reserved().options[ON_NO_SPACE](error),
+      };
       const shared = await context.clerk.atomically((tx) => this.#attempt(tx), options);
       isDone = shared === null || (await completions.add(shared));
     } catch (error) {
@@ -162,8 +181,34 @@ export class Run {
       if (this.#end !== null) return;
       if (this.#mayOutlast) await this.#markStopping();
       await this.#recordEnd(error);
+    } finally {
+      this.#reservation?.end();
     }
     if (this.#sent !== null) await this.#afterCommit(this.#sent, isDone);
+  }
+
+  #ownRoom(): RunRoom {
+    const { context, room, slotOf } = this.#services;
+    const { taken, activity } = this;
+    const restartTimer = (): void => this.#restartTimer?.();
+    this.#room ??= new RunRoom({
+      context,
+      room,
+      taken,
+      activity,
+      slot: slotOf(this),
+      restartTimer,
+    });
+    return this.#room;
+  }
+
+  #reserved(): Reservation {
+    if (this.#reservation !== null) return this.#reservation;
+    const stop = new AbortController();
+    this.#interrupt = (reason) => stop.abort(reason);
+    if (this.#end !== null) stop.abort(this.#end.reason);
+    this.#reservation = this.#ownRoom().reserve(stop.signal);
+    return this.#reservation;
   }
 
   async #afterCommit({ value, json, group }: Sent, isKnown: boolean): Promise<void> {
@@ -174,6 +219,8 @@ export class Run {
     if (!isKnown && (await clerk.get(keys.id(job.id), withoutTimeout(signal))) !== value) return;
     this.#stage = 'lastCommit';
     onFree(this);
+    if (this.#stepBytes > 0)
+      this.#services.room.gateOf(keys).policy.noteFreedSteps(this.#stepBytes);
     if (group !== null) {
       // The healer may have let the group go on meanwhile.
       const key = keys.busy(group);
@@ -205,6 +252,8 @@ export class Run {
   async #attempt(inner: Transaction): Promise<Completion | null> {
     const { clerk, keys, signal } = this.#services.context;
     if (this.#calls > 0) {
+      this.#reservation?.end();
+      this.#reservation = null;
       await this.#services.slotOf(this).reclaim(false);
       await this.#checkFence();
     }
@@ -225,6 +274,10 @@ export class Run {
     this.#stage = 'commit';
     if (this.#mayOutlast) await this.#markStopping();
     const { entry, job } = this.taken;
+    if (tx.added !== null)
+      await this.#reserved().take(
+        needsOf(tx, bytesOfJob(JSON.stringify(job.data)) + this.#stepBytes),
+      );
     const counts = countsOf({ attempts: job.attempts + 1, runs: runsOf(job) + this.#calls });
     const history =
       job.keepHistory &&
@@ -302,7 +355,7 @@ export class Run {
       timer = startRunTimer(
         { clock: context.clock, what, timeoutMs: context.options.timeoutMs },
         (reason) => {
-          if (steps.isWaiting) return restartTimer();
+          if (steps.isWaiting || this.#room?.isWaiting) return restartTimer();
           this.#stage = 'late';
           this.#cut = steps.attempts;
           interrupt(reason);
@@ -315,6 +368,7 @@ export class Run {
       stalls,
       activity: this.activity,
       slot: this.#services.slotOf(this),
+      room: () => this.#ownRoom(),
       bookRetry,
       stoppedMs,
       taken,
@@ -335,6 +389,7 @@ export class Run {
         steps.run(() => context.handler(shownJob(taken.job, calls), run)).then(resolve, fail);
       });
     this.#interrupt = interrupt;
+    this.#restartTimer = restartTimer;
     stalls.count('handlers', 1);
     try {
       const { job } = taken;
@@ -346,10 +401,15 @@ export class Run {
       this.#interrupt = null;
       timer?.cancel();
       stalls.count('handlers', -1);
-      steps.close();
-      this.#hasProgress ||= steps.hasProgress;
-      this.#hasCheckpoints ||= steps.isUsed;
+      this.#closeSteps(steps);
     }
+  }
+
+  #closeSteps(steps: StepRunner): void {
+    steps.close();
+    this.#hasProgress ||= steps.hasProgress;
+    this.#hasCheckpoints ||= steps.isUsed;
+    this.#stepBytes = steps.storedBytes;
   }
 
   async #recordEnd(error: unknown): Promise<void> {

@@ -17,6 +17,8 @@ import { isOfStore } from '../../runner.ts';
 import { watchForOutage } from '../../stops.ts';
 import { limitOf } from '../lanes.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
+import { depthOf } from '../room/depth.ts';
+import { WorkerRoom } from '../room/worker-room.ts';
 import { lacksData } from '../separate-data.ts';
 import { giveBack, giveBackAll } from '../transitions/moves.ts';
 import { excludesOthers } from '../writes.ts';
@@ -26,7 +28,7 @@ import { makeReady, type WorkerContext, write } from './context.ts';
 import { Deferrals } from './deferrals.ts';
 import { addScheduledJobs } from './due-schedules.ts';
 import { loadOrFail, returnJob } from './failed-runs.ts';
-import { FairTakes } from './fair-takes.ts';
+import { type FairTake, FairTakes } from './fair-takes.ts';
 import { HandlerScheduler } from './handler-scheduler.ts';
 import { Healer } from './healing.ts';
 import { deleteStaleKeys, expireFailedJobs } from './housekeeping.ts';
@@ -137,6 +139,7 @@ class Worker {
       stalls: new StallMonitor(context.clock, context.keys.what),
       suspensions: new RecentSuspensions(context),
       stopping: new StoppingRuns(context),
+      room: new WorkerRoom(context),
       slotOf: (run) => this.#slots.of(run),
       bookRetry: (signal) => this.#fetcher.bookRetry(signal),
       stoppedMs: () => this.#stoppedMs,
@@ -157,7 +160,9 @@ class Worker {
       promised: () =>
         this.#prefetch === 0 && this.#isTaking ? this.#requested + this.#buffer.jobs.length : 0,
       hasNewJobs: () =>
-        this.#isTaking && (this.#buffer.jobs.length > 0 || this.#fetcher.mayHaveJobs),
+        this.#isTaking &&
+        (this.#buffer.jobs.length > 0 ||
+          (this.#fetcher.mayHaveJobs && !this.#services.room.isShort)),
       isTaking: () => this.#isTaking,
       onLent: () => this.#wake(),
       onPause: ({ job }, pauseMs) =>
@@ -303,7 +308,9 @@ class Worker {
         continue;
       }
       // Suspects come in rows.
-      if (this.#prefetch === 0 || followsSuspect) await this.#take(followsSuspect ? 1 : limit);
+      const size = followsSuspect ? 1 : limit;
+      if (this.#services.room.isShort) await this.#takeBegunWork(size);
+      else if (this.#prefetch === 0 || followsSuspect) await this.#take(size);
       else this.#spawn(this.#take(limit));
       followsSuspect = false;
     }
@@ -336,13 +343,28 @@ class Worker {
     return room < Math.min(movedJobsMax, ahead / 2) ? 0 : Math.min(room, movedJobsMax);
   }
 
-  async #take(limit: number): Promise<void> {
+  /** The take of a worker whose runs wait for room. */
+  async #takeBegunWork(limit: number): Promise<void> {
+    const { room } = this.#services;
+    const woken = this.#untilWoken();
+    const plan = await room.planTake(limit);
+    // A run may have taken its slot back meanwhile.
+    const size = Math.min(limit, this.#nextTakeSize());
+    if (size === 0 || this.#draining.signal.aborted) return;
+    if (plan !== 'none')
+      return await this.#take(size, plan && { ...plan, jobs: Math.min(plan.jobs, size) });
+    const timer = this.#context.clock.setTimer(room.pauseMs, () => this.#wake());
+    await woken;
+    timer.cancel();
+  }
+
+  async #take(limit: number, planned: FairTake | null = null): Promise<void> {
     // The take follows the completions in the same message, so both share a sync.
     this.#services.completions.flush();
     this.#requested += limit;
-    const fair = this.#fair.isDue ? await this.#fair.plan(limit) : null;
+    const fair = planned ?? (this.#fair.isDue ? await this.#fair.plan(limit) : null);
     const jobs = (await this.#fetcher.take(limit, fair)).map((entry) => this.#jobAt(entry));
-    this.#fair.note(jobs, fair);
+    if (planned === null) this.#fair.note(jobs, fair);
     const needsReads = jobs.some(({ job }) => lacksData(job));
     const loaded = needsReads ? await loadOrFail(this.#context, jobs) : jobs;
     this.#deferrals.noteTake(loaded);
@@ -443,6 +465,8 @@ class Worker {
     const limit = limitOf(run.taken.job);
     this.#runs.delete(run);
     this.#free(run);
+    const { room } = this.#services;
+    if (room.isShort) room.noteEndOfRun(!run.hasAskedForRoom && depthOf(run.taken.entry.key) === 0);
     if (limit !== null) this.#spawn(this.#lanes.fill(limit));
   }
 

@@ -1,6 +1,6 @@
-import { bytes, bytesKey, list, MessageType, message, utf8String } from '../lib/index.ts';
-import { flag, uint } from './codec/tables.ts';
-import type { ErrorCode } from './errors.ts';
+import { bytes, bytesKey, list, MessageType, message, utf8String } from '../../lib/index.ts';
+import { flag, uint } from '../codec/tables.ts';
+import type { ErrorCode } from '../errors.ts';
 
 /* A quota limits the total bytes of keys and values under a prefix. */
 

@@ -1,0 +1,110 @@
+import { utf8String } from '../../lib/index.ts';
+import type { TxnOperation } from '../command.ts';
+
+/*
+ * A queue's workers must go on at a full quota, because finished jobs free space. So a quota has a
+ * reserve in three parts. Each part is closed to the work that can use up the one before it.
+ *
+ *   quota │ any step of a worker │ small steps that add no job │ takes, and what does not grow │
+ *         0                      1                            1.5                              2
+ *
+ * The state machine applies this file to the quotas of prefixes, so a change needs a feature level.
+ */
+
+/** First feature level at which a prefix's quota has a reserve. */
+export const RESERVE_LEVEL = 6;
+
+/** The end of each part, in multiples of the first one. */
+export const RESERVE_ENDS = { adding: 1, small: 1.5, freeing: 2 } as const;
+
+/** A job's failure fits into this, with its stack. */
+const SMALL_BYTES_MAX = 16 * 1024;
+
+type Write = 'put' | 'leasedPut' | 'delete';
+
+const OF_QUEUE =
+  /queue\/[^/]+\/(checkpoint|control|id|later-notice|later|line|ready|taken|worker)\/(.*)/s;
+const JOB_FOLDERS = ['ready', 'line', 'later', 'taken'];
+const WORKER = /^[0-9a-f]{15}(\/|$)/;
+
+/** By folder: the writes that let a job go on, if the key after the folder fits `rest`. */
+const OF_WORKERS: Readonly<Record<string, { writes: readonly Write[]; rest: RegExp }>> = {
+  taken: { writes: ['put', 'delete'], rest: WORKER },
+  // Senders could use up the reserve with events that no job awaits.
+  checkpoint: { writes: ['put'], rest: /^(?![^/]*\/[^/]*\.events\/)/ },
+  'later-notice': { writes: ['delete'], rest: /^/ },
+  control: { writes: ['put', 'leasedPut'], rest: /^(rate|paused)$/ },
+  worker: { writes: ['leasedPut', 'delete'], rest: WORKER },
+};
+
+/** A write to a key of a queue. */
+interface QueueWrite {
+  readonly write: Write;
+  readonly key: Uint8Array;
+  readonly folder: string;
+  readonly rest: string;
+  readonly isMove: boolean;
+}
+
+/** A command by which a worker registers, or gets on with a job. It has the job's own writes. */
+export interface WorkerCommand {
+  /** The keys of queues that it writes. */
+  readonly keys: readonly Uint8Array[];
+  /** The end of its part of the reserve, if it adds so many bytes. See `RESERVE_ENDS`. */
+  readonly endFor: (growthBytes: number) => number;
+}
+
+/** Null for any other command. It also recognises the workers of older releases. */
+export function workerCommandOf(operation: TxnOperation): WorkerCommand | null {
+  const all = writesOf(operation);
+  const writes = all.filter((each) => each !== null);
+  if (!writes.some(isOfWorker)) return null;
+  const onlyTakes = all.every(
+    (each) => each !== null && (each.isMove || ['worker', 'control'].includes(each.folder)),
+  );
+  return {
+    keys: writes.map(({ key }) => key),
+    endFor(growthBytes) {
+      if (growthBytes <= 0 || onlyTakes) return RESERVE_ENDS.freeing;
+      const isSmall = growthBytes <= SMALL_BYTES_MAX && !addsJob(writes);
+      return isSmall ? RESERVE_ENDS.small : RESERVE_ENDS.adding;
+    },
+  };
+}
+
+function isOfWorker({ write, folder, rest }: QueueWrite): boolean {
+  const rule = OF_WORKERS[folder];
+  return rule?.writes.includes(write) === true && rule.rest.test(rest);
+}
+
+/** A job that only changes its state keeps its order, which is the last part of its key. */
+function addsJob(writes: readonly QueueWrite[]): boolean {
+  const jobs = writes.filter(({ folder, isMove }) => !isMove && JOB_FOLDERS.includes(folder));
+  const orderOf = ({ rest }: QueueWrite): string => rest.slice(rest.lastIndexOf('/') + 1);
+  const old = jobs.filter(({ write, folder }) => write === 'delete' || folder === 'taken');
+  const known = new Set(old.map(orderOf));
+  return jobs.some((job) => !known.has(orderOf(job)));
+}
+
+/** The writes of all branches. Null stands for one that concerns no queue. */
+function writesOf(step: TxnOperation): (QueueWrite | null)[] {
+  switch (step.type) {
+    case 'txn':
+      return step.success.concat(step.failure).flatMap(writesOf);
+    case 'put':
+      return [parsed(step.lease === undefined ? 'put' : 'leasedPut', step.key, false)];
+    case 'delete':
+      return [parsed('delete', step.range.from, false)];
+    case 'move':
+      return [parsed('put', step.to, true)];
+    case 'range':
+      return [];
+    default:
+      return [null];
+  }
+}
+
+function parsed(write: Write, key: Uint8Array, isMove: boolean): QueueWrite | null {
+  const [, folder, rest = ''] = OF_QUEUE.exec(utf8String(key) ?? '') ?? [];
+  return folder === undefined ? null : { write, key, folder, rest, isMove };
+}
