@@ -13,7 +13,7 @@ export const EXIT = {
   applied: 3,
   /** It may or may not have happened, or may happen yet. */
   unknown: 4,
-  /** Only a part of an undo or an import was written. */
+  /** Only a part of an undo, an import or a deletion in parts was written. */
   partial: 5,
   /** The session no longer knows whether it happened, so a repeat cannot find out. */
   forgotten: 6,

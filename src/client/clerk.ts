@@ -39,6 +39,11 @@ import {
 import { newWaiters } from './coordination/waiters.ts';
 import { openWatch, WATCH_NAMES, type Watch, type WatchOptions } from './coordination/watch.ts';
 import { ClerkCore, type ClerkIo, type Core } from './core.ts';
+import {
+  type DeleteInPartsOptions,
+  type DeleteInPartsOutcome,
+  deleteInParts,
+} from './delete-in-parts.ts';
 import type { ClerkEvents } from './events.ts';
 import { CLERK_LIMITS } from './limits.ts';
 import { namespaced } from './namespace.ts';
@@ -326,7 +331,8 @@ export class Clerk<D extends ValueAs = 'text'> {
   }
 
   /**
-   * Deletes a key, or all keys of a span, in one revision. A missing key is no error.
+   * Deletes a key, or all keys of a span, in one revision. A missing key is no error. Other
+   * writes wait meanwhile, so use `deleteInParts` for a very large span.
    * @throws KvError as `put`.
    * @example
    * const { deleted } = await clerk.delete({ prefix: 'cache/' });
@@ -336,6 +342,18 @@ export class Clerk<D extends ValueAs = 'text'> {
     options: PrevOptions<A> = {},
   ): Promise<DeleteOutcome<A>> {
     return writes.deleteSpan(this.#core, span, options);
+  }
+
+  /**
+   * Deletes a large span in many small revisions, in the order of its keys, so that other writes go
+   * on. It is not atomic, and keys that are written meanwhile may stay. It also needs the right to
+   * read the span.
+   * @throws KvError as `put`. After the first part, its outcome is unknown: repeat the call.
+   * @example
+   * const { deleted } = await clerk.deleteInParts({ prefix: 'cache/' });
+   */
+  deleteInParts(span: Span, options: DeleteInPartsOptions = {}): Promise<DeleteInPartsOutcome> {
+    return deleteInParts(this.#core, span, options);
   }
 
   /**

@@ -4,6 +4,7 @@
  *
  *   clerk.ts request.ts result.ts   `Clerk`: text and bytes in, plain results out
  *   writes.ts queries.ts scan.ts    its methods; atomically.ts attempt.ts: optimistic transactions
+ *   delete-in-parts.ts              deletes a large span, which span-parts.ts divides
  *   core.ts namespace.ts            deadlines, signals and closing; the prefix of `within`
  *   events.ts telemetry.ts          events, spans and metrics
  *   session/        queues requests, numbers commands, batches them and interprets answers
@@ -102,6 +103,7 @@ export type { Lock, LockOptions } from './coordination/lock.ts';
 export type { MapChange } from './coordination/mirror.ts';
 export type { Watch, WatchBatch, WatchEvent, WatchOptions } from './coordination/watch.ts';
 export type { ClerkIo } from './core.ts';
+export type { DeleteInPartsOptions, DeleteInPartsOutcome } from './delete-in-parts.ts';
 export type { ClerkEvents, MemberEvent } from './events.ts';
 export type { CallOptions, ClerkOptions } from './options.ts';
 export type { GetOptions, ReadOptions } from './queries.ts';

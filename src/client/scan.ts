@@ -72,7 +72,7 @@ export async function* pagesOf(
 }
 
 /** Null if the caller must ask for fewer keys. The first release does not shorten large pages. */
-async function pageOf(
+export async function pageOf(
   core: Pick<Core, 'ask'>,
   what: string,
   query: Range,

@@ -1,6 +1,7 @@
 import {
   type Answer,
   type Compare,
+  isSingleKey,
   type Put,
   singleKey,
   type Txn,
@@ -9,6 +10,7 @@ import {
 import type { OptionNames } from '../io/index.ts';
 import { expected, flagOf } from './arguments.ts';
 import type { Core } from './core.ts';
+import { forCaller } from './for-caller.ts';
 import { RISKY, rejectUnknownOptions, warnUnknownOptions } from './option-names.ts';
 import { CALL_NAMES, type CallOptions } from './options.ts';
 import {
@@ -172,7 +174,14 @@ export async function deleteSpan<A extends ValueAs>(
 ): Promise<DeleteOutcome<A>> {
   warnUnknownOptions('delete', options, PREV_NAMES, RISKY.write);
   const operation = deleteOf(span, flagOf(options.prevKv, 'prevKv'));
-  const written = await core.write('delete', operation, options);
+  let written: Written;
+  try {
+    written = await core.write('delete', operation, options);
+  } catch (error) {
+    if (Object(error).code !== 'DEADLINE_UNKNOWN' || isSingleKey(operation.range)) throw error;
+    const advice = 'for very many keys, use deleteInParts or quorate del --in-parts';
+    throw forCaller(error, (said) => `${said}; ${advice}`);
+  }
   const { revision, deleted, prevKvs } = expectType(
     written.answer,
     'delete',

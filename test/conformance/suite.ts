@@ -1,4 +1,5 @@
 import { afterAll, beforeAll, beforeEach, describe } from 'vitest';
+import { deletionCases } from './deletion.ts';
 import { followingCases } from './following.ts';
 import { keyCases } from './keys.ts';
 import { leaseCases } from './leases.ts';
@@ -22,6 +23,7 @@ export function conformance(
     });
     describe('keys and transactions', () => keyCases(() => store));
     describe('shorthands and formats', () => shorthandCases(() => store));
+    describe('deletion in parts', () => deletionCases(() => store));
     describe('sessions', () => sessionCases(() => store));
     describe('watches and events', () => followingCases(() => store));
     describe('leases, locks and elections', () => leaseCases(() => store));

@@ -133,6 +133,11 @@ export const ROWS: Readonly<Record<string, Row>> = {
     isStored: exists('n'),
   },
   'clerk.delete': { ...simple((clerk, calls) => clerk.delete('k', calls)), isStored: isGone('k') },
+  'clerk.deleteInParts': {
+    ...simple((clerk, calls) => clerk.deleteInParts({ prefix: 'k' }, calls)),
+    isStored: isGone('k'),
+    hasParts: true,
+  },
   'clerk.move': {
     ...simple((clerk, calls) => clerk.move('k', 'to/', calls)),
     isStored: isGone('k'),

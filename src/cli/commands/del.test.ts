@@ -1,6 +1,9 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { Clerk } from '../../client/index.ts';
 import { startServer } from '../../server/internal.ts';
+import { queue } from '../../recipes/index.ts';
+import { b64 } from '../../server/calls/testing/member.ts';
+import { openCluster } from '../data/testing/cluster.ts';
 import { run } from '../program.ts';
 import { TestHost } from '../testing/host.ts';
 
@@ -35,4 +38,36 @@ test('del asks a terminal before it deletes all keys, and names the revision bef
   expect(await del(['', '--prefix'], null)).toEqual(deleted);
   expect(await del(['a', 'z'], 'no\n')).toEqual(deleted);
   expect(await del(['k'], null)).toEqual({ ...deleted, isNamed: false });
+});
+
+test('del --in-parts is interrupted and repeated, and one undo brings all back', async () => {
+  const { clerk, quorate } = await openCluster();
+  const jobs = queue(clerk.within('app/'), 'q');
+  await Promise.all(Array.from({ length: 20 }, (_, at) => jobs.add(at, { group: 'g' })));
+  const stop = new AbortController();
+  const host = new TestHost({ signal: stop.signal });
+  const print = host.err.bind(host);
+  host.err = (line) => stop.abort(print(line));
+  const line = 'del app/ --prefix --in-parts';
+  const first = await quorate(line, host);
+  expect(first).toMatchObject({ code: 5, err: expect.stringContaining('after 16 of 41 keys') });
+  const err = expect.stringContaining('deleted 16 of 25 keys');
+  expect(await quorate(line)).toEqual({ code: 0, out: '25\n', err });
+  expect(await quorate(line)).toEqual({ code: 0, out: '0\n', err: '' });
+  await quorate(`${/undo .* --rev \d+/.exec(first.err)} --yes`);
+  expect(await jobs.counts()).toMatchObject({ ready: 1, waiting: 19 });
+  for (const wrong of ['del k --in-parts', `${line} --session s`]) expect((await quorate(wrong)).code).toBe(2);
+});
+
+test('del --in-parts deletes nothing without the right to all, and works in a full store', async () => {
+  const { member, clerk, quorate } = await openCluster();
+  await Promise.all(Array.from({ length: 40 }, (_, at) => clerk.put(`ann/${at}`, '')));
+  await member.json('auth/role/add', { name: 'ann' });
+  const perm = { permType: 'READ', key: b64('a'), range_end: b64('b') };
+  await member.json('auth/role/grant', { name: 'ann', perm });
+  await member.json('maintenance/alarm', { action: 'ACTIVATE', alarm: 'NOSPACE', memberID: '1' });
+  await expect(clerk.put('k', 'v')).rejects.toMatchObject({ code: 'NO_SPACE' });
+  await member.enableLogins();
+  expect(await quorate('del ann/ b --in-parts --user ann:secret')).toMatchObject({ code: 1 });
+  expect((await quorate('del ann/ --prefix --in-parts --user ann:secret')).out).toBe('40\n');
 });

@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';
+import { API_LIMITS } from '../../api/index.ts';
 import type { Clerk } from '../../client/index.ts';
 import { queue } from '../../recipes/index.ts';
 import { TestHost } from '../testing/host.ts';
@@ -106,4 +107,17 @@ test('an undo checks its rights to all keys before it writes the first', async (
   const undo = (to: number) => quorate(`undo p/ --prefix --rev ${to} --yes --user ann:made-up`);
   expect((await undo(revision)).err).toMatch(/permission denied.*nothing was changed/);
   expect((await undo(revision - 1)).out).toContain('Changed 200 keys');
+});
+
+test('a deletion in parts frees a quota full of long keys, and holds its past', async () => {
+  const { clerk } = await openCluster({ quotaBackendBytes: 8 * MIB });
+  let keys = 0;
+  const fillUp = async (): Promise<void> => {
+    for (; keys < 1_000; keys++) await clerk.put(`old/${keys}`.padEnd(API_LIMITS.keyBytesMax, 'k'), VALUE);
+  };
+  await expect(fillUp()).rejects.toMatchObject({ code: 'NO_SPACE' });
+  const { deleted, revisionBefore: revision } = await clerk.deleteInParts({ prefix: 'old/' });
+  expect(deleted).toBe(keys);
+  await expect.poll(() => fill(clerk, 'new/', MIB).catch(String), PATIENT).toBe(64);
+  expect((await clerk.range({ prefix: 'old/' }, { countOnly: true, revision })).count).toBe(keys);
 });

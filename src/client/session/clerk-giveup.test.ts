@@ -30,6 +30,18 @@ describe('a caller who stops waiting (fault model C5)', () => {
     ]);
   });
 
+  it('the timeout of a range, and not of one key, names the deletion in parts', async () => {
+    const world = new World();
+    const clerk = await world.clerk();
+    await world.run(clerk.put('k', 'a'));
+    world.cluster.fate = () => 'mute';
+    const one = later(clerk.delete('j', { timeoutMs: 300 }));
+    const refusal = await world.refusal(clerk.delete({ prefix: 'k' }, { timeoutMs: 300 }));
+    expect(refusal).toMatchObject({ code: 'DEADLINE_UNKNOWN', seq: 3 });
+    expect(refusal.message).toContain('use deleteInParts or quorate del --in-parts');
+    expect((await world.refusal(one)).message).not.toContain('deleteInParts');
+  });
+
   it('unknown when an attempt may have run; the message says how to find out', async () => {
     const world = new World();
     const clerk = await world.clerk();

@@ -30,6 +30,7 @@ const CALLS: Record<Exclude<Method, (typeof UNLIMITED)[number]>, Run> = {
   atomically: (clerk, limit) =>
     clerk.atomically(async (tx) => tx.put('k', `${await tx.get('k')}1`), limit),
   append: (clerk, limit) => clerk.append('k', '1', limit),
+  deleteInParts: (clerk, limit) => clerk.deleteInParts({ prefix: 'k' }, limit),
   delete: (clerk, limit) => clerk.delete('k', limit),
   txn: (clerk, limit) => clerk.txn({ success: [{ delete: 'k' }] }, limit),
   compact: (clerk, limit) => clerk.compact(2, limit),
@@ -100,8 +101,8 @@ test.each(Object.entries(CALLS))('%s ends in time if each request is slow', asyn
     dueMs = world.clock.nowMs() + 1_000;
     return 'serve';
   };
-  // The read and the commit of a transaction have a limit each.
-  const limits = name === 'update' || name === 'atomically' ? 2 : 1;
+  // The read and the commit of a transaction, or of a part, have a limit each.
+  const limits = ['update', 'atomically', 'deleteInParts'].includes(name) ? 2 : 1;
   expect(await durationOf([run(clerk, LIMIT)])).toBeLessThan(limits * LIMIT.timeoutMs + TRAVEL_MS);
 });
 

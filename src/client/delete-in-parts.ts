@@ -1,0 +1,65 @@
+import type { Txn } from '../api/index.ts';
+import type { OptionNames } from '../io/index.ts';
+import { expected } from './arguments.ts';
+import type { Core } from './core.ts';
+import { asPartial } from './in-doubt.ts';
+import { rejectUnknownOptions } from './option-names.ts';
+import { CALL_NAMES, type CallOptions } from './options.ts';
+import { deleteOf, rangeOf, type Span } from './request.ts';
+import { expectType } from './result.ts';
+import { partsOf } from './span-parts.ts';
+import { wanted } from './writes.ts';
+
+/** Options of `deleteInParts`. `timeoutMs` applies to each request. */
+export interface DeleteInPartsOptions extends CallOptions {
+  /** Gets the totals after each part. The next part awaits its result, and its error ends all. */
+  readonly onProgress?: (progress: DeleteInPartsOutcome) => unknown;
+}
+
+/** The result of `deleteInParts`. */
+export interface DeleteInPartsOutcome {
+  /** How many keys were deleted. */
+  readonly deleted: number;
+  /** The store's revision after the latest part. */
+  readonly revision: number;
+  /** The last revision with all of these keys. `quorate undo --rev` takes it. */
+  readonly revisionBefore: number;
+}
+
+const NAMES: OptionNames<DeleteInPartsOptions> = { ...CALL_NAMES, onProgress: true };
+
+/** See `clerk.deleteInParts`. */
+export async function deleteInParts(
+  core: Core,
+  span: Span,
+  options: DeleteInPartsOptions,
+): Promise<DeleteInPartsOutcome> {
+  const what = 'deleteInParts';
+  rejectUnknownOptions(what, options, NAMES);
+  const { onProgress, ...calls } = options;
+  if (onProgress !== undefined && typeof onProgress !== 'function')
+    throw expected(`${what}, onProgress`, 'a function', onProgress);
+  const all = deleteOf(span, false);
+  let total: DeleteInPartsOutcome = { deleted: 0, revision: 0, revisionBefore: 0 };
+  let cluster: Core['replacement'] | undefined;
+  try {
+    for await (const range of partsOf({ core, what, whole: rangeOf(span, {}), calls })) {
+      // A restore may have brought the earlier parts back.
+      if (cluster !== undefined && core.replacement !== cluster) throw core.replacement;
+      cluster = core.replacement;
+      // The second branch never runs. It refuses a user who may delete only some of the keys.
+      const txn: Txn = { type: 'txn', compares: [], success: [{ ...all, range }], failure: [all] };
+      const { answer } = await core.write(what, txn, calls);
+      const { revision, results } = expectType(answer, 'txn', wanted(what, {}));
+      const { deleted } = expectType(results[0] ?? answer, 'delete', wanted(what, {}));
+      const revisionBefore =
+        total.deleted > 0 ? total.revisionBefore : revision - Math.min(deleted, 1);
+      total = { deleted: total.deleted + deleted, revision, revisionBefore };
+      if (deleted > 0) await onProgress?.({ ...total });
+    }
+  } catch (error) {
+    if (total.deleted === 0 && Object(error).outcome === 'notApplied') throw error;
+    throw asPartial(error, `at least ${total.deleted} keys were deleted: repeat it for the rest`);
+  }
+  return total;
+}

@@ -1,0 +1,123 @@
+import {
+  API_LIMITS,
+  type KeyRange,
+  type KeyValue,
+  keyAfter,
+  prefixRange,
+  type Range,
+} from '../api/index.ts';
+import { compareBytes, EMPTY_BYTES } from '../lib/index.ts';
+import type { Core } from './core.ts';
+import { CLERK_LIMITS } from './limits.ts';
+import type { CallOptions } from './options.ts';
+import { pageOf } from './scan.ts';
+
+/*
+ * Divides a span into parts of bounded cost. It reads the values too, because a watcher or a quota
+ * needs them at a deletion, and no other read tells their size. Each read is of the present, so no
+ * compaction can overtake it.
+ */
+
+/** A window first grows byte by byte. Its steps rise by this factor, because keys can be long. */
+const WIDENING = 1.2;
+
+interface Reading {
+  readonly core: Core;
+  readonly what: string;
+  readonly whole: Range;
+  readonly calls: CallOptions;
+}
+
+/** Adjacent ranges, ascending; at least one. The last one may be empty. @throws KvError */
+export async function* partsOf(reading: Reading): AsyncGenerator<KeyRange> {
+  const { partKeys } = CLERK_LIMITS;
+  const { core, what, whole, calls } = reading;
+  const window = new CountWindow();
+  let { from, to: end } = whole.range;
+  let part = { from, keys: 0 };
+  let limit: number = partKeys.first;
+  let startRevision: number | null = null;
+  let isEndFixed = false;
+  for (;;) {
+    const to = window.endOf({ from, to: end });
+    const page = await pageOf(core, what, { ...whole, range: { from, to }, limit }, calls);
+    if (page === null) {
+      limit = Math.ceil(limit / 4);
+      continue;
+    }
+    startRevision ??= page.revision;
+    const kvs = withinBytes(page.kvs);
+    const last = kvs.at(-1);
+    if (last !== undefined && (page.more || kvs.length < page.kvs.length)) {
+      from = keyAfter(last.key);
+      limit = Math.min(4 * kvs.length, partKeys.max);
+      if (page.count > CLERK_LIMITS.countedKeysMax) window.narrow(kvs[0]?.key ?? from, last.key);
+      // A writer that appends faster than the caller works must not keep it busy for ever.
+      if (!isEndFixed && kvs.every((kv) => kv.createRevision > Number(startRevision))) {
+        end = await presentEndOf(reading, { from, to: end });
+        isEndFixed = true;
+      }
+    } else if (to === end || to === null) return yield { from: part.from, to: end };
+    else {
+      from = to;
+      window.widen();
+    }
+    part.keys += kvs.length;
+    if (part.keys < partKeys.min) continue;
+    yield { from: part.from, to: from };
+    part = { from, keys: 0 };
+  }
+}
+
+/** A member cuts its pages like this, but etcd does not. */
+function withinBytes(kvs: readonly KeyValue[]): readonly KeyValue[] {
+  let bytes = 0;
+  for (const [at, { key, value }] of kvs.entries()) {
+    if (bytes >= API_LIMITS.pageBytes) return kvs.slice(0, at);
+    bytes += key.length + value.length;
+  }
+  return kvs;
+}
+
+async function presentEndOf(
+  { core, what, whole, calls }: Reading,
+  range: KeyRange,
+): Promise<Uint8Array | null> {
+  const order = { target: 'key', descending: true } as const;
+  const page = await pageOf(
+    core,
+    what,
+    { ...whole, range, order, keysOnly: true, limit: 1 },
+    calls,
+  );
+  const last = page?.kvs[0];
+  return last === undefined ? range.to : keyAfter(last.key);
+}
+
+/** etcd counts all keys of a range, whatever the limit. So a read ends with a nearby prefix. */
+class CountWindow {
+  /** The keys of a read share this prefix. */
+  #prefix: Uint8Array = EMPTY_BYTES;
+  #step = 1;
+
+  endOf({ from, to }: KeyRange): Uint8Array | null {
+    for (; this.#prefix.length > 0; this.widen()) {
+      const near = prefixRange(this.#prefix).to;
+      if (near === null || (to !== null && compareBytes(near, to) >= 0)) break;
+      if (compareBytes(near, from) > 0) return near;
+    }
+    return to;
+  }
+
+  /** Takes the first and the last key of a page. */
+  narrow(first: Uint8Array, last: Uint8Array): void {
+    const shared = last.findIndex((byte, at) => byte !== first[at]);
+    this.#prefix = shared < 0 ? last : last.subarray(0, shared);
+    this.#step = 1;
+  }
+
+  widen(): void {
+    this.#prefix = this.#prefix.subarray(0, -Math.floor(this.#step));
+    this.#step *= WIDENING;
+  }
+}
