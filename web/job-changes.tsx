@@ -48,15 +48,36 @@ function TheJob({ place, id }: { place: QueuePlace; id: string }): VNode {
   );
 }
 
-function remove(place: QueuePlace, id: string, type: keyof typeof OF_JOB): Change {
+async function remove(place: QueuePlace, id: string, type: keyof typeof OF_JOB): Promise<Change> {
   const [{ key, name }, [verb, effect]] = [place, OF_JOB[type]];
-  const shown = (
-    <p>
-      <TheJob place={place} id={id} /> {effect}
-    </p>
+  const { children = null, parent = null } = (await call('Job', { key, name, id })).job ?? {};
+  const fields = (
+    <fieldset class="stack options">
+      <legend>Its children: {children}</legend>
+      <label>
+        <input type="checkbox" name="children" />
+        <span>Also cancel its pending children, and theirs</span>
+      </label>
+    </fieldset>
   );
-  const preview = () => ({ shown, apply: () => call('ChangeJob', { type, key, name, id }) });
-  return { title: `${verb} a job`, preview, refusal: 'Leave it' };
+  const preview = (field: (name: string) => string): Preview => {
+    const withChildren = field('children') === 'on';
+    const shown = (
+      <p>
+        <TheJob place={place} id={id} /> {effect}
+        {children !== null &&
+          ` Its pending children ${withChildren ? 'are cancelled too' : 'go on'}.`}
+        {parent !== null && type === 'cancel' && ' Its parent gets the error JOB_CANCELLED.'}
+      </p>
+    );
+    const request = { type, key, name, id, withChildren };
+    return {
+      shown,
+      apply: () => call('ChangeJob', request, withChildren ? BULK_MS_MAX : undefined),
+    };
+  };
+  const choice = children !== null && type === 'cancel' && { fields };
+  return { title: `${verb} a job`, preview, refusal: 'Leave it', ...choice };
 }
 
 async function wake(place: QueuePlace, id: string): Promise<Change> {

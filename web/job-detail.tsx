@@ -6,6 +6,8 @@ import { Alert, Card } from './parts.tsx';
 import { At, begun, JobAnchor, type QueuePlace, STATES, Text, usePolled } from './queue-parts.tsx';
 import { Value } from './value.tsx';
 
+const SHOWN_CHILDREN = 3;
+
 /** Follows one job through its states. */
 export function Job(props: {
   place: QueuePlace;
@@ -67,11 +69,16 @@ function JsonValue({ text }: { text: string }): VNode {
 }
 
 function Facts({ place, job }: { place: QueuePlace; job: JobDetail }): VNode {
-  const waits = job.waits.flatMap((at) => job.timeline[at] ?? []);
+  const all = job.waits.flatMap((at) => job.timeline[at] ?? []);
+  const children = all.filter((row) => row.child && row.state !== 'unread');
+  const hidden = children.length - SHOWN_CHILDREN;
+  const shown = children.slice(0, SHOWN_CHILDREN);
+  const waits = all.filter((row) => !row.child || shown.includes(row));
   const at = (ms: number | null) => (ms === null ? null : <At ms={ms} as="full" />);
   const text = (of: string | null) => (of === null ? null : <Text of={of} />);
   const facts: Record<string, ComponentChildren> = {
     State: <span class={`badge ${STATES[job.state].tone}`}>{job.state}</span>,
+    Children: job.children,
     'Run began': at(job.runningMs),
     'In step': text(job.step),
     [job.state === 'running' ? 'Open waits' : 'Waits for']:
@@ -82,6 +89,7 @@ function Facts({ place, job }: { place: QueuePlace; job: JobDetail }): VNode {
           {waits.map((row) => (
             <Wait key={`${row.kind} ${row.name}`} place={place} row={row} />
           ))}
+          {hidden > 0 && <li>and {hidden} more in the timeline</li>}
         </ul>
       ),
     Name: text(job.name),

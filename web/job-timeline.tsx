@@ -27,6 +27,10 @@ function labelOf({ state, runningMs, isAwaited }: TimelineRow, job: JobDetail): 
   return state === 'waiting' && job.state === 'running' ? ['open', ''] : STATES[state];
 }
 
+function isOfChildren({ child, childCount }: TimelineRow): boolean {
+  return child !== null || childCount !== undefined;
+}
+
 /** The steps, sleeps and events of a job, the oldest first. */
 export function JobTimeline({ place, job }: { place: QueuePlace; job: JobDetail }): VNode {
   const badge = ([title, tone]: Label): VNode => <span class={`badge ${tone}`}>{title}</span>;
@@ -35,7 +39,11 @@ export function JobTimeline({ place, job }: { place: QueuePlace; job: JobDetail 
     ['Name', ({ name }) => <Short of={name} />],
     ['State', (row) => badge(labelOf(row, job))],
     ['Outcome', (row) => <Outcome place={place} row={row} />],
-    ['Attempts', (row) => count(row.kind === 'step' && !row.child ? row.attempts : null), 'figure'],
+    [
+      'Attempts',
+      (row) => count(row.kind === 'step' && !isOfChildren(row) ? row.attempts : null),
+      'figure',
+    ],
     ['Began', ({ startedMs }) => <At ms={startedMs} />, 'figure'],
     [
       'Took',
@@ -65,7 +73,7 @@ interface RowProps {
 export function Wait({ place, row }: RowProps): VNode {
   return (
     <li>
-      {row.child ? 'child' : row.kind}{' '}
+      {row.child ? 'child' : isOfChildren(row) ? 'children of' : row.kind}{' '}
       {row.child ? <JobAnchor place={place} to={row.child} /> : <Text of={row.name} />}{' '}
       <small>{row.state === 'unread' ? 'Has arrived' : <Due row={row} />}</small>
     </li>
@@ -89,6 +97,7 @@ function Outcome({ place, row }: RowProps): VNode {
           Child <JobAnchor place={place} to={row.child} />
         </div>
       )}
+      {row.childCount !== undefined && <div>Children: {count(row.childCount)}</div>}
       {row.errors.map(({ atMs, message }, at) => (
         <div key={at}>
           <small>

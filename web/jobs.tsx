@@ -207,6 +207,7 @@ function columnsOf(place: QueuePlace, rows: readonly JobRow[]): Column<JobRow>[]
     ['value', place.state === 'done' ? 'Result' : 'Data', ({ value }) => <Text of={value} />],
     ['error', 'Last error', ({ error }) => <Text of={error} />],
     ['waitsFor', 'Waits for', ({ waitsFor }) => <Short of={waitsFor} />],
+    ['children', 'Children', ({ children }) => children ?? '–'],
     ['step', 'In step', ({ step }) => <Short of={step} />],
     ['runningMs', 'Run began', ({ runningMs }) => <At ms={runningMs} />, 'figure'],
     ['priority', 'Priority', ({ priority }) => count(priority), 'figure'],

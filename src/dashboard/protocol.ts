@@ -49,6 +49,8 @@ export interface Calls {
     step?: string | null;
     /** The sleep or pause that `promote` ends. */
     sleep?: string | null;
+    /** For `cancel`. */
+    withChildren?: boolean;
     /** For `send`. The data are JSON. */
     event?: string;
     data?: string;
@@ -193,6 +195,8 @@ export interface JobRow {
   /** The start of its present run, and its running steps in words. */
   readonly runningMs: number | null;
   readonly step: string | null;
+  /** The progress of its children, in words. */
+  readonly children: string | null;
   /** The events that it waits for. */
   readonly events: readonly string[];
   readonly sleep: string | null;
@@ -221,6 +225,8 @@ export interface TimelineRow {
   /** JSON. */
   readonly errorFields: string | null;
   readonly child: JobLink | null;
+  /** The items of a call of `fanOut`. */
+  readonly childCount?: number;
   readonly isAwaited: boolean;
 }
 

@@ -6,6 +6,7 @@ import { Clerk } from '../../src/client/index.ts';
 import { requireTools } from '../../src/io/testing/tools.ts';
 import { type JobHandler, type Queue, queue } from '../../src/recipes/index.ts';
 import {
+  beginImport,
   failEdits,
   hangFirstJob,
   missSchedule,
@@ -271,4 +272,21 @@ test('can I drop the backlog? One dialog clears it, and leaves the failed jobs',
   await sees(visitor.dialog, /ready, waiting, and delayed jobs .* at present 5 jobs/);
   await visitor.apply('5 jobs are deleted.');
   expect(await search.counts()).toMatchObject({ ready: 0, waiting: 0, failed: 2 });
+});
+
+test('how far is the import? A parent counts its children, and can cancel them', async () => {
+  await beginImport(shop, 40);
+  await open({ name: 'imports', state: 'delayed' });
+  await sees(visitor.labelled('Jobs'), 'album its children 10 of 40 done');
+  expect(await visitor.labelled('Jobs').innerText()).not.toMatch(/event|Due/);
+  await visitor.inspect('call-parents', 'light');
+  await open({ name: 'imports', id: 'album' });
+  await sees(visitor.main, /Children 10 of 40 done .* and 27 more in the timeline/);
+  await visitor.inspect('call-progress', 'light');
+  await visitor.press('Cancel album', 'Preview');
+  await sees(visitor.dialog, 'Its pending children go on.');
+  await visitor.press('Back');
+  await visitor.dialog.getByLabel('Also cancel').check();
+  await visitor.press('Preview');
+  await visitor.apply('The job is cancelled. 30 children are cancelled.');
 });

@@ -1,8 +1,8 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { Clerk } from '../../client/index.ts';
-import { startServer } from '../../server/internal.ts';
 import { queue } from '../../recipes/index.ts';
 import { b64 } from '../../server/calls/testing/member.ts';
+import { startServer } from '../../server/internal.ts';
 import { openCluster } from '../data/testing/cluster.ts';
 import { run } from '../program.ts';
 import { TestHost } from '../testing/host.ts';
@@ -56,7 +56,8 @@ test('del --in-parts is interrupted and repeated, and one undo brings all back',
   expect(await quorate(line)).toEqual({ code: 0, out: '0\n', err: '' });
   await quorate(`${/undo .* --rev \d+/.exec(first.err)} --yes`);
   expect(await jobs.counts()).toMatchObject({ ready: 1, waiting: 19 });
-  for (const wrong of ['del k --in-parts', `${line} --session s`]) expect((await quorate(wrong)).code).toBe(2);
+  for (const wrong of ['del k --in-parts', `${line} --session s`])
+    expect((await quorate(wrong)).code).toBe(2);
 });
 
 test('del --in-parts deletes nothing without the right to all, and works in a full store', async () => {

@@ -2,6 +2,7 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { queue } from '../../recipes/index.ts';
 import { failAfterCheckpoint, failJobs, runOrder } from '../../recipes/testing/failed-jobs.ts';
 import {
+  beginImport,
   failEdits,
   hangFirstJob,
   missSchedule,
@@ -206,4 +207,13 @@ test('clear asks once, and leaves the states that it has not named', async () =>
   expect((await quorate('queue clear')).out).toMatch(/\nclear +1 +1 +1 +0 +1 /);
   expect(await answer('yes\n')).toMatchObject({ code: 0, out: '3 jobs cleared\n' });
   expect((await quorate('queue clear clear failed --yes -w json')).out).toBe('{"cleared":1}\n');
+});
+
+test('a parent shows how many children are done, and is cancelled with the others', async () => {
+  const { clerk, quorate } = await openCluster();
+  await beginImport(clerk, 4);
+  expect((await quorate('queue jobs imports delayed')).out).toMatch(/children\n.* 1 of 4 done\n$/);
+  expect((await quorate('queue show imports album')).out).toMatch(/\nchildren +1 of 4 done\n/);
+  expect((await quorate('queue cancel imports album --children')).out).toBe('4 jobs cancelled\n');
+  expect((await quorate('queue cancel imports album --children')).code).toBe(1);
 });

@@ -4,6 +4,7 @@ import { sleepOrThrow, systemClock } from '../../io/index.ts';
 import { suggest } from '../../lib/index.ts';
 import {
   CLEARED_STATES,
+  cancelWithChildren,
   countDone,
   discardAllJobs,
   type FailedJob,
@@ -23,6 +24,7 @@ import {
   reportOnSchedules,
   retryAllJobs,
   withError,
+  withProgress,
 } from '../../recipes/queue/index.ts';
 import { type CallOptions, positiveFlag, print } from '../client-command.ts';
 import { confirm } from '../confirm.ts';
@@ -89,6 +91,7 @@ interface Flags extends QueueFlags {
   readonly newestFirst?: true;
   readonly limit?: string;
   readonly all?: true;
+  readonly children?: true;
   readonly force?: true;
   readonly from?: string[];
   readonly yes?: true;
@@ -216,11 +219,11 @@ function jobsCommand(host: Host): Command {
         throw usageError(`the state must be one of ${JOB_STATES.join(', ')}${hint}`);
       }
       const jobs: ListedJob[] = [];
-      await inQueue({ name, flags, host }, async (source, calls) => {
+      await inQueue({ name, flags, host }, async (source, calls, clerk) => {
         const options = { ...calls, limit: PAGE_JOBS, newestFirst: flags.newestFirst === true };
         for (let from = {}; jobs.length <= limit; ) {
           const page = await source.list(state, { ...options, ...from });
-          jobs.push(...page.jobs);
+          jobs.push(...(await withProgress(clerk, new Keys(name), page.jobs, calls)));
           if (page.next === null) return;
           from = { after: page.next };
         }
@@ -240,7 +243,10 @@ function showCommand(host: Host): Command {
     .argument('<name>', 'the queue')
     .argument('<id>', 'the job')
     .action(async (name: string, id: string, flags: Flags) => {
-      const job = await inQueue({ name, flags, host }, (jobs, calls) => jobs.inspect(id, calls));
+      const [job = null] = await inQueue({ name, flags, host }, async (jobs, calls, clerk) => {
+        const found = await jobs.inspect(id, calls);
+        return found === null ? [] : await withProgress(clerk, new Keys(name), [found], calls);
+      });
       if (job === null) {
         const said = `${word(name)} has no job ${word(id)}; it may be removed or long done`;
         throw new CliError(EXIT.failed, said);
@@ -341,6 +347,8 @@ function changeCommand(host: Host, verb: keyof typeof CHANGES): Command {
     .argument('<name>', 'the queue')
     .argument(all ? '[ids...]' : '<ids...>', 'the jobs');
   if (all) command.option('--all', 'every failed job of the queue').option(...ERROR_FLAG);
+  if (verb === 'cancel')
+    command.option('--children', 'also their pending children, which otherwise go on');
   if (verb === 'promote')
     command.alias('wake').option('--sleep <NAME>', 'end this sleep, or the pause of this step');
   if (verb === 'retry') {
@@ -369,6 +377,7 @@ function changeCommand(host: Host, verb: keyof typeof CHANGES): Command {
       if (all && flags.all)
         return await all(withError(clerk, keys, flags.error ?? null), keys, options).catch(inDoubt);
       const chosen = new Set(ids);
+      if (flags.children) return await cancelParents({ clerk, keys, calls }, chosen, missing);
       for (const id of chosen) {
         if (!(await one(jobs, id, options).catch(inDoubt))) missing.push(word(id));
       }
@@ -389,6 +398,21 @@ function changeCommand(host: Host, verb: keyof typeof CHANGES): Command {
       `not among the ${needs} ${such}: ${missing.join(' ')}; ${advice}`,
     );
   });
+}
+
+/** Returns the number of all cancelled jobs. `missing` gets the ids for which nothing was left. */
+async function cancelParents(
+  { clerk, keys, calls }: { clerk: Clerk; keys: Keys; calls: CallOptions },
+  ids: Iterable<string>,
+  missing: string[],
+): Promise<number> {
+  let count = 0;
+  for (const id of ids) {
+    const { cancelled, children } = await cancelWithChildren(clerk, keys, id, calls).catch(inDoubt);
+    if (!cancelled && children === 0) missing.push(word(id));
+    count += Number(cancelled) + children;
+  }
+  return count;
 }
 
 /** @throws CliError unless the operator agrees. */

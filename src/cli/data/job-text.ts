@@ -3,6 +3,8 @@ import {
   explainLeft,
   type JobDetails,
   type ListedJob,
+  type ParentProgress,
+  progressText,
   type QueueReport,
   type RetryReport,
   type RunReport,
@@ -116,15 +118,15 @@ export function skippedLines({ skipped, left, steps }: RetryReport): string[] {
 }
 
 /** Omits the columns that no job fills. */
-export function jobsText(jobs: readonly ListedJob[]): string {
+export function jobsText(jobs: readonly (ListedJob & ParentProgress)[]): string {
   const rows = jobs.map((job) => factsOf(job, (text) => brief(Buffer.from(text))));
-  const titles = [...LISTED, ...WAITS, 'ended', 'data', 'result', 'error'].filter((at) =>
-    rows.some((row) => row[at]),
+  const titles = [...LISTED, ...WAITS, 'ended', 'data', 'result', 'error', 'children'].filter(
+    (at) => rows.some((row) => row[at]),
   );
   return table([titles, ...rows.map((row) => titles.map((title) => row[title] || '-'))]);
 }
 
-export function jobText(job: JobDetails): string {
+export function jobText(job: JobDetails & ParentProgress): string {
   const { worker, progress, stack } = job;
   const steps = job.failedSteps.map(
     ({ name, isInDoubt }) => word(name) + (isInDoubt ? ' (the handler may have acted on it)' : ''),
@@ -175,6 +177,7 @@ function outcomeOf(entry: TimelineEntry): string {
   const isDue = isAwaited && state !== 'unread' && dueAt !== null;
   return [
     child && `child ${addressText(child)}`,
+    entry.children && counted(entry.children.total, 'child job'),
     isValueOmitted ? '(too large to keep)' : json(value),
     isDue && `${DUE[kind]} ${dueAt.toJSON()}`,
   ]
@@ -191,7 +194,7 @@ function sinceText(since: Date): string {
 }
 
 function factsOf(
-  job: ListedJob,
+  job: ListedJob & ParentProgress,
   long: (text: string) => string,
 ): Record<string, string | null | undefined> {
   // As JSON, a string would be quoted twice.
@@ -218,6 +221,7 @@ function factsOf(
       .join(', '),
     sleep: job.sleep && word(job.sleep),
     'waits for': job.waitsFor.map(word).join(', '),
+    children: job.children && progressText(job.children),
     'retries step': job.retryingStep && word(job.retryingStep),
     'after job': job.after && word(job.after),
     data: value(job.data),

@@ -113,7 +113,8 @@ test('a deletion in parts frees a quota full of long keys, and holds its past', 
   const { clerk } = await openCluster({ quotaBackendBytes: 8 * MIB });
   let keys = 0;
   const fillUp = async (): Promise<void> => {
-    for (; keys < 1_000; keys++) await clerk.put(`old/${keys}`.padEnd(API_LIMITS.keyBytesMax, 'k'), VALUE);
+    for (; keys < 1_000; keys++)
+      await clerk.put(`old/${keys}`.padEnd(API_LIMITS.keyBytesMax, 'k'), VALUE);
   };
   await expect(fillUp()).rejects.toMatchObject({ code: 'NO_SPACE' });
   const { deleted, revisionBefore: revision } = await clerk.deleteInParts({ prefix: 'old/' });

@@ -38,9 +38,7 @@ export {
 } from './admin/actions.ts';
 export {
   type CancelOptions,
-  type ChildCounts,
   cancelWithChildren,
-  countChildren,
 } from './admin/children.ts';
 export { CLEARED_STATES, type ClearedState, type ClearOptions, clearJobs } from './admin/clear.ts';
 export {
@@ -62,6 +60,7 @@ export {
   listJobs,
 } from './admin/listing.ts';
 export { isNewestCursor } from './admin/newest.ts';
+export { type ParentProgress, progressText, withProgress } from './admin/parent-progress.ts';
 export {
   countDone,
   NOT_SENT,

@@ -237,6 +237,8 @@ export const QUEUE_LIMITS = {
   passedIdsMax: 50_000,
   /** It reads so many jobs at a time. */
   parallelReads: 16,
+  /** A list stops counting the children of its parents after so many rows. */
+  childRowsMax: 10_000,
   /** The search for the longest wait reads so many jobs, of so many priorities. */
   sampledJobs: 5,
   sampledPriorities: 10,

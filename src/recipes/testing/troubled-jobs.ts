@@ -1,7 +1,7 @@
 import { vi } from 'vitest';
 import type { Clerk } from '../../client/index.ts';
 import { encode, Keys, orderOf } from '../format/index.ts';
-import type { JobHandler, Queue } from '../index.ts';
+import { type JobHandler, type Queue, queue } from '../index.ts';
 import { writeSchedule } from '../queue/schedules.ts';
 
 /**
@@ -75,4 +75,15 @@ export async function failEdits(jobs: Queue): Promise<void> {
     await jobs.add(edit, { deduplication: { id: 'doc', replace: true } });
     await workUntil(jobs, () => Promise.reject(new Error('down')), { failed: edit });
   }
+}
+
+/** Leaves the job `album` of `imports` waiting for children in `photos`. A quarter is done. */
+export async function beginImport(clerk: Clerk, length: number): Promise<void> {
+  const imports = queue(clerk, 'imports');
+  await imports.add(null, { id: 'album' });
+  const optionsOf = (at: number) => ({ queue: 'photos', delayMs: at % 4 === 0 ? 0 : 3_600_000 });
+  const parent: JobHandler = (_job, { child }) =>
+    Promise.all(Array.from({ length }, (_, at) => child(`photo-${at}`, at, optionsOf(at))));
+  await workUntil(imports, parent, { delayed: 1 });
+  await workUntil(queue(clerk, 'photos'), () => {}, { ready: 0, running: 0 });
 }

@@ -1,32 +1,46 @@
 import type { JobDetail, JobRow, TimelineRow } from '../../dashboard/index.ts';
-import type { JobDetails, ListedJob, TimelineEntry } from '../../recipes/queue/index.ts';
+import {
+  type JobDetails,
+  type ListedJob,
+  type ParentProgress,
+  progressText,
+  type TimelineEntry,
+} from '../../recipes/queue/index.ts';
 import { DASHBOARD_LIMITS } from './limits.ts';
 
 /* Jobs as the page gets them. Long texts are cut. */
 
 const { jobExcerptCharacters, jobValueCharactersMax } = DASHBOARD_LIMITS;
 
-export function rowOf(job: ListedJob, charactersMax: number, hasValue: boolean): JobRow {
+export function rowOf(
+  job: ListedJob & ParentProgress,
+  charactersMax: number,
+  hasValue: boolean,
+): JobRow {
   const { id, state, group, priority, attempts, runs, sleep } = job;
   const value = state === 'done' ? job.result : job.data;
   const steps = job.runningSteps.map(({ name, attempt }) => `${name}, attempt ${attempt}`);
+  // Such a parent's due time is only its next look at its children.
+  const awaitsOnlyChildren =
+    job.waitsFor.length > 0 && job.events?.length === 0 && (sleep ?? job.retryingStep) === null;
   return {
     ...{ id, state, group, priority, attempts, runs, sleep },
     name: job.name ?? null,
     addedMs: job.addedAt?.getTime() ?? null,
-    dueMs: job.dueAt?.getTime() ?? null,
+    dueMs: awaitsOnlyChildren ? null : (job.dueAt?.getTime() ?? null),
     failedMs: job.failedAt?.getTime() ?? null,
     endedMs: job.endedAt?.getTime() ?? null,
     runningMs: job.runningSince?.getTime() ?? null,
     step: clipped(steps.join('; ') || null, charactersMax),
     waitsFor: clipped(waitOf(job), charactersMax),
-    events: job.waitsFor,
+    events: job.events ?? job.waitsFor,
+    children: job.children === undefined ? null : progressText(job.children),
     error: clipped(job.error, charactersMax),
     value: hasValue ? clipped(JSON.stringify(value), charactersMax) : null,
   };
 }
 
-export function detailOf(job: JobDetails): JobDetail {
+export function detailOf(job: JobDetails & ParentProgress): JobDetail {
   const share = Math.max(jobExcerptCharacters, jobValueCharactersMax / job.timeline.length);
   const { stack, worker, parent, failedSteps, waits } = job;
   const thrown = job.timeline.findLast(({ name }) =>
@@ -55,8 +69,10 @@ export function detailOf(job: JobDetails): JobDetail {
   };
 }
 
-function waitOf({ waitsFor, sleep, retryingStep, after, state }: ListedJob): string | null {
-  const waits = waitsFor.map((name) => `event ${name}`);
+function waitOf(job: ListedJob & ParentProgress): string | null {
+  const { waitsFor, events = waitsFor, sleep, retryingStep, after, state } = job;
+  const waits = events.map((name) => `event ${name}`);
+  if (events.length < waitsFor.length) waits.unshift('its children');
   if (retryingStep !== null) waits.push(`retry of step ${retryingStep}`);
   if (sleep !== null) waits.push(`end of sleep ${sleep}`);
   if (after !== undefined && state !== 'failed') waits.push(`end of job ${after}`);
@@ -83,6 +99,7 @@ function timelineRowOf(entry: TimelineEntry, charactersMax: number): TimelineRow
   const { kind, name, state, attempts, isValueOmitted, child, isAwaited } = entry;
   return {
     ...{ kind, name, state, attempts, isValueOmitted, child, isAwaited },
+    ...(entry.children && { childCount: entry.children.total }),
     startedMs: entry.startedAt.getTime(),
     endedMs: entry.endedAt?.getTime() ?? null,
     dueMs: entry.dueAt?.getTime() ?? null,

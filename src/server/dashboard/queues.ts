@@ -13,6 +13,7 @@ import { concatBytes, utf8Bytes, utf8String } from '../../lib/index.ts';
 import {
   CLEARED_STATES,
   cancelJob,
+  cancelWithChildren,
   clearJobs,
   discardAllJobs,
   discardJob,
@@ -37,6 +38,7 @@ import {
   sendEvent,
   setPaused,
   withError,
+  withProgress,
 } from '../../recipes/queue/index.ts';
 import { backlogsOf } from '../queues/backlogs.ts';
 import { namespacesOf } from '../queues/namespaces.ts';
@@ -112,7 +114,8 @@ export function listJobsOfState(asked: Asked): Promise<Jobs> {
     const { jobs, next } = await listJobs(store, keys, state, options, filter);
     const schedules =
       queue.schedules === 0 ? [] : await reportOnSchedules(store, keys, queue, { limit: rowsMax });
-    const rows = jobs.map((job) => rowOf(job, jobExcerptCharacters, hasValues));
+    const shown = await withProgress(store, keys, jobs, {});
+    const rows = shown.map((job) => rowOf(job, jobExcerptCharacters, hasValues));
     const mayWrite = reader.mayWrite(fullKey(asked, keys.root));
     return { queue, points, schedules, rows, next, mayWrite, isNewestFirst };
   });
@@ -121,7 +124,8 @@ export function listJobsOfState(asked: Asked): Promise<Jobs> {
 export function showJob(asked: Asked): Promise<{ job: JobDetail | null }> {
   return inQueue(asked, async (store, keys) => {
     const job = await inspectJob(store, keys, asked.request.text('id'), {});
-    return { job: job && detailOf(job) };
+    const [shown = null] = job === null ? [] : await withProgress(store, keys, [job], {});
+    return { job: shown && detailOf(shown) };
   });
 }
 
@@ -192,6 +196,7 @@ export function changeJob(
   type = asked.request.choice('type', JOB_TYPES),
 ): Promise<Done> {
   if (type === 'send') return sendToJob(asked);
+  if (type === 'cancel' && asked.request.flag('withChildren')) return cancelParent(asked);
   const [{ run, needs, text }, id] = [JOB_CHANGES[type], asked.request.text('id')];
   const sleep = type === 'promote' &&
     asked.request.has('sleep') && { sleep: nameIn(asked, 'sleep') };
@@ -203,6 +208,18 @@ export function changeJob(
     if (job?.state === 'delayed' && job.after !== undefined)
       throw refused('the job waits for an earlier one with its deduplication key');
     throw outdated(`the job is no longer ${sleep ? 'in that sleep' : needs}`);
+  });
+}
+
+function cancelParent(asked: Asked): Promise<Done> {
+  const id = nameIn(asked, 'id');
+  return inQueue(asked, async (store, keys) => {
+    await catchUp(asked.sources);
+    const { cancelled, children } = await cancelWithChildren(store, keys, id, {});
+    const own = cancelled ? JOB_CHANGES.cancel.text : 'The job was not pending.';
+    return {
+      text: `${own} ${children === 1 ? '1 child is' : `${children} children are`} cancelled.`,
+    };
   });
 }
 

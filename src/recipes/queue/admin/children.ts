@@ -1,4 +1,4 @@
-import type { CallOptions } from '../../../client/index.ts';
+import type { CallOptions, Entry } from '../../../client/index.ts';
 import { hasCode } from '../../failures.ts';
 import {
   cancelledFromOf,
@@ -28,11 +28,11 @@ export interface ChildCounts {
   readonly total: number;
   /** Children that are done, failed or cancelled. */
   readonly ended: number;
-  /** The failures among them that the parent has read. */
+  /** The failed and cancelled ones among them. */
   readonly failed: number;
 }
 
-/** Null for a job without children. It reads no results, and one row for a call of `fanOut`. */
+/** Null for a job without children. Of `fanOut`, it reads one row and the unread ends. */
 export async function countChildren(
   store: QueueStore,
   keys: Keys,
@@ -50,18 +50,25 @@ export async function countChildren(
     else if (startedMs !== undefined) open.add(entry.key.slice(calls.length));
   }
   counts.ended = counts.failed;
-  for (const section of open.size > 0 ? (['events', 'steps'] as const) : []) {
-    const prefix = keys.checkpointsOf(parent.id, parent.order, section);
-    for await (const { key } of everyKey(store, prefix, { ...reads, keysOnly: true }))
-      if (open.delete(key.slice(prefix.length))) counts.ended++;
-  }
+  const countEnd = (event: Entry): void => {
+    counts.ended++;
+    if (checkpointOf(keys, event).caught !== undefined) counts.failed++;
+  };
+  const steps = keys.checkpointsOf(parent.id, parent.order);
+  const keysOnly = { ...reads, keysOnly: true };
+  for await (const { key } of open.size > 0 ? everyKey(store, steps, keysOnly) : [])
+    if (open.delete(key.slice(steps.length))) counts.ended++;
+  const events = keys.checkpointsOf(parent.id, parent.order, 'events');
+  for await (const { key } of open.size > 0 ? everyKey(store, events, keysOnly) : [])
+    if (open.has(key.slice(events.length)))
+      (await store.range(key, reads)).entries.forEach(countEnd);
   const states = fanOutStates(keys, parent);
   for await (const entry of everyKey(store, states, reads)) {
     const { total, done, failed } = fanOutOf(keys, entry);
     const prefix = fanOutKeys(keys, parent, entry.key.slice(states.length)).events;
-    const unread = await store.range({ prefix }, { ...reads, countOnly: true });
+    for await (const event of everyKey(store, prefix, reads)) countEnd(event);
     counts.total += total;
-    counts.ended += Math.min(total, done + failed + unread.count);
+    counts.ended = Math.min(counts.total, counts.ended + done + failed);
     counts.failed += failed;
   }
   return counts.total === 0 ? null : counts;

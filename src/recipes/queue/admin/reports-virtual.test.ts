@@ -1,10 +1,12 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { encode, Keys } from '../../format/index.ts';
+import { fanOut, type JobHandler, queue } from '../../index.ts';
 import { collectWarnings, down, HOUR_MS, withQueue } from '../../testing/job-scene.ts';
 import { missSchedule, shipOrder } from '../../testing/troubled-jobs.ts';
 import { retryAllJobs } from './actions.ts';
 import { forecastRetry } from './failures.ts';
+import { progressText, withProgress } from './parent-progress.ts';
 import { reportOn, reportOnSchedules } from './report.ts';
 
 const keys = new Keys('q');
@@ -84,5 +86,37 @@ test.each([
     });
     await expect(jobs.retry(id)).rejects.toThrow(/ran more steps .* followed by a newer job/);
     expect(await retryAllJobs(clerk, keys, choice)).toMatchObject({ retried, left });
+  }),
+);
+
+const ITEMS = [0, 1, 2, 3, 4];
+
+test.each<[string, JobHandler]>([
+  [
+    'child',
+    (_job, { child }) =>
+      Promise.allSettled(ITEMS.map((at) => child(`c${at}`, at, { queue: 'parts' }))),
+  ],
+  ['fanOut', (_job, run) => fanOut(run, 'c', ITEMS, { queue: 'parts' })],
+])('a parent with %s has the same progress before and after it reads the ends', (_name, adds) =>
+  withQueue(async ({ clerk, jobs, work }) => {
+    const parent: JobHandler = (job, run) => Promise.all([adds(job, run), run.waitFor('paid')]);
+    const progress = async () => {
+      await wait(5_000);
+      const [job] = await withProgress(clerk, keys, (await jobs.list('delayed')).jobs, {});
+      return [job?.children && progressText(job.children), job?.events];
+    };
+    await jobs.add(null);
+    const stop = work(parent);
+    expect(await progress()).toEqual(['0 of 5 done', ['paid']]);
+    await jobs.pause();
+    await stop();
+    const part: JobHandler = ({ data }, { sleep }) =>
+      data === 0 ? down() : Number(data) > 2 && sleep('long', HOUR_MS);
+    work(part, { attempts: 1, onError() {} }, queue(clerk, 'parts'));
+    expect(await progress()).toEqual(['2 of 5 done, 1 failed', ['paid']]);
+    await jobs.resume();
+    work(parent);
+    expect(await progress()).toEqual(['2 of 5 done, 1 failed', ['paid']]);
   }),
 );
