@@ -17,6 +17,7 @@
  *     annex.ts           room for rows that LMDB cannot hold well (long-keys.ts, large-values.ts)
  *     movable-store.ts   moves it to a compact file while it serves
  *     lmdb-engine.ts     LMDB (lmdb-package.ts, lmdb-files.ts, lmdb-codecs.ts, lmdb-image.ts)
+ *     commit/            takes a commit's rows in steps, and plans full pages for them
  *     lmdb-pages.ts      the same file read without LMDB, on another thread or to confirm damage
  *     memory-engine.ts   memory, for the simulator and tests
  *   snapshot-*.ts      a view as a stream of rows, and back

@@ -2,8 +2,9 @@ import { existsSync, statSync } from 'node:fs';
 import { readdir, rm, statfs } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { getSystemErrorName } from 'node:util';
-import { compareBytes, EMPTY_BYTES } from '../lib/index.ts';
-import { CommitRows } from './commit-rows.ts';
+import { compareBytes, EMPTY_BYTES, equalBytes } from '../lib/index.ts';
+import { CommitRows } from './commit/commit-rows.ts';
+import { placeholdersFor } from './commit/page-fill.ts';
 import { openEngine } from './engine.ts';
 import { corruptState, storeError } from './error.ts';
 import { COMMIT_PORTION_ROWS, COMMIT_ROWS_MAX } from './limits.ts';
@@ -57,6 +58,8 @@ const LOCK_SUFFIX = '-lock';
 const FREE_BYTES_MIN = 16 * 1024 * 1024;
 /** Space that a commit may need beyond twice its rows, for branch pages and page lists. */
 const COMMIT_BYTES_MIN = 1024 * 1024;
+/** Fewer freed bytes are not worth a further commit. */
+const RELEASED_BYTES_MIN = 32 * 1024 * 1024;
 const EIO = 5;
 const SHORT_SPAN_ROWS = 200;
 
@@ -254,6 +257,7 @@ class LmdbFile implements RawStore {
       if (!isDiskFull(reason)) this.#failed = { reason };
       throw reason;
     }
+    await this.#releasePages(first);
   }
 
   /**
@@ -275,7 +279,7 @@ class LmdbFile implements RawStore {
   /** All writes of one event turn are one transaction ("event turn batching"). */
   async #write(changes: readonly RawChange[]): Promise<void> {
     const written = new Set<PromiseLike<boolean>>();
-    for (const { key, value } of changes) {
+    for (const { key, value } of this.#placeholders(changes).concat(changes)) {
       if (value === null) written.add(this.#lmdb.remove(key));
       else if (this.#isLast(key)) written.add(this.#lmdb.put(key, value, { append: true }));
       else written.add(this.#lmdb.put(key, value));
@@ -284,6 +288,44 @@ class LmdbFile implements RawStore {
     // promise needs a handler, and `committed` gives access to it.
     await new Promise((resolve) => setImmediate(resolve));
     await Promise.all([...written, this.#lmdb.committed]);
+  }
+
+  /** Rows that are appended to a new file fill their pages anyway. */
+  #placeholders(changes: readonly RawChange[]): RawChange[] {
+    const view = new LmdbView(this.#lmdb, this.#cursors);
+    const lastKeyIn = (from: Uint8Array, to: Uint8Array): Uint8Array | null => {
+      if (this.#lastKey !== null && compareBytes(from, this.#lastKey) > 0) return to;
+      return view.lastKeyIn(from, to);
+    };
+    try {
+      return placeholdersFor(changes, { pageBytes: this.#lmdb.getStats().pageSize, lastKeyIn });
+    } finally {
+      view.release();
+    }
+  }
+
+  /**
+   * LMDB reuses the pages that a commit has freed only in the second commit after it. So large
+   * commits of random keys would keep two spare copies of their table. A tiny commit saves one.
+   */
+  async #releasePages(changes: readonly RawChange[]): Promise<void> {
+    const { usedBytes, fileBytes } = this.usage();
+    const spareBytes = fileBytes - usedBytes;
+    const copiedBytesMax = Math.min(usedBytes, changes.length * this.#lmdb.getStats().pageSize);
+    const isNeeded = copiedBytesMax >= RELEASED_BYTES_MIN && spareBytes < 2 * copiedBytesMax;
+    if (!isNeeded || spareBytes < RELEASED_BYTES_MIN) return;
+    // Repeating all changes of one key changes no row. Only a put makes LMDB write again.
+    const repeated = changes.findLast(({ value }) => value !== null)?.key;
+    if (repeated === undefined) return;
+    try {
+      await this.#write(changes.filter(({ key }) => equalBytes(key, repeated)));
+    } catch (error) {
+      const reason = await commitError(error, this.path);
+      // The rows are durable already. The next commit reports a disk that stays full.
+      if (isDiskFull(reason)) return;
+      this.#failed = { reason };
+      throw reason;
+    }
   }
 
   usage(): EngineUsage {
@@ -373,6 +415,13 @@ class LmdbView implements RawView {
     // The package passes `offset` keys, also beyond the end of the span. Most spans are short.
     if (offset > 4 * SHORT_SPAN_ROWS && this.keyAt(span, SHORT_SPAN_ROWS) === null) return null;
     const [key] = this.#lmdb.getKeys({ ...this.#lmdbSpan(span), offset, limit: 1 });
+    return key ?? null;
+  }
+
+  /** See `PagedFile.lastKeyIn`. */
+  lastKeyIn(from: Uint8Array, to: Uint8Array): Uint8Array | null {
+    const span = { ...this.#lmdbSpan({ from, to, reverse: true }), exclusiveStart: false };
+    const [key] = this.#lmdb.getKeys({ ...span, offset: 0, limit: 1 });
     return key ?? null;
   }
 

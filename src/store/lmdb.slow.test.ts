@@ -242,3 +242,20 @@ describe('LMDB files', () => {
     return { buffer: Uint8Array.from(bytes).buffer };
   }
 });
+
+test('commits that each change all pages keep one spare copy of them, and not two', () =>
+  inDirectory(async (path) => {
+    const engine = await lmdbEngines().open(path, { create: true });
+    const rows = Array.from({ length: 20_000 }, (_, n) => put('t', String(100_000 + n), ''));
+    for (let round = 0; round < 5; round++) {
+      const value = new Uint8Array(1_900).fill(round);
+      const gone = put('t', 'gone', '');
+      const changes = rows.map((row) => ({ ...row, value }));
+      await commit(engine, [...changes, gone, { ...gone, value: null }]);
+    }
+    const { usedBytes, fileBytes } = engine.usage();
+    const rounds = Array.from(engine.range('t', everything), ({ value }) => value[0]);
+    await engine.close();
+    expect(rounds).toEqual(rows.map(() => 4));
+    expect(fileBytes / usedBytes).toBeLessThan(2.2);
+  }));

@@ -1,7 +1,7 @@
-import type { Work } from '../lib/index.ts';
-import { COMMIT_TURN_BYTES } from './limits.ts';
-import type { RawChange } from './raw-store.ts';
-import type { CommitOptions } from './types.ts';
+import type { Work } from '../../lib/index.ts';
+import { COMMIT_TURN_BYTES } from '../limits.ts';
+import type { RawChange } from '../raw-store.ts';
+import type { CommitOptions } from '../types.ts';
 
 const ROWS_PER_STEP = 8;
 const STEP_BYTES = 128 * 1024;
