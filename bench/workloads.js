@@ -2,7 +2,7 @@ import { installedStores } from './harness/clusters.js';
 import { alternate, print, printColumns } from './harness/figures.js';
 import { median } from './harness/loops.js';
 import { build, count, define, flag, settings, sized, text } from './harness/options.js';
-import { measure } from './workloads/measure.js';
+import { fileMibOf, measure } from './workloads/measure.js';
 import { openSide } from './workloads/side.js';
 
 /**
@@ -20,9 +20,17 @@ const GROUPS = {
     fan-out-500-conns? put-5000-watched watch-resume lease-life keep-alive-10000 keep-alive-300`,
   upkeep: 'put-burst compact-burst load compact-overwritten delete-prefix compact-deleted restart',
   tls: 'tls-put tls-get? tls-connect-login?',
+  aged: 'range-scattered? compact-aged range-aged? compact-aged-busy',
+  million: 'load-million',
+  warm: 'mutex-free-warm mutex-contended-warm watch-resume-warm put-1-client-warm',
 };
 
-/** For the CPU time beside etcd. @type {Record<string, import('./harness/figures.js').Goal>} */
+/** The groups that end with the size of a member's file, and its goal. @type {Goals} */
+const FILE_GOALS = { aged: '≤ 1.3 ×', million: '≤ 1.8 ×' };
+/** This row exists for the p99 of the puts beside it. */
+const BUSY_ROW = 'compact-aged-busy';
+
+/** For the CPU time beside etcd. @type {Goals} */
 const GOALS = {
   'range-1000': '≤ 2.5 ×',
   'range-10000': '≤ 2.5 ×',
@@ -30,10 +38,13 @@ const GOALS = {
   'pods-paged': '≤ 1.4 ×',
   'keep-alive-300': '≤ 1.6 ×',
   'watch-resume': '≤ 3 ×',
+  'range-scattered': '≤ 1.6 ×',
+  'compact-aged': '≤ 1.5 ×',
 };
 
 /**
  * @typedef {import('./workloads/side.js').Build} Build
+ * @typedef {Record<string, import('./harness/figures.js').Goal>} Goals
  * @typedef {{ name: string, writes: boolean }} Row
  * @typedef {'cpuUs' | 'p50' | 'p99' | 'putP99'} Figure
  * @typedef {(row: string, side: Build, figure: Figure) => number[]} Figures
@@ -52,7 +63,11 @@ export const benchmark = define({
 Three members of each store serve shapes from YCSB, Kubernetes and etcd's own benchmarks.
 The figure is the CPU time of all members for one operation, less their idle use, up to the end
 of the flush that follows. It needs Linux, openssl, and Debian's golang-go and
-golang-etcd-server-dev. The groups and their rows are:
+golang-etcd-server-dev.
+
+The group aged has 120,000 keys in random order, and overwrites 80,000 before each compaction.
+The group million has one round. Both end with the size of a member's file. A row of the group
+warm runs five times before its first round. The groups and their rows are:
 ${Object.entries(GROUPS)
   .map(([group, rows]) => `  ${group.padEnd(8)} ${rows.replaceAll('?', '')}`)
   .join('\n')}`,
@@ -76,16 +91,24 @@ ${Object.entries(GROUPS)
         .map((name) => ({ name: name.replace('?', ''), writes: !name.endsWith('?') }))
         .filter(({ name }) => wanted.test(name) || wanted.test(group));
       if (rows.length === 0) continue;
-      const figures = await measureGroup(group, { rows, builds, rounds });
+      const plan = { rows, builds, rounds: group === 'million' ? 1 : rounds };
+      const { figures, fileMib } = await measureGroup(group, plan);
       printColumns(ours.name, builds.includes(base) ? base.name : '');
       for (const { name } of rows) {
         const [own, baseline] = [figures(name, ours, 'cpuUs'), figures(name, base, 'cpuUs')];
         print(`${name}, µs`, own, { baseline, goal: hasEtcd ? GOALS[name] : undefined });
         ratios.push(median(baseline.map((each, round) => (own[round] ?? NaN) / each)));
-        for (const [figure, label] of latencies ? LATENCIES : []) {
+        for (const [figure, label] of LATENCIES) {
+          const isMain = name === BUSY_ROW && figure === 'putP99';
+          if (!latencies && !isMain) continue;
+          const goal = isMain && !hasEtcd ? '≤ 1.2 ×' : undefined;
           const [ms, baseline] = [figures(name, ours, figure), figures(name, base, figure)];
-          if (ms.some((each) => each > 0)) print(`  ${label}, ms`, ms, { baseline });
+          if (ms.some((each) => each > 0)) print(`  ${label}, ms`, ms, { baseline, goal });
         }
+      }
+      if (group in FILE_GOALS) {
+        const [baseline, goal] = [fileMib.get(base) ?? [], hasEtcd ? FILE_GOALS[group] : undefined];
+        print(`the file after ${group}, MiB`, fileMib.get(ours) ?? [], { baseline, goal });
       }
       if (group === 'upkeep') printPutsWithCompaction(figures, ours, base);
     }
@@ -96,12 +119,13 @@ ${Object.entries(GROUPS)
 /**
  * Upkeep uses up its data, so each of its rounds has new clusters.
  * @param {string} group @param {{ rows: Row[], builds: Build[], rounds: number }} plan
- * @returns {Promise<Figures>}
+ * @returns {Promise<{ figures: Figures, fileMib: Map<Build, number> }>}
  */
 async function measureGroup(group, { rows, builds, rounds }) {
   const clusters = group === 'upkeep' ? rounds : 1;
   /** @type {{ row: string, figures: (side: Build, figure: Figure) => number[] }[]} */
   const results = [];
+  const fileMib = new Map();
   for (let cluster = 0; cluster < clusters; cluster++) {
     const opened = [];
     for (const each of cluster % 2 === 0 ? builds : builds.toReversed()) {
@@ -118,10 +142,15 @@ async function measureGroup(group, { rows, builds, rounds }) {
           sides.filter(({ of }) => of === wanted).flatMap((each) => measured(each, figure)),
       });
     }
-    for (const { side } of opened) await side.close();
+    for (const { of, side } of opened) {
+      if (group in FILE_GOALS) fileMib.set(of, await fileMibOf(side));
+      await side.close();
+    }
   }
-  return (row, side, figure) =>
-    results.filter((each) => each.row === row).flatMap(({ figures }) => figures(side, figure));
+  /** @type {Figures} */
+  const figures = (row, side, figure) =>
+    results.filter((each) => each.row === row).flatMap((each) => each.figures(side, figure));
+  return { figures, fileMib };
 }
 
 /** @param {Figures} figures @param {Build} ours @param {Build} base */
@@ -132,7 +161,7 @@ function printPutsWithCompaction(figures, ours, base) {
     return figures('compact-burst', side, 'cpuUs').map((us, round) => us + (puts[round] ?? NaN));
   };
   if (figures('put-burst', ours, 'cpuUs').length === 0) return;
-  const goal = base.dist === null ? '≤ 1 ×' : undefined;
+  const goal = base.dist === null ? '≤ 0.9 ×' : undefined;
   print('put-burst with compact-burst, µs', sums(ours), { baseline: sums(base), goal });
 }
 

@@ -20,7 +20,8 @@ type result struct {
 	P50 float64 `json:"p50,omitempty"`
 	P99 float64 `json:"p99,omitempty"`
 	// Of another client's puts meanwhile.
-	PutP99 float64 `json:"putP99,omitempty"`
+	PutP99    float64 `json:"putP99,omitempty"`
+	FileBytes int64   `json:"fileBytes,omitempty"`
 }
 type run = func() result
 type op = func(c *v3.Client, worker, i int)

@@ -47,11 +47,23 @@ func main() {
 			out.Encode(prepared())
 			continue
 		}
-		for _, c := range opened {
-			c.Close()
-		}
-		opened = nil
-		prepared = rows[name]()
+		prepared = prepare(name)
 		out.Encode(result{})
 	}
+}
+
+// A row whose name ends in "-warm" first runs five times, so that V8 has optimised its code.
+func prepare(name string) run {
+	row := strings.TrimSuffix(name, "-warm")
+	if row != name && !filled[name] {
+		filled[name] = true
+		for n := 0; n < 5; n++ {
+			prepare(row)()
+		}
+	}
+	for _, c := range opened {
+		c.Close()
+	}
+	opened = nil
+	return rows[row]()
 }

@@ -48,6 +48,13 @@ export async function measure(side, { name, writes }) {
   return { cpuUs: (1_000 * cpuMs) / ops, p50, p99, putP99 };
 }
 
+/** The size of a member's file, with its free pages. @param {Side} side */
+export async function fileMibOf(side) {
+  await side.ask('prepare file-size');
+  const { fileBytes = NaN } = await side.ask('run');
+  return fileBytes / 2 ** 20;
+}
+
 /**
  * Until the member's first linearizable read.
  * @param {ReturnType<typeof memberOf>} victim @returns {Promise<import('./side.js').DriverAnswer>}

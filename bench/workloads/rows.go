@@ -4,6 +4,7 @@ package main
 import (
 	"math/rand"
 	"sync"
+	"time"
 
 	v3 "go.etcd.io/etcd/clientv3"
 )
@@ -58,6 +59,12 @@ var rows = map[string]func() run{
 	"tls-put":             func() run { return loop(6, 32, 4000, put(256)) },
 	"tls-get":             func() run { return loop(6, 32, 8000, get(1000, 256)) },
 	"tls-connect-login":   func() run { return connect(12) },
+	"range-scattered":     scatteredList,
+	"range-aged":          agedList,
+	"compact-aged":        agedCompaction,
+	"compact-aged-busy":   func() run { return besideEvery(2*time.Millisecond, agedCompaction()) },
+	"load-million":        func() run { return loadRandomKeys },
+	"file-size":           func() run { return fileSize },
 	"put-burst":           burst,
 	"compact-burst": func() run {
 		if !filled["burst"] {

@@ -24,11 +24,12 @@ func get(keys, size int, o ...v3.OpOption) op {
 		expect(len(must(c.Get(ctx, key(prefix, rand.Intn(keys)), o...)).Kvs[0].Value), size)
 	}
 }
-func span(n int, o ...v3.OpOption) op {
-	fill("r/", 12000, 256)
+func span(n int, o ...v3.OpOption) op { return spanAmong("r/", 12000, n, o...) }
+func spanAmong(prefix string, keys, n int, o ...v3.OpOption) op {
+	fill(prefix, keys, 256)
 	return func(c *v3.Client, _, _ int) {
-		at := rand.Intn(12000 - n)
-		expect(int(must(c.Get(ctx, key("r/", at), append([]v3.OpOption{v3.WithRange(key("r/", at+n))}, o...)...)).Count), n)
+		at := rand.Intn(keys - n)
+		expect(int(must(c.Get(ctx, key(prefix, at), append([]v3.OpOption{v3.WithRange(key(prefix, at+n))}, o...)...)).Count), n)
 	}
 }
 
@@ -50,10 +51,11 @@ func paged() op {
 }
 
 // Another client puts 50 times a second meanwhile.
-func beside(r run) run {
+func beside(r run) run { return besideEvery(20*time.Millisecond, r) }
+func besideEvery(pause time.Duration, r run) run {
 	c := conns(1)[0]
 	return func() result {
-		done, tick, ms := make(chan result), time.NewTicker(20*time.Millisecond), []float64{0}
+		done, tick, ms := make(chan result), time.NewTicker(pause), []float64{0}
 		defer tick.Stop()
 		go func() { done <- r() }()
 		for {

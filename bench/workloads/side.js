@@ -12,8 +12,8 @@ import { UsageError } from '../harness/options.js';
 
 /**
  * @typedef {{ name: string, dist: string | null }} Build `dist` is null for etcd.
- * @typedef {{ ops: number, p50?: number, p99?: number, putP99?: number, leader?: string }}
- *   DriverAnswer
+ * @typedef {{ ops: number, p50?: number, p99?: number, putP99?: number, leader?: string,
+ *   fileBytes?: number }} DriverAnswer
  * @typedef {Awaited<ReturnType<typeof openSide>>} Side
  */
 
