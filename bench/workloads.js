@@ -21,7 +21,7 @@ const GROUPS = {
   upkeep: 'put-burst compact-burst load compact-overwritten delete-prefix compact-deleted restart',
   tls: 'tls-put tls-get? tls-connect-login?',
   aged: 'range-scattered? compact-aged range-aged? compact-aged-busy',
-  million: 'load-million',
+  million: 'load-million compact-million',
   warm: 'mutex-free-warm mutex-contended-warm watch-resume-warm put-1-client-warm',
 };
 

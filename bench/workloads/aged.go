@@ -44,19 +44,36 @@ func agedList() run {
 	return scatteredList()
 }
 
-// Transactions of 100 puts, whose keys look like UUIDs.
+func uuidKey(n int) string {
+	h := md5.Sum([]byte(strconv.Itoa(n)))
+	return fmt.Sprintf("user/%x-%x-%x-%x-%x", h[:4], h[4:6], h[6:8], h[8:10], h[10:])
+}
+
+// Transactions of 100 puts.
 func loadRandomKeys() result {
+	filled["user/"] = true
 	out := drive(conns(1), 8, randomKeys/100, func(c *v3.Client, _, i int) {
 		var puts []v3.Op
 		for n := i * 100; n < i*100+100; n++ {
-			h := md5.Sum([]byte(strconv.Itoa(n)))
-			k := fmt.Sprintf("user/%x-%x-%x-%x-%x", h[:4], h[4:6], h[6:8], h[8:10], h[10:])
-			puts = append(puts, v3.OpPut(k, value(100)))
+			puts = append(puts, v3.OpPut(uuidKey(n), value(100)))
 		}
 		must(c.Txn(ctx).Then(puts...).Commit())
 	})
 	out.Ops = randomKeys
 	return out
+}
+
+// Only one key in fifty is overwritten, so the old values lie far apart.
+func sparseCompaction() run {
+	if !filled["user/"] {
+		loadRandomKeys()
+	}
+	cs := conns(1)
+	compact(cs[0])
+	out := drive(cs, 1000, randomKeys/50, func(c *v3.Client, _, _ int) {
+		must(c.Put(ctx, uuidKey(rand.Intn(randomKeys)), value(100)))
+	})
+	return func() result { compact(cs[0]); return result{Ops: out.Ops} }
 }
 
 // The median of the members' files.

@@ -64,6 +64,7 @@ var rows = map[string]func() run{
 	"compact-aged":        agedCompaction,
 	"compact-aged-busy":   func() run { return besideEvery(2*time.Millisecond, agedCompaction()) },
 	"load-million":        func() run { return loadRandomKeys },
+	"compact-million":     sparseCompaction,
 	"file-size":           func() run { return fileSize },
 	"put-burst":           burst,
 	"compact-burst": func() run {

@@ -102,14 +102,14 @@ test('revisions are refused that are compacted, also in between, or in the futur
 
 test('it waits for the end of a compaction, and gives up if there is none', async () => {
   const world = new WatchWorld();
-  for (let i = 0; i < 600; i++) world.apply(put(`k${i}`, ''));
-  world.apply({ type: 'compact', revision: 500 });
+  for (let i = 0; i < 2_800; i++) world.apply(put(`k${i}`, ''));
+  world.apply({ type: 'compact', revision: 2_700 });
   expect(world.machine.compacting).toBe(true);
   const late = hashed(world, 0, () => world.clock.advance(world.context.limits.compactionWaitMs));
   await expect(late).rejects.toThrow('request timed out');
   expect(world.listeners).toBe(0);
   const { compactRevision } = await hashed(world, 0, () => world.apply({ type: 'skip' }));
-  expect(compactRevision).toBe(500);
+  expect(compactRevision).toBe(2_700);
 
   const busy = filled({ hashPageBytesMax: 1 });
   let revision = 1;

@@ -1,4 +1,4 @@
-import { ExpiryHeap } from './expiry-heap.ts';
+import { PairHeap } from './pair-heap.ts';
 
 /** The heap is swept when its size exceeds twice the live entries plus this slack. */
 const HEAP_SLACK = 1024;
@@ -20,7 +20,7 @@ const OUTDATED_SHARE = 1 / 32;
  */
 export class Deadlines<Id extends number | bigint, Life> {
   readonly #lives = new Map<Id, Life>();
-  readonly #heap = new ExpiryHeap<Id>();
+  readonly #heap = new PairHeap<Id>();
   readonly #deadlineOf: (life: Life) => number;
 
   /** @param deadlineOf milliseconds; may grow for all at once, never shrink. */
@@ -34,7 +34,7 @@ export class Deadlines<Id extends number | bigint, Life> {
 
   /** Lower bound of all deadlines, in milliseconds. Null if the heap is empty. */
   get nextMs(): number | null {
-    return this.#heap.nextDeadlineMs;
+    return this.#heap.firstRank;
   }
 
   get(id: Id): Life | null {
@@ -66,7 +66,7 @@ export class Deadlines<Id extends number | bigint, Life> {
   takeDue(nowMs: number, level: number): Id | null {
     let outdated = 0;
     while (true) {
-      const dueMs = this.#heap.nextDeadlineMs;
+      const dueMs = this.#heap.firstRank;
       if (dueMs === null || dueMs > nowMs) return null;
       const id = this.#heap.pop();
       const life = id === null ? undefined : this.#lives.get(id);

@@ -11,7 +11,7 @@
  *   deadlines.ts       finds the next lease or session to expire
  *   state-time.ts      the effect of log time and terms on leases and sessions
  *   changes.ts         the history as a watch reads it
- *   compaction.ts      discards history, a bounded number of rows per batch
+ *   compaction/        discards history, a bounded number of rows per batch
  *   holds.ts           revisions that automatic compaction must keep
  *   cluster.ts         feature level and life of the cluster; the command that sets them
  *   staged.ts          long commands, which come in parts
@@ -41,6 +41,7 @@ export {
   LEVEL_MAX,
   NEW_REVISION_LEVEL,
 } from './cluster.ts';
+export { SWEEP_LEVEL } from './compaction/sweep.ts';
 export { type ImportTotals, StateImport } from './import.ts';
 export { KV_LIMITS, type KvLimits, type PauseLimits } from './limits.ts';
 export {

@@ -67,6 +67,9 @@ export interface KvLimits {
   readonly compactionRowsPerBatchMax: number;
   /** Bytes that compaction scans per batch, plus twice the bytes written. The same for removals. */
   readonly compactionBytesPerBatch: number;
+  /** History that is marked before a sweep. These bound the marks' memory, and a second scan. */
+  readonly compactionWindowRowsMax: number;
+  readonly compactionWindowBytesMax: number;
 }
 
 const DAY_MS = 24 * 60 * 60 * 1000;
@@ -98,7 +101,23 @@ export const KV_LIMITS: KvLimits = {
   compactionRowsPerBatch: 256,
   compactionRowsPerBatchMax: 8192,
   compactionBytesPerBatch: 1024 * 1024,
+  compactionWindowRowsMax: 256 * 1024,
+  compactionWindowBytesMax: 64 * 1024 * 1024,
 };
+
+/** Costs of mark and sweep, in scanned rows and bytes. They affect rows, like `KV_LIMITS`. */
+export const SWEEP_COSTS = {
+  /** A batch may spend this much for each row, and each byte, of its share of compaction. */
+  rowBudget: 10,
+  byteBudget: 4,
+  removal: 2,
+  removedByte: 2,
+  /** The first removal from a block also reads that block. */
+  block: 5,
+  blockRevisions: 16,
+  /** Larger rows are not stored in blocks. */
+  smallRowBytesMax: 1_000,
+} as const;
 
 /** When the state machine pauses; see `Effort`. Members may differ in these. */
 export interface PauseLimits {

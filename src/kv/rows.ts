@@ -11,6 +11,10 @@ export interface ChangeId {
   readonly sub: number;
 }
 
+export function compareChangeIds(a: ChangeId, b: ChangeId): number {
+  return a.revision - b.revision || a.sub - b.sub;
+}
+
 /** A row of `keys`: a key's current metadata. The value is stored with its last change. */
 export interface KeyRow {
   readonly createRevision: number;
@@ -50,7 +54,7 @@ export function readChangeId(bytes: Uint8Array): ChangeId {
   return readChangeIdFrom(new ByteReader(bytes));
 }
 
-function readChangeIdFrom(reader: ByteReader): ChangeId {
+export function readChangeIdFrom(reader: ByteReader): ChangeId {
   const revision = reader.varint();
   return { revision, sub: reader.varint() };
 }
@@ -130,6 +134,15 @@ export function readValue(bytes: Uint8Array): Uint8Array {
   reader.varint();
   if ((flags & HAS_LEASE) !== 0) reader.u64();
   return reader.raw(reader.remaining);
+}
+
+/** Reads only which version a change has overwritten or deleted. It makes no views. */
+export function readEffect(bytes: Uint8Array): { replaced: ChangeId | null; isDeletion: boolean } {
+  const reader = new ByteReader(bytes);
+  reader.skip(reader.varint());
+  const flags = reader.u8();
+  const replaced = (flags & WAS_LIVE) === 0 ? null : readChangeIdFrom(reader);
+  return { replaced, isDeletion: (flags & DELETES) !== 0 };
 }
 
 function flagOf(before: KeyState): number {

@@ -49,7 +49,7 @@ import {
   sessionIdsPassedOver,
   writeClusterRow,
 } from './cluster.ts';
-import { Compaction } from './compaction.ts';
+import { Compaction } from './compaction/compaction.ts';
 import { CompactionHolds } from './holds.ts';
 import { type LeaseLife, Leases } from './leases.ts';
 import { KV_LIMITS, type KvLimits, PAUSE_LIMITS, type PauseLimits } from './limits.ts';
@@ -76,7 +76,7 @@ import type { OperationTally } from './tally.ts';
 
 export interface KvStateMachineOptions {
   readonly store: OrderedStore;
-  readonly limits?: KvLimits;
+  readonly limits?: KvLimits | undefined;
   readonly pauses?: PauseLimits | undefined;
   readonly firstLevel?: number;
 }
@@ -290,6 +290,8 @@ export class KvStateMachine {
     assert(index > this.#index, 'batch applied again', { index, applied: this.#index });
     // Detect an unsupported level before changing anything.
     for (const command of batch.commands) decodeClusterCommand(command);
+    const preparation = this.#compaction.preparation();
+    if (preparation !== null) yield* preparation;
     this.#isApplying = true;
     this.#time.advance({ term, timeMs }, this.level);
     this.#sessions.endExpired(this.level);

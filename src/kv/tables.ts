@@ -65,6 +65,8 @@ export const DELETION_HOLDS_KEY = Uint8Array.of(0x21);
 export const LEASE_HOLD_PREFIX = 0x22;
 /** Key prefix of the fingerprints of names whose sessions have ended. */
 export const ENDED_NAMES_PREFIX = 0x23;
+/** The key of a compaction's open window. */
+export const WINDOW_KEY = Uint8Array.of(0x24);
 
 /**
  * This member's own rows, which are not hashed. `applied` holds the last applied entry and the

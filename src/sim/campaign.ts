@@ -70,6 +70,7 @@ export const MUST_HAPPEN: readonly string[] = [
   'sometimes: each member restarted with leases',
   'sometimes: etcd client gave up',
   'sometimes: history compacted',
+  'sometimes: state reopened inside a mark and sweep',
   'sometimes: asked about a seq of a predecessor',
   'sometimes: laggard caught up by the log alone',
   'sometimes: leader elected',

@@ -1,3 +1,4 @@
+import { KV_LIMITS, type KvLimits } from '../kv/index.ts';
 import type { CompactionLimits, ReplicaTiming } from '../replica/index.ts';
 import type { MemberOptions } from '../server/internal.ts';
 import { type AccessPlan, drawAccess } from './access/plan.ts';
@@ -162,6 +163,8 @@ export interface Plan {
   readonly keepsCommandsWhole?: boolean;
   /** Bounds of the live log. Members that lag further get snapshots. */
   readonly compaction: Pick<CompactionLimits, 'entriesMax' | 'bytesMax'>;
+  /** Default: the production limits, with which one entry compacts all of a run's history. */
+  readonly kvLimits?: KvLimits | undefined;
   /** Default: no quota. */
   readonly quotaBytes?: number;
   /** Default: the production reserve, and no retention. */
@@ -219,6 +222,8 @@ export interface PlanChanges {
   readonly holders?: number;
   /** Whether the clerks are behind a balancer. */
   readonly isBalanced?: boolean;
+  /** Whether a compaction of the history spans many entries. */
+  readonly compactsSlowly?: boolean;
   /** Whether access control is on. */
   readonly access?: boolean;
   /** How another cluster is replaced after the run; null: not at all. */
@@ -286,6 +291,7 @@ export function drawPlan(seed: number, changes: PlanChanges = {}): Plan {
     streamLimits: drawStreamLimits(new Stream(seed, 'plan stream limits')),
     disk: { baseMs: stream.between(0.05, 2), jitterMs: stream.between(0.05, 5) },
     ...drawLog(seed, clerks),
+    kvLimits: drawKvLimits(new Stream(seed, 'plan kv limits'), changes),
     skewMax: stream.pick([DRIFT_MIN, 0.01, 0.05, 0.2]),
     faults: drawFaults(new Stream(seed, 'plan faults'), changes.faults).filter(
       ({ kind }) => changes.without?.includes(kind) !== true,
@@ -313,6 +319,19 @@ function drawSequels(seed: number, changes: PlanChanges) {
     smallDisks: draw('plan small disks', [...SPACE_RULES, null, null], changes.smallDisks),
     recovery: draw('plan recovery', RECOVERIES, changes.recovery),
     slowness: draw('plan slowness', SLOWNESSES, changes.slowness),
+  };
+}
+
+/** Every second run compacts in tiny steps, unless the plan is customized. */
+function drawKvLimits(stream: Stream, changes: PlanChanges): KvLimits | undefined {
+  const drawn =
+    stream.chance(0.5) && changes.safetyMs === undefined && changes.faults === undefined;
+  if (!(changes.compactsSlowly ?? drawn)) return undefined;
+  return {
+    ...KV_LIMITS,
+    compactionRowsPerBatch: 1,
+    compactionRowsPerBatchMax: 2,
+    compactionWindowRowsMax: stream.pick([5, 25, 1_000]),
   };
 }
 

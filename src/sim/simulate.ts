@@ -108,7 +108,8 @@ export async function simulate(seed: number, options: SimulateOptions = {}): Pro
 
 /** Runs the scenarios of the plan, each with a cluster of its own, until one fails. */
 async function withSequels(first: RunResult, options: SequelOptions): Promise<RunResult> {
-  const { plan } = first;
+  // Recoveries and restores replay the log with the production limits.
+  const plan = { ...first.plan, kvLimits: undefined };
   let result = first;
   if (result.failure === null && plan.replacement !== null) {
     result = joined(result, await replaceCluster(plan, plan.replacement, options));

@@ -97,6 +97,7 @@ export function setStage(
     disk: plan.disk,
     segmentBytes: plan.segmentBytes,
     keepsCommandsWhole: plan.keepsCommandsWhole,
+    kvLimits: plan.kvLimits,
     onSnapshot: (id, phase) => {
       for (const watch of snapshotWatchers) watch(id, phase);
     },
@@ -106,7 +107,7 @@ export function setStage(
   const history = new History(world, recording);
   const replay = new Replay(counters);
   const access = accessCast(plan, { world, network: clients, replay, counters, hosts });
-  execute(replay, { world, oracle, counters, access });
+  execute(replay, { plan, world, oracle, counters, access });
   const observer = { network: clients, endpoints: hosts.map((name) => `${name}:1`) };
   const endpoints = plan.isBalanced === true ? BALANCER : observer.endpoints;
   const ofClerks = { ...shared, network: clients, history, replay, endpoints };
@@ -161,12 +162,13 @@ function listen(
 /** Executes committed entries in three more ways. All must match the members' state. */
 function execute(
   replay: Replay,
-  { world, oracle, counters, access }: Pick<Stage, 'world' | 'oracle' | 'counters' | 'access'>,
+  stage: Pick<Stage, 'plan' | 'world' | 'oracle' | 'counters' | 'access'>,
 ): void {
+  const { plan, world, oracle, counters, access } = stage;
   const { first } = oracle;
   const stream = world.stream('twins');
   const onAnswers = access?.judge.entry.bind(access.judge) ?? null;
-  const twins = new Twins({ stream, counters, replay, first, onAnswers });
+  const twins = new Twins({ stream, counters, replay, first, onAnswers, limits: plan.kvLimits });
   oracle.commitWatchers.add((entry) => {
     replay.apply(entry);
     twins.apply(entry);

@@ -59,7 +59,7 @@ const FREE_BYTES_MIN = 16 * 1024 * 1024;
 /** Space that a commit may need beyond twice its rows, for branch pages and page lists. */
 const COMMIT_BYTES_MIN = 1024 * 1024;
 /** Fewer freed bytes are not worth a further commit. */
-const RELEASED_BYTES_MIN = 32 * 1024 * 1024;
+const RELEASED_BYTES_MIN = 16 * 1024 * 1024;
 const EIO = 5;
 const SHORT_SPAN_ROWS = 200;
 

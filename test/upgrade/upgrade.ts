@@ -14,6 +14,7 @@ import { sleep, type World } from '../kill/world.ts';
 import { fanOutThroughKills } from '../recipes/fan-out-kills.ts';
 import { RELEASES } from '../released/releases.ts';
 import { runRealShop } from '../shop/real.ts';
+import { compactAcrossUpgrade } from './compaction.ts';
 import { ExpiringLoad } from './expiring-load.ts';
 import { shareGeneratedJobs } from './generated-jobs.ts';
 import { shareLocks } from './locks.ts';
@@ -94,6 +95,11 @@ export function testUpgradeFrom(commit: string): void {
         timeoutMs: 180_000,
         released: builds.released,
       }),
+    );
+
+  if (release === RELEASES.at(-1))
+    test(`long compactions agree with those of release ${commit}`, { timeout: 300_000 }, () =>
+      compactAcrossUpgrade(builds, join(directory, 'compaction'), release.level),
     );
 
   describe(`a cluster of release ${commit} and this build`, () => {

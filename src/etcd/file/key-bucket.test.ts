@@ -65,14 +65,14 @@ test('after a compaction a key that lives at its revision has one row, a deleted
 
 test('while a compaction is under way nothing is left out, as a deletion may hide a change', () => {
   const world = new WatchWorld();
-  for (let i = 0; i < 600; i++) world.apply(put(`k${i}`, ''));
+  for (let i = 0; i < 2_600; i++) world.apply(put(`k${i}`, ''));
   world.apply(put('last', '1'));
   world.apply(remove('last', 'lasu'));
   world.apply({ type: 'compact', revision: world.machine.revision });
   expect(world.rows.span.compacting).toBe(true);
-  expect(rowsOf(world).slice(-2)).toEqual(['602.0 last=1', '603.0t last=']);
+  expect(rowsOf(world).slice(-2)).toEqual(['2602.0 last=1', '2603.0t last=']);
   while (world.machine.compacting) world.apply({ type: 'skip' });
-  expect(rowsOf(world).at(-1)).toBe('601.0 k599=');
+  expect(rowsOf(world).at(-1)).toBe('2601.0 k2599=');
 });
 
 test('a row is what etcd writes, byte by byte', () => {

@@ -15,7 +15,7 @@ import {
 } from '../../api/index.ts';
 import { unreachable, type Work } from '../../lib/index.ts';
 import type { AccessGuard, UserRights } from '../access/guard.ts';
-import type { Compaction } from '../compaction.ts';
+import type { Compaction } from '../compaction/compaction.ts';
 import type { KvLimits } from '../limits.ts';
 import type { Mvcc } from '../mvcc.ts';
 import { errorOf, refuse } from '../refusals.ts';

@@ -19,7 +19,7 @@ import type { MemberState, MemberStateOptions, StateTimers } from '../state/stat
 import { reserveBytesOf } from '../upkeep/disk-space.ts';
 
 /** A member's configuration and I/O. */
-export interface MemberOptions extends Pick<MemberStateOptions, 'pauses'> {
+export interface MemberOptions extends Pick<MemberStateOptions, 'pauses' | 'kvLimits'> {
   /** Takes an exception of a query, which then fails alone. Default: the member stops. */
   readonly onDefect?: (error: unknown) => void;
   readonly config: Pick<

@@ -336,10 +336,10 @@ export class Member {
    * @throws WalError, StoreError
    */
   static async open(options: MemberOptions, onFailure: (error: Error) => void): Promise<Member> {
-    const { config, io, engines, pauses } = options;
+    const { config, io, engines, pauses, kvLimits } = options;
     const place = { directory: directoryOf(options), clusterId: config.clusterId };
     const pacer = new Pacer(io.clock);
-    const state = await MemberState.open({ ...place, ...io, engines, pacer, pauses });
+    const state = await MemberState.open({ ...place, ...io, engines, pacer, pauses, kvLimits });
     try {
       const wal = await openLog(options, state, onFailure);
       state.timers = options.timers ?? null;

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { encodeCommand } from '../../api/index.ts';
 import { silentLog, systemDisk } from '../../io/index.ts';
-import { encodeClusterCommand } from '../../kv/index.ts';
+import { encodeClusterCommand, SWEEP_LEVEL } from '../../kv/index.ts';
 import { utf8Bytes } from '../../lib/index.ts';
 import type { SnapshotReader, SnapshotWriter } from '../../replica/index.ts';
 import { type Engines, isImage, lmdbEngines, memoryEngines } from '../../store/index.ts';
@@ -168,3 +168,34 @@ test('a mostly free file goes to a member as rows, but still has an image for ha
     expect(state.store.image()).not.toBeNull();
     await state.close();
   }));
+
+test.each([
+  { phase: 'marks', steps: 1, plain: false },
+  { phase: 'sweeps', steps: 3, plain: false },
+  { phase: 'sweeps', steps: 3, plain: true },
+])('a snapshot taken while a compaction $phase goes on alike; as rows: $plain', (each) =>
+  inDirectory(async (directory) => {
+    const from = await open(join(directory, 'from'));
+    let into = await open(join(directory, 'into'));
+    const apply = (state: MemberState, ...commands: Uint8Array[]) =>
+      state.apply({ index: state.appliedIndex + 1, term: 1, timeMs: 0, commands, confState: null });
+    apply(from, encodeClusterCommand({ level: SWEEP_LEVEL, life: null, isProvisional: false }));
+    for (let index = 2; index < 2 * KEYS; index++) put(from, index);
+    const operation = { type: 'compact', revision: from.machine.revision } as const;
+    apply(from, encodeCommand({ type: 'operation', session: null, operation }));
+    for (let step = 1; step < each.steps; step++) apply(from);
+    await settled((done) => from.flush(done));
+    const writer = await send(read(from, each.plain), into);
+    await settled((done) => writer.install(done));
+    expect(into.machine.compacting).toBe(true);
+    while (from.machine.compacting) {
+      for (const state of [from, into]) apply(state);
+      expect(into.machine.stateHash()).toBe(from.machine.stateHash());
+      await settled((done) => into.flush(done));
+      await into.close();
+      into = await open(join(directory, 'into'));
+    }
+    expect(into.machine.recomputeStateHash()).toBe(from.machine.stateHash());
+    await Promise.all([into.close(), from.close()]);
+  }),
+);

@@ -9,6 +9,7 @@ import {
 import {
   type ClusterState,
   clusterOf,
+  type KvLimits,
   type KvPosition,
   KvStateMachine,
   PACKED_TABLES,
@@ -93,6 +94,8 @@ export interface MemberStateOptions {
   readonly pacer?: Pacer;
   /** The simulator lowers them, so that small commands pause too. */
   readonly pauses?: PauseLimits | undefined;
+  /** The simulator lowers them for all members, so that a compaction spans many entries. */
+  readonly kvLimits?: KvLimits | undefined;
   /** See `StateHomeOptions.isInspected`. */
   readonly isInspected?: boolean;
 }
@@ -146,6 +149,7 @@ export class MemberState implements StateMachine {
     this.#machine = new KvStateMachine({
       store: this.#store,
       pauses: options.pauses,
+      limits: options.kvLimits,
       firstLevel: 1,
     });
     this.#durable = statePosition(this.#machine.position);
@@ -434,7 +438,8 @@ export class MemberState implements StateMachine {
 
   #replace(store: DurableStore): void {
     this.#store = store;
-    const machine = new KvStateMachine({ store, pauses: this.#options.pauses });
+    const { pauses, kvLimits: limits } = this.#options;
+    const machine = new KvStateMachine({ store, pauses, limits });
     const durable = statePosition(machine.position);
     assert(durable.index > this.#appliedIndex, 'an older state was installed', {
       installed: durable.index,

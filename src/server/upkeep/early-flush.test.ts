@@ -98,3 +98,11 @@ test('members that apply the same entries seldom flush at the same time', () => 
   expect(a.length).toBeGreaterThan(100);
   expect(together.length).toBeLessThan(a.length / 5);
 });
+
+test('the removals of a compaction do not pile up on the rows of a heavy load', () => {
+  const [clock, flush] = [new ManualClock(), vi.fn()];
+  const state = { unflushedBytes: 5e6, durable: { index: 1 }, machine: { compacting: true } };
+  new EarlyFlush({ clock, random: seededRandom(1) }, { ...state, flush }).afterApply();
+  clock.advance(10);
+  expect(flush).toHaveBeenCalledOnce();
+});

@@ -14,8 +14,8 @@ const DELAY_SPREAD_MS = 500;
 /** A compaction removes rows much faster than clients write them. */
 const COMPACTING_DELAY_MS = 10;
 /**
- * It removes them in random order, so a small flush rewrites a block for nearly each row, and the
- * next flush does so again. Its flushes therefore grow until they write this many values.
+ * A flush costs by the values that it writes, and one block may hold many removed rows. So the
+ * flushes of a compaction grow until they write this many values.
  */
 const COMPACTING_VALUES = 4_096;
 /** Housekeeping slows a compaction down from 2 MiB on. */
@@ -68,7 +68,9 @@ export class EarlyFlush {
 
   #maybeFlush(durableIndex: number): void {
     const state = this.#state;
-    if (state.durable.index !== durableIndex || state.unflushedBytes > BYTES_MAX) {
+    // Each removal may copy a page. If they piled up for one flush, the file would grow by those.
+    const isHeavy = state.unflushedBytes > BYTES_MAX && !state.machine.compacting;
+    if (state.durable.index !== durableIndex || isHeavy) {
       this.#timer = null;
       return;
     }

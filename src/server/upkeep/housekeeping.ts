@@ -6,7 +6,7 @@ import {
   RESERVE_ENDS,
 } from '../../api/index.ts';
 import type { Random } from '../../io/index.ts';
-import { StateView } from '../../kv/index.ts';
+import { StateView, SWEEP_LEVEL } from '../../kv/index.ts';
 import { DelayedWrites } from './delayed-writes.ts';
 import { EarlyFlush } from './early-flush.ts';
 import { hasReserve, isOutOfQuota, mustWait } from './plan-space.ts';
@@ -110,8 +110,12 @@ export class Housekeeping {
       this.#steps = 0;
       return;
     }
-    const isQuick =
-      mayHurry && this.#steps >= SLOW_STEPS && state.unflushedBytes < QUICK_UNFLUSHED_BYTES_MAX;
+    // Steps that only mark free nothing, so a member that needs room must not pause between them.
+    const { level, measured } = this.space.plan;
+    const needsRoom = level !== 'room' || measured.disk !== 'room';
+    const isPressing =
+      this.#steps >= SLOW_STEPS || (needsRoom && state.machine.level >= SWEEP_LEVEL);
+    const isQuick = mayHurry && isPressing && state.unflushedBytes < QUICK_UNFLUSHED_BYTES_MAX;
     this.#tasks.start('step', isQuick ? 'urgent' : COMPACTION_STEP_MS, (done) => {
       const next = (hasRun: boolean): void => {
         done();

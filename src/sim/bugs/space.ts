@@ -4,7 +4,7 @@ import type { Bug } from './bug.ts';
 const PLAN = 'server/upkeep/plan-space.js';
 const BRIEF: PlanChanges = { members: 1, safetyMs: 1_000, faults: [], watchers: 0, holders: 0 };
 
-/** Mistakes by which a hold on history costs a write (decision 0024). */
+/** Mistakes in compaction, and those by which a hold on history costs a write (decision 0024). */
 export const SPACE_BUGS: readonly Bug[] = [
   {
     name: "holds end only for the leader's own disk",
@@ -34,5 +34,16 @@ export const SPACE_BUGS: readonly Bug[] = [
       },
     ],
     run: { ...BRIEF, smallDisks: 'retention' },
+  },
+  {
+    name: 'a restart forgets the marks of a compaction',
+    patches: [
+      {
+        file: 'kv/compaction/sweep.js',
+        find: 'this.#lacksMarks = this.#window !== null;',
+        put: 'this.#lacksMarks = false;',
+      },
+    ],
+    run: { ...BRIEF, safetyMs: 20_000, compactsSlowly: true },
   },
 ];

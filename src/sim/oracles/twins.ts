@@ -1,5 +1,10 @@
 import { decodeAnswer } from '../../api/index.ts';
-import { type ConfigurationChange, KvStateMachine } from '../../kv/index.ts';
+import {
+  type ConfigurationChange,
+  type KvLimits,
+  KvStateMachine,
+  SWEEP_LEVEL,
+} from '../../kv/index.ts';
 import type { Entry } from '../../raft/index.ts';
 import { decodeBatch } from '../../replica/index.ts';
 import { memoryStore } from '../../store/index.ts';
@@ -28,9 +33,10 @@ export class Twins {
   readonly #stream: Stream;
   readonly #counters: Counters;
   readonly #replay: Replay;
-  readonly #running = new KvStateMachine({ store: memoryStore(), firstLevel: 1 });
+  readonly #options: { readonly limits: KvLimits | undefined; readonly firstLevel: number };
+  readonly #running: KvStateMachine;
   readonly #store = memoryStore();
-  #reopened = new KvStateMachine({ store: this.#store, firstLevel: 1 });
+  #reopened: KvStateMachine;
   readonly #onAnswers: AnswersWatcher | null;
   #timeMs = 0;
   #configuration: Configuration;
@@ -43,7 +49,11 @@ export class Twins {
     readonly replay: Replay;
     /** Called with each entry's commands and answers, unless null. */
     readonly onAnswers: AnswersWatcher | null;
+    readonly limits: KvLimits | undefined;
   }) {
+    this.#options = { limits: parts.limits, firstLevel: 1 };
+    this.#running = new KvStateMachine({ ...this.#options, store: memoryStore() });
+    this.#reopened = new KvStateMachine({ ...this.#options, store: this.#store });
     this.#stream = parts.stream;
     this.#counters = parts.counters;
     this.#replay = parts.replay;
@@ -68,7 +78,10 @@ export class Twins {
     const position = { index, term, timeMs: this.#timeMs };
     const next = { ...position, commands, conf: null, change: this.#changeBy(entry) };
     if (this.#stream.chance(REOPENS)) {
-      this.#reopened = new KvStateMachine({ store: this.#store, firstLevel: 1 });
+      this.#reopened = new KvStateMachine({ ...this.#options, store: this.#store });
+      if (this.#reopened.compacting && this.#reopened.level >= SWEEP_LEVEL) {
+        this.#counters.add('sometimes: state reopened inside a mark and sweep');
+      }
       if (this.#reopened.leases > 0) {
         this.#counters.add('sometimes: state with leases reopened between two entries');
       }

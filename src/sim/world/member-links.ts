@@ -48,6 +48,7 @@ export function optionsOf(starting: Starting, parts: MemberParts): OpenMemberOpt
     clientUrls: () => [`http://${name}:1`],
     // Every second member pauses inside small commands too. All must get the same results.
     pauses: memberId % 2n === 0n ? { rowsAtOnce: 6, rowsPerStep: 4 } : undefined,
+    kvLimits: parts.kvLimits,
     walLimits: { segmentBytes: parts.segmentBytes },
     openLink: askLinks({ host, holdings, peers: note.peersOf(memberId), onCaller }, parts),
     onMembers: (members) => note.follow(parts.world, process, members),

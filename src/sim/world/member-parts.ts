@@ -37,6 +37,7 @@ export interface MemberParts {
   readonly segmentBytes: number;
   /** See `Plan`. */
   readonly keepsCommandsWhole?: boolean | undefined;
+  readonly kvLimits?: MemberOptions['kvLimits'];
   /** Reports the phase of a member's incoming snapshot. */
   readonly onSnapshot: (id: MemberId, phase: SnapshotPhase) => void;
   /** A member's process is gone, however it ended. */

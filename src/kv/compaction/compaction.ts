@@ -1,13 +1,9 @@
-import type { KvLimits } from './limits.ts';
-import {
-  type ChangeId,
-  changeIdOf,
-  changeKey,
-  type KeyState,
-  readChange,
-  readChangeId,
-} from './rows.ts';
-import type { Tables } from './tables.ts';
+import type { Work } from '../../lib/index.ts';
+import type { KvLimits } from '../limits.ts';
+import { type ChangeId, changeIdOf, changeKey, type KeyState, readChange } from '../rows.ts';
+import type { Tables } from '../tables.ts';
+import { forgetDeletion } from './forget-deletion.ts';
+import { SWEEP_LEVEL, Sweep } from './sweep.ts';
 
 /** First feature level that bounds a step in bytes. */
 const BYTES_LEVEL = 2;
@@ -30,17 +26,22 @@ interface Seen {
  *
  * Progress is part of the state, and each batch handles a bounded number of rows and bytes. Every
  * member therefore removes the same rows at the same index.
+ *
+ * From `SWEEP_LEVEL` on, `Sweep` does the work. Below it, each obsolete change is removed as soon
+ * as the scan finds it, as older members do.
  */
 export class Compaction {
   readonly #tables: Tables;
   readonly #limits: KvLimits;
-  /** The next change to look at; null when there is nothing to do. */
+  readonly #sweep: Sweep;
+  /** The changes below this one are done; null when there is nothing to do. */
   #next: ChangeId | null;
 
   constructor(options: { tables: Tables; limits: KvLimits; next: ChangeId | null }) {
     this.#tables = options.tables;
     this.#limits = options.limits;
     this.#next = options.next;
+    this.#sweep = new Sweep(options.tables, options.limits);
   }
 
   get next(): ChangeId | null {
@@ -51,6 +52,11 @@ export class Compaction {
   start(previous: number): void {
     if (this.#next !== null && this.#next.revision < previous) return;
     this.#next = { revision: previous, sub: 0 };
+  }
+
+  /** Work that must end before the next `advance`; null for none. */
+  preparation(): Work<void> | null {
+    return this.#sweep.preparation();
   }
 
   /**
@@ -65,6 +71,10 @@ export class Compaction {
     const rows = Math.min(compactionRowsPerBatch + 2 * changes, compactionRowsPerBatchMax);
     const bytes =
       level < BYTES_LEVEL ? Number.POSITIVE_INFINITY : compactionBytesPerBatch + 2 * writtenBytes;
+    if (level >= SWEEP_LEVEL) {
+      this.#next = this.#sweep.advance(this.#next, compactRevision, { rows, bytes });
+      return;
+    }
     const { seen, isAll } = this.#look(this.#next, compactRevision, { rows, bytes });
     let removedBytes = 0;
     for (const each of seen) {
@@ -108,11 +118,7 @@ export class Compaction {
 
   #removeDeletion({ change, key }: Seen): void {
     this.#removeChange(change);
-    const deletion = this.#tables.get('deleted', key);
-    if (deletion === null) return;
-    const { revision, sub } = readChangeId(deletion);
-    if (revision !== change.revision || sub !== change.sub) return;
-    this.#tables.remove('deleted', key, deletion);
+    forgetDeletion(this.#tables, key, change);
   }
 
   /**

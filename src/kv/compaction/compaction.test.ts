@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import type { Answer } from '../api/index.ts';
-import { encodeClusterCommand } from './cluster.ts';
+import type { Answer } from '../../api/index.ts';
+import { encodeClusterCommand } from '../cluster.ts';
 import {
   del,
   Harness,
@@ -11,7 +11,7 @@ import {
   string,
   text,
   txn,
-} from './testing/harness.ts';
+} from '../testing/harness.ts';
 
 function compact(kv: Harness, revision: number): Answer {
   return kv.run({ type: 'compact', revision });
