@@ -10,6 +10,7 @@
  *   transitions/         the state machine: its table, and a function for each move of a job
  *   writes.ts            the conditions and steps that accompany a move
  *   groups.ts            finds and repairs broken groups
+ *   sound-changes.ts     checks a few changes in place of a search for damage
  *   lanes.ts             a group that runs several jobs at a time
  *   schedules.ts         stored schedules
  *   fan-out.ts           `fanOut`; steps/ does its work

@@ -214,6 +214,10 @@ export const QUEUE_LIMITS = {
   healPauseMs: 30_000,
   healBytesPerMs: 1_000,
   healMsPerKey: 5,
+  /** A worker checks so many changes in place of a search. It reads them for this long. */
+  healChangesMax: 2_000,
+  healChangedCharactersMax: 4 * 1024 * 1024,
+  healWatchMs: 1_000,
   /** A keeper's first search waits at most this long, because a deployment may replace it. */
   healFirstPauseMsMax: 10 * 60_000,
   /** A worker searches a queue with at most so many keys before it takes a job. */

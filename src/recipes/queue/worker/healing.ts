@@ -15,6 +15,7 @@ import {
   type Visit,
 } from '../groups.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
+import { nextSoundRevision } from '../sound-changes.ts';
 import type { WorkerContext } from './context.ts';
 
 /*
@@ -40,9 +41,10 @@ const pausingByClerk = new WeakMap<Clerk, Set<AbortSignal>>();
 /** The searches of one worker. */
 export class Healer {
   readonly #context: WorkerContext;
-  /** The revision of the last search; 0 before the first. */
+  /** The revision of the last search or check; 0 before the first. */
   #searched = 0;
   #isSound = false;
+  #keyCount = 0;
   /** The values that the last search has read. */
   #readBytes = 0;
   /** A search can outlast the role that began it. Two at once would mix their revisions. */
@@ -59,17 +61,30 @@ export class Healer {
 
   /** Searches after each change, until the signal. */
   async keepHealing(signal: AbortSignal): Promise<never> {
-    const { clerk, keys } = this.#context;
-    const span = { prefix: keys.root };
     for (;;) {
       await this.#lastSearch;
       await sleepOrThrow(this.#context.clock, QUEUE_LIMITS.healPauseMs, signal);
-      if (this.#isSound)
-        await untilChange(clerk, { span, after: this.#searched, signal }, () => true);
+      if (this.#isSound && (await this.#staysSound(signal))) continue;
       await this.#pauseForSize(signal);
       this.#isSound = false;
       this.#lastSearch = this.#heal(Number.MAX_SAFE_INTEGER);
     }
+  }
+
+  /** Waits for changes. True if they need no search. */
+  async #staysSound(signal: AbortSignal): Promise<boolean> {
+    const { clerk, keys } = this.#context;
+    const after = this.#searched;
+    if (this.#keyCount <= QUEUE_LIMITS.healFirstKeysMax) {
+      await untilChange(clerk, { span: { prefix: keys.root }, after, signal }, () => true);
+      return false;
+    }
+    const changesMax = Math.min(this.#keyCount, QUEUE_LIMITS.healChangesMax);
+    const revision = await nextSoundRevision(this.#context, { after, changesMax, signal });
+    // A later role may have begun a search, which reads at `#searched`.
+    signal.throwIfAborted();
+    this.#searched = revision ?? after;
+    return revision !== null;
   }
 
   /** A larger queue is searched less often, so that the reads per second stay the same. */
@@ -107,6 +122,7 @@ export class Healer {
         });
         if (count > keysMax) return;
         this.#searched = revision;
+        this.#keyCount = count;
         const families = count === 0 ? [] : [...(await this.#search(count))];
         this.#isSound = families.length === 0;
         repairs = 0;
