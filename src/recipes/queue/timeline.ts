@@ -44,7 +44,7 @@ export interface TimelineEntry {
   readonly errorFields: Readonly<Record<string, unknown>> | null;
   /** The job that this call of `child` has added. */
   readonly child: JobAddress | null;
-  /** Only for a call of `fanOut`: the number of its items, and of the ends that the job has read. */
+  /** Only for `fanOut`: the number of its items, and of the ends that the job has read. */
   readonly children?: { readonly total: number; readonly done: number; readonly failed: number };
   /** True while the job waits for it. A job that has ended or failed waits for nothing. */
   readonly isAwaited: boolean;

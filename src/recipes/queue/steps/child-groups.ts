@@ -47,7 +47,7 @@ export async function warnOfCrossedGroups(call: Call, wanted: Group): Promise<vo
         for (const held of parent?.groups ?? []) blocked.set(JSON.stringify(held), held);
         if (blocked.has(JSON.stringify(wanted))) {
           const jobs = `jobs ${JSON.stringify(taken.job.id)} and ${JSON.stringify(parent?.id)}`;
-          const said = `${jobs} may wait for ever, because each keeps a group busy that a child needs`;
+          const said = `${jobs} may wait for ever, because each blocks the group of a child`;
           const advice = 'cancel one, and give children other groups than parents have';
           const kind = { type: 'QuorateWarning', code: 'QUORATE_STALL' };
           return process.emitWarning(`${keys.what}: ${said}: ${advice}`, kind);
