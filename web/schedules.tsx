@@ -10,7 +10,7 @@ export function Schedules({ queue, schedules }: Pick<Jobs, 'queue' | 'schedules'
     if (overdueMs !== null)
       return <span class="badge warning">overdue by {duration(overdueMs)}</span>;
     if (queue.isPaused) return <span class="badge accent">queue paused</span>;
-    if (queue.workers === 0) return <span class="badge">needs a worker by then</span>;
+    if (queue.workers === 0) return <span class="badge">no worker yet</span>;
     return <span class="badge well">on time</span>;
   };
   const columns: readonly Column<ScheduleRow>[] = [

@@ -3,8 +3,10 @@ import type { OptionNames } from '../io/index.ts';
 import { expected } from './arguments.ts';
 import type { Core } from './core.ts';
 import { asPartial } from './in-doubt.ts';
+import { CLERK_LIMITS } from './limits.ts';
 import { rejectUnknownOptions } from './option-names.ts';
 import { CALL_NAMES, type CallOptions } from './options.ts';
+import { pause } from './pause.ts';
 import { deleteOf, rangeOf, type Span } from './request.ts';
 import { expectType } from './result.ts';
 import { partsOf } from './span-parts.ts';
@@ -42,14 +44,18 @@ export async function deleteInParts(
   const all = deleteOf(span, false);
   let total: DeleteInPartsOutcome = { deleted: 0, revision: 0, revisionBefore: 0 };
   let cluster: Core['replacement'] | undefined;
+  let restMs = 0;
   try {
     for await (const range of partsOf({ core, what, whole: rangeOf(span, {}), calls })) {
+      if (restMs > 0) await pause(core, restMs, calls.signal);
       // A restore may have brought the earlier parts back.
       if (cluster !== undefined && core.replacement !== cluster) throw core.replacement;
       cluster = core.replacement;
       // The second branch never runs. It refuses a user who may delete only some of the keys.
       const txn: Txn = { type: 'txn', compares: [], success: [{ ...all, range }], failure: [all] };
+      const startMs = core.clock.nowMs();
       const { answer } = await core.write(what, txn, calls);
+      restMs = Math.min(core.clock.nowMs() - startMs, CLERK_LIMITS.partRestMsMax);
       const { revision, results } = expectType(answer, 'txn', wanted(what, {}));
       const { deleted } = expectType(results[0] ?? answer, 'delete', wanted(what, {}));
       const revisionBefore =

@@ -80,9 +80,11 @@ export const CLERK_LIMITS = {
   /** Keys that `scan` asks for at a time. */
   pageKeysMax: 2_000,
   /** Keys in a part of `deleteInParts`. Fewer than `min` would not hold the history for an undo. */
-  partKeys: { min: 3, first: 16, max: 1_000 },
+  partKeys: { min: 3, first: 16, max: 500 },
+  /** The clerk rests as long as a part took, up to this, so that the members' flushes keep up. */
+  partRestMsMax: 250,
   /** On etcd, a read for one part should count no more keys than this. */
-  countedKeysMax: 4_000,
+  countedKeysMax: 2_000,
   /** Keys that `getMany` asks for at a time. A transaction has at most 128 steps. */
   getManyKeysMax: 100,
   /** Default and minimum time without an answer after which a `LiveMap` is stale. */

@@ -41,7 +41,7 @@ test.each([
   ['hashes', (at: number) => (Math.imul(at, 0x9e3779b1) >>> 0).toString(16)],
   ['long folders', (at: number) => `${at % 7}/${'x'.repeat(100)}/${at}`],
 ])('the parts of %s are bounded and complete, and few keys are counted', async (_name, keyAt) => {
-  const length = 60_000;
+  const length = 30_000;
   const { costs, countOf, parts } = countingStore(
     Array.from({ length }, (_, at) => `k/${keyAt(at)}`).sort(),
   );

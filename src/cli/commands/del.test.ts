@@ -60,7 +60,7 @@ test('del --in-parts is interrupted and repeated, and one undo brings all back',
     expect((await quorate(wrong)).code).toBe(2);
 });
 
-test('del --in-parts deletes nothing without the right to all, and works in a full store', async () => {
+test('del --in-parts needs the right to all keys, and works in a full store', async () => {
   const { member, clerk, quorate } = await openCluster();
   await Promise.all(Array.from({ length: 40 }, (_, at) => clerk.put(`ann/${at}`, '')));
   await member.json('auth/role/add', { name: 'ann' });
