@@ -18,8 +18,9 @@ export function Schedules({ queue, schedules }: Pick<Jobs, 'queue' | 'schedules'
     ['Job name', ({ name }) => <Short of={name} />],
     [
       'Timing',
-      ({ cron, timezone, everyMs }) =>
-        cron === null ? `every ${duration(everyMs)}` : <Text of={`${cron} ${timezone}`} />,
+      ({ cron, timezone, everyMs }) => (
+        <Text of={cron === null ? `every ${duration(everyMs)}` : `${cron} ${timezone}`} />
+      ),
     ],
     ['Next job', ({ nextMs }) => <At ms={nextMs} />],
     ['Condition', condition],
