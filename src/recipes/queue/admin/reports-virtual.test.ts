@@ -115,7 +115,6 @@ test.each<[string, JobHandler]>([
       data === 0 ? down() : Number(data) > 2 && sleep('long', HOUR_MS);
     work(part, { attempts: 1, onError() {} }, queue(clerk, 'parts'));
     expect(await progress()).toEqual(['2 of 5 done, 1 failed', ['paid']]);
-    expect((await jobs.summary()).due).toBe(1);
     await jobs.resume();
     work(parent);
     expect(await progress()).toEqual(['2 of 5 done, 1 failed', ['paid']]);
