@@ -1,4 +1,5 @@
 import { CHILDREN } from './growth/children.js';
+import { DUE } from './growth/due.js';
 import { countRequests, meter } from './growth/meter.js';
 import { STORED } from './growth/stored.js';
 import { TENANTS } from './growth/tenants.js';
@@ -9,7 +10,7 @@ import { print } from './harness/figures.js';
 import { HAS_SCHEDSTAT } from './harness/machine.js';
 import { count, define, sized, someOf, UsageError } from './harness/options.js';
 
-const SCENES = { ...WAITING, ...STORED, ...TENANTS, ...CHILDREN };
+const SCENES = { ...WAITING, ...STORED, ...TENANTS, ...DUE, ...CHILDREN };
 
 export const benchmark = define({
   title: 'costs that grow faster than their work',

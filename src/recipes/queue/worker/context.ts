@@ -1,4 +1,5 @@
 import type {
+  Entry,
   RangeOutcome,
   Span,
   Step,
@@ -326,6 +327,23 @@ export async function readPage(
     if (!hasCode(error, 'TOO_LARGE')) throw error;
     return await read(QUEUE_LIMITS.largeJobsMax);
   }
+}
+
+/** The first keys of a span. Unlike `range`, this does not make the member count all of them. */
+export async function firstEntries(
+  { clerk, signal }: Pick<WorkerContext, 'clerk' | 'signal'>,
+  span: Span,
+  options: { readonly limit: number; readonly keysOnly?: boolean },
+): Promise<Entry[]> {
+  const entries: Entry[] = [];
+  try {
+    for await (const entry of clerk.scan(span, { ...withoutTimeout(signal), ...options }))
+      entries.push(entry);
+  } catch (error) {
+    // Large values take several reads, and the first ones are enough.
+    if (entries.length === 0 || !hasCode(error, 'COMPACTED')) throw error;
+  }
+  return entries;
 }
 
 /** Moves jobs to `ready/` unchanged, and returns their number. It skips those that have left. */

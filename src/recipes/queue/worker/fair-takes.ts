@@ -6,9 +6,8 @@ import {
   rankOf,
   runsOf,
 } from '../../format/index.ts';
-import { withoutTimeout } from '../../holding.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
-import type { WorkerContext } from './context.ts';
+import { firstEntries, type WorkerContext } from './context.ts';
 
 /*
  * A job that becomes due again has the place of its `add`, because its order names its steps. So
@@ -68,26 +67,31 @@ export class FairTakes {
 
   /** Null if the next take should come from the front. */
   async plan(room: number): Promise<FairTake | null> {
-    const { clerk, keys, signal } = this.#context;
+    const context = this.#context;
+    const { keys } = context;
+    const limit = QUEUE_LIMITS.movedJobsMax;
     const walk = this.#walk;
     const wanted = Math.min(room, this.#earned);
     this.#earned -= wanted;
-    const options = { ...withoutTimeout(signal), keysOnly: true };
-    const front = await clerk.range({ prefix: keys.ready }, { ...options, limit: 1 });
+    const [front] = await firstEntries(
+      context,
+      { prefix: keys.ready },
+      { keysOnly: true, limit: 1 },
+    );
     // Even if all these jobs fit into the take, the completions before it may put others first.
-    if (walk !== null && front.count > 0) {
-      if (priorityOf(orderOf(front.entries[0]?.key ?? '')) !== walk.priority) return null;
+    if (walk !== null && front !== undefined) {
+      if (priorityOf(orderOf(front.key)) !== walk.priority) return null;
       while (walk.from < walk.to) {
         const span = { prefix: keys.ready, from: walk.from, to: walk.to };
-        const page = await clerk.range(span, { ...options, limit: QUEUE_LIMITS.movedJobsMax });
-        const isOld = page.entries.map(({ modRevision }) => modRevision < walk.revision);
+        const page = await firstEntries(context, span, { keysOnly: true, limit });
+        const isOld = page.map(({ modRevision }) => modRevision < walk.revision);
         const at = isOld.indexOf(true);
-        const first = page.entries[at];
+        const first = page[at];
         if (first !== undefined) {
           const jobs = [...isOld, false].indexOf(false, at) - at;
           return { span: { ...span, from: first.key }, jobs: Math.min(wanted, jobs) };
         }
-        walk.from = page.more ? `${page.entries.at(-1)?.key}\0` : walk.to;
+        walk.from = page.length === limit ? `${page.at(-1)?.key}\0` : walk.to;
       }
     }
     this.#earned = 0;

@@ -1,4 +1,4 @@
-import type { Entry, WatchEvent } from '../../../client/index.ts';
+import type { Entry, RangeOutcome, WatchEvent } from '../../../client/index.ts';
 import { hasCode } from '../../../client/internal.ts';
 import { onAbort, sleepOrThrow, sleepUntil } from '../../../io/index.ts';
 import { warn } from '../../failures.ts';
@@ -6,7 +6,7 @@ import { afterFolder, jobOf } from '../../format/index.ts';
 import { withoutTimeout } from '../../holding.ts';
 import { keysLeftBy, revisionOf, untilChange } from '../changes.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
-import { readPage, type WorkerContext } from './context.ts';
+import { firstEntries, readPage, type WorkerContext } from './context.ts';
 import { moveDueJobs } from './deferrals.ts';
 import { recordDeath, returnJob } from './failed-runs.ts';
 import { countsAsBegun } from './prefetch.ts';
@@ -44,12 +44,16 @@ export async function followDueKeys(
 ): Promise<never> {
   const { clerk, keys } = context;
   const { signal, role } = own;
-  const { backupDelayMs, overdueCheckMsMax } = QUEUE_LIMITS;
+  const { backupDelayMs, overdueCheckMsMax, movedJobsMax: limit } = QUEUE_LIMITS;
   const options = { ...withoutTimeout(signal), keysOnly: true };
   const delayMs = delayMsOf(own);
-  for (;;) {
+  for (let hasBacklog = false; ; ) {
     const due = { from: folder.from, to: keys.dueAt(Date.now() - delayMs + 1, folder.prefix) };
-    const { entries, revision } = await readPage(context, due, signal);
+    // A page with a revision makes the member count all due keys, and only the watch needs one.
+    const page: RangeOutcome | null = hasBacklog ? null : await readPage(context, due, signal);
+    const entries: readonly Entry[] =
+      page?.entries ?? (await firstEntries({ clerk, signal }, due, { limit }));
+    hasBacklog = page?.more ?? entries.length === limit;
     if (await serve(entries)) continue;
     if (role === 'other' || (role === 'backup' && entries.length > 0)) {
       // With squares, all these workers together read about once a second.
@@ -60,6 +64,8 @@ export async function followDueKeys(
       );
       continue;
     }
+    if (page === null) continue;
+    const { revision } = page;
     let next: FirstDelayed | null = { first: null, after: revision };
     for await (const { key } of clerk.scan({ prefix: folder.prefix }, { ...options, limit: 1 })) {
       next = { first: key, after: revision };
