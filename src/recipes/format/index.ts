@@ -38,6 +38,7 @@ export {
   rankOf,
   SECTIONS,
   type Section,
+  unescaped,
   unreadable,
   WORKER_NAME_ENDS,
 } from './keys.ts';

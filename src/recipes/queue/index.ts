@@ -12,6 +12,7 @@
  *   groups.ts            finds and repairs broken groups
  *   sound-changes.ts     checks a few changes in place of a search for damage
  *   lanes.ts             a group that runs several jobs at a time
+ *   urgent-jobs.ts       keeps a job with a priority from starving in its lane
  *   schedules.ts         stored schedules
  *   fan-out.ts           `fanOut`; steps/ does its work
  *   parents.ts           the step by which a child tells its parent of its end

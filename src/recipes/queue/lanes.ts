@@ -17,6 +17,15 @@ export function laneStem(group: string): string {
   return group + SEPARATOR;
 }
 
+export function stemOfLane(lane: string): string {
+  return lane.slice(0, lane.lastIndexOf(SEPARATOR) + 1);
+}
+
+/** A job with a lower limit than others of its group must stay within its own lanes. */
+export function fitsLane({ limit }: StoredJob, lane: string): boolean {
+  return Number(lane.slice(stemOfLane(lane).length)) < (limit?.concurrency ?? 0);
+}
+
 export function isLane(group: string): boolean {
   return group.includes(SEPARATOR);
 }

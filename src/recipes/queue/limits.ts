@@ -108,6 +108,8 @@ export const QUEUE_LIMITS = {
   searchedLanesMax: 4,
   /** It searches so often if other workers get those jobs first. */
   laneSearchesMax: 3,
+  /** Waiting jobs, and ready ones, that one look for starving urgent jobs reads. */
+  urgentSearchKeys: 1_000,
   /** Longest pause of a worker after others have won the room of `globalConcurrency`. */
   roomPause: { firstMs: 10, maxMs: 800 },
   /** Jobs in one page of `clear`. */

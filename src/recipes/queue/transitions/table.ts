@@ -74,7 +74,7 @@ export const TRANSITIONS = {
   },
   isolate: { from: ['running'], to: ['running'], fence: 'revision', sets: ['aloneIn'], clears: [] },
   yieldLane: {
-    from: ['running'],
+    from: ['ready', 'running'],
     to: ['waiting'],
     fence: 'revision',
     sets: [],

@@ -11,7 +11,7 @@ import {
   rankOf,
 } from '../../format/index.ts';
 import { withoutTimeout } from '../../holding.ts';
-import { laneStem, limitOf } from '../lanes.ts';
+import { fitsLane, laneStem, limitOf } from '../lanes.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
 import { along, changeLane, enterLane, yieldLane } from '../transitions/moves.ts';
 import { useReserve } from '../writes.ts';
@@ -83,9 +83,7 @@ export async function findUrgent(
   const [best] = (await Promise.all(reads)).flatMap(({ entries }) => entries).sort(byOrder);
   const urgent = best && ifReadable(() => jobOf(keys, best));
   if (!best || !urgent || urgent.id === job.id) return null;
-  // A job with a lower limit must stay within its own lanes.
-  const fits = Number(job.group.slice(stem.length)) < (urgent.limit?.concurrency ?? 0);
-  return fits ? { entry: best, job: urgent } : null;
+  return fitsLane(urgent, job.group) ? { entry: best, job: urgent } : null;
 }
 
 /** True if the taken job has given its lane to `found`, or to another urgent job. */

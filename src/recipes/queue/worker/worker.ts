@@ -21,6 +21,7 @@ import { depthOf } from '../room/depth.ts';
 import { WorkerRoom } from '../room/worker-room.ts';
 import { lacksData } from '../separate-data.ts';
 import { giveBack, giveBackAll } from '../transitions/moves.ts';
+import { UrgentJobs } from '../urgent-jobs.ts';
 import { excludesOthers } from '../writes.ts';
 import { BackoffMonitor } from './backoff-monitor.ts';
 import { CompletionBatcher } from './completions.ts';
@@ -114,6 +115,7 @@ class Worker {
   readonly #lost: LostRuns;
   readonly #fair: FairTakes;
   readonly #lanes: LaneUpkeep;
+  readonly #urgent: UrgentJobs;
   readonly #deferrals: Deferrals;
   #isFillingLanes = false;
   #isRunningAlone = false;
@@ -154,6 +156,7 @@ class Worker {
     });
     this.#fair = new FairTakes(context);
     this.#lanes = new LaneUpkeep(context);
+    this.#urgent = new UrgentJobs(context);
     this.#deferrals = new Deferrals(context);
     const backoffs = new BackoffMonitor(context);
     this.#slots = new Slots(context, {
@@ -365,6 +368,8 @@ class Worker {
     const fair = planned ?? (this.#fair.isDue ? await this.#fair.plan(limit) : null);
     const jobs = (await this.#fetcher.take(limit, fair)).map((entry) => this.#jobAt(entry));
     if (planned === null) this.#fair.note(jobs, fair);
+    const look = this.#urgent.noteTake(jobs);
+    if (look !== null) this.#spawn(look);
     const needsReads = jobs.some(({ job }) => lacksData(job));
     const loaded = needsReads ? await loadOrFail(this.#context, jobs) : jobs;
     this.#deferrals.noteTake(loaded);
