@@ -9,6 +9,8 @@ const FOLLOW_MS = 10 * 60_000;
 const MARK_SHARE = 1 / 512;
 /** A larger ratio of pages to rows comes from sessions and free pages, and not from live keys. */
 const SCALE_MAX = 2.5;
+/** Stored answers swell the state for a moment, so the ratio must hold for so many flushes. */
+const FLUSHES = 3;
 
 /**
  * Estimates the size of the state without its history, for workers that ask before they add data.
@@ -19,6 +21,8 @@ export class LiveData {
   #askedMs: number | null = null;
   /** Stored bytes for each byte of the gauge. */
   #scale = 1;
+  /** The last flushes, newest first. */
+  #flushes: { readonly bytes: number; readonly scale: number }[] = [];
   /** The last result, with the size of the whole state at that time. */
   #last: { readonly bytes: number; readonly storedBytes: number } | null = null;
   #isFollowing = false;
@@ -58,7 +62,10 @@ export class LiveData {
     if (compactRevision === freedRevision) {
       // Unflushed rows have no exact size, so the scale changes only as far as it must.
       const weight = Math.max(1, gauge.liveBytes + gauge.deadBytesAfter(freedRevision));
-      const least = Math.max(this.#scale, measured.flushedBytes / weight);
+      const { flushedBytes: bytes } = measured;
+      if (bytes !== this.#flushes[0]?.bytes)
+        this.#flushes = [{ bytes, scale: bytes / weight }, ...this.#flushes].slice(0, FLUSHES);
+      const least = Math.max(this.#scale, Math.min(...this.#flushes.map(({ scale }) => scale)));
       this.#scale = Math.min(least, storedBytes / weight, SCALE_MAX);
     }
     this.#last = { bytes: this.#scale * gauge.liveBytes, storedBytes };

@@ -6,13 +6,7 @@ import type { MemberState } from '../state/state.ts';
 import { Ages, type AutoCompactionPolicy, rhythmOf } from './ages.ts';
 import { type HeldEstimate, HeldHistory } from './held-history.ts';
 import { LiveData } from './live-data.ts';
-import {
-  type Compaction,
-  type Measured,
-  planSpace,
-  ROOM_SHARE,
-  type SpacePlan,
-} from './plan-space.ts';
+import { type Compaction, type Measured, planSpace, type SpacePlan } from './plan-space.ts';
 import { Tasks } from './tasks.ts';
 
 const DELAY_MS = { urgent: 10, soon: 200 } as const;
@@ -103,7 +97,7 @@ export class Space {
   get isFullOfHistory(): boolean {
     const { measured } = this.#plan;
     const bytes = measured.hasRetention ? null : this.#live.mostBytes(measured);
-    return bytes !== null && bytes < ROOM_SHARE * measured.quotaBytes;
+    return bytes !== null && bytes < measured.quotaBytes;
   }
 
   /** The quotas that cover a key. */

@@ -6,7 +6,7 @@ import { drain, faultsOf, withQuota } from './run.ts';
 
 collectWarnings();
 
-test.each(seedsOr(sized({ quick: 5, wide: 40, full: 200 })))(
+test.each(seedsOr(sized({ quick: 8, wide: 40, full: 200 })))(
   'a backlog drains without an operator with SEED=%i',
   async (seed) => {
     const backlog = drawBacklog(seed);

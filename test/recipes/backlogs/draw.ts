@@ -33,7 +33,7 @@ export interface Backlog {
   readonly hasTrouble?: boolean;
 }
 
-/** A backlog whose work is several times its quota, while each tree alone fits well. */
+/** Work that is larger than the free room. Other data keep that room, and the run, small. */
 export function drawBacklog(seed: number): Backlog {
   const random = new Prng(seed);
   const pick = <T>(...all: T[]): T => all[random.below(all.length)] as T;
@@ -58,10 +58,10 @@ export function drawBacklog(seed: number): Backlog {
     };
   };
   const [roots, bytes, otherShare] = pick<[number, number, number]>(
-    [25, 0, 0],
-    [22, 8, 0],
-    [80, 24, 0],
-    [12, 1, 0.8],
+    [10, 0, 0.65],
+    [10, 8, 0.55],
+    [80, 24, 0.6],
+    [6, 1, 0.8],
   );
   const below = Array.from({ length: depth }, () =>
     level(pick('a', 'a', 'b', 'c'), depth === 1 ? pick(2, 4) : pick(1, 2), pick(8, 14, 20) * KIB),

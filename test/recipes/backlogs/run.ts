@@ -177,8 +177,7 @@ export async function drain(clerk: Clerk, backlog: Backlog): Promise<Outcome> {
     if (late.length > 0 && Date.now() - moved.atMs > HALT_MS)
       stops.push(startWorkers(clerk, backlog, outcome, late.splice(0)));
     if (backlog.hasTrouble && looks === 2) {
-      for (const id of ['9', '20'])
-        if (await queue(clerk, 'a').cancel(id)) outcome.dropped.push(id);
+      for (const id of ['2', '8']) if (await queue(clerk, 'a').cancel(id)) outcome.dropped.push(id);
       await stops.shift()?.();
       stops.push(startWorkers(clerk, backlog, outcome, early));
     }
@@ -214,8 +213,8 @@ export function faultsOf({ levels, workers = 1, quotaBytes }: Backlog, outcome: 
     missing.length > 0 && `${missing.length} jobs never completed, such as ${missing[0]}`,
     done.size < completed.length && 'a job completed twice',
     !(peakShare <= 1.5) && `live data took ${peakShare} of the quota`,
-    startShare < 0.5 &&
-      pathShare < 0.2 &&
+    startShare < 0.8 &&
+      pathShare < 0.15 &&
       refusedPuts > 0 &&
       `${refusedPuts} unrelated puts were refused`,
     ...new Set(outcome.errors),

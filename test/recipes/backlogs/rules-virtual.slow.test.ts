@@ -1,0 +1,91 @@
+import { expect, test, vi } from 'vitest';
+import { ClerkCore } from '../../../src/client/internal.ts';
+import { queue } from '../../../src/recipes/index.ts';
+import { collectWarnings, withQueue } from '../../../src/recipes/testing/job-scene.ts';
+import { type Backlog, KIB } from './draw.ts';
+import { drain, faultsOf, sleep, withQuota } from './run.ts';
+
+const warnings = collectWarnings();
+const QUOTAS = ['store', 'prefix'] as const;
+const SMALL = { quota: 'prefix', quotaBytes: 512 * KIB, options: { concurrency: 4 } } as const;
+const PARENTS: Backlog['levels'] = [
+  { queue: 'a', width: 20, bytes: 8 * KIB },
+  { queue: 'a', width: 4, bytes: 8 * KIB, addedBy: 'child', workMs: 20 },
+];
+const PIPELINE: Backlog['levels'] = [
+  { queue: 'a', width: 40, bytes: 0 },
+  { queue: 'b', width: 1, bytes: 20 * KIB, addedBy: 'tx' },
+];
+
+async function drained(backlog: Backlog) {
+  const outcome = await withQuota(backlog, (clerk) => drain(clerk, backlog));
+  expect(faultsOf(backlog, outcome)).toEqual([]);
+  return outcome;
+}
+
+test.each(QUOTAS)(
+  "near a %s's quota, begun parents end before the last one begins",
+  async (quota) => {
+    const { calls, refusedPuts, peakShare } = await drained({ ...SMALL, quota, levels: PARENTS });
+    const firstEnd = Math.min(...Array.from({ length: 20 }, (_, n) => calls.lastIndexOf(`${n}`)));
+    expect(firstEnd).toBeLessThan(calls.indexOf('19'));
+    expect([refusedPuts, peakShare < 0.9]).toEqual([0, true]);
+  },
+);
+
+test('with enough room, children run behind all parents, although history fills the quota', async () => {
+  const roomy = { quota: 'store', quotaBytes: 1_400 * KIB, options: {}, levels: PARENTS } as const;
+  const { calls, roots } = await drained(roomy);
+  const children = roots.flatMap((root) => [0, 1, 2, 3].map((n) => `${root}.${n}`));
+  expect([...new Set(calls)]).toEqual([...roots, ...children]);
+});
+
+test.each(QUOTAS)("a pipeline waits below a %s's quota, and repeats no handler", async (quota) => {
+  const options = { concurrency: 2, timeoutMs: 1_000, attempts: 1 };
+  const { calls, refusedPuts, peakShare } = await drained({
+    ...SMALL,
+    quota,
+    options,
+    levels: PIPELINE,
+    lateQueue: 'b',
+  });
+  expect([calls.length, refusedPuts, peakShare < 0.9]).toEqual([80, 0, true]);
+});
+
+test('a pipeline keeps its pace if other data leave little room', async () => {
+  const { tookMs, calls } = await drained({ ...SMALL, otherShare: 0.88, levels: PIPELINE });
+  expect([calls.length, tookMs < 5_000]).toEqual([80, true]);
+});
+
+test('a run that waits for room warns, lets others pass, and obeys a cancel and a stop', () =>
+  withQuota(SMALL, async (clerk) => {
+    const [jobs, stop, onError] = [queue(clerk, 'a'), new AbortController(), vi.fn()];
+    for (const id of ['1', '2', '3', '4', 'plain']) await jobs.add(null, { id });
+    const working = jobs.work(
+      ({ id }, { child }) => id === 'plain' || child('c', 'x'.repeat(200 * KIB), { queue: 'b' }),
+      { signal: stop.signal, timeoutMs: 1_000, onError },
+    );
+    await sleep(8_000);
+    expect(warnings()).toMatch(/queue "a" waits for space: .* finish the jobs of queue "b"/);
+    expect(await jobs.status('plain')).toMatchObject({ state: 'done' });
+    expect(await jobs.cancel('3')).toBe(true);
+    const stopMs = Date.now();
+    stop.abort();
+    await working;
+    expect(Date.now() - stopMs).toBeLessThan(2_000);
+    expect(await jobs.inspect('4')).toMatchObject({ state: 'ready', attempts: 0 });
+    expect(await queue(clerk, 'b').counts()).toMatchObject({ ready: 2 });
+    expect(onError).not.toHaveBeenCalled();
+  }));
+
+test('jobs that are due together are not counted again for each page', () =>
+  withQueue(async ({ jobs, work, end }) => {
+    const length = 600;
+    await Promise.all(Array.from({ length }, (_, n) => jobs.add(n, { id: `${n}`, delayMs: 1 })));
+    await sleep(10);
+    using ask = vi.spyOn(ClerkCore.prototype, 'ask');
+    work(() => 'done', { concurrency: 50 });
+    expect(await end(`${length - 1}`)).toBe('done');
+    const counts = ask.mock.settledResults.map(({ value }) => Number(value?.count ?? 0));
+    expect(counts.filter((count) => count > 100).length).toBeLessThan(4);
+  }));
