@@ -198,7 +198,7 @@ class StoredEngine implements Engine {
       }
       let packer = packers.get(number);
       if (packer === undefined) {
-        packer = new Packer(packing, this.#current.stored(number), (key, value) => {
+        packer = new Packer(packing, this.#current.stored(number, packing), (key, value) => {
           rows.push(encoder.ordinary(number, key, value) ?? { table: number, key, value });
         });
         packers.set(number, packer);

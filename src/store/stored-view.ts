@@ -166,9 +166,13 @@ export class StoredView implements EngineView {
   }
 
   /** The stored blocks and rows of a packed table. */
-  stored(table: number): Stored {
+  stored(table: number, packing: Packing): Stored {
     return {
-      get: (key) => this.#get(table, key),
+      // A compaction has just read the blocks that its flush rewrites.
+      get: (group) => {
+        const block = this.#blocks.blockOf(table, packing, group);
+        return block && briefCopy(block);
+      },
       has: (key) => this.slots.has(slotOf(table, key)),
       last: () => {
         const everything = { from: EMPTY_BYTES, to: null, reverse: true, inPieces: true };
