@@ -3,7 +3,7 @@ import { Clerk } from 'quorate';
 import * as recipes from 'quorate/recipes';
 
 const clerk = await Clerk.connect({ endpoints: process.env.QUORATE_ENDPOINTS });
-const upTo = (length) => Array.from({ length }, (_, n) => ({ n, text: `${n}`.padEnd(100) }));
+const upTo = (length) => Array.from({ length }, (_, n) => ({ n }));
 const wrongOf = (ends) =>
   ends.flatMap(({ value, reason }, n) => (value === n ? [] : [[n, reason?.message]]));
 let parts = 0;

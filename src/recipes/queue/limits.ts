@@ -82,7 +82,7 @@ export const QUEUE_LIMITS = {
   /** So many children can wake a suspended parent. */
   fanOutWakingMax: 8,
   /** Children in one command. etcd takes 125 steps. */
-  fanOutAddsPerWrite: 25,
+  fanOutAddsPerWrite: { plain: 40, inGroup: 25 },
   fanOutEndsPerWrite: 50,
   fanOutPageCharactersMin: 500,
   fanOutItemsPerTurn: 250,

@@ -224,7 +224,10 @@ export class FanOut {
     for (let room = pendingMax - log.pending.length; room > 0 && log.state.next < total; ) {
       const failed = reopenedMs === undefined ? null : await log.failedIndexes();
       const { lengths } = await this.#measure();
-      const most = Math.min(room, QUEUE_LIMITS.fanOutAddsPerWrite);
+      const most = Math.min(
+        room,
+        QUEUE_LIMITS.fanOutAddsPerWrite[options.group ? 'inGroup' : 'plain'],
+      );
       const batch: number[] = [];
       let { next } = log.state;
       for (let characters = 0; next < total && batch.length < most; next++) {
@@ -339,7 +342,8 @@ export class FanOut {
           return wanted <= 0;
         },
       );
-    return { hasItems, names, revision, until };
+    const { pendingMax = QUEUE_LIMITS.fanOutPending } = this.#given.options;
+    return { isWide: hasItems || state.total > pendingMax, names, revision, until };
   }
 
   /** The end of one of these wakes the suspended job. They are few and late, so it runs seldom. */

@@ -53,13 +53,13 @@ export class IdleRun {
     this.#progressMs = Date.now();
   }
 
-  /** False if the run must be suspended. `hasItems`: a call of `fanOut` has children to start. */
-  keep(open: Record<Kind | 'hasItems', boolean>, storedBytes: number): boolean {
+  /** False if the run must be suspended. `open` tells which kinds of calls it waits for. */
+  keep(open: Record<Kind | 'wideFanOut', boolean>, storedBytes: number): boolean {
     const { idleCallsMin, idleRunsMin, idleMsPerCall, idleMsMax } = QUEUE_LIMITS;
     if (!this.isAllowed || this.#progressMs === null) return false;
     const isWide = (kind: Kind): boolean => open[kind] && this.#calls[kind] >= idleCallsMin[kind];
     const wakesOften = runsOf(this.#call.taken.job) >= idleRunsMin;
-    if (!open.hasItems && !(wakesOften && (isWide('child') || isWide('waitFor')))) return false;
+    if (!open.wideFanOut && !(wakesOften && (isWide('child') || isWide('waitFor')))) return false;
     const calls = this.#calls.child + this.#calls.waitFor;
     const quietMsMax = Math.min((calls + this.#items) * idleMsPerCall, idleMsMax);
     if (Date.now() - this.#progressMs > quietMsMax) return false;

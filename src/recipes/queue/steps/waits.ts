@@ -10,8 +10,8 @@ import { Events } from './events.ts';
 
 /** The children for which a call of `fanOut` waits. */
 export interface AwaitedEnds {
-  /** True if further children must be started. */
-  readonly hasItems: boolean;
+  /** True if the call starts its children in several rounds. */
+  readonly isWide: boolean;
   /** The events that wake the job after a suspension. None has arrived up to `revision`. */
   readonly names: readonly string[];
   readonly revision: number;
@@ -261,7 +261,7 @@ export class Waits {
     const open = {
       child: waits.some(({ kind }) => kind === 'child' || kind === 'fanOut'),
       waitFor: waits.some(({ kind }) => kind === 'waitFor'),
-      hasItems: waits.some(({ ends }) => ends?.hasItems),
+      wideFanOut: waits.some(({ ends }) => ends?.isWide),
     };
     return this.#admission.idle.keep(open, this.#store.bytes);
   }
