@@ -29,7 +29,7 @@ export const CHILDREN = {
       costOfParent(scene, size, { concurrency: 20, pauseMs: 20 }, (run, items) =>
         scene.recipes.fanOut(run, 'all', items, { queue: 'parts' }),
       );
-    await row('a child of fanOut, by children', [1_000, 10_000], wide);
+    await row('a child of fanOut, by children', [1_000, 10_000], wide, ONCE);
   },
 };
 
