@@ -58,7 +58,7 @@ export const benchmark = define({
 Each kind of job has a new member, which warms up first. One process adds a backlog, and then works
 on it with 50 handlers. Bytes are the growth of the state's pages. CPU time covers add, run and
 compaction. The last two rows are computed from the bytes. The output is the manual's table.`,
-  options: { jobs: count('jobs of each kind', { full: 4_000, short: 50 }) },
+  options: { jobs: count('jobs of each kind', { full: 3_000, short: 50 }) },
   async run({ jobs }) {
     const all = [];
     for (const kind of Object.values(KINDS))
