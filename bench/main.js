@@ -16,7 +16,7 @@ import { closeClusters } from './harness/clusters.js';
 import { helpOf, parseOptions, settings, UsageError } from './harness/options.js';
 
 const NAMES = [
-  ...['table', 'access', 'backup', 'builds', 'dashboard', 'flood', 'list', 'login'],
+  ...['table', 'access', 'channels', 'backup', 'builds', 'dashboard', 'flood', 'list', 'login'],
   ...['queue', 'ranges', 'refusals', 'size', 'state', 'steady', 'watchers'],
   ...['export', 'large-requests', 'move', 'calls', 'light', 'peers', 'growth', 'distance'],
   ...['workloads', 'day', 'deletion', 'capacity'],

@@ -56,6 +56,15 @@ export {
   ownedKeyValue,
   sizeOfChange,
 } from './changes.ts';
+export {
+  ANY_LEADER,
+  FETCH_CONTENT_TYPE,
+  FETCH_PREFIX,
+  FETCH_REFUSAL,
+  FETCH_ROUTES,
+  type FetchRoute,
+  FRAME_KINDS,
+} from './codec/fetch-route.ts';
 export * from './codec.ts';
 export type * from './command.ts';
 export {

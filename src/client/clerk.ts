@@ -47,6 +47,8 @@ import {
 import type { ClerkEvents } from './events.ts';
 import { CLERK_LIMITS } from './limits.ts';
 import { namespaced } from './namespace.ts';
+import { fetchChannels } from './on-fetch/index.ts';
+import { clockOfRequest, isWorkerd } from './on-fetch/workerd.ts';
 import { RISKY, rejectUnknownOptions, warnUnknownOptions } from './option-names.ts';
 import {
   CALL_NAMES,
@@ -168,9 +170,14 @@ export class Clerk<D extends ValueAs = 'text'> {
   static async connect<D extends ValueAs = 'text'>(options: ClerkOptions<D>): Promise<Clerk<D>> {
     const simulated = simulator().connect(options) as Promise<Clerk<D>> | null;
     if (simulated !== null) return await simulated;
-    const { refuseExpiredSession: notesNames } = checkOptions(options);
+    const { refuseExpiredSession: notesNames, fetch } = checkOptions(options);
     const system = { clock: systemClock, random: systemRandom };
     const [dial, login] = [dialer(options.tls), loginOf(options.auth)];
+    if (fetch !== undefined) {
+      const clock = isWorkerd() ? clockOfRequest(systemClock) : systemClock;
+      const channels = fetchChannels({ clock, dial, login, fetch });
+      return await createClerk(options, { ...system, clock, channels });
+    }
     const channels =
       options.store === 'etcd'
         ? (await import('./on-etcd/index.ts')).etcdChannels({ ...system, dial, login, notesNames })

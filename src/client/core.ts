@@ -18,7 +18,7 @@ import { EMPTY_BYTES, sharedTimeLimit } from '../lib/index.ts';
 import { expectSignal } from './arguments.ts';
 import { clarify } from './clarify.ts';
 import type { ChannelFactory, PendingStatus } from './connection/channel.ts';
-import { type Endpoint, parseEndpoint } from './connection/endpoint.ts';
+import type { Endpoint } from './connection/endpoint.ts';
 import { Link } from './connection/link.ts';
 import { Roster } from './connection/roster.ts';
 import { SideLink } from './connection/side-link.ts';
@@ -31,7 +31,7 @@ import { answerTo, forCaller } from './for-caller.ts';
 import { withJson } from './json-ids.ts';
 import { CLERK_LIMITS } from './limits.ts';
 import type { Listeners } from './listeners.ts';
-import { type CallOptions, type CheckedOptions, checkTimeout } from './options.ts';
+import { type CallOptions, type CheckedOptions, checkTimeout, endpointOn } from './options.ts';
 import { integer } from './request.ts';
 import type { Resolution } from './result.ts';
 import { Call, type Patience } from './session/call.ts';
@@ -41,7 +41,7 @@ import type { OpenedSession } from './session/opening.ts';
 import { Reads } from './session/reads.ts';
 import { givenUpError, isSessionLoss } from './session/refusals.ts';
 import { answerRepeat } from './session/repeat.ts';
-import { gapError } from './session/resolve.ts';
+import { fencedError, gapError } from './session/resolve.ts';
 import { ClientSession } from './session/session.ts';
 import { Stalls } from './session/stalls.ts';
 import { TtlLeases } from './session/ttl-leases.ts';
@@ -117,6 +117,7 @@ export class ClerkCore {
       trouble,
       limits: () => this.limits,
       life: () => this.life,
+      isProxied: channels.isProxied,
     });
     this.nameCheck = new ExpiredNameCheck(this, options.refuseExpiredSession);
     const [readsMax, pollsMax] = [() => CLERK_LIMITS.readsInFlightMax, () => this.#link.pollsMax];
@@ -141,7 +142,7 @@ export class ClerkCore {
 
   /** @throws KvError INVALID_ARGUMENT */
   endpointOf(text: string): Endpoint {
-    return parseEndpoint(text, this.#options.bareTls);
+    return endpointOn(this.#options, text);
   }
 
   get session(): OpenedSession | null {
@@ -208,6 +209,10 @@ export class ClerkCore {
       // A shared lease may be gone, or hold keys that this user may no longer write.
       const code = error instanceof KvError ? error.code : null;
       if (code === 'LEASE_NOT_FOUND' || code === 'PERMISSION_DENIED') this.#expiries.forget();
+      if (code === 'SESSION_FENCED' && earlier === null && this.#channels.isProxied) {
+        const fenced = { error: error as KvError, incarnation: this.#session.incarnation };
+        throw forCaller(await fencedError(this, fenced, options));
+      }
       throw forCaller(earlier === null ? error : errorOfRepeat(error, earlier), clarified);
     }
   }

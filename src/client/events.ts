@@ -29,6 +29,7 @@ export interface ClerkEvents {
 export class ObservedChannels implements ChannelFactory {
   readonly listeners = new Listeners<ClerkEvents>(['connect', 'disconnect', 'leader']);
   readonly status: ChannelFactory['status'];
+  readonly isProxied: boolean;
   readonly #channels: ChannelFactory;
   readonly #trouble: () => KvError | null;
   #leader: bigint | null = null;
@@ -37,6 +38,7 @@ export class ObservedChannels implements ChannelFactory {
   constructor(channels: ChannelFactory, trouble: () => KvError | null) {
     this.#channels = channels;
     this.#trouble = trouble;
+    this.isProxied = channels.isProxied === true;
     this.status = (endpoint, done) => channels.status(endpoint, done);
   }
 

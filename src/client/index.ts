@@ -105,6 +105,8 @@ export type { Watch, WatchBatch, WatchEvent, WatchOptions } from './coordination
 export type { ClerkIo } from './core.ts';
 export type { DeleteInPartsOptions, DeleteInPartsOutcome } from './delete-in-parts.ts';
 export type { ClerkEvents, MemberEvent } from './events.ts';
+export type { FetchResponse } from './on-fetch/failures.ts';
+export type { Fetch, FetchInit } from './on-fetch/post.ts';
 export type { CallOptions, ClerkOptions } from './options.ts';
 export type { GetOptions, ReadOptions } from './queries.ts';
 export type {

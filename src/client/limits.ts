@@ -6,6 +6,8 @@ export const CLERK_LIMITS = {
   timeoutMsMax: 2 ** 31 - 1,
   /** Idle timeout of an anonymous session, which should expire soon after its clerk is gone. */
   anonymousTtlMs: 5 * 60_000,
+  /** The same in a Cloudflare Worker, where each request may leave one behind. */
+  workerdTtlMs: 60_000,
   /** Idle timeout of a named session, which must survive an application restart. */
   namedTtlMs: 24 * 60 * 60_000,
 
@@ -28,6 +30,8 @@ export const CLERK_LIMITS = {
   readsInFlightMax: 1_024,
   /** Watch polls waiting at a member without `Hello.manyPolls`. Others take turns with them. */
   pollsInFlightMax: 8_192,
+  /** The same on `fetch`, where each poll takes a connection. */
+  proxiedPollsMax: 1_024,
   /** Pending reads, sent or not. Watches have the same limit. */
   readsQueueMax: 100_000,
   /** Poll interval of an idle watch. Each answer also reports progress. */

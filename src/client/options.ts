@@ -3,9 +3,17 @@ import type { OptionNames } from '../io/index.ts';
 import { expected, expectSignal, flagOf, shown } from './arguments.ts';
 import type { ClerkTls } from './connection/client-tls.ts';
 import type { ClerkAuth } from './connection/credentials.ts';
-import { type Endpoint, endpointText, parseEndpoint, refuseLogin } from './connection/endpoint.ts';
+import {
+  type Endpoint,
+  endpointText,
+  parseEndpoint,
+  parseFetchEndpoint,
+  refuseLogin,
+} from './connection/endpoint.ts';
 import type { Login } from './connection/login.ts';
 import { CLERK_LIMITS } from './limits.ts';
+import type { Fetch } from './on-fetch/post.ts';
+import { isWorkerd } from './on-fetch/workerd.ts';
 import type { SessionOptions } from './session/opening.ts';
 import { bytesOf, expectFormat, type ValueAs } from './text.ts';
 
@@ -18,6 +26,12 @@ export interface ClerkOptions<D extends ValueAs = 'text'> {
   readonly endpoints: string | readonly string[];
   /** `etcd` for an etcd cluster: see docs/reference/CLERK-ON-ETCD.md. Default: `quorate`. */
   readonly store?: 'quorate' | 'etcd';
+  /**
+   * Sends plain HTTP requests with `fetch`, which pass any proxy: see docs/manual/PROXIES.md. Give
+   * your own function to add headers or certificates. Endpoints may then omit the port, and have a
+   * path. Default: true in a Cloudflare Worker, and otherwise false, which means HTTP/2.
+   */
+  readonly fetch?: boolean | Fetch;
   /** TLS settings for `https` endpoints. If set, endpoints without a scheme also use TLS. */
   readonly tls?: ClerkTls;
   /**
@@ -57,6 +71,7 @@ export interface ClerkOptions<D extends ValueAs = 'text'> {
 export const CONNECT_NAMES: OptionNames<ClerkOptions> = {
   endpoints: true,
   store: true,
+  fetch: true,
   tls: true,
   auth: true,
   session: true,
@@ -87,6 +102,8 @@ export interface CheckedOptions {
   readonly endpoints: readonly Endpoint[];
   /** Endpoints without a scheme speak TLS. */
   readonly bareTls: boolean;
+  /** Absent on HTTP/2. */
+  readonly fetch?: Fetch;
   readonly session: SessionOptions;
   readonly requestTimeoutMs: number;
   readonly discover: boolean;
@@ -109,12 +126,14 @@ export function checkOptions(options: ClerkOptions<ValueAs>): CheckedOptions {
   const bareTls = options.tls !== undefined;
   const name = options.session ?? null;
   if (name !== null) checkName(name);
-  const ttlMs = name === null ? CLERK_LIMITS.anonymousTtlMs : CLERK_LIMITS.namedTtlMs;
-  const endpoints = checkEndpoints(options.endpoints, bareTls);
+  const anonymousMs = isWorkerd() ? CLERK_LIMITS.workerdTtlMs : CLERK_LIMITS.anonymousTtlMs;
+  const ttlMs = name === null ? anonymousMs : CLERK_LIMITS.namedTtlMs;
+  const transport = { bareTls, ...checkFetch(options) };
+  const endpoints = checkEndpoints(options.endpoints, transport);
   if (endpoints.every(({ tls }) => tls)) checkAuthority(options.tls ?? {});
   return {
     endpoints,
-    bareTls,
+    ...transport,
     session: { name, ttlMs: checkMs(options.sessionTtlMs ?? ttlMs, 'sessionTtlMs') },
     requestTimeoutMs: checkTimeout(
       options.requestTimeoutMs ?? CLERK_LIMITS.requestTimeoutMs,
@@ -122,7 +141,7 @@ export function checkOptions(options: ClerkOptions<ValueAs>): CheckedOptions {
     ),
     strictSeq: flagOf(options.strictSeq, 'strictSeq'),
     refuseExpiredSession: flagOf(options.refuseExpiredSession, 'refuseExpiredSession'),
-    discover: options.discover ?? true,
+    discover: transport.fetch === undefined && (options.discover ?? true),
     as: options.as ?? 'text',
   };
 }
@@ -138,7 +157,30 @@ function checkMs(value: number, what: string): number {
   throw expected(what, 'a positive whole number of milliseconds', value);
 }
 
-function checkEndpoints(given: string | readonly string[], bareTls: boolean): Endpoint[] {
+type Transport = Pick<CheckedOptions, 'bareTls' | 'fetch'>;
+
+/** @throws KvError INVALID_ARGUMENT */
+export function endpointOn({ bareTls, fetch }: Transport, text: string): Endpoint {
+  return fetch === undefined ? parseEndpoint(text, bareTls) : parseFetchEndpoint(text);
+}
+
+function checkFetch(options: ClerkOptions<ValueAs>): Pick<CheckedOptions, 'fetch'> {
+  const given = options.fetch ?? isWorkerd();
+  if (typeof given !== 'function' && !flagOf(given, 'fetch')) return {};
+  if (options.store === 'etcd') {
+    throw new KvError(
+      'INVALID_ARGUMENT',
+      "fetch: etcd has no such route: store 'etcd' needs HTTP/2",
+    );
+  }
+  if (options.tls !== undefined) {
+    const advice = 'use an https:// endpoint, and for certificates your own function as fetch';
+    throw new KvError('INVALID_ARGUMENT', `tls: has no effect on fetch: ${advice}`);
+  }
+  return { fetch: typeof given === 'function' ? given : (url, init) => fetch(url, init) };
+}
+
+function checkEndpoints(given: string | readonly string[], transport: Transport): Endpoint[] {
   const isText = (text: unknown): boolean => typeof text === 'string';
   if (!isText(given) && !(Array.isArray(given) && given.every(isText))) {
     const said = "expected members' client addresses, such as '127.0.0.1:2379' or a list of them";
@@ -152,7 +194,7 @@ function checkEndpoints(given: string | readonly string[], bareTls: boolean): En
   const texts = list.map((text) => text.trim());
   const byText = new Map<string, Endpoint>();
   for (const text of texts) {
-    const endpoint = parseEndpoint(text, bareTls);
+    const endpoint = endpointOn(transport, text);
     byText.set(endpointText(endpoint), endpoint);
   }
   if (byText.size === 0) throw new KvError('INVALID_ARGUMENT', 'endpoints: at least one is needed');

@@ -144,3 +144,17 @@ function discardRest(request: IncomingMessage, clock: Clock): void {
   };
   request.on('data', onData).resume();
 }
+
+/** Answers with one line of text, and ignores the body. */
+export function refuse(exchange: HttpExchange, status: number, text: string): void {
+  const body = Buffer.from(`${text}\n`);
+  exchange.listen(NOT_LISTENING);
+  exchange.respond(status, {
+    'content-type': 'text/plain; charset=utf-8',
+    'content-length': String(body.length),
+    'x-content-type-options': 'nosniff',
+    ...(status === 405 ? { allow: 'POST' } : {}),
+  });
+  exchange.write(body);
+  exchange.end();
+}

@@ -2,8 +2,8 @@ import { areRaised, DEFAULT_LIMITS, extraBytesOf, type RequestLimits } from '../
 import type { GrpcError, GrpcMethod } from '../grpc/index.ts';
 import type { Clock, Pace } from '../io/index.ts';
 import type { MessageType } from '../lib/index.ts';
-import { type HttpExchange, NOT_LISTENING } from './exchange.ts';
-import { JsonCall, type JsonFormat } from './json-call.ts';
+import { type HttpExchange, refuse } from './exchange.ts';
+import { type BodyFormat, HttpCall } from './http-call.ts';
 import { fromJson, JsonError, toJson } from './json-codec.ts';
 import { JsonWriter } from './json-writer.ts';
 import { GATEWAY_LIMITS } from './limits.ts';
@@ -56,7 +56,7 @@ export function createGateway(options: GatewayOptions): Gateway {
       if (served === undefined) return refuse(exchange, 404, 'Not Found');
       if (exchange.method !== 'POST') return refuse(exchange, 405, 'Method Not Allowed');
       if (isOfAnotherSite(exchange)) return refuse(exchange, 403, 'Forbidden');
-      const call = new JsonCall({ exchange, clock, onDefect, ...served });
+      const call = new HttpCall({ exchange, clock, onDefect, ...served });
       exchange.listen(call);
       call.start();
     },
@@ -74,7 +74,7 @@ function bytesMaxOf(limits: RequestLimits): number {
 function formatOf(
   { request, response, isRaisable }: GatewayMethod,
   { pacer, raised = DEFAULT_LIMITS }: GatewayOptions,
-): JsonFormat {
+): BodyFormat {
   const limits = isRaisable ? raised : DEFAULT_LIMITS;
   const bytesMax = bytesMaxOf(limits);
   const mib = Number((limits.requestBytesMax / 2 ** 20).toFixed(1));
@@ -118,17 +118,4 @@ function isOfAnotherSite(exchange: HttpExchange): boolean {
   const origin = exchange.header('origin');
   if (origin === null) return false;
   return !URL.canParse(origin) || new URL(origin).host !== exchange.header('host');
-}
-
-function refuse(exchange: HttpExchange, status: number, text: string): void {
-  const body = Buffer.from(`${text}\n`);
-  exchange.listen(NOT_LISTENING);
-  exchange.respond(status, {
-    'content-type': 'text/plain; charset=utf-8',
-    'content-length': String(body.length),
-    'x-content-type-options': 'nosniff',
-    ...(status === 405 ? { allow: 'POST' } : {}),
-  });
-  exchange.write(body);
-  exchange.end();
 }

@@ -3,11 +3,12 @@
  * methods and message tables as gRPC, without code for individual messages.
  *
  *   gateway.ts        finds a request's method, and gives its messages etcd's JSON form
- *   json-call.ts      one call, as the method sees it; the dashboard's calls use it too
+ *   http-call.ts      one call, as the method sees it; the dashboard's calls use it too
  *   json-splitter.ts  splits a request body into JSON values, and measures them
  *   json-codec.ts     messages as JSON: base64, 64-bit integers as strings, defaults left out
  *   json-kinds.ts     JSON details that the tables lack: enum names, signed ids
  *   json-writer.ts    converts a large answer piece by piece
+ *   fetch-door.ts     the binary routes of clerks on `fetch`; whole-body.ts reads their requests
  *   refusal.ts        errors in grpc-gateway's format
  *   exchange.ts       a request and its answer in any HTTP version; the HTTP/1.1 adapter
  *   http2-exchange.ts the adapter for HTTP/2, which clients use on a TLS port
@@ -20,8 +21,9 @@ export {
   NOT_LISTENING,
   nodeExchange,
 } from './exchange.ts';
+export { fetchDoor } from './fetch-door.ts';
 export { createGateway, GATEWAY_PREFIXES, type Gateway, type GatewayMethod } from './gateway.ts';
+export { type BodyFormat, HttpCall } from './http-call.ts';
 export { http2Exchange } from './http2-exchange.ts';
-export { JsonCall, type JsonFormat } from './json-call.ts';
 export { httpStatusOf } from './refusal.ts';
 export { serveWebSocket, type UpgradeRequest } from './websocket-exchange.ts';

@@ -17,6 +17,8 @@ export interface GrpcCall extends HeldBytes {
   readonly connection?: GrpcConnection;
   /** True while bytes of its connection wait, because the member is congested. */
   readonly isHeldBack?: boolean;
+  /** True if the client opens a stream for each batch of requests. */
+  readonly isOneBatch?: boolean;
   /** Common name of the verified client certificate; null: none was shown. */
   readonly commonName: string | null;
   /** How long the client will wait, milliseconds from the start; null when it did not say. */

@@ -167,9 +167,14 @@ async function useLibraries(url: string): Promise<void> {
     etcd.close();
   }
   for (const password of [PASSWORDS.ann, PASSWORDS.wrong]) {
-    const clerk = await Clerk.connect({ endpoints: url, auth: { user: 'ann', password } });
-    await failure(clerk.put('b', 'x'));
-    await clerk.close();
+    for (const fetch of [false, true]) {
+      await using clerk = await Clerk.connect({
+        endpoints: url,
+        fetch,
+        auth: { user: 'ann', password },
+      });
+      await failure(clerk.put('b', 'x'));
+    }
   }
 }
 

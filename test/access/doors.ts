@@ -7,6 +7,7 @@ import {
   type ExecuteRequest,
   encodeCommand,
   encodeExecuteRequests,
+  FETCH_CONTENT_TYPE,
   type KeyRange,
   keyRange,
   type Operation,
@@ -17,6 +18,7 @@ import {
 import { Caller, type CallerStream, type Exchange } from '../../src/etcd/testing/caller.ts';
 import * as call from '../../src/etcd/testing/exchanges.ts';
 import type { MessageType } from '../../src/lib/index.ts';
+import { readAnswer } from '../proxies/stand-in.ts';
 import { type Asked, type AskedStep, type AskedTxn, LEASES } from './asked.ts';
 import { KEYS, type Span } from './model.ts';
 
@@ -324,5 +326,27 @@ export function clerkDoor(host: string): Door {
       for (const stream of streams.values()) stream.close();
       caller.close();
     },
+  };
+}
+
+export function fetchDoor(url: string): Door {
+  return {
+    title: 'fetch',
+    async ask(token, asked) {
+      const response = await fetch(`${url}/quorate/v1/execute`, {
+        method: 'POST',
+        headers: { 'content-type': FETCH_CONTENT_TYPE, ...(token !== null && { token }) },
+        body: encodeExecuteRequests([{ id: 1, body: bodyOf(asked) }]),
+      });
+      const { messages, refusal } = readAnswer(new Uint8Array(await response.arrayBuffer()));
+      if (refusal !== undefined) return refusalOf(refusal.status);
+      const [reply] = messages
+        .map(decodeExecuteReply)
+        .flatMap((each) => (each.type === 'hello' ? [] : each.replies));
+      if (reply === undefined) throw new Error('the request got no answer');
+      const answer = decodeAnswer(reply.answer);
+      return answer.type === 'error' && answer.code === 'PERMISSION_DENIED' ? 'denied' : null;
+    },
+    close() {},
   };
 }

@@ -6,11 +6,20 @@ import type { Draft } from '../../src/lib/index.ts';
 import { Prng } from '../../src/lib/index.ts';
 import { type Server, startServer } from '../../src/server/index.ts';
 import { Asking, LEASES, needsOf } from './asked.ts';
-import { clerkDoor, type Door, grpcDoor, jsonDoor, keysOf, pairOf, type Refusal } from './doors.ts';
+import {
+  clerkDoor,
+  type Door,
+  fetchDoor,
+  grpcDoor,
+  jsonDoor,
+  keysOf,
+  pairOf,
+  type Refusal,
+} from './doors.ts';
 import { KEYS, Model, type Right, type Span } from './model.ts';
 
 /*
- * Random users send random requests to one member, over three doors, and are refused exactly if the
+ * Random users send random requests to one member, over four doors, and are refused exactly if the
  * model says so. Between the batches, users and roles change.
  *
  *   SEED=7 npx vitest run test/access/random.slow.test.ts       the same again
@@ -19,8 +28,8 @@ import { KEYS, Model, type Right, type Span } from './model.ts';
 
 const REQUESTS = sized({ quick: 6_000, full: 250_000, exhaustive: 1_000_000 });
 const BATCH = sized({ quick: 300, full: 5_000 });
-/** Shares of each batch for gRPC, JSON and the clerk's stream, which is ten times as fast. */
-const SHARES = sized({ quick: [0.2, 0.1, 0.7], full: [0.04, 0.02, 0.94] });
+/** Shares of each batch for gRPC, JSON, fetch and the clerk's stream, which is ten times as fast. */
+const SHARES = sized({ quick: [0.2, 0.1, 0.1, 0.6], full: [0.04, 0.02, 0.02, 0.92] });
 
 const USERS = ['root', 'u1', 'u2', 'u3', 'u4', 'u5', 'u6'];
 const ROLES = ['r1', 'r2', 'r3', 'r4', 'r5'];
@@ -58,7 +67,7 @@ beforeAll(async () => {
   const [url = ''] = server.clientUrls;
   const { host } = new URL(url);
   caller = new Caller(host);
-  doors = [grpcDoor(host), jsonDoor(url), clerkDoor(host)];
+  doors = [grpcDoor(host), jsonDoor(url), fetchDoor(url), clerkDoor(host)];
   for (const name of USERS) {
     await admin(call.USER_ADD, { name, password: name });
     model.users.set(name, new Set());

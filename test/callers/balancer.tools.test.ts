@@ -38,7 +38,7 @@ test('doctor and status get past a dead member, wherever the balancer begins', a
   }
 });
 
-describe.each(['TCP', 'gRPC'] as const)('behind HAProxy in %s mode', (mode) => {
+describe.each(['TCP', 'gRPC', 'HTTP'] as const)('behind HAProxy in %s mode', (mode) => {
   if (sized({ quick: false, full: true })) conformance('a clerk', () => startBalanced(mode));
 
   test('a rolling restart and a killed leader fail no call and lose no lock', async () => {

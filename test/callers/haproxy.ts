@@ -8,7 +8,7 @@ import { findFreePorts, ProcessCluster } from '../../src/cli/cluster/index.ts';
 import { quorateCommand } from '../../src/cli/testing/process.ts';
 import { fetchMembers } from '../../src/client/index.ts';
 
-export type Mode = 'TCP' | 'gRPC';
+export type Mode = 'TCP' | 'gRPC' | 'HTTP';
 
 /** Three member processes behind HAProxy. The address that they advertise leads nowhere. */
 export async function startBalanced(mode: Mode) {
@@ -32,12 +32,23 @@ export async function startBalanced(mode: Mode) {
   };
   try {
     await once(proxy, 'spawn');
-    await vi.waitFor(() => fetchMembers({ endpoints: url }), 30_000);
+    await vi.waitFor(
+      async () =>
+        await (mode === 'HTTP' ? fetch(`${url}/version`) : fetchMembers({ endpoints: url })),
+      30_000,
+    );
   } catch (cause) {
     await stop();
     throw new Error('HAProxy did not start: is it installed?', { cause });
   }
-  return { url, store: 'quorate' as const, isBalanced: true, cluster, stop };
+  return {
+    url,
+    store: 'quorate' as const,
+    isBalanced: true,
+    cluster,
+    stop,
+    ...(mode === 'HTTP' && { fetch: true }),
+  };
 }
 
 /** Without health checks and retries, so that clerks also meet dead members. */
@@ -47,7 +58,7 @@ function configOf(mode: Mode, url: string, members: readonly string[]): string {
   return `global
   maxconn 400
 listen quorate
-  mode ${mode === 'gRPC' ? 'http' : 'tcp'}
+  mode ${mode === 'TCP' ? 'tcp' : 'http'}
   bind ${place(url)}
   balance roundrobin
   retries 0

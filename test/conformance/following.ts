@@ -91,6 +91,16 @@ export function followingCases(store: () => Store): void {
     }
     const { revision } = await clerk.put('k', '');
     const status = await clerk.status();
+    if (store().fetch !== undefined) {
+      // It has no connection that could break, so only a failing call notices the outage.
+      await relay.close();
+      const failure = failureOf(clerk.get('k'));
+      await until(() => heard.has('disconnect'));
+      await Promise.all([clerk.close(), failure]);
+      expect(heard.has('connect')).toBe(true);
+      expect([undefined, status.leader?.memberId]).toContain(heard.get('leader'));
+      return;
+    }
     if (store().isBalanced === true) {
       relay.cut();
       await until(() => heard.has('disconnect'));

@@ -7,6 +7,8 @@ export interface Store {
   readonly url: string;
   /** Each connection may reach another member. Default: the store has one member. */
   readonly isBalanced?: boolean;
+  /** Default: the channel on HTTP/2. */
+  readonly fetch?: NonNullable<ClerkOptions['fetch']>;
   readonly store: NonNullable<ClerkOptions['store']>;
 }
 
@@ -17,11 +19,11 @@ export const EVERYTHING = { prefix: '' } as const;
 
 /** A clerk that is closed after the test. */
 export async function connect(
-  { url, store }: Store,
+  { url, store, fetch = false }: Store,
   options: Partial<ClerkOptions> = {},
 ): Promise<Clerk> {
   const usual = { endpoints: url, store, discover: false, requestTimeoutMs: PATIENCE_MS };
-  const clerk = await Clerk.connect({ ...usual, ...options });
+  const clerk = await Clerk.connect({ ...usual, fetch, ...options });
   onTestFinished(() => clerk.close());
   return clerk;
 }

@@ -1,14 +1,17 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test, vi } from 'vitest';
+import { dialer } from '../../src/client/connection/dial.ts';
 import { Leadership } from '../../src/client/coordination/election.ts';
 import { Leases } from '../../src/client/coordination/lease.ts';
 import { Clerk, type ClerkIo, createClerk, KvError } from '../../src/client/index.ts';
 import { coreOf } from '../../src/client/internal.ts';
+import { fetchChannels } from '../../src/client/on-fetch/index.ts';
 import { FakeCluster } from '../../src/client/testing/fake-cluster.ts';
 import { MachineBackend } from '../../src/client/testing/machine-backend.ts';
 import { sized } from '../../src/io/testing/variables.ts';
 import * as recipes from '../../src/recipes/index.ts';
 import { withVirtualCluster } from '../../src/sim/app/index.ts';
+import { fetchOver } from '../proxies/stand-in.ts';
 import { ROWS, type Row, WITHOUT_ROW } from './calls.ts';
 import { LosingChannels, type Loss } from './losing-channels.ts';
 
@@ -27,24 +30,28 @@ interface Trial {
   readonly row: Row;
   readonly end: (typeof ENDS)[number];
   readonly hasRival: boolean;
+  readonly isOnFetch: boolean;
   readonly loss: Omit<Loss, 'before'>;
 }
 
 const VARIANTS = ENDS.flatMap((end) =>
   [true, false].flatMap((hasRival) =>
-    (['answer', 'request'] as const).map((of) => ({ end, hasRival, of })),
+    (['answer', 'request'] as const).flatMap((of) =>
+      [false, true].map((isOnFetch) => ({ end, hasRival, of, isOnFetch })),
+    ),
   ),
 );
 const CHOSEN = sized({
   quick: VARIANTS.filter(
-    ({ end, hasRival, of }) => of === 'answer' && end === (hasRival ? 'time' : 'close'),
+    ({ end, hasRival, of, isOnFetch }) =>
+      of === 'answer' && end === (hasRival ? 'time' : 'close') && (hasRival || !isOnFetch),
   ),
   wide: VARIANTS,
 });
 
 /** Null if the call has too few commands. Otherwise what the caller learns, and what is stored. */
 async function runTrial(
-  { row, end, hasRival, loss }: Trial,
+  { row, end, hasRival, isOnFetch, loss }: Trial,
   { clock, random }: Pick<ClerkIo, 'clock' | 'random'>,
 ): Promise<{ told: boolean | string; isStored: boolean } | null> {
   const backend = new MachineBackend(clock);
@@ -56,7 +63,17 @@ async function runTrial(
   ];
   const options = { endpoints: cluster.endpoints, session: 'caller', requestTimeoutMs: 2_000 };
   await using admin = await createClerk({ endpoints: cluster.endpoints }, direct);
-  await using clerk = await createClerk(options, { clock, random, channels });
+  const onFetch = fetchChannels({
+    clock,
+    dial: dialer(undefined),
+    login: null,
+    fetch: fetchOver(channels),
+  });
+  await using clerk = await createClerk(options, {
+    clock,
+    random,
+    channels: isOnFetch ? onFetch : channels,
+  });
   try {
     await admin.put('k', '0');
     const [call, stop] = [await row.prepare(clerk), new AbortController()];
@@ -107,13 +124,13 @@ test.each(Object.entries(ROWS))('%s tells the truth, whichever command is lost',
   const lies: string[] = [];
   let trials = 0;
   await withVirtualCluster(async ({ clerk }) => {
-    for (const { end, hasRival, of } of CHOSEN) {
+    for (const { of, ...variant } of CHOSEN) {
       for (let at = 0; at < COMMANDS_MAX; at++) {
-        const found = await runTrial({ row, end, hasRival, loss: { at, of } }, coreOf(clerk));
+        const found = await runTrial({ row, ...variant, loss: { at, of } }, coreOf(clerk));
         if (found === null) break;
         trials++;
         const isRight = found.told === found.isStored || found.told === 'open';
-        if (!isRight) lies.push(JSON.stringify({ end, hasRival, of, at, ...found }));
+        if (!isRight) lies.push(JSON.stringify({ ...variant, of, at, ...found }));
       }
     }
   });

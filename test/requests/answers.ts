@@ -2,6 +2,7 @@
 import { decodeAnswer, decodeExecuteReply } from '../../src/api/index.ts';
 import { GRPC_STATUS } from '../../src/grpc/index.ts';
 import type { Finished } from '../../src/grpc/testing/client.ts';
+import { readAnswer } from '../proxies/stand-in.ts';
 import type { Plan } from './plan.ts';
 
 /** `cut`: the stream or connection ended without an answer. `left`: the client did that. */
@@ -26,7 +27,10 @@ export interface OpenCall {
 
 const NO_LOGIN = /user name is empty|invalid auth token|permission denied/;
 
-export function grpcAnswer({ method }: Plan, finished: Finished): Answer {
+export function grpcAnswer(
+  { method }: Plan,
+  finished: Pick<Finished, 'status' | 'grpcMessage' | 'messages' | 'httpStatus'>,
+): Answer {
   const { status, grpcMessage, messages, httpStatus } = finished;
   const text = grpcMessage ?? '';
   const clerkTypes = method.row.stream === 'batched' ? messages.flatMap(typesIn) : [];
@@ -89,5 +93,33 @@ export class JsonAnswer {
     const code = /"(?:grpc_)?code":(\d+)/.exec(first)?.[1];
     const isInvalid = code === undefined ? status === 400 || status === 413 : code === '3';
     return isInvalid ? 'invalid' : 'refused';
+  }
+}
+
+/** Collects an answer of the routes for `fetch`. Their refusals of a request's form are text. */
+export class FramedAnswer extends JsonAnswer {
+  readonly #plan: Plan;
+  #chunks: Buffer[] | null = null;
+
+  constructor(plan: Plan, onAnswer: () => void) {
+    super(onAnswer);
+    this.#plan = plan;
+  }
+
+  override begin(status: number): void {
+    if (status === 200) this.#chunks = [];
+    super.begin(status);
+  }
+
+  override add(bytes: Buffer): void {
+    this.#chunks?.push(bytes);
+    super.add(bytes);
+  }
+
+  override end(): Answer {
+    if (this.#chunks === null) return super.end();
+    const { messages, refusal } = readAnswer(Buffer.concat(this.#chunks));
+    const { status = null, message: grpcMessage = null } = refusal ?? {};
+    return grpcAnswer(this.#plan, { status, grpcMessage, messages, httpStatus: 200 });
   }
 }

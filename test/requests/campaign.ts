@@ -29,7 +29,12 @@ const CALLERS = repeated<CallerName>([
   ['slowed', 1],
   ['root', 9],
 ]);
-const DOOR_WEIGHTS: Partial<Record<Door, number>> = { gRPC: 8, 'JSON/1.1': 3, 'JSON/2': 2 };
+const DOOR_WEIGHTS: Partial<Record<Door, number>> = {
+  gRPC: 8,
+  'JSON/1.1': 3,
+  'JSON/2': 2,
+  'fetch/1.1': 4,
+};
 
 export class Campaign {
   readonly tally = new Tally();

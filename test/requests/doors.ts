@@ -1,10 +1,11 @@
 /** Sends a planned call through its door, byte for byte, and collects the answer. */
 import { Agent, request } from 'node:http';
 import { constants } from 'node:http2';
+import { FETCH_CONTENT_TYPE } from '../../src/api/index.ts';
 import { TestClient } from '../../src/grpc/testing/client.ts';
-import { type Answer, grpcAnswer, JsonAnswer, type OpenCall } from './answers.ts';
+import { type Answer, FramedAnswer, grpcAnswer, JsonAnswer, type OpenCall } from './answers.ts';
 import type { CallerName } from './known.ts';
-import type { Plan } from './plan.ts';
+import { isBinary, type Plan } from './plan.ts';
 import { openSocket } from './websocket.ts';
 
 const SHARED_MESSAGE_BYTES_MAX = 4_000_000;
@@ -57,34 +58,34 @@ export class Doors {
   }
 
   #http2(plan: Plan, onAnswer: () => void): OpenCall {
-    const headers = { ':method': 'POST', ':path': plan.path, ...jsonHeaders(plan) };
+    const headers = { ':method': 'POST', ':path': plan.path, ...headersOf(plan) };
     const stream = this.#clientOf(plan).session.request(headers);
-    const json = new JsonAnswer(onAnswer);
-    stream.on('response', (received) => json.begin(Number(received[':status'])));
-    stream.on('data', (bytes: Buffer) => json.add(bytes));
-    stream.on('error', (error) => json.cut(error));
+    const body = collectorFor(plan, onAnswer);
+    stream.on('response', (received) => body.begin(Number(received[':status'])));
+    stream.on('data', (bytes: Buffer) => body.add(bytes));
+    stream.on('error', (error) => body.cut(error));
     write(stream, plan);
-    const answer = new Promise<Answer>((resolve) => stream.on('close', () => resolve(json.end())));
+    const answer = new Promise<Answer>((resolve) => stream.on('close', () => resolve(body.end())));
     return { answer, leave: () => leaveStream(stream) };
   }
 
   #http1(plan: Plan, onAnswer: () => void): OpenCall {
     const place = { host: '127.0.0.1', port: this.#port, path: plan.path, agent: this.#agent };
-    const sent = request({ ...place, method: 'POST', headers: jsonHeaders(plan) });
-    const json = new JsonAnswer(onAnswer);
+    const sent = request({ ...place, method: 'POST', headers: headersOf(plan) });
+    const body = collectorFor(plan, onAnswer);
     const answer = new Promise<Answer>((resolve) => {
       sent.on('response', (response) => {
-        json.begin(response.statusCode ?? 0);
-        response.on('data', (bytes: Buffer) => json.add(bytes));
-        response.on('error', (error) => json.cut(error));
+        body.begin(response.statusCode ?? 0);
+        response.on('data', (bytes: Buffer) => body.add(bytes));
+        response.on('error', (error) => body.cut(error));
         response.on('close', () => {
           if (!sent.writableFinished) sent.destroy();
-          resolve(json.end());
+          resolve(body.end());
         });
       });
       sent.on('error', (error) => {
-        json.cut(error);
-        resolve(json.end());
+        body.cut(error);
+        resolve(body.end());
       });
     });
     write(sent, plan);
@@ -92,8 +93,12 @@ export class Doors {
   }
 }
 
-function jsonHeaders({ headers }: Plan): Record<string, string> {
-  return { 'content-type': 'application/json', ...headers };
+function collectorFor(plan: Plan, onAnswer: () => void): JsonAnswer {
+  return isBinary(plan.door) ? new FramedAnswer(plan, onAnswer) : new JsonAnswer(onAnswer);
+}
+
+function headersOf({ door, headers }: Plan): Record<string, string> {
+  return { 'content-type': isBinary(door) ? FETCH_CONTENT_TYPE : 'application/json', ...headers };
 }
 
 interface Sink {

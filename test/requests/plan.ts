@@ -8,7 +8,7 @@ import { Generator } from './generate.ts';
 import { type Headers, headersOf } from './headers.ts';
 import type { CallerName, Known } from './known.ts';
 import { damaged, holdsUrl } from './odd.ts';
-import type { Door, Method } from './shapes.ts';
+import { type Door, FETCH_PATHS, type Method } from './shapes.ts';
 
 export interface Plan {
   readonly method: Method;
@@ -60,7 +60,7 @@ export function planOf(dice: Dice, known: Known, choice: Choice): Plan {
   const trees = Array.from({ length }, () => generator.message(dice.pick(method.shapes)));
   const messages = trees.map((message) => {
     const quotesNumbers = !door.startsWith('page') && dice.chance(0.5);
-    const bytes = door === 'gRPC' ? toProto(message) : toJson(message, quotesNumbers);
+    const bytes = isBinary(door) ? toProto(message) : toJson(message, quotesNumbers);
     const sent = isDamaged && dice.chance(0.7) ? damaged(dice, bytes) : bytes;
     if (door !== 'gRPC') return sent;
     const whole = framed(isPacked ? gzipSync(sent, { level: 1 }) : sent, isPacked);
@@ -89,6 +89,10 @@ export function planOf(dice: Dice, known: Known, choice: Choice): Plan {
   };
 }
 
+export function isBinary(door: Door): boolean {
+  return door === 'gRPC' || door.startsWith('fetch');
+}
+
 function requestsIn({ row }: Method, { entries }: Message): number {
   const list = entries[0]?.[1];
   return row.stream === 'batched' && Array.isArray(list) ? new Set(list).size : 1;
@@ -107,6 +111,7 @@ function neverEnds({ row, name }: Method, door: Door): boolean {
 
 function pathOf(dice: Dice, { row }: Method, door: Door): string {
   if (door === 'gRPC') return row.path;
+  if (door.startsWith('fetch')) return FETCH_PATHS.get(row.path) ?? '';
   if (door.startsWith('page')) return row.path.replace('/dashboard/', '/dashboard/api/');
   return `${dice.chance(0.9) ? '/v3/' : '/v3beta/'}${dice.pick(row.routes ?? [])}`;
 }
@@ -115,7 +120,7 @@ function pathOf(dice: Dice, { row }: Method, door: Door): string {
 export function describePlan(plan: Plan, bytesMax: number): string {
   const { door, path, caller, headers, messages, endsInput, leavesAfterMs, framing } = plan;
   const shown = messages.map((bytes) => {
-    const text = bytes.toString(door === 'gRPC' ? 'hex' : 'latin1', 0, bytesMax);
+    const text = bytes.toString(isBinary(door) ? 'hex' : 'latin1', 0, bytesMax);
     return bytes.length > bytesMax ? `${text}… (${bytes.length} bytes)` : text;
   });
   const rest = JSON.stringify({ endsInput, leavesAfterMs, framing, headers }).slice(0, 500);

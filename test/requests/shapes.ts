@@ -1,5 +1,7 @@
 /** The shapes of all requests, derived from the method table and the message tables. */
+
 import protobuf from 'protobufjs';
+import { FETCH_PREFIX, FETCH_ROUTES } from '../../src/api/index.ts';
 import { messageType, schema } from '../../src/api/testing/schema.ts';
 import { MessageType } from '../../src/lib/index.ts';
 import { GRPC_ROWS, PAGE_ROWS } from '../../src/server/calls/methods.ts';
@@ -28,7 +30,17 @@ export interface Shape {
   readonly isComplete?: boolean;
 }
 
-export type Door = 'gRPC' | 'JSON/1.1' | 'JSON/2' | 'WebSocket' | 'page/1.1' | 'page/2';
+export type Door =
+  | 'gRPC'
+  | 'JSON/1.1'
+  | 'JSON/2'
+  | 'WebSocket'
+  | `${'page' | 'fetch'}/${'1.1' | '2'}`;
+
+/** The paths of the routes for `fetch`, by their methods. */
+export const FETCH_PATHS = new Map<string, string>(
+  Object.entries(FETCH_ROUTES).map(([route, path]) => [path, FETCH_PREFIX + route]),
+);
 
 export interface Method {
   /** `Service/Method`, with the package for quorate.v1. */
@@ -43,7 +55,8 @@ export interface Method {
 export function allMethods(): Method[] {
   const grpc = GRPC_ROWS.map((row): Method => {
     const json: Door[] = row.routes === undefined ? [] : ['JSON/1.1', 'JSON/2', 'WebSocket'];
-    return { name: nameOf(row), row, shapes: [shapeOf(row)], doors: ['gRPC', ...json] };
+    const posts: Door[] = FETCH_PATHS.has(row.path) ? ['fetch/1.1', 'fetch/2'] : [];
+    return { name: nameOf(row), row, shapes: [shapeOf(row)], doors: ['gRPC', ...json, ...posts] };
   });
   const page = PAGE_ROWS.map((row): Method => {
     const shapes = pageShapeOf(row.path.replace('/dashboard/', ''));

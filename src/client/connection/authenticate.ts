@@ -9,8 +9,9 @@ import { DecodeError, EMPTY_BYTES, nullOn } from '../../lib/index.ts';
 import { CLERK_LIMITS } from '../limits.ts';
 import { type Endpoint, endpointText } from './endpoint.ts';
 import { Exchange } from './exchange.ts';
-import type { ConnectionIo } from './grpc-connection.ts';
+import type { ConnectionIo, LoginCall } from './grpc-connection.ts';
 import type { GrpcStatus } from './grpc-status.ts';
+import type { MemberRequest } from './member-call.ts';
 
 const FAILED_PRECONDITION = '9';
 
@@ -35,13 +36,30 @@ export interface LoginWait {
  */
 export async function authenticate(
   endpoint: Endpoint,
-  { clock, dial }: ConnectionIo,
+  io: ConnectionIo,
   { user, password, mayBeLocal }: Credentials,
-  { signal, onProgress }: LoginWait,
+  wait: LoginWait,
 ): Promise<string | null> {
   const message = AUTHENTICATE_REQUEST.encode({ name: user, password });
   const headers = mayBeLocal === true ? { [LOCAL_LOGIN_HEADER]: '1' } : {};
   const request = { path: '/etcdserverpb.Auth/Authenticate', message, headers };
+  const end = await (io.callLogin?.(message, wait.signal) ??
+    callByGrpc(endpoint, io, request, wait));
+  if ('error' in end) {
+    if (end.status !== null && isNotEnabled(end.status)) return null;
+    throw failureOf(end.error, end.status, user);
+  }
+  const token = tokenIn(end);
+  if (token !== '') return token;
+  throw new KvError('BAD_PEER', `${endpointText(endpoint)}: the login gave no token`);
+}
+
+async function callByGrpc(
+  endpoint: Endpoint,
+  { clock, dial }: ConnectionIo,
+  request: MemberRequest,
+  { signal, onProgress }: LoginWait,
+): Promise<Awaited<ReturnType<LoginCall>>> {
   const exchange = new Exchange(endpoint, { clock, dial, login: null }, request, {
     signal,
     cancelled: ['CANCELLED_NOT_APPLIED', 'the login was cancelled'],
@@ -58,13 +76,10 @@ export async function authenticate(
     });
   let beat = beatLater();
   try {
-    const token = tokenIn((await exchange.only()) ?? EMPTY_BYTES);
-    if (token !== '') return token;
-    throw new KvError('BAD_PEER', `${endpointText(endpoint)}: the login gave no token`);
+    return (await exchange.only()) ?? EMPTY_BYTES;
   } catch (error) {
-    const { status } = exchange;
-    if (status !== null && isNotEnabled(status)) return null;
-    throw error instanceof KvError ? failureOf(error, status, user) : error;
+    if (!(error instanceof KvError)) throw error;
+    return { error, status: exchange.status };
   } finally {
     beat.cancel();
   }

@@ -53,6 +53,11 @@ export interface Probe {
 
 /** How the clerk reaches members: HTTP/2 in production, a virtual network in simulations. */
 export interface ChannelFactory {
+  /**
+   * True if a proxy may take each request to another member, and may repeat it unseen. Such
+   * channels enforce their own timeouts.
+   */
+  readonly isProxied?: boolean;
   /** Starts connecting, and reports to the handlers. The caller must enforce a timeout. */
   open(endpoint: Endpoint, handlers: ChannelHandlers, probe?: Probe): ClerkChannel;
   /** Asks one member about itself; `done` is called at most once, not from inside this call. */

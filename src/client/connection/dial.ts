@@ -4,7 +4,8 @@ import { hostLookup } from '../../io/index.ts';
 import { type ClerkTls, isRenewable, loadTls } from './client-tls.ts';
 import type { Endpoint } from './endpoint.ts';
 
-const HTTP1_PROXY = 'an HTTP/1 proxy (it needs TCP or gRPC mode)';
+export const TRY_FETCH = 'a clerk can pass it with the option fetch: true';
+const HTTP1_PROXY = `an HTTP/1 proxy (it needs TCP or gRPC mode; ${TRY_FETCH})`;
 
 /** A socket that is connecting. */
 export interface Dialled {

@@ -9,6 +9,8 @@ export interface Endpoint {
   /** 1 … 65535. */
   readonly port: number;
   readonly tls: boolean;
+  /** Only on `fetch`: a proxy's prefix, such as `/store`. Absent if there is none. */
+  readonly path?: string;
 }
 
 const HOST_PORT = /^(?:\[([0-9A-Fa-f:.]+(?:%[\w.-]+)?)\]|([^\s:[\]/@?#]+)):(\d{1,5})$/;
@@ -30,15 +32,34 @@ export function parseEndpoint(text: string, bareTls = false): Endpoint {
   if (host === undefined || !(port >= 1 && port <= 65_535)) {
     if (typeof text !== 'string')
       throw expected('endpoint', "a string such as '127.0.0.1:2379'", text);
+    const isOfProxy = rest !== undefined && match === null && URL.canParse(text);
+    const hint = isOfProxy ? "; for a proxy's URL, a clerk needs the option fetch: true" : '';
     throw new KvError(
       'INVALID_ARGUMENT',
-      `endpoint ${quote(text)}: expected host:port, [v6]:port, http://… or https://host:port`,
+      `endpoint ${quote(text)}: expected host:port, [v6]:port, http://… or https://host:port${hint}`,
     );
   }
   const endpoint = { host, port, tls: secure === undefined ? bareTls : secure !== '' };
   if (URL.canParse(`http://${authorityOf(endpoint)}`)) return endpoint;
   const said = `${quote(host)} is neither a host name nor an IP address`;
   throw new KvError('INVALID_ARGUMENT', `endpoint ${quote(text)}: ${said}`);
+}
+
+/** Like `parseEndpoint`, but a URL may omit its port, and have a path. */
+export function parseFetchEndpoint(text: string): Endpoint {
+  refuseLogin(String(text));
+  if (!URL_OF_IT.test(text) || !URL.canParse(text)) return parseEndpoint(text);
+  const { protocol, hostname, port, pathname, search, hash } = new URL(text);
+  if (search + hash !== '') {
+    const said = 'expected no query or fragment: add it with your function in the option fetch';
+    throw new KvError(
+      'INVALID_ARGUMENT',
+      `endpoint ${quote(text.replace(/[?#].*/s, '…'))}: ${said}`,
+    );
+  }
+  const path = pathname.replace(/\/+$/, '');
+  const origin = `${protocol}//${hostname}:${port || (protocol === 'https:' ? 443 : 80)}`;
+  return { ...parseEndpoint(origin), ...(path !== '' && { path }) };
 }
 
 /** @throws KvError INVALID_ARGUMENT, without the password, if the text has a login. */
@@ -62,9 +83,10 @@ export function authorityOf({ host, port }: Endpoint): string {
  * The canonical text: `host:port` or `https://host:port`, with IPv6 addresses in brackets.
  * @param endpoint
  */
-export function endpointText({ host, port, tls }: Endpoint): string {
+export function endpointText({ host, port, tls, path = '' }: Endpoint): string {
   const place = `${host.includes(':') ? `[${host}]` : host}:${port}`;
-  return tls ? `https://${place}` : place;
+  if (tls) return `https://${place}${path}`;
+  return path === '' ? place : `http://${place}${path}`;
 }
 
 function quote(text: string): string {

@@ -7,6 +7,7 @@ import {
   type IncomingHttpStatusHeader,
   type OutgoingHttpHeaders,
 } from 'node:http2';
+import type { KvError } from '../../api/index.ts';
 import type { Clock, Timer } from '../../io/index.ts';
 import { DecodeError } from '../../lib/index.ts';
 import { CLERK_LIMITS } from '../limits.ts';
@@ -22,9 +23,17 @@ import { Upload } from './upload.ts';
 const PINGS_MAX = 64;
 const CLOSED = 'the connection was closed';
 
+/** Sends an encoded login. A failure has the member's status, if it sent one. */
+export type LoginCall = (
+  message: Uint8Array,
+  signal: AbortSignal,
+) => Promise<Uint8Array | { readonly error: KvError; readonly status: GrpcStatus | null }>;
+
 export interface ConnectionIo {
   readonly clock: Clock;
   readonly dial: Dial;
+  /** Default: a gRPC call on a connection from `dial`. */
+  readonly callLogin?: LoginCall;
 }
 
 /** The callbacks of a connection and of its calls never run inside one of their methods. */

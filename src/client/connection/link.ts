@@ -1,4 +1,5 @@
 import {
+  ANY_LEADER,
   type Answer,
   DEFAULT_LIMITS,
   decodeAnswer,
@@ -144,6 +145,7 @@ export class Link {
 
   /** The polls that may wait at the connected member. */
   get pollsMax(): number {
+    if (this.#channels.isProxied) return CLERK_LIMITS.proxiedPollsMax;
     const takesAll = this.#state.type === 'open' && this.#state.manyPolls;
     return takesAll ? CLERK_LIMITS.readsQueueMax : CLERK_LIMITS.pollsInFlightMax;
   }
@@ -272,6 +274,8 @@ export class Link {
   #flush(): void {
     const state = this.#state;
     if (state.type !== 'open' || state.pause !== null) return;
+    if (this.#channels.isProxied)
+      return this.#outbox.flush(state.channel, state.probing, ANY_LEADER);
     const untilMs = this.#unreached?.untilMs ?? null;
     if (untilMs !== null && this.#clock.nowMs() >= untilMs) this.#unreached = null;
     const leader = this.#unreached?.leader ?? null;
@@ -289,6 +293,7 @@ export class Link {
 
   /** The current silence timeout; null while no traffic is expected. */
   #silenceMsMax(): number | null {
+    if (this.#channels.isProxied) return null;
     if (this.#state.type === 'connecting') return this.#patient(CLERK_LIMITS.connectTimeoutMs);
     const { waitMs } = this.#outbox;
     if (this.#state.type !== 'open' || waitMs === null) return null;
@@ -365,7 +370,7 @@ export class Link {
     }
     if (refusal !== null) {
       this.#trouble = refusal.error;
-      this.#refused(place, seen.has('elsewhere'), refusal.hint);
+      this.#refused(place, seen.has('elsewhere'), this.#channels.isProxied ? null : refusal.hint);
       return;
     }
     if (seen.has('done')) this.#trouble = null;

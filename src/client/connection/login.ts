@@ -43,7 +43,7 @@ export class Login {
   #refusedToken: string | null = null;
   /** A member accepted a password. */
   #hasLoggedIn = false;
-  readonly #attempts = new Map<string, Attempt>();
+  readonly #attempts = new WeakMap<object, Map<string, Attempt>>();
 
   /** @throws KvError INVALID_ARGUMENT */
   constructor(auth: ClerkAuth) {
@@ -58,12 +58,13 @@ export class Login {
   /** Gets a token from the member at `endpoint`. Returns a cancel function. */
   ask(endpoint: Endpoint, io: ConnectionIo, handlers: LoginHandlers): () => void {
     const place = endpointText(endpoint);
-    const attempt = this.#attempts.get(place) ?? this.#start(endpoint, io);
+    const attempts = this.#attemptsOf(io);
+    const attempt = attempts.get(place) ?? this.#start(endpoint, io);
     attempt.waiting.add(handlers);
     return () => {
       attempt.waiting.delete(handlers);
-      if (attempt.waiting.size > 0 || this.#attempts.get(place) !== attempt) return;
-      this.#attempts.delete(place);
+      if (attempt.waiting.size > 0 || attempts.get(place) !== attempt) return;
+      attempts.delete(place);
       attempt.controller.abort();
     };
   }
@@ -76,13 +77,21 @@ export class Login {
     return typeof this.#auth.token !== 'string';
   }
 
+  /** Clerks on `fetch` share only the token, because a Worker's requests cannot share a POST. */
+  #attemptsOf({ callLogin }: ConnectionIo): Map<string, Attempt> {
+    const attempts = this.#attempts.get(callLogin ?? this) ?? new Map();
+    this.#attempts.set(callLogin ?? this, attempts);
+    return attempts;
+  }
+
   #start(endpoint: Endpoint, io: ConnectionIo): Attempt {
     const attempt: Attempt = { waiting: new Set(), controller: new AbortController() };
     const place = endpointText(endpoint);
-    this.#attempts.set(place, attempt);
+    const attempts = this.#attemptsOf(io);
+    attempts.set(place, attempt);
     const end = (tell: (handlers: LoginHandlers) => void): void => {
-      if (this.#attempts.get(place) !== attempt) return; // nobody waits any more
-      this.#attempts.delete(place);
+      if (attempts.get(place) !== attempt) return; // nobody waits any more
+      attempts.delete(place);
       for (const handlers of attempt.waiting) tell(handlers);
     };
     const onProgress = (): void => {

@@ -2,6 +2,7 @@ import { ANSWER_BYTES_MAX, KvError } from '../../api/index.ts';
 import { DecodeError } from '../../lib/index.ts';
 import { CLERK_LIMITS } from '../limits.ts';
 import { denialBy, wantsLogin } from './credentials.ts';
+import { TRY_FETCH } from './dial.ts';
 import { type Endpoint, endpointText } from './endpoint.ts';
 import {
   type ConnectionIo,
@@ -206,7 +207,10 @@ function errorOf(place: string, ending: Ending, mayHaveRun: boolean): KvError | 
       const { ':status': status, 'content-type': type = 'nothing' } = ending.headers;
       const said = `answered with HTTP status ${status} and ${type}, not with gRPC`;
       if (Number(status) === 503) return badPeer(place, `${said}; a proxy has no working member`);
-      return badPeer(place, `${said}; a proxy must reach a member by TCP or gRPC, not by HTTP/1`);
+      return badPeer(
+        place,
+        `${said}; a proxy must reach a member by TCP or gRPC, not by HTTP/1; ${TRY_FETCH}`,
+      );
     }
     case 'badMessage':
       return unreadable(place, ending.cause);
@@ -221,7 +225,8 @@ function reasonOf({ said, why, cause, isRefused }: Loss): string {
   return cause?.code === 'ECONNREFUSED' ? `${why}: no member listens there` : (why ?? said);
 }
 
-function refusalOf(place: string, status: GrpcStatus): KvError {
+/** The error for a member's status other than OK. */
+export function refusalOf(place: string, status: GrpcStatus): KvError {
   const accessCode = accessCodeOf(status);
   if (accessCode !== null) return denialBy(place, accessCode, status.message);
   const said = `gRPC status ${status.code}: ${status.message}`;

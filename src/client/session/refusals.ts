@@ -149,3 +149,12 @@ export function hidesOutcome({ doubt }: { readonly doubt: boolean }, answer: Ans
 export function isSessionLoss({ code }: KvError): boolean {
   return code === 'SESSION_EXPIRED' || code === 'SESSION_UNKNOWN' || code === 'SESSION_FENCED';
 }
+
+/**
+ * True if a proxy's unseen repeat of a command can get this refusal, although the first copy has
+ * run. Such a copy renews the session, so only a late answer can find it expired.
+ */
+export function mayHideRepeat(code: ErrorCode, isLate: boolean): boolean {
+  if (code === 'SESSION_EXPIRED') return isLate;
+  return retryOfSeq(code) !== 'never' || code === 'NO_SPACE' || code === 'TOO_LARGE';
+}

@@ -47,6 +47,24 @@ export async function gapError(
   }
 }
 
+/** A proxy may have repeated a write that had run just before its session was taken over. */
+export async function fencedError(
+  core: Core,
+  { error, incarnation }: { readonly error: KvError; readonly incarnation: number },
+  options: CallOptions,
+): Promise<KvError> {
+  const place = placeIn(error);
+  if (place === null) return error;
+  try {
+    const { state } = await lookUp(core, { ...place, incarnation }, options);
+    if (state !== 'executed' && state !== 'acknowledged') return error;
+    return new KvError('SESSION_LOST_UNKNOWN', error.message, { cause: error, place });
+  } catch (cause) {
+    if (!(cause instanceof KvError)) throw cause;
+    return new KvError('SESSION_LOST_UNKNOWN', error.message, { cause, place });
+  }
+}
+
 /** If the lookup fails, its error is still about the write, so it can be resolved in turn. */
 async function resolveError(
   core: Core,

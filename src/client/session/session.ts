@@ -24,6 +24,7 @@ import {
   excessOf,
   givenUpError,
   hidesOutcome,
+  mayHideRepeat,
   outOfOrder,
   placeOf,
   refused,
@@ -91,6 +92,8 @@ interface Surroundings {
   readonly trouble: () => KvError | null;
   readonly limits: () => RequestLimits;
   readonly life: () => string | null;
+  /** See `ChannelFactory`. */
+  readonly isProxied?: boolean;
 }
 
 const SKIP: Operation = { type: 'skip' };
@@ -103,6 +106,8 @@ const COMMAND_BYTES = 64;
  * answer. Otherwise the command can never run.
  */
 export class ClientSession implements Source {
+  /** The incarnation of the latest session. It stays known after the session's end. */
+  incarnation = 1;
   readonly #options: SessionOptions;
   readonly #clerk: Surroundings;
   readonly #queue = new WriteQueue();
@@ -334,6 +339,7 @@ export class ClientSession implements Source {
         type: 'open',
         live: { ...session, ...numbered, window, endings, isRenewed: false, unreadableSeq: null },
       };
+      this.incarnation = end.incarnation;
       if (end.lastSeq > 0) this.#lastUsed = { sessionId: end.id, seq: end.lastSeq };
     }
   }
@@ -399,6 +405,10 @@ export class ClientSession implements Source {
         if (isNumbered && given.type !== 'error') live.retention.noteAnswer(bytes);
         if (given.type === 'skip' && slot.refusal !== null) slot.doubt = false;
         if (given.type !== 'error') live.activeAt = sentAt;
+        else if (this.#clerk.isProxied) {
+          const isLate = mayHaveExpired(this.#clerk.clock, sentAt, live.opening.ttlMs);
+          slot.doubt ||= mayHideRepeat(given.code, isLate);
+        }
         const answer = given.type === 'skip' ? (excess ?? given) : given;
         const verdict =
           answer.type === 'error'
@@ -458,7 +468,10 @@ export class ClientSession implements Source {
       return this.#answeredForGood(live, slot, answer);
     }
     // A full member refuses before proposing, which says nothing about an earlier attempt.
-    const mayHaveRun = answer.code === 'NO_SPACE' && slot.doubt && !isQuotaRefusal(answer);
+    const isFull = answer.code === 'NO_SPACE' && !isQuotaRefusal(answer);
+    // The same holds for a proxy's limit. If the skip gets TOO_LARGE too, that is the stored answer.
+    const isStopped = answer.code === 'TOO_LARGE' && this.#clerk.isProxied && slot.refusal === null;
+    const mayHaveRun = slot.doubt && (isFull || isStopped);
     window.takeBack(slot, outcome === 'unknown');
     // Waiting for room would block the later commands that make it. etcd refuses the skip too.
     if (mayHaveRun) slot.refusal = slot.refusal === null ? answer : null;

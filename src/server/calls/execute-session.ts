@@ -1,4 +1,5 @@
 import {
+  ANY_LEADER,
   API_LIMITS,
   areRaised,
   type Command,
@@ -11,9 +12,11 @@ import {
   encodeRepliesInSteps,
   errorAnswer,
   extraBytesOf,
+  type Hello,
   type IdentifiedAnswer,
   isSingleKey,
   type KvService,
+  type MemberStatus,
   type Query,
   REPLY_OVERHEAD_BYTES_MAX,
   type Refusal,
@@ -110,6 +113,7 @@ export class ExecuteSession {
   #undecodedCount = 0;
   /** The leader at the last hello. */
   #toldLeader: bigint | null = null;
+  #memberId: bigint | null = null;
   readonly #endBeats: (() => void) | undefined;
 
   constructor(options: ExecuteOptions) {
@@ -207,6 +211,7 @@ export class ExecuteSession {
     const { service, support } = this.#options;
     if (forwardTo === undefined || support === undefined) return service;
     const leader = support.leader();
+    if (forwardTo === ANY_LEADER) return leader === this.#memberId ? service : support.forwarding;
     if (leader === forwardTo) return support.forwarding;
     // An answer would not show the clerk that this member leads now.
     if (leader !== this.#toldLeader) this.#greet(true);
@@ -391,22 +396,17 @@ export class ExecuteSession {
   /** Sends the hello. With `isNews` it is a repeat, sent only if the cluster has a life. */
   #greet(isNews: boolean): void {
     const { service, clock, send } = this.#options;
-    const { clusterId, memberId, leader, role, life } = service.status();
-    this.#toldLeader = leader?.memberId ?? null;
-    this.#lookedMs = typeof life === 'string' ? null : clock.nowMs();
+    const status = service.status();
+    this.#memberId = status.memberId;
+    this.#toldLeader = status.leader?.memberId ?? null;
+    this.#lookedMs = typeof status.life === 'string' ? null : clock.nowMs();
     if (isNews && this.#lookedMs !== null) return;
     const memberUrls = this.#options.memberUrls?.();
     this.#toldUrls = memberUrls;
-    // A clerk takes a leader without a life for a new cluster, so the life must be known first.
-    const part = role === 'leader' && life !== undefined ? 'leads' : 'follows';
     send(
       encodeHello({
-        clusterId,
-        memberId,
-        ...(typeof life === 'string' ? { life } : {}),
-        ...(leader === null ? {} : { part }),
+        ...helloOf(status, this.#raised?.limits ?? API_LIMITS),
         ...(memberUrls === undefined ? {} : { memberUrls }),
-        ...(this.#raised === null ? {} : { limits: this.#raised.limits }),
         ...(this.#options.support === undefined ? {} : { forwards: true, manyPolls: true }),
         ...(isNews ? { isNews } : {}),
       }),
@@ -429,6 +429,20 @@ export class ExecuteSession {
     this.#answersBytes = 0;
     this.#options.send(message);
   }
+}
+
+/** The part of a hello that is the same on every stream. */
+export function helloOf(status: MemberStatus, limits: RequestLimits): Hello {
+  const { clusterId, memberId, leader, role, life } = status;
+  // A clerk takes a leader without a life for a new cluster, so the life must be known first.
+  const part = role === 'leader' && life !== undefined ? 'leads' : 'follows';
+  return {
+    clusterId,
+    memberId,
+    ...(typeof life === 'string' ? { life } : {}),
+    ...(leader === null ? {} : { part }),
+    ...(areRaised(limits) ? { limits } : {}),
+  };
 }
 
 function mayRunLong({ query }: Query): boolean {

@@ -277,7 +277,7 @@ export class Pipeline implements Stages {
     const isNewCall = row.type !== 'bidi' || request === OPENING;
     if (isNewCall) usage.countConnection(caller.user, door.connection);
     if (row.type === 'unary' || row.stream === 'oneAnswer') return usage.takeRequest(caller.user);
-    if (!isNewCall && row.stream === 'batched') return true;
+    if ((!isNewCall || door.isOneBatch === true) && row.stream === 'batched') return true;
     const delayMs = usage.delayMs(caller.user);
     if (delayMs > 0 && !isNewCall) call.after(delayMs, call.wait());
     return true;

@@ -6,7 +6,7 @@ import {
   serveSite,
 } from '../../dashboard/index.ts';
 import { errorOf } from '../../etcd/index.ts';
-import { httpStatusOf, JsonCall, type JsonFormat } from '../../gateway/index.ts';
+import { type BodyFormat, HttpCall, httpStatusOf } from '../../gateway/index.ts';
 import { GrpcError, type GrpcMethod } from '../../grpc/index.ts';
 import type { Work } from '../../io/index.ts';
 import { type Asked, addMember, changeKey, moveLeader } from './edits.ts';
@@ -98,7 +98,7 @@ export async function serveVisit(
     const method = methods.get(path);
     if (method === undefined) return refuse(exchange, 404, 'not found');
     const { io, onDefect } = sources;
-    const call = new JsonCall({
+    const call = new HttpCall({
       exchange,
       path,
       method,
@@ -124,7 +124,7 @@ const NEEDS_LOGIN: readonly string[] = (['LOGIN_REQUIRED', 'TOKEN_OLD'] as const
 );
 
 /** The page's messages are JSON already. */
-const FORMAT: JsonFormat = {
+const FORMAT: BodyFormat = {
   headers: ANSWER_HEADERS,
   bytesMax: requestBytesMax,
   tooLarge: TOO_LARGE,

@@ -2,6 +2,7 @@ import { setMaxListeners } from 'node:events';
 import type { RequestListener } from 'node:http';
 import {
   createGateway,
+  fetchDoor,
   http2Exchange,
   nodeExchange,
   serveWebSocket,
@@ -20,6 +21,7 @@ import { DOOR_LIMITS } from '../base/limits.ts';
 import { VERSION } from '../base/version.ts';
 import { containedClock, type Defects } from '../calls/defects.ts';
 import type { Threads } from '../calls/etcd-member.ts';
+import { helloOf } from '../calls/execute-session.ts';
 import { KeysHasher } from '../calls/keys-hash.ts';
 import { type Calls, openCalls } from '../calls/open.ts';
 import type { ServerConfig } from '../config/config.ts';
@@ -107,8 +109,10 @@ export async function openDoors(parts: DoorParts): Promise<Doors> {
   const pages = pagesOf(parts, calls, live);
   const gateway = createGateway({ methods: calls.json, clock, pacer, raised, onDefect });
   const handle = allowOrigins(config.corsOrigins, createHttpHandler({ ...pages, gateway }));
-  // The dashboard comes first, so that `--cors` does not open it to other sites.
-  const withPage = dashboard.door(calls.page, handle);
+  const hello = () => helloOf(member.status(), raised);
+  const forClerks = { methods: calls.grpc, hello, raised, clock, onDefect };
+  // These two doors come first, so that `--cors` does not open them to other sites.
+  const withPage = fetchDoor(forClerks, dashboard.door(calls.page, handle));
   const grpc = createGrpcServer({
     methods: calls.grpc,
     limits: parts.limits.grpc,

@@ -14,6 +14,9 @@ import type {
   CompactResult,
   DeleteInPartsOptions,
   DeleteInPartsOutcome,
+  Fetch,
+  FetchInit,
+  FetchResponse,
   IncrementFields,
   JsonOptions,
   KnownMembers,
@@ -52,6 +55,9 @@ import type {
 
 /** Release 0.6.0 has named these types, which its signatures reach. */
 export type Reached = [
+  Fetch,
+  FetchInit,
+  FetchResponse,
   KnownMembers,
   CompactResult,
   LeaseGrantResult,

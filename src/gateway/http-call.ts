@@ -18,7 +18,7 @@ import {
   whileOpen,
 } from '../grpc/index.ts';
 import type { Clock, Pace, Timer } from '../io/index.ts';
-import { EMPTY_BYTES, rethrow, type Work } from '../lib/index.ts';
+import { assert, EMPTY_BYTES, rethrow, type Work } from '../lib/index.ts';
 import type { HttpExchange, HttpHandlers } from './exchange.ts';
 import { JsonSplitter } from './json-splitter.ts';
 import { GATEWAY_LIMITS } from './limits.ts';
@@ -29,19 +29,26 @@ interface Frame {
   readonly after: string;
 }
 
+/** Cuts a request's body into messages. */
+export type Splitter = Pick<JsonSplitter, keyof JsonSplitter>;
+
 /** How a method's messages look in HTTP bodies. */
-export interface JsonFormat {
+export interface BodyFormat {
   /** Sent with every answer. */
   readonly headers: Readonly<Record<string, string>>;
-  /** Size of one request as JSON, and the error above it. */
+  /** Size of one request in the body, and the error above it. */
   readonly bytesMax: number;
   readonly tooLarge: GrpcError;
-  /** The method's message for one JSON value. @throws GrpcError */
-  request(json: Uint8Array): Uint8Array;
+  /** Default: `GATEWAY_LIMITS.unreadBytesMax`. */
+  readonly unreadBytesMax?: number;
+  /** Default: the body holds JSON values. */
+  splitter?(): Splitter;
+  /** The method's message for one value of the body. @throws GrpcError */
+  request(value: Uint8Array): Uint8Array;
   /** The body for the only response. */
   answer(message: Uint8Array): Uint8Array;
-  /** The same, piece by piece, for a message of `length` bytes. */
-  largeAnswer(length: number): { push(piece: Uint8Array): string };
+  /** The same, piece by piece, for a message of `length` bytes. Absent if none is that long. */
+  largeAnswer?(length: number): { push(piece: Uint8Array): string };
   /** One response of a stream. */
   line(message: Uint8Array): Uint8Array;
   /** Converts long messages in steps. Absent if all are converted at once. */
@@ -58,30 +65,30 @@ export interface JsonFormat {
   lastLine(error: GrpcError): Uint8Array | null;
 }
 
-export interface JsonCallParts {
+export interface HttpCallParts {
   readonly exchange: HttpExchange;
   /** `/package.Service/Method`. */
   readonly path: string;
   readonly method: GrpcMethod;
-  readonly format: JsonFormat;
+  readonly format: BodyFormat;
   readonly clock: Clock;
   readonly onDefect: (error: unknown) => void;
 }
 
 /**
- * A call whose messages are JSON in an HTTP exchange. A method with one request gets the body's
+ * A call in an HTTP exchange. A method with one request gets the body's
  * first value, once the body has ended. The answer goes through
  *
  *   silent ──send──▶ streaming ──end──▶ ended
  *      └──── answer of a unary method, or a refusal ───▲
  */
-export class JsonCall implements GrpcCall, GrpcStream, GrpcReply, HttpHandlers {
+export class HttpCall implements GrpcCall, GrpcStream, GrpcReply, HttpHandlers {
   /** From the header `Grpc-Timeout`, as in etcd's gateway. */
   timeoutMs: number | null = null;
   /** Each call has its own connection, or its own limit on a shared one. */
   readonly isCrowded = false;
-  readonly #parts: JsonCallParts;
-  readonly #splitter = new JsonSplitter();
+  readonly #parts: HttpCallParts;
+  readonly #splitter: Splitter;
   #state: 'silent' | 'streaming' | 'ended' = 'silent';
   #headers: Readonly<Record<string, string>> = {};
   #handlers: GrpcStreamHandlers | null = null;
@@ -103,8 +110,9 @@ export class JsonCall implements GrpcCall, GrpcStream, GrpcReply, HttpHandlers {
   readonly #stopping = new AbortController();
   #deadline: Timer | null = null;
 
-  constructor(parts: JsonCallParts) {
+  constructor(parts: HttpCallParts) {
     this.#parts = parts;
+    this.#splitter = parts.format.splitter?.() ?? new JsonSplitter();
   }
 
   /** Lets the method begin. Call it once the exchange's events reach this object. */
@@ -216,7 +224,8 @@ export class JsonCall implements GrpcCall, GrpcStream, GrpcReply, HttpHandlers {
     const line = format.line(message);
     if (this.#state === 'silent') this.#beginStream();
     exchange.write(line);
-    if (exchange.bufferedBytes > GATEWAY_LIMITS.unreadBytesMax) this.#abort();
+    const { unreadBytesMax = GATEWAY_LIMITS.unreadBytesMax } = format;
+    if (exchange.bufferedBytes > unreadBytesMax) this.#abort();
   }
 
   #sendQueued(): void {
@@ -241,6 +250,7 @@ export class JsonCall implements GrpcCall, GrpcStream, GrpcReply, HttpHandlers {
   #sendLarge(source: MessageSource, frame: Frame, onSent: () => void): void {
     let { before } = frame;
     const { exchange, format, clock } = this.#parts;
+    assert(format.largeAnswer !== undefined, 'this format has no large answers');
     const json = format.largeAnswer(source.length);
     const sink = {
       isCrowded: false,

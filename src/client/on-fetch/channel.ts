@@ -1,0 +1,228 @@
+import {
+  API_LIMITS,
+  decodeExecuteReply,
+  type ErrorCode,
+  type ExecuteRequest,
+  encodeExecuteRequests,
+  errorAnswer,
+  FRAME_KINDS,
+  type Hello,
+  type IdentifiedAnswer,
+  KvError,
+} from '../../api/index.ts';
+import { concatBytes } from '../../lib/index.ts';
+import type { ChannelHandlers, ClerkChannel } from '../connection/channel.ts';
+import { accessCodeOf } from '../connection/grpc-status.ts';
+import { errorOf, type Failure } from './failures.ts';
+import { FETCH_LIMITS } from './limits.ts';
+import { CANCELLED } from './post.ts';
+import { CUT_SHORT, helloIn, type ProxyClient } from './proxy.ts';
+
+/** A request and its encoding. Joined encodings are one message. */
+interface Encoded extends Pick<ExecuteRequest, 'id' | 'body'> {
+  readonly bytes: Uint8Array;
+}
+
+/** Requests of one kind that wait for a POST. */
+interface Backlog {
+  readonly waiting: Encoded[];
+  readonly requestsPerPostMax: number;
+  /** Further POSTs that may be in flight. */
+  free: number;
+}
+
+/** The requests of one POST. */
+interface Batch {
+  readonly backlog: Backlog;
+  readonly requests: readonly Encoded[];
+  readonly bytes: number;
+  readonly unanswered: Set<number>;
+  readonly stop: AbortController;
+}
+
+/**
+ * Commands go in one POST at a time, because two could overtake each other. Each waiting poll gets
+ * its own, because a proxy may hold an answer until it is complete. The channel repeats nothing. It
+ * answers the requests of a failed POST with an error, so that their source learns of the doubt.
+ */
+export class FetchChannel implements ClerkChannel {
+  /** The session's window bounds the commands, and queries must not wait for them. */
+  readonly unsentBytesMax = Number.MAX_SAFE_INTEGER;
+  readonly #proxy: ProxyClient;
+  readonly #handlers: ChannelHandlers;
+  readonly #closing = new AbortController();
+  readonly #commands = backlogOf(1);
+  readonly #queries = backlogOf(FETCH_LIMITS.queryPostsMax);
+  readonly #polls = backlogOf(Number.MAX_SAFE_INTEGER, 1);
+  readonly #batches = new Set<Batch>();
+  /** Null until the first hello. */
+  #greeting: { readonly hello: Hello; readonly token: string | null } | null = null;
+  #commandBytes = 0;
+
+  constructor(proxy: ProxyClient, handlers: ChannelHandlers) {
+    this.#proxy = proxy;
+    this.#handlers = handlers;
+    const welcome = (hello: Hello): void => {
+      this.#greeting = { hello, token: proxy.token };
+      if (!this.#isClosed) handlers.onHello(hello);
+    };
+    proxy.greet(this.#closing.signal).then(welcome, (error: KvError) => this.#end(error));
+  }
+
+  get unsentBytes(): number {
+    return this.#commandBytes;
+  }
+
+  send(requests: readonly ExecuteRequest[]): void {
+    for (const request of requests) {
+      const { id, body } = request;
+      if (body.type === 'withdrawal') this.#withdraw(id);
+      else
+        this.#backlogFor(body).waiting.push({ id, body, bytes: encodeExecuteRequests([request]) });
+    }
+    // The link may send several messages in this turn. Fake timers leave promises alone.
+    void Promise.resolve().then(() => this.#postWaiting());
+  }
+
+  renew(): boolean {
+    return this.#greeting !== null && this.#proxy.renew(this.#greeting.token);
+  }
+
+  close(): void {
+    this.#closing.abort();
+    // An abort would close a connection that is about to be free.
+    for (const { stop, unanswered } of this.#batches) if (unanswered.size > 0) stop.abort();
+  }
+
+  get #isClosed(): boolean {
+    return this.#closing.signal.aborted;
+  }
+
+  #backlogFor(body: ExecuteRequest['body']): Backlog {
+    if (body.type === 'command') return this.#commands;
+    return waitMsOf(body) > 0 ? this.#polls : this.#queries;
+  }
+
+  #withdraw(id: number): void {
+    for (const { unanswered, stop } of this.#batches) {
+      if (unanswered.size === 1 && unanswered.has(id)) stop.abort();
+    }
+  }
+
+  #postWaiting(): void {
+    for (const backlog of [this.#commands, this.#queries, this.#polls]) {
+      while (backlog.free > 0 && backlog.waiting.length > 0 && !this.#isClosed) {
+        void this.#post(takeBatch(backlog, this.#proxy.postBytesMax));
+      }
+    }
+  }
+
+  async #post(batch: Batch): Promise<void> {
+    const { backlog, requests, unanswered } = batch;
+    const bodies = requests.map(({ body }) => body);
+    let isGreeted = false;
+    const onFrame = (data: Uint8Array, kind: number): void => {
+      if (this.#isClosed || kind !== FRAME_KINDS.message) return;
+      const reply = isGreeted ? decodeExecuteReply(data) : helloIn(data);
+      isGreeted = true;
+      if ('replies' in reply) this.#deliver(batch, reply.replies);
+      else this.#checkHello(reply);
+    };
+    backlog.free--;
+    this.#batches.add(batch);
+    if (backlog === this.#commands) this.#commandBytes = batch.bytes;
+    const failure = await this.#proxy.post({
+      route: 'execute',
+      ...(this.#greeting && { token: this.#greeting.token, cluster: this.#greeting.hello }),
+      body: concatBytes(requests.map(({ bytes }) => bytes)),
+      waitMs: waitMsOf(bodies[0]),
+      ...(backlog !== this.#commands && { queries: bodies }),
+      signal: batch.stop.signal,
+      onFrame,
+      onProgress: () => unanswered.size > 0 && !this.#isClosed && this.#handlers.onProgress?.(),
+    });
+    backlog.free++;
+    this.#batches.delete(batch);
+    if (backlog === this.#commands) this.#commandBytes = 0;
+    if (unanswered.size > 0 && !this.#isClosed) this.#fail(batch, failure ?? CUT_SHORT);
+    this.#postWaiting();
+  }
+
+  #checkHello(hello: Hello): void {
+    if (this.#greeting === null) return;
+    const { clusterId, life = hello.life } = this.#greeting.hello;
+    if (hello.clusterId !== clusterId || hello.life !== life) {
+      return this.#end(new KvError('BAD_PEER', `${this.#proxy.place}: another cluster answered`));
+    }
+    this.#greeting = { ...this.#greeting, hello };
+    this.#handlers.onHello({ ...hello, isNews: true });
+  }
+
+  #deliver({ unanswered }: Batch, replies: readonly IdentifiedAnswer[]): void {
+    const own = replies.filter(({ id }) => unanswered.delete(id));
+    if (own.length > 0) this.#handlers.onReplies(own);
+  }
+
+  #fail(batch: Batch, failure: Failure): void {
+    if (failure.type === 'refusal') {
+      const { status } = failure;
+      const needsHello = accessCodeOf(status) !== null || status.quorateCode === 'CLUSTER_REPLACED';
+      if (needsHello) return this.#end(errorOf(this.#proxy.place, failure));
+    }
+    const code = this.#codeFor(batch, failure);
+    const ids = [...batch.unanswered];
+    // Later commands would only be refused as out of order.
+    if (batch.backlog === this.#commands && code !== 'TOO_LARGE') {
+      for (const { id } of this.#commands.waiting.splice(0)) ids.push(id);
+    }
+    const answer = errorAnswer({ code, message: failure.said });
+    this.#handlers.onReplies(ids.map((id) => ({ id, answer })));
+  }
+
+  /** The link repeats OVERLOADED at this endpoint, and CONNECTION_LOST at the next one. */
+  #codeFor({ backlog, requests, bytes }: Batch, failure: Failure): ErrorCode {
+    if (failure === CANCELLED) return 'CANCELLED_NOT_APPLIED';
+    const httpStatus = failure.type === 'foreign' ? failure.httpStatus : null;
+    if (httpStatus === 413 && bytes > FETCH_LIMITS.postBytesMin) {
+      if (requests.length === 1) return 'TOO_LARGE';
+      this.#proxy.postBytesMax = Math.min(this.#proxy.postBytesMax, bytes >> 1);
+      return 'OVERLOADED';
+    }
+    // Behind a round robin with a dead member, some polls always fail. The others must go on.
+    const isAlone = backlog === this.#polls && failure.type !== 'silence' && this.#batches.size > 0;
+    return isAlone || httpStatus === 429 ? 'OVERLOADED' : 'CONNECTION_LOST';
+  }
+
+  #end(error: KvError): void {
+    if (this.#isClosed) return;
+    this.close();
+    this.#handlers.onClose(error);
+  }
+}
+
+function backlogOf(
+  postsMax: number,
+  requestsPerPostMax: number = API_LIMITS.streamMessageRequestsMax,
+): Backlog {
+  return { waiting: [], requestsPerPostMax, free: postsMax };
+}
+
+function takeBatch(backlog: Backlog, bytesMax: number): Batch {
+  let count = 0;
+  let bytes = 0;
+  for (const { bytes: next } of backlog.waiting) {
+    const isFull = count === backlog.requestsPerPostMax || bytes + next.length > bytesMax;
+    if (isFull && count > 0) break;
+    count++;
+    bytes += next.length;
+  }
+  const requests = backlog.waiting.splice(0, count);
+  const unanswered = new Set(requests.map(({ id }) => id));
+  return { backlog, requests, bytes, unanswered, stop: new AbortController() };
+}
+
+function waitMsOf(body: ExecuteRequest['body'] | undefined): number {
+  return body?.type === 'query' && body.query.query.type === 'changes'
+    ? body.query.query.waitMs
+    : 0;
+}

@@ -1,0 +1,97 @@
+import { FETCH_PREFIX, KvError } from '../../api/index.ts';
+import type { GrpcStatus } from '../connection/grpc-status.ts';
+import { refusalOf } from '../connection/member-call.ts';
+import { FETCH_LIMITS } from './limits.ts';
+
+/** Why a POST has failed. Its requests may have run, because a proxy may have sent it twice. */
+export type Failure =
+  | { readonly type: 'refusal'; readonly said: string; readonly status: GrpcStatus }
+  | { readonly type: 'loss' | 'silence'; readonly said: string; readonly cause?: unknown }
+  | {
+      /** The answer does not come from a member's route. */
+      readonly type: 'foreign';
+      readonly said: string;
+      readonly httpStatus: number;
+      /** The endpoint gets no POST for this long. */
+      readonly pauseMs: number;
+    };
+
+/** The parts of a `Response` that the clerk reads. */
+export interface FetchResponse {
+  readonly status: number;
+  readonly headers: { get(name: string): string | null };
+  /** A web stream or a stream of Node. */
+  readonly body: object | null;
+}
+
+const OWN_LOGIN =
+  'the proxy wants a login of its own: send it with your function in the option fetch';
+const NO_MEMBER = 'the proxy got no answer from a member: check that they run';
+const ADVICE: Readonly<Record<number, string>> = {
+  401: OWN_LOGIN,
+  403: 'the request is forbidden: check the rules of the proxy',
+  404: `the proxy must pass ${FETCH_PREFIX} to members of Quorate 0.6.0 or later`,
+  407: OWN_LOGIN,
+  413: 'the request is too large for the proxy: raise its limit (nginx: client_max_body_size)',
+  429: 'the proxy limits the rate of requests: slow down, or raise its limit',
+  502: NO_MEMBER,
+  503: NO_MEMBER,
+  504: NO_MEMBER,
+};
+/** The answer of a member before 0.6.0. */
+const UNKNOWN_ROUTE = '{"error":"not found"}';
+
+/** Explains an answer without our content type. `text` is the beginning of its body. */
+export function foreignAnswer(response: FetchResponse, text: string, wallMs: number): Failure {
+  const { status: httpStatus, headers } = response;
+  const { refusedPauseMs, retryAfterMsMax } = FETCH_LIMITS;
+  const after = headers.get('retry-after') ?? '';
+  const askedMs = /^\d+$/.test(after) ? Number(after) * 1_000 : Date.parse(after) - wallMs;
+  // After the other statuses, the next POST may reach another member, or be smaller.
+  const usualMs = httpStatus >= 500 || [404, 413].includes(httpStatus) ? 0 : refusedPauseMs;
+  const pauseMs = Math.min(askedMs > 0 ? askedMs : usualMs, retryAfterMsMax);
+  const said = `HTTP status ${httpStatus}: ${causeOf(response, text.trim())}`;
+  return { type: 'foreign', said, httpStatus, pauseMs };
+}
+
+function causeOf({ status, headers }: FetchResponse, text: string): string {
+  const type = headers.get('content-type')?.replace(/;.*/s, '') ?? 'no content type';
+  if (status === 404 && text === UNKNOWN_ROUTE) {
+    return 'this member is too old for the option fetch: upgrade it to 0.6.0 or later';
+  }
+  if (status >= 300 && status < 400) {
+    // A query or a login in the address may hold secrets.
+    const target = quoted((headers.get('location') ?? '').replace(/[?#].*|(?<=\/\/)[^/]*@/gs, ''));
+    return `a redirect to ${target} is not followed: give the final URL, or log in at the proxy`;
+  }
+  if (status < 300) {
+    const said = `got ${quoted(type)} instead of a member's answer, perhaps a login page`;
+    return `${said}: check the URL, or log in at the proxy`;
+  }
+  const advice = ADVICE[status] ?? 'see the log of the proxy';
+  // A member's own refusals are one line. Other texts may echo the request, with its password.
+  const isOfMember = /^(a clerk's path|web pages may|expected the content|this member does)/;
+  return isOfMember.test(text) ? quoted(text).slice(1, -1) : advice;
+}
+
+function quoted(text: string): string {
+  return JSON.stringify(text.slice(0, FETCH_LIMITS.quotedMax));
+}
+
+/** Node's `fetch` only says that it has failed, and has the reason in its `cause`. */
+export function lossBy(cause: unknown): Failure {
+  const { message, code, reason } = Object(Object(cause).cause ?? cause);
+  const why = String(reason || message || code || cause).replace(/\s+/g, ' ');
+  return { type: 'loss', said: `fetch failed: ${why}`, cause };
+}
+
+/** The error of a failed POST. */
+export function errorOf(place: string, failure: Failure): KvError {
+  if (failure.type === 'refusal') return refusalOf(place, failure.status);
+  const said = `${place}: ${failure.said}`;
+  return new KvError(
+    'UNREACHABLE',
+    said,
+    failure.type === 'foreign' ? {} : { cause: failure.cause },
+  );
+}

@@ -1,0 +1,36 @@
+/**
+ * The clerk's channel on `fetch`, for HTTP/1 proxies and runtimes without HTTP/2. One POST is one
+ * short `Execute` stream, so sessions and recipes stay the same (decision 0032).
+ *
+ *   channel.ts   divides requests among POSTs, and reports the failed ones to the link
+ *   proxy.ts     one endpoint: its login, its timeouts, and the pauses that it asks for
+ *   post.ts      one POST and its frames
+ *   failures.ts  explains answers that do not come from a member
+ *   workerd.ts   the rules of Cloudflare's runtime
+ */
+import { decodeStatus, type KvError, type MemberStatus } from '../../api/index.ts';
+import type { ChannelFactory } from '../connection/channel.ts';
+import type { Endpoint } from '../connection/endpoint.ts';
+import { FetchChannel } from './channel.ts';
+import { type FetchIo, ProxyClient } from './proxy.ts';
+
+export function fetchChannels(io: FetchIo): ChannelFactory {
+  const proxies = new WeakMap<Endpoint, ProxyClient>();
+  const proxyAt = (endpoint: Endpoint): ProxyClient => {
+    const proxy = proxies.get(endpoint) ?? new ProxyClient(endpoint, io);
+    proxies.set(endpoint, proxy);
+    return proxy;
+  };
+  return {
+    isProxied: true,
+    open: (endpoint, handlers) => new FetchChannel(proxyAt(endpoint), handlers),
+    status(endpoint, done) {
+      const stop = new AbortController();
+      const end = (result: MemberStatus | KvError): void => {
+        if (!stop.signal.aborted) done(result);
+      };
+      proxyAt(endpoint).ask('status', decodeStatus, stop.signal).then(end, end);
+      return { cancel: () => stop.abort() };
+    },
+  };
+}

@@ -1,0 +1,21 @@
+/** Bounds of the channel on `fetch`. Times are milliseconds. */
+export const FETCH_LIMITS = {
+  /** Bytes of one POST, below nginx's default limit. A single request may exceed it. */
+  postBytesMax: 512 * 1024,
+  /** A proxy that calls a smaller POST too large refuses all of them. */
+  postBytesMin: 512,
+  /** POSTs with queries in flight. Cloudflare allows six connections at a time. */
+  queryPostsMax: 4,
+  /** A POST ends if no byte arrives for this long. Each such end doubles the time of its repeat. */
+  silenceMs: 1_500,
+  silenceDoublingsMax: 5,
+  /** `fetch` reports no progress of an upload, so its time grows with its size. */
+  uploadBytesPerMs: 256,
+  /** Further time for the check of a password. */
+  loginMs: 1_500,
+  /** The pause after a proxy's refusal, and the longest that `Retry-After` can ask for. */
+  refusedPauseMs: 200,
+  retryAfterMsMax: 30_000,
+  /** Characters of a foreign answer that an error quotes. */
+  quotedMax: 120,
+} as const;

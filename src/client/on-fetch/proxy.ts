@@ -1,0 +1,145 @@
+import {
+  decodeExecuteReply,
+  FETCH_PREFIX,
+  type FetchRoute,
+  FRAME_KINDS,
+  type Hello,
+} from '../../api/index.ts';
+import { onAbort } from '../../io/index.ts';
+import { DecodeError, deferred, EMPTY_BYTES } from '../../lib/index.ts';
+import { wantsLogin } from '../connection/credentials.ts';
+import { authorityOf, type Endpoint, endpointText } from '../connection/endpoint.ts';
+import type { LoginCall } from '../connection/grpc-connection.ts';
+import { decoded, type MemberIo, withToken } from '../connection/member-call.ts';
+import { CLERK_LIMITS } from '../limits.ts';
+import { errorOf, type Failure } from './failures.ts';
+import { FETCH_LIMITS } from './limits.ts';
+import { CANCELLED, type Fetch, type Post, send } from './post.ts';
+
+export interface FetchIo extends MemberIo {
+  readonly fetch: Fetch;
+}
+
+interface Sending extends Omit<Post, 'url' | 'allowedMs' | 'token'> {
+  readonly route: FetchRoute;
+  readonly token?: string | null;
+  /** Only members of this cluster may execute it. */
+  readonly cluster?: Hello;
+  /** Milliseconds that the member may wait before it answers. */
+  readonly waitMs?: number;
+  /** The queries in it. A repeat has the same objects. */
+  readonly queries?: readonly object[];
+}
+
+export const CUT_SHORT: Failure = { type: 'loss', said: 'the answer ended early' };
+
+/** One endpoint of a clerk, and what its POSTs have shown. It outlives the channels. */
+export class ProxyClient {
+  readonly place: string;
+  /** Falls when the proxy refuses a size. */
+  postBytesMax: number = FETCH_LIMITS.postBytesMax;
+  /** The token of the latest login; null if none is needed. */
+  token: string | null = null;
+  readonly #endpoint: Endpoint;
+  readonly #url: string;
+  readonly #io: FetchIo;
+  /** Timeouts in a row: of each query, and under `this` of all other requests. */
+  readonly #silences = new WeakMap<object, number>();
+  #pause: { readonly untilMs: number; readonly failure: Failure } | null = null;
+  /** Came with the latest login, and was not used yet. */
+  #hello: Uint8Array | null = null;
+
+  constructor(endpoint: Endpoint, io: FetchIo) {
+    const { tls, path = '' } = endpoint;
+    this.place = endpointText(endpoint);
+    this.#endpoint = endpoint;
+    this.#url = `${tls ? 'https' : 'http'}://${authorityOf(endpoint)}${path}${FETCH_PREFIX}`;
+    this.#io = { ...io, callLogin: this.#callLogin };
+  }
+
+  /** Reports a refused token. False if no other one can be obtained. */
+  renew(token: string | null): boolean {
+    return this.#io.login?.renew(token) ?? false;
+  }
+
+  /** Logs in if needed, and returns a member's hello. @throws KvError */
+  async greet(signal: AbortSignal): Promise<Hello> {
+    return await this.ask('execute', helloIn, signal);
+  }
+
+  /** Logs in if needed, and sends an empty request. @throws KvError */
+  async ask<T>(route: FetchRoute, read: (data: Uint8Array) => T, signal: AbortSignal): Promise<T> {
+    for (let logins = 0; ; logins++) {
+      this.#hello = null;
+      const token = await this.#logIn(signal);
+      this.token = token;
+      const known = route === 'execute' ? this.#hello : null;
+      const answer = known ?? (await this.#first({ route, token, body: EMPTY_BYTES, signal }));
+      if (answer instanceof Uint8Array) return decoded(this.#endpoint, answer, read);
+      const error = errorOf(this.place, answer);
+      const mayRepeat = wantsLogin(error.code) && logins < CLERK_LIMITS.loginsInRowMax;
+      if (!mayRepeat || !this.renew(token)) throw error;
+    }
+  }
+
+  /** Like `send`, with the time that this endpoint and these requests have needed before. */
+  async post(sending: Sending): Promise<Failure | null> {
+    const { route, cluster, body, token = null, waitMs = 0, queries = [this] } = sending;
+    const { silenceMs, silenceDoublingsMax, uploadBytesPerMs } = FETCH_LIMITS;
+    const { clock } = this.#io;
+    const beganMs = clock.nowMs();
+    if (this.#pause !== null && beganMs < this.#pause.untilMs) return this.#pause.failure;
+    let silences = this.#silences.get(this) ?? 0;
+    for (const query of queries) silences = Math.max(silences, this.#silences.get(query) ?? 0);
+    const usualMs = silenceMs + Math.floor(body.length / uploadBytesPerMs);
+    const allowedMs = waitMs + usualMs * 2 ** Math.min(silences, silenceDoublingsMax);
+    const url = this.#url + route + (cluster === undefined ? '' : queryOf(cluster));
+    const failure = await send({ ...sending, url, token, allowedMs }, this.#io);
+    if (failure?.type === 'silence') {
+      for (const each of queries) this.#silences.set(each, silences + 1);
+    } else if (failure?.type === 'foreign' && failure.pauseMs > 0) {
+      this.#pause = { untilMs: clock.nowMs() + failure.pauseMs, failure };
+    } else if (failure === null && clock.nowMs() - beganMs < silenceMs) {
+      // A quick hello says nothing about the command that timed out before it.
+      if (cluster !== undefined && sending.queries === undefined) this.#silences.delete(this);
+    }
+    return failure;
+  }
+
+  async #first(sending: Omit<Sending, 'onFrame'>): Promise<Uint8Array | Failure> {
+    let first: Uint8Array | null = null;
+    const onFrame = (data: Uint8Array, kind: number): void => {
+      if (kind === FRAME_KINDS.hello) this.#hello = data;
+      if (kind === FRAME_KINDS.message) first ??= data;
+    };
+    return (await this.post({ ...sending, onFrame })) ?? first ?? CUT_SHORT;
+  }
+
+  async #logIn(signal: AbortSignal): Promise<string | null> {
+    const { promise, resolve: onToken, reject: onFail } = deferred<string | null>();
+    const cancel = withToken(this.#endpoint, this.#io, { onToken, onFail, onProgress() {} });
+    const forgetSignal = onAbort(signal, () => {
+      cancel?.();
+      onFail(errorOf(this.place, CANCELLED));
+    });
+    return await promise.finally(forgetSignal);
+  }
+
+  readonly #callLogin: LoginCall = async (body, signal) => {
+    const end = await this.#first({ route: 'login', body, signal, waitMs: FETCH_LIMITS.loginMs });
+    if (end instanceof Uint8Array) return end;
+    return { error: errorOf(this.place, end), status: end.type === 'refusal' ? end.status : null };
+  };
+}
+
+function queryOf({ clusterId, life }: Hello): string {
+  const ofLife = life === undefined ? '' : `&life=${encodeURIComponent(life)}`;
+  return `?cluster=${clusterId.toString(16)}${ofLife}`;
+}
+
+/** @throws DecodeError */
+export function helloIn(message: Uint8Array): Hello {
+  const reply = decodeExecuteReply(message);
+  if (reply.type === 'hello') return reply;
+  throw new DecodeError('expected a hello', 0);
+}
