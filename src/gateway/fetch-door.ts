@@ -30,7 +30,7 @@ export interface FetchDoorOptions {
 
 type Handler = (exchange: HttpExchange) => void;
 
-/** Serves the POSTs of clerks on `fetch` (api/codec/fetch-route.ts). Other requests go to `next`. */
+/** Serves the POSTs of clerks on `fetch` (api/codec/fetch-route.ts). Others go to `next`. */
 export function fetchDoor(options: FetchDoorOptions, next: Handler): Handler {
   const { methods, hello, clock, onDefect } = options;
   const usual = formatOf(options.raised);
@@ -56,7 +56,7 @@ export function fetchDoor(options: FetchDoorOptions, next: Handler): Handler {
   };
 }
 
-const WRONG_PATH = `a clerk's path begins with ${FETCH_PREFIX}: let the proxy remove its own prefix`;
+const WRONG_PATH = `a clerk's path begins with ${FETCH_PREFIX}: let the proxy remove its prefix`;
 const FROM_A_PAGE = 'web pages may not use this route: send no header Origin';
 const OTHER_CLUSTER = new GrpcError('ABORTED', 'the member belongs to another cluster or life', {
   trailers: { 'quorate-code': 'CLUSTER_REPLACED' },

@@ -166,7 +166,7 @@ test('the channel on HTTP/2 names the option when it meets an HTTP/1 proxy or it
 
 test('a member names a prefix that the proxy has not removed', async () => {
   const clerk = await connect({ ...store, url: `${store.url}/store`, fetch: true });
-  expect((await failureOf(clerk.status())).message).toContain('let the proxy remove its own');
+  expect((await failureOf(clerk.status())).message).toContain('let the proxy remove its prefix');
 });
 
 test.each([

@@ -32,12 +32,10 @@ export function parseEndpoint(text: string, bareTls = false): Endpoint {
   if (host === undefined || !(port >= 1 && port <= 65_535)) {
     if (typeof text !== 'string')
       throw expected('endpoint', "a string such as '127.0.0.1:2379'", text);
+    const forms = 'host:port, [v6]:port, http://… or https://host:port';
     const isOfProxy = rest !== undefined && match === null && URL.canParse(text);
     const hint = isOfProxy ? "; for a proxy's URL, a clerk needs the option fetch: true" : '';
-    throw new KvError(
-      'INVALID_ARGUMENT',
-      `endpoint ${quote(text)}: expected host:port, [v6]:port, http://… or https://host:port${hint}`,
-    );
+    throw new KvError('INVALID_ARGUMENT', `endpoint ${quote(text)}: expected ${forms}${hint}`);
   }
   const endpoint = { host, port, tls: secure === undefined ? bareTls : secure !== '' };
   if (URL.canParse(`http://${authorityOf(endpoint)}`)) return endpoint;

@@ -469,7 +469,7 @@ export class ClientSession implements Source {
     }
     // A full member refuses before proposing, which says nothing about an earlier attempt.
     const isFull = answer.code === 'NO_SPACE' && !isQuotaRefusal(answer);
-    // The same holds for a proxy's limit. If the skip gets TOO_LARGE too, that is the stored answer.
+    // The same holds for a proxy's limit. If the skip gets TOO_LARGE too, it is the stored answer.
     const isStopped = answer.code === 'TOO_LARGE' && this.#clerk.isProxied && slot.refusal === null;
     const mayHaveRun = slot.doubt && (isFull || isStopped);
     window.takeBack(slot, outcome === 'unknown');
