@@ -25,9 +25,8 @@ test.each([40, 300, 1_300, 1_950])('ascending rows of %i bytes fill their pages'
       Array.from({ length: rows }, (_, n) => rowAt(n)),
     );
   }
-  // Key, checksum and LMDB's node take 22 bytes. Pages of 16 KiB waste more at the ends of a run.
-  const shareMax = process.platform === 'linux' ? 1.25 : 1.6;
-  expect(engine.usage().usedBytes / (2 * rows * (bytes + 22))).toBeLessThan(shareMax);
+  // Key, checksum and LMDB's node take 22 bytes.
+  expect(engine.usage().usedBytes / (2 * rows * (bytes + 22))).toBeLessThan(1.25);
 });
 
 test('no placeholder stays, among removals, repeated keys and values of all sizes', async () => {
