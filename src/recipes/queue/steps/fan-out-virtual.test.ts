@@ -14,6 +14,7 @@ import { countChildren } from '../admin/children.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
 import { findJob } from '../lookup.ts';
 import * as parents from '../parents.ts';
+import { FanOutLog } from './fan-out-log.ts';
 
 const warnings = collectWarnings();
 const quiet = { onError() {}, attempts: 1 };
@@ -141,9 +142,11 @@ test("a parent's retry runs only the children that have not succeeded", () =>
     await jobs.retry('a');
     expect(await end()).toContain('503');
     isDown = false;
-    const [first = '', second = ''] = (await parts.failed()).map(({ id }) => id);
+    const [first = '', second = '', third = ''] = (await parts.failed()).map(({ id }) => id);
     await Promise.all([parts.retry(first), parts.discard(second), wait(5_000)]);
-    await jobs.retry('a');
+    await parts.pause().then(() => parts.retry(third));
+    await jobs.retry('a').then(() => wait(500));
+    await parts.resume();
     expect([await end(), done.sort(), await parts.failed()]).toEqual([upTo(8), upTo(8), []]);
   }));
 
@@ -160,7 +163,15 @@ test.each([
     };
     await wait(500, scene.work(parent)).then((stop) => stop());
     scene.work(({ data }) => wait(ms, data), { concurrency: 2 }, partsOf(scene));
-    await wait(6_000).then(() => scene.work(parent));
+    await wait(6_000);
+    // The sleep is due while the parent reads the ends.
+    const { collect } = FanOutLog.prototype;
+    const slow = vi.spyOn(FanOutLog.prototype, 'collect');
+    slow.mockImplementation(function (this: FanOutLog) {
+      return wait(100).then(() => collect.call(this));
+    });
+    scene.work(parent);
+    await scene.end().finally(() => slow.mockRestore());
     expect([await scene.end(), warnings()]).toEqual([winner, '']);
   }),
 );
