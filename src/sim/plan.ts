@@ -291,7 +291,6 @@ export function drawPlan(seed: number, changes: PlanChanges = {}): Plan {
     streamLimits: drawStreamLimits(new Stream(seed, 'plan stream limits')),
     disk: { baseMs: stream.between(0.05, 2), jitterMs: stream.between(0.05, 5) },
     ...drawLog(seed, clerks),
-    kvLimits: drawKvLimits(new Stream(seed, 'plan kv limits'), changes),
     skewMax: stream.pick([DRIFT_MIN, 0.01, 0.05, 0.2]),
     faults: drawFaults(new Stream(seed, 'plan faults'), changes.faults).filter(
       ({ kind }) => changes.without?.includes(kind) !== true,
@@ -323,7 +322,8 @@ function drawSequels(seed: number, changes: PlanChanges) {
 }
 
 /** Every second run compacts in tiny steps, unless the plan is customized. */
-function drawKvLimits(stream: Stream, changes: PlanChanges): KvLimits | undefined {
+export function drawKvLimits(seed: number, changes: PlanChanges): KvLimits | undefined {
+  const stream = new Stream(seed, 'plan kv limits');
   const drawn =
     stream.chance(0.5) && changes.safetyMs === undefined && changes.faults === undefined;
   if (!(changes.compactsSlowly ?? drawn)) return undefined;

@@ -8,7 +8,7 @@ import { loseMajority } from './lost-majority.ts';
 import type { Matrix } from './matrix.ts';
 import type { History } from './oracles/history.ts';
 import { proveLiveness } from './oracles/liveness.ts';
-import { DRIFT_MIN, drawPlan, type Plan, type PlanChanges } from './plan.ts';
+import { DRIFT_MIN, drawKvLimits, drawPlan, type Plan, type PlanChanges } from './plan.ts';
 import type { Planted } from './planted.ts';
 import type { Recording } from './recording.ts';
 import { type Replaced, replaceCluster, type SequelOptions } from './replacement.ts';
@@ -52,7 +52,9 @@ export interface RunResult {
 export async function simulate(seed: number, options: SimulateOptions = {}): Promise<RunResult> {
   const plan = drawPlan(seed, options);
   const { trace = null, planted = {}, recording = null } = options;
-  const stage = setStage(plan, { trace, planted, recording });
+  // Only this cluster gets them, because a recovery replays the log with the production limits.
+  const kvLimits = drawKvLimits(seed, options);
+  const stage = setStage({ ...plan, kvLimits }, { trace, planted, recording });
   const { world, counters, matrix, history } = stage;
   const faults = new Faults(stage);
   const restore = planted.substitute?.();
@@ -108,8 +110,7 @@ export async function simulate(seed: number, options: SimulateOptions = {}): Pro
 
 /** Runs the scenarios of the plan, each with a cluster of its own, until one fails. */
 async function withSequels(first: RunResult, options: SequelOptions): Promise<RunResult> {
-  // Recoveries and restores replay the log with the production limits.
-  const plan = { ...first.plan, kvLimits: undefined };
+  const { plan } = first;
   let result = first;
   if (result.failure === null && plan.replacement !== null) {
     result = joined(result, await replaceCluster(plan, plan.replacement, options));
