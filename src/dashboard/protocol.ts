@@ -75,7 +75,13 @@ export interface Calls {
 }
 
 /** The states that `clear` empties. */
-type ClearedStates = Partial<Record<'ready' | 'waiting' | 'delayed' | 'failed' | 'done', boolean>>;
+type ClearedStates = {
+  ready?: boolean;
+  waiting?: boolean;
+  delayed?: boolean;
+  failed?: boolean;
+  done?: boolean;
+};
 
 export interface Queues {
   /** `key` is the queue's namespace. */
