@@ -1,3 +1,4 @@
+import { availableParallelism, totalmem } from 'node:os';
 import { fileURLToPath } from 'node:url';
 import { defineConfig } from 'vitest/config';
 import { parseCLI } from 'vitest/node';
@@ -84,8 +85,8 @@ export default defineConfig({
     expect: { poll: { timeout: 60_000 } },
     // CI's summary shows only a failure's message, where values would end after 40 characters.
     chaiConfig: { truncateThreshold: 400 },
-    // Two cores: one file at a time per core; real processes of one file must not starve another.
-    maxWorkers: 2,
+    // One file for each core, so that its processes starve no other file. A worker takes up to 2 GiB.
+    maxWorkers: Math.max(2, Math.min(availableParallelism(), Math.floor(totalmem() / 2 ** 31), 8)),
     // Files share a process and its modules: starting anew would take half of their time.
     isolate: false,
     // Without it, every project of every run transforms all sources again.

@@ -11,6 +11,7 @@ import { fileURLToPath } from 'node:url';
 import { build } from 'rolldown';
 import { transformSync } from 'rolldown/utils';
 import { sharingModule } from './shared-parts.js';
+import { mapOptions, withMap } from './source-maps.js';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 const [dist = join(root, 'dist'), name = 'quorate'] = process.argv.slice(2);
@@ -56,7 +57,7 @@ async function bundle({ input, plugins, format, entryFileNames, chunkFileNames }
     priority: PARTS.length - at,
     test: (id) => has(moduleOf(id).replaceAll('\\', '/')),
   }));
-  const { output } = await build({
+  const { output: files } = await build({
     cwd: root,
     input,
     plugins,
@@ -73,21 +74,23 @@ async function bundle({ input, plugins, format, entryFileNames, chunkFileNames }
       chunkFileNames,
       strict: format === 'cjs',
       comments: false,
+      ...(name === 'quorate' && mapOptions(dist)),
       dynamicImportInCjs: false,
       minifyInternalExports: false,
       codeSplitting: { groups },
     },
   });
+  const output = files.filter(({ type }) => type === 'chunk');
   const hash = createHash('sha256');
   for (const { code } of output) hash.update(code);
   const origin = { name, version, build: hash.digest('hex').slice(0, 16) };
   return output.flatMap((chunk) => {
     const isPart = !chunk.isEntry && PARTS.some(([part]) => part === chunk.name);
-    if (!isPart) return [[chunk.fileName, chunk.code]];
+    if (!isPart) return withMap(chunk.fileName, chunk.code, chunk.map);
     const own = chunk.fileName.replace('part-', 'own-');
     const part = { ...origin, part: chunk.name };
     return [
-      [own, chunk.code],
+      ...withMap(own, chunk.code, chunk.map),
       [chunk.fileName, sharingModule(part, { format, own, names: chunk.exports })],
     ];
   });

@@ -8,6 +8,7 @@ import { join, relative, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'rolldown';
 import { licensesOf } from './licenses.js';
+import { mapOptions, withMap } from './source-maps.js';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 const sources = join(root, 'src', sep);
@@ -89,7 +90,7 @@ const plainMembers = {
         if (node === null || typeof node !== 'object' || node.superClass) return;
         if (node.type === 'PrivateIdentifier') letters[node.start] = '$';
         // A field that starts as undefined would hide its type from V8.
-        else if (isBareField(node)) letters.fill('', node.start, node.end);
+        else if (isBareField(node)) blank(letters, node);
         else if (node.left?.type === 'PrivateIdentifier')
           this.error('use instanceof, not #name in');
         else Object.values(node).forEach(visit);
@@ -99,6 +100,10 @@ const plainMembers = {
     },
   },
 };
+
+function blank(letters, { start, end }) {
+  for (let at = start; at < end; at++) if (letters[at] !== '\n') letters[at] = '';
+}
 
 function isBareField({ type, key, value }) {
   return type === 'PropertyDefinition' && key.type === 'PrivateIdentifier' && value === null;
@@ -116,7 +121,8 @@ function required({ name, transform, renderChunk }) {
   function watched(code, ...rest) {
     const result = (transform?.handler ?? renderChunk).call(this, code, ...rest);
     hasMatched ||= result !== null && result !== code;
-    return result;
+    // Each rewrite keeps its lines, so the source map stays valid.
+    return result === null ? null : { code: result, map: null };
   }
   return {
     name,
@@ -130,7 +136,8 @@ function required({ name, transform, renderChunk }) {
 const { dependencies, peerDependencies } = JSON.parse(
   readFileSync(join(root, 'package.json'), 'utf8'),
 );
-const { output } = await build({
+const target = join(dist, 'bundle');
+const { output: files } = await build({
   cwd: root,
   input: join(sources, 'cli', 'main.ts'),
   platform: 'node',
@@ -148,6 +155,7 @@ const { output } = await build({
     strict: true,
     comments: false,
     minify: false,
+    ...mapOptions(target),
     // Every run needs these modules, and one file loads faster than ten.
     codeSplitting: {
       groups: [{ name: 'common', tags: ['$initial'], test: /src.(lib|api)\b|commander/ }],
@@ -157,9 +165,12 @@ const { output } = await build({
   },
 });
 
-const target = join(dist, 'bundle');
+const output = files.filter(({ type }) => type === 'chunk');
 rmSync(target, { recursive: true, force: true });
 mkdirSync(target, { recursive: true });
-for (const { fileName, code } of output) writeFileSync(join(target, fileName), narrowed(code));
+for (const { fileName, code, map } of output) {
+  for (const [path, text] of withMap(fileName, narrowed(code), map))
+    writeFileSync(join(target, path), text);
+}
 writeFileSync(join(target, 'LICENSES.txt'), licensesOf(output));
 writeFileSync(join(dist, 'cli', 'main.js'), MAIN);

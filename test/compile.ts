@@ -12,7 +12,12 @@ const BUNDLERS = ['scripts/bundle.js', 'scripts/bundle-client.js'];
 /** The bundles depend on these files, beside the sources. */
 const BUNDLE_INPUTS = [
   ...BUNDLERS,
-  ...['package-lock.json', 'scripts/licenses.js', 'scripts/shared-parts.js'],
+  ...[
+    'package-lock.json',
+    'scripts/licenses.js',
+    'scripts/shared-parts.js',
+    'scripts/source-maps.js',
+  ],
 ];
 
 /** Hash of each compiled file's source, by its path below `src`; `bundle` covers all inputs. */

@@ -94,3 +94,11 @@ test("an application's bundle uses an installed client, but never lends its own"
   );
   expect(stdout).toBe('false,true\n');
 });
+
+test('with source maps, a stack trace names the line of the source', async () => {
+  const program =
+    "import { Clerk } from 'quorate'; await Clerk.connect({ endpoints: [] }).catch(console.log);";
+  const { stdout } = await node('--enable-source-maps', '--input-type=module', '--eval', program);
+  const [, file = '', line] = /at checkEndpoints \((.*\.ts):(\d+)/.exec(stdout) ?? [];
+  expect(readFileSync(file, 'utf8').split('\n')[Number(line) - 1]).toContain('at least one');
+});
