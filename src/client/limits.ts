@@ -136,6 +136,8 @@ export const CLERK_LIMITS = {
    * Timeout of each connection step up to the hello. Doubles after every third silence in a row.
    */
   connectTimeoutMs: 500,
+  /** On `fetch`, each POST has its own timeout. This one ends the wait for a user's secret. */
+  proxiedConnectTimeoutMs: 30_000,
   /**
    * The clerk leaves a member if requests are in flight and no byte arrives at either end for this
    * long. Doubles in the same way.

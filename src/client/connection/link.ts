@@ -293,7 +293,8 @@ export class Link {
 
   /** The current silence timeout; null while no traffic is expected. */
   #silenceMsMax(): number | null {
-    if (this.#channels.isProxied) return null;
+    if (this.#channels.isProxied)
+      return this.#state.type === 'connecting' ? CLERK_LIMITS.proxiedConnectTimeoutMs : null;
     if (this.#state.type === 'connecting') return this.#patient(CLERK_LIMITS.connectTimeoutMs);
     const { waitMs } = this.#outbox;
     if (this.#state.type !== 'open' || waitMs === null) return null;

@@ -38,6 +38,8 @@ interface Batch {
   readonly bytes: number;
   readonly unanswered: Set<number>;
   readonly stop: AbortController;
+  isGreeted?: true;
+  isWithdrawn?: true;
 }
 
 /**
@@ -103,16 +105,19 @@ export class FetchChannel implements ClerkChannel {
     return waitMsOf(body) > 0 ? this.#polls : this.#queries;
   }
 
+  /** A read goes on until its hello, or short timeouts would hide that an endpoint is frozen. */
   #withdraw(id: number): void {
-    for (const { unanswered, stop } of this.#batches) {
-      if (unanswered.size === 1 && unanswered.has(id)) stop.abort();
+    for (const batch of this.#batches) {
+      if (batch.unanswered.size > 1 || !batch.unanswered.has(id)) continue;
+      batch.isWithdrawn = true;
+      if (batch.isGreeted || batch.backlog === this.#polls) batch.stop.abort();
     }
   }
 
   #postWaiting(): void {
     for (const backlog of [this.#commands, this.#queries, this.#polls]) {
       while (backlog.free > 0 && backlog.waiting.length > 0 && !this.#isClosed) {
-        void this.#post(takeBatch(backlog, this.#proxy.postBytesMax));
+        void this.#post(takeBatch(backlog, this.#proxy.batchBytesMax));
       }
     }
   }
@@ -120,11 +125,11 @@ export class FetchChannel implements ClerkChannel {
   async #post(batch: Batch): Promise<void> {
     const { backlog, requests, unanswered } = batch;
     const bodies = requests.map(({ body }) => body);
-    let isGreeted = false;
     const onFrame = (data: Uint8Array, kind: number): void => {
       if (this.#isClosed || kind !== FRAME_KINDS.message) return;
-      const reply = isGreeted ? decodeExecuteReply(data) : helloIn(data);
-      isGreeted = true;
+      const reply = batch.isGreeted ? decodeExecuteReply(data) : helloIn(data);
+      batch.isGreeted = true;
+      if (batch.isWithdrawn) batch.stop.abort();
       if ('replies' in reply) this.#deliver(batch, reply.replies);
       else this.#checkHello(reply);
     };

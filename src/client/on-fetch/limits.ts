@@ -8,9 +8,12 @@ export const FETCH_LIMITS = {
   queryPostsMax: 4,
   /** A POST ends if no byte arrives for this long. Each such end doubles the time of its repeat. */
   silenceMs: 1_500,
-  silenceDoublingsMax: 5,
+  silenceDoublingsMax: 3,
   /** `fetch` reports no progress of an upload, so its time grows with its size. */
   uploadBytesPerMs: 256,
+  uploadDoublingsMax: 5,
+  /** The timeout of a larger POST may mean that the link is too slow for its size. */
+  smallBytesMax: 8 * 1024,
   /** Further time for the check of a password. */
   loginMs: 1_500,
   /** The pause after a proxy's refusal, and the longest that `Retry-After` can ask for. */

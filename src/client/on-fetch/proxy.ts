@@ -33,6 +33,9 @@ interface Sending extends Omit<Post, 'url' | 'allowedMs' | 'token'> {
 
 export const CUT_SHORT: Failure = { type: 'loss', said: 'the answer ended early' };
 
+/** A quick hello or keep-alive says nothing about a larger POST, so their timeouts count apart. */
+const COMMANDS = { small: {}, large: {} };
+
 /** One endpoint of a clerk, and what its POSTs have shown. It outlives the channels. */
 export class ProxyClient {
   readonly place: string;
@@ -43,8 +46,10 @@ export class ProxyClient {
   readonly #endpoint: Endpoint;
   readonly #url: string;
   readonly #io: FetchIo;
-  /** Timeouts in a row: of each query, and under `this` of all other requests. */
+  /** Timeouts in a row: of each query, of `COMMANDS`, and under `this` of other requests. */
   readonly #silences = new WeakMap<object, number>();
+  /** Falls when a large POST times out, and rises with quick ones. */
+  #linkBytesMax: number = FETCH_LIMITS.postBytesMax;
   #pause: { readonly untilMs: number; readonly failure: Failure } | null = null;
   /** Came with the latest login, and was not used yet. */
   #hello: Uint8Array | null = null;
@@ -55,6 +60,10 @@ export class ProxyClient {
     this.#endpoint = endpoint;
     this.#url = `${tls ? 'https' : 'http'}://${authorityOf(endpoint)}${path}${FETCH_PREFIX}`;
     this.#io = { ...io, callLogin: this.#callLogin };
+  }
+
+  get batchBytesMax(): number {
+    return Math.min(this.postBytesMax, this.#linkBytesMax);
   }
 
   /** Reports a refused token. False if no other one can be obtained. */
@@ -84,24 +93,28 @@ export class ProxyClient {
 
   /** Like `send`, with the time that this endpoint and these requests have needed before. */
   async post(sending: Sending): Promise<Failure | null> {
-    const { route, cluster, body, token = null, waitMs = 0, queries = [this] } = sending;
-    const { silenceMs, silenceDoublingsMax, uploadBytesPerMs } = FETCH_LIMITS;
+    const { route, cluster, body, token = null, waitMs = 0 } = sending;
+    const { silenceMs, smallBytesMax } = FETCH_LIMITS;
     const { clock } = this.#io;
     const beganMs = clock.nowMs();
     if (this.#pause !== null && beganMs < this.#pause.untilMs) return this.#pause.failure;
+    const size = body.length > smallBytesMax ? 'large' : 'small';
+    const keys = sending.queries ?? [cluster === undefined ? this : COMMANDS[size]];
     let silences = this.#silences.get(this) ?? 0;
-    for (const query of queries) silences = Math.max(silences, this.#silences.get(query) ?? 0);
-    const usualMs = silenceMs + Math.floor(body.length / uploadBytesPerMs);
-    const allowedMs = waitMs + usualMs * 2 ** Math.min(silences, silenceDoublingsMax);
+    for (const key of keys) silences = Math.max(silences, this.#silences.get(key) ?? 0);
+    const allowedMs = waitMs + timeoutMsOf(body.length, silences);
     const url = this.#url + route + (cluster === undefined ? '' : queryOf(cluster));
     const failure = await send({ ...sending, url, token, allowedMs }, this.#io);
     if (failure?.type === 'silence') {
-      for (const each of queries) this.#silences.set(each, silences + 1);
+      for (const key of keys) this.#silences.set(key, silences + 1);
+      if (size === 'large') this.#linkBytesMax = Math.max(smallBytesMax, body.length >> 2);
     } else if (failure?.type === 'foreign' && failure.pauseMs > 0) {
       this.#pause = { untilMs: clock.nowMs() + failure.pauseMs, failure };
-    } else if (failure === null && clock.nowMs() - beganMs < silenceMs) {
-      // A quick hello says nothing about the command that timed out before it.
-      if (cluster !== undefined && sending.queries === undefined) this.#silences.delete(this);
+    } else if (failure === null) {
+      const tookMs = clock.nowMs() - beganMs;
+      if (tookMs < silenceMs) for (const key of [this, ...keys]) this.#silences.delete(key);
+      const fitsTwice = 2 * tookMs < timeoutMsOf(body.length, 0);
+      if (fitsTwice) this.#linkBytesMax = Math.max(this.#linkBytesMax, 2 * body.length);
     }
     return failure;
   }
@@ -130,6 +143,13 @@ export class ProxyClient {
     if (end instanceof Uint8Array) return end;
     return { error: errorOf(this.place, end), status: end.type === 'refusal' ? end.status : null };
   };
+}
+
+function timeoutMsOf(bytes: number, silences: number): number {
+  const { silenceMs, silenceDoublingsMax, uploadBytesPerMs, uploadDoublingsMax } = FETCH_LIMITS;
+  const factor = (doublingsMax: number): number => 2 ** Math.min(silences, doublingsMax);
+  const uploadMs = Math.floor(bytes / uploadBytesPerMs);
+  return silenceMs * factor(silenceDoublingsMax) + uploadMs * factor(uploadDoublingsMax);
 }
 
 function queryOf({ clusterId, life }: Hello): string {

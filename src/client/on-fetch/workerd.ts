@@ -5,7 +5,7 @@ import { type Clock, systemRandom } from '../../io/index.ts';
 /** True in a Cloudflare Worker. */
 export function isWorkerd(): boolean {
   const { navigator } = globalThis as { navigator?: { userAgent?: string } };
-  return navigator?.userAgent === 'Cloudflare-Workers' || 'WebSocketPair' in globalThis;
+  return navigator?.userAgent === 'Cloudflare-Workers';
 }
 
 /**
