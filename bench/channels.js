@@ -39,7 +39,7 @@ proxy. Behind a balancer, a follower adds one round trip between members on eith
       baseline: figures(onHttp2, 'perSecond'),
       goal: '≥ 0.5 ×',
     });
-    await enableLogin(cluster, []);
+    await enableLogin(cluster, ['ann']);
     let posts = 0;
     const fresh = await connect(cluster, {
       auth: { user: 'root', password: PASSWORD },
