@@ -5,7 +5,7 @@ export const ROOM_LIMITS = {
   /** From here on, it waits for running and delayed ones too, and so does a job's first step. */
   tightShare: 0.85,
   /** From here on, later steps wait as well. */
-  lastShare: 0.9,
+  lastShare: 0.87,
   /** Adds of one depth to one queue may take this much more, once the earlier ones are done. */
   windowShare: 0.015,
   /** The same for the steps of one worker. Each worker has its own, so it must stay small. */
