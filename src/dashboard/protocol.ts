@@ -110,6 +110,7 @@ export interface QueueRow
   readonly overdueSchedules: number;
   readonly overdueMs: number | null;
   readonly missingHandler: string | null;
+  readonly waitsForRoom: boolean;
 }
 
 /** See `ScheduleReport`. */

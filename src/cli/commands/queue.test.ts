@@ -212,7 +212,11 @@ test('clear asks once, and leaves the states that it has not named', async () =>
 test('a parent shows how many children are done, and is cancelled with the others', async () => {
   const { clerk, quorate } = await openCluster();
   await beginImport(clerk, 4);
-  expect((await quorate('queue jobs imports delayed')).out).toMatch(/children\n.* 1 of 4 done\n$/);
+  const terminal = Object.assign(new TestHost(), { isTerminal: true });
+  expect((await quorate('queue jobs imports delayed')).out).not.toContain('children');
+  expect((await quorate('queue jobs imports delayed', terminal)).out).toMatch(
+    /children\n.* 1 of 4 done\n$/,
+  );
   expect((await quorate('queue show imports album')).out).toMatch(/\nchildren +1 of 4 done\n/);
   expect((await quorate('queue cancel imports album --children')).out).toBe('4 jobs cancelled\n');
   expect((await quorate('queue cancel imports album --children')).code).toBe(1);

@@ -229,7 +229,8 @@ function jobsCommand(host: Host): Command {
         }
       });
       const more = jobs.splice(limit).length > 0;
-      const rows = jobs.length === 0 ? `No ${state} jobs in ${word(name)}.\n` : jobsText(jobs);
+      const rows =
+        jobs.length === 0 ? `No ${state} jobs in ${word(name)}.\n` : jobsText(jobs, host);
       const text = more ? `${rows}There are more: raise --limit.\n` : rows;
       await print(flags, host, { text, value: { jobs: jobs.map(snakeCased), more } });
     });

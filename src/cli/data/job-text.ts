@@ -69,6 +69,7 @@ export function queuesText(
 function conditionOf(row: QueueReport): string {
   const known = [row.isPaused && 'paused', row.blockage, ...row.troubles].filter(Boolean);
   if (known.length > 0) return known.join(', ');
+  if (row.waitsForRoom) return 'no room';
   if (row.overdueSchedules > 0) return 'overdue schedule';
   return row.missingHandler === null ? 'well' : 'no handler';
 }
@@ -117,11 +118,14 @@ export function skippedLines({ skipped, left, steps }: RetryReport): string[] {
   return explainLeft(left, (jobs) => counted(jobs, 'job'), inDoubt);
 }
 
-/** Omits the columns that no job fills. */
-export function jobsText(jobs: readonly (ListedJob & ParentProgress)[]): string {
+/** Omits the columns that no job fills. Scripts parse it, so only a terminal gets `children`. */
+export function jobsText(
+  jobs: readonly (ListedJob & ParentProgress)[],
+  { isTerminal }: { readonly isTerminal: boolean },
+): string {
   const rows = jobs.map((job) => factsOf(job, (text) => brief(Buffer.from(text))));
   const titles = [...LISTED, ...WAITS, 'ended', 'data', 'result', 'error', 'children'].filter(
-    (at) => rows.some((row) => row[at]),
+    (at) => (isTerminal || at !== 'children') && rows.some((row) => row[at]),
   );
   return table([titles, ...rows.map((row) => titles.map((title) => row[title] || '-'))]);
 }

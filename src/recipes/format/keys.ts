@@ -42,6 +42,8 @@ export class Keys {
   readonly rate: string;
   /** See `queue/worker/long-runs.ts`. */
   readonly longRuns: string;
+  /** See `queue/steps/idle-mark.ts`. */
+  readonly idle: string;
   /** See `queue/worker/stopping-runs.ts`. */
   readonly stopping: string;
   /** See `queue/worker/recent-suspensions.ts`. */
@@ -70,12 +72,18 @@ export class Keys {
     this.paused = `${this.root}control/paused`;
     this.rate = `${this.root}control/rate`;
     this.longRuns = `${this.root}control/running/`;
+    this.idle = `${this.root}control/idle/`;
     this.stopping = `${this.root}control/stopping/`;
     this.suspended = `${this.root}control/suspended/`;
     this.unique = `${this.root}control/unique/`;
     this.schedules = `${this.root}control/schedule/`;
     this.dueSchedules = `${this.root}control/due/`;
     this.#namespace = namespace;
+  }
+
+  /** The mark for one take of a job. */
+  idleMarkOf({ key, modRevision }: { readonly key: string; readonly modRevision: number }): string {
+    return `${this.idle}${key.slice(this.taken.length)}/${modRevision}`;
   }
 
   /** The keys of another queue in the same namespace. */

@@ -264,12 +264,19 @@ export interface StoredRate {
   readonly blocksFromMs?: number;
 }
 
+/** The fields that the job of an idle run would have after a suspension. */
+export interface StoredIdleMark extends Pick<StoredJob, 'sleep' | 'retryingStep' | 'waitsFor'> {
+  readonly dueMs: number;
+}
+
 /** A run that has lasted for some seconds. Times are those of its worker's wall clock. */
 export interface StoredRun {
   /** With `revision`, it names the job's key below `taken/`. An entry can outlast its run. */
   readonly order: string;
   readonly revision: number;
   readonly sinceMs: number;
+  /** Set if one of its writes has waited for room for some seconds. */
+  readonly waitsForRoom?: true | undefined;
   /** Its attempts that have lasted for some seconds too, the oldest first. */
   readonly steps: readonly {
     readonly name: string;
@@ -470,6 +477,11 @@ export function longRunsOf(keys: Keys, row: Row): readonly StoredRun[] {
   const isRun = ({ sinceMs, steps }: StoredRun): boolean =>
     Number.isFinite(sinceMs) && steps.every((step) => Number.isFinite(step.sinceMs));
   return decode<{ runs: StoredRun[] }>(keys, row, ({ runs }) => runs.every(isRun)).runs;
+}
+
+/** @throws KvError as `jobOf`. */
+export function idleMarkOf(keys: Keys, row: Row): StoredIdleMark {
+  return decode<StoredIdleMark>(keys, row, ({ dueMs }) => Number.isFinite(dueMs));
 }
 
 function isJob({ id, group, attempts, keepMs }: StoredJob): boolean {

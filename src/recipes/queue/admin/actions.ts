@@ -1,5 +1,5 @@
 import { KvError } from '../../../api/index.ts';
-import type { CallOptions, Condition, Step, TxnRequest } from '../../../client/index.ts';
+import type { CallOptions, Condition, Entry, Step, TxnRequest } from '../../../client/index.ts';
 import { failCommit, failPreparation } from '../../../client/internal.ts';
 import { hasCode } from '../../failures.ts';
 import {
@@ -11,6 +11,7 @@ import {
   type Located,
   orderOf,
   pointedIdOf,
+  runsOf,
   type StoredFailure,
   statusOf,
   storedWorkerOf,
@@ -22,6 +23,7 @@ import { type Found, findJob, type QueueStore, stateOf } from '../lookup.ts';
 import { tellParent } from '../parents.ts';
 import { type JobRows, readHistory, readRows } from '../timeline.ts';
 import {
+  afterRun,
   along,
   cancel,
   cancelLost,
@@ -29,6 +31,7 @@ import {
   remove,
   reschedule,
   retry,
+  suspend,
 } from '../transitions/moves.ts';
 import { waitReasonOf } from '../transitions/wait-reason.ts';
 import {
@@ -41,6 +44,7 @@ import {
   unmark,
   useReserve,
 } from '../writes.ts';
+import { readIdleMark } from './idle-jobs.ts';
 import { changePages, countChanges } from './pages.ts';
 import { type LeftJobs, noLeftJobs, type RetryChoice, RetryPlan } from './retry-plan.ts';
 
@@ -73,6 +77,7 @@ export async function planCancel(
   ];
   const held = await holdIfRunning(store, keys, place, calls);
   const steps = [...unmark(keys, place.job), ...told, ...held];
+  if (place.entry.key.startsWith(keys.taken)) steps.push({ delete: keys.idleMarkOf(place.entry) });
   const txn = freeKey(keys, place.job);
   if (txn !== null) steps.push({ txn });
   if (held.length === 0 && (history !== undefined || told.length > 0))
@@ -126,13 +131,17 @@ export function rescheduleJob(
   { sleep, ...calls }: RescheduleOptions,
 ): Promise<boolean> {
   const dueMs = dueAfter(delayMs);
-  return changePending(store, keys, id, calls, async ({ place }) => {
+  return changePending(store, keys, id, calls, async ({ place, status }) => {
     if (place === null) return null;
     const { entry, job } = place;
-    if (!['ready', 'delayed'].includes(stateOf(keys, entry.key))) return null;
-    const reason = waitReasonOf(job);
+    const mark = await readIdleMark(store, keys, entry, calls);
+    if (mark === null && !['ready', 'delayed'].includes(stateOf(keys, entry.key))) return null;
+    const reason = waitReasonOf(mark === null ? job : { ...afterIdleRun(place), ...mark.waits });
     if (reason.type === 'predecessor') return null;
-    const moveTo = (ms: number): Move => reschedule(keys, place, { dueMs: ms }, Date.now());
+    const moveTo = (ms: number): Move =>
+      mark === null
+        ? reschedule(keys, place, { dueMs: ms }, Date.now())
+        : endIdleRun(keys, place, mark.entry, status);
     const name = sleep ?? ('name' in reason ? reason.name : undefined);
     if (name === undefined) return moveTo(dueMs);
     const order = orderOf(entry.key);
@@ -148,6 +157,20 @@ export function rescheduleJob(
     // Release 0.2.0 leaves the name of an earlier sleep in the job.
     return moveTo(dueMs);
   });
+}
+
+/** A run becomes idle only after progress, which resets the counters. */
+function afterIdleRun({ job }: Located): Located['job'] {
+  const counters = { attempts: 0, deaths: undefined, excuses: undefined };
+  return afterRun(job, { runs: runsOf(job) + 1, ...counters }, Date.now());
+}
+
+/** An idle run has its times in memory. So its job becomes ready, and the next run reads them. */
+function endIdleRun(keys: Keys, place: Located, mark: Entry, status: Found['status']): Move {
+  const progress = status.state === 'pending' ? status.progress : undefined;
+  const taken = { entry: place.entry, job: afterIdleRun(place) };
+  const move = suspend(keys, taken, { dueMs: Date.now(), progress }, Date.now());
+  return along(move, [{ delete: mark.key }], [fenceOf({ entry: mark })]);
 }
 
 /** The sleeps, pauses and waits for events that have not ended. */

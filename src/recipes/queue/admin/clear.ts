@@ -7,8 +7,9 @@ import { packed, type Share } from '../batches.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
 import { prefixOf, type QueueStore } from '../lookup.ts';
 import { along, type Move, remove } from '../transitions/moves.ts';
-import { forget, hasState } from '../writes.ts';
+import { fenceOf, forget, hasState } from '../writes.ts';
 import { commit, planCancel } from './actions.ts';
+import { jobOfIdleMark } from './idle-jobs.ts';
 import { changePages } from './pages.ts';
 
 /** In the order in which jobs pass through them, so that none slips past a `clear` of several. */
@@ -49,6 +50,15 @@ export async function clearJobs(
   const isChosen = (job: { readonly name?: string | undefined }, atMs: number): boolean =>
     atMs <= latestMs && (name === undefined || job.name === name);
   const removalOf = async (state: ClearedState, entry: Entry): Promise<Removal[]> => {
+    if (entry.key.startsWith(keys.idle)) {
+      const taken = await jobOfIdleMark(store, keys, entry, calls);
+      const removals = taken === null ? [] : await removalOf(state, taken);
+      return removals.map((each) => ({
+        ...each,
+        compares: [...each.compares, fenceOf({ entry })],
+        isAlone: true,
+      }));
+    }
     let move: Move | null = null;
     let isAlone = false;
     if (state === 'done')
@@ -65,8 +75,7 @@ export async function clearJobs(
       : [{ compares: move.compares, steps: move.success, characters, isAlone }];
   };
   let changed = 0;
-  for (const state of CLEARED_STATES.filter((each) => states.includes(each))) {
-    const prefix = prefixOf(keys, state);
+  for (const { state, prefix } of foldersOf(keys, states)) {
     // Jobs that arrive meanwhile stay, so that the call ends on a busy queue.
     const { revision } = await store
       .range(keys.paused, { ...calls, countOnly: true })
@@ -83,6 +92,14 @@ export async function clearJobs(
     });
   }
   return changed;
+}
+
+/** An idle job may be suspended meanwhile, so such jobs precede the other delayed ones. */
+function foldersOf(keys: Keys, states: readonly ClearedState[]) {
+  return CLEARED_STATES.filter((state) => states.includes(state)).flatMap((state) => {
+    const prefixes = state === 'delayed' ? [keys.idle, keys.later] : [prefixOf(keys, state)];
+    return prefixes.map((prefix) => ({ state, prefix }));
+  });
 }
 
 function planDiscard(

@@ -44,10 +44,7 @@ export interface QueueSummary extends QueueCounts {
   readonly isPaused: boolean;
   /** The start of the longest wait among the next jobs that lack only a worker; null for none. */
   readonly waitingSince: Date | null;
-  /**
-   * Delayed jobs whose time or awaited event has come, and one for each due schedule. It examines
-   * at most 100 events.
-   */
+  /** Delayed jobs whose time or awaited event has come. It examines at most 100 events. */
   readonly due: number;
   /**
    * Null unless a run has lasted for some seconds. It is
@@ -91,7 +88,15 @@ export async function countJobs(
     count(keys.failed),
     count(keys.workers),
   ]);
-  const counts = { ready, waiting, delayed, running, failed, workers };
+  const idle = running === 0 ? 0 : Math.min(running, await count(keys.idle));
+  const counts = {
+    ready,
+    waiting,
+    delayed: delayed + idle,
+    running: running - idle,
+    failed,
+    workers,
+  };
   return withDone ? { ...counts, done: doneAmong(await count(keys.id('')), counts) } : counts;
 }
 
@@ -112,6 +117,8 @@ export async function summarize(
 
 interface Examination {
   readonly summary: QueueSummary;
+  readonly waitsForRoom: boolean;
+  readonly dueSchedules: number;
   /** The wall time at which the most overdue schedule was due; null for none. */
   readonly scheduleDueMs: number | null;
   /** The name of a job that waits because workers lack its handler; null for none. */
@@ -175,14 +182,16 @@ export async function examineQueue(
     const job = tolerate(() => jobOf(keys, entry));
     if (job !== null) note(job.dueMs ?? job.addedMs ?? Number.NaN);
   }
-  const runs =
+  const { waitsForRoom, ...runs } =
     counts.running === 0
-      ? { longestRun: null, blockingRun: null }
+      ? { longestRun: null, blockingRun: null, waitsForRoom: false }
       : await longestRuns(store, keys, { hasWaiting: counts.waiting > 0, tolerate }, calls);
   const waitingSince = times.length === 0 ? null : new Date(Math.min(...times));
-  const due = overdue + woken.length + schedules.count;
+  const due = overdue + woken.length;
   return {
     summary: { ...counts, isPaused: count > 0, waitingSince, due, ...runs },
+    waitsForRoom,
+    dueSchedules: schedules.count,
     scheduleDueMs: schedules.firstMs,
     missingHandler: unknown[0] === undefined ? null : String(unknown[0].name ?? 'default'),
   };

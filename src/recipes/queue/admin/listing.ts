@@ -11,6 +11,7 @@ import {
   processOf,
   runsOf,
   type StoredFailure,
+  type StoredIdleMark,
   type StoredJob,
   statusOf,
 } from '../../format/index.ts';
@@ -20,6 +21,7 @@ import { findJob, type JobState, prefixOf, type QueueStore, stateOf } from '../l
 import { lacksData, withData } from '../separate-data.ts';
 import { filled, readRows, shownEntry, type TimelineEntry, timelineOf } from '../timeline.ts';
 import { matchesError } from './failures.ts';
+import { readIdleMark, withIdleJobs } from './idle-jobs.ts';
 import { newestJobs, type Position } from './newest.ts';
 import { RetryPlan } from './retry-plan.ts';
 import { NOT_RUNNING, type RunningFields, runReader, workerOf } from './runs.ts';
@@ -197,9 +199,13 @@ export async function listJobs(
     for await (const entry of store.scan({ prefix, from }, { ...calls, limit: readsMax + 1 }))
       yield { entry, cursor: entry.key.slice(prefix.length) };
   }
-  const positions = newestFirst
+  const stored = newestFirst
     ? newestJobs(store, keys, state, { ...calls, after, limit })
     : inKeyOrder();
+  const positions =
+    state === 'delayed'
+      ? withIdleJobs(store, keys, stored, { ...calls, after, newestFirst })
+      : stored;
   for await (const { entry, cursor } of positions) {
     const isFull = jobs.length === limit || characters >= listedCharactersMax;
     const isAtLimit =
@@ -211,7 +217,11 @@ export async function listJobs(
     const job = pending?.job ?? endedJob(keys, entry);
     // A job that has ended since the scan has lost its separate data.
     const isGone = pending?.lacksData === true && !(await isStored(store, entry, calls));
-    if (job !== null && !isGone && (filter === null || matchesError(job.error ?? '', filter)))
+    if (
+      job?.state === state &&
+      !isGone &&
+      (filter === null || matchesError(job.error ?? '', filter))
+    )
       jobs.push(state === 'running' ? { ...job, ...(await runOf(entry)) } : job);
     characters += pending?.characters ?? entry.value.length;
   }
@@ -305,7 +315,13 @@ async function readListed(
   const job = await withData(store, keys, { job: stored, order }, options);
   const separate = lacksData(stored) ? (JSON.stringify(job.data)?.length ?? 0) : 0;
   const characters = entry.value.length + separate;
-  return { job: listedJob(keys, entry, job, failure), characters, lacksData: lacksData(job) };
+  const mayBeIdle = runsOf(stored) >= QUEUE_LIMITS.idleRunsMin;
+  const mark = mayBeIdle ? await readIdleMark(store, keys, entry, options) : null;
+  return {
+    job: listedJob(keys, entry, job, failure, mark?.waits),
+    characters,
+    lacksData: lacksData(job),
+  };
 }
 
 async function isStored(store: QueueStore, { key }: Entry, calls: CallOptions): Promise<boolean> {
@@ -317,11 +333,16 @@ function listedJob(
   entry: Entry,
   job: StoredJob,
   failure: StoredFailure | null,
+  idle: StoredIdleMark | undefined,
 ): ListedJob {
-  const state = stateOf(keys, entry.key);
+  const state = idle ? 'delayed' : stateOf(keys, entry.key);
   const { id, data, attempts, error = null, stack = null } = job;
-  const { sleep = null, retryingStep = null, waitsFor = [] } = state === 'delayed' ? job : {};
-  const dueMs = state === 'delayed' ? keys.dueMsOf(entry.key) : NEVER_MS;
+  const {
+    sleep = null,
+    retryingStep = null,
+    waitsFor = [],
+  } = state === 'delayed' ? (idle ?? job) : {};
+  const dueMs = state === 'delayed' ? (idle?.dueMs ?? keys.dueMsOf(entry.key)) : NEVER_MS;
   return {
     id,
     state,

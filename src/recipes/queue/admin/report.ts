@@ -53,6 +53,8 @@ export interface QueueReport extends QueueCounts {
   readonly overdueMs: number | null;
   /** The name of a job that waits because the workers lack its handler; null for none. */
   readonly missingHandler: string | null;
+  /** One of the oldest runs has waited for room in a quota for some seconds. */
+  readonly waitsForRoom: boolean;
 }
 
 /** A stored schedule without its data. */
@@ -78,7 +80,8 @@ export async function reportOn(
   const found = await examineQueue(store, keys, calls, () => {
     troubles[0] = 'unreadable key';
   });
-  const { waitingSince, ...summary } = found.summary;
+  const { waitingSince, ...ofJobs } = found.summary;
+  const summary = { ...ofJobs, due: ofJobs.due + found.dueSchedules };
   const { ready, waiting, due, running, failed, workers, isPaused } = summary;
   const oldestMs = waitingSince && ageOf(waitingSince);
   const unattended = workers > 0 || isPaused ? 0 : ready + due + running;
@@ -98,6 +101,7 @@ export async function reportOn(
     overdueSchedules: overdueMs === null ? 0 : await countDueSchedules(store, keys, lateMs, calls),
     overdueMs,
     missingHandler: isPaused ? null : found.missingHandler,
+    waitsForRoom: found.waitsForRoom,
   };
 }
 

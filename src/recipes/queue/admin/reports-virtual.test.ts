@@ -20,7 +20,7 @@ test('a schedule is overdue from its time until a worker comes, unless its queue
     const { nextAt } = await jobs.schedule('b', { everyMs: 10_000, name: 'bill' });
     expect(await report()).toMatchObject({ ...well, due: 0, oldestMs: null });
     await wait(25_000);
-    expect(await jobs.summary()).toMatchObject({ due: 1, waitingSince: nextAt });
+    expect(await jobs.summary()).toMatchObject({ delayed: 0, due: 0, waitingSince: nextAt });
     expect(await report()).toMatchObject({ overdueSchedules: 1, troubles: ['no worker'] });
     expect(await reportOnSchedules(clerk, keys, await report(), { limit: 5 })).toMatchObject([
       { id: 'b', name: 'bill', overdueMs: expect.closeTo(15_000, -3) },

@@ -64,9 +64,11 @@ export async function longestRuns(
   keys: Keys,
   { hasWaiting, tolerate }: { readonly hasWaiting: boolean; readonly tolerate: Tolerate },
   calls: CallOptions,
-): Promise<{ longestRun: LongRun | null; blockingRun: LongRun | null }> {
+): Promise<{ longestRun: LongRun | null; blockingRun: LongRun | null; waitsForRoom: boolean }> {
+  const oldest = await oldestRuns(store, keys, tolerate, calls);
+  const waitsForRoom = oldest.some(({ run }) => run.waitsForRoom);
   let longestRun: LongRun | null = null;
-  for (const { key, run } of await oldestRuns(store, keys, tolerate, calls)) {
+  for (const { key, run } of oldest) {
     const [entry] = (await store.range(key, calls)).entries;
     const job = entry?.modRevision === run.revision ? tolerate(() => jobOf(keys, entry)) : null;
     if (job === null) continue;
@@ -77,10 +79,10 @@ export async function longestRuns(
         : await store.range({ prefix: keys.line(group) }, { ...calls, countOnly: true });
     const found = { id, group: givenGroup(job), ...shownRun(run), behind };
     longestRun ??= found;
-    if (behind > 0) return { longestRun, blockingRun: found };
+    if (behind > 0) return { longestRun, blockingRun: found, waitsForRoom };
     if (!hasWaiting) break;
   }
-  return { longestRun, blockingRun: null };
+  return { longestRun, blockingRun: null, waitsForRoom };
 }
 
 /** The oldest first. A record keeps ended runs for any time, and they must not displace others. */

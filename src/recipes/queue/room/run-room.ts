@@ -67,6 +67,12 @@ export class RunRoom {
     return this.#refused.size > 0;
   }
 
+  /** True if a write has waited for so long that operators should know. */
+  get hasWaitedLong(): boolean {
+    const [sinceMs = Infinity] = this.#refused.values();
+    return this.#parts.context.clock.nowMs() - sinceMs >= ROOM_LIMITS.warningMs;
+  }
+
   reserve(signal: AbortSignal): Reservation {
     const ends: EndWrite[] = [];
     let taken: readonly Need[] = [];

@@ -30,6 +30,8 @@ export interface Call {
   readonly stalls: StallMonitor;
   readonly activity: RunningFunctions;
   readonly slot: Slot;
+  /** The worker's lease. */
+  readonly lease: bigint;
   readonly room: () => RunRoom;
   /** Waits until the rate allows a retry, and counts it. False if the signal has aborted. */
   readonly bookRetry: (signal: AbortSignal) => Promise<boolean>;

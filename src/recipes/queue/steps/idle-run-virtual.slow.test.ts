@@ -52,15 +52,57 @@ test('a job with many events waits in memory, and is suspended after a quiet tim
     const { jobs, end } = scene;
     await almostDone(scene);
     expect(await jobs.inspect('a')).toMatchObject({
-      state: 'running',
+      state: 'delayed',
+      runs: 4,
       waitsFor: ['31'],
       runningSince: null,
     });
     await wait(33 * 60_000);
-    expect(await jobs.inspect('a')).toMatchObject({ state: 'delayed', waitsFor: ['31'] });
+    expect(await jobs.inspect('a')).toMatchObject({ state: 'delayed', runs: 5, waitsFor: ['31'] });
     await jobs.send('a', '31');
     expect([await end(), warnings()]).toEqual([6, '']);
   }));
+
+test('an idle job is counted, listed and cleared as a delayed one', () =>
+  withJob(async (scene) => {
+    const { clerk, jobs } = scene;
+    await almostDone(scene);
+    await jobs.add(null, { id: 'b', delayMs: HOUR_MS });
+    await jobs.add(null, { id: 'c' }).then(() => wait(500));
+    expect(await jobs.counts()).toMatchObject({ delayed: 2, running: 1 });
+    expect((await jobs.list('running')).jobs).toMatchObject([{ id: 'c' }]);
+    for (const newestFirst of [false, true]) {
+      const first = await jobs.list('delayed', { limit: 1, newestFirst });
+      const rest = await jobs.list('delayed', { after: `${first.next}`, newestFirst });
+      expect([...first.jobs, ...rest.jobs]).toMatchObject([{ id: 'b' }, { waitsFor: ['31'] }]);
+    }
+    expect(await jobs.clear('delayed')).toBe(2);
+    expect(await jobs.counts()).toMatchObject({ delayed: 0, running: 1 });
+    expect((await clerk.range({ prefix: 'queue/q/control/idle/' })).count).toBe(0);
+  }));
+
+test.each([{}, { group: 't' }, { group: 't', groupConcurrency: 1 }])(
+  'reschedule moves the sleep of an idle job with %j, and clear spares its step',
+  (given) =>
+    withQueue(async ({ jobs, work, end }) => {
+      let calls = 0;
+      await jobs.add(null, { id: 'a', ...given });
+      work(async (job, run) => {
+        const slow = run.waitFor('go').then(() => run.step('slow', () => wait(3_000)));
+        await Promise.race([Promise.all([listener(job, run), slow]), run.sleep('limit', HOUR_MS)]);
+        return await run.step('last', () => wait(2_000, ++calls));
+      }, calm);
+      for (const n of [...upTo(31), 'go']) await jobs.send('a', `${n}`).then(() => wait(400));
+      expect([await jobs.clear('delayed'), await jobs.reschedule('a', 0)]).toEqual([0, false]);
+      await wait(4_000);
+      expect(await jobs.inspect('a')).toMatchObject({ state: 'delayed', sleep: 'limit', runs: 4 });
+      expect(await jobs.reschedule('a', 1_000)).toBe(true);
+      await wait(2_000);
+      expect(calls).toBe(1);
+      await jobs.send('a', '31');
+      expect([await end(), calls, warnings()]).toEqual([1, 1, '']);
+    }),
+);
 
 test('a run that was slow does not look so while it is idle', () =>
   withJob(async ({ jobs, work }) => {

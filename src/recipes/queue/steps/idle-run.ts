@@ -1,12 +1,13 @@
 import { repeatEvery, sleepOrThrow } from '../../../io/index.ts';
 import { segment } from '../../arguments.ts';
-import { runsOf } from '../../format/index.ts';
+import { runsOf, type StoredIdleMark } from '../../format/index.ts';
 import { withoutTimeout } from '../../holding.ts';
 import { untilChange } from '../changes.ts';
 import { laneStem } from '../lanes.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
 import { Postponement } from '../worker/failed-runs.ts';
 import type { Call } from './checkpoint-store.ts';
+import { IdleMark } from './idle-mark.ts';
 
 /*
  * Each run replays all calls of its handler. If each of many children or events woke the job, the
@@ -22,9 +23,10 @@ type Kind = 'child' | 'waitFor';
 export class IdleRun {
   /** False once the run must be suspended as usual. */
   isAllowed = true;
-  /** Called when another job needs the run's place under a limit. */
+  /** Called when the run may no longer be idle. */
   onDisplaced = (): void => {};
   readonly #call: Call;
+  readonly #mark: IdleMark;
   readonly #calls = { child: 0, waitFor: 0 };
   /** The items of its calls of `fanOut`, and their length as JSON. */
   #items = 0;
@@ -37,6 +39,7 @@ export class IdleRun {
 
   constructor(call: Call) {
     this.#call = call;
+    this.#mark = new IdleMark(call);
   }
 
   noteCall(kind: Kind): void {
@@ -72,15 +75,24 @@ export class IdleRun {
     return true;
   }
 
+  /** Call it in place of a suspension. If the mark cannot be stored, the run is suspended. */
+  showAsDelayed(waits: StoredIdleMark): void {
+    this.#mark.put(waits, () => this.#displace());
+  }
+
   /** Resolves when the run has a slot again, or has ended. Null unless it is idle. */
   end(isInLock: boolean): Promise<void> | null {
-    if (isInLock) this.#setIdle(false);
+    if (isInLock && this.#isIdle) {
+      this.#setIdle(false);
+      return this.#ending ?? this.#mark.remove().then(() => {});
+    }
     if (this.#isIdle) this.#ending ??= this.#reclaim();
     return this.#ending;
   }
 
   close(): void {
     this.#closing?.abort();
+    void this.#mark.remove();
     this.#setIdle(false);
   }
 
@@ -91,7 +103,7 @@ export class IdleRun {
       this.#leaveToOthers().catch(interrupt);
     });
     try {
-      await slot.reclaim(false);
+      await Promise.all([slot.reclaim(false), this.#mark.remove()]);
       if ((await clerk.get(keys.paused, withoutTimeout(stop.signal))) !== null)
         interrupt(new Postponement(Date.now()));
     } finally {
@@ -131,6 +143,10 @@ export class IdleRun {
         await untilChange(clerk, { span: { prefix }, after, signal }, () => true);
       await sleepOrThrow(clock, QUEUE_LIMITS.lingerMs, signal);
     } while (!(await this.#has(prefix, 1)));
+    this.#displace();
+  }
+
+  #displace(): void {
     this.isAllowed = false;
     this.onDisplaced();
   }

@@ -245,6 +245,13 @@ export class Waits {
     const mayIdle = locked.length === 0 && nowMs >= this.#activeMs + lingerMs;
     const stays = (): boolean => (mayIdle && this.#keepIdle(waits)) || nowMs < untilMs;
     if (isOccupied || this.hasReturned || (!this.#isStopping && stays())) {
+      // A call of `fanOut` goes on adding children, so its job counts as running.
+      const isAtWork = isOccupied || this.hasReturned || waits.some(({ ends }) => ends);
+      if (!isAtWork && nowMs >= untilMs)
+        this.#admission.idle.showAsDelayed({
+          dueMs: next.dueMs,
+          ...shownFields(waits, next, awaited),
+        });
       if (awaited.length > 0) void this.#watch();
       for (const wait of waits) if (wait.ends !== undefined) void this.#watchEnds(wait, wait.ends);
       const laterMs = [this.#lingersUntilMs, idleFromMs, untilMs].filter((ms) => ms > nowMs);
@@ -281,12 +288,7 @@ export class Waits {
   #suspend(waits: readonly Pending[], next: Pending, events: string[]): void {
     const ends = waits.flatMap((wait) => wait.ends ?? []);
     const awaited = [...events, ...ends.flatMap(({ names }) => names)];
-    const { kind, name } = shownWait(waits, next);
-    const fields = {
-      sleep: kind === 'sleep' ? name : undefined,
-      retryingStep: kind === 'backoff' ? name : undefined,
-      waitsFor: awaited.length > 0 ? awaited.slice(0, QUEUE_LIMITS.storedNamesMax) : undefined,
-    };
+    const fields = shownFields(waits, next, awaited);
     // A sleep ends by itself, so it gets a mark only if the handler has shown parallel branches.
     const hasBranches = this.#lingersUntilMs > 0 || this.#call.taken.job.lingerMs !== undefined;
     const needsMark =
@@ -351,6 +353,15 @@ function isForEvent({ kind }: Wait): boolean {
 
 function mayHoldLock(waits: readonly Wait[]): boolean {
   return waits.some(({ possibleLocks }) => possibleLocks.some((lock) => lock.isOpen()));
+}
+
+function shownFields(waits: readonly Wait[], next: Wait, awaited: readonly string[]) {
+  const { kind, name } = shownWait(waits, next);
+  return {
+    sleep: kind === 'sleep' ? name : undefined,
+    retryingStep: kind === 'backoff' ? name : undefined,
+    waitsFor: awaited.length > 0 ? awaited.slice(0, QUEUE_LIMITS.storedNamesMax) : undefined,
+  };
 }
 
 /** The wait that operators see and move. An older one may have lost a race, so the newest count. */

@@ -40,6 +40,7 @@ function servicesOf(context: WorkerContext): RunServices {
     stalls,
     suspensions: new RecentSuspensions(context),
     stopping: new StoppingRuns(context),
+    lease: 0n,
     room: new WorkerRoom(context),
     slotOf: () => ({ lend() {}, lendIdle: () => false, notePause() {}, reclaim: () => null }),
     bookRetry: async () => true,

@@ -45,7 +45,7 @@ function entriesOf(runs: Iterable<Run>): StoredRun[] {
   const { longRunMs, longRunsMax, longAttemptsMax } = QUEUE_LIMITS;
   const latestMs = Date.now() - longRunMs;
   const entries: StoredRun[] = [];
-  for (const { taken, activity } of runs) {
+  for (const { taken, activity, waitsForRoom } of runs) {
     const { sinceMs } = activity;
     if (entries.length === longRunsMax) break;
     if (sinceMs === null || sinceMs > latestMs) continue;
@@ -55,6 +55,7 @@ function entriesOf(runs: Iterable<Run>): StoredRun[] {
       order: orderOf(key),
       revision,
       sinceMs,
+      waitsForRoom: waitsForRoom || undefined,
       steps: steps.slice(0, longAttemptsMax),
     });
   }

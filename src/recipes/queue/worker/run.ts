@@ -65,6 +65,7 @@ export interface RunServices {
   readonly suspensions: RecentSuspensions;
   readonly stopping: StoppingRuns;
   readonly room: WorkerRoom;
+  readonly lease: bigint;
   readonly slotOf: (run: Run) => Slot;
   readonly bookRetry: Call['bookRetry'];
   readonly stoppedMs: Call['stoppedMs'];
@@ -139,6 +140,10 @@ export class Run {
 
   get hasAskedForRoom(): boolean {
     return this.#room !== null;
+  }
+
+  get waitsForRoom(): boolean {
+    return this.#room?.hasWaitedLong === true;
   }
 
   get isAborted(): boolean {
@@ -368,6 +373,7 @@ export class Run {
       stalls,
       activity: this.activity,
       slot: this.#services.slotOf(this),
+      lease: this.#services.lease,
       room: () => this.#ownRoom(),
       bookRetry,
       stoppedMs,

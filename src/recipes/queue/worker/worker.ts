@@ -141,6 +141,7 @@ class Worker {
       stalls: new StallMonitor(context.clock, context.keys.what),
       suspensions: new RecentSuspensions(context),
       stopping: new StoppingRuns(context),
+      lease: lease.id,
       room: new WorkerRoom(context),
       slotOf: (run) => this.#slots.of(run),
       bookRetry: (signal) => this.#fetcher.bookRetry(signal),

@@ -1,0 +1,54 @@
+import type { CallOptions, Entry } from '../../../client/index.ts';
+import { idleMarkOf, type Keys, type StoredIdleMark } from '../../format/index.ts';
+import type { QueueStore } from '../lookup.ts';
+import type { Position } from './newest.ts';
+
+/*
+ * A job that waits in its worker's memory keeps its key below `taken`. Programs know a waiting job
+ * as `delayed`, so it has that state for them while its mark exists (../steps/idle-mark.ts).
+ */
+
+const CURSOR = /^(?:newest\/\/)?idle\/(.+)$/s;
+
+/** Null unless the job with this key is idle. */
+export async function readIdleMark(
+  store: QueueStore,
+  keys: Keys,
+  job: Entry,
+  reads: CallOptions & { readonly revision?: number },
+): Promise<{ entry: Entry; waits: StoredIdleMark } | null> {
+  if (!job.key.startsWith(keys.taken)) return null;
+  const [entry] = (await store.range(keys.idleMarkOf(job), reads)).entries;
+  return entry === undefined ? null : { entry, waits: idleMarkOf(keys, entry) };
+}
+
+/** Null if the job has moved on. */
+export async function jobOfIdleMark(
+  store: QueueStore,
+  keys: Keys,
+  { key }: Entry,
+  calls: CallOptions,
+): Promise<Entry | null> {
+  const taken = keys.taken + key.slice(keys.idle.length, key.lastIndexOf('/'));
+  const [entry] = (await store.range(taken, calls)).entries;
+  return entry !== undefined && keys.idleMarkOf(entry) === key ? entry : null;
+}
+
+/** Appends the idle jobs to a list of the other delayed ones. */
+export async function* withIdleJobs(
+  store: QueueStore,
+  keys: Keys,
+  others: AsyncIterable<Position>,
+  options: CallOptions & { after: string | undefined; newestFirst: boolean | undefined },
+): AsyncGenerator<Position> {
+  const { after, newestFirst, ...calls } = options;
+  const [, last] = CURSOR.exec(after ?? '') ?? [];
+  if (last === undefined) yield* others;
+  const prefix = keys.idle;
+  const span = { prefix, from: last === undefined ? prefix : `${prefix}${last}\0` };
+  const reads = { ...calls, keysOnly: true, limit: Number.MAX_SAFE_INTEGER };
+  for await (const mark of store.scan(span, reads)) {
+    const cursor = `${newestFirst ? 'newest//' : ''}idle/${mark.key.slice(prefix.length)}`;
+    yield { cursor, entry: await jobOfIdleMark(store, keys, mark, calls) };
+  }
+}
