@@ -77,9 +77,13 @@ export function writeSchedule(
   if (wasDueMs !== undefined && wasDueMs !== stored?.nextMs)
     tx.delete(dueKeyOf(keys, id, wasDueMs));
   if (stored === null) return void tx.delete(keys.schedules + id);
-  const { nextMs, data, ...rest } = stored;
-  tx.put(keys.schedules + id, withField(encode({ nextMs, ...rest }), 'data', JSON.stringify(data)));
+  const { nextMs } = stored;
+  tx.put(keys.schedules + id, encoded(stored));
   tx.put(dueKeyOf(keys, id, nextMs), encode({ nextMs }));
+}
+
+function encoded({ nextMs, data, ...rest }: StoredSchedule): string {
+  return withField(encode({ nextMs, ...rest }), 'data', JSON.stringify(data));
 }
 
 /** Removes the fields that an entry of `schedules` has beyond a spec. It checks nothing. */
@@ -133,7 +137,12 @@ export async function upsertSchedule(
       options,
       data: json && JSON.parse(json),
     };
-    writeSchedule(tx, keys, { id, wasDueMs: old?.nextMs }, stored);
+    // A program that does this at its start must also reach its workers in a full store.
+    const isStored =
+      old !== null &&
+      encoded(old) === encoded(stored) &&
+      (await tx.get(dueKeyOf(keys, id, nextMs))) !== null;
+    if (!isStored) writeSchedule(tx, keys, { id, wasDueMs: old?.nextMs }, stored);
     return shownSchedule(id, stored);
   }, calls);
 }

@@ -1,6 +1,7 @@
 import { expect, test, vi } from 'vitest';
 import { ClerkCore } from '../../../src/client/internal.ts';
 import { queue } from '../../../src/recipes/index.ts';
+import { Keys, reportOn } from '../../../src/recipes/queue/index.ts';
 import { collectWarnings, withQueue } from '../../../src/recipes/testing/job-scene.ts';
 import { type Backlog, KIB } from './draw.ts';
 import { drain, faultsOf, sleep, withQuota } from './run.ts';
@@ -57,6 +58,43 @@ test('a pipeline keeps its pace if other data leave little room', async () => {
   expect([calls.length, tookMs < 5_000]).toEqual([80, true]);
 });
 
+test('a run that waits for room goes on if the jobs that it added need its mutex', () =>
+  withQuota(SMALL, async (clerk) => {
+    const [jobs, stop] = [queue(clerk, 'a'), new AbortController()];
+    await clerk.put('queue/other', 'x'.repeat(400 * KIB));
+    await jobs.add(null, { id: 'parent' });
+    let mutex: Promise<unknown> = Promise.resolve();
+    const working = jobs.work(
+      ({ id }, { step }) => {
+        mutex = mutex.then(async () => {
+          for (let n = 0; id === 'parent' && n < 16; n++)
+            await step(`${n}`, ({ tx }) => jobs.add('x'.repeat(2 * KIB), { tx }));
+        });
+        return mutex;
+      },
+      { signal: stop.signal },
+    );
+    await sleep(180_000);
+    expect(await jobs.counts()).toMatchObject({ ready: 0, running: 0, delayed: 0, failed: 0 });
+    expect(warnings()).toContain('waits for space');
+    stop.abort();
+    await working;
+  }));
+
+test('an unchanged schedule needs no write, unless its due key is lost', () =>
+  withQueue(async ({ clerk, jobs, work }) => {
+    const due = { prefix: new Keys('q').dueSchedules };
+    const store = (data: number) =>
+      jobs.schedule('s', { everyMs: 5_000, name: 'n', data }).then(() => clerk.range(due));
+    await store(1);
+    await sleep(6_000).then(work(() => {}));
+    const { revision } = await clerk.range(due);
+    expect((await store(1)).revision).toBe(revision);
+    expect((await store(2)).revision).toBe(revision + 1);
+    await clerk.delete(due);
+    expect((await store(2)).count).toBe(1);
+  }));
+
 test('a run that waits for room warns, lets others pass, and obeys a cancel and a stop', () =>
   withQuota(SMALL, async (clerk) => {
     const [jobs, stop, onError] = [queue(clerk, 'a'), new AbortController(), vi.fn()];
@@ -67,12 +105,14 @@ test('a run that waits for room warns, lets others pass, and obeys a cancel and 
     );
     await sleep(8_000);
     expect(warnings()).toMatch(/queue "a" waits for space: .* finish the jobs of queue "b"/);
+    expect(await reportOn(clerk, new Keys('a'), {})).toMatchObject({ waitsForRoom: true });
     expect(await jobs.status('plain')).toMatchObject({ state: 'done' });
     expect(await jobs.cancel('3')).toBe(true);
     const stopMs = Date.now();
     stop.abort();
     await working;
     expect(Date.now() - stopMs).toBeLessThan(2_000);
+    expect(await reportOn(clerk, new Keys('a'), {})).toMatchObject({ waitsForRoom: false });
     expect(await jobs.inspect('4')).toMatchObject({ state: 'ready', attempts: 0 });
     expect(await queue(clerk, 'b').counts()).toMatchObject({ ready: 2 });
     expect(onError).not.toHaveBeenCalled();

@@ -25,6 +25,8 @@ export interface Asked extends Growth {
   readonly key: string;
   /** Jobs in the target's lines may be waiting for this job. */
   readonly holdsLine: boolean;
+  /** The target is the job's own queue. */
+  readonly isOwnQueue: boolean;
 }
 
 /** The state of the writes of one kind and depth. */
@@ -44,6 +46,8 @@ export class RoomPolicy {
   readonly #windows = new Map<string, Window>();
   /** The bytes that steps have stored without room, less those of jobs that have ended since. */
   #stepBytes = 0;
+  /** The foremost ready job, and the time since which it has been that. */
+  #front: { readonly key: string | undefined; readonly sinceMs: number } | null = null;
 
   /** Call it before the reads for the next decisions. */
   noteRead(): void {
@@ -52,6 +56,7 @@ export class RoomPolicy {
 
   /** Call it when the quota has room again. */
   reset(): void {
+    this.#front = null;
     this.#stepBytes = 0;
     for (const window of this.#windows.values())
       Object.assign(window, { endBytes: null, stalls: 0 });
@@ -108,11 +113,16 @@ export class RoomPolicy {
       key !== undefined &&
       (isStep(asked) ? byPrecedence(key, asked.key) < 0 : depthOf(key) > depthOf(asked.key));
     window.waitsSinceMs ??= nowMs;
-    if (precedes(foremost.ready)) return false;
+    const standsStill = this.#standsStill(foremost.ready, nowMs);
+    const hasReady = precedes(foremost.ready);
+    // The handlers in all slots may need a lock or a connection of the run that waits here.
+    const mayPass = hasReady && standsStill && share <= ROOM_LIMITS.standstill.share;
+    if (hasReady && !mayPass && !(standsStill && asked.isOwnQueue)) return false;
     // Delayed jobs may stay for months, so they never hold up the first window.
     const isFirst = !isStep(asked) && window.endBytes === null;
-    const hasRival = precedes(foremost.begun) || (!asked.holdsLine && precedes(foremost.lined));
-    if (hasRival && share > tightShare && !isFirst) {
+    const hasRival =
+      hasReady || precedes(foremost.begun) || (!asked.holdsLine && precedes(foremost.lined));
+    if (!mayPass && hasRival && share > tightShare && !isFirst) {
       if (nowMs - window.waitsSinceMs < backoffMs(window.stalls, stallPause)) return false;
       window.stalls++;
       if (share > lastShare) return true;
@@ -121,6 +131,12 @@ export class RoomPolicy {
     if (asked.kind === 'firstStep') this.#stepBytes = 0;
     if (isStep(asked)) this.#stepBytes += asked.bytes;
     return true;
+  }
+
+  /** True if no worker has taken this ready job for a long time. */
+  #standsStill(key: string | undefined, nowMs: number): boolean {
+    if (this.#front === null || this.#front.key !== key) this.#front = { key, sinceMs: nowMs };
+    return nowMs - this.#front.sinceMs >= ROOM_LIMITS.standstill.ms;
   }
 
   #windowOf(asked: Asked): Window {

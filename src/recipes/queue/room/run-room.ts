@@ -125,8 +125,11 @@ export class RunRoom {
   ): Promise<EndWrite> {
     const { context, room, taken } = this.#parts;
     const { group, limit } = taken.job;
-    const holdsLine = group !== null && limit === undefined && need.keys.root === context.keys.root;
-    return room.gateOf(need.keys).admit({ ...need, key: taken.entry.key, holdsLine }, wait);
+    const isOwnQueue = need.keys.root === context.keys.root;
+    const holdsLine = group !== null && limit === undefined && isOwnQueue;
+    return room
+      .gateOf(need.keys)
+      .admit({ ...need, key: taken.entry.key, holdsLine, isOwnQueue }, wait);
   }
 
   /** Null if finished jobs cannot help, as with a full disk or the quota of another prefix. */
