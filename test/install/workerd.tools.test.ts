@@ -31,6 +31,11 @@ beforeAll(async () => {
   await run('npm', ['install', '--no-audit', (await pack(cwd)).client, ...tools], place);
 });
 
+const DURABLE_CONFIG = [
+  '(name = "COUNTER", durableObjectNamespace = "Counter"),',
+  'durableObjectNamespaces = [(className = "Counter", uniqueKey = "k")], durableObjectStorage = (inMemory = void),',
+];
+
 /** Bundles a Worker as wrangler does, and starts it beside a member with logins. */
 async function startWorker(source: string, date = OLDEST_DATE) {
   const store = await startQuorate('quorate');
@@ -46,6 +51,7 @@ async function startWorker(source: string, date = OLDEST_DATE) {
   ];
   await run('npx', ['esbuild', 'source.mjs', '--outfile=worker.js', ...flags], place);
   const bindings = Object.entries({ URL: store.url, USER: ROOT.user, PASSWORD: ROOT.password });
+  const [binding, namespaces] = source.includes('class Counter') ? DURABLE_CONFIG : ['', ''];
   write(
     'config.capnp',
     `using Workerd = import "/workerd/workerd.capnp";
@@ -53,7 +59,8 @@ async function startWorker(source: string, date = OLDEST_DATE) {
       sockets = [(name = "http", address = "127.0.0.1:${port}", http = (), service = "main")],
       services = [(name = "internet", network = (allow = ["local"])), (name = "main", worker = (
         modules = [(name = "worker.js", esModule = embed "worker.js")],
-        bindings = [${bindings.map(([name, text]) => `(name = "QUORATE_${name}", text = "${text}")`)}],
+        ${namespaces}
+        bindings = [${binding}${bindings.map(([name, text]) => `(name = "QUORATE_${name}", text = "${text}")`)}],
         compatibilityDate = "${date}", compatibilityFlags = ["nodejs_compat"]))]);`,
   );
   const program = (await run('node', ['-p', 'require("workerd").default'], place)).trim();
@@ -118,6 +125,23 @@ test.each([OLDEST_DATE, '2026-12-01'])(
     await working;
   },
 );
+
+test('a Durable Object keeps one clerk, and may block right after a write', async () => {
+  const { call } = await startWorker(`
+    import { Clerk } from 'quorate-client';
+    export class Counter {
+      constructor(state, env) { Object.assign(this, { state, env }); }
+      async fetch() {
+        const { QUORATE_URL: endpoints, QUORATE_USER: user, QUORATE_PASSWORD: password } = this.env;
+        this.clerk ??= await Clerk.connect({ endpoints, auth: { user, password }, requestTimeoutMs: 20_000 });
+        await this.clerk.append('k', 'a');
+        await this.state.blockConcurrencyWhile(() => this.clerk.append('k', 'b'));
+        return Response.json(await this.clerk.get('k'));
+      }
+    }
+    export default { fetch: ({ url }, { COUNTER }) => COUNTER.get(COUNTER.idFromName('c')).fetch(url) };`);
+  expect([await call({}), await call({})]).toEqual(['ab', 'abab']);
+});
 
 test("the manual's own fetch trusts a private authority", async () => {
   const authority = new Authority();

@@ -24,8 +24,6 @@ async function behindProxy(session?: string) {
     session === undefined ? {} : { session },
   );
   await clerk.put('opened', '');
-  // A further round trip lets that POST end, so the next write leaves at once.
-  await clerk.get('opened');
   return { clerk, proxy };
 }
 

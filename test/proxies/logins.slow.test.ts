@@ -42,6 +42,15 @@ test('a missing login, a wrong password and a missing right are refused', async 
   expect(denied).toMatchObject({ code: 'PERMISSION_DENIED', outcome: 'notApplied' });
 });
 
+test('a proxy that drops the token is named, and no cache may keep an answer', async () => {
+  const dropping: Fetch = (url, { headers: { token: _, ...headers }, ...init }) => {
+    expect(init.cache).toBe('no-store');
+    return fetch(url, { ...init, headers });
+  };
+  const clerk = await connect(storeOn(dropping), { auth: ANN });
+  expect((await failureOf(clerk.status())).message).toContain('pass the header token');
+});
+
 test('a clerk logs in again when its token ends', async () => {
   const clerk = await connect(storeOn(), { auth: ANN });
   await clerk.append('ann/again', 'a');

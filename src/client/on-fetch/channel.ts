@@ -92,8 +92,7 @@ export class FetchChannel implements ClerkChannel {
 
   close(): void {
     this.#closing.abort();
-    // An abort would close a connection that is about to be free.
-    for (const { stop, unanswered } of this.#batches) if (unanswered.size > 0) stop.abort();
+    for (const { stop } of this.#batches) stop.abort();
   }
 
   get #isClosed(): boolean {
@@ -146,9 +145,7 @@ export class FetchChannel implements ClerkChannel {
       onFrame,
       onProgress: () => unanswered.size > 0 && !this.#isClosed && this.#handlers.onProgress?.(),
     });
-    backlog.free++;
-    this.#batches.delete(batch);
-    if (backlog === this.#commands) this.#commandBytes = 0;
+    this.#release(batch);
     if (unanswered.size > 0 && !this.#isClosed) this.#fail(batch, failure ?? CUT_SHORT);
     this.#postWaiting();
   }
@@ -163,9 +160,17 @@ export class FetchChannel implements ClerkChannel {
     this.#handlers.onHello({ ...hello, isNews: true });
   }
 
-  #deliver({ unanswered }: Batch, replies: readonly IdentifiedAnswer[]): void {
-    const own = replies.filter(({ id }) => unanswered.delete(id));
+  /** The next POST need not wait for the end of a body that has brought all answers. */
+  #deliver(batch: Batch, replies: readonly IdentifiedAnswer[]): void {
+    const own = replies.filter(({ id }) => batch.unanswered.delete(id));
+    if (batch.unanswered.size === 0) this.#release(batch);
     if (own.length > 0) this.#handlers.onReplies(own);
+  }
+
+  #release(batch: Batch): void {
+    if (!this.#batches.delete(batch)) return;
+    batch.backlog.free++;
+    if (batch.backlog === this.#commands) this.#commandBytes = 0;
   }
 
   #fail(batch: Batch, failure: Failure): void {

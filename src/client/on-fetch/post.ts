@@ -18,6 +18,8 @@ export interface FetchInit {
   readonly body: ArrayBuffer;
   /** A redirect would take password and token to another server. */
   readonly redirect: 'manual';
+  /** Some frameworks cache even POSTs, which would make reads stale. */
+  readonly cache: 'no-store';
   readonly signal: AbortSignal;
 }
 
@@ -80,7 +82,8 @@ async function exchange(post: Post, { fetch, clock }: PostIo): Promise<Failure |
   // The header `authorization` stays free for the login at a proxy.
   const headers = { 'content-type': FETCH_CONTENT_TYPE, ...(token !== null && { token }) };
   const body = new Uint8Array(post.body).buffer;
-  const response = await fetch(url, { method: 'POST', headers, body, redirect: 'manual', signal });
+  const init = { method: 'POST', headers, body, redirect: 'manual', cache: 'no-store' } as const;
+  const response = await fetch(url, { ...init, signal });
   const chunks = (response.body ?? []) as AsyncIterable<Uint8Array>;
   const isOurs = response.headers.get('content-type')?.startsWith(FETCH_CONTENT_TYPE) === true;
   if (response.status !== 200 || !isOurs) {
@@ -96,7 +99,8 @@ async function exchange(post: Post, { fetch, clock }: PostIo): Promise<Failure |
     }
     post.onProgress?.();
   }
-  return refusal;
+  if (token === null || refusal?.said.endsWith('user name is empty') !== true) return refusal;
+  return { type: 'loss', said: 'the member got no login: let the proxy pass the header token' };
 }
 
 function refusalIn(data: Uint8Array): Failure {

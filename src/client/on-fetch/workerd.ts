@@ -18,7 +18,9 @@ export function clockOfRequest(clock: Clock): Clock {
   // The runtime gives no randomness outside a request, and ties a bound function to its request.
   inOwnRequest(() => systemRandom.uint32());
   const nowMs = AsyncLocalStorage.bind(() => clock.nowMs());
-  return { ...clock, nowMs: () => inOwnRequest(nowMs) };
+  // A Durable Object's `blockConcurrencyWhile` would hold back an earlier `setImmediate`.
+  const defer = (run: () => void): void => queueMicrotask(run);
+  return { ...clock, defer, nowMs: () => inOwnRequest(nowMs) };
 }
 
 function inOwnRequest<T>(use: () => T): T {
