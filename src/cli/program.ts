@@ -16,7 +16,7 @@ Exit codes:
   2  wrong usage: flag, variable or input; nothing was sent
   3  applied earlier, but the answer is no longer kept
   4  outcome unknown: it may have been applied
-  5  undo, import: only a part was written
+  5  undo, import, del --in-parts: only a part was written
   6  outcome unknown for good: the session has expired, or has forgotten that --seq
 
 Try:  quorate local      a cluster of three members on this machine`;

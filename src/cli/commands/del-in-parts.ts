@@ -10,6 +10,9 @@ import { formatResult } from '../output.ts';
 /** The time between two lines of progress. */
 const PROGRESS_MS = 2_000;
 
+const LATER_WRITES =
+  'writes made meanwhile may be deleted too, and that undo does not restore them';
+
 /** `quorate del --in-parts`. `noteUndo` gets the revision before the first part, at once. */
 export function deleteInParts(
   { flags, host }: { readonly flags: WriteFlags; readonly host: Host },
@@ -20,7 +23,10 @@ export function deleteInParts(
     const total = await countOf(clerk, span, calls);
     let shownMs: number | null = null;
     const onProgress = ({ deleted, revisionBefore }: DeleteInPartsOutcome): void => {
-      if (shownMs === null) noteUndo(revisionBefore);
+      if (shownMs === null) {
+        noteUndo(revisionBefore);
+        host.err(LATER_WRITES);
+      }
       const keys =
         total === null || deleted > total
           ? counted(deleted, 'key')

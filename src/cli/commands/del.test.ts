@@ -51,7 +51,7 @@ test('del --in-parts is interrupted and repeated, and one undo brings all back',
   const line = 'del app/ --prefix --in-parts';
   const first = await quorate(line, host);
   expect(first).toMatchObject({ code: 5, err: expect.stringContaining('after 16 of 41 keys') });
-  const err = expect.stringContaining('deleted 16 of 25 keys');
+  const err = expect.stringMatching(/may be deleted too.*deleted 16 of 25 keys/s);
   expect(await quorate(line)).toEqual({ code: 0, out: '25\n', err });
   expect(await quorate(line)).toEqual({ code: 0, out: '0\n', err: '' });
   await quorate(`${/undo .* --rev \d+/.exec(first.err)} --yes`);
