@@ -1,6 +1,6 @@
 import { expect, test, vi } from 'vitest';
 import { ClerkCore } from '../../../src/client/internal.ts';
-import { queue } from '../../../src/recipes/index.ts';
+import { fanOut, queue } from '../../../src/recipes/index.ts';
 import { Keys, reportOn } from '../../../src/recipes/queue/index.ts';
 import { collectWarnings, withQueue } from '../../../src/recipes/testing/job-scene.ts';
 import { type Backlog, KIB } from './draw.ts';
@@ -80,6 +80,29 @@ test('a run that waits for room goes on if the jobs that it added need its mutex
     stop.abort();
     await working;
   }));
+
+test.each(['a', 'b'])(
+  'parents end although their results from queue %s do not fit together',
+  (name) =>
+    withQuota({ quota: 'prefix', quotaBytes: 1_024 * KIB }, async (clerk) => {
+      const [jobs, stop] = [queue(clerk, 'a'), new AbortController()];
+      for (let n = 0; n < 20; n++) await jobs.add('parent');
+      const options = { queue: name, keepMs: 2_000, pendingMax: 5 };
+      const workers = ['a', 'b'].map((each) =>
+        queue(clerk, each).work(
+          async ({ data }, run) =>
+            data === 'parent'
+              ? (await fanOut(run, 'all', Array(30).fill(0), options)).length
+              : 'x'.repeat(8 * KIB),
+          { signal: stop.signal, concurrency: 4 },
+        ),
+      );
+      await sleep(60_000);
+      expect(await jobs.counts()).toMatchObject({ ready: 0, running: 0, delayed: 0, failed: 0 });
+      stop.abort();
+      await Promise.all(workers);
+    }),
+);
 
 test('an unchanged schedule needs no write, unless its due key is lost', () =>
   withQueue(async ({ clerk, jobs, work }) => {

@@ -236,6 +236,7 @@ export class FanOut {
         if (batch.length > 0 && characters > QUEUE_LIMITS.sharedCharactersMax) break;
         batch.push(next);
       }
+      await this.#untilResultsFit(log);
       await siblings.inOrder(options, async () => {
         const missing = failed === null ? batch : await this.#revive(log, batch);
         await this.#add(log, missing, log.afterStart(batch, next));
@@ -243,6 +244,17 @@ export class FanOut {
       room -= batch.length;
       this.#noteProgress();
     }
+  }
+
+  /** Results stay until the parent ends, as steps do. So near a quota, older parents go first. */
+  async #untilResultsFit({ state }: FanOutLog): Promise<void> {
+    const { context, stop, room } = this.#call;
+    const bytesEach = state.bytes / Math.max(1, state.done);
+    if (bytesEach < ROOM_LIMITS.stepBytes) return;
+    const restBytes = Math.ceil((state.total - state.done) * bytesEach);
+    const bytes = Math.min(restBytes, QUEUE_LIMITS.fanOutResultBytesMax - state.bytes);
+    const { take, end } = room().reserve(stop.signal);
+    await take([{ kind: 'step', keys: context.keys, bytes }]).finally(end);
   }
 
   /** Retries failed children in their order. Returns those that are gone. */
