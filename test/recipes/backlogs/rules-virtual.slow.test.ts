@@ -104,6 +104,23 @@ test.each(['a', 'b'])(
     }),
 );
 
+test('the report shows a run that waits beyond the quota', () =>
+  withQuota(SMALL, async (clerk) => {
+    const [jobs, stop] = [queue(clerk, 'a'), new AbortController()];
+    await jobs.add(null);
+    const working = jobs.work(
+      async (_, { step }) => {
+        for (let n = 0; n < 12; n++) await step(`${n}`, () => 'x'.repeat(60 * KIB));
+      },
+      { signal: stop.signal },
+    );
+    await sleep(12_000);
+    await expect(clerk.put('more', '')).rejects.toMatchObject({ code: 'NO_SPACE' });
+    expect(await reportOn(clerk, new Keys('a'), {})).toMatchObject({ waitsForRoom: true });
+    stop.abort();
+    await working;
+  }));
+
 test('an unchanged schedule needs no write, unless its due key is lost', () =>
   withQueue(async ({ clerk, jobs, work }) => {
     const due = { prefix: new Keys('q').dueSchedules };

@@ -3,6 +3,7 @@ import { sleepOrThrow } from '../../../io/index.ts';
 import { encode, orderOf, type StoredRun } from '../../format/index.ts';
 import { withoutTimeout } from '../../holding.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
+import { useReserve } from '../writes.ts';
 import type { WorkerContext } from './context.ts';
 import type { Run } from './run.ts';
 
@@ -29,7 +30,11 @@ export async function recordLongRuns(
       ({ activity, taken }) => activity.sinceMs === null && orders.has(orderOf(taken.entry.key)),
     );
     if (!hasIdle && texts.every((text) => stored.has(text))) continue;
-    const success = [{ put: keys.longRuns + worker, value: encode({ runs: entries }), lease }];
+    const put = { put: keys.longRuns + worker, value: encode({ runs: entries }), lease };
+    // A full quota must not hide that runs wait for it.
+    const success = entries.some((run) => run.waitsForRoom)
+      ? [put, useReserve(keys, worker)]
+      : [put];
     try {
       await clerk.txn({ success }, withoutTimeout(signal));
       stored = new Set(texts);
