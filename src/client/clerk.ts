@@ -353,7 +353,7 @@ export class Clerk<D extends ValueAs = 'text'> {
 
   /**
    * Deletes a large span in many small revisions, in the order of its keys, so that other writes go
-   * on. It is not atomic, and keys that are written meanwhile may stay. It also needs the right to
+   * on. It is not atomic, and keys written meanwhile may stay or go. It also needs the right to
    * read the span.
    * @throws KvError as `put`. After the first part, its outcome is unknown: repeat the call.
    * @example

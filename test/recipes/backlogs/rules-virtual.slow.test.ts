@@ -1,6 +1,6 @@
 import { expect, test, vi } from 'vitest';
 import { ClerkCore } from '../../../src/client/internal.ts';
-import { fanOut, queue } from '../../../src/recipes/index.ts';
+import { fanOut, type JobRun, queue } from '../../../src/recipes/index.ts';
 import { Keys, reportOn } from '../../../src/recipes/queue/index.ts';
 import { collectWarnings, withQueue } from '../../../src/recipes/testing/job-scene.ts';
 import { type Backlog, KIB } from './draw.ts';
@@ -117,6 +117,22 @@ test('the report shows a run that waits beyond the quota', () =>
     await sleep(12_000);
     await expect(clerk.put('more', '')).rejects.toMatchObject({ code: 'NO_SPACE' });
     expect(await reportOn(clerk, new Keys('a'), {})).toMatchObject({ waitsForRoom: true });
+    stop.abort();
+    await working;
+  }));
+
+test('a stage may nearly fill the quota if the next one has no worker yet', () =>
+  withQuota(SMALL, async (clerk) => {
+    const [first, second, stop] = [queue(clerk, 'a'), queue(clerk, 'b'), new AbortController()];
+    await clerk.put('queue/other', 'x'.repeat(400 * KIB));
+    for (let n = 0; n < 10; n++) await first.add(n);
+    const handler = (_: unknown, { tx }: JobRun) => second.add('x'.repeat(8 * KIB), { tx });
+    const working = first.work(handler, { signal: stop.signal });
+    await sleep(120_000);
+    expect((await second.counts()).ready).toBeLessThan(10);
+    await sleep(240_000);
+    expect((await second.counts()).ready).toBe(10);
+    await clerk.put('queue/unrelated', 'x');
     stop.abort();
     await working;
   }));

@@ -20,8 +20,14 @@ export const ROOM_LIMITS = {
   lookPause: { firstMs: 20, maxMs: 1_000 },
   /** Jobs may wait for each other in ways that no key shows. One write passes after this pause. */
   stallPause: { firstMs: 20_000, maxMs: 24 * 3_600_000 },
-  /** Ready jobs that nobody takes for so long hold up no write below this share. */
-  standstill: { ms: 60_000, share: 0.88 },
+  /**
+   * Ready jobs that nobody takes for so long hold up no write below this share. A program may start
+   * their worker only after the earlier stage has ended, and must then be able to use its quota.
+   */
+  standstills: [
+    { ms: 60_000, share: 0.88 },
+    { ms: 300_000, share: 0.98 },
+  ],
   /** A worker whose runs wait still tries further jobs, with this pause. */
   trialPause: { firstMs: 100, maxMs: 30_000 },
   /** Takes prefer begun work for so long after a run has waited. */

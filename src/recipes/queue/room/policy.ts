@@ -113,10 +113,11 @@ export class RoomPolicy {
       key !== undefined &&
       (isStep(asked) ? byPrecedence(key, asked.key) < 0 : depthOf(key) > depthOf(asked.key));
     window.waitsSinceMs ??= nowMs;
-    const standsStill = this.#standsStill(foremost.ready, nowMs);
+    const freeShare = this.#standstillShare(foremost.ready, nowMs);
+    const standsStill = freeShare !== null;
     const hasReady = precedes(foremost.ready);
     // The handlers in all slots may need a lock or a connection of the run that waits here.
-    const mayPass = hasReady && standsStill && share <= ROOM_LIMITS.standstill.share;
+    const mayPass = hasReady && standsStill && share <= freeShare;
     if (hasReady && !mayPass && !(standsStill && asked.isOwnQueue)) return false;
     // Delayed jobs may stay for months, so they never hold up the first window.
     const isFirst = !isStep(asked) && window.endBytes === null;
@@ -133,10 +134,11 @@ export class RoomPolicy {
     return true;
   }
 
-  /** True if no worker has taken this ready job for a long time. */
-  #standsStill(key: string | undefined, nowMs: number): boolean {
+  /** The share that writes may reach because no worker takes this ready job; otherwise null. */
+  #standstillShare(key: string | undefined, nowMs: number): number | null {
     if (this.#front === null || this.#front.key !== key) this.#front = { key, sinceMs: nowMs };
-    return nowMs - this.#front.sinceMs >= ROOM_LIMITS.standstill.ms;
+    const stillMs = nowMs - this.#front.sinceMs;
+    return ROOM_LIMITS.standstills.findLast(({ ms }) => stillMs >= ms)?.share ?? null;
   }
 
   #windowOf(asked: Asked): Window {
