@@ -1,8 +1,15 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { PUT_RESPONSE, RANGE_RESPONSE } from '../api/etcd/kv.ts';
-import { encodePutResponse, encodeRangeResponse, keyValueBytes } from './kv-responses.ts';
-import { putResponse, rangeResponse } from './kv-translate.ts';
+import { WATCH_RESPONSE } from '../api/etcd/watch.ts';
+import {
+  encodeEvents,
+  encodePutResponse,
+  encodeRangeResponse,
+  encodeWatchResponse,
+  keyValueBytes,
+} from './kv-responses.ts';
+import { keyValueOf, putResponse, rangeResponse } from './kv-translate.ts';
 
 const number = fc.maxSafeNat();
 const id = fc.oneof(fc.constant(7n), fc.bigInt(0n, 2n ** 64n - 1n));
@@ -43,6 +50,29 @@ test('the size of a key in a response is known without encoding it', () => {
       const range = { type: 'range', revision: 1, kvs: [kv], more: false, count: 0 } as const;
       const { kvs } = rangeResponse(range, {});
       expect(keyValueBytes(kv)).toBe(RANGE_RESPONSE.encode({ kvs: kvs ?? [] }).length);
+    }),
+  );
+});
+
+test('a response with events has the bytes that its table gives', () => {
+  const type = fc.constantFrom('put', 'delete');
+  const lists = fc.array(fc.record({ type, kv: keyValues, prevKv: fc.option(keyValues) }), {
+    maxLength: 3,
+  });
+  const envelopes = fc.record({
+    header: fc.option(headers),
+    id: fc.maxSafeInteger(),
+    fragment: fc.boolean(),
+  });
+  fc.assert(
+    fc.property(lists, envelopes, fc.boolean(), (changes, { id, ...rest }, withPrevious) => {
+      const events = changes.map(({ type, kv, prevKv }) => ({
+        type: type === 'put' ? 0 : 1,
+        kv: keyValueOf(kv),
+        prev_kv: withPrevious && prevKv !== null ? keyValueOf(prevKv) : null,
+      }));
+      const found = encodeWatchResponse(encodeEvents(changes, withPrevious), { id, ...rest });
+      expect(found).toEqual(WATCH_RESPONSE.encode({ ...rest, watch_id: id, events }));
     }),
   );
 });

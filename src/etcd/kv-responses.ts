@@ -1,10 +1,10 @@
-import type { ResponseHeader } from '../api/etcd/common.ts';
-import type { KeyValue, PutResult, RangeResult } from '../api/index.ts';
+import { EVENT_TYPE, type ResponseHeader } from '../api/etcd/common.ts';
+import type { ChangeEvent, KeyValue, PutResult, RangeResult } from '../api/index.ts';
 import { ProtoWriter } from '../lib/index.ts';
 
 /*
- * The responses to Put and Range, written without their tables because they are the most frequent.
- * A property test compares the bytes with those of the tables.
+ * The responses to Put, Range and Watch, written without their tables because they are the most
+ * frequent. A property test compares the bytes with those of the tables.
  */
 
 /** Shared by all responses, because encoding is synchronous. */
@@ -30,6 +30,40 @@ export function encodeRangeResponse(
   for (const kv of kvs) writeKeyValue(kv);
   WRITER.bool(3, more);
   WRITER.uint(4, count);
+  return WRITER.finish();
+}
+
+/** The events of a WatchResponse, without its other fields. */
+export function encodeEvents(changes: readonly ChangeEvent[], withPrevious: boolean): Uint8Array {
+  WRITER.clear();
+  for (const { type, kv, prevKv } of changes) {
+    const previous = withPrevious ? prevKv : null;
+    const typeNumber = type === 'put' ? EVENT_TYPE.PUT : EVENT_TYPE.DELETE;
+    const previousBytes = previous === null ? 0 : keyValueBytes(previous);
+    WRITER.head(11, numberBytes(typeNumber) + keyValueBytes(kv) + previousBytes);
+    WRITER.uint(1, typeNumber);
+    writeKeyValue(kv);
+    if (previous !== null) writeKeyValue(previous, 3);
+  }
+  return WRITER.finish();
+}
+
+/** A WatchResponse with the result of `encodeEvents`. */
+export function encodeWatchResponse(
+  events: Uint8Array,
+  {
+    header,
+    id,
+    fragment,
+  }: { header: Partial<ResponseHeader> | null; id: number; fragment: boolean },
+): Uint8Array {
+  if (header === null) WRITER.clear();
+  else beginWith(header);
+  // A client may choose a negative id.
+  if (id < 0) WRITER.uint64(2, BigInt.asUintN(64, BigInt(id)));
+  else WRITER.uint(2, id);
+  WRITER.bool(7, fragment);
+  WRITER.fields(events);
   return WRITER.finish();
 }
 
@@ -84,9 +118,9 @@ function beginWith(header: Partial<ResponseHeader>): void {
   WRITER.end(start);
 }
 
-/** Field 2 of both responses. */
-function writeKeyValue(kv: KeyValue): void {
-  WRITER.head(2, contentBytes(kv));
+/** It is field 2 of both responses, and of an event. */
+function writeKeyValue(kv: KeyValue, field = 2): void {
+  WRITER.head(field, contentBytes(kv));
   WRITER.bytes(1, kv.key);
   WRITER.uint(2, kv.createRevision);
   WRITER.uint(3, kv.modRevision);

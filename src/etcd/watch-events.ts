@@ -1,18 +1,11 @@
-import { EVENT, EVENT_TYPE, RESPONSE_HEADER, type ResponseHeader } from '../api/etcd/common.ts';
+import { EVENT_TYPE, type ResponseHeader } from '../api/etcd/common.ts';
 import { WATCH_RESPONSE } from '../api/etcd/watch.ts';
 import type { ChangeEvent } from '../api/index.ts';
-import { bool, bytes, int, list, MessageType, message, type Work } from '../lib/index.ts';
+import type { Work } from '../lib/index.ts';
+import { encodeEvents, encodeWatchResponse } from './kv-responses.ts';
 import { keyValueOf } from './kv-translate.ts';
 
 /* Encodes events once for all watchers of a range. The hub gives them the same array. */
-
-/** A WatchResponse whose events are already encoded. */
-const EVENTS_RESPONSE = new MessageType('WatchResponse', {
-  header: message(1, () => RESPONSE_HEADER),
-  watch_id: int(2),
-  fragment: bool(7),
-  events: list(bytes(11)),
-});
 
 /** The other fields of a response. One array of changes always has the same header. */
 interface Envelope {
@@ -24,7 +17,7 @@ interface Envelope {
 
 /** The last response for an array of changes. */
 interface Encoded {
-  readonly events: Uint8Array[];
+  readonly events: Uint8Array;
   readonly id: number;
   readonly response: Uint8Array;
 }
@@ -40,8 +33,8 @@ export function eventsResponse(
   const cache = prevKv ? WITH_PREVIOUS : PLAIN;
   const known = cache.get(changes);
   if (known?.id === id) return known.response;
-  const events = known?.events ?? changes.map((change) => EVENT.encode(eventOf(change, prevKv)));
-  const response = EVENTS_RESPONSE.encode({ header, watch_id: id, fragment, events });
+  const events = known?.events ?? encodeEvents(changes, prevKv);
+  const response = encodeWatchResponse(events, { header, id, fragment });
   cache.set(changes, { events, id, response });
   return response;
 }

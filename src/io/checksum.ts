@@ -23,8 +23,11 @@ export function useForLongChecksums(faster: Crc32): void {
 
 /** zlib's CRC-32 of the bytes from `start` to before `end`. It continues `previous`. */
 export function checksumOf(bytes: Uint8Array, start: number, end: number, previous = 0): number {
-  if (end - start > ZLIB_BYTES_MAX) return longCrc32(bytes.subarray(start, end), previous);
-  if (end - start > LOOP_BYTES_MAX) return crc32(bytes.subarray(start, end), previous);
+  const length = end - start;
+  if (length > LOOP_BYTES_MAX) {
+    const part = length === bytes.length ? bytes : bytes.subarray(start, end);
+    return length > ZLIB_BYTES_MAX ? longCrc32(part, previous) : crc32(part, previous);
+  }
   let rest = ~previous;
   for (let at = start; at < end; at++) {
     rest = (rest >>> 8) ^ (REMAINDERS[(rest ^ (bytes[at] as number)) & 0xff] as number);

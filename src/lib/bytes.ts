@@ -102,6 +102,7 @@ const RUN_BYTES = 256;
 
 /** A string with one character per byte (latin1): a Map key that no two byte strings share. */
 export function bytesKey(bytes: Uint8Array): string {
+  if (bytes.length <= RUN_BYTES) return Reflect.apply(String.fromCharCode, null, bytes);
   let key = '';
   let i = 0;
   for (; i + RUN_BYTES <= bytes.length; i += RUN_BYTES) {

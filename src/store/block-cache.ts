@@ -6,6 +6,9 @@ import { BLOCK_BYTES_MAX, groupOf, isSameGroup, type Packing } from './packing.t
  * cache keeps verified blocks. A block's place follows from its key, so consecutive blocks never
  * displace each other, and a miss allocates no buffer.
  *
+ * A list among very many keys meets most blocks once, and copying them would only cost time. So a
+ * block displaces another one of its view only when it misses twice in a row at its place.
+ *
  * A place belongs to one view, whose rows never change. So nothing needs to be invalidated. All
  * views of a thread share the places, which take memory only once they are used.
  */
@@ -20,7 +23,10 @@ interface Place {
   readonly owner: number;
   readonly table: number;
   readonly group: Uint8Array;
+  readonly number: number;
   readonly block: Uint8Array | null;
+  /** The number of the last group that has missed here. */
+  missed: number | null;
 }
 
 let shared: { readonly memory: Uint8Array; readonly places: (Place | null)[] } | null = null;
@@ -42,10 +48,15 @@ export class BlockCache {
       memory: new Uint8Array(PLACES * BLOCK_BYTES_MAX),
       places: new Array(PLACES).fill(null),
     };
-    const at = placeOf(packing, key);
+    const number = numberOf(packing, key);
+    const at = number % PLACES;
     const known = shared.places[at];
     if (known?.owner === this.#owner && known.table === table) {
-      if (isSameGroup(packing, known.group, key)) return known.block;
+      if (known.number === number && isSameGroup(packing, known.group, key)) return known.block;
+      if (known.missed !== number) {
+        known.missed = number;
+        return this.#load(table, groupOf(packing, key));
+      }
     }
     const group = groupOf(packing, key);
     const loaded = this.#load(table, group);
@@ -53,16 +64,16 @@ export class BlockCache {
     const start = at * BLOCK_BYTES_MAX;
     const block = loaded && shared.memory.subarray(start, start + loaded.length);
     if (loaded !== null) block?.set(loaded);
-    shared.places[at] = { owner: this.#owner, table, group, block };
+    shared.places[at] = { owner: this.#owner, table, group, number, block, missed: null };
     return block;
   }
 }
 
 /** The low bits of the group's number. */
-function placeOf({ prefixBytes, freeBits }: Packing, key: Uint8Array): number {
+function numberOf({ prefixBytes, freeBits }: Packing, key: Uint8Array): number {
   let number = 0;
   for (let at = Math.max(0, prefixBytes - 3); at < prefixBytes; at++) {
     number = (number << 8) | (key[at] as number);
   }
-  return (number >> freeBits) % PLACES;
+  return number >> freeBits;
 }

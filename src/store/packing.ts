@@ -43,7 +43,8 @@ export interface Stored {
 
 /** Key of the block that a row is in, if it is in one. */
 export function groupOf({ prefixBytes, freeBits }: Packing, key: Uint8Array): Uint8Array {
-  const group = key.slice(0, prefixBytes);
+  const group = new Uint8Array(prefixBytes);
+  for (let i = 0; i < prefixBytes - 1; i++) group[i] = key[i] as number;
   group[prefixBytes - 1] = lastOfGroup(key[prefixBytes - 1] as number, freeBits);
   return group;
 }
@@ -59,8 +60,10 @@ export function rowInBlock(
   block: Uint8Array,
   key: Uint8Array,
 ): Uint8Array | null {
+  const first = key[packing.prefixBytes - 1];
   for (let at = 0; at < block.length; at = rowEnd(block, at)) {
-    if (compareRow(packing, block, at, key) !== 0) continue;
+    // Most rows differ in the first byte of their suffix.
+    if (block[at + ROW_HEAD_BYTES] !== first || compareRow(packing, block, at, key) !== 0) continue;
     return block.subarray(at + ROW_HEAD_BYTES + (block[at] as number), rowEnd(block, at));
   }
   return null;

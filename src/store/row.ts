@@ -61,7 +61,7 @@ export function checkedValue(key: Uint8Array, stored: Uint8Array): Uint8Array | 
       ((stored[length + 2] as number) << 16) |
       ((stored[length + 3] as number) << 24)) >>>
     0;
-  return checksumOf(stored, 0, length, checksumOf(key, 0, key.length)) === expected ? value : null;
+  return checksumOf(value, 0, length, checksumOf(key, 0, key.length)) === expected ? value : null;
 }
 
 /** The same without verifying the checksum. */
