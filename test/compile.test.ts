@@ -19,7 +19,7 @@ test.each([
     utimesSync(path, time, time);
   };
   for (const name of ['tsconfig', 'tsconfig.build', 'package-lock']) write(`${name}.json`, '{}');
-  for (const name of ['bundle', 'bundle-client', 'licenses', 'shared-parts']) {
+  for (const name of ['bundle', 'bundle-client', 'licenses', 'shared-parts', 'source-maps']) {
     write(`scripts/${name}.js`, '');
   }
   write('src/a.ts', "export const a: string = 'source';");

@@ -79,6 +79,10 @@ const FUNCTIONS: Readonly<Record<string, readonly (readonly string[])[]>> = {
     ["'x/'", 'undefined', "'a/b/'"],
     ['{}', '{ limit: 0 }', '{ limit: 5000 }', "{ strip: 'b' }"],
   ],
+  'clerk.deleteInParts': [
+    ["'k'", ...SPAN],
+    ['{}', ...CALL],
+  ],
   'clerk.delete': [
     ["'k'", ...SPAN],
     ['{}', ...CALL],

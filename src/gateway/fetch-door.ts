@@ -8,6 +8,7 @@ import {
   FETCH_PREFIX,
   FETCH_REFUSAL,
   FETCH_ROUTES,
+  type FetchRoute,
   FRAME_KINDS,
   type Hello,
   type RequestLimits,
@@ -34,11 +35,16 @@ type Handler = (exchange: HttpExchange) => void;
 export function fetchDoor(options: FetchDoorOptions, next: Handler): Handler {
   const { methods, hello, clock, onDefect } = options;
   const usual = formatOf(options.raised);
+  const formats: Record<FetchRoute, BodyFormat> = {
+    execute: { ...usual, answer: (frames) => frames },
+    status: usual,
+    login: withHello(usual, hello),
+  };
   const routes = new Map(
     Object.entries(FETCH_ROUTES).map(([route, path]) => {
       const method = methods.get(path);
       assert(method !== undefined, 'a route has no method', { path });
-      const format = route === 'login' ? withHello(usual, hello) : usual;
+      const format = formats[route as FetchRoute];
       return [FETCH_PREFIX + route, { path, method, format }];
     }),
   );
@@ -70,8 +76,9 @@ function isForThisCluster({ url, path }: HttpExchange, { clusterId, life }: Hell
 }
 
 /**
- * A stream with one request. Its hello waits for the next message, which saves a packet. Nothing
- * leaves before the request is complete, because nginx stops sending once the answer begins.
+ * A stream with one request. Its hello waits for the next message. If the stream ends with that
+ * one, both leave as a plain answer, which costs the client less than chunks. Nothing leaves
+ * before the request is complete, because nginx stops sending once the answer begins.
  */
 class BatchCall extends HttpCall {
   readonly isOneBatch = true;
@@ -85,8 +92,9 @@ class BatchCall extends HttpCall {
   }
 
   override send(message: Uint8Array): void {
-    if (this.#early !== null && (this.#early.length === 0 || !this.#isReceived)) {
-      this.#early.push(message);
+    if (this.#early !== null && (this.#early.length < 2 || !this.#isReceived)) {
+      if (this.#early.push(message) === 2 && this.#isReceived)
+        queueMicrotask(() => this.#sendEarly());
       return;
     }
     this.#sendEarly();
@@ -94,6 +102,8 @@ class BatchCall extends HttpCall {
   }
 
   override end(error: GrpcError | null): void {
+    if (error === null && this.#early !== null)
+      return this.answer(Buffer.concat(this.#early.splice(0).map(framed)));
     this.#sendEarly();
     super.end(error);
   }
@@ -107,7 +117,6 @@ class BatchCall extends HttpCall {
 
 function formatOf(raised: RequestLimits): BodyFormat {
   const bytesMax = API_LIMITS.streamMessageBytesMax + extraBytesOf(raised);
-  const framed = (message: Uint8Array): Uint8Array => frameOf(FRAME_KINDS.message, message);
   return {
     headers: {
       'content-type': FETCH_CONTENT_TYPE,
@@ -144,6 +153,10 @@ function withHello(format: BodyFormat, hello: () => Hello): BodyFormat {
 function refusalFrame({ code: status, message, trailers }: GrpcError): Uint8Array {
   const quorateCode = String(trailers['quorate-code'] ?? '');
   return frameOf(FRAME_KINDS.refusal, FETCH_REFUSAL.encode({ status, message, quorateCode }));
+}
+
+function framed(message: Uint8Array): Uint8Array {
+  return frameOf(FRAME_KINDS.message, message);
 }
 
 function frameOf(kind: number, data: Uint8Array): Uint8Array {

@@ -106,7 +106,9 @@ export class HttpCall implements GrpcCall, GrpcStream, GrpcReply, HttpHandlers {
   /** Output of a stream that waits for a long response, and its size with that response. */
   readonly #queued: (() => void)[] = [];
   #queuedBytes = 0;
-  readonly #controller = new AbortController();
+  /** Made on first use, because an abort is costly, and most methods ask only `isOver`. */
+  #controller: AbortController | null = null;
+  #isAborted = false;
   readonly #stopping = new AbortController();
   #deadline: Timer | null = null;
 
@@ -132,7 +134,12 @@ export class HttpCall implements GrpcCall, GrpcStream, GrpcReply, HttpHandlers {
 
   #expire(): void {
     this.fail(new GrpcError('DEADLINE_EXCEEDED', 'context deadline exceeded'));
-    this.#controller.abort();
+    this.#abortSignal();
+  }
+
+  #abortSignal(): void {
+    this.#isAborted = true;
+    this.#controller?.abort();
   }
 
   // ── the call, as the method sees it ──────────────────────────────────────────────────────────
@@ -158,6 +165,8 @@ export class HttpCall implements GrpcCall, GrpcStream, GrpcReply, HttpHandlers {
   }
 
   get signal(): AbortSignal {
+    this.#controller ??= new AbortController();
+    if (this.#isAborted) this.#controller.abort();
     return this.#controller.signal;
   }
 
@@ -376,7 +385,7 @@ export class HttpCall implements GrpcCall, GrpcStream, GrpcReply, HttpHandlers {
     this.#state = 'ended';
     this.#large?.cancel();
     this.#deadline?.cancel();
-    this.#controller.abort();
+    this.#abortSignal();
     // The method must not be re-entered from its own call, such as `end`.
     process.nextTick(() => this.#guard(() => this.#handlers?.onClosed()));
   }

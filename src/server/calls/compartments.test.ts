@@ -5,11 +5,12 @@ import * as leaseMessages from '../../api/etcd/lease.ts';
 import { LEADER_RESPONSE } from '../../api/etcd/queue.ts';
 import { ReorderBuffer } from '../../etcd/reorder-buffer.ts';
 import * as call from '../../etcd/testing/exchanges.ts';
+import { WatchSender } from '../../etcd/watch-sender.ts';
 import { post } from '../../gateway/testing/post.ts';
 import { FrameReader } from '../../gateway/websocket-frames.ts';
 import { ServerCall } from '../../grpc/call.ts';
 import { KvStateMachine } from '../../kv/index.ts';
-import { MessageType, utf8Bytes } from '../../lib/index.ts';
+import { utf8Bytes } from '../../lib/index.ts';
 import { StoreError } from '../../store/index.ts';
 import { Request } from '../dashboard/request.ts';
 import { b64, type TestMember, testMember } from './testing/member.ts';
@@ -79,13 +80,7 @@ describe('a bug ends only its call', () => {
       return stream;
     });
     await Promise.all(streams.map((stream) => stream.next()));
-    const { encode } = MessageType.prototype;
-    const spy = vi.spyOn(MessageType.prototype, 'encode');
-    spy.mockImplementation(function (this: MessageType<unknown>, value) {
-      if (this.name !== 'Event') return encode.call(this, value);
-      spy.mockRestore();
-      return bug();
-    });
+    vi.spyOn(WatchSender.prototype, 'sendEvents').mockImplementationOnce(bug);
     const success = ['a', 'b'].map((key) => ({ request_put: { key: b64(key) } }));
     await member.json('kv/txn', { success });
     expect(await streams[0]?.ended).toMatchObject(INTERNAL);
