@@ -4,6 +4,7 @@ import ts from 'typescript';
 import { expect, test, vi } from 'vitest';
 import * as quorate from '../src/client/index.ts';
 import { MachineWorld } from '../src/client/testing/machine-world.ts';
+import * as recipes from '../src/recipes/index.ts';
 import { startServer } from '../src/server/index.ts';
 import { clerkExamples } from './examples/pages.ts';
 
@@ -21,7 +22,7 @@ test('the examples for the clerk give the results that stand beside them', async
   // test/login.slow.test.ts runs the login.
   const { story } = clerkExamples();
   const code = story
-    .replaceAll(/^import (.*) from 'quorate';$/gm, 'const $1 = quorate;')
+    .replaceAll(/^import (.*) from 'quorate(?:\/recipes)?';$/gm, 'const $1 = quorate;')
     .replaceAll('127.0.0.1:2379', member.clientUrls.join())
     .replaceAll(/^(.*); \/\/ → (.*)$/gm, 'expect([$1]).toMatchObject([$2]);');
   expect.assertions(PAGES.split('// →').length);
@@ -32,7 +33,7 @@ test('the examples for the clerk give the results that stand beside them', async
     'expect',
     'console',
   ]);
-  await run(quorate, expect, { log: () => undefined });
+  await run({ ...quorate, ...recipes }, expect, { log: () => undefined });
   expect(warned.mock.calls).toEqual([]);
 });
 

@@ -102,7 +102,7 @@ const SERVICES = [
     replace: WITH_ON_ERROR,
     returns: 'worker',
   }),
-  example('JOBS.md', 'orders.work(', {
+  example('WORKFLOWS.md', 'orders.work(', {
     replace: { ...WITH_ON_ERROR, "'delivery', 7 * DAY": `'delivery', ${periodMs}` },
   }),
   example('JOBS.md', 'reports.schedule(', { replace: { '60_000': `${periodMs}` } }),
@@ -117,7 +117,7 @@ const pay = example('JOBS.md', 'payments.work(', {
   replace: { 'cents: 500': 'cents: 500, order', "'order-7'": 'order', "'ann'": 'account' },
   returns: 'receipt',
 });
-const notify = example('JOBS.md', ".send('order-7'", {
+const notify = example('WORKFLOWS.md', ".send('order-7'", {
   replace: { "'order-7'": 'id' },
   returns: 'sent',
 });

@@ -49,15 +49,15 @@ export { withoutTimeout };
  */
 export interface HoldOptions {
   /**
-   * Another process takes over if this one is silent for so long. Work may take longer, unless it
-   * blocks the event loop. From 2,000; default 10,000.
+   * How long this process may be silent before another one takes over. Work may take longer, unless
+   * it blocks the event loop. From 2,000; default 10,000.
    */
   readonly leaseTtlMs?: number;
   /** Ends the wait, and stops running work. See docs/reference/RECIPES.md#stops. */
   readonly signal?: AbortSignal;
   /**
-   * After a stop, running work has so long to end and commit. Then its key is given up, and the
-   * call ends without it. Default: the call waits for the work, whose `tx` commits nothing, and
+   * How long running work may take to end and commit after a stop. Then its key is given up, and
+   * the call ends without it. Default: the call waits for the work, whose `tx` commits nothing, and
    * whose `atomically` commits for 20 seconds.
    */
   readonly graceMs?: number;

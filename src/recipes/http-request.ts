@@ -42,9 +42,9 @@ export interface HttpOnceOptions<R> {
    * count. Default: the parsed body.
    */
   readonly fingerprint?: (request: R) => string | Promise<string>;
-  /** The response is kept at least so long. From 2,000; default 24 hours. */
+  /** The minimum time to keep the response. From 2,000; default 24 hours. */
   readonly keepMs?: number;
-  /** A retry can run after this process is silent for so long. From 2,000; default 10,000. */
+  /** How long this process may be silent before a retry can run. From 2,000; default 10,000. */
   readonly leaseTtlMs?: number;
   /**
    * A slower handler loses the key and commits nothing, and its client gets 503. Default: 60,000.

@@ -32,7 +32,7 @@ import { stoppable } from './stops.ts';
 /** Options of `once`. */
 export interface OnceOptions extends HoldOptions {
   /**
-   * The answer is kept at least so long. From 2,000; default 24 hours. After that, the key counts
+   * The minimum time to keep the answer. From 2,000; default 24 hours. After that, the key counts
    * as new.
    */
   readonly keepMs?: number;

@@ -84,9 +84,9 @@ export interface RateLimiter {
   reward: Count;
   /** The key's current window; null if it has none. */
   get(key: Key): Promise<RateLimiterResult | null>;
-  /** Starts a new window of so many seconds, with these points consumed. */
+  /** Starts a new window of the given seconds, with these points consumed. */
   set(key: Key, points: number, seconds: number): Promise<RateLimiterResult>;
-  /** Refuses the key for so many seconds. */
+  /** Refuses the key for the given seconds. */
   block(key: Key, seconds: number): Promise<RateLimiterResult>;
   /** Forgets the key's window. False if it had none. */
   delete(key: Key): Promise<boolean>;

@@ -37,15 +37,17 @@ async function memberInMemory() {
 }
 
 test.each([
-  ['README.md', 'hello, world'],
-  ['docs/manual/START.md', 'visit 1'],
-])('the first program of %s prints its line, and ends', async (page, line) => {
+  ['README.md', ['hello, world', 'hello, world']],
+  ['docs/manual/START.md', ['visit 1']],
+])('the first program of %s prints its line in each run, and ends', async (page, runs) => {
   const { clientUrls } = await memberInMemory();
   const [program = ''] = blocksOf(page, 'js');
   const local = /'127\.0\.0\.1:2379.*?'/;
   expect(program).toMatch(local);
-  const { lines, code } = await install(program.replace(local, `'${clientUrls}'`))([]);
-  expect([await code, lines]).toEqual([0, [line]]);
+  for (const line of runs) {
+    const { lines, code } = await install(program.replace(local, `'${clientUrls}'`))([]);
+    expect([await code, lines]).toEqual([0, [line]]);
+  }
 });
 
 test("the README's queue has at most fifteen lines, and books once in two runs", async () => {

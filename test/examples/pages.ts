@@ -42,3 +42,28 @@ export function readmeQueue(endpoints: string): string {
 export function readmeSimulation(): string {
   return blocksOf('README.md', 'js').find((block) => block.includes('quorate/sim')) ?? '';
 }
+
+export const JOB_PAGES: readonly string[] = ['docs/manual/JOBS.md', 'docs/manual/WORKFLOWS.md'];
+export const TUTORIAL = 'docs/manual/TUTORIAL.md';
+
+/** The sample of each section of the job pages, after the lines that all samples share. */
+export function jobSamples(): { heading: string; language: string; code: string }[] {
+  const [setup, ...samples] = JOB_PAGES.flatMap((page) =>
+    readFileSync(new URL(page, ROOT), 'utf8').split(/^## /m),
+  ).flatMap((section) =>
+    Array.from(section.matchAll(/^```(js|ts)\n(.*?)^```$/gms), ([, language = '', code = '']) => ({
+      heading: section.slice(0, section.indexOf('\n')),
+      language,
+      code,
+    })),
+  );
+  return samples.map((sample) => ({ ...sample, code: `${setup?.code}${sample.code}` }));
+}
+
+/** The files of the tutorial, by the names in their first lines. */
+export function tutorialFiles(endpoints = '127.0.0.1:2379'): [name: string, text: string][] {
+  return programsFor(TUTORIAL, endpoints).map((text) => [
+    text.slice('// '.length, text.indexOf('\n')),
+    text,
+  ]);
+}

@@ -3,7 +3,7 @@ import { fileURLToPath } from 'node:url';
 import ts from 'typescript';
 import { expect, test } from 'vitest';
 import { ENTRIES } from '../released/exports.ts';
-import { blocksOf, clerkExamples, PAGES } from './pages.ts';
+import { blocksOf, clerkExamples, JOB_PAGES, jobSamples, PAGES, tutorialFiles } from './pages.ts';
 
 const ROOT = new URL('../../', import.meta.url);
 
@@ -42,10 +42,17 @@ function apiExamples(): [name: string, text: string][] {
 /** The text of every example, by a file name that says where it stands. */
 function examples(): [name: string, text: string][] {
   const { story, login } = clerkExamples();
-  const others = PAGES.filter((page) => !/\/(CLIENT|CLERK)\.md$/.test(page));
+  const others = PAGES.filter(
+    (page) => !/\/(CLIENT|CLERK|TUTORIAL)\.md$/.test(page) && !JOB_PAGES.includes(page),
+  );
   return [
     ['CLIENT.md.ts', story],
     ['CLIENT.md-login.js', login],
+    ...tutorialFiles(),
+    ...jobSamples().map(({ heading, language, code }, at): [string, string] => [
+      `${heading.replace(/\W+/g, '-')}-${at}.${language}`,
+      code,
+    ]),
     ...others.flatMap((page) =>
       ['js', 'ts'].flatMap((language) =>
         blocksOf(page, language).map((text, at): [string, string] => [
@@ -75,6 +82,7 @@ test('the examples of every page for users compile under `strict`', () => {
   };
   const host = ts.createCompilerHost(options);
   host.readFile = (path) => files.get(path) ?? ts.sys.readFile(path);
+  host.fileExists = (path) => files.has(path) || ts.sys.fileExists(path);
   const program = ts.createProgram([...files.keys()], options, host);
   const problems = [...files.keys()].flatMap((path) => {
     const file = program.getSourceFile(path);

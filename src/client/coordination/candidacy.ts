@@ -31,7 +31,7 @@ export interface CandidacyOptions {
    * Default: no limit.
    */
   readonly waitMs?: number;
-  /** So long after `signal` has aborted, the key is given up as lost. Default: never. */
+  /** How long the key stays after `signal` aborts. It is then given up as lost. Default: never. */
   readonly graceMs?: number;
   /** The release calls it if the key was lost before, and rejects if it throws. */
   readonly onLost?: (error: KvError) => unknown;

@@ -8,7 +8,7 @@ export const FAN_OUT = Symbol.for('quorate.fanOut');
 
 /** Options of `fanOut`. Those of a job apply to each child. */
 export interface FanOutOptions extends ChildOptions {
-  /** At most so many children wait or run at a time, up to 10,000. Default: 1,000. */
+  /** How many children may wait or run at a time, up to 10,000. Default: 1,000. */
   readonly pendingMax?: number;
 }
 

@@ -74,7 +74,7 @@ import type { WorkerHandle } from './worker/worker.ts';
 
 /** Options of `queue`. */
 export interface QueueOptions {
-  /** The id and result of a job stay so long after it is done. From 2,000; default ten minutes. */
+  /** How long the id and result of a job stay after it is done. From 2,000; default ten minutes. */
   readonly keepMs?: number;
   /** Keeps a done or cancelled job's data, times and steps for `keepMs`. Default: false. */
   readonly keepHistory?: boolean;
@@ -178,9 +178,9 @@ export interface Queue<Data = unknown, Result = unknown, D extends ValueAs = 'te
    */
   cancel(id: string, options?: CancelOptions): Promise<boolean>;
   /**
-   * Lets a ready or delayed job start `delayMs` from now. That moves the end of the sleep or pause
-   * that `inspect` names. False for any other job. It does not end a `waitFor`: the job runs, and
-   * waits again.
+   * Lets a ready or delayed job start `delayMs` from now. That moves the end of the sleep or
+   * backoff that `inspect` names. False for any other job. It does not end a `waitFor`: the job
+   * runs, and waits again.
    */
   reschedule(id: string, delayMs: number, options?: RescheduleOptions): Promise<boolean>;
   /** Workers take no more jobs until `resume`. False if the queue was paused already. */

@@ -46,7 +46,7 @@ export interface SimulateOptions<S = undefined> {
   /** The classes of faults; see docs/reference/SIMULATE.md#faults. Default: all. */
   readonly faults?: readonly Fault[];
   /**
-   * Random faults go on for so long, unless all processes return earlier; at most a day. If you set
+   * How long random faults go on, unless all processes return earlier; at most a day. If you set
    * it, it also cuts long pauses short. Default: 30,000.
    */
   readonly faultsMs?: number;

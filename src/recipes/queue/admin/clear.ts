@@ -22,7 +22,7 @@ export type ClearedState = (typeof CLEARED_STATES)[number];
 export interface ClearOptions extends CallOptions {
   /** Only jobs with this name. */
   readonly name?: string;
-  /** Only jobs that were added so long ago. For a failed job, its failure counts. */
+  /** Only jobs of at least this age. For a failed job, its failure counts. */
   readonly olderThanMs?: number;
 }
 

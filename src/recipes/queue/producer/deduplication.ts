@@ -29,8 +29,8 @@ export interface Deduplication {
    */
   readonly replace?: boolean;
   /**
-   * With `replace`, the job is due at most so long after its first `add`, even if edits never
-   * pause. Give it with each edit. Default: no limit.
+   * With `replace`, the longest delay after the job's first `add`, even under constant edits. Give
+   * it with each edit. Default: no limit.
    */
   readonly delayMsMax?: number;
 }

@@ -14,9 +14,9 @@ export interface JobOptions {
    */
   readonly group?: string;
   /**
-   * So many jobs of the group run at a time instead, up to 1,000, in all workers together. Their
-   * order and priorities hold only roughly. Give all jobs of a group the same number. A free place
-   * can stay unused for about a second.
+   * How many jobs of the group may run at a time instead, up to 1,000, in all workers together.
+   * Their order and priorities hold only roughly. Give all jobs of a group the same number. A free
+   * slot can stay unused for about a second.
    */
   readonly groupConcurrency?: number;
   /**
@@ -31,7 +31,7 @@ export interface JobOptions {
    */
   readonly priority?: number;
   /**
-   * The id and the result stay so long after the job is done; from 2,000. Default: that of the
+   * How long the id and the result stay after the job is done; from 2,000. Default: that of the
    * queue.
    */
   readonly keepMs?: number;
@@ -65,7 +65,7 @@ export interface AddOptions extends JobOptions, CallOptions {
    */
   readonly deduplication?: Deduplication;
   /**
-   * The job is added if and when this transaction commits. Its place in the queue is chosen
+   * The job is added if and when this transaction commits. Its position in the queue is chosen
    * earlier, at the transaction's first `add`. The transaction's namespace must contain the queue.
    */
   readonly tx?: Transaction<ValueAs>;

@@ -147,13 +147,13 @@ export interface JobRun<D extends ValueAs = 'text'> {
     work: (run: CheckpointRun<D>) => T | Promise<T>,
   ) => Promise<T>;
   /**
-   * Suspends the job for so many milliseconds, counted from the first run that reaches the call.
-   * The handler then starts again from the top, and this call returns. See
+   * Suspends the job for `ms` milliseconds, counted from the first run that reaches the call. The
+   * handler then starts again from the top, and this call returns. See
    * docs/reference/JOBS.md#sleeps-and-waits.
    */
   readonly sleep: (name: string, ms: number) => Promise<void>;
   /**
-   * Throw the result to run the handler, or the step around the call, again after so many
+   * Throw the result to run the handler, or the step around the call, again after `ms`
    * milliseconds. That costs no attempt.
    * @example
    * jobs.work(async (job, { retryAfter }) => {
@@ -198,13 +198,13 @@ export interface WorkOptions<Data = unknown, Result = unknown, J = Job<Data>> {
   /** Handlers that run at a time, up to 10,000. Default: 1. */
   readonly concurrency?: number;
   /**
-   * All workers with this option together run at most so many jobs. The jobs of a dead worker count
-   * until its lease ends, and an aborted handler for up to `graceMs`. Idle workers compete for a
-   * free place, and a loser pauses for up to 0.8 s. Default: no limit.
+   * How many jobs may run at a time in all workers with this option. The jobs of a dead worker
+   * count until its lease ends, and an aborted handler for up to `graceMs`. Idle workers compete
+   * for a free slot, and a loser waits for up to 0.8 s. Default: no limit.
    */
   readonly globalConcurrency?: number;
   /**
-   * Other jobs run during a step's short pause, so a failing partner does not hold them up. More
+   * Other jobs run during a step's short backoff, so a failing partner does not hold them up. More
    * handlers can then have begun than `concurrency` says. Leave it out if handlers borrow a
    * connection outside their steps, or if steps take over ten minutes. See
    * docs/reference/JOBS.md#pauses-between-attempts. Default: false.
@@ -223,8 +223,8 @@ export interface WorkOptions<Data = unknown, Result = unknown, J = Job<Data>> {
    */
   readonly takeOwnJobs?: boolean;
   /**
-   * Takes up to so many short jobs before handlers are free: at most 1,000, or 300 for `true`. See
-   * docs/reference/JOBS.md#prefetch. Default: 0.
+   * How many short jobs the worker may take before handlers are free: at most 1,000, or 300 for
+   * `true`. See docs/reference/JOBS.md#prefetch. Default: 0.
    */
   readonly prefetch?: number | boolean;
   /**
@@ -234,13 +234,13 @@ export interface WorkOptions<Data = unknown, Result = unknown, J = Job<Data>> {
    */
   readonly rate?: { readonly jobs: number; readonly perMs: number };
   /**
-   * A step fails after so many attempts, and so does the code between two steps. Give all workers
-   * of a queue the same number. Default: 5.
+   * The number of attempts for each step, and for the code between two steps. Give all workers of a
+   * queue the same number. Default: 5.
    */
   readonly attempts?: number;
   /**
-   * Pause after the first failed attempt. It doubles with each further one, and is up to a quarter
-   * longer, at random. Default: 1,000.
+   * The backoff after the first failed attempt. It doubles with each further one, and is up to a
+   * quarter longer, at random. Default: 1,000.
    */
   readonly backoffMs?: number;
   /** The doubling ends here. Default: five minutes, or `backoffMs` if that is longer. */
@@ -252,7 +252,7 @@ export interface WorkOptions<Data = unknown, Result = unknown, J = Job<Data>> {
   readonly retryIf?: (error: unknown, job: J) => boolean | Promise<boolean>;
   /**
    * A slower run is aborted. Its running steps lose an attempt, or else the job does. The time
-   * covers running steps, and begins again after a sleep, a wait or a step's pause. Default: no
+   * covers running steps, and begins again after a sleep, a wait or a step's backoff. Default: no
    * limit.
    */
   readonly timeoutMs?: number;
@@ -286,11 +286,15 @@ export interface WorkOptions<Data = unknown, Result = unknown, J = Job<Data>> {
    */
   readonly signal?: AbortSignal;
   /**
-   * So long after a stop, the worker aborts its handlers and gives their jobs back. That counts no
-   * attempt, and takes at most half of `leaseTtlMs`. Default: 20,000.
+   * How long running handlers may continue after `signal` aborts. They are then aborted, and their
+   * jobs return to the queue. That counts no attempt, and takes at most half of `leaseTtlMs`.
+   * Default: 20,000.
    */
   readonly graceMs?: number;
-  /** Others take over the jobs if this worker is silent for so long. From 2,000; default 10,000. */
+  /**
+   * How long this worker may be silent before others take over its jobs. From 2,000; default
+   * 10,000.
+   */
   readonly leaseTtlMs?: number;
 }
 

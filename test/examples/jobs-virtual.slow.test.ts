@@ -1,0 +1,220 @@
+import { EventEmitter } from 'node:events';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { compileFunction } from 'node:vm';
+import ts from 'typescript';
+import { expect, test, vi } from 'vitest';
+import { Clerk } from '../../src/client/index.ts';
+import * as recipes from '../../src/recipes/index.ts';
+import { collectWarnings, down } from '../../src/recipes/testing/job-scene.ts';
+import { type VirtualCluster, withVirtualCluster } from '../../src/sim/app/index.ts';
+import { jobSamples } from './pages.ts';
+
+/*
+ * Runs each sample of JOBS.md and WORKFLOWS.md in virtual time. A sample shows its results after
+ * `// →`, or has a scenario under its heading here.
+ */
+
+const DAY_MS = 86_400_000;
+const warnings = collectWarnings();
+
+function sceneOf(code: string, { clerk, clock }: VirtualCluster) {
+  const shutdown = new AbortController();
+  const application = {
+    charge: vi.fn(async () => ({ receipt: 1 })),
+    ship: vi.fn((_id: string): Promise<void> => sleep(5_000)),
+    refund: vi.fn(),
+    fetch: vi.fn(async () => ({ status: 200, text: () => 'page' })),
+    console: { log: vi.fn() },
+    process: new EventEmitter(),
+  };
+  const given = { ...recipes, ...application, Clerk, expect, shutdown };
+  const body = code
+    .replace(/^(import|const shutdown) .*$/gm, '')
+    .replace(/^(.*); \/\/ → (.*)$/gm, 'expect([$1]).toMatchObject([$2]);');
+  const script = ts.transpile(`async function sample() {${body}}`, {
+    target: ts.ScriptTarget.ES2022,
+  });
+  const sample = compileFunction(`${script} return sample();`, Object.keys(given));
+  const running: Promise<unknown>[] = [];
+  const queue = (name: string) => recipes.queue(clerk, name);
+  return {
+    ...{ ...application, clerk, clock, queue },
+    jobs: queue('jobs'),
+    /** Gives the sample a second, and rejects if it fails in that time. */
+    async start(): Promise<void> {
+      running.push(sample(...Object.values(given)));
+      const second = sleep(1_000);
+      await Promise.race([second, Promise.all(running).then(() => second)]);
+    },
+    work(name: string, handler: recipes.JobHandler): void {
+      const options = { attempts: 1, onError() {}, signal: shutdown.signal };
+      running.push(queue(name).work(handler, options));
+    },
+    async add(count: number, name = 'jobs'): Promise<void> {
+      for (let id = 0; id < count; id++) await queue(name).add({}, { id: `${id}` });
+    },
+    async skipDays(days: number): Promise<void> {
+      await sleep(10_000);
+      await clock.jump(days * DAY_MS);
+      await sleep(10_000);
+    },
+    async stop(): Promise<void> {
+      shutdown.abort();
+      await Promise.all([...running, sleep(6_000)]);
+    },
+  };
+}
+
+const SCENARIOS: Record<string, (scene: ReturnType<typeof sceneOf>) => Promise<void>> = {
+  async 'Add a job and work on it'({ start, clerk, queue }) {
+    await start();
+    expect(await clerk.get('receipts/order-7')).toBe('{"receipt":1}');
+    expect(await queue('mail').counts()).toMatchObject({ ready: 1 });
+  },
+  async 'Workers and concurrency'({ start, add, ship }) {
+    await add(8);
+    await start();
+    expect(ship).toHaveBeenCalledTimes(5);
+  },
+  async 'Rate limits'({ start, add, jobs, fetch }) {
+    fetch.mockResolvedValueOnce({ status: 429, text: () => 'page' });
+    await add(15);
+    await start();
+    expect(fetch).toHaveBeenCalledTimes(10);
+    await sleep(25_000);
+    expect(fetch).toHaveBeenCalledTimes(15);
+    expect(await jobs.result('0')).toBe('page');
+    expect(fetch).toHaveBeenCalledTimes(16);
+  },
+  async 'Retries and backoff'({ start, add, jobs, ship, console }) {
+    ship.mockImplementation(down).mockRejectedValueOnce(new RangeError('no such address'));
+    await add(2);
+    await start();
+    await sleep(12_000);
+    expect(await jobs.failed()).toMatchObject([{ attempts: 1 }]);
+    await sleep(6_000);
+    const logged = console.log.mock.calls.map(([id, willRetry]) => `${id} ${willRetry}`);
+    expect(logged).toEqual(['0 false', '1 true', '1 true', '1 true', '1 false']);
+  },
+  async 'Dead letters and poison jobs'({ start, add, work, jobs }) {
+    work('jobs', ({ id }) => Promise.reject(new Error(id === '0' ? '503' : '400')));
+    await add(2);
+    await expect(jobs.result('1')).rejects.toThrow('400');
+    await jobs.pause();
+    await start();
+    expect(await jobs.status('0')).toMatchObject({ state: 'pending' });
+    expect(await jobs.status('1')).toBeNull();
+  },
+  async 'Graceful shutdown'({ start, add, jobs, process }) {
+    await add(2);
+    await start();
+    process.emit('SIGTERM');
+    await sleep(6_000);
+    expect(await jobs.counts({ withDone: true })).toMatchObject({ done: 1, ready: 1, workers: 0 });
+  },
+  async 'Build your own admin page'({ start, add, work, queue, console }) {
+    work('mail', () => 'sent');
+    await add(16, 'mail');
+    await queue('mail').result('15');
+    await start();
+    const page = Array.from({ length: 15 }, (_, at) => ({ id: `${15 - at}` }));
+    expect(console.log.mock.calls).toMatchObject([[{ done: 16 }, page]]);
+  },
+  async 'Steps and compensation'({ start, add, queue, skipDays, charge, ship, refund }) {
+    const orders = queue('orders');
+    ship.mockImplementation(async (id) => (id === '1' ? down() : undefined));
+    await add(3, 'orders');
+    await start();
+    for (const id of ['0', '1']) await orders.send(id, 'paid');
+    await expect(orders.result('1')).rejects.toThrow('503');
+    await skipDays(7);
+    expect([await orders.result('0'), await orders.result('2')]).toEqual(['shipped', 'unpaid']);
+    expect([charge, ship, refund].map(({ mock }) => mock.calls.length)).toEqual([3, 11, 1]);
+  },
+  async 'Retry a step'({ start, add, jobs, ship }) {
+    ship.mockImplementation(async (id) => (id === '0' ? down() : undefined));
+    await add(2);
+    await start();
+    await expect(jobs.result('0')).rejects.toThrow('503');
+    expect(ship.mock.calls.map(([id]) => id)).toEqual(['0', '1', '0', '0']);
+  },
+  async 'Sleep until a date'({ start, jobs, skipDays, ship }) {
+    await jobs.add({ releaseAt: '2020-01-01' });
+    await jobs.add({ releaseAt: new Date(Date.now() + 2 * DAY_MS) });
+    await start();
+    for (const shipped of [1, 2]) {
+      await skipDays(1);
+      expect(ship).toHaveBeenCalledTimes(shipped);
+    }
+  },
+  async 'Events and webhooks'({ start, work, queue, console }) {
+    work('orders', (_, { waitFor }) => waitFor('paid'));
+    await start();
+    await queue('orders').add({}, { id: 'order-7' });
+    await start();
+    expect(await queue('orders').result('order-7')).toEqual({ cents: 500 });
+    expect(console.log.mock.calls).toEqual([['unknown']]);
+  },
+  async 'Send reminders while you wait'({ start, add, jobs, queue, skipDays }) {
+    await add(2);
+    await start();
+    await skipDays(1);
+    await jobs.send('0', 'approved');
+    expect(await jobs.result('0')).toBe('approved');
+    await skipDays(1);
+    await skipDays(1);
+    expect(await jobs.status('1')).toMatchObject({ result: 'expired' });
+    expect(await queue('mail').counts()).toMatchObject({ ready: 1 + 3 });
+  },
+  async 'Child jobs'({ start, add, work, queue, clerk }) {
+    work('images', ({ data }) => data);
+    await add(1, 'albums');
+    await start();
+    await queue('albums').result('0');
+    expect(await clerk.get('albums/0', { as: 'json' })).toMatchObject([
+      { width: 64 },
+      { width: 512 },
+    ]);
+  },
+  async 'Thousands of children'({ start, work, queue }) {
+    const scan = vi.fn().mockImplementationOnce(down);
+    const books = queue('books');
+    work('pages', scan);
+    const { id } = await books.add({ pages: 5 });
+    await start();
+    await expect(books.result(id)).rejects.toThrow('503');
+    await books.retry(id);
+    expect(await books.result(id)).toBe(5);
+    expect(scan).toHaveBeenCalledTimes(6);
+  },
+  async 'Cancel a job with its children'({ start, work, queue }) {
+    const books = queue('books');
+    work('books', ({ id }, { child, sleep }) =>
+      Promise.all([child('page', id, { queue: 'pages' }), sleep('deadline', 1_000).then(down)]),
+    );
+    for (const id of ['book-7', 'book-8']) {
+      await books.add({}, { id });
+      await expect(books.result(id)).rejects.toThrow('503');
+    }
+    await start();
+    for (const id of ['book-7', 'book-8']) expect(await books.discard(id)).toBe(true);
+    expect((await queue('pages').list('ready')).jobs).toMatchObject([{ data: 'book-8' }]);
+  },
+};
+
+test('the samples that show no result are those with a scenario', () => {
+  const silent = jobSamples().filter(({ code }) => !code.includes('// →'));
+  expect(silent.map(({ heading }) => heading)).toEqual(Object.keys(SCENARIOS));
+});
+
+test.each(jobSamples())('the sample of $heading does what its page says', async (sample) => {
+  const results = sample.code.split('// →').length - 1;
+  if (results > 0) expect.assertions(results + 1);
+  await withVirtualCluster(async (cluster) => {
+    const scene = sceneOf(sample.code, cluster);
+    await (SCENARIOS[sample.heading] ?? scene.start)(scene);
+    await scene.stop();
+  });
+  // The scenarios cause only this error.
+  expect(warnings().replace(/.*503.*\n/g, '')).toBe('');
+});
