@@ -2,11 +2,20 @@
 //
 // `quorate-client` has the entries `.` and `./recipes` of `quorate`, and only their dependencies.
 import { execFileSync, execSync } from 'node:child_process';
-import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  cpSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { neededDeclarationsOf } from './declarations.js';
+import { withoutLink } from './source-maps.js';
 
 const CLIENT = 'quorate-client';
 
@@ -37,8 +46,27 @@ function pack(cwd) {
   execSync('npm pack --ignore-scripts --loglevel=warn', { cwd, env, stdio: 'inherit' });
 }
 
+/** Copies the files of `quorate`. The package has no sources, so it must not link to their maps. */
+function copyWhole(target) {
+  const listed = whole.files.filter((path) => !path.startsWith('!'));
+  for (const path of [...listed, 'README.md', 'LICENSE']) {
+    cpSync(path, join(target, path), { recursive: true, filter: (name) => !name.endsWith('.map') });
+  }
+  for (const name of readdirSync('dist', { recursive: true })) {
+    const file = join(target, 'dist', name);
+    if (/\.c?js$/.test(name)) writeFileSync(file, withoutLink(readFileSync(file, 'utf8')));
+  }
+  // npm 10 would run it in spite of --ignore-scripts.
+  const scripts = { ...whole.scripts, prepare: undefined };
+  writeFileSync(
+    join(target, 'package.json'),
+    `${JSON.stringify({ ...whole, scripts }, null, 2)}\n`,
+  );
+}
+
 mkdirSync(destination, { recursive: true });
 const folder = mkdtempSync(join(tmpdir(), `${CLIENT}-`));
+const copy = mkdtempSync(join(tmpdir(), 'quorate-pack-'));
 try {
   execFileSync(process.execPath, ['scripts/bundle-client.js', join(folder, 'dist'), CLIENT]);
   for (const [file, text] of neededDeclarationsOf(manifest.exports)) {
@@ -48,8 +76,9 @@ try {
   for (const file of ['dist/types/package.json', 'LICENSE']) cpSync(file, join(folder, file));
   cpSync('packaging/client/README.md', join(folder, 'README.md'));
   writeFileSync(join(folder, 'package.json'), `${JSON.stringify(manifest, null, 2)}\n`);
-  pack(root);
+  copyWhole(copy);
+  pack(copy);
   pack(folder);
 } finally {
-  rmSync(folder, { recursive: true, force: true });
+  for (const each of [folder, copy]) rmSync(each, { recursive: true, force: true });
 }

@@ -14,3 +14,7 @@ export function withMap(path, code, map) {
     [`${path}.map`, map.toString()],
   ];
 }
+
+export function withoutLink(code) {
+  return code.replace(/^\/\/# sourceMappingURL=.*\n?/m, '');
+}
