@@ -32,10 +32,10 @@ const RATE_LIBRARY = 'recipes/rate-library';
 const sourceOf = (module) => join(root, 'src', `${module}.ts`);
 const moduleOf = (id) => /[\\/]src[\\/](?!.*[\\/]src[\\/])(.*)\.c?ts$/.exec(id)?.[1] ?? '';
 
-/** A module joins the first part that needs it. The channel to etcd loads on first use. */
+/** A module joins the first part that needs it. Two of the channels load on first use. */
 const PARTS = [
   ['base', (module) => BASE.includes(module)],
-  ['client', (module) => /^client\/(?!on-etcd)/.test(module)],
+  ['client', (module) => /^client\/(?!on-etcd|on-fetch)/.test(module)],
   // An application's bundler can drop only whole parts, so locks must not bring the queue.
   ['locks', (module) => /^recipes\/(exclusive|once|semaphore)$/.test(module)],
   // Each copy keeps its own rate limiter, which finds its library from its own folder.

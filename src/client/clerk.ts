@@ -47,7 +47,6 @@ import {
 import type { ClerkEvents } from './events.ts';
 import { CLERK_LIMITS } from './limits.ts';
 import { namespaced } from './namespace.ts';
-import { fetchChannels } from './on-fetch/index.ts';
 import { clockOfRequest, isWorkerd } from './on-fetch/workerd.ts';
 import { RISKY, rejectUnknownOptions, warnUnknownOptions } from './option-names.ts';
 import {
@@ -175,6 +174,7 @@ export class Clerk<D extends ValueAs = 'text'> {
     const [dial, login] = [dialer(options.tls), loginOf(options.auth)];
     if (fetch !== undefined) {
       const clock = isWorkerd() ? clockOfRequest(systemClock) : systemClock;
+      const { fetchChannels } = await import('./on-fetch/index.ts');
       const channels = fetchChannels({ clock, dial, login, fetch });
       return await createClerk(options, { ...system, clock, channels });
     }

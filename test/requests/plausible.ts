@@ -155,6 +155,7 @@ for (const method of [
   'job',
   'changejob',
   'changequeue',
+  'planretry',
 ]) {
   SOURCES.set(`page.${method}.key`, oneOf(PREFIX, PREFIX, ''));
   SOURCES.set(`page.${method}.name`, oneOf(QUEUE));
