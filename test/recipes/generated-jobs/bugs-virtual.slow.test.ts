@@ -80,14 +80,12 @@ const BUGS: [name: string, theme: ThemeName, check: string, plant: () => void][]
     'pauses',
     'pauses/idleSlot',
     () =>
-      vi
-        .spyOn(Slots.prototype, 'of')
-        .mockReturnValue({
-          lend: () => {},
-          lendIdle: () => false,
-          notePause() {},
-          reclaim: () => null,
-        }),
+      vi.spyOn(Slots.prototype, 'of').mockReturnValue({
+        lend: () => {},
+        lendIdle: () => false,
+        notePause() {},
+        reclaim: () => null,
+      }),
   ],
   [
     'a retry that takes no slot back',
