@@ -1,12 +1,13 @@
 import { expect, it } from 'vitest';
 import type { ErrorCode, KvError } from '../api/index.ts';
+import { sampled } from '../io/testing/tiers.ts';
 import { onFixedSeeds, seedsOr, sized } from '../io/testing/variables.ts';
 import { Prng } from '../lib/index.ts';
 import type { Clerk } from './clerk.ts';
 import type { Arrival, Fate } from './testing/fake-cluster.ts';
 import { World } from './testing/world.ts';
 
-const SEEDS = sized({ quick: 30, wide: 120 });
+const SEEDS = sampled(sized({ quick: 30, wide: 120 }));
 const COMMANDS = 60;
 /** Injected rarely, so that most runs succeed. Each code occurs in some run. */
 const CODES: readonly ErrorCode[] = [
@@ -105,14 +106,16 @@ it(`commands run once and in order, outcomes are told truly (${SEEDS} seeds)`, a
   // The runs must cover every outcome.
   for (const outcome of ['applied', 'notApplied', 'unknown']) {
     onFixedSeeds(() =>
-      expect(seen.get(outcome) ?? 0, outcome).toBeGreaterThan(sized({ quick: 10, wide: 50 })),
+      expect(seen.get(outcome) ?? 0, outcome).toBeGreaterThanOrEqual(
+        sampled(sized({ quick: 10, wide: 50 })),
+      ),
     );
   }
 });
 
 it('what resolve says of an unknown outcome is what happened', async () => {
   const seen = new Map<string, number>();
-  for (const seed of seedsOr(100)) {
+  for (const seed of seedsOr(sampled(100))) {
     const prng = new Prng(seed);
     const world = new World({ seed });
     const clerk = await world.clerk({ requestTimeoutMs: 600_000 });
@@ -131,6 +134,6 @@ it('what resolve says of an unknown outcome is what happened', async () => {
     }
     await world.run(clerk.close());
   }
-  onFixedSeeds(() => expect(seen.get('executed') ?? 0).toBeGreaterThan(20));
-  onFixedSeeds(() => expect(seen.get('skipped') ?? 0).toBeGreaterThan(20));
+  onFixedSeeds(() => expect(seen.get('executed') ?? 0).toBeGreaterThan(sampled(20)));
+  onFixedSeeds(() => expect(seen.get('skipped') ?? 0).toBeGreaterThan(sampled(20)));
 });

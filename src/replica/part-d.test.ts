@@ -1,4 +1,5 @@
 import { afterEach, describe, expect, test } from 'vitest';
+import { some } from '../io/testing/tiers.ts';
 import { converge, LIVE_BYTES_MAX, TIGHT } from './testing/catch-up.ts';
 import { Group, type TestMember } from './testing/group.ts';
 
@@ -45,13 +46,14 @@ test('SnapshotBasic: logs stay short while everybody is there', () => {
   expect(group.bulk).toEqual([]);
 });
 
-describe.each([
-  ['SnapshotInstall', 'disconnect', false],
-  ['SnapshotInstallUnreliable', 'disconnect', true],
-  ['SnapshotInstallCrash', 'crash', false],
+some.each([
   ['SnapshotInstallUnCrash', 'crash', true],
-] as const)('%s', (_name, fault, lossy) => {
-  test(`30 rounds with a member away (${fault}), every third time the leader`, () => {
+  ['SnapshotInstallCrash', 'crash', false],
+  ['SnapshotInstallUnreliable', 'disconnect', true],
+  ['SnapshotInstall', 'disconnect', false],
+] as const)(
+  '%s: 30 rounds with a member away (%s), every third time the leader',
+  (_name, fault, lossy) => {
     start(lossy ? 3 : 2, lossy);
     for (let round = 0; round < 30; round++) {
       const leader = group.leader();
@@ -71,8 +73,8 @@ describe.each([
       (message) => 'status' in message && message.status === 'installed',
     );
     expect(installed.length).toBeGreaterThan(10);
-  });
-});
+  },
+);
 
 describe.each([false, true])('unreliable network: %s', (lossy) => {
   test('SnapshotAllCrash: everybody loses power, again and again, and nothing is lost', () => {

@@ -1,8 +1,9 @@
 import { describe, expect } from 'vitest';
+import { slow } from '../../src/io/testing/tiers.ts';
 import { onFixedSeeds } from '../../src/io/testing/variables.ts';
 import { others } from './lab.ts';
 import { RaftLab, T } from './raft-lab.ts';
-import { onSeeds } from './seeds.ts';
+import { onSeeds, onSeedsWith } from './seeds.ts';
 
 /*
  * Part D of the course lab's Raft tests, snapshots, on virtual time. The lab takes a snapshot every
@@ -157,6 +158,8 @@ describe('lab 3D, snapshots', () => {
 });
 
 describe('beyond the lab: snapshots', () => {
+  const slowOnSeeds = onSeedsWith(slow);
+
   for (const unreliable of [false, true]) {
     const links = unreliable ? 'Unreliable' : '';
     onSeeds(`KilledInstall${links}: the victim dies again while it receives`, SEEDS, (seed) => {
@@ -168,7 +171,7 @@ describe('beyond the lab: snapshots', () => {
     });
   }
 
-  onSeeds('KilledSender: the leader dies in the middle of a transfer', SEEDS, (seed) => {
+  slowOnSeeds('KilledSender: the leader dies in the middle of a transfer', SEEDS, (seed) => {
     const made = lab(3, seed, true);
     let deaths = 0;
     installRounds(made, 'disconnect', ({ victim }) => {
@@ -186,7 +189,7 @@ describe('beyond the lab: snapshots', () => {
     onFixedSeeds(() => expect(deaths).toBeGreaterThan(5));
   });
 
-  onSeeds('OneWay: chunks arrive and no answer comes back, for a while', SEEDS, (seed) => {
+  slowOnSeeds('OneWay: chunks arrive and no answer comes back, for a while', SEEDS, (seed) => {
     const made = lab(3, seed);
     installRounds(made, 'disconnect', ({ victim }) => {
       for (const i of others(made.all, victim)) made.cut(victim, i);
@@ -195,7 +198,7 @@ describe('beyond the lab: snapshots', () => {
     });
   });
 
-  onSeeds('LongReordering: most answers to chunks come up to 2.2 s late', SEEDS, (seed) => {
+  slowOnSeeds('LongReordering: most answers to chunks come up to 2.2 s late', SEEDS, (seed) => {
     const made = lab(3, seed);
     installRounds(made, 'disconnect', () => {
       made.setUnreliable(true, true);
@@ -204,7 +207,7 @@ describe('beyond the lab: snapshots', () => {
     });
   });
 
-  onSeeds('TwoLaggards: two of five are given the state while they flap', SEEDS, (seed) => {
+  slowOnSeeds('TwoLaggards: two of five are given the state while they flap', SEEDS, (seed) => {
     const made = lab(5, seed, true);
     made.agree({ servers: 5 });
     for (let round = 0; round < 10; round++) {
@@ -226,22 +229,26 @@ describe('beyond the lab: snapshots', () => {
     onFixedSeeds(() => expect(made.installed).toBeGreaterThan(10));
   });
 
-  onSeeds('Figure8Snapshots: leaders crash 1000 times on logs of seven entries', SEEDS, (seed) => {
-    const made = lab(5, seed, true);
-    made.agree({ servers: 1 });
-    for (let round = 0; round < 1_000; round++) {
-      const leaders = made.all.filter((i) => made.submit(i, made.command()) !== null);
-      made.run(made.prng.chance(0.1) ? made.prng.below(T / 2) : made.prng.below(13));
-      if (made.prng.chance(0.3)) made.crash(...leaders);
-      const down = made.all.filter((i) => !made.isUp(i));
-      if (down.length > 2) made.restart(down[made.prng.below(down.length)] as number);
-    }
-    made.restart(...made.all.filter((i) => !made.isUp(i)));
-    made.agree({ servers: 5 });
-    expectGoodEnd(made);
-    onFixedSeeds(() => expect(made.oracle.leaders.size).toBeGreaterThan(10));
-    onFixedSeeds(() => expect(made.installed).toBeGreaterThan(0));
-  });
+  slowOnSeeds(
+    'Figure8Snapshots: leaders crash 1000 times on logs of seven entries',
+    SEEDS,
+    (seed) => {
+      const made = lab(5, seed, true);
+      made.agree({ servers: 1 });
+      for (let round = 0; round < 1_000; round++) {
+        const leaders = made.all.filter((i) => made.submit(i, made.command()) !== null);
+        made.run(made.prng.chance(0.1) ? made.prng.below(T / 2) : made.prng.below(13));
+        if (made.prng.chance(0.3)) made.crash(...leaders);
+        const down = made.all.filter((i) => !made.isUp(i));
+        if (down.length > 2) made.restart(down[made.prng.below(down.length)] as number);
+      }
+      made.restart(...made.all.filter((i) => !made.isUp(i)));
+      made.agree({ servers: 5 });
+      expectGoodEnd(made);
+      onFixedSeeds(() => expect(made.oracle.leaders.size).toBeGreaterThan(10));
+      onFixedSeeds(() => expect(made.installed).toBeGreaterThan(0));
+    },
+  );
 
   onSeeds('Blackouts: all lose power under load, flushes and transfers included', SEEDS, (seed) => {
     const made = lab(3, seed, true);

@@ -1,5 +1,6 @@
 import { relative } from 'node:path';
 import { expect, test } from 'vitest';
+import type { slow } from '../../src/io/testing/tiers.ts';
 import { seedsOr, sized } from '../../src/io/testing/variables.ts';
 
 /** Runs one seed in this many, and at least one. */
@@ -12,21 +13,24 @@ const LIMIT_MS_PER_SEED = 600_000;
  * Runs a test on `count` seeds, or on a share of them, and prints how to replay a failure. The
  * variables `SEED` and `FIRST_SEED` name other seeds.
  */
-export function onSeeds(
-  title: string,
-  count: number,
-  run: (seed: number) => void | Promise<void>,
-): void {
-  const seeds = seedsOr(Math.ceil(count / SEEDS_SHARE));
-  test(title, { timeout: seeds.length * LIMIT_MS_PER_SEED }, async () => {
-    for (const seed of seeds) {
-      try {
-        await run(seed);
-      } catch (cause) {
-        throw new Error(`seed ${seed} failed: ${replay(title, seed)}\n${String(cause)}`, { cause });
+export const onSeeds = onSeedsWith(test);
+
+/** Makes an `onSeeds` that declares its tests in another way, such as `slow`. */
+export function onSeedsWith(declare: typeof slow) {
+  return (title: string, count: number, run: (seed: number) => void | Promise<void>): void => {
+    const seeds = seedsOr(Math.ceil(count / SEEDS_SHARE));
+    declare(title, { timeout: seeds.length * LIMIT_MS_PER_SEED }, async () => {
+      for (const seed of seeds) {
+        try {
+          await run(seed);
+        } catch (cause) {
+          throw new Error(`seed ${seed} failed: ${replay(title, seed)}\n${String(cause)}`, {
+            cause,
+          });
+        }
       }
-    }
-  });
+    });
+  };
 }
 
 function replay(title: string, seed: number): string {
