@@ -140,12 +140,18 @@ async function leaderLast(machines) {
   return machines.toSorted((a, b) => leads(a) - leads(b));
 }
 
-/** Each line above `info` is a fault. @param {Machine} machine @param {Journal} journal */
+/**
+ * Each line above `info` is a fault, except the warning about an old Node, which every start prints.
+ *
+ * @param {Machine} machine @param {Journal} journal
+ */
 function checkLog({ member: { spec } }, journal) {
   for (const line of readFileSync(spec.logPath, 'utf8').split('\n').slice(0, -1)) {
     const { time, ...fields } = line.startsWith('{') ? JSON.parse(line) : { time: null, line };
     if (fields.level === 'info') continue;
     const atMs = time === null ? undefined : new Date(time).getTime();
-    journal.fault('members', `${spec.name} ${JSON.stringify(fields)}`, atMs);
+    const text = `${spec.name} ${JSON.stringify(fields)}`;
+    if (/^Node v[\d.]+ gets no security fixes/.test(fields.msg)) journal.note(text, atMs);
+    else journal.fault('members', text, atMs);
   }
 }
