@@ -151,6 +151,7 @@ describe('a dead link', () => {
     world.clock.advance(FOUND_MS);
     expect(one.transport.dialledPeers()).toEqual([]);
     expect(one.unreachable).toEqual([2n]);
+    expect(world.log.troubles).toContain('connection to peer lost; trying again');
     await world.close(one);
     world.clock.advance(10);
     expect(world.network.openEnds).toBe(0);

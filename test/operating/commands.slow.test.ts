@@ -151,17 +151,22 @@ onLinux('a cluster starts by hand', async () => {
   expect(results.at(-1)?.output).toContain('name=a');
 });
 
+onLinux('a healthy start causes no warning', async () => {
+  // A member rightly warns of a peer that is silent for two election timeouts. By default that is
+  // one second, and other tests can hold a process up for so long.
+  const setting = 'echo election-timeout: 5000 >> /etc/quorate/quorate.yaml';
+  for (const result of await machines.deploy(setting)) expectSuccess(result);
+  await runAll([`${AS_ROOT}quorate put kept forever`]);
+  // A disk that is busy with other tests may be named, and so may the machine's old Node.
+  const warnings = FOUNDERS.flatMap((host) => machines.complaints(host));
+  expect(warnings.filter((line) => !/disk|gets no security fixes/.test(line))).toEqual([]);
+});
+
 onLinux.each(LIVES.map((life) => [life.map(({ heading }) => heading).join(', '), life] as const))(
   'the commands work: %s',
   async (_, life) => {
     for (const result of await machines.deploy()) expectSuccess(result);
     await runAll([`${AS_ROOT}quorate put kept forever`]);
-    // A disk that is busy with other tests may be named, and so may the machine's old Node.
-    const warnings = FOUNDERS.flatMap((host) => machines.complaints(host));
-    expect(
-      warnings.filter((line) => !/disk|gets no security fixes/.test(line)),
-      'a healthy start',
-    ).toEqual([]);
     // The survivor of a lost majority may lack an acknowledged write.
     await expect.poll(keptAtFirst).toBe('kept\nforever\n');
     for (const { heading, block, before, members = '123' } of life) {

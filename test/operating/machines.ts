@@ -99,9 +99,10 @@ export class Machines {
     return this.#password;
   }
 
-  /** Starts the cluster of START.md. */
-  deploy(): Promise<Result[]> {
-    return this.run(`${DEPLOYMENT}# on all machines at the same time\nsystemctl start quorate`);
+  /** Starts the cluster of START.md. Each machine runs the commands `beforeStart` first. */
+  deploy(beforeStart = ''): Promise<Result[]> {
+    const start = `# on all machines at the same time\n${beforeStart}\nsystemctl start quorate`;
+    return this.run(DEPLOYMENT + start);
   }
 
   /** Runs all commands of a block, one after the other. It ends at the first that fails. */
@@ -144,7 +145,7 @@ export class Machines {
     return this.#mapped(path, host);
   }
 
-  /** The warnings and errors of a machine's latest start, each with its advice. */
+  /** The warnings and errors of a machine's latest start, each with its advice or reason. */
   complaints(host: string): string[] {
     const path = join(this.#directoryOf(host), 'log');
     return (existsSync(path) ? readFileSync(path, 'utf8') : '')
@@ -152,7 +153,7 @@ export class Machines {
       .slice(0, -1)
       .flatMap((line) => {
         if (!line.startsWith('{')) return line;
-        const { level, msg, advice = '' } = JSON.parse(line);
+        const { level, msg, reason = '', advice = reason } = JSON.parse(line);
         return level === 'warn' || level === 'error' ? `${msg}; ${advice}` : [];
       });
   }
