@@ -59,8 +59,12 @@ export const QUEUE_LIMITS = {
   childReadsPerPause: 6,
   /** Calls of `child` in one job. They do not count for `checkpointsMax`. */
   childCallsMax: 5_000,
-  /** The waiting jobs that a search for a deadlock of groups reads. */
-  crossedJobsMax: { short: 100, long: 10_000 },
+  /** The waiting jobs that a search for a deadlock of groups reads when a child is added. */
+  crossedJobsMax: 100,
+  /** A complete search ends with a warning beyond so many blocked groups, to bound its memory. */
+  crossedGroupsMax: 100_000,
+  /** A worker keeps the result of such a search so long. */
+  crossedResultKept: { minMs: 10_000, perReadMs: 30, maxMs: 6 * 3_600_000 },
   /** A run waits in memory if it has made so many calls, and its job has had so many runs. */
   idleCallsMin: { child: 16, waitFor: 32 },
   idleRunsMin: 4,

@@ -20,6 +20,7 @@ import type { HandlerScheduler } from '../worker/handler-scheduler.ts';
 import type { Slot } from '../worker/slots.ts';
 import type { StallMonitor } from '../worker/stall-monitor.ts';
 import { fenceOf } from '../writes.ts';
+import type { DeadlockSearches } from './deadlock-search.ts';
 import { MissingOutcomes } from './missing-outcomes.ts';
 import { OutcomeOrder } from './outcome-order.ts';
 
@@ -28,6 +29,7 @@ export interface Call {
   readonly context: WorkerContext;
   readonly scheduler: HandlerScheduler;
   readonly stalls: StallMonitor;
+  readonly deadlocks: DeadlockSearches;
   readonly activity: RunningFunctions;
   readonly slot: Slot;
   /** The worker's lease. */

@@ -1,17 +1,11 @@
 import { KvError } from '../../../api/index.ts';
-import { hasCode } from '../../failures.ts';
-import { ifReadable, jobOf } from '../../format/index.ts';
-import { withoutTimeout } from '../../holding.ts';
-import { orderedGroupOf } from '../lanes.ts';
+import type { JobAddress } from '../../format/index.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
-import type { ChildOptions } from '../worker/context.ts';
+import type { ChildOptions, WorkerContext } from '../worker/context.ts';
 import type { Call } from './checkpoint-store.ts';
+import { type Group, searchLines, warnOfStall } from './deadlock-search.ts';
 
 /* A parent keeps its group busy while it waits, so a child with a group can cause a deadlock. */
-
-type Group = readonly [queue: string, group: string];
-/** Groups as JSON, each with the id of a parent that keeps it busy. */
-type Blocked = ReadonlyMap<string, string>;
 
 /** A lane is free while its job waits, but a plain group is not. */
 export function busyGroupsOf({ context, taken: { job } }: Call): Group[] {
@@ -38,65 +32,49 @@ export function checkGroup(call: Call, what: string, options: ChildOptions): voi
 export class CrossedGroups {
   readonly #call: Call;
   readonly #checked = new Set<string>();
-  /** One long search serves all children of the run. */
-  #longSearch: Promise<Blocked> | null = null;
+  readonly #report: (other: string) => void;
 
   constructor(call: Call) {
     this.#call = call;
+    this.#report = reporterOf(call.context, call.taken.job.id);
   }
 
-  /** The short search after an add can miss a cycle, so a long one follows while a child waits. */
-  async check(options: ChildOptions, when: 'added' | 'pending'): Promise<void> {
-    const { context, taken } = this.#call;
-    const { queue = context.keys.name, group, groupConcurrency } = options;
-    if (group === undefined || groupConcurrency !== undefined) return;
-    const wanted = JSON.stringify([queue, group]);
-    if (this.#checked.has(when + wanted)) return;
-    this.#checked.add(when + wanted);
-    const other = (await this.#search(when)).get(wanted);
-    if (other === undefined) return;
-    const jobs = `jobs ${JSON.stringify(taken.job.id)} and ${JSON.stringify(other)}`;
-    const said = `${jobs} may wait for ever, because each blocks the group of a child`;
-    const advice = 'cancel one, and give children other groups than parents have';
-    const kind = { type: 'QuorateWarning', code: 'QUORATE_STALL' };
-    process.emitWarning(`${context.keys.what}: ${said}: ${advice}`, kind);
-  }
-
-  #search(when: 'added' | 'pending'): Promise<Blocked> {
+  /** This search delays the add, so it is short, and can miss a cycle. */
+  async checkAdded(options: ChildOptions): Promise<void> {
     const call = this.#call;
-    const { short, long } = QUEUE_LIMITS.crossedJobsMax;
-    if (when === 'added') return groupsBlockedBy(call, short);
-    // Only the holder of a group searches far, because it may have thousands of descendants.
-    const isHolder = orderedGroupOf(call.taken.job) !== null;
-    this.#longSearch ??= groupsBlockedBy(call, isHolder ? long : short);
-    return this.#longSearch;
+    const wanted = this.#wantedBy(options);
+    if (wanted === null || this.#checked.has(wanted)) return;
+    this.#checked.add(wanted);
+    const context = { ...call.context, signal: call.stop.signal };
+    const search = await searchLines(context, busyGroupsOf(call), QUEUE_LIMITS.crossedJobsMax);
+    const blocker = search.blockers.get(wanted);
+    if (blocker !== undefined) this.#report(blocker.parentId);
+  }
+
+  /** Starts a complete search. */
+  checkPending(options: ChildOptions, child: JobAddress): void {
+    const wanted = this.#wantedBy(options);
+    if (wanted === null) return;
+    const busy = busyGroupsOf(this.#call);
+    this.#call.deadlocks.check({ child, wanted, busy }, this.#report);
+  }
+
+  /** The plain group of a child, as JSON. */
+  #wantedBy(options: ChildOptions): string | null {
+    const { queue = this.#call.context.keys.name, group, groupConcurrency } = options;
+    if (group === undefined || groupConcurrency !== undefined) return null;
+    return JSON.stringify([queue, group]);
   }
 }
 
-/** Reads at most `jobsMax` of the jobs that wait for this one. */
-async function groupsBlockedBy(call: Call, jobsMax: number): Promise<Blocked> {
-  const { clerk, keys } = call.context;
-  const lines = new Map(busyGroupsOf(call).map((group) => [JSON.stringify(group), group]));
-  const blocked = new Map<string, string>();
-  let limit = jobsMax;
-  try {
-    for (const [queue, group] of lines.values()) {
-      const own = keys.sibling(queue);
-      // The youngest jobs are read, because the other parent has probably added its child lately.
-      const options = { ...withoutTimeout(call.stop.signal), limit, descending: true };
-      for await (const entry of clerk.scan({ prefix: own.line(group) }, options)) {
-        const { id = '', groups = [] } = ifReadable(() => jobOf(own, entry))?.parent ?? {};
-        for (const held of groups) {
-          lines.set(JSON.stringify(held), held);
-          blocked.set(JSON.stringify(held), id);
-        }
-        if (--limit === 0) return blocked;
-      }
-    }
-  } catch (error) {
-    // A worker needs no rights to the queues of its job's remote ancestors.
-    // After a compaction, the next run searches again.
-    if (!hasCode(error, 'PERMISSION_DENIED', 'COMPACTED')) throw error;
-  }
-  return blocked;
+/** Warns once of each other parent. A search outlives the run, so this must not refer to it. */
+function reporterOf(context: WorkerContext, id: string): (other: string) => void {
+  const reported = new Set<string>();
+  return (other) => {
+    if (reported.has(other)) return;
+    reported.add(other);
+    const jobs = `jobs ${JSON.stringify(id)} and ${JSON.stringify(other)}`;
+    const said = `${jobs} may wait for ever, because each blocks the group of a child`;
+    warnOfStall(context, `${said}: cancel one, and give children other groups than parents have`);
+  };
 }

@@ -71,7 +71,7 @@ export class Siblings {
     const { queue = this.#call.context.keys.name, group, groupConcurrency } = options;
     if (group === undefined || groupConcurrency !== undefined) return await start();
     await this.#order.run([JSON.stringify([queue, group])], {}, start);
-    await this.groups.check(options, 'added');
+    await this.groups.checkAdded(options);
   }
 }
 
@@ -135,8 +135,8 @@ export class Child {
     this.#readFromMs = Date.now() + 1;
     if (isSkipped) return null;
     const status = child === undefined ? null : await statusOfChild(this.#call, child);
-    if (status?.state === 'pending') {
-      await this.#given.siblings.groups.check(this.#given.options, 'pending');
+    if (child !== undefined && status?.state === 'pending') {
+      this.#given.siblings.groups.checkPending(this.#given.options, child);
       return null;
     }
     const key = this.#store.keyOf('events', this.#given.name);

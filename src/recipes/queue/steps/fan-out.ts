@@ -205,7 +205,8 @@ export class FanOut {
       await Promise.all(rest.splice(0, QUEUE_LIMITS.fanOutEndsPerWrite).map(look));
     this.#readFromMs = Date.now() + 1;
     const { siblings, options } = this.#given;
-    if (log.state.pending.length > 0) await siblings.groups.check(options, 'pending');
+    const last = log.pending.at(-1);
+    if (last !== undefined) siblings.groups.checkPending(options, log.childAt(last));
   }
 
   /** Writes a child's event, unless the child has done so. */

@@ -4,6 +4,7 @@ import { encode, type Located } from '../../format/index.ts';
 import { beforeTxn, type QueueScene, queueScene, sharedMember } from '../../testing/races.ts';
 import { WorkerRoom } from '../room/worker-room.ts';
 import { type Call, CheckpointStore } from '../steps/checkpoint-store.ts';
+import { DeadlockSearches } from '../steps/deadlock-search.ts';
 import { Events } from '../steps/events.ts';
 import { unknownNamesDueMs } from '../transitions/wait-reason.ts';
 import { CompletionBatcher } from './completions.ts';
@@ -38,6 +39,7 @@ function servicesOf(context: WorkerContext): RunServices {
     scheduler,
     completions,
     stalls,
+    deadlocks: new DeadlockSearches(context, () => {}),
     suspensions: new RecentSuspensions(context),
     stopping: new StoppingRuns(context),
     lease: 0n,

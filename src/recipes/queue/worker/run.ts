@@ -19,6 +19,7 @@ import { needsOf, type Reservation, RunRoom } from '../room/run-room.ts';
 import type { WorkerRoom } from '../room/worker-room.ts';
 import type { Call } from '../steps/checkpoint-store.ts';
 import { type CutAttempt, countCutAttempts } from '../steps/cut-attempts.ts';
+import type { DeadlockSearches } from '../steps/deadlock-search.ts';
 import { failedStepsOf } from '../steps/step-error.ts';
 import { StepRunner } from '../steps/step-runner.ts';
 import { readHistory } from '../timeline.ts';
@@ -62,6 +63,7 @@ export interface RunServices {
   readonly scheduler: HandlerScheduler;
   readonly completions: CompletionBatcher;
   readonly stalls: StallMonitor;
+  readonly deadlocks: DeadlockSearches;
   readonly suspensions: RecentSuspensions;
   readonly stopping: StoppingRuns;
   readonly room: WorkerRoom;
@@ -342,7 +344,7 @@ export class Run {
 
   /** Rejects as soon as the handler's signal aborts, so that a hanging handler blocks nothing. */
   async #callHandler(inner: Transaction): Promise<{ returned: unknown; tx: HandlerTx }> {
-    const { context, scheduler, stalls, bookRetry, stoppedMs, fail: failWorker } = this.#services;
+    const { context, stalls } = this.#services;
     const { taken, activity } = this;
     const calls = this.#calls;
     const stop = new AbortController();
@@ -367,25 +369,7 @@ export class Run {
         },
       );
     };
-    const steps = new StepRunner({
-      context,
-      scheduler,
-      stalls,
-      activity,
-      slot: this.#services.slotOf(this),
-      lease: this.#services.lease,
-      room: () => this.#ownRoom(),
-      bookRetry,
-      stoppedMs,
-      taken,
-      calls,
-      stop,
-      interrupt,
-      restartTimer,
-      failWorker,
-      checkFence: () => this.#checkFence(),
-      resume: (lingerMs) => void this.#resume(lingerMs),
-    });
+    const steps = this.#openSteps({ stop, interrupt, restartTimer });
     const tx = steps.handlerTx(context.shown(inner));
     const call = (): Promise<unknown> =>
       new Promise((resolve, fail) => {
@@ -410,6 +394,31 @@ export class Run {
       stalls.count('handlers', -1);
       this.#closeSteps(steps);
     }
+  }
+
+  #openSteps(controls: Pick<Call, 'stop' | 'interrupt' | 'restartTimer'>): StepRunner {
+    const { context, scheduler, stalls, deadlocks, bookRetry, stoppedMs, fail } = this.#services;
+    const { stop, interrupt, restartTimer } = controls;
+    return new StepRunner({
+      context,
+      scheduler,
+      stalls,
+      deadlocks,
+      activity: this.activity,
+      slot: this.#services.slotOf(this),
+      lease: this.#services.lease,
+      room: () => this.#ownRoom(),
+      bookRetry,
+      stoppedMs,
+      taken: this.taken,
+      calls: this.#calls,
+      stop,
+      interrupt,
+      restartTimer,
+      failWorker: fail,
+      checkFence: () => this.#checkFence(),
+      resume: (lingerMs) => void this.#resume(lingerMs),
+    });
   }
 
   #closeSteps(steps: StepRunner): void {

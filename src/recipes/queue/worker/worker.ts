@@ -20,6 +20,7 @@ import { QUEUE_LIMITS } from '../limits.ts';
 import { depthOf } from '../room/depth.ts';
 import { WorkerRoom } from '../room/worker-room.ts';
 import { lacksData } from '../separate-data.ts';
+import { DeadlockSearches } from '../steps/deadlock-search.ts';
 import { giveBack, giveBackAll } from '../transitions/moves.ts';
 import { UrgentJobs } from '../urgent-jobs.ts';
 import { excludesOthers } from '../writes.ts';
@@ -139,6 +140,7 @@ class Worker {
       scheduler: new HandlerScheduler(context.clock, lease.ttlMs, keepAlive),
       completions: new CompletionBatcher(context),
       stalls: new StallMonitor(context.clock, context.keys.what),
+      deadlocks: new DeadlockSearches(context, (task) => this.#spawn(task)),
       suspensions: new RecentSuspensions(context),
       stopping: new StoppingRuns(context),
       lease: lease.id,
