@@ -36,3 +36,14 @@ test.each([
     expect(warnings().includes('may wait for ever')).toBe(last === 'ann');
   }),
 );
+
+test('a cycle ends when a job that the warning names is cancelled', () =>
+  withQueue(async ({ jobs, work, end }) => {
+    await jobs.add('bob', { id: 'a', group: 'ann' });
+    await jobs.add('ann', { id: 'b', group: 'bob' });
+    work(({ data }, { child }) => (data ? child('part', null, { group: String(data) }) : 'done'));
+    await wait(1_000);
+    expect(warnings()).toMatch(/"b".* cancel one/);
+    await jobs.cancel('b');
+    expect(await end('a')).toBe('done');
+  }));

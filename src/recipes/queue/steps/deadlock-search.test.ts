@@ -4,7 +4,7 @@ import { ManualClock } from '../../../io/testing/manual-clock.ts';
 import { encode } from '../../format/index.ts';
 import { queueScene, sharedMember } from '../../testing/races.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
-import { DeadlockSearches } from './deadlock-search.ts';
+import { DeadlockSearches, searchLines } from './deadlock-search.ts';
 
 const newClerk = sharedMember();
 
@@ -31,7 +31,7 @@ async function cycleScene() {
     return found;
   };
   onTestFinished(() => void vi.restoreAllMocks());
-  return { clerk, keys, clock, cycle, check, scan: vi.spyOn(clerk, 'scan') };
+  return { context, clerk, keys, clock, cycle, check, scan: vi.spyOn(clerk, 'scan') };
 }
 
 test('runs share a search, for a time that grows with its cost', async () => {
@@ -76,4 +76,16 @@ test('rights that were revoked after a search do not end the worker', async () =
   const { clerk, check } = await cycleScene();
   vi.spyOn(clerk, 'getEntry').mockRejectedValue(new KvError('PERMISSION_DENIED', 'no rights'));
   expect(await check()).toEqual([]);
+});
+
+test('a line that the worker may not read hides no other line', async () => {
+  const { context, keys, scan } = await cycleScene();
+  scan.mockImplementationOnce(() => {
+    throw new KvError('PERMISSION_DENIED', 'no rights');
+  });
+  const { blockers } = await searchLines(context, [
+    ['foreign', 'x'],
+    [keys.name, 'a'],
+  ]);
+  expect(Array.from(blockers.values(), ({ parentId }) => parentId)).toEqual(['b', 'c']);
 });

@@ -1,7 +1,13 @@
 import { sleep } from '../../../io/index.ts';
 import { grouped } from '../../arguments.ts';
 import { hasCode } from '../../failures.ts';
-import { ifReadable, type JobAddress, jobOf, statusOf } from '../../format/index.ts';
+import {
+  ifReadable,
+  type JobAddress,
+  jobOf,
+  type StoredJob,
+  statusOf,
+} from '../../format/index.ts';
 import { withoutTimeout } from '../../holding.ts';
 import { QUEUE_LIMITS } from '../limits.ts';
 import type { WorkerContext } from '../worker/context.ts';
@@ -102,33 +108,41 @@ export async function searchLines(
   busy: readonly Group[],
   jobsMax = Number.MAX_SAFE_INTEGER,
 ): Promise<Search> {
-  const { clerk, keys, signal } = context;
   const lines = new Map(busy.map((group) => [JSON.stringify(group), group]));
   const search: Search = { blockers: new Map(), reads: 0 };
   let limit = jobsMax;
-  try {
-    for (const [name, [queue, group]] of lines) {
-      const own = keys.sibling(queue);
-      const behind = search.blockers.get(name) ?? null;
-      // The youngest jobs come first, because the other parent has probably added its child lately.
-      const options = { ...withoutTimeout(signal), limit, descending: true };
-      search.reads++;
-      for await (const entry of clerk.scan({ prefix: own.line(group) }, options)) {
-        const { id = '', groups = [] } = ifReadable(() => jobOf(own, entry))?.parent ?? {};
-        for (const held of groups) {
-          const heldName = JSON.stringify(held);
-          if (lines.has(heldName)) continue;
-          lines.set(heldName, held);
-          search.blockers.set(heldName, { key: entry.key, parentId: id, behind });
-        }
-        search.reads++;
-        if (--limit === 0 || hasTooManyGroups(context, search, busy)) return search;
+  for (const [name, group] of lines) {
+    const behind = search.blockers.get(name) ?? null;
+    search.reads++;
+    for await (const { key, parent } of readLine(context, group, limit)) {
+      const { id = '', groups = [] } = parent ?? {};
+      for (const held of groups) {
+        const heldName = JSON.stringify(held);
+        if (lines.has(heldName)) continue;
+        lines.set(heldName, held);
+        search.blockers.set(heldName, { key, parentId: id, behind });
       }
+      search.reads++;
+      if (--limit === 0 || hasTooManyGroups(context, search, busy)) return search;
     }
+  }
+  return search;
+}
+
+/** The youngest jobs come first, because the other parent has probably added its child lately. */
+async function* readLine(
+  { clerk, keys, signal }: WorkerContext,
+  [queue, group]: Group,
+  limit: number,
+): AsyncGenerator<{ key: string; parent: StoredJob['parent'] }> {
+  const own = keys.sibling(queue);
+  const options = { ...withoutTimeout(signal), limit, descending: true };
+  try {
+    for await (const entry of clerk.scan({ prefix: own.line(group) }, options))
+      yield { key: entry.key, parent: ifReadable(() => jobOf(own, entry))?.parent };
   } catch (error) {
     throwUnlessExpected(error);
   }
-  return search;
 }
 
 /**
