@@ -268,7 +268,7 @@ async function deleteOne(
   return key.split('/')[2];
 }
 
-slow('the queue heals after the deletion of any one key, with or without a worker', () =>
+slow('the queue is repaired after the deletion of any one key, with or without a worker', () =>
   withVirtualCluster(async ({ clerk }) => {
     const cases = Array.from({ length: 32 }, (_, n) =>
       deleteOne(clerk.within(`${n}/`), n >> 1, n % 2 === 1),

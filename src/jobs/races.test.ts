@@ -7,7 +7,7 @@ import { encode, orderOf } from './format/index.ts';
 import { LARGE_JOBS_MAX } from './records/batches.ts';
 import { recordError } from './run/failed-runs.ts';
 import { addToFamily, type Family, groupRepair, type Relation } from './transitions/groups.ts';
-import { Healer } from './worker/healing.ts';
+import { KeyRepair } from './worker/key-repair.ts';
 
 /* A rival writes between the reads and the write of an operator, a producer or a repair. */
 
@@ -189,8 +189,9 @@ test.each([
     changedAt = (await clerk.put(key, value)).revision;
   });
   // Checkpoints are deleted only by the second search.
-  const healer = new Healer(context);
-  while (changedAt === 0 && (await keysIn(keys.checkpoints)).length > 0) await healer.healIfSmall();
+  const keyRepair = new KeyRepair(context);
+  while (changedAt === 0 && (await keysIn(keys.checkpoints)).length > 0)
+    await keyRepair.runIfSmall();
   expect(await scene.revision()).toBe(changedAt);
 });
 

@@ -8,7 +8,7 @@ import type { GroupLimit, Keys, StoredJob } from '../format/index.ts';
  *
  * A delayed job has no lane, because it must not occupy one. The worker that finds it due puts
  * it into a lane. Workers also move a waiting job to a lane that has become free, and give it the
- * lane of a job with a lower priority (worker/lane-upkeep.ts).
+ * lane of a job with a lower priority (worker/lane-balancer.ts).
  */
 
 const SEPARATOR = '\u001f';

@@ -121,7 +121,7 @@ export class RunRoom {
   async #mustPass(write: object, need: Need, share: number): Promise<boolean> {
     const { context, taken, slot, activity } = this.#parts;
     // The next run can add a child, but it would repeat a step that runs beside that.
-    const mayLeave = need.kind === 'child' && activity.attempts.length === 0;
+    const mayLeave = need.kind === 'child' && activity.runningAttempts.length === 0;
     if (context.options.signal?.aborted === true) {
       if (share > FULL_SHARE || mayLeave) throw new Postponement(Date.now());
       return true;
@@ -134,7 +134,7 @@ export class RunRoom {
     this.#room.noteRefusal(this, key);
     // A parallel step needs the slot. A taken job counts for a limit of all workers even without.
     const keepsSlot =
-      activity.attempts.length > 0 ||
+      activity.runningAttempts.length > 0 ||
       context.options.globalConcurrency !== undefined ||
       !slot.lendIdle(need.bytes);
     if (nowMs - sinceMs < IN_THE_WAY_MS) return false;
@@ -153,6 +153,6 @@ export class RunRoom {
     if (!this.#refused.delete(write) || this.#refused.size > 0) return;
     this.#room.noteEndOfWait(this);
     this.#parts.resumption.note('room');
-    if (this.#parts.activity.attempts.length === 0) this.#parts.restartTimer();
+    if (this.#parts.activity.runningAttempts.length === 0) this.#parts.restartTimer();
   }
 }

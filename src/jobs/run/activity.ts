@@ -9,7 +9,7 @@ export class RunningFunctions {
   /** True once the handler itself has asked for its signal. Its steps get the same one. */
   usesSignal = false;
   /** The attempts of steps among them, the oldest first. */
-  #attempts: Set<Attempt> | null = null;
+  #runningAttempts: Set<Attempt> | null = null;
   #count = 0;
   #onQuiet: (() => void) | null = null;
 
@@ -17,19 +17,20 @@ export class RunningFunctions {
     return this.#count === 0;
   }
 
-  get attempts(): Attempt[] {
-    return [...(this.#attempts ?? [])];
+  get runningAttempts(): Attempt[] {
+    return [...(this.#runningAttempts ?? [])];
   }
 
   /** Notes the call of a handler, or an attempt. Returns the function that notes its end. */
   begin(attempt: Attempt | null): () => void {
     let hasEnded = false;
     this.#count++;
-    if (attempt !== null) this.#attempts = (this.#attempts ?? new Set<Attempt>()).add(attempt);
+    if (attempt !== null)
+      this.#runningAttempts = (this.#runningAttempts ?? new Set<Attempt>()).add(attempt);
     return () => {
       if (hasEnded) return;
       hasEnded = true;
-      if (attempt !== null) this.#attempts?.delete(attempt);
+      if (attempt !== null) this.#runningAttempts?.delete(attempt);
       if (--this.#count === 0) this.#onQuiet?.();
     };
   }

@@ -139,7 +139,7 @@ export function isInOutage(context: WorkerContext, signal: AbortSignal): Promise
 }
 
 /** Records that the job's worker is gone. */
-export async function recordDeath(
+export async function recordLostWorker(
   context: WorkerContext,
   found: Located,
   worker: string,
@@ -158,16 +158,15 @@ export async function recordDeath(
     (Boolean(taken.job.deaths) && (await rowsOfRun('waits', true, fanOutOrder(order))).length > 0);
   const counted = afterRuns(taken.job, 1, hasProgress);
   // Many jobs can be in a pause when their worker dies. An attempt that has failed clears them.
-  const attempts = counted.deaths ? await rowsOfRun('retries', false) : [];
-  const isCleared = attempts.some((row) => checkpointOf(keys, row).stack !== undefined);
-  const deaths = isCleared ? undefined : counted.deaths;
-  const job = { ...counted, deaths };
+  const attemptRows = counted.deaths ? await rowsOfRun('retries', false) : [];
+  const isCleared = attemptRows.some((row) => checkpointOf(keys, row).stack !== undefined);
+  const job = { ...counted, deaths: isCleared ? undefined : counted.deaths };
   const error = new KvError(
     'LEASE_LOST',
     'its worker died, or was silent for longer than leaseTtlMs',
   );
-  const death = { type: 'death', wasAlone: job.aloneIn === worker, hasProgress } as const;
-  await recordError(withOptions(context, job.policy), { entry, job }, error, death);
+  const end = { type: 'workerLost', wasAlone: job.aloneIn === worker, hasProgress } as const;
+  await recordError(withOptions(context, job.policy), { entry, job }, error, end);
 }
 
 /** Delays the job or fails it, and tells the application. Does nothing if the job has moved on. */
@@ -184,14 +183,14 @@ export async function recordError(
   const steps = failedStepsOf(error).slice(0, STORED_NAMES_MAX);
   const text = (steps.length > 0 ? `step ${JSON.stringify(steps[0])}: ` : '') + textOf(error);
   const job = { ...taken.job, ...next.counters };
-  const { id, attempts } = job;
+  const { id, attempts: failedAttempts } = job;
   const hasFailed = next.action === 'fail';
   const place = { entry: taken.entry, job };
   const data = hasFailed ? rejoined(keys, place) : separated(keys, place, options.separateData);
   const changes = {
     ...next.counters,
-    stack: end.type === 'death' ? undefined : stackOf(error),
-    errorFields: end.type === 'death' ? undefined : detailsOf(error),
+    stack: end.type === 'workerLost' ? undefined : stackOf(error),
+    errorFields: end.type === 'workerLost' ? undefined : detailsOf(error),
     error: text,
     hasSeparateData: data.hasSeparateData,
   };
@@ -208,7 +207,7 @@ export async function recordError(
     },
   );
   if (!succeeded) return;
-  const attempt = next.action === 'delay' ? attempts + 1 : attempts;
+  const attempt = next.action === 'delay' ? failedAttempts + 1 : failedAttempts;
   const shown = (): Job => ({ ...shownJob(place, 0), attempt });
   if (!hasFailed) countEnd(keys, job, 'retried');
   const ended = hasFailed ? afterEnd(context, job, { error }, shown) : null;
@@ -227,16 +226,19 @@ export async function report(
   { job, error, next, step }: { job: Job; error: unknown; next: NextState; step: string | null },
 ): Promise<void> {
   const { keys, options } = context;
-  const { attempts } = next.counters;
-  const { attempts: most = QUEUE_LIMITS.attempts } = options;
+  const { attempts: failedAttempts } = next.counters;
+  const { attempts: attemptsMax = QUEUE_LIMITS.attempts } = options;
   if (options.onError !== undefined) {
-    const attempt = step === null ? job.attempt : attempts;
+    const attempt = step === null ? job.attempt : failedAttempts;
     const about = { willRetry: next.action !== 'fail', step, attempt };
     return await callHook(context, 'onError', job.id, () => options.onError?.(error, job, about));
   }
   const place = step === null ? '' : `step ${JSON.stringify(step)}, `;
-  let cost = next.action === 'delay' ? 'which loses no attempt' : `attempt ${attempts} of ${most}`;
-  if (next.action === 'fail' && attempts < most) cost += ', not retried';
+  let cost =
+    next.action === 'delay'
+      ? 'which loses no attempt'
+      : `attempt ${failedAttempts} of ${attemptsMax}`;
+  if (next.action === 'fail' && failedAttempts < attemptsMax) cost += ', not retried';
   warn(`${keys.whatJob(job.id)}, ${place}${cost}`, textOf(error));
 }
 
@@ -259,7 +261,7 @@ export async function mayRetry(
 
 /** The job after `runs` further calls have begun. Each gets its own copy of the data. */
 export function shownJob({ entry, job }: Located, runs: number): Job {
-  const { id, name, data, attempts, addedMs } = job;
+  const { id, name, data, attempts: failedAttempts, addedMs } = job;
   const copy = typeof data === 'object' ? JSON.parse(JSON.stringify(data)) : data;
   return {
     id,
@@ -267,7 +269,7 @@ export function shownJob({ entry, job }: Located, runs: number): Job {
     ...(name !== undefined && { name }),
     group: givenGroup(job),
     data: copy,
-    attempt: attempts + 1,
+    attempt: failedAttempts + 1,
     run: runsOf(job) + runs,
     addedAt: new Date(addedMs),
   };

@@ -11,7 +11,7 @@ import type { Holder, Slot } from './slots.ts';
 
 /** The reasons for which a run waits in memory, and whether the run may end instead of going on. */
 const MAY_END_RUN = {
-  /** A sleep, an event or children. The run has lingered, or it was idle. */
+  /** A sleep, an event or children. The run has waited in memory for a while, or it was idle. */
   outcome: true,
   /** A stored outcome for which the handler has not asked. */
   replay: true,

@@ -6,8 +6,8 @@ const ENDS: Record<string, RunEnd> = {
   error: { type: 'error', blame: 'job', hasProgress },
   final: { type: 'error', blame: 'final', hasProgress },
   store: { type: 'error', blame: 'store', hasProgress },
-  death: { type: 'death', wasAlone: false, hasProgress },
-  alone: { type: 'death', wasAlone: true, hasProgress },
+  crash: { type: 'workerLost', wasAlone: false, hasProgress },
+  alone: { type: 'workerLost', wasAlone: true, hasProgress },
   sleep: { type: 'postponed', dueMs: 77, hasProgress },
   stop: { type: 'stop', hasProgress },
 };
@@ -41,12 +41,12 @@ test.each<[string, string, string, object?]>([
   ['ten errors of the store are free', 'store '.repeat(10), 'delay 0 0 300000', { attempts: 1 }],
   ['each further one counts', 'store '.repeat(12), 'retry 2 0 2000'],
   ['they must come in a row', `${'store '.repeat(10)}error store`, 'delay 1 0 1000'],
-  ['a crash is free', 'death death', 'delay 0 2 0', { attempts: 1 }],
-  ['a crash alone makes all three count', 'death death alone', 'retry 3 3 4000'],
-  ['they count no more than there are', 'death death alone', 'fail 1 3', { attempts: 1 }],
-  ['a crash after a stored step is free', 'death death alone+', 'delay 0 1 0'],
-  ['a sleep is free, and ends a row of crashes', 'error death sleep', 'delay 1 0 77'],
-  ['a stop changes no counter', 'error death stop', 'delay 1 1 0'],
+  ['a crash is free', 'crash crash', 'delay 0 2 0', { attempts: 1 }],
+  ['a crash alone makes all three count', 'crash crash alone', 'retry 3 3 4000'],
+  ['they count no more than there are', 'crash crash alone', 'fail 1 3', { attempts: 1 }],
+  ['a crash after a stored step is free', 'crash crash alone+', 'delay 0 1 0'],
+  ['a sleep is free, and ends a row of crashes', 'error crash sleep', 'delay 1 0 77'],
+  ['a stop changes no counter', 'error crash stop', 'delay 1 1 0'],
 ])('%s', (_, story, expected, options = {}) => {
   expect(after(story, options)).toBe(expected);
 });

@@ -15,17 +15,20 @@ import type { WorkOptions } from './context.ts';
 /** A pause is longer by a random share up to this, so that jobs which failed together part. */
 const JITTER_SHARE = 0.25;
 /** A job runs alone after it has lost so many workers. A single loss is usually a deployment. */
-export const POISON_DEATHS = 2;
+export const POISON_LOST_WORKERS = 2;
 /** Runs in a row that an error of the store may end without costing an attempt. */
 export const STORE_ERRORS_MAX = 10;
 
-/** The counters of a job, or of one step. */
+/**
+ * The counters of a job, or of one step, under their stored names. `attempts` counts the failed
+ * attempts, `deaths` the lost workers in a row, and `excuses` the errors of the store in a row.
+ */
 type Counters = Pick<StoredJob, 'attempts' | 'deaths' | 'excuses'>;
 
 /** The end of a run that has not completed its job. */
 export type RunEnd = { /** The run has stored a step. */ readonly hasProgress: boolean } & (
   | { readonly type: 'error'; readonly blame: Blame }
-  | { readonly type: 'death'; readonly wasAlone: boolean }
+  | { readonly type: 'workerLost'; readonly wasAlone: boolean }
   | { readonly type: 'postponed'; readonly dueMs: number }
   | { readonly type: 'stop' }
 );
@@ -48,9 +51,10 @@ export interface NextState {
 }
 
 export function nextState(before: Counters, end: RunEnd, policy: Policy): NextState {
-  const { attempts, deaths, excuses }: Counters = end.hasProgress ? { attempts: 0 } : before;
+  const counted: Counters = end.hasProgress ? { attempts: 0 } : before;
+  const { attempts: failedAttempts, deaths: lostWorkers, excuses: storeErrorsBefore } = counted;
   const { attempts: attemptsMax = QUEUE_LIMITS.attempts, nowMs } = policy;
-  const kept = { attempts, deaths: undefined, excuses };
+  const kept = { attempts: failedAttempts, deaths: undefined, excuses: storeErrorsBefore };
   const delay = (counters: Counters, dueMs: number): NextState => ({
     action: 'delay',
     counters,
@@ -60,19 +64,22 @@ export function nextState(before: Counters, end: RunEnd, policy: Policy): NextSt
     isFinal || counters.attempts >= attemptsMax
       ? { action: 'fail', counters, dueMs: undefined }
       : { action: 'retry', counters, dueMs: nowMs + backoffAfter(counters.attempts, policy) };
-  if (end.type === 'stop') return delay({ ...kept, deaths }, nowMs);
+  if (end.type === 'stop') return delay({ ...kept, deaths: lostWorkers }, nowMs);
   if (end.type === 'postponed') return delay(kept, end.dueMs);
-  if (end.type === 'death') {
-    const died = { ...kept, deaths: (deaths ?? 0) + 1 };
+  if (end.type === 'workerLost') {
+    const died = { ...kept, deaths: (lostWorkers ?? 0) + 1 };
     if (!end.wasAlone || end.hasProgress) return delay(died, nowMs);
-    // A job that kills a worker by itself has also caused the deaths that made it run alone.
-    const proven = Math.min(POISON_DEATHS + 1, attemptsMax);
-    return count({ ...died, attempts: Math.max(attempts + 1, proven) });
+    // A job that kills a worker by itself has also caused the losses that made it run alone.
+    const proven = Math.min(POISON_LOST_WORKERS + 1, attemptsMax);
+    return count({ ...died, attempts: Math.max(failedAttempts + 1, proven) });
   }
   if (end.blame !== 'store')
-    return count({ ...kept, attempts: attempts + 1, excuses: undefined }, end.blame === 'final');
-  const storeErrors = (excuses ?? 0) + 1;
-  if (storeErrors > STORE_ERRORS_MAX) return count({ ...kept, attempts: attempts + 1 });
+    return count(
+      { ...kept, attempts: failedAttempts + 1, excuses: undefined },
+      end.blame === 'final',
+    );
+  const storeErrors = (storeErrorsBefore ?? 0) + 1;
+  if (storeErrors > STORE_ERRORS_MAX) return count({ ...kept, attempts: failedAttempts + 1 });
   return delay({ ...kept, excuses: storeErrors }, nowMs + backoffAfter(storeErrors, policy));
 }
 

@@ -116,7 +116,7 @@ export class Admission {
     try {
       return await task;
     } finally {
-      if (--this.waiting === 0 && this.#call.activity.attempts.length === 0)
+      if (--this.waiting === 0 && this.#call.activity.runningAttempts.length === 0)
         this.#call.restartTimer();
     }
   }

@@ -179,7 +179,7 @@ export class MissingOutcomes {
     const restMs = this.#limitOf(gap) - missing.waitedMs;
     if (restMs <= 0) return order.holdDuring(this.#giveUp(gap));
 
-    const isBusy = activity.attempts.length > 0;
+    const isBusy = activity.runningAttempts.length > 0;
     const isStopping = options.signal?.aborted === true;
     // A short wait must not replace the time that the same outcome has waited for a later call.
     const shownMs = this.#store.get(gap.key)?.missing?.waitedMs;
@@ -203,7 +203,7 @@ export class MissingOutcomes {
   /** The end of the run would abandon such a step, and never release a permit around it. */
   get #isInStep(): boolean {
     const isAsked = this.#store.order.askedKeys.some((key) => !this.#isWait(key));
-    return isAsked || this.#call.activity.attempts.length > 0;
+    return isAsked || this.#call.activity.runningAttempts.length > 0;
   }
 
   #rerun(): void {

@@ -11,10 +11,10 @@ interface StoredKey {
   readonly modRevision: number;
 }
 
-/** The keys that belong to one `busy/GROUP` or `id/ID`, at one revision. See healing.ts. */
+/** The keys that belong to one `busy/GROUP` or `id/ID`, at one revision. See key-repair.ts. */
 export interface Family {
   claim: StoredKey | null;
-  /** A sound family has one: the job of the id, or the group's job that may run. */
+  /** A consistent family has one: the job of the id, or the group's job that may run. */
   readonly holders: StoredKey[];
   /** The oldest job in the group's line, or a step of the job. */
   firstDependent: StoredKey | null;

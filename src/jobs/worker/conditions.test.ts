@@ -7,7 +7,7 @@ import { changeLane } from '../transitions/moves.ts';
 import { GlobalLimit } from './global-limit.ts';
 import { deleteStaleKeys } from './housekeeping.ts';
 import { RateAccount, RateBudget } from './rate.ts';
-import { UPKEEP_PAUSE_MS_MAX } from './roles.ts';
+import { MAINTENANCE_PAUSE_MS_MAX } from './roles.ts';
 import { StoppingRuns } from './stopping-runs.ts';
 
 /* The limits and keys that workers share. A rival writes between a worker's read and its write. */
@@ -55,7 +55,7 @@ test('housekeeping spares a key that a new job has just taken', async () => {
   const [clock, stop] = [new ManualClock(), new AbortController()];
   const own = { signal: stop.signal } as Parameters<typeof deleteStaleKeys>[1];
   const running = deleteStaleKeys({ ...context, clock }, own);
-  clock.advance(UPKEEP_PAUSE_MS_MAX);
+  clock.advance(MAINTENANCE_PAUSE_MS_MAX);
   await expect.poll(() => clock.timers, { interval: 1 }).toBe(1);
   stop.abort();
   await expect(running).rejects.toBe(stop.signal.reason);

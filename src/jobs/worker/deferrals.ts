@@ -9,7 +9,7 @@ import { accessOf, makeReady, reserveWrite, type WorkerContext, write } from '..
 import { returnJob } from '../run/failed-runs.ts';
 import { along, defer, type Move, promote, wake } from '../transitions/moves.ts';
 import { DEFERRAL_PAUSE, lastFailureOf } from '../transitions/wait-reason.ts';
-import { assignLanes, findDeeper, findUrgent, yieldToUrgent } from './lane-upkeep.ts';
+import { assignLanes, findDeeper, findUrgent, yieldToUrgent } from './lane-balancer.ts';
 import { hasHandler, UnknownNames } from './unknown-names.ts';
 
 /*

@@ -7,8 +7,8 @@ import type { JobOptions } from '../producer/options.ts';
 import { Producer } from '../producer/producer.ts';
 import { dueKeyOf, readSchedule, timesOf, writeSchedule } from '../producer/schedules.ts';
 import { accessOf, type WorkerContext } from '../run/context.ts';
+import { followDueKeys } from './due-jobs.ts';
 import type { Assignment } from './roles.ts';
-import { followDueKeys } from './upkeep.ts';
 
 /**
  * Adds the jobs of due schedules. A job and its schedule's next time commit together, so each due

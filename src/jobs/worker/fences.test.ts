@@ -21,7 +21,7 @@ import { moveDueJobs } from './deferrals.ts';
 import { GlobalLimit } from './global-limit.ts';
 import { JobFetcher } from './job-fetcher.ts';
 import { Progress } from './job-run.ts';
-import { findUrgent, yieldToUrgent } from './lane-upkeep.ts';
+import { findUrgent, yieldToUrgent } from './lane-balancer.ts';
 import { runAlone } from './poison-jobs.ts';
 import { recordStart } from './prefetch.ts';
 import { RateBudget } from './rate.ts';

@@ -14,7 +14,7 @@ import { type JobHandler, type Queue, queue, type WorkOptions } from '../../reci
 import { drawShortcuts } from '../../recipes/testing/shortcuts.ts';
 import { withVirtualCluster } from '../../sim/app/index.ts';
 import { OWN_WATCHES_MAX } from '../producer/status-watch.ts';
-import { HEAL_PAUSE_MS } from './healing.ts';
+import { SEARCH_PAUSE_MS } from './key-repair.ts';
 
 /* Many workers on one state machine. The simulator only gives them virtual time. */
 
@@ -248,15 +248,15 @@ slow('a worker that becomes the keeper again starts no search beside its last on
       return {};
     });
     await jobs.add(null);
-    await wait(2 * HEAL_PAUSE_MS);
+    await wait(2 * SEARCH_PAUSE_MS);
     const rival = `queue/q/worker/${'0'.repeat(15)}`;
     await clerk.put(rival, '');
     await wait(100);
     await clerk.delete(rival);
-    await wait(2 * HEAL_PAUSE_MS);
+    await wait(2 * SEARCH_PAUSE_MS);
     expect.soft(searches).toBe(1);
     slowScan.resolve();
-    await wait(2 * HEAL_PAUSE_MS);
+    await wait(2 * SEARCH_PAUSE_MS);
     expect(searches).toBe(2);
   }),
 );
@@ -418,10 +418,12 @@ slow.each(SEEDS)('shortcuts change no outcome beside a job that kills workers (s
     await Promise.all(plans.map((plan) => jobs.add(null, plan)));
     await Promise.allSettled(plans.map(({ id }) => jobs.result(id)));
     for (const { stop } of workers) await stop();
-    const sound = plans.filter(({ id }) => id !== poison);
-    expect(await clerk.getMany(sound.map(({ id }) => `count/${id}`))).toEqual(sound.map(() => '1'));
+    const harmless = plans.filter(({ id }) => id !== poison);
+    expect(await clerk.getMany(harmless.map(({ id }) => `count/${id}`))).toEqual(
+      harmless.map(() => '1'),
+    );
     expect(await clerk.get('log')).toBe(
-      sound.map(({ id, group }) => (group ? `${id} ` : '')).join(''),
+      harmless.map(({ id, group }) => (group ? `${id} ` : '')).join(''),
     );
     expect(await leftovers(clerk)).toEqual([`queue/q/failed/${poison}`]);
   }),

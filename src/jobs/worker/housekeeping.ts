@@ -6,7 +6,7 @@ import { pointedIdOf, statusOf } from '../format/index.ts';
 import { fenceOf } from '../records/writes.ts';
 import { accessOf, reserveWrite, type WorkerContext } from '../run/context.ts';
 import { DEFERRAL_PAUSE } from '../transitions/wait-reason.ts';
-import { type Assignment, UPKEEP_MS_PER_READ, UPKEEP_PAUSE_MS_MAX } from './roles.ts';
+import { type Assignment, MAINTENANCE_MS_PER_READ, MAINTENANCE_PAUSE_MS_MAX } from './roles.ts';
 
 /* The keeper's periodic deletions. A pause grows with the keys that its round has read. */
 
@@ -19,7 +19,7 @@ export function expireFailedJobs(
   const { clerk, keys } = context;
   const pauseMs = Math.min(
     Math.max(DEFERRAL_PAUSE.firstMs, keepFailedMs / 10),
-    UPKEEP_PAUSE_MS_MAX,
+    MAINTENANCE_PAUSE_MS_MAX,
   );
   return repeat(context, signal, pauseMs, async () => {
     const count = await accessOf(context, signal).count({ prefix: keys.failed });
@@ -33,8 +33,8 @@ export async function deleteStaleKeys(context: WorkerContext, own: Assignment): 
   const { clock, keys } = context;
   const { signal } = own;
   const queue = accessOf(context, signal);
-  await sleepOrThrow(clock, UPKEEP_PAUSE_MS_MAX, signal);
-  return await repeat(context, signal, UPKEEP_PAUSE_MS_MAX, async () => {
+  await sleepOrThrow(clock, MAINTENANCE_PAUSE_MS_MAX, signal);
+  return await repeat(context, signal, MAINTENANCE_PAUSE_MS_MAX, async () => {
     let reads = 0;
     for await (const entry of queue.scan(keys.unique)) {
       const id = pointedIdOf(keys, entry);
@@ -64,6 +64,6 @@ async function repeat(
       warn(`${keys.what}: its housekeeping will be repeated`, error);
       return 0;
     });
-    await sleepOrThrow(clock, Math.max(pauseMs, keyCount * UPKEEP_MS_PER_READ), signal);
+    await sleepOrThrow(clock, Math.max(pauseMs, keyCount * MAINTENANCE_MS_PER_READ), signal);
   }
 }

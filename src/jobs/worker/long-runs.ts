@@ -57,7 +57,7 @@ function entriesOf(runs: Iterable<Run>): StoredRun[] {
     const { sinceMs } = activity;
     if (entries.length === LONG_RUNS_MAX) break;
     if (sinceMs === null || sinceMs > latestMs) continue;
-    const steps = activity.attempts.filter((attempt) => attempt.sinceMs <= latestMs);
+    const steps = activity.runningAttempts.filter((attempt) => attempt.sinceMs <= latestMs);
     const { key, modRevision: revision } = taken.entry;
     entries.push({
       order: orderOf(key),

@@ -3,7 +3,7 @@ import { deferred } from '../../lib/index.ts';
 import type { Located } from '../format/index.ts';
 import { waitAtMost } from '../records/changes.ts';
 import { type WorkerContext, write } from '../run/context.ts';
-import { POISON_DEATHS } from '../run/retry-policy.ts';
+import { POISON_LOST_WORKERS } from '../run/retry-policy.ts';
 import { isolate } from '../transitions/moves.ts';
 
 /* Nobody knows which of a dead worker's jobs killed it. So each of them runs alone. */
@@ -15,7 +15,7 @@ const ALONE_MS_MAX = 5 * 60_000;
 const lastTurns = new WeakMap<Clerk, Promise<void>>();
 
 export function mayBePoison({ job }: Located): boolean {
-  return (job.deaths ?? 0) >= POISON_DEATHS;
+  return (job.deaths ?? 0) >= POISON_LOST_WORKERS;
 }
 
 interface Stage {
@@ -42,7 +42,7 @@ export async function runAlone(
     if (before !== undefined) await forAWhile(before);
     if (draining.aborted) return;
     const { key } = taken.entry;
-    // Only from now on is the job to blame for a death.
+    // Only from now on is the job to blame for a lost worker.
     const { move, job } = isolate(context.keys, taken, context.worker);
     const { succeeded, revision: modRevision } = await write(context, move);
     if (succeeded) await forAWhile(start({ entry: { key, modRevision }, job }));

@@ -7,7 +7,7 @@ import { accessOf, type WorkerContext, type WorkOptions, write } from '../run/co
 
 /*
  * With `prefetch`, a taken job may not have begun, and must then not be blamed for its worker's
- * death. So the worker's name shows the option, and a run counts only if the job's status or a step
+ * loss. So the worker's name shows the option, and a run counts only if the job's status or a step
  * was written after the take. The worker writes the status of a run that lasts. It writes it before
  * the run if the job has lost a worker, so that a job which kills its workers is still found.
  */

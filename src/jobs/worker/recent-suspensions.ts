@@ -8,9 +8,9 @@ import { accessOf, firstEntries, reserveWrite, type WorkerContext } from '../run
 import { delayedJob } from '../run/wake-jobs.ts';
 import { RESUMED_LINGER_MS } from '../steps/waits.ts';
 import { along, wake } from '../transitions/moves.ts';
+import { forGoneWorkers } from './lost-workers.ts';
 import type { Assignment } from './roles.ts';
 import { wakeKnownNames } from './unknown-names.ts';
-import { forGoneWorkers } from './upkeep.ts';
 
 /*
  * A worker cannot know that a suspended handler is idle. Beside its wait, it may await a permit or

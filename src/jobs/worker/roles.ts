@@ -4,18 +4,21 @@ import { untilChange } from '../records/changes.ts';
 import type { WorkerContext } from '../run/context.ts';
 
 /*
- * Workers divide the upkeep by the order of their keys. Repeating a task changes nothing, so two
- * workers may briefly have the same role.
+ * Workers divide the queue's maintenance by the order of their keys. Repeating a task changes
+ * nothing, so two workers may briefly have the same role.
  *
- *   keeper   the first worker makes due jobs ready, recovers the jobs of lost workers, and heals
+ *   keeper   the first worker makes due jobs ready, recovers the jobs of lost workers, and repairs
+ *            the queue after keys were deleted by hand
  *   backup   the second does the first two tasks a little later, because the keeper may be frozen
  *   other    the others look for overdue jobs now and then
  */
 
 /** A periodic task pauses so long for each read of its last round, so it adds little load. */
-export const UPKEEP_MS_PER_READ = 20;
+export const MAINTENANCE_MS_PER_READ = 20;
 /** A task that only guards against rare faults is repeated at least so often. */
-export const UPKEEP_PAUSE_MS_MAX = 10 * 60_000;
+export const MAINTENANCE_PAUSE_MS_MAX = 10 * 60_000;
+/** The second worker leaves a task to the first one for this long. */
+export const BACKUP_DELAY_MS = 500;
 const LEADING_ROLES = ['keeper', 'backup'] as const;
 
 export type Role = (typeof LEADING_ROLES)[number] | 'other';
@@ -63,6 +66,11 @@ export async function followRole(
     const from = entries[LEADING_ROLES.length]?.key ?? keys.workers;
     await untilChange(clerk, { span: { ...upToOwn, from }, after, signal }, () => true);
   }
+}
+
+/** The time that a worker in this role leaves a task to the keeper. */
+export function delayMsOf({ role }: Assignment): number {
+  return role === 'keeper' ? 0 : BACKUP_DELAY_MS;
 }
 
 /** True if the error only says that the role has ended. */

@@ -13,7 +13,7 @@ import {
   unknownNamesDueMs,
   waitReasonOf,
 } from '../transitions/wait-reason.ts';
-import { UPKEEP_MS_PER_READ } from './roles.ts';
+import { MAINTENANCE_MS_PER_READ } from './roles.ts';
 
 /*
  * A worker puts back a job whose name it lacks. Another worker may know the name, and be free a
@@ -84,7 +84,7 @@ export class UnknownNames {
     const nowMs = clock.nowMs();
     this.#recent = 1 + this.#recent * Math.exp((this.#countedMs - nowMs) / DEFERRAL_PAUSE.maxMs);
     this.#countedMs = nowMs;
-    const longestMs = DEFERRAL_PAUSE.firstMs + this.#recent * UPKEEP_MS_PER_READ;
+    const longestMs = DEFERRAL_PAUSE.firstMs + this.#recent * MAINTENANCE_MS_PER_READ;
     return Math.ceil(Math.min(longestMs, DEFERRAL_PAUSE.maxMs) * (0.5 + random() / 2));
   }
 }

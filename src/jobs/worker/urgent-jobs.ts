@@ -5,7 +5,7 @@ import { stemOfLane } from '../records/lanes.ts';
 import { KEYS_PER_READ, LISTED_CHARACTERS_MAX, readableJob } from '../records/lookup.ts';
 import { accessOf, reserveWrite, type WorkerContext } from '../run/context.ts';
 import { yieldLane } from '../transitions/moves.ts';
-import { fitting, LANE_LOOK_MS } from './lane-upkeep.ts';
+import { fitting, LANE_LOOK_MS } from './lane-balancer.ts';
 
 /*
  * An urgent job in a busy lane gets its turn when a worker takes a job of its group. But other jobs

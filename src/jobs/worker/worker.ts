@@ -37,14 +37,16 @@ import { giveBack, giveBackAll } from '../transitions/moves.ts';
 import { BackoffMonitor } from './backoff-monitor.ts';
 import { CompletionBatcher } from './completions.ts';
 import { Deferrals } from './deferrals.ts';
+import { promoteDueJobs } from './due-jobs.ts';
 import { addScheduledJobs } from './due-schedules.ts';
 import { GlobalLimit } from './global-limit.ts';
-import { HEAL_PAUSE_MS, Healer } from './healing.ts';
 import { deleteStaleKeys, expireFailedJobs } from './housekeeping.ts';
 import { JobFetcher } from './job-fetcher.ts';
-import { LaneUpkeep } from './lane-upkeep.ts';
+import { KeyRepair, SEARCH_PAUSE_MS } from './key-repair.ts';
+import { LaneBalancer } from './lane-balancer.ts';
 import { recordLongRuns } from './long-runs.ts';
 import { LostRuns } from './lost-runs.ts';
+import { recoverJobs } from './lost-workers.ts';
 import { warnIfUnreachable } from './outage-warning.ts';
 import { mayBePoison, runAlone } from './poison-jobs.ts';
 import { JobBuffer, newWorkerName, prefetchOf, recordStart } from './prefetch.ts';
@@ -53,7 +55,6 @@ import { followRole, isEndOf } from './roles.ts';
 import { Run, type RunServices } from './run.ts';
 import { StoppingRuns, untilRivalsAreQuiet } from './stopping-runs.ts';
 import { listedNames } from './unknown-names.ts';
-import { promoteDueJobs, recoverJobs } from './upkeep.ts';
 import { UrgentJobs } from './urgent-jobs.ts';
 
 /** After one or two such periods, a prefetched job goes back, and a run is recorded. */
@@ -116,7 +117,7 @@ class Worker {
   readonly #buffer: JobBuffer;
   /** Jobs that the takes in flight have asked for. */
   #requested = 0;
-  /** Takes and upkeep that are under way. */
+  /** Takes and maintenance that are under way. */
   readonly #tasks = new Set<Promise<unknown>>();
   /** Ends the taking of jobs. */
   readonly #draining = new AbortController();
@@ -128,7 +129,7 @@ class Worker {
   readonly #slots: Slots<Run>;
   readonly #lost: LostRuns;
   readonly #fair: FairTakes;
-  readonly #lanes: LaneUpkeep;
+  readonly #lanes: LaneBalancer;
   readonly #urgent: UrgentJobs;
   readonly #deferrals: Deferrals;
   #isFillingLanes = false;
@@ -165,7 +166,7 @@ class Worker {
       onFree: (run) => this.#free(run),
     };
     this.#fair = new FairTakes(context);
-    this.#lanes = new LaneUpkeep(context);
+    this.#lanes = new LaneBalancer(context);
     this.#urgent = new UrgentJobs(context);
     this.#deferrals = new Deferrals(context);
     const backoffs = new BackoffMonitor(context);
@@ -269,9 +270,9 @@ class Worker {
     const value = encode({ holder: processName(), graceMs, names: listedNames(context) });
     const success = [{ put: key.key, value, lease: key.lease.id }];
     await key.put(() => write(context, { success }), withoutTimeout(signal));
-    const healer = new Healer(context);
-    await healer.healIfSmall();
-    this.#spawn(this.#keepUp(healer, followsOutage));
+    const keyRepair = new KeyRepair(context);
+    await keyRepair.runIfSmall();
+    this.#spawn(this.#maintain(keyRepair, followsOutage));
     this.#spawn(this.#lost.followCancels(key.token, stopping, (task) => this.#spawn(task)));
     this.#spawn(recordLongRuns(context, key.lease.id, () => this.#runs.keys()));
     this.#spawn(this.#checkRuns());
@@ -282,7 +283,7 @@ class Worker {
     await Promise.all(this.#tasks);
   }
 
-  async #keepUp(healer: Healer, followsOutage: boolean): Promise<never> {
+  async #maintain(keyRepair: KeyRepair, followsOutage: boolean): Promise<never> {
     const context = this.#context;
     const recoveryDelay = followsOutage
       ? this.#guard(sleepOrThrow(context.clock, RECOVERY_DELAY_MS, context.signal))
@@ -295,7 +296,7 @@ class Worker {
       ];
       const { keepFailedMs } = context.options;
       if (own.role === 'keeper') {
-        tasks.push(healer.keepHealing(own.signal), recheckJobs(context, own));
+        tasks.push(keyRepair.runAfterChanges(own.signal), recheckJobs(context, own));
         tasks.push(deleteStaleKeys(context, own));
         if (keepFailedMs !== undefined) tasks.push(expireFailedJobs(context, own, keepFailedMs));
       }
@@ -502,7 +503,7 @@ class Worker {
   /** Finds the runs whose keys somebody has deleted by hand, and deletes old marks. */
   async #checkRuns(): Promise<never> {
     for (;;) {
-      await sleepOrThrow(this.#context.clock, HEAL_PAUSE_MS, this.#context.signal);
+      await sleepOrThrow(this.#context.clock, SEARCH_PAUSE_MS, this.#context.signal);
       if (this.#runs.size > 0) await this.#lost.look();
       await this.#services.suspensions.expire();
     }

@@ -16,7 +16,7 @@ import { readableJob } from '../records/lookup.ts';
 import { RACE_TRIES_MAX } from '../records/writes.ts';
 import { accessOf, firstEntries, reserveWrite, type WorkerContext, write } from '../run/context.ts';
 import { changeLane, enterLane, yieldLane } from '../transitions/moves.ts';
-import { UPKEEP_MS_PER_READ } from './roles.ts';
+import { MAINTENANCE_MS_PER_READ } from './roles.ts';
 
 /* Keeps all lanes of a group in use. ../records/lanes.ts explains them. */
 
@@ -123,7 +123,7 @@ function byOrder(a: Pick<Entry, 'key'>, b: Pick<Entry, 'key'>): number {
 }
 
 /** Moves jobs that wait in busy lanes to free ones. */
-export class LaneUpkeep {
+export class LaneBalancer {
   readonly #context: WorkerContext;
   /** The groups that are being looked at. True if another look must follow. */
   readonly #filling = new Map<string, boolean>();
@@ -146,7 +146,7 @@ export class LaneUpkeep {
   async keepFilling(running: () => Located[]): Promise<never> {
     const { clock, signal } = this.#context;
     for (let groups = 0; ; ) {
-      await sleepOrThrow(clock, Math.max(LANE_LOOK_MS, groups * UPKEEP_MS_PER_READ), signal);
+      await sleepOrThrow(clock, Math.max(LANE_LOOK_MS, groups * MAINTENANCE_MS_PER_READ), signal);
       const limits = new Map(running().map(({ job }) => [job.limit?.group, limitOf(job)]));
       for (const limit of limits.values()) if (limit !== null) await this.fill(limit);
       groups = limits.size;

@@ -8,19 +8,19 @@ import { accessOf, type WorkerContext } from '../run/context.ts';
 import { classify, type Relation } from '../transitions/groups.ts';
 
 /*
- * A search for damage reads all keys (worker/healing.ts). While slow jobs drain a backlog, repeated
- * searches would cost the square of its size. But a sound queue stays sound if its changes keep the
- * rule. This check only spares searches: in any doubt, one follows.
+ * A search for damage reads all keys (key-repair.ts). While slow jobs drain a backlog, repeated
+ * searches would cost the square of its size. But a consistent queue stays consistent if its
+ * changes keep the rule of that file. This check only spares searches: in any doubt, one follows.
  */
 
 /** The check gathers changes for so long after the first one. */
-const HEAL_WATCH_MS = 1_000;
+const GATHER_MS = 1_000;
 
 /**
- * Waits for changes after a revision at which the queue was sound. Returns a later such revision,
- * or null in doubt. A search is cheaper than the check of more than `changesMax` changes.
+ * Waits for changes after a revision at which the queue was consistent. Returns a later such
+ * revision, or null in doubt. A search is cheaper than checking more than `changesMax` changes.
  */
-export async function nextSoundRevision(
+export async function nextConsistentRevision(
   context: WorkerContext,
   after: number,
   changesMax: number,
@@ -50,7 +50,7 @@ async function readChanges(context: WorkerContext, after: number, changesMax: nu
     all.push(event);
     characters +=
       (event.prev?.value.length ?? 0) + (event.type === 'put' ? event.entry.value.length : 0);
-    timer ??= clock.setTimer(HEAL_WATCH_MS, () => enough.abort());
+    timer ??= clock.setTimer(GATHER_MS, () => enough.abort());
     return isTooMuch();
   };
   await unlessCut(signal, enough.signal, async (either) => {

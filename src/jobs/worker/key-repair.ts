@@ -14,8 +14,8 @@ import {
   type Relation,
   type Visit,
 } from '../transitions/groups.ts';
-import { UPKEEP_PAUSE_MS_MAX } from './roles.ts';
-import { nextSoundRevision } from './sound-changes.ts';
+import { nextConsistentRevision } from './consistency-watch.ts';
+import { MAINTENANCE_PAUSE_MS_MAX } from './roles.ts';
 
 /*
  * Repairs a queue after somebody has deleted keys by hand. Ids and groups obey the same rule: a
@@ -30,14 +30,14 @@ import { nextSoundRevision } from './sound-changes.ts';
  */
 
 /** Pause between two searches for damage. It grows with the keys and bytes to read. */
-export const HEAL_PAUSE_MS = 30_000;
-const HEAL_BYTES_PER_MS = 1_000;
-const HEAL_MS_PER_KEY = 5;
+export const SEARCH_PAUSE_MS = 30_000;
+const SEARCH_BYTES_PER_MS = 1_000;
+const SEARCH_MS_PER_KEY = 5;
 /** A worker searches a queue with at most so many keys before it takes a job. */
-const HEAL_FIRST_KEYS_MAX = 300;
+const SEARCH_FIRST_KEYS_MAX = 300;
 /** Counters of one search, and the ids and groups that it mends. */
-const HEAL_SLOTS = { min: 2 ** 16, max: 2 ** 22 };
-const HEALED_NAMES_MAX = 10_000;
+const SEARCH_SLOTS = { min: 2 ** 16, max: 2 ** 22 };
+const REPAIRED_NAMES_MAX = 10_000;
 
 const SEEN: Readonly<Record<Relation, number>> = { claim: 0, holder: 1, dependent: 2 };
 const WEIGHT: Readonly<Record<Relation, number>> = { claim: 1, holder: -1, dependent: 0 };
@@ -48,11 +48,11 @@ const ROUNDS_MAX = 3;
 const pausingByClerk = new WeakMap<Clerk, Set<AbortSignal>>();
 
 /** The searches of one worker. */
-export class Healer {
+export class KeyRepair {
   readonly #context: WorkerContext;
   /** The revision of the last search or check; 0 before the first. */
   #searched = 0;
-  #isSound = false;
+  #isConsistent = false;
   #keyCount = 0;
   /** The values that the last search has read. */
   #readBytes = 0;
@@ -64,33 +64,33 @@ export class Healer {
   }
 
   /** A large queue would delay the worker's start. */
-  healIfSmall(): Promise<void> {
-    return this.#heal(HEAL_FIRST_KEYS_MAX);
+  runIfSmall(): Promise<void> {
+    return this.#searchAndRepair(SEARCH_FIRST_KEYS_MAX);
   }
 
   /** Searches after each change, until the signal. */
-  async keepHealing(signal: AbortSignal): Promise<never> {
+  async runAfterChanges(signal: AbortSignal): Promise<never> {
     for (;;) {
       await this.#lastSearch;
-      await sleepOrThrow(this.#context.clock, HEAL_PAUSE_MS, signal);
-      if (this.#isSound && (await this.#staysSound(signal))) continue;
+      await sleepOrThrow(this.#context.clock, SEARCH_PAUSE_MS, signal);
+      if (this.#isConsistent && (await this.#staysConsistent(signal))) continue;
       await this.#pauseForSize(signal);
-      this.#isSound = false;
-      this.#lastSearch = this.#heal(Number.MAX_SAFE_INTEGER);
+      this.#isConsistent = false;
+      this.#lastSearch = this.#searchAndRepair(Number.MAX_SAFE_INTEGER);
     }
   }
 
   /** Waits for changes. True if they need no search. */
-  async #staysSound(signal: AbortSignal): Promise<boolean> {
+  async #staysConsistent(signal: AbortSignal): Promise<boolean> {
     const { clerk, keys } = this.#context;
     const after = this.#searched;
-    if (this.#keyCount <= HEAL_FIRST_KEYS_MAX) {
+    if (this.#keyCount <= SEARCH_FIRST_KEYS_MAX) {
       await untilChange(clerk, { span: { prefix: keys.root }, after, signal }, () => true);
       return false;
     }
     // The check may read as many changes in each pause as the searches would read keys.
-    const changesMax = Math.min(this.#keyCount, HEAL_PAUSE_MS / HEAL_MS_PER_KEY);
-    const revision = await nextSoundRevision({ ...this.#context, signal }, after, changesMax);
+    const changesMax = Math.min(this.#keyCount, SEARCH_PAUSE_MS / SEARCH_MS_PER_KEY);
+    const revision = await nextConsistentRevision({ ...this.#context, signal }, after, changesMax);
     // A later role may have begun a search, which reads at `#searched`.
     signal.throwIfAborted();
     this.#searched = revision ?? after;
@@ -101,24 +101,24 @@ export class Healer {
   async #pauseForSize(signal: AbortSignal): Promise<void> {
     const { clerk, keys } = this.#context;
     const count = await accessOf(this.#context, signal).count({ prefix: keys.root });
-    const costMs = count * HEAL_MS_PER_KEY + this.#readBytes / HEAL_BYTES_PER_MS;
+    const costMs = count * SEARCH_MS_PER_KEY + this.#readBytes / SEARCH_BYTES_PER_MS;
     // A deployment may replace the keeper before its first search.
-    const pauseMsMax = this.#searched === 0 ? UPKEEP_PAUSE_MS_MAX : Number.POSITIVE_INFINITY;
-    if (costMs <= HEAL_FIRST_KEYS_MAX * HEAL_MS_PER_KEY) return;
+    const pauseMsMax = this.#searched === 0 ? MAINTENANCE_PAUSE_MS_MAX : Number.POSITIVE_INFINITY;
+    if (costMs <= SEARCH_FIRST_KEYS_MAX * SEARCH_MS_PER_KEY) return;
     const pausing = pausingByClerk.get(clerk) ?? new Set();
     pausingByClerk.set(clerk, pausing.add(signal));
     try {
-      let restMs = costMs - HEAL_PAUSE_MS / pausing.size;
-      for (let pauseMs = 0; restMs > 0 && pauseMs < pauseMsMax; pauseMs += HEAL_PAUSE_MS) {
-        await sleepOrThrow(this.#context.clock, HEAL_PAUSE_MS, signal);
-        restMs -= HEAL_PAUSE_MS / pausing.size;
+      let restMs = costMs - SEARCH_PAUSE_MS / pausing.size;
+      for (let pauseMs = 0; restMs > 0 && pauseMs < pauseMsMax; pauseMs += SEARCH_PAUSE_MS) {
+        await sleepOrThrow(this.#context.clock, SEARCH_PAUSE_MS, signal);
+        restMs -= SEARCH_PAUSE_MS / pausing.size;
       }
     } finally {
       pausing.delete(signal);
     }
   }
 
-  async #heal(keysMax: number): Promise<void> {
+  async #searchAndRepair(keysMax: number): Promise<void> {
     const { clerk, keys, signal } = this.#context;
     const span = { prefix: keys.root, to: keys.workers };
     const settled = this.#searched;
@@ -130,7 +130,7 @@ export class Healer {
         this.#searched = revision;
         this.#keyCount = count;
         const families = count === 0 ? [] : [...(await this.#search(count))];
-        this.#isSound = families.length === 0;
+        this.#isConsistent = families.length === 0;
         repairs = 0;
         for (const [claim, family] of families) {
           const isGroup = claim.startsWith(keys.busy(''));
@@ -158,7 +158,8 @@ export class Healer {
   /** The families that may break the rule, by the key of their claim. */
   async #search(keyCount: number): Promise<Map<string, Family>> {
     // The size varies, so that names which hide each other part in the next search.
-    const size = Math.min(HEAL_SLOTS.min + 4 * keyCount, HEAL_SLOTS.max) + (this.#searched % 1_000);
+    const size =
+      Math.min(SEARCH_SLOTS.min + 4 * keyCount, SEARCH_SLOTS.max) + (this.#searched % 1_000);
     const balances = new Int16Array(size);
     const seen = new Uint8Array(size);
     const isUneven = (slot: number): boolean =>
@@ -175,7 +176,7 @@ export class Healer {
     if (uneven === 0) return families;
     await this.#walk((claim, relation, entry) => {
       if (!isUneven(crc32(claim) % size)) return;
-      if (families.size === HEALED_NAMES_MAX && !families.has(claim)) return;
+      if (families.size === REPAIRED_NAMES_MAX && !families.has(claim)) return;
       addToFamily(families, claim, relation, entry);
     });
     return families;
