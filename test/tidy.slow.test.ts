@@ -1,4 +1,4 @@
-import { readdirSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join, relative, resolve, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import ts from 'typescript';
@@ -12,6 +12,8 @@ const LINE_CHARACTERS_MAX = 100;
 const FOLDER_FILES_MAX = 40;
 /** Files with one longer function, which only connects parts and would not get clearer if split. */
 const WITH_LONG_FUNCTION = ['sim/stage.ts'];
+/** Comments cite this page of gRPC's specification. */
+const FOREIGN_PAGES = ['PROTOCOL-HTTP2.md'];
 /** Entries beside `index.ts`, which let a program load less. */
 const OTHER_ENTRIES =
   /^(server\/(internal|shared|settings\/index)|(etcd\/file|io\/(bucket|lines)|jobs\/format)\/index|client\/internal|replica\/apply|backup\/fork|api\/etcd\/\w+)\.ts$/;
@@ -199,6 +201,34 @@ test('only jobs/format spells the keys of a queue', () => {
   expect(breaches).toEqual([]);
 });
 
+test('a source file or page that a comment names exists', () => {
+  const known = ['src', 'test', 'web', 'docs', 'scripts', 'bench'].flatMap((folder) =>
+    readdirSync(join(ROOT, folder), { recursive: true, encoding: 'utf8' }).map(
+      (path) => `/${folder}/${path.split(sep).join('/')}`,
+    ),
+  );
+  known.push(...[...readdirSync(ROOT), ...FOREIGN_PAGES].map((name) => `/${name}`));
+  const exists = (from: string, named: string): boolean =>
+    named.startsWith('.')
+      ? existsSync(resolve(SRC, dirname(from), named))
+      : known.some((path) => path.endsWith(`/${named}`));
+  const missing = files.flatMap(({ path, text }) =>
+    pathsInComments(text)
+      .filter((named) => !exists(path, named))
+      .map((named) => `${path} names ${named}`),
+  );
+  expect(missing).toEqual([]);
+});
+
+test('paths are found in comments, and not in code or URLs', () => {
+  const text = [
+    '/** See `a/b.ts`, and',
+    ' * ../c.tsx or docs/D.md#e, not https://example.com/f.md or *.test.ts. */',
+    "import 'g.ts'; // as in h.test.ts.",
+  ].join('\n');
+  expect(pathsInComments(text)).toEqual(['a/b.ts', '../c.tsx', 'docs/D.md', 'h.test.ts']);
+});
+
 describe('raft and kv are pure', () => {
   const pure = production.filter((file) => file.folder === 'raft' || file.folder === 'kv');
   const forbidden =
@@ -231,6 +261,13 @@ function sourceFiles(): SourceFile[] {
           ['/testing/', '/paper/', '/scenarios/'].some((part) => slashed.includes(part)),
       };
     });
+}
+
+/** A comment may give only the end of a path, such as `lanes.ts`. */
+function pathsInComments(text: string): string[] {
+  const comments = text.match(/^\s*\/?\*.*|(?<=^|\s)\/\/ .*/gm) ?? [];
+  const path = /(?<![\w./*:-])(?:\.\.?\/)*\w[\w./-]*\.(?:tsx?|md)\b/g;
+  return comments.flatMap((comment) => comment.match(path) ?? []);
 }
 
 /** The rows of a marked table in ARCHITECTURE.md: a folder, and the names in its next two cells. */

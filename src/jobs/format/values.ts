@@ -17,12 +17,12 @@ export interface StoredJob {
   readonly addedMs: number;
   readonly keepMs: number;
   readonly data: unknown;
-  /** The data have a row of their own. See `queue/separate-data.ts`. */
+  /** The data have a row of their own. See `records/separate-data.ts`. */
   readonly hasSeparateData?: true | undefined;
   readonly name?: string | undefined;
   /** These replace the worker's options. */
   readonly policy?: JobPolicy | undefined;
-  /** With this, `group` is one of the group's lanes, or null. See `queue/lanes.ts`. */
+  /** With this, `group` is one of the group's lanes, or null. See `records/lanes.ts`. */
   readonly limit?: GroupLimit | undefined;
   /** The key that names this job while it is pending. */
   readonly deduplication?: string | undefined;
