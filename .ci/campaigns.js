@@ -271,6 +271,14 @@ export const CAMPAIGNS = [
     guards: src('io store transport grpc gateway client server sim'),
   },
   {
+    // All rows would take too long. A timeout counts as noticed, so this needs idle cores.
+    name: 'safeguards',
+    part: 4,
+    phase: 'last',
+    commands: ['node test/safeguards/run.js --sample 60 --seed "$FIRST_SEED"'],
+    guards: ['test/safeguards/'],
+  },
+  {
     name: 'image',
     part: 4,
     phase: 'last',

@@ -1,12 +1,14 @@
 /*
  * Deletes each safeguard of deletions.txt in a copy of the sources, and expects its test to fail.
  *
- *   node test/safeguards/run.js [--fit] [PATH | LINE | FIRST-LAST]...
+ *   node test/safeguards/run.js [--fit] [--sample COUNT [--seed N]] [PATH | LINE | FIRST-LAST]...
  *
  * PATH chooses the rows whose source or test lies below it. Numbers choose lines of the list.
  * `--fit` runs no test, and only names the rows that no longer fit their source or test.
+ * `--sample` runs only so many of the chosen rows. The seed picks them; its default is 1.
  */
 import { execFileSync } from 'node:child_process';
+import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
@@ -17,6 +19,17 @@ function isChosen({ line, file, test }, choice) {
   const [, first, last = first] = /^(\d+)(?:-(\d+))?$/.exec(choice) ?? [];
   if (first !== undefined) return line >= Number(first) && line <= Number(last);
   return [file, test].some((path) => path.startsWith(choice.replaceAll('\\', '/')));
+}
+
+/** Goes by a row's text, so that a seed keeps its sample when other rows move. */
+function sampleOf(rows, count, seed) {
+  const rankOf = ({ file, text }) =>
+    createHash('sha256').update(`${seed} ${file} ${text}`).digest().readUInt32BE();
+  const ranked = rows.map((row) => ({ row, rank: rankOf(row) })).sort((a, b) => a.rank - b.rank);
+  return ranked
+    .slice(0, count)
+    .map(({ row }) => row)
+    .sort((a, b) => a.line - b.line);
 }
 
 /** The copy shares the compiled command with the project, where any run of Vitest builds it. */
@@ -45,7 +58,10 @@ async function countSurvivors(rows) {
 }
 
 /** Returns the problem, or null. */
-async function run(choices, onlyFit) {
+async function run(choices, { fit, sample, seed }) {
+  if (sample !== undefined && !/^[1-9]\d*$/.test(sample))
+    return `--sample needs a number of rows from 1 on, not '${sample}'`;
+  if (!/^\d+$/.test(seed)) return `--seed needs a whole number, not '${seed}'`;
   const all = parseRows(readFileSync(join(ROOT, LIST), 'utf8'));
   const unused = choices.find((choice) => !all.some((row) => isChosen(row, choice)));
   if (unused !== undefined) return `${LIST} has no row for ${unused}`;
@@ -53,17 +69,24 @@ async function run(choices, onlyFit) {
   const stale = rows.filter((row) => problemOf(row) !== null);
   for (const row of stale) console.error(`${LIST}:${row.line}: ${problemOf(row)}`);
   if (stale.length > 0) return `correct these rows: ${stale.length} of ${rows.length}`;
-  if (onlyFit) return null;
-  compileIfNeeded(rows);
-  const survivors = await countSurvivors(rows);
-  return survivors === 0 ? null : `${survivors} of ${rows.length} deletions were not noticed`;
+  if (fit) return null;
+  const tried = sample === undefined ? rows : sampleOf(rows, Number(sample), seed);
+  compileIfNeeded(tried);
+  const survivors = await countSurvivors(tried);
+  if (survivors === 0) return null;
+  const replay = 'node test/safeguards/run.js LINE repeats one';
+  return `${survivors} of ${tried.length} deletions were not noticed; ${replay}`;
 }
 
 const { values, positionals } = parseArgs({
-  options: { fit: { type: 'boolean' } },
+  options: {
+    fit: { type: 'boolean' },
+    sample: { type: 'string' },
+    seed: { type: 'string', default: '1' },
+  },
   allowPositionals: true,
 });
-const problem = await run(positionals.length > 0 ? positionals : ['src'], values.fit === true);
+const problem = await run(positionals.length > 0 ? positionals : ['src'], values);
 if (problem !== null) console.error(problem);
 // Vitest has set it for the tests that failed as expected.
 process.exitCode = problem === null ? 0 : 1;
