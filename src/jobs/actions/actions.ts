@@ -174,7 +174,8 @@ function endIdleRun(keys: Keys, place: Located, mark: Entry, status: Found['stat
 function openWaitsOf(rows: JobRows) {
   return (['steps', 'retries', 'waits'] as const).flatMap((section) =>
     [...rows[section]].flatMap(([name, row]) => {
-      const hasEnded = row.isOver === true || (section === 'retries' && rows.steps.has(name));
+      const isOver = 'isOver' in row && row.isOver;
+      const hasEnded = isOver || (section === 'retries' && rows.steps.has(name));
       return row.dueMs === undefined || hasEnded ? [] : { section, name, row };
     }),
   );
@@ -353,9 +354,10 @@ async function planRetry(
 /** The writes that give a step new attempts. */
 function reopenStep(keys: Keys, { id, order }: StoredFailure, rows: JobRows, name: string): Step[] {
   const outcome = rows.steps.get(name);
-  const { atMs = 0, errors = [], child, ...row } = rows.retries.get(name) ?? outcome ?? {};
+  const row = rows.retries.get(name);
+  const { atMs = outcome?.atMs ?? 0, errors = [], child } = row ?? {};
   const reopenedMs = Date.now();
-  const earlierMs = 'reopenedMs' in row ? (row.failedMs ?? errors[0]?.atMs) : undefined;
+  const earlierMs = row?.reopenedMs === undefined ? undefined : (row.failedMs ?? errors[0]?.atMs);
   const failedMs = earlierMs ?? outcome?.atMs ?? reopenedMs;
   return [
     { delete: keys.checkpointsOf(id, order) + name },

@@ -1,8 +1,8 @@
 import type { CallOptions, Entry } from '../../client/index.ts';
 import { hasCode } from '../../work/index.ts';
 import {
+  attemptsOf,
   cancelledFromOf,
-  checkpointOf,
   fanOutKeys,
   fanOutOf,
   fanOutOrder,
@@ -10,6 +10,7 @@ import {
   type JobAddress,
   type Keys,
   orderOf,
+  storedEventOf,
 } from '../format/index.ts';
 import { MOVED_JOBS_MAX } from '../records/batches.ts';
 import { Access, findJob, type QueueStore, storedOrderOf } from '../records/lookup.ts';
@@ -36,7 +37,7 @@ export async function countChildren(queue: Access, parent: JobPlace): Promise<Ch
   const open = new Set<string>();
   const calls = keys.checkpointsOf(parent.id, parent.order, 'retries');
   for await (const entry of queue.scan(calls)) {
-    const { child, attempts, startedMs } = checkpointOf(keys, entry);
+    const { child, attempts, startedMs } = attemptsOf(keys, entry);
     if (child === undefined) continue;
     counts.total++;
     if (attempts === 1) counts.failed++;
@@ -45,7 +46,7 @@ export async function countChildren(queue: Access, parent: JobPlace): Promise<Ch
   counts.ended = counts.failed;
   const countEnd = (event: Entry): void => {
     counts.ended++;
-    if (checkpointOf(keys, event).caught !== undefined) counts.failed++;
+    if (storedEventOf(keys, event).caught !== undefined) counts.failed++;
   };
   const steps = keys.checkpointsOf(parent.id, parent.order);
   for await (const { key } of open.size > 0 ? queue.scan(steps, { keysOnly: true }) : [])
@@ -127,7 +128,7 @@ async function childrenOf(queue: Access, { id, order }: JobPlace): Promise<JobAd
   const children: JobAddress[] = [];
   for (const each of [order, fanOutOrder(order)]) {
     for await (const entry of queue.scan(queue.keys.checkpointsOf(id, each, 'retries'))) {
-      const { child } = checkpointOf(queue.keys, entry);
+      const { child } = attemptsOf(queue.keys, entry);
       if (child !== undefined) children.push(child);
     }
   }

@@ -1,4 +1,4 @@
-import type { StoredFailure } from '../format/index.ts';
+import { type RowIn, type StoredFailure, startOf } from '../format/index.ts';
 import { type JobRows, TOGETHER_MS } from '../records/timeline.ts';
 
 /*
@@ -74,7 +74,7 @@ export class RetryPlan {
     this.#rows = rows;
     this.#thrown = failedSteps;
     this.open = [...new Set([...steps.keys(), ...retries.keys()])].filter(
-      (name) => !steps.has(name) || steps.get(name)?.caught !== undefined,
+      (name) => !steps.has(name) || hasFailed(steps.get(name)),
     );
     const lastChoiceMs = this.#lastChoiceMs();
     this.inDoubt = this.open.filter((name) =>
@@ -99,8 +99,7 @@ export class RetryPlan {
   #isHandled(name: string): boolean {
     const { steps, retries } = this.#rows;
     return (
-      steps.get(name)?.caught !== undefined &&
-      (!retries.has(name) || retries.get(name)?.isHandled === true)
+      hasFailed(steps.get(name)) && (!retries.has(name) || retries.get(name)?.isHandled === true)
     );
   }
 
@@ -120,12 +119,14 @@ export class RetryPlan {
   /** A step that began up to this time was open when the handler may have chosen other work. */
   #lastChoiceMs(): number {
     const { steps, retries, waits } = this.#rows;
-    const outcomes = [...steps.values()].filter(({ dueMs }) => dueMs === undefined);
+    const outcomes = [...steps.values()].filter((row) => row.dueMs === undefined);
     const lastStartMs = Math.max(
-      ...outcomes.map(({ atMs, startedMs = atMs }) => startedMs),
+      ...outcomes.map(startOf),
       ...Array.from(retries.values(), ({ atMs }) => atMs),
     );
-    const waitEnds = [...steps.values(), ...waits.values()].flatMap(({ endedMs }) => endedMs ?? []);
+    const waitEnds = [...steps.values(), ...waits.values()].flatMap((row) =>
+      row.dueMs === undefined ? [] : (row.endedMs ?? []),
+    );
     const stepEnds = this.#thrown
       ? []
       : outcomes.flatMap(({ caught, atMs }) => (caught ? [] : atMs));
@@ -141,4 +142,8 @@ export class RetryPlan {
       ...stepEnds.filter(isFollowed).map((endMs) => endMs - TOGETHER_MS),
     );
   }
+}
+
+function hasFailed(row: RowIn['steps'] | undefined): boolean {
+  return row?.dueMs === undefined && row?.caught !== undefined;
 }

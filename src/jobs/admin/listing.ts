@@ -260,12 +260,12 @@ export async function inspectJob(
   const { job, failure, order } = await readListed(queue, entry);
   const rows = await readRows(queue, { id, order });
   const stored = [...rows.steps].sort(([, a], [, b]) => a.createRevision - b.createRevision);
-  const checkpoints = stored.map(
-    ([name, { atMs, caught, value = caught && { caught }, dueMs }]) => {
-      const dueAt = dueMs === undefined ? null : new Date(dueMs);
-      return { name, at: new Date(atMs), value, dueAt };
-    },
-  );
+  const checkpoints = stored.map(([name, row]) => {
+    const at = new Date(row.atMs);
+    if (row.dueMs !== undefined) return { name, at, value: row.value, dueAt: new Date(row.dueMs) };
+    const { caught, value = caught && { caught } } = row;
+    return { name, at, value, dueAt: null };
+  });
   const isRunning = job.state === 'running';
   const holder = keys.workers + workerOf(keys, entry.key);
   const worker = isRunning ? await queue.read(holder, processOf) : null;

@@ -1,6 +1,6 @@
 import type { CallOptions } from '../../client/index.ts';
 import { type ChildCounts, countChildren } from '../actions/children.ts';
-import { checkpointOf, failureOf, type Keys, storedStatusOf } from '../format/index.ts';
+import { attemptsOf, failureOf, type Keys, storedStatusOf } from '../format/index.ts';
 import { Access, type QueueStore } from '../records/lookup.ts';
 import type { ListedJob } from './listing.ts';
 
@@ -67,7 +67,7 @@ async function progressOf(
   for await (const { key } of queue.scan(waits, { keysOnly: true })) {
     const name = key.slice(waits.length);
     if (!waitsFor.includes(name)) continue;
-    const call = await queue.read(keys.checkpointsOf(id, order, 'retries') + name, checkpointOf);
+    const call = await queue.read(keys.checkpointsOf(id, order, 'retries') + name, attemptsOf);
     if (call?.child === undefined) events.push(name);
   }
   return { children, events };

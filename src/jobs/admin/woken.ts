@@ -1,7 +1,8 @@
 import {
-  checkpointOf,
   fanOutOrder,
   jobOf,
+  type RowIn,
+  rowOf,
   STORED_NAMES_MAX,
   storedStatusOf,
 } from '../format/index.ts';
@@ -33,14 +34,14 @@ export async function wokenJobs({ queue, nowMs, tolerate }: Survey): Promise<num
     if (order === undefined || dueMs <= nowMs) return [];
     const { waitsFor = [] } = (await read(keys.dueAt(dueMs) + order, jobOf)) ?? {};
     for (const name of names) {
-      const rowOf = (section: 'waits' | 'events', of = order) =>
-        read(keys.checkpointsOf(id, of, section) + name, checkpointOf);
+      const rowIn = <S extends 'waits' | 'events'>(section: S, of = order) =>
+        read(keys.checkpointsOf(id, of, section) + name, rowOf<RowIn[S]>);
       if (!waitsFor.includes(name)) {
         // A job's own value has only the first names.
-        const wait = waitsFor.length < STORED_NAMES_MAX ? null : await rowOf('waits');
+        const wait = waitsFor.length < STORED_NAMES_MAX ? null : await rowIn('waits');
         if (wait === null || wait.isOver === true) continue;
       }
-      const event = (await rowOf('events')) ?? (await rowOf('events', fanOutOrder(order)));
+      const event = (await rowIn('events')) ?? (await rowIn('events', fanOutOrder(order)));
       if (event !== null) return [event.atMs];
     }
     return [];

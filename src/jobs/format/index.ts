@@ -4,6 +4,7 @@
  *
  *   keys.ts      builds the keys of a queue
  *   values.ts    encodes and checks their values
+ *   rows.ts      has the rows of a job's steps, waits and events
  *   fan-out.ts   builds the keys of a call of `fanOut`
  *   schedule.ts  builds the keys of the recipe `schedule`
  *   kinds.ts     parses any key, and has the table of their properties
@@ -51,10 +52,24 @@ export {
   riskOf,
 } from './kinds.ts';
 export { rankingOf } from './older-releases.ts';
+export {
+  attemptsOf,
+  endOf,
+  type RowIn,
+  rowOf,
+  type StoredAttempts,
+  type StoredCall,
+  type StoredEvent,
+  type StoredOutcome,
+  type StoredWait,
+  startOf,
+  storedEventOf,
+  storedValueOf,
+  storedWaitOf,
+} from './rows.ts';
 export { isFarAhead, scheduleKeys } from './schedule.ts';
 export {
   cancelledFromOf,
-  checkpointOf,
   countsOf,
   encode,
   failedStatus,
@@ -75,7 +90,6 @@ export {
   rateOf,
   runsOf,
   STORED_NAMES_MAX,
-  type StoredCheckpoint,
   type StoredEnd,
   type StoredEntry,
   type StoredFailure,

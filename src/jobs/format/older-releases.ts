@@ -1,4 +1,4 @@
-import type { StoredCheckpoint } from './values.ts';
+import type { StoredCall } from './rows.ts';
 
 /*
  * Jobs of older releases may still be stored, and their workers may share a queue. Those workers
@@ -14,7 +14,7 @@ import type { StoredCheckpoint } from './values.ts';
 
 interface Outcome {
   readonly modRevision: number;
-  readonly stored: StoredCheckpoint;
+  readonly stored: StoredCall;
 }
 
 /** Orders a job's outcomes. Positions survive an undo or an import, but a row may lack one. */

@@ -1,6 +1,7 @@
 import { KvError } from '../../api/index.ts';
 import type { Entry } from '../../client/index.ts';
 import { FOREIGN, type Keys, orderOf, unreadable } from './keys.ts';
+import type { StoredError, StoredEvent, StoredRow } from './rows.ts';
 
 /** Names of events or steps in a job's own value or in an error. Each move copies them. */
 export const STORED_NAMES_MAX = 20;
@@ -111,61 +112,8 @@ export interface Located {
   readonly job: StoredJob;
 }
 
-/** A row below `checkpoint/`: a step's outcome or attempts, a sleep, a wait, an event, or data. */
-export interface StoredCheckpoint {
-  /** The end of a step, the arrival of an event, or the start of anything else. */
-  readonly atMs: number;
-  readonly value?: unknown;
-  /** The end of a sleep or wait, or the start of a step's next attempt. */
-  readonly dueMs?: number | undefined;
-  /** The handler has seen the end of this sleep or wait. */
-  readonly isOver?: boolean;
-  /** The fields of a step's final error, or of a checkpoint's caught one. */
-  readonly caught?: Record<string, unknown>;
-  readonly stack?: string | undefined;
-  /** The place of this outcome among those of its job. */
-  readonly position?: number;
-  /** The call began when the handler had got the outcomes up to this position. */
-  readonly seenPosition?: number | undefined;
-  /** True if the call came before a replay had got all stored outcomes. Older rows lack it. */
-  readonly isAdded?: boolean | undefined;
-  /** A later run called this wait then, after new steps. They have not overlapped it. */
-  readonly calledMs?: number;
-  /** The starts of some other steps that were open, by name. Older rows lack it. */
-  readonly openCalls?: Readonly<Record<string, number>>;
-  /** A later run may never ask for this outcome. */
-  readonly isOptional?: true | undefined;
-  /** This outcome waits until the handler makes the call `name`. See `missing-outcomes.ts`. */
-  readonly missing?: { readonly name: string; readonly waitedMs: number } | undefined;
-  /** A run has gone on without it, and has given it a later position. */
-  readonly isSkipped?: true | undefined;
-  readonly startedMs?: number;
-  readonly endedMs?: number;
-  /** The wait has ended without an event. As an event, this row refuses a late one. */
-  readonly isTimeout?: true | undefined;
-  /** Failed attempts of a step since the last `retry`, and the last errors. */
-  readonly attempts?: number;
-  readonly errors?: readonly StoredError[];
-  /** The JSON fields of the last error, while the step has no outcome. */
-  readonly errorFields?: Record<string, unknown> | undefined;
-  /** The handler began another step after it saw this step's failure. */
-  readonly isHandled?: true;
-  /** A `retry` has left this step in doubt. The rows that showed the reason may be gone. */
-  readonly isInDoubt?: true | undefined;
-  /** The step was open at this time, before its first stored attempt: a run was cut between. */
-  readonly openMs?: number | undefined;
-  /** The time of the last `retry` that gave the step new attempts. */
-  readonly reopenedMs?: number | undefined;
-  /** The final failure before the first `retry`. Later calls may be the handler's answer to it. */
-  readonly failedMs?: number | undefined;
-  /** The outermost step around this one. `retry` reopens them together. */
-  readonly outer?: string | undefined;
-  /** In the row of a step's attempts: this step is a call of `child`, and waits for that job. */
-  readonly child?: JobAddress | undefined;
-}
-
 /** The end of a child of `fanOut`: its result, or the `code` and `message` of its failure. */
-export interface StoredEnd extends Pick<StoredCheckpoint, 'value' | 'caught'> {
+export interface StoredEnd extends Pick<StoredEvent, 'value' | 'caught'> {
   readonly index: number;
 }
 
@@ -192,11 +140,6 @@ export interface StoredFanOut {
   /** The number of rows with ends, and the ends that fill no row yet. A child's last end counts. */
   readonly pages: number;
   readonly ends: readonly StoredEnd[];
-}
-
-interface StoredError {
-  readonly atMs: number;
-  readonly message: string;
 }
 
 /** One line of a job's timeline. See `TimelineEntry`. */
@@ -323,7 +266,7 @@ type Mark =
 
 /** The value of any key of a queue. */
 export function encode(
-  fields: StoredJob | StoredFailure | StoredCheckpoint | (JobStatus & Whereabouts & Kept) | Mark,
+  fields: StoredJob | StoredFailure | StoredRow | (JobStatus & Whereabouts & Kept) | Mark,
 ): string {
   if ('hasSeparateData' in fields && fields.hasSeparateData)
     return JSON.stringify({ v: SEPARATE_VERSION, ...fields, data: undefined });
@@ -402,11 +345,6 @@ export function statusOf(keys: Keys, row: Row): JobStatus {
     ...status
   } = storedStatusOf(keys, row);
   return status;
-}
-
-/** @throws KvError as `jobOf`. */
-export function checkpointOf(keys: Keys, row: Row): StoredCheckpoint {
-  return decode<StoredCheckpoint>(keys, row, ({ atMs }) => Number.isFinite(atMs));
 }
 
 /** @throws KvError as `jobOf`. */
@@ -496,7 +434,8 @@ function isJob({ id, group, attempts, keepMs }: StoredJob): boolean {
   return hasNames && Number.isSafeInteger(attempts) && Number.isSafeInteger(keepMs);
 }
 
-function decode<T>(keys: Keys, { key, value }: Row, isValid: (found: T) => boolean): T {
+/** @throws KvError as `jobOf`. */
+export function decode<T>(keys: Keys, { key, value }: Row, isValid: (found: T) => boolean): T {
   let said = FOREIGN;
   let cause: unknown;
   try {

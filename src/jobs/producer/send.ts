@@ -3,11 +3,13 @@ import type { CallOptions, Condition, Step, Transaction, ValueAs } from '../../c
 import { failPreparation } from '../../client/internal.ts';
 import { grouped } from '../../work/index.ts';
 import {
-  checkpointOf,
+  attemptsOf,
   encode,
   type Keys,
   type Section,
+  storedEventOf,
   storedStatusOf,
+  storedWaitOf,
   withField,
 } from '../format/index.ts';
 import { HandlerTx } from '../records/handler-tx.ts';
@@ -184,9 +186,9 @@ async function targetOf(queue: Access, { id, name }: JobEvent): Promise<Refusal 
   }
   const prefixOf = (section: Section): string => keys.checkpointsOf(id, order, section);
   const [earlier, wait, attempts, count] = await Promise.all([
-    queue.read(prefixOf('events') + name, checkpointOf),
-    queue.read(prefixOf('waits') + name, checkpointOf),
-    queue.read(prefixOf('retries') + name, checkpointOf),
+    queue.read(prefixOf('events') + name, storedEventOf),
+    queue.read(prefixOf('waits') + name, storedWaitOf),
+    queue.read(prefixOf('retries') + name, attemptsOf),
     queue.count({ prefix: prefixOf('events') }),
   ]);
   if (attempts?.child !== undefined) return refusal('duplicate');

@@ -1,13 +1,13 @@
 import { KvError } from '../../api/index.ts';
 import type { Step } from '../../client/index.ts';
 import {
-  checkpointOf,
   encode,
   type Keys,
   type Located,
   orderOf,
   runsOf,
   type StoredJob,
+  storedValueOf,
   withField,
 } from '../format/index.ts';
 import { QUEUE_LIMITS } from './limits.ts';
@@ -54,7 +54,7 @@ export function lacksData(job: StoredJob): boolean {
 
 /** Reads separate data. They still lack if the job has ended, or if somebody has deleted them. */
 export async function withData(queue: Access, job: StoredJob, order: string): Promise<StoredJob> {
-  const row = lacksData(job) && (await queue.read(queue.keys.dataOf(job.id, order), checkpointOf));
+  const row = lacksData(job) && (await queue.read(queue.keys.dataOf(job.id, order), storedValueOf));
   return row ? { ...job, data: row.value } : job;
 }
 

@@ -1,16 +1,21 @@
+import type { Entry } from '../../client/index.ts';
 import {
-  checkpointOf,
   fanOutOf,
   fanOutStates,
   type JobAddress,
   type Located,
   NEVER_MS,
   orderOf,
+  type RowIn,
+  rowOf,
   SECTIONS,
   type Section,
-  type StoredCheckpoint,
+  type StoredAttempts,
   type StoredEntry,
   type StoredHistory,
+  type StoredOutcome,
+  type StoredWait,
+  startOf,
 } from '../format/index.ts';
 import { QUEUE_LIMITS } from './limits.ts';
 import type { Access } from './lookup.ts';
@@ -52,20 +57,23 @@ export interface TimelineEntry {
 }
 
 /** A stored entry with its optional fields. */
-interface Line extends StoredEntry, Pick<StoredCheckpoint, 'child' | 'errorFields'> {
+interface Line extends StoredEntry, Pick<StoredAttempts, 'child' | 'errorFields'> {
   /** The handler has asked for this unread outcome. */
   readonly isAwaited?: boolean;
   readonly children?: TimelineEntry['children'];
 }
 
-type Row = StoredCheckpoint &
-  Pick<Line, 'children'> & { readonly createRevision: number; readonly isValueOmitted?: true };
+/** The fields that `readRows` adds to a stored row. */
+type Read = Pick<Line, 'children' | 'isValueOmitted'> & { readonly createRevision: number };
+
+/** An event that no `waitFor` has asked for has only some fields of a wait. */
+type WaitOrEvent = Partial<StoredWait> & Pick<StoredWait, 'atMs'>;
 
 /** The id and the order name the rows of a job. */
 export type JobPlace = { readonly id: string; readonly order: string };
 
 /** The rows of one job, by section and name. */
-export type JobRows = Readonly<Record<Section, Map<string, Row>>>;
+export type JobRows = { readonly [S in Section]: Map<string, RowIn[S] & Read> };
 
 export async function readRows(queue: Access, { id, order }: JobPlace): Promise<JobRows> {
   const { keys } = queue;
@@ -77,17 +85,19 @@ export async function readRows(queue: Access, { id, order }: JobPlace): Promise<
   };
   const stem = keys.checkpointsOf(id, null) + order;
   const sections = Object.keys(SECTIONS) as Section[];
+  const add = <S extends Section>(section: S, entry: Entry, fits: boolean): void => {
+    const read: Read = { createRevision: entry.createRevision };
+    const row = { ...rowOf<RowIn[S]>(keys, entry), ...read };
+    const name = entry.key.slice(stem.length + SECTIONS[section].length);
+    rows[section].set(name, fits ? row : withoutValue(row));
+  };
   let eventBytes = 0;
   for await (const entry of queue.scan(stem)) {
     const section = sections.find((each) => entry.key.startsWith(SECTIONS[each], stem.length));
     if (section === undefined) continue;
-    const row = { ...checkpointOf(keys, entry), createRevision: entry.createRevision };
     if (section === 'events') eventBytes += entry.value.length;
     const fits = section !== 'events' || eventBytes <= QUEUE_LIMITS.checkpointBytesMax;
-    rows[section].set(
-      entry.key.slice(stem.length + SECTIONS[section].length),
-      fits ? row : withoutValue(row),
-    );
+    add(section, entry, fits);
   }
   if ([...rows.retries.values()].every(({ child }) => child !== undefined)) return rows;
   const states = fanOutStates(keys, { id, order });
@@ -102,8 +112,8 @@ export async function readRows(queue: Access, { id, order }: JobPlace): Promise<
 
 /** In the order of their first writes. */
 export function timelineOf({ events, retries, waits, steps }: JobRows): Line[] {
-  const found: [Row, Line][] = [];
-  for (const [name, first] of new Map([...steps, ...retries])) {
+  const found: [Read, Line][] = [];
+  for (const [name, first] of new Map<string, StoredAttempts & Read>([...steps, ...retries])) {
     const row = steps.get(name);
     if (row?.dueMs !== undefined) found.push([first, waitEntry('sleep', name, row)]);
     else if (row !== undefined || (first.child ?? first.children) === undefined)
@@ -113,7 +123,7 @@ export function timelineOf({ events, retries, waits, steps }: JobRows): Line[] {
       found.push([first, { ...stepEntry(name, first, row), state, isAwaited: true }]);
     }
   }
-  for (const [name, row] of new Map([...events, ...waits])) {
+  for (const [name, row] of new Map<string, WaitOrEvent & Read>([...events, ...waits])) {
     // This event is a child's message to its parent.
     if (retries.get(name)?.child !== undefined) continue;
     const entry = waitEntry('event', name, row);
@@ -130,12 +140,13 @@ export function timelineOf({ events, retries, waits, steps }: JobRows): Line[] {
   return found.map(([, entry]) => entry);
 }
 
-function stepEntry(name: string, first: Row, outcome: Row | undefined): Line {
-  const { attempts = 0, errors, stack, dueMs, atMs, startedMs = atMs, child, errorFields } = first;
+/** `first` is the row of the step's attempts, or its outcome if no attempt has failed. */
+function stepEntry(name: string, first: StoredAttempts & Read, outcome?: StoredOutcome): Line {
+  const { attempts = 0, errors, stack, dueMs, child, errorFields } = first;
   const entry = {
     kind: 'step',
     name,
-    startedMs,
+    startedMs: startOf(first),
     errors,
     stack,
     child,
@@ -161,7 +172,7 @@ export function filled(fields: Line['errorFields']): Record<string, unknown> | n
   return Object.keys(fields ?? {}).length === 0 ? null : (fields ?? null);
 }
 
-function waitEntry(kind: 'sleep' | 'event', name: string, row: Row): StoredEntry {
+function waitEntry(kind: 'sleep' | 'event', name: string, row: WaitOrEvent): StoredEntry {
   const { atMs: startedMs, isOver, value } = row;
   const state = row.isTimeout ? 'timedOut' : isOver ? 'done' : 'waiting';
   const endedMs = row.endedMs ?? (isOver ? row.dueMs : undefined);
@@ -228,6 +239,7 @@ function fitted(timeline: readonly Line[]): Line[] {
   return kept;
 }
 
-function withoutValue<T extends { readonly value?: unknown }>(row: T): T {
-  return row.value === undefined ? row : { ...row, value: undefined, isValueOmitted: true };
+function withoutValue<T extends object>(row: T): T {
+  const hasValue = 'value' in row && row.value !== undefined;
+  return hasValue ? { ...row, value: undefined, isValueOmitted: true } : row;
 }

@@ -2,7 +2,7 @@ import { KvError } from '../../api/index.ts';
 import type { Condition } from '../../client/index.ts';
 import { hasCode, isStoreSilent, warn } from '../../work/index.ts';
 import {
-  checkpointOf,
+  attemptsOf,
   fanOutOrder,
   type Located,
   orderOf,
@@ -159,7 +159,7 @@ export async function recordLostWorker(
   const counted = afterRuns(taken.job, 1, hasProgress);
   // Many jobs can be in a pause when their worker dies. An attempt that has failed clears them.
   const attemptRows = counted.deaths ? await rowsOfRun('retries', false) : [];
-  const isCleared = attemptRows.some((row) => checkpointOf(keys, row).stack !== undefined);
+  const isCleared = attemptRows.some((row) => attemptsOf(keys, row).stack !== undefined);
   const job = { ...counted, deaths: isCleared ? undefined : counted.deaths };
   const error = new KvError(
     'LEASE_LOST',

@@ -3,11 +3,12 @@ import type { Condition, Step } from '../../client/index.ts';
 import { grouped, withoutTimeout } from '../../work/index.ts';
 import {
   afterFolder,
-  checkpointOf,
   encode,
   orderOf,
+  type RowIn,
+  rowOf,
   type Section,
-  type StoredCheckpoint,
+  type StoredCall,
 } from '../format/index.ts';
 import { ROW_BYTES } from '../records/depth.ts';
 import { QUEUE_LIMITS } from '../records/limits.ts';
@@ -79,9 +80,14 @@ export class CheckpointStore {
     return context.keys.checkpointsOf(taken.job.id, orderOf(taken.entry.key), section) + name;
   }
 
-  get(key: string): StoredCheckpoint | null {
+  /** The stored row of the call with this name. */
+  row<S extends 'steps' | 'retries' | 'waits'>(section: S, name: string): RowIn[S] | null {
+    return this.get<RowIn[S]>(this.keyOf(section, name));
+  }
+
+  get<Row extends StoredCall = StoredCall>(key: string): Row | null {
     const value = this.rows.get(key);
-    return value === undefined ? null : checkpointOf(this.#call.context.keys, { key, value });
+    return value === undefined ? null : rowOf<Row>(this.#call.context.keys, { key, value });
   }
 
   /** @throws KvError TOO_LARGE if the job has too many calls of `child`. */
@@ -108,7 +114,7 @@ export class CheckpointStore {
   }
 
   /** Stores rows together, by key. */
-  async put(rows: Record<string, StoredCheckpoint>): Promise<void> {
+  async put(rows: Record<string, StoredCall>): Promise<void> {
     const puts = Object.entries(rows).map(([put, row]) => ({
       put,
       value: encode(this.order.withContext(put, row)),
@@ -142,13 +148,13 @@ export class CheckpointStore {
     const outcomes = [];
     for await (const entry of context.clerk.scan(span, withoutTimeout(stop.signal))) {
       const { key, value, modRevision } = entry;
-      const { value: _, ...row } = checkpointOf(context.keys, entry);
+      const row = { ...rowOf<StoredCall>(context.keys, entry), value: undefined };
       const stored = this.missing.noteRow(key, row);
-      if (stored.child !== undefined) this.noteChild(key.slice(from.length));
+      if ('child' in stored) this.noteChild(key.slice(from.length));
       this.reserve(key, value);
       this.rows.set(key, value);
       this.order.noteRow(key, stored);
-      const hasEnded = stored.dueMs === undefined || stored.isOver === true;
+      const hasEnded = stored.dueMs === undefined || ('isOver' in stored && stored.isOver);
       if (hasEnded && !key.startsWith(from)) outcomes.push({ key, modRevision, stored });
     }
     this.order.load(outcomes);

@@ -2,14 +2,16 @@ import type { Entry, Transaction } from '../../client/index.ts';
 import { hasCode, withoutTimeout } from '../../work/index.ts';
 import { retryJob } from '../actions/actions.ts';
 import {
-  checkpointOf,
   encode,
   type JobAddress,
   type JobStatus,
   orderOf,
-  type StoredCheckpoint,
+  type StoredAttempts,
+  type StoredEvent,
   type StoredJob,
+  type StoredOutcome,
   statusOf,
+  storedEventOf,
 } from '../format/index.ts';
 import { CallOrder } from '../producer/call-order.ts';
 import type { JobOptions } from '../producer/options.ts';
@@ -44,7 +46,7 @@ export interface ParentsCall {
   readonly siblings: Siblings;
 }
 
-type End = Pick<StoredCheckpoint, 'value' | 'caught'>;
+type End = Pick<StoredEvent, 'value' | 'caught'>;
 type ChildCall = ParentsCall & { readonly data: unknown; readonly options: ChildOptions };
 
 /** Adds one child with its transaction. */
@@ -136,7 +138,7 @@ export class Child {
   }
 
   get hasStarted(): boolean {
-    return this.#given.store.get(this.#retries)?.startedMs !== undefined;
+    return this.#given.store.row('retries', this.#given.name)?.startedMs !== undefined;
   }
 
   get readAtMs(): number {
@@ -149,7 +151,11 @@ export class Child {
   }
 
   async #start(): Promise<void> {
-    const row = { atMs: Date.now(), attempts: 0, ...this.#given.store.get(this.#retries) };
+    const row = {
+      atMs: Date.now(),
+      attempts: 0,
+      ...this.#given.store.row('retries', this.#given.name),
+    };
     const started = { ...row, startedMs: Date.now() };
     this.#readFromMs = Date.now() + 1;
     this.#given.store.hasProgress = true;
@@ -165,8 +171,8 @@ export class Child {
   }
 
   /** The child's end by its status; null while it is pending. */
-  async read(): Promise<StoredCheckpoint | null> {
-    const { child } = this.#given.store.get(this.#retries) ?? {};
+  async read(): Promise<StoredEvent | null> {
+    const { child } = this.#given.store.row('retries', this.#given.name) ?? {};
     this.#readFromMs = Date.now() + 1;
     const status = child === undefined ? null : await statusOfChild(this.#call, child);
     if (child !== undefined && status?.state === 'pending') {
@@ -175,16 +181,16 @@ export class Child {
     }
     const key = this.#given.store.keyOf('events', this.#given.name);
     const value = eventOf(endOf(status));
-    return checkpointOf(this.#call.context.keys, (await this.#event()) ?? { key, value });
+    return storedEventOf(this.#call.context.keys, (await this.#event()) ?? { key, value });
   }
 
   /** Stores the outcome for the child's event. */
   async finish({ value, caught }: End): Promise<void> {
-    const child = this.#given.store.get(this.#retries)?.child;
+    const child = this.#given.store.row('retries', this.#given.name)?.child;
     await storeEnd(this.#given, caught ? { caught: { ...caught, child } } : { value });
   }
 
-  async #add(row: StoredCheckpoint): Promise<void> {
+  async #add(row: StoredAttempts): Promise<void> {
     const { keys } = this.#call.context;
     const { name, data, siblings } = this.#given;
     const { queue = keys.name, ...options } = this.#given.options;
@@ -205,7 +211,7 @@ export class Child {
     const { context, taken, stop } = this.#call;
     const { clerk, keys } = context;
     for (let event = await this.#event(); event !== null; event = await this.#event()) {
-      if (checkpointOf(keys, event).caught === undefined) return true;
+      if (storedEventOf(keys, event).caught === undefined) return true;
       const { key, modRevision } = event;
       await this.#given.store.write(
         [{ delete: key }, useReserve(keys, taken.job.id)],
@@ -228,10 +234,10 @@ export class Child {
 export async function storeEnd(
   { store, name, isNested }: ParentsCall,
   end: End,
-): Promise<StoredCheckpoint> {
+): Promise<StoredOutcome> {
   const atMs = Date.now();
   const [key, retries] = [store.keyOf('steps', name), store.keyOf('retries', name)];
-  const row = { atMs, ...store.get(retries) };
+  const row = { atMs, ...store.row('retries', name) };
   const position = store.order.reserve(key);
   const outcome = {
     atMs,

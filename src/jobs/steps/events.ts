@@ -1,11 +1,11 @@
 import { untilChange } from '../../client/internal.ts';
-import { checkpointOf, encode, STORED_NAMES_MAX, type StoredCheckpoint } from '../format/index.ts';
+import { encode, STORED_NAMES_MAX, type StoredEvent, storedEventOf } from '../format/index.ts';
 import { keysLeftBy, revisionOf } from '../records/changes.ts';
 import { useReserve } from '../records/writes.ts';
 import { accessOf } from '../run/context.ts';
 import type { Call, CheckpointStore } from './checkpoint-store.ts';
 
-type Arrived = StoredCheckpoint & { readonly modRevision: number };
+type Arrived = StoredEvent & { readonly modRevision: number };
 
 /** The events of a job, as one call of its handler knows them. It reads only awaited ones. */
 export class Events {
@@ -43,7 +43,7 @@ export class Events {
     const fresh = names.filter((name) => this.#present.has(name) && !this.#arrived.has(name));
     for (const entry of await Promise.all(fresh.map((name) => queue.get(prefix + name)))) {
       if (entry === null) continue;
-      const event = { ...checkpointOf(queue.keys, entry), modRevision: entry.modRevision };
+      const event = { ...storedEventOf(queue.keys, entry), modRevision: entry.modRevision };
       this.#arrived.set(entry.key.slice(prefix.length), event);
     }
     this.revision = revision;

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import { KvError } from '../../api/index.ts';
 import type { Step } from '../../client/index.ts';
-import { checkpointOf, encode, indexName, type StoredFanOut } from '../format/index.ts';
+import { encode, indexName, type StoredFanOut, storedValueOf } from '../format/index.ts';
 import { SHARED_CHARACTERS_MAX } from '../records/batches.ts';
 import { storedJson } from '../records/limits.ts';
 import { accessOf } from '../run/context.ts';
@@ -99,7 +99,7 @@ export class FanOutItems {
     const { context, stop } = this.#call;
     const rows = accessOf(context, stop.signal).scan(`${this.#given.prefix}${idStem}/`);
     let all = '';
-    for await (const entry of rows) all += checkpointOf(context.keys, entry).value;
+    for await (const entry of rows) all += storedValueOf(context.keys, entry).value;
     if (all.length !== total * HASH_CHARACTERS) all = '';
     return Array.from({ length: total }, (_, at) =>
       all.slice(at * HASH_CHARACTERS, (at + 1) * HASH_CHARACTERS),

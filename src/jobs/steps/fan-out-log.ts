@@ -2,13 +2,14 @@ import { KvError } from '../../api/index.ts';
 import type { Entry, Step } from '../../client/index.ts';
 import { grouped } from '../../work/index.ts';
 import {
-  checkpointOf,
   encode,
   type FanOutKeys,
   indexName,
   type JobAddress,
   type StoredEnd,
   type StoredFanOut,
+  storedEventOf,
+  storedValueOf,
   unreadable,
 } from '../format/index.ts';
 import { MOVED_JOBS_MAX, SHARED_CHARACTERS_MAX } from '../records/batches.ts';
@@ -88,7 +89,7 @@ export class FanOutLog {
     const prefix = this.#keys.pages;
     let pages = 0;
     for await (const entry of this.#queue.scan(prefix)) {
-      for (const end of checkpointOf(context.keys, entry).value as StoredEnd[]) visit(end);
+      for (const end of storedValueOf(context.keys, entry).value as StoredEnd[]) visit(end);
       pages++;
     }
     for (const end of this.state.ends) visit(end);
@@ -106,7 +107,7 @@ export class FanOutLog {
     const succeeded: number[] = [];
     for (const entry of events) {
       const index = Number(entry.key.slice(keys.events.length));
-      const { atMs, value, caught } = checkpointOf(context.keys, entry);
+      const { atMs, value, caught } = storedEventOf(context.keys, entry);
       // Only a failed child can end again, after an operator's `retry`.
       if (!pending.delete(index)) state.failed--;
       state[caught ? 'failed' : 'done']++;

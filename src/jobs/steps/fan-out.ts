@@ -11,8 +11,9 @@ import {
   indexName,
   NEVER_MS,
   orderOf,
+  type RowIn,
   runsOf,
-  type StoredCheckpoint,
+  type StoredOutcome,
 } from '../format/index.ts';
 import { checkTogether } from '../producer/options.ts';
 import { randomName } from '../producer/producer.ts';
@@ -114,17 +115,17 @@ export class FanOut {
   }
 
   /** Returns the stored outcome, and the end of each child. */
-  async run(): Promise<{ row: StoredCheckpoint; results: FanOutResult[] }> {
+  async run(): Promise<{ row: RowIn['steps']; results: FanOutResult[] }> {
     const { store, admission, name } = this.#given;
     const key = store.keyOf('steps', name);
-    const row = store.get(key) ?? (await this.#finish(await this.#untilEnded()));
+    const row = store.row('steps', name) ?? (await this.#finish(await this.#untilEnded()));
     store.order.noteReading(key);
     return { row, results: await admission.untimed(this.#results()) };
   }
 
   async #untilEnded(): Promise<FanOutLog> {
     const { store, admission, waits, begin, wait } = this.#given;
-    const row = store.get(this.#retries);
+    const row = store.row('retries', this.#given.name);
     if (row?.startedMs === undefined) await begin();
     // The children may have ended before a rival's time, so that rival waits for this read.
     const log = await admission.untimed(row ? waits.holdDuring(this.#resume()) : this.#create());
@@ -237,7 +238,8 @@ export class FanOut {
       }
       await this.#untilResultsFit(log);
       // A stored outcome may make the handler throw again. But it may wait for an added call.
-      if (store.get(this.#retries)?.isAdded !== true) await store.order.untilReplayed();
+      if (store.row('retries', this.#given.name)?.isAdded !== true)
+        await store.order.untilReplayed();
       if (hasThrown()) return;
       await siblings.inOrder(options, async () => {
         const missing = failed === null ? batch : await this.#revive(log, batch);
@@ -348,7 +350,7 @@ export class FanOut {
   }
 
   /** With a failed child, the outcome is a failure, so that `retry` can reopen it. */
-  #finish({ state: { failed, total } }: FanOutLog): Promise<StoredCheckpoint> {
+  #finish({ state: { failed, total } }: FanOutLog): Promise<StoredOutcome> {
     const caught = { code: 'JOB_FAILED', message: `${failed} of ${total} children have failed` };
     return storeEnd(this.#given, failed > 0 ? { caught } : {});
   }

@@ -1,10 +1,10 @@
 import { KvError } from '../../api/index.ts';
 import { onAbort, type Timer } from '../../io/index.ts';
-import { NEVER_MS, type StoredCheckpoint } from '../format/index.ts';
+import { endOf, NEVER_MS, type StoredAttempts, type StoredCall, startOf } from '../format/index.ts';
 import { TOGETHER_MS } from '../records/timeline.ts';
 import { Postponement, shownJob } from '../run/failed-runs.ts';
 import type { Call, CheckpointStore } from './checkpoint-store.ts';
-import { endOf, type Gap, isAddedBefore, lastEndOf, startOf } from './outcome-order.ts';
+import { type Gap, isAddedBefore, lastEndOf } from './outcome-order.ts';
 
 /*
  * A replay can reach a stored call that the handler does not make. Either the call was removed, or
@@ -75,8 +75,12 @@ export class MissingOutcomes {
   }
 
   /** Returns the row as the replay must treat it. @throws as `removedSteps`. */
-  noteRow(key: string, row: StoredCheckpoint): StoredCheckpoint {
-    const { reopenedMs: toMs, errors = [], failedMs = errors[0]?.atMs ?? row.atMs } = row;
+  noteRow(key: string, row: StoredCall): StoredCall {
+    const {
+      reopenedMs: toMs,
+      errors = [],
+      failedMs = errors[0]?.atMs ?? row.atMs,
+    }: StoredAttempts = row;
     if (toMs !== undefined) this.#undone.push({ fromMs: failedMs, toMs });
     if (row.missing !== undefined) this.#marked.add(key);
     if (row.isSkipped === true) this.#skipped.add(key);
@@ -100,7 +104,7 @@ export class MissingOutcomes {
   }
 
   /** True for work such as a refund. But two calls that followed the failure can still race. */
-  isUndone(row: StoredCheckpoint, waitingSinceMs = Number.NEGATIVE_INFINITY): boolean {
+  isUndone(row: StoredCall, waitingSinceMs = Number.NEGATIVE_INFINITY): boolean {
     const hasOverlap = waitingSinceMs < endOf(row);
     return this.#undone.some(({ fromMs, toMs }) => {
       const mayRace = hasOverlap && fromMs <= waitingSinceMs && waitingSinceMs < toMs;
@@ -217,7 +221,7 @@ export class MissingOutcomes {
     if (this.hasReturned || !this.#store.order.hasPositions) return [];
     const own = this.isDeclared ? this.#store.get(waiting) : null;
     // Without `isAdded`, any call may be an added one.
-    const precedes = (row: StoredCheckpoint): boolean =>
+    const precedes = (row: StoredCall): boolean =>
       own?.isAdded !== undefined && !isAddedBefore(own, row);
     const isParallel = !this.isDeclared && this.#store.order.hasOtherBranch(gap);
     return [...missing].flatMap(([key, row]) => {
@@ -237,7 +241,7 @@ export class MissingOutcomes {
     const { order } = this.#store;
     const hasDeadline = [...order.openKeys].some((key) => this.#isWait(key));
     // Calls that began together had no slow `await` between them.
-    const isTogether = ([key, row]: [string, StoredCheckpoint]): boolean =>
+    const isTogether = ([key, row]: [string, StoredCall]): boolean =>
       !awaited.includes(key) || Math.abs(startOf(row) - gap.startedMs) <= TOGETHER_MS;
     if (![...gap.missing].every(isTogether)) return hasDeadline ? LONG_WAIT_MS : RIVAL_WAIT_MS;
     // The waiting step may hold a permit, which other jobs need within their `timeoutMs`.
@@ -313,7 +317,7 @@ export class MissingOutcomes {
 
   #change(
     keys: readonly string[],
-    fieldsOf: (row: StoredCheckpoint) => Partial<StoredCheckpoint>,
+    fieldsOf: (row: StoredCall) => Partial<StoredCall>,
   ): Promise<unknown> {
     const write = (key: string) => {
       const row = this.#store.get(key);

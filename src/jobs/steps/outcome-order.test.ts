@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
-import type { StoredCheckpoint } from '../format/index.ts';
+import type { StoredCall } from '../format/index.ts';
 import { OutcomeOrder } from './outcome-order.ts';
 
-test.each<[string, StoredCheckpoint, boolean]>([
+test.each<[string, StoredCall, boolean]>([
   ['had not seen it, in the same moment', { atMs: 100, seenPosition: 1 }, true],
   ['had seen it, in the same moment', { atMs: 100, seenPosition: 2 }, false],
   ['had seen it, in a worker whose clock is behind', { atMs: 50, seenPosition: 2 }, false],

@@ -1,4 +1,4 @@
-import { rankingOf, type Section, type StoredCheckpoint } from '../format/index.ts';
+import { endOf, rankingOf, type Section, type StoredCall, startOf } from '../format/index.ts';
 import { QUEUE_LIMITS } from '../records/limits.ts';
 import { TOGETHER_MS } from '../records/timeline.ts';
 import type { HandlerScheduler } from '../run/handler-scheduler.ts';
@@ -13,13 +13,13 @@ export interface Gap {
   readonly startedMs: number;
   readonly outcome: Undelivered;
   /** The rows of the earlier outcomes and calls, by key. */
-  readonly missing: ReadonlyMap<string, StoredCheckpoint>;
+  readonly missing: ReadonlyMap<string, StoredCall>;
 }
 
 /** An outcome that the handler has not seen in this run. */
 interface Undelivered {
   /** Null for an outcome of this run. */
-  stored: StoredCheckpoint | null;
+  stored: StoredCall | null;
   position: number;
   /** Null while the outcome is being written, or while the handler has not asked for it. */
   asked: { readonly startedMs: number; readonly deliver: () => void } | null;
@@ -55,7 +55,7 @@ export class OutcomeOrder {
   /** The keys of this run's calls, with their `seenPosition`. */
   readonly #called = new Map<string, number>();
   /** The rows of stored calls that this run has not made yet. */
-  readonly #uncalled = new Map<string, StoredCheckpoint>();
+  readonly #uncalled = new Map<string, StoredCall>();
   /** The starts of the steps that stored rows name in `openCalls`. */
   readonly #cutSinceMs = new Map<string, number>();
   #isHeld = false;
@@ -97,7 +97,7 @@ export class OutcomeOrder {
     return [...this.#undelivered].flatMap(([key, { asked }]) => (asked === null ? [] : key));
   }
 
-  load(rows: { key: string; modRevision: number; stored: StoredCheckpoint }[]): void {
+  load(rows: { key: string; modRevision: number; stored: StoredCall }[]): void {
     const { hasPositions, compare } = rankingOf(rows);
     this.hasPositions = hasPositions;
     for (const { key, stored } of rows.sort(compare)) {
@@ -115,9 +115,9 @@ export class OutcomeOrder {
   }
 
   /** Call it for each stored row, in the order of the keys. */
-  noteRow(key: string, row: StoredCheckpoint): void {
+  noteRow(key: string, row: StoredCall): void {
     if (this.#called.has(key)) this.#store.missing.noteCall(key);
-    else if ((row.isOptional ?? row.isSkipped ?? row.outer) === undefined)
+    else if ((row.isOptional ?? row.isSkipped) === undefined && !('outer' in row))
       this.#uncalled.set(key, row);
     // A step's outcome stands for its attempts, whose row comes first.
     const steps = this.#store.keyOf('steps', '');
@@ -140,7 +140,7 @@ export class OutcomeOrder {
   }
 
   /** The row of a call as it is stored. */
-  withContext(key: string, row: StoredCheckpoint): StoredCheckpoint {
+  withContext(key: string, row: StoredCall): StoredCall {
     // A finished call keeps the context of its own run.
     if (row.isOptional || this.#store.get(key)?.position !== undefined) return row;
     const seenPosition = this.#called.get(key);
@@ -161,18 +161,18 @@ export class OutcomeOrder {
   }
 
   /** The start of a call, also if an earlier run has begun it and stored nothing. */
-  firstStartOf(key: string, row: StoredCheckpoint): number {
+  firstStartOf(key: string, row: StoredCall): number {
     return Math.min(startOf(row), this.#cutSinceMs.get(key) ?? Number.POSITIVE_INFINITY);
   }
 
   /** True if all outcomes since the first call of this wait are new, and have led to this call. */
-  followsNewOutcomes({ seenPosition = -1 }: StoredCheckpoint): boolean {
+  followsNewOutcomes({ seenPosition = -1 }: StoredCall): boolean {
     const hasNoRival = seenPosition >= Math.max(this.#loadedPosition, this.#branchPosition);
     return hasNoRival && seenPosition < this.#deliveredPosition;
   }
 
   /** The calls that began while this one was open, and that this run has not made yet. */
-  uncalledDuring(key: string, startedMs: number): [string, StoredCheckpoint][] {
+  uncalledDuring(key: string, startedMs: number): [string, StoredCall][] {
     const { missing } = this.#store;
     const row = this.#uncalled.size === 0 || missing.hasReturned ? null : this.#store.get(key);
     if (row?.position === undefined) return [];
@@ -270,7 +270,7 @@ export class OutcomeOrder {
    * has a gap, an added step comes first, because the handler may make the missing calls after it.
    */
   #next(): Gap | null {
-    const missing = new Map<string, StoredCheckpoint>();
+    const missing = new Map<string, StoredCall>();
     let first: Gap | null = null;
     for (const [key, outcome] of this.#undelivered) {
       const { stored, asked } = outcome;
@@ -283,7 +283,7 @@ export class OutcomeOrder {
         if (first.missing.size === 0) break;
       } else {
         const row = stored ?? this.#store.get(key);
-        const isAhead = (other: StoredCheckpoint): boolean =>
+        const isAhead = (other: StoredCall): boolean =>
           isAddedBefore(row, other) && endOf(other) <= asked.startedMs;
         // Without `openCalls`, a rival of the first outcome can look like an added step.
         const isLater = Number(row?.seenPosition) > (first.outcome.stored?.seenPosition ?? 0);
@@ -353,19 +353,11 @@ export class OutcomeOrder {
 }
 
 /** True if a replay has first made this call, and had not got the other one's outcome by then. */
-export function isAddedBefore(row: StoredCheckpoint | null, other: StoredCheckpoint): boolean {
+export function isAddedBefore(row: StoredCall | null, other: StoredCall): boolean {
   return row?.isAdded === true && Number(row.seenPosition) < Number(other.position);
 }
 
 /** The end of the last missing outcome. */
 export function lastEndOf(gap: Gap | null): number {
   return Math.max(...Array.from(gap?.missing.values() ?? [], endOf));
-}
-
-export function startOf(row: StoredCheckpoint): number {
-  return row.startedMs ?? row.atMs;
-}
-
-export function endOf(row: StoredCheckpoint): number {
-  return row.endedMs ?? row.atMs;
 }

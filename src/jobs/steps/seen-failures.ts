@@ -1,12 +1,12 @@
 import { warnOnce } from '../../io/index.ts';
-import type { StoredCheckpoint } from '../format/index.ts';
+import type { StoredCall, StoredOutcome } from '../format/index.ts';
 import type { CheckpointStore } from './checkpoint-store.ts';
 
 interface CheckpointFailure {
   readonly name: string;
   readonly error: unknown;
   /** Null for a failure that an earlier run has stored. */
-  readonly row: StoredCheckpoint | null;
+  readonly row: StoredOutcome | null;
 }
 
 /** The failures that one call of a handler has seen. New work counts as acting on them. */
@@ -15,7 +15,7 @@ export class SeenFailures {
   readonly #store: CheckpointStore;
   readonly #ofCheckpoints: CheckpointFailure[] = [];
   /** The rows that record the handler's reaction, by key. */
-  readonly #unwritten = new Map<string, StoredCheckpoint>();
+  readonly #unwritten = new Map<string, StoredCall>();
   #written: Promise<unknown> = Promise.resolve();
 
   constructor(what: string, store: CheckpointStore) {
@@ -25,7 +25,7 @@ export class SeenFailures {
 
   noteStep(name: string): void {
     const key = this.#store.keyOf('retries', name);
-    const row = this.#store.get(key);
+    const row = this.#store.row('retries', name);
     if (row !== null && row.isHandled !== true)
       this.#unwritten.set(key, { ...row, isHandled: true });
   }

@@ -134,7 +134,7 @@ async function callWork(step: OpenStep, tx: HandlerTx): Promise<unknown> {
   const { call, store, name, what, running, work: ownWork } = step;
   const { timeoutMs } = step.options;
   const { signal } = call.stop;
-  const attempt = (store.get(store.keyOf('retries', name))?.attempts ?? 0) + 1;
+  const attempt = (store.row('retries', name)?.attempts ?? 0) + 1;
   const given = { tx: tx.shown, key: `${orderOf(call.taken.entry.key)}:${name}`, attempt };
   const scope = new StepScope(step, tx);
   const work = async (run: StepRun): Promise<unknown> => {
@@ -180,7 +180,7 @@ export async function recordAttempt(
   const context = withOptions(call.context, own);
   const key = store.keyOf('steps', name);
   const retries = store.keyOf('retries', name);
-  const before = store.get(retries);
+  const before = store.row('retries', name);
   const { attempts = 0, errors = [], isInDoubt, openMs, reopenedMs, failedMs } = before ?? {};
   const job = shownJob(call.taken, call.calls);
   const end = await endOf(step, error, () => mayRetry(context, job, error));

@@ -9,7 +9,13 @@ import {
   traitsOf,
 } from '../../client/internal.ts';
 import { check, checkOptions, FUNCTION, NAME } from '../../work/index.ts';
-import { type Keys, NEVER_MS, type StoredCheckpoint } from '../format/index.ts';
+import {
+  type Keys,
+  NEVER_MS,
+  type RowIn,
+  type StoredOutcome,
+  type StoredWait,
+} from '../format/index.ts';
 import { HandlerTx } from '../records/handler-tx.ts';
 import { QUEUE_LIMITS } from '../records/limits.ts';
 import { failedStepsOf, fieldsOf, StepError } from '../records/step-error.ts';
@@ -342,7 +348,7 @@ export class StepRunner {
 
   #open(request: Request, given: Pick<OpenStep, 'kind' | 'work' | 'options'>): OpenStep {
     const { store, name, isNested } = request;
-    const startedMs = store.get(store.keyOf('retries', name))?.atMs ?? Date.now();
+    const startedMs = store.row('retries', name)?.atMs ?? Date.now();
     store.order.noteStart(request.key);
     const isOptional = isNested || given.kind === 'checkpoint' || undefined;
     const checkUse = (tx: HandlerTx): void => this.#checkUse(tx);
@@ -353,15 +359,15 @@ export class StepRunner {
   }
 
   async #step(request: Request, step: OpenStep): Promise<Outcome> {
-    const { store, admission, failures, name, key } = request;
-    let row = store.get(key);
+    const { store, admission, failures, name } = request;
+    let row = store.row('steps', name);
     if (row !== null) {
       admission.noteReplay(request);
       // After a `retry`, the handler may answer another failure with a refund that is stored.
       await failures.markHandled();
     }
-    for (; row === null; row = store.get(key)) {
-      const dueMs = store.get(store.keyOf('retries', name))?.dueMs;
+    for (; row === null; row = store.row('steps', name)) {
+      const dueMs = store.row('retries', name)?.dueMs;
       if (dueMs !== undefined) {
         await this.#idle(request, 'backoff', dueMs);
         admission.noteBackoff(dueMs);
@@ -381,9 +387,9 @@ export class StepRunner {
   }
 
   async #child(request: Request, child: Child): Promise<Outcome> {
-    const { store, waits, name, key } = request;
-    let row = store.get(key);
-    for (; row === null; row = store.get(key)) {
+    const { store, waits, name } = request;
+    let row = store.row('steps', name);
+    for (; row === null; row = store.row('steps', name)) {
       if (child.hasStarted) {
         await this.#idle(request, 'child', child.readAtMs);
         const end = waits.events.get(name) ?? (await child.read());
@@ -398,7 +404,7 @@ export class StepRunner {
     return await this.#outcomeOf(request, row);
   }
 
-  async #outcomeOf(request: Request, row: StoredCheckpoint): Promise<Outcome> {
+  async #outcomeOf(request: Request, row: RowIn['steps']): Promise<Outcome> {
     const { store, failures, name } = request;
     request.admission.idle.noteEnd(request.key);
     if (row.dueMs !== undefined)
@@ -406,7 +412,7 @@ export class StepRunner {
     await this.#deliver(request, row);
     if (row.caught === undefined) return { value: row.value };
     failures.noteStep(name);
-    const stack = store.get(store.keyOf('retries', name))?.stack;
+    const stack = store.row('retries', name)?.stack;
     return { error: new StepError(name, { ...row.caught, ...(stack !== undefined && { stack }) }) };
   }
 
@@ -417,7 +423,7 @@ export class StepRunner {
       await this.#begin(request, 'work');
       failed = await this.#attempt(request, step);
     }
-    const row = store.get(key) ?? {
+    const row: StoredOutcome = store.get<StoredOutcome>(key) ?? {
       atMs: Date.now(),
       caught: fieldsOf(failed?.error),
       position: store.order.reserve(key),
@@ -437,7 +443,7 @@ export class StepRunner {
     nullAsUndefined = false,
   ): Promise<Outcome> {
     const { store, admission, waits, failures, name, key } = request;
-    let row = store.get(key);
+    let row = store.get<StoredWait>(key);
     if (row === null) {
       row = { atMs: Date.now(), dueMs, isOver: false, isOptional: request.isNested || undefined };
       store.order.noteStart(key);
@@ -486,11 +492,12 @@ export class StepRunner {
     if (isFirst && (this.#usesSteps || !admission.hasReturned)) await failures.markHandled();
   }
 
-  async #deliver({ store, key, name, what }: Request, row: StoredCheckpoint): Promise<void> {
+  async #deliver({ store, key, name, what }: Request, row: RowIn['steps']): Promise<void> {
     this.#checkOpen(what);
     // A reopened step has not overlapped with the refund that followed its failure.
-    const reopenedMs = store.get(store.keyOf('retries', name))?.reopenedMs ?? 0;
-    const startedMs = row.calledMs ?? store.order.firstStartOf(key, row);
+    const reopenedMs = store.row('retries', name)?.reopenedMs ?? 0;
+    const calledMs = row.dueMs === undefined ? undefined : row.calledMs;
+    const startedMs = calledMs ?? store.order.firstStartOf(key, row);
     await store.order.deliver(key, Math.max(startedMs, reopenedMs));
     this.#checkOpen(what);
     // This write must not delay the outcome, because later ones would overtake it.

@@ -1,13 +1,13 @@
 import type { Entry } from '../../client/index.ts';
 import type { FailedChild, FailedChildren, JobLink } from '../../dashboard/index.ts';
 import {
-  checkpointOf,
   failureOf,
   fanOutKeys,
   fanOutOf,
   type Keys,
   orderOf,
   statusOf,
+  storedEventOf,
 } from '../../jobs/format/index.ts';
 import { Access, type JobDetails, type QueueStore } from '../../jobs/index.ts';
 import { clipped, ifAllowed } from './job-rows.ts';
@@ -56,7 +56,7 @@ async function* examine(
   for await (const event of unread.size > 0 ? new Access(store, keys, {}).scan(events) : []) {
     const step = event.key.slice(events.length);
     const child = unread.get(step);
-    yield child && checkpointOf(keys, event).caught ? { ...child, step, index: null } : null;
+    yield child && storedEventOf(keys, event).caught ? { ...child, step, index: null } : null;
   }
   for (const { name, children } of timeline)
     if (children !== undefined) yield* examineFanOut(store, keys, parent, name);
@@ -79,7 +79,7 @@ async function* examineFanOut(
   for await (const event of rows.scan(events)) {
     const index = Number(event.key.slice(events.length));
     unread.add(index);
-    yield checkpointOf(keys, event).caught ? childAt(index) : null;
+    yield storedEventOf(keys, event).caught ? childAt(index) : null;
   }
   if (failed === 0) return;
   // A child keeps its row until the parent has read its success.

@@ -1,0 +1,154 @@
+import type { Entry } from '../../client/index.ts';
+import type { Keys } from './keys.ts';
+import { decode, type JobAddress } from './values.ts';
+
+/*
+ * The rows below `checkpoint/ID/ORDER`. A row does not store its kind, because its key tells it:
+ *
+ *   /NAME           StoredOutcome of a step, or StoredWait of a sleep
+ *   .retries/NAME   StoredAttempts
+ *   .waits/NAME     StoredWait of a `waitFor`
+ *   .events/NAME    StoredEvent
+ *   .data           StoredValue
+ *
+ * A `fanOut` also has a StoredChild for each pending child, and a StoredValue for each page.
+ */
+
+/** The fields by which a replay orders the calls of a handler. */
+interface Ordered {
+  /** The place of this outcome among those of its job. Absent while the call is open. */
+  readonly position?: number;
+  /** A later run may never ask for this outcome. */
+  readonly isOptional?: true | undefined;
+  /** A run has gone on without this call. */
+  readonly isSkipped?: true | undefined;
+  /** The call began when the handler had got the outcomes up to this position. */
+  readonly seenPosition?: number | undefined;
+  /** True if the call came before a replay had got all stored outcomes. Older rows lack it. */
+  readonly isAdded?: boolean | undefined;
+  /** The starts of some other steps that were open, by name. Older rows lack it. */
+  readonly openCalls?: Readonly<Record<string, number>>;
+  /** This outcome waits until the handler makes the call `name`. */
+  readonly missing?: { readonly name: string; readonly waitedMs: number } | undefined;
+}
+
+/** The value or the final error of a step, a checkpoint, a `child` or a `fanOut`. */
+export interface StoredOutcome extends Ordered {
+  /** Its end. */
+  readonly atMs: number;
+  readonly startedMs?: number;
+  readonly value?: unknown;
+  /** The fields of a step's final error, or of a checkpoint's caught one. */
+  readonly caught?: Record<string, unknown>;
+  /** Steps and sleeps share their keys, and only a sleep has this field. */
+  readonly dueMs?: undefined;
+}
+
+/** A sleep, or a call of `waitFor`. */
+export interface StoredWait extends Ordered {
+  /** Its start. */
+  readonly atMs: number;
+  /** The end of the sleep, or the timeout. */
+  readonly dueMs: number;
+  /** The handler has seen its end. */
+  readonly isOver?: boolean;
+  readonly endedMs?: number;
+  /** The data of the event. */
+  readonly value?: unknown;
+  /** The wait has ended without an event. */
+  readonly isTimeout?: true | undefined;
+  /** A later run called this wait then, after new steps. They have not overlapped it. */
+  readonly calledMs?: number;
+}
+
+/** The failed attempts of a step, or the progress of a call of `child` or `fanOut`. */
+export interface StoredAttempts extends Ordered {
+  /** The start of the step. */
+  readonly atMs: number;
+  /** Failed attempts since the last `retry`. */
+  readonly attempts?: number;
+  /** The last errors, and the stack of the last one. */
+  readonly errors?: readonly StoredError[];
+  readonly stack?: string | undefined;
+  /** The JSON fields of the last error, while the step has no outcome. */
+  readonly errorFields?: Record<string, unknown> | undefined;
+  /** The start of the next attempt. */
+  readonly dueMs?: number | undefined;
+  /** The handler began another step after it saw this step's failure. */
+  readonly isHandled?: true;
+  /** A `retry` has left this step in doubt. The rows that showed the reason may be gone. */
+  readonly isInDoubt?: true | undefined;
+  /** The step was open at this time, before its first stored attempt: a run was cut between. */
+  readonly openMs?: number | undefined;
+  /** The time of the last `retry` that gave the step new attempts. */
+  readonly reopenedMs?: number | undefined;
+  /** The final failure before the first `retry`. Later calls may be the handler's answer to it. */
+  readonly failedMs?: number | undefined;
+  /** The outermost step around this one. `retry` reopens them together. */
+  readonly outer?: string | undefined;
+  /** This step is a call of `child`, and waits for that job. */
+  readonly child?: JobAddress | undefined;
+  /** The child or the `fanOut` has begun. `retry` removes this field. */
+  readonly startedMs?: number;
+}
+
+/** An event, the end of a child, or the timeout that came first. */
+export interface StoredEvent {
+  /** Its arrival. */
+  readonly atMs: number;
+  readonly value?: unknown;
+  /** The `code` and `message` of a child's failure. */
+  readonly caught?: Record<string, unknown>;
+  /** This row refuses a late event. */
+  readonly isTimeout?: true | undefined;
+}
+
+/** A child of `fanOut` that is pending or has failed. */
+export interface StoredChild {
+  readonly atMs: number;
+  readonly startedMs: number;
+  readonly child: JobAddress;
+}
+
+/** The separate data of a job, or a page of a `fanOut`. */
+export interface StoredValue {
+  readonly atMs: number;
+  readonly value?: unknown;
+}
+
+export interface StoredError {
+  readonly atMs: number;
+  readonly message: string;
+}
+
+/** A row that a call of a handler leaves, and that a replay reads. */
+export type StoredCall = StoredOutcome | StoredWait | StoredAttempts;
+export type StoredRow = StoredCall | StoredEvent | StoredChild | StoredValue;
+
+/** The kind of row in each section of a job's keys. */
+export interface RowIn {
+  readonly steps: StoredOutcome | StoredWait;
+  readonly retries: StoredAttempts;
+  readonly waits: StoredWait;
+  readonly events: StoredEvent;
+}
+
+/** Decodes a row whose key has told its kind. @throws KvError as `jobOf`. */
+export function rowOf<Row extends StoredRow>(keys: Keys, entry: Pick<Entry, 'key' | 'value'>): Row {
+  return decode<Row>(keys, entry, ({ atMs }) => Number.isFinite(atMs));
+}
+
+export const attemptsOf = rowOf<StoredAttempts>;
+export const storedWaitOf = rowOf<StoredWait>;
+export const storedEventOf = rowOf<StoredEvent>;
+export const storedValueOf = rowOf<StoredValue>;
+
+/** The wall time at which a call began. */
+export function startOf(row: StoredCall): number {
+  return ('startedMs' in row ? row.startedMs : undefined) ?? row.atMs;
+}
+
+/** The wall time at which a call ended, or its start while it is open. */
+export function endOf(row: StoredCall): number {
+  return ('endedMs' in row ? row.endedMs : undefined) ?? row.atMs;
+}
