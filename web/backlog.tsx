@@ -19,8 +19,8 @@ export function Backlog({ queue, points }: Pick<Jobs, 'queue' | 'points'>): VNod
           lines={[1, 2, 3].map(line)}
         />
         <p class="note">
-          Ready, waiting and due jobs. This member records them only while a page is open or its
-          metrics are scraped, and keeps an hour.
+          Jobs that are ready, queued in a group, or due. This member records them only while a page
+          is open or its metrics are scraped, and keeps an hour.
         </p>
       </Card>
       <Card title={`Recently done: ${count(queue.done)}`}>

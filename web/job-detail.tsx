@@ -82,6 +82,13 @@ function JsonValue({ text }: { text: string }): VNode {
   );
 }
 
+/** In the API, `waiting` means only the wait for a group, and every other wait is `delayed`. */
+function stateOf({ state, timeline, waits }: JobDetail): string {
+  if (state === 'waiting') return 'queued in its group';
+  const [likeliest] = waits.flatMap((at) => timeline[at] ?? []);
+  return state === 'delayed' && likeliest?.kind === 'event' ? 'waiting for an event' : state;
+}
+
 function Facts({ place, job }: { place: QueuePlace; job: JobDetail }): VNode {
   const all = job.waits.flatMap((at) => job.timeline[at] ?? []);
   const children = all.filter((row) => row.child && row.state !== 'unread');
@@ -91,7 +98,7 @@ function Facts({ place, job }: { place: QueuePlace; job: JobDetail }): VNode {
   const at = (ms: number | null) => (ms === null ? null : <At ms={ms} as="full" />);
   const text = (of: string | null) => (of === null ? null : <Text of={of} />);
   const facts: Record<string, ComponentChildren> = {
-    State: <span class={`badge ${STATES[job.state].tone}`}>{job.state}</span>,
+    State: <span class={`badge ${STATES[job.state].tone}`}>{stateOf(job)}</span>,
     Children: job.children,
     'Run began': at(job.runningMs),
     'In step': text(job.step),

@@ -8,19 +8,19 @@ import { count } from './words.ts';
 /** The failed jobs by error. A choice here filters their list, and the changes of all of them. */
 export function JobErrors({ place, round }: { place: QueuePlace; round: number }): VNode {
   const { key, name, filter } = place;
-  const { value, error } = usePolled(name, () => call('Failures', { key, name }), round, 'rarely');
+  const load = () => call('Failures', { key, name, isByStatus: true });
+  const { value, error } = usePolled(name, load, round, 'rarely');
   const columns: Column<Failures['rows'][number]>[] = [
     [
       'Error',
       ({ id, pattern }) => (
-        <a href={addressOf({ ...place, filter: id })} aria-current={id === filter || undefined}>
-          <Text of={pattern || null} />
-        </a>
+        <>
+          <a href={addressOf({ ...place, filter: id })} aria-current={id === filter || undefined}>
+            <Text of={pattern || null} />
+          </a>{' '}
+          {id === filter && <span class="badge accent">chosen</span>}
+        </>
       ),
-    ],
-    [
-      'Group',
-      ({ id }) => (id === filter ? <span class="badge accent">{id}</span> : <small>{id}</small>),
     ],
     ['Jobs', ({ jobs }) => count(jobs), 'figure'],
     ['Last failed', ({ lastMs }) => <At ms={lastMs} />, 'figure'],
@@ -49,7 +49,8 @@ export function JobErrors({ place, round }: { place: QueuePlace; round: number }
       />
       {value && (
         <p class="note">
-          # stands for a number or an id.
+          Choose an error to see, retry or discard only its jobs. # stands for a number, an id or an
+          address.
           {!value.isWhole && ` This covers the first ${count(value.examined)} failed jobs by id.`}
           {value.groups > value.rows.length && ' Rarer errors are left out.'}
           {(!value.isWhole || value.groups > value.rows.length) && ' See quorate queue errors.'}

@@ -28,6 +28,7 @@ import {
   ENDED,
   hasEnded,
   JobAnchor,
+  jobsIn,
   type QueuePlace,
   Short,
   STATES,
@@ -35,7 +36,7 @@ import {
   usePolled,
 } from './queue-parts.tsx';
 import { Schedules } from './schedules.tsx';
-import { count, duration, jobCount } from './words.ts';
+import { capitalized, count, duration, jobCount } from './words.ts';
 
 /** One queue, with its jobs in one state or with one job. */
 export function Jobs({ place }: { place: QueuePlace }): VNode {
@@ -63,6 +64,7 @@ export function Jobs({ place }: { place: QueuePlace }): VNode {
   if (buttons && !hasEnded(state)) columns.push(['Actions', buttons, 'figure']);
   const turn = (to: readonly string[]): void => setCursors({ [`${state} ${filter}`]: to });
   const next = value?.next ?? null;
+  const isOnlyPage = next === null && pages.length === 0;
   const onClose = (): void => {
     setChange(null);
     setRound(round + 1);
@@ -86,13 +88,13 @@ export function Jobs({ place }: { place: QueuePlace }): VNode {
       {id === '' && state !== 'failed' && backlog}
       {id !== '' && <Job place={place} round={round} buttons={buttons} />}
       {id === '' && !error && (
-        <Card title={`${STATES[state].title} jobs`} tools={<About place={place} />}>
+        <Card title={capitalized(jobsIn(state))} tools={<About place={place} />}>
           <Table
             label="Jobs"
             columns={columns}
             rows={value?.rows}
             idOf={(job) => job.id}
-            empty={`No ${state} jobs${next === null && pages.length === 0 ? '' : ' on this page'}.`}
+            empty={`No ${jobsIn(state)}${isOnlyPage ? '' : ' on this page'}.`}
           />
           <div class="tools">
             {pages.length > 0 && <Button onClick={() => turn(pages.slice(0, -1))}>Previous</Button>}
@@ -110,9 +112,10 @@ export function Jobs({ place }: { place: QueuePlace }): VNode {
 function About({ place }: { place: QueuePlace }): VNode {
   if (place.state !== 'failed' || place.filter === '')
     return <small>{STATES[place.state].about}</small>;
+  const isChosen = place.filter.startsWith('pattern:');
   return (
     <small>
-      Only those with the error <Text of={place.filter} />.{' '}
+      Only those with the {isChosen ? 'chosen error' : ['error ', <Text of={place.filter} />]}.{' '}
       <a href={addressOf({ ...place, filter: '' })}>Show all</a>
     </small>
   );
@@ -165,7 +168,7 @@ function Head(props: {
       )}
       {queue?.missingHandler && (
         <p>
-          Delayed jobs wait for a worker that has the handler <Text of={queue.missingHandler} />.
+          Some jobs wait for a worker that has the handler <Text of={queue.missingHandler} />.
         </p>
       )}
       {queue?.longestRun && <LongRun place={place} run={queue.longestRun} />}

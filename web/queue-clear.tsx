@@ -2,7 +2,7 @@ import type { QueueRow } from '../src/dashboard/protocol.ts';
 import { call } from './api.ts';
 import type { Change, Preview } from './change.tsx';
 import { BULK_MS_MAX } from './job-retries.tsx';
-import { type QueuePlace, STATES, Text } from './queue-parts.tsx';
+import { jobsIn, type QueuePlace, STATES, Text } from './queue-parts.tsx';
 import { jobCount } from './words.ts';
 
 const CLEARED = ['ready', 'waiting', 'delayed', 'failed', 'done'] as const;
@@ -34,14 +34,15 @@ export function clearQueue({ key, name, state: shownState }: QueuePlace, queue: 
     const shown = (
       <>
         <p>
-          The queue <Text of={name} /> deletes its {new Intl.ListFormat('en').format(states)} jobs
+          The queue <Text of={name} /> deletes its{' '}
+          {new Intl.ListFormat('en').format(states.map(jobsIn))}
           with their data, at present {jobCount(jobs)}. Running jobs, schedules and children in
           other queues stay.
         </p>
         {states.includes('delayed') && (
           <p class="alert warning">
-            Delayed jobs include begun ones that sleep, or wait for an event or a child. Their
-            effects so far stay.
+            This includes begun workflows that sleep, or wait for an event or a child. Their effects
+            so far stay.
           </p>
         )}
         {states.includes('done') && (

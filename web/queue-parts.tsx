@@ -20,14 +20,16 @@ export const STATES = {
     about: 'These jobs wait for a free worker, or for its rate or limit.',
   },
   waiting: {
-    title: 'Waiting',
+    title: 'Queued in group',
     tone: '',
-    about: 'These jobs wait for earlier ones of their group.',
+    about: 'These jobs wait for earlier ones of their group. The API calls them "waiting".',
   },
   delayed: {
-    title: 'Delayed',
+    title: 'Waiting or delayed',
     tone: 'warning',
-    about: 'These jobs wait for their time, an event, a retry, another job or a handler.',
+    about:
+      'These jobs wait for an event, their time, a retry, another job or a handler. ' +
+      'The API calls them "delayed".',
   },
   running: {
     title: 'Running',
@@ -48,6 +50,13 @@ export const STATES = {
 } as const;
 export const COUNTED = ['ready', 'waiting', 'delayed', 'running', 'failed'] as const;
 export const ENDED = ['done', 'cancelled'] as const;
+
+/** The jobs of a state, within a sentence. */
+export function jobsIn(state: JobState): string {
+  return state === 'waiting'
+    ? 'jobs queued in a group'
+    : `${STATES[state].title.toLowerCase()} jobs`;
+}
 
 export function hasEnded(state: JobState): state is (typeof ENDED)[number] {
   return ENDED.some((each) => each === state);

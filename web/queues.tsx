@@ -97,7 +97,7 @@ function columnsOf(rows: readonly QueueRow[], shownKey: Base64): Column<QueueRow
         ) : (
           <a
             href={addressOf({ key, name, state })}
-            aria-label={`${count(jobs)} ${state} in ${name}`}
+            aria-label={`${count(jobs)} ${STATES[state].title.toLowerCase()} in ${name}`}
           >
             {count(jobs)}
           </a>

@@ -45,7 +45,11 @@ export function time(atMs: number): string {
 /** A member's error as a sentence. */
 export function sentence(error: unknown): string {
   const text = (error instanceof Error ? error.message : String(error)).replace('etcdserver: ', '');
-  return `${text.charAt(0).toUpperCase()}${text.slice(1)}${text.endsWith('.') ? '' : '.'}`;
+  return `${capitalized(text)}${text.endsWith('.') ? '' : '.'}`;
+}
+
+export function capitalized(text: string): string {
+  return text.charAt(0).toUpperCase() + text.slice(1);
 }
 
 export function ago(ms: number): string {

@@ -38,7 +38,8 @@ export interface Calls {
     filter?: ErrorFilter;
   }): Jobs;
   Job(request: { key: Base64; name: string; id: string }): { readonly job: JobDetail | null };
-  Failures(request: { key: Base64; name: string }): Failures;
+  /** `isByStatus` also divides the errors by status codes other than those of HTTP. */
+  Failures(request: { key: Base64; name: string; isByStatus?: boolean }): Failures;
   PlanRetry(request: { key: Base64; name: string; filter: ErrorFilter; id?: string }): RetryPreview;
   ChangeJob(request: {
     type: 'retry' | 'forceRetry' | 'discard' | 'cancel' | 'promote' | 'send';

@@ -229,7 +229,7 @@ test('jobs are discarded, retried and cancelled, and their queue is paused', asy
   await visitor.labelled('Job id').press('Enter');
   await change('Cancel p3', 'cancelled');
   await change('Pause', 'paused');
-  await sees(visitor.labelled('States'), 'Ready 4 Waiting 1 Delayed Running Failed Done');
+  await sees(visitor.labelled('States'), 'Ready 4 Queued in group 1 Waiting or delayed Running');
   await expect.poll(findings).not.toContain('job');
   expect(await queue(clerk, 'payments').summary()).toMatchObject({ isPaused: true });
 });
@@ -242,7 +242,7 @@ test('a job in a namespace is found, and its timeline says what it waits for', a
   await visitor.page.getByRole('link', { name: 'All queues' }).press('Enter');
   await sees(visitor.labelled('Queues'), 'orders app/');
   await visitor.inspect('namespaces', 'light');
-  await visitor.labelled('1 delayed in orders').press('Enter');
+  await visitor.labelled('1 waiting or delayed in orders').press('Enter');
   await sees(visitor.labelled('Jobs'), 'event paid');
   await visitor.page.getByRole('link', { name: 'order-1' }).press('Enter');
   await sees(

@@ -78,7 +78,7 @@ test('is anything wrong? The front page tells of failed jobs', async () => {
 test('which failures are different? They are grouped, and a group is a filter', async () => {
   await visitor.page.getByLabel('Enable editing').check();
   await open({ name: 'orders', state: 'failed' });
-  await sees(visitor.labelled('Errors'), /parcel # got status 503 \w+ 12 .* status 422 \w+ 3 /);
+  await sees(visitor.labelled('Errors'), /parcel # got status 503 12 .* status 422 3 /);
   await visitor.labelled('Errors').getByRole('link', { name: '422' }).press('Enter');
   await sees(visitor.labelled('Jobs'), /^(?!.*order-)(.*gift-\d ){3}/);
   await visitor.inspect('call-errors', 'light', 'dark', 'narrow');
@@ -92,6 +92,25 @@ test("what did the service answer? The job's page has it, and the list does not"
   await visitor.page.goBack();
   await visitor.press('Discard these');
   await visitor.apply('3 jobs are discarded');
+});
+
+test('which mails may I send again? Their errors keep the status code', async () => {
+  const mails = queue(shop, 'invoices');
+  await addMany(mails, 'busy', 2, 421);
+  await addMany(mails, 'unknown', 1, 550);
+  const send: JobHandler = ({ id, data }) => {
+    throw new Error(`SMTP ${data} for ${id}@example.com`);
+  };
+  await workUntil(mails, send, { failed: 3 });
+  await open({ name: 'invoices', state: 'failed' });
+  await sees(visitor.labelled('Errors'), /^Error Jobs .* SMTP 421 for # 2 .* SMTP 550 for # 1 /);
+  await visitor.labelled('Errors').getByRole('link', { name: '421' }).press('Enter');
+  await sees(visitor.main, /421 for # chosen .* Only those with the chosen error/);
+  await visitor.inspect('call-status', 'light');
+  await visitor.press('Retry these');
+  await visitor.apply('2 jobs are back in the queue.');
+  expect(await mails.failed()).toMatchObject([{ id: 'unknown-1' }]);
+  await mails.clear(['ready', 'failed']);
 });
 
 test('the carrier is back: a retry says what it leaves, and asks where to resume', async () => {
@@ -161,7 +180,12 @@ test('what does it wait for, and can I send the lost webhook?', async () => {
   const approvals = queue(shop, 'approvals', { keepHistory: true });
   await approvals.add(null, { id: 'a' });
   await workUntil(approvals, approve, { delayed: 1 });
+  await open({ name: 'approvals', state: 'ready' });
+  await visitor.labelled('States').getByRole('link', { name: 'Waiting' }).press('Enter');
+  await sees(visitor.labelled('Jobs'), 'a event approved');
+  await visitor.inspect('call-waiting', 'light', 'narrow');
   await open({ name: 'approvals', id: 'a' });
+  await sees(visitor.main, 'State waiting for an event');
   await sees(visitor.labelled('Waits'), /^event approved No timeout sleep deadline Ends in 24 h/);
   await visitor.inspect('call-waits', 'light', 'narrow');
   await visitor.press('Wake a');
@@ -267,12 +291,15 @@ test('can I drop the backlog? One dialog clears it, and leaves the failed jobs',
   const search = queue(shop, 'search');
   await addMany(search, 'page', 4, null, 'site');
   await open({ name: 'search', state: 'ready' });
-  await sees(visitor.labelled('States'), 'Ready 2 Waiting 3');
+  await sees(visitor.labelled('States'), 'Ready 2 Queued in group 3');
   await sees(visitor.labelled('Jobs'), 'page-1');
   await visitor.press('Clear');
   await visitor.inspect('call-clear', 'light');
   await visitor.press('Preview');
-  await sees(visitor.dialog, /ready, waiting, and delayed jobs .* at present 5 jobs/);
+  await sees(
+    visitor.dialog,
+    /ready jobs, jobs queued in a group, and waiting or .* present 5 jobs/,
+  );
   await visitor.apply('5 jobs are deleted.');
   expect(await search.counts()).toMatchObject({ ready: 0, waiting: 0, failed: 2 });
 });

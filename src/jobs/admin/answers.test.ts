@@ -122,6 +122,35 @@ test.each([
   ['HTTP 404 for /users/404', 'HTTP 404 for /users/#'],
 ])('the pattern of %j is %j', (error, pattern) => expect(patternOf(error)).toBe(pattern));
 
+test.each([
+  ['SMTP 550 for ann@example.com', 'SMTP 550 for #', 'SMTP # for #'],
+  ['HTTP/1.1 503 from 10.0.0.1', 'HTTP/# 503 from #', 'HTTP/# # from #'],
+  ['step "a": 502 Bad Gateway', 'step "a": 502 Bad Gateway', 'step "a": # Bad Gateway'],
+  ['Invalid login: 535-5.7.8 no', 'Invalid login: 535-5.7.8 no', 'Invalid login: # no'],
+  ['Too many requests (429)', 'Too many requests (429)', 'Too many requests (#)'],
+  ['exit code 2, SQLSTATE 40P01', 'exit code 2, SQLSTATE 40P01', 'exit code #, SQLSTATE #'],
+  ['order 417 timed out: 500 ms', 'order # timed out: # ms', 'order # timed out: # ms'],
+  ['got 512 bytes, error 404-a7', 'got # bytes, error #', 'got # bytes, error #'],
+])('by status, the pattern of %j is %j, and otherwise %j', (error, byStatus, released) =>
+  expect([patternOf(error, true), patternOf(error)]).toEqual([byStatus, released]),
+);
+
+test('a group by status filters only its jobs, and a released id keeps its meaning', async () => {
+  const { clerk, jobs } = scene();
+  const errors = ['SMTP 550 for a@b.c', 'SMTP 421 for a@b.c', 'SMTP 7 for a@b.c'];
+  for (const [at, error] of errors.entries()) await jobs.add(error, { id: `m${at}` });
+  await workUntil(jobs, ({ data }) => Promise.reject(new Error(String(data))), { failed: 3 });
+  const idsOf = async (isByStatus: boolean) => {
+    const { groups } = await groupFailures(clerk, keys, { limit: 3, isByStatus });
+    const pages = groups.map(({ id }) => listJobs(clerk, keys, 'failed', {}, id));
+    return (await Promise.all(pages)).map((page) => page.jobs.map(({ id }) => id));
+  };
+  expect(await idsOf(true)).toEqual([['m0'], ['m1'], ['m2']]);
+  expect(await idsOf(false)).toEqual([['m0', 'm1', 'm2']]);
+  const { groups } = await groupFailures(clerk, keys, { limit: 3 });
+  expect(groups).toMatchObject([{ id: '74b8163c', pattern: 'SMTP # for #' }]);
+});
+
 slow('failed jobs are grouped, filtered and retried by their error', async () => {
   const { clerk, jobs } = scene();
   for (const [at, status] of [503, 400, 503, 503].entries())

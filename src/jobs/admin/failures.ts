@@ -15,7 +15,27 @@ const WORD = /[\p{L}\p{N}_]+(?:[.@+:-][\p{L}\p{N}_]+)*/gu;
 /** Matches at the end of an HTTP status. That tells errors apart, unlike other numbers. */
 const AFTER_STATUS =
   /(?<=(?:status|code|HTTP|answered|responded|returned)(?: with)?\W{1,3}[1-5]\d\d)/iy;
+/**
+ * More places of a status code, which only the dashboard's groups keep: scripts may have saved the
+ * ids of the others. Each matches at the start of the code.
+ */
+const AT_STATUS = [
+  // SMTP 550, HTTP/1.1 503
+  /(?<=\b(?:E?SMTP|LMTP|FTP|SIP|HTTPS?(?:\/\d(?:\.\d)?)?)\W{1,3})[2-5]\d\d\b/iy,
+  // error 503, got 429, but not: got 512 bytes
+  /(?<=\b(?:error|response|reply|got|failed with)\W{1,3})[45]\d\d\b(?! ?(?:ms|bytes|rows)\b)/iy,
+  // 503 Service Unavailable, Message failed: 550 5.1.1
+  /(?<=^|: )[45]\d\d(?:[ -][45]\.\d|:? (?:- )?[A-Z][a-z])/y,
+  // Too many requests (429)
+  /(?<=[([])[45]\d\d[)\]]/y,
+  // exit code 2, errno 111, SQLSTATE 40P01
+  /(?<=\b(?:(?:exit|error|with) code|exit status|errno|SQLSTATE)\W{1,3})\w{1,5}\b/iy,
+];
+/** A status may go on with that of SMTP, as in `550-5.1.1`, but not with an id. */
+const STATUS_WORD = /^\w{1,5}(?:-[45]\.\d+\.\d+)?$/;
 const GROUP_ID_DIGITS = 8;
+/** The start of the id of a group that is also divided by `AT_STATUS`. */
+const BY_STATUS = 'pattern:';
 
 /** Failed jobs whose errors differ only in numbers and ids. */
 export interface ErrorGroup {
@@ -34,20 +54,27 @@ interface Coverage {
   readonly isWhole: boolean;
 }
 
-export function patternOf(error: string): string {
+export function patternOf(error: string, isByStatus = false): string {
+  const matchesAt = (place: RegExp, at: number): boolean => {
+    place.lastIndex = at;
+    return place.test(error);
+  };
   return error.replace(WORD, (word, at: number) => {
-    AFTER_STATUS.lastIndex = at + word.length;
-    return /[\d@]/.test(word) && !AFTER_STATUS.test(error) ? '#' : word;
+    if (!/[\d@]/.test(word) || matchesAt(AFTER_STATUS, at + word.length)) return word;
+    const mayBeStatus = isByStatus && STATUS_WORD.test(word);
+    return mayBeStatus && AT_STATUS.some((place) => matchesAt(place, at)) ? word : '#';
   });
 }
 
-function groupIdOf(pattern: string): string {
-  return createHash('sha256').update(pattern).digest('hex').slice(0, GROUP_ID_DIGITS);
+function groupIdOf(pattern: string, isByStatus: boolean): string {
+  const hash = createHash('sha256').update(pattern).digest('hex').slice(0, GROUP_ID_DIGITS);
+  return isByStatus ? BY_STATUS + hash : hash;
 }
 
 /** A filter is the id of an `ErrorGroup`, or a part of the message. */
 export function matchesError(error: string, filter: string): boolean {
-  return error.includes(filter) || groupIdOf(patternOf(error)) === filter;
+  const isByStatus = filter.startsWith(BY_STATUS);
+  return error.includes(filter) || groupIdOf(patternOf(error, isByStatus), isByStatus) === filter;
 }
 
 /** A store whose scans omit the failed jobs with another error. Such a scan may read them all. */
@@ -73,18 +100,18 @@ export function withError(store: QueueStore, keys: Keys, filter: string | null):
 export async function groupFailures(
   store: QueueStore,
   keys: Keys,
-  options: CallOptions & { readonly limit: number },
+  { isByStatus = false, ...options }: CallOptions & { limit: number; isByStatus?: boolean },
 ): Promise<Coverage & { readonly groups: ErrorGroup[] }> {
   const found = new Map<string, { jobs: number; lastMs: number }>();
   const queue = new Access(store, keys, options);
   const coverage = await visitFailures(queue, options, ({ error, failedMs }) => {
-    const pattern = patternOf(error);
+    const pattern = patternOf(error, isByStatus);
     const { jobs, lastMs } = found.get(pattern) ?? { jobs: 0, lastMs: failedMs };
     if (jobs > 0 || found.size < NAMES_IN_MEMORY_MAX)
       found.set(pattern, { jobs: jobs + 1, lastMs: Math.max(lastMs, failedMs) });
   });
   const groups = Array.from(found, ([pattern, { jobs, lastMs }]) => ({
-    id: groupIdOf(pattern),
+    id: groupIdOf(pattern, isByStatus),
     pattern,
     jobs,
     lastFailedAt: new Date(lastMs),

@@ -145,8 +145,8 @@ export function showJob(asked: Asked): Promise<{ job: JobDetail | null }> {
 
 export function listErrors(asked: Asked): Promise<Failures> {
   return inQueue(asked, async (store, keys) => {
-    const limit = examinedFailuresMax;
-    const { groups, ...coverage } = await groupFailures(store, keys, { limit });
+    const options = { limit: examinedFailuresMax, isByStatus: asked.request.flag('isByStatus') };
+    const { groups, ...coverage } = await groupFailures(store, keys, options);
     const rows = groups.slice(0, rowsMax).map(({ id, pattern, jobs, lastFailedAt }) => ({
       ...{ id, jobs, lastMs: lastFailedAt.getTime() },
       pattern: clipped(pattern, jobExcerptCharacters),
