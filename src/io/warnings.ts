@@ -4,95 +4,145 @@
  */
 export const WARNINGS = {
   QUORATE_ARRAY_NAME: {
-    cause: 'The name of a lock or an election is an array, which is joined into a single name.',
+    cause:
+      'You passed an array as the name of a lock or an election. It is joined into a single ' +
+      'name, so its elements are not locked.',
     advice: 'Take one lock for each element, or pass a string.',
   },
   QUORATE_BACKOFF: {
-    cause: 'Jobs have waited for seconds, while steps kept their slots between two attempts.',
-    advice: 'Set `freeSlotInBackoff` to true, or to false if handlers hold a connection.',
+    cause:
+      'Ready jobs have waited for seconds. Other jobs have steps that failed, ' +
+      'and each of them keeps its `concurrency` slot until its next attempt.',
+    advice:
+      'Set `freeSlotInBackoff` to true, so that other jobs run meanwhile. If your handlers hold ' +
+      'a connection between steps, set it to false, which ends the warning.',
   },
   QUORATE_BUNDLED: {
-    cause: '`simulate` runs in a bundle, so it names no lines, and aims no faults at your timers.',
-    advice: 'Keep `quorate` external to the bundle.',
+    cause:
+      '`simulate` runs inside a bundle. There it cannot name the lines of your code in a ' +
+      'report, or aim faults at your timers.',
+    advice: 'Mark `quorate` as external in your bundler.',
   },
   QUORATE_CHECKPOINT: {
-    cause: 'A handler has caught or rethrown the error of a `checkpoint`, probably by mistake.',
-    advice: 'Use `step`, which retries before it throws.',
+    cause:
+      'A handler has caught or rethrown the error of a `checkpoint`. A `checkpoint` throws at ' +
+      'its first failure, so your `catch` may react to an error that a retry would have ' +
+      'overcome.',
+    advice: 'Use `step`, which throws only after its last attempt.',
   },
   QUORATE_DATA_DIR: {
-    cause: 'An embedded member without a `log` has lost its files.',
-    advice: 'Follow the message before you start the member again.',
+    cause:
+      'An embedded member has found that its files are lost. This is a warning because you gave ' +
+      'the member no `log`.',
+    advice: 'Do what the message says before you start the member again.',
   },
   QUORATE_EMPTY_SESSION: {
-    cause: '`resolve(seq)` has asked a session without commands. An earlier one may have expired.',
-    advice: 'Pass the error to `resolve`, or give its `sessionId`.',
+    cause:
+      'You called `resolve(seq)` in a session that has run no write. The answer `notExecuted` ' +
+      'may be wrong, because an expired session of the same name may have run that write.',
+    advice: 'Pass the whole error to `resolve`, or give its `sessionId` too.',
   },
   QUORATE_INVALID_VALUE: {
-    cause: 'A key of `follow` is not in the wanted format. The map keeps the last good value.',
+    cause:
+      'A key that you `follow` has a value that is not in the wanted format, such as invalid ' +
+      'JSON. The map keeps the last valid value.',
     advice: 'Correct the value, or listen to the event `invalid`.',
   },
   QUORATE_LOSSY_JSON: {
-    cause: 'JSON does not keep a stored value, such as a `Map`, a `Set` or `NaN`.',
+    cause:
+      'You stored a value that JSON cannot represent, such as a `Map`, a `Set` or `NaN`. A ' +
+      'reader gets a different value back.',
     advice: 'Convert it to plain objects and arrays first.',
   },
   QUORATE_MIXED_VERSIONS: {
-    cause: "Two versions of the client are loaded. They do not know of each other's locks.",
+    cause:
+      'Your process has loaded two versions of the client. Neither version knows which locks ' +
+      'the other one holds.',
     advice: 'Install the same version of `quorate` and `quorate-client`.',
   },
   QUORATE_NOTHING_TESTED: {
-    cause: '`simulate` has passed, but no fault met any work, or some work never ran or ended.',
-    advice: 'Give each process some work, and await it.',
+    cause:
+      '`simulate` has passed, but has proved little. Either no fault happened while your code ' +
+      'was working, or some of that work never started or never ended.',
+    advice: 'Give each simulated process some work, and await it.',
   },
   QUORATE_REAL_NETWORK: {
-    cause: 'A function with endpoints or peers uses the real network in a virtual cluster.',
-    advice: 'Pass a fake in the test. Only `Clerk.connect` reaches the virtual cluster.',
+    cause:
+      'Code under `simulate` or in a virtual cluster has connected to an address over the real ' +
+      'network. Only `Clerk.connect` reaches the virtual cluster.',
+    advice: 'Replace that call with a fake in the test.',
   },
   QUORATE_RECIPE_FAILED: {
-    cause: 'A recipe has met an error that no caller gets, such as a failed job or a lost lock.',
-    advice: 'Read the message. `onError` and `onLost` take most of these errors instead.',
+    cause:
+      'Background work has met an error, and there is no caller to throw it to. For example, a ' +
+      'job has failed or a lock was lost.',
+    advice:
+      'Read the message. To handle most of these errors yourself, give `onError` or `onLost`.',
   },
   QUORATE_REMOTE_FENCE: {
-    cause: 'A `fencedFile` is on a network file system, where the fence does not hold.',
-    advice: 'Use a local file system.',
+    cause:
+      'A `fencedFile` is on a network file system. There it cannot keep out a process that has ' +
+      'lost its lock.',
+    advice: 'Put the file on a local file system.',
   },
   QUORATE_SCHEDULE_TIMEOUT: {
-    cause: "The `timeoutMs` of a queue's `schedule` limits only that call, and no run.",
-    advice: 'Give `jobTimeoutMs` to limit each run.',
+    cause:
+      "You gave `timeoutMs` to a queue's `schedule`. That limits only the call that stores the " +
+      'schedule, and not the jobs.',
+    advice: 'Give `jobTimeoutMs` to limit each run of a job.',
   },
   QUORATE_SEQ_PASSED: {
-    cause: 'A `lastSeq` hides writes that were refused, or whose numbers a lock has used.',
-    advice: 'Read the keys, and make the missing writes under a new name. Prefer `batch`.',
+    cause:
+      "A loop that continues after the session's `lastSeq` would skip writes that never ran. " +
+      'Those writes were refused, or a lock has used their numbers.',
+    advice:
+      'Read the keys, and make the missing writes in a session with a new name. `batch` avoids ' +
+      'this problem.',
   },
   QUORATE_SEQ_REUSED: {
-    cause: "A write has the `seq` of one with other keys. It got that write's answer instead.",
-    advice: 'Give each write its own number. `strictSeq` refuses such a write.',
+    cause:
+      'A write has the same `seq` as an earlier write to other keys. So it did not run, and got ' +
+      'the answer of the earlier write.',
+    advice: 'Give each write its own number. With `strictSeq`, such a write fails instead.',
   },
   QUORATE_SESSION_EXPIRED: {
-    cause: 'A session of this name has expired before, so the writes of a batch may run again.',
-    advice: 'Give each batch its own name, and a `sessionTtlMs` that outlasts its restarts.',
+    cause:
+      'An earlier session with this name has expired, and the cluster has forgotten its writes. ' +
+      'If you repeat them with their `seq`, they run again.',
+    advice:
+      'Give each series of writes its own session name, and a `sessionTtlMs` that outlasts the ' +
+      'longest pause before a restart.',
   },
   QUORATE_SKIPPED_STEP: {
     cause: 'A job has gone on without a stored outcome, because its handler did not ask in time.',
     advice: 'Give `removedSteps` to `work`, even an empty list. Put slow awaits into steps.',
   },
   QUORATE_STALL: {
-    cause: 'Work hangs: a run, the handlers of a worker, a stop, or a lock that waits for itself.',
-    advice: 'The message names the work. Give it a `timeoutMs`, and let it obey its `signal`.',
+    cause:
+      'Some work seems to hang: one handler, all handlers of a worker, work that was told to ' +
+      'stop, or code that waits for a lock that it holds itself.',
+    advice:
+      'The message names the work. Give it a `timeoutMs`, and make it stop when its `signal` ' +
+      'aborts.',
   },
   QUORATE_TILDE: {
-    cause: 'A path begins with `~`, which only a shell expands. The data are in a folder `~`.',
+    cause:
+      'A path begins with `~`, which only a shell expands. So the data are in a folder named ' +
+      '`~` in the working directory.',
     advice: 'Give the full path, and move the data there.',
   },
   QUORATE_UNKNOWN_JOB: {
-    cause: "A worker has no handler for a job's name, and has put the job back.",
-    advice: 'Add the handler. During a deployment, this passes by itself.',
+    cause:
+      'A worker has no handler for the name of a job, so it has put the job back. The job waits ' +
+      'for a worker that has the handler.',
+    advice: 'Add the handler. During a deployment, the warning ends when the new workers run.',
   },
   QUORATE_UNKNOWN_OPTION: {
-    cause: 'A call has got an option that it does not know, and ignores it.',
+    cause: 'You passed an option that the call does not know. The call ignores it.',
     advice: 'Correct its spelling, or remove it.',
   },
   QUORATE_UNREACHABLE: {
-    cause: 'A worker cannot reach its cluster. It keeps trying, and says so once for each outage.',
+    cause: 'A worker cannot reach its cluster. It keeps trying, and warns once for each outage.',
     advice: 'Check the endpoints, and start the members.',
   },
 } as const;

@@ -159,9 +159,9 @@ export class Gate {
     const { clock, keys } = this.#context;
     if (!this.#hasWarned && clock.nowMs() - waiter.sinceMs >= LONG_WAIT_MS) {
       this.#hasWarned = true;
-      const said = `live data take ${usage.usedBytes} bytes of a quota of ${usage.limitBytes}`;
-      const advice = `let workers finish the jobs of ${this.#keys.what}, or raise the quota`;
-      warn(`${keys.what} waits for space`, `${said}: ${advice}`);
+      const said = `the data use ${usage.usedBytes} of the quota's ${usage.limitBytes} bytes`;
+      const advice = `Let workers finish the jobs of ${this.#keys.what}, or raise the quota`;
+      warn(`${keys.what} waits for space`, `${said}. ${advice}`);
     }
     try {
       waiter.signal.throwIfAborted();

@@ -4,6 +4,7 @@ import { hasCode, isStoreSilent, warn } from '../../work/index.ts';
 import {
   attemptsOf,
   fanOutOrder,
+  type Keys,
   type Located,
   orderOf,
   runsOf,
@@ -202,7 +203,8 @@ export async function recordError(
   const { succeeded } = await write(context, along(move, [...data.steps, ...told])).catch(
     (refusal: unknown) => {
       if (told.length === 0 || !hasCode(refusal, 'PERMISSION_DENIED')) throw refusal;
-      warn(`${keys.what}: the parent of job ${JSON.stringify(id)} learns late of its end`, refusal);
+      const said = 'has failed, but its parent learns that late, because this user may not tell it';
+      warn(`${keys.whatJob(id)} ${said}`, refusal);
       return write(context, along(move, data.steps));
     },
   );
@@ -233,13 +235,22 @@ export async function report(
     const about = { willRetry: next.action !== 'fail', step, attempt };
     return await callHook(context, 'onError', job.id, () => options.onError?.(error, job, about));
   }
-  const place = step === null ? '' : `step ${JSON.stringify(step)}, `;
-  let cost =
-    next.action === 'delay'
-      ? 'which loses no attempt'
-      : `attempt ${failedAttempts} of ${attemptsMax}`;
-  if (next.action === 'fail' && failedAttempts < attemptsMax) cost += ', not retried';
-  warn(`${keys.whatJob(job.id)}, ${place}${cost}`, textOf(error));
+  const ofStep = step === null ? '' : ` in step ${JSON.stringify(step)}`;
+  const failure = `failed${ofStep} (attempt ${failedAttempts} of ${attemptsMax})`;
+  const said = {
+    delay: `was interrupted${ofStep}, and runs again without losing an attempt`,
+    retry: `${failure}, and will be retried`,
+    fail: `${failure}, and ${step === null ? 'is' : 'the step is'} not retried`,
+  }[next.action];
+  warn(`${keys.whatJob(job.id)} ${said}`, withoutNames(keys, job.id, textOf(error)));
+}
+
+/** The queue's own errors begin with the names that the warning has already given. */
+function withoutNames(keys: Keys, id: string, text: string): string {
+  const job = keys.whatJob(id);
+  if (text.startsWith(`${job} `)) return `the job${text.slice(job.length)}`;
+  const names = [`${job}: `, `${job}, `, `${keys.what}: `].find((each) => text.startsWith(each));
+  return text.slice(names?.length ?? 0);
 }
 
 /** A `retryIf` that throws for one job must not stop every worker that takes it. */
@@ -252,7 +263,7 @@ export async function mayRetry(
     return (await options.retryIf?.(error, job)) !== false;
   } catch (thrown) {
     warn(
-      `${keys.what}: retryIf threw for job ${JSON.stringify(job.id)}, which counts as true`,
+      `${keys.what}: retryIf threw for job ${JSON.stringify(job.id)}, so it may be retried`,
       thrown,
     );
     return true;

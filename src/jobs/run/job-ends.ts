@@ -42,9 +42,9 @@ export async function callHook(
   call: () => unknown,
 ): Promise<void> {
   const timer = clock.setTimer(SLOW_HOOK_MS, () => {
-    const said = `has not ended after ${SLOW_HOOK_MS} ms, and holds up its worker`;
-    const what = `${keys.what}: ${hook} for job ${JSON.stringify(id)}`;
-    warn(what, `${said}; give its calls a timeout`);
+    const what = `${hook} for job ${JSON.stringify(id)}`;
+    const said = `has not ended after ${SLOW_HOOK_MS / 1_000} seconds, and holds up its worker`;
+    warn(keys.what, `${what} ${said}. Give the calls in ${hook} a timeout`);
   });
   const forget = onAbort(signal, () => timer.cancel());
   if (signal.aborted) timer.cancel();

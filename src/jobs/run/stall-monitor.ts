@@ -38,9 +38,10 @@ export class StallMonitor {
     this.close();
     const said = `no handler or step has ended for ${minutes} minutes`;
     const cause =
-      'a run that a sleep or waitFor suspends never reaches its finally, so a pool may be empty';
-    const advice = 'take and release connections inside a step';
-    warnOfStall(this.#context.keys.what, `${said}; ${cause}: ${advice}`);
+      'A connection pool may be empty, because a handler that is suspended in sleep or waitFor ' +
+      'never reaches its finally block';
+    const advice = 'Take and release connections inside a step';
+    warnOfStall(this.#context.keys.what, `${said}. ${cause}. ${advice}`);
   }
 }
 

@@ -294,7 +294,7 @@ slow('a worker names the sleep as the cause if its handlers stand still', () =>
       leaseTtlMs: HOUR_MS,
     });
     await wait(185_000);
-    expect(warnings()).toMatch(/for 2 minutes; .*sleep.*finally/);
+    expect(warnings()).toMatch(/for 2 minutes\. .*sleep.*finally/);
   }),
 );
 

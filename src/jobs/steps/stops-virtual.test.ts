@@ -172,7 +172,7 @@ slow.each([59_000, 61_000])('a hook of %i ms causes a warning only after a minut
   withJob(async ({ work }) => {
     const stop = work(() => 1, { onCompleted: () => wait(ms) });
     await wait(70_000).then(stop);
-    expect(warnings().includes('onCompleted for job "a": has not ended')).toBe(ms > 60_000);
+    expect(warnings().includes('onCompleted for job "a" has not ended')).toBe(ms > 60_000);
   }),
 );
 

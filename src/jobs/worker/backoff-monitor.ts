@@ -34,9 +34,11 @@ export class BackoffMonitor {
       return;
     if ((await accessOf(this.#context).get(keys.paused)) !== null) return;
     this.#hasWarned = true;
-    const said = 'jobs wait, while steps keep their slots between attempts';
-    const advice = 'set freeSlotInBackoff to true, or to false if handlers hold a connection';
-    warnOnce('QUORATE_BACKOFF', `${keys.what}: ${said}: ${advice}`);
+    const said = 'ready jobs cannot start, because steps keep their slots during a backoff';
+    const advice =
+      'Set freeSlotInBackoff to true to free those slots. ' +
+      'If your handlers hold a connection between steps, set it to false, which ends this warning';
+    warnOnce('QUORATE_BACKOFF', `${keys.what}: ${said}. ${advice}`);
   }
 
   async #hasLateJob(prefix: string): Promise<boolean> {

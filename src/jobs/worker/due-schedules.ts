@@ -30,7 +30,7 @@ export function addScheduledJobs(context: WorkerContext, own: Assignment): Promi
       if (traitsOf(error).blame !== 'input') throw error;
       // The job of one schedule must not stop the workers. An unreadable schedule fails again.
       await commit(null);
-      warn(`${keys.what}: a schedule has skipped its job`, error);
+      warn(`${keys.what}: a schedule could not add its job, and skips this due time`, error);
     }
   };
   /** The group in which the job of a due key must follow those of the earlier keys, if any. */

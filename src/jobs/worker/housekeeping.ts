@@ -61,7 +61,7 @@ async function repeat(
     const keyCount = await round().catch((error: unknown) => {
       const { blame, retry } = traitsOf(error);
       if (signal.aborted || (retry === 'never' && blame !== 'input')) throw error;
-      warn(`${keys.what}: its housekeeping will be repeated`, error);
+      warn(`${keys.what}: deleting old keys failed, and the worker will try again`, error);
       return 0;
     });
     await sleepOrThrow(clock, Math.max(pauseMs, keyCount * MAINTENANCE_MS_PER_READ), signal);

@@ -97,7 +97,7 @@ export class Progress {
         await clerk.txn({ compares: [fenceOf({ entry })], success }, withoutTimeout(signal));
       }
     } catch (error) {
-      if (!signal.aborted) warn(`${keys.what}: a report of progress was not stored`, error);
+      if (!signal.aborted) warn(`${keys.what}: a job's progress could not be stored`, error);
     }
     this.#sending = null;
   }

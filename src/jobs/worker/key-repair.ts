@@ -41,6 +41,7 @@ const REPAIRED_NAMES_MAX = 10_000;
 
 const SEEN: Readonly<Record<Relation, number>> = { claim: 0, holder: 1, dependent: 2 };
 const WEIGHT: Readonly<Record<Relation, number>> = { claim: 1, holder: -1, dependent: 0 };
+const KEYS_DELETED = "somebody has deleted some of the queue's keys";
 /** A group can need its mark, then its order, then a last look. */
 const ROUNDS_MAX = 3;
 
@@ -145,12 +146,12 @@ export class KeyRepair {
           if (isGroup || family.claim !== null || family.holders.length > 0) repairs++;
         }
         if (repairs > 0 && round === 0)
-          warn(keys.what, `some of its keys were deleted; repaired ids and groups: ${repairs}`);
+          warn(keys.what, `${KEYS_DELETED}. Job ids and groups that a worker repaired: ${repairs}`);
       }
     } catch (error) {
       // The next search tries again. An unreadable job stops the worker that takes it.
       if (traitsOf(error).blame === 'input' || hasCode(error, 'WRONG_FORMAT'))
-        warn('a search for deleted keys failed', error);
+        warn(`${keys.what}: the check for deleted keys failed, and will be repeated`, error);
       else if (signal.aborted || traitsOf(error).retry === 'never') throw error;
     }
   }

@@ -71,6 +71,6 @@ async function recoverFrom(context: WorkerContext, worker: string): Promise<void
   // Most of these jobs never began, so `onError` would blame them for nothing.
   if (uncounted > 0) {
     const said = `a worker died, and ${uncounted} of its prefetched jobs run again`;
-    warn(keys.what, `${said}; some of them may have begun`);
+    warn(keys.what, `${said}. Some of their handlers may already have started`);
   }
 }

@@ -58,8 +58,8 @@ export class UnknownNames {
     const context = this.#context;
     const { keys } = context;
     const said = unknownNameError(taken.job);
-    const advice = 'such jobs and their groups wait for a worker that has one';
-    warnOnce('QUORATE_UNKNOWN_JOB', `${keys.what}: ${said}; ${advice}`);
+    const advice = 'Such jobs, and later jobs of their groups, wait for a worker with that handler';
+    warnOnce('QUORATE_UNKNOWN_JOB', `${keys.what}: ${said}. ${advice}`);
     const { mayKnow, condition } = await this.#workers();
     const nowMs = Date.now();
     const error = lastFailureOf(taken.job) ?? said;

@@ -174,3 +174,18 @@ slow('only a slow onError causes a warning', () =>
     expect(warnings()).not.toContain('quick');
   }),
 );
+
+test('without onError, a warning says what follows a failure, and names the job once', () =>
+  withQueue(async ({ jobs, work, end }) => {
+    await jobs.add(1, { id: 'a' });
+    work(() => Promise.reject(new Error('queue "q": job "a" is odd')), {
+      attempts: 2,
+      backoffMs: 0,
+    });
+    await end();
+    expect(warnings().split('\n')).toEqual([
+      'queue "q": job "a" failed (attempt 1 of 2), and will be retried: the job is odd',
+      'queue "q": job "a" failed (attempt 2 of 2), and is not retried: the job is odd',
+      '',
+    ]);
+  }));

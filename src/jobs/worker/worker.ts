@@ -91,7 +91,8 @@ export async function work(setup: WorkerSetup, handle: WorkerHandle): Promise<vo
       if (isStopped() && (key === null || hasCode(error, 'CLOSED'))) return;
       // The worker does not know which jobs it holds now. A new worker settles that.
       if (traitsOf(error).retry === 'never') throw error;
-      if (hasCode(error, 'CLUSTER_REPLACED')) warn(`${keys.what}: its worker starts again`, error);
+      if (hasCode(error, 'CLUSTER_REPLACED'))
+        warn(`${keys.what}: its worker restarts, because the cluster was replaced`, error);
     }
     await sleep(setup.clock, RECIPE_LIMITS.campaignPauseMs);
   }
