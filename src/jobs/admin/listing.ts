@@ -285,7 +285,7 @@ export async function inspectJob(
   };
 }
 
-/** A replay that waits for a call shows that as its error. See `steps/missing-outcomes.ts`. */
+/** A replay that waits for a call shows that as its error. See `steps/inferred-races.ts`. */
 function missingCallOf({ steps, waits }: JobRows): Partial<ListedJob> {
   const { missing } = [...steps.values(), ...waits.values()].find((row) => row.missing) ?? {};
   if (missing === undefined) return {};

@@ -18,9 +18,10 @@ import { write } from '../run/context.ts';
 import type { HandlerScheduler } from '../run/handler-scheduler.ts';
 import type { RunParts } from '../run/resumption.ts';
 import type { StallMonitor } from '../run/stall-monitor.ts';
+import { CallHistory } from './call-history.ts';
 import type { DeadlockSearches } from './deadlock-search.ts';
-import { MissingOutcomes } from './missing-outcomes.ts';
-import { OutcomeOrder } from './outcome-order.ts';
+import { InferredRaces } from './inferred-races.ts';
+import { type GapPolicy, OutcomeOrder } from './outcome-order.ts';
 
 /** One call of a handler. */
 export interface Call extends RunParts {
@@ -48,7 +49,8 @@ export class CheckpointStore {
   /** Resolves when the stored rows are known. */
   readonly loaded: Promise<void>;
   readonly order: OutcomeOrder;
-  readonly missing: MissingOutcomes;
+  readonly gaps: GapPolicy;
+  readonly history = new CallHistory(this);
   /** True once this call has stored an outcome, or has begun a wait. */
   hasProgress = false;
   /** The bytes of all outcomes. */
@@ -65,7 +67,7 @@ export class CheckpointStore {
 
   constructor(call: Call) {
     this.#call = call;
-    this.missing = new MissingOutcomes(call, this);
+    this.gaps = new InferredRaces(call, this);
     this.order = new OutcomeOrder(call.scheduler, this);
     this.loaded = this.#load();
   }
@@ -78,6 +80,18 @@ export class CheckpointStore {
   keyOf(section: Section, name: string): string {
     const { context, taken } = this.#call;
     return context.keys.checkpointsOf(taken.job.id, orderOf(taken.entry.key), section) + name;
+  }
+
+  nameOf(key: string): string {
+    return key.slice(key.indexOf('/', this.keyOf('steps', '').length - 1) + 1);
+  }
+
+  /** Call it for each call of the handler, also after the end of its run. */
+  noteCall(section: 'steps' | 'waits', name: string): void {
+    const attempts = section === 'steps' ? [this.keyOf('retries', name)] : [];
+    const keys = [this.keyOf(section, name), ...attempts] as const;
+    this.history.noteCall(keys);
+    this.gaps.noteCall(keys);
   }
 
   /** The stored row of the call with this name. */
@@ -117,7 +131,7 @@ export class CheckpointStore {
   async put(rows: Record<string, StoredCall>): Promise<void> {
     const puts = Object.entries(rows).map(([put, row]) => ({
       put,
-      value: encode(this.order.withContext(put, row)),
+      value: encode(this.history.withContext(put, row)),
     }));
     for (const { put, value } of puts) this.reserve(put, value);
     await this.write(puts);
@@ -149,11 +163,11 @@ export class CheckpointStore {
     for await (const entry of context.clerk.scan(span, withoutTimeout(stop.signal))) {
       const { key, value, modRevision } = entry;
       const row = { ...rowOf<StoredCall>(context.keys, entry), value: undefined };
-      const stored = this.missing.noteRow(key, row);
+      const stored = this.gaps.noteRow(key, row);
       if ('child' in stored) this.noteChild(key.slice(from.length));
       this.reserve(key, value);
       this.rows.set(key, value);
-      this.order.noteRow(key, stored);
+      this.history.noteRow(key, stored);
       const hasEnded = stored.dueMs === undefined || ('isOver' in stored && stored.isOver);
       if (hasEnded && !key.startsWith(from)) outcomes.push({ key, modRevision, stored });
     }

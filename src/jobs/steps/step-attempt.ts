@@ -104,9 +104,9 @@ export async function attemptStep(step: OpenStep): Promise<{ error: unknown } | 
     isInWork = false;
     const json = storedJson(`${keys.what}: the value of ${what}`, returned, onLoss);
     tx.isOpen = false;
-    const atMs = isOptional ? Date.now() : store.order.endMsOf(key);
+    const atMs = isOptional ? Date.now() : store.history.endMsOf(key);
     const row = { atMs, startedMs, position: store.order.reserve(key), isOptional };
-    const value = withField(encode(store.order.withContext(key, row)), 'value', json);
+    const value = withField(encode(store.history.withContext(key, row)), 'value', json);
     store.reserve(key, value);
     const bytes = Buffer.byteLength(value) + ROW_BYTES;
     const own = { keys, kind: store.rows.size > 0 ? 'step' : 'firstStep', bytes } as const;

@@ -127,7 +127,7 @@ export class StepRunner {
       this.#noteReturn({ error });
       if (this.#parts === null || this.#isClosed) throw error;
       await this.#parts.failures.reopenCheckpoints(error, !(error instanceof Postponement));
-      await this.#parts.store.missing.noteThrow();
+      await this.#parts.store.gaps.noteThrow();
       throw error;
     } finally {
       while (this.#running > 0 || (this.#isUnwinding && this.#parts?.waits.hasShortBackoff)) {
@@ -294,12 +294,12 @@ export class StepRunner {
     check(`${this.#keys.what}: ${kind}: name`, name, NAME);
     const what = `${kind} ${JSON.stringify(name)}`;
     const section = kind === 'waitFor' ? 'waits' : 'steps';
-    this.#parts?.store.order.noteCall(section, name);
+    this.#parts?.store.noteCall(section, name);
     this.#parts?.waits.resumeIfSuspended();
     this.#checkOpen(what);
     if (this.#parts === null) {
       this.#parts = this.#makeParts();
-      this.#parts.store.order.noteCall(section, name);
+      this.#parts.store.noteCall(section, name);
     }
     const { store, used, admission } = this.#parts;
     admission.usesSteps = this.#usesSteps;
@@ -349,7 +349,7 @@ export class StepRunner {
   #open(request: Request, given: Pick<OpenStep, 'kind' | 'work' | 'options'>): OpenStep {
     const { store, name, isNested } = request;
     const startedMs = store.row('retries', name)?.atMs ?? Date.now();
-    store.order.noteStart(request.key);
+    store.history.noteStart(request.key);
     const isOptional = isNested || given.kind === 'checkpoint' || undefined;
     const checkUse = (tx: HandlerTx): void => this.#checkUse(tx);
     const outer = request.scopes.find((scope) => scope instanceof StepScope)?.step.name;
@@ -446,11 +446,11 @@ export class StepRunner {
     let row = store.get<StoredWait>(key);
     if (row === null) {
       row = { atMs: Date.now(), dueMs, isOver: false, isOptional: request.isNested || undefined };
-      store.order.noteStart(key);
+      store.history.noteStart(key);
       if (!admission.hasReturned) await failures.markHandled();
       await store.put({ [key]: row });
       store.hasProgress = true;
-    } else if (row.isOver !== true && store.order.followsNewOutcomes(row)) {
+    } else if (row.isOver !== true && store.history.followsNewOutcomes(row)) {
       row = { ...row, calledMs: Date.now() };
       // A later wait must not end before this one, just because its write is quicker.
       await waits.holdDuring(store.put({ [key]: row }));
@@ -497,11 +497,11 @@ export class StepRunner {
     // A reopened step has not overlapped with the refund that followed its failure.
     const reopenedMs = store.row('retries', name)?.reopenedMs ?? 0;
     const calledMs = row.dueMs === undefined ? undefined : row.calledMs;
-    const startedMs = calledMs ?? store.order.firstStartOf(key, row);
+    const startedMs = calledMs ?? store.history.firstStartOf(key, row);
     await store.order.deliver(key, Math.max(startedMs, reopenedMs));
     this.#checkOpen(what);
     // This write must not delay the outcome, because later ones would overtake it.
-    const clearing = store.missing.clearMark(key);
+    const clearing = store.gaps.clearMark(key);
     if (clearing !== null) void this.#busy(clearing);
   }
 
@@ -546,8 +546,8 @@ export class StepRunner {
     this.#endHandler();
     if (this.#parts === null) return;
     this.#parts.admission.hasReturned = true;
-    this.#parts.store.missing.hasReturned = true;
-    if (this.#parts.store.missing.isWaiting) this.#parts.store.order.deliverSoon();
+    this.#parts.store.gaps.noteReturn();
+    if (this.#parts.store.gaps.isWaiting) this.#parts.store.order.deliverSoon();
     this.#parts.failures.forgetSteps(failedStepsOf(thrown?.error));
     this.#isUnwinding =
       this.#usesSteps && thrown !== null && !(thrown.error instanceof Postponement);

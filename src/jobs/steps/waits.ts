@@ -180,7 +180,7 @@ export class Waits {
   #look(): void {
     // The end of a read or a replay causes another look.
     if (this.#isReading || this.#holds > 0) return;
-    const mayEnd = this.#store.order.waitsThatMayEnd();
+    const mayEnd = this.#store.gaps.waitsThatMayEnd();
     const waits = [...this.#pending].filter(({ kind, name }) => mayEnd(kind === 'waitFor', name));
     const awaited = waits.filter(isForEvent).map(({ name }) => name);
     const next = this.#nextOf(waits);

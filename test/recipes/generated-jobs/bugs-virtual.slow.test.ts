@@ -14,8 +14,9 @@ import { makeReady } from '../../../src/jobs/run/context.ts';
 import { FairTakes } from '../../../src/jobs/run/fair-takes.ts';
 import { Slots } from '../../../src/jobs/run/slots.ts';
 import { Admission } from '../../../src/jobs/steps/admission.ts';
+import { CallHistory } from '../../../src/jobs/steps/call-history.ts';
 import * as cutAttempts from '../../../src/jobs/steps/cut-attempts.ts';
-import * as missing from '../../../src/jobs/steps/missing-outcomes.ts';
+import * as inferred from '../../../src/jobs/steps/inferred-races.ts';
 import { StepRunner } from '../../../src/jobs/steps/step-runner.ts';
 import * as moves from '../../../src/jobs/transitions/moves.ts';
 import * as deferrals from '../../../src/jobs/worker/deferrals.ts';
@@ -39,7 +40,7 @@ afterEach(() => void vi.clearAllMocks().restoreAllMocks());
 
 const { mustHold } = Admission.prototype;
 const { waitFor } = StepRunner.prototype;
-const [{ RetryPlan }, { MissingOutcomes }] = [retryPlans, missing];
+const [{ RetryPlan }, { InferredRaces }] = [retryPlans, inferred];
 
 /** It doubts only a failure that the handler has thrown. */
 class TrustingPlan extends RetryPlan {
@@ -51,8 +52,8 @@ class TrustingPlan extends RetryPlan {
 }
 
 /** It waits a second for each outcome that the handler does not ask for. */
-class PatientReplay extends MissingOutcomes {
-  constructor(...[call, store]: ConstructorParameters<typeof MissingOutcomes>) {
+class PatientReplay extends InferredRaces {
+  constructor(...[call, store]: ConstructorParameters<typeof InferredRaces>) {
     const { clock } = call.context;
     const setTimer: Clock['setTimer'] = (ms, run) => clock.setTimer(Math.max(ms, 1_000), run);
     const nowMs = () => clock.nowMs();
@@ -107,7 +108,7 @@ const BUGS: [name: string, theme: ThemeName, check: string, plant: () => void][]
     'a removed step that delays each round of a loop',
     'loops',
     'pauses/slowReplay',
-    () => vi.spyOn(missing, 'MissingOutcomes').mockImplementation(constructorOf(PatientReplay)),
+    () => vi.spyOn(inferred, 'InferredRaces').mockImplementation(constructorOf(PatientReplay)),
   ],
   ['a suspension that a deployment forgets', 'approvals', 'waking/stranded', forgetSuspensions],
   ['a suspension that a crash forgets', 'crash', 'waking/stranded', forgetSuspensions],
@@ -243,7 +244,7 @@ const BUGS: [name: string, theme: ThemeName, check: string, plant: () => void][]
     'a slow read that counts as a removed step',
     'races',
     'replay/flippedRace',
-    () => vi.spyOn(MissingOutcomes.prototype, 'isUndone').mockReturnValue(true),
+    () => vi.spyOn(CallHistory.prototype, 'isUndone').mockReturnValue(true),
   ],
   [
     'a move that changes a field outside the table',

@@ -1,18 +1,26 @@
 import { KvError } from '../../api/index.ts';
 import { onAbort, type Timer } from '../../io/index.ts';
-import { endOf, NEVER_MS, type StoredAttempts, type StoredCall, startOf } from '../format/index.ts';
+import { endOf, NEVER_MS, type StoredCall, startOf } from '../format/index.ts';
 import { TOGETHER_MS } from '../records/timeline.ts';
 import { Postponement, shownJob } from '../run/failed-runs.ts';
+import { lastEndOf } from './call-history.ts';
 import type { Call, CheckpointStore } from './checkpoint-store.ts';
-import { type Gap, isAddedBefore, lastEndOf } from './outcome-order.ts';
+import type { Gap, GapPolicy } from './outcome-order.ts';
 
 /*
- * A replay can reach a stored call that the handler does not make. Either the call was removed, or
- * a slow `await` precedes it. Only the programmer knows which, and says so in `removedSteps`. The
- * job then waits for each other call, and fails in the end.
+ * The inference for handlers that use `Promise.race`. A replay with `removedSteps: 'any'` does not
+ * run this code. It is frozen: released programs rely on it, and it gets no new rule, because each
+ * rule has only moved its faults. A handler that needs more uses `race`, which stores its winner.
  *
- * Without that option, the job waits only for a *rival*: a call that overlapped the waiting one,
- * and so may have decided a race. Then it goes on. docs/reference/JOBS.md has the whole rule.
+ * A replay can reach a stored call that the handler does not make. Either the call was removed, or
+ * a slow `await` precedes it. The job waits for a *rival*: a call that overlapped the waiting one,
+ * and so may have decided a race. It promises this:
+ *
+ * - With a list in `removedSteps`, a race keeps its winner if each branch begins with its call. The
+ *   job fails if an undeclared rival stays away.
+ * - Without that option, a race keeps its winner through a bounded wait. Then the job goes on.
+ *
+ * call-history.ts finds the overlaps. docs/reference/JOBS.md has the waiting times.
  */
 
 /** The wait for any call. Afterwards the job shows its wait, and frees its slot. */
@@ -33,10 +41,9 @@ interface Wait {
 }
 
 /** Decides about the missing outcomes in one call of a handler. */
-export class MissingOutcomes {
-  /** After the handler's return, no order matters any more. */
-  hasReturned = false;
-  readonly isDeclared: boolean;
+export class InferredRaces implements GapPolicy {
+  #hasReturned = false;
+  readonly #isDeclared: boolean;
   readonly #isRemoved: (name: string) => boolean;
   readonly #call: Call;
   readonly #store: CheckpointStore;
@@ -55,15 +62,13 @@ export class MissingOutcomes {
   readonly #passed = new Map<string, string[]>();
   #lastOutcomeMs = 0;
   #hasWarnedOfLateCall = false;
-  /** The times from a step's failure to its `retry`. The handler may not take that branch again. */
-  readonly #undone: { fromMs: number; toMs: number }[] = [];
   #writes: Promise<unknown> = Promise.resolve();
 
   constructor(call: Call, store: CheckpointStore) {
     this.#call = call;
     this.#store = store;
     const { removedSteps } = call.context.options;
-    this.isDeclared = removedSteps !== undefined;
+    this.#isDeclared = removedSteps !== undefined;
     if (typeof removedSteps === 'function') {
       const job = shownJob(call.taken, call.calls);
       this.#isRemoved = (name) => removedSteps(name, job) === true;
@@ -74,28 +79,30 @@ export class MissingOutcomes {
     return this.#wait !== null;
   }
 
-  /** Returns the row as the replay must treat it. @throws as `removedSteps`. */
+  /** @throws as `removedSteps`. */
   noteRow(key: string, row: StoredCall): StoredCall {
-    const {
-      reopenedMs: toMs,
-      errors = [],
-      failedMs = errors[0]?.atMs ?? row.atMs,
-    }: StoredAttempts = row;
-    if (toMs !== undefined) this.#undone.push({ fromMs: failedMs, toMs });
     if (row.missing !== undefined) this.#marked.add(key);
     if (row.isSkipped === true) this.#skipped.add(key);
-    return this.#isRemoved(this.#nameOf(key)) ? { ...row, isOptional: true } : row;
+    if (this.#store.history.hasCalled(key)) this.#warnIfLate(key);
+    return this.#isRemoved(this.#store.nameOf(key)) ? { ...row, isOptional: true } : row;
   }
 
-  /** Call it for each call of the handler. */
-  noteCall(key: string): void {
+  noteCall(keys: readonly string[]): void {
+    for (const key of keys) this.#warnIfLate(key);
+  }
+
+  #warnIfLate(key: string): void {
     // An added step leads to the call that it has passed. The loser of a race does not.
     const isLate = this.#passed.delete(key) && Date.now() - this.#lastOutcomeMs > TOGETHER_MS;
     if (!(isLate || this.#skipped.has(key)) || this.#hasWarnedOfLateCall) return;
     this.#hasWarnedOfLateCall = true;
-    const name = JSON.stringify(this.#nameOf(key));
+    const name = JSON.stringify(this.#store.nameOf(key));
     const said = `has called ${name} after later outcomes, so a race may have another winner`;
     this.#warn(`${said}; unless you have added or moved a step, check the job`);
+  }
+
+  noteReturn(): void {
+    this.#hasReturned = true;
   }
 
   /** The new steps may have answered the error, so no later run waits for them. Never rejects. */
@@ -103,22 +110,50 @@ export class MissingOutcomes {
     return this.#change([...this.#passed.values()].flat(), () => ({ isOptional: true }));
   }
 
-  /** True for work such as a refund. But two calls that followed the failure can still race. */
-  isUndone(row: StoredCall, waitingSinceMs = Number.NEGATIVE_INFINITY): boolean {
-    const hasOverlap = waitingSinceMs < endOf(row);
-    return this.#undone.some(({ fromMs, toMs }) => {
-      const mayRace = hasOverlap && fromMs <= waitingSinceMs && waitingSinceMs < toMs;
-      return fromMs <= startOf(row) && startOf(row) <= toMs && !mayRace;
-    });
+  /**
+   * If the first outcome has a gap, an added step comes first, because the handler may make the
+   * missing calls after it.
+   */
+  choose(asked: Iterable<Gap>): Gap | null {
+    let first: Gap | null = null;
+    for (const gap of asked) {
+      const { key, outcome, missing, startedMs } = gap;
+      if (first === null) {
+        const calls = this.#hasReturned ? [] : this.#store.history.uncalledDuring(key, startedMs);
+        first = { ...gap, missing: new Map([...missing, ...calls]) };
+        if (first.missing.size === 0) break;
+        continue;
+      }
+      const row = outcome.stored ?? this.#store.get(key);
+      const isAhead = (other: StoredCall): boolean =>
+        isAddedBefore(row, other) && endOf(other) <= startedMs;
+      // Without `openCalls`, a rival of the first outcome can look like an added step.
+      const isLater = Number(row?.seenPosition) > (first.outcome.stored?.seenPosition ?? 0);
+      const mayPass = missing.size > 0 && (isLater || this.#isDeclared);
+      if (mayPass && [...missing.values()].every(isAhead)) return gap;
+    }
+    return first;
   }
 
-  /** Call it whenever the next outcome has a gap before it. */
+  /** A replay holds back all waits, except an added one, after which its missing calls may come. */
+  waitsThatMayEnd(): (isEvent: boolean, name: string) => boolean {
+    const store = this.#store;
+    if (!this.isWaiting) return () => !store.order.isReplaying;
+    const lastMs = lastEndOf(store.order.gap);
+    return (isEvent, name) => {
+      const row = isEvent
+        ? store.row('waits', name)
+        : (store.row('steps', name) ?? store.row('retries', name));
+      return row !== null && row.atMs > lastMs;
+    };
+  }
+
   waitAt(gap: Gap): void {
     if (this.#wait?.key === gap.key) {
       if (this.#isAtRest && this.#limitOf(gap) === 0) this.#look();
       return;
     }
-    this.endWait();
+    this.#endWait();
     const { clock, options } = this.#call.context;
     const { name, waitedMs = 0 } = this.#store.get(gap.key)?.missing ?? {};
     this.#longestMs = Math.max(this.#longestMs, waitedMs);
@@ -134,9 +169,8 @@ export class MissingOutcomes {
     };
   }
 
-  /** Call it before each outcome. Resolves when the run may go on; null if it may at once. */
   goOn(): Promise<void> | null {
-    this.endWait();
+    this.#endWait();
     this.#lastOutcomeMs = Date.now();
     return this.#isAtRest ? this.#resume().catch(this.#call.interrupt) : null;
   }
@@ -146,24 +180,23 @@ export class MissingOutcomes {
     this.#setAtRest(false);
     resumption.note('replay');
     await Promise.all([slot.endGap(), resumption.goOn({ next: 'work', signal: stop.signal })]);
-    if (resumption.mustEnd && !this.#isInStep && !this.hasReturned) this.#rerun();
+    if (resumption.mustEnd && !this.#isInStep && !this.#hasReturned) this.#rerun();
     // The wait must not use up the handler's `timeoutMs`.
     else restartTimer();
   }
 
-  /** Call it after each outcome. Null for no write. */
   clearMark(key: string): Promise<unknown> | null {
     return this.#marked.delete(key) ? this.#change([key], () => ({ missing: undefined })) : null;
   }
 
-  endWait(): void {
+  #endWait(): void {
     this.#wait?.timer.cancel();
     this.#wait?.forgetStop();
     this.#wait = null;
   }
 
   close(): void {
-    this.endWait();
+    this.#endWait();
     this.#setAtRest(false);
   }
 
@@ -173,7 +206,7 @@ export class MissingOutcomes {
     if (wait === null) return;
     wait.timer.cancel();
     if (gap?.key !== wait.key) {
-      this.endWait();
+      this.#endWait();
       return order.deliverSoon();
     }
     const { context, activity, slot, restartTimer } = this.#call;
@@ -181,7 +214,7 @@ export class MissingOutcomes {
     const spentMs = Math.ceil(clock.nowMs() - wait.sinceMs);
     const missing = { name: this.#firstNameIn(gap), waitedMs: wait.beforeMs + spentMs };
     const restMs = this.#limitOf(gap) - missing.waitedMs;
-    if (restMs <= 0) return order.holdDuring(this.#giveUp(gap));
+    if (restMs <= 0) return this.#holdDuring(this.#giveUp(gap));
 
     const isBusy = activity.runningAttempts.length > 0;
     const isStopping = options.signal?.aborted === true;
@@ -194,7 +227,7 @@ export class MissingOutcomes {
     // An `await` that hangs may succeed in another run.
     const isInStep = this.#isInStep;
     if (!isInStep && (isStopping || spentMs >= this.#longestMs + RIVAL_WAIT_MS))
-      return order.holdDuring(this.#writes.then(() => this.#rerun()));
+      return this.#holdDuring(this.#writes.then(() => this.#rerun()));
     if (!isBusy) {
       this.#setAtRest(true);
       slot.beginGap(isInStep);
@@ -210,6 +243,11 @@ export class MissingOutcomes {
     return isAsked || this.#call.activity.runningAttempts.length > 0;
   }
 
+  #holdDuring(task: Promise<unknown>): void {
+    this.#endWait();
+    this.#store.order.holdDuring(task);
+  }
+
   #rerun(): void {
     this.#call.interrupt(new Postponement(Date.now()));
   }
@@ -218,28 +256,28 @@ export class MissingOutcomes {
   #awaitedIn(gap: Gap): string[] {
     const { key: waiting, startedMs, missing } = gap;
     // Revisions order rows without positions, so a write would move such an outcome.
-    if (this.hasReturned || !this.#store.order.hasPositions) return [];
-    const own = this.isDeclared ? this.#store.get(waiting) : null;
+    if (this.#hasReturned || !this.#store.order.hasPositions) return [];
+    const own = this.#isDeclared ? this.#store.get(waiting) : null;
     // Without `isAdded`, any call may be an added one.
     const precedes = (row: StoredCall): boolean =>
       own?.isAdded !== undefined && !isAddedBefore(own, row);
-    const isParallel = !this.isDeclared && this.#store.order.hasOtherBranch(gap);
+    const isParallel = !this.#isDeclared && this.#store.history.hasOtherBranch(gap);
     return [...missing].flatMap(([key, row]) => {
       const isRival = isParallel || precedes(row) || endOf(row) > startedMs;
-      return isRival && !this.isUndone(row, startedMs) ? key : [];
+      return isRival && !this.#store.history.isUndone(row, startedMs) ? key : [];
     });
   }
 
   #firstNameIn(gap: Gap): string {
-    return this.#nameOf(this.#awaitedIn(gap)[0] ?? '');
+    return this.#store.nameOf(this.#awaitedIn(gap)[0] ?? '');
   }
 
   #limitOf(gap: Gap): number {
     const awaited = this.#awaitedIn(gap);
     if (awaited.length === 0) return 0;
-    if (this.isDeclared) return this.#mayFollowAddedCall(gap) ? NEVER_MS : LONG_WAIT_MS;
-    const { order } = this.#store;
-    const hasDeadline = [...order.openKeys].some((key) => this.#isWait(key));
+    if (this.#isDeclared) return this.#mayFollowAddedCall(gap) ? NEVER_MS : LONG_WAIT_MS;
+    const { history } = this.#store;
+    const hasDeadline = [...history.openKeys].some((key) => this.#isWait(key));
     // Calls that began together had no slow `await` between them.
     const isTogether = ([key, row]: [string, StoredCall]): boolean =>
       !awaited.includes(key) || Math.abs(startOf(row) - gap.startedMs) <= TOGETHER_MS;
@@ -248,15 +286,15 @@ export class MissingOutcomes {
     const { timeoutMs = NEVER_MS } = this.#call.context.options;
     const limitMs = hasDeadline ? LONG_WAIT_MS : Math.min(RIVAL_WAIT_MS, timeoutMs / 2);
     // A loop pays once, and a `Promise.all` has no winner.
-    return limitMs <= (this.#paidMs ?? 0) || order.wasJoined(gap) ? 0 : limitMs;
+    return limitMs <= (this.#paidMs ?? 0) || history.wasJoined(gap) ? 0 : limitMs;
   }
 
   /** True while an added call is open, after which the handler may make a missing one. */
   #mayFollowAddedCall(gap: Gap): boolean {
     const store = this.#store;
     const lastMs = lastEndOf(gap);
-    return [...store.order.openKeys].some((key) => {
-      const row = store.get(key) ?? store.get(store.keyOf('retries', this.#nameOf(key)));
+    return [...store.history.openKeys].some((key) => {
+      const row = store.get(key) ?? store.get(store.keyOf('retries', this.#store.nameOf(key)));
       if (row === null) return true;
       // The row of a child has no `isAdded`.
       return row.position === undefined && row.isAdded !== false && row.atMs > lastMs;
@@ -270,7 +308,7 @@ export class MissingOutcomes {
     const name = JSON.stringify(this.#firstNameIn(gap));
     const time = limitMs < RIVAL_WAIT_MS ? `${limitMs} ms` : `${limitMs / 60_000} minutes`;
     const said = `its handler has not called ${name} for ${time}`;
-    if (awaited.length > 0 && this.isDeclared) {
+    if (awaited.length > 0 && this.#isDeclared) {
       await this.clearMark(gap.key);
       const advice =
         'if that step is gone or now comes later, add it to removedSteps; otherwise put a slow ' +
@@ -281,23 +319,24 @@ export class MissingOutcomes {
       );
     }
     this.#paidMs = Math.max(this.#paidMs ?? 0, limitMs);
-    const { order } = this.#store;
+    const { order, history } = this.#store;
     const own = this.#store.get(gap.key);
-    const later = [...gap.missing].filter(([, row]) => !this.isUndone(row));
-    const isAdded = this.isDeclared || later.every(([, row]) => isAddedBefore(own, row));
+    const later = [...gap.missing].filter(([, row]) => !this.#store.history.isUndone(row));
+    const isAdded = this.#isDeclared || later.every(([, row]) => isAddedBefore(own, row));
     const [passed = '', passedRow] = later[0] ?? [];
     // After a throw, the next run needs the stored order.
-    const next = this.hasReturned ? undefined : passedRow?.position;
+    const next = this.#hasReturned ? undefined : passedRow?.position;
     if (isAdded && awaited.length === 0 && next !== undefined && order.hasPositions) {
       const position = order.insert(gap, next);
-      const lone = order.openKeys.size === 1 ? [gap.key] : [];
+      const lone = history.openKeys.size === 1 ? [gap.key] : [];
       this.#passed.set(passed, [...(this.#passed.get(passed) ?? []), ...lone]);
       // The time that other outcomes have waited for the added call does not count.
-      if (this.isDeclared) for (const key of this.#marked) void this.clearMark(key);
+      if (this.#isDeclared) for (const key of this.#marked) void this.clearMark(key);
       return void (await this.#change([gap.key], () => ({ position })));
     }
     const passedOver = later.map(([key]) => key);
-    if (!this.hasReturned) for (const key of passedOver) this.#skipped.add(key);
+    if (!this.#hasReturned) for (const key of passedOver) this.#skipped.add(key);
+    history.forget([...awaited, ...passedOver]);
     order.passOver(gap, [...awaited, ...passedOver]);
     if (limitMs > 0) this.#warn(`goes on without a step, because ${said}`);
     // From now on, each run delivers the rivals after the waiting call.
@@ -330,7 +369,7 @@ export class MissingOutcomes {
   }
 
   #warn(said: string): void {
-    const advice = this.isDeclared
+    const advice = this.#isDeclared
       ? 'begin each branch of a race with its step'
       : 'give removedSteps to work, so that no job has to guess';
     const kind = { type: 'QuorateWarning', code: 'QUORATE_SKIPPED_STEP' };
@@ -345,8 +384,9 @@ export class MissingOutcomes {
   #isWait(key: string): boolean {
     return this.#store.get(key)?.dueMs !== undefined;
   }
+}
 
-  #nameOf(key: string): string {
-    return key.slice(key.indexOf('/', this.#store.keyOf('steps', '').length - 1) + 1);
-  }
+/** True if a replay has first made this call, and had not got the other one's outcome by then. */
+function isAddedBefore(row: StoredCall | null, other: StoredCall): boolean {
+  return row?.isAdded === true && Number(row.seenPosition) < Number(other.position);
 }
