@@ -58,7 +58,6 @@ void pages.work(page, OPTIONS);
 for (const id of ['finished', 'failed', 'scanned', 'wide']) await books.add({}, { id });
 await books.add({}, { id: 'unknown', name: 'bind' });
 await books.add({}, { id: 'idle', name: 'vote' });
-// A job waits in memory from its fifth run on.
 for (const n of upTo(4)) {
   await untilIn('idle', 'delayed');
   await books.send('idle', `vote-${n}`, n);
@@ -66,7 +65,7 @@ for (const n of upTo(4)) {
     async () => !(await books.inspect('idle')).waits.some(({ name }) => name === `vote-${n}`),
   );
 }
-await until(() => count('queue/scans/control/idle/'));
+await untilIn('idle', 'delayed');
 await untilIn('finished', 'done');
 await untilIn('failed', 'failed');
 await untilIn('unknown', 'delayed');
