@@ -264,8 +264,8 @@ export async function connect(
   const options = {
     endpoints: endpointsOf(flags, host),
     requestTimeoutMs: timeoutMs,
-    strictSeq: flags.strictSeq === true,
-    refuseExpiredSession: flags.refuseExpiredSession === true,
+    strictSeq: session !== null && flags.strictSeq === true,
+    refuseExpiredSession: session !== null && flags.refuseExpiredSession === true,
     ...rest,
     ...(tls === undefined ? {} : { tls }),
   };

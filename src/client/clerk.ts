@@ -45,6 +45,7 @@ import {
   deleteInParts,
 } from './delete-in-parts.ts';
 import type { ClerkEvents } from './events.ts';
+import { warnOfIgnoredInConnect, warnOfIgnoredInWatch } from './ignored-options.ts';
 import { CLERK_LIMITS } from './limits.ts';
 import { namespaced } from './namespace.ts';
 import { clockOfRequest, isWorkerd } from './on-fetch/workerd.ts';
@@ -284,8 +285,9 @@ export class Clerk<D extends ValueAs = 'text'> {
   }
 
   /**
-   * Renames the first keys of a span, by default one, so that they begin with `to` instead of
-   * `strip`. A key whose new name exists is skipped, and stays.
+   * Renames the first `limit` keys of a span, so that they begin with `to` instead of `strip`. They
+   * keep their leases and times to live. A key whose new name exists is skipped, and stays. To move
+   * a whole span, repeat the call until it returns no entries.
    * @throws KvError as `put`.
    * @example
    * const { entries } = await clerk.move({ prefix: 'todo/' }, 'doing/', { limit: 10 });
@@ -541,6 +543,7 @@ export class Clerk<D extends ValueAs = 'text'> {
    */
   async watch<A extends ValueAs = D>(span: Span, options: WatchOptions<A> = {}): Promise<Watch<A>> {
     warnUnknownOptions('watch', options, WATCH_NAMES, RISKY.bound);
+    warnOfIgnoredInWatch(options);
     return await openWatch(this.#core, span, options);
   }
 
@@ -652,6 +655,7 @@ export async function createClerk<D extends ValueAs = 'text'>(
   warnUnknownOptions('Clerk.connect', options, CONNECT_NAMES, RISKY.namespace);
   warnUnknownOptions('Clerk.connect, tls', options.tls ?? {}, TLS_NAMES);
   const checked = checkOptions(options);
+  warnOfIgnoredInConnect(options, checked);
   const { signal } = options;
   const core = new ClerkCore(checked, io);
   try {

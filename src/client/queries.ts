@@ -7,6 +7,7 @@ import type { Core } from './core.ts';
 import { CLERK_LIMITS } from './limits.ts';
 import { RISKY, rejectUnknownOptions, warnUnknownOptions } from './option-names.ts';
 import { CALL_NAMES, type CallOptions } from './options.ts';
+import { checkPageOrder } from './page-order.ts';
 import { RANGE_NAMES, type RangeOptions, rangeOf, type Span } from './request.ts';
 import { expectType, type RangeOutcome, rangeOutcomeOf } from './result.ts';
 import {
@@ -151,5 +152,6 @@ export async function range<A extends ValueAs>(
   };
   const answer = await core.ask('range', query, options);
   const result = expectType(answer, 'range', wanted('range', {}));
+  checkPageOrder(core, query.query, result);
   return rangeOutcomeOf(result, formatOf(core, options));
 }

@@ -5,6 +5,7 @@ import {
   type Compare,
   type Delete,
   type Increment,
+  isSingleKey,
   type KeyRange,
   KvError,
   type Move,
@@ -18,10 +19,11 @@ import {
   type Txn,
   type TxnOperation,
 } from '../api/index.ts';
-import type { OptionNames } from '../io/index.ts';
+import { type OptionNames, warnOnce } from '../io/index.ts';
 import { compareBytes, equalBytes, isBytes } from '../lib/index.ts';
 import { expected, expectObject, flagOf } from './arguments.ts';
 import { noteUse } from './condition-uses.ts';
+import { warnOfIgnoredInRange } from './ignored-options.ts';
 import { RISKY, refuseUnknown, warnUnknownOptions } from './option-names.ts';
 import { type Bytes, briefBytesOf, bytesOf, type ValueAs, valueBytes } from './text.ts';
 
@@ -40,17 +42,17 @@ export type Span =
 
 /** Options for reading a span. */
 export interface RangeOptions {
-  /** At most this many keys, the lowest ones; all without it. */
+  /** At most this many keys, the first ones in the chosen order; all without it. */
   readonly limit?: number;
   /** The state as of this revision; without it, now. */
   readonly revision?: number;
   /** Leave the values out. */
   readonly keysOnly?: boolean;
-  /** Only count. */
+  /** Only count all keys of the span. Limit, order and filters then have no effect, and warn. */
   readonly countOnly?: boolean;
   /** Sort field, applied before the limit. Ties are ordered by key bytes. Default: key. */
   readonly sortBy?: RangeOrder['target'];
-  /** Reverses the order. Default: false. */
+  /** Reverses the order. For the next page, give the last key as `to`. Default: false. */
   readonly descending?: boolean;
   /** Only keys last changed in this revision or later. All four filters apply before the limit. */
   readonly minModRevision?: number;
@@ -128,7 +130,10 @@ export const INCREMENT_NAMES: OptionNames<IncrementFields> = { by: true, ...EXPI
 
 /** The options of a move, as a call or as a step. */
 export interface MoveFields {
-  /** At most this many keys, 1 to 1,000; fewer once they hold 1 MiB. Default: 1. */
+  /**
+   * At most this many keys, 1 to 1,000; fewer once they hold 1 MiB. Default: 1, with a warning
+   * unless the span is a single key.
+   */
   readonly limit?: number;
   /** The prefix to replace. Default: the span's `prefix`, its `from`, or the single key. */
   readonly strip?: Bytes;
@@ -204,7 +209,7 @@ function isBelow(key: Uint8Array, end: Uint8Array | null): boolean {
 
 /** @throws KvError INVALID_ARGUMENT */
 export function rangeOf(span: Span, options: RangeOptions): Range {
-  return {
+  const range: Range = {
     type: 'range',
     range: keyRangeOf(span),
     limit: optionalInteger(options.limit, 'limit', 1),
@@ -214,6 +219,8 @@ export function rangeOf(span: Span, options: RangeOptions): Range {
     ...orderOf(options),
     ...boundsOf(options),
   };
+  warnOfIgnoredInRange(range);
+  return range;
 }
 
 /** @throws KvError INVALID_ARGUMENT */
@@ -240,7 +247,7 @@ export function incrementOf(key: Bytes, fields: IncrementFields): Increment {
 }
 
 /** @throws KvError INVALID_ARGUMENT */
-export function moveOf(span: Span, to: Bytes, { limit = 1, strip, lease }: MoveFields): Move {
+export function moveOf(span: Span, to: Bytes, { limit, strip, lease }: MoveFields): Move {
   const range = keyRangeOf(span);
   const named =
     strip === undefined && typeof span === 'object' && 'prefix' in span ? span.prefix : strip;
@@ -248,12 +255,17 @@ export function moveOf(span: Span, to: Bytes, { limit = 1, strip, lease }: MoveF
   if (!equalBytes(prefix, range.from.subarray(0, prefix.length))) {
     throw expected('strip', 'a prefix of all keys of the span', strip);
   }
+  if (limit === undefined && !isSingleKey(range)) {
+    const said = 'without a limit, it moves only the first key of the span';
+    const advice = 'To move all, give a limit and repeat the call until it returns no entries';
+    warnOnce('QUORATE_MOVE_LIMIT', `move: ${said}. ${advice}. To take one key, give limit: 1`);
+  }
   return {
     type: 'move',
     range,
     stripBytes: prefix.length,
     to: bytesOf(to, 'to'),
-    limit: integer(limit, 'limit', 1),
+    limit: optionalInteger(limit, 'limit', 1) ?? 1,
     ...(lease !== undefined && { lease: leaseId(lease) }),
   };
 }

@@ -46,6 +46,7 @@ export {
   STRING,
   shown,
   tildeProblemOf,
+  warnOfIgnored,
   warnOfTilde,
   withMethod,
 } from './rules.ts';

@@ -101,6 +101,14 @@ export function warnOfTilde(what: string, path: unknown): void {
   if (problem !== null) warnOnce('QUORATE_TILDE', `${problem}; until then, ${place}`);
 }
 
+/**
+ * Warns once of an option that is accepted, but does nothing in its place. `what` must hold no id
+ * and no key, because each new text is a new warning.
+ */
+export function warnOfIgnored(what: string, said: string, advice: string): void {
+  warnOnce('QUORATE_IGNORED_OPTION', `${what}: ${said}. ${advice}`);
+}
+
 /** Null unless the file is missing. Node's error shows the path, which may be the secret itself. */
 export function missingSecretFileProblemOf(error: unknown): string | null {
   const code = codeOf(error) ?? '';

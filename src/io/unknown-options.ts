@@ -14,7 +14,7 @@ export interface OptionRules {
 
 /** Warnings that are remembered; made-up names must not fill the memory. */
 const TOLD_MAX = 1_000;
-const told = new Set<string>();
+export const told = new Set<string>();
 
 /** Prints a process warning, once for each text. */
 export function warnOnce(code: WarningCode, said: string): void {

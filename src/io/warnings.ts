@@ -42,6 +42,14 @@ export const WARNINGS = {
       'may be wrong, because an expired session of the same name may have run that write.',
     advice: 'Pass the whole error to `resolve`, or give its `sessionId` too.',
   },
+  QUORATE_ENDLESS_JOBS: {
+    cause: 'Jobs keep adding copies of themselves, or a chain of child jobs is unusually deep.',
+    advice: 'Give `child` and `fanOut` the option `queue`, or check the queue of the `add`.',
+  },
+  QUORATE_IGNORED_OPTION: {
+    cause: 'An option has no effect in its place, or beside another option.',
+    advice: 'Move it to the place that the message names, or remove it.',
+  },
   QUORATE_INVALID_VALUE: {
     cause:
       'A key that you `follow` has a value that is not in the wanted format, such as invalid ' +
@@ -60,11 +68,19 @@ export const WARNINGS = {
       'the other one holds.',
     advice: 'Install the same version of `quorate` and `quorate-client`.',
   },
+  QUORATE_MOVE_LIMIT: {
+    cause: '`move` has got a span of several keys, but no `limit`, so it moves only the first key.',
+    advice: 'Give a `limit`, and repeat the call until it moves nothing. Give 1 to take one key.',
+  },
   QUORATE_NOTHING_TESTED: {
     cause:
       '`simulate` has passed, but has proved little. Either no fault happened while your code ' +
       'was working, or some of that work never started or never ended.',
     advice: 'Give each simulated process some work, and await it.',
+  },
+  QUORATE_PAGE_ORDER: {
+    cause: 'A `range` or `list` goes on after a page in a way that repeats or skips entries.',
+    advice: 'Follow the message. With `descending`, give the last key of the page as `to`.',
   },
   QUORATE_REAL_NETWORK: {
     cause:

@@ -1,5 +1,6 @@
 import { KvError } from '../api/index.ts';
 import type { Clerk } from '../client/index.ts';
+import { warnOfIgnored } from '../io/index.ts';
 import {
   BOOLEAN,
   check,
@@ -137,6 +138,7 @@ export function rateLimiter<D extends AnyFormat = 'text'>(
   checkOptions('rateLimiter', options, RULES);
   check('rateLimiter: points', options.points, RULES.points);
   check('rateLimiter: duration', options.duration, RULES.duration);
+  warnOfIgnoredOptions(options);
   const { Store, Result } = loadLibrary();
 
   class RateLimiterQuorate extends Store {
@@ -161,6 +163,24 @@ export function rateLimiter<D extends AnyFormat = 'text'>(
     }
   }
   return new RateLimiterQuorate(options);
+}
+
+/** The library accepts these combinations in silence. */
+function warnOfIgnoredOptions(options: RateLimiterOptions): void {
+  const { points, duration, blockDuration, blockOnConsumed = 0, execEvenly } = options;
+  const { inMemoryBlockOnConsumed: inMemoryAt, inMemoryBlockDuration } = options;
+  const warn = (said: string, advice: string): void => warnOfIgnored('rateLimiter', said, advice);
+  if (blockOnConsumed > 0 && !blockDuration)
+    warn('blockOnConsumed has no effect without blockDuration', 'Give the seconds of the block');
+  if (options.execEvenlyMinDelayMs && execEvenly !== true)
+    warn('execEvenlyMinDelayMs has no effect without execEvenly', 'Give execEvenly: true');
+  if (execEvenly === true && duration === 0)
+    warn('execEvenly has no effect in a window that never ends', 'Give a duration above 0');
+  const blocksAt = Math.max(blockOnConsumed, points + 1);
+  if (blockDuration && inMemoryAt && inMemoryAt <= blocksAt && !inMemoryBlockDuration) {
+    const said = 'blockDuration has no effect, because inMemoryBlockOnConsumed is reached first';
+    warn(said, 'Give inMemoryBlockDuration too');
+  }
 }
 
 function loadLibrary(): Library {

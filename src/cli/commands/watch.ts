@@ -68,8 +68,8 @@ async function watch(span: Span, flags: WatchFlags, host: Host): Promise<ExitCod
   return await last(flags, host, async (clerk, options) => {
     await findCluster(clerk, options);
     const batches = await clerk.watch(span, {
-      ...options,
-      ...(fromRevision === null ? {} : { fromRevision }),
+      // A watch with a start has no first request that the time limit could cover.
+      ...(fromRevision === null ? options : { signal: options.signal, fromRevision }),
       prevKv: flags.prevKv === true,
       progress,
       as: 'bytes',

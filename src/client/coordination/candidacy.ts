@@ -1,5 +1,5 @@
 import { KvError } from '../../api/index.ts';
-import { type Clock, onAbort, warnOnce } from '../../io/index.ts';
+import { type Clock, onAbort, warnOfIgnored, warnOnce } from '../../io/index.ts';
 import { expected, expectFunction, expectSignal } from '../arguments.ts';
 import { asPartial, failCommit } from '../in-doubt.ts';
 import { CLERK_LIMITS } from '../limits.ts';
@@ -161,6 +161,9 @@ export function entrantOf(
   if (waitMs != null) integer(waitMs, 'waitMs', 0);
   if (options.graceMs != null) integer(options.graceMs, 'graceMs', 0);
   if (options.onLost != null) expectFunction(options.onLost, 'onLost');
+  // A wrapper may pass on a signal that only some of its callers give.
+  if (options.graceMs != null && !('signal' in options))
+    warnOfIgnored(kind, 'graceMs has no effect without a signal', 'Give the signal that stops it');
   const times = {
     ttlMs: leaseTtlOf(what, options),
     waitMs: waitMs ?? undefined,
@@ -179,8 +182,12 @@ export function entrantOf(
 /** The time to live under either name. @throws KvError INVALID_ARGUMENT if they differ. */
 export function leaseTtlOf(
   what: string,
-  { ttlMs, leaseTtlMs }: Pick<CandidacyOptions, 'ttlMs' | 'leaseTtlMs'>,
+  { ttlMs, leaseTtlMs, lease }: Pick<CandidacyOptions, 'ttlMs' | 'leaseTtlMs' | 'lease'>,
 ): number | undefined {
+  if (lease != null && (leaseTtlMs ?? ttlMs ?? lease.ttlMs) !== lease.ttlMs) {
+    const said = 'ttlMs and leaseTtlMs have no effect beside lease, which has its own time to live';
+    warnOfIgnored('a lock, election or semaphore', said, 'Give ttlMs to clerk.lease');
+  }
   if (ttlMs === undefined || leaseTtlMs === undefined || ttlMs === leaseTtlMs)
     return leaseTtlMs ?? ttlMs;
   throw new KvError('INVALID_ARGUMENT', `${what}: ttlMs and leaseTtlMs are one option: give one`);

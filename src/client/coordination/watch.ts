@@ -15,7 +15,7 @@ import { type Entry, entryOf, expectType } from '../result.ts';
 import { type As, formatOf, type Out, outOf, type ValueAs } from '../text.ts';
 import { PollSize } from './poll-size.ts';
 
-/** Options of `clerk.watch`. */
+/** Options of `clerk.watch`. `timeoutMs` limits only the start, and `signal` ends the watch. */
 export interface WatchOptions<A extends ValueAs> extends CallOptions {
   /**
    * The first revision to watch, past or future. By default, the watch starts after the newest

@@ -53,7 +53,7 @@ export function advance(keys: Keys, group: string, touched: Touched | null): Ste
     txn: {
       compares: [{ key: span, version: 0 }],
       success: orElse,
-      failure: [{ move: span, to: keys.ready }, ...also],
+      failure: [{ move: span, to: keys.ready, limit: 1 }, ...also],
     },
   });
   const free = [{ delete: keys.busy(group) }];

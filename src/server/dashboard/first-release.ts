@@ -26,7 +26,8 @@ export class FirstRelease {
       const page = await fetchPage(parseEndpoint(url), { path: '/metrics' }, asking);
       this.#metrics = page.match(USED_METRICS)?.join('\n') ?? '';
     } else {
-      const clerk = await Clerk.connect({ endpoints: [url], signal, ...(tls && { tls }) });
+      const secured = tls !== undefined && parseEndpoint(url, true).tls && { tls };
+      const clerk = await Clerk.connect({ endpoints: [url], signal, ...secured });
       try {
         const status = await clerk.status(url, { timeoutMs });
         this.#status = Buffer.from(encodeStatus(status)).toString('base64');

@@ -109,7 +109,7 @@ export class ClerkActor {
     const io = clerkIo(this.#parts, process, channels);
     const options = {
       endpoints,
-      strictSeq: true,
+      strictSeq: plan.session !== null,
       requestTimeoutMs: plan.timeoutMs,
       ...(plan.session === null ? {} : { session: plan.session }),
       ...(plan.sessionTtlMs === null ? {} : { sessionTtlMs: plan.sessionTtlMs }),

@@ -128,7 +128,7 @@ export class StepDraws {
 
   #rangeOptions(): RangeOptions {
     const stream = this.#stream;
-    return {
+    const options: RangeOptions = {
       keysOnly: stream.chance(0.2),
       countOnly: stream.chance(0.1),
       descending: stream.chance(0.3),
@@ -137,6 +137,9 @@ export class StepDraws {
       ...(stream.chance(0.3) && { sortBy: stream.pick(SORT_TARGETS) }),
       ...(stream.chance(0.3) && { [stream.pick(BOUNDS)]: this.#revision({ prefix: STEP_KEYS }) }),
     };
+    // The clerk warns of the options that a count ignores.
+    const { countOnly, revision } = options;
+    return countOnly ? { countOnly, ...(revision !== undefined && { revision }) } : options;
   }
 
   /** After a folder, this leaves one byte of the longest key: `2` fits, and `22` does not. */

@@ -1,0 +1,91 @@
+import { expect, test } from 'vitest';
+import { collectFirstWarnings } from '../io/testing/warnings.ts';
+import { rateLimiter, semaphore } from '../recipes/index.ts';
+import { warnOfIgnoredInConnect } from './ignored-options.ts';
+import type { Clerk, ClerkOptions } from './index.ts';
+import { checkOptions } from './options.ts';
+import { MachineWorld } from './testing/machine-world.ts';
+
+const warnings = collectFirstWarnings();
+
+function expectWarning(part: string | null): void {
+  expect(warnings()).toEqual(part === null ? [] : [expect.stringContaining(part)]);
+}
+
+const PEM = '-----BEGIN';
+
+test.each<[Partial<ClerkOptions>, string | null]>([
+  [{ strictSeq: true }, 'strictSeq has no effect'],
+  [{ refuseExpiredSession: true }, 'refuseExpiredSession has no effect'],
+  [{ strictSeq: true, refuseExpiredSession: true, session: 's', discover: true }, null],
+  [{ fetch: true, discover: true }, 'discover has no effect'],
+  [{ tls: { ca: PEM, caFile: 'ca.pem' } }, 'tls.caFile has no effect'],
+  [{ tls: { caFile: 'ca.pem', insecureSkipVerify: true } }, 'trusts any member'],
+  [{ tls: { ca: PEM }, endpoints: 'http://a:1' }, 'not encrypted'],
+  [{ tls: { ca: PEM }, endpoints: 'http://a:1,b:1' }, null],
+  [{ tls: { insecureSkipVerify: false }, endpoints: 'http://a:1' }, null],
+])('connect with %j warns with %s', (options, part) => {
+  const given = { endpoints: 'a:1', ...options };
+  warnOfIgnoredInConnect(given, checkOptions(given));
+  expectWarning(part);
+});
+
+const ALL = { prefix: 'k/' };
+const LIMITER = { points: 5, duration: 60 };
+const BLOCK = { ...LIMITER, blockDuration: 600 };
+
+test.each<[string | null, (clerk: Clerk) => unknown]>([
+  ['ignores the filters', (clerk) => clerk.range(ALL, { countOnly: true, minModRevision: 2 })],
+  ['ignores limit', (clerk) => clerk.txn({ success: [{ range: ALL, countOnly: true, limit: 1 }] })],
+  ['ignores sortBy', (clerk) => clerk.range(ALL, { countOnly: true, descending: true })],
+  [null, (clerk) => clerk.range(ALL, { countOnly: true, revision: 1 })],
+  ['beside fromRevision', (clerk) => clerk.watch(ALL, { fromRevision: 1, timeoutMs: 5 })],
+  [null, (clerk) => clerk.watch(ALL, { timeoutMs: 5_000 })],
+  ['graceMs has no effect', (clerk) => clerk.lock('l', { graceMs: 5 })],
+  [null, (clerk) => clerk.elect('e', '', { graceMs: 5, signal: new AbortController().signal })],
+  [
+    'beside lease',
+    async (clerk) => clerk.lock('l', { lease: await clerk.lease({ ttlMs: 9_000 }), ttlMs: 5_000 }),
+  ],
+  [
+    'beside lease',
+    async (clerk) => {
+      const lease = await clerk.lease({ ttlMs: 9_000 });
+      await semaphore(clerk, 's', () => {}, { permits: 1, lease, leaseTtlMs: 5_000 });
+    },
+  ],
+  ['only the first key', (clerk) => clerk.move(ALL, 'new/')],
+  ['only the first key', (clerk) => clerk.txn({ success: [{ move: ALL, to: 'new/' }] })],
+  [null, (clerk) => clerk.move(ALL, 'new/', { limit: 1 })],
+  [null, (clerk) => clerk.move('k/a', 'b')],
+  ['without blockDuration', (clerk) => rateLimiter(clerk, { ...LIMITER, blockOnConsumed: 9 })],
+  ['without execEvenly', (clerk) => rateLimiter(clerk, { ...LIMITER, execEvenlyMinDelayMs: 9 })],
+  ['never ends', (clerk) => rateLimiter(clerk, { points: 5, duration: 0, execEvenly: true })],
+  ['reached first', (clerk) => rateLimiter(clerk, { ...BLOCK, inMemoryBlockOnConsumed: 6 })],
+  [null, (clerk) => rateLimiter(clerk, { ...BLOCK, inMemoryBlockOnConsumed: 7 })],
+])('call %# warns with %s', async (part, call) => {
+  const world = new MachineWorld();
+  await world.run(Promise.resolve(call(await world.clerk())));
+  expectWarning(part);
+});
+
+type Bound = (lastKey: string) => object;
+const AFTER: Bound = (key) => ({ from: `${key}\0` });
+const BEFORE: Bound = (key) => ({ to: key });
+
+test.each<[object, Bound, string | null]>([
+  [{}, AFTER, null],
+  [{ descending: true }, BEFORE, null],
+  [{ descending: true }, AFTER, 'Give that key as to'],
+  [{ descending: true }, (key) => ({ from: key }), 'Give that key as to'],
+  [{ sortBy: 'modRevision' }, AFTER, 'skips and repeats'],
+  [{ sortBy: 'modRevision', descending: true }, BEFORE, 'skips and repeats'],
+])('a second page with %j and %s warns with %s', async (order, bound, part) => {
+  const world = new MachineWorld();
+  const clerk = await world.clerk();
+  for (const name of 'abcdef') world.put(`k/${name}`);
+  const options = { limit: 2, ...order };
+  const { entries } = await world.run(clerk.range(ALL, options));
+  await world.run(clerk.range({ ...ALL, ...bound(String(entries.at(-1)?.key)) }, options));
+  expectWarning(part);
+});
