@@ -10,9 +10,10 @@ import { expressOnce, fastifyOnce, type HttpHandler } from './index.ts';
 const newClerk = useStore();
 const options = { scope: () => 'ann' };
 
-const order: HttpHandler = async (_, { tx }) => {
+const order: HttpHandler = async (_, { tx, key }) => {
   const number = Number(await tx.get('orders')) + 1;
   tx.put('orders', `${number}`);
+  tx.put(`keys/${key}`, '');
   return new Response(`order ${number}`, { status: 201 });
 };
 
@@ -27,4 +28,5 @@ some.each([
     [1, 2, 1].map((number) => `201 order ${number}`),
   );
   expect(await clerk.get('orders')).toBe('2');
+  expect((await clerk.range({ prefix: 'keys/' })).count).toBe(2);
 });

@@ -25,6 +25,7 @@ import {
   type StoredResponse,
   storedOf,
 } from './http-response.ts';
+import { runKeyOf } from './run-key.ts';
 
 /** One request, as the adapter of a framework presents it. */
 export interface Exchange<R> {
@@ -61,7 +62,7 @@ export function runOf(request: unknown): Run | null {
 }
 
 /**
- * The transaction, signal and fencing token of a request. Use `tx` before you respond.
+ * The transaction, key, signal and fencing token of a request. Use `tx` before you respond.
  * @throws KvError INVALID_ARGUMENT if the middleware does not guard the request.
  */
 export function onceOf(request: object): Run {
@@ -139,7 +140,7 @@ async function handleInTime<R extends HttpRequest>(
       context,
       key,
       { what: task.what, signal: undefined, graceMs: undefined },
-      (hold) => handleAndCommit({ ...hold, shown: context.shown }, key, task, exchange),
+      (hold) => handleAndCommit({ ...hold, context }, key, task, exchange),
     );
   } finally {
     timer.cancel();
@@ -147,7 +148,7 @@ async function handleInTime<R extends HttpRequest>(
 }
 
 async function handleAndCommit<R extends HttpRequest>(
-  { atomically, signal, fencingToken, shown }: Hold & Pick<RecipeContext, 'shown'>,
+  { atomically, signal, fencingToken, context }: Hold & { readonly context: RecipeContext },
   key: LeasedKey,
   task: Task,
   { request, earlier, handle, isRepeatable }: Exchange<R>,
@@ -159,7 +160,13 @@ async function handleAndCommit<R extends HttpRequest>(
       if (!isRepeatable && runOf(request) !== null) {
         throw new KvError('CONFLICT', `${task.what}: a read key changed`);
       }
-      const run: Run = { tx: shown(tx), signal, fencingToken, run: (runOf(request)?.run ?? 0) + 1 };
+      const run: Run = {
+        tx: context.shown(tx),
+        key: runKeyOf(context, task.key, task.fingerprint ?? ''),
+        signal,
+        fencingToken,
+        run: (runOf(request)?.run ?? 0) + 1,
+      };
       Object.defineProperty(request, RUN, { value: run, configurable: true });
       handled = deferred();
       handle(run).then(handled.resolve, handled.reject);

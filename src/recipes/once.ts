@@ -36,6 +36,7 @@ import {
 } from '../work/index.ts';
 import type { AnyFormat } from './any-format.ts';
 import { type Claim, claim, putAnswer, type Task } from './claim.ts';
+import { runKeyOf } from './run-key.ts';
 
 /** Options of `once`. */
 export interface OnceOptions extends HoldOptions {
@@ -57,7 +58,7 @@ export interface OnceOptions extends HoldOptions {
  * Gives every caller of a key the same answer, as JSON returns it, so a `Date` becomes a string
  * also for the first caller. One caller runs `work`, and the others wait. Writes to `tx` commit
  * with the answer, exactly once. The function itself can run again after a crash, a pause or a
- * conflict, so external effects must be idempotent.
+ * conflict, so give its `key` to external services as the idempotency key.
  *
  * If the work throws, nothing is stored, and the next caller runs it. To store a refusal, return
  * it.
@@ -116,6 +117,7 @@ async function runUntilDone<D extends ValueAs>(
           isCommitting = false;
           const run = {
             tx: context.shown<D>(tx),
+            key: runKeyOf(context, task.key, task.fingerprint ?? ''),
             fencingToken: hold.fencingToken,
             run: ++attempts.runs,
           };

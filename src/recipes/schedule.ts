@@ -28,6 +28,7 @@ import {
 } from '../work/index.ts';
 import type { AnyFormat } from './any-format.ts';
 import { lead } from './exclusive.ts';
+import { runKeyOf } from './run-key.ts';
 
 /** Options of `schedule`. */
 export interface ScheduleOptions extends HoldOptions {
@@ -52,7 +53,7 @@ export interface ScheduleOptions extends HoldOptions {
   readonly onRepeat?: (error: unknown, dueAt: Date) => unknown;
 }
 
-/** The argument of scheduled work. */
+/** The argument of scheduled work. Each due time has its own `key`. */
 export interface ScheduledRun<D extends ValueAs = 'text'> extends Run<D> {
   /** The time that the pattern names. It is the same if the run is repeated. */
   readonly dueAt: Date;
@@ -248,7 +249,8 @@ async function runOverdue(
   try {
     await atomically(
       async (tx) => {
-        const run = { tx, fencingToken, run: ++attempts.runs, dueAt: new Date(dueAt) };
+        const key = runKeyOf(job, job.lastKey, dueAt.toISOString());
+        const run = { tx, key, fencingToken, run: ++attempts.runs, dueAt: new Date(dueAt) };
         await runInTime(job, runSignal, run, work);
         finish(tx);
       },

@@ -121,6 +121,12 @@ export interface Held<D extends ValueAs = 'text'> extends Fenced {
 export interface Run<D extends ValueAs = 'text'> extends Fenced {
   /** Takes up to 127 writes, and commits together with the record that the work is done. */
   readonly tx: Transaction<D>;
+  /**
+   * An idempotency key for external services. It is the same if this work runs again, also in
+   * another process, and differs for all other work of the cluster. It is always present, and
+   * optional only so that a fake run fits this type.
+   */
+  readonly key?: string;
   /** Counts this caller's runs of the work from 1. A conflict or a lost lease causes another. */
   readonly run: number;
 }

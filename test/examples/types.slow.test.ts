@@ -19,6 +19,7 @@ const APPLICATION = `
   declare function ship(id: string, key?: string): Promise<void>;
   declare function refund(receipt: object, key: string): Promise<void>;
   declare function buildReport(options: { signal: AbortSignal }): Promise<string>;
+  declare function sendMail(text: string, options: { idempotencyKey?: string, signal: AbortSignal }): Promise<void>;
   declare function fetchRates(options: { signal: AbortSignal }): Promise<object>;
   declare function encode(file: string, options: { signal: AbortSignal }): Promise<Uint8Array>;`;
 
