@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import type { Clerk } from '../../client/index.ts';
-import { clerkStore, whileHeld } from '../../undo/index.ts';
+import { clerkStore, recipeOf, whileHeld } from '../../undo/index.ts';
 import { showProgress } from '../admin/snapshot-progress.ts';
 import { openTarget, type Target } from '../admin/snapshot-target.ts';
 import { argumentBytes } from '../bytes-input.ts';
@@ -25,6 +25,7 @@ jsonl holds any bytes. json, yaml and env hold text, and name the keys without t
 Examples:
   quorate export "" all.jsonl
   quorate export config/ config.yaml --at 1h
+  quorate export old/ --with-ttl | quorate import - new/
   quorate export user/ | gzip > users.jsonl.gz`;
 
 /** Text is gathered up to this length before it is written. */
@@ -73,7 +74,7 @@ async function exportTo(given: string, file: string, flags: ExportFlags, host: H
   const opening = { ...callOptions(flags, host), host, force: flags.force === true };
   const isOutput = file === '-' || file === '/dev/stdout';
   const target = isOutput ? standardOutput(host) : await openTarget(file, opening);
-  const { revision, keys, skipped, bytes } = await read(flags, host, (clerk, calls) =>
+  const { revision, keys, skipped, ofRecipes, bytes } = await read(flags, host, (clerk, calls) =>
     whileHeld(clerkStore(clerk, calls), past, async () => {
       const at = past === null ? calls : { ...calls, revision: past };
       const found = await clerk.range({ prefix }, { ...at, countOnly: true });
@@ -95,8 +96,13 @@ async function exportTo(given: string, file: string, flags: ExportFlags, host: H
   if (skipped > 0) {
     const why = withTtl
       ? 'whose lease has ended'
-      : 'with a lease or a time to live; see --with-ttl';
+      : 'with a lease or a time to live; to copy or rename all keys, add --with-ttl';
     host.err(`note: skipped ${counted(skipped, 'key')} ${why}`);
+  }
+  if (ofRecipes > 0 && !withTtl) {
+    const said = `the export lacks ${counted(ofRecipes, 'record')} of finished work (once or jobs)`;
+    const risk = 'so that work can run again on a copy';
+    host.err(`warning: ${said}, ${risk}; export with --with-ttl before you delete these keys`);
   }
   if (format !== 'jsonl' && bytes > FORMAT_LIMITS.fileBytesMax[format]) {
     host.err(`note: quorate import reads no ${format} of this size; use jsonl for that`);
@@ -121,12 +127,15 @@ function standardOutput(host: Host): Omit<Target, 'leftover'> {
   };
 }
 
-async function write(job: Job): Promise<{ keys: number; skipped: number; bytes: number }> {
+/** `ofRecipes` counts the skipped keys that keep finished work from running again. */
+async function write(
+  job: Job,
+): Promise<Record<'keys' | 'skipped' | 'ofRecipes' | 'bytes', number>> {
   const { clerk, calls, extent, target } = job;
   const writer = FORMATS[job.format].writer({ ...extent, warn: job.warn });
   const progress = target.isStandardOutput ? null : showProgress('exporting');
   const ttlOf = leaseTimes(job);
-  const done = { keys: 0, skipped: 0, bytes: 0 };
+  const done = { keys: 0, skipped: 0, ofRecipes: 0, bytes: 0 };
   let text = writer.begin;
   const flush = async (): Promise<void> => {
     const data = Buffer.from(text);
@@ -140,6 +149,8 @@ async function write(job: Job): Promise<{ keys: number; skipped: number; bytes: 
       const ttlMs = lease === undefined ? null : await ttlOf(lease);
       if (lease !== undefined && ttlMs === null) {
         done.skipped++;
+        const kind = recipeOf({ key, value })?.kind;
+        if (kind === 'answer' || kind === 'id') done.ofRecipes++;
         continue;
       }
       done.keys++;

@@ -1,9 +1,10 @@
-import { mkdtemp, readdir, rm } from 'node:fs/promises';
+import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import fc from 'fast-check';
 import { expect, onTestFinished, test } from 'vitest';
 import { API_LIMITS } from '../../api/index.ts';
 import { changeQuota } from '../../client/index.ts';
+import { once, queue } from '../../recipes/index.ts';
 import { TestHost } from '../testing/host.ts';
 import { currentEntries } from './current.ts';
 import { openCluster } from './testing/cluster.ts';
@@ -89,6 +90,31 @@ test('keys with a lease travel only on request, and still expire', async () => {
   expect(Number(await clerk.ttl('b/k')) / 86_400_000).toBeCloseTo(2, 0);
   await quorate('import - b/ --format env', 'k=v');
   expect(await clerk.ttl('b/k')).toBe(Infinity);
+});
+
+test("the manual's rename keeps times to live and finished work, and a plain export warns", async () => {
+  const { clerk, quorate } = await openCluster();
+  const deposit = (prefix: string) =>
+    once(clerk.within(prefix), 'deposit', ({ tx }) => tx.increment('balance'));
+  const stop = new AbortController();
+  const jobs = queue(clerk.within('old/'), 'q');
+  await Promise.all([deposit('old/'), clerk.put('old/login', '', { ttlMs: 600_000 })]);
+  await jobs.add(1, { id: 'a' });
+  await jobs.work(() => stop.abort(), { signal: stop.signal });
+  expect((await quorate('export old/')).err).toContain('lacks 2 records of finished work');
+  const page = await readFile(new URL('../../../docs/manual/DATA.md', import.meta.url), 'utf8');
+  const line =
+    /^quorate (export old.*) \| quorate (import.*) && quorate (del.*)$/m.exec(page) ?? [];
+  const exported = await quorate(String(line[1]));
+  expect(exported.err).not.toMatch(/note|warning/);
+  expect((await quorate(String(line[2]), exported.out)).code).toBe(0);
+  expect((await quorate(String(line[3]))).code).toBe(0);
+  await deposit('new/');
+  expect(await clerk.getMany(['new/balance', 'old/balance'])).toEqual(['1', null]);
+  expect(await clerk.ttl('new/login')).toBeLessThan(700_000);
+  expect(await queue(clerk.within('new/'), 'q').add(1, { id: 'a' })).toMatchObject({
+    added: false,
+  });
 });
 
 test.each([
