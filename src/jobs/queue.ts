@@ -1,16 +1,7 @@
 import type { CallOptions, Clerk, ValueAs } from '../client/index.ts';
 import { beforeCommit } from '../client/internal.ts';
 import { warnOnce } from '../io/index.ts';
-import {
-  BOOLEAN,
-  check,
-  checkOptions,
-  contextOf,
-  KEEP,
-  NAME,
-  type Rules,
-  SIGNAL,
-} from '../work/index.ts';
+import { check, checkOptions, contextOf, NAME, type Rules, SIGNAL } from '../work/index.ts';
 import {
   cancelJob,
   discardJob,
@@ -40,9 +31,10 @@ import {
   type ListOptions,
   listJobs,
 } from './admin/listing.ts';
+import { isNewestCursor } from './admin/newest.ts';
 import { type JobStatus, Keys, statusOf } from './format/index.ts';
 import type { AddOptions } from './producer/options.ts';
-import { type AddOutcome, Producer } from './producer/producer.ts';
+import type { AddOutcome } from './producer/producer.ts';
 import { awaitResult } from './producer/results.ts';
 import {
   listSchedules,
@@ -54,10 +46,13 @@ import {
   upsertSchedule,
 } from './producer/schedules.ts';
 import { type SendOptions, type SendOutcome, sendEvent, sendEventIn } from './producer/send.ts';
+import { sharedProducer } from './producer/shared-producer.ts';
+import { keysIn } from './producer/tx-adds.ts';
 import { QUEUE_LIMITS } from './records/limits.ts';
 import { Access, callsOf, type JobState, limited, type QueueStore } from './records/lookup.ts';
 import { traceAdd } from './records/tracing.ts';
 import type { JobHandler, JobHandlers, QueueWorker, WorkOptions } from './run/context.ts';
+import { refuseMisplaced } from './run/ignored-options.ts';
 import {
   ADD_RULES,
   CALL_RULES,
@@ -69,6 +64,7 @@ import {
   DELAY,
   LIST_RULES,
   PAGE_RULES,
+  QUEUE_RULES,
   RESCHEDULE_RULES,
   RETRY_RULES,
   SCHEDULE_ID,
@@ -78,9 +74,11 @@ import {
   WITH_PREFIX,
 } from './run/rules.ts';
 import { startWorker } from './worker/start.ts';
-import type { WorkerHandle } from './worker/worker.ts';
 
-/** Options of `queue`. */
+/**
+ * Options of `queue`. They apply to the jobs that this object adds or schedules, so give them in the
+ * process that adds jobs. A worker warns if its jobs lack the options of its own queue object.
+ */
 export interface QueueOptions {
   /** How long the id and result of a job stay after it is done. From 2,000; default ten minutes. */
   readonly keepMs?: number;
@@ -96,7 +94,7 @@ export interface QueueOptions {
  */
 export interface Queue<Data = unknown, Result = unknown, D extends ValueAs = 'text'> {
   /**
-   * Adds a job. Calls on one object keep their order, whether awaited or not. With `tx`, await it.
+   * Adds a job. Calls on one clerk keep their order, whether awaited or not. With `tx`, await it.
    * @throws KvError NO_SPACE if the store is full. If its outcome is unknown, repeat the call with
    *   the same `id`.
    * @example
@@ -221,7 +219,7 @@ export interface Queue<Data = unknown, Result = unknown, D extends ValueAs = 'te
 
 /**
  * The job queue of that name. It needs no setup and no closing; its keys are below `queue/NAME/`.
- * See docs/reference/JOBS.md.
+ * You may keep the object, or call `queue` for each use. See docs/reference/JOBS.md.
  * @throws KvError INVALID_ARGUMENT for a wrong name or option.
  * @example
  * const mail = queue<{ to: string }, string>(clerk, 'mail');
@@ -251,12 +249,11 @@ export function queue(owner: Clerk, name: string, options: QueueOptions = {}): Q
   const { clerk } = context;
   check('queue: clerk', clerk, WITH_PREFIX);
   check('queue: name', name, NAME);
-  checkOptions('queue', options, { keepMs: KEEP, keepHistory: BOOLEAN });
+  refuseMisplaced('queue', options, 'queue');
+  checkOptions('queue', options, QUEUE_RULES);
   const keys = new Keys(name);
-  const workers = new Set<WorkerHandle>();
-  const producer = new Producer(clerk, name, { ...options }, () => {
-    for (const { present } of workers) if (present?.takeIfIdle() === true) return;
-  });
+  const defaults = { ...options };
+  const withProducer = sharedProducer(context, name);
   const untyped: Queue = {
     async add(data, given = {}, ...rest: unknown[]) {
       // `forEach` and `map` pass an array, and released programs may pass anything.
@@ -265,13 +262,11 @@ export function queue(owner: Clerk, name: string, options: QueueOptions = {}): Q
         const advice = "in place of BullMQ's add(name, data, options), write add(data, { name })";
         warnOnce('QUORATE_UNKNOWN_OPTION', `${keys.what}: add ${said}; ${advice}`);
       }
-      checkOptions(`${keys.what}: add`, given, ADD_RULES);
-      checkDeduplication(`${keys.what}: add`, given);
-      if (given.id !== undefined && given.deduplication?.replace === true) {
-        const said = 'give id or replace, not both, because a taken id would lose the last edit';
-        throw keys.invalid(`add: ${said}`);
-      }
-      const add = () => traceAdd(keys, given, (trace) => producer.add(data, given, { trace }));
+      checkAdd(keys, given);
+      const add = () =>
+        withProducer((producer) =>
+          traceAdd(keys, given, (trace) => producer.add(data, given, { trace, defaults })),
+        );
       return await beforeCommit(given.tx, `${keys.what}: add`, add);
     },
     async send(id, event, data, given = {}) {
@@ -282,7 +277,7 @@ export function queue(owner: Clerk, name: string, options: QueueOptions = {}): Q
       const store = limited(clerk, given);
       if (tx === undefined)
         return await sendEvent(store, keys, { id, name: event, data }, callsOf(given));
-      const into = { tx, keys: producer.keysIn(tx, 'send') };
+      const into = { tx, keys: keysIn(clerk, keys, tx, 'send') };
       return await beforeCommit(tx, `${keys.what}: send`, () =>
         sendEventIn(into, new Access(store, keys, given), { id, name: event, data }),
       );
@@ -290,7 +285,7 @@ export function queue(owner: Clerk, name: string, options: QueueOptions = {}): Q
     work(handlers, given = {}) {
       const { what, root, notices } = keys;
       return startWorker(
-        { ...context, keys, workers },
+        { ...context, keys, withProducer, defaults },
         { ...untyped, what, root, notices },
         handlers,
         given,
@@ -316,6 +311,17 @@ export function queue(owner: Clerk, name: string, options: QueueOptions = {}): Q
     ...bulkMethods(clerk, keys),
   };
   return untyped;
+}
+
+function checkAdd(keys: Keys, given: AddOptions): void {
+  const what = `${keys.what}: add`;
+  refuseMisplaced(what, given, 'add');
+  checkOptions(what, given, ADD_RULES);
+  checkDeduplication(what, given);
+  if (given.id !== undefined && given.deduplication?.replace === true) {
+    const said = 'give id or replace, not both, because a taken id would lose the last edit';
+    throw keys.invalid(`add: ${said}`);
+  }
 }
 
 function checkDeduplication(what: string, { deduplication }: AddOptions): void {
@@ -374,7 +380,12 @@ function operatorsMethods(clerk: Clerk, keys: Keys): OperatorsMethods {
     },
     async list(state, given = {}) {
       check(`${keys.what}: list: state`, state, STATE);
-      return await listJobs(storeFor('list', given, LIST_RULES), keys, state, given);
+      const store = storeFor('list', given, LIST_RULES);
+      if (given.newestFirst !== true && isNewestCursor(given.after ?? '')) {
+        const said = 'after comes from a page with newestFirst, so this page is wrong without it';
+        warnOnce('QUORATE_PAGE_ORDER', `${keys.what}: list: ${said}. Give it for every page`);
+      }
+      return await listJobs(store, keys, state, given);
     },
   };
 }

@@ -24,6 +24,18 @@ const TEXT_FORMAT: Rule = {
 
 const contexts = new WeakMap<object, RecipeContext>();
 
+/** State that is made once for a clerk and all its namespaces, and ends with that clerk. */
+export function perClerk<T>(make: () => T): (context: Pick<Holder, 'core'>) => T {
+  const states = new WeakMap<object, T>();
+  return ({ core }) => {
+    // Each namespace has a core of its own, but they all share this object.
+    const { turns } = core.waiters;
+    const state = states.get(turns) ?? make();
+    states.set(turns, state);
+    return state;
+  };
+}
+
 /** Each recipe begins with this. @throws KvError INVALID_ARGUMENT */
 export function contextOf<D extends ValueAs>(what: string, given: Clerk<D>): RecipeContext {
   const known = contexts.get(given);

@@ -29,7 +29,7 @@ export {
   TIMEOUT,
   withMethod,
 } from './arguments.ts';
-export { contextOf, type RecipeContext } from './context.ts';
+export { contextOf, perClerk, type RecipeContext } from './context.ts';
 export { type DueTimes, everyFrom, latestDue, parseCron } from './due-times.ts';
 export { hasCode, messageOf, unknownInternals, warn, whenThereIsRoom } from './failures.ts';
 export {

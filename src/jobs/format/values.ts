@@ -72,6 +72,8 @@ export interface StoredJob {
 interface Parent extends JobAddress {
   readonly order: string;
   readonly name: string;
+  /** The depth of the child, if that is more than its order can show. */
+  readonly depth?: number | undefined;
   /** The queues and groups that it and its own ancestors keep busy. */
   readonly groups?: readonly (readonly [queue: string, group: string])[] | undefined;
 }

@@ -1,8 +1,17 @@
 import type { Condition } from '../../client/index.ts';
-import { backoffMs, type Clock, sleep } from '../../io/index.ts';
-import { type Keys, type Located, pointedIdOf, runsOf, type StoredJob } from '../format/index.ts';
+import { backoffMs, type Clock, sleep, warnOfIgnored } from '../../io/index.ts';
+import {
+  type Keys,
+  type Located,
+  orderOf,
+  pointedIdOf,
+  priorityOf,
+  runsOf,
+  type StoredJob,
+} from '../format/index.ts';
 import { LOOK_PAUSE } from '../records/changes.ts';
-import { lacksLane, withoutLane } from '../records/lanes.ts';
+import { givenGroup, lacksLane, withoutLane } from '../records/lanes.ts';
+import { QUEUE_LIMITS } from '../records/limits.ts';
 import { type Access, findJob, stateOf } from '../records/lookup.ts';
 import { RACE_TRIES_MAX } from '../records/writes.ts';
 import { type Move, replace } from '../transitions/moves.ts';
@@ -74,6 +83,7 @@ export async function planAdd(
     return await planAdd(request, fresh, given, looks + 1);
   }
   if (isTaken || runsOf(job) > 0) return { type: 'add', condition, after: job.id };
+  warnOfKeptOptions(keys, place, fresh);
   const own = {
     key: txKeys.root + entry.key.slice(keys.root.length),
     modRevision: entry.modRevision,
@@ -83,6 +93,22 @@ export async function planAdd(
     id: job.id,
     move: replacing(txKeys, { entry: own, job }, fresh, given),
   };
+}
+
+/** A replaced job stays where it is, so an edit cannot change the options that have put it there. */
+function warnOfKeptOptions(keys: Keys, { entry, job }: Located, fresh: NewJob): void {
+  const priority = priorityOf(fresh.rank);
+  const group = givenGroup(fresh.job);
+  const differs = {
+    priority: priority !== null && priority !== priorityOf(orderOf(entry.key)),
+    group: group !== null && group !== givenGroup(job),
+    keepMs: fresh.job.keepMs !== QUEUE_LIMITS.keepMs && fresh.job.keepMs !== job.keepMs,
+    keepHistory: fresh.job.keepHistory === true && job.keepHistory !== true,
+  };
+  for (const [option, isIgnored] of Object.entries(differs)) {
+    const said = `${option} has no effect on the pending job that deduplication.replace updates`;
+    if (isIgnored) warnOfIgnored(`${keys.what}: add`, said, 'Give it to the first add of that key');
+  }
 }
 
 /** A successor begins as delayed, so that edits can replace it. Its predecessor wakes it. */

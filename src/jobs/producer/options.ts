@@ -1,5 +1,6 @@
 import { KvError } from '../../api/index.ts';
 import type { CallOptions, Transaction, ValueAs } from '../../client/index.ts';
+import { warnOfIgnored } from '../../io/index.ts';
 import type { StoredJob } from '../format/index.ts';
 import { QUEUE_LIMITS } from '../records/limits.ts';
 import type { Deduplication } from './deduplication.ts';
@@ -10,7 +11,7 @@ export interface JobOptions {
   readonly name?: string;
   /**
    * Jobs of one group run one at a time, in the order of their `add`. Concurrent calls have an
-   * order only on the same queue object.
+   * order only on the same clerk.
    */
   readonly group?: string;
   /**
@@ -32,12 +33,12 @@ export interface JobOptions {
   readonly priority?: number;
   /**
    * How long the id and the result stay after the job is done; from 2,000. Default: that of the
-   * queue.
+   * queue object that adds the job.
    */
   readonly keepMs?: number;
   /**
    * The job's data, times and timeline also stay for `keepMs` after it is done or cancelled.
-   * Default: that of the queue.
+   * Default: that of the queue object that adds the job.
    */
   readonly keepHistory?: boolean;
   /** Replaces the worker's `attempts` for this job. */
@@ -71,7 +72,13 @@ export interface AddOptions extends JobOptions, CallOptions {
   readonly tx?: Transaction<ValueAs>;
 }
 
-/** @throws KvError INVALID_ARGUMENT for options that contradict each other. */
+/** The options that a queue object gives to the jobs that it adds. */
+export type Kept = Pick<JobOptions, 'keepMs' | 'keepHistory'>;
+
+/**
+ * Warns of options that another one switches off.
+ * @throws KvError INVALID_ARGUMENT for options that contradict each other.
+ */
 export function checkTogether(what: string, options: Omit<AddOptions, 'tx'>): void {
   const { id, group, groupConcurrency, delayMs = 0, priority, deduplication } = options;
   const refuse = (said: string): never => {
@@ -87,6 +94,24 @@ export function checkTogether(what: string, options: Omit<AddOptions, 'tx'>): vo
     refuse('deduplication.delayMsMax needs replace: true, because only that renews a delay');
   if (/\p{Surrogate}/u.test(`${id} ${group} ${deduplication?.id}`))
     refuse('id or group has half a surrogate pair');
+  if (deduplication?.delayMsMax !== undefined && options.delayMs === undefined) {
+    const said = 'deduplication.delayMsMax has no effect without delayMs, which it only shortens';
+    warnOfIgnored('the options of a job', said, 'Give delayMs beside deduplication');
+  }
+  checkBackoff('the options of a job', options);
+}
+
+/** Warns if the upper bound of a backoff lies below its start. */
+export function checkBackoff(
+  what: string,
+  {
+    backoffMs,
+    backoffMsMax,
+  }: { readonly backoffMs?: number | undefined; readonly backoffMsMax?: number | undefined },
+): void {
+  if (!(Number(backoffMs) > Number(backoffMsMax))) return;
+  const said = 'backoffMs has no effect, because backoffMsMax is lower and limits every pause';
+  warnOfIgnored(what, said, 'Give a backoffMsMax of at least backoffMs in the same options');
 }
 
 /** Undefined if the job follows its worker. */

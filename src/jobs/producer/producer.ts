@@ -1,12 +1,12 @@
 import { KvError } from '../../api/index.ts';
 import type { CallOptions, Clerk, Step, Transaction, ValueAs } from '../../client/index.ts';
 import { type Clock, nextTick } from '../../io/index.ts';
-import { equalBytes, utf8String } from '../../lib/index.ts';
-import { contextOf } from '../../work/index.ts';
+import { contextOf, perClerk } from '../../work/index.ts';
 import {
   encode,
   type GroupLimit,
   Keys,
+  type Located,
   pendingStatus,
   rankOf,
   type StoredJob,
@@ -22,11 +22,13 @@ import { dueAfter } from '../records/writes.ts';
 import { add } from '../transitions/moves.ts';
 import { CallOrder } from './call-order.ts';
 import { type Deduplication, planAdd, successorOf } from './deduplication.ts';
+import { type SpawnWatch, spawnWatchOf } from './endless-spawns.ts';
 import { replannable } from './handler-adds.ts';
-import { type AddOptions, checkTogether, policyOf } from './options.ts';
-import { isRefusal, RequestWindow } from './request-window.ts';
+import { HandlerProbe } from './handler-probe.ts';
+import { type AddOptions, checkTogether, type Kept, policyOf } from './options.ts';
+import { ClerkWindow, isRefusal, RequestWindow } from './request-window.ts';
 import { RevisionSequencer } from './revisions.ts';
-import { type NewJob, TxAdds, unlessTaken } from './tx-adds.ts';
+import { keysIn, type NewJob, TxAdds, unlessTaken } from './tx-adds.ts';
 
 /** The result of `add`. */
 export interface AddOutcome {
@@ -38,9 +40,17 @@ export interface AddOutcome {
   readonly replaced?: true;
 }
 
-/** `freeId` replaces the generated id. The caller knows that no job has it. */
-export type Origin = Pick<StoredJob, 'trace' | 'parent'> & { readonly freeId?: string };
-type Kept = Pick<AddOptions, 'keepMs' | 'keepHistory'>;
+/** The parts of an add that its caller's options do not give. */
+export interface Origin extends Pick<StoredJob, 'trace' | 'parent'> {
+  /** Replaces the generated id. The caller knows that no job has it. */
+  readonly freeId?: string;
+  /** The options of the queue object, or those of a child's parent. */
+  readonly defaults?: Kept;
+  /** The job that adds this child. */
+  readonly spawner?: Located;
+}
+
+const windowsOf = perClerk(() => ({ plain: new ClerkWindow(), unique: new ClerkWindow() }));
 
 /** An `add` outside a transaction. */
 interface Request {
@@ -69,12 +79,15 @@ interface Turn {
  * counter. An add that begins after another one has ended so gets a higher order, on any machine.
  */
 export class Producer {
+  /** The clerk's workers of this queue. */
+  readonly workers = new Set<{ present: { takeIfIdle(): boolean } | null }>();
+  readonly probe = new HandlerProbe();
+  /** The options of a queue object that an `add` has replaced with its own. */
+  readonly replacedDefaults = { keepMs: false, keepHistory: false };
   readonly #clerk: Clerk;
   readonly #clock: Clock;
-  readonly #name: string;
   readonly #keys: Keys;
-  readonly #defaults: Kept;
-  readonly #onSent: () => void;
+  readonly #spawns: SpawnWatch;
   readonly #id = randomName();
   #turn: Turn | null = null;
   #ids = 0;
@@ -87,20 +100,18 @@ export class Producer {
   /** An add with a deduplication key may wait for plain ones, so it must not take their room. */
   readonly #uniqueWindow: RequestWindow;
 
-  /** `onSent` is called while the command that adds a job without a delay waits for its message. */
-  constructor(clerk: Clerk, name: string, defaults: Kept, onSent = (): void => {}) {
+  constructor(clerk: Clerk, name: string) {
     this.#clerk = clerk;
     const { clock, core } = contextOf('queue', clerk);
     this.#clock = clock;
     this.#callOrder = new CallOrder(this.#clock);
-    this.#name = name;
     this.#keys = new Keys(name);
-    this.#defaults = defaults;
-    this.#onSent = onSent;
+    this.#spawns = spawnWatchOf({ core });
     const { requestTimeoutMs } = core;
     const sender = { what: `${this.#keys.what}: add`, clock, requestTimeoutMs };
-    this.#window = new RequestWindow(sender);
-    this.#uniqueWindow = new RequestWindow(sender);
+    const { plain, unique } = windowsOf({ core });
+    this.#window = new RequestWindow(sender, plain);
+    this.#uniqueWindow = new RequestWindow(sender, unique);
   }
 
   async add(data: unknown, options: AddOptions, origin: Origin = {}): Promise<AddOutcome> {
@@ -113,6 +124,7 @@ export class Producer {
     }
     const calls = callsOf(options);
     const fresh = this.#jobOf(data, options, origin);
+    this.#watchSpawn(fresh, options, origin);
     if (tx !== undefined) {
       const addIn = (own: CallOptions): Promise<AddOutcome> =>
         deduplication === undefined
@@ -130,9 +142,30 @@ export class Producer {
     return { id: fresh.job.id, added };
   }
 
-  #jobOf(data: unknown, options: AddOptions, { trace, parent, freeId }: Origin): NewJob {
+  #watchSpawn(fresh: NewJob, { tx, deduplication }: AddOptions, origin: Origin): void {
+    // The queue may refuse such a job, and a given id may count the rounds of a loop.
+    if (fresh.mayExist || (deduplication !== undefined && deduplication.replace !== true)) return;
+    const handler = tx === undefined ? null : HandlerTx.of(tx);
+    const spawner =
+      origin.spawner ??
+      handler?.taken ??
+      (this.workers.size > 0 ? this.probe.callerOf(fresh.json) : null);
+    if (spawner === null) return;
+    const keys =
+      tx === undefined || handler === null
+        ? this.#keys
+        : keysIn(this.#clerk, this.#keys, tx, 'add');
+    const hasRead = handler?.mayConflict === true;
+    if (this.#spawns.note({ keys, spawner, fresh, hasRead }) && handler === null)
+      this.probe.prolong();
+  }
+
+  #jobOf(data: unknown, options: AddOptions, origin: Origin): NewJob {
+    const { trace, parent, freeId, defaults = {} } = origin;
     const { id, name, group = null, groupConcurrency, delayMs = 0, priority } = options;
-    const { keepMs = this.#defaults.keepMs, keepHistory = this.#defaults.keepHistory } = options;
+    const { keepMs = defaults.keepMs, keepHistory = defaults.keepHistory } = options;
+    this.replacedDefaults.keepMs ||= keepMs !== (defaults.keepMs ?? keepMs);
+    this.replacedDefaults.keepHistory ||= keepHistory !== (defaults.keepHistory ?? keepHistory);
     const what = `${this.#keys.what}: add: data`;
     const json = storedJson(what, data);
     const waitMs = Math.min(delayMs, options.deduplication?.delayMsMax ?? delayMs);
@@ -200,7 +233,7 @@ export class Producer {
     calls: Calls,
     isGiven = true,
   ): Promise<AddOutcome> {
-    const txKeys = this.keysIn(tx, 'add');
+    const txKeys = keysIn(this.#clerk, this.#keys, tx, 'add');
     const adds = TxAdds.of(tx, txKeys);
     const earlier = adds.byKey.get(given.id);
     if (earlier !== undefined && given.replace === true) {
@@ -281,7 +314,9 @@ export class Producer {
       return { request, compares: [], success, characters, isAlone };
     });
     for (const command of packed(parts)) void this.#send(command, calls);
-    if (parts.some(({ request }) => request.fresh.job.dueMs === undefined)) this.#onSent();
+    if (parts.every(({ request }) => request.fresh.job.dueMs !== undefined)) return;
+    // The commands still wait for their message, so a take can join it.
+    for (const { present } of this.workers) if (present?.takeIfIdle() === true) return;
   }
 
   /** Settles the request of each part. */
@@ -324,7 +359,7 @@ export class Producer {
     position?: number,
   ): Promise<AddOutcome> {
     const { id } = fresh.job;
-    const adds = TxAdds.of(tx, this.keysIn(tx, 'add'));
+    const adds = TxAdds.of(tx, keysIn(this.#clerk, this.#keys, tx, 'add'));
     const index = digits(position ?? ++adds.count, 4);
     while (adds.ids.has(id)) {
       if (await adds.ids.get(id)) return { id, added: false };
@@ -403,17 +438,6 @@ export class Producer {
     );
     const revision = await this.#revisions.after(read);
     return { stem: `${String(revision).padStart(16, '0')}-${this.#id}-`, exists };
-  }
-
-  /** The transaction may belong to a wider namespace than the queue. */
-  keysIn({ prefix: outer }: Transaction<ValueAs>, method: string): Keys {
-    const own = this.#clerk.prefix;
-    if (equalBytes(own, outer)) return this.#keys;
-    const isInside = equalBytes(own.subarray(0, outer.length), outer);
-    const namespace = isInside ? utf8String(own.subarray(outer.length)) : null;
-    if (namespace !== null) return new Keys(this.#name, namespace);
-    const said = 'the queue is outside the namespace of tx; begin it on a clerk that reaches both';
-    throw this.#keys.invalid(`${method}: ${said}`);
   }
 }
 

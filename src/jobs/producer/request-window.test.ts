@@ -4,16 +4,18 @@ import { KvError } from '../../api/index.ts';
 import type { CallOptions } from '../../client/index.ts';
 import { ManualClock } from '../../io/testing/manual-clock.ts';
 import { deferred } from '../../lib/index.ts';
-import { RequestWindow } from './request-window.ts';
+import { ClerkWindow, RequestWindow } from './request-window.ts';
 
 /** Each request fills the window. */
 function scene() {
   const clock = new ManualClock();
-  const window = new RequestWindow({ what: 'add', clock, requestTimeoutMs: 5_000 });
+  const all = new ClerkWindow();
+  const newWindow = () => new RequestWindow({ what: 'add', clock, requestTimeoutMs: 5_000 }, all);
+  const window = newWindow();
   const sent: { name: string; calls: CallOptions; answer: ReturnType<typeof deferred<void>> }[] =
     [];
-  const send = (name: string, given: CallOptions = {}): Promise<string> =>
-    window
+  const send = (name: string, given: CallOptions = {}, to = window): Promise<string> =>
+    to
       .send(
         1_000_000,
         () => given,
@@ -27,8 +29,25 @@ function scene() {
         () => 'added',
         ({ code }) => code,
       );
-  return { clock, window, sent, send };
+  return { clock, window, newWindow, sent, send };
 }
+
+test("one queue's bulk holds no other queue, and several take turns in one bound", async () => {
+  const { clock, newWindow, sent, send } = scene();
+  const ends = [...'abc'].flatMap((queue) => {
+    const window = newWindow();
+    return [1, 2, 3].map((number) => send(`${queue}${number}`, {}, window));
+  });
+  expect(sent.map(({ name }) => name)).toEqual(['a1', 'b1']);
+  for (let at = 0; at < 9; at++) {
+    expect(sent.length).toBeLessThanOrEqual(at + 2);
+    clock.advance(4_000);
+    sent[at]?.answer.resolve();
+    await turn();
+  }
+  expect(sent.map(({ name }) => name).join(' ')).toBe('a1 b1 c1 a2 b2 c2 a3 b3 c3');
+  expect(new Set(await Promise.all(ends))).toEqual(new Set(['added']));
+});
 
 test('held requests wait in their order for as long as the cluster answers', async () => {
   const { clock, window, sent, send } = scene();

@@ -1,10 +1,13 @@
 import { KvError } from '../../api/index.ts';
 import type { CallOptions } from '../../client/index.ts';
+import { Fifo } from '../../client/internal.ts';
 import { type Clock, onAbort, type Timer } from '../../io/index.ts';
 import { hasCode } from '../../work/index.ts';
 
 /** A link of 10 Mbit/s sends this within a second. A request counts as at least a thousandth. */
 const CHARACTERS_MAX = 1_000_000;
+/** For all queues of a clerk. One queue cannot fill it, so its bulk holds no other queue's adds. */
+const CLERK_CHARACTERS_MAX = 2 * CHARACTERS_MAX;
 
 interface Sender {
   readonly what: string;
@@ -16,21 +19,33 @@ interface Sender {
 /** `isAnswered`: the cluster has just answered another request. */
 type Release = (isAnswered: boolean) => void;
 
+/** The requests in flight of all queues of a clerk, which share its connection. */
+export class ClerkWindow {
+  characters = 0;
+  answeredMs = Number.NEGATIVE_INFINITY;
+  /** Each entry sends one held request of its queue. So the queues take turns. */
+  readonly turns = new Fifo<Release>();
+
+  get hasRoom(): boolean {
+    return this.characters < CLERK_CHARACTERS_MAX;
+  }
+}
+
 /**
- * Bounds the requests in flight, and sends the others later, in their order. Otherwise the last
- * adds of a large batch would spend their time limit behind the first ones. A held request without
- * a `timeoutMs` of its own waits for as long as the cluster answers the earlier ones.
+ * Bounds a queue's requests in flight, and sends the others later, in their order. Otherwise the
+ * last adds of a large batch would spend their time limit behind the first ones. A held request
+ * without a `timeoutMs` of its own waits for as long as the cluster answers the earlier ones.
  */
 export class RequestWindow {
   readonly #sender: Sender;
-  readonly #held: Release[] = [];
-  /** The index of the next held request. */
-  #next = 0;
+  readonly #all: ClerkWindow;
+  readonly #held = new Fifo<Release>();
   #characters = 0;
-  #answeredMs = Number.NEGATIVE_INFINITY;
+  #awaitsTurn = false;
 
-  constructor(sender: Sender) {
+  constructor(sender: Sender, all: ClerkWindow) {
     this.#sender = sender;
+    this.#all = all;
   }
 
   /** `calls` gives the options of the caller's next request. */
@@ -41,17 +56,20 @@ export class RequestWindow {
   ): Promise<T> {
     const size = Math.max(characters, CHARACTERS_MAX / 1_000);
     const start = (own: CallOptions): Promise<T> => this.#start(size, () => request(own));
-    return this.#characters < CHARACTERS_MAX ? start(calls()) : this.#hold(calls, start);
+    const mayStart = this.#characters < CHARACTERS_MAX && this.#all.hasRoom;
+    return mayStart ? start(calls()) : this.#hold(calls, start);
   }
 
   /** Resolves when all earlier requests have been sent. Null if none is held. */
   untilSent(calls: () => CallOptions): Promise<void> | null {
-    return this.#next < this.#held.length ? this.#hold(calls, async () => {}) : null;
+    return this.#held.length > 0 ? this.#hold(calls, async () => {}) : null;
   }
 
   async #start<T>(size: number, request: () => Promise<T>): Promise<T> {
     let isAnswered = true;
+    const all = this.#all;
     this.#characters += size;
+    all.characters += size;
     try {
       return await request();
     } catch (error) {
@@ -59,17 +77,21 @@ export class RequestWindow {
       throw error;
     } finally {
       this.#characters -= size;
-      if (isAnswered) this.#answeredMs = this.#sender.clock.nowMs();
-      this.#releaseHeld(isAnswered);
+      all.characters -= size;
+      if (isAnswered) all.answeredMs = this.#sender.clock.nowMs();
+      this.#askForTurn();
+      while (all.hasRoom && all.turns.length > 0) all.turns.shift()?.(isAnswered);
     }
   }
 
-  #releaseHeld(isAnswered: boolean): void {
-    while (this.#characters < CHARACTERS_MAX && this.#next < this.#held.length)
-      this.#held[this.#next++]?.(isAnswered);
-    if (2 * this.#next < this.#held.length) return;
-    this.#held.splice(0, this.#next);
-    this.#next = 0;
+  #askForTurn(): void {
+    if (this.#awaitsTurn || this.#held.length === 0 || this.#characters >= CHARACTERS_MAX) return;
+    this.#awaitsTurn = true;
+    this.#all.turns.push((isAnswered) => {
+      this.#awaitsTurn = false;
+      this.#held.shift()?.(isAnswered);
+      this.#askForTurn();
+    });
   }
 
   #hold<T>(calls: () => CallOptions, start: (calls: CallOptions) => Promise<T>): Promise<T> {
@@ -78,7 +100,7 @@ export class RequestWindow {
     const sinceMs = clock.nowMs();
     const restMs = (): number =>
       timeoutMs === undefined
-        ? Math.max(sinceMs, this.#answeredMs) + requestTimeoutMs - clock.nowMs()
+        ? Math.max(sinceMs, this.#all.answeredMs) + requestTimeoutMs - clock.nowMs()
         : sinceMs + timeoutMs - clock.nowMs();
     return new Promise((resolve, reject) => {
       let timer: Timer | undefined;
@@ -108,6 +130,7 @@ export class RequestWindow {
       const cancel = () => giveUp('CANCELLED_NOT_APPLIED', 'cancelled behind earlier adds');
       const forget = onAbort(signal, cancel);
       this.#held.push(release);
+      this.#askForTurn();
       if (signal?.aborted === true) cancel();
       else look();
     });

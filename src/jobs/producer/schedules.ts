@@ -1,6 +1,6 @@
 import { KvError } from '../../api/index.ts';
 import type { CallOptions, Clerk, Transaction } from '../../client/index.ts';
-import { warnOnce } from '../../io/index.ts';
+import { warnOfIgnored, warnOnce } from '../../io/index.ts';
 import { type DueTimes, everyFrom, parseCron } from '../../work/index.ts';
 import { encode, type Keys, type StoredSchedule, scheduleOf, withField } from '../format/index.ts';
 import { QUEUE_LIMITS, storedJson } from '../records/limits.ts';
@@ -110,6 +110,15 @@ export async function upsertSchedule(
   if (timeoutMs !== undefined && options.jobTimeoutMs === undefined) {
     const said = 'timeoutMs limits only this call; give jobTimeoutMs to limit each run';
     warnOnce('QUORATE_SCHEDULE_TIMEOUT', `${what}: ${said}`);
+  }
+  if (catchUp === 'all' && options.deduplication !== undefined) {
+    const said = "catchUp: 'all' cannot run every overdue time beside deduplication";
+    const why = 'which drops or merges them while a job is pending';
+    warnOfIgnored(
+      what,
+      `${said}, ${why}`,
+      'To run all of them one at a time, give a group instead',
+    );
   }
   const json = storedJson(`${what}: data`, data);
   const timing = { cron, timezone, everyMs };

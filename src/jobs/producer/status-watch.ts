@@ -2,7 +2,7 @@ import type { Clerk, WatchEvent } from '../../client/index.ts';
 import { hasCode } from '../../client/internal.ts';
 import { onAbort } from '../../io/index.ts';
 import { deferred } from '../../lib/index.ts';
-import { withoutTimeout } from '../../work/index.ts';
+import { contextOf, perClerk, withoutTimeout } from '../../work/index.ts';
 import { revisionOf, untilChange } from '../records/changes.ts';
 
 /** More callers of `result` share a watch. */
@@ -23,7 +23,8 @@ interface Waits {
   shared: SharedWatch | null;
 }
 
-const waitsByClerk = new WeakMap<Clerk, Map<string, Waits>>();
+/** By namespace and queue. */
+const waitsOf = perClerk(() => new Map<string, Waits>());
 
 /**
  * Like `untilChange`, but many callers share one watch of the prefix. A few callers watch their own
@@ -34,16 +35,18 @@ export async function untilStatus(
   { prefix, ...wait }: Wait & { readonly prefix: string },
   isWanted: IsWanted,
 ): Promise<void> {
-  const queues = waitsByClerk.get(clerk) ?? new Map<string, Waits>();
-  const waits = queues.get(prefix) ?? { count: 0, shared: null };
-  waitsByClerk.set(clerk, queues.set(prefix, waits));
+  const context = contextOf('queue', clerk);
+  const queues = waitsOf(context);
+  const queue = JSON.stringify([context.core.waiters.scope, prefix]);
+  const waits = queues.get(queue) ?? { count: 0, shared: null };
+  queues.set(queue, waits);
   try {
     if (++waits.count > OWN_WATCHES_MAX)
       waits.shared ??= new SharedWatch(clerk, prefix, wait.after);
     const after = waits.shared === null ? wait.after : await waits.shared.until(wait, isWanted);
     if (after !== null) await untilChange(clerk, { ...wait, after }, isWanted);
   } finally {
-    if (--waits.count === 0) queues.delete(prefix);
+    if (--waits.count === 0) queues.delete(queue);
     if (waits.count < OWN_WATCHES_MAX / 2) {
       waits.shared?.close();
       waits.shared = null;

@@ -1,6 +1,7 @@
-import type { Condition, Step, Transaction, ValueAs } from '../../client/index.ts';
+import type { Clerk, Condition, Step, Transaction, ValueAs } from '../../client/index.ts';
 import { internalsOf } from '../../client/internal.ts';
-import { type Keys, pendingStatus, type StoredJob } from '../format/index.ts';
+import { equalBytes, utf8String } from '../../lib/index.ts';
+import { Keys, pendingStatus, type StoredJob } from '../format/index.ts';
 import { bytesOfJob, suffixBelow } from '../records/depth.ts';
 import { HandlerTx } from '../records/handler-tx.ts';
 import { isLane } from '../records/lanes.ts';
@@ -194,7 +195,7 @@ export class TxAdds {
   /** See depth.ts. The first job that a handler adds to its own queue may continue a loop. */
   #suffixOf({ parent }: StoredJob): string {
     if (parent !== undefined) return suffixBelow(parent.order, false);
-    const key = HandlerTx.of(this.#tx)?.jobKey;
+    const key = HandlerTx.of(this.#tx)?.taken.entry.key;
     if (key === undefined) return '';
     return suffixBelow(key, this.#stem === null && key.startsWith(this.#keys.root));
   }
@@ -211,6 +212,21 @@ export class TxAdds {
     this.#required.add(id);
     this.require({ key: this.#keys.id(id), is: isFree ? 'equal' : 'greater', version: 0 });
   }
+}
+
+/** The keys of a clerk's queue in a transaction, which may belong to a wider namespace. */
+export function keysIn(
+  { prefix: own }: Clerk,
+  keys: Keys,
+  { prefix: outer }: Transaction<ValueAs>,
+  method: string,
+): Keys {
+  if (equalBytes(own, outer)) return keys;
+  const isInside = equalBytes(own.subarray(0, outer.length), outer);
+  const namespace = isInside ? utf8String(own.subarray(outer.length)) : null;
+  if (namespace !== null) return new Keys(keys.name, namespace);
+  const said = 'the queue is outside the namespace of tx; begin it on a clerk that reaches both';
+  throw keys.invalid(`${method}: ${said}`);
 }
 
 /** The steps are in `failure`, because that branch has a limit of its own. */

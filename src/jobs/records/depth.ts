@@ -1,6 +1,6 @@
 import type { Clerk } from '../../client/index.ts';
 import { withoutTimeout } from '../../work/index.ts';
-import { type Keys, orderOf } from '../format/index.ts';
+import { type Keys, type Located, orderOf } from '../format/index.ts';
 import { MOVED_JOBS_MAX } from './batches.ts';
 
 /*
@@ -8,7 +8,7 @@ import { MOVED_JOBS_MAX } from './batches.ts';
  * depth, so a read of keys shows it. The depth follows the unique part, and changes no position.
  */
 
-const DEPTH_MAX = 35;
+export const DEPTH_MAX = 35;
 /** From this depth on, a job that adds its own successor is taken for a loop. */
 const LOOP_DEPTH = 3;
 /** The space that a row's key and fields take beside its data. A job has two, with its status. */
@@ -32,6 +32,17 @@ export function bytesOfJob(json = ''): number {
 /** The depth of a job's key or order; 0 if no handler has added the job. */
 export function depthOf(key: string): number {
   return key.at(-2) === '-' ? Number.parseInt(key.slice(-1), 36) || 0 : 0;
+}
+
+/** The depth of a job, which for children goes on beyond `DEPTH_MAX`. */
+export function generationOf({ entry, job }: Located): number {
+  return job.parent?.depth ?? depthOf(entry.key);
+}
+
+/** The field `parent.depth` for a child of this job; undefined while the child's order shows it. */
+export function storedDepthBelow(parent: Located): number | undefined {
+  const depth = generationOf(parent) + 1;
+  return depth > DEPTH_MAX ? depth : undefined;
 }
 
 /** The end of the order of a job that the job with this key or order adds. */

@@ -1,6 +1,6 @@
 import type { CallOptions, Transaction } from '../../client/index.ts';
 import { internalsOf } from '../../client/internal.ts';
-import type { Keys } from '../format/index.ts';
+import type { Keys, Located } from '../format/index.ts';
 
 /** Runs a read of the transaction. `isOwn`: the queue makes it, and ignores its result. */
 export type AroundRead = <T>(read: () => Promise<T>, isOwn: boolean) => Promise<T>;
@@ -23,8 +23,8 @@ export class HandlerTx {
   /** The queue has begun to plan its own writes again so often, after conflicts of its keys. */
   replans = 0;
   isReplanning = false;
-  /** The key of its job. */
-  readonly jobKey: string;
+  /** Its job. */
+  readonly taken: Located;
   /** The size of the jobs that it adds, by the root of their queue. */
   added: Map<string, { readonly keys: Keys; readonly bytes: number }> | null = null;
   readonly #inner: Transaction;
@@ -36,12 +36,12 @@ export class HandlerTx {
 
   /** `check` may refuse each use. */
   constructor(
-    jobKey: string,
+    taken: Located,
     inner: Transaction,
     around: AroundRead,
     check: (tx: HandlerTx) => void,
   ) {
-    this.jobKey = jobKey;
+    this.taken = taken;
     this.#check = check;
     this.#inner = inner;
     this.#around = around;

@@ -15,7 +15,7 @@ import {
   whenThereIsRoom,
   withoutTimeout,
 } from '../../work/index.ts';
-import type { Keys } from '../format/index.ts';
+import type { Keys, Located } from '../format/index.ts';
 import type { JobOptions } from '../producer/options.ts';
 import { LARGE_JOBS_MAX, MOVED_JOBS_MAX } from '../records/batches.ts';
 import { Access } from '../records/lookup.ts';
@@ -225,9 +225,9 @@ export interface WorkOptions<Data = unknown, Result = unknown, J = Job<Data>> {
    */
   readonly separateData?: boolean;
   /**
-   * While it has no job, the worker takes one that this same queue object adds, together with the
+   * While it has no job, the worker takes one that its own clerk adds, together with the
    * `add`. The job begins about a third sooner. But other workers cannot get it if this process
-   * then blocks or exits. It has no effect with `rate` or `globalConcurrency`. Default: false.
+   * then blocks or exits. With `rate` or `globalConcurrency`, it only warns. Default: false.
    */
   readonly takeOwnJobs?: boolean;
   /**
@@ -317,6 +317,8 @@ export interface WorkOptions<Data = unknown, Result = unknown, J = Job<Data>> {
 export interface WorkerContext extends RecipeContext {
   readonly keys: Keys;
   readonly handler: JobHandler;
+  /** Wraps each call of the handler, to notice mistakes of the application. */
+  readonly watchCall: (taken: Located, call: () => unknown) => unknown;
   /** The names that the handler knows. Absent if it takes all jobs. */
   readonly names?: ReadonlySet<string>;
   readonly options: WorkOptions;

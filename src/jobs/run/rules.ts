@@ -17,7 +17,7 @@ import {
 } from '../../work/index.ts';
 import { CLEARED_STATES, type ClearOptions } from '../actions/clear.ts';
 import type { Deduplication } from '../producer/deduplication.ts';
-import type { AddOptions, JobOptions } from '../producer/options.ts';
+import type { AddOptions, JobOptions, Kept } from '../producer/options.ts';
 import type { ScheduleSpec } from '../producer/schedules.ts';
 import { QUEUE_LIMITS } from '../records/limits.ts';
 import { JOB_STATES } from '../records/lookup.ts';
@@ -51,6 +51,7 @@ const PREFETCH: Rule = {
   accepts: (given) => typeof given === 'boolean' || PREFETCHED_JOBS.accepts(given),
 };
 export const CALL_RULES: Rules<CallOptions> = { signal: SIGNAL, timeoutMs: integer(1, timerMsMax) };
+export const QUEUE_RULES: Rules<Kept> = { keepMs: KEEP, keepHistory: BOOLEAN };
 const RETRY_POLICY_RULES = {
   attempts: integer(1),
   backoffMs: integer(0, keepMsMax),
@@ -62,8 +63,7 @@ const JOB_RULES: Rules<JobOptions> = {
   groupConcurrency: integer(1, QUEUE_LIMITS.groupConcurrencyMax),
   delayMs: DELAY,
   priority: integer(1, QUEUE_LIMITS.priorityMax),
-  keepMs: KEEP,
-  keepHistory: BOOLEAN,
+  ...QUEUE_RULES,
   ...RETRY_POLICY_RULES,
   jobTimeoutMs: integer(1, timerMsMax),
 };

@@ -16,7 +16,7 @@ import {
 import { CallOrder } from '../producer/call-order.ts';
 import type { JobOptions } from '../producer/options.ts';
 import { type AddOutcome, type Origin, Producer } from '../producer/producer.ts';
-import { bytesOfJob } from '../records/depth.ts';
+import { bytesOfJob, storedDepthBelow } from '../records/depth.ts';
 import { QUEUE_LIMITS, storedJson } from '../records/limits.ts';
 import { type ChildEnd, eventOf } from '../records/parents.ts';
 import { STEP_ERRORS_MAX } from '../records/step-error.ts';
@@ -93,8 +93,8 @@ export class Siblings {
   ): Promise<T> {
     const { context, taken, stop, checkFence, room } = this.#call;
     const { keepMs, keepHistory = false } = taken.job;
-    const producer =
-      this.#producers.get(queue) ?? new Producer(context.clerk, queue, { keepMs, keepHistory });
+    const own = { defaults: { keepMs, keepHistory }, spawner: taken };
+    const producer = this.#producers.get(queue) ?? new Producer(context.clerk, queue);
     this.#producers.set(queue, producer);
     const keys = context.keys.sibling(queue);
     const calls = withoutTimeout(stop.signal);
@@ -103,7 +103,7 @@ export class Siblings {
       if (tries++ > 0) await checkFence();
       const add: AddChild = (data, options, origin) =>
         traceAdd(keys, options, (trace) =>
-          producer.add(data, { ...options, ...calls, tx }, { ...origin, trace }),
+          producer.add(data, { ...options, ...calls, tx }, { ...origin, ...own, trace }),
         );
       const planned = await plan(tx, add);
       if (planned !== null) tx.require(fenceOf(taken));
@@ -284,6 +284,7 @@ export function parentOf(call: Call, name: string): NonNullable<StoredJob['paren
     order: orderOf(taken.entry.key),
     name,
     groups,
+    depth: storedDepthBelow(taken),
   };
 }
 

@@ -94,7 +94,7 @@ export async function attemptStep(step: OpenStep): Promise<{ error: unknown } | 
     if (runs++ > 0) await call.checkFence();
     signal.throwIfAborted();
     const tx = new HandlerTx(
-      call.taken.entry.key,
+      call.taken,
       call.context.shown(inner),
       (read) => call.scheduler.inTurn(read()),
       step.checkUse,

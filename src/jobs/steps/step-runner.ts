@@ -23,6 +23,7 @@ import { dueAfter } from '../records/writes.ts';
 import type { ChildOptions, StepOptions, WaitOptions } from '../run/context.ts';
 import { Postponement } from '../run/failed-runs.ts';
 import type { FanOutOptions } from '../run/fan-out.ts';
+import { checkStepOptions } from '../run/ignored-options.ts';
 import type { Next } from '../run/resumption.ts';
 import { CHILD_RULES, DELAY, STEP_RULES, WAIT_RULES } from '../run/rules.ts';
 import { Admission, type StepLocation } from './admission.ts';
@@ -151,7 +152,7 @@ export class StepRunner {
   /** Wraps the transaction that completes the job. */
   handlerTx(inner: Transaction): HandlerTx {
     this.#handlerTx = new HandlerTx(
-      this.#call.taken.entry.key,
+      this.#call.taken,
       inner,
       (read, isOwn) => this.#aroundRead(read, isOwn),
       (tx) => this.#checkUse(tx),
@@ -163,6 +164,7 @@ export class StepRunner {
   step(name: string, work: OpenStep['work'], options: StepOptions = {}): Promise<unknown> {
     return this.#serve('step', name, (request) => {
       checkOptions(`${this.#keys.what}: ${request.what}`, options, STEP_RULES);
+      checkStepOptions(this.#call.context, options);
       this.#checkWork(request, work);
       return () => this.#step(request, this.#open(request, { kind: 'step', work, options }));
     });

@@ -16,7 +16,7 @@ import type { Assignment } from './roles.ts';
  */
 export function addScheduledJobs(context: WorkerContext, own: Assignment): Promise<never> {
   const { clerk, keys } = context;
-  const producer = new Producer(clerk, keys.name, {});
+  const producer = new Producer(clerk, keys.name);
   const serve = async ({ key }: Entry): Promise<void> => {
     const commit = (adder: Producer | null) =>
       whenThereIsRoom(context, `${keys.what}: a schedule`, own.signal, () =>

@@ -141,7 +141,7 @@ slow('globalConcurrency costs one more read for each take', () =>
 );
 
 slow('with takeOwnJobs, an idle worker takes its own job at once, but not the next one', () =>
-  withFleet(async ({ jobs, start, requestsOf }) => {
+  withFleet(async ({ clerk, jobs, start, requestsOf }) => {
     const [seen, stop] = [[] as string[], new AbortController()];
     await start(3, (job, run) => seen.push(`other ${job.data}`) && hang(job, run));
     const own: JobHandler = (job, run) => seen.push(`own ${job.data}`) && hang(job, run);
@@ -151,7 +151,7 @@ slow('with takeOwnJobs, an idle worker takes its own job at once, but not the ne
     await jobs.add('delayed', { delayMs: 600_000 });
     await wait(1_000);
     // A read, the add and the take. No worker is woken.
-    expect(await requestsOf(() => jobs.add(1))).toBe(3);
+    expect(await requestsOf(() => queue(clerk, 'q').add(1))).toBe(3);
     await requestsOf(() => jobs.add(2));
     expect(seen).toEqual(['own 1', 'other 2']);
     stop.abort();

@@ -1,15 +1,31 @@
 import { simulator } from '../../io/index.ts';
 import { check, checkOptions, FUNCTION, type RecipeContext } from '../../work/index.ts';
 import type { Keys } from '../format/index.ts';
-import type { JobHandler, JobHandlers, QueueWorker, WorkOptions } from '../run/context.ts';
+import type { Kept } from '../producer/options.ts';
+import type { WithProducer } from '../producer/shared-producer.ts';
+import type {
+  JobHandler,
+  JobHandlers,
+  QueueWorker,
+  WorkerContext,
+  WorkOptions,
+} from '../run/context.ts';
+import { checkWorkOptions, keptOptionsCheck, refuseMisplaced } from '../run/ignored-options.ts';
 import { HANDLERS, RATE_RULES, WORK_RULES } from '../run/rules.ts';
 import { type WorkerHandle, work } from './worker.ts';
 
 type WatchedQueue = Parameters<ReturnType<typeof simulator>['worker']>[0];
 
-/** See `Queue.work`. A wrong argument rejects the result. `workers` has those that run. */
+interface QueueParts extends RecipeContext {
+  readonly keys: Keys;
+  readonly withProducer: WithProducer;
+  /** The options of the queue object. */
+  readonly defaults: Kept;
+}
+
+/** See `Queue.work`. A wrong argument rejects the result. */
 export function startWorker(
-  { workers, ...context }: RecipeContext & { keys: Keys; workers: Set<WorkerHandle> },
+  { withProducer, defaults, ...context }: QueueParts,
   watched: WatchedQueue,
   handlers: JobHandler | JobHandlers,
   given: WorkOptions,
@@ -20,8 +36,10 @@ export function startWorker(
   const run = async (): Promise<void> => {
     const isMap = typeof handlers === 'object' && handlers !== null;
     check(`${what}: handler`, handlers, isMap ? HANDLERS : FUNCTION);
+    refuseMisplaced(what, given, 'work');
     checkOptions(what, given, WORK_RULES);
     if (given.rate !== undefined) checkOptions(`${what}: rate`, given.rate, RATE_RULES);
+    checkWorkOptions(what, given);
     const byName = typeof handlers === 'function' ? null : new Map(Object.entries(handlers));
     const dispatch: JobHandler = (job, tools) =>
       byName?.get(job.name ?? 'default')?.call(handlers, job, tools);
@@ -30,12 +48,19 @@ export function startWorker(
       typeof handlers === 'function' ? handlers : dispatch,
     );
     const names = byName && new Set(byName.keys());
-    workers.add(handle);
-    try {
-      await work({ ...context, handler, ...(names && { names }), options }, handle);
-    } finally {
-      workers.delete(handle);
-    }
+    await withProducer(async ({ workers, probe, replacedDefaults }) => {
+      const checkKept = keptOptionsCheck(what, defaults, replacedDefaults);
+      const watchCall: WorkerContext['watchCall'] = (taken, call) => {
+        checkKept(taken.job);
+        return probe.run(taken, call);
+      };
+      workers.add(handle);
+      try {
+        await work({ ...context, handler, watchCall, ...(names && { names }), options }, handle);
+      } finally {
+        workers.delete(handle);
+      }
+    });
   };
   return Object.defineProperty(run(), 'concurrency', {
     get: () => options.concurrency ?? 1,

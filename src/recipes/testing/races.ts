@@ -44,6 +44,7 @@ export async function queueScene(clerk: Clerk) {
     ...contextOf('queue', clerk),
     keys,
     handler() {},
+    watchCall: (_, call) => call(),
     options,
     worker: 'w',
     signal,

@@ -1,0 +1,54 @@
+import { setTimeout as wait } from 'node:timers/promises';
+import { expect, test, vi } from 'vitest';
+import { slow } from '../../io/testing/tiers.ts';
+import { queue } from '../queue.ts';
+import { withQueue } from '../testing/job-scene.ts';
+
+const upTo = (count: number): number[] => Array.from({ length: count }, (_, at) => at);
+
+test('adds keep their order and share requests if each makes its own queue object', () =>
+  withQueue(async ({ clerk }) => {
+    const inner = clerk.within('t/');
+    const txn = vi.spyOn(inner, 'txn');
+    const add = (at: number) => queue(at === 0 ? inner : clerk.within('t/'), 'mail').add(at);
+    await Promise.all(upTo(40).map(add));
+    const { jobs } = await queue(inner, 'mail').list('ready');
+    expect(jobs.map(({ data }) => data)).toEqual(upTo(40));
+    expect(txn).toHaveBeenCalledTimes(1);
+  }));
+
+test('each add has the options and the namespace of its own queue object', () =>
+  withQueue(async ({ clerk }) => {
+    const inner = clerk.within('t/');
+    await Promise.all([
+      queue(clerk, 'q', { keepHistory: true }).add(1, { id: 'a' }),
+      queue(clerk, 'q').add(1, { id: 'b' }),
+      queue(inner, 'q').add(1, { id: 'c' }),
+    ]);
+    const jobs = queue(clerk, 'q');
+    for (const id of 'ab') await jobs.cancel(id);
+    const found = await Promise.all([...'abc'].map((id) => jobs.inspect(id)));
+    expect(found.map((job) => job?.state)).toEqual(['cancelled', undefined, undefined]);
+    expect(await queue(inner, 'q').counts()).toMatchObject({ ready: 1 });
+  }));
+
+test("a group's lanes are filled in turn if each add makes its own queue object", () =>
+  withQueue(async ({ clerk, jobs }) => {
+    for (const at of upTo(12))
+      await queue(clerk, 'q').add(at, { group: 'g', groupConcurrency: 12 });
+    expect(await jobs.counts()).toMatchObject({ ready: 12 });
+  }));
+
+slow('a queue keeps the order of its adds beside more queues than a clerk remembers', () =>
+  withQueue(async ({ clerk }) => {
+    await Promise.all(upTo(1_100).map((at) => queue(clerk, `user-${at}`).add(at)));
+    const adds = [];
+    for (const at of upTo(30)) {
+      adds.push(queue(clerk, 'mail').add(at));
+      if (at % 10 === 0) await wait(1);
+    }
+    await Promise.all(adds);
+    const { jobs } = await queue(clerk, 'mail').list('ready');
+    expect(jobs.map(({ data }) => data)).toEqual(upTo(30));
+  }),
+);

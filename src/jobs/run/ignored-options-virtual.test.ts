@@ -1,0 +1,127 @@
+import { expect, test } from 'vitest';
+import { Clerk } from '../../client/index.ts';
+import { slow } from '../../io/testing/tiers.ts';
+import { collectFirstWarnings } from '../../io/testing/warnings.ts';
+import type { AddOptions } from '../producer/options.ts';
+import { type Queue, type QueueOptions, queue } from '../queue.ts';
+import { HOUR_MS, withQueue } from '../testing/job-scene.ts';
+import type { StepOptions, WorkOptions } from './context.ts';
+
+const collected = collectFirstWarnings();
+const warnings = (): string => collected().join('\n');
+const KEPT = { keepMs: HOUR_MS, keepHistory: true };
+
+/** The options that the warnings name, after a worker in another process has run these adds. */
+async function ignoredOf(worker: QueueOptions, producer: QueueOptions, adds: AddOptions[]) {
+  await withQueue(async ({ clerk, work }) => {
+    const name = 'own';
+    const jobs = queue(await Clerk.connect({ endpoints: 'any:2379' }), name, producer);
+    work(() => {}, {}, queue(clerk, name, worker));
+    for (const options of adds) await jobs.result((await jobs.add(1, options)).id);
+  });
+  return warnings().match(/(?<=the )\w+(?= of this queue object)/g) ?? [];
+}
+
+test('a worker warns once of each option that only its own queue object has', async () => {
+  expect(await ignoredOf(KEPT, {}, [{}, {}])).toEqual(['keepMs', 'keepHistory']);
+  expect(warnings()).toContain('in the process that adds the jobs');
+});
+
+test('a worker warns if one of the producers has forgotten keepMs', async () => {
+  expect(await ignoredOf(KEPT, {}, [KEPT, {}])).toEqual(['keepMs']);
+});
+
+test('a worker is silent if the producer shares its options, or gives a job others', async () => {
+  expect(await ignoredOf(KEPT, KEPT, [{ keepMs: 5_000 }, {}, { keepHistory: false }])).toEqual([]);
+});
+
+slow('a worker warns if none of 100 jobs has its keepMs', async () => {
+  const adds = Array(100).fill({});
+  expect(await ignoredOf({ keepMs: HOUR_MS }, { keepMs: 5_000 }, adds)).toEqual(['keepMs']);
+});
+
+test('one queue object that adds and works is silent, whatever its jobs are given', () =>
+  withQueue(async ({ clerk, work }) => {
+    const jobs = queue(clerk, 'own', KEPT);
+    work(() => {}, {}, jobs);
+    await jobs.result((await jobs.add(1, { keepMs: 600_000, keepHistory: false })).id);
+    expect(warnings()).toBe('');
+  }));
+
+test('the worker of children names child as the place of keepMs', () =>
+  withQueue(async ({ clerk, jobs, work }) => {
+    const name = 'own';
+    work(() => {}, {}, queue(clerk, name, { keepMs: HOUR_MS }));
+    work((_, { child }) => child('part', 1, { queue: name }));
+    await jobs.result((await jobs.add(1)).id);
+    expect(warnings()).toContain('Give keepMs to child or fanOut');
+  }));
+
+const RATE = { jobs: 10, perMs: 1_000 };
+
+test.each<[WorkOptions, StepOptions, RegExp]>([
+  [{ prefetch: true, takeOwnJobs: true, rate: RATE }, {}, /prefetch.*rate.*\n.*takeOwnJobs.*rate/],
+  [{ prefetch: 5, globalConcurrency: 2 }, {}, /prefetch has no effect beside globalConcurrency/],
+  [{ backoffMs: 9, backoffMsMax: 8 }, {}, /work: backoffMs has no effect/],
+  [{ backoffMsMax: 8 }, { backoffMs: 9 }, /step: backoffMs has no effect/],
+  [{ timeoutMs: 8_000 }, { timeoutMs: 9_000 }, /step: its timeoutMs has no effect/],
+  [
+    { prefetch: false, takeOwnJobs: false, rate: RATE, backoffMsMax: 8, timeoutMs: 9_000 },
+    { backoffMs: 9, backoffMsMax: 9, timeoutMs: 9_000 },
+    /^$/,
+  ],
+])('a worker with %j and a step with %j warn with %s', (ofWork, ofStep, said) =>
+  withQueue(async ({ clerk, work }) => {
+    const jobs = queue(clerk, 'own');
+    work((_, { step }) => step('one', () => 1, ofStep), ofWork, jobs);
+    await jobs.result((await jobs.add(1)).id);
+    expect(warnings()).toMatch(said);
+  }),
+);
+
+const EDIT = { deduplication: { id: 'doc', replace: true } };
+
+test.each<[RegExp, (jobs: Queue) => Promise<unknown>]>([
+  [/backoffMs has no effect/, (jobs) => jobs.add(1, { backoffMs: 9, backoffMsMax: 8 })],
+  [
+    /delayMsMax has no effect without delayMs/,
+    (jobs) => jobs.add(1, { deduplication: { ...EDIT.deduplication, delayMsMax: 5 } }),
+  ],
+  [
+    /priority has no.*\n.*keepMs has no.*\n.*keepHistory has no/,
+    (jobs) => jobs.add(1, EDIT).then(() => jobs.add(2, { ...EDIT, ...KEPT, priority: 1 })),
+  ],
+  [/group has no/, (jobs) => jobs.add(1, EDIT).then(() => jobs.add(2, { ...EDIT, group: 'g' }))],
+  [
+    /^$/,
+    async (jobs) => {
+      for (const data of [1, 2]) await jobs.add(data, { ...EDIT, ...KEPT, priority: 1 });
+    },
+  ],
+  [
+    /catchUp: 'all' cannot/,
+    (jobs) => jobs.schedule('s', { everyMs: 5_000, catchUp: 'all', deduplication: { id: 's' } }),
+  ],
+  [
+    /after comes from a page with newestFirst/,
+    async (jobs) => {
+      await Promise.all([jobs.add(1), jobs.add(2)]);
+      const { next } = await jobs.list('ready', { newestFirst: true, limit: 1 });
+      await jobs.list('ready', { after: String(next) });
+    },
+  ],
+])('a call of the queue warns with %s', (said, call) =>
+  withQueue(async ({ clerk }) => {
+    await call(queue(clerk, 'own'));
+    expect(warnings()).toMatch(said);
+  }),
+);
+
+test('an option of another call is refused with the name of that call', () =>
+  withQueue(async ({ clerk, jobs }) => {
+    expect(() => queue(clerk, 'q', Object({ attempts: 3 }))).toThrow('give it to add or work');
+    await expect(jobs.add(1, Object({ concurrency: 3 }))).rejects.toThrow('give it to work');
+    await expect(jobs.work(() => {}, Object({ keepMs: HOUR_MS }))).rejects.toThrow(
+      'give it to queue or add, in the process that adds the jobs',
+    );
+  }));

@@ -1,0 +1,94 @@
+import { KvError } from '../../api/index.ts';
+import { unknownOptions, warnOfIgnored } from '../../io/index.ts';
+import { grouped } from '../../work/index.ts';
+import type { StoredJob } from '../format/index.ts';
+import { checkBackoff, type Kept } from '../producer/options.ts';
+import { QUEUE_LIMITS } from '../records/limits.ts';
+import type { StepOptions, WorkerContext, WorkOptions } from './context.ts';
+import { ADD_RULES, QUEUE_RULES, WORK_RULES } from './rules.ts';
+
+/* Tells the user of options that stand in the wrong place, or that another option switches off. */
+
+/** Jobs may have values of their own. After so many without the worker's value, none has got it. */
+const UNMATCHED_JOBS_MAX = 100;
+const PLACES = { queue: QUEUE_RULES, add: ADD_RULES, work: WORK_RULES };
+
+/** @throws KvError INVALID_ARGUMENT for an option of another call, with the name of that call. */
+export function refuseMisplaced(what: string, given: unknown, place: keyof typeof PLACES): void {
+  if (unknownOptions(given, PLACES[place]).length === 0) return;
+  for (const [name, value] of Object.entries(Object(given))) {
+    if (value === undefined || Object.hasOwn(PLACES[place], name)) continue;
+    const right = Object.entries(PLACES).flatMap(([call, rules]) =>
+      Object.hasOwn(rules, name) ? call : [],
+    );
+    if (right.length === 0) continue;
+    const process = place === 'work' ? ', in the process that adds the jobs' : '';
+    const advice = `give it to ${right.join(' or ')}${process}`;
+    throw new KvError('INVALID_ARGUMENT', `${what}: unknown option "${name}" (${advice})`);
+  }
+}
+
+export function checkWorkOptions(what: string, options: WorkOptions): void {
+  checkBackoff(what, options);
+  const limit = (['rate', 'globalConcurrency'] as const).find((name) => options[name]);
+  for (const name of ['prefetch', 'takeOwnJobs'] as const) {
+    if (limit === undefined || !options[name]) continue;
+    const said = `${name} has no effect beside ${limit}, which must count each job at its start`;
+    warnOfIgnored(what, said, `Remove ${name}`);
+  }
+}
+
+/** `options` of the context are those of the worker and the job. */
+export function checkStepOptions({ keys, options }: WorkerContext, own: StepOptions): void {
+  const what = `${keys.what}: step`;
+  const { backoffMs, backoffMsMax = options.backoffMsMax, timeoutMs = 0 } = own;
+  checkBackoff(what, { backoffMs, backoffMsMax });
+  if (options.timeoutMs === undefined || timeoutMs <= options.timeoutMs) return;
+  const said = "its timeoutMs has no effect, because the run's shorter time limit ends it first";
+  warnOfIgnored(what, said, 'Raise the timeoutMs of work, or the jobTimeoutMs of add');
+}
+
+/**
+ * A job stores `keepMs` and `keepHistory` when it is added, so those of a worker's queue object do
+ * not count. Producer and worker often share their options, so only a job can show a mistake.
+ * Returns a function for each job that the worker takes. `replaced` has the options that this clerk
+ * has set otherwise on purpose.
+ */
+export function keptOptionsCheck(
+  what: string,
+  wanted: Kept,
+  replaced: Readonly<Record<keyof Kept, boolean>>,
+): (job: StoredJob) => void {
+  const defaults = { keepMs: QUEUE_LIMITS.keepMs, keepHistory: false };
+  const checks = (['keepMs', 'keepHistory'] as const).flatMap((name) => {
+    if (wanted[name] === undefined) return [];
+    let [hasMatched, hasWarned, unmatched] = [false, false, 0];
+    return (job: StoredJob): void => {
+      const stored = job[name] ?? false;
+      hasMatched ||= stored === wanted[name];
+      if (stored === wanted[name] || hasWarned || replaced[name]) return;
+      // One producer of several that forgets `keepMs` is enough to repeat a job.
+      const isRisky = name === 'keepMs' && stored === defaults.keepMs && job.parent === undefined;
+      if (hasMatched && !isRisky) return;
+      if (stored !== defaults[name] && ++unmatched < UNMATCHED_JOBS_MAX) return;
+      hasWarned = true;
+      warnOfKept(what, name, job);
+    };
+  });
+  return (job) => {
+    for (const check of checks) check(job);
+  };
+}
+
+function warnOfKept(what: string, name: keyof Kept, job: StoredJob): void {
+  const found =
+    name === 'keepMs'
+      ? `a job that frees its id ${grouped(job.keepMs)} ms after it is done`
+      : `a job that keeps ${job.keepHistory ? 'its' : 'no'} history`;
+  const said = `the ${name} of this queue object has no effect on jobs that others add`;
+  const advice =
+    job.parent === undefined
+      ? `Give ${name} to queue() in the process that adds the jobs, or to add or schedule`
+      : `Give ${name} to child or fanOut, or to the add of the parent`;
+  warnOfIgnored(what, `${said}. The worker has taken ${found}`, advice);
+}
