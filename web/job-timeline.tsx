@@ -28,6 +28,10 @@ function labelOf({ state, runningMs, isAwaited }: TimelineRow, job: JobDetail): 
   return state === 'waiting' && job.state === 'running' ? ['open', ''] : STATES[state];
 }
 
+function kindOf({ kind, race }: TimelineRow): string {
+  return race === undefined ? kind : 'race';
+}
+
 function isOfChildren({ child, childCount }: TimelineRow): boolean {
   return child !== null || childCount !== undefined;
 }
@@ -36,13 +40,13 @@ function isOfChildren({ child, childCount }: TimelineRow): boolean {
 export function JobTimeline({ place, job }: { place: QueuePlace; job: JobDetail }): VNode {
   const badge = ([title, tone]: Label): VNode => <span class={`badge ${tone}`}>{title}</span>;
   const columns: readonly Column<TimelineRow>[] = [
-    ['Kind', ({ kind }) => <small>{kind}</small>],
+    ['Kind', (row) => <small>{kindOf(row)}</small>],
     ['Name', ({ name }) => <Short of={name} />],
     ['State', (row) => badge(labelOf(row, job))],
     ['Outcome', (row) => <Outcome place={place} row={row} />],
     [
       'Attempts',
-      (row) => count(row.kind === 'step' && !isOfChildren(row) ? row.attempts : null),
+      (row) => count(kindOf(row) === 'step' && !isOfChildren(row) ? row.attempts : null),
       'figure',
     ],
     ['Began', ({ startedMs }) => <At ms={startedMs} />, 'figure'],
@@ -58,7 +62,7 @@ export function JobTimeline({ place, job }: { place: QueuePlace; job: JobDetail 
         label="Timeline"
         columns={columns}
         rows={job.timeline}
-        idOf={({ kind, name }) => `${kind} ${name}`}
+        idOf={(row) => `${kindOf(row)} ${row.name}`}
         empty=""
       />
     </Card>
@@ -96,6 +100,11 @@ function Outcome({ place, row }: RowProps): VNode {
       {row.child && (
         <div>
           Child <JobAnchor place={place} to={row.child} />
+        </div>
+      )}
+      {row.race?.winner != null && (
+        <div>
+          Winner: <Text of={row.race.winner} />
         </div>
       )}
       {row.childCount !== undefined && <div>Children: {count(row.childCount)}</div>}

@@ -266,6 +266,8 @@ export interface TimelineRow {
   readonly child: JobLink | null;
   /** The items of a call of `fanOut`. */
   readonly childCount?: number;
+  /** Only for a call of `race`. Its winner is null while it is open. */
+  readonly race?: { readonly winner: string | null };
   readonly isAwaited: boolean;
 }
 

@@ -130,8 +130,9 @@ export const WARNINGS = {
       'longest pause before a restart.',
   },
   QUORATE_SKIPPED_STEP: {
-    cause: 'A job has gone on without a stored outcome, because its handler did not ask in time.',
-    advice: 'Give `removedSteps` to `work`, even an empty list. Put slow awaits into steps.',
+    cause: 'A handler has called a stored step late or not at all, or a race has lost a branch.',
+    advice:
+      "Check the job. Use `race` for `Promise.race`, and give `removedSteps: 'any'` to `work`.",
   },
   QUORATE_STALL: {
     cause:

@@ -93,6 +93,7 @@ export type {
   WorkOptions,
 } from './run/context.ts';
 export { type FanOutOptions, type FanOutResult, fanOut } from './run/fan-out.ts';
+export { type RaceBranch, type RaceResult, race } from './run/race.ts';
 export { type Group, type LinedJob, searchLinesWith } from './steps/deadlock-search.ts';
 export { addToFamily, classify, type Family, groupRepair } from './transitions/groups.ts';
 export { restore } from './transitions/moves.ts';

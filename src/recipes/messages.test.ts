@@ -39,9 +39,9 @@ const HTTP = [
   [clerk, { scope }, undefined],
   [clerk, work, { scope }],
 ];
-/** `namedQueue` is `queue` with other types. `fanOut` needs a job, and has tests of its own. */
+/** `namedQueue` is `queue` with other types. `fanOut` and `race` need a job, and have own tests. */
 const WRONG: Record<
-  Exclude<keyof typeof recipes, 'StepError' | 'namedQueue' | 'fanOut'>,
+  Exclude<keyof typeof recipes, 'StepError' | 'namedQueue' | 'fanOut' | 'race'>,
   unknown[][]
 > = {
   once: [

@@ -343,5 +343,13 @@ export const WITHOUT_ROW = {
   mayBeRepeated: ['leases.keepAlive'],
   writesNoKey: ['fencedFile'],
   /** These have no caller who gets an outcome. test/holding judges their writes. */
-  runUnattended: ['queue.work', 'fanOut', 'whileLeader', 'schedule', 'expressOnce', 'fastifyOnce'],
+  runUnattended: [
+    'queue.work',
+    'fanOut',
+    'race',
+    'whileLeader',
+    'schedule',
+    'expressOnce',
+    'fastifyOnce',
+  ],
 };

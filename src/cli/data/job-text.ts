@@ -162,9 +162,17 @@ function rowsOfEntry(entry: TimelineEntry): string[][] {
   const { kind, name, attempts, startedAt, endedAt, errors, errorFields } = entry;
   const tookMs = endedAt && Math.max(0, endedAt.getTime() - startedAt.getTime());
   const took = tookMs === null ? '-' : tookMs < 1_000 ? `${tookMs}ms` : ageText(tookMs);
-  const told = [stateText(entry), kind === 'step' && entry.child === null ? json(attempts) : '-'];
+  const hasAttempts = kind === 'step' && entry.child === null && entry.race === undefined;
+  const told = [stateText(entry), hasAttempts ? json(attempts) : '-'];
   return [
-    [`${startedAt.toJSON()}`, word(kind), word(name), ...told, took, outcomeOf(entry)],
+    [
+      `${startedAt.toJSON()}`,
+      entry.race ? 'race' : word(kind),
+      word(name),
+      ...told,
+      took,
+      outcomeOf(entry),
+    ],
     ...errors.map(({ at, message }) => [`${at.toJSON()}`, '', '', 'error', '', '', word(message)]),
     ...(errorFields === null ? [] : [['', '', '', 'fields', '', '', json(errorFields)]]),
   ];
@@ -181,6 +189,7 @@ function outcomeOf(entry: TimelineEntry): string {
   const isDue = isAwaited && state !== 'unread' && dueAt !== null;
   return [
     child && `child ${addressText(child)}`,
+    entry.race?.winner != null && `winner ${word(entry.race.winner)}`,
     entry.children && counted(entry.children.total, 'child job'),
     isValueOmitted ? '(too large to keep)' : json(value),
     isDue && `${DUE[kind]} ${dueAt.toJSON()}`,

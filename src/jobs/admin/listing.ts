@@ -291,7 +291,8 @@ function missingCallOf({ steps, waits }: JobRows): Partial<ListedJob> {
   if (missing === undefined) return {};
   const said = `the job waits for its handler to call ${JSON.stringify(missing.name)}`;
   const advice = 'if you have removed that step, or it now comes later, add it to removedSteps';
-  return { error: `${said}; ${advice}`, stack: null, errorFields: null };
+  const cure = "with race and removedSteps: 'any', no job waits so long";
+  return { error: `${said}; ${advice}; ${cure}`, stack: null, errorFields: null };
 }
 
 /** A job with many calls can wait in its worker's memory, so its own value names no events. */
@@ -307,7 +308,7 @@ function waitsOf(job: ListedJob, timeline: readonly TimelineEntry[]): TimelineEn
   const isRunning = ({ kind, name }: TimelineEntry): boolean =>
     kind === 'step' && job.runningSteps.some((step) => step.name === name);
   return timeline
-    .filter((entry) => entry.isAwaited && !isRunning(entry))
+    .filter((entry) => entry.isAwaited && entry.race === undefined && !isRunning(entry))
     .reverse()
     .sort((a, b) => Number(named.includes(b.name)) - Number(named.includes(a.name)));
 }

@@ -61,6 +61,7 @@ export {
   type StoredCall,
   type StoredEvent,
   type StoredOutcome,
+  type StoredRace,
   type StoredWait,
   startOf,
   storedEventOf,

@@ -15,7 +15,13 @@ export const WORKER_NAME_ENDS = { prefetch: 'ffff', globalConcurrency: 'fffe' };
 export const NEVER_MS = Date.UTC(9999, 0);
 
 /** The parts of `checkpoint/ID/ORDER`, in the order of their keys. */
-export const SECTIONS = { events: '.events/', retries: '.retries/', waits: '.waits/', steps: '/' };
+export const SECTIONS = {
+  events: '.events/',
+  races: '.races/',
+  retries: '.retries/',
+  waits: '.waits/',
+  steps: '/',
+};
 
 export type Section = keyof typeof SECTIONS;
 

@@ -6,6 +6,7 @@ import { decode, type JobAddress } from './values.ts';
  * The rows below `checkpoint/ID/ORDER`. A row does not store its kind, because its key tells it:
  *
  *   /NAME           StoredOutcome of a step, or StoredWait of a sleep
+ *   .races/NAME     StoredRace
  *   .retries/NAME   StoredAttempts
  *   .waits/NAME     StoredWait of a `waitFor`
  *   .events/NAME    StoredEvent
@@ -22,6 +23,8 @@ interface Ordered {
   readonly isOptional?: true | undefined;
   /** A run has gone on without this call. */
   readonly isSkipped?: true | undefined;
+  /** A run with `removedSteps: 'any'` has waited for this call in vain. No later one waits. */
+  readonly isOverdue?: true | undefined;
   /** The call began when the handler had got the outcomes up to this position. */
   readonly seenPosition?: number | undefined;
   /** True if the call came before a replay had got all stored outcomes. Older rows lack it. */
@@ -92,6 +95,19 @@ export interface StoredAttempts extends Ordered {
   readonly startedMs?: number;
 }
 
+/** A call of `race`. It is open while it has no winner. */
+export interface StoredRace {
+  /** Its start. */
+  readonly atMs: number;
+  /** The key of the branch that has ended first. */
+  readonly winner?: string;
+  readonly endedMs?: number;
+  /** The message of the winner's error. */
+  readonly error?: string;
+  /** With `error`: the steps whose failures it has passed on. The list may be empty. */
+  readonly failedSteps?: readonly string[];
+}
+
 /** An event, the end of a child, or the timeout that came first. */
 export interface StoredEvent {
   /** Its arrival. */
@@ -123,11 +139,12 @@ export interface StoredError {
 
 /** A row that a call of a handler leaves, and that a replay reads. */
 export type StoredCall = StoredOutcome | StoredWait | StoredAttempts;
-export type StoredRow = StoredCall | StoredEvent | StoredChild | StoredValue;
+export type StoredRow = StoredCall | StoredRace | StoredEvent | StoredChild | StoredValue;
 
 /** The kind of row in each section of a job's keys. */
 export interface RowIn {
   readonly steps: StoredOutcome | StoredWait;
+  readonly races: StoredRace;
   readonly retries: StoredAttempts;
   readonly waits: StoredWait;
   readonly events: StoredEvent;

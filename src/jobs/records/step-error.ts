@@ -37,7 +37,7 @@ export class StepError extends Error {
 }
 
 /** A thrown value with the errors that it wraps. */
-function withCauses(thrown: unknown): unknown[] {
+export function withCauses(thrown: unknown): unknown[] {
   const found = new Set([thrown]);
   for (const each of found) {
     if (found.size > QUEUE_LIMITS.checkpointsMax) break;

@@ -14,6 +14,7 @@ import {
   type StoredEntry,
   type StoredHistory,
   type StoredOutcome,
+  type StoredRace,
   type StoredWait,
   startOf,
 } from '../format/index.ts';
@@ -26,7 +27,7 @@ export const TOGETHER_MS = 5;
 
 /**
  * A step, a sleep or an event of a job. A step appears when its first attempt has ended. A call of
- * `child` or `fanOut` is a step that is `waiting` from its start.
+ * `child`, `fanOut` or `race` is a step that is `waiting` from its start.
  */
 export interface TimelineEntry {
   readonly kind: 'step' | 'sleep' | 'event';
@@ -52,6 +53,8 @@ export interface TimelineEntry {
   readonly child: JobAddress | null;
   /** Only for `fanOut`: the number of its items, and of the ends that the job has read. */
   readonly children?: { readonly total: number; readonly done: number; readonly failed: number };
+  /** Only for `race`: the key of the branch that has won; null while the race is open. */
+  readonly race?: { readonly winner: string | null };
   /** True while the job waits for it. A job that has ended or failed waits for nothing. */
   readonly isAwaited: boolean;
 }
@@ -61,6 +64,7 @@ interface Line extends StoredEntry, Pick<StoredAttempts, 'child' | 'errorFields'
   /** The handler has asked for this unread outcome. */
   readonly isAwaited?: boolean;
   readonly children?: TimelineEntry['children'];
+  readonly race?: TimelineEntry['race'];
 }
 
 /** The fields that `readRows` adds to a stored row. */
@@ -79,6 +83,7 @@ export async function readRows(queue: Access, { id, order }: JobPlace): Promise<
   const { keys } = queue;
   const rows: JobRows = {
     events: new Map(),
+    races: new Map(),
     retries: new Map(),
     waits: new Map(),
     steps: new Map(),
@@ -111,7 +116,7 @@ export async function readRows(queue: Access, { id, order }: JobPlace): Promise<
 }
 
 /** In the order of their first writes. */
-export function timelineOf({ events, retries, waits, steps }: JobRows): Line[] {
+export function timelineOf({ events, races, retries, waits, steps }: JobRows): Line[] {
   const found: [Read, Line][] = [];
   for (const [name, first] of new Map<string, StoredAttempts & Read>([...steps, ...retries])) {
     const row = steps.get(name);
@@ -136,6 +141,7 @@ export function timelineOf({ events, retries, waits, steps }: JobRows): Line[] {
       found.push([row, isValueOmitted ? { ...unread, isValueOmitted } : unread]);
     }
   }
+  for (const [name, row] of races) found.push([row, raceEntry(name, row)]);
   found.sort(([a, x], [b, y]) => a.createRevision - b.createRevision || x.startedMs - y.startedMs);
   return found.map(([, entry]) => entry);
 }
@@ -165,6 +171,14 @@ function stepEntry(name: string, first: StoredAttempts & Read, outcome?: StoredO
     errors: errors ?? [{ atMs: endedMs, message: String(message) }],
     errorFields: filled(fields) ?? undefined,
   };
+}
+
+/** Released programs know only three kinds, so a race is a step with a further field. */
+function raceEntry(name: string, { atMs, winner, endedMs, error }: StoredRace): Line {
+  const state = winner === undefined ? 'waiting' : error === undefined ? 'done' : 'failed';
+  const errors = error === undefined ? undefined : [{ atMs: endedMs ?? atMs, message: error }];
+  const race = { winner: winner ?? null };
+  return { kind: 'step', name, state, startedMs: atMs, endedMs, errors, race };
 }
 
 /** Null for an error without further fields. */
@@ -200,6 +214,7 @@ export function shownEntry(entry: Line, isPending: boolean): TimelineEntry {
     errorFields: filled(entry.errorFields),
     child: entry.child ?? null,
     ...(entry.children && { children: entry.children }),
+    ...(entry.race && { race: entry.race }),
     isAwaited: isPending && isAwaited,
   };
 }

@@ -265,12 +265,15 @@ export interface WorkOptions<Data = unknown, Result = unknown, J = Job<Data>> {
    */
   readonly timeoutMs?: number;
   /**
-   * The names of the steps, sleeps and waits that the handler no longer calls, or calls later than
-   * it did. A function returns true for them. With it, even an empty list, a race keeps its winner
-   * on replay if each branch begins with its call, not with an `await`. Default: a missing step
-   * counts as removed after a wait. See docs/reference/JOBS.md#races-on-replay.
+   * Says which stored steps, sleeps and waits the handler may leave out. Give `'any'`, and use
+   * `race` in place of `Promise.race`. You can then add, remove and move steps while jobs are in
+   * flight, and a missing step costs a job a second.
+   *
+   * A handler with `Promise.race` can give a list of names instead, or a function that returns true
+   * for them. With a list, and without this option, a job can wait up to 30 minutes for a missing
+   * step. See docs/reference/JOBS.md#races-on-replay.
    */
-  readonly removedSteps?: readonly string[] | ((name: string, job: J) => boolean);
+  readonly removedSteps?: 'any' | readonly string[] | ((name: string, job: J) => boolean);
   /**
    * Gets the error of each failed run, and of each failed attempt of a step. If a worker loses its
    * lease, the worker that recovers the job gets LEASE_LOST. A throw ends the worker. Default: a

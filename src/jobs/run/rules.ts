@@ -136,8 +136,9 @@ export const STEP_RULES: Rules<StepOptions> = {
   timeoutMs: integer(1, timerMsMax),
 };
 const REMOVED_STEPS: Rule = {
-  expected: 'an array of names, or a function that takes a name',
-  accepts: (given) => (Array.isArray(given) ? given.every(NAME.accepts) : FUNCTION.accepts(given)),
+  expected: "'any', an array of names, or a function that takes a name",
+  accepts: (given) =>
+    Array.isArray(given) ? given.every(NAME.accepts) : given === 'any' || FUNCTION.accepts(given),
 };
 export const WORK_RULES: Rules<WorkOptions> = {
   ...HOLD_RULES,

@@ -75,7 +75,7 @@ test.each([{}, DECLARED])('a loser that looks like an added step causes a warnin
       await sleep('night', 1_000);
     }, options);
     await wait(6_000);
-    expect(warnings()).toMatch(/job "a" has called "rail" after .* another winner/);
+    expect(warnings()).toMatch(/job "a": the handler has called "rail" after .* another winner/);
   }),
 );
 

@@ -21,6 +21,8 @@ export class CallHistory {
   readonly #openSinceMs = new Map<string, number>();
   /** Each later outcome has led directly to the next call, so none was in another branch. */
   #branchPosition = 0;
+  /** Null if the handler's last outcome was a stored one. */
+  #lastNewKey: string | null = null;
   /** The keys of this run's calls, with their `seenPosition`. */
   readonly #called = new Map<string, number>();
   /** The rows of stored calls that this run has not made yet. */
@@ -32,6 +34,17 @@ export class CallHistory {
 
   constructor(store: CheckpointStore) {
     this.#store = store;
+  }
+
+  /**
+   * The new step whose outcome the handler is getting now, such as an alert in a `catch`. It is
+   * null if a call that began with that step or after it is still open, because that may be a race.
+   */
+  get lastStep(): string | null {
+    const key = this.#store.order.isDelivering ? this.#lastNewKey : null;
+    if (key === null || this.#store.get(key)?.dueMs !== undefined) return null;
+    const since = Number(this.#called.get(key));
+    return [...this.openKeys].some((open) => Number(this.#called.get(open)) >= since) ? null : key;
   }
 
   hasCalled(key: string): boolean {
@@ -70,7 +83,8 @@ export class CallHistory {
   }
 
   /** Call it just before the handler gets this outcome. */
-  noteDelivery(key: string): void {
+  noteDelivery(key: string, isNew: boolean): void {
+    this.#lastNewKey = isNew ? key : null;
     const { deliveredPosition } = this.#store.order;
     if (this.#called.get(key) !== deliveredPosition) this.#branchPosition = deliveredPosition;
     this.openKeys.delete(key);

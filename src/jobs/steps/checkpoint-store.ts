@@ -9,6 +9,7 @@ import {
   rowOf,
   type Section,
   type StoredCall,
+  type StoredRace,
 } from '../format/index.ts';
 import { ROW_BYTES } from '../records/depth.ts';
 import { QUEUE_LIMITS } from '../records/limits.ts';
@@ -22,6 +23,8 @@ import { CallHistory } from './call-history.ts';
 import type { DeadlockSearches } from './deadlock-search.ts';
 import { InferredRaces } from './inferred-races.ts';
 import { type GapPolicy, OutcomeOrder } from './outcome-order.ts';
+import { RaceBranches } from './race-branches.ts';
+import { SkippedCalls } from './skipped-calls.ts';
 
 /** One call of a handler. */
 export interface Call extends RunParts {
@@ -50,7 +53,9 @@ export class CheckpointStore {
   readonly loaded: Promise<void>;
   readonly order: OutcomeOrder;
   readonly gaps: GapPolicy;
+  /** Hints for `InferredRaces`. Every worker stores them. */
   readonly history = new CallHistory(this);
+  readonly branches = new RaceBranches();
   /** True once this call has stored an outcome, or has begun a wait. */
   hasProgress = false;
   /** The bytes of all outcomes. */
@@ -67,7 +72,11 @@ export class CheckpointStore {
 
   constructor(call: Call) {
     this.#call = call;
-    this.gaps = new InferredRaces(call, this);
+    const { removedSteps } = call.context.options;
+    this.gaps =
+      removedSteps === 'any'
+        ? new SkippedCalls(call, this)
+        : new InferredRaces(call, this, removedSteps);
     this.order = new OutcomeOrder(call.scheduler, this);
     this.loaded = this.#load();
   }
@@ -87,7 +96,8 @@ export class CheckpointStore {
   }
 
   /** Call it for each call of the handler, also after the end of its run. */
-  noteCall(section: 'steps' | 'waits', name: string): void {
+  noteCall(section: 'steps' | 'waits' | 'races', name: string): void {
+    if (section === 'races') return;
     const attempts = section === 'steps' ? [this.keyOf('retries', name)] : [];
     const keys = [this.keyOf(section, name), ...attempts] as const;
     this.history.noteCall(keys);
@@ -95,11 +105,11 @@ export class CheckpointStore {
   }
 
   /** The stored row of the call with this name. */
-  row<S extends 'steps' | 'retries' | 'waits'>(section: S, name: string): RowIn[S] | null {
+  row<S extends Exclude<Section, 'events'>>(section: S, name: string): RowIn[S] | null {
     return this.get<RowIn[S]>(this.keyOf(section, name));
   }
 
-  get<Row extends StoredCall = StoredCall>(key: string): Row | null {
+  get<Row extends StoredCall | StoredRace = StoredCall>(key: string): Row | null {
     const value = this.rows.get(key);
     return value === undefined ? null : rowOf<Row>(this.#call.context.keys, { key, value });
   }
@@ -123,15 +133,15 @@ export class CheckpointStore {
     this.#sizes.set(key, size);
     if (this.#count <= checkpointsMax && this.bytes <= checkpointBytesMax) return;
     const [count, bytes] = [checkpointsMax, checkpointBytesMax].map(grouped);
-    const most = `a job has at most ${count} steps, sleeps and waits, of ${bytes} bytes together`;
+    const most = `a job has at most ${count} steps, sleeps, waits and races, of ${bytes} bytes together`;
     throw new KvError('TOO_LARGE', `${this.#call.context.keys.what}: ${most}: split the job`);
   }
 
   /** Stores rows together, by key. */
-  async put(rows: Record<string, StoredCall>): Promise<void> {
+  async put(rows: Record<string, StoredCall | StoredRace>): Promise<void> {
     const puts = Object.entries(rows).map(([put, row]) => ({
       put,
-      value: encode(this.history.withContext(put, row)),
+      value: encode(this.#isRace(put) ? row : this.history.withContext(put, row)),
     }));
     for (const { put, value } of puts) this.reserve(put, value);
     await this.write(puts);
@@ -149,27 +159,36 @@ export class CheckpointStore {
     return succeeded;
   }
 
+  #isRace(key: string): boolean {
+    return key.startsWith(this.keyOf('races', ''));
+  }
+
   /** A lost job may have lost its rows too, and must not repeat their effects. */
   async #load(): Promise<void> {
     const { context, taken, stop, checkFence } = this.#call;
-    const from = this.keyOf('retries', '');
+    const retries = this.keyOf('retries', '');
     const steps = this.keyOf('steps', '');
     const span = {
       prefix: context.keys.checkpointsOf(taken.job.id, null),
-      from,
+      from: this.keyOf('races', ''),
       to: afterFolder(steps),
     };
     const outcomes = [];
     for await (const entry of context.clerk.scan(span, withoutTimeout(stop.signal))) {
       const { key, value, modRevision } = entry;
+      if (this.#isRace(key)) {
+        this.reserve(key, value);
+        this.rows.set(key, value);
+        continue;
+      }
       const row = { ...rowOf<StoredCall>(context.keys, entry), value: undefined };
       const stored = this.gaps.noteRow(key, row);
-      if ('child' in stored) this.noteChild(key.slice(from.length));
+      if ('child' in stored) this.noteChild(key.slice(retries.length));
       this.reserve(key, value);
       this.rows.set(key, value);
       this.history.noteRow(key, stored);
       const hasEnded = stored.dueMs === undefined || ('isOver' in stored && stored.isOver);
-      if (hasEnded && !key.startsWith(from)) outcomes.push({ key, modRevision, stored });
+      if (hasEnded && !key.startsWith(retries)) outcomes.push({ key, modRevision, stored });
     }
     this.order.load(outcomes);
     await checkFence();

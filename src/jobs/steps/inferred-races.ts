@@ -2,10 +2,12 @@ import { KvError } from '../../api/index.ts';
 import { onAbort, type Timer } from '../../io/index.ts';
 import { endOf, NEVER_MS, type StoredCall, startOf } from '../format/index.ts';
 import { TOGETHER_MS } from '../records/timeline.ts';
+import type { WorkOptions } from '../run/context.ts';
 import { Postponement, shownJob } from '../run/failed-runs.ts';
 import { lastEndOf } from './call-history.ts';
 import type { Call, CheckpointStore } from './checkpoint-store.ts';
 import type { Gap, GapPolicy } from './outcome-order.ts';
+import { warnOfReplay } from './skipped-calls.ts';
 
 /*
  * The inference for handlers that use `Promise.race`. A replay with `removedSteps: 'any'` does not
@@ -30,6 +32,8 @@ const RIVAL_WAIT_MS = 2 * 60_000;
 /** The wait beside a sleep or an event, where a deadline could win, and before a failure. */
 const LONG_WAIT_MS = 30 * 60_000;
 
+const CURE = "replace Promise.race with race, and give removedSteps: 'any' to work";
+
 /** The wait of one outcome. Its times are those of the worker's clock. */
 interface Wait {
   readonly key: string;
@@ -39,6 +43,8 @@ interface Wait {
   readonly forgetStop: () => void;
   timer: Timer;
 }
+
+type Declared = Exclude<WorkOptions['removedSteps'], 'any'>;
 
 /** Decides about the missing outcomes in one call of a handler. */
 export class InferredRaces implements GapPolicy {
@@ -64,10 +70,9 @@ export class InferredRaces implements GapPolicy {
   #hasWarnedOfLateCall = false;
   #writes: Promise<unknown> = Promise.resolve();
 
-  constructor(call: Call, store: CheckpointStore) {
+  constructor(call: Call, store: CheckpointStore, removedSteps: Declared) {
     this.#call = call;
     this.#store = store;
-    const { removedSteps } = call.context.options;
     this.#isDeclared = removedSteps !== undefined;
     if (typeof removedSteps === 'function') {
       const job = shownJob(call.taken, call.calls);
@@ -97,7 +102,7 @@ export class InferredRaces implements GapPolicy {
     if (!(isLate || this.#skipped.has(key)) || this.#hasWarnedOfLateCall) return;
     this.#hasWarnedOfLateCall = true;
     const name = JSON.stringify(this.#store.nameOf(key));
-    const said = `has called ${name} after later outcomes, so a race may have another winner`;
+    const said = `the handler has called ${name} after later steps, so a race may have another winner`;
     this.#warn(`${said}; unless you have added or moved a step, check the job`);
   }
 
@@ -105,9 +110,11 @@ export class InferredRaces implements GapPolicy {
     this.#hasReturned = true;
   }
 
-  /** The new steps may have answered the error, so no later run waits for them. Never rejects. */
-  noteThrow(): Promise<unknown> {
-    return this.#change([...this.#passed.values()].flat(), () => ({ isOptional: true }));
+  /** The new steps may have answered the error, so no later run waits for them. */
+  noteThrow(lastStep: string | null): Promise<unknown> {
+    const keys = [...this.#passed.values()].flat();
+    if (lastStep !== null && this.#store.order.hasPositions) keys.push(lastStep);
+    return this.#change([...new Set(keys)], () => ({ isOptional: true }));
   }
 
   /**
@@ -221,6 +228,8 @@ export class InferredRaces implements GapPolicy {
     // A short wait must not replace the time that the same outcome has waited for a later call.
     const shownMs = this.#store.get(gap.key)?.missing?.waitedMs;
     if (shownMs === undefined || missing.waitedMs > shownMs + (isBusy ? RIVAL_WAIT_MS : 0)) {
+      if ((shownMs ?? 0) < RIVAL_WAIT_MS && missing.waitedMs >= RIVAL_WAIT_MS)
+        this.#warnOfWait(missing.name);
       this.#marked.add(gap.key);
       void this.#change([gap.key], () => ({ missing }));
     }
@@ -254,16 +263,12 @@ export class InferredRaces implements GapPolicy {
 
   /** The keys of the missing calls that get more than the first wait. */
   #awaitedIn(gap: Gap): string[] {
-    const { key: waiting, startedMs, missing } = gap;
+    const { startedMs, missing } = gap;
     // Revisions order rows without positions, so a write would move such an outcome.
     if (this.#hasReturned || !this.#store.order.hasPositions) return [];
-    const own = this.#isDeclared ? this.#store.get(waiting) : null;
-    // Without `isAdded`, any call may be an added one.
-    const precedes = (row: StoredCall): boolean =>
-      own?.isAdded !== undefined && !isAddedBefore(own, row);
     const isParallel = !this.#isDeclared && this.#store.history.hasOtherBranch(gap);
     return [...missing].flatMap(([key, row]) => {
-      const isRival = isParallel || precedes(row) || endOf(row) > startedMs;
+      const isRival = isParallel || endOf(row) > startedMs;
       return isRival && !this.#store.history.isUndone(row, startedMs) ? key : [];
     });
   }
@@ -307,13 +312,13 @@ export class InferredRaces implements GapPolicy {
     const limitMs = this.#limitOf(gap);
     const name = JSON.stringify(this.#firstNameIn(gap));
     const time = limitMs < RIVAL_WAIT_MS ? `${limitMs} ms` : `${limitMs / 60_000} minutes`;
-    const said = `its handler has not called ${name} for ${time}`;
+    const said = `the handler has not called ${name} for ${time}`;
     if (awaited.length > 0 && this.#isDeclared) {
       await this.clearMark(gap.key);
       const advice =
         'if that step is gone or now comes later, add it to removedSteps; otherwise put a slow ' +
         'await or a changing condition before it into a step, and take shared permits inside ' +
-        'their steps; then retry the job';
+        `their steps; to avoid all that, ${CURE}; then retry the job`;
       return this.#call.interrupt(
         new KvError('INVALID_ARGUMENT', `${this.#what}: ${said}: ${advice}`),
       );
@@ -338,7 +343,7 @@ export class InferredRaces implements GapPolicy {
     if (!this.#hasReturned) for (const key of passedOver) this.#skipped.add(key);
     history.forget([...awaited, ...passedOver]);
     order.passOver(gap, [...awaited, ...passedOver]);
-    if (limitMs > 0) this.#warn(`goes on without a step, because ${said}`);
+    if (limitMs > 0) this.#warn(`${said}, so the job goes on without that step`);
     // From now on, each run delivers the rivals after the waiting call.
     const position = (own?.position ?? 0) + 0.5;
     await this.#change(awaited, (row) => ({
@@ -368,12 +373,13 @@ export class InferredRaces implements GapPolicy {
     return this.#writes;
   }
 
+  #warnOfWait(name: string): void {
+    const said = `the job has waited two minutes for its handler to call ${JSON.stringify(name)}`;
+    this.#warn(`${said}; if that step is gone, add it to removedSteps`);
+  }
+
   #warn(said: string): void {
-    const advice = this.#isDeclared
-      ? 'begin each branch of a race with its step'
-      : 'give removedSteps to work, so that no job has to guess';
-    const kind = { type: 'QuorateWarning', code: 'QUORATE_SKIPPED_STEP' };
-    process.emitWarning(`${this.#what} ${said}; ${advice}`, kind);
+    warnOfReplay(this.#call, `${said}; to avoid this, ${CURE}`);
   }
 
   get #what(): string {

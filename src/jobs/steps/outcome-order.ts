@@ -41,8 +41,8 @@ export interface GapPolicy {
   clearMark(key: string): Promise<unknown> | null;
   /** The handler has returned or thrown, so no order matters any more. */
   noteReturn(): void;
-  /** Never rejects. */
-  noteThrow(): Promise<unknown>;
+  /** `lastStep` is the key of a step that may have answered the error. Never rejects. */
+  noteThrow(lastStep: string | null): Promise<unknown>;
   close(): void;
 }
 
@@ -186,7 +186,7 @@ export class OutcomeOrder {
       this.#replayed--;
       this.#replayedEndsMs.push(endOf(stored));
     }
-    this.#store.history.noteDelivery(next.key);
+    this.#store.history.noteDelivery(next.key, stored === null);
     this.deliveredPosition = Math.max(this.deliveredPosition, position);
     this.release(next.key);
     this.isDelivering = true;

@@ -7,6 +7,7 @@ import { collectWarnings, down, HOUR_MS, type Scene, withJob } from '../testing/
 const warnings = collectWarnings();
 const IDLE = { leaseTtlMs: HOUR_MS };
 const MINUTE_MS = 60_000;
+const WAIT_WARNING = /^.*waited two minutes .* "ship".* race, .*removedSteps: 'any'.*\n$/;
 const REMOVED = (): null => null;
 
 /** Shipping races a rival. `readMs` gives the time of the read before it; null: it was removed. */
@@ -72,7 +73,8 @@ slow.each([{}, { removedSteps: [] }])('an outage of 25 minutes flips no race wit
     await scene.jobs.send('a', 'first');
     await wait(3 * MINUTE_MS).then(stop);
     scene.work(handler, { ...IDLE, ...declared });
-    expect([await finish(scene), warnings()]).toEqual(['shipped', '']);
+    expect(await finish(scene)).toBe('shipped');
+    expect(warnings()).toMatch(WAIT_WARNING);
   }),
 );
 
@@ -91,7 +93,7 @@ slow('a job shows its wait for a removed rival, pays it once, and warns of a lat
     const startMs = Date.now();
     work(order(() => 0));
     expect([await finish(scene), Date.now() - startMs < 900]).toEqual(['refunded', true]);
-    expect(warnings()).toContain('job "a" has called "ship" after later outcomes');
+    expect(warnings()).toContain('the handler has called "ship" after later steps');
   }),
 );
 
@@ -115,7 +117,8 @@ slow('with removedSteps, a missing step fails its job, until the option names it
     expect((await scene.jobs.inspect('a'))?.error).toBe(null);
     // The wait that has followed the winner now comes later.
     scene.work(order(REMOVED), { removedSteps: ['ship', 'first'] });
-    expect([await scene.end(), warnings()]).toEqual(['refunded', '']);
+    expect(await scene.end()).toBe('refunded');
+    expect(warnings()).toMatch(WAIT_WARNING);
   }),
 );
 
@@ -131,18 +134,61 @@ test('a function can declare a step for each job, and the replay then takes no t
     expect(await end()).toBeLessThan(500);
   }));
 
-test('with removedSteps, a winner counts that ended before its rival began', () =>
+test('with removedSteps, a rollback fails no job that has passed a step of the newer release', () =>
   withJob(async ({ work, end }) => {
     const handler: JobHandler = async ({ run }, { step, sleep }) => {
-      const late = wait(100).then(() => step('late', () => 'refunded'));
-      const ship = wait(run === 1 ? 1 : 3_000).then(() => step('ship', () => 'shipped'));
-      const winner = await Promise.race([ship, late]);
-      await late.then(() => sleep('night', 1_000));
-      return winner;
+      await Promise.all([step('charge', () => wait(300)), step('reserve', () => wait(100))]);
+      if (run === 1) await step('audit', () => wait(50));
+      await sleep('night', 1_000);
+      return 'shipped';
     };
     work(handler, { removedSteps: [] });
-    expect(await end()).toBe('shipped');
+    expect([await end(), warnings()]).toEqual(['shipped', '']);
   }));
+
+test('a job that waits for a removed step leaves the timeoutMs of other jobs in force', () =>
+  withJob(async ({ jobs, work, end }) => {
+    const handler: JobHandler = async ({ id, run }, { step, sleep }) => {
+      if (id === 'b') return await wait(run === 1 ? HOUR_MS : 1, run);
+      await Promise.all([run === 1 && step('old', () => 1), step('kept', () => wait(200))]);
+      return await sleep('night', 1_000);
+    };
+    work(handler, { removedSteps: [], timeoutMs: 2_000, onError() {} });
+    await wait(3_000).then(() => jobs.add(1, { id: 'b' }));
+    expect(await end('b')).toBe(2);
+  }));
+
+test.each([{}, { removedSteps: [] }])('an alert in a catch holds up no open wait: %j', (declared) =>
+  withJob(async ({ work, end }) => {
+    const handler: JobHandler = async ({ run }, { step, sleep }) => {
+      try {
+        const deadline = sleep('deadline', 3_000);
+        await step('ask', () => 1);
+        if (run === 1) await wait(10).then(down);
+        return await deadline.then(() => 'expired');
+      } catch (error) {
+        await step('alert', () => 1);
+        throw error;
+      }
+    };
+    work(handler, { ...declared, onError() {} });
+    expect([await end(), warnings()]).toEqual(['expired', '']);
+  }),
+);
+
+test.each([true, false])('a winner stays one after a throw, with a mail between: %s', (hasMail) =>
+  withJob(async ({ work, end }) => {
+    work(async ({ run }, { step, sleep, retryAfter }) => {
+      const ship = () => step('ship', () => 'shipped');
+      const late = sleep('deadline', 500);
+      const winner = await Promise.race([run === 1 ? ship() : wait(3_000).then(ship), late]);
+      if (hasMail) await step('mail', () => 1);
+      if (run === 1) throw retryAfter(1_000);
+      return winner;
+    });
+    expect(await end()).toBe('shipped');
+  }),
+);
 
 slow.each([{}, { globalConcurrency: 1, concurrency: 3 }, { globalConcurrency: 1 }])(
   'jobs that wait for a removed step hold up no new one, and keep the limit of %j',
@@ -260,12 +306,12 @@ slow('the wait for a removed step costs neither a permit around its sibling nor 
 );
 
 /** Two mails overlap. After a deployment, all jobs share one permit for them. */
-function mailsWithLowerLimit({ pauseMs = 0, apartMs = 0 }): JobHandler {
+function mailsWithLowerLimit({ pauseMs = 0 }): JobHandler {
   let last: Promise<unknown> = Promise.resolve();
   return async ({ id, run }, { step, sleep }) => {
-    const mails = [200, 50].map((ms, at) => {
+    const mails = [200, 50].map((ms) => {
       const send = () => step(`mail-${id}-${ms}`, () => wait(ms));
-      if (run === 1) return wait(at * apartMs).then(send);
+      if (run === 1) return wait(0).then(send);
       last = last.then(send);
       return last;
     });
@@ -274,20 +320,6 @@ function mailsWithLowerLimit({ pauseMs = 0, apartMs = 0 }): JobHandler {
     return run;
   };
 }
-
-slow.each([1, 2])(
-  'no job times out behind the permit of a waiting one, with %i slots',
-  (concurrency) =>
-    withJob(async ({ jobs, work }) => {
-      await jobs.add(1, { id: 'b' });
-      const startMs = Date.now();
-      const handler = mailsWithLowerLimit({ pauseMs: 500, apartMs: 20 });
-      work(handler, { ...IDLE, concurrency, timeoutMs: 10_000, attempts: 1 });
-      expect([await jobs.result('a'), await jobs.result('b')]).toEqual([2, 2]);
-      // Each job waits once. The mail that comes late does not wait for the sleep.
-      expect(Date.now() - startMs).toBeLessThan(6 * MINUTE_MS);
-    }),
-);
 
 some.each([
   { workers: 2, concurrency: 1, pauseMs: 500 },
@@ -514,6 +546,7 @@ test('a long wait beside an open step ends no run, because that would lose its p
     };
     work(handler, { ...IDLE, removedSteps: [] });
     expect(await jobs.result('a')).toBe(1);
+    expect(warnings()).toMatch(/waited two minutes .* "first".* race, .*removedSteps: 'any'/);
   }));
 
 slow('the time that an outcome has waited for one call does not count for another', () =>

@@ -1,5 +1,5 @@
 import { warnOnce } from '../../io/index.ts';
-import type { StoredCall, StoredOutcome } from '../format/index.ts';
+import type { StoredCall, StoredOutcome, StoredRace } from '../format/index.ts';
 import type { CheckpointStore } from './checkpoint-store.ts';
 
 interface CheckpointFailure {
@@ -15,7 +15,7 @@ export class SeenFailures {
   readonly #store: CheckpointStore;
   readonly #ofCheckpoints: CheckpointFailure[] = [];
   /** The rows that record the handler's reaction, by key. */
-  readonly #unwritten = new Map<string, StoredCall>();
+  readonly #unwritten = new Map<string, StoredCall | StoredRace>();
   #written: Promise<unknown> = Promise.resolve();
 
   constructor(what: string, store: CheckpointStore) {
@@ -34,6 +34,17 @@ export class SeenFailures {
     this.#ofCheckpoints.push(failure);
     if (failure.row !== null)
       this.#unwritten.set(this.#store.keyOf('steps', failure.name), failure.row);
+  }
+
+  /** The row is stored only if the handler begins new work. */
+  noteRow(key: string, row: StoredRace): void {
+    this.#unwritten.set(key, row);
+  }
+
+  /** Resolves when those of the rows are stored that were already on their way. */
+  forgetRows(keys: readonly string[]): Promise<unknown> {
+    for (const key of keys) this.#unwritten.delete(key);
+    return this.#written;
   }
 
   /** The handler has let these errors through. Later work of other branches is no reaction. */

@@ -31,6 +31,8 @@ import { type Call, CheckpointStore } from './checkpoint-store.ts';
 import { Child, Siblings } from './child.ts';
 import type { CutAttempt } from './cut-attempts.ts';
 import { checkedItems, FanOut } from './fan-out.ts';
+import { Races } from './race.ts';
+import type { Outcome } from './race-branches.ts';
 import { SeenFailures } from './seen-failures.ts';
 import { attemptStep, type OpenStep, recordAttempt, StepScope } from './step-attempt.ts';
 import { type Wait, Waits } from './waits.ts';
@@ -52,6 +54,7 @@ interface Parts {
   readonly admission: Admission;
   readonly waits: Waits;
   readonly failures: SeenFailures;
+  readonly races: Races;
   readonly siblings: Siblings;
   /** The keys that this call has used, each with the step around it. */
   readonly used: Map<string, StepScope | null>;
@@ -61,7 +64,7 @@ interface Parts {
 }
 
 type Surroundings = Pick<Wait, 'scopes' | 'possibleLocks' | 'round'>;
-type Kind = 'step' | 'checkpoint' | 'sleep' | 'waitFor' | 'child' | 'fanOut';
+type Kind = 'step' | 'checkpoint' | 'sleep' | 'waitFor' | 'child' | 'fanOut' | 'race';
 
 /** One call of a function of `JobRun`. */
 interface Request extends Parts, Surroundings, StepLocation {
@@ -69,8 +72,6 @@ interface Request extends Parts, Surroundings, StepLocation {
   /** The key of its outcome. */
   readonly key: string;
 }
-
-type Outcome = { readonly value: unknown } | { readonly error: unknown };
 
 /**
  * The steps and waits in one call of a handler. The handler sees only stored outcomes and final
@@ -127,8 +128,14 @@ export class StepRunner {
     } catch (error) {
       this.#noteReturn({ error });
       if (this.#parts === null || this.#isClosed) throw error;
-      await this.#parts.failures.reopenCheckpoints(error, !(error instanceof Postponement));
-      await this.#parts.store.gaps.noteThrow();
+      const { store, failures, races } = this.#parts;
+      // After the failure of a step, only a `retry` runs the job again.
+      const lastStep = failedStepsOf(error).length > 0 ? null : store.history.lastStep;
+      await Promise.all([
+        races.reopen(error),
+        failures.reopenCheckpoints(error, !(error instanceof Postponement)),
+      ]);
+      await store.gaps.noteThrow(lastStep);
       throw error;
     } finally {
       while (this.#running > 0 || (this.#isUnwinding && this.#parts?.waits.hasShortBackoff)) {
@@ -146,6 +153,7 @@ export class StepRunner {
     this.#isClosed = true;
     this.#parts?.waits.close();
     this.#parts?.store.order.close();
+    this.#parts?.store.branches.close();
     return this.#parts?.store ?? null;
   }
 
@@ -229,18 +237,31 @@ export class StepRunner {
     });
   }
 
+  /** See the function `race`. */
+  race(name: string, given: unknown): Promise<unknown> {
+    // A branch must not become an unhandled rejection if the call is refused.
+    void Promise.allSettled(Object.values(Object(given)).filter((it) => it instanceof Promise));
+    return this.#serve('race', name, (request) => {
+      const branches = request.store.branches.start(`${this.#keys.what}: ${request.what}`, given);
+      const idle = <T>(task: Promise<T>): Promise<T> => this.#awaitBranch(request, task);
+      return () => request.races.run({ ...request, branches, idle });
+    });
+  }
+
   /** `prepare` checks the arguments, and returns the work that needs the stored rows. */
   #serve(
     kind: Kind,
     name: string,
     prepare: (request: Request) => () => Promise<Outcome>,
   ): Promise<unknown> {
-    const scopes = scopesSince(this.#mark).filter((scope) =>
+    const enclosing = scopesSince(this.#mark);
+    const scopes = enclosing.filter((scope) =>
       scope instanceof StepScope ? scope.step.call === this.#call : scope.key !== null,
     );
     const locks = locksSince(holderOf(this.#call.context.clerk), this.#mark);
     const possibleLocks = locks.filter((lock) => !scopes.includes(lock));
     const around = { scopes, possibleLocks, round: this.#outcomes };
+    let claimed: Request | undefined;
     const settle = async (): Promise<unknown> => {
       // A handler without steps can catch a wrong call of `checkpoint` or `sleep`.
       let mustEndRun = kind !== 'checkpoint' && kind !== 'sleep';
@@ -248,12 +269,15 @@ export class StepRunner {
       let outcome: Outcome;
       try {
         const request = this.#claim(kind, name, around);
+        claimed = request;
         const perform = prepare(request);
         mustEndRun = true;
         const { store, nested, key, isNested } = request;
         const task = nested.get(key) ?? store.loaded.then(perform);
-        if (isNested) nested.set(key, task);
+        // The next attempt of the outer step brings new branches.
+        if (isNested && kind !== 'race') nested.set(key, task);
         outcome = await this.#busy(task);
+        store.branches.noteEnd(key);
       } catch (error) {
         if (mustEndRun && !this.#isClosed) this.#call.interrupt(error);
         return await this.#abandon(kind, around, error);
@@ -263,6 +287,7 @@ export class StepRunner {
       return outcome.value;
     };
     const settled = settle();
+    claimed?.store.branches.noteCall(claimed.key, enclosing, settled);
     // A replay rejects earlier than the first run, perhaps before the handler awaits the promise.
     // That must not end the process. `onError` has the error already.
     if (kind !== 'checkpoint') void Promise.allSettled([settled]);
@@ -295,7 +320,7 @@ export class StepRunner {
   #claim(kind: Kind, name: string, around: Surroundings): Request {
     check(`${this.#keys.what}: ${kind}: name`, name, NAME);
     const what = `${kind} ${JSON.stringify(name)}`;
-    const section = kind === 'waitFor' ? 'waits' : 'steps';
+    const section = kind === 'waitFor' ? 'waits' : kind === 'race' ? 'races' : 'steps';
     this.#parts?.store.noteCall(section, name);
     this.#parts?.waits.resumeIfSuspended();
     this.#checkOpen(what);
@@ -330,11 +355,13 @@ export class StepRunner {
     store.loaded.catch(this.#call.interrupt);
     const admission = new Admission(this.#call);
     const waits = new Waits(this.#call, store, admission, () => this.#running > 0);
+    const failures = new SeenFailures(this.#keys.what, store);
     return {
       store,
       admission,
       waits,
-      failures: new SeenFailures(this.#keys.what, store),
+      failures,
+      races: new Races(this.#call, store, failures),
       siblings: new Siblings(this.#call),
       used: new Map(),
       nested: new Map(),
@@ -522,6 +549,17 @@ export class StepRunner {
     await waits.until({ kind, name, dueMs, scopes, possibleLocks, round, ends });
     this.#running++;
     this.#checkOpen(what);
+  }
+
+  /** As `#idle`. The branch may end after a suspension, if it awaits something outside steps. */
+  async #awaitBranch<T>({ waits, what }: Request, branch: Promise<T>): Promise<T> {
+    this.#endTask();
+    waits.noteActivity(false);
+    const end = await branch;
+    this.#running++;
+    waits.resumeIfSuspended();
+    this.#checkOpen(what);
+    return end;
   }
 
   async #busy<T>(task: Promise<T>): Promise<T> {

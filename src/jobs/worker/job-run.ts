@@ -6,6 +6,7 @@ import { dueAfter, fenceOf } from '../records/writes.ts';
 import type { JobRun, WorkerContext } from '../run/context.ts';
 import { Postponement } from '../run/failed-runs.ts';
 import { FAN_OUT } from '../run/fan-out.ts';
+import { RACE } from '../run/race.ts';
 import { DELAY } from '../run/rules.ts';
 import type { Call } from '../steps/checkpoint-store.ts';
 import type { StepRunner } from '../steps/step-runner.ts';
@@ -19,6 +20,7 @@ interface Sources {
 
 const SOURCES = Symbol('sources');
 type WithSources = { readonly [SOURCES]: () => Sources };
+type HiddenTools = { [FAN_OUT]: StepRunner['fanOut']; [RACE]: StepRunner['race'] };
 
 /*
  * `tx` and `signal` are made on first use, because they cost more than a short job. All runs share
@@ -43,7 +45,8 @@ function lazy(make: (sources: Sources) => unknown): PropertyDescriptor {
 /** The handler's second argument. The types of stored values are not checked. */
 export function toolsOf(sources: Sources): JobRun {
   const { call, steps, progress } = sources;
-  const tools: Omit<JobRun, 'tx' | 'signal'> & WithSources & { [FAN_OUT]: StepRunner['fanOut'] } = {
+  const tools: Omit<JobRun, 'tx' | 'signal'> & WithSources & HiddenTools = {
+    [RACE]: (name, branches) => steps.race(name, branches),
     [FAN_OUT]: (name, items, options) => steps.fanOut(name, items, options),
     [SOURCES]: () => sources,
     fencingToken: call.taken.entry.modRevision,

@@ -85,7 +85,7 @@ function waitOf(job: ListedJob & ParentProgress): string | null {
 /** A step has no stored row before its first attempt has ended. */
 function withRunningSteps({ runningSteps }: JobDetails, rows: TimelineRow[]): TimelineRow[] {
   for (const { name, attempt, since } of runningSteps) {
-    const at = rows.findIndex((row) => row.kind === 'step' && row.name === name);
+    const at = rows.findIndex((row) => row.kind === 'step' && row.name === name && !row.race);
     const row: TimelineRow = rows[at] ?? {
       ...{ kind: 'step', name, state: 'retrying', startedMs: since.getTime(), endedMs: null },
       ...{ dueMs: null, attempts: 0, errors: [], stack: null, value: null, isValueOmitted: false },
@@ -102,6 +102,7 @@ function timelineRowOf(entry: TimelineEntry, charactersMax: number): TimelineRow
   const { kind, name, state, attempts, isValueOmitted, child, isAwaited } = entry;
   return {
     ...{ kind, name, state, attempts, isValueOmitted, child, isAwaited },
+    ...(entry.race && { race: entry.race }),
     ...(entry.children && { childCount: entry.children.total }),
     startedMs: entry.startedAt.getTime(),
     endedMs: entry.endedAt?.getTime() ?? null,

@@ -53,11 +53,15 @@ class TrustingPlan extends RetryPlan {
 
 /** It waits a second for each outcome that the handler does not ask for. */
 class PatientReplay extends InferredRaces {
-  constructor(...[call, store]: ConstructorParameters<typeof InferredRaces>) {
+  constructor(...[call, store, removed]: ConstructorParameters<typeof InferredRaces>) {
     const { clock } = call.context;
     const setTimer: Clock['setTimer'] = (ms, run) => clock.setTimer(Math.max(ms, 1_000), run);
     const nowMs = () => clock.nowMs();
-    super({ ...call, context: { ...call.context, clock: { ...clock, nowMs, setTimer } } }, store);
+    super(
+      { ...call, context: { ...call.context, clock: { ...clock, nowMs, setTimer } } },
+      store,
+      removed,
+    );
   }
 }
 
@@ -87,7 +91,6 @@ const BUGS: [name: string, theme: ThemeName, check: string, plant: () => void][]
         lendIdle: () => false,
         beginGap() {},
         endGap: () => null,
-        mayBeBlocked: () => false,
         notePause() {},
         reclaim: () => null,
       }),

@@ -1,0 +1,43 @@
+import { KvError } from '../../api/index.ts';
+import type { JobRun } from './context.ts';
+
+/** The hidden method of a handler's second argument. A new member of `JobRun` would break fakes. */
+export const RACE = Symbol.for('quorate.race');
+
+/** A branch of `race`: a promise, or a function that `race` calls at once. */
+export type RaceBranch<Value = unknown> = PromiseLike<Value> | (() => Value | PromiseLike<Value>);
+
+/** The key of the branch that has won, and its value. A check of `winner` narrows `value`. */
+export type RaceResult<Branches> = {
+  [Key in keyof Branches]-?: {
+    readonly winner: `${Key & (string | number)}`;
+    readonly value: NonNullable<Branches[Key]> extends infer Branch
+      ? Awaited<Branch extends () => infer Value ? Value : Branch>
+      : never;
+  };
+}[keyof Branches];
+
+/**
+ * Waits for the branch that ends first, and returns its key and its value. Unlike `Promise.race`,
+ * it stores the winner, so each run of the job gets the same one. The other branches go on. It
+ * counts as one step. `run` is the handler's second argument. See docs/reference/JOBS.md#races.
+ * @throws the error of the branch that ends first, if that branch fails.
+ * @example
+ * jobs.work(async (job, run) => {
+ *   const { winner } = await race(run, 'payment', {
+ *     paid: run.waitFor('paid'),
+ *     late: run.sleep('deadline', 86_400_000),
+ *   });
+ *   return winner === 'paid' ? 'ship it' : 'cancel it';
+ * }, { removedSteps: 'any' });
+ */
+export function race<Branches extends { readonly [Key in keyof Branches]: RaceBranch }>(
+  run: Omit<JobRun, 'tx'>,
+  name: string,
+  branches: Branches,
+): Promise<RaceResult<Branches>> {
+  const method = Object(run)[RACE];
+  if (typeof method === 'function') return method(name, branches);
+  const said = "race: run must be the whole second argument of a job's handler";
+  return Promise.reject(new KvError('INVALID_ARGUMENT', said));
+}

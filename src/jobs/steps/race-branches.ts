@@ -1,0 +1,116 @@
+import { runInScope, type Scope } from '../../client/internal.ts';
+import { check, NAME, type Rule } from '../../work/index.ts';
+
+/** The value or the error of a branch, or of any call of a handler. */
+export type Outcome = { readonly value: unknown } | { readonly error: unknown };
+
+/** The running branches of one call of `race`, by key. These promises never reject. */
+export type Branches = ReadonlyMap<string, Promise<Outcome>>;
+
+const BRANCHES: Rule = {
+  expected: 'an object with at least one branch, such as { paid: …, late: … }',
+  accepts: (given) =>
+    typeof given === 'object' && !Array.isArray(given) && Object.keys(given ?? {}).length > 0,
+};
+/** A plain value would always win. It is usually the sign of an `await` too many. */
+const BRANCH: Rule = {
+  expected: 'a promise that you have not awaited, or a function',
+  accepts: (given) => typeof given === 'function' || typeof Object(given).then === 'function',
+};
+
+/** Encloses the code of a branch that is a function. */
+export class BranchScope implements Scope {
+  readonly what = 'a branch of race';
+  readonly key = null;
+  readonly isOpen: () => boolean;
+
+  constructor(isOpen: () => boolean) {
+    this.isOpen = isOpen;
+  }
+}
+
+/** A race whose branches were promises of the handler's own functions. */
+interface OpaqueRace {
+  /** The number of such branches that have not ended. */
+  running: number;
+  /** The calls that were open when the race began. Those branches may be waiting for them. */
+  readonly earlier: readonly string[];
+}
+
+/**
+ * Starts the branches of races, and knows which calls belong to one. That only decides whether a
+ * late call causes a warning, and how the new order is stored. No winner depends on it.
+ */
+export class RaceBranches {
+  /** The key of each promise that `step`, `sleep` and the other calls have returned. */
+  readonly #keys = new WeakMap<object, string>();
+  readonly #inRace = new Set<string>();
+  /** The open calls that are not known to belong to a race. */
+  readonly #open = new Set<string>();
+  readonly #opaque = new Set<OpaqueRace>();
+  #isClosed = false;
+
+  /** Call it for each call of the handler, with the promise that the handler gets. */
+  noteCall(key: string, scopes: readonly Scope[], promise: Promise<unknown>): void {
+    this.#keys.set(promise, key);
+    if (scopes.some((scope) => scope instanceof BranchScope)) this.#inRace.add(key);
+    else this.#open.add(key);
+  }
+
+  noteEnd(key: string): void {
+    this.#open.delete(key);
+  }
+
+  /**
+   * The calls inside a promise cannot be seen. But a running branch that waits for no earlier call
+   * must be in an `await` of its own, so it may make any call.
+   */
+  mayContain(key: string): boolean {
+    if (this.#inRace.has(key)) return true;
+    return [...this.#opaque].some(
+      ({ running, earlier }) =>
+        earlier.includes(key) || running > earlier.filter((each) => this.#open.has(each)).length,
+    );
+  }
+
+  /** Calls the branches that are functions. @throws KvError INVALID_ARGUMENT for wrong ones. */
+  start(what: string, given: unknown): Branches {
+    check(`${what}: branches`, given, BRANCHES);
+    const entries = Object.entries(Object(given));
+    let running = 0;
+    for (const [name, branch] of entries) {
+      check(`${what}: the key of a branch`, name, NAME);
+      check(`${what}: branch ${JSON.stringify(name)}`, branch, BRANCH);
+      const key = this.#keys.get(Object(branch));
+      if (key === undefined) running += typeof branch === 'function' ? 0 : 1;
+      else this.#claim(key);
+    }
+    const race = { running, earlier: running > 0 ? [...this.#open] : [] };
+    if (running > 0) this.#opaque.add(race);
+    return new Map(entries.map(([name, branch]) => [name, this.#run(branch, race)]));
+  }
+
+  close(): void {
+    this.#isClosed = true;
+  }
+
+  #claim(key: string): void {
+    this.#inRace.add(key);
+    this.#open.delete(key);
+  }
+
+  async #run(branch: unknown, race: OpaqueRace): Promise<Outcome> {
+    const isFunction = typeof branch === 'function';
+    let isRunning = true;
+    const scope = new BranchScope(() => isRunning && !this.#isClosed);
+    try {
+      return { value: await (isFunction ? runInScope(scope, () => branch()) : branch) };
+    } catch (error) {
+      return { error };
+    } finally {
+      isRunning = false;
+      const isOpaque = !isFunction && !this.#keys.has(Object(branch));
+      if (isOpaque && --race.running === 0) this.#opaque.delete(race);
+    }
+  }
+}

@@ -1,0 +1,122 @@
+import type { StoredRace } from '../format/index.ts';
+import { failedStepsOf, fieldsOf, withCauses } from '../records/step-error.ts';
+import type { Call, CheckpointStore } from './checkpoint-store.ts';
+import type { Branches, Outcome } from './race-branches.ts';
+import type { SeenFailures } from './seen-failures.ts';
+import { warnOfReplay } from './skipped-calls.ts';
+
+/*
+ * A call of `race` stores only the key of its winner. Each run starts all branches again, and
+ * waits for that one. The row has no position: no outcome ever waits for it, and a release without
+ * this race does not see it.
+ *
+ * A branch can also win with an error. If that error passes, the race must be open again, or the
+ * branch would go on without its deadline:
+ *
+ * - The failure of a step counts until a `retry` reopens that step.
+ * - Any other error counts only if the handler goes on, and does not throw it later.
+ */
+
+/** One call of `race`. */
+export interface RaceCall {
+  readonly name: string;
+  readonly key: string;
+  readonly what: string;
+  readonly isNested: boolean;
+  readonly branches: Branches;
+  /** Awaits the application's code. The run may be suspended meanwhile. */
+  readonly idle: <T>(task: Promise<T>) => Promise<T>;
+}
+
+type End = readonly [winner: string, outcome: Outcome];
+
+/** The races in one call of a handler. */
+export class Races {
+  readonly #call: Call;
+  readonly #store: CheckpointStore;
+  readonly #failures: SeenFailures;
+  /** The races that have ended with an error that is no step's, by key. */
+  readonly #errors = new Map<string, { readonly error: unknown; readonly atMs: number }>();
+  /** The last write of each race. An outer step's earlier attempt may still run the same race. */
+  readonly #writes = new Map<string, Promise<void>>();
+
+  constructor(call: Call, store: CheckpointStore, failures: SeenFailures) {
+    this.#call = call;
+    this.#store = store;
+    this.#failures = failures;
+  }
+
+  /** Resolves when the winner is stored and has ended. */
+  async run(race: RaceCall): Promise<Outcome> {
+    const { name, key, branches, idle } = race;
+    const ends = Array.from(branches, ([each, end]) => end.then((it): End => [each, it]));
+    const first = Promise.race(ends);
+    const row = this.#store.row('races', name);
+    const atMs = row?.atMs ?? Date.now();
+    let winner = this.#winnerOf(race);
+    if (winner === null) {
+      if (row?.winner !== undefined && !branches.has(row.winner)) this.#warnOfLoss(race, row);
+      else if (row === null || row.winner !== undefined) await this.#put(key, { atMs });
+      winner = await this.#decide(race, atMs, await idle(first));
+    }
+    const outcome = await idle(branches.get(winner) as Promise<Outcome>);
+    if ('value' in outcome) return { value: { winner, value: outcome.value } };
+    const stored = this.#store.row('races', name);
+    const isPlain = stored?.winner === undefined || stored.failedSteps?.length === 0;
+    if (isPlain && !race.isNested) this.#errors.set(key, { error: outcome.error, atMs });
+    return outcome;
+  }
+
+  /** Call it as soon as the handler has thrown. It opens the races whose errors that passes on. */
+  async reopen(thrown: unknown): Promise<void> {
+    const passedOn = withCauses(thrown);
+    const written = this.#failures.forgetRows([...this.#errors.keys()]);
+    const errors = [...this.#errors].filter(([, { error }]) => passedOn.includes(error));
+    if (errors.length > 0) await written;
+    for (const [key, { atMs }] of errors)
+      if (this.#store.get<StoredRace>(key)?.winner !== undefined) await this.#put(key, { atMs });
+  }
+
+  /** Null unless a stored winner still counts. */
+  #winnerOf({ name, branches }: RaceCall): string | null {
+    const { winner, failedSteps = [] } = this.#store.row('races', name) ?? {};
+    const isReopened = failedSteps.some((step) => {
+      const row = this.#store.row('steps', step);
+      return row?.dueMs !== undefined || row?.caught === undefined;
+    });
+    return winner === undefined || isReopened || !branches.has(winner) ? null : winner;
+  }
+
+  async #decide(race: RaceCall, atMs: number, [winner, outcome]: End): Promise<string> {
+    const { key, isNested } = race;
+    for (let write = this.#writes.get(key); write; write = this.#writes.get(key)) await write;
+    const earlier = this.#winnerOf(race);
+    if (earlier !== null) return earlier;
+    const row: StoredRace = { atMs, winner, endedMs: Date.now() };
+    if ('value' in outcome) {
+      await this.#put(key, row);
+      this.#store.hasProgress = true;
+      return winner;
+    }
+    const failedSteps = [...new Set(failedStepsOf(outcome.error))];
+    const failed = { ...row, failedSteps, error: String(fieldsOf(outcome.error)['message'] ?? '') };
+    if (failedSteps.length > 0) await this.#put(key, failed);
+    // The step around the race stores what became of the error.
+    else if (!isNested) this.#failures.noteRow(key, failed);
+    return winner;
+  }
+
+  /** No outcome passes this write. So a race ends right after its winner, as it does on replay. */
+  #put(key: string, row: StoredRace): Promise<void> {
+    const write = this.#store.put({ [key]: row }).finally(() => this.#writes.delete(key));
+    this.#writes.set(key, write);
+    this.#store.order.holdDuring(Promise.allSettled([write]));
+    return write;
+  }
+
+  #warnOfLoss({ what }: RaceCall, { winner }: StoredRace): void {
+    const said = `${what} was won by ${JSON.stringify(winner)}, but that branch is gone`;
+    const advice = 'check the job, and keep a branch and its key while jobs exist that it has won';
+    warnOfReplay(this.#call, `${said}, so the race is decided again; ${advice}`);
+  }
+}

@@ -1,0 +1,144 @@
+import { setTimeout as wait } from 'node:timers/promises';
+import { expect, test } from 'vitest';
+import { slow } from '../../io/testing/tiers.ts';
+import { type JobHandler, type JobRun, race } from '../../recipes/index.ts';
+import { collectWarnings, down, HOUR_MS, withJob } from '../testing/job-scene.ts';
+
+const warnings = collectWarnings();
+const ANY = { removedSteps: 'any', leaseTtlMs: HOUR_MS, onError() {} } as const;
+const LATE = /job "a": the handler has called "\w+" after later steps.*use race/;
+
+/** Each run makes the calls of its release. Capitals are sleeps. Returns the runs that were slow. */
+function releases(calls: readonly string[], done: string[] = []): JobHandler {
+  const slowRuns: number[] = [];
+  return async ({ run }, { step, sleep }) => {
+    const startMs = Date.now();
+    try {
+      for (const name of calls[run - 1] ?? calls.at(-1) ?? '') {
+        if (name === name.toLowerCase()) await step(name, () => done.push(name));
+        else await sleep(name, 400);
+        if (Date.now() - startMs > 900 && !slowRuns.includes(run)) slowRuns.push(run);
+      }
+      return slowRuns;
+    } finally {
+      expect(Date.now() - startMs).toBeLessThan(4_000);
+    }
+  };
+}
+
+test.each([
+  ['a removed step', ['abcX', 'acXYZ'], [2], /^$/],
+  ['an added step', ['abX', 'nabXYZ'], [2], /^$/],
+  ['a renamed last step', ['abX', 'anXYZ'], [2], /^$/],
+  ['an added sleep', ['abX', 'aNbXYZ'], [3], /^$/],
+  ['a moved step', ['abcX', 'cabXYZ'], [2], LATE],
+  ['a rollback', ['abX', 'anbXY', 'abXYZ'], [2, 3], /^$/],
+])('%s costs one run a second, and no step runs twice', (_, calls, slowRuns, warned) =>
+  withJob(async ({ work, end }) => {
+    const done: string[] = [];
+    work(releases(calls, done), { ...ANY, timeoutMs: 510, attempts: 1 });
+    expect([await end(), done]).toEqual([slowRuns, [...new Set(done)]]);
+    expect(warnings()).toMatch(warned);
+  }),
+);
+
+test('a step that is removed from each round of a loop costs three seconds in all', () =>
+  withJob(async ({ work, end }) => {
+    work(releases(['a1b2c3d4e5f6X', '123456XY']), { ...ANY, attempts: 1 });
+    expect(await end()).toEqual([2]);
+  }));
+
+slow('steps in catch and finally delay no later attempt by more than a second', () =>
+  withJob(async ({ work, end }) => {
+    const startMs = Date.now();
+    work(async ({ run }, { step, sleep }) => {
+      try {
+        const night = sleep('night', 2_000);
+        if (run === 1) await wait(10).then(down);
+        return await night.then(() => 'done');
+      } catch (error) {
+        for (const name of ['alert', 'log']) await step(name, () => 1);
+        throw error;
+      } finally {
+        await step('cleanup', () => 1);
+      }
+    }, ANY);
+    expect([await end(), Date.now() - startMs < 4_000, warnings()]).toEqual(['done', true, '']);
+  }),
+);
+
+/** The read before `ship` takes `readMs` on replay. */
+function forgotten(readMs: number, before?: (run: JobRun) => unknown, rivalMs = 200): JobHandler {
+  return async ({ run: count }, run) => {
+    await before?.(run);
+    const send = () => run.step('ship', () => 'shipped');
+    const ship = count === 1 ? send() : wait(readMs).then(send);
+    const winner = await Promise.race([ship, run.sleep('deadline', rivalMs).then(() => 'late')]);
+    await ship;
+    await run.sleep('night', 1_000);
+    return winner;
+  };
+}
+
+test('a Promise.race keeps its winner behind a read of under a second', () =>
+  withJob(async ({ work, end }) => {
+    work(forgotten(900), ANY);
+    expect([await end(), warnings()]).toEqual(['shipped', '']);
+  }));
+
+const never = (run: JobRun) => run.sleep('never', HOUR_MS);
+
+test.each<[string, (run: JobRun) => unknown]>([
+  ['nothing', () => {}],
+  ['a race with an open sleep', (run) => race(run, 'r', { a: () => 1, b: never(run) })],
+  ['a race with an open function', (run) => race(run, 'r', { a: () => 1, b: () => never(run) })],
+  ['a race with an open promise', (run) => race(run, 'r', { a: () => 1, b: never(run).then() })],
+])('a Promise.race behind a slow read causes a warning, also after %s', (_, before) =>
+  withJob(async ({ work, end }) => {
+    work(forgotten(3_000, before), ANY);
+    expect(await end()).toBe('late');
+    expect(warnings()).toMatch(LATE);
+  }),
+);
+
+slow('a Promise.race causes a warning if its deadline first ends during the slow read', () =>
+  withJob(async ({ work, end }) => {
+    work(forgotten(3_000, undefined, 1_000), ANY);
+    expect(await end()).toBe('late');
+    expect(warnings()).toMatch(LATE);
+  }),
+);
+
+test.each(['function', 'promise'])('a late loser causes no warning if it is a %s', (form) =>
+  withJob(async ({ work, end }) => {
+    work(async ({ run: count }, run) => {
+      const loser = () => wait(count === 1 ? 100 : 2_000).then(() => run.step('road', () => 1));
+      const road = form === 'promise' ? loser() : loser;
+      const { winner } = await race(run, 'r', { rail: run.step('rail', () => 1), road });
+      await run.step('book', () => wait(300));
+      await run.sleep('night', 1_000);
+      return await wait(3_000, winner);
+    }, ANY);
+    expect([await end(), warnings()]).toEqual(['rail', '']);
+  }),
+);
+
+slow("a job that waits for a removed step goes on as soon as its worker has 'any'", () =>
+  withJob(async ({ jobs, work, end }) => {
+    const handler: JobHandler = async ({ run }, { step, sleep, waitFor }) => {
+      await Promise.all([run === 1 && step('old', () => 1), step('kept', () => wait(200))]);
+      await sleep('night', 1_000);
+      return await waitFor('paid');
+    };
+    const stop = work(handler, { removedSteps: [], graceMs: 0 });
+    await wait(10_000);
+    expect((await jobs.inspect('a'))?.error).toMatch(/to call "old".*race.*'any'/);
+    await stop();
+    await (await wait(3_000, work(handler, ANY)))();
+    await jobs.reschedule('a', 0);
+    expect(await jobs.inspect('a')).toMatchObject({ state: 'ready', error: null });
+    work(handler, ANY);
+    await jobs.send('a', 'paid', 5);
+    expect(await end()).toBe(5);
+  }),
+);

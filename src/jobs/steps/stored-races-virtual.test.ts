@@ -1,0 +1,248 @@
+import { readFileSync } from 'node:fs';
+import { setTimeout as wait } from 'node:timers/promises';
+import { expect, expectTypeOf, test } from 'vitest';
+import { slow, some } from '../../io/testing/tiers.ts';
+import { fanOut, type JobHandler, type JobRun, queue, race } from '../../recipes/index.ts';
+import { collectWarnings, down, HOUR_MS, withJob } from '../testing/job-scene.ts';
+
+const warnings = collectWarnings();
+const ANY = { removedSteps: 'any', leaseTtlMs: HOUR_MS, onError() {} } as const;
+const FIXTURE = new URL('../golden/format-1-race.json', import.meta.url);
+
+test('a race keeps its winner and its value, although that branch is slow on replay', () =>
+  withJob(async ({ work, end }) => {
+    const booked: string[] = [];
+    work(async ({ run: count }, run) => {
+      const quote = async (carrier: string): Promise<number> => {
+        await wait((carrier === 'rail') === (count === 1) ? 20 : 5_000);
+        return await run.step(carrier, () => carrier.length + count);
+      };
+      const first = await race(run, 'carrier', { rail: quote('rail'), ship: quote('ship') });
+      await run.step(`book-${first.winner}`, () => booked.push(first.winner));
+      await run.sleep('night', 2_000);
+      return first;
+    }, ANY);
+    expect([await end(), booked]).toEqual([{ winner: 'rail', value: 5 }, ['rail']]);
+    expect(warnings()).toBe('');
+  }));
+
+some.each<[string, (run: JobRun) => Promise<unknown>, unknown]>([
+  ['event', (run) => run.waitFor('paid'), 'data'],
+  ['step', (run) => run.step('x', () => 1), 1],
+  ['sleep', (run) => run.sleep('x', 2_000), undefined],
+  ['child', (run) => run.child('x', 2, { queue: 'parts' }), 2],
+  ['fanOut', (run) => fanOut(run, 'x', [3], { queue: 'parts' }), [{ value: 3 }]],
+  ['plain promise', () => wait(1_500, 4), 4],
+  ['race', (run) => race(run, 'x', { a: run.sleep('x', 2_000) }), { winner: 'a' }],
+])('a branch can be a %s', (_, branch, value) =>
+  withJob(async ({ clerk, jobs, work, end }) => {
+    work(({ data }) => data, ANY, queue(clerk, 'parts'));
+    work(async (_, run) => {
+      const late = run.sleep('deadline', 20_000);
+      const first = await race(run, 'first', { own: () => branch(run), late });
+      await late;
+      return first;
+    }, ANY);
+    await wait(2_000).then(() => jobs.send('a', 'paid', 'data'));
+    expect(await end()).toMatchObject({ winner: 'own', ...(value !== undefined && { value }) });
+  }),
+);
+
+test('a race suspends its job, and inspect shows it while it is open and afterwards', () =>
+  withJob(async ({ jobs, work, end }) => {
+    await jobs.add(1, { id: 'b', keepHistory: true });
+    await jobs.cancel('a');
+    work((_, run) => {
+      const branches = { paid: run.waitFor('payment'), late: run.sleep('payment', HOUR_MS) };
+      return race(run, 'payment', branches);
+    }, ANY);
+    const entry = async () => (await jobs.inspect('b'))?.timeline.find((each) => each.race);
+    await wait(500);
+    const waits = [{ name: 'payment' }, { name: 'payment' }];
+    expect(await jobs.inspect('b')).toMatchObject({ state: 'delayed', waits });
+    expect(await entry()).toMatchObject({ state: 'waiting', race: { winner: null } });
+    await jobs.send('b', 'payment', null);
+    expect(await end('b')).toEqual({ winner: 'paid', value: null });
+    expect(await entry()).toMatchObject({ kind: 'step', state: 'done', race: { winner: 'paid' } });
+  }));
+
+test('an inner race that has ended first also wins after a time without workers', () =>
+  withJob(async ({ jobs, work, end }) => {
+    const handler: JobHandler = async (_, run) => {
+      const inner = race(run, 'inner', { paid: run.waitFor('paid'), no: run.waitFor('no') });
+      return (await race(run, 'outer', { inner, late: run.sleep('deadline', 2_000) })).winner;
+    };
+    await (await wait(500, work(handler, ANY)))();
+    await jobs.send('a', 'paid').then(() => wait(3_000));
+    work(handler, ANY);
+    expect(await end()).toBe('inner');
+  }));
+
+test("a step's failure wins a race until retry reopens that step", () =>
+  withJob(async ({ jobs, work, end }) => {
+    let isDown = true;
+    work(async (_, run) => {
+      const answer = async () => {
+        await run.step('ask', () => isDown && down(), { attempts: 1 });
+        return await run.waitFor('answer');
+      };
+      return (await race(run, 'r', { answer, late: run.sleep('deadline', 3_000) })).winner;
+    }, ANY);
+    expect(await end()).toContain('503');
+    const entry = (await jobs.inspect('a'))?.timeline.find((each) => each.race);
+    expect(entry).toMatchObject({ state: 'failed', errors: [{ message: '503' }] });
+    isDown = false;
+    expect([await jobs.retry('a'), await end()]).toEqual([true, 'late']);
+  }));
+
+test.each(['step', 'handler'])('a caught error of a %s stays the end of its race', (source) =>
+  withJob(async ({ work, end }) => {
+    work(async ({ run: count }, run) => {
+      const fail = () => (source === 'step' ? run.step('ask', down, { attempts: 1 }) : down());
+      const own = wait(count === 1 ? 1 : 3_000).then(fail);
+      const first = await race(run, 'r', { own, late: run.sleep('deadline', 500) }).catch(String);
+      await run.sleep('night', 1_000);
+      return first;
+    }, ANY);
+    expect(await end()).toContain('503');
+  }),
+);
+
+test.each<[string, (error: unknown, run: JobRun) => unknown]>([
+  ['wraps', () => new Error('no token')],
+  ['reports', (error, run) => run.step('alert', () => 1).then(() => error)],
+])('a failed read wins no race if the handler %s its error and throws', (_, react) =>
+  withJob(async ({ work, end }) => {
+    work(async ({ run: count }, run) => {
+      const paid = () => wait(10).then(() => (count === 1 ? down() : run.waitFor('paid')));
+      try {
+        return (await race(run, 'r', { paid, late: run.sleep('deadline', 3_000) })).winner;
+      } catch (error) {
+        throw await react(error, run);
+      }
+    }, ANY);
+    expect(await end()).toBe('late');
+  }),
+);
+
+slow('a read that always fails in a branch uses up the attempts of its job', () =>
+  withJob(async ({ work, end }) => {
+    work((_, run) => race(run, 'r', { own: down, late: run.sleep('deadline', HOUR_MS) }), ANY);
+    expect(await end()).toMatch(/attempt 5.*503/);
+  }),
+);
+
+slow('a race inside a step keeps its winner in the next attempt of that step', () =>
+  withJob(async ({ work, end }) => {
+    work(
+      (_, run) =>
+        run.step('outer', async ({ attempt }) => {
+          const a = () => (attempt === 1 ? down() : wait(attempt === 2 ? 10 : 500, attempt));
+          const first = await race(run, 'r', { a, b: wait(100) });
+          return attempt < 3 ? down() : first;
+        }),
+      ANY,
+    );
+    expect(await end()).toEqual({ winner: 'a', value: 3 });
+  }),
+);
+
+test('a race whose winning branch is gone is decided again, with a warning', () =>
+  withJob(async ({ work, end }) => {
+    work(async ({ run: count }, run) => {
+      const own = { [count === 1 ? 'old' : 'new']: run.step('ship', () => 1) };
+      const { winner } = await race(run, 'r', { late: run.sleep('deadline', 500), ...own });
+      for (const name of ['night', 'day']) await run.sleep(name, 1_000);
+      return winner;
+    }, ANY);
+    expect(await end()).toBe('new');
+    expect(warnings()).toMatch(/^.*race "r" was won by "old", but that branch is gone.*\n$/);
+  }));
+
+slow('a cancel rejects a race, and no branch becomes an unhandled rejection', () =>
+  withJob(async ({ jobs, work }) => {
+    const codes: unknown[] = [];
+    work(async (_, run) => {
+      for (const name of ['first', 'second']) {
+        const own = run.step(name, ({ signal }) => wait(9_000, 1, { signal })).then(String);
+        await race(run, name, { own }).catch((error) => codes.push(error.code));
+      }
+    }, ANY);
+    await wait(500).then(() => jobs.cancel('a'));
+    await wait(2_000);
+    expect(codes).toEqual(['JOB_CANCELLED', 'JOB_CANCELLED']);
+  }),
+);
+
+test.each<[unknown, string]>([
+  [{}, 'at least one branch'],
+  [[() => 1], 'at least one branch'],
+  [{ paid: null }, 'branch "paid": expected a promise that you have not awaited'],
+  [{ '': () => 1 }, 'the key of a branch'],
+])('the branches %j fail their job at once', (branches, said) =>
+  withJob(async ({ work, end }) => {
+    work((_, run) => race(run, 'r', Object(branches)).catch(() => 'caught'), ANY);
+    expect(await end()).toMatch(new RegExp(`attempt 1.*race "r".*${said}`));
+  }),
+);
+
+test('a race needs a name of its own, and the whole second argument of the handler', () =>
+  withJob(async ({ work, end }) => {
+    await expect(race(Object({}), 'r', { a: () => 1 })).rejects.toThrow('whole second argument');
+    work(async (_, run) => {
+      for (const _ of [1, 2]) await race(run, 'r', { a: () => 1 });
+    }, ANY);
+    expect(await end()).toContain('used the name already: add a counter');
+  }));
+
+test('the key of the winner narrows the type of the value', () => {
+  const decide = (run: JobRun, more: { 7?: () => Date }) =>
+    race(run, 'r', { paid: run.waitFor<number>('p'), late: () => run.sleep('d', 1), ...more });
+  expectTypeOf<Awaited<ReturnType<typeof decide>>>().toEqualTypeOf<
+    | { readonly winner: 'paid'; readonly value: number | null }
+    | { readonly winner: 'late'; readonly value: Awaited<ReturnType<JobRun['sleep']>> }
+    | { readonly winner: '7'; readonly value: Date }
+  >();
+});
+
+/** The first release has the step `old`. `night` ends after the fixture was taken. */
+const ofFixture: JobHandler = async ({ run: count }, run) => {
+  const ship = () => wait(count < 3 ? 0 : 3_000).then(() => run.step('ship', () => count));
+  const won = await race(run, 'won', { ship, late: run.sleep('deadline', 100) });
+  const ask = () => run.step('ask', down, { attempts: 1 });
+  const failed = await race(run, 'failed', { ask }).catch(String);
+  if (count === 1) await run.step('old', () => 1);
+  await run.sleep('pause', 1_000);
+  return [won, failed, await race(run, 'open', { paid: run.waitFor('paid') })];
+};
+
+test('races are stored as in the fixture', async () => {
+  let text = '';
+  await withJob(async ({ clerk, work }) => {
+    await (await wait(5_000, work(ofFixture, ANY)))();
+    const { entries } = await clerk.range({ prefix: '' }, { as: 'json' });
+    const rows = entries.filter(({ key }) => !key.includes('/control/'));
+    text = JSON.stringify(Object.fromEntries(rows.map((e) => [e.key, e.value])), null, 2)
+      .replace(/\d{16}-[0-9a-f]{15}-\w{8}/g, 'ORDER-1')
+      .replace(/[0-9a-f]{15}\/-?\d+(?=")/g, 'fedcba987654321/0')
+      .replace(/(?<="stack": ").*(?=")/g, 'Error: 503')
+      .replace(/(?<=": )\d{13}\b/g, '1000000000000');
+  });
+  await expect(`${text}\n`).toMatchFileSnapshot('../golden/format-1-race.json');
+});
+
+slow('the job of the fixture finishes', () =>
+  withJob(async ({ clerk, jobs, work, end }) => {
+    await jobs.cancel('a');
+    await clerk.delete({ prefix: 'queue/' });
+    for (const [key, value] of Object.entries(JSON.parse(readFileSync(FIXTURE, 'utf8'))))
+      await clerk.put(key, JSON.stringify(value));
+    work(ofFixture, ANY);
+    await jobs.send('a', 'paid', 5);
+    const [won, paid] = [
+      { winner: 'ship', value: 1 },
+      { winner: 'paid', value: 5 },
+    ];
+    expect(await end()).toEqual([won, 'StepError: 503', paid]);
+  }),
+);
