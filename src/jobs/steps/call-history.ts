@@ -158,7 +158,11 @@ export class CallHistory {
   /** True if the missing outcomes led to a call that was still open when the waiting one began. */
   hasOtherBranch(gap: Gap): boolean {
     if (this.#store.get(gap.key)?.isAdded === true) return false;
-    const fromMs = lastEndOf(gap) - TOGETHER_MS;
+    return this.beganBesideUncalled(gap, lastEndOf(gap) - TOGETHER_MS);
+  }
+
+  /** True if the waiting call began beside one that this run has not made, from this time on. */
+  beganBesideUncalled(gap: Gap, fromMs = Number.NEGATIVE_INFINITY): boolean {
     return [...this.#uncalled.values()].some((call) => {
       const wasOpen = call.position === undefined || endOf(call) > gap.startedMs;
       return wasOpen && fromMs <= startOf(call) && startOf(call) < gap.startedMs - TOGETHER_MS;

@@ -266,9 +266,15 @@ export class InferredRaces implements GapPolicy {
     const { startedMs, missing } = gap;
     // Revisions order rows without positions, so a write would move such an outcome.
     if (this.#hasReturned || !this.#store.order.hasPositions) return [];
+    // Without a sign of another branch, an earlier call may be one of a newer release.
+    const mayRace = this.#isDeclared && this.#store.history.beganBesideUncalled(gap);
+    const own = mayRace ? this.#store.get(gap.key) : null;
+    // Without `isAdded`, any call may be an added one.
+    const precedes = (row: StoredCall): boolean =>
+      own?.isAdded !== undefined && !isAddedBefore(own, row);
     const isParallel = !this.#isDeclared && this.#store.history.hasOtherBranch(gap);
     return [...missing].flatMap(([key, row]) => {
-      const isRival = isParallel || endOf(row) > startedMs;
+      const isRival = isParallel || precedes(row) || endOf(row) > startedMs;
       return isRival && !this.#store.history.isUndone(row, startedMs) ? key : [];
     });
   }

@@ -134,6 +134,21 @@ test('a function can declare a step for each job, and the replay then takes no t
     expect(await end()).toBeLessThan(500);
   }));
 
+test('with removedSteps, a winner counts that ended before its rival began', () =>
+  withJob(async ({ work, end }) => {
+    const handler: JobHandler = async ({ run }, { step, sleep }) => {
+      const late = wait(100).then(() => step('late', () => 'refunded'));
+      const ship = wait(run === 1 ? 1 : 3_000).then(() => step('ship', () => 'shipped'));
+      const winner = await Promise.race([ship, late]);
+      await step('mail', () => 1);
+      await Promise.all([late, step('book', () => wait(300))]);
+      await sleep('night', 1_000);
+      return winner;
+    };
+    work(handler, { removedSteps: [] });
+    expect(await end()).toBe('shipped');
+  }));
+
 test('with removedSteps, a rollback fails no job that has passed a step of the newer release', () =>
   withJob(async ({ work, end }) => {
     const handler: JobHandler = async ({ run }, { step, sleep }) => {
