@@ -205,7 +205,7 @@ export const CAMPAIGNS = [
     phase: 'foreground',
     files: [
       ...tests('src', 'etcd/codec gateway/json-codec gateway/websocket undo/undo'),
-      ...tests('test/batch', 'generated restarts'),
+      ...tests('test/batch', 'generated like-a-loop migrations restarts'),
       ...tests('src/cli/formats', 'formats yaml'),
       ...tests('src/client', 'clerk-property coordination/following-property'),
       ...tests('src/replica', 'commit-watch disk-watch slow-link.slow storm'),

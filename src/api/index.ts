@@ -170,7 +170,7 @@ export {
   wasSkipped,
   withSeq,
 } from './sessions/seq-history.ts';
-export { isHuge, isWithin, sizeOf } from './sizes.ts';
+export { compareBytesOf, isHuge, isWithin, sizeOf } from './sizes.ts';
 export * from './steps.ts';
 export {
   LIMIT_NAMES,

@@ -2,7 +2,7 @@ import { KvError, validateOperation } from '../api/index.ts';
 import type { OptionNames } from '../io/index.ts';
 import { assert } from '../lib/index.ts';
 import { expected, expectFunction, expectObject } from './arguments.ts';
-import type { Reviser, TransactionAttempt } from './attempt.ts';
+import type { Recorder, Reviser } from './attempt.ts';
 import { type Core, refuse } from './core.ts';
 import { rejectUnknownOptions } from './option-names.ts';
 import { CALL_NAMES, type CallOptions } from './options.ts';
@@ -23,6 +23,7 @@ import {
   stepOf,
 } from './request.ts';
 import { TransactionRetrier } from './retries.ts';
+import { SharedAttempt } from './shared-attempt.ts';
 import {
   type As,
   type Bytes,
@@ -122,15 +123,17 @@ export async function atomically<T, D extends ValueAs>(
   const retries = new TransactionRetrier(core, 'atomically', options);
   const { result } = await retries.untilCommitted(async (attempt) => {
     let isOver = false;
-    const open = (): TransactionAttempt => {
-      if (!isOver) return attempt;
+    let shared: SharedAttempt | null = null;
+    const share = (): SharedAttempt => (shared ??= new SharedAttempt(attempt, core));
+    const open = (): Recorder => {
+      shared?.expectOpen();
+      if (!isOver) return shared ?? attempt;
       throw new KvError('INVALID_ARGUMENT', 'tx was used after its function ended: await all work');
     };
     try {
-      const returned = await work(transactionOf(core, core.as, open));
-      const [call] = attempt.openCalls;
-      if (call === undefined) return returned;
-      const said = `${call.what} was still under way when the function of its tx ended`;
+      const returned = await work(transactionOf(core, core.as, { open, share }));
+      if (attempt.openCall === null) return returned;
+      const said = `${attempt.openCall} was still under way when the function of its tx ended`;
       throw new KvError('INVALID_ARGUMENT', `${said}, so that tx did not commit: await the call`);
     } finally {
       isOver = true;
@@ -155,6 +158,15 @@ interface Internals {
    * `replan` then makes them again, without another run of the function. Absent up to 0.5.0.
    */
   revisable?(replan: Reviser): Pick<Transaction, 'step' | 'require'>;
+  /** From now on, several items of a batch use this transaction. Absent up to 0.7.0. */
+  share?(): SharedAttempt;
+}
+
+/** The way from a `Transaction` to its attempt. */
+interface Access {
+  /** @throws KvError INVALID_ARGUMENT after the function has ended. */
+  open(): Recorder;
+  share(): SharedAttempt;
 }
 
 /** Copies of the package share it, as after a hot reload. So `Internals` may only grow. */
@@ -177,10 +189,10 @@ export function beforeCommit<T>(
 function transactionOf<D extends ValueAs>(
   core: Core,
   as: ValueAs,
-  open: () => TransactionAttempt,
+  access: Access,
   reviser: Reviser | null = null,
 ): Transaction<D> {
-  const view = { as };
+  const [view, { open }] = [{ as }, access];
   const checkRoom = (what: string): void => {
     const { txnOperationsMax } = core.limits;
     if (open().writes <= txnOperationsMax) return;
@@ -237,32 +249,25 @@ function transactionOf<D extends ValueAs>(
     // A getter of its own would keep each transaction until a full collection.
     prefix: core.prefix.slice(),
   };
-  return Object.defineProperty(tx, INTERNALS, { value: internalsFor(core, open) });
+  return Object.defineProperty(tx, INTERNALS, { value: internalsFor(core, access) });
 }
 
-function internalsFor(core: Core, open: () => TransactionAttempt): Internals {
+function internalsFor(core: Core, access: Access): Internals {
+  const { open, share } = access;
   return {
-    inFormat: (other) => transactionOf(core, other, open),
+    inFormat: (other) => transactionOf(core, other, access),
     hasWrites: () => open().writes > 0,
     ownParts: () => open().ownParts,
-    uncounted(add) {
-      const { ownParts } = open();
-      add();
-      open().ownParts = ownParts;
-    },
-    mustEndFirst(what, call) {
-      const [{ openCalls }, entry] = [open(), { what }];
-      const running = call();
-      openCalls.add(entry);
-      return running.finally(() => openCalls.delete(entry));
-    },
-    revisable: (replan) => revisableView(core, open, replan),
+    uncounted: (add) => open().uncounted(add),
+    mustEndFirst: (what, call) => open().mustEndFirst(what, call),
+    revisable: (replan) => revisableView(core, access, replan),
+    share,
   };
 }
 
 /** It is also open while `replan` runs. */
-function revisableView(core: Core, open: () => TransactionAttempt, replan: Reviser): Transaction {
-  const attempt = open();
+function revisableView(core: Core, access: Access, replan: Reviser): Transaction {
+  const attempt = access.open();
   let isReplanning = false;
   const reviser: Reviser = async (options) => {
     isReplanning = true;
@@ -272,7 +277,8 @@ function revisableView(core: Core, open: () => TransactionAttempt, replan: Revis
       isReplanning = false;
     }
   };
-  return transactionOf(core, 'text', () => (isReplanning ? attempt : open()), reviser);
+  const open = (): Recorder => (isReplanning ? attempt : access.open());
+  return transactionOf(core, 'text', { ...access, open }, reviser);
 }
 
 /** See `clerk.update`. */

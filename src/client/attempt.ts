@@ -57,7 +57,24 @@ interface Seen {
 export type Reviser = (options: CallOptions) => Promise<boolean>;
 
 /** A write whose result depends on the stored value. */
-type Change = Increment | Append;
+export type Change = Increment | Append;
+
+/** Takes the calls of a `Transaction`. */
+export type Recorder = Readonly<
+  Pick<
+    TransactionAttempt,
+    | 'read'
+    | 'put'
+    | 'change'
+    | 'delete'
+    | 'step'
+    | 'require'
+    | 'writes'
+    | 'ownParts'
+    | 'uncounted'
+    | 'mustEndFirst'
+  >
+>;
 
 /**
  * One try of an optimistic transaction. It reads at one revision and keeps its writes in memory.
@@ -67,8 +84,7 @@ type Change = Increment | Append;
 export class TransactionAttempt {
   /** See `Internals.ownParts`. */
   ownParts = 0;
-  /** See `Internals.mustEndFirst`. */
-  readonly openCalls = new Set<{ readonly what: string }>();
+  readonly #openCalls = new Set<{ readonly what: string }>();
   readonly #core: Reader;
   readonly #what: string;
   readonly #options: CallOptions;
@@ -92,6 +108,8 @@ export class TransactionAttempt {
   /** The caller's own steps and conditions. They go into the commit unchanged. */
   readonly #steps = new Map<string | symbol, TxnOperation>();
   #required: Compare[] = [];
+  /** Those of them that a recipe has added for itself. */
+  #uncounted: Compare[] = [];
   /** Those of them that `#reviser` can plan again. Null for none. */
   #revisable: Set<TxnOperation | Compare> | null = null;
   #reviser: Reviser | null = null;
@@ -177,6 +195,50 @@ export class TransactionAttempt {
     for (const compare of compares) this.#required.push(compare);
   }
 
+  /** See `Internals.uncounted`. */
+  uncounted(add: () => void): void {
+    const [ownParts, before] = [this.ownParts, this.#required.length];
+    add();
+    this.ownParts = ownParts;
+    for (const compare of this.#required.slice(before)) this.#uncounted.push(compare);
+  }
+
+  /** See `Internals.mustEndFirst`. */
+  mustEndFirst<T>(what: string, call: () => Promise<T>): Promise<T> {
+    const [entry, running] = [{ what }, call()];
+    this.#openCalls.add(entry);
+    return running.finally(() => this.#openCalls.delete(entry));
+  }
+
+  /** Names such a call that has not ended. Null for none. */
+  get openCall(): string | null {
+    const [call] = this.#openCalls;
+    return call?.what ?? null;
+  }
+
+  /** Drops all writes, steps and conditions, but not the reads. */
+  forgetWrites(): void {
+    for (const map of [this.#puts, this.#changes, this.#deletedKeys, this.#steps]) map.clear();
+    for (const list of [this.#deleted, this.#deletedSpans]) list.length = 0;
+    [this.#required, this.#uncounted, this.ownParts] = [[], [], 0];
+  }
+
+  /** After a conflict: names the key of a caller's condition that is false now, or is empty. */
+  async keyOfFalseCondition(): Promise<string> {
+    const own = this.#required.filter((compare) => !this.#uncounted.includes(compare));
+    const asked = own.slice(0, CLERK_LIMITS.searchedReadsMax);
+    // The conflict is the caller's error. A failed search only leaves the key unnamed.
+    const ends = await Promise.all(asked.map((each) => this.#hold([each]).catch(asRefusal)));
+    const compare = asked[ends.indexOf(false)];
+    return compare === undefined ? '' : keyText(compare.range.from);
+  }
+
+  async #hold(compares: readonly Compare[]): Promise<boolean> {
+    const query: Txn = { type: 'txn', compares, success: [], failure: [] };
+    const answer = await this.#core.ask(this.#what, { serializable: false, query }, this.#options);
+    return answer.type === 'txn' && answer.succeeded;
+  }
+
   /** After a conflict of only these parts, `revise` replaces them. An attempt has one reviser. */
   #markRevisable(parts: readonly (TxnOperation | Compare)[], reviser: Reviser): void {
     this.#reviser = reviser;
@@ -187,10 +249,7 @@ export class TransactionAttempt {
   /** Call after a failed commit. True if all conditions hold that are not revisable. */
   async mayRevise({ compares: all }: Txn): Promise<boolean> {
     const compares = all.filter((compare) => this.#revisable?.has(compare) !== true);
-    if (compares.length === all.length) return false;
-    const query: Txn = { type: 'txn', compares, success: [], failure: [] };
-    const answer = await this.#core.ask(this.#what, { serializable: false, query }, this.#options);
-    return answer.type === 'txn' && answer.succeeded;
+    return compares.length < all.length && (await this.#hold(compares));
   }
 
   /** True if the commit may be tried again. */

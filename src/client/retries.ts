@@ -117,13 +117,7 @@ export class TransactionRetrier {
     if (attempts === 1 && !this.#isStrict) this.#untilMs = core.clock.nowMs() + this.#retryForMs;
     if (this.#turn?.isOver !== false) await this.#awaitTurn(attempt);
     const restMs = this.#restMs;
-    if (restMs <= 0) {
-      const tries = `${attempts} in ${this.#retryForMs} ms`;
-      const key = await attempt.contendedKey();
-      const said = `others changed its keys in each attempt (${tries})${key && `, last ${key}`}`;
-      const advice = 'let all writers take a lock, read fewer keys, or raise retryForMs';
-      throw new KvError('CONFLICT', `${this.#what}: ${said}: ${advice}${this.#slowHint}`);
-    }
+    if (restMs <= 0) throw await this.#conflictError(attempt, attempts);
     const { conflictPauseMsMax, conflictPauseRunsMax } = CLERK_LIMITS;
     const hasTurn = this.#turn !== null;
     if (attempts === 1 && hasTurn) return;
@@ -137,6 +131,20 @@ export class TransactionRetrier {
     this.#turn?.expect(pauseMs + 2 * this.#runMs);
     this.#winner = null;
     await pause(core, pauseMs, this.#options.signal);
+  }
+
+  async #conflictError(last: TransactionAttempt, attempts: number): Promise<KvError> {
+    const tries = `${attempts} in ${this.#retryForMs} ms`;
+    const key = await last.contendedKey();
+    const required = key === '' ? await last.keyOfFalseCondition() : '';
+    if (required !== '') {
+      const said = `no attempt could commit (${tries}), and the condition on ${required} is false`;
+      const advice = 'correct the condition or that key, or decide with tx.get instead';
+      return new KvError('CONFLICT', `${this.#what}: ${said}: ${advice}`);
+    }
+    const said = `others changed its keys in each attempt (${tries})${key && `, last ${key}`}`;
+    const advice = 'let all writers take a lock, read fewer keys, or raise retryForMs';
+    return new KvError('CONFLICT', `${this.#what}: ${said}: ${advice}${this.#slowHint}`);
   }
 
   async #maybeReserve(lost: TransactionAttempt, losses: number): Promise<void> {

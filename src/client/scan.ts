@@ -1,4 +1,11 @@
-import { KvError, keyAfter, type Range, type RangeResult } from '../api/index.ts';
+import {
+  type KeyRange,
+  type KeyValue,
+  KvError,
+  keyAfter,
+  type Range,
+  type RangeResult,
+} from '../api/index.ts';
 import type { OptionNames } from '../io/index.ts';
 import type { Core } from './core.ts';
 import { CLERK_LIMITS } from './limits.ts';
@@ -6,6 +13,7 @@ import { rejectUnknownOptions } from './option-names.ts';
 import { CALL_NAMES, type CallOptions } from './options.ts';
 import { type RangeOptions, rangeOf, type Span } from './request.ts';
 import { type Entry, entryOf, expectType } from './result.ts';
+import type { Origin } from './shared-attempt.ts';
 import { type As, type Format, formatOf, type ValueAs } from './text.ts';
 
 /** Options of `clerk.scan`. `timeoutMs` applies to each page. */
@@ -23,17 +31,56 @@ const SCAN_NAMES: OptionNames<ScanOptions<As>> = {
   descending: true,
 };
 
+/** Lets `batch` read the keys of a scan in its own steps. Copies of the package share this type. */
+export interface ScanPlan {
+  readonly core: Origin['core'];
+  /** The read that the caller has asked for. */
+  readonly whole: Range;
+  pages(part: Range): ReturnType<typeof pagesOf>;
+  entryOf(kv: KeyValue): Entry<ValueAs>;
+}
+
+const PLAN = Symbol.for('quorate.scanPlan');
+
 /** See `clerk.scan`. */
-export async function* scan<A extends ValueAs>(
+export function scan<A extends ValueAs>(
   core: Core,
   span: Span,
   options: ScanOptions<A>,
 ): AsyncGenerator<Entry<A>, void, undefined> {
-  rejectUnknownOptions('scan', options, SCAN_NAMES);
-  const as = formatOf(core, options);
-  for await (const { kvs } of pagesOf(core, 'scan', rangeOf(span, options), options)) {
-    for (const kv of kvs) yield entryOf(kv, as);
+  let hasBegun = false;
+  const plan = () => {
+    rejectUnknownOptions('scan', options, SCAN_NAMES);
+    const as = formatOf(core, options);
+    const pages = (part: Range) => pagesOf(core, 'scan', part, options);
+    return {
+      core,
+      whole: rangeOf(span, options),
+      pages,
+      entryOf: (kv: KeyValue) => entryOf(kv, as),
+    };
+  };
+  async function* entries(): AsyncGenerator<Entry<A>, void, undefined> {
+    hasBegun = true;
+    const { whole, pages, entryOf: decode } = plan();
+    for await (const { kvs } of pages(whole)) for (const kv of kvs) yield decode(kv);
   }
+  return Object.defineProperty(entries(), PLAN, { value: () => (hasBegun ? null : plan()) });
+}
+
+/**
+ * Null unless `items` is the unread result of `clerk.scan`.
+ * @throws KvError INVALID_ARGUMENT for a wrong argument of that call.
+ */
+export function scanPlanOf(items: object): ScanPlan | null {
+  return Reflect.get(items, PLAN)?.() ?? null;
+}
+
+/** The rest of a read after one of its keys. */
+export function rangeAfter({ range, order }: Range, last: Uint8Array): KeyRange {
+  return order?.descending === true
+    ? { from: range.from, to: last }
+    : { from: keyAfter(last), to: range.to };
 }
 
 /**
@@ -64,10 +111,7 @@ export async function* pagesOf(
     const last = page.kvs.at(-1);
     if (last === undefined || !page.more) return;
     left -= page.kvs.length;
-    range =
-      whole.order?.descending === true
-        ? { from: range.from, to: last.key }
-        : { from: keyAfter(last.key), to: range.to };
+    range = rangeAfter(whole, last.key);
   }
 }
 

@@ -21,6 +21,11 @@ function nextTickOrImmediate(...[callback, ...args]: Parameters<typeof process.n
   process.nextTick(run);
 }
 
+/** Lets all code run that waits for no timer and no I/O. */
+export function afterPromises(): Promise<void> {
+  return new Promise((resolve) => nextTick(resolve));
+}
+
 /** Node's own `setTimeout`. */
 export const realSetTimeout: unknown = setTimeout;
 

@@ -12,7 +12,7 @@ import type { Random } from './random.ts';
 export { awakeClock } from './awake-clock.ts';
 export { checkRequire, isBundled, KEEP_EXTERNAL } from './bundled.ts';
 export { checksumOf, useForLongChecksums } from './checksum.ts';
-export { type Clock, nextTick, systemClock, type Timer } from './clock.ts';
+export { afterPromises, type Clock, nextTick, systemClock, type Timer } from './clock.ts';
 export { decodeText, encodingOf } from './decode-text.ts';
 export { type Disk, DiskError, type DiskFile, type DiskLock, type NeededFile } from './disk.ts';
 export { absolutePath, realPath } from './disk-path.ts';

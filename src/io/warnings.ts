@@ -17,6 +17,10 @@ export const WARNINGS = {
       'Set `freeSlotInBackoff` to true, so that other jobs run meanwhile. If your handlers hold ' +
       'a connection between steps, set it to false, which ends the warning.',
   },
+  QUORATE_BATCH_INPUT: {
+    cause: 'A `batch` changes the keys that it scans, or skips items that it cannot tell apart.',
+    advice: 'Give it an `itemKey`, which names the part of an item that identifies it.',
+  },
   QUORATE_BUNDLED: {
     cause:
       '`simulate` runs inside a bundle. There it cannot name the lines of your code in a ' +

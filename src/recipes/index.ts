@@ -82,7 +82,8 @@ export {
 } from '../jobs/index.ts';
 export type { Held, HolderOptions, HoldOptions, Jsonified, Run } from '../work/index.ts';
 export type { AnyFormat } from './any-format.ts';
-export { type BatchOptions, type BatchProgress, batch } from './batch/batch.ts';
+export { type BatchOptions, batch } from './batch/batch.ts';
+export type { BatchProgress } from './batch/run.ts';
 export { type WhileLeaderOptions, whileLeader, withLock } from './exclusive.ts';
 export { type ExpressOnce, expressOnce } from './express.ts';
 export type { Reply as FastifyOnceReply, SendDone as FastifySendDone } from './fastify.ts';

@@ -42,6 +42,10 @@ export interface Plan {
   readonly faults: readonly Fault[];
   readonly isNamed: boolean;
   readonly isStream: boolean;
+  /** The items have a field that differs in each run, and an `itemKey`. */
+  readonly isKeyed: boolean;
+  /** The function throws its own error in place of each other one. */
+  readonly wrapsErrors: boolean;
 }
 
 const SHAPE = fc.oneof(
@@ -62,6 +66,8 @@ export function plans(itemsMax: number): fc.Arbitrary<Plan> {
       faults: fc.array(fault, { minLength: 1, maxLength: 6 }),
       isNamed: fc.boolean(),
       isStream: fc.boolean(),
+      isKeyed: fc.boolean(),
+      wrapsErrors: fc.boolean(),
     });
   });
 }
@@ -110,10 +116,16 @@ interface Run {
   readonly rival: () => Promise<Clerk>;
 }
 
+let links = 0;
+
 /** True if the call resolves. */
 async function runOnce(site: Site, { plan, fault, clerk, rival }: Run): Promise<boolean> {
   const [stop, own] = [new AbortController(), new Error('planned')];
-  const input = () => (plan.isStream ? streamOf(plan.items) : plan.items);
+  const input = () => {
+    const items = plan.items.map((item) => (plan.isKeyed ? { ...item, link: links++ } : item));
+    return plan.isStream ? streamOf(items) : items;
+  };
+  const keyed = plan.isKeyed ? { itemKey: ({ id }: Item) => id } : {};
   const beside: Promise<unknown>[] = [];
   let [calls, refusedId] = [0, -1];
   const hasEndedWell = await new Promise<boolean>((end, fail) => {
@@ -125,14 +137,18 @@ async function runOnce(site: Site, { plan, fault, clerk, rival }: Run): Promise<
       if (type === 'outage') beside.push(site.sleep(delayMs).then(() => site.outage()));
       if (type === 'pause') await site.pause();
       if (type === 'stop') beside.push(site.sleep(delayMs).then(() => stop.abort(own)));
-      if (type === 'rival') beside.push(batch(await rival(), 'b', input(), store));
+      if (type === 'rival') beside.push(batch(await rival(), 'b', input(), store, keyed));
     };
     const write = async (item: Item, tx: Transaction): Promise<void> => {
       if (++calls === fault?.call) await strike(fault, item);
-      store(item, tx);
+      try {
+        store(item, tx);
+      } catch (cause) {
+        throw plan.wrapsErrors ? new Error(`row ${item.id}`, { cause }) : cause;
+      }
       if (item.id === refusedId) tx.increment('no-number');
     };
-    batch(clerk, 'b', input(), write, { signal: stop.signal }).then(
+    batch(clerk, 'b', input(), write, { signal: stop.signal, ...keyed }).then(
       () => end(true),
       (error: unknown) => {
         const isPlanned = ['close', 'refusal', 'outage'].includes(fault?.type ?? '');

@@ -8,6 +8,7 @@ import { expect, inject, onTestFinished, test } from 'vitest';
 import { EXIT } from '../../src/cli/exit.ts';
 import { requireTools } from '../../src/io/testing/tools.ts';
 import { sized } from '../../src/io/testing/variables.ts';
+import { batch } from '../../src/recipes/index.ts';
 import { type TestMember, testMember } from '../../src/server/calls/testing/member.ts';
 import { blocksOf, programsFor } from '../examples/pages.ts';
 import { APPEND_ALL } from './batches.ts';
@@ -67,6 +68,39 @@ test("the README's batch survives kill -9", async () => {
   expect(await run('"$NODE" batch.mjs')).toBe(0);
   const lines = Array.from({ length: 20_000 }, (_, number) => `line ${number}\n`);
   expect(await clerk.get('report')).toBe(lines.join(''));
+});
+
+test("the manual's migration survives kill -9, while others add and delete keys", async () => {
+  const member = await testMember();
+  const clerk = await member.clerk();
+  const { count, kills } = sized({
+    quick: { count: 4_000, kills: 5 },
+    full: { count: 20_000, kills: 20 },
+  });
+  const keyOf = (at: number): string => `price/${String(at).padStart(6, '0')}`;
+  const keys = Array.from({ length: count }, (_, at) => keyOf(at));
+  await batch(clerk, 'fill', keys, (key, tx) => tx.put(key, '7'));
+  const sample = blocksOf('docs/manual/CLIENT.md', 'js').find((text) => /toCents/.test(text));
+  const program = `import { Clerk } from 'quorate';
+    import { batch } from 'quorate/recipes';
+    const clerk = await Clerk.connect({ endpoints: '${member.url}', requestTimeoutMs: 60_000 });
+    ${/^const toCents.*?^}.*?$/ms.exec(sample ?? '')?.[0]}
+    await toCents();
+    await clerk.close();`;
+  const run = runnerOf(member, [], withBuild(program));
+  const done = async (): Promise<number> =>
+    (await clerk.get<{ done: number }>('batch/prices-to-cents', { as: 'json' }))?.done ?? 0;
+  for (let kill = 1; kill <= kills; kill++) {
+    const before = await done();
+    await run('"$NODE" batch.mjs', async () => (await done()) > before || before >= count - 40);
+    for (const at of [kill, count - kill]) {
+      await Promise.all([clerk.delete(keyOf(at)), clerk.put(`${keyOf(at)}-new`, '700')]);
+    }
+  }
+  expect([await run('"$NODE" batch.mjs'), await run('"$NODE" batch.mjs')]).toEqual([0, 0]);
+  const values: string[] = [];
+  for await (const { value } of clerk.scan({ prefix: 'price/' })) values.push(value);
+  expect([values.length, [...new Set(values)]]).toEqual([count, ['700']]);
 });
 
 test('a long batch passes through a heap that could not hold it, and so does its restart', async () => {

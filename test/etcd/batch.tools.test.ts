@@ -8,6 +8,7 @@ import { requireTools } from '../../src/io/testing/tools.ts';
 import { sized } from '../../src/io/testing/variables.ts';
 import { batchesAround, checkBatch, checkExpiredName } from '../batch/batches.ts';
 import { checkPlan, plans, type Site } from '../batch/generated.ts';
+import { checkMigration, migrations } from '../batch/migrations.ts';
 import { RealEtcd } from './real-etcd.ts';
 
 requireTools('etcd');
@@ -27,6 +28,18 @@ test('on etcd, a batch stores each item once and in order, whatever ends its run
   };
   let count = 0;
   const property = fc.asyncProperty(plans(60), (plan) => checkPlan(site, `${count++}/`, plan));
+  await fc.assert(property, { numRuns: sized({ quick: 4, wide: 10, full: 40 }) });
+});
+
+test('on etcd, a migration changes each key once', async () => {
+  const etcd = await RealEtcd.start(null, { logger: 'zap' });
+  onTestFinished(() => etcd.stop());
+  const options = { endpoints: etcd.urls.client, store: 'etcd', requestTimeoutMs: 60_000 } as const;
+  let count = 0;
+  const property = fc.asyncProperty(migrations(300), (plan) => {
+    const prefix = `${count++}/`;
+    return checkMigration(async () => (await Clerk.connect(options)).within(prefix), plan);
+  });
   await fc.assert(property, { numRuns: sized({ quick: 4, wide: 10, full: 40 }) });
 });
 

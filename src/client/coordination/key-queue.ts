@@ -258,7 +258,10 @@ async function read(
   const found = await clerk.range({ prefix: `${name}/` }, sorted);
   const blocker = found.entries.find((entry) => entry.lease === undefined);
   if (blocker === undefined) return found;
+  // The key may be the application's data, or the progress of a recipe such as `batch`.
+  const other = JSON.stringify(`locks/${name}`);
+  const advice = `take a name under which nothing else is stored, such as ${other}`;
   const why = 'has no lease, so it would block this lock or election for ever';
-  const said = `the key ${keyText(blocker.key)} ${why}: take another name, or delete the key`;
+  const said = `the key ${keyText(blocker.key)} ${why}: ${advice}`;
   throw new KvError('INVALID_ARGUMENT', `${name}: ${said}`);
 }

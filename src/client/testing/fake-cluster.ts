@@ -18,6 +18,7 @@ import { FakeStore, refusal } from './fake-store.ts';
 
 /** One way, milliseconds. */
 const LATENCY_MS = 1;
+const BEAT_MS = 200;
 
 /** A request that arrives at a member. */
 export type Arrival =
@@ -77,6 +78,8 @@ export class FakeCluster {
   hinted: number | null | undefined = undefined;
   /** Decides on each request that reaches the leader. */
   fate: (arrival: Arrival) => Fate = () => 'serve';
+  /** The way from a clerk to the members: its further delay, and its rate for commands. */
+  uplink = { delayMs: 0, bytesPerMs: Number.POSITIVE_INFINITY };
   /** Times that a question was withdrawn. */
   withdrawals = 0;
   /** Commands in the order in which they reached any member. */
@@ -253,6 +256,8 @@ class FakeChannel implements ClerkChannel {
   readonly #handlers: ChannelHandlers;
   #isOpen = true;
   #isLeft = false;
+  /** The time at which its earlier messages have left. */
+  #sentAtMs = 0;
 
   constructor(clock: Clock, cluster: FakeCluster, member: FakeMember, handlers: ChannelHandlers) {
     this.#clock = clock;
@@ -275,6 +280,12 @@ class FakeChannel implements ClerkChannel {
 
   send(requests: readonly ExecuteRequest[]): void {
     if (this.#isLeft) throw new Error('sent on a channel that the clerk has closed');
+    const [{ delayMs, bytesPerMs }, nowMs] = [this.#cluster.uplink, this.#clock.nowMs()];
+    const sizes = requests.map(({ body }) => (body.type === 'command' ? body.command.length : 0));
+    const uploadMs = Math.floor(sizes.reduce((sum, each) => sum + each, 0) / bytesPerMs);
+    this.#sentAtMs = Math.max(this.#sentAtMs, nowMs) + uploadMs;
+    const waitMs = this.#sentAtMs - nowMs + delayMs;
+    this.#beatFor(waitMs);
     this.#later(() => {
       this.member.messages++;
       const replies: { id: number; answer: Uint8Array }[] = [];
@@ -286,7 +297,14 @@ class FakeChannel implements ClerkChannel {
         if (answer !== null) replies.push({ id: request.id, answer });
       }
       if (replies.length > 0) this.#later(() => this.#handlers.onReplies(replies));
-    });
+    }, waitMs);
+  }
+
+  /** As a real member does, so that the clerk can tell a slow link from a dead one. */
+  #beatFor(durationMs: number): void {
+    for (let afterMs = BEAT_MS; afterMs < durationMs; afterMs += BEAT_MS) {
+      this.#later(() => this.#handlers.onReplies([]), afterMs);
+    }
   }
 
   close(): void {
@@ -311,8 +329,8 @@ class FakeChannel implements ClerkChannel {
     this.#cluster.closed(this);
   }
 
-  #later(run: () => void): void {
-    this.#clock.setTimer(LATENCY_MS, () => {
+  #later(run: () => void, waitMs = 0): void {
+    this.#clock.setTimer(LATENCY_MS + waitMs, () => {
       if (this.#isOpen) run();
     });
   }

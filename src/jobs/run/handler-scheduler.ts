@@ -1,4 +1,4 @@
-import { type Clock, nextTick, repeatEvery, sleep, type Timer } from '../../io/index.ts';
+import { afterPromises, type Clock, repeatEvery, sleep, type Timer } from '../../io/index.ts';
 
 /** Handlers may hold the event loop this long before the next one has to wait a turn. */
 const SLICE_MS = 20;
@@ -80,9 +80,4 @@ export class HandlerScheduler {
     }
     this.#line = null;
   }
-}
-
-/** Lets all code run that waits for no timer and no I/O. */
-function afterPromises(): Promise<void> {
-  return new Promise((resolve) => nextTick(resolve));
 }

@@ -4,21 +4,10 @@ import { Readable } from 'node:stream';
 import { expect, test, vi } from 'vitest';
 import { KvError } from '../../api/index.ts';
 import type { Transaction } from '../../client/index.ts';
-import { MachineWorld } from '../../client/testing/machine-world.ts';
 import { deferred } from '../../lib/index.ts';
 import { type BatchProgress, batch, queue, withLock } from '../index.ts';
+import { append, BatchWorld, scene, upTo } from '../testing/batch-world.ts';
 import { itemTextOf } from './item-text.ts';
-
-const append = (item: unknown, tx: Transaction): void => tx.append('log', `${item};`);
-const upTo = (count: number): number[] => [...Array(count).keys()];
-
-async function scene() {
-  const world = new MachineWorld();
-  const clerk = await world.clerk();
-  const run = (items: Iterable<unknown> | AsyncIterable<unknown>, write = append) =>
-    batch(clerk, 'b', items, write);
-  return { world, clerk, run, log: () => world.run(clerk.get('log')) };
-}
 
 test('the cursor of a batch keeps its format, and reports progress', async () => {
   const { world, clerk } = await scene();
@@ -42,7 +31,7 @@ test.each([
   const { world, run, log } = await scene();
   await world.run(run([...'abc']));
   const message = expect.stringContaining(said);
-  expect(await world.refusal(run(items))).toMatchObject({ outcome: 'notApplied', message });
+  expect(await world.refusal(run(items))).toMatchObject({ outcome: 'unknown', message });
   expect(await log()).toBe('a;b;c;');
 });
 
@@ -92,9 +81,7 @@ test('a batch reads a bounded part ahead, and needs few commits', async () => {
     const onProgress = (progress: BatchProgress): void => {
       [done, commits] = [progress.done, commits + 1];
     };
-    await world.runThoroughly(
-      batch(clerk, name, items(), (_, tx) => tx.increment(name), { onProgress }),
-    );
+    await world.run(batch(clerk, name, items(), (_, tx) => tx.increment(name), { onProgress }));
     expect([done, commits < 15]).toEqual([count, true]);
   }
 });
@@ -117,7 +104,7 @@ test('a readline interface is refused once it has dropped lines', async () => {
   const early = open();
   await once(early, 'line');
   expect((await world.refusal(run(early))).message).toContain('has been read from');
-  await world.runThoroughly(run(open()));
+  await world.run(run(open()));
   expect(await log()).toBe('a;b;c;');
 });
 
@@ -173,6 +160,8 @@ test('a key with other data is left alone', async () => {
   const { world, run } = await scene();
   world.put('batch/b', '{"v":2}');
   expect((await world.refusal(run(['a']))).message).toContain('holds other data');
+  world.put('batch/b', '{"v":3,"done":1}');
+  expect((await world.refusal(run(['a']))).message).toContain('a newer version');
 });
 
 test('a function that writes past its transaction causes a warning', async () => {
@@ -184,7 +173,7 @@ test('a function that writes past its transaction causes a warning', async () =>
 });
 
 test('a batch adds jobs in few commits, in the format of its clerk and under a lock', async () => {
-  const world = new MachineWorld();
+  const world = new BatchWorld();
   const clerk = (await world.clerk({ session: 's' })).within('n/', { as: 'json' });
   const [jobs, onProgress] = [queue<number>(clerk, 'q'), vi.fn()];
   const add = async (item: number, tx: Transaction<'json'>): Promise<void> => {
@@ -192,11 +181,11 @@ test('a batch adds jobs in few commits, in the format of its clerk and under a l
     await jobs.add(item, { tx, id: `${item}`, group: 'g' });
   };
   const addAll = () => batch(clerk, 'b', upTo(15), add, { onProgress });
-  for (const _ of [1, 2]) await world.runThoroughly(withLock(clerk, 'lock', addAll));
+  for (const _ of [1, 2]) await world.run(withLock(clerk, 'lock', addAll));
   const pages = await world.run(Promise.all([jobs.list('ready'), jobs.list('waiting')]));
   expect(pages.flatMap((page) => page.jobs.map(({ data }) => data))).toEqual(upTo(15));
   expect(await world.run(clerk.get('last'))).toEqual({ item: 14 });
-  expect(onProgress).toHaveBeenCalledTimes(5);
+  expect(onProgress).toHaveBeenCalledTimes(4);
 });
 
 test('steps and conditions act as if each item had its own transaction', async () => {
@@ -220,7 +209,7 @@ test('steps and conditions act as if each item had its own transaction', async (
     if (item % 5 === 3) await jobs.add(null, { tx, id: `${item}` });
     if (item % 5 === 4) seen.set(item, await jobs.send(`${item - 1}`, 'go', 1, { tx }));
   };
-  await world.runThoroughly(batch(clerk, 'b', upTo(15), write));
+  await world.run(batch(clerk, 'b', upTo(15), write));
   const sent = { sent: true };
   expect([...seen.values()]).toMatchObject(['step', sent, 'step', sent, 'step', sent]);
 });

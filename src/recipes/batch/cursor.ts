@@ -1,28 +1,51 @@
 import { KvError } from '../../api/index.ts';
 
-/** The progress of a batch. Its key holds this as JSON, after `"v":1`. */
-export interface Cursor {
+/** The progress of a batch over a list. Its key holds this as JSON. */
+export interface ListCursor {
+  readonly v: 1;
   /** The number of stored items. */
   readonly done: number;
-  /** Their hash; null if there are none. */
-  readonly hash: string | null;
+  /** Their hash, or that of their `itemKey`. */
+  readonly hash: string;
 }
 
-const FORMAT = /^\{"v":1,"done":(\d+),"hash":"([\w-]+)"\}$/;
+/** The progress of a batch over the keys of a scan. */
+export interface MigrationCursor {
+  readonly v: 2;
+  readonly done: number;
+  /** The hash of the scan's span and direction. */
+  readonly span: string;
+  /** Keys that were created after this revision are no items. */
+  readonly revision: number;
+  /** The last finished key in base64url; null if there is none. */
+  readonly after: string | null;
+  readonly ended: boolean;
+}
+
+export type Cursor = ListCursor | MigrationCursor;
+
+const FIELDS = [
+  /1,"done":\d+,"hash":"[\w-]+"/,
+  /2,"done":\d+,"span":"[\w-]+","revision":\d+,"after":(null|"[\w-]+"),"ended":(true|false)/,
+];
+const FORMATS = FIELDS.map(({ source }) => new RegExp(`^\\{"v":${source}\\}$`));
 
 export function cursorKeyOf(name: string): string {
   return `batch/${name}`;
 }
 
-export function encodeCursor({ done, hash }: Cursor): string {
-  return JSON.stringify({ v: 1, done, hash });
+/** The list fixes the order of the fields. */
+export function encodeCursor(cursor: Cursor): string {
+  return JSON.stringify(cursor, ['v', 'done', 'hash', 'span', 'revision', 'after', 'ended']);
 }
 
-/** @throws KvError INVALID_ARGUMENT for a value that is no cursor. */
-export function decodeCursor(key: string, value: string | null): Cursor {
-  if (value === null) return { done: 0, hash: null };
-  const [, done, hash] = FORMAT.exec(value) ?? [];
-  if (hash !== undefined) return { done: Number(done), hash };
-  const said = `the key ${JSON.stringify(key)} holds other data: choose another name`;
-  throw new KvError('INVALID_ARGUMENT', said);
+/** Null for a missing key. @throws KvError INVALID_ARGUMENT for a value that is no cursor. */
+export function decodeCursor(key: string, value: string | null): Cursor | null {
+  if (value === null) return null;
+  if (FORMATS.some((format) => format.test(value))) return JSON.parse(value);
+  // Under a new name, the stored items of a newer version would be stored again.
+  const said = /^\{"v":\d+,"done":/.test(value)
+    ? 'holds the progress of a newer version of Quorate: finish this batch with that version'
+    : 'holds other data: choose another name';
+  throw new KvError('INVALID_ARGUMENT', `the key ${JSON.stringify(key)} ${said}`);
 }

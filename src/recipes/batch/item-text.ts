@@ -1,4 +1,4 @@
-import { createHash } from 'node:crypto';
+import { createHash, type Hash } from 'node:crypto';
 import { types } from 'node:util';
 
 /** Data are rarely nested deeper, and a cycle always is. */
@@ -10,11 +10,30 @@ export interface ItemText {
   readonly text: string;
   /** About the memory that the item takes. */
   readonly bytes: number;
+  /** The text of an object that is not plain may lack some state. `private`: it certainly does. */
+  readonly hidden: 'nothing' | 'possible' | 'private';
+}
+
+/** The hash of a list of items, which a cursor stores. */
+export class ListHash {
+  readonly #hash: Hash = createHash('sha256');
+
+  add(text: string): void {
+    this.#hash.update(`${text}\n`);
+  }
+
+  /** The hash that it would have after these further items. */
+  digest(texts: readonly string[] = []): string {
+    const hash = this.#hash.copy();
+    for (const text of texts) hash.update(`${text}\n`);
+    return hash.digest('base64url');
+  }
 }
 
 /** Stored cursors depend on this text, so it must not change. @throws TypeError */
 export function itemTextOf(item: unknown): ItemText {
   let binaryBytes = 0;
+  let hidden: ItemText['hidden'] = 'nothing';
   const textOf = (value: unknown, depth: number): string => {
     if (typeof value === 'string') return JSON.stringify(value);
     if (typeof value === 'function' || typeof value === 'symbol') throw noData(`a ${typeof value}`);
@@ -32,10 +51,31 @@ export function itemTextOf(item: unknown): ItemText {
     const kind = value.constructor?.name ?? 'Object';
     if (fields.length === 0 && kind !== 'Object')
       throw noData(`an instance of ${kind} without fields`);
+    if (kind !== 'Object' && hasPrivateFields(value.constructor)) hidden = 'private';
+    else if (hidden === 'nothing' && (kind !== 'Object' || hasOtherFields(value, fields.length))) {
+      hidden = 'possible';
+    }
     return `{${fields.map(([name, part]) => `${JSON.stringify(name)}:${inner(part)}`).join()}}`;
   };
   const text = textOf(item, 0);
-  return { text, bytes: text.length + binaryBytes };
+  return { text, bytes: text.length + binaryBytes, hidden };
+}
+
+function hasOtherFields(value: object, enumerable: number): boolean {
+  return Reflect.ownKeys(value).length > enumerable;
+}
+
+const privateByClass = new WeakMap<object, boolean>();
+
+/** Only the source of a class shows its `#private` fields. */
+function hasPrivateFields(kind: unknown): boolean {
+  if (typeof kind !== 'function') return false;
+  const known =
+    privateByClass.get(kind) ??
+    (/\bthis\.#/.test(Function.prototype.toString.call(kind)) ||
+      hasPrivateFields(Object.getPrototypeOf(kind)));
+  privateByClass.set(kind, known);
+  return known;
 }
 
 function bytesOf(value: object): Uint8Array | null {
@@ -51,5 +91,5 @@ function elementsOf(value: object): Iterable<unknown> {
 }
 
 function noData(what: string): TypeError {
-  return new TypeError(`has ${what}, so a restart could not compare it: pass plain data, or ids`);
+  return new TypeError(`has ${what}, so a restart could not compare it`);
 }

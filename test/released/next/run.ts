@@ -1,4 +1,5 @@
+import { useMigration } from './program/migration.ts';
 import { useRaces } from './program/races.ts';
 
 /** Programs in program/ that use the exports that this release has added. */
-export const PROGRAMS: readonly ((directory: string) => Promise<void>)[] = [useRaces];
+export const PROGRAMS: readonly ((directory: string) => Promise<void>)[] = [useMigration, useRaces];

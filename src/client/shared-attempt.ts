@@ -1,0 +1,395 @@
+import {
+  type Compare,
+  compareBytesOf,
+  isInside,
+  isSingleKey,
+  type KeyRange,
+  KvError,
+  overlaps,
+  type Put,
+  type Range,
+  type RequestLimits,
+  singleKey,
+  sizeOf,
+  stepRowOf,
+  stepsOf,
+  type TxnOperation,
+} from '../api/index.ts';
+import { concatBytes, equalBytes } from '../lib/index.ts';
+import type { Change, Recorder, Row, TransactionAttempt } from './attempt.ts';
+import type { Core } from './core.ts';
+
+/*
+ * The items of a `batch` share one transaction, but each must behave as if it had its own. Nobody
+ * knows the size of an item before its function has run. So the calls of each item are recorded.
+ * An item that does not fit is taken out again, and the next transaction replays its calls. Its
+ * function then need not run twice, and never sees a limit that only the others have reached.
+ */
+
+/** Steps and conditions that stay free for the progress, and on etcd for the session. */
+const SPARE_PARTS = 4;
+/** The recordings keep the rows that were read, so these are bounded too. */
+const READ_BYTES_MAX = 8 * 1024 * 1024;
+
+type Call =
+  | { readonly type: 'read'; readonly range: Range; readonly rows: Promise<Row[]> }
+  | { readonly type: 'put'; readonly put: Put }
+  | { readonly type: 'change'; readonly change: Change }
+  | { readonly type: 'delete'; readonly range: KeyRange }
+  | { readonly type: 'step'; readonly step: TxnOperation; readonly name: string | null }
+  | { readonly type: 'require'; readonly compares: readonly Compare[]; readonly isOwn: boolean };
+
+/** The calls that one item has made. */
+export interface Recording {
+  readonly calls: readonly Call[];
+}
+
+/** The key of a scan from which an item was made. */
+export interface Origin {
+  readonly core: Pick<Core, 'prefix' | 'life' | 'rivals'>;
+  readonly key: Uint8Array;
+  readonly modRevision: number;
+}
+
+const MEASURES = ['compares', 'success', 'failure', 'bytes'] as const;
+type Size = Record<(typeof MEASURES)[number], number>;
+
+/** The state of the item that is running. */
+class Item {
+  readonly calls: Call[] = [];
+  openReads = 0;
+  /** Steps do not see other writes, and reads do not see steps. So this item must be alone. */
+  hasStep = false;
+  hasCondition = false;
+  /** A queue plans its steps for one transaction, so they cannot be replayed in another. */
+  usesQueue = false;
+  /** One of its calls would have had another effect after the commit of the earlier items. */
+  hasClash = false;
+  readonly writesBefore: number;
+
+  constructor(writesBefore: number) {
+    this.writesBefore = writesBefore;
+  }
+}
+
+/** An attempt that several items share. Copies of the package call it, so it may only grow. */
+export class SharedAttempt implements Recorder {
+  /** The number of accepted items. */
+  count = 0;
+  readonly #attempt: TransactionAttempt;
+  readonly #core: Core;
+  readonly #limits: RequestLimits;
+  #item = new Item(0);
+  /** The calls of the accepted items. */
+  readonly #kept: Call[] = [];
+  /** An estimate of the commit. `success` lacks the attempt's own count of writes. */
+  #size: Size = { compares: 0, success: 0, failure: 0, bytes: 0 };
+  #keptSize: Size = { ...this.#size };
+  /** The most that one accepted item has added. */
+  readonly #largest: Size = { ...this.#size };
+  readonly #namedSizes = new Map<string, Size>();
+  readonly #deletedSpans: KeyRange[] = [];
+  #readBytes = 0;
+  #isAlone = false;
+  #isCounting = true;
+  #onLateUse: (() => Error) | null = null;
+
+  constructor(attempt: TransactionAttempt, core: Core) {
+    this.#attempt = attempt;
+    this.#core = core;
+    this.#limits = core.limits;
+  }
+
+  /** The writes of the present item. It may also overwrite keys of earlier ones. */
+  get writes(): number {
+    return this.#attempt.writes - this.#item.writesBefore;
+  }
+
+  get ownParts(): number {
+    return this.#attempt.ownParts;
+  }
+
+  async read(range: Range): Promise<Row[]> {
+    const [item, rows] = [this.#item, this.#attempt.read(range)];
+    item.calls.push({ type: 'read', range, rows });
+    this.#size.compares++;
+    this.#size.bytes += 2 * range.range.from.length;
+    item.openReads++;
+    try {
+      for (const { key, value } of await rows) this.#readBytes += key.length + value.length;
+      return await rows;
+    } finally {
+      item.openReads--;
+    }
+  }
+
+  put(put: Put): void {
+    this.#record({ type: 'put', put });
+    this.#noteWrite(put);
+  }
+
+  change(change: Change): void {
+    // After other items, their writes may be the cause. If not, the error comes again.
+    const error = this.#tryChange(change);
+    if (error === null || this.count > 0) return;
+    this.#item.calls.pop();
+    this.#item.hasClash = false;
+    throw error;
+  }
+
+  delete(range: KeyRange): void {
+    this.#record({ type: 'delete', range });
+    this.#size.bytes += range.from.length + (range.to?.length ?? 0);
+    if (!isSingleKey(range)) this.#deletedSpans.push(range);
+  }
+
+  step(step: TxnOperation, name: string | null): void {
+    this.#record({ type: 'step', step, name });
+    this.#item.hasStep ||= this.#isCounting;
+    const size = sizeOf({ type: 'txn', compares: [], success: [step], failure: [] });
+    const added = { ...size, success: size.success - 1 };
+    const replaced = name === null ? undefined : this.#namedSizes.get(name);
+    for (const each of MEASURES) this.#size[each] += added[each] - (replaced?.[each] ?? 0);
+    if (name !== null) this.#namedSizes.set(name, added);
+  }
+
+  require(compares: readonly Compare[]): void {
+    this.#addConditions(compares, this.#isCounting);
+    this.#item.hasCondition ||= this.#isCounting;
+    if (this.#isCounting) for (const { range } of compares) this.#expectUntouched(range);
+  }
+
+  uncounted(add: () => void): void {
+    this.#item.usesQueue = true;
+    this.#isCounting = false;
+    try {
+      this.#attempt.uncounted(add);
+    } finally {
+      this.#isCounting = true;
+    }
+  }
+
+  mustEndFirst<T>(what: string, call: () => Promise<T>): Promise<T> {
+    this.#item.usesQueue = true;
+    return this.#attempt.mustEndFirst(what, call);
+  }
+
+  /** The commit holds only if the origin of the present item is unchanged. */
+  guard(origin: Origin): void {
+    const range = this.#rangeOf(origin);
+    if (range === null) return;
+    const operand = { target: 'modRevision', value: origin.modRevision } as const;
+    this.#addConditions([{ range, relation: 'equal', operand }], false);
+    this.#expectUntouched(range);
+  }
+
+  /** Names a call of the present item that is still under way. Null for none. */
+  get openCall(): string | null {
+    return this.#item.openReads > 0 ? 'a read of tx' : this.#attempt.openCall;
+  }
+
+  /** True if a read has failed. The attempt cannot commit then. */
+  get hasFailed(): boolean {
+    return this.#attempt.failure !== null;
+  }
+
+  get item(): Readonly<Pick<Item, 'hasClash' | 'hasCondition' | 'hasStep' | 'usesQueue'>> {
+    return this.#item;
+  }
+
+  /** True if the present item writes the key that it was read from. */
+  hasWritten(origin: Origin): boolean {
+    const range = this.#rangeOf(origin);
+    return range !== null && this.#item.calls.some((call) => mayWrite(call, range));
+  }
+
+  /** Null if the calls of the present item cannot be replayed. */
+  get recording(): Recording | null {
+    return this.#item.usesQueue ? null : { calls: this.#item.calls };
+  }
+
+  /**
+   * Makes the recorded calls. It takes them back and returns false if the function must run again:
+   * a read now gives other rows, or a call is refused even without other items.
+   */
+  async replay({ calls }: Recording): Promise<boolean> {
+    const reads: Promise<boolean>[] = [];
+    const isSame = async (range: Range, before: Promise<Row[]>): Promise<boolean> =>
+      equalRows(await this.read(range), await before);
+    for (const call of calls) {
+      if (call.type === 'read') reads.push(isSame(call.range, call.rows));
+      else this.#repeat(call);
+    }
+    const hasChanged = (await Promise.all(reads)).includes(false);
+    const isRefused = this.#item.hasClash || this.writes > this.#limits.txnOperationsMax;
+    const isValid = !hasChanged && !(this.count === 0 && isRefused);
+    if (!isValid) this.#takeBack();
+    return isValid;
+  }
+
+  /** False if the present item must wait for the next transaction. */
+  get fits(): boolean {
+    if (this.count === 0) return true;
+    if (this.#item.hasStep || this.#item.hasClash) return false;
+    // The conditions of reads may take the last third of a command.
+    return !this.#exceeds(this.#total, (this.#limits.requestBytesMax * 2) / 3);
+  }
+
+  /** Keeps the present item, and begins the next. */
+  accept(): void {
+    const total = this.#total;
+    for (const each of MEASURES) {
+      this.#largest[each] = Math.max(this.#largest[each], total[each] - this.#keptSize[each]);
+    }
+    for (const call of this.#item.calls) this.#kept.push(call);
+    this.#isAlone ||= this.#item.hasStep;
+    this.#keptSize = total;
+    this.#item = new Item(this.#attempt.writes);
+    this.count++;
+  }
+
+  /** True if one more item like the largest so far would not fit, or would exceed `bytesMax`. */
+  isFull(bytesMax: number): boolean {
+    if (this.#isAlone || this.#readBytes > READ_BYTES_MAX) return true;
+    const next = { ...this.#keptSize };
+    for (const each of MEASURES) next[each] += this.#largest[each];
+    return this.#exceeds(next, bytesMax);
+  }
+
+  /**
+   * Takes back an item that was not accepted, and adds the put of the progress. Each later use of
+   * the transaction throws the result of `onLateUse`.
+   * @throws KvError INVALID_ARGUMENT if the only item leaves no room for that put.
+   */
+  close(
+    progress: Pick<Put, 'key' | 'value'>,
+    onLateUse: () => Error,
+  ): { readonly bytes: number; readonly hasWrites: boolean } {
+    if (this.#item.calls.length > 0) this.#takeBack();
+    const [{ writes }, writesMax] = [this.#attempt, this.#limits.txnOperationsMax - 1];
+    if (writes > writesMax) {
+      const said = `it makes ${writes} writes, but only ${writesMax} fit beside the progress`;
+      throw new KvError('INVALID_ARGUMENT', `${said}: split it into several items`);
+    }
+    this.#attempt.put({ type: 'put', ...progress, prevKv: false });
+    this.#onLateUse = onLateUse;
+    return { bytes: this.#keptSize.bytes + progress.value.length, hasWrites: writes > 0 };
+  }
+
+  /** @throws After `close`. */
+  expectOpen(): void {
+    if (this.#onLateUse !== null) throw this.#onLateUse();
+  }
+
+  /** Null if the key is in another cluster, or outside this clerk's namespace. */
+  #rangeOf({ core: other, key }: Origin): KeyRange | null {
+    const { prefix, rivals, life } = this.#core;
+    // All views of one clerk have the same `rivals`.
+    if (rivals !== other.rivals && (life === null || life !== other.life)) return null;
+    const whole = concatBytes([other.prefix, key]);
+    const isBelow =
+      whole.length > prefix.length && equalBytes(whole.subarray(0, prefix.length), prefix);
+    return isBelow ? singleKey(whole.slice(prefix.length)) : null;
+  }
+
+  get #total(): Size {
+    return { ...this.#size, success: this.#size.success + this.#attempt.writes };
+  }
+
+  #exceeds({ compares, success, failure, bytes }: Size, bytesMax: number): boolean {
+    const parts = Math.max(compares, success, failure) + SPARE_PARTS;
+    return parts > this.#limits.txnOperationsMax || bytes > bytesMax;
+  }
+
+  #noteWrite(write: Put | Change): void {
+    this.#size.bytes += stepRowOf(write).bytes(write);
+    // The commit cuts a put's key out of each deleted span, which makes two steps of one.
+    for (const span of this.#deletedSpans) if (isInside(write.key, span)) this.#size.success++;
+  }
+
+  #addConditions(compares: readonly Compare[], isOwn: boolean): void {
+    this.#record({ type: 'require', compares, isOwn });
+    this.#size.compares += compares.length;
+    for (const compare of compares) this.#size.bytes += compareBytesOf(compare);
+  }
+
+  /** Conditions see the state before the commit, so no earlier item may write their keys. */
+  #expectUntouched(range: KeyRange): void {
+    this.#item.hasClash ||= this.#kept.some((call) => mayWrite(call, range));
+  }
+
+  #record(call: Call): void {
+    this.#apply(call);
+    this.#item.calls.push(call);
+  }
+
+  #apply(call: Call): void {
+    const attempt = this.#attempt;
+    if (call.type === 'put') attempt.put(call.put);
+    else if (call.type === 'change') attempt.change(call.change);
+    else if (call.type === 'delete') attempt.delete(call.range);
+    else if (call.type === 'step') attempt.step(call.step, call.name, null);
+    else if (call.type === 'require') {
+      const add = (): void => attempt.require(call.compares, null);
+      if (call.isOwn) add();
+      else attempt.uncounted(add);
+    }
+  }
+
+  #repeat(call: Exclude<Call, { type: 'read' }>): void {
+    if (call.type === 'put') this.put(call.put);
+    else if (call.type === 'change') this.#tryChange(call.change);
+    else if (call.type === 'delete') this.delete(call.range);
+    else if (call.type === 'step') this.step(call.step, call.name);
+    // The other conditions in a recording are guards, which the batch adds each time.
+    else if (call.isOwn) this.require(call.compares);
+  }
+
+  /** Returns the error if the change cannot be joined with an earlier write of its key. */
+  #tryChange(change: Change): unknown {
+    this.#item.calls.push({ type: 'change', change });
+    this.#noteWrite(change);
+    try {
+      this.#attempt.change(change);
+      return null;
+    } catch (error) {
+      this.#item.hasClash = true;
+      return error;
+    }
+  }
+
+  /** The reads of the item remain conditions of the commit, which does no harm. */
+  #takeBack(): void {
+    this.#attempt.forgetWrites();
+    for (const call of this.#kept) this.#apply(call);
+    const { writes } = this.#attempt;
+    this.#size = { ...this.#keptSize, success: this.#keptSize.success - writes };
+    this.#item = new Item(writes);
+  }
+}
+
+function mayWrite(call: Call, range: KeyRange): boolean {
+  if (call.type === 'put') return isInside(call.put.key, range);
+  if (call.type === 'change') return isInside(call.change.key, range);
+  if (call.type === 'delete') return overlaps(call.range, range);
+  return call.type === 'step' && stepMayWrite(call.step, range);
+}
+
+function stepMayWrite(step: TxnOperation, range: KeyRange): boolean {
+  if (step.type === 'txn') return stepsOf(step).some((each) => stepMayWrite(each, range));
+  return stepRowOf(step)
+    .keys(step)
+    .some((use) =>
+      use.effect === 'sets'
+        ? isInside(use.key, range)
+        : use.effect !== 'none' && overlaps(use.range, range),
+    );
+}
+
+function equalRows(a: readonly Row[], b: readonly Row[]): boolean {
+  const isSame = ({ key, value }: Row, at: number): boolean => {
+    const other = b[at];
+    return other !== undefined && equalBytes(key, other.key) && equalBytes(value, other.value);
+  };
+  return a.length === b.length && a.every(isSame);
+}

@@ -1,0 +1,199 @@
+import { expect, test, vi } from 'vitest';
+import type { Clerk, Entry, Transaction } from '../../client/index.ts';
+import { type BatchOptions, batch } from '../index.ts';
+import { append, scene, upTo } from '../testing/batch-world.ts';
+
+const BY_KEY: BatchOptions<Entry> = { itemKey: ({ key }) => key };
+const BY_ID = { itemKey: ({ id }: { id: number }) => id };
+
+const times100 = ({ key, value }: Entry, tx: Transaction): void => tx.put(key, `${value}00`);
+const appendId = ({ id }: { id: number }, tx: Transaction): void => append(id, tx);
+const rowsOf = (count: number, link: string) => upTo(count).map((id) => ({ id, link }));
+
+function spyOnWarnings() {
+  return vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+}
+
+/** The keys `p/0` to `p/8` hold 7. */
+async function prices() {
+  const { world, clerk } = await scene();
+  for (const at of upTo(9)) world.put(`p/${at}`, '7');
+  const migrate = (write = times100, options = BY_KEY, own: Clerk = clerk) =>
+    world.run(batch(clerk, 'b', own.scan({ prefix: 'p/' }), write, options));
+  const stored = async (): Promise<string> => {
+    const { entries } = await world.run(clerk.range({ prefix: 'p/' }));
+    return entries.map(({ key, value }) => `${key.slice(2)}=${value}`).join(' ');
+  };
+  /** Stops a call after its first two commits, which hold five items. */
+  const half = async (write = times100, options = BY_KEY): Promise<void> => {
+    const onProgress = ({ done }: { done: number }) => done > 1 && expect.fail('killed');
+    await expect(migrate(write, { ...options, onProgress })).rejects.toThrow('killed');
+  };
+  return { world, clerk, migrate, stored, half };
+}
+
+const ALL_CONVERTED = upTo(9)
+  .map((at) => `${at}=700`)
+  .join(' ');
+
+test('the cursor of a migration keeps its format', async () => {
+  const { world, clerk, migrate, half } = await prices();
+  const start = '"span":"XWemY-s2lxufToCz-xaa223hTST7fysH3zAAD8AY2qY","revision":10';
+  const cursor = () => world.run(clerk.get('batch/b'));
+  await half();
+  expect(await cursor()).toBe(`{"v":2,"done":5,${start},"after":"cC80","ended":false}`);
+  expect(await migrate()).toEqual({ done: 9, skipped: 5 });
+  expect(await cursor()).toBe(`{"v":2,"done":9,${start},"after":"cC84","ended":true}`);
+});
+
+test('a migration goes on while others delete keys, and leaves their new keys alone', async () => {
+  const { world, clerk, migrate, stored, half } = await prices();
+  await half();
+  await world.run(Promise.all([clerk.delete('p/1'), clerk.delete('p/6')]));
+  for (const key of ['p/00', 'p/77', 'p/9']) world.put(key, 'new');
+  await migrate();
+  const after = '0=700 00=new 2=700 3=700 4=700 5=700 7=700 77=new 8=700 9=new';
+  expect(await stored()).toBe(after);
+  expect(await migrate(() => expect.fail('ran again'))).toEqual({ done: 8, skipped: 8 });
+});
+
+test('a migration of an empty prefix does nothing later', async () => {
+  const { world, clerk } = await scene();
+  const migrate = () =>
+    world.run(batch(clerk, 'b', clerk.scan({ prefix: 'p/' }), times100, BY_KEY));
+  await migrate();
+  world.put('p/1', '700');
+  expect(await migrate()).toEqual({ done: 0, skipped: 0 });
+});
+
+test.each(['view', 'clerk'])('a migration keeps a concurrent write (other %s)', async (kind) => {
+  const { world, clerk, stored } = await prices();
+  for (const member of world.cluster.members) member.life = 'a'.repeat(32);
+  const [own, other] = [await world.clerk(), await world.clerk()];
+  const scan = (kind === 'view' ? own : other).within('p/').scan({ prefix: '' });
+  const calls: string[] = [];
+  const write = async ({ key, value }: Entry, tx: Transaction): Promise<void> => {
+    calls.push(key);
+    if (calls.length === 5) await Promise.all([clerk.put('p/2', '8'), clerk.delete('p/3')]);
+    tx.put(`p/${key}`, `${value}00`);
+  };
+  await world.run(batch(own, 'b', scan, write, BY_KEY));
+  expect(await stored()).toBe('0=700 1=700 2=800 4=700 5=700 6=700 7=700 8=700');
+  expect(calls.join('')).toBe('01234245678');
+});
+
+test('a key that is moved within the prefix is met once', async () => {
+  const { migrate, stored, half } = await prices();
+  const move = ({ key, value }: Entry, tx: Transaction): void => {
+    tx.delete(key);
+    tx.put(`p/v2/${key.slice(2)}`, value);
+  };
+  await half(move);
+  await migrate(move);
+  expect(await stored()).toBe(
+    upTo(9)
+      .map((at) => `v2/${at}=7`)
+      .join(' '),
+  );
+});
+
+test('an item sees what an earlier one has written into its key', async () => {
+  const { migrate, stored } = await prices();
+  await migrate(({ key, value }, tx) => {
+    const next = Number(key.slice(2)) + 1;
+    if (next < 9) tx.put(`p/${next}`, `${Number(value) + 1}`);
+  });
+  expect(await stored()).toBe(
+    upTo(9)
+      .map((at) => `${at}=${7 + at}`)
+      .join(' '),
+  );
+});
+
+test('a name keeps its span, and its kind of input', async () => {
+  const { world, clerk, half } = await prices();
+  await half();
+  const other = batch(clerk, 'b', clerk.scan({ prefix: 'q/' }), times100, BY_KEY);
+  expect((await world.refusal(other)).message).toContain('a migration of other keys');
+  const list = batch(clerk, 'b', upTo(9), append);
+  expect((await world.refusal(list)).message).toContain('pass its clerk.scan directly');
+});
+
+test('a scan that is rewritten without itemKey warns, and goes on once it has one', async () => {
+  using warned = spyOnWarnings();
+  const { migrate, stored, half } = await prices();
+  await half(times100, {});
+  expect(warned.mock.calls).toMatchObject([
+    [/add the option itemKey/, { code: 'QUORATE_BATCH_INPUT' }],
+  ]);
+  await expect(migrate(times100, {})).rejects.toThrow('add the option itemKey');
+  expect(await migrate()).toEqual({ done: 9, skipped: 5 });
+  expect(await stored()).toBe(ALL_CONVERTED);
+});
+
+test('such a batch is refused if the history is gone', async () => {
+  using _ = spyOnWarnings();
+  const { world, clerk, migrate, half } = await prices();
+  await half(times100, {});
+  world.change({ type: 'compact', revision: (await world.run(clerk.put('k', ''))).revision });
+  await expect(migrate()).rejects.toThrow('scan from there under a new name');
+});
+
+test('a scan that is only copied stays a list, in silence', async () => {
+  using warned = spyOnWarnings();
+  const { world, migrate } = await prices();
+  const copy = ({ key, value }: Entry, tx: Transaction): void => tx.put(`copy/${key}`, value);
+  await migrate(copy, {});
+  world.put('p/9', '7');
+  expect([await migrate(copy, {}), warned.mock.calls]).toEqual([{ done: 10, skipped: 9 }, []]);
+});
+
+test('with itemKey, other fields may change, also in a batch that began without it', async () => {
+  const { world, clerk, log } = await scene();
+  const run = (rows: { id: number }[], options: BatchOptions<{ id: number }> = BY_ID) =>
+    world.run(batch(clerk, 'b', rows, appendId, options));
+  await run(rowsOf(2, 'a'), {});
+  await run(rowsOf(3, 'a'));
+  await run(rowsOf(4, 'b').map((row) => ({ ...row, open() {} })));
+  expect(await log()).toBe('0;1;2;3;');
+  await expect(run(rowsOf(5, 'b').reverse())).rejects.toThrow('begins with others');
+});
+
+test.each([
+  [() => undefined, 'the itemKey of item 0 is undefined'],
+  [async () => 1, 'the itemKey of item 0 has an instance of Promise'],
+])('an itemKey that identifies nothing is refused', async (itemKey, said) => {
+  const { world, clerk } = await scene();
+  expect((await world.refusal(batch(clerk, 'b', [1], append, { itemKey }))).message).toContain(
+    said,
+  );
+});
+
+class Payment {
+  readonly kind = 'payment';
+  readonly #to: number;
+  constructor(to: number) {
+    this.#to = to;
+  }
+  get to(): number {
+    return this.#to;
+  }
+}
+
+test.each<[string, (id: number) => unknown, BatchOptions, RegExp | null]>([
+  ['private fields', (id) => new Payment(id), {}, /item 0 has private fields/],
+  ['hidden fields', (value) => Object.defineProperty({}, 'id', { value }), {}, /0 and item 1 look/],
+  ['one itemKey', (id) => id, { itemKey: () => 'undefined' }, /item 0 and item 1 look the same/],
+  ['an itemKey', (id) => new Payment(id), { itemKey: ({ to }: Payment) => to }, null],
+  ['equal data', () => ({ amount: 1 }), {}, null],
+])('a batch that skips items with %s says if they may be others', async (_, of, options, said) => {
+  using warned = spyOnWarnings();
+  const { world, clerk } = await scene();
+  const run = () => world.run(batch(clerk, 'b', upTo(2).map(of), append, options));
+  await run();
+  expect(warned).not.toHaveBeenCalled();
+  await run();
+  expect(warned.mock.calls.map(([text]) => text)).toEqual(
+    said ? [expect.stringMatching(said)] : [],
+  );
+});

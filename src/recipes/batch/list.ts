@@ -1,0 +1,246 @@
+import { EventEmitter } from 'node:events';
+import { KvError } from '../../api/index.ts';
+import type { Origin } from '../../client/internal.ts';
+import { abortable, type Clock } from '../../io/index.ts';
+import { deferred } from '../../lib/index.ts';
+import { messageOf } from '../../work/index.ts';
+import type { Cursor } from './cursor.ts';
+import { type ItemText, itemTextOf, ListHash } from './item-text.ts';
+import { PORTION_BYTES_MAX, PORTION_ITEMS_MAX } from './portion-limits.ts';
+import { type Pending, type Source, Turns, warnOfInput } from './source.ts';
+
+/** A slow input holds up the commit of its earlier items at most this long. */
+const READ_AHEAD_MS = 100;
+/** The size that is assumed for an item that is no data, such as an open file. */
+const UNKNOWN_BYTES = 16 * 1024;
+
+interface Listed<T> extends Pending<T> {
+  /** Of the whole item. Null if it is no data, which needs an `itemKey`. */
+  readonly whole: ItemText | null;
+  /** Of its `itemKey`, or else the same. */
+  readonly identity: ItemText;
+}
+
+export interface ListOptions<T> {
+  readonly what: string;
+  readonly clock: Clock;
+  readonly signal: AbortSignal | undefined;
+  readonly itemKey: ((item: T) => unknown) | undefined;
+  /** Set if the items are the entries of a scan. */
+  readonly originOf: ((item: T) => Origin) | undefined;
+}
+
+/** Streams and generators that a batch has begun to read. A second reader would miss items. */
+const usedUp = new WeakSet<object>();
+
+/** Reads the items of a batch once. A restart passes over as many, and compares their hash. */
+export class ListSource<T> implements Source<T> {
+  position = 0;
+  readonly isLive = false;
+  readonly #iterator: Iterator<T> | AsyncIterator<T>;
+  readonly #isAsync: boolean;
+  readonly #options: ListOptions<T>;
+  readonly #turns: Turns;
+  readonly #pending: Listed<T>[] = [];
+  readonly #hash = new ListHash();
+  /** Lets a batch that began without `itemKey` go on with it. */
+  readonly #wholeHash = new ListHash();
+  /** The read of an asynchronous input that has not been taken yet. */
+  #reading: Promise<IteratorResult<T>> | null = null;
+  #hasEnded = false;
+  /** The input has lost an item to this error, so it must not be read again. */
+  #failure: { readonly error: unknown } | null = null;
+  #hasWarned = false;
+
+  /** @throws KvError INVALID_ARGUMENT */
+  constructor(items: Iterable<T> | AsyncIterable<T>, options: ListOptions<T>) {
+    if (usedUp.has(items) || hasLostLines(items)) {
+      const said = 'this input has been read from: open a new one right in the call';
+      throw new KvError('INVALID_ARGUMENT', `${options.what}: ${said}`);
+    }
+    if (['next', 'on', 'getReader'].some((method) => method in items)) usedUp.add(items);
+    this.#options = options;
+    this.#turns = new Turns(options.clock);
+    this.#isAsync = Symbol.asyncIterator in items;
+    this.#iterator =
+      Symbol.asyncIterator in items ? items[Symbol.asyncIterator]() : items[Symbol.iterator]();
+  }
+
+  /** @throws The input's error; KvError INVALID_ARGUMENT for an item that is no data. */
+  async peek(countMax: number): Promise<readonly Listed<T>[]> {
+    const late = deferred<null>();
+    let isLate = false;
+    const timer = this.#options.clock.setTimer(READ_AHEAD_MS, () => {
+      isLate = true;
+      late.resolve(null);
+    });
+    let [count, bytes] = [0, 0];
+    try {
+      while (count < countMax && bytes < PORTION_BYTES_MAX) {
+        const next = this.#pending[count];
+        if (next !== undefined) [count, bytes] = [count + 1, bytes + bytesOf(next)];
+        else if (this.#hasEnded || this.#failure !== null || (isLate && count > 0)) break;
+        else if (!this.#isAsync) this.#add(this.#iterator.next() as IteratorResult<T>);
+        else await this.#readUnless(count > 0 ? late.promise : null);
+        if (this.#turns.isDue) await this.#turns.give();
+      }
+    } catch (error) {
+      this.#failure = { error };
+    } finally {
+      timer.cancel();
+    }
+    // The items before an error are stored first.
+    if (count === 0 && this.#failure !== null) throw this.#failure.error;
+    return this.#pending.slice(0, count);
+  }
+
+  /** If `late` comes first, the next call awaits the same read, and gets its error. */
+  async #readUnless(late: Promise<null> | null): Promise<void> {
+    this.#reading ??= Promise.resolve(this.#iterator.next());
+    const first = late === null ? this.#reading : Promise.race([late, this.#reading]);
+    const result = await abortable(first, this.#options.signal);
+    if (result === null) return;
+    this.#reading = null;
+    this.#add(result);
+  }
+
+  isAt(cursor: Cursor | null): boolean {
+    if (cursor === null) return this.position === 0;
+    if (cursor.v !== 1 || cursor.done !== this.position) return false;
+    return cursor.hash === this.#hash.digest() || cursor.hash === this.#wholeHash.digest();
+  }
+
+  cursorAfter(count: number): Cursor | null {
+    if (count === 0) return null;
+    const texts = this.#pending.slice(0, count).map(({ identity }) => identity.text);
+    return { v: 1, done: this.position + count, hash: this.#hash.digest(texts) };
+  }
+
+  pass(count: number): void {
+    for (const { identity, whole } of this.#pending.splice(0, count)) {
+      this.#hash.add(identity.text);
+      if (identity !== whole) this.#wholeHash.add(whole?.text ?? '');
+    }
+    this.position += count;
+  }
+
+  async catchUp(cursor: Cursor): Promise<void> {
+    if (cursor.v !== 1) {
+      const said = 'this name belongs to a migration of keys: to finish it, pass its clerk.scan';
+      throw new KvError('INVALID_ARGUMENT', `${said} directly, with itemKey`);
+    }
+    let doubt: string | null = null;
+    while (this.position < cursor.done) {
+      const skipped = await this.peek(Math.min(cursor.done - this.position, PORTION_ITEMS_MAX));
+      if (skipped.length === 0) throw this.#editedError(cursor, `has only ${this.position}`);
+      doubt ??= this.#doubtOf(skipped);
+      this.pass(skipped.length);
+      this.#options.signal?.throwIfAborted();
+    }
+    if (!this.isAt(cursor)) throw this.#editedError(cursor, 'begins with others');
+    if (doubt === null || this.#hasWarned) return;
+    this.#hasWarned = true;
+    const said = `it skips ${cursor.done} items as stored, but they may be others, since ${doubt}`;
+    warnOfInput(this.#options.what, `${said}: give an itemKey that differs for each item`);
+  }
+
+  /** Lets the input free its file, as `break` does. A generator in a read ends only after it. */
+  async close(): Promise<void> {
+    if (this.#hasEnded) return;
+    const closed = Promise.allSettled([(async () => await this.#iterator.return?.())()]);
+    if (this.#reading === null) await closed;
+  }
+
+  /** Null if a hash of these items stands for them. Equal plain data are the same item. */
+  #doubtOf(items: readonly Listed<T>[]): string | null {
+    const labels = new Map<string, Listed<T>>();
+    for (const each of items) {
+      const { identity, whole } = each;
+      if (identity.hidden === 'private') return `${each.label()} has private fields`;
+      if (identity.hidden === 'nothing' && identity === whole) continue;
+      const twin = labels.get(identity.text);
+      if (twin !== undefined) return `${twin.label()} and ${each.label()} look the same`;
+      labels.set(identity.text, each);
+    }
+    return null;
+  }
+
+  #editedError({ done }: Cursor, difference: string): KvError {
+    const { itemKey, originOf } = this.#options;
+    const said = `${done} items are stored under this name, but this input ${difference}`;
+    const advice =
+      originOf !== undefined && itemKey === undefined
+        ? 'if the batch itself changes these keys, add the option itemKey: ({ key }) => key'
+        : 'restore that input, or give only the items that are not stored a new name';
+    const hint =
+      originOf === undefined && itemKey === undefined
+        ? '; a batch whose items have a field that changes needs itemKey from its first call'
+        : '';
+    const scanHint =
+      originOf === undefined && itemKey !== undefined
+        ? '; a batch that changes the keys of a scan needs that clerk.scan itself as its input'
+        : '';
+    return new KvError('INVALID_ARGUMENT', `${said}: ${advice}${hint}${scanHint}`);
+  }
+
+  #add(result: IteratorResult<T>): void {
+    this.#hasEnded = result.done === true;
+    if (result.done === true) return;
+    const [item, index] = [result.value, this.position + this.#pending.length];
+    const label = (): string => `item ${index}`;
+    const { identity, whole } = this.#textsOf(item, label);
+    const { originOf } = this.#options;
+    const expectUnchanged = (): void => {
+      if (typeof item !== 'object') return;
+      const now = this.#textsOf(item, label);
+      if ((now.whole ?? now.identity).text === (whole ?? identity).text) return;
+      const advice = 'do not modify items, and let the input give a new object for each';
+      throw new KvError('INVALID_ARGUMENT', `has changed since it was read: ${advice}`);
+    };
+    this.#pending.push({
+      item: () => item,
+      label,
+      expectUnchanged,
+      origin: originOf?.(item) ?? null,
+      identity,
+      whole,
+      recording: null,
+      failure: null,
+    });
+  }
+
+  #textsOf(item: T, label: () => string): Pick<Listed<T>, 'identity' | 'whole'> {
+    const { itemKey } = this.#options;
+    const whole = textOrError(item);
+    if (itemKey === undefined) {
+      if (!(whole instanceof Error)) return { identity: whole, whole };
+      const said = `${label()} ${messageOf(whole)}: pass plain data, or give an itemKey`;
+      throw new KvError('INVALID_ARGUMENT', said, { cause: whole });
+    }
+    const key = itemKey(item);
+    const identity = key == null ? new Error(`is ${key}`) : textOrError(key);
+    if (identity instanceof Error) {
+      const said = `the itemKey of ${label()} ${messageOf(identity)}: return an id, without await`;
+      throw new KvError('INVALID_ARGUMENT', said, { cause: identity });
+    }
+    return { identity, whole: whole instanceof Error ? null : whole };
+  }
+}
+
+function textOrError(value: unknown): ItemText | Error {
+  try {
+    return itemTextOf(value);
+  } catch (cause) {
+    return cause instanceof Error ? cause : new Error(messageOf(cause), { cause });
+  }
+}
+
+function bytesOf({ whole }: Listed<unknown>): number {
+  return whole?.bytes ?? UNKNOWN_BYTES;
+}
+
+/** `readline` begins to read at once, and drops the lines that come before its first listener. */
+function hasLostLines(items: object): boolean {
+  if (!(items instanceof EventEmitter) || !('input' in items)) return false;
+  return items.listenerCount('line') === 0 && Object(items.input).readableDidRead === true;
+}

@@ -1,0 +1,167 @@
+import { API_LIMITS, type KeyValue, KvError, type Range } from '../../api/index.ts';
+import type { Entry, ValueAs } from '../../client/index.ts';
+import { hasCode, keyText, rangeAfter, type ScanPlan } from '../../client/internal.ts';
+import { equalBytes } from '../../lib/index.ts';
+import type { RecipeContext } from '../../work/index.ts';
+import { type Cursor, encodeCursor, type ListCursor, type MigrationCursor } from './cursor.ts';
+import { itemTextOf, ListHash } from './item-text.ts';
+import type { Pending, Source } from './source.ts';
+
+/*
+ * A batch over the store's own keys changes its input, and so do other writers. A count of items
+ * could not find the place again, so the cursor names the last finished key. Each portion is read
+ * afresh, and commits only if its keys are unchanged.
+ *
+ * The items are the keys that existed at the start. Without that rule, a key that is moved to a
+ * later place in the same span would be met again.
+ */
+
+interface Found extends Pending<Entry<ValueAs>> {
+  readonly kv: KeyValue;
+}
+
+/** The keys of a scan, as the items of a batch. */
+export class MigrationSource implements Source<Entry<ValueAs>> {
+  position = 0;
+  readonly isLive = true;
+  readonly #plan: ScanPlan;
+  readonly #context: RecipeContext;
+  readonly #cursorKey: string;
+  readonly #span: string;
+  /** The stored cursor that this call goes on from. */
+  #known: Cursor | null = null;
+  #after: Uint8Array | null = null;
+  #revision: number | null = null;
+  #hasEnded = false;
+  #pending: readonly Found[] = [];
+
+  constructor(plan: ScanPlan, context: RecipeContext, cursorKey: string) {
+    const { range, order } = plan.whole;
+    const span = [plan.core.prefix, range.from, range.to, order?.descending === true];
+    this.#span = new ListHash().digest([itemTextOf(span).text]);
+    this.#plan = plan;
+    this.#context = context;
+    this.#cursorKey = cursorKey;
+  }
+
+  async peek(countMax: number): Promise<readonly Found[]> {
+    // Each key takes a condition of the commit.
+    const count = Math.min(countMax, API_LIMITS.txnOperationsMax);
+    const kvs = this.#hasEnded ? [] : await this.#read(count);
+    // An unchanged key keeps its recorded calls, unless its index has changed.
+    const before = this.#pending;
+    const portion = kvs.map((kv, at) => {
+      const known = before[at];
+      const isSame = known?.kv.modRevision === kv.modRevision && equalBytes(known.kv.key, kv.key);
+      return isSame ? known : this.#foundOf(kv);
+    });
+    this.#pending = [...portion, ...before.slice(portion.length)];
+    return portion;
+  }
+
+  isAt(cursor: Cursor | null): boolean {
+    return (cursor && encodeCursor(cursor)) === (this.#known && encodeCursor(this.#known));
+  }
+
+  /** The end is stored too. A later call on a span that was empty would otherwise find new keys. */
+  cursorAfter(count: number): MigrationCursor | null {
+    if (this.#hasEnded || this.#revision === null) return null;
+    const last = this.#pending[count - 1]?.kv.key ?? this.#after;
+    return {
+      v: 2,
+      done: this.position + count,
+      span: this.#span,
+      revision: this.#revision,
+      after: last && Buffer.from(last).toString('base64url'),
+      ended: count === 0,
+    };
+  }
+
+  pass(count: number): void {
+    const cursor = this.cursorAfter(count);
+    if (cursor !== null) this.#adopt(cursor);
+    this.#pending = this.#pending.slice(count);
+  }
+
+  async catchUp(cursor: Cursor): Promise<void> {
+    this.#pending = [];
+    if (cursor.v === 1) return await this.#convert(cursor);
+    if (cursor.span === this.#span) return this.#adopt(cursor);
+    const said = `this name belongs to a migration of other keys, which has done ${cursor.done}`;
+    throw new KvError('INVALID_ARGUMENT', `${said}: restore its scan, or choose another name`);
+  }
+
+  close(): Promise<void> {
+    return Promise.resolve();
+  }
+
+  #adopt(cursor: MigrationCursor): void {
+    this.#known = cursor;
+    this.position = cursor.done;
+    this.#after =
+      cursor.after === null ? null : new Uint8Array(Buffer.from(cursor.after, 'base64url'));
+    this.#revision = cursor.revision;
+    this.#hasEnded = cursor.ended;
+  }
+
+  /** Empty only at the end. Each page has its own revision, so a compaction does no harm. */
+  async #read(count: number): Promise<readonly KeyValue[]> {
+    const { whole, pages } = this.#plan;
+    let after = this.#after;
+    for (let limit = count; ; limit = Math.min(4 * limit, 1_000)) {
+      const range = after === null ? whole.range : rangeAfter(whole, after);
+      const { value: page } = await pages({ ...whole, range, limit }).next();
+      const last = page?.kvs.at(-1);
+      this.#revision ??= page?.revision ?? null;
+      if (page === undefined || last === undefined) return [];
+      const old = page.kvs.filter((kv) => kv.createRevision <= Number(this.#revision));
+      if (old.length > 0) return old.slice(0, count);
+      after = last.key;
+    }
+  }
+
+  #foundOf(kv: KeyValue): Found {
+    const plan = this.#plan;
+    return {
+      kv,
+      // Each run gets its own copy, so the function may modify a parsed value.
+      item: () => plan.entryOf({ ...kv, key: kv.key.slice(), value: kv.value.slice() }),
+      label: () => `the key ${keyText(kv.key)}`,
+      origin: { core: plan.core, key: kv.key, modRevision: kv.modRevision },
+      recording: null,
+      failure: null,
+    };
+  }
+
+  /**
+   * Goes on after a call without `itemKey`, whose cursor has only a count and a hash. Its writes
+   * may have changed its keys, but the history has them as they were before its first commit.
+   */
+  async #convert(cursor: ListCursor): Promise<void> {
+    const created = (await this.#context.clerk.getEntry(this.#cursorKey))?.createRevision ?? 1;
+    for (const revision of [null, Math.max(1, created - 1)]) {
+      try {
+        if (await this.#tryToSkip(cursor, { ...this.#plan.whole, revision })) return;
+      } catch (error) {
+        if (revision === null || !hasCode(error, 'COMPACTED', 'FUTURE_REVISION')) throw error;
+      }
+    }
+    const said = `${cursor.done} items were stored under this name without itemKey`;
+    const why = 'and neither these keys nor their history show which';
+    const advice = 'find the first key that is not migrated, and scan from there under a new name';
+    throw new KvError('INVALID_ARGUMENT', `${said}, ${why}: ${advice}`);
+  }
+
+  async #tryToSkip(cursor: ListCursor, whole: Range): Promise<boolean> {
+    const hash = new ListHash();
+    let last: { readonly key: Uint8Array | undefined; readonly revision: number } | null = null;
+    for await (const { kvs, revision } of this.#plan.pages({ ...whole, limit: cursor.done })) {
+      for (const kv of kvs) hash.add(itemTextOf(this.#plan.entryOf(kv)).text);
+      last = { key: kvs.at(-1)?.key, revision };
+    }
+    if (last?.key === undefined || hash.digest() !== cursor.hash) return false;
+    [this.#known, this.position] = [cursor, cursor.done];
+    [this.#after, this.#revision] = [last.key, last.revision];
+    return true;
+  }
+}

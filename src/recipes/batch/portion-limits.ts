@@ -1,0 +1,64 @@
+/** Items of one transaction. More would save little, and a kill would repeat more work. */
+export const PORTION_ITEMS_MAX = 1_000;
+/** Bytes of one transaction, and of the input that is read ahead. */
+export const PORTION_BYTES_MAX = 512 * 1024;
+/** A portion is at most so many times as large as the largest before it. */
+const GROWTH = 4;
+/** After a refusal, so many commits keep their size, because a larger one may fail again. */
+const STEADY_COMMITS = 16;
+/** The bytes of a portion may delay its commit, and the clerk's other calls, by this time. */
+const UPLOAD_MS_MAX = 1_000;
+/** The functions of a portion run for so many round trips, and within these bounds. */
+const RUN = { roundTrips: 50, msMin: 500, msMax: 5_000 };
+
+/** A commit that has succeeded. */
+interface Commit {
+  readonly items: number;
+  readonly bytes: number;
+  readonly tookMs: number;
+}
+
+/**
+ * Bounds the items that share the next transaction. A portion begins with one item and grows. A
+ * slow link limits its bytes. Distance does not, because a larger portion makes up for it.
+ */
+export class PortionLimits {
+  itemsMax = 1;
+  bytesMax = 0;
+  readonly #timeoutMs: number;
+  /** The time of a commit that no smaller portion could have shortened. */
+  #leastMs = 0;
+  #steadyCommits = 0;
+
+  /** `timeoutMs` is the time limit of one request. */
+  constructor(timeoutMs: number) {
+    this.#timeoutMs = timeoutMs;
+  }
+
+  /** A portion takes no further item after its functions have run this long. */
+  get runMsMax(): number {
+    return Math.min(Math.max(RUN.roundTrips * this.#leastMs, RUN.msMin), RUN.msMax);
+  }
+
+  noteCommit({ items, bytes, tookMs }: Commit): void {
+    this.#leastMs = items === 1 ? tookMs : Math.min(this.#leastMs, tookMs);
+    const spareMs = Math.min(UPLOAD_MS_MAX, (this.#timeoutMs - this.#leastMs) / 2);
+    // A commit with n times the bytes takes at most n times as long.
+    const factor = Math.min(GROWTH, (this.#leastMs + spareMs) / Math.max(tookMs, 1));
+    const wanted = Math.min(factor * bytes, PORTION_BYTES_MAX);
+    this.bytesMax = factor < 1 ? wanted : Math.max(this.bytesMax, wanted);
+    if (this.#steadyCommits > 0) this.#steadyCommits--;
+    else this.itemsMax = Math.min(Math.max(this.itemsMax, GROWTH * items), PORTION_ITEMS_MAX);
+  }
+
+  /** The next portions have at most so many items. */
+  shrinkTo(items: number): void {
+    this.itemsMax = Math.max(1, items);
+    this.#steadyCommits = STEADY_COMMITS;
+  }
+
+  /** A commit has timed out, perhaps because the link has become slower. */
+  startAgain(): void {
+    [this.itemsMax, this.bytesMax] = [1, 0];
+  }
+}

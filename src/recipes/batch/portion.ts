@@ -1,0 +1,175 @@
+import { KvError } from '../../api/index.ts';
+import type { Transaction, ValueAs } from '../../client/index.ts';
+import { internalsOf, type SharedAttempt } from '../../client/internal.ts';
+import { afterPromises } from '../../io/index.ts';
+import { assert, utf8Bytes } from '../../lib/index.ts';
+import type { RecipeContext } from '../../work/index.ts';
+import { encodeCursor } from './cursor.ts';
+import type { PortionLimits } from './portion-limits.ts';
+import { type Pending, type Source, Turns, warnOfInput } from './source.ts';
+
+/** The arguments of one call of `batch`. */
+export interface Task<T, D extends ValueAs> {
+  readonly what: string;
+  readonly key: string;
+  readonly write: (item: T, tx: Transaction<D>, index: number) => unknown;
+  readonly signal: AbortSignal | undefined;
+  readonly context: RecipeContext;
+  readonly source: Source<T>;
+}
+
+/** The part of a portion that went into the commit. */
+export interface Written {
+  readonly items: number;
+  readonly bytes: number;
+  readonly hasWrites: boolean;
+}
+
+/** Carries the error of an item's function out of its transaction. No caller sees this class. */
+export class ItemError extends Error {
+  readonly pending: Pending<unknown>;
+
+  constructor(pending: Pending<unknown>, cause: unknown) {
+    super(pending.label(), { cause });
+    this.pending = pending;
+  }
+}
+
+/** Runs the function of a batch for the items of each transaction. */
+export class PortionWriter<T, D extends ValueAs> {
+  /** The items that the last transaction has finished. */
+  finished = 0;
+  /** Set if a transaction was used after its items had been counted. */
+  lateUse: KvError | null = null;
+  readonly #task: Task<T, D>;
+  readonly #limits: PortionLimits;
+  readonly #turns: Turns;
+  #hasWarned = false;
+
+  constructor(task: Task<T, D>, limits: PortionLimits) {
+    this.#task = task;
+    this.#limits = limits;
+    this.#turns = new Turns(task.context.clock);
+  }
+
+  /**
+   * Writes as many of these items as fit, and their cursor.
+   * @throws ItemError for an item whose earlier ones cannot be stored, or which has none.
+   */
+  async write(portion: readonly Pending<T>[], tx: Transaction): Promise<Written> {
+    const { context, signal } = this.#task;
+    const shared = internalsOf(tx)?.share?.();
+    // A queue knows the adds of a transaction by this object.
+    const shown = context.shown<D>(tx);
+    const endMs = context.clock.nowMs() + this.#limits.runMsMax;
+    let [current, isAwaited] = [portion[0], true];
+    this.finished = 0;
+    try {
+      if (shared === undefined) return await this.#writeAlone(current, tx, shown);
+      for (current of portion) {
+        isAwaited = await this.#run(current, shared, shown);
+        signal?.throwIfAborted();
+        if (!isAwaited || !this.#tryToAccept(current, shared)) break;
+        this.finished = shared.count;
+        if (shared.isFull(this.#limits.bytesMax) || context.clock.nowMs() >= endMs) break;
+      }
+      return this.#close(portion, shared, isAwaited);
+    } catch (cause) {
+      throw current === undefined ? cause : new ItemError(current, cause);
+    }
+  }
+
+  /** A clerk of a release up to 0.7.0 cannot take an item back, so no items share a transaction. */
+  async #writeAlone(
+    pending: Pending<T> | undefined,
+    tx: Transaction,
+    shown: Transaction<D>,
+  ): Promise<Written> {
+    const { write, source, key } = this.#task;
+    if (pending !== undefined) await write(pending.item(), shown, source.position);
+    pending?.expectUnchanged?.();
+    const hasWrites = internalsOf(tx)?.hasWrites() ?? true;
+    this.finished = pending === undefined ? 0 : 1;
+    tx.put(key, this.#cursorAfter(this.finished));
+    return { items: this.finished, bytes: 0, hasWrites };
+  }
+
+  /**
+   * Makes the calls of one item. False if its function has failed after other items. The batch then
+   * stores those first, and does not run the function again: it might pass over the item this time.
+   */
+  async #run(pending: Pending<T>, shared: SharedAttempt, shown: Transaction<D>): Promise<boolean> {
+    const { write, source } = this.#task;
+    if (pending.failure !== null && shared.count > 0) return false;
+    if (pending.failure !== null) throw pending.failure.error;
+    const isReplayed = pending.recording !== null && (await shared.replay(pending.recording));
+    if (isReplayed) return true;
+    pending.recording = null;
+    try {
+      await write(pending.item(), shown, source.position + shared.count);
+    } catch (error) {
+      if (shared.count === 0 || shared.hasFailed || shared.openCall !== null) throw error;
+      const { hasClash, usesQueue } = shared.item;
+      const mayBeOurs = hasClash || (usesQueue && error instanceof KvError);
+      if (!mayBeOurs) pending.failure = { error };
+      return false;
+    }
+    // Work that the function has not awaited may still reach `tx`, and must count for this item.
+    await (this.#turns.isDue ? this.#turns.give() : afterPromises());
+    if (shared.openCall !== null) {
+      const said = `${shared.openCall} was still under way when the function ended`;
+      throw new KvError('INVALID_ARGUMENT', `${said}, so the item is not stored: await that call`);
+    }
+    pending.expectUnchanged?.();
+    return true;
+  }
+
+  /** False if the item must begin the next transaction. */
+  #tryToAccept(pending: Pending<T>, shared: SharedAttempt): boolean {
+    const { origin } = pending;
+    if (origin !== null && this.#task.source.isLive) shared.guard(origin);
+    else if (origin !== null && !this.#hasWarned && shared.hasWritten(origin)) this.#warn();
+    pending.recording = shared.recording;
+    if (!shared.fits) return false;
+    // The function may have computed these from reads outside `tx`, so a conflict runs it again.
+    if (shared.item.hasCondition || shared.item.hasStep) pending.recording = null;
+    shared.accept();
+    return true;
+  }
+
+  #warn(): void {
+    this.#hasWarned = true;
+    const said =
+      'it changes the keys that it scans, so it cannot go on after a failure, and it can';
+    const advice = 'add the option itemKey: ({ key }) => key';
+    warnOfInput(this.#task.what, `${said} overwrite the changes of others: ${advice}`);
+  }
+
+  /** `isAwaited` is false after a failure, at which the function's other branches may go on. */
+  #close(portion: readonly Pending<T>[], shared: SharedAttempt, isAwaited: boolean): Written {
+    const { key, what } = this.#task;
+    const [items, labels] = [shared.count, labelsOf(portion, shared.count)];
+    const onLateUse = (): KvError => {
+      if (!isAwaited)
+        return new KvError('INVALID_ARGUMENT', 'tx was used after its function failed');
+      const said = `tx was used after the function had ended, so ${labels} may count as stored`;
+      const advice = 'await all work, and make the missing writes under a new name';
+      const message = `${said} without all writes: ${advice}`;
+      this.lateUse ??= new KvError('INVALID_ARGUMENT', message, { isOutcomeUnknown: true });
+      return new KvError('INVALID_ARGUMENT', `${what}: ${message}`, { isOutcomeUnknown: true });
+    };
+    const progress = { key: utf8Bytes(key), value: utf8Bytes(this.#cursorAfter(items)) };
+    return { items, ...shared.close(progress, onLateUse) };
+  }
+
+  #cursorAfter(count: number): string {
+    const cursor = this.#task.source.cursorAfter(count);
+    assert(cursor !== null, 'a commit without progress');
+    return encodeCursor(cursor);
+  }
+}
+
+function labelsOf(portion: readonly Pending<unknown>[], count: number): string {
+  const [first, last] = [portion[0]?.label(), portion[count - 1]?.label()];
+  return count > 1 ? `${first} to ${last}` : `${first}`;
+}

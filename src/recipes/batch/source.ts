@@ -1,0 +1,66 @@
+import type { Origin, Recording } from '../../client/internal.ts';
+import type { Clock } from '../../io/index.ts';
+import type { Cursor } from './cursor.ts';
+
+/** Work that waits for nothing gives the event loop a turn after this time. */
+const TURN_MS = 10;
+
+/** An item that was read, but is not known to be stored. */
+export interface Pending<T> {
+  /** The argument of the function. @throws KvError if it cannot be decoded. */
+  item(): T;
+  /** Names the item in a message. */
+  label(): string;
+  /** Call it after the function. @throws KvError if the function could not run again. */
+  expectUnchanged?(): void;
+  /** Null unless the item is an entry of a scan. */
+  readonly origin: Origin | null;
+  /** The calls of its function, which a later transaction replays. */
+  recording: Recording | null;
+  /** The error of its function. The batch throws it after it has stored the earlier items. */
+  failure: { readonly error: unknown } | null;
+}
+
+/** The items of a batch, and its place among them. */
+export interface Source<T> {
+  /** The number of items that are known to be stored. */
+  readonly position: number;
+  /** True if each item must still be the present value of its `origin` at the commit. */
+  readonly isLive: boolean;
+  /** The next items, up to `countMax`. Empty at the end. */
+  peek(countMax: number): Promise<readonly Pending<T>[]>;
+  /** True if the next items follow this cursor. */
+  isAt(cursor: Cursor | null): boolean;
+  /** The cursor after so many of the next items. For 0: the cursor of the end, if there is one. */
+  cursorAfter(count: number): Cursor | null;
+  /** So many of the next items are stored. */
+  pass(count: number): void;
+  /** Goes on after a cursor of another call. @throws KvError if that had other items. */
+  catchUp(cursor: Cursor): Promise<void>;
+  close(): Promise<void>;
+}
+
+/** Keeps a long loop from holding up timers and requests, such as the keep-alives of a lock. */
+export class Turns {
+  readonly #clock: Clock;
+  #lastMs: number;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+    this.#lastMs = clock.nowMs();
+  }
+
+  get isDue(): boolean {
+    return this.#clock.nowMs() - this.#lastMs >= TURN_MS;
+  }
+
+  async give(): Promise<void> {
+    await new Promise<void>((resolve) => this.#clock.defer(resolve));
+    this.#lastMs = this.#clock.nowMs();
+  }
+}
+
+/** Reports an input that a restart could misjudge. */
+export function warnOfInput(what: string, said: string): void {
+  process.emitWarning(`${what}: ${said}`, { type: 'QuorateWarning', code: 'QUORATE_BATCH_INPUT' });
+}
