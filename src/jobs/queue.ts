@@ -319,7 +319,8 @@ function checkAdd(keys: Keys, given: AddOptions): void {
   checkOptions(what, given, ADD_RULES);
   checkDeduplication(what, given);
   if (given.id !== undefined && given.deduplication?.replace === true) {
-    const said = 'give id or replace, not both, because a taken id would lose the last edit';
+    const said =
+      'give id or deduplication.replace, not both, because a taken id would lose an edit';
     throw keys.invalid(`add: ${said}`);
   }
 }
@@ -382,7 +383,7 @@ function operatorsMethods(clerk: Clerk, keys: Keys): OperatorsMethods {
       check(`${keys.what}: list: state`, state, STATE);
       const store = storeFor('list', given, LIST_RULES);
       if (given.newestFirst !== true && isNewestCursor(given.after ?? '')) {
-        const said = 'after comes from a page with newestFirst, so this page is wrong without it';
+        const said = 'after comes from a page with newestFirst, but this call lacks that option';
         warnOnce('QUORATE_PAGE_ORDER', `${keys.what}: list: ${said}. Give it for every page`);
       }
       return await listJobs(store, keys, state, given);

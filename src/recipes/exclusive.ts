@@ -99,7 +99,7 @@ async function acquireAndHold<T, D extends ValueAs>(
   });
   // A rejection would hide the result of finished work, and its caller might repeat that.
   if (key.loss !== null && onLost !== undefined) await onLost(key.loss);
-  else if (key.loss !== null) warn(`${what} was lost before its release`, key.loss);
+  else if (key.loss !== null) warn(`${what} was lost before its work ended`, key.loss);
   return result;
 }
 
@@ -161,7 +161,7 @@ export async function lead(
     try {
       key = await whenThereIsRoom(context, what, signal, () => acquire(context, entrant));
       await holding(context, key, { what, signal, graceMs }, term);
-      if (key.loss !== null) warn(`${what} was lost before its release`, key.loss);
+      if (key.loss !== null) warn(`${what} lost the leadership before its work ended`, key.loss);
       return;
     } catch (error) {
       if (signal?.aborted === true) return;

@@ -158,7 +158,7 @@ async function handleAndCommit<R extends HttpRequest>(
   try {
     const committed = await atomically(async (tx) => {
       if (!isRepeatable && runOf(request) !== null) {
-        throw new KvError('CONFLICT', `${task.what}: a read key changed`);
+        throw new KvError('CONFLICT', `${task.what}: a key that the handler read has changed`);
       }
       const run: Run = {
         tx: context.shown(tx),

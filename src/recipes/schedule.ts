@@ -265,9 +265,13 @@ async function runOverdue(
     if (signal.aborted) throw failure;
     const isSilent = await isStoreSilent(clock, () => atomically(() => {}, { until: runSignal }));
     if (isSilent && Object(failure).name === 'TimeoutError') {
-      failure = new KvError('DEADLINE_UNKNOWN', 'the run timed out in an outage', {
-        cause: failure,
-      });
+      failure = new KvError(
+        'DEADLINE_UNKNOWN',
+        'the run timed out while the cluster was unreachable',
+        {
+          cause: failure,
+        },
+      );
     }
   } catch (error) {
     begun.final = attempts.count(what, error);
@@ -297,7 +301,7 @@ function reportsOf({ what, onError, onRepeat }: Job, dueAt: Date) {
   const reportFailure = (error: unknown): unknown =>
     onError === undefined ? warn(`${subject} failed`, error) : onError(error, new Date(dueAt));
   const reportRepeat = async (error: unknown): Promise<void> => {
-    if (onRepeat === undefined) return warn(`${subject} stays due`, error);
+    if (onRepeat === undefined) return warn(`${subject} was interrupted, and stays due`, error);
     try {
       await onRepeat(error, new Date(dueAt));
     } catch (thrown) {

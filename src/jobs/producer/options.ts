@@ -93,7 +93,7 @@ export function checkTogether(what: string, options: Omit<AddOptions, 'tx'>): vo
   if (deduplication?.delayMsMax !== undefined && deduplication.replace !== true)
     refuse('deduplication.delayMsMax needs replace: true, because only that renews a delay');
   if (/\p{Surrogate}/u.test(`${id} ${group} ${deduplication?.id}`))
-    refuse('id or group has half a surrogate pair');
+    refuse('id or group is not valid Unicode, because it has half of a surrogate pair');
   if (deduplication?.delayMsMax !== undefined && options.delayMs === undefined) {
     const said = 'deduplication.delayMsMax has no effect without delayMs, which it only shortens';
     warnOfIgnored('the options of a job', said, 'Give delayMs beside deduplication');

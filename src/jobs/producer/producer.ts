@@ -238,7 +238,7 @@ export class Producer {
     const earlier = adds.byKey.get(given.id);
     if (earlier !== undefined && given.replace === true) {
       const said = `a transaction can replace the job of ${JSON.stringify(given.id)} only once`;
-      throw this.#keys.invalid(`add: ${said}: add the last data`);
+      throw this.#keys.invalid(`add: ${said}; call add once, with the newest data`);
     }
     if (earlier !== undefined) return { id: (await earlier).id, added: false };
     const position = ++adds.count;

@@ -64,6 +64,7 @@ test.each<[WorkOptions, StepOptions, RegExp]>([
   [{ prefetch: 5, globalConcurrency: 2 }, {}, /prefetch has no effect beside globalConcurrency/],
   [{ backoffMs: 9, backoffMsMax: 8 }, {}, /work: backoffMs has no effect/],
   [{ backoffMsMax: 8 }, { backoffMs: 9 }, /step: backoffMs has no effect/],
+  [{}, { attempts: 1, backoffMs: 9 }, /no effect beside attempts: 1/],
   [{ timeoutMs: 8_000 }, { timeoutMs: 9_000 }, /step: its timeoutMs has no effect/],
   [
     { prefetch: false, takeOwnJobs: false, rate: RATE, backoffMsMax: 8, timeoutMs: 9_000 },

@@ -43,6 +43,10 @@ export function checkStepOptions({ keys, options }: WorkerContext, own: StepOpti
   const what = `${keys.what}: step`;
   const { backoffMs, backoffMsMax = options.backoffMsMax, timeoutMs = 0 } = own;
   checkBackoff(what, { backoffMs, backoffMsMax });
+  if (own.attempts === 1 && (backoffMs || own.backoffMsMax || own.retryIf)) {
+    const said = 'backoffMs, backoffMsMax and retryIf have no effect beside attempts: 1';
+    warnOfIgnored(what, said, 'attempts includes the first one, so give 2 for one retry');
+  }
   if (options.timeoutMs === undefined || timeoutMs <= options.timeoutMs) return;
   const said = "its timeoutMs has no effect, because the run's shorter time limit ends it first";
   warnOfIgnored(what, said, 'Raise the timeoutMs of work, or the jobTimeoutMs of add');
