@@ -81,6 +81,10 @@ const names = {
   /** @param {{ subject: string }} receipt @param {string} key */
   refund: ({ subject }, key) => callPartner({ action: 'refund', subject, key }),
   buildReport: async () => `made by process ${process.pid}`,
+  /** @param {string} _report @param {{ idempotencyKey?: string }} how */
+  async sendMail(_report, { idempotencyKey }) {
+    if (idempotencyKey === undefined) throw new Error('a scheduled run has no key');
+  },
   /**
    * It retries, because an error of the work ends `whileLeader`.
    * @param {{ signal: AbortSignal }} how
