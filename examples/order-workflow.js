@@ -4,12 +4,13 @@
 //   node order-workflow.js work
 //   node order-workflow.js order ID ADDRESS    (the carrier refuses the address "nowhere")
 //   node order-workflow.js paid ID             (the webhook)
+//   node order-workflow.js cancel ID           (the customer, before the payment)
 //   node order-workflow.js show ID
 //
 // STORE=etcd runs it on etcd.
 import { setTimeout as delay } from 'node:timers/promises';
 import { Clerk } from 'quorate';
-import { queue } from 'quorate/recipes';
+import { queue, race } from 'quorate/recipes';
 
 const DAY = 86_400_000;
 const PARCELS = Array.from({ length: 10 }, (_, n) => `parcel-${n + 1}`);
@@ -20,7 +21,7 @@ const clerk = await Clerk.connect({
   store: process.env.STORE ?? 'quorate',
   requestTimeoutMs: 60_000,
 });
-const orders = queue(clerk, 'orders', { keepMs: 7 * DAY, keepHistory: true });
+const orders = queue(clerk, 'orders');
 const parcels = queue(clerk, 'parcels');
 
 /** Stands for a call of another service, which would get the step's `key` against repetitions. */
@@ -30,19 +31,26 @@ async function perform(action, order, { tx, signal }) {
   tx.append(`ledger/${order}`, `${action} `);
 }
 
-async function fulfil({ id, data }, { step, waitFor, child }) {
-  await step('charge', (run) => perform('charge', id, run));
-  if ((await waitFor('paid', { timeoutMs: 3 * DAY })) === null) return 'unpaid';
+async function fulfil({ id, data }, run) {
+  const { step, waitFor, child } = run;
+  await step('charge', (tools) => perform('charge', id, tools));
+  const { winner, value } = await race(run, 'payment', {
+    paid: waitFor('paid', { timeoutMs: 3 * DAY, nullAsUndefined: true }),
+    cancelled: waitFor('cancel'),
+  });
+  if (winner === 'cancelled') return 'cancelled';
+  if (value === null) return 'unpaid';
   try {
     // A parcel that fails for good rejects its call, so the order is refunded.
     await Promise.all(PARCELS.map((name) => child(name, { order: id }, { queue: 'parcels' })));
-    await step('ship', (run) => {
-      if (run.attempt === 1 || data.address === 'nowhere') throw new Error('the carrier says 503');
-      return perform('ship', id, run);
+    await step('ship', (tools) => {
+      if (tools.attempt === 1 || data.address === 'nowhere')
+        throw new Error('the carrier says 503');
+      return perform('ship', id, tools);
     });
     return 'shipped';
   } catch (error) {
-    await step('refund', (run) => perform('refund', id, run));
+    await step('refund', (tools) => perform('refund', id, tools));
     return `refunded: ${error.message}`;
   }
 }
@@ -68,18 +76,19 @@ if (command === 'work') {
     backoffMs: 50,
     leaseTtlMs: 2_000,
     onError,
-    removedSteps: [],
+    removedSteps: 'any',
     signal: stop.signal,
   };
   await Promise.all([orders.work(fulfil, options), parcels.work(pack, options)]);
-} else if (command === 'order' && address) console.log(await orders.add({ address }, { id }));
-else if (command === 'paid' && id) console.log(await orders.send(id, 'paid'));
+} else if (command === 'order' && address)
+  console.log(await orders.add({ address }, { id, keepMs: 7 * DAY, keepHistory: true }));
+else if (['paid', 'cancel'].includes(command) && id) console.log(await orders.send(id, command));
 else if (command === 'show' && id) {
   const job = await orders.inspect(id);
   console.log(job?.result ?? job?.state ?? 'no such order');
-  if (job) console.table(job.timeline, ['kind', 'name', 'state', 'attempts', 'endedAt']);
+  if (job) console.table(job.timeline, ['kind', 'name', 'state', 'attempts', 'race', 'endedAt']);
 } else {
-  console.error('expected: work | order ID ADDRESS | paid ID | show ID');
+  console.error('expected: work | order ID ADDRESS | paid ID | cancel ID | show ID');
   process.exitCode = 2;
 }
 await clerk.close();

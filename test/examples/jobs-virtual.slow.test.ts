@@ -129,7 +129,7 @@ const SCENARIOS: Record<string, (scene: ReturnType<typeof sceneOf>) => Promise<v
     ship.mockImplementation(async (id) => (id === '1' ? down() : undefined));
     await add(3, 'orders');
     await start();
-    for (const id of ['0', '1']) await orders.send(id, 'paid');
+    for (const id of ['0', '1']) await orders.send(id, 'paid', null);
     await expect(orders.result('1')).rejects.toThrow('503');
     await skipDays(7);
     expect([await orders.result('0'), await orders.result('2')]).toEqual(['shipped', 'unpaid']);
@@ -159,11 +159,30 @@ const SCENARIOS: Record<string, (scene: ReturnType<typeof sceneOf>) => Promise<v
     expect(await queue('orders').result('order-7')).toEqual({ cents: 500 });
     expect(console.log.mock.calls).toEqual([['unknown']]);
   },
+  async 'Let the first of several things decide'({ start, add, jobs, skipDays, ship }) {
+    await add(3);
+    await start();
+    await jobs.send('0', 'paid', null);
+    for (const name of ['cancelled', 'paid']) await jobs.send('1', name);
+    await skipDays(3);
+    const results = await Promise.all(['0', '1', '2'].map((id) => jobs.result(id)));
+    expect([results, ship.mock.calls.length]).toEqual([['shipped', 'cancelled', 'unpaid'], 1]);
+  },
+  async 'Undo the work of a loser'({ start, add, jobs, queue, ship, refund }) {
+    const startMs = Date.now();
+    const isDown = (id: string) => id === '2' || (id === '1' && Date.now() < startMs + 90_000);
+    ship.mockImplementation(async (id) => (isDown(id) ? down() : undefined));
+    await add(3);
+    await start();
+    const results = await Promise.all(['0', '1', '2'].map((id) => jobs.result(id)));
+    expect(results).toEqual(['shipped', 'shipped late', 'refunded']);
+    expect([refund.mock.calls.length, (await queue('mail').counts()).ready]).toEqual([1, 2]);
+  },
   async 'Send reminders while you wait'({ start, add, jobs, queue, skipDays }) {
     await add(2);
     await start();
     await skipDays(1);
-    await jobs.send('0', 'approved');
+    await jobs.send('0', 'approved', null);
     expect(await jobs.result('0')).toBe('approved');
     for (let day = 2; day <= 4; day++) await skipDays(1);
     expect(await jobs.status('1')).toMatchObject({ result: 'expired' });
@@ -221,3 +240,19 @@ test.each(jobSamples())('the sample of $heading does what its page says', async 
   // The scenarios cause only this error.
   expect(warnings().replace(/.*503.*\n/g, '')).toBe('');
 });
+
+test("an order of the workflow's samples is charged once, also if it is repeated an hour later", () =>
+  withVirtualCluster(async (cluster) => {
+    const sceneFor = (title: string) =>
+      sceneOf(jobSamples().find(({ heading }) => heading === title)?.code ?? '', cluster);
+    const [producer, worker] = [sceneFor('Start a workflow'), sceneFor('Steps and compensation')];
+    await producer.start();
+    await worker.start();
+    await worker.skipDays(3);
+    await worker.skipDays(1 / 24);
+    const orders = worker.queue('orders');
+    expect((await orders.inspect('order-7'))?.timeline).toMatchObject([{ name: 'charge' }, {}]);
+    expect(await orders.add({}, { id: 'order-7' })).toMatchObject({ added: false });
+    await worker.stop();
+    expect([worker.charge.mock.calls.length, warnings()]).toEqual([1, '']);
+  }));

@@ -68,7 +68,10 @@ export interface StepOptions
 export interface WaitOptions {
   /** It counts from the first run that reaches the call. Default: no limit. */
   readonly timeoutMs?: number;
-  /** The data null arrives as undefined, so null means only the timeout. Default false. */
+  /**
+   * The data null arrive as undefined, so null means only the timeout. Give it with `timeoutMs`.
+   * Default: they arrive as null, and cause a warning if the wait has a timeout.
+   */
   readonly nullAsUndefined?: boolean;
 }
 
@@ -134,12 +137,13 @@ export interface JobRun<D extends ValueAs = 'text'> {
     options?: ChildOptions,
   ) => Promise<Jsonified<T>>;
   /**
-   * Suspends the job until this event is sent. Returns its data, or null at the timeout. If the
-   * data can be null too, give `nullAsUndefined`. See
+   * Suspends the job until this event is sent. Returns its data, or null at the timeout. The data
+   * can be null too, so give `nullAsUndefined` with a timeout. See
    * docs/reference/JOBS.md#sleeps-and-waits.
    * @example
    * jobs.work(async (job, { waitFor }) => {
-   *   return (await waitFor('paid', { timeoutMs: 86_400_000 })) === null ? 'unpaid' : 'paid';
+   *   const payment = await waitFor('paid', { timeoutMs: 86_400_000, nullAsUndefined: true });
+   *   return payment === null ? 'unpaid' : 'paid';
    * });
    */
   readonly waitFor: <T = unknown>(

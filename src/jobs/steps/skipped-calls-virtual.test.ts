@@ -1,7 +1,7 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { slow } from '../../io/testing/tiers.ts';
-import { type JobHandler, type JobRun, race } from '../../recipes/index.ts';
+import { type JobHandler, type JobRun, queue, race } from '../../recipes/index.ts';
 import { collectWarnings, down, HOUR_MS, withJob } from '../testing/job-scene.ts';
 
 const warnings = collectWarnings();
@@ -46,6 +46,16 @@ test('a step that is removed from each round of a loop costs three seconds in al
   withJob(async ({ work, end }) => {
     work(releases(['a1b2c3d4e5f6X', '123456XY']), { ...ANY, attempts: 1 });
     expect(await end()).toEqual([2]);
+  }));
+
+test('a step can become a child with a new name while its job waits', () =>
+  withJob(async ({ clerk, work, end }) => {
+    work(() => 'of the child', ANY, queue(clerk, 'images'));
+    work(async ({ run }, { step, child, sleep }) => {
+      const made = run === 1 ? step('small', () => 1) : child('small-job', 1, { queue: 'images' });
+      return await made.then((value) => sleep('night', 1_000).then(() => value));
+    }, ANY);
+    expect([await end(), warnings()]).toEqual(['of the child', '']);
   }));
 
 slow('steps in catch and finally delay no later attempt by more than a second', () =>

@@ -8,7 +8,7 @@ import {
   scopesSince,
   traitsOf,
 } from '../../client/internal.ts';
-import { check, checkOptions, FUNCTION, NAME } from '../../work/index.ts';
+import { check, checkOptions, FUNCTION, NAME, warn } from '../../work/index.ts';
 import {
   type Keys,
   NEVER_MS,
@@ -199,9 +199,9 @@ export class StepRunner {
   waitFor(name: string, options: WaitOptions = {}): Promise<unknown> {
     return this.#serve('waitFor', name, (request) => {
       checkOptions(`${this.#keys.what}: ${request.what}`, options, WAIT_RULES);
-      const { timeoutMs, nullAsUndefined } = options;
+      const { timeoutMs } = options;
       const dueMs = (): number => (timeoutMs === undefined ? NEVER_MS : dueAfter(timeoutMs));
-      return () => this.#wait(request, 'waitFor', dueMs(), nullAsUndefined);
+      return () => this.#wait(request, 'waitFor', dueMs(), options);
     });
   }
 
@@ -469,7 +469,7 @@ export class StepRunner {
     request: Request,
     kind: 'sleep' | 'waitFor',
     dueMs: number,
-    nullAsUndefined = false,
+    { timeoutMs, nullAsUndefined }: WaitOptions = {},
   ): Promise<Outcome> {
     const { store, admission, waits, failures, name, key } = request;
     let row = store.get<StoredWait>(key);
@@ -490,6 +490,8 @@ export class StepRunner {
       const { value: data, isTimeout } = (kind === 'waitFor' && waits.events.get(name)) || {};
       // A wait that has ended keeps the value that its handler saw.
       const value = data === null && nullAsUndefined ? undefined : data;
+      if (data === null && timeoutMs !== undefined && nullAsUndefined === undefined)
+        this.#warnOfNull(request);
       const position = store.order.reserve(key);
       const isOptional = request.isNested || undefined;
       row = { ...row, isOver: true, endedMs: Date.now(), position, isOptional, isTimeout, value };
@@ -497,6 +499,12 @@ export class StepRunner {
     }
     await this.#deliver(request, row);
     return { value: row.isTimeout === true ? null : row.value };
+  }
+
+  #warnOfNull({ what }: Request): void {
+    const said = `${what} has got the data null, which the handler cannot tell from a timeout`;
+    const advice = 'check the job, and give nullAsUndefined: true to waitFor';
+    warn(this.#keys.whatJob(this.#call.taken.job.id), `${said}; ${advice}`);
   }
 
   /** Resolves when this call may go on. Otherwise the run ends once nothing else is at work. */

@@ -205,6 +205,19 @@ test('the key of the winner narrows the type of the value', () => {
   >();
 });
 
+test.each([
+  [{ timeoutMs: 9_000 }, /waitFor "paid" has got the data null.*nullAsUndefined: true/],
+  [{ timeoutMs: 9_000, nullAsUndefined: true }, /^$/],
+  [{ timeoutMs: 9_000, nullAsUndefined: false }, /^$/],
+  [{}, /^$/],
+])('the data null cause a warning only if they look like a timeout: %j', (options, warned) =>
+  withJob(async ({ jobs, work, end }) => {
+    work((_, { waitFor }) => waitFor('paid', options));
+    await jobs.send('a', 'paid', null).then(() => end());
+    expect(warnings()).toMatch(warned);
+  }),
+);
+
 /** The first release has the step `old`. `night` ends after the fixture was taken. */
 const ofFixture: JobHandler = async ({ run: count }, run) => {
   const ship = () => wait(count < 3 ? 0 : 3_000).then(() => run.step('ship', () => count));
