@@ -133,6 +133,24 @@ test.each(['function', 'promise'])('a late loser causes no warning if it is a %s
   }),
 );
 
+test.each([
+  ['an added step', ANY, (run: JobRun) => run.step('read', () => wait(50))],
+  ['a slow read', {}, () => wait(3_000)],
+])(
+  'a job keeps the winner of its Promise.race if race replaces it, behind %s',
+  (_, options, read) =>
+    withJob(async ({ work, end }) => {
+      work(async ({ run: count }, run) => {
+        const ship = () => run.step('ship', () => 'shipped');
+        const late = run.step('slow', () => wait(200, 'late'));
+        if (count > 1) return await race(run, 'r', { ship: () => read(run).then(ship), late });
+        await Promise.race([ship(), late]);
+        return await run.sleep('night', 1_000);
+      }, options);
+      expect(await end()).toEqual({ winner: 'ship', value: 'shipped' });
+    }),
+);
+
 slow("a job that waits for a removed step goes on as soon as its worker has 'any'", () =>
   withJob(async ({ jobs, work, end }) => {
     const handler: JobHandler = async ({ run }, { step, sleep, waitFor }) => {

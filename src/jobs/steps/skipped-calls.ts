@@ -61,8 +61,20 @@ export class SkippedCalls implements GapPolicy {
     void Promise.allSettled([this.#store.loaded]).then(() => this.#warnIfLate(key, followsOutcome));
   }
 
-  choose([first]: Iterable<Gap>): Gap | null {
-    return first ?? null;
+  /** A step that was added to a branch goes first, because the missing calls may follow it. */
+  choose(asked: Iterable<Gap>): Gap | null {
+    let first: Gap | null = null;
+    for (const gap of asked) {
+      if (gap.missing.size === 0 || this.#isAddedToBranch(gap)) return gap;
+      first ??= { ...gap, missing: new Map(gap.missing) };
+    }
+    return first;
+  }
+
+  #isAddedToBranch({ key, outcome }: Gap): boolean {
+    if (outcome.stored !== null || !this.#store.branches.mayContain(key)) return false;
+    const row = this.#store.get(key);
+    return row?.isAdded === true && row.dueMs === undefined;
   }
 
   waitAt(gap: Gap): void {
