@@ -76,8 +76,8 @@ import {
 import { startWorker } from './worker/start.ts';
 
 /**
- * Options of `queue`. They apply to the jobs that this object adds or schedules, so give them in the
- * process that adds jobs. A worker warns if its jobs lack the options of its own queue object.
+ * Options of `queue`. They apply to the jobs that this object adds or schedules, so give them in
+ * the process that adds jobs. A worker warns if its jobs lack the options of its own queue object.
  */
 export interface QueueOptions {
   /** How long the id and result of a job stay after it is done. From 2,000; default ten minutes. */

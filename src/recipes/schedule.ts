@@ -141,7 +141,10 @@ export async function schedule<D extends AnyFormat = 'text'>(
     lastKey: keys.last,
     patternKey: keys.pattern,
     pattern: JSON.stringify({ cron, timezone }),
-    work: (run) => watched({ ...run, tx: context.shown<D>(run.tx) }),
+    work(run) {
+      const key = runKeyOf(context, keys.last, run.dueAt.toISOString());
+      return watched({ ...run, key, tx: context.shown<D>(run.tx) });
+    },
     onError: options.onError,
     onRepeat: options.onRepeat,
     catchUp,
@@ -249,8 +252,7 @@ async function runOverdue(
   try {
     await atomically(
       async (tx) => {
-        const key = runKeyOf(job, job.lastKey, dueAt.toISOString());
-        const run = { tx, key, fencingToken, run: ++attempts.runs, dueAt: new Date(dueAt) };
+        const run = { tx, fencingToken, run: ++attempts.runs, dueAt: new Date(dueAt) };
         await runInTime(job, runSignal, run, work);
         finish(tx);
       },
@@ -265,13 +267,9 @@ async function runOverdue(
     if (signal.aborted) throw failure;
     const isSilent = await isStoreSilent(clock, () => atomically(() => {}, { until: runSignal }));
     if (isSilent && Object(failure).name === 'TimeoutError') {
-      failure = new KvError(
-        'DEADLINE_UNKNOWN',
-        'the run timed out while the cluster was unreachable',
-        {
-          cause: failure,
-        },
-      );
+      failure = new KvError('DEADLINE_UNKNOWN', 'the run timed out in an outage', {
+        cause: failure,
+      });
     }
   } catch (error) {
     begun.final = attempts.count(what, error);

@@ -100,7 +100,7 @@ export class FaultCounter {
     const count = ++this.#counts[kind];
     if (count < RECIPE_LIMITS.faultsMax[kind]) return null;
     if (cause instanceof KvError && !isLoss) return cause;
-    const said = `${what}: the work was interrupted ${count} times; raise leaseTtlMs and call again`;
+    const said = `${what} was interrupted ${count} times; raise leaseTtlMs and call again`;
     const isOutcomeUnknown = cause instanceof KvError && cause.outcome === 'unknown';
     return new KvError('LEASE_LOST', said, { cause, isOutcomeUnknown });
   }

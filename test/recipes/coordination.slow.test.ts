@@ -70,7 +70,7 @@ describe('once', () => {
   test('work that always loses its lease ends with an error', async () => {
     const clerk = newClerk();
     await expect(once(clerk, 'k', () => expire(clerk, 'once/'))).rejects.toThrow(
-      'once "k": the work was interrupted 5 times; raise leaseTtlMs and call again',
+      'once "k" was interrupted 5 times; raise leaseTtlMs and call again',
     );
   });
 

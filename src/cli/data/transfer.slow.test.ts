@@ -92,7 +92,7 @@ test('keys with a lease travel only on request, and still expire', async () => {
   expect(await clerk.ttl('b/k')).toBe(Infinity);
 });
 
-test("the manual's rename keeps times to live and finished work, and a plain export warns", async () => {
+test("the manual's rename keeps expiring keys, and a plain export warns", async () => {
   const { clerk, quorate } = await openCluster();
   const deposit = (prefix: string) =>
     once(clerk.within(prefix), 'deposit', ({ tx }) => tx.increment('balance'));

@@ -1,7 +1,7 @@
 import { beforeEach, vi } from 'vitest';
 import { told } from '../unknown-options.ts';
 
-/** Returns a function that gives the present test's warnings, also those that were printed before. */
+/** The result gives the present test's warnings, even if an earlier one had them. */
 export function collectFirstWarnings(): () => readonly string[] {
   let warnings: string[] = [];
   beforeEach(() => {

@@ -5,7 +5,7 @@ import { queue } from '../queue.ts';
 
 const USERS = Array.from({ length: 30_000 }, (_, user) => user);
 
-test('a bulk with a queue object for each add is added in order, and lets other queues pass', async () => {
+test('a bulk with a queue object for each add keeps its order, and lets others pass', async () => {
   const clerk = await (await testMember()).clerk();
   let added = 0;
   const adds = USERS.map((user) =>

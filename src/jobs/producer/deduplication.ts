@@ -95,7 +95,7 @@ export async function planAdd(
   };
 }
 
-/** A replaced job stays where it is, so an edit cannot change the options that have put it there. */
+/** A replaced job stays where it is, so an edit cannot change some of its options. */
 function warnOfKeptOptions(keys: Keys, { entry, job }: Located, fresh: NewJob): void {
   const priority = priorityOf(fresh.rank);
   const group = givenGroup(fresh.job);

@@ -32,7 +32,7 @@ test.each<[string, Located, Located, number, number]>([
   expect(warnings().length).toBe(expected);
 });
 
-test('a handler is found as the caller of an add only for a while after ten equal adds', async () => {
+test('the handler behind an add is found only for a while after ten equal adds', async () => {
   const [probe, taken] = [new HandlerProbe(), jobWith(1)];
   const found: boolean[] = [];
   for (let call = 0; call < 300; call++) {
