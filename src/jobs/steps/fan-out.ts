@@ -76,7 +76,7 @@ export function checkedItems(
   checkTogether(what, options);
   if (items.length <= fanOutItemsMax) return [...items];
   const said = `has ${grouped(items.length)} items; at most ${grouped(fanOutItemsMax)} fit`;
-  throw new KvError('TOO_LARGE', `${what} ${said}: give each child several`);
+  throw new KvError('TOO_LARGE', `${what} ${said}: give each child several items`);
 }
 
 /** One call of `fanOut` in one run. */
@@ -150,7 +150,7 @@ export class FanOut {
   #giveUp({ state: { next, total } }: FanOutLog, error: unknown): never {
     const { admission, what } = this.#given;
     if (admission.hasReturned && next < total)
-      warn(this.#job, `its handler ended after ${what} had started ${next} of ${total} children`);
+      warn(this.#job, `the handler ended after ${what} had started ${next} of ${total} children`);
     throw error;
   }
 
@@ -174,7 +174,7 @@ export class FanOut {
     const state = await this.#queue.read(this.#keys.state, fanOutOf);
     if (state !== null) return new FanOutLog(this.#call, this.#given.store, this.#keys, state);
     await this.#call.checkFence();
-    throw this.#invalid('a step or sleep of this job has that name: take another');
+    throw this.#invalid('a step or sleep of this job has that name: choose another name');
   }
 
   async #resume(): Promise<FanOutLog> {

@@ -62,7 +62,7 @@ export class Races {
     const outcome = await idle(branches.get(winner) as Promise<Outcome>);
     if ('value' in outcome) return { value: { winner, value: outcome.value } };
     const stored = this.#store.row('races', name);
-    const isPlain = stored?.winner === undefined || stored.failedSteps?.length === 0;
+    const isPlain = stored?.winner !== winner || stored.failedSteps?.length === 0;
     if (isPlain && !race.isNested) this.#errors.set(key, { error: outcome.error, atMs });
     return outcome;
   }

@@ -58,6 +58,14 @@ test('a step can become a child with a new name while its job waits', () =>
     expect([await end(), warnings()]).toEqual(['of the child', '']);
   }));
 
+slow('reschedule wakes a job whose wait was removed', () =>
+  withJob(async ({ jobs, work, end }) => {
+    work(({ run }, { waitFor }) => (run === 1 ? waitFor('approval') : 'done'), ANY);
+    await wait(1_000).then(() => jobs.reschedule('a', 0));
+    expect(await end()).toBe('done');
+  }),
+);
+
 slow('steps in catch and finally delay no later attempt by more than a second', () =>
   withJob(async ({ work, end }) => {
     const startMs = Date.now();

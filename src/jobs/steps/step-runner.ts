@@ -342,7 +342,7 @@ export class StepRunner {
     // A child sends its end as an event of its name.
     const shared = store.keyOf('waits', name);
     if (kind === 'child' && before === undefined && used.has(shared))
-      throw this.#keys.invalid(`${what}: a waitFor of this run has that name: take another`);
+      throw this.#keys.invalid(`${what}: a waitFor of this run has that name: choose another name`);
     if (kind === 'child') used.set(shared, outer);
     used.set(key, outer);
     if (kind === 'child' || kind === 'fanOut') admission.idle.noteCall(key);
@@ -437,7 +437,9 @@ export class StepRunner {
     const { store, failures, name } = request;
     request.admission.idle.noteEnd(request.key);
     if (row.dueMs !== undefined)
-      throw this.#keys.invalid(`${request.what}: a sleep of this job has that name: take another`);
+      throw this.#keys.invalid(
+        `${request.what}: a sleep of this job has that name: choose another name`,
+      );
     await this.#deliver(request, row);
     if (row.caught === undefined) return { value: row.value };
     failures.noteStep(name);
@@ -618,13 +620,17 @@ export class StepRunner {
     if (current?.step.call !== this.#call || current.tx === tx) return;
     // A shared connection gives its callbacks the context of a parallel step.
     if (tx !== this.#handlerTx && !steps.some((outer) => outer.tx === tx)) return;
-    throw this.#keys.invalid(`${current.what} uses an outer tx: take its own, as in ({ tx }) => …`);
+    throw this.#keys.invalid(
+      `${current.what} uses an outer tx: use the step's own tx, as in ({ tx }) => …`,
+    );
   }
 
   #checkOpen(what: string): void {
     this.#call.stop.signal.throwIfAborted();
     if (this.#isClosed)
-      throw this.#keys.invalid(`${what} began after its handler ended: await all work`);
+      throw this.#keys.invalid(
+        `${what} began after its handler ended: await each step before you return`,
+      );
   }
 
   #staleError(what: string): KvError {

@@ -135,8 +135,8 @@ export class Waits {
     const { context, taken, resume } = this.#call;
     if (lingerMs > (taken.job.lingerMs ?? 0)) resume(lingerMs);
     else {
-      const said = `it awaited other work beside a wait for over ${max / 60_000} minutes`;
-      const advice = 'it goes on only after that wait, so put the work into a step';
+      const said = `the handler awaited other work beside a wait for over ${max / 60_000} minutes`;
+      const advice = 'the job goes on only after that wait, so put the work into a step';
       warn(context.keys.whatJob(taken.job.id), `${said}; ${advice}`);
     }
   }
@@ -330,7 +330,7 @@ export class Waits {
     const hold = scopes.find((scope) => scope.isOpen())?.what;
     const said = `${kind} ${JSON.stringify(name)} is inside ${hold}`;
     const advice =
-      'a suspended job would never release it; wait outside it, or give the jobs a group';
+      'a suspended job would never release it; move the wait outside, or give the jobs a group';
     return this.#call.context.keys.invalid(`${said}: ${advice}`);
   }
 
