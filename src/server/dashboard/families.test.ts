@@ -2,7 +2,7 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import type { Deadlock, JobDetail, Jobs, Queues } from '../../dashboard/index.ts';
 import { slow } from '../../io/testing/tiers.ts';
 import { workUntil } from '../../jobs/testing/troubled-jobs.ts';
-import { fanOut, type JobHandler, queue } from '../../recipes/index.ts';
+import { fanOut, type JobHandler, queue, race } from '../../recipes/index.ts';
 import { b64, testMember } from '../calls/testing/member.ts';
 import { deadlockIn } from './deadlocks.ts';
 import { DASHBOARD_LIMITS } from './limits.ts';
@@ -42,6 +42,24 @@ function lower(limits: Partial<Record<keyof typeof DASHBOARD_LIMITS, number>>): 
   Object.assign(DASHBOARD_LIMITS, limits);
   return { [Symbol.dispose]: () => void Object.assign(DASHBOARD_LIMITS, before) };
 }
+
+test("a job's timeline names the winner of a race, and the job does not wait for one", async () => {
+  const { clerk, job } = await scene();
+  const orders = queue(clerk, 'orders');
+  const stopping = new AbortController();
+  const handler: JobHandler = async (_, run) => {
+    await race(run, 'carrier', { rail: run.step('carrier', () => 1) });
+    await race(run, 'payment', { paid: run.waitFor('paid') });
+  };
+  await orders.add(1, { id: 'a' });
+  const working = orders.work(handler, { removedSteps: 'any', signal: stopping.signal });
+  await expect.poll(async () => (await job('orders', 'a')).state).toBe('delayed');
+  stopping.abort();
+  await working;
+  const { timeline, waits } = await job('orders', 'a');
+  expect(timeline.flatMap((row) => row.race ?? [])).toEqual([{ winner: 'rail' }, { winner: null }]);
+  expect(waits.map((at) => timeline[at]?.name)).toEqual(['paid']);
+});
 
 test('a parent names its failed children in any queue, before and after it fails', async () => {
   const { member, clerk, job } = await scene();

@@ -22,8 +22,8 @@ test.each(seeds)('with removedSteps, no race flips with SEED=%i', async (seed) =
   const mayWarn = ({ parts }: (typeof jobs)[number]): boolean =>
     parts.some(({ type }) => type === 'added');
   for (const { id } of jobs.filter((job) => !mayWarn(job)))
-    expect(warnings()).not.toContain(`"${id}" has called`);
-  expect(warnings()).not.toContain('removedSteps');
+    expect(warnings()).not.toContain(`"${id}": the handler has called`);
+  expect(warnings()).not.toContain('goes on without');
 });
 
 test.each(seeds)(
