@@ -100,6 +100,7 @@ export interface Io {
   readonly random: Random;
 }
 export { hostLookup } from './host-lookup.ts';
+export { containedLog, lazyImport, OptionalTask } from './optional-task.ts';
 export { processName } from './process-name.ts';
 export { listenOptions } from './socket-connection.ts';
 export { Thread } from './thread.ts';

@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs';
 import { encodeMembers, type MemberStatus } from '../api/index.ts';
 import {
   type Address,
+  containedLog,
   type Io,
   memoryDisk,
   silentLog,
@@ -149,7 +150,7 @@ async function prepareStart(wanted: ServerOptions) {
   const io: Io = {
     clock: systemClock,
     disk: typeof options.dataDir === 'object' ? memoryDisk() : systemDisk,
-    log: options.log ?? silentLog,
+    log: containedLog(options.log ?? silentLog),
     network: systemNetwork,
     random: systemRandom,
     ...options.io,

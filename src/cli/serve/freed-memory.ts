@@ -1,4 +1,4 @@
-import type { Log } from '../../io/index.ts';
+import { type Log, OptionalTask } from '../../io/index.ts';
 import { linuxLibrary } from './linux-library.ts';
 
 const EVERY_MS = 10_000;
@@ -10,18 +10,22 @@ const GROWTH_BYTES_MIN = 16 * 1024 * 1024;
  * in use, so a member would stay as large as its largest burst. Growth since the last call is no
  * condition, because V8 frees buffers long after the burst. Call this only in our own process.
  */
-export function returnFreedMemory(log: Pick<Log, 'debug'>, everyMs = EVERY_MS): void {
-  const startBytes = process.memoryUsage.rss();
+export function returnFreedMemory(log: Pick<Log, 'debug' | 'warn'>, everyMs = EVERY_MS): void {
+  // Measuring needs /proc and a free file descriptor.
+  const task = new OptionalTask('returning freed memory', log);
+  let startBytes = task.run(() => process.memoryUsage.rss());
   let trim: (() => void) | null = null;
-  const timer = setInterval(() => {
+  const look = (): void => {
     const [bytes, startMs] = [process.memoryUsage.rss(), performance.now()];
+    startBytes ??= bytes;
     if (bytes - startBytes < GROWTH_BYTES_MIN) return;
     trim ??= loadTrim();
-    if (trim === null) return clearInterval(timer);
+    if (trim === null) return;
     trim();
     const pauseMs = performance.now() - startMs;
     log.debug('returned freed memory', { bytes: bytes - process.memoryUsage.rss(), pauseMs });
-  }, everyMs).unref();
+  };
+  setInterval(() => task.run(look), everyMs).unref();
 }
 
 /** Null without glibc, or without the optional package that calls it. */

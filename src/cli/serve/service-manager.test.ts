@@ -67,6 +67,13 @@ test('a full queue is tried again, another failure is logged', () => {
   expect(warned).toEqual([expect.stringMatching(/STOPPING=1 at NOTIFY_SOCKET: error 111/)]);
 });
 
+test('a watchdog message that keeps failing is logged once', () => {
+  answers = ['sent', 'error 111', 'error 111', 'error 111'];
+  serviceManager({ ...SOCKET, WATCHDOG_USEC: '2000000' }, log, ways).ready();
+  vi.advanceTimersByTime(4_000);
+  expect([told.length, warned.length]).toEqual([5, 1]);
+});
+
 test('without a way of its own the member asks the command of systemd', () => {
   const lines: string[][] = [];
   const command: Ways['command'] = (each, done) => {

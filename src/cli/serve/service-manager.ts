@@ -1,5 +1,6 @@
 import { execFile } from 'node:child_process';
 import type { Log } from '../../io/index.ts';
+import { asError } from '../../lib/index.ts';
 import { reasonOf } from '../exit.ts';
 import { type SendDatagram, unixDatagrams } from './unix-datagram.ts';
 
@@ -45,7 +46,15 @@ export function serviceManager(
   const socket = environment['NOTIFY_SOCKET'] ?? '';
   if (socket === '') return SILENT;
   const ways = givenWays ?? { datagram: unixDatagrams(), command: notifyCommand };
-  const tell = (...lines: string[]): void => send({ socket, lines, log, ways }, TRIES_MAX);
+  let failing: string | null = null;
+  // A repeated message that keeps failing is logged once.
+  const report: Message['report'] = (line, reason) => {
+    if (reason !== null && line !== failing) {
+      log.warn(`systemd could not be told ${line} at NOTIFY_SOCKET: ${reason}`);
+    }
+    failing = reason === null ? null : line;
+  };
+  const tell = (...lines: string[]): void => send({ socket, lines, report, ways }, TRIES_MAX);
   const extend = setInterval(() => {
     tell(`EXTEND_TIMEOUT_USEC=${EXTEND_BY_MS * 1_000}`, 'STATUS=waiting for other members');
   }, EXTEND_EVERY_MS);
@@ -78,26 +87,27 @@ function watchdogMs(environment: Readonly<Record<string, string | undefined>>): 
 interface Message {
   readonly socket: string;
   readonly lines: readonly string[];
-  readonly log: Pick<Log, 'warn'>;
+  /** Gets the first line, and why it was not sent, or null. */
+  readonly report: (line: string, reason: string | null) => void;
   readonly ways: Ways;
 }
 
 function send(message: Message, triesLeft: number): void {
-  const { socket, lines, log, ways } = message;
-  const fail = (reason: string): void =>
-    log.warn(`systemd could not be told ${lines[0]} at NOTIFY_SOCKET: ${reason}`);
-  if (ways.datagram === null) {
-    return ways.command(lines, (error) => {
-      if (error !== null) fail(reasonOf(error));
-    });
-  }
+  const { socket, lines, report, ways } = message;
+  const end = (reason: string | null): void => report(lines[0] ?? '', reason);
+  if (ways.datagram === null) return ways.command(lines, (error) => end(error && reasonOf(error)));
   const outcome = ways.datagram(socket, lines.join('\n'));
-  if (outcome === 'sent') return;
-  if (outcome !== 'full' || triesLeft === 1) return fail(outcome);
+  if (outcome === 'sent') return end(null);
+  if (outcome !== 'full' || triesLeft === 1) return end(outcome);
   setTimeout(() => send(message, triesLeft - 1), RETRY_MS).unref();
 }
 
 /** Notifies on behalf of this process, because by default systemd accepts only the main one. */
 function notifyCommand(lines: readonly string[], done: (error: Error | null) => void): void {
-  execFile('systemd-notify', [`--pid=${process.pid}`, ...lines], done);
+  try {
+    execFile('systemd-notify', [`--pid=${process.pid}`, ...lines], done);
+  } catch (error) {
+    // Node throws some errors of a start at once, such as a lack of memory.
+    done(asError(error));
+  }
 }

@@ -24,18 +24,19 @@ export function unixDatagrams(): SendDatagram | null {
   const system = linuxLibrary();
   if (system === null) return null;
   const socket = system.func('int socket(int, int, int)');
-  const close = system.func('int close(int)');
   const sendto = system.func(
     'long sendto(int, const uint8_t *, size_t, int, const uint8_t *, uint32_t)',
   );
+  const open = (): number => socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+  // The socket stays open. Otherwise systemd's watchdog would end a member without free descriptors.
+  let fd = open();
   return (address, text) => {
-    const fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    if (fd < 0) fd = open();
     if (fd < 0) return `error ${system.errno()}`;
     const [message, name] = [Buffer.from(text), socketAddress(address)];
     const flags = MSG_DONTWAIT | MSG_NOSIGNAL;
     const sent = sendto(fd, message, message.length, flags, name, name.length);
     const code = system.errno();
-    close(fd);
     if (sent >= 0) return 'sent';
     return code === EAGAIN ? 'full' : `error ${code}`;
   };

@@ -86,13 +86,18 @@ function auditTo(take: (entry: AuditEntry) => void, kept: AuditLevel, clock: Clo
 /** An error in the user's callback must not fail a call or flood the log. */
 function guarded(take: (entry: AuditEntry) => void, log: Log): (entry: AuditEntry) => void {
   let hasFailed = false;
+  const fail = (error: unknown): void => {
+    const fields: LogFields = { error };
+    if (!hasFailed) log.error('the audit callback threw an error', fields);
+    hasFailed = true;
+  };
   return (entry) => {
     try {
-      take(entry);
+      // The rejection of an async callback would end the process.
+      const result: unknown = take(entry);
+      if (result instanceof Promise) result.catch(fail);
     } catch (error) {
-      const fields: LogFields = { error };
-      if (!hasFailed) log.error('the audit callback threw an error', fields);
-      hasFailed = true;
+      fail(error);
     }
   };
 }

@@ -8,10 +8,12 @@
  *                              └──▶ viewers.ts ──▶ survey.ts      asks the members, once for all
  *                                              └─▶ live.ts        leases, sessions, watch; locks.ts
  */
+
 import type { KvService } from '../../api/index.ts';
 import { type HttpExchange, type HttpHandlers, NOT_LISTENING } from '../../gateway/index.ts';
 import type { GrpcMethod } from '../../grpc/index.ts';
 import type { Io } from '../../io/index.ts';
+import { lazyImport, OptionalTask } from '../../io/index.ts';
 import { assert } from '../../lib/index.ts';
 import type { PeerTransport, TransportHandlers } from '../../transport/index.ts';
 import type { Closers } from '../base/closers.ts';
@@ -73,17 +75,21 @@ export interface Dashboard {
   pages(): Pages;
 }
 
+const loadReport = lazyImport(() => import('./report.ts'));
+const loadVisits = lazyImport(() => import('./visits.ts'));
+
 /** A member with the dashboard off still reports its status to the other members' dashboards. */
 export function openDashboard(parts: DashboardParts): Dashboard {
   const { options, config, io, closers, member, links, timeline, onDefect } = parts;
   const activity = options.dashboard === false ? null : new Activity(member, io.clock);
+  const loading = new OptionalTask('loading the code of the dashboard', io.log);
   const peers = new PeerCalls({
     memberId: config.memberId,
     clock: io.clock,
     links,
     onDefect,
     async answer(question) {
-      return (await import('./report.ts')).answerPeer(sources, question);
+      return (await loading.runAsync(loadReport))?.answerPeer(sources, question) ?? null;
     },
   });
   const unready = watchReadiness(member.service, io.clock);
@@ -98,10 +104,16 @@ export function openDashboard(parts: DashboardParts): Dashboard {
   });
   let pages: Pages | null = null;
   const serve = async (methods: ReadonlyMap<string, GrpcMethod>, visit: Visit): Promise<void> => {
-    // A failed import is not kept, because an upgrade removes the files for a moment.
-    const { openPages, serveVisit } = await import('./visits.ts');
-    pages ??= openPages(sources);
-    await serveVisit(sources, methods, visit);
+    const code = await loading.runAsync(loadVisits);
+    if (code === null) {
+      visit.exchange.respond(503, { 'content-type': 'text/plain; charset=utf-8' });
+      visit.exchange.write(
+        Buffer.from("The dashboard cannot be loaded now. The member's log says why.\n"),
+      );
+      return visit.exchange.end();
+    }
+    pages ??= code.openPages(sources);
+    await code.serveVisit(sources, methods, visit);
   };
   return {
     sampled: (service) => activity?.sampler.around(service) ?? service,

@@ -1,4 +1,5 @@
 import type { KeyObject } from 'node:crypto';
+import { lazyImport } from '../../io/index.ts';
 import { nullOn } from '../../lib/index.ts';
 import { signPss, verifyPss } from './jwt-pss.ts';
 
@@ -27,12 +28,7 @@ export type Claims = Readonly<Record<string, unknown>>;
 
 const COMPACT = /^([\w-]+)\.[\w-]+\.[\w-]+$/;
 
-let library: Promise<typeof import('jose')> | null = null;
-
-function loadJose(): Promise<typeof import('jose')> {
-  library ??= import('jose');
-  return library;
-}
+const loadJose = lazyImport(() => import('jose'));
 
 /** Signs a token with these claims. Rejects for a key that does not fit the method. */
 export async function signJwt(

@@ -1,10 +1,13 @@
 import { KvError, type KvService, prefixRange } from '../../api/index.ts';
 import type { Random, Work } from '../../io/index.ts';
+import { lazyImport } from '../../io/index.ts';
 import { QUEUES } from '../../jobs/format/index.ts';
 import { utf8Bytes, utf8String } from '../../lib/index.ts';
 import type { Member } from '../member/member.ts';
 import type { NamedReport } from '../queues/backlogs.ts';
 import { namespacesOf } from '../queues/namespaces.ts';
+
+const loadSurvey = lazyImport(() => import('../queues/queue-survey.ts'));
 
 /** Folders below `queue/` that are examined, and as many more for each listed namespace. */
 const SEEKS_MAX = 10_000;
@@ -38,7 +41,7 @@ export async function takeCensus(
     );
     // A member without queues does not load their code.
     if (prefixes.length === 0) return { queues: [], isWhole: found.isWhole };
-    const { surveyQueues } = await import('../queues/queue-survey.ts');
+    const { surveyQueues } = await loadSurvey();
     const survey = await surveyQueues(
       {
         ...{ member, service, random, paced, rows, seeksMax: SEEKS_MAX * (1 + listed.length) },

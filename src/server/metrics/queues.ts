@@ -1,5 +1,5 @@
 import { Gauge, Registry } from 'prom-client';
-import type { Clock, Io } from '../../io/index.ts';
+import { type Clock, type Io, OptionalTask } from '../../io/index.ts';
 import type { ServerConfig } from '../config/config.ts';
 import type { Member } from '../member/member.ts';
 import { type Census, takeCensus } from './queue-census.ts';
@@ -18,7 +18,7 @@ type QueueFigures = Census['queues'][number];
 interface QueueSources {
   readonly member: Member;
   readonly config: Pick<ServerConfig, 'queueNamespaces' | 'publicQueueNames'>;
-  readonly io: Pick<Io, 'clock' | 'random'>;
+  readonly io: Pick<Io, 'clock' | 'log' | 'random'>;
 }
 
 /** The job queues' part of `/metrics`. Nothing is read unless somebody scrapes. */
@@ -26,14 +26,18 @@ export function queueMetrics(
   { member, config, io }: QueueSources,
   onDefect: (error: unknown) => void,
 ): () => Promise<string> {
-  const latest = rationed(io.clock, async () => {
+  const task = new OptionalTask('counting the jobs for the metrics', io.log);
+  const take = async (): Promise<Census | null> => {
     try {
       return await takeCensus(member, config.queueNamespaces, io.random);
     } catch (error) {
+      // A refusal of the operating system is no bug.
+      if (error instanceof Error && 'syscall' in error) throw error;
       onDefect(error);
       return null;
     }
-  });
+  };
+  const latest = rationed(io.clock, () => task.runAsync(take));
   return async () => {
     const census = await latest();
     // A scrape needs no login, and a queue's name is part of a key.

@@ -1,0 +1,107 @@
+import { closeSync, openSync } from 'node:fs';
+import { devNull } from 'node:os';
+import { asError } from '../lib/index.ts';
+import type { Log } from './log.ts';
+
+/**
+ * Repeated work that a member can serve without, such as returning memory. Its failure must not end
+ * the process. It is logged once, and again only after the work has succeeded in between.
+ */
+export class OptionalTask {
+  readonly #name: string;
+  readonly #log: Pick<Log, 'warn'>;
+  #isFailing = false;
+
+  /** `name` is the subject of a sentence: "returning freed memory". */
+  constructor(name: string, log: Pick<Log, 'warn'>) {
+    this.#name = name;
+    this.#log = log;
+  }
+
+  /** The result of `work`; null if it has thrown. */
+  run<Value>(work: () => Value): Value | null {
+    try {
+      const value = work();
+      this.#isFailing = false;
+      return value;
+    } catch (error) {
+      return this.#fail(error);
+    }
+  }
+
+  /** The same for work that waits. Never rejects. */
+  async runAsync<Value>(work: () => Promise<Value>): Promise<Value | null> {
+    try {
+      const value = await work();
+      this.#isFailing = false;
+      return value;
+    } catch (error) {
+      return this.#fail(error);
+    }
+  }
+
+  #fail(error: unknown): null {
+    if (!this.#isFailing) {
+      const said = `${this.#name} has failed: the member goes on, and tries again`;
+      this.#log.warn(said, { reason: asError(error).message });
+    }
+    this.#isFailing = true;
+    return null;
+  }
+}
+
+/**
+ * An application's logger may throw, as one does that writes to a full disk. The line is then lost,
+ * and one warning counts such lines when the logger works again.
+ */
+export function containedLog(log: Log): Log {
+  let lost: { readonly lines: number; readonly reason: string } | null = null;
+  const contained =
+    (level: keyof Log): Log['info'] =>
+    (...line) => {
+      try {
+        // A logger may discard debug lines without writing, so they prove nothing.
+        if (lost !== null && level !== 'debug') {
+          log.warn('log lines lost: the logger has thrown an error', lost);
+          lost = null;
+        }
+        log[level](...line);
+      } catch (error) {
+        lost = { lines: (lost?.lines ?? 0) + 1, reason: asError(error).message };
+      }
+    };
+  const [debug, info] = [contained('debug'), contained('info')];
+  return { debug, info, warn: contained('warn'), error: contained('error') };
+}
+
+/** Node reads the files of a module and its imports at the same time. */
+const IMPORT_DESCRIPTORS = 24;
+
+/**
+ * Loads a module at the first call. If Node cannot open a module's file, it remembers that for the
+ * life of the process. So the import begins only if enough file descriptors are free. Otherwise the
+ * call rejects with the system's error, and a later one tries again.
+ */
+export function lazyImport<Module>(load: () => Promise<Module>): () => Promise<Module> {
+  let loaded: Module | null = null;
+  return async () => {
+    if (loaded !== null) return loaded;
+    demandDescriptors();
+    // A failure is not kept here either, because an upgrade removes the files for a moment.
+    loaded = await load();
+    return loaded;
+  };
+}
+
+function demandDescriptors(): void {
+  const opened: number[] = [];
+  try {
+    while (opened.length < IMPORT_DESCRIPTORS) opened.push(openSync(devNull, 'r'));
+  } catch (error) {
+    // A sandbox may lack or forbid that device, which says nothing about descriptors.
+    const { code } = error as NodeJS.ErrnoException;
+    if (code === 'EMFILE' || code === 'ENFILE') throw error;
+  } finally {
+    for (const fd of opened) closeSync(fd);
+  }
+}
