@@ -22,6 +22,12 @@ const FINDINGS: Readonly<Record<string, readonly [text: string, next?: string]>>
     'differs from its files, because the member has refused their new content',
     'Its log says why. Correct the files before its next start, which would use them.',
   ],
+  'revocation-list': [
+    'is used with an outdated revocation list, because the member cannot load the file. Newly ' +
+      'revoked callers are still admitted',
+    'Its log says why. Correct the file now, because the member does not start with it either.',
+  ],
+  'unread-authority': ['is used with a trusted file in which a certificate cannot be read'],
   'shared-authority': [
     "has the same authority as its client port, so a client's certificate opens the peer port",
     SEPARATE,
@@ -40,6 +46,7 @@ const MAY_WORK = [
   'chain',
   'dialled-host',
   'no-root',
+  'unread-authority',
   'shared-authority',
   'admits-clients',
 ];
@@ -85,7 +92,7 @@ function endings({ present, nowMs }: Examination, level: 'problem' | 'notice'): 
         ...(isDue('authority') ? [authority] : []),
       ];
       if (level === 'problem') return due;
-      const next = 'It is short-lived. Make sure that a program renews it.';
+      const next = 'It is short-lived, or its authority is. Make sure that a program renews it.';
       return isNear && due.length === 0 ? [{ ...own, next }] : [];
     }),
   );
@@ -115,6 +122,10 @@ function findings(examination: Examination, level: 'problem' | 'notice'): readon
         metrics?.value('quorate_tls_certificate_expires_seconds', { port }) ?? null;
       // Another rule reports an expired certificate, with its date.
       if (kind === 'dates' && endSeconds !== null && endSeconds * 1000 < nowMs) return [];
+      const list = { port, kind: 'revocation-list' };
+      // That finding says more about the same file.
+      if (kind === 'not-reloaded' && metrics?.value('quorate_tls_certificate_problem', list))
+        return [];
       const [text, next] = FINDINGS[kind] ?? [`has a problem (${kind})`];
       return {
         kind: 'certificate' as const,

@@ -1,7 +1,8 @@
 import { execFileSync } from 'node:child_process';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
+import { Authority } from '../../src/io/testing/authority.ts';
 import { quorate, Site, WITHIN } from './site.ts';
 
 const [A, B, C, D] = ['127.0.0.11', '127.0.0.12', '127.0.0.13', '127.0.0.14'] as const;
@@ -180,4 +181,31 @@ test("another authority's whole set of files takes effect only when all members 
   for (const host of ALL) await site.says(host, IN_FORCE);
   await site.stop(A);
   await site.start(A);
+});
+
+test('a list of 100,000 entries locks a user out, keeps the leader, and allows a restart', async () => {
+  const site = await Site.open(ALL);
+  const keeper = new Authority();
+  onTestFinished(() => keeper.remove());
+  await quorate('init', site.file(), '--user', 'shop');
+  const [list, long] = [keeper.crlFile, site.file('long.crl')];
+  keeper.revoke({ certFile: site.file('users/shop.crt') });
+  writeFileSync(long, keeper.longList(100_000));
+  const other = new Authority();
+  onTestFinished(() => other.remove());
+  other.revoke();
+  renameSync(other.crlFile, list);
+  for (const host of ALL)
+    site.edit(host, '\nadmit-by', `\nclient-crl-file: ${keeper.crlFile}\nadmit-by`);
+  await site.start(...ALL);
+  const login = ['--cert', site.file('users/shop.crt'), '--key', site.file('users/shop.key')];
+  expect((await site.at(A, 'status', ...login)).said).not.toContain('TLS');
+  const termOf = async () => /term=\d+/.exec((await site.asRoot(A, 'status')).said)?.[0];
+  const term = await termOf();
+  renameSync(long, list);
+  for (const host of ALL) await site.says(host, IN_FORCE);
+  expect(await termOf()).toBe(term);
+  await site.stop(A);
+  await site.start(A);
+  for (const host of ALL) expect((await site.at(host, 'status', ...login)).said).toContain('TLS');
 });

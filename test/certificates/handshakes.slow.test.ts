@@ -4,11 +4,18 @@ import { get } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { connect, createServer } from 'node:tls';
 import fc from 'fast-check';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 import { fetchMembers } from '../../src/client/index.ts';
-import { openTlsMaterial, silentLog, systemClock, tlsNetwork } from '../../src/io/index.ts';
+import {
+  type LogFields,
+  openTlsMaterial,
+  silentLog,
+  systemClock,
+  tlsNetwork,
+} from '../../src/io/index.ts';
 import type { Issued } from '../../src/io/testing/authority.ts';
 import { SEED, sized } from '../../src/io/testing/variables.ts';
+import { TLS_LIMITS } from '../../src/io/tls/limits.ts';
 import { deferred } from '../../src/lib/index.ts';
 import { startServer } from '../../src/server/index.ts';
 import {
@@ -102,15 +109,7 @@ async function examine(url: string): Promise<string> {
 
 /** The client port admits each holder by its own path, and a clerk trusts as a member does. */
 async function expectAdmissions(drawn: Drawn, files: Files, url: string): Promise<void> {
-  for (const holder of Object.keys(PATHS) as Holder[]) {
-    const [isServedNow, revoked] = [
-      await isServed(url, files.holders[holder]),
-      isRevoked(drawn, holder),
-    ];
-    const mayCall =
-      isVerified(drawn, holder) && (holder !== 'member' || drawn.usage !== 'serverAuth');
-    if (!mayCall || revoked !== null) expect(isServedNow, holder).toBe(mayCall && !revoked);
-  }
+  await expectHolders(drawn, files, url);
   // A clerk may also trust the very certificate of a member.
   if (!drawn.isOptional || drawn.trusted.includes('member')) return;
   const asked = fetchMembers({
@@ -121,6 +120,48 @@ async function expectAdmissions(drawn: Drawn, files: Files, url: string): Promis
   const [{ status }] = await Promise.allSettled([asked]);
   const isGood = isVerified(drawn, 'member') && drawn.host === HOST && drawn.usage !== 'clientAuth';
   expect(status === 'fulfilled', 'clerk').toBe(isGood);
+}
+
+async function expectHolders(drawn: Drawn, files: Files, url: string): Promise<void> {
+  for (const holder of Object.keys(PATHS) as Holder[]) {
+    const [isServedNow, revoked] = [
+      await isServed(url, files.holders[holder]),
+      isRevoked(drawn, holder),
+    ];
+    const mayCall =
+      isVerified(drawn, holder) && (holder !== 'member' || drawn.usage !== 'serverAuth');
+    if (!mayCall || revoked !== null) expect(isServedNow, holder).toBe(mayCall && !revoked);
+  }
+}
+
+/** A running member follows its trusted file, and never drops an authority without a word. */
+async function rotate(
+  drawn: Drawn,
+  files: Files,
+  member: { urls: readonly string[]; log: string[] },
+) {
+  if (drawn.rotation === null) return;
+  const [plain = '', secured = ''] = member.urls;
+  const isAdding = drawn.rotation === 'add a root';
+  const others = [drawn.rotation === 'keep only the root' ? 'root' : 'foreign'] as const;
+  const trusted = isAdding ? [...drawn.trusted, ...others] : others;
+  if (String(trusted) === String(drawn.trusted)) return;
+  files.trust(trusted);
+  const after = isAdding ? drawn : { ...drawn, trusted };
+  const reloads = () => member.log.filter((line) => /in force|cannot be used/.test(line)).length;
+  // Each port logs one of these lines.
+  await expect.poll(reloads).toBeGreaterThanOrEqual(2);
+  await expectHolders(after, files, secured);
+  const holders = Object.keys(PATHS) as Holder[];
+  const loses = (now: Drawn) =>
+    holders.some((each) => isVerified(drawn, each) && !isVerified(now, each));
+  if (!loses({ ...drawn, trusted })) return;
+  expect(member.log.join('\n')).toContain('drops the authority');
+  if (!isAdding) return;
+  // The next start would lock these holders out.
+  expect((await check(files)).said).toContain('verifies nothing');
+  const { said } = await quorate('doctor', '-w', 'json', '--endpoints', plain);
+  expect(JSON.stringify(JSON.parse(said).problems)).toContain('client port differs from its files');
 }
 
 async function play(drawn: Drawn, files: Files): Promise<void> {
@@ -137,7 +178,7 @@ async function play(drawn: Drawn, files: Files): Promise<void> {
   const path = expectedPath(drawn, 'member') ?? [];
   const isEnding = path.some((name) => {
     const [from, to] = daysOf(drawn, name);
-    return to < 30 && (from < -30 || drawn.trusted.includes(name));
+    return to < 30 && from < -30;
   });
   const { code, said } = await check(files);
   expect(/^warning: peer port/m.test(said), said).toBe(!works);
@@ -145,7 +186,11 @@ async function play(drawn: Drawn, files: Files): Promise<void> {
 
   const { holders, trustedCaFile, crlFile } = files;
   const tls = { ...holders.member, trustedCaFile, crlFile };
+  const log: string[] = [];
+  const say = (line: string, fields?: LogFields): void =>
+    void log.push(`${line} ${fields?.['problem']}`);
   await using member = await startServer({
+    log: { ...silentLog, info: say, warn: say },
     dataDir: { memory: true },
     listenClientUrls: [`http://${HOST}:0`, `https://${HOST}:0`],
     listenPeerUrls: [`https://${HOST}:0`],
@@ -162,6 +207,7 @@ async function play(drawn: Drawn, files: Files): Promise<void> {
     expect(page).toContain(`quorate_tls_certificate_expires_seconds{port="peer"} ${endSeconds}\n`);
   }
   await expectAdmissions(drawn, files, secured);
+  await rotate(drawn, files, { urls: member.clientUrls, log });
 }
 
 const USUAL: Drawn = {
@@ -171,6 +217,10 @@ const USUAL: Drawn = {
   sent: ['issuing', 'middle'],
   trusted: ['root'],
   revoked: [],
+  isListShared: false,
+  emptyLists: [],
+  furtherEntries: 0,
+  rotation: null,
   isOptional: true,
 };
 
@@ -185,9 +235,18 @@ const EXAMPLES: readonly Partial<Drawn>[] = [
   { sent: ['oldIssuing', 'issuing', 'middle'], revoked: ['issuing'] },
   { revoked: ['cousin'] },
   { revoked: ['issuing'] },
+  { revoked: ['cousin'], emptyLists: ['issuing'] },
+  { revoked: ['member'], isListShared: true },
+  { revoked: ['middle'], isListShared: true },
+  { revoked: ['member'], furtherEntries: 100_000 },
+  { trusted: ['issuing'], rotation: 'add a root' },
+  { rotation: 'replace all' },
 ];
 
 test('the check and doctor agree with real handshakes, which admit whom the files name', async () => {
+  const { reloadIntervalMs } = TLS_LIMITS;
+  Object.assign(TLS_LIMITS, { reloadIntervalMs: 100 });
+  onTestFinished(() => void Object.assign(TLS_LIMITS, { reloadIntervalMs }));
   const property = fc.asyncProperty(DRAWN, async (drawn) => {
     const files = writeFiles(drawn);
     await play(drawn, files).finally(files.remove);

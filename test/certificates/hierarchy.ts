@@ -1,5 +1,5 @@
 import { X509Certificate } from 'node:crypto';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import fc from 'fast-check';
 import { Authority, type Issued, type Wanted } from '../../src/io/testing/authority.ts';
 
@@ -31,6 +31,12 @@ export const PATHS = {
 
 export type Holder = keyof typeof PATHS;
 type Name = Holder | (typeof AUTHORITIES)[number];
+const ISSUERS: Readonly<Record<Name, (typeof AUTHORITIES)[number]>> = {
+  ...{ root: 'root', middle: 'root', uncle: 'root', issuing: 'middle', sibling: 'middle' },
+  ...{ member: 'issuing', cousin: 'sibling' },
+};
+/** The place of each certificate among those of its issuer. */
+const NUMBERS = { root: 1, middle: 2, uncle: 3, issuing: 1, sibling: 2, member: 1, cousin: 1 };
 /** Expired certificates for the keys of `root` and `issuing`, and a root of another company. */
 type Extra = 'cross' | 'oldRoot' | 'oldIssuing' | 'foreign';
 
@@ -71,6 +77,13 @@ export const DRAWN = fc.record({
   revoked: fc.subarray<Name>(['member', 'issuing', 'middle', 'sibling', 'cousin', 'uncle'], {
     maxLength: 1,
   }),
+  /** A shared list is that of another company's authority. */
+  isListShared: mostly(false, true),
+  /** The issuers that also have an empty list in the file. */
+  emptyLists: fc.subarray<Name>(['root', 'issuing', 'sibling']),
+  furtherEntries: mostly(0, 1500, 20_000),
+  /** How the trusted file changes while the member runs. */
+  rotation: fc.constantFrom(null, 'add a root', 'keep only the root', 'replace all'),
   isOptional: fc.boolean(),
 });
 
@@ -108,7 +121,12 @@ export function isVerified(drawn: Drawn, holder: Holder): boolean {
 
 /** Null if the revoked authority stands above the trusted one, where it is not always seen. */
 export function isRevoked(drawn: Drawn, holder: Holder): boolean | null {
-  const hasRevoked = (names: readonly Name[]) => names.some((each) => drawn.revoked.includes(each));
+  const { revoked, isListShared, emptyLists } = drawn;
+  const listed = isListShared ? emptyLists : [...emptyLists, ISSUERS[revoked[0] ?? 'root']];
+  const hasNumber = revoked.some((each) => NUMBERS[each] === NUMBERS[holder]);
+  if (hasNumber && !listed.includes(ISSUERS[holder])) return true;
+  const hasRevoked = (names: readonly Name[]) =>
+    !isListShared && names.some((each) => revoked.includes(each));
   if (hasRevoked(expectedPath(drawn, holder) ?? [])) return true;
   return hasRevoked(PATHS[holder]) ? null : false;
 }
@@ -117,6 +135,8 @@ export interface Files {
   readonly holders: Readonly<Record<Holder, Issued>>;
   readonly trustedCaFile: string;
   readonly crlFile: string;
+  /** Rewrites the trusted file. */
+  trust(names: Drawn['trusted']): void;
   /** Milliseconds since 1970. */
   endOf(name: Name): number;
   remove(): void;
@@ -149,18 +169,28 @@ export function writeFiles(drawn: Drawn): Files {
   const textOf = (names: readonly (Name | Extra)[]): string =>
     names.map((name) => readFileSync(fileOf(name), 'utf8')).join('');
   const trustedCaFile = `${root.caFile}.trusted`;
-  writeFileSync(trustedCaFile, textOf(drawn.trusted));
+  const trust = (names: Drawn['trusted']): void => {
+    writeFileSync(`${trustedCaFile}.new`, textOf(names));
+    renameSync(`${trustedCaFile}.new`, trustedCaFile);
+  };
+  trust(drawn.trusted);
   for (const holder of Object.keys(PATHS) as Holder[]) {
     writeFileSync(fileOf(holder), textOf([holder, ...sentBy(drawn, holder)]));
   }
-  const [name] = drawn.revoked;
-  const issuers = { member: issuing, cousin: sibling, issuing: middle, sibling: middle };
-  const issuer = issuers[name as keyof typeof issuers] ?? root;
-  issuer.revoke(...drawn.revoked.map((each) => ({ certFile: fileOf(each) })));
+  const emptyLists = drawn.emptyLists.map((name) => {
+    const issuer = all[name as keyof typeof all];
+    issuer.revoke();
+    return readFileSync(issuer.crlFile);
+  });
+  const keeper = drawn.isListShared ? foreign : all[ISSUERS[drawn.revoked[0] ?? 'root']];
+  keeper.revoke(...drawn.revoked.map((each) => ({ certFile: fileOf(each) })));
+  const crlFile = `${root.crlFile}.all`;
+  writeFileSync(crlFile, Buffer.concat([...emptyLists, keeper.longList(drawn.furtherEntries)]));
   return {
     holders,
     trustedCaFile,
-    crlFile: issuer.crlFile,
+    crlFile,
+    trust,
     endOf: (each) => Date.parse(new X509Certificate(readFileSync(fileOf(each))).validTo),
     remove() {
       for (const each of Object.values(all)) each.remove();

@@ -1,4 +1,10 @@
-import { createPublicKey, generateKeyPairSync, type KeyObject, X509Certificate } from 'node:crypto';
+import {
+  createPublicKey,
+  generateKeyPairSync,
+  type KeyObject,
+  randomBytes,
+  X509Certificate,
+} from 'node:crypto';
 import { copyFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -21,6 +27,7 @@ import {
   signatureOf,
 } from '../tls/certificate.ts';
 import type { TlsFiles } from '../tls/credentials.ts';
+import { bytesOf, type DerValue, itemsOf, valueAt } from '../tls/der.ts';
 
 /** A certificate for a test, and its key. */
 export interface Issued {
@@ -113,6 +120,22 @@ export class Authority {
     writeFileSync(this.crlFile, pemOf('X509 CRL', AsnConvert.serialize(list)));
   }
 
+  /** The list of `crlFile` in DER, after so many further entries with random numbers. */
+  longList(count: number): Buffer {
+    const pem = readFileSync(this.crlFile, 'latin1');
+    const der = Buffer.from(pem.replace(/-----[^-]+-----/g, ''), 'base64');
+    const [signed, ...signature] = itemsOf(der, valueAt(der, 0));
+    const fields = [...itemsOf(der, signed)];
+    const own = fields[5] === undefined ? [] : [...itemsOf(der, fields[5])];
+    const numbers = randomBytes(15 * count);
+    const others = Array.from({ length: count }, (_, at) =>
+      Buffer.concat([ENTRY_START, numbers.subarray(15 * at, 15 * at + 15), ENTRY_END]),
+    );
+    const cut = (values: readonly DerValue[]) => values.map((each) => bytesOf(der, each));
+    const entries = sequenceOf([...others, ...cut(own)]);
+    return sequenceOf([sequenceOf([...cut(fields.slice(0, 5)), entries]), ...cut(signature)]);
+  }
+
   /** Puts a newer certificate where an older one was. */
   replace(older: Issued, newer: Issued): void {
     copyFileSync(newer.keyFile, older.keyFile);
@@ -148,6 +171,16 @@ export class Authority {
     writeFileSync(keyFile, key.export({ type: 'pkcs8', format: 'pem' }));
     return { certFile, keyFile };
   }
+}
+
+/** The bytes around a serial number, as OpenSSL writes them with a reason. */
+const ENTRY_START = Buffer.from('302f02101a', 'hex');
+const ENTRY_END = Buffer.from('170d3235303130313030303030305a300c300a0603551d1504030a0104', 'hex');
+
+function sequenceOf(items: readonly Buffer[]): Buffer {
+  const [head, content] = [Buffer.of(0x30, 0x84, 0, 0, 0, 0), Buffer.concat(items)];
+  head.writeUInt32BE(content.length, 2);
+  return Buffer.concat([head, content]);
 }
 
 function newKeys(): { publicKey: KeyObject; privateKey: KeyObject } {

@@ -27,6 +27,11 @@ export function isSameAuthority(one: X509Certificate, other: X509Certificate): b
   return one.subject === other.subject && one.publicKey.equals(other.publicKey);
 }
 
+/** A subject or issuer for a message. Node gives it as lines, and an empty one as undefined. */
+export function quoted(name = ''): string {
+  return `'${name.replaceAll('\n', ', ')}'`;
+}
+
 /** Milliseconds since 1970. */
 export function endOf({ validTo }: X509Certificate): number {
   return Date.parse(validTo);

@@ -1,12 +1,12 @@
 import { createHash, createPrivateKey, X509Certificate } from 'node:crypto';
 import { readFile, stat } from 'node:fs/promises';
+import { setImmediate } from 'node:timers/promises';
 import { createSecureContext, type SecureContext, type SecureContextOptions } from 'node:tls';
 import { asError } from '../../lib/index.ts';
-import type { Trust } from './chains.ts';
-import { type IsRevoked, readRevocations } from './crl.ts';
+import { NO_REVOCATIONS, type Revocations, readRevocations } from './crl.ts';
 import { TLS_LIMITS } from './limits.ts';
 import { contextBase, type TlsProtocol } from './protocol.ts';
-import { certificateBlocks, readTrust } from './trust.ts';
+import { certificateBlocks, readTrust, type TrustedFile } from './trust.ts';
 
 /** Where keys, certificates and lists are; all PEM. */
 export interface TlsFiles {
@@ -39,13 +39,15 @@ export interface TlsCredentials {
   readonly server: SecureContextOptions;
   /** For dialling. */
   readonly client: SecureContext;
-  readonly isRevoked: IsRevoked;
+  readonly revocations: Revocations;
   /** Same bytes in all files, same fingerprint. */
   readonly fingerprint: string;
   readonly listening: OwnChain;
   readonly dialling: OwnChain;
   /** Empty: Node's built-in authorities. */
-  readonly trust: Trust;
+  readonly trust: Omit<TrustedFile, 'ca' | 'hasOwnAnchor'>;
+  /** The anchors that are neither roots nor marked by the operator. */
+  readonly unmarked: readonly X509Certificate[];
   /** The trusted authorities that have verified the other side of a connection. It only grows. */
   readonly usedAuthorities: Set<X509Certificate>;
   readonly contents: TlsContents;
@@ -69,9 +71,25 @@ export interface TlsContents {
   readonly crl: Content | null;
 }
 
-interface Content {
+export interface Content {
   readonly file: string;
   readonly bytes: Buffer;
+  /** SHA-256 of the bytes. */
+  readonly digest: string;
+  /** In a trusted file that a reload has made up: the authorities that it has marked as anchors. */
+  readonly unmarked?: readonly X509Certificate[];
+}
+
+/** The event loop gets a turn after so many bytes were hashed. */
+const HASHED_BYTES_PER_TURN = 1024 * 1024;
+
+export async function contentOf(file: string, bytes: Buffer): Promise<Content> {
+  const hash = createHash('sha256');
+  for (let at = 0; at < bytes.length; at += HASHED_BYTES_PER_TURN) {
+    if (at > 0) await setImmediate();
+    hash.update(bytes.subarray(at, at + HASHED_BYTES_PER_TURN));
+  }
+  return { file, bytes, digest: hash.digest('hex') };
 }
 
 /** @throws TlsError for files that are missing or too large. */
@@ -82,12 +100,28 @@ export async function readContents(files: TlsFiles): Promise<TlsContents> {
     clientCert: await readOptional(files.clientCertFile),
     clientKey: await readOptional(files.clientKeyFile),
     ca: await readOptional(files.trustedCaFile),
-    crl: await readOptional(files.crlFile),
+    crl: await readRevocationFile(files, null),
   };
 }
 
+/**
+ * Reads and checks the revocation lists. Returns `known` if the file is unchanged.
+ * @throws TlsError for a file that is missing, too large or broken.
+ */
+export async function readRevocationFile(
+  { crlFile }: TlsFiles,
+  known: Content | null,
+): Promise<Content | null> {
+  if (crlFile === null) return null;
+  const bytes = await readBytes(crlFile, TLS_LIMITS.revocationBytesMax);
+  if (known?.bytes.equals(bytes)) return known;
+  const content = await contentOf(crlFile, bytes);
+  await revokedIn(content);
+  return content;
+}
+
 export function fingerprintOf({ cert, key, clientCert, clientKey, ca, crl }: TlsContents): string {
-  return [cert, key, clientCert, clientKey, ca, crl].map(digestOf).join(' ');
+  return [cert, key, clientCert, clientKey, ca, crl].map((each) => each?.digest ?? '-').join(' ');
 }
 
 /** @throws TlsError for files that are broken or do not fit together. */
@@ -106,11 +140,12 @@ export async function credentialsOf(
   return {
     server,
     client: attempt((clientCert ?? cert).file, () => createSecureContext(client)),
-    isRevoked: crl === null ? () => false : await revokedIn(crl),
+    revocations: crl === null ? NO_REVOCATIONS : await revokedIn(crl),
     fingerprint: fingerprintOf(contents),
     listening,
     dialling: clientCert === null ? listening : chainIn(clientCert),
-    trust: trusted ?? { authorities: [], anchors: [] },
+    trust: trusted ?? { authorities: [], anchors: [], unreadCount: 0 },
+    unmarked: ca?.unmarked ?? (trusted?.hasOwnAnchor === false ? trusted.anchors : []),
     usedAuthorities: new Set(),
     contents,
   };
@@ -130,39 +165,43 @@ function pairOf(cert: Content, key: Content): SecureContextOptions {
   return { cert: cert.bytes, key: key.bytes };
 }
 
-async function revokedIn({ file, bytes }: Content): Promise<IsRevoked> {
+/** A reload builds several credentials from one list, which may be long. */
+const REVOCATIONS = new WeakMap<Content, Revocations>();
+
+async function revokedIn(content: Content): Promise<Revocations> {
   try {
-    return await readRevocations(bytes);
+    const revocations = REVOCATIONS.get(content) ?? (await readRevocations(content.bytes));
+    REVOCATIONS.set(content, revocations);
+    return revocations;
   } catch (error) {
-    throw asTlsError(file, error);
+    throw asTlsError(content.file, error);
   }
 }
 
 const NO_CERTIFICATE = 'holds no certificate in PEM';
 
 /** @throws TlsError when there is none, or a broken one. */
-export function certificatesIn({ file, bytes }: Content): X509Certificate[] {
+export function certificatesIn({ file, bytes }: Omit<Content, 'digest'>): X509Certificate[] {
   const blocks = certificateBlocks(bytes);
   if (blocks.length === 0) throw new TlsError(file, NO_CERTIFICATE);
   return blocks.map((block) => attempt(file, () => new X509Certificate(block)));
 }
 
-function digestOf(content: Content | null): string {
-  if (content === null) return '-';
-  return createHash('sha256').update(content.bytes).digest('hex');
-}
-
-async function readOptional(file: string | null): Promise<Content | null> {
+/** @throws TlsError for a file that is missing or too large. */
+export async function readOptional(file: string | null): Promise<Content | null> {
   return file === null ? null : readOne(file);
 }
 
 async function readOne(file: string): Promise<Content> {
+  return await contentOf(file, await readBytes(file, TLS_LIMITS.fileBytesMax));
+}
+
+async function readBytes(file: string, bytesMax: number): Promise<Buffer> {
   try {
     const { size } = await stat(file);
-    if (size > TLS_LIMITS.fileBytesMax) {
-      throw new TlsError(file, `larger than ${TLS_LIMITS.fileBytesMax} bytes`);
-    }
-    return { file, bytes: await readFile(file) };
+    if (size <= bytesMax) return await readFile(file);
+    const limit = `${bytesMax} bytes (${bytesMax / 2 ** 20} MiB)`;
+    throw new TlsError(file, `larger than ${limit}: leave out the entries that nobody needs`);
   } catch (error) {
     throw asTlsError(file, error);
   }

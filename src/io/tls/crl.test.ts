@@ -10,11 +10,12 @@ import {
   id_ce_certificateIssuer,
 } from '@peculiar/asn1-x509';
 import fc from 'fast-check';
-import { afterAll, describe, expect, test } from 'vitest';
+import { afterAll, describe, expect, onTestFinished, test } from 'vitest';
 import { Authority, type Issued } from '../testing/authority.ts';
-import { sampled } from '../testing/tiers.ts';
-import { integerBytes, nameOf } from './certificate.ts';
+import { sampled, slow } from '../testing/tiers.ts';
+import { integerBytes, nameOf, pemOf } from './certificate.ts';
 import { readRevocations } from './crl.ts';
+import { TLS_LIMITS } from './limits.ts';
 
 const [authority, other] = [new Authority(), new Authority('other')];
 afterAll(() => {
@@ -32,7 +33,7 @@ authority.revoke(...certificates.slice(0, 2));
 const two = readFileSync(authority.crlFile);
 
 async function revokedBy(file: Uint8Array, issued: readonly Issued[] = certificates) {
-  const isRevoked = await readRevocations(file);
+  const { names: isRevoked } = await readRevocations(file);
   return issued.map(({ certFile }) => isRevoked(new X509Certificate(readFileSync(certFile))));
 }
 
@@ -89,6 +90,66 @@ test.each([
     Object.assign(list.revokedCertificates?.[0] ?? {}, { userCertificate: integerBytes(serial) });
   });
   expect(await revokedBy(file, [authority.issue({ serial })])).toEqual([counts]);
+});
+
+test('a long list is read in many turns of the event loop', async () => {
+  const file = authority.longList(5000);
+  let [turns, isOver] = [0, false];
+  const count = (): void => {
+    turns++;
+    if (!isOver) setImmediate(count);
+  };
+  await revokedBy(two);
+  count();
+  expect(await revokedBy(file)).toEqual([true, true, false]);
+  isOver = true;
+  expect(turns).toBeGreaterThanOrEqual(5);
+});
+
+slow('a list of 100,000 entries works in PEM', async () => {
+  const pem = pemOf('X509 CRL', new Uint8Array(authority.longList(100_000)).buffer);
+  expect(await revokedBy(Buffer.from(pem))).toEqual([true, true, false]);
+});
+
+test('the refusal of too many entries names the limit', async () => {
+  const { revocationsMax } = TLS_LIMITS;
+  onTestFinished(() => void Object.assign(TLS_LIMITS, { revocationsMax }));
+  Object.assign(TLS_LIMITS, { revocationsMax: 4 });
+  await readRevocations(authority.longList(2));
+  await expect(readRevocations(authority.longList(3))).rejects.toThrow('more than 4 entries');
+});
+
+const indefinite = Buffer.concat([Buffer.of(0x30, 0x80), derOf(two).subarray(3), Buffer.alloc(2)]);
+
+test.each<[string, (Buffer | string)[]]>([
+  ['line ends of Windows, after a byte order mark', ['\ufeff', `${two}`.replaceAll('\n', '\r\n')]],
+  ['text around it', ['0 lists before\n#-----BEGIN X509 CRL-----\n', two, 'the end']],
+  ['another one in DER before it', [derOf(empty), derOf(two), '\n']],
+  ['DER after PEM', [empty, derOf(two)]],
+  ['DER before PEM', [derOf(two), empty]],
+  ['no line break after another one', [`${empty}`.trim(), two]],
+  ['an indefinite length', [indefinite]],
+])('a list counts with %s', async (_name, parts) => {
+  const file = Buffer.concat(parts.map((part) => Buffer.from(part as string)));
+  expect(await revokedBy(file)).toEqual([true, true, false]);
+});
+
+test.each<[string, Buffer]>([
+  ['cut off', two.subarray(0, 200)],
+  ['cut off in DER', derOf(two).subarray(0, 100)],
+  ['damaged', Buffer.from(`${two}`.replace(/\n./, '\n?'))],
+])('a second list that is %s is not skipped', async (_name, second) => {
+  await expect(readRevocations(Buffer.concat([empty, second]))).rejects.toThrow('cut off');
+});
+
+test("a small number on another issuer's list may count until its own issuer has one", async () => {
+  const lone = new Authority('lone');
+  onTestFinished(() => lone.remove());
+  const all = [1, 2, 3].map(() => new X509Certificate(readFileSync(lone.issue().certFile)));
+  expect(all.map((await readRevocations(two)).mayName)).toEqual([true, true, false]);
+  lone.revoke();
+  const both = await readRevocations(Buffer.concat([two, readFileSync(lone.crlFile)]));
+  expect(all.map(both.mayName)).not.toContain(true);
 });
 
 describe('a file without a list is refused:', () => {

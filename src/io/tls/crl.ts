@@ -1,94 +1,203 @@
 import type { X509Certificate } from 'node:crypto';
-import type { Name, RevokedCertificate } from '@peculiar/asn1-x509';
+import { setImmediate } from 'node:timers/promises';
 import { nullOn } from '../../lib/index.ts';
+import { bytesOf, type DerValue, itemsOf, TAG, valueAt } from './der.ts';
+import { TLS_LIMITS } from './limits.ts';
 
 /*
  * A certificate revocation list (RFC 5280 §5.1), as far as it is needed here. We read issuers and
  * serial numbers and nothing else. The file is the operator's own, so as in etcd its signature is
  * not checked, and a list that is out of date still counts.
+ *
+ *   list    { { version?, algorithm, issuer, time, time?, { entry… }?, extensions? }, signature… }
+ *   entry   { serial number, time, extensions? }
  */
 
-const PEM_BLOCK = /-----BEGIN X509 CRL-----([A-Za-z0-9+/=\s]*)-----END X509 CRL-----/g;
+const PEM_BLOCK = /-----BEGIN X509 CRL-----([A-Za-z0-9+/=\s]*)-----END X509 CRL-----/;
+/** Finds the rest of a block that is cut off or damaged, but not a line that is commented out. */
+const PEM_MARKER = /^(?:\xef\xbb\xbf)?[ \t]*-----(?:BEGIN|END) X509 CRL/m;
+/** A sequence of more than 127 bytes. No text begins like this. */
+const DER_START = /^(\s*)0[\x80-\x84]/;
+/** The object identifier of the extension `certificateIssuer`, in DER. */
+const ISSUER_EXTENSION = Buffer.from('0603551d1d', 'hex');
+/** The event loop gets a turn after so many entries, which take a few milliseconds. */
+const ENTRIES_PER_TURN = 1000;
 
 /**
- * No authority counts this far, so such a number is random and names one certificate by itself.
- * It counts on any list, because a list may be signed without the issuer's key.
+ * No authority counts to 2⁵⁶, so a number of this many hexadecimal digits is random, and names one
+ * certificate by itself. It counts on any list, because a list may be signed without the issuer's
+ * key.
  */
-const RANDOM_SERIAL_MIN = 2n ** 56n;
+const RANDOM_SERIAL_DIGITS_MIN = 15;
 
-/** Tells whether the lists name this very certificate. */
-export interface IsRevoked {
-  (certificate: X509Certificate): boolean;
+/** The content of a file of revocation lists. */
+export interface Revocations {
+  /** True if a list names this very certificate. */
+  names(certificate: X509Certificate): boolean;
   /** True if its number is on another issuer's list, and its own issuer has none. */
-  readonly mayBeMeant?: (certificate: X509Certificate) => boolean;
+  mayName(certificate: X509Certificate): boolean;
 }
 
+export const NO_REVOCATIONS: Revocations = { names: () => false, mayName: () => false };
+
 /**
- * Reads a file in PEM with any number of lists, or one list in DER.
- * @throws RangeError for bytes that are no list.
+ * Reads a file with any number of lists, in PEM or DER. It never blocks the event loop for long.
+ * @throws RangeError for a file without a list, with a damaged one, or with too many entries.
  */
-export async function readRevocations(file: Uint8Array): Promise<IsRevoked> {
-  // Loaded here, so that only members with a revocation list pay for it.
-  const { AsnConvert } = await import('@peculiar/asn1-schema');
-  const { Certificate, CertificateIssuer, CertificateList, id_ce_certificateIssuer } = await import(
-    '@peculiar/asn1-x509'
-  );
-  /** An indirect list names another issuer, for this entry and the later ones (§5.3.3). */
-  const issuerIn = ({ crlEntryExtensions }: RevokedCertificate): string | undefined => {
-    const found = crlEntryExtensions?.find(({ extnID }) => extnID === id_ce_certificateIssuer);
-    const names = found && AsnConvert.parse(found.extnValue, CertificateIssuer);
-    const name = names?.find((each) => each.directoryName)?.directoryName;
-    return name && comparable(name);
-  };
-  const blocks = [...Buffer.from(file).toString('latin1').matchAll(PEM_BLOCK)];
-  const lists = blocks.map(([, base64 = '']) => Buffer.from(base64, 'base64'));
-  const issuersBySerial = new Map<bigint, Set<string>>();
+export async function readRevocations(file: Uint8Array): Promise<Revocations> {
+  const names = await loadNames();
+  const serialsByIssuer = new Map<string, Set<string>>();
   const listIssuers = new Set<string>();
-  for (const der of lists.length > 0 ? lists : [file]) {
-    try {
-      const { tbsCertList } = AsnConvert.parse(der, CertificateList);
-      let issuer = comparable(tbsCertList.issuer);
-      listIssuers.add(issuer);
-      for (const entry of tbsCertList.revokedCertificates ?? []) {
-        issuer = issuerIn(entry) ?? issuer;
-        const serial = serialOfBytes(new Uint8Array(entry.userCertificate));
-        issuersBySerial.set(serial, (issuersBySerial.get(serial) ?? new Set<string>()).add(issuer));
-      }
-    } catch (cause) {
-      throw new RangeError('no certificate revocation list', { cause });
+  let count = 0;
+  for (const list of listsIn(Buffer.from(file.buffer, file.byteOffset, file.length))) {
+    const { issuer, entries } = described(() => headOf(list, names));
+    listIssuers.add(issuer);
+    for (;;) {
+      const { done, value: entry } = described(() => entries.next());
+      if (done) break;
+      if (++count > TLS_LIMITS.revocationsMax) throw tooMany();
+      const serials = serialsByIssuer.get(entry.issuer) ?? new Set<string>();
+      serialsByIssuer.set(entry.issuer, serials.add(entry.serial));
+      if (count % ENTRIES_PER_TURN === 0) await setImmediate();
+    }
+    await setImmediate();
+  }
+  const isListed = (serial: string) => [...serialsByIssuer.values()].some((all) => all.has(serial));
+  const issuerOf = ({ raw }: X509Certificate) => nullOn(Error, () => names.of(issuerBytesOf(raw)));
+  return {
+    names(certificate) {
+      const serial = serialOfHex(certificate.serialNumber);
+      if (!isListed(serial)) return false;
+      if (serial.replace('-', '').length >= RANDOM_SERIAL_DIGITS_MIN) return true;
+      const issuer = issuerOf(certificate);
+      // An encoding that only OpenSSL can read must not lift a revocation.
+      return issuer === null || serialsByIssuer.get(issuer)?.has(serial) === true;
+    },
+    mayName: (certificate) =>
+      isListed(serialOfHex(certificate.serialNumber)) &&
+      !listIssuers.has(issuerOf(certificate) ?? ''),
+  };
+}
+
+/** Each list in DER. A list that cannot be read must not be skipped, because it revokes somebody. */
+function* listsIn(file: Buffer): Generator<Buffer> {
+  // The parts at odd places are the contents of PEM blocks.
+  const parts = file.toString('latin1').split(PEM_BLOCK);
+  for (const [at, part] of parts.entries()) {
+    const isBlock = at % 2 === 1;
+    if (!isBlock && PEM_MARKER.test(part)) {
+      throw new RangeError('a revocation list in it is cut off or damaged: copy the file again');
+    }
+    if (!isBlock && parts.length > 1 && !DER_START.test(part)) continue;
+    let rest = Buffer.from(part, isBlock ? 'base64' : 'latin1');
+    do {
+      const start = DER_START.exec(rest.toString('latin1', 0, 16))?.[1]?.length ?? 0;
+      const { end } = described(() => valueAt(rest, start));
+      yield rest.subarray(start, end);
+      rest = rest.subarray(end);
+    } while (DER_START.test(rest.toString('latin1', 0, 16)));
+  }
+}
+
+interface Entry {
+  readonly issuer: string;
+  readonly serial: string;
+}
+
+function headOf(list: Buffer, names: Names): { issuer: string; entries: Generator<Entry, void> } {
+  const [signed, , signature] = itemsOf(list, valueAt(list, 0));
+  const [first, ...others] = itemsOf(list, signed);
+  const [name, time, ...optional] = others.slice(first?.tag === TAG.integer ? 1 : 0);
+  // A certificate has a sequence in the place of the time.
+  if (!signature || !name || !time || time.tag === TAG.sequence) throw new RangeError('no list');
+  const issuer = names.of(bytesOf(list, name));
+  const sequence = optional.find(({ tag }) => tag === TAG.sequence);
+  function* entries(): Generator<Entry, void> {
+    let entryIssuer = issuer;
+    for (const entry of sequence === undefined ? [] : itemsOf(list, sequence)) {
+      const [serial, , extensions] = itemsOf(list, entry);
+      if (serial?.tag !== TAG.integer) throw new RangeError('an entry has no serial number');
+      entryIssuer = (extensions && indirectIssuer(list, extensions, names)) ?? entryIssuer;
+      yield { issuer: entryIssuer, serial: serialOf(list, serial) };
     }
   }
-  const issuerOf = ({ raw }: X509Certificate): string | null =>
-    nullOn(Error, () => comparable(AsnConvert.parse(raw, Certificate).tbsCertificate.issuer));
-  const mayBeMeant = (certificate: X509Certificate): boolean =>
-    issuersBySerial.has(serialOfHex(certificate.serialNumber)) &&
-    !listIssuers.has(issuerOf(certificate) ?? '');
-  const isRevoked = (certificate: X509Certificate): boolean => {
-    const serial = serialOfHex(certificate.serialNumber);
-    const issuers = issuersBySerial.get(serial);
-    if (issuers === undefined) return false;
-    if (serial >= RANDOM_SERIAL_MIN || -serial >= RANDOM_SERIAL_MIN) return true;
-    const issuer = issuerOf(certificate);
-    // An encoding that only OpenSSL can read must not lift a revocation.
-    return issuer === null || issuers.has(issuer);
+  return { issuer, entries: entries() };
+}
+
+/** An indirect list names another issuer, for this entry and the later ones (§5.3.3). */
+function indirectIssuer(list: Buffer, extensions: DerValue, names: Names): string | undefined {
+  for (const extension of itemsOf(list, extensions)) {
+    const [id, ...rest] = itemsOf(list, extension);
+    const value = rest.at(-1);
+    if (id && value && ISSUER_EXTENSION.compare(list, id.start, id.end) === 0) {
+      return names.ofExtension(list.subarray(value.contentStart, value.contentEnd));
+    }
+  }
+  return undefined;
+}
+
+function issuerBytesOf(certificate: Buffer): Buffer {
+  const [signed] = itemsOf(certificate, valueAt(certificate, 0));
+  const fields = [...itemsOf(certificate, signed)];
+  return bytesOf(certificate, fields[fields[0]?.tag === TAG.explicitZero ? 3 : 2] as DerValue);
+}
+
+/** Turns the DER of names into texts that are equal for one authority. */
+interface Names {
+  of(name: Buffer): string;
+  ofExtension(value: Buffer): string | undefined;
+}
+
+async function loadNames(): Promise<Names> {
+  // Loaded here, so that only members with a revocation list pay for it.
+  const { AsnConvert } = await import('@peculiar/asn1-schema');
+  const { CertificateIssuer, Name } = await import('@peculiar/asn1-x509');
+  /** Tools write one name in several string types, cases, spacings (§7.1) and orders. */
+  const comparable = (name: InstanceType<typeof Name>): string => {
+    const parts = [...name].flatMap((set) => [...set]);
+    const texts = parts.map(({ type, value }) => {
+      const text = String(value).normalize('NFKC').toLowerCase();
+      return `${type}=${text.trim().replace(/\s+/g, ' ')}`;
+    });
+    return texts.sort().join('\n');
   };
-  return Object.assign(isRevoked, { mayBeMeant });
+  // Each entry of an indirect list may repeat its issuer, and the library is slow.
+  const known = new Map<string, string | undefined>();
+  return {
+    of: (name) => comparable(AsnConvert.parse(name, Name)),
+    ofExtension(value) {
+      const key = value.toString('latin1');
+      if (!known.has(key)) {
+        const all = AsnConvert.parse(value, CertificateIssuer);
+        const name = all.find((each) => each.directoryName)?.directoryName;
+        known.set(key, name && comparable(name));
+      }
+      return known.get(key);
+    },
+  };
 }
 
-/** Tools write one name in several string types, cases, spacings (§7.1) and orders. */
-function comparable(name: Name): string {
-  const parts = [...name].flatMap((set) => [...set]);
-  const texts = parts.map(({ type, value }) => {
-    return `${type}=${String(value).normalize('NFKC').toLowerCase().trim().replace(/\s+/g, ' ')}`;
-  });
-  return texts.sort().join('\n');
+/** Gives every error of a parser the words for an operator. */
+function described<Value>(read: () => Value): Value {
+  try {
+    return read();
+  } catch (cause) {
+    const text = 'no certificate revocation list in PEM or DER, or one that is cut off or damaged';
+    throw new RangeError(text, { cause });
+  }
 }
 
-/** Two's complement: carelessly made certificates have negative numbers. */
-function serialOfBytes(bytes: Uint8Array): bigint {
-  return BigInt.asIntN(8 * bytes.length, BigInt(`0x0${Buffer.from(bytes).toString('hex')}`));
+function tooMany(): RangeError {
+  const most = TLS_LIMITS.revocationsMax.toLocaleString('en-US');
+  return new RangeError(`its lists have more than ${most} entries: leave out expired certificates`);
 }
 
-function serialOfHex(hex: string): bigint {
-  return hex.startsWith('-') ? -BigInt(`0x${hex.slice(1)}`) : BigInt(`0x${hex}`);
+/** Hexadecimal. It is two's complement, because carelessly made certificates have negative ones. */
+function serialOf(bytes: Buffer, { contentStart, contentEnd }: DerValue): string {
+  const unsigned = BigInt(`0x0${bytes.toString('hex', contentStart, contentEnd)}`);
+  return BigInt.asIntN(8 * (contentEnd - contentStart), unsigned).toString(16);
+}
+
+function serialOfHex(hex: string): string {
+  return (hex.startsWith('-') ? -BigInt(`0x${hex.slice(1)}`) : BigInt(`0x${hex}`)).toString(16);
 }

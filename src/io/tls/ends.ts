@@ -36,8 +36,7 @@ export function endsOf(credentials: TlsCredentials, nowMs: number): readonly Cer
     const expiresMs = endOf(certificate);
     const lifetimeMs = expiresMs - Date.parse(certificate.validFrom);
     const isLeaf = leaves.some(({ raw }) => raw.equals(certificate.raw));
-    // Tools renew the files of short-lived certificates, but people replace a trusted authority.
-    const leadMs = isTrusted && !isLeaf ? expiryWarningMs : lifetimeMs * lifetimeShareLeft;
+    const leadMs = lifetimeMs * lifetimeShareLeft;
     return {
       of: isLeaf ? 'certificate' : 'authority',
       file: isTrusted ? (contents.ca?.file ?? ownFile) : ownFile,

@@ -2,8 +2,12 @@ const DAY_MS = 24 * 3_600_000;
 
 /** Bounds of everything that has to do with TLS. Bytes, milliseconds or counts. */
 export const TLS_LIMITS = {
-  /** One file with keys, certificates or a revocation list. */
+  /** One file with keys or certificates. */
   fileBytesMax: 1024 * 1024,
+  /** One file with revocation lists. */
+  revocationBytesMax: 64 * 1024 * 1024,
+  /** The entries of all lists in that file. */
+  revocationsMax: 1_000_000,
   /** How often the files are checked. */
   reloadIntervalMs: 10_000,
   /** A certificate with less time left causes a warning. */

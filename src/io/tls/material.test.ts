@@ -1,5 +1,5 @@
 import { X509Certificate } from 'node:crypto';
-import { appendFileSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { appendFileSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, afterEach, describe, expect, test, vi } from 'vitest';
 import { RecordingLog } from '../../transport/testing/index.ts';
@@ -91,7 +91,7 @@ describe('files that changed', () => {
     ['no certificate', ({ certFile }) => writeFileSync(certFile, 'nothing')],
     ['a missing file', ({ keyFile }) => rmSync(keyFile)],
     ['half a certificate', ({ certFile }) => writeFileSync(certFile, text(certFile).slice(0, 200))],
-  ])('to %s change nothing, are warned of once a minute, and heal', async (_name, spoil) => {
+  ])('to %s change nothing, are warned of once, and heal', async (_name, spoil) => {
     const current = issue();
     const files = authority.files(current);
     const good = { cert: text(current.certFile), key: key(current) };
@@ -100,7 +100,7 @@ describe('files that changed', () => {
     spoil(files);
     for (let i = 0; i < 7; i++) await poll();
     expect(material.current).toBe(before);
-    expect(log.troubles).toEqual(Array(2).fill('certificates on disk cannot be used'));
+    expect(log.troubles).toEqual(['certificates on disk cannot be used']);
     writeFileSync(current.certFile, good.cert);
     writeFileSync(current.keyFile, good.key);
     await poll();
@@ -129,6 +129,11 @@ describe('files that cannot be used from the start are refused by name:', () => 
     writeFileSync(file, content);
     return file;
   };
+  const sparse = (name: string): string => {
+    const file = broken(name, '');
+    truncateSync(file, TLS_LIMITS.revocationBytesMax + 1);
+    return file;
+  };
   const large = 'x'.repeat(TLS_LIMITS.fileBytesMax + 1);
   some.each<[string, () => Partial<TlsFiles>, string]>([
     ['missing', () => ({ certFile: '/nowhere/a.crt' }), '/nowhere/a.crt: cannot be used: ENOENT'],
@@ -138,6 +143,11 @@ describe('files that cannot be used from the start are refused by name:', () => 
     ['no authority', () => ({ trustedCaFile: broken('c', 'c') }), 'c: holds no certificate'],
     ['no revocation list', () => ({ crlFile: broken('d', 'd') }), 'd: cannot be used'],
     ['too large', () => ({ trustedCaFile: broken('e', large) }), 'e: larger than 1048576'],
+    [
+      'too large a list',
+      () => ({ crlFile: sparse('g') }),
+      'g: larger than 67108864 bytes (64 MiB)',
+    ],
     ['another key', () => ({ keyFile: issue().keyFile }), 'is not the key of the certificate in'],
     ['another client key', () => ({ clientKeyFile: issue().keyFile }), 'is not the key'],
     [
@@ -213,6 +223,14 @@ describe('the end of a certificate', () => {
     expect(warnings((await open(authority.files(brief), '2000-01-06T01:00Z')).log).length).toBe(1);
   });
 
+  test('is warned of in the last sixth of a trusted authority too', async () => {
+    const brief = new Authority('brief', { ...THE_YEAR_2000, validTo: new Date('2000-01-07') });
+    cleanups.push(() => brief.remove());
+    const { material } = await open(brief.files(brief.issue(THE_YEAR_2000)), '2000-01-01');
+    const dueMs = Date.parse('2000-01-06');
+    expect(material.ends()[0]).toMatchObject({ of: 'authority', warningMs: dueMs, dueMs });
+  });
+
   slow('is forgotten when a newer certificate is in force', async () => {
     const current = issue();
     const { log, poll } = await open(authority.files(current), '2000-12-20');
@@ -233,7 +251,7 @@ function key({ keyFile }: Issued): string {
   return text(keyFile);
 }
 
-test('a reload keeps the used authorities, and a doubtful revocation warns', async () => {
+test('a reload keeps the used authorities', async () => {
   const [own, caller] = [authority.issue(), other.issue()];
   const trustedCaFile = join(authority.directory, 'both.crt');
   writeFileSync(
@@ -242,16 +260,12 @@ test('a reload keeps the used authorities, and a doubtful revocation warns', asy
   );
   authority.revoke();
   const files = { ...authority.files(own), trustedCaFile, crlFile: authority.crlFile };
-  const { material, log, poll } = await open(files);
+  const { material, poll } = await open(files);
   const path = [caller.certFile, other.caFile].map(
     (file) => new X509Certificate(readFileSync(file)),
   );
   material.noteAdmitted(path);
-  const namesake = authority.issue({ serial: BigInt(`0x${path[0]?.serialNumber}`) });
-  authority.revoke(namesake);
+  authority.revoke(authority.issue());
   await poll();
   expect([...material.current.usedAuthorities]).toMatchObject([{ subject: path[1]?.subject }]);
-  expect(JSON.stringify(log)).not.toContain("another issuer's");
-  material.noteAdmitted(path);
-  expect(JSON.stringify(log)).toContain("another issuer's");
 });

@@ -1,11 +1,15 @@
 import type { X509Certificate } from 'node:crypto';
 import type { Clock, Timer } from '../clock.ts';
 import type { Log } from '../log.ts';
-import { LogThrottle } from '../log-throttle.ts';
+import { OptionalTask } from '../optional-task.ts';
+import { quoted } from './chains.ts';
 import {
+  type Content,
   credentialsOf,
   fingerprintOf,
   readContents,
+  readOptional,
+  readRevocationFile,
   type TlsContents,
   type TlsCredentials,
   TlsError,
@@ -20,11 +24,21 @@ import {
   mayWork,
 } from './own-check.ts';
 import { TLS_PROTOCOL, type TlsProtocol } from './protocol.ts';
-import { planReload, type ReloadParts } from './reload-plan.ts';
+import {
+  keepSoleAuthorities,
+  planReload,
+  type ReloadParts,
+  type ReloadPlan,
+} from './reload-plan.ts';
+import { droppedAuthorities } from './trust.ts';
+
+/** A log line names so many authorities, because a bundle may have hundreds. */
+const NAMED_AUTHORITIES_MAX = 10;
 
 /**
  * The current credentials, reloaded whenever the files change. If the new files are unusable, or
- * others would refuse them, the old certificate stays, and a warning is logged until that changes.
+ * others would refuse them, the old certificate stays, and one warning is logged. A new revocation list
+ * takes effect whatever the other files hold, and a broken one does not hold them back.
  */
 export interface TlsMaterial {
   readonly current: TlsCredentials;
@@ -34,6 +48,8 @@ export interface TlsMaterial {
   ends(): readonly CertificateEnd[];
   /** Whether the files have a content that is not in force. */
   readonly hasRefusedFiles: boolean;
+  /** Whether the revocation list is such a file, so that newly revoked callers are admitted. */
+  readonly hasRefusedList: boolean;
   /** Lets later checks use the running cluster. */
   follow(cluster: RunningCluster): void;
   /** Calls `listener` when new credentials take effect. Returns a function that unsubscribes. */
@@ -77,7 +93,8 @@ export async function openTlsMaterial(options: TlsMaterialOptions): Promise<TlsM
 class WatchedMaterial implements TlsMaterial {
   current: TlsCredentials;
   problems: readonly CertificateProblem[] = [];
-  hasRefusedFiles = false;
+  /** Why the revocation list and the other files are not in force; null if they are. */
+  #refusals: Readonly<Record<'list' | 'others', string | null>> = { list: null, others: null };
   /** See `ReloadPlan.settled`. */
   #settled: TlsContents;
   #cluster: RunningCluster | null = null;
@@ -86,7 +103,7 @@ class WatchedMaterial implements TlsMaterial {
   readonly #protocol: TlsProtocol;
   readonly #clock: Clock;
   readonly #log: Log;
-  readonly #complaints: LogThrottle;
+  readonly #reloads: OptionalTask;
   readonly #listeners = new Set<() => void>();
   #timer: Timer | null = null;
   /** Time of the last expiry warning; null before the first. */
@@ -101,7 +118,15 @@ class WatchedMaterial implements TlsMaterial {
     this.#protocol = options.protocol ?? TLS_PROTOCOL;
     this.#clock = options.clock;
     this.#log = options.log;
-    this.#complaints = new LogThrottle(options.log, options.clock);
+    this.#reloads = new OptionalTask('reloading the certificates', options.log);
+  }
+
+  get hasRefusedFiles(): boolean {
+    return this.hasRefusedList || this.#refusals.others !== null;
+  }
+
+  get hasRefusedList(): boolean {
+    return this.#refusals.list !== null;
   }
 
   /** Warns if necessary, and schedules the next check of the files. */
@@ -118,12 +143,8 @@ class WatchedMaterial implements TlsMaterial {
     return () => this.#listeners.delete(listener);
   }
 
-  noteAdmitted([leaf, ...issuers]: readonly X509Certificate[]): void {
-    noteUsed(this.current, issuers);
-    if (leaf === undefined || this.current.isRevoked.mayBeMeant?.(leaf) !== true) return;
-    const said = "a caller is admitted whose serial number is on another issuer's revocation list";
-    const advice = "to lock it out, put it on its own issuer's list";
-    this.#complaints.warn(leaf.fingerprint256, said, { subject: leaf.subject, advice });
+  noteAdmitted(path: readonly X509Certificate[]): void {
+    noteUsed(this.current, path.slice(1));
   }
 
   ends(): readonly CertificateEnd[] {
@@ -136,25 +157,64 @@ class WatchedMaterial implements TlsMaterial {
 
   async reload(): Promise<boolean> {
     const before = this.current;
-    const refusal = await this.#takeFiles().catch((error: unknown) => {
-      if (!(error instanceof TlsError)) throw error;
-      return error.message;
-    });
-    if (this.#closed) return false;
-    this.hasRefusedFiles = refusal !== null;
-    if (refusal !== null) {
-      this.#complaints.warn(refusal, 'certificates on disk cannot be used', {
-        problem: refusal,
+    await this.#reloads.runAsync(() => this.#reload());
+    return this.current !== before;
+  }
+
+  async #reload(): Promise<void> {
+    const before = this.current;
+    const list = await orRefusal(readRevocationFile(this.#files, before.contents.crl));
+    const crl = typeof list === 'string' ? before.contents.crl : list;
+    const whole = await orRefusal(this.#planAll(crl));
+    const { next, settled, refusal } =
+      typeof whole === 'string' ? await this.#planWithOldCertificate(crl, whole) : whole;
+    if (this.#closed) return;
+    this.#settled = settled;
+    this.#noteRefusals(typeof list === 'string' ? list : null, refusal);
+    if (next.fingerprint !== before.fingerprint) {
+      // Callers with open connections will need their authorities again.
+      noteUsed(next, [...before.usedAuthorities]);
+      this.current = next;
+      for (const listener of this.#listeners) listener();
+      this.#reportChange(before);
+    }
+    await this.reportProblems();
+  }
+
+  /** Logs each refusal once. */
+  #noteRefusals(list: string | null, others: string | null): void {
+    const known = this.#refusals;
+    this.#refusals = { list, others };
+    if (list !== null && list !== known.list) {
+      this.#log.error('certificates on disk cannot be used: the revocation list is not loaded', {
+        problem: list,
+        advice: 'the former list stays in use, so newly revoked callers are admitted: fix the file',
+      });
+    }
+    if (others !== null && others !== known.others) {
+      this.#log.warn('certificates on disk cannot be used', {
+        problem: others,
         advice: 'the current certificates stay in use until the files are fixed',
       });
     }
-    const isChanged = this.current !== before;
-    if (isChanged && refusal === null) {
+  }
+
+  #reportChange(before: TlsCredentials): void {
+    const { trust, contents } = this.current;
+    if (!this.hasRefusedFiles) {
       this.#log.info('new certificates are in force', fieldsOf(this.ends()[0] as CertificateEnd));
+    } else if (contents.crl !== before.contents.crl) {
+      this.#log.info('a new revocation list is in force', { file: contents.crl?.file });
     }
-    if (isChanged) for (const listener of this.#listeners) listener();
-    await this.reportProblems();
-    return isChanged;
+    const dropped = droppedAuthorities(before.trust, trust, this.#clock.wallMs());
+    if (dropped.length === 0) return;
+    const names = dropped.slice(0, NAMED_AUTHORITIES_MAX).map(({ subject }) => quoted(subject));
+    const more = dropped.length > names.length ? ` and ${dropped.length - names.length} more` : '';
+    this.#log.warn(`the trusted file drops the authority ${names.join(', ')}${more}`, {
+      file: contents.ca?.file,
+      wasUsed: dropped.some((each) => before.usedAuthorities.has(each)),
+      advice: 'callers that need it are refused from now on: if you did not mean that, put it back',
+    });
   }
 
   /** Checks the current certificates, and logs each problem once. */
@@ -168,22 +228,37 @@ class WatchedMaterial implements TlsMaterial {
     }
   }
 
-  /** Returns why the files are not wholly in force, or null. @throws TlsError */
-  async #takeFiles(): Promise<string | null> {
-    const read = await readContents(this.#files);
-    if (this.#closed || fingerprintOf(read) === this.current.fingerprint) return null;
-    const build = (contents: TlsContents) => credentialsOf(contents, this.#protocol);
-    const { next, settled, refusal } = await planReload(this.#settled, await build(read), {
+  /** @throws TlsError for files that are missing, broken or do not fit together. */
+  async #planAll(crl: Content | null): Promise<ReloadPlan> {
+    const contents = { ...(await readContents({ ...this.#files, crlFile: null })), crl };
+    const unchanged = { next: this.current, settled: this.#settled, refusal: null };
+    if (this.#closed || fingerprintOf(contents) === this.current.fingerprint) return unchanged;
+    const kept = await this.#buildKeeping(contents);
+    const plan = await planReload(this.#settled, kept.next, {
       isMutual: this.#role?.port === 'peer',
-      build,
+      build: this.#build,
       check: (credentials) => this.#check(credentials),
       callPeers: this.#cluster?.callPeers ?? (async () => new Map()),
     });
-    this.#settled = settled;
-    // Callers with open connections will need their authorities again.
-    noteUsed(next, [...this.current.usedAuthorities]);
-    if (next.fingerprint !== this.current.fingerprint) this.current = next;
-    return refusal;
+    return { ...plan, refusal: plan.refusal ?? kept.refusal };
+  }
+
+  /** Takes the changes that lock callers out, although another file is unusable. */
+  async #planWithOldCertificate(crl: Content | null, refusal: string): Promise<ReloadPlan> {
+    const contents = { ...this.current.contents, crl };
+    const withNewTrust = async () =>
+      await this.#buildKeeping({ ...contents, ca: await readOptional(this.#files.trustedCaFile) });
+    // A peer port must go on trusting its own certificate, so its authorities wait for the new one.
+    const kept = this.#role?.port === 'client' ? await orRefusal(withNewTrust()) : refusal;
+    if (typeof kept !== 'string') return { next: kept.next, settled: kept.next.contents, refusal };
+    return { next: await this.#build(contents), settled: this.#settled, refusal };
+  }
+
+  readonly #build = (contents: TlsContents) => credentialsOf(contents, this.#protocol);
+
+  async #buildKeeping(contents: TlsContents) {
+    const parts = { build: this.#build, nowMs: this.#clock.wallMs() };
+    return await keepSoleAuthorities(this.current, await this.#build(contents), parts);
   }
 
   async #check(credentials: TlsCredentials): Promise<readonly CertificateProblem[]> {
@@ -209,6 +284,14 @@ class WatchedMaterial implements TlsMaterial {
       else this.#log.error('certificate has expired', fieldsOf(end));
     }
   }
+}
+
+/** The result, or the message of a TlsError. */
+function orRefusal<Value>(work: Promise<Value>): Promise<Value | string> {
+  return work.catch((error: unknown) => {
+    if (!(error instanceof TlsError)) throw error;
+    return error.message;
+  });
 }
 
 function noteUsed(

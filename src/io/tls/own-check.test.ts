@@ -181,11 +181,12 @@ test('a key that fits no allowed cipher suite is a problem', async () => {
   expect(problems).toMatchObject([{ text: expect.stringContaining('--cipher-suites') }]);
 });
 
-test('a bundle without a line break between its authorities is refused', async () => {
+test('a bundle without a line break between its authorities is read whole', async () => {
   const files = filesOf(root);
   const material = await open(files);
   writeFileSync(files.trustedCaFile, text(twin.caFile).trim() + text(root.caFile));
-  expect([await material.reload(), material.hasRefusedFiles]).toEqual([false, true]);
+  expect([await material.reload(), material.hasRefusedFiles]).toEqual([true, false]);
+  expect(material.problems).toEqual([]);
 });
 
 test('a member notices that its own lists exclude it', async () => {
@@ -214,8 +215,8 @@ test('a revocation takes effect while a wrong file of authorities is refused', a
   const lost = root.issue();
   root.revoke(lost);
   await material.reload();
-  const { isRevoked, trust } = material.current;
-  expect(isRevoked(new X509Certificate(text(lost.certFile)))).toBe(true);
+  const { revocations, trust } = material.current;
+  expect(revocations.names(new X509Certificate(text(lost.certFile)))).toBe(true);
   expect(String(trust.authorities)).toBe(text(root.caFile));
 });
 

@@ -1,15 +1,15 @@
 import type { X509Certificate } from 'node:crypto';
 import { isIP } from 'node:net';
-import { allowsUsage, isValidAt, pathOf, signersOf, type Usage } from './chains.ts';
+import { allowsUsage, isValidAt, pathOf, quoted, signersOf, type Usage } from './chains.ts';
 import type { OwnChain, TlsCredentials } from './credentials.ts';
 import { ownHandshake, type Verdict, type Verdicts } from './own-handshake.ts';
-import { type AllowedNames, coversHost, isAllowed, isRevoked } from './rules.ts';
-import { rootlessAuthorities } from './trust.ts';
+import { type AllowedNames, coversHost, isAllowed, revocationOf } from './rules.ts';
+import { MARK_COMMAND, rootlessAuthorities } from './trust.ts';
 
 /* The one check of a member's own certificates, for start, reload, `serve --check` and doctor. */
 
 /** The kinds that depend on the settings of callers, which the member does not know. */
-const UNCERTAIN = ['chain', 'dialled-host', 'no-root'] as const;
+const UNCERTAIN = ['chain', 'dialled-host', 'no-root', 'unread-authority'] as const;
 
 /** A reason for which others would refuse a member's own certificate. */
 export interface CertificateProblem {
@@ -25,6 +25,8 @@ export interface CertificateProblem {
   readonly text: string;
   /** The operator may intend this, so a reload takes the certificate all the same. */
   readonly mayBeMeant?: boolean;
+  /** It is so likely to lock callers out that the check fails, whatever its kind. */
+  readonly failsCheck?: boolean;
 }
 
 /** The demands on the certificates of one port. */
@@ -83,12 +85,14 @@ export async function checkOwnCertificates(
       ...(role.port === 'peer' ? listProblems(chain, verdicts[side], role, credentials) : []),
     ];
   });
-  const all = [...found, ...rootProblems(credentials, nowMs)];
+  const all = [...found, ...rootProblems(credentials, role, nowMs), ...unreadProblems(credentials)];
   return [...new Map(all.map((each) => [each.text, each])).values()];
 }
 
 /** True if a cluster can serve with this problem, so that it must fail no script's check. */
-export function mayWork({ kind, mayBeMeant }: CertificateProblem, role: CertificateRole): boolean {
+export function mayWork(problem: CertificateProblem, role: CertificateRole): boolean {
+  const { kind, mayBeMeant, failsCheck } = problem;
+  if (failsCheck === true) return false;
   if (UNCERTAIN.some((each) => each === kind)) return true;
   if (role.port === 'client') return kind === 'authority' || mayBeMeant === true;
   // Each member may list only the names of the others.
@@ -172,16 +176,33 @@ function chainProblems(chain: OwnChain, code: string | null, judged: Judged): Ce
   return [{ ...problem('authority', chain, text), mayBeMeant }, ...doubts];
 }
 
-function rootProblems({ trust, contents }: TlsCredentials, nowMs: number): CertificateProblem[] {
+function rootProblems(
+  { trust, contents, listening }: TlsCredentials,
+  role: CertificateRole,
+  nowMs: number,
+): CertificateProblem[] {
   const rootless = rootlessAuthorities(trust, nowMs).filter((each) => isValidAt(each, nowMs));
-  return rootless.map(({ subject, issuer }) => ({
+  const own = pathOf(listening.certificates, trust, nowMs);
+  return rootless.map((authority) => ({
     kind: 'no-root',
     text:
-      `the authority ${quoted(subject)} in ${contents.ca?.file} verifies nothing, because the ` +
-      `file has roots, but none above its issuer ${quoted(issuer)}: add that root, or trust the ` +
-      'authority alone with `openssl x509 -addtrust serverAuth -addtrust clientAuth`',
+      `the authority ${quoted(authority.subject)} in ${contents.ca?.file} verifies nothing, ` +
+      `because the file has roots, but none above its issuer ${quoted(authority.issuer)}: add ` +
+      `that root, or trust the authority alone with ${MARK_COMMAND}. If its holders are meant ` +
+      'to be locked out, remove it from the file',
     mayBeMeant: true,
+    // The authority of the port's own certificate usually signs for the clients too. On the peer
+    // port, the kind `authority` reports this.
+    failsCheck: role.port === 'client' && !own.isAnchored && own.links.includes(authority),
   }));
+}
+
+function unreadProblems({ trust, contents }: TlsCredentials): CertificateProblem[] {
+  if (trust.unreadCount === 0) return [];
+  const text =
+    `${contents.ca?.file} has certificates that are cut off, damaged or commented out ` +
+    `(${trust.unreadCount}), and these verify nothing: copy them again, or remove them`;
+  return [{ kind: 'unread-authority', text, mayBeMeant: true }];
 }
 
 function hostProblems(chain: OwnChain, role: CertificateRole): CertificateProblem[] {
@@ -211,8 +232,11 @@ function listProblems(
   { allowed }: PeerRole,
   credentials: TlsCredentials,
 ): CertificateProblem[] {
-  if (isRevoked(shown, credentials))
-    return [problem('revoked', chain, 'is revoked: get a new one')];
+  const revocation = revocationOf(shown, credentials);
+  if (revocation !== null) {
+    const text = revocation === 'is revoked' ? `${revocation}: get a new one` : revocation;
+    return [problem('revoked', chain, text)];
+  }
   if (isAllowed(shown, allowed)) return [];
   const flags = '--peer-cert-allowed-cn or --peer-cert-allowed-hostname';
   return [problem('name', chain, `has no name that ${flags} lists: add its name on all members`)];
@@ -224,9 +248,4 @@ function problem(
   text: string,
 ): CertificateProblem {
   return { kind, text: `the certificate in ${file} ${text}` };
-}
-
-/** Node gives a name as lines, and an empty one as undefined. */
-function quoted(name = ''): string {
-  return `'${name.replaceAll('\n', ', ')}'`;
 }

@@ -1,7 +1,7 @@
-import { signersOf } from './chains.ts';
-import type { TlsContents, TlsCredentials } from './credentials.ts';
+import { isSameAuthority, quoted, signersOf } from './chains.ts';
+import { contentOf, type TlsContents, type TlsCredentials } from './credentials.ts';
 import type { CertificateProblem } from './own-check.ts';
-import { certificateBlocks } from './trust.ts';
+import { alsoTrusting, certificateBlocks, MARK_COMMAND, rootlessAuthorities } from './trust.ts';
 
 /* Decides how much of changed files takes effect. A new revocation list always does. */
 
@@ -20,6 +20,30 @@ export interface ReloadPlan {
   readonly settled: TlsContents;
   /** Why `next` differs from the files; null if it does not. */
   readonly refusal: string | null;
+}
+
+/**
+ * A root that is added to a file without roots ends the trust in that file's authorities. Nobody
+ * means that while they are still in the file, so the running member goes on trusting them.
+ * @throws TlsError as `build`.
+ */
+export async function keepSoleAuthorities(
+  current: TlsCredentials,
+  read: TlsCredentials,
+  { build, nowMs }: Pick<ReloadParts, 'build'> & { readonly nowMs: number },
+): Promise<Omit<ReloadPlan, 'settled'>> {
+  const { ca } = read.contents;
+  const kept = rootlessAuthorities(read.trust, nowMs).filter((authority) =>
+    current.unmarked.some((each) => isSameAuthority(each, authority)),
+  );
+  if (ca === null || kept.length === 0) return { next: read, refusal: null };
+  const both = await contentOf(ca.file, alsoTrusting(ca.bytes, kept));
+  const names = kept.map(({ subject }) => quoted(subject)).join(' and ');
+  const refusal =
+    `${ca.file} now has a root, so it drops the authority ${names}, whose own root it lacks. ` +
+    `This member trusts that authority only until its next start: mark it with ${MARK_COMMAND}, ` +
+    'or remove it from the file';
+  return { next: await build({ ...read.contents, ca: { ...both, unmarked: kept } }), refusal };
 }
 
 /** @throws TlsError as `build`. */
@@ -48,7 +72,7 @@ export async function planReload(
   }
   // If all members get a new authority and its certificates at once, each waits for the others. So
   // each trusts both authorities meanwhile.
-  const next = problem === undefined ? await build(trustingBoth(old, read)) : old;
+  const next = problem === undefined ? await build(await trustingBoth(old, read)) : old;
   return { next, settled: old.contents, refusal };
 }
 
@@ -62,7 +86,7 @@ async function refusalByPeers(
     (side) => String(old[side].certificates) !== String(read[side].certificates),
   );
   if (sides.length === 0) return null;
-  const trial = await build(trustingBoth(read, old));
+  const trial = await build(await trustingBoth(read, old));
   const [before, after] = await Promise.all([callPeers(old), callPeers(trial)]);
   const names = [...after.keys()];
   const lost = names.filter((name) => before.get(name) && !after.get(name));
@@ -80,11 +104,15 @@ async function refusalByPeers(
 }
 
 /** Joins the authorities as OpenSSL gets them, so that one without its root stays trusted. */
-function trustingBoth(credentials: TlsCredentials, other: TlsCredentials): TlsContents {
+async function trustingBoth(
+  credentials: TlsCredentials,
+  other: TlsCredentials,
+): Promise<TlsContents> {
   const { contents } = credentials;
   if (contents.ca === null || other.contents.ca === null) return contents;
   const blocks = [other, credentials].flatMap(({ server }) =>
     certificateBlocks(server.ca as Buffer),
   );
-  return { ...contents, ca: { ...contents.ca, bytes: Buffer.from(`${blocks.join('\n')}\n`) } };
+  const both = await contentOf(contents.ca.file, Buffer.from(`${blocks.join('\n')}\n`));
+  return { ...contents, ca: { ...both, unmarked: [...credentials.unmarked, ...other.unmarked] } };
 }

@@ -1,7 +1,7 @@
 import { X509Certificate } from 'node:crypto';
 import { isIP } from 'node:net';
 import type { DetailedPeerCertificate, TLSSocket } from 'node:tls';
-import { isValidAt, pathOf, type Trust } from './chains.ts';
+import { isValidAt, pathOf, quoted, type Trust } from './chains.ts';
 import type { TlsCredentials } from './credentials.ts';
 import { TLS_LIMITS } from './limits.ts';
 
@@ -83,7 +83,8 @@ export function refusalOf(
   credentials: TlsCredentials,
 ): string | null {
   if (shown.hasInvalidAnchor) return 'certificate has an authority that is not valid at this time';
-  if (isRevoked(shown, credentials)) return 'certificate is revoked';
+  const revocation = revocationOf(shown, credentials);
+  if (revocation !== null) return `certificate ${revocation}`;
   if (isAllowed(shown, allowed)) return null;
   return `certificate of '${shown.commonName ?? ''}' is not among those allowed`;
 }
@@ -95,8 +96,22 @@ export function isAllowed(shown: ShownCertificate, allowed: AllowedNames): boole
   return hostnames.some((host) => coversHost(shown.leaf, host));
 }
 
-export function isRevoked(shown: ShownCertificate, credentials: TlsCredentials): boolean {
-  return shown.revocable.some(credentials.isRevoked);
+/**
+ * Why the lists lock this holder out, as the rest of a sentence; null if they do not. Operators
+ * keep one list for several authorities, so any list counts for a holder whose issuer has none.
+ * That does not apply to authorities, because most of them have small numbers.
+ */
+export function revocationOf(
+  { leaf, revocable }: ShownCertificate,
+  { revocations }: TlsCredentials,
+): string | null {
+  if (revocable.some(revocations.names)) return 'is revoked';
+  if (!revocations.mayName(leaf)) return null;
+  return (
+    `is revoked, because its serial number ${leaf.serialNumber} is on another issuer's list. ` +
+    `If that entry means another certificate, add a list of ${quoted(leaf.issuer)} to the file, ` +
+    'even an empty one'
+  );
 }
 
 /** The certificate is valid for this name or IP address, by its alternative names alone. */

@@ -9,9 +9,9 @@ import { TLS_LIMITS } from './limits.ts';
 import type { MaterialInUse } from './material.ts';
 import {
   type AllowedNames,
-  isRevoked,
   readShown,
   refusalOf,
+  revocationOf,
   type ShownCertificate,
 } from './rules.ts';
 
@@ -126,7 +126,7 @@ export class SocketsByCertificate {
     this.#material = material;
     this.#forget = material.onChange(() => {
       for (const [socket, shown] of this.#sockets) {
-        if (isRevoked(shown, material.current)) socket.destroy();
+        if (revocationOf(shown, material.current) !== null) socket.destroy();
       }
     });
   }

@@ -11,6 +11,9 @@ import { allowsUsage, isSameAuthority, pathOf, type Trust, type Usage } from './
 
 const CERTIFICATE =
   /-----BEGIN (TRUSTED |X509 |)CERTIFICATE-----([A-Za-z0-9+/=\s]*)-----END \1CERTIFICATE-----/g;
+const CERTIFICATE_START = /-----BEGIN (?:TRUSTED |X509 |)CERTIFICATE-----/g;
+/** The text before a certificate: a line break, a byte order mark, or another one's last line. */
+const LINE_START = /(?:^|\n|\xef\xbb\xbf|----)$/;
 
 /** The object identifiers of the usages, in DER. */
 const USAGES: readonly (readonly [Usage, Buffer])[] = [
@@ -19,10 +22,17 @@ const USAGES: readonly (readonly [Usage, Buffer])[] = [
 ];
 const SEQUENCE = 0x30;
 
+/** How an operator gives a certificate trust settings. */
+export const MARK_COMMAND = '`openssl x509 -addtrust serverAuth -addtrust clientAuth`';
+
 /** A file of trusted authorities. */
 export interface TrustedFile extends Trust {
   /** The content for OpenSSL. */
   readonly ca: Buffer;
+  /** False if the file has no root and no trust settings, so that all authorities are anchors. */
+  readonly hasOwnAnchor: boolean;
+  /** Certificates that begin in the file, but are damaged or commented out. */
+  readonly unreadCount: number;
 }
 
 /** The certificates of a PEM file, each as its own text. */
@@ -30,14 +40,30 @@ export function certificateBlocks(bytes: Buffer): readonly string[] {
   return bytes.toString('latin1').match(CERTIFICATE) ?? [];
 }
 
-/** @throws Error for a broken certificate. */
+/**
+ * OpenSSL gets only the certificates that are found here. Given the file itself, it would stop
+ * without an error at a damaged one, or where two files were joined without a line break.
+ * @throws Error for a broken certificate.
+ */
 export function readTrust(bytes: Buffer): TrustedFile {
-  const blocks = certificateBlocks(bytes);
-  const authorities = blocks.map((block) => new X509Certificate(block));
-  const anchors = authorities.filter((each, at) => isAnchor(each, blocks[at] as string));
-  if (anchors.length > 0) return { ca: bytes, authorities, anchors };
-  const ca = Buffer.from(authorities.map(withTrustSettings).join(''));
-  return { ca, authorities, anchors: authorities.filter((each) => each.ca) };
+  const text = bytes.toString('latin1');
+  const found = [...text.matchAll(CERTIFICATE)].map(({ 0: block, index }) => {
+    const certificate = new X509Certificate(block);
+    const startsLine = LINE_START.test(text.slice(Math.max(0, index - 4), index));
+    return { block, certificate, startsLine, isAnchor: isAnchor(certificate, block) };
+  });
+  const hasAnchor = found.some((each) => each.isAnchor);
+  // An operator can switch a certificate off by text before its first line.
+  const read = found.filter(({ startsLine }) => startsLine || !hasAnchor);
+  const blocks = read.map((each) => (hasAnchor ? each.block : withTrustSettings(each.certificate)));
+  const anchors = read.filter((each) => (hasAnchor ? each.isAnchor : each.certificate.ca));
+  return {
+    ca: Buffer.from(`${blocks.join('\n')}\n`, 'latin1'),
+    authorities: read.map(({ certificate }) => certificate),
+    anchors: anchors.map(({ certificate }) => certificate),
+    hasOwnAnchor: hasAnchor,
+    unreadCount: (text.match(CERTIFICATE_START)?.length ?? 0) - read.length,
+  };
 }
 
 /** True if the file has only certificates at which OpenSSL would end no path. */
@@ -56,6 +82,20 @@ export function rootlessAuthorities(trust: Trust, nowMs: number): readonly X509C
       !pathOf([each], trust, nowMs).isAnchored &&
       !trust.anchors.some((anchor) => isSameAuthority(anchor, each)),
   );
+}
+
+/** The authorities that verify callers with the trust `before`, and do not with `after`. */
+export function droppedAuthorities(before: Trust, after: Trust, nowMs: number) {
+  const usable = (trust: Trust): readonly X509Certificate[] =>
+    trust.authorities.filter((each) => pathOf([each], trust, nowMs).isAnchored);
+  const kept = usable(after);
+  return usable(before).filter((each) => !kept.some((other) => isSameAuthority(each, other)));
+}
+
+/** The content of a file that also trusts these authorities without their roots. */
+export function alsoTrusting(bytes: Buffer, authorities: readonly X509Certificate[]): Buffer {
+  // OpenSSL uses the first of two equal certificates.
+  return Buffer.concat([Buffer.from(authorities.map(withTrustSettings).join('')), bytes]);
 }
 
 function isAnchor({ subject, issuer, raw }: X509Certificate, block: string): boolean {

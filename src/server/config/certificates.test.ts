@@ -150,6 +150,17 @@ test('a revoked issuer locks its holders out, also where certificates are option
   await expect(ask(url, { caFile, ...lost.holder })).rejects.toThrow();
 });
 
+test("a shared list locks out the holder of an issuer without one, but not an authority's", async () => {
+  const [team, keeper] = [issuing('team', { serial: 0x77n }), new Authority('keeper')];
+  onTestFinished(() => keeper.remove());
+  keeper.revoke({ certFile: team.caFile }, elsewhere);
+  const shared = await peerNetwork({ crlFile: keeper.crlFile });
+  expect(await verdictOf(shared, elsewhere)).toBe('refused');
+  expect(await verdictOf(shared, team.holder)).toBe('proven');
+  const withOwn = await peerNetwork({ crlFile: joined(keeper.crlFile, crlFile) });
+  expect(await verdictOf(withOwn, elsewhere)).toBe('unproven');
+});
+
 test('an issuing authority alone admits no holder of its root or of a sibling', async () => {
   const [own, sibling] = [issuing('own'), issuing('sibling')];
   const network = await peerNetwork({ trustedCaFile: own.caFile });

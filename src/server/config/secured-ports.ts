@@ -67,9 +67,10 @@ export async function openSecured({ tls, io, closers }: SecuringParts): Promise<
 /** The labels of `quorate_tls_certificate_problem`. They name no file, because it is public. */
 export function certificateProblems(secured: SecuredPorts): { port: string; kind: string }[] {
   const found = (['client', 'peer'] as const).flatMap((port) => {
-    const { problems = [], hasRefusedFiles = false } = secured[port]?.material ?? {};
+    const { problems = [], hasRefusedFiles, hasRefusedList } = secured[port]?.material ?? {};
     const kinds = new Set<string>(problems.map(({ kind }) => kind));
     if (hasRefusedFiles) kinds.add('not-reloaded');
+    if (hasRefusedList) kinds.add('revocation-list');
     return [...kinds].map((kind) => ({ port, kind }));
   });
   if (sharedAuthorities(secured).length === 0) return found;
