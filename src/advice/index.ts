@@ -27,6 +27,18 @@ export const ADVICE = {
   upgrade: 'upgrade {names}, one at a time',
 } as const;
 
+/** The ends of sentences about leases or sessions that fill the quota, for refusals and doctor. */
+export const QUOTA_CURES = {
+  /** They are named if they take this share of the quota. */
+  shareMin: 0.2,
+  leases:
+    'deleting keys frees no lease. Each ends with its time to live, so shorten ttlMs, reuse one ' +
+    "clerk for many writes, or revoke unused leases ('quorate lease revoke')",
+  sessions:
+    'deleting keys frees no session. Each ends, with its stored answers, when it has been idle ' +
+    'for its time to live, so close each clerk, reuse session names, or shorten their time to live',
+} as const;
+
 export type AdviceId = keyof typeof ADVICE;
 
 type Blanks<Text> = Text extends `${string}{${infer Word}}${infer Rest}`

@@ -1,4 +1,4 @@
-import { advise, sentence } from '../advice/index.ts';
+import { advise, QUOTA_CURES, sentence } from '../advice/index.ts';
 import { certificateProblems } from './certificate-rules.ts';
 import { states } from './cluster-rules.ts';
 import {
@@ -103,7 +103,7 @@ function effectOfFullDisks({ present, missing }: Examination, name: string): str
 /** All members hold the same state, so this is one problem. */
 function quotas({ present }: Examination): readonly Problem[] {
   const near = present
-    .map((member) => ({ name: member.name, ...quotaOf(member) }))
+    .map((member) => ({ ...member, ...quotaOf(member) }))
     .filter(({ usedBytes, quotaBytes }) => usedBytes >= QUOTA_SHARE_MAX * quotaBytes)
     .toSorted((a, b) => b.usedBytes / b.quotaBytes - a.usedBytes / a.quotaBytes);
   const [worst] = near;
@@ -118,12 +118,39 @@ function quotas({ present }: Examination): readonly Problem[] {
       members,
       text:
         `The data take ${sizeOf(usedBytes)}, ${share} % of the quota of ${sizeOf(quotaBytes)} ` +
-        `(${listed(members)}). ${effect}.`,
+        `(${listed(members)}). ${effect}.${contentsOf(worst)}`,
       next:
+        curesOf(worst, quotaBytes) +
         'Delete keys that nobody needs, and forget old versions (`quorate compact REVISION`). ' +
         'Or start the members, one by one, with a larger --quota-backend-bytes.',
     },
   ];
+}
+
+/** Parts of the state that outlive keys: their word, and the metrics of their number and size. */
+const BESIDE_KEYS = [
+  ['leases', 'quorate_leases', 'quorate_lease_bytes'],
+  ['sessions', 'quorate_sessions', 'quorate_session_bytes'],
+] as const;
+
+/** Empty for a member of an older version. */
+function contentsOf({ metrics }: Present): string {
+  const parts = BESIDE_KEYS.flatMap(([word, count, size]) => {
+    const bytes = metrics?.value(size) ?? 0;
+    return bytes === 0 ? [] : `${word} (${metrics?.value(count)}): about ${sizeOf(bytes)}`;
+  });
+  if (parts.length === 0) return '';
+  const keyBytes = metrics?.value('quorate_live_data_bytes') ?? null;
+  const keys = keyBytes === null ? [] : [`keys and values: ${sizeOf(keyBytes)}`];
+  return ` Beside history and gaps in pages, they hold ${[...keys, ...parts].join('; ')}.`;
+}
+
+function curesOf({ metrics }: Present, quotaBytes: number): string {
+  return BESIDE_KEYS.filter(
+    ([, , size]) => (metrics?.value(size) ?? 0) >= QUOTA_CURES.shareMin * quotaBytes,
+  )
+    .map(([word]) => `Much of it is ${word}, and ${QUOTA_CURES[word]}. `)
+    .join('');
 }
 
 function slowDisks({ present }: Examination): readonly Problem[] {

@@ -196,6 +196,7 @@ function metricSources(
   calls: Calls,
 ): Omit<MetricSources, 'health' | 'checks' | 'calls' | 'heldBytes' | 'intake' | 'shortages'> {
   return {
+    log: io.log,
     alarms: calls.alarms,
     watchers: calls.watchers,
     refusedByLimit: calls.usage.refusals,
@@ -236,6 +237,7 @@ function metricSources(
     scrubs: () => member.scrubs,
     quotaTally: () => member.quotaTally,
     liveBytes: () => member.liveBytes(),
+    footprint: () => member.footprint,
     certificateEnds: () => certificateEnds(secured),
     certificateProblems: () => certificateProblems(secured),
   };

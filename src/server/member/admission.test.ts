@@ -1,9 +1,10 @@
 import { expect, test } from 'vitest';
 import { type Alarm, decodeAnswer, encodeCommand } from '../../api/index.ts';
 import { put, text, txn } from '../../kv/testing/harness.ts';
+import { footprintAdvice, footprintOf } from '../upkeep/footprint.ts';
 import { refusalOf } from './admission.ts';
 
-const quota = { refuses: () => false, keepsHistory: false };
+const quota = { refuses: () => false, keepsHistory: false, advice: [] };
 const command = encodeCommand({ type: 'operation', session: null, operation: put('a', 'b') });
 
 function codeOf(alarms: readonly Alarm[], leads: boolean): string | null {
@@ -39,4 +40,15 @@ test('a long key waits for level 3, but neither a long value nor a key that neve
   expect(messageOf(1_537, 2)).toMatch('OVERLOADED a key above 1536 bytes needs feature level 3');
   const others = [messageOf(1_537, 3), messageOf(1_536, 2), messageOf(65_537, 2)];
   expect(others).toEqual([null, null, null]);
+});
+
+test.each([
+  [{ leases: 10 }, /raise --quota-backend-bytes$/],
+  [{ leases: 10_000 }, /bytes\. Leases \(10000\) take about 90 % .*lease revoke'\)$/],
+  [{ sessions: 1000, keptAnswerBytes: 600_000 }, /bytes\. Sessions \(1000\) .* close each clerk/],
+])('the refusal at the quota names what fills it: %o', (counts, words) => {
+  const footprint = footprintOf({ leases: 0, sessions: 0, keptAnswerBytes: 0, ...counts });
+  const full = { ...quota, refuses: () => true, advice: footprintAdvice(footprint, 1e6) };
+  const answer = refusalOf(command, { quota: full, alarms: [], level: 7, leads: () => true });
+  expect(answer && decodeAnswer(answer)).toMatchObject({ message: expect.stringMatching(words) });
 });

@@ -15,16 +15,12 @@ import {
 import type { Housekeeping } from '../upkeep/housekeeping.ts';
 import { decoded, mayAddData, mayChangeData } from '../upkeep/quota.ts';
 
-const FULL = refusal(
-  'NO_SPACE',
-  'database space exceeded: live data fill the quota; delete keys, or raise --quota-backend-bytes',
-);
+const FULL =
+  'database space exceeded: live data fill the quota; delete keys, or raise --quota-backend-bytes';
 
-const FULL_WITH_HISTORY = refusal(
-  'NO_SPACE',
+const FULL_WITH_HISTORY =
   'database space exceeded: delete keys and compact, shorten --auto-compaction-retention, or ' +
-    'raise --quota-backend-bytes',
-);
+  'raise --quota-backend-bytes';
 
 /** An alarm that was raised by hand must be disarmed by hand. */
 const RAISED: Readonly<Record<AlarmKind, Uint8Array>> = {
@@ -58,7 +54,7 @@ function refusal(code: ErrorCode, message: string): Uint8Array {
 
 /** The conditions that decide whether a command may enter the log. */
 interface Admission {
-  readonly quota: Pick<Housekeeping, 'refuses' | 'keepsHistory'>;
+  readonly quota: Pick<Housekeeping, 'refuses' | 'keepsHistory' | 'advice'>;
   /** The answer to new data while too many disks are full. */
   readonly diskRefusal?: Uint8Array | null;
   readonly alarms: readonly Alarm[];
@@ -88,5 +84,6 @@ export function refusalOf(
   }
   if (diskRefusal !== null && mayAddData(command)) return diskRefusal;
   if (!quota.refuses(command) || !leads()) return null;
-  return quota.keepsHistory ? FULL_WITH_HISTORY : FULL;
+  const said = quota.keepsHistory ? FULL_WITH_HISTORY : FULL;
+  return refusal('NO_SPACE', [said, ...quota.advice].join('. '));
 }

@@ -438,6 +438,10 @@ export class Member {
     return this.#tasks.housekeeping.tally;
   }
 
+  get footprint() {
+    return this.#tasks.housekeeping.footprint;
+  }
+
   /** See `Space.liveBytes`. */
   liveBytes(): number | null {
     return this.#closing === null ? this.#tasks.housekeeping.space.liveBytes() : null;

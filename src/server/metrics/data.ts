@@ -1,11 +1,36 @@
 import { Gauge, type Registry } from 'prom-client';
 import type { MemberStatus } from '../../api/index.ts';
+import type { Footprint } from '../upkeep/footprint.ts';
 
-/** Facts about the data that are not always known. Their series are absent meanwhile. */
+const FOOTPRINT: readonly (readonly [name: string, help: string, field: keyof Footprint])[] = [
+  ['quorate_leases', 'Leases, also those of keys with a time to live.', 'leases'],
+  ['quorate_lease_bytes', 'Estimated bytes of the quota that leases take.', 'leaseBytes'],
+  [
+    'quorate_session_bytes',
+    'Estimated bytes of the quota that sessions and their stored answers take.',
+    'sessionBytes',
+  ],
+];
+
+/** Facts about the data that fill the quota, and their history. An unknown one has no series. */
 export function registerData(
   registry: Registry,
-  sources: { readonly status: () => MemberStatus; readonly liveBytes: () => number | null },
+  sources: {
+    readonly status: () => MemberStatus;
+    readonly liveBytes: () => number | null;
+    readonly footprint: () => Footprint;
+  },
 ): void {
+  for (const [name, help, field] of FOOTPRINT) {
+    new Gauge({
+      name,
+      help,
+      registers: [registry],
+      collect() {
+        this.set(sources.footprint()[field]);
+      },
+    });
+  }
   new Gauge({
     name: 'quorate_live_data_bytes',
     help: 'Bytes of the live keys and values, without history and gaps in pages.',

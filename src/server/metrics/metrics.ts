@@ -3,12 +3,13 @@ import type { AlarmMember } from '../../api/etcd/cluster.ts';
 import { LIMIT_NAMES, type LimitName, type MemberStatus } from '../../api/index.ts';
 import { ETCD_CLUSTER_VERSION, ETCD_VERSION } from '../../etcd/index.ts';
 import type { MethodTally } from '../../grpc/index.ts';
-import { hostLookup } from '../../io/index.ts';
+import { hostLookup, type Log } from '../../io/index.ts';
 import { lostLineCount } from '../../io/lines/index.ts';
 import type { WatcherCounts } from '../../watch/index.ts';
 import type { CertificateEnd } from '../config/secured-ports.ts';
 import type { LocalState } from '../member/faces.ts';
 import type { Member } from '../member/member.ts';
+import type { Footprint } from '../upkeep/footprint.ts';
 import { type HealthChecks, registerAlarms, registerGates } from './conditions.ts';
 import { registerData } from './data.ts';
 import { type DiskTimes, registerDisk } from './disk.ts';
@@ -25,6 +26,7 @@ export interface HealthTally {
 
 /** The sources that a scrape reads, besides the member's status. */
 export interface MetricSources {
+  readonly log: Log;
   readonly status: () => MemberStatus;
   /** Commands that wait for their answer. */
   readonly parked: () => number;
@@ -41,6 +43,7 @@ export interface MetricSources {
   readonly quotaTally: () => Member['quotaTally'];
   /** Null until it is measured. */
   readonly liveBytes: () => number | null;
+  readonly footprint: () => Footprint;
   readonly keys: () => { readonly count: number | null; readonly tally: Member['tally'] };
   readonly watchers: () => WatcherCounts;
   /** Requests refused because of a limit of their user, since the start. */
@@ -88,7 +91,7 @@ type Readings = readonly [name: string, help: string, read: (status: MemberStatu
 /** Prometheus metrics of one member, read at scrape time; the text of `GET /metrics`. */
 export function createMetrics(sources: MetricSources): () => Promise<string> {
   const registry = new Registry();
-  const readProcess = registerProcess(registry);
+  const readProcess = registerProcess(registry, sources.log);
   for (const [name, help, read] of [...ownGauges(sources), ...etcdGauges(sources)]) {
     new Gauge({
       name,

@@ -1,5 +1,6 @@
 import { type IntervalHistogram, monitorEventLoopDelay } from 'node:perf_hooks';
 import { collectDefaultMetrics, Gauge, type Registry } from 'prom-client';
+import { type Log, OptionalTask } from '../../io/index.ts';
 
 /** Time between two probes of the event loop. Each one wakes an idle member. */
 const PROBE_MS = 100;
@@ -21,7 +22,7 @@ const LAGS_NS: Readonly<Record<string, Reading>> = {
 };
 
 /** Registers Node's usual metrics. Call the result before each scrape. */
-export function registerProcess(registry: Registry): () => void {
+export function registerProcess(registry: Registry, log: Log): () => void {
   collectDefaultMetrics({ register: registry, eventLoopMonitoringPrecision: NEVER_MS });
   const delays = monitorEventLoopDelay({ resolution: PROBE_MS });
   delays.enable();
@@ -31,7 +32,10 @@ export function registerProcess(registry: Registry): () => void {
     registry.removeSingleMetric(name);
     return { gauge: new Gauge({ name, help, registers: [registry] }), read };
   });
+  const task = new OptionalTask('reading the metrics of the process', log);
   return () => {
+    // prom-client reads /proc too, but keeps its old values without a word if that fails.
+    task.run(() => process.memoryUsage.rss());
     if (delays.count === 0) return;
     for (const { gauge, read } of gauges) gauge.set(read(delays) / 1e9);
     delays.reset();

@@ -9,6 +9,7 @@ import type { Random } from '../../io/index.ts';
 import { StateView, SWEEP_LEVEL } from '../../kv/index.ts';
 import { DelayedWrites } from './delayed-writes.ts';
 import { EarlyFlush } from './early-flush.ts';
+import { type Footprint, footprintAdvice, footprintOf } from './footprint.ts';
 import { hasReserve, isOutOfQuota, mustWait } from './plan-space.ts';
 import { decoded, needsQuota } from './quota.ts';
 import { reserveEndOf } from './reserve.ts';
@@ -65,6 +66,15 @@ export class Housekeeping {
     return this.#parts.autoCompaction !== null;
   }
 
+  get footprint(): Footprint {
+    return footprintOf(this.#parts.state.machine);
+  }
+
+  /** Sentences about the leases and sessions, if they take much of the quota. */
+  get advice(): readonly string[] {
+    return footprintAdvice(this.footprint, this.#parts.quotaBytes);
+  }
+
   /** The effects of the quota: counts since the start, and the history that is exempt now. */
   get tally(): Readonly<Record<'earlyCompactions' | 'delayedWrites' | 'heldBytes', number>> {
     const { earlyCompactions, heldBytes } = this.space;
@@ -79,6 +89,11 @@ export class Housekeeping {
   /** True if the quota has no room for the encoded command. */
   refuses(command: Uint8Array): boolean {
     return this.space.plan.fullSinceMs !== null && needsQuota(command) && !this.#spares(command);
+  }
+
+  /** Appends an entry that changes nothing. */
+  skip(): void {
+    this.#run({ type: 'skip' });
   }
 
   afterApply(): void {

@@ -4,6 +4,7 @@ import { StateView } from '../../kv/index.ts';
 import { StoreError } from '../../store/index.ts';
 import type { MemberState } from '../state/state.ts';
 import { Ages, type AutoCompactionPolicy, rhythmOf } from './ages.ts';
+import { footprintOf } from './footprint.ts';
 import { type HeldEstimate, HeldHistory } from './held-history.ts';
 import { LiveCensus } from './live-census.ts';
 import { LiveData } from './live-data.ts';
@@ -99,7 +100,7 @@ export class Space {
   get isFullOfHistory(): boolean {
     const { measured } = this.#plan;
     const bytes = measured.hasRetention ? null : this.#live.mostBytes(measured);
-    return bytes !== null && bytes < measured.quotaBytes;
+    return bytes !== null && this.#withLeases(bytes) < measured.quotaBytes;
   }
 
   /** The size of the live keys at the last scan; null before the first. It starts the next scan. */
@@ -120,7 +121,7 @@ export class Space {
     // A small quota can fill up before the pacer has had a turn.
     for (let n = 0; n < AWAITED_STEPS_MAX && this.#live.look(this.#plan.measured); n++)
       this.#measure(this.#live);
-    const usedBytes = this.#live.likelyBytes(this.#plan.measured);
+    const usedBytes = this.#withLeases(this.#live.likelyBytes(this.#plan.measured));
     return [...ofPrefixes, { usedBytes, limitBytes: quotaBytes }];
   }
 
@@ -157,6 +158,11 @@ export class Space {
 
   close(): void {
     this.#tasks.close();
+  }
+
+  /** Leases are live data too. An estimate from the keys includes them, unless keys are few. */
+  #withLeases(liveBytes: number): number {
+    return Math.max(liveBytes, footprintOf(this.#parts.state.machine).leaseBytes);
   }
 
   #planAfter(previous: SpacePlan | null, isAgeDue: boolean): SpacePlan {
@@ -203,8 +209,12 @@ export class Space {
     const was = previous?.level ?? 'room';
     if (plan.level === was) return plan;
     const fields = { usedBytes: Math.round(plan.countedBytes), quotaBytes };
-    if (plan.level === 'full') log.error('the quota is reached: new data is refused', fields);
-    else if (was === 'full') log.info('there is space again', fields);
+    if (plan.level === 'full') {
+      log.error('the quota is reached: new data is refused', {
+        ...fields,
+        ...footprintOf(machine),
+      });
+    } else if (was === 'full') log.info('there is space again', fields);
     else if (was === 'room' && plan.level === 'near' && policy !== null) {
       log.warn('the state is near its quota: compact it', fields);
     }
