@@ -13,6 +13,8 @@ export type MemberMessage =
     }
   /** A leader is known for the first time. */
   | { readonly type: 'ready' }
+  /** It was removed from the cluster, and exits next. */
+  | { readonly type: 'removed' }
   | { readonly type: 'status'; readonly requestId: number; readonly status: MemberStatus };
 
 /** The parent's requests. */
@@ -26,7 +28,7 @@ export const CONTROLLED = '_QUORATE_CONTROLLED';
 
 export function isMemberMessage(message: unknown): message is MemberMessage {
   const type = typeOf(message);
-  return type === 'listening' || type === 'ready' || type === 'status';
+  return type === 'listening' || type === 'ready' || type === 'removed' || type === 'status';
 }
 
 export function isParentMessage(message: unknown): message is ParentMessage {

@@ -34,6 +34,7 @@ interface Run {
   readonly ready: Deferred<void>;
   readonly exited: Promise<MemberExit>;
   readonly questions: Map<number, Deferred<MemberStatus>>;
+  isRemoved: boolean;
 }
 
 /** A member as a process of its own, which can be started, killed, frozen and started again. */
@@ -43,6 +44,7 @@ export class MemberProcess {
   readonly #onExit: (exit: MemberExit) => void;
   #run: Run | null = null;
   #paused = false;
+  #wasRemoved = false;
   #requestId = 0;
 
   constructor(spec: MemberSpec, onExit: (exit: MemberExit) => void) {
@@ -53,6 +55,11 @@ export class MemberProcess {
   /** Process id; null while it does not run. */
   get pid(): number | null {
     return this.#run?.child.pid ?? null;
+  }
+
+  /** Its last run has ended because it is no member of the cluster any more. */
+  get wasRemoved(): boolean {
+    return this.#run === null && this.#wasRemoved;
   }
 
   get running(): boolean {
@@ -172,6 +179,7 @@ export class MemberProcess {
       ready: deferred(),
       exited: exitOf(child),
       questions: new Map(),
+      isRemoved: false,
     };
     // Both may fail before anybody asks for them.
     for (const { promise } of [run.listening, run.ready]) promise.catch(() => {});
@@ -185,6 +193,7 @@ export class MemberProcess {
   #end(run: Run, exit: MemberExit): void {
     this.#run = null;
     this.#paused = false;
+    this.#wasRemoved = run.isRemoved;
     const how = exit.signal === null ? `exit code ${exit.code}` : exit.signal;
     const error = new Error(`member ${this.spec.name} ended (${how}): ${this.lastLine()}`);
     run.listening.reject(error);
@@ -216,6 +225,9 @@ function handleMessage(run: Run, message: MemberMessage): void {
       return;
     case 'ready':
       run.ready.resolve();
+      return;
+    case 'removed':
+      run.isRemoved = true;
       return;
     case 'status':
       run.questions.get(message.requestId)?.resolve(message.status);

@@ -56,6 +56,21 @@ export async function prepareLocal(request: LocalRequest): Promise<LocalState> {
   return { ports };
 }
 
+/** The names of the members that the `running` ones know, beyond the `own` ones of `local`. */
+export async function addedMembers(
+  directory: string,
+  running: readonly string[],
+  own: readonly string[],
+): Promise<readonly string[]> {
+  const { readNote } = await import('../../server/internal.ts');
+  const { systemDisk } = await import('../../io/index.ts');
+  const notes = running.map((name) => readNote(systemDisk, join(directory, name)));
+  const names = (await Promise.all(notes)).flatMap((note) =>
+    (note?.members ?? []).map(({ name, peerUrls }) => name || `the member at ${peerUrls[0]}`),
+  );
+  return [...new Set(names)].filter((name) => !own.includes(name));
+}
+
 /** New members would start empty beside the data that the user wants to see. */
 async function refuseOtherLayout(directory: string): Promise<void> {
   const { layoutOf, wrongLayout } = await import('../../server/internal.ts');

@@ -4,9 +4,9 @@ import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import type { MemberPorts } from '../cluster/index.ts';
+import { findFreePorts, type MemberPorts } from '../cluster/index.ts';
 import { EXIT } from '../exit.ts';
-import { eventually, quorate, quorateCommand } from '../testing/process.ts';
+import { eventually, quorate, quorateCommand, Running } from '../testing/process.ts';
 
 let directory: string;
 let runs: Run[];
@@ -101,6 +101,50 @@ describe('a local cluster', () => {
     const { stdout } = await quorate(['get', 'k', '--endpoints', endpoints]);
     expect(stdout.toString()).toBe('kept\n');
   });
+
+  test('starts again without a member that was removed, also after its directory is gone', async () => {
+    let run = local(['--base-port', '0', '--data-dir', 'd']);
+    await says(run, /leader is/);
+    const at = `--endpoints=127.0.0.1:${portsOf('d')[1]?.client}`;
+    await quorate(['put', 'k', 'kept', at]);
+    const remove = async () => (await quorate(['member', 'remove', 'm1', at])).code;
+    await expect.poll(remove, { timeout: 30_000 }).toBe(EXIT.ok);
+    for (const isGone of [false, true]) {
+      await says(run, /m1 was removed from the cluster, so it is not started again/);
+      run.child.kill('SIGINT');
+      expect(await run.ended).toBe(EXIT.ok);
+      expect(run.output()).not.toContain('starting it again');
+      if (isGone) rmSync(join(directory, 'd', 'm1'), { recursive: true });
+      run = local(['--data-dir', 'd']);
+      await says(run, /2 members serve/);
+      expect(run.output()).toContain(`get greeting ${at.replace('=', ' ')}`);
+      expect(String((await quorate(['get', 'k', at])).stdout)).toBe('kept\n');
+    }
+  }, 120_000);
+
+  test('names an added member that it needs, and serves when that one runs', async () => {
+    const first = local(['--base-port', '0', '--data-dir', 'd', '--members', '1']);
+    await says(first, /leader is/);
+    const url = `http://127.0.0.1:${portsOf('d')[0]?.client}`;
+    const [client, peer] = (await findFreePorts(2)).map((port) => `http://127.0.0.1:${port}`);
+    const flags = `--name=added --join=${url} --listen-client-urls=${client} --listen-peer-urls=${peer}`;
+    const serve = () =>
+      new Running(['serve', ...flags.split(' '), `--data-dir=${directory}/added`]);
+    let added = serve();
+    try {
+      const list = async () =>
+        String((await quorate(['member', 'list', '--endpoints', url])).stdout);
+      await expect.poll(list, { timeout: 30_000 }).toContain('name=added  role=voter');
+      first.child.kill('SIGINT');
+      await Promise.all([first.ended, added.end('SIGKILL')]);
+      const second = local(['--data-dir', 'd']);
+      await says(second, /added was added to this cluster, and `local` does not start it/);
+      added = serve();
+      await says(second, /1 member serves/);
+    } finally {
+      await added.end('SIGKILL');
+    }
+  }, 120_000);
 
   test('leaves no member behind when it is killed itself', async () => {
     const run = local(['--base-port', '0', '--data-dir', 'd', '--members', '1']);

@@ -1,11 +1,11 @@
 import { basename } from 'node:path';
 import { Command } from 'commander';
 import { sleep, systemClock } from '../../io/index.ts';
-import { ownLaunch, ProcessCluster } from '../cluster/index.ts';
-import { CliError, EXIT, type ExitCode, reasonOf, usageError } from '../exit.ts';
+import { type MemberProcess, ownLaunch, ProcessCluster } from '../cluster/index.ts';
+import { CliError, EXIT, type ExitCode, oneLine, reasonOf, usageError } from '../exit.ts';
 import type { Host } from '../host.ts';
 import { quotedHere } from '../shell-words.ts';
-import { LOCAL_MEMBERS_MAX, prepareLocal } from './local-state.ts';
+import { addedMembers, LOCAL_MEMBERS_MAX, prepareLocal } from './local-state.ts';
 import { Supervisor } from './supervisor.ts';
 
 /** How often the members are asked who leads, milliseconds. */
@@ -58,11 +58,13 @@ async function local(flags: LocalFlags, host: Host): Promise<ExitCode> {
     },
   });
   try {
-    await Promise.race([cluster.startAll(), aborted(host.signal)]);
+    await Promise.race([startRemaining(cluster, directory, say), aborted(host.signal)]);
     if (!host.signal.aborted) {
       for (const name of cluster.members.keys()) supervisor.started(name);
+      const removed = [...cluster.members.values()].filter(({ wasRemoved }) => wasRemoved);
       serving = true;
       await host.out(welcome(cluster, directory));
+      for (const member of removed) supervisor.exited(member, { code: EXIT.ok, signal: null });
       await watch(cluster, { host, say, supervisor });
     }
   } catch (error) {
@@ -74,6 +76,34 @@ async function local(flags: LocalFlags, host: Host): Promise<ExitCode> {
   const abandoned = supervisor.abandoned.size === cluster.members.size;
   await host.out(`\nstopped; the data stays in ${directory}\n`);
   return abandoned ? EXIT.failed : EXIT.ok;
+}
+
+/** Starts the members, and resolves when those that were not removed know a leader. */
+async function startRemaining(
+  cluster: ProcessCluster,
+  directory: string,
+  say: (line: string) => void,
+): Promise<void> {
+  const members = [...cluster.members.values()];
+  const all = async (step: (member: MemberProcess) => Promise<void>): Promise<void> => {
+    const unlessRemoved = (member: MemberProcess): Promise<void> =>
+      step(member).catch((error: unknown) => {
+        if (!member.wasRemoved) throw error;
+      });
+    await Promise.all(members.map(unlessRemoved));
+  };
+  await all((member) => member.start());
+  const running = members.filter((member) => member.running).map(({ spec }) => spec.name);
+  for (const name of await addedMembers(directory, running, [...cluster.members.keys()])) {
+    say(
+      `${oneLine(name)} was added to this cluster, and \`local\` does not start it. Start it with ` +
+        '`quorate serve`, because the cluster serves only while a majority of its members runs.',
+    );
+  }
+  await all((member) => member.ready());
+  if (members.every(({ wasRemoved }) => wasRemoved)) {
+    throw new Error(`all members in ${directory} were removed: name another --data-dir`);
+  }
 }
 
 /** One line for each change of leader, until the user stops it or no member is left. */
@@ -93,13 +123,13 @@ async function watch(
 }
 
 function welcome(cluster: ProcessCluster, directory: string): string {
-  const members = [...cluster.members.values()];
+  const members = [...cluster.members.values()].filter(({ wasRemoved }) => !wasRemoved);
   const rows = members.map((member) => {
     const { name, logPath } = member.spec;
     const { client = 0, peer = 0 } = cluster.ports.get(name) ?? {};
     return `  ${name}  clients 127.0.0.1:${client}  peers ${peer}  pid ${member.pid}  ${logPath}`;
   });
-  const endpoints = cluster.endpoints.map((url) => url.replace('http://', ''));
+  const endpoints = members.map(({ spec }) => `127.0.0.1:${cluster.ports.get(spec.name)?.client}`);
   const [first = ''] = endpoints;
   const quorate = ownName();
   const at = first === '127.0.0.1:2379' ? '' : ` --endpoints ${first}`;

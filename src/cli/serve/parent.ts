@@ -40,6 +40,11 @@ export function reportToParent(server: Server): void {
   tell({ type: 'listening', memberId, clientUrls, peerUrls });
 }
 
+/** Tells `local` or `demo` that another start of this member is of no use. */
+export function reportRemoval(): void {
+  if (isControlled()) tell({ type: 'removed' });
+}
+
 function tell(message: MemberMessage | 'ready'): void {
   // A failure can be ignored, because 'disconnect' follows.
   if (process.connected) process.send?.(message, undefined, undefined, () => {});

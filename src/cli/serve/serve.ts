@@ -8,7 +8,7 @@ import { gatherSettings } from './gather-settings.ts';
 import { idleSettings } from './idle-settings.ts';
 import { Instance } from './instance.ts';
 import type { ProcessLog } from './log.ts';
-import { reportToParent, stopByParent } from './parent.ts';
+import { reportRemoval, reportToParent, stopByParent } from './parent.ts';
 import { addSettingFlags, ServeArguments } from './serve-arguments.ts';
 import { serverOptions } from './server-options.ts';
 
@@ -92,7 +92,7 @@ async function serve(command: ServeArguments, host: Host): Promise<ExitCode> {
     const isRemoved = error instanceof MemberRemovedError;
     if (isRemoved) log.warn(reasonOf(error));
     else if (signal.aborted) log.info(`stopping before it served: ${signal.reason}`);
-    if (isRemoved) instance?.removed();
+    if (isRemoved) afterRemoval(instance);
     const { startFailure } = await import('./start-failure.ts');
     return await endStart(log, signal.aborted || isRemoved ? null : startFailure(error, resolved));
   }
@@ -119,9 +119,14 @@ async function serve(command: ServeArguments, host: Host): Promise<ExitCode> {
   const failure = (await closed) ?? (await server.stopped);
   if (failure === null) log.info('closed');
   else if (typeof reason === 'string') log.error(`shutdown failed: ${reasonOf(failure)}`);
-  if (isRemoved) instance?.removed();
+  if (isRemoved) afterRemoval(instance);
   await log.flush(FLUSH_MS);
   return failure === null || isRemoved ? EXIT.ok : EXIT.failed;
+}
+
+function afterRemoval(instance: Instance | null): void {
+  instance?.removed();
+  reportRemoval();
 }
 
 /** The error goes through the log's sink, because a direct write could hang. */

@@ -16,6 +16,7 @@ beforeEach(() => {
   member = {
     spec,
     pid: 7,
+    wasRemoved: false,
     start: async () => {
       starts++;
     },
@@ -63,6 +64,13 @@ test('a member that lived well starts with the shortest pause again', async () =
   }
   expect(starts).toBe(20);
   expect(said.at(-2)).toBe('m1 was killed (SIGKILL); starting it again in 250 ms');
+});
+
+test('a member that was removed from the cluster is not started again', async () => {
+  supervisor.exited({ ...member, wasRemoved: true }, { code: 0, signal: null });
+  await vi.advanceTimersByTimeAsync(60_000);
+  expect([starts, ...supervisor.abandoned]).toEqual([0, 'm1']);
+  expect(said).toEqual(['m1 was removed from the cluster, so it is not started again']);
 });
 
 test('nothing is started any more once it has stopped', async () => {

@@ -14,7 +14,7 @@ const LIMITS = {
 } as const;
 
 /** The part of a member that a supervisor uses. */
-export type Supervised = Pick<MemberProcess, 'spec' | 'pid' | 'start'>;
+export type Supervised = Pick<MemberProcess, 'spec' | 'pid' | 'start' | 'wasRemoved'>;
 
 /** Takes the supervisor's messages, one line each. */
 export type Say = (line: string) => void;
@@ -46,6 +46,11 @@ export class Supervisor {
   exited(member: Supervised, exit: MemberExit): void {
     if (this.#stopping) return;
     const { name, logPath } = member.spec;
+    if (member.wasRemoved) {
+      this.#abandoned.add(name);
+      this.#say(`${name} was removed from the cluster, so it is not started again`);
+      return;
+    }
     const livedMs = performance.now() - (this.#startedMs.get(name) ?? 0);
     const shortLives = livedMs > LIMITS.healthyMs ? 1 : (this.#shortLives.get(name) ?? 0) + 1;
     this.#shortLives.set(name, shortLives);
@@ -83,7 +88,7 @@ export class Supervisor {
       this.#say(`${name} serves again (pid ${member.pid})`);
     } catch (error) {
       // Its exit has been reported too, and leads to the next try.
-      this.#say(reasonOf(error));
+      if (!member.wasRemoved) this.#say(reasonOf(error));
     }
   }
 }
