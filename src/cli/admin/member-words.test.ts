@@ -132,3 +132,10 @@ describe('wrong usage is one line, exit code 2, and nobody is asked', () => {
     expect(host.errors[0]).toContain(said);
   });
 });
+
+test('a terminal shows an id as `status` does, and a program gets it as from etcdctl', () => {
+  const member = { memberId: 0xabcn, name: 'a', role: 'voter', replaces: null } as const;
+  const record = { ...member, peerUrls: [], clientUrls: [] };
+  expect(memberLine(record, { isTerminal: true })).toMatch(/^0{13}abc /);
+  expect(memberLine(record, { isTerminal: false })).toMatch(/^abc /);
+});

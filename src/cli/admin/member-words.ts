@@ -55,16 +55,20 @@ export function memberText({ name, memberId }: Pick<MemberRecord, 'name' | 'memb
   return name === '' ? idText(memberId) : `${oneLine(name)} (${idText(memberId)})`;
 }
 
-/** One member's line of `member list`. */
-export function memberLine(member: MemberRecord): string {
+/**
+ * One member's line of `member list`. A person sees ids with 16 digits, as in `status`. A program
+ * gets them without leading zeros, as from etcdctl and in the labels of metrics.
+ */
+export function memberLine(member: MemberRecord, { isTerminal } = { isTerminal: false }): string {
   const { memberId, name, role, peerUrls, clientUrls, replaces } = member;
+  const textOf = isTerminal ? id : idText;
   return [
-    idText(memberId),
+    textOf(memberId),
     `name=${oneLine(name) || '-'}`,
     `role=${ROLE_WORDS[role]}`,
     `peers=${oneLine(peerUrls.join(','))}`,
     `clients=${oneLine(clientUrls.join(',')) || '-'}`,
-    ...(replaces === null ? [] : [`replaces=${idText(replaces)}`]),
+    ...(replaces === null ? [] : [`replaces=${textOf(replaces)}`]),
   ].join('  ');
 }
 

@@ -52,7 +52,7 @@ function listCommand(host: Host): Command {
         namingNoLeader(options, fetchMembers(options)),
       );
       const header = { cluster_id: id(clusterId) };
-      const text = members.map((member) => `${memberLine(member)}\n`).join('');
+      const text = members.map((member) => `${memberLine(member, host)}\n`).join('');
       await print(flags, host, { text, value: { header, members: members.map(memberJson) } });
     });
 }
