@@ -26,16 +26,39 @@ groups:
           runbook: The majority is lost
 
       - alert: QuorateDataLost
-        # Only the leader counts, because other members may be catching up. The offset leaves out
-        # their later scrapes. A new cluster may soon pass the old revision, but has another life.
+        # A life is one history of a cluster. A cluster that begins empty has a new one.
+        # The first part finds a revision that went back. Only the leader counts, because other
+        # members may be catching up. The offset leaves out their later scrapes. If the real disks are
+        # back after an empty start, only the revisions of their own life count.
+        # The second part finds a life that began empty, and appeared later than another one of the
+        # last day. It is needed because a new cluster may soon pass the old revision.
         expr: |
-          max by (job) (quorate_kv_revision and on (job, instance) quorate_server_is_leader == 1)
-            < max by (job) (max_over_time(quorate_kv_revision[1d] offset 5m))
+          (
+            max by (job) (quorate_kv_revision and on (job, instance) quorate_server_is_leader == 1)
+              < max by (job) (max_over_time(quorate_kv_revision[1d] offset 5m))
+            unless on (job) (
+              max by (job, life) (
+                quorate_life_info * on (job, instance) group_left () max by (job, instance) (quorate_kv_revision)
+              ) >= max by (job, life) (max_over_time((
+                quorate_life_info * on (job, instance) group_left () max by (job, instance) (quorate_kv_revision)
+              )[1d:1m] offset 5m))
+              and on (job) (
+                max_over_time((quorate_life_info and on (job, instance) quorate_since_empty_start_seconds > 0)[1d:1m])
+                  unless on (job, life) quorate_life_info
+              )
+            )
+          )
           or
           max by (job) (
-            quorate_since_empty_start_seconds > 0
-              and on (job, instance) quorate_server_is_leader == 1
-          ) and on (job) count by (job) (max by (job, life) (max_over_time(quorate_life_info[1d]))) > 1
+            min by (job, life) (min_over_time(timestamp(quorate_life_info)[3d:1m]))
+              > on (job) group_left () min by (job) (
+                min_over_time(timestamp(quorate_life_info)[3d:1m])
+                  and on (job, life) max_over_time(quorate_life_info[1d])
+              )
+            and on (job, life) (
+              quorate_life_info and on (job, instance) quorate_since_empty_start_seconds > 0
+            )
+          )
         for: 1m
         labels: { severity: critical }
         annotations:
@@ -80,8 +103,9 @@ groups:
         annotations:
           summary: '{{ $labels.job }} refuses new data, because its quota or its disks are full'
           description: >-
-            Reads and deletes still work. `quorate doctor` says which is full. Delete keys and compact
-            the history, or restart the members in turn with a larger quota or disk.
+            Reads and deletes still work. `quorate doctor` says which is full, and whether keys, leases
+            or sessions fill the quota. Free those, or restart the members in turn with a larger quota
+            or disk.
           runbook: A full disk, a full quota
 
       - alert: QuorateTooFewVoters
@@ -220,9 +244,11 @@ groups:
           runbook: A slow disk
 
       - alert: QuorateDiskFilling
+        # The forecast lags by hours, so it counts only while the room is near its lowest value.
         expr: |
           quorate_disk_room_bytes < 1073741824
             or quorate_disk_room_bytes < 1e11 and predict_linear(quorate_disk_room_bytes[6h], 86400) < 0
+              and quorate_disk_room_bytes < 1.25 * min_over_time(quorate_disk_room_bytes[6h])
         for: 5m
         labels: { severity: warning }
         annotations:
@@ -242,8 +268,9 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its quota'
           description: >-
-            At 100 % writes are refused. Delete keys and compact the history, or start the members, one
-            by one, with a larger --quota-backend-bytes.
+            At 100 % writes are refused. `quorate doctor` says whether keys, leases or sessions fill it.
+            Free those and compact the history, or start the members, one by one, with a larger
+            --quota-backend-bytes.
           runbook: A full disk, a full quota
 
       - alert: QuorateCertificateEnds
@@ -261,6 +288,31 @@ groups:
             The member's log names the file and the last day. Replace the file. The member
             reads it within 10 seconds, without a restart.
           runbook: Expiring certificates
+
+      - alert: QuorateRevocationListNotLoaded
+        expr: quorate_tls_certificate_problem{kind="revocation-list"} == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: 'The {{ $labels.port }} port of {{ $labels.instance }} cannot load its revocation list'
+          description: >-
+            The former list stays in use, so newly revoked callers are still admitted, and the member's
+            next start fails. Its log names the file and the cause. Correct the file.
+          runbook: A revocation list is not loaded
+
+      - alert: QuorateCertificatesNotReloaded
+        # A certificate and its key are rarely replaced at the same moment.
+        expr: |
+          quorate_tls_certificate_problem{kind="not-reloaded"} == 1
+            unless ignoring (kind) quorate_tls_certificate_problem{kind="revocation-list"}
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: 'The {{ $labels.port }} port of {{ $labels.instance }} has refused its new TLS files'
+          description: >-
+            The member still uses the former ones, but its next start takes the files, and may then lock
+            callers out. Its log names the file and the cause. Correct the file.
+          runbook: New certificates are not in force
 
       - alert: QuorateClockDrift
         expr: |

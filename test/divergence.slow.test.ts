@@ -1,9 +1,9 @@
-import { readdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, describe, expect, test } from 'vitest';
-import { utf8Bytes, utf8String } from '../src/lib/index.ts';
+import { utf8String } from '../src/lib/index.ts';
+import { alterRow, stateFileIn } from '../src/server/testing/altered-row.ts';
 import { Members } from '../src/server/testing/members.ts';
-import { lmdbEngines } from '../src/store/index.ts';
 
 let members: Members;
 afterEach(() => members.close());
@@ -14,28 +14,8 @@ async function put(count: number, text = 'v'): Promise<void> {
   await clerk.close();
 }
 
-/** The file with a member's state. */
-async function stateFile(name: string): Promise<string> {
-  const directory = join(members.directory(name), 'state');
-  const names = await readdir(directory);
-  return join(directory, names.find((each) => each.endsWith('.lmdb')) ?? '');
-}
-
-/** Changes a row of a stopped member and updates its checksum. */
-async function alter(name: string): Promise<void> {
-  const engine = await lmdbEngines().open(await stateFile(name));
-  const key = utf8Bytes('key-3');
-  const value = engine.get('keys', key)?.slice();
-  if (value === undefined) throw new Error('no such row');
-  // The key's version, which is the last number of its row.
-  value[value.length - 1] = (value[value.length - 1] as number) + 1;
-  await new Promise<void>((resolve, reject) => {
-    engine.commit([{ table: 'keys', key, value }], (error) =>
-      error === null ? resolve() : reject(error),
-    );
-  });
-  await engine.close();
-}
+const stateFile = (name: string) => stateFileIn(members.directory(name));
+const alter = (name: string) => alterRow(members.directory(name), 'key-3');
 
 /** Flips a bit of a value in the file of a member that is down. */
 async function damage(name: string, value: string): Promise<void> {

@@ -60,6 +60,51 @@ tests:
           - { labels: '{job="older"}', value: 1 }
           - { labels: '{job="busy"}', value: 1 }
 
+  - name: the real disks of a young cluster come back, and a restored one is set back to its old disks
+    interval: 1m
+    input_series:
+      # The empty cluster had more writes than the real one.
+      - { series: 'quorate_server_is_leader{job="back",instance="a"}', values: '1x59' }
+      - { series: 'quorate_kv_revision{job="back",instance="a"}', values: '20x9 900x9 20x39' }
+      - { series: 'quorate_since_empty_start_seconds{job="back",instance="a"}', values: '600x9 60x9 600x39' }
+      - { series: 'quorate_life_info{job="back",instance="a",life="1"}', values: '1x9 stale _x9 1x39' }
+      - { series: 'quorate_life_info{job="back",instance="a",life="2"}', values: 'stale _x9 1x9 stale _x39' }
+      # Its real disks come back, but from an older snapshot.
+      - { series: 'quorate_server_is_leader{job="older",instance="a"}', values: '1x59' }
+      - { series: 'quorate_kv_revision{job="older",instance="a"}', values: '20x9 900x9 15x39' }
+      - { series: 'quorate_since_empty_start_seconds{job="older",instance="a"}', values: '600x9 60x9 600x39' }
+      - { series: 'quorate_life_info{job="older",instance="a",life="1"}', values: '1x9 stale _x9 1x39' }
+      - { series: 'quorate_life_info{job="older",instance="a",life="2"}', values: 'stale _x9 1x9 stale _x39' }
+      - { series: 'quorate_server_is_leader{job="reverted",instance="a"}', values: '1x59' }
+      - { series: 'quorate_kv_revision{job="reverted",instance="a"}', values: '20x9 1e9x9 20x39' }
+      - { series: 'quorate_since_empty_start_seconds{job="reverted",instance="a"}', values: '600x9 0x9 600x39' }
+      - { series: 'quorate_life_info{job="reverted",instance="a",life="1"}', values: '1x9 stale _x9 1x39' }
+      - { series: 'quorate_life_info{job="reverted",instance="a",life="2"}', values: 'stale _x9 1x9 stale _x39' }
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="QuorateDataLost",alertstate="firing"})
+        eval_time: 18m
+        exp_samples:
+          - { labels: '{job="back"}', value: 1 }
+          - { labels: '{job="older"}', value: 1 }
+      - expr: count by (job) (max_over_time(ALERTS{alertname="QuorateDataLost",alertstate="firing"}[38m]))
+        eval_time: 59m
+        exp_samples:
+          - { labels: '{job="older"}', value: 1 }
+          - { labels: '{job="reverted"}', value: 1 }
+
+  - name: another program fills two disks, and its files are deleted from one
+    interval: 1m
+    input_series:
+      - { series: 'quorate_disk_room_bytes{instance="a"}', values: '50e9x200 50e9-1e9x45 50e9x10' }
+      - { series: 'quorate_disk_room_bytes{instance="b"}', values: '50e9x200 50e9-1e9x45 5e9x10' }
+    promql_expr_test:
+      - expr: count(ALERTS{alertname="QuorateDiskFilling",alertstate="firing"})
+        eval_time: 245m
+        exp_samples: [{ labels: '{}', value: 2 }]
+      - expr: count by (instance) (ALERTS{alertname="QuorateDiskFilling"})
+        eval_time: 249m
+        exp_samples: [{ labels: '{instance="b"}', value: 1 }]
+
   - name: an authority ends behind a young certificate, and a short-lived certificate is not due
     interval: 1m
     input_series:

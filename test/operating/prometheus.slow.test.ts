@@ -27,7 +27,7 @@ const RULES = (parse(readFileSync(FILE, 'utf8')) as { groups: { rules: Rule[] }[
 
 /** Words in expressions that are not metrics of a member. */
 const LANGUAGE =
-  /^(up|count|sum|max|min|by|on|and|or|unless|offset|group_right|increase|rate|predict_linear|max_over_time|time(stamp)?)$/;
+  /^(up|count|sum|max|min|by|on|and|or|unless|offset|group_right|increase|rate|predict_linear|m(ax|in)_over_time|time(stamp)?)$/;
 
 let directory = '';
 const servers: Server[] = [];
@@ -38,7 +38,7 @@ afterEach(async () => {
 
 function metricsIn(expression: string): string[] {
   const bare = expression.replace(
-    /\{[^}]*\}|\b(by|on|ignoring|group_right) ?\([^)]*\)|\[\w+\]/g,
+    /\{[^}]*\}|\b(by|on|ignoring|group_right|group_left) ?\([^)]*\)|\[[\w:]+\]/g,
     ' ',
   );
   return (bare.match(/\b[a-z_][\w:]*\b/g) ?? []).filter((word) => !LANGUAGE.test(word));
@@ -91,5 +91,7 @@ test('each metric in the alerts is served by a member', async () => {
   expect([...named].filter((name) => metrics.all(name).length === 0)).toEqual([
     // It has samples only while an alarm is raised. alerts.tools.test.ts raises one.
     'etcd_debugging_server_alarms',
+    // The same holds for problems, and runbooks.tools.test.ts causes some.
+    'quorate_tls_certificate_problem',
   ]);
 });

@@ -50,7 +50,7 @@ export class BackgroundTasks {
 
   constructor(parts: TaskParts) {
     this.#parts = parts;
-    this.divergence = openDivergence(parts);
+    this.divergence = openDivergence(parts, () => this.housekeeping.skip());
     this.disk = openDiskSpace(parts, () => {
       parts.state.lacksRoom = this.disk.isFull;
       this.founding.tellPeers();
@@ -125,7 +125,7 @@ function commonOf({ options, state, replica, transport }: TaskParts) {
   };
 }
 
-function openDivergence(parts: TaskParts): Divergence {
+function openDivergence(parts: TaskParts, advance: () => void): Divergence {
   const { state, replica, transport, onDamage } = parts;
   return new Divergence({
     ...commonOf(parts),
@@ -135,6 +135,7 @@ function openDivergence(parts: TaskParts): Divergence {
     stateHash: () => state.machine.stateHash(),
     send: (message) => transport()?.sendBulk(message),
     isLogConfirmed: () => replica.isConfirmed,
+    advance,
     onDiverged: onDamage,
   });
 }

@@ -11,6 +11,8 @@ class World {
   readonly members: Divergence[];
   readonly stopped: string[] = [];
   readonly alarms: string[] = [];
+  /** The empty entries that members have asked for. */
+  advances = 0;
 
   constructor(size: number) {
     const voters = Array.from({ length: size }, (_, i) => BigInt(i + 1));
@@ -24,6 +26,7 @@ class World {
           log: { ...silentLog, error: (message) => void this.alarms.push(`${i}: ${message}`) },
           stateHash: () => this.states[i] ?? '',
           send: (message) => this.deliver(message),
+          advance: () => void this.advances++,
           onDiverged: (error) => void this.stopped.push(`${i}: ${error.message}`),
         }),
     );
@@ -54,6 +57,22 @@ describe('members that compare their states', () => {
     for (let index = 1; index <= 320; index++) world.members[2]?.applied(index);
     world.clock.advance(5_000);
     expect([world.alarms, world.stopped]).toEqual([[], []]);
+  });
+
+  test('ask for entries while they differ, so that a quiet cluster notices the cure', () => {
+    world = new World(2);
+    const applyAll = (index: number): void => {
+      for (const member of world.members) member.applied(index);
+      world.clock.advance(2_000);
+    };
+    world.states[1] = '11'.repeat(16);
+    applyAll(16);
+    expect(world.advances).toBeGreaterThan(0);
+    world.states[1] = '00'.repeat(16);
+    applyAll(32);
+    world.advances = 0;
+    world.clock.advance(5_000);
+    expect([world.advances, world.members[0]?.disagreeing]).toEqual([0, []]);
   });
 
   test('one that differs stops within seconds, and the others name it', () => {

@@ -30,6 +30,8 @@ export interface DivergenceParts {
    * copy of some writes, and must not be declared damaged. Default: true.
    */
   readonly isLogConfirmed?: () => boolean;
+  /** Appends an empty entry. Without entries, a difference would stay reported after its cure. */
+  readonly advance?: () => void;
   /** A majority of all voters holds the same state, and this member another one. */
   readonly onDiverged: (finding: StoreError) => void;
 }
@@ -174,6 +176,7 @@ export class Divergence {
         this.#told = point.index;
         this.#tell(point);
       }
+      if (this.disagreeing.length > 0) this.#parts.advance?.();
       if (!this.#closed) this.#arm();
     });
   }
