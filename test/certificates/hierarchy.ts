@@ -81,7 +81,7 @@ export const DRAWN = fc.record({
   isListShared: mostly(false, true),
   /** The issuers that also have an empty list in the file. */
   emptyLists: fc.subarray<Name>(['root', 'issuing', 'sibling']),
-  furtherEntries: mostly(0, 1500, 20_000),
+  furtherEntries: mostly<number>(0, 1500, 20_000),
   /** How the trusted file changes while the member runs. */
   rotation: fc.constantFrom(null, 'add a root', 'keep only the root', 'replace all'),
   isOptional: fc.boolean(),

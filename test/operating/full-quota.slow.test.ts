@@ -6,7 +6,7 @@ import { readPage } from './page.ts';
 
 /* Fills a quota with other things than keys, and leaves it as the runbook says. */
 
-const QUOTA_BYTES = 256 * 1024;
+const QUOTA_BYTES = 128 * 1024;
 const MONTH_MS = 30 * 86_400_000;
 
 /** Repeats `run` until the quota refuses it. Returns the refusal, and doctor's report. */

@@ -43,16 +43,27 @@ export class Incident {
 
   /** Starts the cluster, and scrapes it while it is well. `settings` are lines of YAML. */
   async begin(...settings: string[]): Promise<void> {
-    const hook = new URL('troubled-machine.mjs', import.meta.url).href;
     for (const host of FOUNDERS) {
       this.trouble([host], {});
       this.limitFiles(host, 1000);
-      const variables = `NODE_OPTIONS=--import=${hook}\nTROUBLES_FILE=${this.root}/${host}.json\n`;
-      appendFileSync(this.machines.pathOn(host, '/etc/default/quorate'), variables);
+      const lines = Object.entries(this.variablesOf(host)).map((pair) => `${pair.join('=')}\n`);
+      appendFileSync(this.machines.pathOn(host, '/etc/default/quorate'), lines.join(''));
     }
     await this.machines.deploy(['election-timeout: 2000', ...settings].map(setting).join('\n'));
     await this.run('quorate put kept forever', `quorate move-leader ${FOUNDERS[0]}`);
     await this.ends();
+  }
+
+  /** These give a process the troubles of a machine. */
+  variablesOf(host: string): Record<string, string> {
+    const hook = new URL('troubled-machine.mjs', import.meta.url).href;
+    return { NODE_OPTIONS: `--import=${hook}`, TROUBLES_FILE: join(this.root, `${host}.json`) };
+  }
+
+  /** The highest value that a member has for this metric now. */
+  async highest(metric: string): Promise<number> {
+    const all = [...(await scrape(this.#urls))].filter(([name]) => name.startsWith(`${metric}{`));
+    return Math.max(...all.map(([, value]) => value));
   }
 
   trouble(hosts: readonly string[], troubles: Troubles): void {
@@ -124,7 +135,10 @@ export class Incident {
       const alerts = (await this.#tryPhase()).filter(counts);
       // A member that gives no metrics would raise no alert either.
       const values = [...(this.#phases.at(-1)?.scrape ?? [])];
-      return [...alerts, ...values.flatMap(([name, value]) => (/^up\{/.test(name) && !value ? name : []))];
+      return [
+        ...alerts,
+        ...values.flatMap(([name, value]) => (/^up\{/.test(name) && !value ? name : [])),
+      ];
     };
     this.#phases.push({ scrape: new Map(), minutes: 17 });
     await expect.poll(look, WITHIN).toEqual([]);

@@ -6,7 +6,7 @@ import { Running } from '../../src/cli/testing/process.ts';
 import { Authority } from '../../src/io/testing/authority.ts';
 import { requireTools } from '../../src/io/testing/tools.ts';
 import { deferred } from '../../src/lib/index.ts';
-import { queue } from '../../src/recipes/index.ts';
+import { type Queue, queue } from '../../src/recipes/index.ts';
 import { alterRow } from '../../src/server/testing/altered-row.ts';
 import { Incident, setting, withoutSetting } from './incidents.ts';
 import { FOUNDERS } from './machines.ts';
@@ -196,22 +196,24 @@ incident('AccessControlOff', 'logins are switched on', async (it, fires) => {
 
 incident('BackupStopped', 'the backup runs again, or is ended', async (it, fires) => {
   const backUp = () => {
-    const environment = { ...it.machines.environment, PATH: process.env['PATH'] };
+    const environment = { ...it.machines.environment, ...it.variablesOf(A) };
     const running = new Running(['backup', 'run', join(it.root, 'archive')], environment);
     onTestFinished(async () => void (await running.end('SIGKILL')));
     return running;
   };
   const first = backUp();
+  await expect
+    .poll(() => it.highest('quorate_backup_age_seconds'))
+    .toSatisfy((age) => age > 0 && age < 180);
+  await first.end('SIGTERM');
   it.trouble(FOUNDERS, { aheadMs: 600_000 });
   await fires();
-  await first.end('SIGTERM');
-  await it.run(...blocksOf('End backups'));
-  await it.ends();
   const second = backUp();
-  await fires();
-  it.trouble(FOUNDERS, {});
   await it.ends();
   await second.end('SIGTERM');
+  it.trouble(FOUNDERS, { aheadMs: 1_200_000 });
+  await fires();
+  await it.run(...blocksOf('End backups'));
 });
 
 incident('CertificateEnds', 'the certificate is renewed', async (it, fires) => {
@@ -268,11 +270,25 @@ incident('OpenFiles', 'the limit is raised', async (it, fires) => {
   await it.on(C, STOP, START);
 });
 
+function workerOf(
+  jobs: Queue<unknown>,
+  handler: (job: { id: string }, run: { signal: AbortSignal }) => Promise<void>,
+): AsyncDisposable {
+  const stop = new AbortController();
+  const working = jobs.work(handler, { signal: stop.signal });
+  return {
+    async [Symbol.asyncDispose]() {
+      stop.abort();
+      await working;
+    },
+  };
+}
+
 incident('JobsFailed', 'the jobs are retried', async (it, fires) => {
   await using clerk = await it.clerk();
   const mail = queue(clerk, 'mail');
   let isBroken = true;
-  await using _worker = await mail.work(async () => {
+  await using _worker = workerOf(mail, async () => {
     if (isBroken) throw new Error('no route');
   });
   await mail.add('hello', { attempts: 1 });
@@ -291,17 +307,16 @@ incident('QueueWithoutWorker QueueSlow ScheduleOverdue', 'a worker runs', async 
   it.trouble(FOUNDERS, { aheadMs: 1_200_000 });
   await fires();
   it.trouble(FOUNDERS, {});
-  const worker = await mail.work(async () => {});
+  await using _worker = workerOf(mail, async () => {});
   await it.ends();
   await mail.unschedule('sweep');
   await expect.poll(() => mail.counts()).toMatchObject({ ready: 0, running: 0 });
-  await worker.stop();
 });
 
 incident('QueueStuck', 'the blocking job is cancelled', async (it, fires) => {
   await using clerk = await it.clerk();
   const mail = queue(clerk, 'mail');
-  await using _worker = await mail.work(async ({ id, signal }) => {
+  await using _worker = workerOf(mail, async ({ id }, { signal }) => {
     const aborted = deferred<void>();
     signal.addEventListener('abort', () => aborted.resolve());
     if (id === 'hung') await aborted.promise;
