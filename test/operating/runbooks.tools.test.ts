@@ -239,7 +239,7 @@ incident(
     authority.revoke();
     const list = join(it.root, 'revoked.crl');
     copyFileSync(authority.crlFile, list);
-    await it.on(C, STOP, `echo QUORATE_CLIENT_CRL_FILE=${list} >> /etc/default/quorate`, START);
+    await it.on(C, STOP, setting(`client-crl-file: ${list}`), START);
     writeFileSync(list, 'Bad Gateway');
     await it.fires(['QuorateRevocationListNotLoaded']);
     expect(await it.run('quorate doctor')).toMatch(/revoked\s+callers\s+are\s+still\s+admitted/);

@@ -102,7 +102,7 @@ describe('a local cluster', () => {
     expect(stdout.toString()).toBe('kept\n');
   });
 
-  test('starts again without a member that was removed, also after its directory is gone', async () => {
+  test('starts again without a removed member, also after its directory is gone', async () => {
     let run = local(['--base-port', '0', '--data-dir', 'd']);
     await says(run, /leader is/);
     const at = `--endpoints=127.0.0.1:${portsOf('d')[1]?.client}`;
@@ -127,7 +127,8 @@ describe('a local cluster', () => {
     await says(first, /leader is/);
     const url = `http://127.0.0.1:${portsOf('d')[0]?.client}`;
     const [client, peer] = (await findFreePorts(2)).map((port) => `http://127.0.0.1:${port}`);
-    const flags = `--name=added --join=${url} --listen-client-urls=${client} --listen-peer-urls=${peer}`;
+    const urls = `--listen-client-urls=${client} --listen-peer-urls=${peer}`;
+    const flags = `--name=added --join=${url} ${urls}`;
     const serve = () =>
       new Running(['serve', ...flags.split(' '), `--data-dir=${directory}/added`]);
     let added = serve();

@@ -96,8 +96,9 @@ async function startRemaining(
   const running = members.filter((member) => member.running).map(({ spec }) => spec.name);
   for (const name of await addedMembers(directory, running, [...cluster.members.keys()])) {
     say(
-      `${oneLine(name)} was added to this cluster, and \`local\` does not start it. Start it with ` +
-        '`quorate serve`, because the cluster serves only while a majority of its members runs.',
+      `${oneLine(name)} was added to this cluster, and \`local\` does not start it. ` +
+        'Start it with `quorate serve`, because the cluster serves only while a majority of its ' +
+        'members runs.',
     );
   }
   await all((member) => member.ready());

@@ -28,7 +28,7 @@ export function unixDatagrams(): SendDatagram | null {
     'long sendto(int, const uint8_t *, size_t, int, const uint8_t *, uint32_t)',
   );
   const open = (): number => socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-  // The socket stays open. Otherwise systemd's watchdog would end a member without free descriptors.
+  // The socket stays open, or systemd's watchdog would end a member without free descriptors.
   let fd = open();
   return (address, text) => {
     if (fd < 0) fd = open();

@@ -79,7 +79,7 @@ export async function readRevocations(file: Uint8Array): Promise<Revocations> {
   };
 }
 
-/** Each list in DER. A list that cannot be read must not be skipped, because it revokes somebody. */
+/** Each list in DER. A damaged one must not be skipped, because it may revoke somebody. */
 function* listsIn(file: Buffer): Generator<Buffer> {
   // The parts at odd places are the contents of PEM blocks.
   const parts = file.toString('latin1').split(PEM_BLOCK);

@@ -37,8 +37,8 @@ const NAMED_AUTHORITIES_MAX = 10;
 
 /**
  * The current credentials, reloaded whenever the files change. If the new files are unusable, or
- * others would refuse them, the old certificate stays, and one warning is logged. A new revocation list
- * takes effect whatever the other files hold, and a broken one does not hold them back.
+ * others would refuse them, the old certificate stays, and one warning is logged. A new
+ * revocation list takes effect whatever the other files hold, and a broken one holds none back.
  */
 export interface TlsMaterial {
   readonly current: TlsCredentials;

@@ -56,7 +56,7 @@ test('a new revocation list and trusted file take effect although the key is mis
   expect(material).toMatchObject({ hasRefusedFiles: true, hasRefusedList: false });
 });
 
-test('a broken revocation list keeps the former one, is reported once, and stops no renewal', async () => {
+test('a broken list keeps the former one, is reported once, and stops no renewal', async () => {
   const { issuing, own, material, log } = await openPort(['issuing']);
   const lost = issuing.issue();
   issuing.revoke(lost);

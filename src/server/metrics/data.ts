@@ -1,6 +1,8 @@
 import { Gauge, type Registry } from 'prom-client';
 import type { MemberStatus } from '../../api/index.ts';
-import type { Footprint } from '../upkeep/footprint.ts';
+import type { Member } from '../member/member.ts';
+
+type Footprint = Member['footprint'];
 
 const FOOTPRINT: readonly (readonly [name: string, help: string, field: keyof Footprint])[] = [
   ['quorate_leases', 'Leases, also those of keys with a time to live.', 'leases'],

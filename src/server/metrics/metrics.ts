@@ -9,7 +9,6 @@ import type { WatcherCounts } from '../../watch/index.ts';
 import type { CertificateEnd } from '../config/secured-ports.ts';
 import type { LocalState } from '../member/faces.ts';
 import type { Member } from '../member/member.ts';
-import type { Footprint } from '../upkeep/footprint.ts';
 import { type HealthChecks, registerAlarms, registerGates } from './conditions.ts';
 import { registerData } from './data.ts';
 import { type DiskTimes, registerDisk } from './disk.ts';
@@ -43,7 +42,7 @@ export interface MetricSources {
   readonly quotaTally: () => Member['quotaTally'];
   /** Null until it is measured. */
   readonly liveBytes: () => number | null;
-  readonly footprint: () => Footprint;
+  readonly footprint: () => Member['footprint'];
   readonly keys: () => { readonly count: number | null; readonly tally: Member['tally'] };
   readonly watchers: () => WatcherCounts;
   /** Requests refused because of a limit of their user, since the start. */
