@@ -106,7 +106,7 @@ const SERVICES = [
     replace: WITH_ON_ERROR,
     returns: 'worker',
   }),
-  example('WORKFLOWS.md', 'orders.work(', {
+  example('WORKFLOWS.md', "'orders').work(", {
     replace: { ...WITH_ON_ERROR, "'delivery', 7 * DAY": `'delivery', ${periodMs}` },
   }),
   example('JOBS.md', 'reports.schedule(', { replace: { '60_000': `${periodMs}` } }),

@@ -1,5 +1,6 @@
 import ts from 'typescript';
 import { expect, test } from 'vitest';
+import { queue } from '../../src/recipes/index.ts';
 import { testMember } from '../../src/server/calls/testing/member.ts';
 import { install } from './install.ts';
 import { jobSamples, readmeQueue } from './pages.ts';
@@ -55,4 +56,18 @@ test.each(SAMPLES)('the sample of $heading works as two processes', async ({ cod
   const adding = await install(producer)([]);
   expect([await adding.code, String(await adding.errors)]).toEqual([0, '']);
   expect(working.child.exitCode).toBeNull();
+});
+
+test("the first workflow of the manual has the options of its producer's process", async () => {
+  const member = await testMember();
+  const codeOf = (title: string): string =>
+    String(jobSamples().find(({ heading }) => heading === title)?.code).replace(LOCAL, member.url);
+  await install(programsOf(codeOf('Steps and compensation')).worker)([]);
+  const adding = await install(programsOf(codeOf('Start a workflow')).producer)([]);
+  expect(await adding.code).toBe(0);
+  const orders = queue(await member.clerk(), 'orders');
+  const timeline = async () => (await orders.inspect('order-7'))?.timeline;
+  await expect.poll(timeline).toMatchObject([{ name: 'charge' }, { name: 'paid' }]);
+  await orders.cancel('order-7');
+  expect(await timeline()).toHaveLength(2);
 });
