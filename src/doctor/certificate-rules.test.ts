@@ -7,6 +7,8 @@ test.each([
   ['client', 'authority', 3, 'notice'],
   ['client', 'usage', 1, 'problem'],
   ['client', 'not-reloaded', 1, 'problem'],
+  ['client', 'revocation-list', 1, 'problem'],
+  ['client', 'unread-authority', 3, 'notice'],
   ['peer', 'admits-clients', 3, 'notice'],
   ['peer', 'shared-authority', 3, 'notice'],
   ['client', 'chain', 3, 'notice'],

@@ -334,6 +334,15 @@ describe('the quota', () => {
     );
   });
 
+  test('names the leases that fill it, with the way out', () => {
+    const leases = `quorate_leases 20000000\nquorate_lease_bytes ${1.5 * GIB}\n`;
+    const sessions = 'quorate_sessions 2\nquorate_session_bytes 400\n';
+    const metrics = `${used(1.7 * GIB).metrics}${leases}${sessions}`;
+    const { text, next } = problem(present('a', { metrics }), b, c);
+    expect(text).toMatch(/leases \(20000000\): about 1.5 GiB; sessions \(2\): about 400 bytes\.$/);
+    expect(next).toMatch(/^Much of it is leases, .*lease revoke'\)\. Delete keys/);
+  });
+
   test('explains the alarm that it raises; one raised by hand is reported', () => {
     expect(problem(present('a', used(2 * GIB)), b, c).text).toMatch(/Writes are refused\.$/);
     const raised = present('a', { alarms: [{ memberId: b.id, kind: 'NOSPACE' }] });
