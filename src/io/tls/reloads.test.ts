@@ -5,6 +5,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { RecordingLog } from '../../transport/testing/index.ts';
 import { systemClock } from '../clock.ts';
 import { Authority } from '../testing/authority.ts';
+import { some } from '../testing/tiers.ts';
 import { openTlsMaterial } from './material.ts';
 import { mayWork } from './own-check.ts';
 import { ownHandshake } from './own-handshake.ts';
@@ -95,7 +96,7 @@ test('an authority whose root is removed is dropped at once, and the log says so
   expect(log.troubles).toContain("the trusted file drops the authority 'CN=root', 'CN=issuing'");
 });
 
-test.each<[string, (first: string) => string, string[]]>([
+some.each<[string, (first: string) => string, string[]]>([
   ['no line break', (first) => first.trim(), []],
   ['an empty line and a byte order mark', (first) => `${first}\n\ufeff`, []],
   ['a damaged certificate', (first) => first.replace(/\n./, '\n?'), ['unread-authority']],
