@@ -118,6 +118,7 @@ export {
   hasTtl,
   isReadTxn,
   isStepResult,
+  type KeyUse,
   levelOf,
   mapValues,
   mayAdd,

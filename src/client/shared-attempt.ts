@@ -4,6 +4,7 @@ import {
   isInside,
   isSingleKey,
   type KeyRange,
+  type KeyUse,
   KvError,
   overlaps,
   type Put,
@@ -58,9 +59,10 @@ type Size = Record<(typeof MEASURES)[number], number>;
 class Item {
   readonly calls: Call[] = [];
   openReads = 0;
-  /** Steps do not see other writes, and reads do not see steps. So this item must be alone. */
   hasStep = false;
   hasCondition = false;
+  /** Steps do not see other writes, and reads do not see steps. So such an item is alone. */
+  mustBeAlone = false;
   /** A queue plans its steps for one transaction, so they cannot be replayed in another. */
   usesQueue = false;
   /** One of its calls would have had another effect after the commit of the earlier items. */
@@ -146,6 +148,7 @@ export class SharedAttempt implements Recorder {
   step(step: TxnOperation, name: string | null): void {
     this.#record({ type: 'step', step, name });
     this.#item.hasStep ||= this.#isCounting;
+    this.#item.mustBeAlone ||= this.#isCounting;
     const size = sizeOf({ type: 'txn', compares: [], success: [step], failure: [] });
     const added = { ...size, success: size.success - 1 };
     const replaced = name === null ? undefined : this.#namedSizes.get(name);
@@ -183,6 +186,20 @@ export class SharedAttempt implements Recorder {
     this.#expectUntouched(range);
   }
 
+  /** No other item may write in the transaction of the present one. */
+  isolate(): void {
+    this.#item.mustBeAlone = true;
+  }
+
+  /** The single keys that the present item sets, as the clerk of `origin` names them. */
+  keysSet(origin: Origin): Uint8Array[] {
+    if (this.#rangeOf(origin) === null) return [];
+    return this.#item.calls.flatMap(usesOf).flatMap((use) => {
+      const key = use.effect === 'sets' && renamed(use.key, this.#core, origin.core);
+      return key ? [key] : [];
+    });
+  }
+
   /** Names a call of the present item that is still under way. Null for none. */
   get openCall(): string | null {
     return this.#item.openReads > 0 ? 'a read of tx' : this.#attempt.openCall;
@@ -193,7 +210,9 @@ export class SharedAttempt implements Recorder {
     return this.#attempt.failure !== null;
   }
 
-  get item(): Readonly<Pick<Item, 'hasClash' | 'hasCondition' | 'hasStep' | 'usesQueue'>> {
+  get item(): Readonly<
+    Pick<Item, 'calls' | 'hasClash' | 'hasCondition' | 'hasStep' | 'usesQueue'>
+  > {
     return this.#item;
   }
 
@@ -205,7 +224,7 @@ export class SharedAttempt implements Recorder {
 
   /** Null if the calls of the present item cannot be replayed. */
   get recording(): Recording | null {
-    return this.#item.usesQueue ? null : { calls: this.#item.calls };
+    return this.#item.usesQueue || this.hasFailed ? null : { calls: [...this.#item.calls] };
   }
 
   /**
@@ -230,7 +249,10 @@ export class SharedAttempt implements Recorder {
   /** False if the present item must wait for the next transaction. */
   get fits(): boolean {
     if (this.count === 0) return true;
-    if (this.#item.hasStep || this.#item.hasClash) return false;
+    if (this.#item.hasClash) return false;
+    if (this.#item.mustBeAlone && this.#kept.some(({ type }) => type !== 'read')) return false;
+    // Items that have not used `tx` take no room.
+    if (this.#kept.length === 0) return true;
     // The conditions of reads may take the last third of a command.
     return !this.#exceeds(this.#total, (this.#limits.requestBytesMax * 2) / 3);
   }
@@ -242,7 +264,7 @@ export class SharedAttempt implements Recorder {
       this.#largest[each] = Math.max(this.#largest[each], total[each] - this.#keptSize[each]);
     }
     for (const call of this.#item.calls) this.#kept.push(call);
-    this.#isAlone ||= this.#item.hasStep;
+    this.#isAlone ||= this.#item.mustBeAlone;
     this.#keptSize = total;
     this.#item = new Item(this.#attempt.writes);
     this.count++;
@@ -283,13 +305,11 @@ export class SharedAttempt implements Recorder {
 
   /** Null if the key is in another cluster, or outside this clerk's namespace. */
   #rangeOf({ core: other, key }: Origin): KeyRange | null {
-    const { prefix, rivals, life } = this.#core;
+    const { rivals, life } = this.#core;
     // All views of one clerk have the same `rivals`.
     if (rivals !== other.rivals && (life === null || life !== other.life)) return null;
-    const whole = concatBytes([other.prefix, key]);
-    const isBelow =
-      whole.length > prefix.length && equalBytes(whole.subarray(0, prefix.length), prefix);
-    return isBelow ? singleKey(whole.slice(prefix.length)) : null;
+    const own = renamed(key, other, this.#core);
+    return own && singleKey(own);
   }
 
   get #total(): Size {
@@ -341,8 +361,7 @@ export class SharedAttempt implements Recorder {
     else if (call.type === 'change') this.#tryChange(call.change);
     else if (call.type === 'delete') this.delete(call.range);
     else if (call.type === 'step') this.step(call.step, call.name);
-    // The other conditions in a recording are guards, which the batch adds each time.
-    else if (call.isOwn) this.require(call.compares);
+    else this.require(call.compares);
   }
 
   /** Returns the error if the change cannot be joined with an earlier write of its key. */
@@ -368,22 +387,35 @@ export class SharedAttempt implements Recorder {
   }
 }
 
-function mayWrite(call: Call, range: KeyRange): boolean {
-  if (call.type === 'put') return isInside(call.put.key, range);
-  if (call.type === 'change') return isInside(call.change.key, range);
-  if (call.type === 'delete') return overlaps(call.range, range);
-  return call.type === 'step' && stepMayWrite(call.step, range);
+/** A key of one namespace as another names it. Null if it lies outside. */
+function renamed(
+  key: Uint8Array,
+  from: Origin['core'],
+  { prefix }: Origin['core'],
+): Uint8Array | null {
+  const whole = concatBytes([from.prefix, key]);
+  const isBelow =
+    whole.length > prefix.length && equalBytes(whole.subarray(0, prefix.length), prefix);
+  return isBelow ? whole.slice(prefix.length) : null;
 }
 
-function stepMayWrite(step: TxnOperation, range: KeyRange): boolean {
-  if (step.type === 'txn') return stepsOf(step).some((each) => stepMayWrite(each, range));
-  return stepRowOf(step)
-    .keys(step)
-    .some((use) =>
-      use.effect === 'sets'
-        ? isInside(use.key, range)
-        : use.effect !== 'none' && overlaps(use.range, range),
-    );
+function usesOf(call: Call): readonly KeyUse[] {
+  if (call.type === 'put') return usesIn(call.put);
+  if (call.type === 'change') return usesIn(call.change);
+  if (call.type === 'delete') return [{ effect: 'deletes', range: call.range, isRead: false }];
+  return call.type === 'step' ? usesIn(call.step) : [];
+}
+
+function usesIn(step: TxnOperation): readonly KeyUse[] {
+  return step.type === 'txn' ? stepsOf(step).flatMap(usesIn) : stepRowOf(step).keys(step);
+}
+
+function mayWrite(call: Call, range: KeyRange): boolean {
+  return usesOf(call).some((use) =>
+    use.effect === 'sets'
+      ? isInside(use.key, range)
+      : use.effect !== 'none' && overlaps(use.range, range),
+  );
 }
 
 function equalRows(a: readonly Row[], b: readonly Row[]): boolean {

@@ -11,19 +11,24 @@ import { BatchWorld, upTo } from '../../src/recipes/testing/batch-world.ts';
  * The functions keep state, wrap errors, are slow and write unevenly, and the links are slow.
  */
 
-const SMALL = ['put', 'get', 'range', 'delete', 'clear', 'append', 'increment', 'fence'] as const;
-const RARE = ['wide', 'large', 'step', 'version', 'busy', 'wait'] as const;
-type Action = { readonly type: (typeof SMALL | typeof RARE)[number]; readonly key: number };
+const SMALL = ['put', 'get', 'range', 'delete', 'clear', 'append', 'increment'] as const;
+const RARE = ['wide', 'large', 'busy', 'wait'] as const;
+/** An item that makes these calls and also waits may run twice. */
+const OWN_PARTS = ['fence', 'step'] as const;
+type Action = {
+  readonly type: (typeof SMALL | typeof RARE | typeof OWN_PARTS)[number];
+  readonly key: number;
+};
 
 const actionOf = (types: readonly Action['type'][]): fc.Arbitrary<Action> =>
   fc.record({ type: fc.constantFrom(...types), key: fc.nat(5) });
-/** The keys of an item differ, because one transaction may not mix all writes of a key. */
 const ITEM = fc.oneof(
   {
     weight: 6,
-    arbitrary: fc.uniqueArray(actionOf(SMALL), { maxLength: 4, selector: (a) => a.key }),
+    arbitrary: fc.array(actionOf(SMALL), { maxLength: 4 }),
   },
   { weight: 1, arbitrary: fc.tuple(actionOf(RARE), actionOf(['get'])) },
+  { weight: 1, arbitrary: fc.tuple(actionOf(OWN_PARTS), actionOf(['put', 'delete'])) },
 );
 const UPLINK = fc.constantFrom(
   { delayMs: 0, bytesPerMs: Number.POSITIVE_INFINITY },
@@ -45,24 +50,15 @@ async function act({ type, key: at }: Action, id: number, tx: Transaction, side:
   if (type === 'range') side.reads.push(await tx.range({ prefix: 'k/' }, { limit: at + 1 }));
   if (type === 'delete') tx.delete(key);
   if (type === 'clear') tx.delete({ prefix: 'k/' });
-  // The empty text keeps each value a number.
-  if (type === 'append') tx.append(key, (await isStored(tx, key, at)) ? '' : '1');
-  if (type === 'increment') tx.increment(key);
+  // A read after an append and an increment of one key may make its item run twice.
+  if (type === 'append') tx.append(`k/${at & ~1}`, '1');
+  if (type === 'increment') tx.increment(`k/${at | 1}`);
   if (type === 'fence') tx.require({ key: 'fence', version: 0 });
   if (type === 'wide') for (const part of upTo(70 + 10 * at)) tx.put(`wide/${id}/${part}`, '');
   if (type === 'large') tx.put(`large/${id}`, 'x'.repeat(5_000 * (at + 1)));
   if (type === 'step') tx.step({ put: `step/${at}`, value: `${id}` }, { name: 'step' });
-  if (type === 'version') {
-    const value = await tx.get(key);
-    tx.require(value === null ? { key, version: 0 } : { key, value });
-  }
   if (type === 'busy') side.world.clock.sleep(90 * at);
   if (type === 'wait') await sleep(side.world.clock, 400 * at);
-}
-
-/** Half of the keys are appended to without a read. They get too few digits to overflow. */
-async function isStored(tx: Transaction, key: string, at: number): Promise<boolean> {
-  return at % 2 === 1 && (await tx.get(key)) !== null;
 }
 
 function functionOf(side: Side) {
@@ -71,8 +67,7 @@ function functionOf(side: Side) {
     side.seen.add(id);
     try {
       for (const action of item) await act(action, id, tx, side);
-      // Keeps the numbers short.
-      if (id % 10 === 9) for (const at of [0, 2, 4]) tx.put(`k/${at}`, '0');
+      if (id === 0) tx.put('first', '');
     } catch (cause) {
       throw new Error(`line ${id + 1}`, { cause });
     }

@@ -97,17 +97,30 @@ test('a key that is moved within the prefix is met once', async () => {
   );
 });
 
-test('an item sees what an earlier one has written into its key', async () => {
-  const { migrate, stored } = await prices();
-  await migrate(({ key, value }, tx) => {
-    const next = Number(key.slice(2)) + 1;
-    if (next < 9) tx.put(`p/${next}`, `${Number(value) + 1}`);
-  });
+test('a write into a key that is still to be migrated is refused', async () => {
+  const { world, clerk, migrate, stored } = await prices();
+  const shift = ({ key, value }: Entry, tx: Transaction): void => {
+    tx.delete(key);
+    tx.put(`p/${Number(key.slice(2)) + 1}`, `${value}00`);
+  };
+  await expect(migrate(shift)).rejects.toThrow('"p/0": it writes "p/1", which exists');
+  await world.run(
+    batch(clerk, 'b', clerk.scan({ prefix: 'p/' }, { descending: true }), shift, BY_KEY),
+  );
   expect(await stored()).toBe(
     upTo(9)
-      .map((at) => `${at}=${7 + at}`)
+      .map((at) => `${at + 1}=700`)
       .join(' '),
   );
+});
+
+test('a key that an earlier item deletes is no item', async () => {
+  const { migrate, stored } = await prices();
+  await migrate((entry, tx) => {
+    times100(entry, tx);
+    tx.delete(`p/${Number(entry.key.slice(2)) + 1}`);
+  });
+  expect(await stored()).toBe('0=700 2=700 4=700 6=700 8=700');
 });
 
 test('a name keeps its span, and its kind of input', async () => {

@@ -1,6 +1,13 @@
-import { API_LIMITS, type KeyValue, KvError, type Range } from '../../api/index.ts';
+import {
+  API_LIMITS,
+  isInside,
+  type KeyValue,
+  KvError,
+  type Range,
+  singleKey,
+} from '../../api/index.ts';
 import type { Entry, ValueAs } from '../../client/index.ts';
-import { hasCode, keyText, rangeAfter, type ScanPlan } from '../../client/internal.ts';
+import { hasCode, keyText, type Origin, rangeAfter, type ScanPlan } from '../../client/internal.ts';
 import { equalBytes } from '../../lib/index.ts';
 import type { RecipeContext } from '../../work/index.ts';
 import { type Cursor, encodeCursor, type ListCursor, type MigrationCursor } from './cursor.ts';
@@ -91,6 +98,24 @@ export class MigrationSource implements Source<Entry<ValueAs>> {
     throw new KvError('INVALID_ARGUMENT', `${said}: restore its scan, or choose another name`);
   }
 
+  /** The function would meet its own output there, and convert it again. */
+  async expectNoLaterItem(origin: Origin, keys: readonly Uint8Array[]): Promise<void> {
+    const { whole, pages } = this.#plan;
+    const rest = rangeAfter(whole, origin.key);
+    const expectNew = async (key: Uint8Array): Promise<void> => {
+      const { value: page } = await pages({
+        ...whole,
+        range: singleKey(key),
+        keysOnly: true,
+      }).next();
+      if (page?.kvs.some((kv) => this.#isItem(kv)) !== true) return;
+      const said = `it writes ${keyText(key)}, which exists and would be migrated again later`;
+      const advice = 'check with tx.get whether the new key is taken, and choose another one';
+      throw new KvError('INVALID_ARGUMENT', `${said}: ${advice}`);
+    };
+    await Promise.all(keys.filter((key) => isInside(key, rest)).map(expectNew));
+  }
+
   close(): Promise<void> {
     return Promise.resolve();
   }
@@ -114,10 +139,14 @@ export class MigrationSource implements Source<Entry<ValueAs>> {
       const last = page?.kvs.at(-1);
       this.#revision ??= page?.revision ?? null;
       if (page === undefined || last === undefined) return [];
-      const old = page.kvs.filter((kv) => kv.createRevision <= Number(this.#revision));
+      const old = page.kvs.filter((kv) => this.#isItem(kv));
       if (old.length > 0) return old.slice(0, count);
       after = last.key;
     }
+  }
+
+  #isItem({ createRevision }: KeyValue): boolean {
+    return createRevision <= Number(this.#revision);
   }
 
   #foundOf(kv: KeyValue): Found {

@@ -1,5 +1,5 @@
 import { inspect } from 'node:util';
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { KvError } from '../../api/index.ts';
 import type { Transaction } from '../../client/index.ts';
 import { sleep } from '../../io/index.ts';
@@ -89,6 +89,54 @@ test('a condition shares its transaction, unless an earlier item writes its key'
     append(item, tx);
   });
   expect(calls).toEqual(upTo(6));
+});
+
+test.each(['require', 'step'])(
+  'an item that waits and uses %s sees committed items',
+  async (kind) => {
+    const { world, clerk } = await scene();
+    const write: Write = async (item, tx) => {
+      const value = `${Number(await clerk.get('total')) + 1}`;
+      if (kind === 'require') tx.require({ key: 'fence', version: 0 });
+      if (kind === 'require') tx.put('total', value);
+      else if (item % 3 === 2) tx.step({ put: 'total', value });
+      else tx.increment('total');
+    };
+    await world.run(batch(clerk, 'b', upTo(9), write));
+    expect(await world.run(clerk.get('total'))).toBe('9');
+  },
+);
+
+test('an ignored item does not make the next one run twice', async () => {
+  const world = new BatchWorld();
+  const jobs = queue(await world.clerk(), 'q');
+  const add: Write = (item, tx) =>
+    item % 3 > 0 && jobs.add(item, { tx, deduplication: { id: `${item}` } });
+  expect((await counted(8, add, world)).calls).toEqual(upTo(8));
+});
+
+test('a function that ignores an item in its second run causes a warning', async () => {
+  using warned = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+  const [world, seen] = [new BatchWorld(), new Set<number>()];
+  const write: Write = async (item, tx) => {
+    if (seen.has(item)) return;
+    seen.add(item);
+    append(await tx.get('k'), tx);
+    world.put('k');
+  };
+  await counted(1, write, world);
+  expect(warned.mock.calls.map(([said]) => said).join()).toContain('item 0 has run again without');
+});
+
+test("a passing refusal of the function's own request is tried again", async () => {
+  const { world, run, log } = await scene();
+  let refusals = 0;
+  const write = (item: unknown, tx: Transaction): void => {
+    if (item === 2 && refusals++ === 0) throw new KvError('CONFLICT', 'others');
+    append(item, tx);
+  };
+  await world.run(run(upTo(4), write));
+  expect(await log()).toBe('0;1;2;3;');
 });
 
 test('a condition is computed again after a conflict', async () => {

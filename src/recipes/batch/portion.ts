@@ -1,9 +1,9 @@
 import { KvError } from '../../api/index.ts';
 import type { Transaction, ValueAs } from '../../client/index.ts';
-import { internalsOf, type SharedAttempt } from '../../client/internal.ts';
-import { afterPromises } from '../../io/index.ts';
+import { internalsOf, type Origin, type SharedAttempt } from '../../client/internal.ts';
+import { afterPromises, nextTick } from '../../io/index.ts';
 import { assert, utf8Bytes } from '../../lib/index.ts';
-import type { RecipeContext } from '../../work/index.ts';
+import { type RecipeContext, warn } from '../../work/index.ts';
 import { encodeCursor } from './cursor.ts';
 import type { PortionLimits } from './portion-limits.ts';
 import { type Pending, type Source, Turns, warnOfInput } from './source.ts';
@@ -44,7 +44,9 @@ export class PortionWriter<T, D extends ValueAs> {
   readonly #task: Task<T, D>;
   readonly #limits: PortionLimits;
   readonly #turns: Turns;
-  #hasWarned = false;
+  /** The keys that the items of a migration have set in this transaction. */
+  #keysSet: (readonly [Pending<T>, Origin, readonly Uint8Array[]])[] = [];
+  readonly #hasWarned = { ofScan: false, ofState: false };
 
   constructor(task: Task<T, D>, limits: PortionLimits) {
     this.#task = task;
@@ -57,13 +59,14 @@ export class PortionWriter<T, D extends ValueAs> {
    * @throws ItemError for an item whose earlier ones cannot be stored, or which has none.
    */
   async write(portion: readonly Pending<T>[], tx: Transaction): Promise<Written> {
-    const { context, signal } = this.#task;
+    const { context, signal, source } = this.#task;
     const shared = internalsOf(tx)?.share?.();
     // A queue knows the adds of a transaction by this object.
     const shown = context.shown<D>(tx);
     const endMs = context.clock.nowMs() + this.#limits.runMsMax;
     let [current, isAwaited] = [portion[0], true];
-    this.finished = 0;
+    let written: Written;
+    [this.finished, this.#keysSet] = [0, []];
     try {
       if (shared === undefined) return await this.#writeAlone(current, tx, shown);
       for (current of portion) {
@@ -73,10 +76,17 @@ export class PortionWriter<T, D extends ValueAs> {
         this.finished = shared.count;
         if (shared.isFull(this.#limits.bytesMax) || context.clock.nowMs() >= endMs) break;
       }
-      return this.#close(portion, shared, isAwaited);
+      written = this.#close(portion, shared, isAwaited);
     } catch (cause) {
       throw current === undefined ? cause : new ItemError(current, cause);
     }
+    const checks = this.#keysSet.map(([pending, origin, keys]) =>
+      source.expectNoLaterItem?.(origin, keys).catch((cause) => {
+        throw new ItemError(pending, cause);
+      }),
+    );
+    await Promise.all(checks);
+    return written;
   }
 
   /** A clerk of a release up to 0.7.0 cannot take an item back, so no items share a transaction. */
@@ -105,6 +115,10 @@ export class PortionWriter<T, D extends ValueAs> {
     const isReplayed = pending.recording !== null && (await shared.replay(pending.recording));
     if (isReplayed) return true;
     pending.recording = null;
+    let hasWaited = false;
+    nextTick(() => {
+      hasWaited = true;
+    });
     try {
       await write(pending.item(), shown, source.position + shared.count);
     } catch (error) {
@@ -114,6 +128,7 @@ export class PortionWriter<T, D extends ValueAs> {
       if (!mayBeOurs) pending.failure = { error };
       return false;
     }
+    const mayHaveRead = hasWaited;
     // Work that the function has not awaited may still reach `tx`, and must count for this item.
     await (this.#turns.isDue ? this.#turns.give() : afterPromises());
     if (shared.openCall !== null) {
@@ -121,28 +136,43 @@ export class PortionWriter<T, D extends ValueAs> {
       throw new KvError('INVALID_ARGUMENT', `${said}, so the item is not stored: await that call`);
     }
     pending.expectUnchanged?.();
+    this.#noteRun(pending, shared);
+    const hasOwnParts = shared.item.hasCondition || shared.item.hasStep;
+    // Such an item may rely on reads outside `tx`, which see only committed items.
+    if (hasOwnParts && mayHaveRead) shared.isolate();
+    else pending.recording = shared.recording;
     return true;
+  }
+
+  /** A function that ignores an item in its second run has probably remembered the first. */
+  #noteRun(pending: Pending<T>, { item: { calls } }: SharedAttempt): void {
+    if (pending.hasWritten === true && calls.length === 0 && !this.#hasWarned.ofState) {
+      this.#hasWarned.ofState = true;
+      const said = `${pending.label()} has run again without using tx, so its first writes are lost`;
+      warn(this.#task.what, `${said}: if the function remembers items in a variable, use tx.get`);
+    }
+    pending.hasWritten ||= calls.some(({ type }) => type !== 'read');
   }
 
   /** False if the item must begin the next transaction. */
   #tryToAccept(pending: Pending<T>, shared: SharedAttempt): boolean {
-    const { origin } = pending;
-    if (origin !== null && this.#task.source.isLive) shared.guard(origin);
-    else if (origin !== null && !this.#hasWarned && shared.hasWritten(origin)) this.#warn();
-    pending.recording = shared.recording;
+    const [{ origin }, { isLive }] = [pending, this.#task.source];
+    if (origin !== null && isLive) shared.guard(origin);
+    else if (origin !== null && shared.hasWritten(origin)) this.#warnOfScan();
     if (!shared.fits) return false;
-    // The function may have computed these from reads outside `tx`, so a conflict runs it again.
+    // After a conflict, the function may compute other conditions.
     if (shared.item.hasCondition || shared.item.hasStep) pending.recording = null;
+    if (origin !== null && isLive) this.#keysSet.push([pending, origin, shared.keysSet(origin)]);
     shared.accept();
     return true;
   }
 
-  #warn(): void {
-    this.#hasWarned = true;
-    const said =
-      'it changes the keys that it scans, so it cannot go on after a failure, and it can';
-    const advice = 'add the option itemKey: ({ key }) => key';
-    warnOfInput(this.#task.what, `${said} overwrite the changes of others: ${advice}`);
+  #warnOfScan(): void {
+    if (this.#hasWarned.ofScan) return;
+    this.#hasWarned.ofScan = true;
+    const said = 'it changes the keys that it scans, so it cannot go on after a failure';
+    const risk = 'and it can overwrite the changes of others';
+    warnOfInput(this.#task.what, `${said}, ${risk}: add the option itemKey: ({ key }) => key`);
   }
 
   /** `isAwaited` is false after a failure, at which the function's other branches may go on. */

@@ -145,8 +145,13 @@ export class BatchRun<T, D extends ValueAs> {
     this.#task.signal?.throwIfAborted();
     if (SESSION_ENDS.includes(code) && ++this.#sessionEnds < SESSION_ENDS_MAX) {
       if (failed !== null) failed.failure = null;
-    } else if (failed !== null) throw this.#ofItem(failed, error);
-    else if (code === 'CONFLICT' && limits.itemsMax > 1) limits.shrinkTo(finished >> 1);
+    } else if (failed !== null) {
+      // A request of the function itself may succeed next time.
+      const mayPass = isRefusal && !TIMEOUTS.includes(code) && code !== 'INVALID_ARGUMENT';
+      if (!mayPass || limits.itemsMax === 1) throw this.#ofItem(failed, error);
+      failed.failure = null;
+      limits.shrinkTo(1);
+    } else if (code === 'CONFLICT' && limits.itemsMax > 1) limits.shrinkTo(finished >> 1);
     else if (first === undefined) throw error;
     else if (TIMEOUTS.includes(code) && finished > 1) limits.startAgain();
     else if (TIMEOUTS.includes(code) || code === 'CLOSED' || !isRefusal) throw error;

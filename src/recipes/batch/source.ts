@@ -17,6 +17,8 @@ export interface Pending<T> {
   readonly origin: Origin | null;
   /** The calls of its function, which a later transaction replays. */
   recording: Recording | null;
+  /** True if an earlier run of its function has written to `tx`. */
+  hasWritten?: boolean;
   /** The error of its function. The batch throws it after it has stored the earlier items. */
   failure: { readonly error: unknown } | null;
 }
@@ -27,6 +29,8 @@ export interface Source<T> {
   readonly position: number;
   /** True if each item must still be the present value of its `origin` at the commit. */
   readonly isLive: boolean;
+  /** @throws KvError if this item sets a key that is a later item. */
+  expectNoLaterItem?(origin: Origin, keys: readonly Uint8Array[]): Promise<void>;
   /** The next items, up to `countMax`. Empty at the end. */
   peek(countMax: number): Promise<readonly Pending<T>[]>;
   /** True if the next items follow this cursor. */
