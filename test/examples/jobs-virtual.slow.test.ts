@@ -164,8 +164,9 @@ const SCENARIOS: Record<string, (scene: ReturnType<typeof sceneOf>) => Promise<v
     await start();
     await jobs.send('0', 'paid', null);
     for (const name of ['cancelled', 'paid']) await jobs.send('1', name);
+    const results = [await jobs.result('0'), await jobs.result('1')];
     await skipDays(3);
-    const results = await Promise.all(['0', '1', '2'].map((id) => jobs.result(id)));
+    results.push(await jobs.result('2'));
     expect([results, ship.mock.calls.length]).toEqual([['shipped', 'cancelled', 'unpaid'], 1]);
   },
   async 'Undo the work of a loser'({ start, add, jobs, queue, ship, refund }) {
@@ -241,7 +242,7 @@ test.each(jobSamples())('the sample of $heading does what its page says', async 
   expect(warnings().replace(/.*503.*\n/g, '')).toBe('');
 });
 
-test("an order of the workflow's samples is charged once, also if it is repeated an hour later", () =>
+test("an order of the samples is charged once, also if it is repeated an hour later", () =>
   withVirtualCluster(async (cluster) => {
     const sceneFor = (title: string) =>
       sceneOf(jobSamples().find(({ heading }) => heading === title)?.code ?? '', cluster);

@@ -84,7 +84,9 @@ test('each command of the tutorial prints what the page shows', async () => {
   const { entries } = await clerk.range({ prefix: 'queue/orders/' });
   for (const { key, lease } of entries) if (lease !== undefined) await clerk.delete(key);
   const killSecond = await start();
-  await expect.poll(() => orders.inspect('order-7')).toMatchObject({ waitsFor: ['paid'] });
+  await expect
+    .poll(() => orders.inspect('order-7'))
+    .toMatchObject({ waitsFor: ['paid', 'cancelled'] });
   await run();
   expect(await orders.result('order-7')).toBe('shipped');
   await Promise.all(Array.from({ length: commands.length }, run));

@@ -7,7 +7,7 @@ import { type ProcessContext, simulate } from '../../src/sim/app/index.ts';
 
 /*
  * An order is booked with the first carrier that answers. One branch begins with a read.
- * `simulate` slows a timer only at its first visit, and not on replay, so the fake is slow at times.
+ * `simulate` slows a timer only at its first visit, so the fake is slow at random.
  */
 
 collectWarnings();

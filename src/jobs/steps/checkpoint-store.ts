@@ -133,7 +133,8 @@ export class CheckpointStore {
     this.#sizes.set(key, size);
     if (this.#count <= checkpointsMax && this.bytes <= checkpointBytesMax) return;
     const [count, bytes] = [checkpointsMax, checkpointBytesMax].map(grouped);
-    const most = `a job has at most ${count} steps, sleeps, waits and races, of ${bytes} bytes together`;
+    const calls = 'steps, sleeps, waits and races';
+    const most = `a job has at most ${count} ${calls}, of ${bytes} bytes together`;
     throw new KvError('TOO_LARGE', `${this.#call.context.keys.what}: ${most}: split the job`);
   }
 

@@ -102,8 +102,9 @@ export class InferredRaces implements GapPolicy {
     if (!(isLate || this.#skipped.has(key)) || this.#hasWarnedOfLateCall) return;
     this.#hasWarnedOfLateCall = true;
     const name = JSON.stringify(this.#store.nameOf(key));
-    const said = `the handler has called ${name} after later steps, so a race may have another winner`;
-    this.#warn(`${said}; unless you have added or moved a step, check the job`);
+    const said = `the handler has called ${name} after later steps`;
+    const advice = 'unless you have added or moved a step, check the job';
+    this.#warn(`${said}, so a race may have another winner; ${advice}`);
   }
 
   noteReturn(): void {

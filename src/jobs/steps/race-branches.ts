@@ -42,6 +42,8 @@ interface OpaqueRace {
  * late call causes a warning, and how the new order is stored. No winner depends on it.
  */
 export class RaceBranches {
+  /** True once this run has called a race that no earlier run has stored. */
+  hasNewRace = false;
   /** The key of each promise that `step`, `sleep` and the other calls have returned. */
   readonly #keys = new WeakMap<object, string>();
   readonly #inRace = new Set<string>();

@@ -53,6 +53,7 @@ export class Races {
     const first = Promise.race(ends);
     const row = this.#store.row('races', name);
     const atMs = row?.atMs ?? Date.now();
+    if (row === null) this.#store.branches.hasNewRace = true;
     let winner = this.#winnerOf(race);
     if (winner === null) {
       if (row?.winner !== undefined && !branches.has(row.winner)) this.#warnOfLoss(race, row);

@@ -149,62 +149,6 @@ test('with removedSteps, a winner counts that ended before its rival began', () 
     expect(await end()).toBe('shipped');
   }));
 
-test('with removedSteps, a rollback fails no job that has passed a step of the newer release', () =>
-  withJob(async ({ work, end }) => {
-    const handler: JobHandler = async ({ run }, { step, sleep }) => {
-      await Promise.all([step('charge', () => wait(300)), step('reserve', () => wait(100))]);
-      if (run === 1) await step('audit', () => wait(50));
-      await sleep('night', 1_000);
-      return 'shipped';
-    };
-    work(handler, { removedSteps: [] });
-    expect([await end(), warnings()]).toEqual(['shipped', '']);
-  }));
-
-test('a job that waits for a removed step leaves the timeoutMs of other jobs in force', () =>
-  withJob(async ({ jobs, work, end }) => {
-    const handler: JobHandler = async ({ id, run }, { step, sleep }) => {
-      if (id === 'b') return await wait(run === 1 ? HOUR_MS : 1, run);
-      await Promise.all([run === 1 && step('old', () => 1), step('kept', () => wait(200))]);
-      return await sleep('night', 1_000);
-    };
-    work(handler, { removedSteps: [], timeoutMs: 2_000, onError() {} });
-    await wait(3_000).then(() => jobs.add(1, { id: 'b' }));
-    expect(await end('b')).toBe(2);
-  }));
-
-test.each([{}, { removedSteps: [] }])('an alert in a catch holds up no open wait: %j', (declared) =>
-  withJob(async ({ work, end }) => {
-    const handler: JobHandler = async ({ run }, { step, sleep }) => {
-      try {
-        const deadline = sleep('deadline', 3_000);
-        await step('ask', () => 1);
-        if (run === 1) await wait(10).then(down);
-        return await deadline.then(() => 'expired');
-      } catch (error) {
-        await step('alert', () => 1);
-        throw error;
-      }
-    };
-    work(handler, { ...declared, onError() {} });
-    expect([await end(), warnings()]).toEqual(['expired', '']);
-  }),
-);
-
-test.each([true, false])('a winner stays one after a throw, with a mail between: %s', (hasMail) =>
-  withJob(async ({ work, end }) => {
-    work(async ({ run }, { step, sleep, retryAfter }) => {
-      const ship = () => step('ship', () => 'shipped');
-      const late = sleep('deadline', 500);
-      const winner = await Promise.race([run === 1 ? ship() : wait(3_000).then(ship), late]);
-      if (hasMail) await step('mail', () => 1);
-      if (run === 1) throw retryAfter(1_000);
-      return winner;
-    });
-    expect(await end()).toBe('shipped');
-  }),
-);
-
 slow.each([{}, { globalConcurrency: 1, concurrency: 3 }, { globalConcurrency: 1 }])(
   'jobs that wait for a removed step hold up no new one, and keep the limit of %j',
   (limit) =>

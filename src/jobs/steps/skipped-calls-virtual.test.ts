@@ -8,7 +8,7 @@ const warnings = collectWarnings();
 const ANY = { removedSteps: 'any', leaseTtlMs: HOUR_MS, onError() {} } as const;
 const LATE = /job "a": the handler has called "\w+" after later steps.*use race/;
 
-/** Each run makes the calls of its release. Capitals are sleeps. Returns the runs that were slow. */
+/** Each run makes the calls of its release. Capitals are sleeps. Returns the slow runs. */
 function releases(calls: readonly string[], done: string[] = []): JobHandler {
   const slowRuns: number[] = [];
   return async ({ run }, { step, sleep }) => {

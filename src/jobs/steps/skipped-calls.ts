@@ -61,7 +61,10 @@ export class SkippedCalls implements GapPolicy {
     void Promise.allSettled([this.#store.loaded]).then(() => this.#warnIfLate(key, followsOutcome));
   }
 
-  /** A step that was added to a branch goes first, because the missing calls may follow it. */
+  /**
+   * A `race` that replaces a `Promise.race` must find the old winner by the order. A step that was
+   * added to one of its branches goes first, because the missing calls may follow it.
+   */
   choose(asked: Iterable<Gap>): Gap | null {
     let first: Gap | null = null;
     for (const gap of asked) {
@@ -72,7 +75,8 @@ export class SkippedCalls implements GapPolicy {
   }
 
   #isAddedToBranch({ key, outcome }: Gap): boolean {
-    if (outcome.stored !== null || !this.#store.branches.mayContain(key)) return false;
+    const { branches } = this.#store;
+    if (outcome.stored !== null || !branches.hasNewRace || !branches.mayContain(key)) return false;
     const row = this.#store.get(key);
     return row?.isAdded === true && row.dueMs === undefined;
   }
@@ -114,7 +118,7 @@ export class SkippedCalls implements GapPolicy {
     this.#hasReturned = true;
   }
 
-  /** A step in `catch` or `finally` is no rival of the calls that it has passed, or of later ones. */
+  /** A step in `catch` or `finally` is no rival of earlier or later calls. */
   async noteThrow(lastStep: string | null): Promise<void> {
     if (lastStep === null || !this.#store.order.hasPositions) return;
     const passed = this.#movedBefore.get(lastStep);
@@ -181,7 +185,8 @@ export class SkippedCalls implements GapPolicy {
     const isLate = this.#skipped.has(key) || this.#passed.has(key);
     if (!isLate || this.#hasWarned || this.#store.branches.mayContain(key)) return;
     this.#hasWarned = true;
-    const said = `the handler has called ${JSON.stringify(this.#store.nameOf(key))} after later steps`;
+    const name = JSON.stringify(this.#store.nameOf(key));
+    const said = `the handler has called ${name} after later steps`;
     const advice =
       'if it uses Promise.race, that may have another winner now: check the job, and use race; ' +
       'after a moved step or a slow await in Promise.all, nothing is wrong';

@@ -1,4 +1,3 @@
-import type { KvError } from '../../api/index.ts';
 import type { Transaction } from '../../client/index.ts';
 import {
   abandonScope,
@@ -8,7 +7,7 @@ import {
   scopesSince,
   traitsOf,
 } from '../../client/internal.ts';
-import { check, checkOptions, FUNCTION, NAME, warn } from '../../work/index.ts';
+import { check, checkOptions, FUNCTION, NAME } from '../../work/index.ts';
 import {
   type Keys,
   NEVER_MS,
@@ -30,11 +29,13 @@ import { Admission, type StepLocation } from './admission.ts';
 import { type Call, CheckpointStore } from './checkpoint-store.ts';
 import { Child, Siblings } from './child.ts';
 import type { CutAttempt } from './cut-attempts.ts';
+import { warnOfNull } from './events.ts';
 import { checkedItems, FanOut } from './fan-out.ts';
 import { Races } from './race.ts';
 import type { Outcome } from './race-branches.ts';
 import { SeenFailures } from './seen-failures.ts';
 import { attemptStep, type OpenStep, recordAttempt, StepScope } from './step-attempt.ts';
+import { TxRules } from './tx-rules.ts';
 import { type Wait, Waits } from './waits.ts';
 
 /*
@@ -82,12 +83,10 @@ export class StepRunner {
   readonly #keys: Keys;
   readonly #mark = markScopes();
   #parts: Parts | null = null;
-  #handlerTx: HandlerTx | null = null;
+  readonly #txRules: TxRules;
   /** Steps, and the calls of the store that the handler may wait for. */
   #running = 0;
   #onIdle: (() => void) | null = null;
-  /** The handler's `tx` reads one revision. It is `stale` if a step may commit after that. */
-  #view: 'none' | 'fixed' | 'read' | 'stale' = 'none';
   #isClosed = false;
   #rejections = 0;
   #outcomes = 0;
@@ -101,6 +100,7 @@ export class StepRunner {
   constructor(call: Call) {
     this.#call = call;
     this.#keys = call.context.keys;
+    this.#txRules = new TxRules(call, this.#mark);
   }
 
   /** True while the run waits for the queue, and not for the handler's code. */
@@ -159,13 +159,13 @@ export class StepRunner {
 
   /** Wraps the transaction that completes the job. */
   handlerTx(inner: Transaction): HandlerTx {
-    this.#handlerTx = new HandlerTx(
+    this.#txRules.handlerTx = new HandlerTx(
       this.#call.taken,
       inner,
       (read, isOwn) => this.#aroundRead(read, isOwn),
-      (tx) => this.#checkUse(tx),
+      (tx) => void (this.#parts !== null && this.#txRules.checkUse(tx)),
     );
-    return this.#handlerTx;
+    return this.#txRules.handlerTx;
   }
 
   /** See `JobRun.step`. */
@@ -371,8 +371,7 @@ export class StepRunner {
 
   #checkWork({ what }: Request, work: unknown): void {
     check(`${this.#keys.what}: ${what}`, work, FUNCTION);
-    if (this.#view === 'read') throw this.#staleError(what);
-    if (this.#view === 'fixed') this.#view = 'stale';
+    this.#txRules.noteStep(what);
   }
 
   #open(request: Request, given: Pick<OpenStep, 'kind' | 'work' | 'options'>): OpenStep {
@@ -380,7 +379,7 @@ export class StepRunner {
     const startedMs = store.row('retries', name)?.atMs ?? Date.now();
     store.history.noteStart(request.key);
     const isOptional = isNested || given.kind === 'checkpoint' || undefined;
-    const checkUse = (tx: HandlerTx): void => this.#checkUse(tx);
+    const checkUse = (tx: HandlerTx): void => this.#txRules.checkUse(tx);
     const outer = request.scopes.find((scope) => scope instanceof StepScope)?.step.name;
     const replayedEndMs = store.order.nextReplayedEnd();
     const own = { outer, startedMs, replayedEndMs, isOptional, checkUse };
@@ -493,7 +492,7 @@ export class StepRunner {
       // A wait that has ended keeps the value that its handler saw.
       const value = data === null && nullAsUndefined ? undefined : data;
       if (data === null && timeoutMs !== undefined && nullAsUndefined === undefined)
-        this.#warnOfNull(request);
+        warnOfNull(this.#call, request.what);
       const position = store.order.reserve(key);
       const isOptional = request.isNested || undefined;
       row = { ...row, isOver: true, endedMs: Date.now(), position, isOptional, isTimeout, value };
@@ -501,12 +500,6 @@ export class StepRunner {
     }
     await this.#deliver(request, row);
     return { value: row.isTimeout === true ? null : row.value };
-  }
-
-  #warnOfNull({ what }: Request): void {
-    const said = `${what} has got the data null, which the handler cannot tell from a timeout`;
-    const advice = 'check the job, and give nullAsUndefined: true to waitFor';
-    warn(this.#keys.whatJob(this.#call.taken.job.id), `${said}; ${advice}`);
   }
 
   /** Resolves when this call may go on. Otherwise the run ends once nothing else is at work. */
@@ -555,7 +548,7 @@ export class StepRunner {
     this.#checkOpen(what);
     this.#endTask();
     // The handler's `tx` would go on reading an old revision.
-    if (this.#view !== 'none') admission.idle.isAllowed = false;
+    if (this.#txRules.hasRead) admission.idle.isAllowed = false;
     await waits.until({ kind, name, dueMs, scopes, possibleLocks, round, ends });
     this.#running++;
     this.#checkOpen(what);
@@ -606,23 +599,8 @@ export class StepRunner {
   }
 
   async #aroundRead<T>(read: () => Promise<T>, isOwn: boolean): Promise<T> {
-    if (this.#view === 'stale' && !isOwn) throw this.#staleError('tx');
-    if (!isOwn) this.#view = 'read';
-    else if (this.#view === 'none') this.#view = 'fixed';
+    this.#txRules.noteRead(isOwn);
     return await this.#busy(this.#call.scheduler.inTurn(read()));
-  }
-
-  /** A later run skips a finished step, and with it the writes to any other transaction. */
-  #checkUse(tx: HandlerTx): void {
-    if (this.#parts === null) return;
-    const steps = scopesSince(this.#mark).filter((scope) => scope instanceof StepScope);
-    const current = steps.at(-1);
-    if (current?.step.call !== this.#call || current.tx === tx) return;
-    // A shared connection gives its callbacks the context of a parallel step.
-    if (tx !== this.#handlerTx && !steps.some((outer) => outer.tx === tx)) return;
-    throw this.#keys.invalid(
-      `${current.what} uses an outer tx: use the step's own tx, as in ({ tx }) => …`,
-    );
   }
 
   #checkOpen(what: string): void {
@@ -631,10 +609,5 @@ export class StepRunner {
       throw this.#keys.invalid(
         `${what} began after its handler ended: await each step before you return`,
       );
-  }
-
-  #staleError(what: string): KvError {
-    const advice = "read inside a step, or use the handler's tx only after the last one";
-    return this.#keys.invalid(`${what}: the handler's tx would miss a step's writes: ${advice}`);
   }
 }

@@ -1,0 +1,56 @@
+import type { KvError } from '../../api/index.ts';
+import { scopesSince } from '../../client/internal.ts';
+import type { HandlerTx } from '../records/handler-tx.ts';
+import type { Call } from './checkpoint-store.ts';
+import { StepScope } from './step-attempt.ts';
+
+/** Refuses the uses of a `tx` by which a handler would miss or lose the writes of a step. */
+export class TxRules {
+  /** The transaction that completes the job. */
+  handlerTx: HandlerTx | null = null;
+  readonly #call: Call;
+  readonly #mark: number;
+  /** The handler's `tx` reads one revision. It is `stale` if a step may commit after that. */
+  #view: 'none' | 'fixed' | 'read' | 'stale' = 'none';
+
+  /** `mark` is from `markScopes`, before the handler began. */
+  constructor(call: Call, mark: number) {
+    this.#call = call;
+    this.#mark = mark;
+  }
+
+  /** True once the handler's `tx` is tied to a revision. */
+  get hasRead(): boolean {
+    return this.#view !== 'none';
+  }
+
+  /** Call it before each read of the handler's `tx`. `isOwn`: the queue reads, as for an `add`. */
+  noteRead(isOwn: boolean): void {
+    if (this.#view === 'stale' && !isOwn) throw this.#staleError('tx');
+    if (!isOwn) this.#view = 'read';
+    else if (this.#view === 'none') this.#view = 'fixed';
+  }
+
+  /** Call it for each call of a step. */
+  noteStep(what: string): void {
+    if (this.#view === 'read') throw this.#staleError(what);
+    if (this.#view === 'fixed') this.#view = 'stale';
+  }
+
+  /** A later run skips a finished step, and with it the writes to any other transaction. */
+  checkUse(tx: HandlerTx): void {
+    const steps = scopesSince(this.#mark).filter((scope) => scope instanceof StepScope);
+    const current = steps.at(-1);
+    if (current?.step.call !== this.#call || current.tx === tx) return;
+    // A shared connection gives its callbacks the context of a parallel step.
+    if (tx !== this.handlerTx && !steps.some((outer) => outer.tx === tx)) return;
+    const advice = "use the step's own tx, as in ({ tx }) => …";
+    throw this.#call.context.keys.invalid(`${current.what} uses an outer tx: ${advice}`);
+  }
+
+  #staleError(what: string): KvError {
+    const said = `${what}: the handler's tx would miss a step's writes`;
+    const advice = "read inside a step, or use the handler's tx only after the last one";
+    return this.#call.context.keys.invalid(`${said}: ${advice}`);
+  }
+}
