@@ -25,18 +25,17 @@ import type { FanOutOptions } from '../run/fan-out.ts';
 import { checkStepOptions } from '../run/ignored-options.ts';
 import type { Next } from '../run/resumption.ts';
 import { CHILD_RULES, DELAY, STEP_RULES, WAIT_RULES } from '../run/rules.ts';
-import { Admission, type StepLocation } from './admission.ts';
-import { type Call, CheckpointStore } from './checkpoint-store.ts';
-import { Child, Siblings } from './child.ts';
+import type { StepLocation } from './admission.ts';
+import type { Call, CheckpointStore } from './checkpoint-store.ts';
+import { Child } from './child.ts';
 import type { CutAttempt } from './cut-attempts.ts';
 import { warnOfNull } from './events.ts';
 import { checkedItems, FanOut } from './fan-out.ts';
-import { Races } from './race.ts';
 import type { Outcome } from './race-branches.ts';
-import { SeenFailures } from './seen-failures.ts';
+import { makeParts, type Parts } from './runner-parts.ts';
 import { attemptStep, type OpenStep, recordAttempt, StepScope } from './step-attempt.ts';
 import { TxRules } from './tx-rules.ts';
-import { type Wait, Waits } from './waits.ts';
+import type { Wait } from './waits.ts';
 
 /*
  * A workflow must survive its process, but a JavaScript function cannot be saved halfway. So the
@@ -48,21 +47,6 @@ import { type Wait, Waits } from './waits.ts';
  * stored, and each run gets the outcomes in the same order (outcome-order.ts). Decision 0027 has
  * the reasons.
  */
-
-/** A handler without steps or waits makes none of these, and reads nothing. */
-interface Parts {
-  readonly store: CheckpointStore;
-  readonly admission: Admission;
-  readonly waits: Waits;
-  readonly failures: SeenFailures;
-  readonly races: Races;
-  readonly siblings: Siblings;
-  /** The keys that this call has used, each with the step around it. */
-  readonly used: Map<string, StepScope | null>;
-  /** An outer step's next attempt joins its inner ones, which may still run. */
-  readonly nested: Map<string, Promise<Outcome>>;
-  readonly running: Set<StepScope>;
-}
 
 type Surroundings = Pick<Wait, 'scopes' | 'possibleLocks' | 'round'>;
 type Kind = 'step' | 'checkpoint' | 'sleep' | 'waitFor' | 'child' | 'fanOut' | 'race';
@@ -325,7 +309,7 @@ export class StepRunner {
     this.#parts?.waits.resumeIfSuspended();
     this.#checkOpen(what);
     if (this.#parts === null) {
-      this.#parts = this.#makeParts();
+      this.#parts = makeParts(this.#call, () => this.#running > 0);
       this.#parts.store.noteCall(section, name);
     }
     const { store, used, admission } = this.#parts;
@@ -348,25 +332,6 @@ export class StepRunner {
     if (kind === 'child' || kind === 'fanOut') admission.idle.noteCall(key);
     if (outer !== null) outer.hasInner = true;
     return { ...this.#parts, name, what, key, ...around, isNested: outer !== null };
-  }
-
-  #makeParts(): Parts {
-    const store = new CheckpointStore(this.#call);
-    store.loaded.catch(this.#call.interrupt);
-    const admission = new Admission(this.#call);
-    const waits = new Waits(this.#call, store, admission, () => this.#running > 0);
-    const failures = new SeenFailures(this.#keys.what, store);
-    return {
-      store,
-      admission,
-      waits,
-      failures,
-      races: new Races(this.#call, store, failures),
-      siblings: new Siblings(this.#call),
-      used: new Map(),
-      nested: new Map(),
-      running: new Set(),
-    };
   }
 
   #checkWork({ what }: Request, work: unknown): void {

@@ -1,0 +1,43 @@
+import { Admission } from './admission.ts';
+import { type Call, CheckpointStore } from './checkpoint-store.ts';
+import { Siblings } from './child.ts';
+import { Races } from './race.ts';
+import type { Outcome } from './race-branches.ts';
+import { SeenFailures } from './seen-failures.ts';
+import type { StepScope } from './step-attempt.ts';
+import { Waits } from './waits.ts';
+
+/** The state of a `StepRunner`. A handler without steps or waits makes none, and reads nothing. */
+export interface Parts {
+  readonly store: CheckpointStore;
+  readonly admission: Admission;
+  readonly waits: Waits;
+  readonly failures: SeenFailures;
+  readonly races: Races;
+  readonly siblings: Siblings;
+  /** The keys that this call has used, each with the step around it. */
+  readonly used: Map<string, StepScope | null>;
+  /** An outer step's next attempt joins its inner ones, which may still run. */
+  readonly nested: Map<string, Promise<Outcome>>;
+  readonly running: Set<StepScope>;
+}
+
+/** `isBusy` tells if a step, or a call of the store, is running. */
+export function makeParts(call: Call, isBusy: () => boolean): Parts {
+  const store = new CheckpointStore(call);
+  store.loaded.catch(call.interrupt);
+  const admission = new Admission(call);
+  const waits = new Waits(call, store, admission, isBusy);
+  const failures = new SeenFailures(call.context.keys.what, store);
+  return {
+    store,
+    admission,
+    waits,
+    failures,
+    races: new Races(call, store, failures),
+    siblings: new Siblings(call),
+    used: new Map(),
+    nested: new Map(),
+    running: new Set(),
+  };
+}
