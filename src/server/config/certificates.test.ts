@@ -150,7 +150,7 @@ test('a revoked issuer locks its holders out, also where certificates are option
   await expect(ask(url, { caFile, ...lost.holder })).rejects.toThrow();
 });
 
-test('a shared list counts for holders of an issuer without one, and for no authority', async () => {
+test('a shared list counts for holders of an issuer without one, not for authorities', async () => {
   const [team, keeper] = [issuing('team', { serial: 0x77n }), new Authority('keeper')];
   onTestFinished(() => keeper.remove());
   keeper.revoke({ certFile: team.caFile }, elsewhere);
