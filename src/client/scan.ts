@@ -33,7 +33,7 @@ const SCAN_NAMES: OptionNames<ScanOptions<As>> = {
 
 /** Lets `batch` read the keys of a scan in its own steps. Copies of the package share this type. */
 export interface ScanPlan {
-  readonly core: Origin['core'];
+  readonly core: NonNullable<Origin['core']>;
   /** The read that the caller has asked for. */
   readonly whole: Range;
   pages(part: Range): ReturnType<typeof pagesOf>;

@@ -47,7 +47,8 @@ export interface Recording {
 
 /** The key of a scan from which an item was made. */
 export interface Origin {
-  readonly core: Pick<Core, 'prefix' | 'life' | 'rivals'>;
+  /** Of the scan. Null for the clerk of the batch. */
+  readonly core: Pick<Core, 'prefix' | 'life' | 'rivals'> | null;
   readonly key: Uint8Array;
   readonly modRevision: number;
 }
@@ -159,7 +160,9 @@ export class SharedAttempt implements Recorder {
   require(compares: readonly Compare[]): void {
     this.#addConditions(compares, this.#isCounting);
     this.#item.hasCondition ||= this.#isCounting;
-    if (this.#isCounting) for (const { range } of compares) this.#expectUntouched(range);
+    // Conditions see the state before the commit, so no earlier item may write their keys.
+    this.#item.hasClash ||=
+      this.#isCounting && compares.some(({ range }) => this.#isWritten(range));
   }
 
   uncounted(add: () => void): void {
@@ -183,7 +186,12 @@ export class SharedAttempt implements Recorder {
     if (range === null) return;
     const operand = { target: 'modRevision', value: origin.modRevision } as const;
     this.#addConditions([{ range, relation: 'equal', operand }], false);
-    this.#expectUntouched(range);
+  }
+
+  /** True if an accepted item writes that key, so that the next item is outdated. */
+  isOutdated(origin: Origin): boolean {
+    const range = this.#rangeOf(origin);
+    return range !== null && this.#isWritten(range);
   }
 
   /** No other item may write in the transaction of the present one. */
@@ -195,7 +203,7 @@ export class SharedAttempt implements Recorder {
   keysSet(origin: Origin): Uint8Array[] {
     if (this.#rangeOf(origin) === null) return [];
     return this.#item.calls.flatMap(usesOf).flatMap((use) => {
-      const key = use.effect === 'sets' && renamed(use.key, this.#core, origin.core);
+      const key = use.effect === 'sets' && renamed(use.key, this.#core, origin.core ?? this.#core);
       return key ? [key] : [];
     });
   }
@@ -305,6 +313,7 @@ export class SharedAttempt implements Recorder {
 
   /** Null if the key is in another cluster, or outside this clerk's namespace. */
   #rangeOf({ core: other, key }: Origin): KeyRange | null {
+    if (other === null) return singleKey(key);
     const { rivals, life } = this.#core;
     // All views of one clerk have the same `rivals`.
     if (rivals !== other.rivals && (life === null || life !== other.life)) return null;
@@ -333,9 +342,8 @@ export class SharedAttempt implements Recorder {
     for (const compare of compares) this.#size.bytes += compareBytesOf(compare);
   }
 
-  /** Conditions see the state before the commit, so no earlier item may write their keys. */
-  #expectUntouched(range: KeyRange): void {
-    this.#item.hasClash ||= this.#kept.some((call) => mayWrite(call, range));
+  #isWritten(range: KeyRange): boolean {
+    return this.#kept.some((call) => mayWrite(call, range));
   }
 
   #record(call: Call): void {
@@ -390,8 +398,8 @@ export class SharedAttempt implements Recorder {
 /** A key of one namespace as another names it. Null if it lies outside. */
 function renamed(
   key: Uint8Array,
-  from: Origin['core'],
-  { prefix }: Origin['core'],
+  from: Pick<Core, 'prefix'>,
+  { prefix }: Pick<Core, 'prefix'>,
 ): Uint8Array | null {
   const whole = concatBytes([from.prefix, key]);
   const isBelow =

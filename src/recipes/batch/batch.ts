@@ -1,6 +1,6 @@
 import type { Clerk, Entry, Transaction, ValueAs } from '../../client/index.ts';
 import { type Origin, type ScanPlan, scanPlanOf } from '../../client/internal.ts';
-import { utf8Bytes } from '../../lib/index.ts';
+import { isBytes, utf8Bytes } from '../../lib/index.ts';
 import {
   check,
   checkOptions,
@@ -82,16 +82,21 @@ function sourceOf<T>(
   { itemKey, signal }: BatchOptions<T>,
   { what, key, context }: { what: string; key: string; context: RecipeContext },
 ): Source<T> {
-  const scan = scanPlanOf(items);
-  // A scan with one of these options means a fixed list of keys.
-  const plan = scan?.whole.limit === null && scan.whole.revision === null ? scan : null;
-  if (plan !== null && itemKey !== undefined) {
+  const plan = scanPlanOf(items);
+  // A scan at a given revision means a fixed list of keys.
+  const isFixed = plan !== null && plan.whole.revision !== null;
+  if (plan !== null && !isFixed && itemKey !== undefined) {
     return new MigrationSource(plan, context, key) as Source<unknown> as Source<T>;
   }
-  const originOf = plan === null ? undefined : (item: T) => originIn(plan, item as Entry<ValueAs>);
-  return new ListSource(items, { what, clock: context.clock, signal, itemKey, originOf });
+  const originOf = (item: T): Origin | null => (isFixed ? null : originIn(plan, item));
+  const isScan = plan !== null && !isFixed;
+  return new ListSource(items, { what, clock: context.clock, signal, itemKey, originOf, isScan });
 }
 
-function originIn({ core }: ScanPlan, { key, modRevision }: Entry<ValueAs>): Origin {
-  return { core, key: typeof key === 'string' ? utf8Bytes(key) : key, modRevision };
+/** Null unless the item is an entry of the store. */
+function originIn(plan: ScanPlan | null, item: unknown): Origin | null {
+  if (typeof item !== 'object' || item === null || !('modRevision' in item)) return null;
+  const { key, modRevision } = item as Entry<ValueAs>;
+  const bytes = typeof key === 'string' ? utf8Bytes(key) : key;
+  return isBytes(bytes) ? { core: plan?.core ?? null, key: bytes, modRevision } : null;
 }

@@ -105,7 +105,7 @@ test('a write into a key that is still to be migrated is refused', async () => {
   };
   await expect(migrate(shift)).rejects.toThrow('"p/0": it writes "p/1", which exists');
   await world.run(
-    batch(clerk, 'b', clerk.scan({ prefix: 'p/' }, { descending: true }), shift, BY_KEY),
+    batch(clerk, 'c', clerk.scan({ prefix: 'p/' }, { descending: true }), shift, BY_KEY),
   );
   expect(await stored()).toBe(
     upTo(9)
@@ -114,20 +114,44 @@ test('a write into a key that is still to be migrated is refused', async () => {
   );
 });
 
-test('a key that an earlier item deletes is no item', async () => {
+test('a key that an earlier item deletes never meets the function', async () => {
   const { migrate, stored } = await prices();
   await migrate((entry, tx) => {
+    expect(Number(entry.key.slice(2)) % 2).toBe(0);
     times100(entry, tx);
     tx.delete(`p/${Number(entry.key.slice(2)) + 1}`);
   });
   expect(await stored()).toBe('0=700 2=700 4=700 6=700 8=700');
 });
 
+test('a migration keeps its start if its first key fails', async () => {
+  const { world, migrate, stored } = await prices();
+  await expect(migrate(() => expect.fail('bug'))).rejects.toThrow('bug');
+  world.put('p/9', 'new');
+  await migrate();
+  expect(await stored()).toBe(`${ALL_CONVERTED} 9=new`);
+});
+
+test('a trial with a limit is continued by the whole scan', async () => {
+  const { world, clerk, migrate, stored } = await prices();
+  const trial = batch(clerk, 'b', clerk.scan({ prefix: 'p/' }, { limit: 3 }), times100, BY_KEY);
+  expect(await world.run(trial)).toEqual({ done: 3, skipped: 0 });
+  expect([await migrate(), await stored()]).toEqual([{ done: 9, skipped: 3 }, ALL_CONVERTED]);
+});
+
+test('a list of entries whose keys are rewritten causes a warning', async () => {
+  using warned = spyOnWarnings();
+  const { world, clerk } = await prices();
+  const { entries } = await world.run(clerk.range({ prefix: 'p/' }));
+  await world.run(batch(clerk, 'b', entries, times100, BY_KEY));
+  expect(warned.mock.calls.map(([said]) => said).join()).toContain('pass clerk.scan directly');
+});
+
 test('a name keeps its span, and its kind of input', async () => {
   const { world, clerk, half } = await prices();
   await half();
   const other = batch(clerk, 'b', clerk.scan({ prefix: 'q/' }), times100, BY_KEY);
-  expect((await world.refusal(other)).message).toContain('a migration of other keys');
+  expect((await world.refusal(other)).message).toContain('another span or direction');
   const list = batch(clerk, 'b', upTo(9), append);
   expect((await world.refusal(list)).message).toContain('pass its clerk.scan directly');
 });

@@ -26,8 +26,8 @@ export interface ListOptions<T> {
   readonly clock: Clock;
   readonly signal: AbortSignal | undefined;
   readonly itemKey: ((item: T) => unknown) | undefined;
-  /** Set if the items are the entries of a scan. */
-  readonly originOf: ((item: T) => Origin) | undefined;
+  readonly originOf: (item: T) => Origin | null;
+  readonly isScan: boolean;
 }
 
 /** Streams and generators that a batch has begun to read. A second reader would miss items. */
@@ -166,21 +166,16 @@ export class ListSource<T> implements Source<T> {
   }
 
   #editedError({ done }: Cursor, difference: string): KvError {
-    const { itemKey, originOf } = this.#options;
+    const { itemKey, isScan } = this.#options;
     const said = `${done} items are stored under this name, but this input ${difference}`;
-    const advice =
-      originOf !== undefined && itemKey === undefined
-        ? 'if the batch itself changes these keys, add the option itemKey: ({ key }) => key'
-        : 'restore that input, or give only the items that are not stored a new name';
     const hint =
-      originOf === undefined && itemKey === undefined
-        ? '; a batch whose items have a field that changes needs itemKey from its first call'
-        : '';
-    const scanHint =
-      originOf === undefined && itemKey !== undefined
-        ? '; a batch that changes the keys of a scan needs that clerk.scan itself as its input'
-        : '';
-    return new KvError('INVALID_ARGUMENT', `${said}: ${advice}${hint}${scanHint}`);
+      itemKey === undefined
+        ? 'a batch whose items have a field that changes needs itemKey from its first call'
+        : 'a batch that changes the keys of a scan needs that clerk.scan itself as its input';
+    const advice = isScan
+      ? 'if the batch itself changes these keys, add the option itemKey: ({ key }) => key'
+      : `restore that input, or give only the items that are not stored a new name; ${hint}`;
+    return new KvError('INVALID_ARGUMENT', `${said}: ${advice}`);
   }
 
   #add(result: IteratorResult<T>): void {
@@ -189,7 +184,6 @@ export class ListSource<T> implements Source<T> {
     const [item, index] = [result.value, this.position + this.#pending.length];
     const label = (): string => `item ${index}`;
     const { identity, whole } = this.#textsOf(item, label);
-    const { originOf } = this.#options;
     const expectUnchanged = (): void => {
       if (typeof item !== 'object') return;
       const now = this.#textsOf(item, label);
@@ -201,7 +195,7 @@ export class ListSource<T> implements Source<T> {
       item: () => item,
       label,
       expectUnchanged,
-      origin: originOf?.(item) ?? null,
+      origin: this.#options.originOf(item),
       identity,
       whole,
       recording: null,
@@ -220,7 +214,8 @@ export class ListSource<T> implements Source<T> {
     const key = itemKey(item);
     const identity = key == null ? new Error(`is ${key}`) : textOrError(key);
     if (identity instanceof Error) {
-      const said = `the itemKey of ${label()} ${messageOf(identity)}: return an id, without await`;
+      const advice = 'return an id from the item, which is the only argument, and no promise';
+      const said = `the itemKey of ${label()} ${messageOf(identity)}: ${advice}`;
       throw new KvError('INVALID_ARGUMENT', said, { cause: identity });
     }
     return { identity, whole: whole instanceof Error ? null : whole };

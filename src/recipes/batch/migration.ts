@@ -40,6 +40,8 @@ export class MigrationSource implements Source<Entry<ValueAs>> {
   #after: Uint8Array | null = null;
   #revision: number | null = null;
   #hasEnded = false;
+  /** True if the last read has found no further item. */
+  #isAtEnd = false;
   #pending: readonly Found[] = [];
 
   constructor(plan: ScanPlan, context: RecipeContext, cursorKey: string) {
@@ -53,8 +55,13 @@ export class MigrationSource implements Source<Entry<ValueAs>> {
 
   async peek(countMax: number): Promise<readonly Found[]> {
     // Each key takes a condition of the commit.
-    const count = Math.min(countMax, API_LIMITS.txnOperationsMax);
-    const kvs = this.#hasEnded ? [] : await this.#read(count);
+    const left = (this.#plan.whole.limit ?? Number.POSITIVE_INFINITY) - this.position;
+    const count = Math.min(countMax, API_LIMITS.txnOperationsMax, left);
+    if (this.#hasEnded || count <= 0) return [];
+    const kvs = await this.#read(count);
+    this.#isAtEnd = kvs.length === 0;
+    // The start is stored first. It must hold even if the function fails for the first key.
+    if (this.#known === null) return [];
     // An unchanged key keeps its recorded calls, unless its index has changed.
     const before = this.#pending;
     const portion = kvs.map((kv, at) => {
@@ -72,7 +79,8 @@ export class MigrationSource implements Source<Entry<ValueAs>> {
 
   /** The end is stored too. A later call on a span that was empty would otherwise find new keys. */
   cursorAfter(count: number): MigrationCursor | null {
-    if (this.#hasEnded || this.#revision === null) return null;
+    const isNew = count > 0 || this.#isAtEnd || this.#known === null;
+    if (this.#hasEnded || this.#revision === null || !isNew) return null;
     const last = this.#pending[count - 1]?.kv.key ?? this.#after;
     return {
       v: 2,
@@ -80,7 +88,7 @@ export class MigrationSource implements Source<Entry<ValueAs>> {
       span: this.#span,
       revision: this.#revision,
       after: last && Buffer.from(last).toString('base64url'),
-      ended: count === 0,
+      ended: this.#isAtEnd,
     };
   }
 
@@ -91,11 +99,12 @@ export class MigrationSource implements Source<Entry<ValueAs>> {
   }
 
   async catchUp(cursor: Cursor): Promise<void> {
-    this.#pending = [];
+    [this.#pending, this.#isAtEnd] = [[], false];
     if (cursor.v === 1) return await this.#convert(cursor);
     if (cursor.span === this.#span) return this.#adopt(cursor);
-    const said = `this name belongs to a migration of other keys, which has done ${cursor.done}`;
-    throw new KvError('INVALID_ARGUMENT', `${said}: restore its scan, or choose another name`);
+    const said = `a scan with another span or direction has migrated ${cursor.done} keys`;
+    const advice = 'restore that scan, or choose another name if you mean other keys';
+    throw new KvError('INVALID_ARGUMENT', `${said} under this name: ${advice}`);
   }
 
   /** The function would meet its own output there, and convert it again. */
@@ -106,6 +115,7 @@ export class MigrationSource implements Source<Entry<ValueAs>> {
       const { value: page } = await pages({
         ...whole,
         range: singleKey(key),
+        limit: 1,
         keysOnly: true,
       }).next();
       if (page?.kvs.some((kv) => this.#isItem(kv)) !== true) return;

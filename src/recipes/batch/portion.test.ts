@@ -242,7 +242,9 @@ test('errors name a cure that exists', async () => {
     world.put('hot', `${world.clock.nowMs()}`);
     world.clock.sleep(1_000);
   };
-  expect((await world.refusal(run([1], contended))).message).toMatch(/"hot".*read fewer keys$/);
+  expect((await world.refusal(run([1], contended))).message).toMatch(
+    /"hot".*make the function quicker$/,
+  );
   await world.run(run([1]));
   const ofLock = await world.refusal(withLock(clerk, 'batch', () => {}));
   expect(ofLock.message).toMatch(/"batch\/b" has no lease.* such as "locks\/batch"$/);

@@ -70,6 +70,7 @@ export class PortionWriter<T, D extends ValueAs> {
     try {
       if (shared === undefined) return await this.#writeAlone(current, tx, shown);
       for (current of portion) {
+        if (source.isLive && current.origin !== null && shared.isOutdated(current.origin)) break;
         isAwaited = await this.#run(current, shared, shown);
         signal?.throwIfAborted();
         if (!isAwaited || !this.#tryToAccept(current, shared)) break;
@@ -148,7 +149,7 @@ export class PortionWriter<T, D extends ValueAs> {
   #noteRun(pending: Pending<T>, { item: { calls } }: SharedAttempt): void {
     if (pending.hasWritten === true && calls.length === 0 && !this.#hasWarned.ofState) {
       this.#hasWarned.ofState = true;
-      const said = `${pending.label()} has run again without using tx, so its first writes are lost`;
+      const said = `${pending.label()} has run again without using tx, so it stores nothing`;
       warn(this.#task.what, `${said}: if the function remembers items in a variable, use tx.get`);
     }
     pending.hasWritten ||= calls.some(({ type }) => type !== 'read');
@@ -170,9 +171,10 @@ export class PortionWriter<T, D extends ValueAs> {
   #warnOfScan(): void {
     if (this.#hasWarned.ofScan) return;
     this.#hasWarned.ofScan = true;
-    const said = 'it changes the keys that it scans, so it cannot go on after a failure';
+    const said = 'it changes the keys that it has read before, so it may not go on after a failure';
     const risk = 'and it can overwrite the changes of others';
-    warnOfInput(this.#task.what, `${said}, ${risk}: add the option itemKey: ({ key }) => key`);
+    const advice = 'pass clerk.scan directly, and add the option itemKey: ({ key }) => key';
+    warnOfInput(this.#task.what, `${said}, ${risk}: ${advice}`);
   }
 
   /** `isAwaited` is false after a failure, at which the function's other branches may go on. */

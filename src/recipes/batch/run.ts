@@ -107,7 +107,7 @@ export class BatchRun<T, D extends ValueAs> {
       this.#portion = null;
       const portion = await source.peek(itemsMax);
       const value = await tx.get(key);
-      this.#isEmpty = this.#written === 0 && !value?.startsWith('{"v":');
+      this.#isEmpty = this.#written === 0 && !/^\{"v":\d+,"done":[1-9]/.test(value ?? '');
       const cursor = decodeCursor(key, value);
       if (!source.isAt(cursor)) return { type: 'overtaken', cursor };
       if (portion.length === 0 && source.cursorAfter(0) === null) return { type: 'ended' };
@@ -122,7 +122,8 @@ export class BatchRun<T, D extends ValueAs> {
     source.pass(written.items);
     this.#written += written.items;
     this.#hasWrites ||= written.hasWrites;
-    [this.#sessionEnds, this.#isEmpty, this.#portion] = [0, false, null];
+    this.#isEmpty &&= written.items === 0;
+    [this.#sessionEnds, this.#portion] = [0, null];
     this.#limits.noteCommit({ ...written, tookMs: context.clock.nowMs() - sentMs });
   }
 
@@ -167,7 +168,10 @@ export class BatchRun<T, D extends ValueAs> {
     // The caller has not written this transaction, and cannot give it options.
     const said = error.message
       .replace(/^atomically: /, '')
-      .replace(', read fewer keys, or raise retryForMs', ', or read fewer keys');
+      .replace(
+        /let all writers .* retryForMs/,
+        'pause those writers, or make the function quicker',
+      );
     const options = { cause: error, isOutcomeUnknown: error.outcome === 'unknown' };
     return new KvError(error.code, `${pending.label()}: ${said}`, options);
   }

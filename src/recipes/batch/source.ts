@@ -31,11 +31,11 @@ export interface Source<T> {
   readonly isLive: boolean;
   /** @throws KvError if this item sets a key that is a later item. */
   expectNoLaterItem?(origin: Origin, keys: readonly Uint8Array[]): Promise<void>;
-  /** The next items, up to `countMax`. Empty at the end. */
+  /** The next items, up to `countMax`. Empty at the end, or if a cursor must be stored first. */
   peek(countMax: number): Promise<readonly Pending<T>[]>;
   /** True if the next items follow this cursor. */
   isAt(cursor: Cursor | null): boolean;
-  /** The cursor after so many of the next items. For 0: the cursor of the end, if there is one. */
+  /** The cursor after so many of the next items. For 0: null if there is nothing to store. */
   cursorAfter(count: number): Cursor | null;
   /** So many of the next items are stored. */
   pass(count: number): void;
