@@ -13,16 +13,13 @@ function releases(calls: readonly string[], done: string[] = []): JobHandler {
   const slowRuns: number[] = [];
   return async ({ run }, { step, sleep }) => {
     const startMs = Date.now();
-    try {
-      for (const name of calls[run - 1] ?? calls.at(-1) ?? '') {
-        if (name === name.toLowerCase()) await step(name, () => done.push(name));
-        else await sleep(name, 400);
-        if (Date.now() - startMs > 900 && !slowRuns.includes(run)) slowRuns.push(run);
-      }
-      return slowRuns;
-    } finally {
+    for (const name of calls[run - 1] ?? calls.at(-1) ?? '') {
+      if (name === name.toLowerCase()) await step(name, () => done.push(name));
+      else await sleep(name, 400);
       expect(Date.now() - startMs).toBeLessThan(4_000);
+      if (Date.now() - startMs > 900 && !slowRuns.includes(run)) slowRuns.push(run);
     }
+    return slowRuns;
   };
 }
 
@@ -36,7 +33,7 @@ test.each([
 ])('%s costs one run a second, and no step runs twice', (_, calls, slowRuns, warned) =>
   withJob(async ({ work, end }) => {
     const done: string[] = [];
-    work(releases(calls, done), { ...ANY, timeoutMs: 510, attempts: 1 });
+    work(releases(calls, done), { ...ANY, attempts: 1 });
     expect([await end(), done]).toEqual([slowRuns, [...new Set(done)]]);
     expect(warnings()).toMatch(warned);
   }),
@@ -46,6 +43,17 @@ test('a step that is removed from each round of a loop costs three seconds in al
   withJob(async ({ work, end }) => {
     work(releases(['a1b2c3d4e5f6X', '123456XY']), { ...ANY, attempts: 1 });
     expect(await end()).toEqual([2]);
+  }));
+
+test("the wait for a removed step does not use up the worker's timeoutMs", () =>
+  withJob(async ({ work, end }) => {
+    const handler: JobHandler = async ({ run }, { step, sleep }) => {
+      if (run === 1) await step('old', () => 1);
+      await step('kept', () => 1);
+      return await wait(300).then(() => (run === 1 ? sleep('night', 1_000) : 'done'));
+    };
+    work(handler, { ...ANY, timeoutMs: 550, attempts: 1 });
+    expect(await end()).toBe('done');
   }));
 
 test('a step can become a child with a new name while its job waits', () =>

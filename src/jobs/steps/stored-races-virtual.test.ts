@@ -66,7 +66,16 @@ test('a race suspends its job, and inspect shows it while it is open and afterwa
     expect(await entry()).toMatchObject({ kind: 'step', state: 'done', race: { winner: 'paid' } });
   }));
 
-test('an inner race that has ended first also wins after a time without workers', () =>
+test('the write of an inner race lets no later outcome win the outer one', () =>
+  withJob(async ({ work, end }) => {
+    work(async (_, run) => {
+      const inner = race(run, 'inner', { first: run.step('first', () => wait(100)) });
+      return (await race(run, 'outer', { inner, late: run.step('late', () => wait(100)) })).winner;
+    }, ANY);
+    expect(await end()).toBe('inner');
+  }));
+
+slow('an inner race that has ended first also wins after a time without workers', () =>
   withJob(async ({ jobs, work, end }) => {
     const handler: JobHandler = async (_, run) => {
       const inner = race(run, 'inner', { paid: run.waitFor('paid'), no: run.waitFor('no') });
@@ -76,7 +85,8 @@ test('an inner race that has ended first also wins after a time without workers'
     await jobs.send('a', 'paid').then(() => wait(3_000));
     work(handler, ANY);
     expect(await end()).toBe('inner');
-  }));
+  }),
+);
 
 test("a step's failure wins a race until retry reopens that step", () =>
   withJob(async ({ jobs, work, end }) => {
@@ -114,7 +124,7 @@ test.each<[string, (error: unknown, run: JobRun) => unknown]>([
 ])('a failed read wins no race if the handler %s its error and throws', (_, react) =>
   withJob(async ({ work, end }) => {
     work(async ({ run: count }, run) => {
-      const paid = () => wait(10).then(() => (count === 1 ? down() : run.waitFor('paid')));
+      const paid = () => (count === 1 ? down() : run.waitFor('paid'));
       try {
         return (await race(run, 'r', { paid, late: run.sleep('deadline', 3_000) })).winner;
       } catch (error) {
