@@ -242,7 +242,7 @@ test.each(jobSamples())('the sample of $heading does what its page says', async 
   expect(warnings().replace(/.*503.*\n/g, '')).toBe('');
 });
 
-test("an order of the samples is charged once, also if it is repeated an hour later", () =>
+test('an order of the samples is charged once, also if it is repeated an hour later', () =>
   withVirtualCluster(async (cluster) => {
     const sceneFor = (title: string) =>
       sceneOf(jobSamples().find(({ heading }) => heading === title)?.code ?? '', cluster);
