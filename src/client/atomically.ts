@@ -1,5 +1,5 @@
 import { KvError, validateOperation } from '../api/index.ts';
-import type { OptionNames } from '../io/index.ts';
+import { type OptionNames, warnOfIgnored } from '../io/index.ts';
 import { assert } from '../lib/index.ts';
 import { expected, expectFunction, expectObject } from './arguments.ts';
 import type { Recorder, Reviser } from './attempt.ts';
@@ -219,7 +219,8 @@ function transactionOf<D extends ValueAs>(
       open().put(putOf(key, value, options, formatOf(view, options)));
       checkRoom('tx.put');
     },
-    delete(span) {
+    delete(span, ...more: unknown[]) {
+      warnOfOptions('tx.delete', more, 'Read the keys first if you need their values');
       const operation = deleteOf(span, false);
       refuse('tx.delete', validateOperation(operation));
       open().delete(operation.range);
@@ -230,7 +231,8 @@ function transactionOf<D extends ValueAs>(
       open().change(incrementOf(key, options));
       checkRoom('tx.increment');
     },
-    append(key, value) {
+    append(key, value, ...more: unknown[]) {
+      warnOfOptions('tx.append', more, 'For a time to live, use tx.get and tx.put');
       open().change({ type: 'append', key: bytesOf(key, 'key'), value: bytesOf(value, 'value') });
       checkRoom('tx.append');
     },
@@ -250,6 +252,11 @@ function transactionOf<D extends ValueAs>(
     prefix: core.prefix.slice(),
   };
   return Object.defineProperty(tx, INTERNALS, { value: internalsFor(core, access) });
+}
+
+function warnOfOptions(what: string, [options]: readonly unknown[], advice: string): void {
+  if (typeof options !== 'object' || Object.keys(options ?? {}).length === 0) return;
+  warnOfIgnored(what, 'it takes no options, and ignores them', advice);
 }
 
 function internalsFor(core: Core, access: Access): Internals {

@@ -58,6 +58,11 @@ test.each<[string | null, (clerk: Clerk) => unknown]>([
   ['only the first key', (clerk) => clerk.txn({ success: [{ move: ALL, to: 'new/' }] })],
   [null, (clerk) => clerk.move(ALL, 'new/', { limit: 1 })],
   [null, (clerk) => clerk.move('k/a', 'b')],
+  [
+    'tx.append: it takes no options',
+    (clerk) => clerk.atomically((tx) => Reflect.apply(tx.append, tx, ['k', 'v', { ttlMs: 9_000 }])),
+  ],
+  [null, (clerk) => clerk.atomically((tx) => ['a', 'b'].map(tx.delete))],
   ['without blockDuration', (clerk) => rateLimiter(clerk, { ...LIMITER, blockOnConsumed: 9 })],
   ['without execEvenly', (clerk) => rateLimiter(clerk, { ...LIMITER, execEvenlyMinDelayMs: 9 })],
   ['never ends', (clerk) => rateLimiter(clerk, { points: 5, duration: 0, execEvenly: true })],

@@ -210,7 +210,7 @@ export class SharedAttempt implements Recorder {
 
   /** Names a call of the present item that is still under way. Null for none. */
   get openCall(): string | null {
-    return this.#item.openReads > 0 ? 'a read of tx' : this.#attempt.openCall;
+    return this.#attempt.openCall ?? (this.#item.openReads > 0 ? 'a read of tx' : null);
   }
 
   /** True if a read has failed. The attempt cannot commit then. */

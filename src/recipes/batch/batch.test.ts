@@ -4,6 +4,7 @@ import { Readable } from 'node:stream';
 import { expect, test, vi } from 'vitest';
 import { KvError } from '../../api/index.ts';
 import type { Transaction } from '../../client/index.ts';
+import { sleep } from '../../io/index.ts';
 import { deferred } from '../../lib/index.ts';
 import { type BatchProgress, batch, queue, withLock } from '../index.ts';
 import { append, BatchWorld, scene, upTo } from '../testing/batch-world.ts';
@@ -144,6 +145,21 @@ test('a batch whose cursor is deleted does not go on behind a hole', async () =>
   }
   expect((await world.refusal(batch(clerk, 'b', items(), append))).code).toBe('CONFLICT');
   expect(await log()).toBeNull();
+});
+
+test('a batch whose cursor has gone back does not go on either', async () => {
+  const { world, clerk } = await scene();
+  const cursors: string[] = [];
+  async function* items(): AsyncGenerator<string> {
+    for (const item of 'abc') {
+      await sleep(world.clock, 500);
+      cursors.push((await clerk.get('batch/b')) ?? '');
+      if (item === 'c') await clerk.put('batch/b', cursors[1] ?? '');
+      yield item;
+    }
+  }
+  const { message } = await world.refusal(batch(clerk, 'b', items(), append));
+  expect(message).toContain('its progress fell from 2 to 1 items');
 });
 
 test('a batch gives up if its session ends again and again, and stays in doubt', async () => {
