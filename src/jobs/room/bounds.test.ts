@@ -143,7 +143,7 @@ test('a stop leaves a waiting child to the next run, unless a step runs beside i
   const admit: Gate['admit'] = (_, { onRefused }) => onRefused(0.9).then(() => () => {});
   const add = (attempts: unknown[]) => {
     const taken = { job: { group: null }, entry: { key: 'job' } };
-    const parts = { context, taken, activity: { attempts } };
+    const parts = { context, taken, activity: { runningAttempts: attempts } };
     const { take } = new RunRoom(parts as never, Object({ gateOf: () => ({ admit }) })).reserve(
       signal,
     );
@@ -168,7 +168,12 @@ test('a write passes if its run cannot lend the slot that a ready job needs', as
       return () => {};
     };
     const taken = { job: { group: null }, entry: { key: 'job' } };
-    const run = { context, taken, activity: { attempts: [] }, slot: { lendIdle: () => mayLend } };
+    const run = {
+      context,
+      taken,
+      activity: { runningAttempts: [] },
+      slot: { lendIdle: () => mayLend },
+    };
     const parts = { ...run, resumption: { note() {} }, restartTimer() {} };
     await new RunRoom(parts as never, room).reserve(signal).take([{ kind: 'tx', keys, bytes: 1 }]);
     return hasPassed;

@@ -8,7 +8,10 @@ import { listedNames, WORKER_NAMES_CHARACTERS_MAX } from './unknown-names.ts';
 
 test('a worker records a bounded number of long runs and attempts', async () => {
   const [clock, txn] = [new ManualClock(), vi.fn()];
-  const activity = { sinceMs: 1, attempts: Array(LONG_ATTEMPTS_MAX + 1).fill({ sinceMs: 1 }) };
+  const activity = {
+    sinceMs: 1,
+    runningAttempts: Array(LONG_ATTEMPTS_MAX + 1).fill({ sinceMs: 1 }),
+  };
   const all = Array(LONG_RUNS_MAX + 1).fill({ taken: { entry: { key: 'w/1' } }, activity });
   void recordLongRuns(Object({ clerk: { txn }, clock, keys: new Keys('q') }), 1n, () => all);
   await clock.advanceAsync(LONG_RUN_MS);

@@ -57,6 +57,8 @@ export class BatchRun<T, D extends ValueAs> {
 
   async toEnd(onProgress: ((progress: BatchProgress) => void) | undefined): Promise<BatchProgress> {
     const { source, signal, what } = this.#task;
+    // A wrong input is refused without any request.
+    if (!source.isLive) await source.peek(1);
     for (;;) {
       const before = source.position;
       const round = await this.#commit().catch((error) => this.#judge(error));
@@ -89,8 +91,7 @@ export class BatchRun<T, D extends ValueAs> {
     const said = `${what}: ${cause.message}${right}`;
     const error = new KvError(cause.code, said, { cause, isOutcomeUnknown: !isUnstored });
     // A refusal of the input names its own cure, and a next call would be refused too.
-    const isOwn =
-      cause.cause === undefined && this.#portion === null && cause.code === 'INVALID_ARGUMENT';
+    const isOwn = this.#portion === null && cause.code === 'INVALID_ARGUMENT';
     return isUnstored || isOwn ? error : asPartial(error, stored);
   }
 
