@@ -34,7 +34,7 @@ export type RaceResult<Branches> = {
 export function race<Branches extends { readonly [Key in keyof Branches]: RaceBranch }>(
   run: Omit<JobRun, 'tx'>,
   name: string,
-  branches: Branches,
+  branches: Branches & { readonly [Symbol.iterator]?: never },
 ): Promise<RaceResult<Branches>> {
   const method = Object(run)[RACE];
   if (typeof method === 'function') return method(name, branches);

@@ -23,7 +23,7 @@ export const IDLE_RUNS_MIN = 4;
 /** It is suspended if nothing has arrived for so long for each call or item. */
 const IDLE_MS_PER_CALL = 60_000;
 /** A run stays in memory so long after one of its parallel branches got an outcome. */
-export const LINGER_MS = 250;
+export const BRANCH_WAIT_MS = 250;
 
 /** Decides whether one call of a handler waits in memory, and ends that wait. */
 export class IdleRun {
@@ -147,7 +147,7 @@ export class IdleRun {
       const { revision: after } = await clerk.range(prefix, withoutTimeout(signal));
       if (!(await this.#has(prefix, 1)))
         await untilChange(clerk, { span: { prefix }, after, signal }, () => true);
-      await sleepOrThrow(clock, LINGER_MS, signal);
+      await sleepOrThrow(clock, BRANCH_WAIT_MS, signal);
     } while (!(await this.#has(prefix, 1)));
     this.#displace();
   }

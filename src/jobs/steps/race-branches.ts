@@ -7,6 +7,10 @@ export type Outcome = { readonly value: unknown } | { readonly error: unknown };
 /** The running branches of one call of `race`, by key. These promises never reject. */
 export type Branches = ReadonlyMap<string, Promise<Outcome>>;
 
+type Entry = readonly [key: string, branch: unknown];
+
+const PENDING = Symbol('pending');
+
 const BRANCHES: Rule = {
   expected: 'an object with at least one branch, such as { paid: …, late: … }',
   accepts: (given) =>
@@ -39,7 +43,7 @@ interface OpaqueRace {
 
 /**
  * Starts the branches of races, and knows which calls belong to one. That only decides whether a
- * late call causes a warning, and how the new order is stored. No winner depends on it.
+ * late call causes a warning, and how the new order is stored.
  */
 export class RaceBranches {
   /** True once this run has called a race that no earlier run has stored. */
@@ -49,6 +53,8 @@ export class RaceBranches {
   readonly #inRace = new Set<string>();
   /** The open calls that are not known to belong to a race. */
   readonly #open = new Set<string>();
+  /** The calls that have ended, each with the number of those before it. */
+  readonly #ended = new Map<string, number>();
   readonly #opaque = new Set<OpaqueRace>();
   #isClosed = false;
 
@@ -61,6 +67,7 @@ export class RaceBranches {
 
   noteEnd(key: string): void {
     this.#open.delete(key);
+    if (!this.#ended.has(key)) this.#ended.set(key, this.#ended.size);
   }
 
   /**
@@ -78,7 +85,7 @@ export class RaceBranches {
   /** Calls the branches that are functions. @throws KvError INVALID_ARGUMENT for wrong ones. */
   start(what: string, given: unknown): Branches {
     check(`${what}: branches`, given, BRANCHES);
-    const entries = Object.entries(Object(given));
+    const entries = this.#inOrderOfEnds(Object.entries(Object(given)));
     let running = 0;
     for (const [name, branch] of entries) {
       check(`${what}: the key of a branch`, name, NAME);
@@ -92,8 +99,26 @@ export class RaceBranches {
     return new Map(entries.map(([name, branch]) => [name, this.#run(branch, race)]));
   }
 
+  /** True if several branches have ended before their race, and their order is not known. */
+  async isAmbiguous(given: unknown): Promise<boolean> {
+    const promises = Object.values(Object(given)).filter((each) => each instanceof Promise);
+    const states = await Promise.allSettled(promises.map((each) => Promise.race([each, PENDING])));
+    const ended = promises.filter((_, at) => Object(states[at]).value !== PENDING);
+    return ended.length > 1 && ended.some((each) => !this.#keys.has(each));
+  }
+
   close(): void {
     this.#isClosed = true;
+  }
+
+  /** Of the promises that have ended already, the first in the list wins. */
+  #inOrderOfEnds(entries: readonly Entry[]): Entry[] {
+    const placeOf = ([, branch]: Entry) => this.#ended.get(this.#keys.get(Object(branch)) ?? '');
+    const ended = entries.filter((entry) => placeOf(entry) !== undefined);
+    ended.sort((a, b) => Number(placeOf(a)) - Number(placeOf(b)));
+    return entries.map((entry) =>
+      placeOf(entry) === undefined ? entry : (ended.shift() ?? entry),
+    );
   }
 
   #claim(key: string): void {

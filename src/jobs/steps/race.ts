@@ -4,6 +4,7 @@ import type { Call, CheckpointStore } from './checkpoint-store.ts';
 import type { Branches, Outcome } from './race-branches.ts';
 import type { SeenFailures } from './seen-failures.ts';
 import { warnOfReplay } from './skipped-calls.ts';
+import type { Waits } from './waits.ts';
 
 /*
  * A call of `race` stores only the key of its winner. Each run starts all branches again, and
@@ -24,6 +25,7 @@ export interface RaceCall {
   readonly what: string;
   readonly isNested: boolean;
   readonly branches: Branches;
+  readonly isAmbiguous: Promise<boolean>;
   /** Awaits the application's code. The run may be suspended meanwhile. */
   readonly idle: <T>(task: Promise<T>) => Promise<T>;
 }
@@ -35,12 +37,14 @@ export class Races {
   readonly #call: Call;
   readonly #store: CheckpointStore;
   readonly #failures: SeenFailures;
+  readonly #waits: Waits;
   /** The races that have ended with an error that is no step's, by key. */
   readonly #errors = new Map<string, { readonly error: unknown; readonly atMs: number }>();
   /** The last write of each race. An outer step's earlier attempt may still run the same race. */
   readonly #writes = new Map<string, Promise<void>>();
 
-  constructor(call: Call, store: CheckpointStore, failures: SeenFailures) {
+  constructor(call: Call, store: CheckpointStore, failures: SeenFailures, waits: Waits) {
+    this.#waits = waits;
     this.#call = call;
     this.#store = store;
     this.#failures = failures;
@@ -59,6 +63,7 @@ export class Races {
       if (row?.winner !== undefined && !branches.has(row.winner)) this.#warnOfLoss(race, row);
       else if (row === null || row.winner !== undefined) await this.#put(key, { atMs });
       winner = await this.#decide(race, atMs, await idle(first));
+      if (await race.isAmbiguous) this.#warnOfOrder(race, winner);
     }
     const outcome = await idle(branches.get(winner) as Promise<Outcome>);
     if ('value' in outcome) return { value: { winner, value: outcome.value } };
@@ -112,7 +117,16 @@ export class Races {
     const write = this.#store.put({ [key]: row }).finally(() => this.#writes.delete(key));
     this.#writes.set(key, write);
     this.#store.order.holdDuring(Promise.allSettled([write]));
-    return write;
+    return this.#waits.keepOrderDuring(write);
+  }
+
+  #warnOfOrder({ what }: RaceCall, winner: string): void {
+    const said = `several branches of ${what} had ended before it was called, in an unknown order`;
+    const advice = 'call race when you start its branches, and await its promise later';
+    warnOfReplay(
+      this.#call,
+      `${said}, so ${JSON.stringify(winner)} has won by its place; ${advice}`,
+    );
   }
 
   #warnOfLoss({ what }: RaceCall, { winner }: StoredRace): void {

@@ -34,7 +34,7 @@ export function makeParts(call: Call, isBusy: () => boolean): Parts {
     admission,
     waits,
     failures,
-    races: new Races(call, store, failures),
+    races: new Races(call, store, failures, waits),
     siblings: new Siblings(call),
     used: new Map(),
     nested: new Map(),

@@ -189,7 +189,7 @@ export class SkippedCalls implements GapPolicy {
     const said = `the handler has called ${name} after later steps`;
     const advice =
       'if it uses Promise.race, that may have another winner now: check the job, and use race; ' +
-      'after a moved step or a slow await in Promise.all, nothing is wrong';
+      'after a rollback, a moved step or a slow await in Promise.all, nothing is wrong';
     warnOfReplay(this.#call, `${said}; ${advice}`);
   }
 }

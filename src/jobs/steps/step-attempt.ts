@@ -233,8 +233,8 @@ async function endOf(
   if (error instanceof Postponement) return { type: 'postponed', dueMs: error.dueMs, hasProgress };
   if (isCausedByStop(error, { ...call.context.options, ...options })) throw error;
   // From that limit on, such errors would cost the job's attempts, and no `catch` would run.
-  const isExcused = (call.taken.job.excuses ?? 0) < STORE_ERRORS_MAX;
-  if (blame === 'store' && isExcused) throw error;
+  const hasFreeRetry = (call.taken.job.excuses ?? 0) < STORE_ERRORS_MAX;
+  if (blame === 'store' && hasFreeRetry) throw error;
   const isLate = options.timeoutMs !== undefined && Object(error).name === 'TimeoutError';
   if (isLate && (await isInOutage(call.context, call.stop.signal)))
     return { type: 'postponed', dueMs: Date.now(), hasProgress };

@@ -228,7 +228,8 @@ export class StepRunner {
     return this.#serve('race', name, (request) => {
       const branches = request.store.branches.start(`${this.#keys.what}: ${request.what}`, given);
       const idle = <T>(task: Promise<T>): Promise<T> => this.#awaitBranch(request, task);
-      return () => request.races.run({ ...request, branches, idle });
+      const isAmbiguous = request.store.branches.isAmbiguous(given);
+      return () => request.races.run({ ...request, branches, isAmbiguous, idle });
     });
   }
 
@@ -442,8 +443,8 @@ export class StepRunner {
     if (row === null) {
       row = { atMs: Date.now(), dueMs, isOver: false, isOptional: request.isNested || undefined };
       store.history.noteStart(key);
-      if (!admission.hasReturned) await failures.markHandled();
-      await store.put({ [key]: row });
+      if (!admission.hasReturned) await waits.keepOrderDuring(failures.markHandled());
+      await waits.keepOrderDuring(store.put({ [key]: row }));
       store.hasProgress = true;
     } else if (row.isOver !== true && store.history.followsNewOutcomes(row)) {
       row = { ...row, calledMs: Date.now() };
@@ -461,9 +462,9 @@ export class StepRunner {
       const position = store.order.reserve(key);
       const isOptional = request.isNested || undefined;
       row = { ...row, isOver: true, endedMs: Date.now(), position, isOptional, isTimeout, value };
-      await store.put({ [key]: row });
+      await waits.keepOrderDuring(store.put({ [key]: row }));
     }
-    await this.#deliver(request, row);
+    await waits.keepOrderDuring(this.#deliver(request, row));
     return { value: row.isTimeout === true ? null : row.value };
   }
 

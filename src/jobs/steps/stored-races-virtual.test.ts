@@ -48,6 +48,49 @@ some.each<[string, (run: JobRun) => Promise<unknown>, unknown]>([
   }),
 );
 
+test('of the calls that have ended before their race, the earliest wins', () =>
+  withJob(async ({ jobs, work, end }) => {
+    for (const name of ['cancel', 'paid', 'go']) await jobs.send('a', name, name);
+    work(async (_, run) => {
+      const [paid, cancel] = [run.waitFor('paid'), run.waitFor('cancel')];
+      await run.waitFor('go');
+      const known = await race(run, 'known', { paid, cancel });
+      return known.winner;
+    }, ANY);
+    expect([await end(), warnings()]).toEqual(['cancel', '']);
+  }));
+
+test('a race warns if it cannot know which of its ended branches came first', () =>
+  withJob(async ({ work, end }) => {
+    work(async (_, run) => {
+      const branches = { a: run.step('a', () => 1).then(String), b: run.step('b', () => 2) };
+      await Promise.all(Object.values(branches));
+      return await race(run, 'first', branches);
+    }, ANY);
+    await end();
+    expect(warnings()).toContain('had ended before it was called, in an unknown order');
+  }));
+
+type Late = Promise<void>;
+const bothEvents = async (run: JobRun) => [await run.waitFor('x'), await run.waitFor('y')];
+const event = (run: JobRun, name: string, late: Late) =>
+  race(run, name, { late, [name]: run.waitFor(name) });
+
+test.each<[string, (run: JobRun, late: Late) => Promise<{ winner: string }>]>([
+  ['one branch', (run, late) => race(run, 'r', { late, y: bothEvents(run) })],
+  ['two races', (run, late) => event(run, 'x', late).then(() => event(run, 'y', late))],
+  ['a wait and a race', (run, late) => run.waitFor('x').then(() => event(run, 'y', late))],
+])('after an outage, timely events in %s beat their deadline', (_, flow) =>
+  withJob(async ({ jobs, work, end }) => {
+    const handler: JobHandler = (_, run) => flow(run, run.sleep('deadline', 3_000));
+    await wait(500, work(handler, ANY)).then((stop) => stop());
+    for (const name of ['x', 'y']) await jobs.send('a', name, 1);
+    await wait(4_000);
+    work(handler, ANY);
+    expect(await end()).toMatchObject({ winner: 'y' });
+  }),
+);
+
 test('a race suspends its job, and inspect shows it while it is open and afterwards', () =>
   withJob(async ({ jobs, work, end }) => {
     await jobs.add(1, { id: 'b', keepHistory: true });

@@ -7,14 +7,14 @@ import { Postponement } from '../run/failed-runs.ts';
 import type { Admission, StepLocation } from './admission.ts';
 import type { Call, CheckpointStore } from './checkpoint-store.ts';
 import { Events } from './events.ts';
-import { LINGER_MS } from './idle-run.ts';
+import { BRANCH_WAIT_MS } from './idle-run.ts';
 
 /** A step's pause passes in memory up to this length. The default pauses all do. */
 const BACKOFF_IN_MEMORY_MS_MAX = 10_000;
 /** A shorter pause is not worth a suspension, or another job's start. */
 const LENT_PAUSE_MS_MIN = 50;
 /** A job that went on after it was suspended stays in memory so long before the next time. */
-export const RESUMED_LINGER_MS = { min: 2_000, max: 5 * 60_000 };
+export const RESUMED_IDLE_MS = { min: 2_000, max: 5 * 60_000 };
 /** A wait inside a lock is refused once the handler has been idle for so long. */
 const LOCKED_WAIT_MS = 1_000;
 /** A job that was woken early waits this long in its worker, whose clock may be behind. */
@@ -67,7 +67,7 @@ export class Waits {
   #timer: Timer | undefined;
   #activeMs = Date.now();
   /** The handler may be in an `await` of its own until this wall time. */
-  #lingersUntilMs = 0;
+  #awaitsUntilMs = 0;
   /** True while the run stays in memory in place of a suspension. */
   #staysForOutcome = false;
   #holds = 0;
@@ -117,19 +117,28 @@ export class Waits {
     }
   }
 
+  /**
+   * After an outage, the handler's next wait may have an event that came before an overdue
+   * deadline. So no wait ends during a task that leads to that call. The inference for
+   * `Promise.race` may need other waits to end meanwhile, and keeps its own order.
+   */
+  keepOrderDuring<T>(task: Promise<T>): Promise<T> {
+    return this.#call.context.options.removedSteps === 'any' ? this.holdDuring(task) : task;
+  }
+
   /** `hasEnded`: the handler gets an outcome now. */
   noteActivity(hasEnded: boolean): void {
     this.#activeMs = Date.now();
     this.#staysForOutcome = false;
     if (hasEnded && (this.#pending.size > 0 || this.#isBusy()))
-      this.#lingersUntilMs = this.#activeMs + LINGER_MS;
+      this.#awaitsUntilMs = this.#activeMs + BRANCH_WAIT_MS;
     this.#lookAfter(0);
   }
 
   /** The handler was not idle after all: it awaited something of its own beside a wait. */
   resumeIfSuspended(): void {
     if (this.#suspendedSinceMs === null) return;
-    const { min, max } = RESUMED_LINGER_MS;
+    const { min, max } = RESUMED_IDLE_MS;
     const lingerMs = Math.min(min + 2 * (Date.now() - this.#suspendedSinceMs), max);
     this.#suspendedSinceMs = null;
     const { context, taken, resume } = this.#call;
@@ -204,7 +213,7 @@ export class Waits {
     const isLocked = waits.some(({ scopes }) => scopes.some((scope) => scope.isOpen()));
     if (isLocked || mayHoldLock(waits) || this.#worksInSection()) return;
     this.#call.slot.notePause(Date.now() - this.#activeMs);
-    if (Date.now() >= this.#lingersUntilMs) this.#lendSlot();
+    if (Date.now() >= this.#awaitsUntilMs) this.#lendSlot();
   }
 
   #lendSlot(): void {
@@ -254,13 +263,13 @@ export class Waits {
     const { lingerMs = 0 } = this.#call.taken.job;
     const idleMs = locked.length > 0 ? Math.max(lingerMs, LOCKED_WAIT_MS) : lingerMs;
     // Nothing tells of the end of a section, so the run looks again soon.
-    const sectionMs = this.#worksInSection() ? nowMs + LINGER_MS : 0;
-    const idleFromMs = Math.max(this.#lingersUntilMs, idleMs && this.#activeMs + idleMs, sectionMs);
+    const sectionMs = this.#worksInSection() ? nowMs + BRANCH_WAIT_MS : 0;
+    const idleFromMs = Math.max(this.#awaitsUntilMs, idleMs && this.#activeMs + idleMs, sectionMs);
     const untilMs = waits.reduce((latest, wait) => Math.max(latest, wait.staysUntilMs), idleFromMs);
     const isOccupied = this.#isBusy() || this.#keepsLock(waits, locked) || sectionMs > 0;
     const mayLend =
       !isOccupied &&
-      nowMs >= this.#lingersUntilMs &&
+      nowMs >= this.#awaitsUntilMs &&
       locked.length === 0 &&
       waits.some(({ kind }) => kind === 'backoff') &&
       next.dueMs - nowMs >= LENT_PAUSE_MS_MIN;
@@ -280,7 +289,7 @@ export class Waits {
         });
       if (awaited.length > 0) void this.#watch();
       for (const wait of waits) if (wait.ends !== undefined) void this.#watchEnds(wait, wait.ends);
-      const laterMs = [this.#lingersUntilMs, idleFromMs, untilMs].filter((ms) => ms > nowMs);
+      const laterMs = [this.#awaitsUntilMs, idleFromMs, untilMs].filter((ms) => ms > nowMs);
       this.#lookAfter(Math.min(next.dueMs, ...laterMs) - nowMs);
     } else if (isEnding && hasMoreWork) {
       this.#call.interrupt(new Postponement(nowMs));
@@ -313,8 +322,8 @@ export class Waits {
     const awaited = [...events, ...ends.flatMap(({ names }) => names)];
     const fields = shownFields(waits, next, awaited);
     // A sleep ends by itself, so it gets a mark only if the handler has shown parallel branches.
-    const hasBranches = this.#lingersUntilMs > 0 || this.#call.taken.job.lingerMs !== undefined;
-    // A short suspension ends before others would learn of this worker's death.
+    const hasBranches = this.#awaitsUntilMs > 0 || this.#call.taken.job.lingerMs !== undefined;
+    // A short suspension ends before others would learn of this worker's loss.
     const needsMark =
       (awaited.length > 0 || hasBranches) && next.dueMs - Date.now() > RECIPE_LIMITS.leaseTtlMs;
     this.#suspendedSinceMs = this.#activeMs;

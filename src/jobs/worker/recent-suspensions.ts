@@ -6,7 +6,7 @@ import { PARALLEL_READS } from '../records/lookup.ts';
 import { markOfSuspension, tidy } from '../records/writes.ts';
 import { accessOf, firstEntries, reserveWrite, type WorkerContext } from '../run/context.ts';
 import { delayedJob } from '../run/wake-jobs.ts';
-import { RESUMED_LINGER_MS } from '../steps/waits.ts';
+import { RESUMED_IDLE_MS } from '../steps/waits.ts';
 import { along, wake } from '../transitions/moves.ts';
 import { forGoneWorkers } from './lost-workers.ts';
 import type { Assignment } from './roles.ts';
@@ -47,7 +47,7 @@ export class RecentSuspensions {
   async expire(): Promise<void> {
     const { clock, keys, worker } = this.#context;
     for (const minute of this.#minutes) {
-      if (clock.nowMs() < (minute + 1) * MINUTE_MS + RESUMED_LINGER_MS.max) return;
+      if (clock.nowMs() < (minute + 1) * MINUTE_MS + RESUMED_IDLE_MS.max) return;
       await reserveWrite(this.#context, worker, {
         success: [tidy(`${keys.suspended}${worker}/${minute}/`)],
       });

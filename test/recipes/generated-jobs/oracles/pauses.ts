@@ -7,7 +7,7 @@ import { type Evidence, type Finding, partOf, readyTimesOf, startsOf } from './o
 /** "Each later run waits about a second" for the steps that a release has removed. */
 const REPLAY_MS_MAX = 2_000;
 /** "Such an `await` counts for `concurrency` for only 250 ms." */
-const LINGER_MS = 250;
+const BRANCH_WAIT_MS = 250;
 
 export function* idleSlot(evidence: Evidence): Iterable<Finding> {
   yield* needlessWaits(evidence, readyTimesOf(evidence));
@@ -44,7 +44,7 @@ export function* concurrency({ log, scenario }: Evidence): Iterable<Finding> {
   const isUnseen = ({ kind, job, run, startMs }: Span, atMs: number): boolean => {
     const has = (other: Span['kind']): boolean =>
       log.of(other, job).some((span) => span.run === run && isActiveAt(span, atMs));
-    return kind === 'effect' && atMs - startMs >= LINGER_MS && has('step') && !has('attempt');
+    return kind === 'effect' && atMs - startMs >= BRANCH_WAIT_MS && has('step') && !has('attempt');
   };
   for (const { job, process, startMs } of working) {
     const beside = working.filter(
