@@ -28,8 +28,8 @@ groups:
       - alert: QuorateDataLost
         # A life is one history of a cluster. A cluster that begins empty has a new one.
         # The first part finds a revision that went back. Only the leader counts, because other
-        # members may be catching up. The offset leaves out their later scrapes. If the real disks are
-        # back after an empty start, only the revisions of their own life count.
+        # members may be catching up. The offset leaves out their later scrapes. The `unless` ignores
+        # the revisions of a life that has ended, if it began empty and appeared after an older one.
         # The second part finds a life that began empty, and appeared later than another one of the
         # last day. It is needed because a new cluster may soon pass the old revision.
         expr: |
@@ -37,15 +37,25 @@ groups:
             max by (job) (quorate_kv_revision and on (job, instance) quorate_server_is_leader == 1)
               < max by (job) (max_over_time(quorate_kv_revision[1d] offset 5m))
             unless on (job) (
-              max by (job, life) (
-                quorate_life_info * on (job, instance) group_left () max by (job, instance) (quorate_kv_revision)
-              ) >= max by (job, life) (max_over_time((
-                quorate_life_info * on (job, instance) group_left () max by (job, instance) (quorate_kv_revision)
-              )[1d:1m] offset 5m))
-              and on (job) (
-                max_over_time((quorate_life_info and on (job, instance) quorate_since_empty_start_seconds > 0)[1d:1m])
-                  unless on (job, life) quorate_life_info
-              )
+              max by (job) (quorate_kv_revision and on (job, instance) quorate_server_is_leader == 1)
+                >= max by (job) (
+                  max_over_time((
+                    quorate_life_info * on (job, instance) group_left () max by (job, instance) (quorate_kv_revision)
+                      or on (job, instance) quorate_kv_revision
+                  )[1d:1m] offset 5m)
+                  unless on (job, life) (
+                    min by (job, life) (min_over_time(timestamp(quorate_life_info)[3d:1m]))
+                      > on (job) group_left () min by (job) (
+                        min_over_time(timestamp(quorate_life_info)[3d:1m])
+                          and on (job, life) max_over_time(quorate_life_info[1d])
+                      )
+                    and on (job, life) max_over_time(
+                      (quorate_life_info and on (job, instance) quorate_since_empty_start_seconds > 0)[1d5m:1m]
+                    )
+                    unless on (job, life) quorate_life_info
+                  )
+                )
+              and on (job) (max_over_time(quorate_life_info[1d5m]) unless on (job, life) quorate_life_info)
             )
           )
           or

@@ -17,7 +17,9 @@ const FINDINGS: Readonly<Record<string, readonly [text: string, next?: string]>>
   name: ['has none of the allowed names'],
   chain: ['comes with an authority that is not valid at this time, which callers may need'],
   'dialled-host': ['does not cover the host of its URL, so the others need --peer-dial for it'],
-  'no-root': ['is used with a trusted file in which an authority lacks its root'],
+  'no-root': [
+    'is used with a trusted file in which an authority lacks its root, so that its holders are refused',
+  ],
   'not-reloaded': [
     'differs from its files, because the member has refused their new content',
     'Its log says why. Correct the files before its next start, which would use them.',
@@ -28,6 +30,9 @@ const FINDINGS: Readonly<Record<string, readonly [text: string, next?: string]>>
     'Its log says why. Correct the file now, because the member does not start with it either.',
   ],
   'unread-authority': ['is used with a trusted file in which a certificate cannot be read'],
+  'commented-authority': [
+    'is used with a trusted file in which a commented-out authority is still trusted',
+  ],
   'shared-authority': [
     "has the same authority as its client port, so a client's certificate opens the peer port",
     SEPARATE,
@@ -47,6 +52,7 @@ const MAY_WORK = [
   'dialled-host',
   'no-root',
   'unread-authority',
+  'commented-authority',
   'shared-authority',
   'admits-clients',
 ];

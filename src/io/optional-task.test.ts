@@ -1,5 +1,7 @@
+import { setImmediate } from 'node:timers/promises';
 import { expect, test, vi } from 'vitest';
 import { RecordingLog } from '../transport/testing/index.ts';
+import type { Log } from './log.ts';
 import { containedLog, lazyImport, OptionalTask } from './optional-task.ts';
 
 test('a failure is logged once, and again only after a success', async () => {
@@ -26,6 +28,24 @@ test('the lines that a logger refuses are counted when it works again', () => {
   for (const line of ['three', 'four']) contained.warn(line);
   const lost = { fields: { lines: 2, reason: 'ENOSPC' } };
   expect(log.lines).toMatchObject([lost, { message: 'three' }, { message: 'four' }]);
+});
+
+test('the lines for which an async logger rejects are counted too', async () => {
+  const log = new RecordingLog();
+  let isFull = true;
+  // A spy would handle the rejection itself.
+  const write: Log['warn'] = async (...line) => {
+    if (isFull) throw new Error('ENOSPC');
+    log.warn(...line);
+  };
+  const contained = containedLog({ debug: write, info: write, warn: write, error: write });
+  for (const line of ['one', 'two', 'three']) {
+    isFull = line !== 'three';
+    contained.info(line);
+    await setImmediate();
+  }
+  const lost = { fields: { lines: 2, reason: 'ENOSPC' } };
+  expect(log.lines).toMatchObject([lost, { message: 'three' }]);
 });
 
 test('a module is loaded once, and a failed import is tried again', async () => {

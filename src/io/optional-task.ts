@@ -18,6 +18,11 @@ export class OptionalTask {
     this.#log = log;
   }
 
+  /** True from a failure until the next success. */
+  get isFailing(): boolean {
+    return this.#isFailing;
+  }
+
   /** The result of `work`; null if it has thrown. */
   run<Value>(work: () => Value): Value | null {
     try {
@@ -51,24 +56,34 @@ export class OptionalTask {
 }
 
 /**
- * An application's logger may throw, as one does that writes to a full disk. The line is then lost,
+ * An application's logger may throw or reject, as on a full disk. The line is then lost,
  * and one warning counts such lines when the logger works again.
  */
 export function containedLog(log: Log): Log {
   let lost: { readonly lines: number; readonly reason: string } | null = null;
+  const attempt = (lines: number, write: () => unknown): void => {
+    const count = (error: unknown): void => {
+      lost = { lines: (lost?.lines ?? 0) + lines, reason: asError(error).message };
+    };
+    try {
+      const result = write();
+      if (result !== undefined) Promise.resolve(result).catch(count);
+    } catch (error) {
+      count(error);
+    }
+  };
   const contained =
     (level: keyof Log): Log['info'] =>
     (...line) => {
-      try {
-        // A logger may discard debug lines without writing, so they prove nothing.
-        if (lost !== null && level !== 'debug') {
-          log.warn('log lines lost: the logger has thrown an error', lost);
-          lost = null;
-        }
-        log[level](...line);
-      } catch (error) {
-        lost = { lines: (lost?.lines ?? 0) + 1, reason: asError(error).message };
+      // A logger may discard debug lines without writing, so they prove nothing.
+      if (lost !== null && level !== 'debug') {
+        const fields = lost;
+        lost = null;
+        attempt(fields.lines, () =>
+          log.warn('log lines lost: the logger has thrown an error', fields),
+        );
       }
+      attempt(1, () => log[level](...line));
     };
   const [debug, info] = [contained('debug'), contained('info')];
   return { debug, info, warn: contained('warn'), error: contained('error') };

@@ -92,6 +92,43 @@ tests:
           - { labels: '{job="older"}', value: 1 }
           - { labels: '{job="reverted"}', value: 1 }
 
+  - name: only the revisions of an empty start after an older life are ignored
+    interval: 1m
+    input_series:
+      # An empty start, a restored backup that takes writes, and then the old disks.
+      - { series: 'quorate_server_is_leader{job="undone",instance="a"}', values: '1x59' }
+      - { series: 'quorate_kv_revision{job="undone",instance="a"}', values: '500x9 1x9 1e9x14 500x24' }
+      - { series: 'quorate_since_empty_start_seconds{job="undone",instance="a"}', values: '600x9 60x9 0x14 600x24' }
+      - { series: 'quorate_life_info{job="undone",instance="a",life="1"}', values: '1x9 stale _x9 stale _x14 1x24' }
+      - { series: 'quorate_life_info{job="undone",instance="a",life="2"}', values: 'stale _x9 1x9 stale _x14 stale _x24' }
+      - { series: 'quorate_life_info{job="undone",instance="a",life="3"}', values: 'stale _x9 stale _x9 1x14 stale _x24' }
+      # The volumes of another cluster, which was once restored.
+      - { series: 'quorate_server_is_leader{job="foreign",instance="a"}', values: '1x59' }
+      - { series: 'quorate_kv_revision{job="foreign",instance="a"}', values: '5e9x19 1e9x39' }
+      - { series: 'quorate_since_empty_start_seconds{job="foreign",instance="a"}', values: '600x19 0x39' }
+      - { series: 'quorate_life_info{job="foreign",instance="a",life="1"}', values: '1x19 stale _x39' }
+      - { series: 'quorate_life_info{job="foreign",instance="a",life="2"}', values: 'stale _x19 1x39' }
+      # The empty cluster is kept, and later set back to its own older disks.
+      - { series: 'quorate_server_is_leader{job="kept",instance="a"}', values: '1x59' }
+      - { series: 'quorate_kv_revision{job="kept",instance="a"}', values: '20x9 900x19 800x29' }
+      - { series: 'quorate_since_empty_start_seconds{job="kept",instance="a"}', values: '600x9 60x49' }
+      - { series: 'quorate_life_info{job="kept",instance="a",life="1"}', values: '1x9 stale _x19 stale _x29' }
+      - { series: 'quorate_life_info{job="kept",instance="a",life="2"}', values: 'stale _x9 1x19 1x29' }
+      # An empty start, and then a restored backup.
+      - { series: 'quorate_server_is_leader{job="cured",instance="a"}', values: '1x59' }
+      - { series: 'quorate_kv_revision{job="cured",instance="a"}', values: '500x9 900x9 1e9x39' }
+      - { series: 'quorate_since_empty_start_seconds{job="cured",instance="a"}', values: '600x9 60x9 0x39' }
+      - { series: 'quorate_life_info{job="cured",instance="a",life="1"}', values: '1x9 stale _x9 stale _x39' }
+      - { series: 'quorate_life_info{job="cured",instance="a",life="2"}', values: 'stale _x9 1x9 stale _x39' }
+      - { series: 'quorate_life_info{job="cured",instance="a",life="3"}', values: 'stale _x9 stale _x9 1x39' }
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="QuorateDataLost",alertstate="firing"})
+        eval_time: 55m
+        exp_samples:
+          - { labels: '{job="undone"}', value: 1 }
+          - { labels: '{job="foreign"}', value: 1 }
+          - { labels: '{job="kept"}', value: 1 }
+
   - name: another program fills two disks, and its files are deleted from one
     interval: 1m
     input_series:

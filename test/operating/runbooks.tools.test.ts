@@ -5,6 +5,7 @@ import { openAuthorities } from '../../src/cli/init/certificates.ts';
 import { Running } from '../../src/cli/testing/process.ts';
 import { Authority } from '../../src/io/testing/authority.ts';
 import { requireTools } from '../../src/io/testing/tools.ts';
+import { sized } from '../../src/io/testing/variables.ts';
 import { deferred } from '../../src/lib/index.ts';
 import { type Queue, queue } from '../../src/recipes/index.ts';
 import { alterRow } from '../../src/server/testing/altered-row.ts';
@@ -32,11 +33,16 @@ type Play = (
   fires: (meanwhile?: () => Promise<unknown>) => Promise<void>,
 ) => Promise<void>;
 
+/** Each incident founds a cluster and takes many seconds, so only the long campaigns run all. */
+const USUAL = ['DataLost', 'DiskFilling', 'RevocationListNotLoaded CertificatesNotReloaded'];
+const RUNS_ALL = sized({ quick: false, full: true });
+
 const covered = new Set<string>();
 
 function incident(names: string, cure: string, play: Play, ...settings: string[]): void {
   const alerts = names.split(' ').map((name) => `Quorate${name}`);
   for (const alert of alerts) covered.add(alert);
+  if (!RUNS_ALL && !USUAL.includes(names)) return;
   test.runIf(process.platform === 'linux')(`${names}: ends when ${cure}`, async () => {
     const it = await Incident.create();
     onTestFinished(() => it.close());

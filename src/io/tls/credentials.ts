@@ -144,7 +144,7 @@ export async function credentialsOf(
     fingerprint: fingerprintOf(contents),
     listening,
     dialling: clientCert === null ? listening : chainIn(clientCert),
-    trust: trusted ?? { authorities: [], anchors: [], unreadCount: 0 },
+    trust: trusted ?? { authorities: [], anchors: [], unreadCount: 0, commented: [] },
     unmarked: ca?.unmarked ?? (trusted?.hasOwnAnchor === false ? trusted.anchors : []),
     usedAuthorities: new Set(),
     contents,

@@ -129,6 +129,10 @@ test.each<[string, (Buffer | string)[]]>([
   ['DER before PEM', [derOf(two), empty]],
   ['no line break after another one', [`${empty}`.trim(), two]],
   ['an indefinite length', [indefinite]],
+  ['comments with dashes and accents', ['-----\n# Zürich\t€\n', two, '---\n----------']],
+  ['a certificate in PEM', [readFileSync(authority.caFile), two, readFileSync(authority.caFile)]],
+  ['a certificate in DER', [derOf(two), derOf(readFileSync(authority.caFile))]],
+  ['a zero at the end of the text', [two, '\0']],
 ])('a list counts with %s', async (_name, parts) => {
   const file = Buffer.concat(parts.map((part) => Buffer.from(part as string)));
   expect(await revokedBy(file)).toEqual([true, true, false]);
@@ -138,8 +142,21 @@ test.each<[string, Buffer]>([
   ['cut off', two.subarray(0, 200)],
   ['cut off in DER', derOf(two).subarray(0, 100)],
   ['damaged', Buffer.from(`${two}`.replace(/\n./, '\n?'))],
+  ['in DER after a comment', Buffer.concat([Buffer.from('# next\n'), derOf(two)])],
+  ['damaged in its first byte', Buffer.concat([Buffer.of(0), derOf(two).subarray(1)])],
+  ['filled with zeros', Buffer.alloc(two.length)],
+  ['in UTF-16', Buffer.from(`\ufeff${two}`, 'utf16le')],
 ])('a second list that is %s is not skipped', async (_name, second) => {
-  await expect(readRevocations(Buffer.concat([empty, second]))).rejects.toThrow('cut off');
+  for (const first of [empty, derOf(empty)]) {
+    await expect(readRevocations(Buffer.concat([first, second]))).rejects.toThrow('cut off');
+  }
+});
+
+test('a list that is cut off anywhere in its first line is not skipped', async () => {
+  for (let length = 1; length < 25; length++) {
+    const file = Buffer.concat([empty, two.subarray(0, length)]);
+    await expect(readRevocations(file), `${length} bytes`).rejects.toThrow('cut off');
+  }
 });
 
 test("a small number on another issuer's list may count until its own issuer has one", async () => {

@@ -1,4 +1,4 @@
-import type { X509Certificate } from 'node:crypto';
+import { X509Certificate } from 'node:crypto';
 import { setImmediate } from 'node:timers/promises';
 import { nullOn } from '../../lib/index.ts';
 import { bytesOf, type DerValue, itemsOf, TAG, valueAt } from './der.ts';
@@ -16,10 +16,18 @@ import { TLS_LIMITS } from './limits.ts';
 const PEM_BLOCK = /-----BEGIN X509 CRL-----([A-Za-z0-9+/=\s]*)-----END X509 CRL-----/;
 /** Finds the rest of a block that is cut off or damaged, but not a line that is commented out. */
 const PEM_MARKER = /^(?:\xef\xbb\xbf)?[ \t]*-----(?:BEGIN|END) X509 CRL/m;
+const PEM_BEGIN = '-----BEGIN X509 CRL';
+/** A line that may be the start of `PEM_BEGIN`. Mere dashes with a line break are a comment. */
+const CUT_LINE = /^(?:\xef\xbb\xbf)?[ \t]*(-----B.*|-{1,5}(?![\s\S]))/gm;
+/** DER, UTF-16 and zeroed blocks have such bytes. Some tools end a text with a single zero. */
+// biome-ignore lint/suspicious/noControlCharactersInRegex: they are what it looks for
+const BINARY = /[\x01-\x06]|\0[\s\S]/;
 /** A sequence of more than 127 bytes. No text begins like this. */
 const DER_START = /^(\s*)0[\x80-\x84]/;
 /** The object identifier of the extension `certificateIssuer`, in DER. */
 const ISSUER_EXTENSION = Buffer.from('0603551d1d', 'hex');
+/** A longer value is taken for a list at once, because OpenSSL would block the event loop. */
+const CERTIFICATE_BYTES_MAX = 65_536;
 /** The event loop gets a turn after so many entries, which take a few milliseconds. */
 const ENTRIES_PER_TURN = 1000;
 
@@ -85,18 +93,34 @@ function* listsIn(file: Buffer): Generator<Buffer> {
   const parts = file.toString('latin1').split(PEM_BLOCK);
   for (const [at, part] of parts.entries()) {
     const isBlock = at % 2 === 1;
-    if (!isBlock && PEM_MARKER.test(part)) {
-      throw new RangeError('a revocation list in it is cut off or damaged: copy the file again');
-    }
-    if (!isBlock && parts.length > 1 && !DER_START.test(part)) continue;
     let rest = Buffer.from(part, isBlock ? 'base64' : 'latin1');
-    do {
+    let mustBeDer = isBlock || parts.length === 1;
+    while (mustBeDer || DER_START.test(rest.toString('latin1', 0, 16))) {
       const start = DER_START.exec(rest.toString('latin1', 0, 16))?.[1]?.length ?? 0;
       const { end } = described(() => valueAt(rest, start));
-      yield rest.subarray(start, end);
+      const value = rest.subarray(start, end);
+      if (mustBeDer || !isCertificate(value)) yield value;
       rest = rest.subarray(end);
-    } while (DER_START.test(rest.toString('latin1', 0, 16)));
+      mustBeDer = false;
+    }
+    if (mayBeRestOfList(rest.toString('latin1'))) {
+      throw new RangeError(
+        'a revocation list in it is cut off or damaged, or it has bytes that are neither a list ' +
+          'nor plain text: write the file again, with all lists in PEM',
+      );
+    }
   }
+}
+
+function isCertificate(der: Buffer): boolean {
+  const isSmall = der.length <= CERTIFICATE_BYTES_MAX;
+  return isSmall && nullOn(Error, () => new X509Certificate(der)) !== null;
+}
+
+/** False for comments and for other blocks of PEM, such as a certificate. */
+function mayBeRestOfList(text: string): boolean {
+  if (PEM_MARKER.test(text) || BINARY.test(text)) return true;
+  return [...text.matchAll(CUT_LINE)].some(([, line = '']) => PEM_BEGIN.startsWith(line.trimEnd()));
 }
 
 interface Entry {

@@ -1,4 +1,5 @@
 import type { X509Certificate } from 'node:crypto';
+import { asError } from '../../lib/index.ts';
 import type { Clock, Timer } from '../clock.ts';
 import type { Log } from '../log.ts';
 import { OptionalTask } from '../optional-task.ts';
@@ -12,7 +13,6 @@ import {
   readRevocationFile,
   type TlsContents,
   type TlsCredentials,
-  TlsError,
   type TlsFiles,
 } from './credentials.ts';
 import { type CertificateEnd, endsOf } from './ends.ts';
@@ -46,7 +46,7 @@ export interface TlsMaterial {
   readonly problems: readonly CertificateProblem[];
   /** The ends of the certificates that handshakes need now, the earliest first. Not empty. */
   ends(): readonly CertificateEnd[];
-  /** Whether the files have a content that is not in force. */
+  /** Whether the files have a content that is not in force, or the last reload has failed. */
   readonly hasRefusedFiles: boolean;
   /** Whether the revocation list is such a file, so that newly revoked callers are admitted. */
   readonly hasRefusedList: boolean;
@@ -122,7 +122,7 @@ class WatchedMaterial implements TlsMaterial {
   }
 
   get hasRefusedFiles(): boolean {
-    return this.hasRefusedList || this.#refusals.others !== null;
+    return this.hasRefusedList || this.#refusals.others !== null || this.#reloads.isFailing;
   }
 
   get hasRefusedList(): boolean {
@@ -201,7 +201,7 @@ class WatchedMaterial implements TlsMaterial {
 
   #reportChange(before: TlsCredentials): void {
     const { trust, contents } = this.current;
-    if (!this.hasRefusedFiles) {
+    if (!this.hasRefusedList && this.#refusals.others === null) {
       this.#log.info('new certificates are in force', fieldsOf(this.ends()[0] as CertificateEnd));
     } else if (contents.crl !== before.contents.crl) {
       this.#log.info('a new revocation list is in force', { file: contents.crl?.file });
@@ -286,12 +286,9 @@ class WatchedMaterial implements TlsMaterial {
   }
 }
 
-/** The result, or the message of a TlsError. */
+/** The result, or the error's message. Whatever the cause, the files are then not in force. */
 function orRefusal<Value>(work: Promise<Value>): Promise<Value | string> {
-  return work.catch((error: unknown) => {
-    if (!(error instanceof TlsError)) throw error;
-    return error.message;
-  });
+  return work.catch((error: unknown) => asError(error).message);
 }
 
 function noteUsed(

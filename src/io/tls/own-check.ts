@@ -9,7 +9,13 @@ import { MARK_COMMAND, rootlessAuthorities } from './trust.ts';
 /* The one check of a member's own certificates, for start, reload, `serve --check` and doctor. */
 
 /** The kinds that depend on the settings of callers, which the member does not know. */
-const UNCERTAIN = ['chain', 'dialled-host', 'no-root', 'unread-authority'] as const;
+const UNCERTAIN = [
+  'chain',
+  'dialled-host',
+  'no-root',
+  'unread-authority',
+  'commented-authority',
+] as const;
 
 /** A reason for which others would refuse a member's own certificate. */
 export interface CertificateProblem {
@@ -25,8 +31,6 @@ export interface CertificateProblem {
   readonly text: string;
   /** The operator may intend this, so a reload takes the certificate all the same. */
   readonly mayBeMeant?: boolean;
-  /** It is so likely to lock callers out that the check fails, whatever its kind. */
-  readonly failsCheck?: boolean;
 }
 
 /** The demands on the certificates of one port. */
@@ -85,14 +89,18 @@ export async function checkOwnCertificates(
       ...(role.port === 'peer' ? listProblems(chain, verdicts[side], role, credentials) : []),
     ];
   });
-  const all = [...found, ...rootProblems(credentials, role, nowMs), ...unreadProblems(credentials)];
+  const all = [
+    ...found,
+    ...rootProblems(credentials, nowMs),
+    ...unreadProblems(credentials),
+    ...commentProblems(credentials),
+  ];
   return [...new Map(all.map((each) => [each.text, each])).values()];
 }
 
 /** True if a cluster can serve with this problem, so that it must fail no script's check. */
 export function mayWork(problem: CertificateProblem, role: CertificateRole): boolean {
-  const { kind, mayBeMeant, failsCheck } = problem;
-  if (failsCheck === true) return false;
+  const { kind, mayBeMeant } = problem;
   if (UNCERTAIN.some((each) => each === kind)) return true;
   if (role.port === 'client') return kind === 'authority' || mayBeMeant === true;
   // Each member may list only the names of the others.
@@ -176,24 +184,16 @@ function chainProblems(chain: OwnChain, code: string | null, judged: Judged): Ce
   return [{ ...problem('authority', chain, text), mayBeMeant }, ...doubts];
 }
 
-function rootProblems(
-  { trust, contents, listening }: TlsCredentials,
-  role: CertificateRole,
-  nowMs: number,
-): CertificateProblem[] {
+function rootProblems({ trust, contents }: TlsCredentials, nowMs: number): CertificateProblem[] {
   const rootless = rootlessAuthorities(trust, nowMs).filter((each) => isValidAt(each, nowMs));
-  const own = pathOf(listening.certificates, trust, nowMs);
   return rootless.map((authority) => ({
     kind: 'no-root',
     text:
       `the authority ${quoted(authority.subject)} in ${contents.ca?.file} verifies nothing, ` +
-      `because the file has roots, but none above its issuer ${quoted(authority.issuer)}: add ` +
-      `that root, or trust the authority alone with ${MARK_COMMAND}. If its holders are meant ` +
-      'to be locked out, remove it from the file',
+      'so all callers with its certificates are refused. The file has roots, but none above its ' +
+      `issuer ${quoted(authority.issuer)}: add that root, or trust the authority alone with ` +
+      `${MARK_COMMAND}. If its holders are meant to be locked out, remove it from the file`,
     mayBeMeant: true,
-    // The authority of the port's own certificate usually signs for the clients too. On the peer
-    // port, the kind `authority` reports this.
-    failsCheck: role.port === 'client' && !own.isAnchored && own.links.includes(authority),
   }));
 }
 
@@ -203,6 +203,17 @@ function unreadProblems({ trust, contents }: TlsCredentials): CertificateProblem
     `${contents.ca?.file} has certificates that are cut off, damaged or commented out ` +
     `(${trust.unreadCount}), and these verify nothing: copy them again, or remove them`;
   return [{ kind: 'unread-authority', text, mayBeMeant: true }];
+}
+
+function commentProblems({ trust, contents }: TlsCredentials): CertificateProblem[] {
+  return trust.commented.map(({ subject }) => ({
+    kind: 'commented-authority',
+    text:
+      `the authority ${quoted(subject)} in ${contents.ca?.file} looks commented out, but is still ` +
+      'trusted, because the file has no root: delete it to lock its holders out, or else delete ' +
+      'the text before its BEGIN line',
+    mayBeMeant: true,
+  }));
 }
 
 function hostProblems(chain: OwnChain, role: CertificateRole): CertificateProblem[] {

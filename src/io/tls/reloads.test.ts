@@ -82,7 +82,8 @@ test('an added root does not end the trust in a sole authority before the next s
   expect(material.current.trust.anchors).toHaveLength(2);
   expect(JSON.stringify(log.lines)).toContain("drops the authority 'CN=issuing'");
   const { problems } = await open();
-  expect(problems.map((each) => [each.kind, mayWork(each, ROLE)])).toEqual([['no-root', false]]);
+  expect(problems.map((each) => [each.kind, mayWork(each, ROLE)])).toEqual([['no-root', true]]);
+  expect(problems[0]?.text).toContain('all callers with its certificates are refused');
   trust('next');
   await material.reload();
   expect([await admits(), material.hasRefusedFiles]).toEqual([false, false]);
@@ -116,7 +117,17 @@ test('a root that is commented out stays distrusted', async () => {
   expect(await admits()).toBe(false);
 });
 
-test('an unexpected error in a reload is logged, and rejects nothing', async () => {
+test('a commented-out authority of a file without roots is reported as still trusted', async () => {
+  const { issuing, material, trustedCaFile, admits, log } = await openPort(['issuing']);
+  writeFileSync(trustedCaFile, `#${textOf(issuing.caFile)}`);
+  await material.reload();
+  expect(await admits()).toBe(true);
+  const found = material.problems.map((each) => [each.kind, mayWork(each, ROLE)]);
+  expect(found).toEqual([['commented-authority', true]]);
+  expect(log.troubles).toEqual([expect.stringMatching(/'CN=issuing' .* is still trusted/)]);
+});
+
+test('an unexpected error in a reload is logged, and raises the alert until one succeeds', async () => {
   const { material, trust, log } = await openPort(['root']);
   material.onChange(() => {
     throw new Error('out of memory');
@@ -124,4 +135,7 @@ test('an unexpected error in a reload is logged, and rejects nothing', async () 
   trust('root', 'next');
   await material.reload();
   expect(log.troubles).toEqual([expect.stringContaining('reloading the certificates has failed')]);
+  expect(material.hasRefusedFiles).toBe(true);
+  await material.reload();
+  expect(material.hasRefusedFiles).toBe(false);
 });

@@ -33,6 +33,8 @@ export interface TrustedFile extends Trust {
   readonly hasOwnAnchor: boolean;
   /** Certificates that begin in the file, but are damaged or commented out. */
   readonly unreadCount: number;
+  /** The authorities that are trusted although text stands before their first line. */
+  readonly commented: readonly X509Certificate[];
 }
 
 /** The certificates of a PEM file, each as its own text. */
@@ -53,7 +55,8 @@ export function readTrust(bytes: Buffer): TrustedFile {
     return { block, certificate, startsLine, isAnchor: isAnchor(certificate, block) };
   });
   const hasAnchor = found.some((each) => each.isAnchor);
-  // An operator can switch a certificate off by text before its first line.
+  // An operator can switch a certificate off by text before its first line. Released builds
+  // ignore such text in a file without an anchor, and callers may depend on that.
   const read = found.filter(({ startsLine }) => startsLine || !hasAnchor);
   const blocks = read.map((each) => (hasAnchor ? each.block : withTrustSettings(each.certificate)));
   const anchors = read.filter((each) => (hasAnchor ? each.isAnchor : each.certificate.ca));
@@ -63,6 +66,7 @@ export function readTrust(bytes: Buffer): TrustedFile {
     anchors: anchors.map(({ certificate }) => certificate),
     hasOwnAnchor: hasAnchor,
     unreadCount: (text.match(CERTIFICATE_START)?.length ?? 0) - read.length,
+    commented: anchors.filter((each) => !each.startsLine).map(({ certificate }) => certificate),
   };
 }
 

@@ -8,6 +8,7 @@ import { ManualClock } from '../../io/testing/manual-clock.ts';
 import { sampled, slow } from '../../io/testing/tiers.ts';
 import { sized } from '../../io/testing/variables.ts';
 import type { JwtSettings } from '../config/token-settings.ts';
+import * as jwtModule from '../jwt/jwt.ts';
 import { type Claims, SIGN_METHODS, signJwt } from '../jwt/jwt.ts';
 import { Login, type LoginParts } from './login.ts';
 import { LOGIN_LIMITS } from './login-limits.ts';
@@ -248,4 +249,19 @@ test('a signed token ends when access control was off in between', async () => {
   const token = await member.authenticate(ann);
   for (const type of ['disable', 'enable'] as const) users.run({ type, name: '' });
   await expect(firstUse(member, token)).rejects.toThrow(OLD);
+});
+
+test.each([
+  ['EMFILE', 'too many'],
+  ['ENOENT', INVALID],
+])('a token that could not be checked for %s works later', async (code, answer) => {
+  const error = vi.fn();
+  const member = login(HS256, { log: { ...silentLog, error } });
+  const token = await member.authenticate(ann);
+  const failure = Object.assign(new Error(code), { code });
+  const failing = vi.spyOn(jwtModule, 'verifyJwt').mockRejectedValue(failure);
+  for (let n = 0; n < 2; n++) await expect(firstUse(member, token)).rejects.toThrow(answer);
+  expect(error).toHaveBeenCalledTimes(1);
+  failing.mockRestore();
+  expect(await firstUse(member, token)).toMatchObject({ user: 'ann' });
 });

@@ -1,6 +1,7 @@
 import type { Caller } from '../../api/index.ts';
 import { errorOf } from '../../etcd/index.ts';
 import { GrpcError } from '../../grpc/index.ts';
+import { asError } from '../../lib/index.ts';
 import type { JwtSettings } from '../config/token-settings.ts';
 import { type Claims, hasJwtForm, signJwt, verifyJwt } from '../jwt/jwt.ts';
 import { tokenInvalid, tokenOld } from './login-errors.ts';
@@ -33,6 +34,8 @@ export class JwtTokens implements Tokens {
   readonly #pending = new Map<string, Promise<Caller>>();
   /** The last check of each lane. A lane runs one check at a time. */
   readonly #lanes: Promise<unknown>[] = [];
+  /** The last check could not be made, and that is logged. */
+  #isFailing = false;
 
   constructor(parts: TokenParts, settings: JwtSettings) {
     this.#parts = parts;
@@ -89,17 +92,25 @@ export class JwtTokens implements Tokens {
   async #verify(token: string): Promise<Claims> {
     const isFull = this.#lanes.length >= LOGIN_LIMITS.signaturesRunningMax;
     const before = isFull ? this.#lanes.shift() : null;
-    const check = Promise.resolve(before)
-      .then(() => verifyJwt(this.#settings, token))
-      .catch((error: unknown) => {
-        this.#parts.log.error('a token cannot be checked: check --auth-token', { error });
-        return null;
-      });
-    this.#lanes.push(check);
-    const claims = await check;
+    const check = Promise.resolve(before).then(() => verifyJwt(this.#settings, token));
+    this.#lanes.push(Promise.allSettled([check]));
+    const claims = await check.catch((error: unknown) => {
+      throw this.#unchecked(error);
+    });
+    this.#isFailing = false;
     if (claims !== null) return claims;
     this.#void.set(token, true);
     throw tokenInvalid();
+  }
+
+  /** The failure says nothing about the token, so its next use is checked again. */
+  #unchecked(error: unknown): GrpcError {
+    const { code } = asError(error) as NodeJS.ErrnoException;
+    const lacksFiles = code === 'EMFILE' || code === 'ENFILE';
+    const advice = lacksFiles ? 'too many files are open' : 'check --auth-token';
+    if (!this.#isFailing) this.#parts.log.error(`a token cannot be checked: ${advice}`, { error });
+    this.#isFailing = true;
+    return lacksFiles ? errorOf({ code: 'OVERLOADED', message: advice }) : tokenInvalid();
   }
 
   /** @throws GrpcError */
