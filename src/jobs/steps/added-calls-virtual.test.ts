@@ -160,35 +160,74 @@ test('with removedSteps, a rollback fails no job that has passed a step of the n
     expect([await end(), warnings()]).toEqual(['shipped', '']);
   }));
 
-test('a job that waits for a removed step leaves the timeoutMs of other jobs in force', () =>
+test('with removedSteps, a branch that began with its step keeps its win behind a slow read', () =>
+  withJob(async ({ work, end }) => {
+    const handler: JobHandler = async ({ run }, { step, sleep }) => {
+      const quote = async (carrier: string, loginMs: number, readMs: number): Promise<string> => {
+        await step(`login-${carrier}`, () => wait(loginMs));
+        await wait(readMs);
+        return await step(`quote-${carrier}`, () => wait(50, carrier));
+      };
+      const both = [quote('rail', 100, run === 1 ? 20 : 3_000), quote('ship', 50, 400)];
+      const winner = await Promise.race(both);
+      await step(`book-${winner}`, () => 1);
+      await Promise.all(both).then(() => sleep('night', 1_000));
+      return winner;
+    };
+    work(handler, { removedSteps: [] });
+    expect(await end()).toBe('rail');
+  }));
+
+test('a job that waits for a removed step leaves the timeoutMs of other handlers in force', () =>
   withJob(async ({ jobs, work, end }) => {
     const handler: JobHandler = async ({ id, run }, { step, sleep }) => {
       if (id === 'b') return await wait(run === 1 ? HOUR_MS : 1, run);
       await Promise.all([run === 1 && step('old', () => 1), step('kept', () => wait(200))]);
       return await sleep('night', 1_000);
     };
-    work(handler, { removedSteps: [], timeoutMs: 2_000, onError() {} });
-    await wait(3_000).then(() => jobs.add(1, { id: 'b' }));
+    work({ default: handler, hook: handler }, { removedSteps: [], timeoutMs: 2_000, onError() {} });
+    await wait(3_000).then(() => jobs.add(1, { id: 'b', name: 'hook' }));
     expect(await end('b')).toBe(2);
   }));
 
-test.each([{}, { removedSteps: [] }])('an alert in a catch holds up no open wait: %j', (declared) =>
-  withJob(async ({ work, end }) => {
-    const handler: JobHandler = async ({ run }, { step, sleep }) => {
+test.each([
+  ['event', {}],
+  ['event', { removedSteps: [] }],
+  ['deadline after a new step', { removedSteps: [] }],
+])('an alert in a catch holds up no %s: %j', (kind, declared) =>
+  withJob(async ({ jobs, work, end }) => {
+    const handler: JobHandler = async ({ run }, { step, sleep, waitFor }) => {
       try {
-        const deadline = sleep('deadline', 3_000);
+        const open = kind === 'event' ? waitFor('approved') : sleep('deadline', 6_000);
         await step('ask', () => 1);
         if (run === 1) await wait(10).then(down);
-        return await deadline.then(() => 'expired');
+        if (kind !== 'event') await step('remind', () => 1);
+        return await open.then(() => 'ended');
       } catch (error) {
         await step('alert', () => 1);
         throw error;
       }
     };
     work(handler, { ...declared, onError() {} });
-    expect([await end(), warnings()]).toEqual(['expired', '']);
+    await wait(3_000).then(() => jobs.send('a', 'approved'));
+    expect([await end(), warnings()]).toEqual(['ended', '']);
   }),
 );
+
+test('a last step before a throw still wins against an older deadline', () =>
+  withJob(async ({ work, end }) => {
+    work(async ({ run }, { step, sleep, retryAfter }) => {
+      const deliver = async (): Promise<string> => {
+        await step('address', () => 1);
+        await wait(run === 1 ? 10 : 3_000);
+        return await step('ship', () => 'shipped');
+      };
+      const winner = await Promise.race([deliver(), sleep('deadline', 500)]);
+      if (run === 1) throw retryAfter(1_000);
+      return winner;
+    });
+    expect(await end()).toBe('shipped');
+  }));
 
 test.each([true, false])('a winner stays one after a throw, with a mail between: %s', (hasMail) =>
   withJob(async ({ work, end }) => {

@@ -21,6 +21,10 @@ export class CallHistory {
   readonly #openSinceMs = new Map<string, number>();
   /** Each later outcome has led directly to the next call, so none was in another branch. */
   #branchPosition = 0;
+  /** True once an outcome has arrived while another call was open. */
+  #hasBranches = false;
+  /** The calls that an `await` of the handler's own has preceded since then. */
+  readonly #afterAwait = new Set<string>();
   /** Null if the handler's last outcome was a stored one. */
   #lastNewKey: string | null = null;
   /** The keys of this run's calls, with their `seenPosition`. */
@@ -71,6 +75,7 @@ export class CallHistory {
     const { order, gaps } = this.#store;
     this.openKeys.add(keys[0]);
     if (!order.isDelivering) this.#branchPosition = order.deliveredPosition;
+    if (!order.isDelivering && this.#hasBranches) this.#afterAwait.add(keys[0]);
     for (const key of keys) {
       this.#called.set(key, order.deliveredPosition);
       if (this.#uncalled.delete(key) && gaps.isWaiting) order.deliverSoon();
@@ -87,6 +92,7 @@ export class CallHistory {
     this.#lastNewKey = isNew ? key : null;
     const { deliveredPosition } = this.#store.order;
     if (this.#called.get(key) !== deliveredPosition) this.#branchPosition = deliveredPosition;
+    this.#hasBranches ||= this.openKeys.size > 1;
     this.openKeys.delete(key);
   }
 
@@ -158,11 +164,16 @@ export class CallHistory {
   /** True if the missing outcomes led to a call that was still open when the waiting one began. */
   hasOtherBranch(gap: Gap): boolean {
     if (this.#store.get(gap.key)?.isAdded === true) return false;
-    return this.beganBesideUncalled(gap, lastEndOf(gap) - TOGETHER_MS);
+    return this.#beganBesideUncalled(gap, lastEndOf(gap) - TOGETHER_MS);
+  }
+
+  /** False if the waiting call can only be the successor of the missing ones. */
+  mayBeInBranch(gap: Gap): boolean {
+    return this.#afterAwait.has(gap.key) || this.#beganBesideUncalled(gap);
   }
 
   /** True if the waiting call began beside one that this run has not made, from this time on. */
-  beganBesideUncalled(gap: Gap, fromMs = Number.NEGATIVE_INFINITY): boolean {
+  #beganBesideUncalled(gap: Gap, fromMs = Number.NEGATIVE_INFINITY): boolean {
     return [...this.#uncalled.values()].some((call) => {
       const wasOpen = call.position === undefined || endOf(call) > gap.startedMs;
       return wasOpen && fromMs <= startOf(call) && startOf(call) < gap.startedMs - TOGETHER_MS;

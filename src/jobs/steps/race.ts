@@ -15,7 +15,8 @@ import type { Waits } from './waits.ts';
  * branch would go on without its deadline:
  *
  * - The failure of a step counts until a `retry` reopens that step.
- * - Any other error counts only if the handler goes on, and does not throw it later.
+ * - Any other error counts only if the handler goes on, and does not throw it later. If the branch
+ *   does not throw it again before another one ends, the race throws the stored error.
  */
 
 /** One call of `race`. */
@@ -39,7 +40,7 @@ export class Races {
   readonly #failures: SeenFailures;
   readonly #waits: Waits;
   /** The races that have ended with an error that is no step's, by key. */
-  readonly #errors = new Map<string, { readonly error: unknown; readonly atMs: number }>();
+  readonly #errors = new Map<string, { error: unknown; atMs: number; isStored: boolean }>();
   /** The last write of each race. An outer step's earlier attempt may still run the same race. */
   readonly #writes = new Map<string, Promise<void>>();
 
@@ -65,11 +66,16 @@ export class Races {
       winner = await this.#decide(race, atMs, await idle(first));
       if (await race.isAmbiguous) this.#warnOfOrder(race, winner);
     }
-    const outcome = await idle(branches.get(winner) as Promise<Outcome>);
-    if ('value' in outcome) return { value: { winner, value: outcome.value } };
     const stored = this.#store.row('races', name);
     const isPlain = stored?.winner !== winner || stored.failedSteps?.length === 0;
-    if (isPlain && !race.isNested) this.#errors.set(key, { error: outcome.error, atMs });
+    const own = branches.get(winner) as Promise<Outcome>;
+    const again = { error: new Error(stored?.error) };
+    const mayPass = isPlain && stored?.winner === winner;
+    const other = first.then(([each, end]) => (each === winner ? end : again));
+    const outcome = await idle(mayPass ? other : own);
+    if ('value' in outcome) return { value: { winner, value: outcome.value } };
+    const isStored = outcome === again;
+    if (isPlain && !race.isNested) this.#errors.set(key, { error: outcome.error, atMs, isStored });
     return outcome;
   }
 
@@ -77,7 +83,7 @@ export class Races {
   async reopen(thrown: unknown): Promise<void> {
     const passedOn = withCauses(thrown);
     const written = this.#failures.forgetRows([...this.#errors.keys()]);
-    const errors = [...this.#errors].filter(([, { error }]) => passedOn.includes(error));
+    const errors = [...this.#errors].filter(([, it]) => it.isStored || passedOn.includes(it.error));
     if (errors.length > 0) await written;
     for (const [key, { atMs }] of errors)
       if (this.#store.get<StoredRace>(key)?.winner !== undefined) await this.#put(key, { atMs });

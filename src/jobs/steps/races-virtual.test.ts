@@ -265,12 +265,12 @@ slow('the wait for a removed step costs neither a permit around its sibling nor 
 );
 
 /** Two mails overlap. After a deployment, all jobs share one permit for them. */
-function mailsWithLowerLimit({ pauseMs = 0 }): JobHandler {
+function mailsWithLowerLimit({ pauseMs = 0, apartMs = 0 }): JobHandler {
   let last: Promise<unknown> = Promise.resolve();
   return async ({ id, run }, { step, sleep }) => {
-    const mails = [200, 50].map((ms) => {
+    const mails = [200, 50].map((ms, at) => {
       const send = () => step(`mail-${id}-${ms}`, () => wait(ms));
-      if (run === 1) return wait(0).then(send);
+      if (run === 1) return wait(at * apartMs).then(send);
       last = last.then(send);
       return last;
     });
@@ -279,6 +279,20 @@ function mailsWithLowerLimit({ pauseMs = 0 }): JobHandler {
     return run;
   };
 }
+
+some.each([1, 2])(
+  'no job times out behind the permit of a waiting one, with %i slots',
+  (concurrency) =>
+    withJob(async ({ jobs, work }) => {
+      await jobs.add(1, { id: 'b' });
+      const startMs = Date.now();
+      const handler = mailsWithLowerLimit({ pauseMs: 500, apartMs: 20 });
+      work(handler, { ...IDLE, concurrency, timeoutMs: 10_000, attempts: 1 });
+      expect([await jobs.result('a'), await jobs.result('b')]).toEqual([2, 2]);
+      // Each job waits once. The mail that comes late does not wait for the sleep.
+      expect(Date.now() - startMs).toBeLessThan(6 * MINUTE_MS);
+    }),
+);
 
 some.each([
   { workers: 2, concurrency: 1, pauseMs: 500 },

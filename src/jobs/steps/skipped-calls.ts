@@ -17,6 +17,15 @@ const WAIT_MS = 1_000;
 /** A removed step of a loop must not cost a second in each round. */
 const WAITS_PER_RUN_MAX = 3;
 
+/** A worker remembers so many gaps. */
+const KNOWN_GAPS_MAX = 1_000;
+
+/**
+ * By worker: the gaps at which one of its jobs has waited in vain, by the missing call. Its other
+ * jobs run the same code, and a backlog of them must not pay a second each.
+ */
+const knownGaps = new WeakMap<object, Map<string, string>>();
+
 /** Lets one call of a handler go on without the stored calls that it does not make. */
 export class SkippedCalls implements GapPolicy {
   readonly #call: Call;
@@ -91,7 +100,8 @@ export class SkippedCalls implements GapPolicy {
     const isPaid = missing.slice(0, moves ? 1 : undefined).every((key) => this.#overdue.has(key));
     const isSameWait = this.#wait?.key === gap.key;
     const hasWaited = isSameWait && this.#wait?.timer === null;
-    if (isPaid || hasWaited || this.#hasReturned || this.#waits >= WAITS_PER_RUN_MAX) {
+    const isKnown = !isInRace && this.#isKnown(gap, hasWaited);
+    if (isPaid || isKnown || hasWaited || this.#hasReturned || this.#waits >= WAITS_PER_RUN_MAX) {
       this.close();
       const written = moves && this.#canStore ? this.#move(gap, isInRace) : this.#skip(gap);
       order.holdDuring(written.catch(this.#call.interrupt));
@@ -136,6 +146,28 @@ export class SkippedCalls implements GapPolicy {
   /** After a throw, the next run needs the old order. A write would move a row without position. */
   get #canStore(): boolean {
     return !this.#hasReturned && this.#store.order.hasPositions;
+  }
+
+  get #knownGaps(): Map<string, string> {
+    const known = knownGaps.get(this.#call.context) ?? new Map<string, string>();
+    knownGaps.set(this.#call.context, known);
+    return known;
+  }
+
+  /** Names a call in all jobs of its handler. */
+  #labelOf(key: string): string {
+    return JSON.stringify([this.#call.taken.job.name, this.#store.nameOf(key)]);
+  }
+
+  #isKnown({ key, missing: [first] }: Gap, hasWaited: boolean): boolean {
+    const [known, label, waiting] = [
+      this.#knownGaps,
+      this.#labelOf(first?.[0] ?? ''),
+      this.#labelOf(key),
+    ];
+    if (hasWaited && known.size >= KNOWN_GAPS_MAX) known.clear();
+    if (hasWaited) known.set(label, waiting);
+    return known.get(label) === waiting;
   }
 
   #beginWait(key: string): void {
@@ -183,6 +215,7 @@ export class SkippedCalls implements GapPolicy {
     // An added step leads directly to the calls that it has passed. The loser of a race does not.
     if (followsOutcome && this.#passed.has(key)) this.#passed.clear();
     const isLate = this.#skipped.has(key) || this.#passed.has(key);
+    if (isLate) this.#knownGaps.delete(this.#labelOf(key));
     if (!isLate || this.#hasWarned || this.#store.branches.mayContain(key)) return;
     this.#hasWarned = true;
     const name = JSON.stringify(this.#store.nameOf(key));

@@ -71,6 +71,33 @@ test('a race warns if it cannot know which of its ended branches came first', ()
     expect(warnings()).toContain('had ended before it was called, in an unknown order');
   }));
 
+test('a deadline holds although a passing error of its rival was caught', () =>
+  withJob(async ({ work, end }) => {
+    work(async ({ run: count }, run) => {
+      const paid = async (): Promise<unknown> => (count === 1 ? down() : await run.waitFor('paid'));
+      try {
+        return (await race(run, 'r', { paid, late: run.sleep('deadline', 3_000) })).winner;
+      } catch (error) {
+        await run.step('alert', () => 1);
+        throw new Error(`payment: ${error}`);
+      }
+    }, ANY);
+    expect(await end()).toBe('late');
+  }));
+
+test('only the first job of a backlog waits for a removed step', () =>
+  withJob(async ({ jobs, work, end }) => {
+    const ids = [...'abcdef'];
+    await Promise.all(ids.map((id) => jobs.add(1, { id })));
+    work(async ({ run }, { step, sleep }) => {
+      if (run === 1) await step('audit', () => 1);
+      await step('charge', () => 1).then(() => sleep('night', 1_000));
+    }, ANY);
+    const startMs = Date.now();
+    await Promise.all(ids.map(end));
+    expect(Date.now() - startMs).toBeLessThan(4_000);
+  }));
+
 type Late = Promise<void>;
 const bothEvents = async (run: JobRun) => [await run.waitFor('x'), await run.waitFor('y')];
 const event = (run: JobRun, name: string, late: Late) =>
