@@ -69,6 +69,9 @@ describe('a command', () => {
       'basic/a\n',
     );
     expect(await says(['range', 'basic/', '--prefix', '--count-only'])).toBe('2\n');
+    const counted = await at(['range', 'basic/', '--prefix', '--count-only', '--limit', '1'], '');
+    expect(counted.stdout.toString()).toBe('2\n');
+    expect(counted.stderr).toMatch(/^warning: --count-only [^\n]* ignores --limit;[^\n]*\n$/);
     expect((await at(['del', 'basic/', '--prefix'], '')).stdout.toString()).toBe('2\n');
     expect(await says(['del', 'basic/a'])).toBe('0\n');
   });

@@ -54,6 +54,19 @@ test.each<[string | null, (clerk: Clerk) => unknown]>([
       await semaphore(clerk, 's', () => {}, { permits: 1, lease, leaseTtlMs: 5_000 });
     },
   ],
+  [
+    null,
+    async (clerk) => clerk.lock('l', { lease: await clerk.lease({ ttlMs: 1_000 }), ttlMs: 1_000 }),
+  ],
+  [
+    null,
+    async (clerk) => {
+      for (const key of ['log/a', 'log/b']) await clerk.put(key, '');
+      const newest = { limit: 1, descending: true };
+      await clerk.range({ prefix: 'log/' }, newest);
+      await clerk.range({ prefix: 'log/', from: 'log/b\0' }, newest);
+    },
+  ],
   ['only the first key', (clerk) => clerk.move(ALL, 'new/')],
   ['only the first key', (clerk) => clerk.txn({ success: [{ move: ALL, to: 'new/' }] })],
   [null, (clerk) => clerk.move(ALL, 'new/', { limit: 1 })],

@@ -30,7 +30,9 @@ export function checkPageOrder(core: Core, query: Range, { kvs, more }: RangeRes
     warnOnce('QUORATE_PAGE_ORDER', `range: ${said}`);
   }
   const last = kvs.at(-1);
-  if (more && last !== undefined)
+  // The highest key alone is no page: a poll for newer keys rightly goes on from it.
+  const isHighestKey = order.target === 'key' && kvs.length === 1;
+  if (more && last !== undefined && !isHighestKey)
     lastPages.set(core.events, { query, lastKey: Uint8Array.from(last.key) });
   else lastPages.delete(core.events);
 }

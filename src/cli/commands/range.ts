@@ -104,6 +104,7 @@ export async function range(
     throw usageError('--keys-only and --print-value-only exclude each other');
   }
   const chosen = wantedOf(flags);
+  warnOfIgnoredInCount(flags, host);
   const revision = await pastRevision(flags, host);
   const wanted = revision === null ? chosen : { ...chosen, revision };
   return read(flags, host, async (clerk, options) => {
@@ -121,6 +122,22 @@ export async function range(
   });
 }
 
+function warnOfIgnoredInCount(flags: RangeFlags, host: Host): void {
+  if (flags.countOnly !== true) return;
+  const ignored = Object.entries({
+    '--limit': flags.limit,
+    '--sort-by': flags.sortBy,
+    '--order': flags.order,
+    '--min-mod-rev': flags.minModRev,
+    '--max-mod-rev': flags.maxModRev,
+    '--min-create-rev': flags.minCreateRev,
+    '--max-create-rev': flags.maxCreateRev,
+  }).flatMap(([flag, value]) => (value === undefined ? [] : [flag]));
+  if (ignored.length === 0) return;
+  const said = `--count-only counts all keys of the range, and ignores ${ignored.join(', ')}`;
+  host.err(`warning: ${said}; to list the chosen keys, give --keys-only in its place`);
+}
+
 /** The range options from the flags. */
 function wantedOf(flags: RangeFlags): RangeOptions {
   const numbers = {
@@ -130,12 +147,12 @@ function wantedOf(flags: RangeFlags): RangeOptions {
     minCreateRevision: positiveFlag('--min-create-rev', flags.minCreateRev),
     maxCreateRevision: positiveFlag('--max-create-rev', flags.maxCreateRev),
   };
+  if (flags.countOnly === true) return { countOnly: true };
   return {
     ...Object.fromEntries(Object.entries(numbers).filter(([, value]) => value !== null)),
     ...(flags.sortBy === undefined ? {} : { sortBy: SORT_TARGETS[flags.sortBy] }),
     descending: flags.order === 'DESCEND',
     keysOnly: flags.keysOnly === true,
-    countOnly: flags.countOnly === true,
   };
 }
 

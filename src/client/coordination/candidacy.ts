@@ -179,12 +179,18 @@ export function entrantOf(
   };
 }
 
+/** A member raises a shorter time to live to two seconds. */
+function granted(ttlMs: number): number {
+  return Math.max(ttlMs, 2_000);
+}
+
 /** The time to live under either name. @throws KvError INVALID_ARGUMENT if they differ. */
 export function leaseTtlOf(
   what: string,
   { ttlMs, leaseTtlMs, lease }: Pick<CandidacyOptions, 'ttlMs' | 'leaseTtlMs' | 'lease'>,
 ): number | undefined {
-  if (lease != null && (leaseTtlMs ?? ttlMs ?? lease.ttlMs) !== lease.ttlMs) {
+  const given = leaseTtlMs ?? ttlMs;
+  if (lease != null && given != null && granted(given) !== granted(lease.ttlMs)) {
     const said = 'ttlMs and leaseTtlMs have no effect beside lease, which has its own time to live';
     warnOfIgnored('a lock, election or semaphore', said, 'Give ttlMs to clerk.lease');
   }
