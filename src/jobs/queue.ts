@@ -33,6 +33,7 @@ import {
 } from './admin/listing.ts';
 import { isNewestCursor } from './admin/newest.ts';
 import { type JobStatus, Keys, statusOf } from './format/index.ts';
+import { AddSource } from './producer/add-source.ts';
 import type { AddOptions } from './producer/options.ts';
 import type { AddOutcome } from './producer/producer.ts';
 import { awaitResult } from './producer/results.ts';
@@ -254,6 +255,7 @@ export function queue(owner: Clerk, name: string, options: QueueOptions = {}): Q
   const keys = new Keys(name);
   const defaults = { ...options };
   const withProducer = sharedProducer(context, name);
+  const source = new AddSource();
   const untyped: Queue = {
     async add(data, given = {}, ...rest: unknown[]) {
       // `forEach` and `map` pass an array, and released programs may pass anything.
@@ -265,7 +267,7 @@ export function queue(owner: Clerk, name: string, options: QueueOptions = {}): Q
       checkAdd(keys, given);
       const add = () =>
         withProducer((producer) =>
-          traceAdd(keys, given, (trace) => producer.add(data, given, { trace, defaults })),
+          traceAdd(keys, given, (trace) => producer.add(data, given, { trace, defaults, source })),
         );
       return await beforeCommit(given.tx, `${keys.what}: add`, add);
     },

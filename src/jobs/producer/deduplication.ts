@@ -10,8 +10,7 @@ import {
   type StoredJob,
 } from '../format/index.ts';
 import { LOOK_PAUSE } from '../records/changes.ts';
-import { givenGroup, lacksLane, withoutLane } from '../records/lanes.ts';
-import { QUEUE_LIMITS } from '../records/limits.ts';
+import { givenGroup, lacksLane, orderedGroupOf, withoutLane } from '../records/lanes.ts';
 import { type Access, findJob, stateOf } from '../records/lookup.ts';
 import { RACE_TRIES_MAX } from '../records/writes.ts';
 import { type Move, replace } from '../transitions/moves.ts';
@@ -99,15 +98,23 @@ export async function planAdd(
 function warnOfKeptOptions(keys: Keys, { entry, job }: Located, fresh: NewJob): void {
   const priority = priorityOf(fresh.rank);
   const group = givenGroup(fresh.job);
+  const { keepMs, keepHistory } = fresh.kept;
+  const { limit, dueMs } = fresh.job;
   const differs = {
     priority: priority !== null && priority !== priorityOf(orderOf(entry.key)),
     group: group !== null && group !== givenGroup(job),
-    keepMs: fresh.job.keepMs !== QUEUE_LIMITS.keepMs && fresh.job.keepMs !== job.keepMs,
-    keepHistory: fresh.job.keepHistory === true && job.keepHistory !== true,
+    groupConcurrency: limit !== undefined && limit.concurrency !== job.limit?.concurrency,
+    keepMs: keepMs !== undefined && keepMs !== job.keepMs,
+    keepHistory: keepHistory !== undefined && keepHistory !== (job.keepHistory === true),
   };
   for (const [option, isIgnored] of Object.entries(differs)) {
     const said = `${option} has no effect on the pending job that deduplication.replace updates`;
     if (isIgnored) warnOfIgnored(`${keys.what}: add`, said, 'Give it to the first add of that key');
+  }
+  if (dueMs !== undefined && orderedGroupOf(job) !== null) {
+    const said = 'delayMs has no effect on the pending job that deduplication.replace updates';
+    const advice = 'Give the first add of that key no group, or also a groupConcurrency';
+    warnOfIgnored(`${keys.what}: add`, `${said}, because its group keeps the order`, advice);
   }
 }
 

@@ -40,18 +40,20 @@ test('a child whose queue was forgotten is noticed after 20 jobs', async () => {
   expect(warnings()).toContain('Without the option queue');
 });
 
-slow('a job that adds itself with its tx is noticed after 100 jobs', async () => {
-  expect(await jobsUntilWarning((job, { tx }, to) => to.add(job.data, { tx }), 1, 120)).toBe(100);
+slow('a job that adds itself with its tx is noticed after 1,000 jobs', async () => {
+  expect(await jobsUntilWarning((job, { tx }, to) => to.add(job.data, { tx }), 1, 1_020)).toBe(
+    1_000,
+  );
 });
 
 slow('a job that adds itself without a tx is noticed too', async () => {
-  expect(await jobsUntilWarning((_job, _run, jobs) => jobs.add('mail'), 1, 130)).toBeGreaterThan(
-    99,
+  expect(await jobsUntilWarning((_job, _run, jobs) => jobs.add('mail'), 1, 1_030)).toBeGreaterThan(
+    999,
   );
 });
 
 slow.each<[string, number, Handler]>([
-  ['a child with the same data', 20, ({ data }, { child }) => child('again', data)],
+  ['a child with the same data', 21, ({ data }, { child }) => child('again', data)],
   [
     'parallel children',
     50,
@@ -72,12 +74,18 @@ slow.each<[string, number, Handler]>([
   ['a child that counts', 1_025, ({ data }, { child }) => child('next', { n: (data.n ?? 0) + 1 })],
   [
     'an add in a step',
-    101,
+    1_001,
     ({ id }, { step }, jobs) => step('mail', ({ tx }) => jobs.add({ order: id }, { tx })),
   ],
-  ['a plain add in a step', 120, (_, { step }, jobs) => step('mail', () => jobs.add({ to: 1 }))],
+  ['a plain add in a step', 1_020, (_, { step }, jobs) => step('mail', () => jobs.add({ to: 1 }))],
 ])('a loop of %s is noticed within %i jobs', async (_, most, handler) => {
   expect(await jobsUntilWarning(handler, {}, most + 1)).toBeGreaterThan(1);
+});
+
+slow('a job that drains an outside table in 120 rounds is silent', async () => {
+  let rows = 120;
+  const drain: Handler = ({ data }, { tx }, jobs) => --rows > 0 && jobs.add(data, { tx });
+  expect([await jobsUntilWarning(drain, 'logs', 400), rows]).toEqual([null, 0]);
 });
 
 slow('a tree of folders is silent', async () => {
@@ -98,7 +106,7 @@ slow.each<[string, unknown, Handler]>([
     'a loop that counts in its ids',
     0,
     ({ id }, { tx }, jobs) =>
-      id !== '300' && jobs.add(0, { tx, id: `${(Number(id.replace(/.*-.*/, '')) || 0) + 1}` }),
+      id !== '1050' && jobs.add(0, { tx, id: `${(Number(id.replace(/.*-.*/, '')) || 0) + 1}` }),
   ],
   ['a poller', 0, (_, { tx }, jobs) => jobs.add(0, { tx, delayMs: 10 })],
   [
@@ -116,13 +124,13 @@ slow.each<[string, unknown, Handler]>([
     ({ name, data }, run) => name ?? fanOut(run, 'all', Array(150).fill(data), { name: 'leaf' }),
   ],
 ])('%s is silent', async (_, data, handler) => {
-  expect(await jobsUntilWarning(handler, data, 400)).toBeNull();
+  expect(await jobsUntilWarning(handler, data, 1_100)).toBeNull();
 });
 
 slow('equal jobs that the process of a worker adds are silent', () =>
   withQueue(async ({ jobs, work }) => {
     work(() => wait(5), { concurrency: 5 });
-    for (let count = 0; count < 130; count++) await jobs.add('tick');
+    for (let count = 0; count < 1_030; count++) await jobs.add('tick');
     expect(warnings()).toBe('');
   }),
 );

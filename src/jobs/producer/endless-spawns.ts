@@ -16,12 +16,10 @@ import type { NewJob } from './tx-adds.ts';
  */
 
 const SPAWN_LIMITS = {
-  /** Copies that are children: within `windowMs`, or generations in a row. */
-  childCopies: 20,
-  /** Other copies within `windowMs`. A handler that has read from its `tx` may be draining keys. */
-  addedCopies: 100,
-  addedCopiesAfterRead: 1_000,
-  windowMs: 30_000,
+  /** Copies that are children of children. The count also limits their generations in a row. */
+  childCopies: { count: 20, withinMs: 30_000 },
+  /** Other copies. Such a loop may drain a table, and so end after many rounds. */
+  addedCopies: { count: 1_000, withinMs: 300_000 },
   /** Generations of children, and the same if their data count or walk a path. */
   generations: 128,
   countingGenerations: 1_024,
@@ -39,8 +37,7 @@ interface Spawn {
   /** The new job's queue, in the namespace of the spawner's key. */
   readonly keys: Keys;
   readonly spawner: Located;
-  readonly fresh: NewJob;
-  readonly hasRead: boolean;
+  readonly fresh: Pick<NewJob, 'job' | 'json'>;
 }
 
 /** Counts the copies that the handlers of one clerk add. */
@@ -49,7 +46,7 @@ export class SpawnWatch {
 
   /** True if the new job is a copy of its spawner. */
   note(spawn: Spawn): boolean {
-    const { keys, spawner, fresh, hasRead } = spawn;
+    const { keys, spawner, fresh } = spawn;
     const isChild = fresh.job.parent !== undefined;
     const generation = generationOf(spawner);
     if (isChild && isTooDeep(spawn, generation))
@@ -58,11 +55,13 @@ export class SpawnWatch {
     if (!isChild && (fresh.job.dueMs ?? spawner.job.dueMs) !== undefined) return false;
     const copy = copyOf(spawn, generation);
     if (copy === null) return false;
-    const count = this.#count(copy);
-    const { childCopies, addedCopies, addedCopiesAfterRead } = SPAWN_LIMITS;
-    if (isChild && Math.max(count, generation) >= childCopies)
+    // Many unrelated jobs may have equal data, and one child each.
+    if (isChild && spawner.job.parent === undefined) return true;
+    const limit = isChild ? SPAWN_LIMITS.childCopies : SPAWN_LIMITS.addedCopies;
+    const count = this.#count(`${isChild} ${copy}`, limit.withinMs);
+    if (isChild && Math.max(count, generation) >= limit.count)
       warnOfChildren(keys, 'jobs keep adding children with the same data as their own');
-    if (!isChild && count >= (hasRead ? addedCopiesAfterRead : addedCopies)) {
+    if (!isChild && count >= limit.count) {
       const said = 'jobs keep adding jobs with the same data as their own, and may never end';
       const advice = 'If the loop is intended, give add a delayMs, or count the rounds in the data';
       warnOfSpawns(keys, `${said}. Check that the handler adds to the right queue. ${advice}`);
@@ -70,10 +69,10 @@ export class SpawnWatch {
     return true;
   }
 
-  #count(copy: string): number {
+  #count(copy: string, withinMs: number): number {
     const nowMs = Date.now();
     let counter = this.#copies.get(copy);
-    if (counter === undefined || nowMs - counter.sinceMs > SPAWN_LIMITS.windowMs) {
+    if (counter === undefined || nowMs - counter.sinceMs > withinMs) {
       if (this.#copies.size >= NAMES_IN_MEMORY_MAX) this.#copies.clear();
       counter = { sinceMs: nowMs, count: 0 };
       this.#copies.set(copy, counter);

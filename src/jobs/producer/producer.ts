@@ -20,7 +20,7 @@ import { Access, callsOf, NAMES_IN_MEMORY_MAX, withinLimit } from '../records/lo
 import { countAdd } from '../records/metrics.ts';
 import { dueAfter } from '../records/writes.ts';
 import { add } from '../transitions/moves.ts';
-import { CallOrder } from './call-order.ts';
+import { AddSource, type Route } from './add-source.ts';
 import { type Deduplication, planAdd, successorOf } from './deduplication.ts';
 import { type SpawnWatch, spawnWatchOf } from './endless-spawns.ts';
 import { replannable } from './handler-adds.ts';
@@ -48,6 +48,8 @@ export interface Origin extends Pick<StoredJob, 'trace' | 'parent'> {
   readonly defaults?: Kept;
   /** The job that adds this child. */
   readonly spawner?: Located;
+  /** The queue object. Default: one for all adds of this producer. */
+  readonly source?: AddSource;
 }
 
 const windowsOf = perClerk(() => ({ plain: new ClerkWindow(), unique: new ClerkWindow() }));
@@ -95,7 +97,7 @@ export class Producer {
   readonly #revisions = new RevisionSequencer();
   /** The adds so far, for groups with lanes. */
   readonly #laneCounts = new Map<string, number>();
-  readonly #callOrder: CallOrder;
+  readonly #source = new AddSource();
   readonly #window: RequestWindow;
   /** An add with a deduplication key may wait for plain ones, so it must not take their room. */
   readonly #uniqueWindow: RequestWindow;
@@ -104,7 +106,6 @@ export class Producer {
     this.#clerk = clerk;
     const { clock, core } = contextOf('queue', clerk);
     this.#clock = clock;
-    this.#callOrder = new CallOrder(this.#clock);
     this.#keys = new Keys(name);
     this.#spawns = spawnWatchOf({ core });
     const { requestTimeoutMs } = core;
@@ -135,9 +136,12 @@ export class Producer {
       const mayChange = fresh.mayExist || deduplication !== undefined;
       return await replannable(handler, addIn, calls, mayChange);
     }
-    if (deduplication !== undefined)
-      return await this.#addUnique(fresh, deduplication, withinLimit(calls));
-    const added = await this.#addInOrder(fresh, calls);
+    const { source, value } = fresh;
+    if (deduplication !== undefined) {
+      const addUnique = () => this.#addUnique(fresh, deduplication, withinLimit(calls));
+      return await source.during(value.length, addUnique);
+    }
+    const added = await source.during(value.length, () => this.#addInOrder(fresh, calls));
     if (added) countAdd(this.#keys, fresh.job);
     return { id: fresh.job.id, added };
   }
@@ -155,13 +159,11 @@ export class Producer {
       tx === undefined || handler === null
         ? this.#keys
         : keysIn(this.#clerk, this.#keys, tx, 'add');
-    const hasRead = handler?.mayConflict === true;
-    if (this.#spawns.note({ keys, spawner, fresh, hasRead }) && handler === null)
-      this.probe.prolong();
+    if (this.#spawns.note({ keys, spawner, fresh }) && handler === null) this.probe.prolong();
   }
 
   #jobOf(data: unknown, options: AddOptions, origin: Origin): NewJob {
-    const { trace, parent, freeId, defaults = {} } = origin;
+    const { trace, parent, freeId, defaults = {}, source = this.#source } = origin;
     const { id, name, group = null, groupConcurrency, delayMs = 0, priority } = options;
     const { keepMs = defaults.keepMs, keepHistory = defaults.keepHistory } = options;
     this.replacedDefaults.keepMs ||= keepMs !== (defaults.keepMs ?? keepMs);
@@ -191,7 +193,8 @@ export class Producer {
       data: undefined,
     };
     const value = withField(encode(job), 'data', json);
-    return { job, json, value, rank: rankOf(priority), mayExist: id !== undefined };
+    const kept = { keepMs, keepHistory };
+    return { job, json, value, rank: rankOf(priority), mayExist: id !== undefined, kept, source };
   }
 
   /** Takes the lanes in turn. Each producer begins at another one. */
@@ -206,21 +209,24 @@ export class Producer {
   /** An add with a deduplication key reads more, so a plain one of its group could pass it. */
   #addInOrder(fresh: NewJob, given: CallOptions): Promise<boolean> {
     const names = groupNamesOf(fresh.job);
-    if (!this.#callOrder.hasAny(names)) return this.#addSoon(fresh, given);
+    const callOrder = fresh.source.callOrder(this.#clock);
+    if (!callOrder.hasAny(names)) return this.#addSoon(fresh, given);
     const calls = withinLimit(given);
     // The next add need not wait for this one's commit, because turns keep their order.
     const enqueue = async () => ({ added: this.#addSoon(fresh, calls()) });
-    return this.#callOrder.run(names, calls(), enqueue).then(({ added }) => added);
+    return callOrder.run(names, calls(), enqueue).then(({ added }) => added);
   }
 
   async #addUnique(fresh: NewJob, given: Deduplication, calls: Calls): Promise<AddOutcome> {
     const names = [`key ${given.id}`, ...groupNamesOf(fresh.job)];
     const body = (tx: Transaction) => this.#addUniqueIn(tx, fresh, given, calls, false);
-    const outcome = await this.#callOrder.run(names, calls(), () =>
-      this.#uniqueWindow.send(fresh.value.length, calls, (own) =>
-        this.#clerk.atomically(body, own),
-      ),
-    );
+    const outcome = await fresh.source
+      .callOrder(this.#clock)
+      .run(names, calls(), () =>
+        fresh.source
+          .routeTo(this.#uniqueWindow)
+          .send(fresh.value.length, calls, (own) => this.#clerk.atomically(body, own)),
+      );
     if (outcome.added) countAdd(this.#keys, fresh.job);
     return outcome;
   }
@@ -296,7 +302,10 @@ export class Producer {
   async #sendTurn({ requests, calls: given }: Turn): Promise<void> {
     const calls = withinLimit(given);
     const keys = this.#keys;
-    const { stem, exists } = await this.#read(requests[0].fresh.job.id, calls, this.#window);
+    const { job: first, source } = requests[0].fresh;
+    const isOfOne = requests.every(({ fresh }) => fresh.source === source);
+    const readRoute = isOfOne ? source.routeTo(this.#window) : this.#window;
+    const { stem, exists } = await this.#read(first.id, calls, readRoute);
     if (exists) requests[0].resolve(false);
     const ids = new Set<string>();
     const repeated = new Set<string>();
@@ -313,14 +322,27 @@ export class Producer {
       const isAlone = job.group !== null || repeated.has(job.id);
       return { request, compares: [], success, characters, isAlone };
     });
-    for (const command of packed(parts)) void this.#send(command, calls);
+    this.#sendAll(parts, calls);
     if (parts.every(({ request }) => request.fresh.job.dueMs !== undefined)) return;
     // The commands still wait for their message, so a take can join it.
     for (const { present } of this.workers) if (present?.takeIfIdle() === true) return;
   }
 
+  /** The bulk of a queue object shares no command with other adds, which would wait with it. */
+  #sendAll(parts: readonly Part[], calls: Calls): void {
+    const byRoute = new Map<Route, Part[]>();
+    for (const part of parts) {
+      const route = part.request.fresh.source.routeTo(this.#window);
+      const own = byRoute.get(route) ?? [];
+      own.push(part);
+      byRoute.set(route, own);
+    }
+    for (const [route, own] of byRoute)
+      for (const command of packed(own)) void this.#send(command, calls, route);
+  }
+
   /** Settles the request of each part. */
-  async #send(parts: readonly Part[], calls: Calls): Promise<void> {
+  async #send(parts: readonly Part[], calls: Calls, route: Route): Promise<void> {
     const success: Step[] = [];
     const lastSteps = parts.map(({ request: { fresh }, success: steps }) => {
       if (fresh.mayExist) return success.push(unlessTaken(this.#keys.id(fresh.job.id), steps)) - 1;
@@ -329,7 +351,7 @@ export class Producer {
     });
     try {
       const characters = parts.reduce((sum, part) => sum + part.characters, 0);
-      const { results } = await this.#window.send(characters, calls, (own) =>
+      const { results } = await route.send(characters, calls, (own) =>
         this.#clerk.txn({ success }, own),
       );
       for (const [at, step] of lastSteps.entries()) {
@@ -340,7 +362,7 @@ export class Producer {
       const isRefused = isRefusal(error);
       for (const part of parts) {
         const { fresh, resolve, reject } = part.request;
-        if (isRefused && parts.length > 1) void this.#send([part], calls);
+        if (isRefused && parts.length > 1) void this.#send([part], calls, route);
         else if (isRefused && fresh.mayExist) {
           // A duplicate needs no space.
           resolve(
@@ -382,7 +404,8 @@ export class Producer {
     const [first, isTaken] = await Promise.all([this.#orderIn(adds, id, calls), lookup]);
     const added = !(isTaken ?? first.exists ?? (await lookUp()));
     // The transaction must not overtake a held add of the same group.
-    const earlier = orderedGroupOf(fresh.job) === null ? null : this.#window.untilSent(calls);
+    const route = fresh.source.routeTo(this.#window);
+    const earlier = orderedGroupOf(fresh.job) === null ? null : route.untilSent(calls);
     if (earlier !== null) await earlier;
     if (added) adds.put(fresh, { stem: first.order, index });
     return added;
@@ -421,11 +444,11 @@ export class Producer {
   async #read(
     id: string,
     calls: Calls,
-    window?: RequestWindow,
+    route?: Route,
   ): Promise<{ stem: string; exists: boolean | null }> {
     const count = (key: string) => {
       const range = (own: CallOptions) => this.#clerk.range(key, { ...own, countOnly: true });
-      return window?.send(key.length, calls, range) ?? range(calls());
+      return route?.send(key.length, calls, range) ?? range(calls());
     };
     let exists: boolean | null = null;
     const read = count(this.#keys.id(id)).then(

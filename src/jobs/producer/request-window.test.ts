@@ -4,6 +4,7 @@ import { KvError } from '../../api/index.ts';
 import type { CallOptions } from '../../client/index.ts';
 import { ManualClock } from '../../io/testing/manual-clock.ts';
 import { deferred } from '../../lib/index.ts';
+import { AddSource, type Route } from './add-source.ts';
 import { ClerkWindow, RequestWindow } from './request-window.ts';
 
 /** Each request fills the window. */
@@ -14,7 +15,7 @@ function scene() {
   const window = newWindow();
   const sent: { name: string; calls: CallOptions; answer: ReturnType<typeof deferred<void>> }[] =
     [];
-  const send = (name: string, given: CallOptions = {}, to = window): Promise<string> =>
+  const send = (name: string, given: CallOptions = {}, to: Route = window): Promise<string> =>
     to
       .send(
         1_000_000,
@@ -63,6 +64,22 @@ test('held requests wait in their order for as long as the cluster answers', asy
   expect(sent.map(({ name, calls }) => [name, calls])).toEqual(
     [...'abcd'].map((name) => [name, {}]),
   );
+});
+
+test("one object's bulk keeps its order, and lets another object's request pass", async () => {
+  const { clock, window, sent, send } = scene();
+  const add = (source: AddSource, name: string) =>
+    source.during(1_000_000, () => send(name, {}, source.routeTo(window)));
+  const bulk = new AddSource();
+  const ends = [...[...'abcd'].map((name) => add(bulk, name)), add(new AddSource(), 'other')];
+  for (let at = 0; at < 5; at++) {
+    clock.advance(4_000);
+    sent[at]?.answer.resolve();
+    await turn();
+  }
+  expect(sent.map(({ name }) => name).join(' ')).toBe('a b other c d');
+  expect(new Set(await Promise.all(ends))).toEqual(new Set(['added']));
+  expect(bulk.routeTo(window)).toBe(window);
 });
 
 test('in an outage, each held request ends within its own time', async () => {

@@ -5,7 +5,7 @@ import { type Clock, onAbort, type Timer } from '../../io/index.ts';
 import { hasCode } from '../../work/index.ts';
 
 /** A link of 10 Mbit/s sends this within a second. A request counts as at least a thousandth. */
-const CHARACTERS_MAX = 1_000_000;
+export const CHARACTERS_MAX = 1_000_000;
 /** For all queues of a clerk. One queue cannot fill it, so its bulk holds no other queue's adds. */
 const CLERK_CHARACTERS_MAX = 2 * CHARACTERS_MAX;
 
@@ -22,9 +22,13 @@ type Release = (isAnswered: boolean) => void;
 /** The requests in flight of all queues of a clerk, which share its connection. */
 export class ClerkWindow {
   characters = 0;
-  answeredMs = Number.NEGATIVE_INFINITY;
+  readonly lastAnswer: { atMs: number };
   /** Each entry sends one held request of its queue. So the queues take turns. */
   readonly turns = new Fifo<Release>();
+
+  constructor(lastAnswer = { atMs: Number.NEGATIVE_INFINITY }) {
+    this.lastAnswer = lastAnswer;
+  }
 
   get hasRoom(): boolean {
     return this.characters < CLERK_CHARACTERS_MAX;
@@ -48,13 +52,18 @@ export class RequestWindow {
     this.#all = all;
   }
 
+  /** A window for requests that pass this one afterwards, and so must not count twice. */
+  newWindowBefore(): RequestWindow {
+    return new RequestWindow(this.#sender, new ClerkWindow(this.#all.lastAnswer));
+  }
+
   /** `calls` gives the options of the caller's next request. */
   send<T>(
     characters: number,
     calls: () => CallOptions,
     request: (calls: CallOptions) => Promise<T>,
   ): Promise<T> {
-    const size = Math.max(characters, CHARACTERS_MAX / 1_000);
+    const size = sizeOf(characters);
     const start = (own: CallOptions): Promise<T> => this.#start(size, () => request(own));
     const mayStart = this.#characters < CHARACTERS_MAX && this.#all.hasRoom;
     return mayStart ? start(calls()) : this.#hold(calls, start);
@@ -78,7 +87,7 @@ export class RequestWindow {
     } finally {
       this.#characters -= size;
       all.characters -= size;
-      if (isAnswered) all.answeredMs = this.#sender.clock.nowMs();
+      if (isAnswered) all.lastAnswer.atMs = this.#sender.clock.nowMs();
       this.#askForTurn();
       while (all.hasRoom && all.turns.length > 0) all.turns.shift()?.(isAnswered);
     }
@@ -100,7 +109,7 @@ export class RequestWindow {
     const sinceMs = clock.nowMs();
     const restMs = (): number =>
       timeoutMs === undefined
-        ? Math.max(sinceMs, this.#all.answeredMs) + requestTimeoutMs - clock.nowMs()
+        ? Math.max(sinceMs, this.#all.lastAnswer.atMs) + requestTimeoutMs - clock.nowMs()
         : sinceMs + timeoutMs - clock.nowMs();
     return new Promise((resolve, reject) => {
       let timer: Timer | undefined;
@@ -135,6 +144,11 @@ export class RequestWindow {
       else look();
     });
   }
+}
+
+/** The room that a request takes in a window. */
+export function sizeOf(characters: number): number {
+  return Math.max(characters, CHARACTERS_MAX / 1_000);
 }
 
 /** True for an error that one of the jobs in a command may have caused. */

@@ -39,6 +39,42 @@ test("a group's lanes are filled in turn if each add makes its own queue object"
     expect(await jobs.counts()).toMatchObject({ ready: 12 });
   }));
 
+test.each([false, true])('adds of separate objects with one key overlap; replace: %s', (replace) =>
+  withQueue(async ({ clerk }) => {
+    const atomically = vi.spyOn(clerk, 'atomically');
+    const add = () => queue(clerk, 'q').add(0, { deduplication: { id: 'all', replace } });
+    const adds = upTo(3).map(add);
+    expect(atomically).toHaveBeenCalledTimes(3);
+    expect((await Promise.all(adds)).filter(({ added }) => added).length).toBe(1);
+  }),
+);
+
+slow.each(['plain', 'with a signal', 'with a key'])(
+  "a bulk %s holds no other object's add",
+  (kind) =>
+    withQueue(async ({ clerk, jobs }) => {
+      const ended: number[] = [];
+      const optionsOf = (at: number) => ({
+        ...(kind === 'with a signal' && { signal: new AbortController().signal }),
+        ...(kind === 'with a key' && { deduplication: { id: `${at}` } }),
+      });
+      const data = 'x'.repeat(100_000);
+      const bulk = upTo(200).map((at) => jobs.add(data, optionsOf(at)).then(() => ended.push(at)));
+      await bulk[0];
+      await Promise.all([
+        queue(clerk, 'q').add('urgent', optionsOf(-1)),
+        clerk.atomically((tx) => queue(clerk, 'q').add('grouped', { tx, group: 'g' })),
+      ]);
+      expect(ended.length).toBeLessThan(100);
+      if (kind !== 'with a key') {
+        await clerk.atomically((tx) => jobs.add('last', { tx, group: 'g' }));
+        expect(ended.length).toBeGreaterThan(180);
+      }
+      await Promise.all(bulk);
+      expect(await jobs.counts()).toMatchObject({ ready: 202 });
+    }),
+);
+
 slow('a queue keeps the order of its adds beside more queues than a clerk remembers', () =>
   withQueue(async ({ clerk }) => {
     await Promise.all(upTo(1_100).map((at) => queue(clerk, `user-${at}`).add(at)));

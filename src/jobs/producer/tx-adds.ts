@@ -7,12 +7,16 @@ import { HandlerTx } from '../records/handler-tx.ts';
 import { isLane } from '../records/lanes.ts';
 import { advance, type Placed, type Several } from '../transitions/group-moves.ts';
 import { add, type Move } from '../transitions/moves.ts';
+import type { AddSource } from './add-source.ts';
 
 /** Ids of one queue for which a transaction has conditions of their own. */
 const CHECKED_IDS_MAX = 20;
 
 /** A job that has no order yet. */
 export interface NewJob {
+  readonly source: AddSource;
+  /** As the caller has given them. `job` has the defaults in their place. */
+  readonly kept: { readonly keepMs: number | undefined; readonly keepHistory: boolean | undefined };
   /** It lacks the data, which only `value` has. */
   readonly job: StoredJob;
   readonly value: string;

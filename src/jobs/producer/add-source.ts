@@ -1,0 +1,59 @@
+import type { CallOptions } from '../../client/index.ts';
+import type { Clock } from '../../io/index.ts';
+import { withinLimit } from '../records/lookup.ts';
+import { CallOrder } from './call-order.ts';
+import { CHARACTERS_MAX, type RequestWindow, sizeOf } from './request-window.ts';
+
+/** What a request passes on its way to the cluster. */
+export type Route = Pick<RequestWindow, 'send' | 'untilSent'>;
+
+/**
+ * The adds of one queue object. All objects of a queue share its window, which keeps their order.
+ * But an object with a bulk under way first passes a window of its own. So only the start of that
+ * bulk is in the shared window, and the adds of other objects do not wait for the rest.
+ */
+export class AddSource {
+  #size = 0;
+  /** By the shared window. They stay until no add is under way, so that none overtakes. */
+  #routes: Map<RequestWindow, Route> | null = null;
+  #callOrder: CallOrder | null = null;
+
+  /** It is not shared, because independent callers with one key would then wait for each other. */
+  callOrder(clock: Clock): CallOrder {
+    this.#callOrder ??= new CallOrder(clock);
+    return this.#callOrder;
+  }
+
+  /** Counts an add as under way until `add` ends. */
+  async during<T>(characters: number, add: () => Promise<T>): Promise<T> {
+    const size = sizeOf(characters);
+    if (this.#size >= CHARACTERS_MAX) this.#routes ??= new Map();
+    this.#size += size;
+    try {
+      return await add();
+    } finally {
+      this.#size -= size;
+      if (this.#size === 0) this.#routes = null;
+    }
+  }
+
+  routeTo(shared: RequestWindow): Route {
+    if (this.#routes === null) return shared;
+    const route = this.#routes.get(shared) ?? throughOwnWindow(shared);
+    this.#routes.set(shared, route);
+    return route;
+  }
+}
+
+function throughOwnWindow(shared: RequestWindow): Route {
+  const own = shared.newWindowBefore();
+  return {
+    send: (characters, calls, request) =>
+      own.send(characters, calls, (rest: CallOptions) =>
+        shared.send(characters, withinLimit(rest), request),
+      ),
+    untilSent: (calls) =>
+      own.untilSent(calls)?.then(async () => await (shared.untilSent(calls) ?? undefined)) ??
+      shared.untilSent(calls),
+  };
+}
