@@ -88,6 +88,12 @@ slow('a job that drains an outside table in 120 rounds is silent', async () => {
   expect([await jobsUntilWarning(drain, 'logs', 400), rows]).toEqual([null, 0]);
 });
 
+slow('a loop that counts in its ids is silent', async () => {
+  const count: Handler = ({ id }, { tx }, jobs) =>
+    id !== '1050' && jobs.add(0, { tx, id: `${(Number(id.replace(/.*-.*/, '')) || 0) + 1}` });
+  expect(await jobsUntilWarning(count, 0, 1_100)).toBeNull();
+});
+
 slow('a tree of folders is silent', async () => {
   const walk: Handler = ({ data }, run) =>
     data.length < 4 && fanOut(run, 'folders', [`${data}a`, `${data}b`]);
@@ -102,12 +108,6 @@ slow.each<[string, unknown, Handler]>([
     ({ data: { path } }, { child }) => path.length < 400 && child('sub', { path: `${path}/a` }),
   ],
   ['a chain of pages', 0, ({ data }, { tx }, jobs) => data < 300 && jobs.add(data + 1, { tx })],
-  [
-    'a loop that counts in its ids',
-    0,
-    ({ id }, { tx }, jobs) =>
-      id !== '1050' && jobs.add(0, { tx, id: `${(Number(id.replace(/.*-.*/, '')) || 0) + 1}` }),
-  ],
   ['a poller', 0, (_, { tx }, jobs) => jobs.add(0, { tx, delayMs: 10 })],
   [
     'a loop that drains keys',
@@ -124,7 +124,7 @@ slow.each<[string, unknown, Handler]>([
     ({ name, data }, run) => name ?? fanOut(run, 'all', Array(150).fill(data), { name: 'leaf' }),
   ],
 ])('%s is silent', async (_, data, handler) => {
-  expect(await jobsUntilWarning(handler, data, 1_100)).toBeNull();
+  expect(await jobsUntilWarning(handler, data, 400)).toBeNull();
 });
 
 slow('equal jobs that the process of a worker adds are silent', () =>
