@@ -50,7 +50,8 @@ test("the wait for a removed step does not use up the worker's timeoutMs", () =>
     const handler: JobHandler = async ({ run }, { step, sleep }) => {
       if (run === 1) await step('old', () => 1);
       await step('kept', () => 1);
-      return await wait(300).then(() => (run === 1 ? sleep('night', 1_000) : 'done'));
+      await wait(300);
+      return run === 1 ? await sleep('night', 1_000) : 'done';
     };
     work(handler, { ...ANY, timeoutMs: 550, attempts: 1 });
     expect(await end()).toBe('done');
