@@ -166,8 +166,9 @@ export function writeFiles(drawn: Drawn): Files {
   };
   const fileOf = (name: Name | Extra): string =>
     name in holders ? holders[name as Holder].certFile : all[name as keyof typeof all].caFile;
+  // A holder's file gets its chain below, so only the first certificate is its own.
   const textOf = (names: readonly (Name | Extra)[]): string =>
-    names.map((name) => readFileSync(fileOf(name), 'utf8')).join('');
+    names.map((name) => new X509Certificate(readFileSync(fileOf(name)))).join('');
   const trustedCaFile = `${root.caFile}.trusted`;
   const trust = (names: Drawn['trusted']): void => {
     writeFileSync(`${trustedCaFile}.new`, textOf(names));
