@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { summary } from './cluster-rules.ts';
 import { noticesOf, problemsOf } from './index.ts';
 import { examination, NOW_MS, present } from './testing/examinations.ts';
 
@@ -44,4 +45,26 @@ test.each([
     notice: [],
     [level]: [{ text: expect.stringMatching(words) }],
   });
+});
+
+test.each(['no-root', 'unread-authority', 'commented-authority'])(
+  'beside %s, not all is well',
+  (kind) => {
+    const metrics = `quorate_tls_certificate_problem{port="client",kind="${kind}"} 1`;
+    const seen = examination([present('a', { metrics }), present('b'), present('c')]);
+    expect(problemsOf(seen)).toEqual([]);
+    expect(summary(seen)).toMatch(/^The cluster serves, but read the notice/);
+  },
+);
+
+test('a member with fewer revocations is named, unless it is too old to tell', () => {
+  const having = (name: string, count: number) =>
+    present(name, { metrics: `quorate_tls_revocations{port="client"} ${count}` });
+  const unequal = examination([having('a', 2), having('b', 0), present('c')]);
+  expect(noticesOf(unequal)).toMatchObject([
+    { members: ['b'], text: expect.stringContaining('a: 2, b: 0') },
+  ]);
+  expect([problemsOf(unequal), summary(unequal).includes('is well')]).toEqual([[], false]);
+  const equal = examination([having('a', 2), having('b', 2), present('c')]);
+  expect([noticesOf(equal), summary(equal).startsWith('All is well')]).toEqual([[], true]);
 });

@@ -1,4 +1,4 @@
-import { counted, type Examination, type Problem } from './examination.ts';
+import { counted, type Examination, listed, type Problem } from './examination.ts';
 import { CERTIFICATE_DAYS_MIN } from './thresholds.ts';
 
 const DAY_MS = 86_400_000;
@@ -57,6 +57,9 @@ const MAY_WORK = [
   'admits-clients',
 ];
 
+/** With these kinds, a trusted file does not do what it seems to say. */
+const OF_TRUST = ['no-root', 'unread-authority', 'commented-authority'];
+
 /** Reports the certificates that cannot work, by each member's own check. */
 export function certificateProblems(examination: Examination): readonly Problem[] {
   return [...endings(examination, 'problem'), ...findings(examination, 'problem')];
@@ -64,7 +67,41 @@ export function certificateProblems(examination: Examination): readonly Problem[
 
 /** Reports the other findings of that check. */
 export function certificateNotices(examination: Examination): readonly Problem[] {
-  return [...endings(examination, 'notice'), ...findings(examination, 'notice')];
+  return [
+    ...endings(examination, 'notice'),
+    ...findings(examination, 'notice'),
+    ...unequalLists(examination),
+  ];
+}
+
+/** True if a notice says that the members may admit or refuse other callers than were meant. */
+export function hasDoubtfulTrust(examination: Examination): boolean {
+  const kinds = examination.present
+    .flatMap(({ metrics }) => metrics?.all('quorate_tls_certificate_problem') ?? [])
+    .map(({ labels }) => labels['kind'] ?? '');
+  return kinds.some((kind) => OF_TRUST.includes(kind)) || unequalLists(examination).length > 0;
+}
+
+/** Only a notice, because lists also differ while a new one is being copied to the machines. */
+function unequalLists({ present }: Examination): readonly Problem[] {
+  return ['client', 'peer'].flatMap((port) => {
+    const known = present.flatMap(({ name, metrics }) => {
+      const count = metrics?.value('quorate_tls_revocations', { port }) ?? null;
+      return count === null ? [] : [{ name, count }];
+    });
+    const most = Math.max(...known.map(({ count }) => count));
+    const members = known.filter(({ count }) => count < most).map(({ name }) => name);
+    if (members.length === 0) return [];
+    const counts = known.map(({ name, count }) => `${name}: ${count}`).join(', ');
+    return {
+      kind: 'certificate' as const,
+      members,
+      text:
+        `Revoked callers may still be admitted at the ${port} port of ${listed(members)}, ` +
+        `because the members' revocation lists have different numbers of entries (${counts}).`,
+      next: `Give every member the same --${port}-crl-file, and restart those that had none.`,
+    };
+  });
 }
 
 /** An overdue renewal is a problem. The near end of a short-lived certificate is a notice. */

@@ -1,6 +1,7 @@
 import { advise, sentence } from '../advice/index.ts';
 import { oneLine } from '../lib/index.ts';
 import { stoppedBackup } from './backup.ts';
+import { hasDoubtfulTrust } from './certificate-rules.ts';
 import {
   counted,
   type Examination,
@@ -342,6 +343,9 @@ export function summary(examination: Examination): string {
     ...(leader === undefined ? [] : [`${leader.name} leads`]),
     `feature level ${level}`,
   ];
+  if (hasDoubtfulTrust(examination)) {
+    return `The cluster serves, but read the notice about certificates: ${words.join(', ')}.`;
+  }
   const subject = troubledJobs(examination).length > 0 ? 'The cluster' : 'All';
   return `${subject} is well: ${words.join(', ')}.`;
 }

@@ -118,7 +118,7 @@ function quotas({ present }: Examination): readonly Problem[] {
       members,
       text:
         `The data take ${sizeOf(usedBytes)}, ${share} % of the quota of ${sizeOf(quotaBytes)} ` +
-        `(${listed(members)}). ${effect}.${contentsOf(worst)}`,
+        `(${listed(members)}). ${effect}.${contentsOf(worst, usedBytes)}`,
       next:
         curesOf(worst, quotaBytes) +
         'Delete keys that nobody needs, and forget old versions (`quorate compact REVISION`). ' +
@@ -134,9 +134,10 @@ const BESIDE_KEYS = [
 ] as const;
 
 /** Empty for a member of an older version. */
-function contentsOf({ metrics }: Present): string {
+function contentsOf({ metrics }: Present, usedBytes: number): string {
   const parts = BESIDE_KEYS.flatMap(([word, count, size]) => {
-    const bytes = metrics?.value(size) ?? 0;
+    // The estimate allows for gaps, which densely written pages lack.
+    const bytes = Math.min(usedBytes, metrics?.value(size) ?? 0);
     return bytes === 0 ? [] : `${word} (${metrics?.value(count)}): about ${sizeOf(bytes)}`;
   });
   if (parts.length === 0) return '';

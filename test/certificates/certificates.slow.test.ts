@@ -149,7 +149,8 @@ test('both authorities are replaced as documented, and members can restart betwe
     for (const [at, host] of ALL.entries()) {
       site.clearLogs();
       execFileSync('sh', ['-ec', `${variables}${choice}\n${steps[at]}`], { cwd: site.root });
-      if (choice !== '' && at === 1) site.copy('../next/root', 'root');
+      // `root.env` names the first of these files.
+      expect(readFileSync(site.file('ca.crt'))).toEqual(readFileSync(site.file(`${host}/ca.crt`)));
       for (const each of ALL) await site.says(each, IN_FORCE);
       expect((await site.asRoot(host, 'doctor')).said).not.toContain('The certificate');
       await site.stop(host);

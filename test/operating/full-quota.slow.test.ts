@@ -35,7 +35,7 @@ test('leases of an overwritten key are named, and the runbook frees them', async
     await using clerk = await Clerk.connect({ endpoints, requestTimeoutMs: 60_000 });
     await clerk.put('last-seen', 'x', { ttlMs: MONTH_MS });
   });
-  expect(refusal).toMatch(/Leases \(\d+\) take about ([5-9]\d|100) %/);
+  expect(refusal).toMatch(/exceeded: Leases \(\d+\) take about ([5-9]\d|100) %/);
   expect(report).toMatch(/leases \(\d+\): about [\d.]+ KiB.*Much of it is leases.*lease revoke/);
   const [, sample = ''] = /^```js\n(.*?)^```/ms.exec(readPage('manual/RUNBOOKS.md')) ?? [];
   await members.use(

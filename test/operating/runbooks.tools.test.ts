@@ -251,6 +251,8 @@ incident(
     expect(await it.run('quorate doctor')).toMatch(/revoked\s+callers\s+are\s+still\s+admitted/);
     writeFileSync(list, authority.longList(100_000));
     await it.ends();
+    // Only this member has a list.
+    expect(await it.run('quorate doctor')).toMatch(/Revoked\s+callers\s+may\s+still\s+be/);
     await it.on(C, 'mv /etc/quorate/peer-port.key /etc/quorate/aside');
     await it.fires(['QuorateCertificatesNotReloaded']);
     await it.on(C, 'mv /etc/quorate/aside /etc/quorate/peer-port.key');

@@ -94,7 +94,8 @@ async function startRemaining(
   };
   await all((member) => member.start());
   const running = members.filter((member) => member.running).map(({ spec }) => spec.name);
-  for (const name of await addedMembers(directory, running, [...cluster.members.keys()])) {
+  const added = await addedMembers(directory, running, [...cluster.members.keys()]);
+  for (const name of added) {
     say(
       `${oneLine(name)} was added to this cluster, and \`local\` does not start it. ` +
         'Start it with `quorate serve`, because the cluster serves only while a majority of its ' +
@@ -103,7 +104,8 @@ async function startRemaining(
   }
   await all((member) => member.ready());
   if (members.every(({ wasRemoved }) => wasRemoved)) {
-    throw new Error(`all members in ${directory} were removed: name another --data-dir`);
+    const next = added.length > 0 ? 'only the added ones are left' : 'name another --data-dir';
+    throw new Error(`all members in ${directory} were removed: ${next}`);
   }
 }
 

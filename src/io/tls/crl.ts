@@ -40,13 +40,15 @@ const RANDOM_SERIAL_DIGITS_MIN = 15;
 
 /** The content of a file of revocation lists. */
 export interface Revocations {
+  /** The entries of all lists. */
+  readonly count: number;
   /** True if a list names this very certificate. */
   names(certificate: X509Certificate): boolean;
   /** True if its number is on another issuer's list, and its own issuer has none. */
   mayName(certificate: X509Certificate): boolean;
 }
 
-export const NO_REVOCATIONS: Revocations = { names: () => false, mayName: () => false };
+export const NO_REVOCATIONS: Revocations = { count: 0, names: () => false, mayName: () => false };
 
 /**
  * Reads a file with any number of lists, in PEM or DER. It never blocks the event loop for long.
@@ -73,6 +75,7 @@ export async function readRevocations(file: Uint8Array): Promise<Revocations> {
   const isListed = (serial: string) => [...serialsByIssuer.values()].some((all) => all.has(serial));
   const issuerOf = ({ raw }: X509Certificate) => nullOn(Error, () => names.of(issuerBytesOf(raw)));
   return {
+    count,
     names(certificate) {
       const serial = serialOfHex(certificate.serialNumber);
       if (!isListed(serial)) return false;

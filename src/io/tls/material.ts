@@ -200,11 +200,13 @@ class WatchedMaterial implements TlsMaterial {
   }
 
   #reportChange(before: TlsCredentials): void {
-    const { trust, contents } = this.current;
+    const { trust, contents, revocations } = this.current;
     if (!this.hasRefusedList && this.#refusals.others === null) {
       this.#log.info('new certificates are in force', fieldsOf(this.ends()[0] as CertificateEnd));
-    } else if (contents.crl !== before.contents.crl) {
-      this.#log.info('a new revocation list is in force', { file: contents.crl?.file });
+    }
+    if (contents.crl !== before.contents.crl) {
+      const fields = { file: contents.crl?.file, entries: revocations.count };
+      this.#log.info('a new revocation list is in force', fields);
     }
     const dropped = droppedAuthorities(before.trust, trust, this.#clock.wallMs());
     if (dropped.length === 0) return;

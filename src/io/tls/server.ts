@@ -100,11 +100,13 @@ function invalidityOf(socket: TLSSocket): string | null {
 function refuser(log: LogThrottle): (socket: Socket, reason: string | null) => void {
   return (socket, reason) => {
     const remote = remoteOf(socket);
+    const shown = (socket as Partial<TLSSocket>).getPeerX509Certificate?.();
+    const holder = shown && { subject: shown.subject, serial: shown.serialNumber };
     socket.destroy();
     // The caller left without sending anything. A port probe is not worth a log line.
     if (reason === null) return;
     const host = remote.replace(/:\d+$/, '');
-    log.warn(`${host} ${reason}`, 'TLS: caller refused', { remote, reason });
+    log.warn(`${host} ${reason}`, 'TLS: caller refused', { remote, reason, ...holder });
   };
 }
 

@@ -78,6 +78,14 @@ export function certificateProblems(secured: SecuredPorts): { port: string; kind
   return [...found, { port: 'peer', kind }];
 }
 
+/** The entries of the revocation lists in force at each port that speaks TLS. */
+export function revocationCounts(secured: SecuredPorts): { port: string; count: number }[] {
+  return (['client', 'peer'] as const).flatMap((port) => {
+    const count = secured[port]?.material.current.revocations.count;
+    return count === undefined ? [] : [{ port, count }];
+  });
+}
+
 /** Null: it speaks no TLS. */
 export function tlsOf(place: UrlAddress, { client }: SecuredPorts): DoorTls | null {
   if (!place.tls) return null;

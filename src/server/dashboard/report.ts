@@ -1,6 +1,6 @@
 import { encodeStatus } from '../../api/index.ts';
 import type { Base64, TimelineEvent } from '../../dashboard/index.ts';
-import { certificateEnds, certificateProblems } from '../config/secured-ports.ts';
+import { certificateEnds, certificateProblems, revocationCounts } from '../config/secured-ports.ts';
 import { unrecordedUrls } from '../config/unrecorded-urls.ts';
 import { type MemberActivity, residentBytes } from './activity.ts';
 import type { Sources } from './open.ts';
@@ -76,6 +76,9 @@ function metricsOf({ member, diskTimes, secured, links, io, config }: Sources): 
   }
   for (const { port, kind } of certificateProblems(secured)) {
     values[`quorate_tls_certificate_problem{port="${port}",kind="${kind}"}`] = 1;
+  }
+  for (const { port, count } of revocationCounts(secured)) {
+    values[`quorate_tls_revocations{port="${port}"}`] = count;
   }
   // Only broken links are listed, because a link to a frozen member stays open for a while.
   const linked = [member.requests.memberId, ...(links()?.dialledPeers() ?? [])];

@@ -28,6 +28,7 @@ import type { ServerConfig } from '../config/config.ts';
 import {
   certificateEnds,
   certificateProblems,
+  revocationCounts,
   type SecuredPorts,
   tlsOf,
 } from '../config/secured-ports.ts';
@@ -240,6 +241,7 @@ function metricSources(
     footprint: () => member.footprint,
     certificateEnds: () => certificateEnds(secured),
     certificateProblems: () => certificateProblems(secured),
+    revocationCounts: () => revocationCounts(secured),
   };
 }
 

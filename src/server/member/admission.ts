@@ -84,6 +84,9 @@ export function refusalOf(
   }
   if (diskRefusal !== null && mayAddData(command)) return diskRefusal;
   if (!quota.refuses(command) || !leads()) return null;
-  const said = quota.keepsHistory ? FULL_WITH_HISTORY : FULL;
-  return refusal('NO_SPACE', [said, ...quota.advice].join('. '));
+  if (quota.advice.length > 0) {
+    const others = 'For the rest, delete keys and compact, or raise --quota-backend-bytes';
+    return refusal('NO_SPACE', `database space exceeded: ${[...quota.advice, others].join('. ')}`);
+  }
+  return refusal('NO_SPACE', quota.keepsHistory ? FULL_WITH_HISTORY : FULL);
 }

@@ -83,6 +83,7 @@ export interface MetricSources {
   /** One for each TLS port. */
   readonly certificateEnds: () => readonly CertificateEnd[];
   readonly certificateProblems: () => readonly { port: string; kind: string }[];
+  readonly revocationCounts: () => readonly { port: string; count: number }[];
 }
 
 type Readings = readonly [name: string, help: string, read: (status: MemberStatus) => number][];
@@ -434,6 +435,15 @@ function addCertificateGauges(registry: Registry, sources: MetricSources): void 
     collect() {
       this.reset();
       for (const labels of sources.certificateProblems()) this.set(labels, 1);
+    },
+  });
+  new Gauge({
+    name: 'quorate_tls_revocations',
+    help: "Entries of a port's revocation lists that are in force; 0 without a list.",
+    labelNames: ['port'],
+    registers: [registry],
+    collect() {
+      for (const { port, count } of sources.revocationCounts()) this.set({ port }, count);
     },
   });
 }

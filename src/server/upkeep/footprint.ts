@@ -28,7 +28,8 @@ export function footprintAdvice(footprint: Footprint, quotaBytes: number): reado
   const sentence = (subject: string, bytes: number, cure: string): string[] => {
     const percent = Math.min(100, Math.round((100 * bytes) / quotaBytes));
     if (bytes < QUOTA_CURES.shareMin * quotaBytes) return [];
-    return [`${subject} take about ${percent} % of the quota, and ${cure}`];
+    const share = `${percent} % of the quota${percent === 100 ? ' or more' : ''}`;
+    return [`${subject} take about ${share}, and ${cure}`];
   };
   return [
     ...sentence(`Leases (${leases})`, leaseBytes, QUOTA_CURES.leases),
