@@ -41,7 +41,6 @@ groups:
                 >= max by (job) (
                   max_over_time((
                     quorate_life_info * on (job, instance) group_left () max by (job, instance) (quorate_kv_revision)
-                      or on (job, instance) quorate_kv_revision
                   )[1d:1m] offset 5m)
                   unless on (job, life) (
                     min by (job, life) (min_over_time(timestamp(quorate_life_info)[3d:1m]))

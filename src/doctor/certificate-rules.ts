@@ -17,9 +17,7 @@ const FINDINGS: Readonly<Record<string, readonly [text: string, next?: string]>>
   name: ['has none of the allowed names'],
   chain: ['comes with an authority that is not valid at this time, which callers may need'],
   'dialled-host': ['does not cover the host of its URL, so the others need --peer-dial for it'],
-  'no-root': [
-    'is used with a trusted file in which an authority lacks its root, so that its holders are refused',
-  ],
+  'no-root': ['is used with a trusted file in which an authority lacks its root and admits nobody'],
   'not-reloaded': [
     'differs from its files, because the member has refused their new content',
     'Its log says why. Correct the files before its next start, which would use them.',

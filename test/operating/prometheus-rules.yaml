@@ -66,6 +66,8 @@ tests:
       # The empty cluster had more writes than the real one.
       - { series: 'quorate_server_is_leader{job="back",instance="a"}', values: '1x59' }
       - { series: 'quorate_kv_revision{job="back",instance="a"}', values: '20x9 900x9 20x39' }
+      # A follower reports no life.
+      - { series: 'quorate_kv_revision{job="back",instance="b"}', values: '20x9 900x9 20x39' }
       - { series: 'quorate_since_empty_start_seconds{job="back",instance="a"}', values: '600x9 60x9 600x39' }
       - { series: 'quorate_life_info{job="back",instance="a",life="1"}', values: '1x9 stale _x9 1x39' }
       - { series: 'quorate_life_info{job="back",instance="a",life="2"}', values: 'stale _x9 1x9 stale _x39' }

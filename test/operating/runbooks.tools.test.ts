@@ -34,7 +34,7 @@ type Play = (
 ) => Promise<void>;
 
 /** Each incident founds a cluster and takes many seconds, so only the long campaigns run all. */
-const USUAL = ['DataLost', 'DiskFilling', 'RevocationListNotLoaded CertificatesNotReloaded'];
+const USUAL = ['DataLost', 'AllMembersDown NoLeader', 'LinkDown'];
 const RUNS_ALL = sized({ quick: false, full: true });
 
 const covered = new Set<string>();

@@ -209,8 +209,8 @@ function commentProblems({ trust, contents }: TlsCredentials): CertificateProble
   return trust.commented.map(({ subject }) => ({
     kind: 'commented-authority',
     text:
-      `the authority ${quoted(subject)} in ${contents.ca?.file} looks commented out, but is still ` +
-      'trusted, because the file has no root: delete it to lock its holders out, or else delete ' +
+      `the authority ${quoted(subject)} in ${contents.ca?.file} looks commented out, but is ` +
+      'still trusted, because the file has no root: delete it to lock its holders out, or delete ' +
       'the text before its BEGIN line',
     mayBeMeant: true,
   }));

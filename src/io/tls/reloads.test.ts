@@ -127,7 +127,7 @@ test('a commented-out authority of a file without roots is reported as still tru
   expect(log.troubles).toEqual([expect.stringMatching(/'CN=issuing' .* is still trusted/)]);
 });
 
-test('an unexpected error in a reload is logged, and raises the alert until one succeeds', async () => {
+test('an unexpected error in a reload is logged, and reported until one succeeds', async () => {
   const { material, trust, log } = await openPort(['root']);
   material.onChange(() => {
     throw new Error('out of memory');
