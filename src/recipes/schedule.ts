@@ -297,7 +297,9 @@ async function runOverdue(
 function reportsOf({ what, onError, onRepeat }: Job, dueAt: Date) {
   const subject = `${what}: the run of ${dueAt.toISOString()}`;
   const reportFailure = (error: unknown): unknown =>
-    onError === undefined ? warn(`${subject} failed for good`, error) : onError(error, new Date(dueAt));
+    onError === undefined
+      ? warn(`${subject} failed for good`, error)
+      : onError(error, new Date(dueAt));
   const reportRepeat = async (error: unknown): Promise<void> => {
     if (onRepeat === undefined) return warn(`${subject} was interrupted, and stays due`, error);
     try {
