@@ -44,8 +44,8 @@ test('a long key waits for level 3, but neither a long value nor a key that neve
 
 test.each([
   [{ leases: 10 }, /raise --quota-backend-bytes$/],
-  [{ leases: 10_000 }, /bytes\. Leases \(10000\) take about 90 % .*lease revoke'\)$/],
-  [{ sessions: 1000, keptAnswerBytes: 600_000 }, /bytes\. Sessions \(1000\) .* close each clerk/],
+  [{ leases: 10_000 }, /exceeded: Leases \(10000\) take about 90 % .*lease revoke'\)\. For/],
+  [{ sessions: 1000, keptAnswerBytes: 600_000 }, /exceeded: Sessions \(1000\) .* each clerk/],
 ])('the refusal at the quota names what fills it: %o', (counts, words) => {
   const footprint = footprintOf({ leases: 0, sessions: 0, keptAnswerBytes: 0, ...counts });
   const full = { ...quota, refuses: () => true, advice: footprintAdvice(footprint, 1e6) };

@@ -90,6 +90,7 @@ const BUGS: [name: string, theme: ThemeName, check: string, plant: () => void][]
         lend: () => {},
         lendIdle: () => false,
         beginGap() {},
+        mayBeBlocked: () => false,
         endGap: () => null,
         notePause() {},
         reclaim: () => null,
