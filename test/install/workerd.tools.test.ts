@@ -23,7 +23,7 @@ const place = { cwd, env: withoutNpm() };
 const write = (name: string, text: string): void => writeFileSync(join(cwd, name), text);
 const PAGE = 'docs/manual/PROXIES.md';
 const [WITH_CERTIFICATE = '', WORKER = ''] = blocksOf(PAGE, 'mjs');
-const OLDEST_DATE = /`compatibility_date` from ([\d-]+)/.exec(readFileSync(PAGE, 'utf8'))?.[1];
+const OLDEST_DATE = /`compatibility_date` of ([\d-]+)/.exec(readFileSync(PAGE, 'utf8'))?.[1];
 
 beforeAll(async () => {
   write('package.json', '{ "private": true }');
