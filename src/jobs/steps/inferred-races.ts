@@ -116,7 +116,8 @@ export class InferredRaces implements GapPolicy {
    * also be the winner of a race against a deadline, so it only gets a mark.
    */
   noteThrow(lastStep: string | null): Promise<unknown> {
-    if (lastStep !== null && this.#store.order.hasPositions)
+    const isAwaited = lastStep !== null && this.#store.get(lastStep)?.isOptional !== true;
+    if (isAwaited && this.#store.order.hasPositions)
       void this.#change([lastStep], () => ({ isOverdue: true }));
     return this.#change([...this.#passed.values()].flat(), () => ({ isOptional: true }));
   }
