@@ -357,7 +357,13 @@ test('why does a job stand still after a deployment? Its page names the missing 
   const handlerWith =
     (names: readonly string[]): JobHandler =>
     async (_job, { step, waitFor }) => {
-      for (const name of names) await step(name, () => 'ok');
+      // Only a step that has overlapped another one is awaited for long. Each ends after the former.
+      const steps: Promise<unknown>[] = [];
+      for (const name of names) {
+        const former = steps.at(-1);
+        steps.push(step(name, () => former ?? 'ok'));
+      }
+      await Promise.all(steps);
       await waitFor('approved');
     };
   await workUntil(refunds, handlerWith(['<b>check</b>', 'reserve']), { delayed: 1 });
