@@ -128,7 +128,10 @@ export function isRevoked(drawn: Drawn, holder: Holder): boolean | null {
   const hasRevoked = (names: readonly Name[]) =>
     !isListShared && names.some((each) => revoked.includes(each));
   if (hasRevoked(expectedPath(drawn, holder) ?? [])) return true;
-  return hasRevoked(PATHS[holder]) ? null : false;
+  // A shared list is that of the issuer of `cross`, which is its second certificate.
+  const revokesCross = isListShared && revoked.some((each) => NUMBERS[each] === 2);
+  const sendsRevoked = revokesCross && sentBy(drawn, holder).includes('cross');
+  return sendsRevoked || hasRevoked(PATHS[holder]) ? null : false;
 }
 
 export interface Files {
