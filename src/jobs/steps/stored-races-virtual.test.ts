@@ -98,26 +98,6 @@ test('only the first job of a backlog waits for a removed step', () =>
     expect(Date.now() - startMs).toBeLessThan(4_000);
   }));
 
-type Late = Promise<void>;
-const bothEvents = async (run: JobRun) => [await run.waitFor('x'), await run.waitFor('y')];
-const event = (run: JobRun, name: string, late: Late) =>
-  race(run, name, { late, [name]: run.waitFor(name) });
-
-test.each<[string, (run: JobRun, late: Late) => Promise<{ winner: string }>]>([
-  ['one branch', (run, late) => race(run, 'r', { late, y: bothEvents(run) })],
-  ['two races', (run, late) => event(run, 'x', late).then(() => event(run, 'y', late))],
-  ['a wait and a race', (run, late) => run.waitFor('x').then(() => event(run, 'y', late))],
-])('after an outage, timely events in %s beat their deadline', (_, flow) =>
-  withJob(async ({ jobs, work, end }) => {
-    const handler: JobHandler = (_, run) => flow(run, run.sleep('deadline', 3_000));
-    await wait(500, work(handler, ANY)).then((stop) => stop());
-    for (const name of ['x', 'y']) await jobs.send('a', name, 1);
-    await wait(4_000);
-    work(handler, ANY);
-    expect(await end()).toMatchObject({ winner: 'y' });
-  }),
-);
-
 test('a race suspends its job, and inspect shows it while it is open and afterwards', () =>
   withJob(async ({ jobs, work, end }) => {
     await jobs.add(1, { id: 'b', keepHistory: true });

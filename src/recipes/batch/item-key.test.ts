@@ -116,12 +116,13 @@ test('a write into a key that is still to be migrated is refused', async () => {
 
 test('a key that an earlier item deletes never meets the function', async () => {
   const { migrate, stored } = await prices();
+  const met: string[] = [];
   await migrate((entry, tx) => {
-    expect(Number(entry.key.slice(2)) % 2).toBe(0);
+    met.push(entry.key.slice(2));
     times100(entry, tx);
     tx.delete(`p/${Number(entry.key.slice(2)) + 1}`);
   });
-  expect(await stored()).toBe('0=700 2=700 4=700 6=700 8=700');
+  expect([met.join(''), await stored()]).toEqual(['02468', '0=700 2=700 4=700 6=700 8=700']);
 });
 
 test('a migration keeps its start if its first key fails', async () => {
