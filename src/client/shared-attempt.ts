@@ -47,7 +47,7 @@ export interface Recording {
 
 /** The key of a scan from which an item was made. */
 export interface Origin {
-  /** Of the scan. Null for the clerk of the batch. */
+  /** The clerk that made the scan. Null stands for the clerk of the batch. */
   readonly core: Pick<Core, 'prefix' | 'life' | 'rivals'> | null;
   readonly key: Uint8Array;
   readonly modRevision: number;

@@ -10,7 +10,7 @@ import { openTlsMaterial } from './material.ts';
 import { mayWork } from './own-check.ts';
 import { ownHandshake } from './own-handshake.ts';
 
-/* What a reload takes from changed files, and what it says about the rest. */
+/* Decides which changed files a reload takes, and explains why it refuses the others. */
 
 const ROLE = { port: 'client', hosts: [], servesJoins: false, peerAuthorities: () => [] } as const;
 

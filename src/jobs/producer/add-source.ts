@@ -4,7 +4,7 @@ import { withinLimit } from '../records/lookup.ts';
 import { CallOrder } from './call-order.ts';
 import { CHARACTERS_MAX, type RequestWindow, sizeOf } from './request-window.ts';
 
-/** What a request passes on its way to the cluster. */
+/** The windows that a request passes on its way to the cluster. */
 export type Route = Pick<RequestWindow, 'send' | 'untilSent'>;
 
 /**

@@ -21,9 +21,7 @@ export class CallHistory {
   readonly #openSinceMs = new Map<string, number>();
   /** Each later outcome has led directly to the next call, so none was in another branch. */
   #branchPosition = 0;
-  /** True once an outcome has arrived while another call was open. */
-  #hasBranches = false;
-  /** The calls that an `await` of the handler's own has preceded since then. */
+  /** The calls that have not directly followed an outcome. */
   readonly #afterAwait = new Set<string>();
   /** Null if the handler's last outcome was a stored one. */
   #lastNewKey: string | null = null;
@@ -75,7 +73,7 @@ export class CallHistory {
     const { order, gaps } = this.#store;
     this.openKeys.add(keys[0]);
     if (!order.isDelivering) this.#branchPosition = order.deliveredPosition;
-    if (!order.isDelivering && this.#hasBranches) this.#afterAwait.add(keys[0]);
+    if (!order.isDelivering) this.#afterAwait.add(keys[0]);
     for (const key of keys) {
       this.#called.set(key, order.deliveredPosition);
       if (this.#uncalled.delete(key) && gaps.isWaiting) order.deliverSoon();
@@ -92,7 +90,6 @@ export class CallHistory {
     this.#lastNewKey = isNew ? key : null;
     const { deliveredPosition } = this.#store.order;
     if (this.#called.get(key) !== deliveredPosition) this.#branchPosition = deliveredPosition;
-    this.#hasBranches ||= this.openKeys.size > 1;
     this.openKeys.delete(key);
   }
 

@@ -111,7 +111,7 @@ export class RaceBranches {
     this.#isClosed = true;
   }
 
-  /** Of the promises that have ended already, the first in the list wins. */
+  /** Sorts the calls that have ended already, because the first one in the list wins. */
   #inOrderOfEnds(entries: readonly Entry[]): Entry[] {
     const placeOf = ([, branch]: Entry) => this.#ended.get(this.#keys.get(Object(branch)) ?? '');
     const ended = entries.filter((entry) => placeOf(entry) !== undefined);

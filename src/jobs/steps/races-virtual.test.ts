@@ -140,9 +140,7 @@ test('with removedSteps, a winner counts that ended before its rival began', () 
       const late = wait(100).then(() => step('late', () => 'refunded'));
       const ship = wait(run === 1 ? 1 : 3_000).then(() => step('ship', () => 'shipped'));
       const winner = await Promise.race([ship, late]);
-      await step('mail', () => 1);
-      await Promise.all([late, step('book', () => wait(300))]);
-      await sleep('night', 1_000);
+      await late.then(() => sleep('night', 1_000));
       return winner;
     };
     work(handler, { removedSteps: [] });

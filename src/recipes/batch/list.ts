@@ -15,9 +15,9 @@ const READ_AHEAD_MS = 100;
 const UNKNOWN_BYTES = 16 * 1024;
 
 interface Listed<T> extends Pending<T> {
-  /** Of the whole item. Null if it is no data, which needs an `itemKey`. */
+  /** The text of the whole item. Null if the item is no data, which needs an `itemKey`. */
   readonly whole: ItemText | null;
-  /** Of its `itemKey`, or else the same. */
+  /** The text of its `itemKey`. Without that option, it is `whole`. */
   readonly identity: ItemText;
 }
 
