@@ -17,6 +17,8 @@ export interface MigrationCursor {
   readonly span: string;
   /** Keys that were created after this revision are no items. */
   readonly revision: number;
+  /** The create revision of the cursor's key, which a copy lacks. Null in its first value. */
+  readonly created: number | null;
   /** The last finished key in base64url; null if there is none. */
   readonly after: string | null;
   readonly ended: boolean;
@@ -26,7 +28,7 @@ export type Cursor = ListCursor | MigrationCursor;
 
 const FIELDS = [
   /1,"done":\d+,"hash":"[\w-]+"/,
-  /2,"done":\d+,"span":"[\w-]+","revision":\d+,"after":(null|"[\w-]+"),"ended":(true|false)/,
+  /2,"done":\d+,"span":"[\w-]+","revision":\d+,"created":(null|\d+),"after":(null|"[\w-]+"),"ended":(true|false)/,
 ];
 const FORMATS = FIELDS.map(({ source }) => new RegExp(`^\\{"v":${source}\\}$`));
 
@@ -36,7 +38,8 @@ export function cursorKeyOf(name: string): string {
 
 /** The list fixes the order of the fields. */
 export function encodeCursor(cursor: Cursor): string {
-  return JSON.stringify(cursor, ['v', 'done', 'hash', 'span', 'revision', 'after', 'ended']);
+  const fields = ['v', 'done', 'hash', 'span', 'revision', 'created', 'after', 'ended'];
+  return JSON.stringify(cursor, fields);
 }
 
 /** Null for a missing key. @throws KvError INVALID_ARGUMENT for a value that is no cursor. */

@@ -38,7 +38,7 @@ const ALL_CONVERTED = upTo(9)
 
 test('the cursor of a migration keeps its format', async () => {
   const { world, clerk, migrate, half } = await prices();
-  const start = '"span":"XWemY-s2lxufToCz-xaa223hTST7fysH3zAAD8AY2qY","revision":10';
+  const start = '"span":"XWemY-s2lxufToCz-xaa223hTST7fysH3zAAD8AY2qY","revision":10,"created":11';
   const cursor = () => world.run(clerk.get('batch/b'));
   await half();
   expect(await cursor()).toBe(`{"v":2,"done":5,${start},"after":"cC80","ended":false}`);
@@ -55,6 +55,38 @@ test('a migration goes on while others delete keys, and leaves their new keys al
   const after = '0=700 00=new 2=700 3=700 4=700 5=700 7=700 77=new 8=700 9=new';
   expect(await stored()).toBe(after);
   expect(await migrate(() => expect.fail('ran again'))).toEqual({ done: 8, skipped: 8 });
+});
+
+type Prices = Awaited<ReturnType<typeof prices>>;
+
+/** Gives all keys new revisions, as an export and an import do. */
+async function copyAll({ world, clerk }: Prices): Promise<void> {
+  const { entries } = await world.run(clerk.range({ prefix: '' }));
+  await world.run(clerk.delete({ prefix: 'batch/' }).then(() => clerk.delete({ prefix: 'p/' })));
+  for (const { key, value } of entries) world.put(key, value);
+}
+
+test.each<[RegExp, (scene: Prices) => Promise<unknown>]>([
+  [/was copied.*5 keys up to "p\/4", so scan the rest/, ({ half }) => half()],
+  [
+    /was copied.*no key, so begin again/,
+    ({ migrate }) => migrate(() => expect.fail()).catch(String),
+  ],
+])('the copy of an unfinished migration is refused: %s', async (said, begin) => {
+  const scene = await prices();
+  await begin(scene);
+  await copyAll(scene);
+  await expect(scene.migrate()).rejects.toThrow(said);
+});
+
+test('the copy of a migration works if that has ended, or has only its first commit', async () => {
+  const scene = await prices();
+  const start = '"span":"XWemY-s2lxufToCz-xaa223hTST7fysH3zAAD8AY2qY","revision":1,"created":null';
+  scene.world.put('batch/b', `{"v":2,"done":0,${start},"after":null,"ended":false}`);
+  expect(await scene.migrate()).toEqual({ done: 9, skipped: 0 });
+  await copyAll(scene);
+  expect(await scene.migrate()).toEqual({ done: 9, skipped: 9 });
+  expect(await scene.stored()).toBe(ALL_CONVERTED);
 });
 
 test('a migration of an empty prefix does nothing later', async () => {

@@ -20,7 +20,8 @@ import type { Pending, Source } from './source.ts';
  * afresh, and commits only if its keys are unchanged.
  *
  * The items are the keys that existed at the start. Without that rule, a key that is moved to a
- * later place in the same span would be met again.
+ * later place in the same span would be met again. A copy of the keys has other revisions, so the
+ * cursor notes its own create revision before the first item. That takes a second commit.
  */
 
 interface Found extends Pending<Entry<ValueAs>> {
@@ -39,6 +40,7 @@ export class MigrationSource implements Source<Entry<ValueAs>> {
   #known: Cursor | null = null;
   #after: Uint8Array | null = null;
   #revision: number | null = null;
+  #created: number | null = null;
   #hasEnded = false;
   /** True if the last read has found no further item. */
   #isAtEnd = false;
@@ -61,7 +63,10 @@ export class MigrationSource implements Source<Entry<ValueAs>> {
     const kvs = await this.#read(count);
     this.#isAtEnd = kvs.length === 0;
     // The start is stored first. It must hold even if the function fails for the first key.
-    if (this.#known === null) return [];
+    if (this.#isStarting) {
+      if (this.#known !== null) this.#created = await this.#readCreated();
+      return [];
+    }
     // An unchanged key keeps its recorded calls, unless its index has changed.
     const before = this.#pending;
     const portion = kvs.map((kv, at) => {
@@ -79,7 +84,7 @@ export class MigrationSource implements Source<Entry<ValueAs>> {
 
   /** The end is stored too. A later call on a span that was empty would otherwise find new keys. */
   cursorAfter(count: number): MigrationCursor | null {
-    const isNew = count > 0 || this.#isAtEnd || this.#known === null;
+    const isNew = count > 0 || this.#isAtEnd || this.#isStarting;
     if (this.#hasEnded || this.#revision === null || !isNew) return null;
     const last = this.#pending[count - 1]?.kv.key ?? this.#after;
     return {
@@ -87,6 +92,7 @@ export class MigrationSource implements Source<Entry<ValueAs>> {
       done: this.position + count,
       span: this.#span,
       revision: this.#revision,
+      created: this.#created,
       after: last && Buffer.from(last).toString('base64url'),
       ended: this.#isAtEnd,
     };
@@ -101,10 +107,15 @@ export class MigrationSource implements Source<Entry<ValueAs>> {
   async catchUp(cursor: Cursor): Promise<void> {
     [this.#pending, this.#isAtEnd] = [[], false];
     if (cursor.v === 1) return await this.#convert(cursor);
-    if (cursor.span === this.#span) return this.#adopt(cursor);
-    const said = `a scan with another span or direction has migrated ${cursor.done} keys`;
-    const advice = 'restore that scan, or choose another name if you mean other keys';
-    throw new KvError('INVALID_ARGUMENT', `${said} under this name: ${advice}`);
+    if (cursor.span !== this.#span) {
+      const said = `a scan with another span or direction has migrated ${cursor.done} keys`;
+      const advice = 'restore that scan, or choose another name if you mean other keys';
+      throw new KvError('INVALID_ARGUMENT', `${said} under this name: ${advice}`);
+    }
+    await this.#expectNoCopy(cursor);
+    this.#adopt(cursor);
+    // The other call has met no item, and its revision may be that of another cluster.
+    if (this.#isStarting) this.#revision = null;
   }
 
   /** The function would meet its own output there, and convert it again. */
@@ -130,12 +141,34 @@ export class MigrationSource implements Source<Entry<ValueAs>> {
     return Promise.resolve();
   }
 
+  get #isStarting(): boolean {
+    return this.#known === null || (this.#known.v === 2 && this.#known.created === null);
+  }
+
+  async #readCreated(): Promise<number | null> {
+    return (await this.#context.clerk.getEntry(this.#cursorKey))?.createRevision ?? null;
+  }
+
+  /** Copied keys may all look new, and the migration would end well without them. */
+  async #expectNoCopy({ created, ended, done, after }: MigrationCursor): Promise<void> {
+    if (ended || created === null || created === ((await this.#readCreated()) ?? created)) return;
+    const said =
+      'its progress was copied, as by an import, so it cannot tell old keys from new ones';
+    const last = after === null ? null : keyText(Buffer.from(after, 'base64url'));
+    const advice =
+      last === null
+        ? 'it has migrated no key, so begin again under a new name'
+        : `it has migrated ${done} keys up to ${last}, so scan the rest under a new name`;
+    throw new KvError('INVALID_ARGUMENT', `${said}: ${advice}`);
+  }
+
   #adopt(cursor: MigrationCursor): void {
     this.#known = cursor;
     this.position = cursor.done;
     this.#after =
       cursor.after === null ? null : new Uint8Array(Buffer.from(cursor.after, 'base64url'));
     this.#revision = cursor.revision;
+    this.#created = cursor.created;
     this.#hasEnded = cursor.ended;
   }
 
@@ -177,8 +210,8 @@ export class MigrationSource implements Source<Entry<ValueAs>> {
    * may have changed its keys, but the history has them as they were before its first commit.
    */
   async #convert(cursor: ListCursor): Promise<void> {
-    const created = (await this.#context.clerk.getEntry(this.#cursorKey))?.createRevision ?? 1;
-    for (const revision of [null, Math.max(1, created - 1)]) {
+    this.#created = await this.#readCreated();
+    for (const revision of [null, Math.max(1, (this.#created ?? 1) - 1)]) {
       try {
         if (await this.#tryToSkip(cursor, { ...this.#plan.whole, revision })) return;
       } catch (error) {
