@@ -43,6 +43,7 @@ async function store() {
   while (!hasLog(join(cwd, 'archive'))) await sleep(50, null, { signal });
   await start('fill-steps.js', client).ready();
   await start('fill-parents.js', client).ready();
+  await start('fill-races.js', client).ready();
   await start('fill-store.js', client).ready();
   await start(MAIN, 'snapshot', 'save', 'solo.snap', at).succeeded();
   await start(MAIN, 'export', '', 'all.jsonl', '--with-ttl', at).succeeded();

@@ -16,12 +16,13 @@ import { RELEASES } from '../releases.ts';
 import { ANY, type Stored, unpack, unpackSnapshot } from '../stored.ts';
 import { expectSample } from './contents.ts';
 import { expectParents } from './parents.ts';
+import { expectMigrations, expectRaces } from './races.ts';
 import { expectReplicas } from './replicas.ts';
 import { expectSteps } from './steps.ts';
 
 /*
- * Since 0.2.0, each release stores the same sample (record.js). It has steps since 0.4.0, and wide
- * parents since 0.6.0:
+ * Since 0.2.0, each release stores the same sample (record.js). It has steps since 0.4.0, wide
+ * parents since 0.6.0, and races and migrations since 0.8.0:
  *
  *   solo.tar.gz      the data directory of a sole member, ended by kill -9
  *   solo.snap.gz     its `snapshot save`
@@ -35,13 +36,17 @@ const SOLO = { name: 'solo', initialAdvertisePeerUrls: ['http://127.0.0.1:2380']
 /** `url` is that of a file in the release's folder. */
 export function storedSample(url: string): Stored {
   const commit = basename(dirname(fileURLToPath(url)));
-  const level = RELEASES.find((each) => each.commit === commit)?.level ?? 0;
+  const at = RELEASES.findIndex((each) => each.commit === commit);
+  const level = RELEASES[at]?.level ?? 0;
   const check: Copies['check'] = async (server, copy) => {
     await expectSample(server, copy);
     if (level < 5) return;
     await using clerk = await server.clerk();
     await expectSteps(clerk);
     if (level >= 6) await expectParents(clerk);
+    if (at <= RELEASES.findIndex(({ version }) => version === '0.7.0')) return;
+    await expectRaces(clerk);
+    await expectMigrations(clerk, copy.hasHistory);
   };
   const others: Stored['others'] = {
     async 'are complete in the directory of a member'(directory) {
