@@ -321,9 +321,8 @@ function checkAdd(keys: Keys, given: AddOptions): void {
   checkOptions(what, given, ADD_RULES);
   checkDeduplication(what, given);
   if (given.id !== undefined && given.deduplication?.replace === true) {
-    const said =
-      'give id or deduplication.replace, not both, because a taken id would lose an edit';
-    throw keys.invalid(`add: ${said}`);
+    const why = 'an add with a taken id does nothing, so its new data would be lost';
+    throw keys.invalid(`add: give id or deduplication.replace, not both, because ${why}`);
   }
 }
 

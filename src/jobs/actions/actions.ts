@@ -206,7 +206,7 @@ async function changePending(
       });
     if (await queue.commit(along(move, [], compares))) return true;
   }
-  const said = `job ${JSON.stringify(id)} moved on in each of ${RETRIES_MAX} tries`;
+  const said = `job ${JSON.stringify(id)} changed its state during each of ${RETRIES_MAX} tries`;
   throw new KvError('CONFLICT', `${keys.what}: ${said}: pause the queue first`);
 }
 
@@ -262,11 +262,11 @@ function refusalOf(plan: RetryPlan, { force, from = [] }: RetryChoice): Refusal 
     return { reason: 'lacksStep', said: `has no failed step ${listOf(unknown)}: ${advice}` };
   }
   if (force === true || named.length > 0 || plan.inDoubt.length === 0) return null;
-  const said = `ran more steps after step ${listOf(plan.inDoubt)} failed or fell behind`;
+  const said = `ran more steps after step ${listOf(plan.inDoubt)} failed or was left unfinished`;
   const advice = 'inspect the job, then name a step with from, retry it with force, or discard it';
   return {
     reason: 'inDoubt',
-    said: `${said}: they may have undone its work; ${advice}`,
+    said: `${said}, and those steps may have undone its work: ${advice}`,
     steps: plan.inDoubt,
   };
 }
@@ -304,8 +304,8 @@ export async function refusalByOthers(
   const failed = await own.read(own.keys.failed + parent.id, failureOf);
   const plan = failed && new RetryPlan(failed, rows);
   if (plan?.inDoubt.length === 0 && plan.reopened({}).includes(parent.name)) return null;
-  const said = `is a child of job ${JSON.stringify(parent.id)}, which may have acted on its end`;
-  const advice = 'inspect both, then retry it with force or discard it';
+  const said = `is a child of job ${JSON.stringify(parent.id)}, which may have acted on the failure`;
+  const advice = 'inspect both jobs, then retry the child with force or discard it';
   return { reason: 'parent', said: `${said}: ${advice}` };
 }
 

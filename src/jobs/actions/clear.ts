@@ -37,8 +37,8 @@ export async function clearJobs(
   const { name, olderThanMs } = options;
   const queue = new Access(store, keys, options);
   if (states.includes('done') && (name ?? olderThanMs) !== undefined) {
-    const said = 'done jobs keep no name and no time: leave out that option, or lower keepMs';
-    throw keys.invalid(`clear: ${said}`);
+    const said = 'name and olderThanMs cannot select done jobs, which keep no name and no time';
+    throw keys.invalid(`clear: ${said}: leave out that option, or lower keepMs`);
   }
   const latestMs = olderThanMs === undefined ? Number.POSITIVE_INFINITY : Date.now() - olderThanMs;
   const isChosen = (job: { readonly name?: string | undefined }, atMs: number): boolean =>

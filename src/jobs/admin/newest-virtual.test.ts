@@ -50,7 +50,7 @@ test('the jobs of a revision that exceeds one request come once each', () =>
     await clerk.move({ prefix: 'new/' }, keys.takenBy('w'), { limit: ids.length });
     expect(await idsOf(jobs, 'running', 70)).toEqual(ids.toReversed());
     const wrong = jobs.list('running', { newestFirst: true, after: 'w/100' });
-    await expect(wrong).rejects.toThrow('after must be the next of a page with newestFirst');
+    await expect(wrong).rejects.toThrow('after must be the field next of a page with newestFirst');
   }));
 
 test('done jobs are counted and listed behind a newer backlog, without reading the others', () =>

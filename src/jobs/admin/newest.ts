@@ -38,7 +38,7 @@ export async function* newestJobs(
 ): AsyncGenerator<Position> {
   const [, revision, rest] = CURSOR.exec(after ?? '') ?? [];
   if (after !== undefined && (rest === undefined || Number(revision) === 0)) {
-    const said = 'after must be the next of a page with newestFirst';
+    const said = 'with newestFirst, after must be the field next of a page with newestFirst';
     throw queue.keys.invalid(`list: ${said}`);
   }
   const prefix = prefixOf(queue.keys, state);

@@ -88,7 +88,7 @@ export function checkTogether(what: string, options: Omit<AddOptions, 'tx'>): vo
     refuse('groupConcurrency needs a group; for a whole queue, give globalConcurrency to work');
   if (group !== undefined && groupConcurrency === undefined && (delayMs > 0 || priority)) {
     const [option, noun] = delayMs > 0 ? ['delayMs', 'delay'] : ['priority', 'priority'];
-    refuse(`give group or ${option}, not both, because a ${noun} would break the order`);
+    refuse(`give group or ${option}, not both, because a ${noun} would break the group's order`);
   }
   if (deduplication?.delayMsMax !== undefined && deduplication.replace !== true)
     refuse('deduplication.delayMsMax needs replace: true, because only that renews a delay');

@@ -136,7 +136,8 @@ export class RequestWindow {
         end();
         resolve(start(isAnswered ? calls() : { ...calls(), timeoutMs: Math.ceil(restMs()) || 1 }));
       };
-      const cancel = () => giveUp('CANCELLED_NOT_APPLIED', 'cancelled behind earlier adds');
+      const cancel = () =>
+        giveUp('CANCELLED_NOT_APPLIED', 'cancelled while it waited for earlier adds');
       const forget = onAbort(signal, cancel);
       this.#held.push(release);
       this.#askForTurn();

@@ -203,8 +203,9 @@ export async function recordError(
   const { succeeded } = await write(context, along(move, [...data.steps, ...told])).catch(
     (refusal: unknown) => {
       if (told.length === 0 || !hasCode(refusal, 'PERMISSION_DENIED')) throw refusal;
-      const said = 'has failed, but its parent learns that late, because this user may not tell it';
-      warn(`${keys.whatJob(id)} ${said}`, refusal);
+      const said = 'has failed, but its parent will notice that only later';
+      const why = "the worker's user may not write to the parent's queue";
+      warn(`${keys.whatJob(id)} ${said}, because ${why}`, refusal);
       return write(context, along(move, data.steps));
     },
   );

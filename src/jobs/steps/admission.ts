@@ -99,8 +99,8 @@ export class Admission {
       this.#sections.add(scope);
       const earlier = this.#replayed.get(scope);
       if (earlier === undefined) continue;
-      const said = `${scope.what} was free between ${earlier} and ${what}`;
-      const advice = 'if the first one reads what the second one changes, join them in one step';
+      const said = `${scope.what} was free between ${earlier} and ${what}, so others may have taken it`;
+      const advice = 'if the second step relies on what the first has read, make them one step';
       warn(context.keys.whatJob(taken.job.id), `${said}; ${advice}`);
     }
   }

@@ -215,7 +215,7 @@ test("a child's retry is refused if its parent has gone on after a second failur
     mayGoOn = true;
     await scene.jobs.retry('a').then(() => wait(1_000));
     const [child] = await parts.failed();
-    await expect(parts.retry(`${child?.id}`)).rejects.toThrow('may have acted on its end');
+    await expect(parts.retry(`${child?.id}`)).rejects.toThrow('may have acted on the failure');
   }));
 
 test.each([

@@ -308,11 +308,10 @@ export class FanOut {
   }
 
   #changedItemsError(): KvError {
-    const cause = 'make them from the data of the job or from steps';
     const advice =
-      'if a deployment has changed them, let itemKey return each item or key as it was before, ' +
-      'and retry the job';
-    return this.#invalid(`its items differ from those of an earlier run: ${cause}; ${advice}`);
+      "Compute them only from the job's data and the results of steps. If a deployment has " +
+      'changed their form, let itemKey return each item or key as it was before, and retry the job';
+    return this.#invalid(`its items differ from those of an earlier run. ${advice}`);
   }
 
   #awaitedEnds(log: FanOutLog): AwaitedEnds {

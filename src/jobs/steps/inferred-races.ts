@@ -330,11 +330,11 @@ export class InferredRaces implements GapPolicy {
     if (awaited.length > 0 && this.#isDeclared) {
       await this.clearMark(gap.key);
       const advice =
-        'if that step is gone or now comes later, add it to removedSteps; otherwise put a slow ' +
-        'await or a changing condition before it into a step, and take shared permits inside ' +
-        `their steps; to avoid all that, ${CURE}; then retry the job`;
+        'If that step is gone or now comes later, add it to removedSteps. If a slow await, a ' +
+        'changing condition or a shared permit stands before it, move that code into a step. ' +
+        `Then retry the job. To avoid this error, ${CURE}`;
       return this.#call.interrupt(
-        new KvError('INVALID_ARGUMENT', `${this.#what}: ${said}: ${advice}`),
+        new KvError('INVALID_ARGUMENT', `${this.#what}: ${said}. ${advice}`),
       );
     }
     this.#paidMs = Math.max(this.#paidMs ?? 0, limitMs);

@@ -131,7 +131,7 @@ export class Races {
     const advice = 'call race when you start its branches, and await its promise later';
     warnOfReplay(
       this.#call,
-      `${said}, so ${JSON.stringify(winner)} has won by its place; ${advice}`,
+      `${said}, so ${JSON.stringify(winner)} has won because it is listed first; ${advice}`,
     );
   }
 

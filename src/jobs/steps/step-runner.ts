@@ -321,7 +321,7 @@ export class StepRunner {
     const outer = around.scopes.findLast((scope) => scope instanceof StepScope) ?? null;
     if (before !== undefined && !(before?.hasEnded === true && before.what === outer?.what)) {
       const advice =
-        kind === 'waitFor' ? 'keep its promise, and await that again' : 'add a counter to it';
+        kind === 'waitFor' ? 'keep its promise, and await that again' : 'add a counter to the name';
       throw this.#keys.invalid(`${what}: this run has used the name already: ${advice}`);
     }
     // A child sends its end as an event of its name.

@@ -131,7 +131,7 @@ slow.each<[string, (ship: (name: string) => Promise<unknown>, run: JobRun) => Pr
     work(handler, { ...quiet, attempts: 1 });
     await end();
     isDown = false;
-    await expect(jobs.retry('a')).rejects.toThrow('step "slow" failed or fell behind');
+    await expect(jobs.retry('a')).rejects.toThrow('step "slow" failed or was left unfinished');
     await expect(jobs.retry('a', { from: 'refund' })).rejects.toThrow(/choose from .*"slow"/);
     expect([await jobs.retryAll(), await jobs.retryAll({ from: 'other' })]).toEqual([0, 0]);
     expect(await jobs.retryAll({ from: 'slow' })).toBe(1);
@@ -148,7 +148,7 @@ slow('retry ships no order whose refund has failed after a deadline', () =>
         sleep('deadline', 500).then(() => step('refund', down)),
       ]);
     await wait(1_000, work(handler, { ...quiet, attempts: 1 })).then(() => end());
-    await expect(jobs.retry('a')).rejects.toThrow('step "ship" failed or fell behind');
+    await expect(jobs.retry('a')).rejects.toThrow('step "ship" failed or was left unfinished');
   }),
 );
 
@@ -164,7 +164,7 @@ slow('retry ships no refunded order whose first attempt was cut by a crash', () 
     await wait(2_000, work(handler, { ...quiet, attempts: 1 }));
     await expire(clerk, 'queue/q/worker/');
     expect(await end()).toContain('refunded');
-    await expect(jobs.retry('a')).rejects.toThrow('step "ship" failed or fell behind');
+    await expect(jobs.retry('a')).rejects.toThrow('step "ship" failed or was left unfinished');
   }),
 );
 
@@ -209,7 +209,7 @@ test('a retry that names one parcel leaves the other one in doubt for later retr
     isDown = false;
     await jobs.retry('a', { from: 'fast' });
     expect(await end()).toContain('step "slow"');
-    await expect(jobs.retry('a')).rejects.toThrow('step "slow" failed or fell behind');
+    await expect(jobs.retry('a')).rejects.toThrow('step "slow" failed or was left unfinished');
   }));
 
 slow('with nullAsUndefined, null always means the timeout', () =>

@@ -173,15 +173,17 @@ test.each<[string, (error: unknown, run: JobRun) => unknown]>([
   ['reports', (error, run) => run.step('alert', () => 1).then(() => error)],
 ])('a failed read wins no race if the handler %s its error and throws', (_, react) =>
   withJob(async ({ work, end }) => {
+    let failures = 0;
     work(async ({ run: count }, run) => {
       const paid = () => (count === 1 ? down() : run.waitFor('paid'));
       try {
         return (await race(run, 'r', { paid, late: run.sleep('deadline', 3_000) })).winner;
       } catch (error) {
+        failures++;
         throw await react(error, run);
       }
     }, ANY);
-    expect(await end()).toBe('late');
+    expect([await end(), failures]).toEqual(['late', 1]);
   }),
 );
 

@@ -338,9 +338,9 @@ export class Waits {
   #lockedError({ kind, name, scopes }: Wait): KvError {
     const hold = scopes.find((scope) => scope.isOpen())?.what;
     const said = `${kind} ${JSON.stringify(name)} is inside ${hold}`;
-    const advice =
-      'a suspended job would never release it; move the wait outside, or give the jobs a group';
-    return this.#call.context.keys.invalid(`${said}: ${advice}`);
+    const why = 'which a suspended job would never release';
+    const advice = 'move the wait outside, or give the jobs a group';
+    return this.#call.context.keys.invalid(`${said}, ${why}: ${advice}`);
   }
 
   async #read(names: readonly string[], overdue: Wait | null): Promise<void> {

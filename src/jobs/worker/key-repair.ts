@@ -146,7 +146,7 @@ export class KeyRepair {
           if (isGroup || family.claim !== null || family.holders.length > 0) repairs++;
         }
         if (repairs > 0 && round === 0)
-          warn(keys.what, `${KEYS_DELETED}. Job ids and groups that a worker repaired: ${repairs}`);
+          warn(keys.what, `${KEYS_DELETED}. A worker has repaired ${repairs} job ids or groups`);
       }
     } catch (error) {
       // The next search tries again. An unreadable job stops the worker that takes it.
