@@ -23,7 +23,7 @@ interface Ordered {
   readonly isOptional?: true | undefined;
   /** A run has gone on without this call. */
   readonly isSkipped?: true | undefined;
-  /** This call will probably not come: a run has waited for it in vain, or has thrown after it. */
+  /** This call will probably not come: a run has waited for it in vain. */
   readonly isOverdue?: true | undefined;
   /** The call began when the handler had got the outcomes up to this position. */
   readonly seenPosition?: number | undefined;

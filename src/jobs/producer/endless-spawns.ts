@@ -89,7 +89,7 @@ function copyOf({ keys, spawner, fresh }: Spawn, generation: number): string | n
   // A cycle through several queues or names shows only in its depth.
   const isSameKind = entry.key.startsWith(keys.root) && kindOf(job) === kindOf(fresh.job);
   if (!isSameKind && generation < DEPTH_MAX) return null;
-  const [own = '', added = ''] = [JSON.stringify(job.data), fresh.json];
+  const [own, added = ''] = [dataTextOf(job), fresh.json];
   // A handler that passes on `{ order: job.id }` has got its own spawner's id in that field.
   const parts = GENERATED_ID.test(job.id) ? added.split(job.id) : [added];
   const rest = parts.join('');
@@ -98,6 +98,15 @@ function copyOf({ keys, spawner, fresh }: Spawn, generation: number): string | n
   if (parts.join(own.slice(idAt, idAt + idLength)) !== own) return null;
   const start = rest.slice(0, COMPARED_CHARACTERS_MAX);
   return JSON.stringify([keys.root, kindOf(fresh.job), rest.length, start]);
+}
+
+/** A `fanOut` compares each of its children with the same data. */
+const dataTexts = new WeakMap<StoredJob, string>();
+
+function dataTextOf(job: StoredJob): string {
+  const text = dataTexts.get(job) ?? JSON.stringify(job.data) ?? '';
+  dataTexts.set(job, text);
+  return text;
 }
 
 function kindOf({ name, group, limit }: StoredJob): string {

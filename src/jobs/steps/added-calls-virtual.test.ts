@@ -6,6 +6,7 @@ import { collectWarnings, down, HOUR_MS, withJob } from '../testing/job-scene.ts
 
 const warnings = collectWarnings();
 const DECLARED = { removedSteps: [], leaseTtlMs: HOUR_MS, onError() {} };
+const ANY = { ...DECLARED, removedSteps: 'any' } as const;
 
 some.each<[string, (run: JobRun) => Promise<unknown>]>([
   ['long sleep', (run) => run.sleep('new', 0.6 * HOUR_MS).then(() => wait(3_000))],
@@ -148,7 +149,7 @@ slow.each([{}, { removedSteps: [] }])(
     }),
 );
 
-test('with removedSteps, a rollback fails no job that has passed a step of the newer release', () =>
+test("with 'any', a rollback fails no job that has passed a step of the newer release", () =>
   withJob(async ({ work, end }) => {
     const handler: JobHandler = async ({ run }, { step, sleep }) => {
       await Promise.all([step('charge', () => wait(300)), step('reserve', () => wait(100))]);
@@ -156,19 +157,24 @@ test('with removedSteps, a rollback fails no job that has passed a step of the n
       await sleep('night', 1_000);
       return 'shipped';
     };
-    work(handler, { removedSteps: [] });
+    work(handler, ANY);
     expect([await end(), warnings()]).toEqual(['shipped', '']);
   }));
 
 test('with removedSteps, a branch that began with its step keeps its win behind a slow read', () =>
   withJob(async ({ work, end }) => {
+    let token: Promise<unknown> | undefined;
     const handler: JobHandler = async ({ run }, { step, sleep }) => {
-      const quote = async (carrier: string, loginMs: number, readMs: number): Promise<string> => {
-        await step(`login-${carrier}`, () => wait(loginMs));
-        await wait(readMs);
+      const quote = async (carrier: string, read: () => Promise<unknown>): Promise<string> => {
+        await step(`login-${carrier}`, () => 1);
+        await read();
         return await step(`quote-${carrier}`, () => wait(50, carrier));
       };
-      const both = [quote('rail', 100, run === 1 ? 20 : 3_000), quote('ship', 50, 400)];
+      // On replay, the loser's token is cached, so its call directly follows an outcome.
+      const both = [
+        quote('rail', () => wait(run === 1 ? 20 : 3_000)),
+        quote('ship', () => (token ??= wait(400))),
+      ];
       const winner = await Promise.race(both);
       await step(`book-${winner}`, () => 1);
       await Promise.all(both).then(() => sleep('night', 1_000));
@@ -178,23 +184,36 @@ test('with removedSteps, a branch that began with its step keeps its win behind 
     expect(await end()).toBe('rail');
   }));
 
-test('a job that waits for a removed step leaves the timeoutMs of other handlers in force', () =>
+test("with 'any', a removed step leaves the timeoutMs of other jobs in force", () =>
   withJob(async ({ jobs, work, end }) => {
     const handler: JobHandler = async ({ id, run }, { step, sleep }) => {
       if (id === 'b') return await wait(run === 1 ? HOUR_MS : 1, run);
       await Promise.all([run === 1 && step('old', () => 1), step('kept', () => wait(200))]);
       return await sleep('night', 1_000);
     };
-    work({ default: handler, hook: handler }, { removedSteps: [], timeoutMs: 2_000, onError() {} });
+    work({ default: handler, hook: handler }, { ...ANY, timeoutMs: 2_000 });
     await wait(3_000).then(() => jobs.add(1, { id: 'b', name: 'hook' }));
     expect(await end('b')).toBe(2);
   }));
 
-test.each([
-  ['event', {}],
-  ['event', { removedSteps: [] }],
-  ['deadline after a new step', { removedSteps: [] }],
-])('an alert in a catch holds up no %s: %j', (kind, declared) =>
+test('a job of another name does not time out behind the permit of a waiting one', () =>
+  withJob(async ({ jobs, work }) => {
+    let permit: Promise<unknown> = Promise.resolve();
+    const errors: unknown[] = [];
+    const order: JobHandler = async ({ run }, { step, sleep }) => {
+      permit = wait(30).then(() => step('charge', () => wait(300)));
+      await Promise.all([run === 1 && step('old', () => wait(100)), permit]);
+      await sleep('night', 1_000);
+    };
+    const mail: JobHandler = (_, { step }) => permit.then(() => step('send', () => 'sent'));
+    const onError = (error: unknown): void => void errors.push(error);
+    work({ default: order, mail }, { timeoutMs: 2_000, leaseTtlMs: HOUR_MS, onError });
+    await wait(3_000).then(() => jobs.add(1, { id: 'b', name: 'mail' }));
+    await wait(10_000);
+    expect([(await jobs.inspect('b'))?.state, errors]).toEqual(['running', []]);
+  }));
+
+test.each(['event', 'deadline'])("with 'any', an alert in a catch holds up no %s", (kind) =>
   withJob(async ({ jobs, work, end }) => {
     const handler: JobHandler = async ({ run }, { step, sleep, waitFor }) => {
       try {
@@ -208,26 +227,35 @@ test.each([
         throw error;
       }
     };
-    work(handler, { ...declared, onError() {} });
+    work(handler, ANY);
     await wait(3_000).then(() => jobs.send('a', 'approved'));
     expect([await end(), warnings()]).toEqual(['ended', '']);
   }),
 );
 
-test('a last step before a throw still wins against an older deadline', () =>
-  withJob(async ({ work, end }) => {
-    work(async ({ run }, { step, sleep, retryAfter }) => {
-      const deliver = async (): Promise<string> => {
-        await step('address', () => 1);
-        await wait(run === 1 ? 10 : 3_000);
-        return await step('ship', () => 'shipped');
-      };
-      const winner = await Promise.race([deliver(), sleep('deadline', 500)]);
-      if (run === 1) throw retryAfter(1_000);
-      return winner;
-    });
-    expect(await end()).toBe('shipped');
-  }));
+test.each(['deadline', 'event', 'deadline and an added step'])(
+  'the last step before a throw stays the winner against an older %s',
+  (kind) =>
+    withJob(async ({ jobs, work, end }) => {
+      work(async ({ run }, { step, sleep, waitFor, retryAfter }) => {
+        if (run > 1 && kind.includes('added')) await step('added', () => 1);
+        const deliver = async (): Promise<string> => {
+          await step('address', () => 1);
+          await wait(run === 1 ? 10 : 3_000);
+          return await step('ship', () => 'shipped');
+        };
+        const shipped = deliver();
+        const winner = await Promise.race([
+          shipped,
+          kind === 'event' ? waitFor('cancel') : sleep('deadline', 500),
+        ]);
+        if (run === 1) throw retryAfter(1_000);
+        return winner;
+      });
+      await wait(700).then(() => jobs.send('a', 'cancel', 'cancelled'));
+      expect(await end()).toBe('shipped');
+    }),
+);
 
 test.each([true, false])('a winner stays one after a throw, with a mail between: %s', (hasMail) =>
   withJob(async ({ work, end }) => {

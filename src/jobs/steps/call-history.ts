@@ -21,8 +21,6 @@ export class CallHistory {
   readonly #openSinceMs = new Map<string, number>();
   /** Each later outcome has led directly to the next call, so none was in another branch. */
   #branchPosition = 0;
-  /** The calls that have not directly followed an outcome. */
-  readonly #afterAwait = new Set<string>();
   /** Null if the handler's last outcome was a stored one. */
   #lastNewKey: string | null = null;
   /** The keys of this run's calls, with their `seenPosition`. */
@@ -73,7 +71,6 @@ export class CallHistory {
     const { order, gaps } = this.#store;
     this.openKeys.add(keys[0]);
     if (!order.isDelivering) this.#branchPosition = order.deliveredPosition;
-    if (!order.isDelivering) this.#afterAwait.add(keys[0]);
     for (const key of keys) {
       this.#called.set(key, order.deliveredPosition);
       if (this.#uncalled.delete(key) && gaps.isWaiting) order.deliverSoon();
@@ -161,16 +158,7 @@ export class CallHistory {
   /** True if the missing outcomes led to a call that was still open when the waiting one began. */
   hasOtherBranch(gap: Gap): boolean {
     if (this.#store.get(gap.key)?.isAdded === true) return false;
-    return this.#beganBesideUncalled(gap, lastEndOf(gap) - TOGETHER_MS);
-  }
-
-  /** False if the waiting call can only be the successor of the missing ones. */
-  mayBeInBranch(gap: Gap): boolean {
-    return this.#afterAwait.has(gap.key) || this.#beganBesideUncalled(gap);
-  }
-
-  /** True if the waiting call began beside one that this run has not made, from this time on. */
-  #beganBesideUncalled(gap: Gap, fromMs = Number.NEGATIVE_INFINITY): boolean {
+    const fromMs = lastEndOf(gap) - TOGETHER_MS;
     return [...this.#uncalled.values()].some((call) => {
       const wasOpen = call.position === undefined || endOf(call) > gap.startedMs;
       return wasOpen && fromMs <= startOf(call) && startOf(call) < gap.startedMs - TOGETHER_MS;

@@ -1,6 +1,6 @@
 import { KvError } from '../../api/index.ts';
 import { onAbort, type Timer } from '../../io/index.ts';
-import { endOf, NEVER_MS, type StoredCall, type StoredWait, startOf } from '../format/index.ts';
+import { endOf, NEVER_MS, type StoredCall, startOf } from '../format/index.ts';
 import { TOGETHER_MS } from '../records/timeline.ts';
 import type { WorkOptions } from '../run/context.ts';
 import { Postponement, shownJob } from '../run/failed-runs.ts';
@@ -112,13 +112,10 @@ export class InferredRaces implements GapPolicy {
   }
 
   /**
-   * The new steps may have answered the error, so no later run waits for them. The last step may
-   * also be the winner of a race against a deadline, so it only gets a mark.
+   * The added steps may have answered the error, so no later run waits for them. The last step
+   * stays a rival: an alert in a `catch` cannot be told from the winner of a race.
    */
-  noteThrow(lastStep: string | null): Promise<unknown> {
-    const isAwaited = lastStep !== null && this.#store.get(lastStep)?.isOptional !== true;
-    if (isAwaited && this.#store.order.hasPositions)
-      void this.#change([lastStep], () => ({ isOverdue: true }));
+  noteThrow(): Promise<unknown> {
     return this.#change([...this.#passed.values()].flat(), () => ({ isOptional: true }));
   }
 
@@ -271,17 +268,12 @@ export class InferredRaces implements GapPolicy {
     const { startedMs, missing } = gap;
     // Revisions order rows without positions, so a write would move such an outcome.
     if (this.#hasReturned || !this.#store.order.hasPositions) return [];
-    // Without a sign of another branch, an earlier call may be one of a newer release.
-    const mayRace = this.#isDeclared && this.#store.history.mayBeInBranch(gap);
-    const own = mayRace ? this.#store.get(gap.key) : null;
+    const own = this.#isDeclared ? this.#store.get(gap.key) : null;
     // Without `isAdded`, any call may be an added one.
     const precedes = (row: StoredCall): boolean =>
       own?.isAdded !== undefined && !isAddedBefore(own, row);
     const isParallel = !this.#isDeclared && this.#store.history.hasOtherBranch(gap);
-    const isWait = gap.key.startsWith(this.#store.keyOf('waits', ''));
-    const isEvent = isWait && this.#store.get<StoredWait>(gap.key)?.isTimeout !== true;
     return [...missing].flatMap(([key, row]) => {
-      if (isEvent && row.isOverdue) return [];
       const isRival = isParallel || precedes(row) || endOf(row) > startedMs;
       return isRival && !this.#store.history.isUndone(row, startedMs) ? key : [];
     });
@@ -339,13 +331,6 @@ export class InferredRaces implements GapPolicy {
     }
     this.#paidMs = Math.max(this.#paidMs ?? 0, limitMs);
     const { order, history } = this.#store;
-    // The handler has taken another way than the one that ended in a throw.
-    const thrown = [...gap.missing].flatMap(([key, row]) => (row.isOverdue ? key : []));
-    if (thrown.length > 0 && awaited.length === 0 && !this.#hasReturned) {
-      history.forget(thrown);
-      order.passOver(gap, thrown);
-      return void (await this.#change(thrown, () => ({ isOptional: true })));
-    }
     const own = this.#store.get(gap.key);
     const later = [...gap.missing].filter(([, row]) => !this.#store.history.isUndone(row));
     const isAdded = this.#isDeclared || later.every(([, row]) => isAddedBefore(own, row));

@@ -111,7 +111,7 @@ slow('with removedSteps, a missing step fails its job, until the option names it
   withJob(async (scene) => {
     await decide(scene);
     const stop = scene.work(order(REMOVED), { ...IDLE, removedSteps: ['other'], onError() {} });
-    await expect(finish(scene)).rejects.toThrow(/"ship".*add it to removedSteps.*permits.*retry/);
+    await expect(finish(scene)).rejects.toThrow(/"ship".*add it to removedSteps.*permit.*retry/);
     await stop();
     await scene.jobs.retry('a');
     expect((await scene.jobs.inspect('a'))?.error).toBe(null);
