@@ -38,8 +38,8 @@ import { pagesOf } from './scan.ts';
  * can cause a needless conflict, but never hides one.
  */
 
-/** A stored key, or one that this attempt has put. */
-export type Row = Pick<KeyValue, 'key' | 'value'>;
+/** A stored key, or one that this attempt has put. The latter has no revision. */
+export type Row = Pick<KeyValue, 'key' | 'value'> & { readonly modRevision?: number };
 
 type Reader = Pick<Core, 'ask' | 'prefix' | 'replacement'>;
 

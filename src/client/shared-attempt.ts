@@ -60,9 +60,10 @@ type Size = Record<(typeof MEASURES)[number], number>;
 class Item {
   readonly calls: Call[] = [];
   openReads = 0;
-  hasStep = false;
-  hasCondition = false;
-  /** Steps do not see other writes, and reads do not see steps. So such an item is alone. */
+  /**
+   * Steps and conditions do not see other writes, and reads do not see steps. So such an item is
+   * alone. Released programs also rely on that for their reads outside the transaction.
+   */
   mustBeAlone = false;
   /** A queue plans its steps for one transaction, so they cannot be replayed in another. */
   usesQueue = false;
@@ -148,7 +149,6 @@ export class SharedAttempt implements Recorder {
 
   step(step: TxnOperation, name: string | null): void {
     this.#record({ type: 'step', step, name });
-    this.#item.hasStep ||= this.#isCounting;
     this.#item.mustBeAlone ||= this.#isCounting;
     const size = sizeOf({ type: 'txn', compares: [], success: [step], failure: [] });
     const added = { ...size, success: size.success - 1 };
@@ -159,10 +159,7 @@ export class SharedAttempt implements Recorder {
 
   require(compares: readonly Compare[]): void {
     this.#addConditions(compares, this.#isCounting);
-    this.#item.hasCondition ||= this.#isCounting;
-    // Conditions see the state before the commit, so no earlier item may write their keys.
-    this.#item.hasClash ||=
-      this.#isCounting && compares.some(({ range }) => this.#isWritten(range));
+    this.#item.mustBeAlone ||= this.#isCounting;
   }
 
   uncounted(add: () => void): void {
@@ -194,11 +191,6 @@ export class SharedAttempt implements Recorder {
     return range !== null && this.#isWritten(range);
   }
 
-  /** No other item may write in the transaction of the present one. */
-  isolate(): void {
-    this.#item.mustBeAlone = true;
-  }
-
   /** The single keys that the present item sets, as the clerk of `origin` names them. */
   keysSet(origin: Origin): Uint8Array[] {
     if (this.#rangeOf(origin) === null) return [];
@@ -208,9 +200,16 @@ export class SharedAttempt implements Recorder {
     });
   }
 
-  /** Names a call of the present item that is still under way. Null for none. */
+  /** Names a call of a queue that is still under way. Null for none. */
   get openCall(): string | null {
-    return this.#attempt.openCall ?? (this.#item.openReads > 0 ? 'a read of tx' : null);
+    return this.#attempt.openCall;
+  }
+
+  /** Resolves when the present item's reads have ended. Null if none is under way. */
+  untilRead(): Promise<unknown> | null {
+    const { openReads, calls } = this.#item;
+    if (openReads === 0) return null;
+    return Promise.allSettled(calls.flatMap((call) => (call.type === 'read' ? call.rows : [])));
   }
 
   /** True if a read has failed. The attempt cannot commit then. */
@@ -218,9 +217,7 @@ export class SharedAttempt implements Recorder {
     return this.#attempt.failure !== null;
   }
 
-  get item(): Readonly<
-    Pick<Item, 'calls' | 'hasClash' | 'hasCondition' | 'hasStep' | 'usesQueue'>
-  > {
+  get item(): Readonly<Pick<Item, 'calls' | 'hasClash' | 'mustBeAlone' | 'usesQueue'>> {
     return this.#item;
   }
 
@@ -426,10 +423,13 @@ function mayWrite(call: Call, range: KeyRange): boolean {
   );
 }
 
+/** A write of the same value counts as a change too, because it may renew a time to live. */
 function equalRows(a: readonly Row[], b: readonly Row[]): boolean {
-  const isSame = ({ key, value }: Row, at: number): boolean => {
+  const isSame = ({ key, value, modRevision }: Row, at: number): boolean => {
     const other = b[at];
-    return other !== undefined && equalBytes(key, other.key) && equalBytes(value, other.value);
+    if (other === undefined || !equalBytes(key, other.key)) return false;
+    const areStored = modRevision !== undefined && other.modRevision !== undefined;
+    return equalBytes(value, other.value) && (!areStored || modRevision === other.modRevision);
   };
   return a.length === b.length && a.every(isSame);
 }

@@ -78,12 +78,28 @@ test('after a conflict, only the item whose read has changed runs again', async 
   expect(await world.run(clerk.get('log'))).toBe('null;null;new;null;null;');
 });
 
-test('a condition shares its transaction, unless an earlier item writes its key', async () => {
-  const fenced = await counted(100, (item, tx) => {
+test('a key that was written again with the same value counts as changed', async () => {
+  const world = new BatchWorld();
+  let touches = 0;
+  const write: Write = async (item, tx) => {
+    append(await tx.get(`login/${item}`), tx);
+    if (item === 2 && touches++ === 0) world.put('login/1', 'ann');
+  };
+  world.put('login/1', 'ann');
+  expect((await counted(3, write, world)).calls).toEqual([0, 1, 2, 1]);
+});
+
+test('an item with a condition is stored before the next item reads with the clerk', async () => {
+  const { world, clerk } = await scene();
+  const write: Write = async (item, tx) => {
     tx.require({ key: 'fence', version: 0 });
-    append(item, tx);
-  });
-  expect(fenced.commits).toBeLessThan(7);
+    if (item % 2 === 1) expect(await clerk.get(`node/${item - 1}`)).toBe('');
+    tx.put(`node/${item}`, '');
+  };
+  expect(await world.run(batch(clerk, 'b', upTo(8), write))).toEqual({ done: 8, skipped: 0 });
+});
+
+test('a condition sees the writes of earlier items', async () => {
   const { calls } = await counted(6, (item, tx) => {
     tx.require({ key: 'log', version: item });
     append(item, tx);
@@ -184,12 +200,25 @@ test('an item that mixes its own increment and append gets that error', async ()
   expect(await world.run(clerk.get('n'))).toBe('2');
 });
 
-test.each(['read', 'add'])('an item with an unawaited %s is not stored', async (kind) => {
+test('the writes behind unawaited reads count for their item', async () => {
+  const { world, clerk, log } = await scene();
+  const helper = async (item: number, tx: Transaction): Promise<void> => {
+    for (const _ of upTo(20)) await null;
+    for (const key of ['first', 'second']) await tx.get(`${key}/${item}`);
+    append(item, tx);
+  };
+  const forgetful: Write = (item, tx) =>
+    item % 3 === 2 ? void helper(item, tx) : append(item, tx);
+  await world.run(batch(clerk, 'b', upTo(6), forgetful));
+  expect(await log()).toBe('0;1;2;3;4;5;');
+});
+
+test('an item with an unawaited add is not stored', async () => {
   const { world, clerk, log } = await scene();
   const jobs = queue(clerk, 'q');
   const helper = async (item: number, tx: Transaction): Promise<void> => {
     for (const _ of upTo(20)) await null;
-    await (kind === 'read' ? tx.get('k') : jobs.add(item, { tx }));
+    await jobs.add(item, { tx });
     append(item, tx);
   };
   const forgetful: Write = (item, tx) =>
@@ -198,16 +227,22 @@ test.each(['read', 'add'])('an item with an unawaited %s is not stored', async (
   expect(message).toMatch(/item 2: .* was still under way .*: await that call/);
   await world.run(batch(clerk, 'b', upTo(6), helper));
   expect(await log()).toBe('0;1;2;3;4;5;');
-  await world.run(clerk.atomically((tx) => void Promise.allSettled([tx.get('k')])));
 });
 
-test('a batch fails if tx is used after its items were counted', async () => {
+test('a use of tx after its items were counted throws and warns, and the batch goes on', async () => {
+  using warned = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
   const { world, clerk } = await scene();
-  const late = (item: number, tx: Transaction) =>
-    sleep(world.clock, 1).then(() => append(item, tx));
-  const write: Write = (item, tx) => void Promise.allSettled([late(item, tx)]);
-  const { message, outcome } = await world.refusal(batch(clerk, 'b', [7], write));
-  expect([message, outcome]).toEqual([expect.stringContaining('item 0 may count'), 'unknown']);
+  const lateUses: Promise<unknown>[] = [];
+  const write: Write = (item, tx) => {
+    append(item, tx);
+    const late = sleep(world.clock, 1).then(() => tx.get('k'));
+    lateUses.push(late.catch(({ outcome }) => outcome));
+  };
+  expect(await world.run(batch(clerk, 'b', [7, 8], write))).toEqual({ done: 2, skipped: 0 });
+  expect(await world.run(Promise.all(lateUses))).toEqual(['unknown', 'unknown']);
+  expect(warned.mock.calls.map(([said]) => said)).toEqual([
+    expect.stringContaining('item 0 may count'),
+  ]);
 });
 
 test('a half-stored batch never says notApplied', async () => {

@@ -39,14 +39,12 @@ export class ItemError extends Error {
 export class PortionWriter<T, D extends ValueAs> {
   /** The items that the last transaction has finished. */
   finished = 0;
-  /** Set if a transaction was used after its items had been counted. */
-  lateUse: KvError | null = null;
   readonly #task: Task<T, D>;
   readonly #limits: PortionLimits;
   readonly #turns: Turns;
   /** The keys that the items of a migration have set in this transaction. */
   #keysSet: (readonly [Pending<T>, Origin, readonly Uint8Array[]])[] = [];
-  readonly #hasWarned = { ofScan: false, ofState: false };
+  readonly #hasWarned = { ofScan: false, ofState: false, ofLateUse: false };
 
   constructor(task: Task<T, D>, limits: PortionLimits) {
     this.#task = task;
@@ -123,26 +121,36 @@ export class PortionWriter<T, D extends ValueAs> {
     try {
       await write(pending.item(), shown, source.position + shared.count);
     } catch (error) {
-      if (shared.count === 0 || shared.hasFailed || shared.openCall !== null) throw error;
+      const isOpen = (shared.openCall ?? shared.untilRead()) !== null;
+      if (shared.count === 0 || shared.hasFailed || isOpen) throw error;
       const { hasClash, usesQueue } = shared.item;
       const mayBeOurs = hasClash || (usesQueue && error instanceof KvError);
       if (!mayBeOurs) pending.failure = { error };
       return false;
     }
-    const mayHaveRead = hasWaited;
-    // Work that the function has not awaited may still reach `tx`, and must count for this item.
-    await (this.#turns.isDue ? this.#turns.give() : afterPromises());
-    if (shared.openCall !== null) {
-      const said = `${shared.openCall} was still under way when the function ended`;
-      throw new KvError('INVALID_ARGUMENT', `${said}, so the item is not stored: await that call`);
-    }
+    // An item that is alone may rely on reads outside `tx`, which see only committed items.
+    const mayHaveRead = hasWaited || shared.untilRead() !== null;
+    await this.#untilQuiet(shared);
     pending.expectUnchanged?.();
     this.#noteRun(pending, shared);
-    const hasOwnParts = shared.item.hasCondition || shared.item.hasStep;
-    // Such an item may rely on reads outside `tx`, which see only committed items.
-    if (hasOwnParts && mayHaveRead) shared.isolate();
-    else pending.recording = shared.recording;
+    if (!(shared.item.mustBeAlone && mayHaveRead)) pending.recording = shared.recording;
     return true;
+  }
+
+  /** Work that the function has not awaited may still reach `tx`, and must count for its item. */
+  async #untilQuiet(shared: SharedAttempt): Promise<void> {
+    for (;;) {
+      await (this.#turns.isDue ? this.#turns.give() : afterPromises());
+      if (shared.openCall !== null) {
+        const said = `${shared.openCall} was still under way when the function ended`;
+        const advice = 'so the item is not stored: await that call';
+        throw new KvError('INVALID_ARGUMENT', `${said}, ${advice}`);
+      }
+      const reads = shared.untilRead();
+      if (reads === null) return;
+      await reads;
+      this.#task.signal?.throwIfAborted();
+    }
   }
 
   /** A function that ignores an item in its second run has probably remembered the first. */
@@ -162,7 +170,7 @@ export class PortionWriter<T, D extends ValueAs> {
     else if (origin !== null && shared.hasWritten(origin)) this.#warnOfScan();
     if (!shared.fits) return false;
     // After a conflict, the function may compute other conditions.
-    if (shared.item.hasCondition || shared.item.hasStep) pending.recording = null;
+    if (shared.item.mustBeAlone) pending.recording = null;
     if (origin !== null && isLive) this.#keysSet.push([pending, origin, shared.keysSet(origin)]);
     shared.accept();
     return true;
@@ -185,9 +193,11 @@ export class PortionWriter<T, D extends ValueAs> {
       if (!isAwaited)
         return new KvError('INVALID_ARGUMENT', 'tx was used after its function failed');
       const said = `tx was used after the function had ended, so ${labels} may count as stored`;
-      const advice = 'await all work, and make the missing writes under a new name';
+      const advice = 'await all work, and make any missing writes under a new name';
       const message = `${said} without all writes: ${advice}`;
-      this.lateUse ??= new KvError('INVALID_ARGUMENT', message, { isOutcomeUnknown: true });
+      // The batch goes on, because the late call may be a harmless loser of `Promise.race`.
+      if (!this.#hasWarned.ofLateUse) warn(what, message);
+      this.#hasWarned.ofLateUse = true;
       return new KvError('INVALID_ARGUMENT', `${what}: ${message}`, { isOutcomeUnknown: true });
     };
     const progress = { key: utf8Bytes(key), value: utf8Bytes(this.#cursorAfter(items)) };

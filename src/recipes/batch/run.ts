@@ -64,7 +64,6 @@ export class BatchRun<T, D extends ValueAs> {
       const round = await this.#commit().catch((error) => this.#judge(error));
       if (round.type === 'written') this.#pass(round.written, round.sentMs);
       if (round.type === 'overtaken') await this.#catchUp(round.cursor);
-      if (this.#writer.lateUse !== null) throw this.#writer.lateUse;
       if (round.type === 'ended') break;
       if (source.position > before) onProgress?.(this.#progress);
       signal?.throwIfAborted();
