@@ -83,10 +83,10 @@ function JsonValue({ text }: { text: string }): VNode {
 }
 
 /** In the API, `waiting` means only the wait for a group, and every other wait is `delayed`. */
-function stateOf({ state, timeline, waits }: JobDetail): string {
+function stateOf({ state, waitsFor }: JobDetail): string {
   if (state === 'waiting') return 'queued in its group';
-  const [likeliest] = waits.flatMap((at) => timeline[at] ?? []);
-  return state === 'delayed' && likeliest?.kind === 'event' ? 'waiting for an event' : state;
+  // `waits` also has the lost branch of a race, while the job only waits for its next attempt.
+  return state === 'delayed' && waitsFor?.startsWith('event ') ? 'waiting for an event' : state;
 }
 
 function Facts({ place, job }: { place: QueuePlace; job: JobDetail }): VNode {

@@ -35,9 +35,8 @@ export function clearQueue({ key, name, state: shownState }: QueuePlace, queue: 
       <>
         <p>
           The queue <Text of={name} /> deletes its{' '}
-          {new Intl.ListFormat('en').format(states.map(jobsIn))}
-          with their data, at present {jobCount(jobs)}. Running jobs, schedules and children in
-          other queues stay.
+          {new Intl.ListFormat('en').format(states.map(jobsIn))} with their data, at present{' '}
+          {jobCount(jobs)}. Running jobs, schedules and children in other queues stay.
         </p>
         {states.includes('delayed') && (
           <p class="alert warning">

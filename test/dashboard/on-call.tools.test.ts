@@ -176,6 +176,19 @@ const approve: JobHandler = async (_job, { step, sleep, waitFor }) => {
   return answer;
 };
 
+test('a job in its backoff does not wait for the event that has lost its race', async () => {
+  const payments = queue(shop, 'payments');
+  await payments.add(null, { id: 'a', backoffMs: HOUR_MS, backoffMsMax: HOUR_MS });
+  await payments.send('a', 'paid');
+  const pay: JobHandler = async (_job, { waitFor }) => {
+    await Promise.race([waitFor('paid'), waitFor('cancel')]);
+    throw new Error('a bug');
+  };
+  await workUntil(payments, pay, { delayed: 1 });
+  await open({ name: 'payments', id: 'a' });
+  await sees(visitor.main, 'State delayed');
+});
+
 test('what does it wait for, and can I send the lost webhook?', async () => {
   const approvals = queue(shop, 'approvals', { keepHistory: true });
   await approvals.add(null, { id: 'a' });
@@ -298,7 +311,7 @@ test('can I drop the backlog? One dialog clears it, and leaves the failed jobs',
   await visitor.press('Preview');
   await sees(
     visitor.dialog,
-    /ready jobs, jobs queued in a group, and waiting or .* present 5 jobs/,
+    /ready jobs, jobs queued in a group, and waiting or .* jobs with their data, at present 5 jobs/,
   );
   await visitor.apply('5 jobs are deleted.');
   expect(await search.counts()).toMatchObject({ ready: 0, waiting: 0, failed: 2 });
