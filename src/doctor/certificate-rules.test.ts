@@ -9,7 +9,6 @@ test.each([
   ['client', 'usage', 1, 'problem'],
   ['client', 'not-reloaded', 1, 'problem'],
   ['client', 'revocation-list', 1, 'problem'],
-  ['client', 'unread-authority', 3, 'notice'],
   ['peer', 'admits-clients', 3, 'notice'],
   ['peer', 'shared-authority', 3, 'notice'],
   ['client', 'chain', 3, 'notice'],
@@ -50,7 +49,8 @@ test.each([
 test.each(['no-root', 'unread-authority', 'commented-authority'])(
   'beside %s, not all is well',
   (kind) => {
-    const metrics = `quorate_tls_certificate_problem{port="client",kind="${kind}"} 1`;
+    const level = kind === 'no-root' ? 'problem' : 'notice';
+    const metrics = `quorate_tls_certificate_${level}{port="client",kind="${kind}"} 1`;
     const seen = examination([present('a', { metrics }), present('b'), present('c')]);
     expect(problemsOf(seen)).toEqual([]);
     expect(summary(seen)).toMatch(/^The cluster serves, but read the notice/);

@@ -74,10 +74,13 @@ export function certificateNotices(examination: Examination): readonly Problem[]
 
 /** True if a notice says that the members may admit or refuse other callers than were meant. */
 export function hasDoubtfulTrust(examination: Examination): boolean {
-  const kinds = examination.present
-    .flatMap(({ metrics }) => metrics?.all('quorate_tls_certificate_problem') ?? [])
-    .map(({ labels }) => labels['kind'] ?? '');
+  const kinds = examination.present.flatMap(samplesOf).map(({ labels }) => labels['kind'] ?? '');
   return kinds.some((kind) => OF_TRUST.includes(kind)) || unequalLists(examination).length > 0;
+}
+
+function samplesOf({ metrics }: Pick<Examination['present'][number], 'metrics'>) {
+  const names = ['quorate_tls_certificate_problem', 'quorate_tls_certificate_notice'];
+  return names.flatMap((name) => metrics?.all(name) ?? []);
 }
 
 /** Only a notice, because lists also differ while a new one is being copied to the machines. */
@@ -156,7 +159,7 @@ function levelOf(port: string, kind: string, { present, missing, unlisted }: Exa
 function findings(examination: Examination, level: 'problem' | 'notice'): readonly Problem[] {
   const { present, nowMs } = examination;
   return present.flatMap(({ name, metrics }) =>
-    (metrics?.all('quorate_tls_certificate_problem') ?? []).flatMap(({ labels }) => {
+    samplesOf({ metrics }).flatMap(({ labels }) => {
       const { port = '', kind = '' } = labels;
       if (levelOf(port, kind, examination) !== level) return [];
       const endSeconds =

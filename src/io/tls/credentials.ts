@@ -131,7 +131,9 @@ export async function credentialsOf(
 ): Promise<TlsCredentials> {
   const { cert, key, clientCert, clientKey, ca, crl } = contents;
   const trusted = ca && attempt(ca.file, () => readTrust(ca.bytes));
-  if (ca !== null && trusted?.authorities.length === 0) throw new TlsError(ca.file, NO_CERTIFICATE);
+  // A file whose only root is commented out is valid, and admits nobody.
+  if (ca !== null && trusted?.authorities.length === 0 && !trusted.hasOwnAnchor)
+    throw new TlsError(ca.file, NO_CERTIFICATE);
   const base = { ...contextBase(protocol), ...(trusted && { ca: trusted.ca }) };
   const server = { ...base, ...pairOf(cert, key) };
   const client = { ...base, ...pairOf(clientCert ?? cert, clientKey ?? key) };

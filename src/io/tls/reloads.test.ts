@@ -117,6 +117,13 @@ test('a root that is commented out stays distrusted', async () => {
   expect(await admits()).toBe(false);
 });
 
+test('a file whose only root is commented out admits nobody', async () => {
+  const { root, material, trustedCaFile, admits } = await openPort(['root']);
+  writeFileSync(trustedCaFile, `#${textOf(root.caFile)}`);
+  await material.reload();
+  expect([await admits(), material.hasRefusedFiles]).toEqual([false, false]);
+});
+
 test('a commented-out authority of a file without roots is reported as still trusted', async () => {
   const { issuing, material, trustedCaFile, admits, log } = await openPort(['issuing']);
   writeFileSync(trustedCaFile, `#${textOf(issuing.caFile)}`);

@@ -188,6 +188,17 @@ test('every client trusts an issuing authority alone, but not beside another roo
   }
 });
 
+test('a commented-out root is a notice, because a problem fails an older doctor', async () => {
+  const trustedCaFile = `${caFile}.commented`;
+  writeFileSync(trustedCaFile, `${readFileSync(caFile)}#${readFileSync(stranger.caFile)}`);
+  const place = parseEndpoint(await urlOf({ ...good, trustedCaFile }));
+  const options = { tls: { ...good, caFile }, timeoutMs, signal };
+  const page = await fetchPage(place, { path: '/metrics' }, options);
+  expect(page.match(/^quorate_tls_certificate_(problem|notice).*/gm)).toEqual([
+    'quorate_tls_certificate_notice{port="client",kind="unread-authority"} 1',
+  ]);
+});
+
 test("a port watches the end of a caller's authority from its first call on", async () => {
   const users = issuing('users');
   const peerTls = { ...good, trustedCaFile: joined(users.caFile, caFile) };

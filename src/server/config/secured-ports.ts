@@ -64,8 +64,24 @@ export async function openSecured({ tls, io, closers }: SecuringParts): Promise<
   return secured;
 }
 
-/** The labels of `quorate_tls_certificate_problem`. They name no file, because it is public. */
-export function certificateProblems(secured: SecuredPorts): { port: string; kind: string }[] {
+/** The labels of a metric. They name no file, because it is public. */
+type CertificateFinding = { readonly port: string; readonly kind: string };
+
+/** A released `doctor` fails for a problem that it does not know, so these have their own metric. */
+const NOTICES = ['unread-authority', 'commented-authority'];
+
+/** The samples of `quorate_tls_certificate_problem` and `quorate_tls_certificate_notice`. */
+export function certificateFindings(
+  secured: SecuredPorts,
+): Record<'problem' | 'notice', readonly CertificateFinding[]> {
+  const found = findingsOf(secured);
+  return {
+    problem: found.filter(({ kind }) => !NOTICES.includes(kind)),
+    notice: found.filter(({ kind }) => NOTICES.includes(kind)),
+  };
+}
+
+function findingsOf(secured: SecuredPorts): CertificateFinding[] {
   const found = (['client', 'peer'] as const).flatMap((port) => {
     const { problems = [], hasRefusedFiles, hasRefusedList } = secured[port]?.material ?? {};
     const kinds = new Set<string>(problems.map(({ kind }) => kind));

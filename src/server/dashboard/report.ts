@@ -1,6 +1,6 @@
 import { encodeStatus } from '../../api/index.ts';
 import type { Base64, TimelineEvent } from '../../dashboard/index.ts';
-import { certificateEnds, certificateProblems, revocationCounts } from '../config/secured-ports.ts';
+import { certificateEnds, certificateFindings, revocationCounts } from '../config/secured-ports.ts';
 import { unrecordedUrls } from '../config/unrecorded-urls.ts';
 import { type MemberActivity, residentBytes } from './activity.ts';
 import type { Sources } from './open.ts';
@@ -74,8 +74,9 @@ function metricsOf({ member, diskTimes, secured, links, io, config }: Sources): 
       values[`quorate_tls_renewal_due_seconds{port="${port}",of="${of}"}`] = dueMs / 1000;
     }
   }
-  for (const { port, kind } of certificateProblems(secured)) {
-    values[`quorate_tls_certificate_problem{port="${port}",kind="${kind}"}`] = 1;
+  for (const [level, findings] of Object.entries(certificateFindings(secured))) {
+    for (const { port, kind } of findings)
+      values[`quorate_tls_certificate_${level}{port="${port}",kind="${kind}"}`] = 1;
   }
   for (const { port, count } of revocationCounts(secured)) {
     values[`quorate_tls_revocations{port="${port}"}`] = count;

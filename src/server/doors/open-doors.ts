@@ -27,7 +27,7 @@ import { type Calls, openCalls } from '../calls/open.ts';
 import type { ServerConfig } from '../config/config.ts';
 import {
   certificateEnds,
-  certificateProblems,
+  certificateFindings,
   revocationCounts,
   type SecuredPorts,
   tlsOf,
@@ -240,7 +240,7 @@ function metricSources(
     liveBytes: () => member.liveBytes(),
     footprint: () => member.footprint,
     certificateEnds: () => certificateEnds(secured),
-    certificateProblems: () => certificateProblems(secured),
+    certificateFindings: (level) => certificateFindings(secured)[level],
     revocationCounts: () => revocationCounts(secured),
   };
 }
