@@ -1,5 +1,5 @@
 import { KvError } from '../api/index.ts';
-import { shown } from '../io/index.ts';
+import { mismatchOf, shown } from '../io/index.ts';
 
 /* Argument checks for untyped callers. */
 
@@ -7,7 +7,7 @@ export { shown };
 
 /** The error for a wrong argument. */
 export function expected(what: string, wanted: string, given: unknown): KvError {
-  return new KvError('INVALID_ARGUMENT', `${what}: expected ${wanted}, got ${shown(given)}`);
+  return new KvError('INVALID_ARGUMENT', `${what}: ${mismatchOf(wanted, given)}`);
 }
 
 /** @throws KvError INVALID_ARGUMENT */

@@ -112,8 +112,8 @@ export interface OnLease {
 /** A key's expiry. Set `lease` or `ttlMs`, but not both. */
 export interface Expiring extends OnLease {
   /**
-   * The key lives this many milliseconds from the call (at least 2,000), and up to 3 % longer. Keys
-   * with close deadlines share a lease, so do not revoke it.
+   * The key lives this many milliseconds from the call (at least 2,000), and up to 1/32 longer.
+   * Keys with close deadlines share a lease, so do not revoke it.
    */
   readonly ttlMs?: number;
 }

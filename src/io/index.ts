@@ -34,6 +34,7 @@ export {
   FUNCTION,
   grouped,
   integer,
+  mismatchOf,
   missingSecretFileProblemOf,
   numberIn,
   OBJECT,

@@ -58,7 +58,16 @@ export function withMethod(name: string, expected: string): Rule {
 /** Null if the rule accepts the value. */
 export function problemOf(what: string, value: unknown, rule: Rule): string | null {
   if (rule.accepts(value)) return null;
-  return `${what}: expected ${rule.expected}${rule.isSecret ? '' : `, got ${shown(value)}`}`;
+  if (rule.isSecret) return `${what}: expected ${rule.expected}`;
+  return `${what}: ${mismatchOf(rule.expected, value)}`;
+}
+
+/** Says what was expected, and what was given. */
+export function mismatchOf(expected: string, value: unknown): string {
+  // An `await` would run the work outside of its step, lock or transaction.
+  const isCalled = expected === FUNCTION.expected && value instanceof Promise;
+  const got = isCalled ? 'a promise (write () => before the call)' : shown(value);
+  return `expected ${expected}, got ${got}`;
 }
 
 /** The first unknown option or wrong value; null if there is none. Each option may be absent. */

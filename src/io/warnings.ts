@@ -18,8 +18,12 @@ export const WARNINGS = {
       'a connection between steps, set it to false, which ends the warning.',
   },
   QUORATE_BATCH_INPUT: {
-    cause: 'A `batch` changes the keys that it scans, or skips items that it cannot tell apart.',
-    advice: 'Give it an `itemKey`, which names the part of an item that identifies it.',
+    cause:
+      'A `batch` changes the keys that it scans, or skips items that it cannot tell apart. Or ' +
+      'its function has used `tx` after it had returned, so an item may lack writes.',
+    advice:
+      'Give it an `itemKey`, which names the part of an item that identifies it. For a late use ' +
+      'of `tx`, add the missing `await`, and check the items that the message names.',
   },
   QUORATE_BUNDLED: {
     cause:

@@ -91,6 +91,15 @@ slow('a job that stalls its process beyond the lease is no outage, and fails in 
   }),
 );
 
+test('a handler that returns the error of retryAfter is told to throw it', () =>
+  withVirtualCluster(async ({ clerk }) => {
+    const jobs = queue(clerk, 'q');
+    const stop = work(jobs, (_, { retryAfter }) => retryAfter(5_000));
+    await jobs.result((await jobs.add(1, { id: 'a' })).id).finally(stop);
+    const said = String(vi.mocked(process.emitWarning).mock.calls);
+    expect(said).toMatch(/job "a" is done, .* write throw retryAfter/);
+  }));
+
 slow('sleeps and retryAfter take their time, and cost no attempt', () =>
   withVirtualCluster(async ({ clerk }) => {
     const jobs = queue(clerk, 'q');

@@ -95,7 +95,7 @@ export interface QueueOptions {
  */
 export interface Queue<Data = unknown, Result = unknown, D extends ValueAs = 'text'> {
   /**
-   * Adds a job. Calls on one queue object keep their order, whether awaited or not. With `tx`, await it.
+   * Adds a job. Calls on one queue object keep their order, awaited or not. With `tx`, await it.
    * @throws KvError NO_SPACE if the store is full. If its outcome is unknown, repeat the call with
    *   the same `id`.
    * @example

@@ -263,7 +263,8 @@ function silentLines({ peers }: RepairFacts): string[] {
   const names = peers.flatMap(({ name, answer }) => (answer.type === 'report' ? [] : name));
   if (names.length === 0) return [];
   return [
-    `These members may hold newer data: ${names.join(', ')}. If their disks still exist, start ` +
-      "them instead, or compare 'quorate repair --dry-run' on their machines.",
+    `These members may hold newer data: ${names.join(', ')}. If their disks still exist and ` +
+      "were not reverted, start them instead. Or compare 'quorate repair --dry-run' on their " +
+      'machines.',
   ];
 }

@@ -304,7 +304,8 @@ export async function refusalByOthers(
   const failed = await own.read(own.keys.failed + parent.id, failureOf);
   const plan = failed && new RetryPlan(failed, rows);
   if (plan?.inDoubt.length === 0 && plan.reopened({}).includes(parent.name)) return null;
-  const said = `is a child of job ${JSON.stringify(parent.id)}, which may have acted on the failure`;
+  const why = 'which may have acted on the failure';
+  const said = `is a child of job ${JSON.stringify(parent.id)}, ${why}`;
   const advice = 'inspect both jobs, then retry the child with force or discard it';
   return { reason: 'parent', said: `${said}: ${advice}` };
 }

@@ -88,7 +88,9 @@ export function checkTogether(what: string, options: Omit<AddOptions, 'tx'>): vo
     refuse('groupConcurrency needs a group; for a whole queue, give globalConcurrency to work');
   if (group !== undefined && groupConcurrency === undefined && (delayMs > 0 || priority)) {
     const [option, noun] = delayMs > 0 ? ['delayMs', 'delay'] : ['priority', 'priority'];
-    refuse(`give group or ${option}, not both, because a ${noun} would break the group's order`);
+    const why = `a ${noun} would break the group's order`;
+    const advice = 'if the order does not matter, give groupConcurrency too';
+    refuse(`give group or ${option}, not both, because ${why}; ${advice}`);
   }
   if (deduplication?.delayMsMax !== undefined && deduplication.replace !== true)
     refuse('deduplication.delayMsMax needs replace: true, because only that renews a delay');

@@ -275,7 +275,7 @@ export interface WorkOptions<Data = unknown, Result = unknown, J = Job<Data>> {
    *
    * A handler with `Promise.race` can give a list of names instead, or a function that returns true
    * for them. With a list, and without this option, a job can wait up to 30 minutes for a missing
-   * step. See docs/reference/JOBS.md#races-on-replay.
+   * step. With a list, it then fails. See docs/reference/JOBS.md#races-on-replay.
    */
   readonly removedSteps?: 'any' | readonly string[] | ((name: string, job: J) => boolean);
   /**

@@ -99,9 +99,10 @@ export class Admission {
       this.#sections.add(scope);
       const earlier = this.#replayed.get(scope);
       if (earlier === undefined) continue;
-      const said = `${scope.what} was free between ${earlier} and ${what}, so others may have taken it`;
+      const said = `${scope.what} was free between ${earlier} and ${what}`;
+      const risk = 'so others may have taken it';
       const advice = 'if the second step relies on what the first has read, make them one step';
-      warn(context.keys.whatJob(taken.job.id), `${said}; ${advice}`);
+      warn(context.keys.whatJob(taken.job.id), `${said}, ${risk}; ${advice}`);
     }
   }
 

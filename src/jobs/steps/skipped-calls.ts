@@ -221,9 +221,9 @@ export class SkippedCalls implements GapPolicy {
     const name = JSON.stringify(this.#store.nameOf(key));
     const said = `the handler has called ${name} after later steps`;
     const advice =
-      'if it uses Promise.race, that may have another winner now: check the job, and use race; ' +
-      'after a rollback, a moved step or a slow await in Promise.all, nothing is wrong';
-    warnOfReplay(this.#call, `${said}; ${advice}`);
+      'That is harmless if the handler has no Promise.race, and usual after a deployment or a ' +
+      'rollback. A Promise.race may have another winner now: check the job, and use race';
+    warnOfReplay(this.#call, `${said}. ${advice}`);
   }
 }
 

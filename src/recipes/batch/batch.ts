@@ -42,10 +42,10 @@ const ITEMS: Rule = {
 
 /**
  * Stores each item once and in order, however often its process is killed. `write` makes the writes
- * of one item with `tx`. Several items share a transaction. `write` runs again for an item after a
- * conflict or a restart, so it must keep its state in the store. After any failure, call `batch`
- * again with the same name and items, and it goes on where it stopped. Two runs at a time do no
- * harm.
+ * of one item with `tx`, and must await all its work. Several items share a transaction. `write`
+ * runs again for an item after a conflict or a restart, so it must keep its state in the store.
+ * After any failure, call `batch` again with the same name and items, and it goes on where it
+ * stopped. Two runs at a time do no harm.
  *
  * The progress stays in the key `batch/NAME` until you delete it.
  * @throws The error of `write` or of the input; KvError INVALID_ARGUMENT if the stored items differ

@@ -26,11 +26,12 @@ export interface MigrationCursor {
 
 export type Cursor = ListCursor | MigrationCursor;
 
+const PLACE = /"after":(null|"[\w-]+"),"ended":(true|false)/;
 const FIELDS = [
-  /1,"done":\d+,"hash":"[\w-]+"/,
-  /2,"done":\d+,"span":"[\w-]+","revision":\d+,"created":(null|\d+),"after":(null|"[\w-]+"),"ended":(true|false)/,
+  /1,"done":\d+,"hash":"[\w-]+"/.source,
+  /2,"done":\d+,"span":"[\w-]+","revision":\d+,"created":(null|\d+),/.source + PLACE.source,
 ];
-const FORMATS = FIELDS.map(({ source }) => new RegExp(`^\\{"v":${source}\\}$`));
+const FORMATS = FIELDS.map((fields) => new RegExp(`^\\{"v":${fields}\\}$`));
 
 export function cursorKeyOf(name: string): string {
   return `batch/${name}`;

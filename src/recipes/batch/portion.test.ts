@@ -229,7 +229,7 @@ test('an item with an unawaited add is not stored', async () => {
   expect(await log()).toBe('0;1;2;3;4;5;');
 });
 
-test('a use of tx after its items were counted throws and warns, and the batch goes on', async () => {
+test('a use of tx after its commit throws and warns, and the batch goes on', async () => {
   using warned = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
   const { world, clerk } = await scene();
   const lateUses: Promise<unknown>[] = [];

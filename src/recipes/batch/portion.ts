@@ -196,7 +196,7 @@ export class PortionWriter<T, D extends ValueAs> {
       const advice = 'await all work, and make any missing writes under a new name';
       const message = `${said} without all writes: ${advice}`;
       // The batch goes on, because the late call may be a harmless loser of `Promise.race`.
-      if (!this.#hasWarned.ofLateUse) warn(what, message);
+      if (!this.#hasWarned.ofLateUse) warnOfInput(what, message);
       this.#hasWarned.ofLateUse = true;
       return new KvError('INVALID_ARGUMENT', `${what}: ${message}`, { isOutcomeUnknown: true });
     };

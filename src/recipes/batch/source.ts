@@ -64,7 +64,7 @@ export class Turns {
   }
 }
 
-/** Reports an input that a restart could misjudge. */
+/** Reports items that may be stored twice, or without all their writes. */
 export function warnOfInput(what: string, said: string): void {
   process.emitWarning(`${what}: ${said}`, { type: 'QuorateWarning', code: 'QUORATE_BATCH_INPUT' });
 }

@@ -67,7 +67,7 @@ export async function openSecured({ tls, io, closers }: SecuringParts): Promise<
 /** The labels of a metric. They name no file, because it is public. */
 type CertificateFinding = { readonly port: string; readonly kind: string };
 
-/** A released `doctor` fails for a problem that it does not know, so these have their own metric. */
+/** A released `doctor` fails for an unknown problem, so these have their own metric. */
 const NOTICES = ['unread-authority', 'commented-authority'];
 
 /** The samples of `quorate_tls_certificate_problem` and `quorate_tls_certificate_notice`. */
