@@ -62,7 +62,8 @@ function damaged(prng: Prng, bytes: Uint8Array): Uint8Array {
 
 function usedBytes(): number {
   setFlagsFromString('--expose-gc');
-  runInNewContext('gc')();
+  // One collection still counts the buffers that it frees in the background.
+  runInNewContext('gc(); gc()');
   const { heapUsed, external } = process.memoryUsage();
   return heapUsed + external;
 }

@@ -128,8 +128,10 @@ export function isRevoked(drawn: Drawn, holder: Holder): boolean | null {
   const hasRevoked = (names: readonly Name[]) =>
     !isListShared && names.some((each) => revoked.includes(each));
   if (hasRevoked(expectedPath(drawn, holder) ?? [])) return true;
-  // A shared list is that of the issuer of `cross`, which is its second certificate.
-  const revokesCross = isListShared && revoked.some((each) => NUMBERS[each] === 2);
+  // A shared list is that of the issuer of `cross`, which is its second certificate. Its first one
+  // is its own, and stands above `cross` once the rotation has added it.
+  const lowest = drawn.rotation === 'add a root' ? 1 : 2;
+  const revokesCross = isListShared && revoked.some((each) => [lowest, 2].includes(NUMBERS[each]));
   const sendsRevoked = revokesCross && sentBy(drawn, holder).includes('cross');
   return sendsRevoked || hasRevoked(PATHS[holder]) ? null : false;
 }

@@ -1,7 +1,13 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { slow, some } from '../../io/testing/tiers.ts';
-import { fanOut, type JobHandler, type JobRun, queue } from '../../recipes/index.ts';
+import {
+  fanOut,
+  type JobHandler,
+  type JobRun,
+  queue,
+  type WorkOptions,
+} from '../../recipes/index.ts';
 import { collectWarnings, down, HOUR_MS, withJob } from '../testing/job-scene.ts';
 
 const warnings = collectWarnings();
@@ -257,16 +263,21 @@ test.each(['deadline', 'event', 'deadline and an added step'])(
     }),
 );
 
-test.each([true, false])('a winner stays one after a throw, with a mail between: %s', (hasMail) =>
+test.each<[boolean, WorkOptions]>([
+  [true, {}],
+  [false, {}],
+  [false, ANY],
+])('a winner stays one after a throw, with a mail between: %s, and %j', (hasMail, options) =>
   withJob(async ({ work, end }) => {
     work(async ({ run }, { step, sleep, retryAfter }) => {
       const ship = () => step('ship', () => 'shipped');
-      const late = sleep('deadline', 500);
-      const winner = await Promise.race([run === 1 ? ship() : wait(3_000).then(ship), late]);
+      const readMs = options === ANY ? 500 : 3_000;
+      const shipped = run === 1 ? ship() : wait(readMs).then(ship);
+      const winner = await Promise.race([shipped, sleep('deadline', 500)]);
       if (hasMail) await step('mail', () => 1);
       if (run === 1) throw retryAfter(1_000);
       return winner;
-    });
+    }, options);
     expect(await end()).toBe('shipped');
   }),
 );
