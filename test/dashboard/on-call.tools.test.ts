@@ -178,7 +178,7 @@ const approve: JobHandler = async (_job, { step, sleep, waitFor }) => {
 
 test('a job in its backoff does not wait for the event that has lost its race', async () => {
   const payments = queue(shop, 'payments');
-  await payments.add(null, { id: 'a', backoffMs: HOUR_MS, backoffMsMax: HOUR_MS });
+  await payments.add(null, { id: 'a', attempts: 2, backoffMs: HOUR_MS, backoffMsMax: HOUR_MS });
   await payments.send('a', 'paid');
   const pay: JobHandler = async (_job, { waitFor }) => {
     await Promise.race([waitFor('paid'), waitFor('cancel')]);

@@ -121,8 +121,9 @@ slow(`a job, a cancel and a stop take few requests with ${MANY} workers`, () =>
     // Each worker records its long run once.
     await wait(4_500);
     expect(await jobs.counts()).toMatchObject({ running: MANY, ready: 0, delayed: 0 });
+    // A stop takes 16 to 32 requests, because the periodic reads of others may fall into its time.
     for (const { stop } of [...workers.slice(0, 1), ...workers.slice(9, 10)])
-      expect(await requestsOf(stop)).toBeLessThanOrEqual(24);
+      expect(await requestsOf(stop)).toBeLessThanOrEqual(32);
     expect(await requestsOf(() => jobs.cancel(id))).toBeLessThanOrEqual(15);
   }),
 );
