@@ -108,7 +108,7 @@ slow("a descendant in its ancestor's group is refused", () =>
       ({ id, data }, { child }) => id !== 'a' && child('part', 2, data === 2 ? { group: 'g' } : {}),
       quiet,
     );
-    expect(await end('b')).toContain('give it another group');
+    expect(await end('b')).toContain('give the child another group');
   }),
 );
 
