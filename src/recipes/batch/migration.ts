@@ -155,10 +155,11 @@ export class MigrationSource implements Source<Entry<ValueAs>> {
     const said =
       'its progress was copied, as by an import, so it cannot tell old keys from new ones';
     const last = after === null ? null : keyText(Buffer.from(after, 'base64url'));
+    const rest = 'so scan the rest under a new name, and skip keys that have the new form';
     const advice =
       last === null
         ? 'it has migrated no key, so begin again under a new name'
-        : `it has migrated ${done} keys up to ${last}, so scan the rest under a new name`;
+        : `it has migrated ${done} keys up to ${last}, ${rest}`;
     throw new KvError('INVALID_ARGUMENT', `${said}: ${advice}`);
   }
 
