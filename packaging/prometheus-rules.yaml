@@ -198,8 +198,8 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} found that {{ $value }} members hold different data'
           description: >-
-            Decide which member to trust, and make it the leader. Then stop another, and run
-            `quorate repair --from NAME` there with the leader's name.
+            Decide which member to trust. Then run `quorate doctor`, which prints the steps for
+            the members that run.
           runbook: Members that differ
 
       - alert: QuorateTwoLives

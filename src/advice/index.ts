@@ -63,3 +63,21 @@ export function advise<Id extends AdviceId>(id: Id, words: AdviceWords<Id>): str
 export function sentence(clause: string): string {
   return `${clause.charAt(0).toUpperCase()}${clause.slice(1)}.`;
 }
+
+/*
+ * The steps of two runbooks, for the commands and alerts that lead to them. They are outside
+ * `ADVICE`, because only the operator knows whether their condition holds.
+ */
+
+/** Makes the data of one member those of the whole cluster, whichever members run. */
+export function keepOnly(name: string): string {
+  return (
+    `stop all members. Run 'quorate repair --from ${name}' on the machine of ${name}, and start ` +
+    'it. Then run the same command on each other machine, and start that member'
+  );
+}
+
+/** No command can see a revert, so advice to start a member or to leave it running has this. */
+export const IF_REVERTED: string =
+  'If most machines were reverted to older disks, stop all members instead, and follow ' +
+  "'A machine was reverted' in docs/manual/RUNBOOKS.md.";

@@ -1,4 +1,4 @@
-import { advise, sentence } from '../advice/index.ts';
+import { advise, IF_REVERTED, keepOnly, sentence } from '../advice/index.ts';
 import { oneLine } from '../lib/index.ts';
 import { stoppedBackup } from './backup.ts';
 import { hasDoubtfulTrust } from './certificate-rules.ts';
@@ -111,7 +111,8 @@ function majorityLost(
       `The cluster takes no writes until ${majority} do (${reasons}).`,
     next:
       `${scaledDown(lost)}${starts.join('')}Only if the data of the majority is lost, ` +
-      `${advise('repair', { name })}. Members that run with empty directories wait for that.`,
+      `${advise('repair', { name })}. Members that run with empty directories wait for that. ` +
+      IF_REVERTED,
   };
 }
 
@@ -145,6 +146,8 @@ function lostMember(member: Missing, spare: number, present: readonly Present[])
     next:
       scaledDown([member]) +
       `${sentence(advise('startMember', { name }))} If it waits or stops, its log says why. ` +
+      "If it has another history than the majority, keep its data, and run 'quorate repair " +
+      "--dry-run' there. " +
       `If its machine is lost: ${advise('replaceMember', { name, url })}.`,
   };
 }
@@ -233,7 +236,7 @@ function lag({ present }: Examination): readonly Problem[] {
 }
 
 /** Equal entries give equal states; members compare them all the time, and so does this rule. */
-export function states({ present }: Examination): readonly Problem[] {
+export function states({ present, missing }: Examination): readonly Problem[] {
   const differs = present.filter(
     (one) =>
       (one.metrics?.value('quorate_members_disagreeing') ?? 0) > 0 ||
@@ -249,11 +252,22 @@ export function states({ present }: Examination): readonly Problem[] {
       kind: 'states-differ',
       members: differs.map(({ name }) => name),
       text: `The data of the members differ, as ${listed(differs.map(({ name }) => name))} found.`,
-      next:
-        "Make the member that you trust the leader. Then stop another, and run 'quorate repair " +
-        "--from NAME' there with the leader's name; see docs/manual/RUNBOOKS.md.",
+      next: `${stepsAfterDifference(present, missing)} See docs/manual/RUNBOOKS.md.`,
     },
   ];
+}
+
+function stepsAfterDifference(present: readonly Present[], missing: readonly Missing[]): string {
+  const absent = missing.filter(({ role }) => role === 'voter').map(({ name }) => name);
+  const alone = `choose the member NAME that you trust, and ${keepOnly('NAME')}`;
+  if (absent.length > 0) {
+    return `Start ${listed(absent)}, so that a majority can decide. If that is impossible, ${alone}.`;
+  }
+  if (present.filter(({ role }) => role === 'voter').length < 3) return sentence(alone);
+  return (
+    "Make the member that you trust the leader. Then stop another, and run 'quorate repair " +
+    "--from NAME' there with the leader's name."
+  );
 }
 
 /** Different builds, and what the leader waits for before it raises the feature level. */

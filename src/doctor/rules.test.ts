@@ -240,6 +240,13 @@ describe('members that answer', () => {
     });
   });
 
+  test('may be two that differ, and are then both stopped, as the runbook says', () => {
+    const odd = present('b', { status: { stateHash: 'bb' } });
+    expect(judge(examination([present('a'), odd])).map(({ next }) => next)).toContainEqual(
+      expect.stringContaining("stop all members. Run 'quorate repair --from NAME'"),
+    );
+  });
+
   test('may run different builds: the one that holds the feature level back is named', () => {
     const awaited = ['c: its build knows level 1 only: upgrade it'];
     const a = present('a', { status: { level: 1, awaited } });

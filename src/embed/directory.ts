@@ -3,7 +3,6 @@ import { promisify } from 'node:util';
 import { DiskError } from '../io/index.ts';
 import { DecodeError } from '../lib/index.ts';
 import {
-  type SimpleMachine,
   type StateMachine,
   savedMachine,
   stateFile,
@@ -17,16 +16,28 @@ import {
   EMPTY_DIRECTORY,
   findSaved,
   isOlderThan,
+  judgeParts,
   type MarkerLocation,
   MemberRemovedError,
+  mismatchError,
   OtherVotersError,
   planStart,
   rejoinOlderCopy,
   type SavedState,
   type StartPlan,
   unfinishedText,
+  type Verdict,
 } from '../server/shared.ts';
-import { hasWal, openWal, readFinding, replaceWal, type Wal, WalError } from '../wal/index.ts';
+import {
+  hasWal,
+  type LogOutline,
+  openWal,
+  readFinding,
+  replaceWal,
+  salvageWal,
+  type Wal,
+  WalError,
+} from '../wal/index.ts';
 import { reasonOf } from './error.ts';
 import { type Beginning, begin, PLAIN } from './join.ts';
 import { type Config, refusal } from './options.ts';
@@ -34,6 +45,7 @@ import { decodeOwner, encodeOwner, type Owner } from './owner.ts';
 import { askOptionsOf } from './peers.ts';
 import { clusterIdOf, firstConfOf, type MemberIdentity, type MemberList } from './place.ts';
 import { lookAround, type Seeker } from './seek.ts';
+import type { SessionMachine } from './sessions.ts';
 
 /*
  *   LOCK            held from before the first read until after the last write
@@ -47,7 +59,7 @@ const RESTORE = 'restore a backup';
 
 export interface DirectoryParts extends Seeker {
   readonly closers: Closers;
-  readonly machine: SimpleMachine;
+  readonly machine: SessionMachine;
   readonly onFailure: (error: Error) => void;
 }
 
@@ -89,7 +101,7 @@ export async function openDirectory(parts: DirectoryParts): Promise<Directory> {
     closers.add(() => lock.release());
     const directory = await openLocked({ ...parts, config: { ...config, rule } });
     const { wal, stateMachine } = directory;
-    if (saved !== null && isOlderThan(saved, wal.recovery, stateMachine.durable.index)) {
+    if (saved !== null && isOlderThan(saved, wal.recovery, stateMachine.durable)) {
       throw behindSaved(config, saved);
     }
     return directory;
@@ -182,17 +194,20 @@ function startOf(config: Config, facts: DirectoryFacts): StartPlan['type'] {
 
 /** For a directory that an earlier start found to be an older copy. @throws ConfigError */
 async function rejoin(
-  seeker: Seeker,
+  seeker: DirectoryParts,
   { place, life }: { readonly place: MemberIdentity; readonly life: string | null },
   state: StateMachine,
 ): Promise<void> {
   const { config, signal } = seeker;
   const asking = askOptionsOf(seeker, { place, life, onCaller: () => {} });
   try {
-    if (asking.others.length === 0) throw new OtherVotersError();
+    const logPlace = logPlaceOf(config, place);
+    const salvage = await salvageWal({ ...logPlace, base: baseOf(state) });
     await rejoinOlderCopy({
-      place: logPlaceOf(config, place),
+      place: logPlace,
       state,
+      salvage,
+      verdict: verdictOf(seeker.machine, { place, state }, salvage.outline),
       confState: firstConfOf(place),
       voterCount: asking.others.length + 1,
       ask: (decide) => askTerms({ ...asking, signal, isNew: false }, decide),
@@ -210,19 +225,40 @@ export function findingPlaceOf({ io: { disk }, log, dataDir }: Config): MarkerLo
 }
 
 async function openLog(
-  { config, onFailure }: DirectoryParts,
+  { config, machine, onFailure }: DirectoryParts,
   { place, hasJoined, floorTerm }: Beginning,
-  { durable: { index, term } }: StateMachine,
+  state: StateMachine,
 ): Promise<Wal> {
   const logPlace = logPlaceOf(config, place);
   const confState = firstConfOf(place);
-  const base = index === 0 ? null : { index, term };
+  const base = baseOf(state);
   if (floorTerm !== null || (hasJoined && (await hasWal(logPlace)))) {
     const hardState =
       floorTerm === null ? null : { term: floorTerm + 1, vote: null, commitIndex: 0 };
     await replaceWal(logPlace, { confState, hardState, base, rejoinFloorTerm: floorTerm });
   }
-  return await openWal({ ...logPlace, clock: config.io.clock, confState, base, onFailure });
+  const check = (outline: LogOutline): void => {
+    const { mismatch } = verdictOf(machine, { place, state }, outline);
+    if (mismatch !== null) throw mismatchError(mismatch, config.dataDir);
+  };
+  return await openWal({ ...logPlace, clock: config.io.clock, confState, base, check, onFailure });
+}
+
+function verdictOf(
+  { members, life }: SessionMachine,
+  { place, state }: { readonly place: MemberIdentity; readonly state: StateMachine },
+  log: LogOutline,
+): Verdict {
+  const voters = place.members.flatMap(({ memberId, role }) => (role === 'voter' ? memberId : []));
+  return judgeParts({
+    state: { ...state.durable, removed: members?.removed ?? [], hasLife: life !== null },
+    log,
+    list: { memberId: place.memberId, voters, source: 'stored' },
+  });
+}
+
+function baseOf({ durable: { index, term } }: StateMachine) {
+  return index === 0 ? null : { index, term };
 }
 
 export function logPlaceOf({ io, log, dataDir }: Config, { clusterId, memberId }: MemberIdentity) {
@@ -264,6 +300,8 @@ function parseOwner(config: Config, bytes: Uint8Array): Owner {
 }
 
 function damaged({ dataDir, members }: Config, cause: Error): Error {
-  const advice = members.length === 1 ? 'restore it from a backup' : START_EMPTY;
+  // The option names only the founders. A founder's backup from before the growth would serve alone.
+  const ifSole = `restore it from a backup, unless other members have joined it. Then ${START_EMPTY}`;
+  const advice = members.length === 1 ? ifSole : START_EMPTY;
   return refusal(`${dataDir} is damaged (${reasonOf(cause)}): ${advice}`, { cause });
 }

@@ -73,6 +73,7 @@ export class EmbeddedMember<M> {
       compaction: { entriesMax: config.snapshotCount },
       send: (messages) => transport.send(messages),
       sendBulk: (message) => transport.sendBulk(message),
+      isNewcomer: (id) => this.membership.roster.isNewcomer(id, sessions.life),
       onChange: () => this.#schedule(),
       onConfiguration: () => this.membership.tellPeers(),
     });

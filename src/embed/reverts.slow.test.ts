@@ -44,3 +44,31 @@ test('a replica that has more than a reverted majority stops, and the advice wor
   await again.execute(4, PATIENT);
   expect(await itemsOf(again)).toEqual([1, 3, 4]);
 });
+
+test('a replica refuses a machine that does not belong to its log', async () => {
+  const { start, dirOf } = await cluster(['a'], FAST);
+  const run = async (dataDir: string, command: number): Promise<void> => {
+    await using replica = await start('a', { dataDir });
+    await replica.execute(command, PATIENT);
+  };
+  await run(dirOf('a'), 1);
+  cpSync(dirOf('a'), dirOf('other'), { recursive: true });
+  await run(dirOf('a'), 2);
+  for (const command of [3, 4]) await run(dirOf('other'), command);
+  cpSync(`${dirOf('other')}/machine`, `${dirOf('a')}/machine`, { recursive: true });
+  await expect(start('a')).rejects.toThrow('do not belong together');
+});
+
+test('a founder from before the growth stops when a later member calls it', async () => {
+  const { start, dirOf, members } = await cluster(['a', 'b'], FAST);
+  const alone = { members: { a: members['a'] ?? '' } };
+  const first = await start('a', alone);
+  await first.execute(1, PATIENT);
+  await first.close();
+  cpSync(dirOf('a'), dirOf('a.old'), { recursive: true });
+  const grown = await start('a', alone);
+  await (await start('b', { join: true })).execute(2, PATIENT);
+  await grown.close();
+  const { stopped } = await start('a', { ...alone, dataDir: dirOf('a.old') });
+  expect((await stopped)?.message).toContain('do not delete it');
+});

@@ -38,6 +38,11 @@ export function votersOf(conf: ConfState): MemberId[] {
   return sorted(new Set([...conf.voters, ...conf.outgoingVoters]));
 }
 
+/** True if this member decides alone. */
+export function isSoleVoter(conf: ConfState, id: MemberId): boolean {
+  return isVoter(conf, id) && votersOf(conf).length === 1;
+}
+
 /** All voters and learners, ascending, without duplicates. */
 export function membersOf(conf: ConfState): MemberId[] {
   return sorted(new Set([...conf.voters, ...conf.outgoingVoters, ...conf.learners]));

@@ -1,4 +1,4 @@
-import { isVoter, membersOf } from './conf.ts';
+import { isSoleVoter, isVoter, membersOf } from './conf.ts';
 import { isDisputed } from './history.ts';
 import { startLeading } from './leader.ts';
 import type { PreVote, PreVoteReply, RequestVote, RequestVoteReply } from './message.ts';
@@ -105,7 +105,8 @@ export function handleRequestVote(state: State, message: RequestVote): void {
 function mayVoteFor(state: State, message: PreVote | RequestVote): boolean {
   const { lastLogIndex: index, lastLogTerm: term } = message;
   if (isRejoining(state) || !isTermOpen(state, message)) return false;
-  if (isDisputed(state, message)) return false;
+  // A sole voter can elect itself. If another member asks for its vote, it may be an older copy.
+  if (isDisputed(state, message) || isSoleVoter(state.log.conf, state.id)) return false;
   return state.log.isUpToDate({ index, term });
 }
 

@@ -31,6 +31,8 @@ import {
 } from './testing/solo.ts';
 
 const confState = conf([1n, 2n, 3n]);
+const OBJECTION = { type: 'readIndexReply', requestId: 0, readIndex: 3 } as const;
+const DIVERGED = expect.objectContaining({ finding: 'diverged' });
 const OLDER = expect.objectContaining({ finding: 'olderCopy' });
 
 describe('an older copy', () => {
@@ -62,7 +64,7 @@ describe.each<[string, Message]>([
 ])('a leader that contradicts committed entries by %s', (_, message) => {
   const disputing = (): Solo => {
     const solo = new Solo({ terms: [1, 2, 2], commitIndex: 3 });
-    expect(solo.receive(message, heartbeat({ term: 3 }))).toEqual([]);
+    expect(solo.receive(message, heartbeat({ term: 3 }))).toMatchObject([OBJECTION]);
     expect([solo.terms, solo.raft.leader, solo.raft.isConfirmed]).toEqual([[1, 2, 2], null, false]);
     return solo;
   };
@@ -78,8 +80,37 @@ describe.each<[string, Message]>([
   test('stops the member if it stays in office', () => {
     const solo = disputing();
     solo.tick(5 * ELECTION_TICKS);
-    const diverged = expect.objectContaining({ finding: 'diverged' });
-    expect(() => solo.receive(heartbeat({ term: 3 }))).toThrow(diverged);
+    expect(() => solo.receive(heartbeat({ term: 3 }))).toThrow(DIVERGED);
+  });
+});
+
+describe('a sole voter, which may be from before its cluster grew', () => {
+  const sole = () => new Solo({ voters: [1n], learners: [2n], terms: [1, 2, 2], commitIndex: 3 });
+
+  test('votes for nobody else', () => {
+    const request = { term: 4, lastLogIndex: 20, lastLogTerm: 3 };
+    const replies = [preVote(request), requestVote(request)].flatMap((it) => sole().receive(it));
+    expect(replies).toMatchObject([{ granted: false }, { granted: false }]);
+  });
+
+  test('stops at once for a leader with other entries', () => {
+    const append = appendEntries({ term: 3, prevLogIndex: 3, prevLogTerm: 1 });
+    expect(() => sole().receive(append)).toThrow(DIVERGED);
+  });
+
+  test('stops for an objection, which a leader of three ignores', () => {
+    const objection = ({ raft }: Solo) => ({ ...OBJECTION, from: 2n, to: 1n, term: raft.term });
+    const [alone, ofThree] = [sole(), new Solo()];
+    alone.tick(2 * ELECTION_TICKS);
+    ofThree.becomeSettledLeader();
+    expect(ofThree.receive(objection(ofThree))).toEqual([]);
+    expect(() => alone.receive(objection(alone))).toThrow(DIVERGED);
+  });
+
+  test('gets no objection from a learner', () => {
+    const learner = new Solo({ voters: [2n], learners: [1n], terms: [1, 2], commitIndex: 2 });
+    const append = appendEntries({ term: 3, prevLogIndex: 2, prevLogTerm: 1 });
+    expect(learner.receive(append, heartbeat({ term: 3 }))).toEqual([]);
   });
 });
 

@@ -1,5 +1,5 @@
 import { equalBytes } from '../lib/index.ts';
-import { applyConfChange, confProblem } from './conf.ts';
+import { applyConfChange, confProblem, isSoleVoter, isVoter } from './conf.ts';
 import type { RaftLog } from './log.ts';
 import type {
   AppendEntries,
@@ -10,7 +10,7 @@ import type {
   RequestVote,
 } from './message.ts';
 import { becomeFollower } from './roles.ts';
-import { leaderOf, type State, type Writable } from './state.ts';
+import { envelope, leaderOf, type State, type Writable } from './state.ts';
 import type { Entry, LogPosition, MemberId } from './types.ts';
 
 /*
@@ -22,9 +22,12 @@ import type { Entry, LogPosition, MemberId } from './types.ts';
  *   the leader lacks entries that are committed here    disputes that leader
  *   the term has a second leader                        disputes that leader
  *   a follower has more than this leader has sent       ignores the message
+ *   a voter disputes this leader, which votes alone     stops as diverged
  *
  * A member ignores a disputed leader. If a majority does so, it elects another. If the leader stays
- * in office, it has a majority of its own, and this member stops as diverged.
+ * in office, it has a majority of its own, and this member stops as diverged. A leader that was
+ * reverted to a time when it voted alone would always stay in office. So a voter answers a disputed
+ * leader with an objection: a ReadIndexReply, which no leader gets otherwise.
  */
 
 /** Election timeouts after which a leader without a quorum has certainly stepped down. */
@@ -66,7 +69,9 @@ export function fitsHistory(state: State, message: Message): boolean {
       return dispute(state, message.from, `its log differs at entry ${differing.index}`);
     }
     case 'readIndexReply': {
-      if (role.name !== 'follower' || message.readIndex === null) return true;
+      if (message.readIndex === null) return true;
+      if (role.name === 'leader') checkObjection(state, message.from);
+      if (role.name !== 'follower') return true;
       const round = role.reads.rounds.find(({ id }) => id === message.requestId);
       if (round === undefined || message.readIndex >= round.commitIndex) return true;
       return dispute(state, message.from, `it has not committed entry ${round.commitIndex}`);
@@ -123,7 +128,19 @@ function mayFollow(state: State, sender: MemberId): boolean {
   if (leader !== null && leader !== sender) return dispute(state, sender, 'that term had another');
   if (state.dispute?.term !== state.term || state.dispute.leader !== sender) return true;
   const { tick, reason } = state.dispute;
+  const { id, log, outbox } = state;
+  if (isVoter(log.committedConf, id)) {
+    const objection = { requestId: 0, readIndex: log.commitIndex };
+    outbox.send({ type: 'readIndexReply', ...envelope(state, sender), ...objection });
+  }
   if (state.tick - tick < DISPUTE_TIMEOUTS * state.settings.electionTimeoutTicks) return false;
+  throw new HistoryError('diverged', reason);
+}
+
+/** A leader of several voters ignores an objection, because it needs a majority anyway. */
+function checkObjection({ id, log }: State, from: MemberId): void {
+  if (!isSoleVoter(log.conf, id)) return;
+  const reason = `member ${from.toString(16)} votes in this cluster, and has committed other entries`;
   throw new HistoryError('diverged', reason);
 }
 
@@ -180,6 +197,8 @@ function unfitChange(log: RaftLog, message: AppendEntries): Entry | null {
 function dispute(state: Writable<State>, leader: MemberId, finding: string): false {
   const { term, tick } = state;
   const reason = `member ${leader.toString(16)} is the leader of term ${term}, but ${finding}`;
+  // A sole voter would elect itself, and so end the dispute.
+  if (isSoleVoter(state.log.conf, state.id)) throw new HistoryError('diverged', reason);
   state.dispute = { leader, term, tick, reason };
   if (leaderOf(state) === leader) becomeFollower(state, { term, leader: null });
   return false;

@@ -24,7 +24,7 @@ export {
   encodeHardState,
   entryBytes,
 } from './codec.ts';
-export { confAfter, membersOf, votersOf } from './conf.ts';
+export { applyConfChange, confAfter, isSoleVoter, membersOf, votersOf } from './conf.ts';
 export { HistoryError, type HistoryFinding } from './history.ts';
 export type * from './message.ts';
 export { RAFT_LIMITS, type RaftLimits, type RaftOptions } from './options.ts';

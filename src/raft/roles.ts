@@ -1,5 +1,5 @@
 import { assert } from '../lib/index.ts';
-import { votersOf } from './conf.ts';
+import { isSoleVoter, votersOf } from './conf.ts';
 import { failReads } from './read-index.ts';
 import { ReadQueue } from './read-queue.ts';
 import type { FollowerRole, LeaderRole, RoleState, State, Writable } from './state.ts';
@@ -51,7 +51,8 @@ export function becomeCandidate(state: Writable<State>): void {
   restartElectionTimer(state);
   redrawTimeout(state);
   enterTerm(state, state.term + 1 + state.skippedTerms, state.id);
-  state.skippedTerms = 0;
+  // A reverted sole voter may learn the term of its grown cluster, and must not use the next one.
+  if (!isSoleVoter(state.log.conf, state.id)) state.skippedTerms = 0;
   switchTo(state, { name: 'candidate', votes: new Map(), voteSequence: null });
 }
 

@@ -28,6 +28,8 @@ export interface ReplicaOptions {
   readonly compaction?: Partial<CompactionLimits>;
   readonly snapshotLimits?: Partial<SnapshotLimits>;
   readonly raftLimits?: Partial<RaftLimits>;
+  /** True for a peer with this cluster's data that the state lists neither as member nor as removed. */
+  readonly isNewcomer?: (memberId: MemberId) => boolean;
   /** Role, term or leader changed. */
   readonly onChange?: (status: ReplicaStatus) => void;
   /**

@@ -20,6 +20,7 @@ import { encodeBatch } from './batch.ts';
 import { CommitWatch } from './commit-watch.ts';
 import { DiskPipeline } from './disk-pipeline.ts';
 import { DiskWatch } from './disk-watch.ts';
+import { checkLaterVoter } from './later-voter.ts';
 import { REPLICA_LIMITS, type ReplicaLimits } from './limits.ts';
 import { LogTime } from './log-time.ts';
 import { CommitNotices } from './notices.ts';
@@ -226,6 +227,9 @@ export class Replica {
     if (this.#stopped) return;
     this.#guard(() => {
       this.#ticker.catchUp();
+      const { isNewcomer } = this.#options;
+      if (this.#leads && isNewcomer)
+        checkLaterVoter(message, this.#raft, this.#applied, isNewcomer);
       const admitted = this.#keeper.admit(message);
       if (admitted !== null) this.#raft.step(admitted);
       if (this.#isAlone(message)) this.#turn();

@@ -71,3 +71,4 @@ export { restoreWithLife } from './snapshots/restore.ts';
 export { readStoredLife, type StoredLife } from './snapshots/stored-life.ts';
 export { decodeSnapshotMeta } from './state/snapshot-meta.ts';
 export { MemberState } from './state/state.ts';
+export { isOutvoted } from './upkeep/divergence.ts';

@@ -12,6 +12,7 @@ export {
   readMembersRow,
 } from '../kv/index.ts';
 export { Closers } from './base/closers.ts';
+export { judgeParts, mismatchError, type Verdict } from './base/directory-parts.ts';
 export { DivergenceMarker, divergedText, type MarkerLocation } from './base/divergence-marker.ts';
 export { FileWatch } from './base/file-watch.ts';
 export {

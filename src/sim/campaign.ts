@@ -2,6 +2,7 @@ import { Counters } from './counters.ts';
 import { CALLS, Matrix } from './matrix.ts';
 import { STEP_REFUSALS } from './oracles/replay-steps.ts';
 import {
+  COMPOSITIONS,
   FAULT_KINDS,
   FOUNDER_LOSSES,
   type PlanChanges,
@@ -39,6 +40,7 @@ export const MUST_HAPPEN: readonly string[] = [
   'fault: crash right after a commit',
   'fault: disk rolled back',
   ...REPLACEMENTS.map((kind) => `sometimes: cluster replaced under running clerks (${kind})`),
+  ...COMPOSITIONS.map((kind) => `sometimes: directory composed (${kind})`),
   ...REVERTS.map((kind) => `sometimes: disks reverted (${kind})`),
   ...SPACE_RULES.map((rule) => `sometimes: held history filled small disks (${rule})`),
   ...SLOWNESSES.map((kind) => `sometimes: slow world (${kind})`),

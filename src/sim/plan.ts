@@ -74,6 +74,11 @@ export const REVERTS = ['noticed', 'leaderless', 'all', 'clone'] as const;
 
 export type Revert = (typeof REVERTS)[number];
 
+/** The clusters in which a directory is composed of several copies; see composed/scenario.ts. */
+export const COMPOSITIONS = ['founded', 'grown', 'small', 'swapped', 'founder'] as const;
+
+export type Composition = (typeof COMPOSITIONS)[number];
+
 /** Ways to make a cluster out of one survivor. */
 export const RECOVERIES = ['recover', 'forceNewCluster'] as const;
 
@@ -188,6 +193,8 @@ export interface Plan {
   readonly founderLoss: FounderLoss | null;
   /** How the disks of another cluster are reverted after this run; null: there is none. */
   readonly revert: Revert | null;
+  /** The cluster in which a directory is composed after this run; null: there is none. */
+  readonly composition: Composition | null;
   /** How another cluster is recovered after this run; null: there is none. */
   readonly recovery: Recovery | null;
   /** How another cluster, on small disks, compacts after this run; null: there is none. */
@@ -232,6 +239,8 @@ export interface PlanChanges {
   readonly founderLoss?: FounderLoss | null;
   /** How the disks of another cluster are reverted after the run; null: not at all. */
   readonly revert?: Revert | null;
+  /** The cluster in which a directory is composed after the run; null: there is none. */
+  readonly composition?: Composition | null;
   /** How another cluster is recovered after the run; null: not at all. */
   readonly recovery?: Recovery | null;
   /** How another cluster, on small disks, compacts after the run; null: there is none. */
@@ -314,6 +323,7 @@ function drawSequels(seed: number, changes: PlanChanges) {
     replacement: draw('plan replacement', REPLACEMENTS, changes.replacement),
     founderLoss: draw('plan founder loss', FOUNDER_LOSSES, changes.founderLoss),
     revert: draw('revert', REVERTS, changes.revert),
+    composition: draw('plan composition', COMPOSITIONS, changes.composition),
     // This scenario writes much, so it comes half as often as the others.
     smallDisks: draw('plan small disks', [...SPACE_RULES, null, null], changes.smallDisks),
     recovery: draw('plan recovery', RECOVERIES, changes.recovery),

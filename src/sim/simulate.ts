@@ -1,6 +1,7 @@
 import { crc32 } from 'node:zlib';
 import { checkAppends, checkLinearizable } from '../checker/index.ts';
 import { asError } from '../lib/index.ts';
+import { composeDirectory } from './composed/scenario.ts';
 import type { Counters } from './counters.ts';
 import { type FaultRecord, Faults } from './faults/faults.ts';
 import { loseFounders } from './lost-founders.ts';
@@ -120,6 +121,9 @@ async function withSequels(first: RunResult, options: SequelOptions): Promise<Ru
   }
   if (result.failure === null && plan.revert !== null) {
     result = joined(result, await revertDisks(plan, plan.revert, options));
+  }
+  if (result.failure === null && plan.composition !== null) {
+    result = joined(result, await composeDirectory(plan, plan.composition, options));
   }
   if (result.failure === null && plan.smallDisks !== null) {
     result = joined(result, await fillSmallDisks(plan, plan.smallDisks, options));

@@ -2,6 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { DiskError } from '../io/index.ts';
 import type { MemoryDisk } from '../io/memory-disk.ts';
+import { judgeParts } from '../server/base/directory-parts.ts';
 import { segmentName } from './format.ts';
 import type { LogPosition, Wal, WalBatch, WalError } from './index.ts';
 import {
@@ -17,6 +18,7 @@ import {
   quiescence,
   seenFrom,
 } from './testing/fixture.ts';
+import type { LogOutline } from './types.ts';
 
 /** Header, preamble, one batch, seal: every entry of 3000 bytes has a segment of its own. */
 const LIMITS = { segmentBytes: 16 * 1024 };
@@ -265,12 +267,16 @@ describe('a state machine ahead of the log', () => {
     const { wal, disk } = await logOf(3);
     await append(wal, { hardState: { ...HARD_STATE, commitIndex: 2 }, entries: [] });
     await wal.close();
-    const error = await refusal(disk, { index: 2, term: 5 });
-    expect(error.code).toBe('CORRUPT');
-    expect(error.message).toContain('committed entry 2 of term 2');
-    // The same for compacted entries, which were committed too.
-    const left = remove(disk, 1, 2, 3, 4);
-    expect((await refusal(left, { index: 2, term: 5 })).code).toBe('CORRUPT');
+    const base = { index: 2, term: 5 };
+    const check = (log: LogOutline): void => {
+      const state = { ...base, confState: null, removed: [], hasLife: true };
+      const list = { memberId: 1n, voters: [], source: 'stored' } as const;
+      throw new Error(judgeParts({ state, log, list }).mismatch?.reason);
+    };
+    // The same holds for compacted entries, which were committed too.
+    for (const each of [disk, remove(disk, 1, 2, 3, 4)]) {
+      await expect(open(each, LIMITS, { base, check })).rejects.toThrow(/the log committed entry/);
+    }
   });
 });
 

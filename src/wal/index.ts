@@ -29,6 +29,6 @@ export { lockDirectory } from './folder.ts';
 export { payloadBytesMax, WAL_LIMITS, type WalLimits } from './limits.ts';
 export { openWal } from './open.ts';
 export { readWalOwner } from './owner.ts';
-export { type FreshLog, hasWal, replaceWal, type Salvage, salvageWal } from './salvage.ts';
+export { type FreshLog, hasWal, noLog, replaceWal, type Salvage, salvageWal } from './salvage.ts';
 export { readTerms } from './terms-file.ts';
 export type * from './types.ts';

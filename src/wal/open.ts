@@ -11,7 +11,7 @@ import { repair } from './repair.ts';
 import { createSegment, firstBlocks } from './segment-files.ts';
 import { SegmentedWal, type WalParts } from './segmented-wal.ts';
 import { readTerms } from './terms-file.ts';
-import type { LogPosition, Wal, WalLocation, WalTail } from './types.ts';
+import type { LogOutline, LogPosition, Wal, WalLocation, WalTail } from './types.ts';
 
 const RESET_ADVICE =
   'harmless after a crash; if wal/ and state/ are copies of different age, writes may be missing';
@@ -26,6 +26,11 @@ export interface OpenWalOptions extends WalLocation {
    * entries up to here.
    */
   readonly base?: LogPosition | null;
+  /**
+   * Sees the verified log before anything is changed. It must throw if the state at `base` does not
+   * belong to this log, because the log would otherwise restart after that state.
+   */
+  readonly check?: (outline: LogOutline) => void;
   readonly limits?: Partial<WalLimits>;
   /** Called once, with the error that ended the log; the process should stop. */
   onFailure(error: Error): void;
@@ -63,9 +68,11 @@ async function openLocked(
   }
   const found = await readSegments(options, folder);
   const reading = found ?? (await create(options, folder, segmentBytes));
+  const saved = await readTerms({ disk, log, directory });
+  options.check?.(reading.content.outline({ savedTermStarts: saved, isCut: false }));
   const { hardState, entries, earlierEntries, reset } = reconcile(reading, base, directory);
   const termStarts = {
-    saved: await readTerms({ disk, log, directory }),
+    saved,
     found: reset && base !== null ? startsUpTo([], base) : reading.content.termStarts(base),
   };
   // The first modification comes only after the whole log was verified.

@@ -16,10 +16,9 @@ export interface Reconciled {
 }
 
 /**
- * Aligns the log with the state machine's durable position. An ordinary crash can leave the state
- * ahead of the log in two ways:
- * - a snapshot was installed but not yet recorded;
- * - entries committed by others were applied before they were durable here.
+ * Aligns the log with the state machine's durable position. A crash can leave the state ahead of the
+ * log, if a snapshot or a recovery was stored in the state but not yet in the log. The caller has
+ * decided that both belong together (`OpenWalOptions.check`).
  *
  * A gap between the state and the log's first entry means that entries are lost.
  * @param base null if the state machine is empty
@@ -30,7 +29,7 @@ export function reconcile(
   base: LogPosition | null,
   directory: string,
 ): Reconciled {
-  const { content, head, firstSegment, tail } = reading;
+  const { content, head, firstSegment } = reading;
   const index = base?.index ?? 0;
   const hardState = raised(head.hardState, base);
   const nothing = { hardState, entries: [], earlierEntries: [], reset: true };
@@ -53,13 +52,6 @@ export function reconcile(
       earlierEntries: content.entries.slice(0, earlier),
       reset: false,
     };
-  }
-  if (index < content.firstIndex || index <= (head.hardState?.commitIndex ?? 0)) {
-    throw corrupt(
-      `the log committed entry ${index} of term ${term}, and the state machine holds one of term ` +
-        `${base.term} there`,
-      { file: tail.file, offset: tail.position.offset },
-    );
   }
   return nothing;
 }

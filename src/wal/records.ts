@@ -20,7 +20,7 @@ import {
   type TermStarts,
 } from '../raft/index.ts';
 import { PREAMBLE_BYTES_MAX } from './limits.ts';
-import type { LogPosition, WalBatch } from './types.ts';
+import type { LogOutline, LogPosition, WalBatch } from './types.ts';
 
 const CONF_STATE = 1;
 const HARD_STATE = 2;
@@ -279,6 +279,14 @@ export class LogContent implements LogHead {
     const { index, term } = state?.index === this.#before.index ? state : this.#before;
     const before: TermStarts = index === 0 || term === null ? [] : [{ index, term }];
     return this.entries.reduce(startsWithEntry, before);
+  }
+
+  /** The content so far, with the term starts that were saved beside it. */
+  outline(rest: Pick<LogOutline, 'savedTermStarts' | 'isCut'>): LogOutline {
+    const { confState: firstConf, entries, hardState, rejoinFloorTerm } = this;
+    const [commitIndex, term] = [settledIndex(this), hardState?.term ?? 0];
+    const before = this.#before;
+    return { firstConf, before, entries, commitIndex, term, rejoinFloorTerm, ...rest };
   }
 
   /** Lowest index replaced since the last call; 1 if a base replaced all; null for none. */

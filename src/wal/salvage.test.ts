@@ -137,6 +137,7 @@ describe('salvageWal', () => {
   test('finds nothing where no log is, and refuses one of another member', async () => {
     const empty = memoryDisk();
     expect(await salvageWal(place(empty))).toEqual({
+      outline: expect.objectContaining({ entries: [], isCut: true }),
       hardState: null,
       isTermCertain: false,
       entries: [],
@@ -152,6 +153,17 @@ describe('salvageWal', () => {
 });
 
 describe('replaceWal', () => {
+  test("raises the floor to the state's term, so that the member does not seem caught up", async () => {
+    const [disk, base] = [memoryDisk(), { index: 5, term: 90 }];
+    await replaceWal({ ...place(disk), limits: LIMITS }, { ...FRESH, base });
+    const { wal } = await open(disk, LIMITS, { base });
+    expect(wal.recovery).toMatchObject({
+      rejoinFloorTerm: 90,
+      hardState: { term: 91, vote: null },
+    });
+    await wal.close();
+  });
+
   test('begins a log with what it is given and keeps the old one aside', async () => {
     const disk = await closedLog();
     rot(disk, 2, 5000);

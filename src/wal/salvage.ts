@@ -6,10 +6,11 @@ import { type BatchHeader, BLOCK_BYTES, isZero, segmentName, segmentSalt } from 
 import { type WalLimits, walLimits } from './limits.ts';
 import { LogReader } from './log-reader.ts';
 import { reconcile } from './reconcile.ts';
-import { decodePreamble, decodeRecords } from './records.ts';
+import { decodePreamble, decodeRecords, LogContent } from './records.ts';
 import { readBatchAt } from './scan.ts';
 import { createSegment, firstBlocks } from './segment-files.ts';
-import type { LogPosition, WalLocation } from './types.ts';
+import { readTerms } from './terms-file.ts';
+import type { LogOutline, LogPosition, WalLocation } from './types.ts';
 
 /*
  * A member with a damaged log must not forget its term and its vote, or it could vote twice in one
@@ -35,6 +36,8 @@ export interface Salvage {
   readonly entries: readonly Entry[];
   /** See `WalRecovery.rejoinFloorTerm`. */
   readonly rejoinFloorTerm: number | null;
+  /** The log before the damage. */
+  readonly outline: LogOutline;
   /** Position of the first damage; null if the log is intact. */
   readonly damage: { readonly file: string; readonly offset: number } | null;
 }
@@ -47,7 +50,7 @@ export async function salvageWal(
   options: WalLocation & { readonly base?: LogPosition | null },
 ): Promise<Salvage> {
   return await exclusively(options, async () => {
-    const { disk, identity, base = null } = options;
+    const { disk, log, identity, base = null } = options;
     const directory = `${options.directory}/wal`;
     await disk.makeDirectory(directory);
     const { segments } = await listFolder(disk, directory);
@@ -63,8 +66,17 @@ export async function salvageWal(
       ? { file: `${directory}/${segmentName(1)}`, offset: 0 }
       : damageIn(() => void reconcile(reader.finish(), base, directory));
     const { entries, rejoinFloorTerm } = reader.content;
-    return { ...search.result(), entries, rejoinFloorTerm, damage };
+    const savedTermStarts = await readTerms({ disk, log, directory });
+    const outline = reader.content.outline({ savedTermStarts, isCut: damage !== null });
+    return { ...search.result(), entries, rejoinFloorTerm, outline, damage };
   });
+}
+
+/** The result of `salvageWal` for a missing folder, which that function would create. */
+export function noLog(folder: string): Salvage {
+  const outline = new LogContent().outline({ savedTermStarts: [], isCut: true });
+  const nothing = { hardState: null, isTermCertain: false, entries: [], rejoinFloorTerm: null };
+  return { ...nothing, outline, damage: { file: folder, offset: 0 } };
 }
 
 function damageIn(read: () => void): Salvage['damage'] {
@@ -176,7 +188,7 @@ export async function replaceWal(
     await disk.makeDirectory(directory);
     const before = await listFolder(disk, directory);
     await tidyFolder(disk, { ...before, replaced: [] });
-    const preamble = { ...fresh, hardState: hardStateAt(fresh) };
+    const preamble = preambleOf(fresh);
     // Use a new segment number, so that no batch of the old log is valid in the new one.
     const segment = before.highest + 1;
     const head = firstBlocks({ identity, segment, segmentBytes, preamble });
@@ -186,13 +198,20 @@ export async function replaceWal(
   });
 }
 
-/** In a log without entries, the base sets the commit index and the minimum term. */
-function hardStateAt({ hardState, base }: FreshLog): HardState | null {
-  const { term, vote } = hardState ?? { term: 0, vote: null };
-  if (hardState === null && base === null) return null;
-  const commitIndex = base?.index ?? 0;
-  if (base !== null && base.term > term) return { term: base.term, vote: null, commitIndex };
-  return { term, vote, commitIndex };
+/**
+ * In a log without entries, the base sets the commit index and the minimum term. It also raises the
+ * floor, because a base above the floor would make the member look as if it had caught up.
+ */
+function preambleOf({ confState, hardState, base, rejoinFloorTerm: floor }: FreshLog): FreshLog {
+  const { index: commitIndex, term: baseTerm } = base ?? { index: 0, term: 0 };
+  const rejoinFloorTerm = floor === null ? null : Math.max(floor, baseTerm);
+  const start = { confState, base, rejoinFloorTerm };
+  // The member must be in a term above its floor.
+  const least = rejoinFloorTerm === floor ? baseTerm : baseTerm + 1;
+  if (hardState === null && base === null) return { ...start, hardState };
+  const isKept = hardState !== null && hardState.term >= least;
+  const { term, vote } = isKept ? hardState : { term: least, vote: null };
+  return { ...start, hardState: { term, vote, commitIndex } };
 }
 
 /** Runs `work` while holding the directory lock. */

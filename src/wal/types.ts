@@ -44,6 +44,26 @@ export type WalTail =
       readonly bytes: number;
     };
 
+/** What a log holds, before it is aligned with a state. */
+export interface LogOutline {
+  /** The configuration at its start; null if that is unreadable. */
+  readonly firstConf: ConfState | null;
+  /** The position before `entries`. Its term is null if no file records it. */
+  readonly before: { readonly index: number; readonly term: number | null };
+  /** The live entries, ascending without a gap. */
+  readonly entries: readonly Entry[];
+  /** The entries up to here are known to be committed. */
+  readonly commitIndex: number;
+  /** The term of its hard state; 0 without one. */
+  readonly term: number;
+  /** The content of the file TERMS. Empty if that is missing or damaged. */
+  readonly savedTermStarts: TermStarts;
+  /** See `WalRecovery.rejoinFloorTerm`. */
+  readonly rejoinFloorTerm: number | null;
+  /** The log is damaged or missing after `entries`. */
+  readonly isCut: boolean;
+}
+
 /** The state recovered when a log is opened. */
 export interface WalRecovery {
   /** True when the directory held no log and a new one was made. */
@@ -63,8 +83,8 @@ export interface WalRecovery {
    */
   readonly reset: boolean;
   /**
-   * Not null: this log replaced a damaged one. The member must not vote until a leader of a term
-   * above this one has brought it up to date and `append({ rejoined: true })` is durable.
+   * Not null: this log replaced a damaged one. The member must not vote while its last entry is of
+   * this term or an earlier one. The value stays after the member has caught up.
    */
   readonly rejoinFloorTerm: number | null;
 }

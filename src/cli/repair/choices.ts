@@ -10,6 +10,10 @@ import {
 import { quotedHere } from '../shell-words.ts';
 import { copyName, type Telling } from './telling.ts';
 
+const STATE_ALONE =
+  'Of this directory, only the state would count, and its log may have other writes. If you ' +
+  'have the folder state/ that belongs to this wal/, put it back, and start the member instead.';
+
 /** One line for each copy: how to go on with it, and whose writes it lacks. */
 export function choiceLines(names: readonly string[], telling: Telling): string[] {
   const { facts } = telling;
@@ -47,11 +51,13 @@ export function choiceLines(names: readonly string[], telling: Telling): string[
       const name = file?.source === 'saved' ? 'the saved state' : copyName(copy);
       return `For ${name}, ${stop}${step}.${lossOf(copy)}`;
     });
-  const mayStart = facts.own.type === 'copy' && servers.length === 0 && !facts.isStartRefused;
+  const own = facts.own.type === 'copy' ? facts.own.copy : null;
+  const mayStart = own?.mismatch === null && servers.length === 0 && !facts.isStartRefused;
   return [
     'The copies have different histories, which cannot be merged. Choose the one to keep.',
     ...ofPeers,
     ...ofMachine,
+    ...(own?.mismatch?.part === 'state' ? [STATE_ALONE] : []),
     ...(mayStart ? ['If this directory belongs to a majority, you can also just start it.'] : []),
   ];
 }

@@ -55,7 +55,8 @@ export function flawsOf(copy: OwnCopy): string[] {
     copy.isOutvoted && 'a majority had another state',
     copy.isMarked && 'an earlier run took its state for damaged',
     copy.needsRebuild && 'its state is unusable, but its log holds everything',
-    copy.isCut && 'the rest of its log is damaged or missing',
+    copy.mismatch !== null && `its files do not belong together (${copy.mismatch.reason})`,
+    copy.isCut && copy.mismatch === null && 'the rest of its log is damaged or missing',
     copy.isRefilling && 'it had lost its data, and has not caught up',
   ];
   return flaws.filter((flaw) => flaw !== false);

@@ -1,4 +1,4 @@
-import { advise } from '../../advice/index.ts';
+import { advise, IF_REVERTED, keepOnly } from '../../advice/index.ts';
 import { unreachable } from '../../lib/index.ts';
 import {
   type Copy,
@@ -40,12 +40,9 @@ function settingsText({ facts, settings }: Telling): string {
 }
 
 function outcomeText(plan: RepairPlan, telling: Telling): string {
-  const { own } = telling.facts;
   switch (plan.type) {
     case 'nothing':
-      return own.type === 'running'
-        ? 'Nothing needs a repair: this member runs in a majority.\n'
-        : 'Nothing needs a repair. Start this member; it mends the rest by itself.\n';
+      return nothingText(telling.facts);
     case 'blocked':
       return section('Nothing was changed', obstacleLines(plan.obstacle, plan.names, telling));
     case 'unmark':
@@ -64,6 +61,32 @@ function outcomeText(plan: RepairPlan, telling: Telling): string {
   }
 }
 
+function nothingText({ own, name, peers }: RepairFacts): string {
+  const said =
+    own.type === 'running'
+      ? 'Nothing needs a repair: this member runs in a majority.'
+      : 'Nothing needs a repair. Start this member; it mends the rest by itself.';
+  const ifSole =
+    'If its machine was reverted to an older disk, stop it instead, and run this command with ' +
+    `--from ${quotedHere(name)}, so that no revision is used twice.`;
+  return `${said}\n${peers.length === 0 ? ifSole : IF_REVERTED}\n`;
+}
+
+/** `stopped`: the other voters that do not run. */
+function neededLines(stopped: readonly string[], from: string): string[] {
+  const other = keepOnly(quotedHere(from));
+  return [
+    `This member has the data of ${from}, which has no majority without it.`,
+    'Start it, unless its data are wrong or its machine was reverted.',
+    ...(stopped.length === 0
+      ? [`To give its data up, ${other}.`]
+      : [
+          `To give its data up, first start ${stopped.join(', ')}, and run this command again.`,
+          `If that is impossible, ${other}.`,
+        ]),
+  ];
+}
+
 function obstacleLines(obstacle: Obstacle, list: readonly string[], telling: Telling): string[] {
   const { facts, choice } = telling;
   const names = list.join(', ');
@@ -73,9 +96,7 @@ function obstacleLines(obstacle: Obstacle, list: readonly string[], telling: Tel
   const lines: Record<Obstacle, readonly string[]> = {
     running: ['This member runs. Stop it, and run this command again.'],
     serving: servingLines(list, telling),
-    needed: [
-      `This member has the data of ${choice.from}, which has no majority without it. Start it.`,
-    ],
+    needed: neededLines(list, choice.from ?? ''),
     noMajority: [
       `${choice.from} runs without a majority. Start ${names}, and run this command again.`,
       `If their data are lost, stop ${choice.from}, and run this command on its machine first.`,
@@ -91,10 +112,20 @@ function obstacleLines(obstacle: Obstacle, list: readonly string[], telling: Tel
             `Only one member is restored. To join ${list[0]}, give ` +
               `--from ${quotedHere(list[0] ?? '')} in place of --restore.`,
           ]),
-      `These members would go on with other data: ${names}. To give those up, stop them first.`,
       ...(choice.from === facts.name
-        ? ["For a drill on a copy, use 'quorate recover' instead."]
+        ? [
+            `If this is a copy for a drill, leave the cluster running. Start the original ` +
+              `${facts.name}, wait until it is ready, and run this command again.`,
+          ]
         : []),
+      `These members would go on with other data: ${names}. To give those up, stop them first.`,
+    ],
+    unlisted: [
+      'This directory names no other member, but its cluster may have some.',
+      'If it has, add --join with the client URL of one, and run this command again.',
+      facts.own.type === 'copy'
+        ? `If this is the only member, add ${own}.`
+        : 'If this is the only member, give --restore FILE.',
     ],
     newerElsewhere: [
       `${names} has newer data: ${advise('repair', { name: names })}.`,

@@ -4,7 +4,8 @@ import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { type Disk, DiskError, type Io } from '../../io/index.ts';
 import { asError } from '../../lib/index.ts';
-import type { WalRecovery } from '../../wal/index.ts';
+import type { LogPosition, WalRecovery } from '../../wal/index.ts';
+import { isCatchingUp } from './directory-parts.ts';
 
 /**
  * A member whose files are gone saves its state as `DIR.KIND-TIME-INDEX`. Until that has succeeded,
@@ -168,11 +169,11 @@ export function unfinishedText({ path, kind, hasLog }: SavedState, restore: stri
 }
 
 /** True if the log is an older copy. A log that is still being fetched from the others is none. */
-export function isOlderThan(saved: SavedState, recovery: WalRecovery, stateIndex: number): boolean {
-  const lastIndex = recovery.entries.at(-1)?.index ?? stateIndex;
+export function isOlderThan(saved: SavedState, recovery: WalRecovery, state: LogPosition): boolean {
+  const { index, term } = recovery.entries.at(-1) ?? state;
   const isFetching =
-    recovery.rejoinFloorTerm !== null || (saved.kind === 'spare' && lastIndex === 0);
-  return saved.hasLog && !isFetching && lastIndex < saved.index;
+    isCatchingUp(recovery.rejoinFloorTerm, term) || (saved.kind === 'spare' && index === 0);
+  return saved.hasLog && !isFetching && index < saved.index;
 }
 
 /** The start itself reports a data directory that cannot be read. */

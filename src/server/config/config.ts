@@ -4,6 +4,7 @@ import type { ConfState, MemberId } from '../../raft/index.ts';
 import type { CompactionLimits, ReplicaTiming } from '../../replica/index.ts';
 import type { Peer } from '../../transport/index.ts';
 import { readWalOwner, type WalIdentity } from '../../wal/index.ts';
+import type { ListSource } from '../base/directory-parts.ts';
 import { listedPlaces, namedPeerUrls } from '../membership/listed-addresses.ts';
 import { readMembership } from '../membership/members-file.ts';
 import {
@@ -69,6 +70,8 @@ export interface ServerConfig {
   readonly confState: ConfState;
   /** The current voters, as recorded in the data directory. */
   readonly voters: readonly MemberId[];
+  /** Where the members and voters come from. */
+  readonly listSource: ListSource;
   readonly timing: ReplicaTiming;
   readonly compaction: Pick<CompactionLimits, 'entriesMax' | 'bytesMax'>;
   /** 0: no bound. */
@@ -148,6 +151,7 @@ export function resolveConfig(
       autoLeave: false,
     },
     voters: members.filter(isVoter).map((member) => member.memberId),
+    listSource: listSourceOf(stored),
     timing: timingOf(filled),
     compaction: compactionOf(filled),
     quotaBytes: Math.max(0, filled.quotaBackendBytes),
@@ -189,6 +193,11 @@ export async function readConfig(
     `--name: '${config.name}' begins without data in '${named}', and this member has data in ` +
     `'${former}': stop it and add --data-dir ${former} to use that data`;
   return { ...config, warnings: [...config.warnings, warning] };
+}
+
+export function listSourceOf(stored: StoredMembership | null): ListSource {
+  if (stored === null || stored.noted === null) return 'flags';
+  return stored.isOfOlderBuild === true ? 'olderBuild' : 'stored';
 }
 
 function foundingOf(options: FilledOptions, name: string): ServerConfig['founding'] {

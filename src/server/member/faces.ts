@@ -14,6 +14,7 @@ import type { Replica } from '../../replica/index.ts';
 import type { EngineImage, EngineUsage } from '../../store/index.ts';
 import type { MemberInfo, Transport } from '../../transport/index.ts';
 import type { Wal } from '../../wal/index.ts';
+import { isCatchingUp } from '../base/directory-parts.ts';
 import type { EntryCursor } from '../snapshots/entries.ts';
 import type { MemberState } from '../state/state.ts';
 import type { Forwarder } from './forwarder.ts';
@@ -201,7 +202,7 @@ export function logEndOf(replica: Replica, state: MemberState, wal: Wal) {
   return {
     index,
     term,
-    isWhole: term > (wal.floorTerm?.() ?? -1),
+    isWhole: !isCatchingUp(wal.floorTerm?.() ?? null, term),
     termStarts: wal.termStarts ?? [],
   };
 }

@@ -11,9 +11,17 @@ import type { Members } from '../../kv/index.ts';
 import type { MemberId } from '../../raft/index.ts';
 import type { Engines } from '../../store/index.ts';
 import type { Caller } from '../../transport/index.ts';
-import { openWal, type Wal, type WalLimits, type WalRecovery } from '../../wal/index.ts';
+import {
+  type LogPosition,
+  openWal,
+  type Wal,
+  type WalLimits,
+  type WalRecovery,
+} from '../../wal/index.ts';
+import { mismatchError } from '../base/directory-parts.ts';
 import type { MarkerLocation } from '../base/divergence-marker.ts';
 import type { ServerConfig } from '../config/config.ts';
+import { judgeMember, statePartOf } from '../recovery/own-parts.ts';
 import { SERVER_DEFAULTS } from '../settings/derived.ts';
 import type { MemberState, MemberStateOptions, StateTimers } from '../state/state.ts';
 import { reserveBytesOf } from '../upkeep/disk-space.ts';
@@ -34,6 +42,7 @@ export interface MemberOptions extends Pick<MemberStateOptions, 'pauses' | 'kvLi
         | 'compaction'
         | 'members'
         | 'voters'
+        | 'listSource'
         | 'peerOf'
         | 'listenPeers'
         | 'namedPeerUrls'
@@ -59,7 +68,7 @@ export interface MemberOptions extends Pick<MemberStateOptions, 'pauses' | 'kvLi
   /** The members that a caller of another cluster knows; null if it does not tell. */
   readonly askCaller?: (caller: Caller) => Promise<KnownMembers | null>;
   /** Sees the log before the member uses it. An exception ends the start. */
-  readonly checkLog?: (recovery: WalRecovery, stateIndex: number) => void;
+  readonly checkLog?: (recovery: WalRecovery, state: LogPosition) => void;
   /** Default WAL_LIMITS. */
   readonly walLimits?: Partial<WalLimits>;
   /** Default: nothing of the state is timed. */
@@ -109,11 +118,15 @@ export async function openLog(
     identity: { clusterId: config.clusterId, memberId: config.memberId },
     confState: config.confState,
     base: index === 0 ? null : { index, term },
+    check: (outline) => {
+      const { mismatch } = judgeMember(config, statePartOf(state), outline);
+      if (mismatch !== null) throw mismatchError(mismatch, directory);
+    },
     limits: walLimits,
     onFailure,
   });
   try {
-    options.checkLog?.(wal.recovery, index);
+    options.checkLog?.(wal.recovery, { index, term });
     return wal;
   } catch (error) {
     await wal.close();

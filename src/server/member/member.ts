@@ -130,6 +130,7 @@ export class Member {
       wal,
       stateMachine: state,
       pacer,
+      isNewcomer: (id) => this.#roster.isNewcomer(id, state.machine.life?.id ?? null),
       onChange: (status) => this.#reportChange(status),
       onBehind: (reads) => this.#lookBehind(reads),
       onConfiguration: () => this.#tasks.founding.tellPeers(),

@@ -12,10 +12,14 @@ import { withNewerUrls } from './roster.ts';
  * names or schemes change:
  *
  *   quorate members 1
- *   {"clusterId":"…","memberId":"…","token":"…","members":[{"name":"a",…}]}
+ *   {"clusterId":"…","memberId":"…","token":"…","members":[{"name":"a",…}],"isChecked":true}
  *   crc32 3f0a6d17          of the two lines above
  *
- * If the file is missing or damaged, the members come from the flags, which must match the log.
+ * `isChecked` says that the writer checks whether the directory's parts belong together. Builds up
+ * to 0.8.0 ignore that field, and drop it when they start.
+ *
+ * If the file is missing or damaged, a founder's members come from the flags, which must match the
+ * log. A member that has joined finds them in its log and its state.
  */
 
 const NEW_NAME = `${MEMBERS_FILE}.new`;
@@ -31,22 +35,23 @@ export async function readMembership(
   disk: Disk,
   directory: string,
 ): Promise<StoredMembership | null> {
-  const noted = await readNote(disk, directory);
-  if (noted === null && (await isDiscarded(disk, directory))) return null;
+  const note = await readWritten(disk, directory);
+  if (note === null && (await isDiscarded(disk, directory))) return null;
+  const stored = note && fromNote(note);
   const owner = await readWalOwner(disk, directory);
   if (owner === null) {
     // The log is lost or damaged. A state beside it shows that the member has data.
-    return noted !== null && (await hasState(disk, directory)) ? fromNote(noted) : null;
+    return stored !== null && (await hasState(disk, directory)) ? stored : null;
   }
   const { clusterId, memberId } = owner.identity;
-  if (noted?.clusterId === clusterId && noted.memberId === memberId) return fromNote(noted);
-  const isAlone = String(owner.confState?.voters) === String(memberId);
-  return { clusterId, memberId, noted: null, isAlone };
+  if (stored?.clusterId === clusterId && stored.memberId === memberId) return stored;
+  return { clusterId, memberId, noted: null, firstVoters: owner.confState?.voters ?? [] };
 }
 
-function fromNote(noted: Membership): StoredMembership {
-  const { clusterId, memberId, members } = noted;
-  return { clusterId, memberId, noted, isAlone: members.length === 1 };
+function fromNote(note: Written): StoredMembership {
+  const noted = membershipOf(note);
+  const { clusterId, memberId } = noted;
+  return { clusterId, memberId, noted, isOfOlderBuild: note.isChecked !== true };
 }
 
 /** Whether a state was ever created in the directory. */
@@ -175,6 +180,11 @@ async function readText(disk: Disk, directory: string): Promise<string | null> {
 
 /** The content of the file; null if it is missing or damaged. */
 export async function readNote(disk: Disk, directory: string): Promise<Membership | null> {
+  const note = await readWritten(disk, directory);
+  return note && membershipOf(note);
+}
+
+async function readWritten(disk: Disk, directory: string): Promise<Written | null> {
   try {
     return decode((await readText(disk, directory)) ?? '');
   } catch (error) {
@@ -193,18 +203,21 @@ function encode({ clusterId, memberId, token, members, firstVoters }: Membership
       return role === 'voter' ? ofVoter : { ...ofVoter, role };
     }),
     ...(firstVoters && { firstVoters: firstVoters.map((id) => id.toString(16)) }),
+    isChecked: true,
   };
   const lines = `${HEAD}${JSON.stringify(content)}\n`;
   return `${lines}crc32 ${crc32(utf8Bytes(lines)).toString(16).padStart(8, '0')}\n`;
 }
 
-function decode(text: string): Membership | null {
+function decode(text: string): Written | null {
   const [, json = ''] = text.split('\n');
   // The checksum vouches for the form: only `encode` writes it.
   const lines = `${HEAD}${json}\n`;
   const end = `crc32 ${crc32(utf8Bytes(lines)).toString(16).padStart(8, '0')}\n`;
-  if (text !== lines + end) return null;
-  const content = JSON.parse(json) as Written;
+  return text === lines + end ? (JSON.parse(json) as Written) : null;
+}
+
+function membershipOf(content: Written): Membership {
   return {
     clusterId: idOf(content.clusterId),
     memberId: idOf(content.memberId),
@@ -220,6 +233,7 @@ type Written = {
   readonly token: string | null;
   readonly members: readonly (Omit<ConfiguredMember, 'memberId'> & { readonly memberId: string })[];
   readonly firstVoters?: readonly string[];
+  readonly isChecked?: true;
 };
 
 function idOf(hex: string): bigint {

@@ -16,7 +16,7 @@ const FIRST: ServerOptions = { name: 'a', initialCluster: CLUSTER, initialCluste
 function stored(options: ServerOptions): StoredMembership & { readonly noted: Membership } {
   const { membership } = settleMembership(options);
   const { clusterId, memberId } = membership;
-  return { clusterId, memberId, noted: membership, isAlone: false };
+  return { clusterId, memberId, noted: membership };
 }
 
 describe('once a member has data,', () => {
@@ -96,7 +96,7 @@ describe('once a member has data,', () => {
       clusterId,
       memberId,
       noted: null,
-      isAlone: true,
+      firstVoters: [memberId],
     });
     expect(settled.membership).toMatchObject({
       clusterId,
@@ -111,7 +111,7 @@ describe('once a member has data,', () => {
 
 test('the released build noted no members: flags that do not fit their data are refused', () => {
   const { clusterId, memberId } = stored(FIRST);
-  const data = { clusterId, memberId, noted: null, isAlone: false };
+  const data = { clusterId, memberId, noted: null, firstVoters: [memberId, 7n] };
   expect(settleMembership(FIRST, data).membership).toMatchObject({ clusterId, memberId });
   const changed = { ...FIRST, initialClusterToken: 't2' };
   expect(() => settleMembership(changed, data)).toThrow(/flags of its first start/);
@@ -141,4 +141,18 @@ describe('the members that are noted beside the data', () => {
     await keepMembership(disk, 'd', noted);
     expect(await readMembership(disk, 'd')).toMatchObject({ noted });
   });
+});
+
+test('a replaced member keeps its name, although its list has only the successor', () => {
+  const { noted } = stored(FIRST);
+  const members = noted.members.map((each) => ({ ...each, memberId: each.memberId + 1n }));
+  const data = { ...noted, noted: { ...noted, members, firstVoters: [] } };
+  expect(settleMembership(FIRST, data).membership.memberId).toBe(noted.memberId);
+});
+
+test('a member that has joined needs no file MEMBERS, and keeps the first voters of its log', () => {
+  const data = { clusterId: 1n, memberId: 9n, noted: null, firstVoters: [2n, 3n] };
+  const { membership, warnings } = settleMembership({ name: 'c', join: [U] }, data);
+  expect(membership).toMatchObject({ clusterId: 1n, memberId: 9n, firstVoters: [2n, 3n] });
+  expect(warnings).toEqual([expect.stringContaining('MEMBERS is missing')]);
 });

@@ -40,8 +40,10 @@ export interface Membership {
 export type StoredMembership = Pick<Membership, 'clusterId' | 'memberId'> & {
   /** Null if the members were not recorded, as in directories of the first release. */
   readonly noted: Membership | null;
-  /** It is certainly the only member. */
-  readonly isAlone: boolean;
+  /** With `noted`: a build up to 0.8.0 has written it. */
+  readonly isOfOlderBuild?: boolean;
+  /** Without `noted`: the voters at the start of the log. Empty if they are unreadable. */
+  readonly firstVoters?: readonly MemberId[];
 };
 
 /** The result of combining flags and stored data. */
@@ -240,17 +242,10 @@ function keepStored(
   name: string,
   stored: StoredMembership,
 ): Pick<Settled, 'membership' | 'warnings'> {
-  const { clusterId, memberId, noted } = stored;
-  if (noted === null) {
-    if (!stored.isAlone) throw unknownOthers(stored);
-    const members = [{ name, peerUrls: ownPeerUrls(options), memberId }];
-    return {
-      membership: { clusterId, memberId, token: null, members },
-      warnings: unnoted(options),
-    };
-  }
-  const own = noted.members.find(isMember(noted))?.name;
-  // A successor shares the name of the member that it replaces, until that one has left.
+  const { memberId, noted } = stored;
+  if (noted === null) return withoutNote(options, name, stored);
+  const own = noted.members.find(isMember(noted))?.name ?? name;
+  // A successor shares the name of the member that it replaces, which then leaves the list.
   if (own !== name && noted.members.some((member) => member.name === name)) {
     throw new ConfigError(
       `--name: '${name}' is another member of this cluster, and the data directory belongs to ` +
@@ -269,6 +264,24 @@ function keepStored(
     membership,
     warnings: [...listedWarnings(options, membership), ...differences(options, membership)],
   };
+}
+
+/** For a member without the file MEMBERS, whose flags do not describe it. */
+function withoutNote(
+  options: ServerOptions,
+  name: string,
+  stored: StoredMembership,
+): Pick<Settled, 'membership' | 'warnings'> {
+  const { clusterId, memberId, firstVoters = [] } = stored;
+  const members = [{ name, peerUrls: ownPeerUrls(options), memberId }];
+  const own = { clusterId, memberId, token: null, members };
+  if (String(firstVoters) === String(memberId)) {
+    return { membership: own, warnings: unnoted(options) };
+  }
+  if (firstVoters.length === 0 || firstVoters.includes(memberId)) throw unknownOthers(stored);
+  // No flags describe a member that has joined, but the cluster's records list it and the others.
+  const warning = "the file MEMBERS is missing or damaged, so the cluster's own records are used";
+  return { membership: { ...own, firstVoters }, warnings: [warning] };
 }
 
 /** The error must not suggest an empty directory, because that would be another member. */

@@ -64,6 +64,13 @@ export class Roster {
     return { clusterId, members, firstVoters };
   }
 
+  /** True for a peer of this life that the state lists neither as a member nor as removed. */
+  isNewcomer(memberId: MemberId, life: string | null): boolean {
+    const { members = [], removed = [] } = this.#parts.known() ?? {};
+    if (removed.includes(memberId) || members.some((it) => it.memberId === memberId)) return false;
+    return life !== null && this.#transport?.lineageOf(memberId)?.life?.id === life;
+  }
+
   /** The member's name, or its id if the name is unknown. */
   nameOf(memberId: MemberId): string {
     const name = this.members.find((member) => member.memberId === memberId)?.name ?? '';

@@ -5,11 +5,12 @@ import type { StateMachine } from '../../replica/index.ts';
 import {
   removeFinding,
   replaceWal,
-  salvageWal,
+  type Salvage,
   type WalLimits,
   type WalLocation,
 } from '../../wal/index.ts';
-import type { Answers, Decide } from '../membership/ask-terms.ts';
+import { mismatchError, type Verdict } from '../base/directory-parts.ts';
+import { type Answers, type Decide, OtherVotersError } from '../membership/ask-terms.ts';
 import { REJOIN_MEMBERS_MIN } from '../membership/place.ts';
 import { floorOf } from './floor.ts';
 
@@ -19,6 +20,8 @@ export interface OlderCopy {
   readonly state: StateMachine;
   /** The configuration before the first entry. */
   readonly confState: ConfState;
+  readonly salvage: Salvage;
+  readonly verdict: Verdict;
   /** The other voters, plus this member. */
   readonly voterCount: number;
   /** Asks the other voters for their terms. */
@@ -28,24 +31,27 @@ export interface OlderCopy {
 /**
  * The rejoin of decision 0007, for a log that is intact but outdated. The finding is removed last,
  * so a start after a crash repeats everything.
+ * @throws WalError CORRUPT, OtherVotersError
  */
 export async function rejoinOlderCopy(copy: OlderCopy): Promise<void> {
-  const { place, state, confState, voterCount } = copy;
+  const { place, state, confState, voterCount, salvage, verdict } = copy;
+  const isPair = voterCount < REJOIN_MEMBERS_MIN;
+  // One of two votes at once, so its data must be sound, and it must really be one of two.
+  if (isPair && verdict.mismatch !== null) throw mismatchError(verdict.mismatch, place.directory);
+  if (isPair && (voterCount === 1 || !verdict.isListWhole)) throw new OtherVotersError();
   place.log.warn(
     'this directory is an older copy: asking all other members for their terms, because it may ' +
       'have lost what it promised',
   );
-  const isPair = voterCount < REJOIN_MEMBERS_MIN;
   const heard = await copy.ask((answers) =>
     isPair ? termOfPeer(answers) : floorOf(answers, { voterCount, needsAll: true }),
   );
-  const { entries, hardState } = await salvageWal(place);
   // The others may have been reverted since, so committed entries must outlive this log.
-  const committed = entries.filter(({ index }) => index <= (hardState?.commitIndex ?? 0));
+  const committed = verdict.entries.filter(({ index }) => index <= salvage.outline.commitIndex);
   replayEntries(state, committed, confState);
   await settled((done) => state.flush(done));
   const { index, term } = state.durable;
-  const floorTerm = Math.max(heard, hardState?.term ?? 0);
+  const floorTerm = Math.max(heard, salvage.hardState?.term ?? 0);
   await replaceWal(place, {
     confState,
     hardState: { term: floorTerm + 1, vote: null, commitIndex: index },

@@ -12,8 +12,10 @@ import { type ConfState, type MemberId, membersOf } from '../../raft/index.ts';
 import { replayEntries } from '../../replica/apply.ts';
 import { lmdbEngines } from '../../store/index.ts';
 import type { Lineage } from '../../transport/index.ts';
-import { openWal, readFinding, removeFinding, type Wal } from '../../wal/index.ts';
+import { type LogOutline, openWal, readFinding, removeFinding, type Wal } from '../../wal/index.ts';
 import { entryOf } from '../base/directory-entries.ts';
+import { isCatchingUp, mismatchError } from '../base/directory-parts.ts';
+import { listSourceOf } from '../config/config.ts';
 import { returnToOwner } from '../config/data-owner.ts';
 import { lineageOf } from '../member/founding.ts';
 import type { MemberOptions } from '../member/member-options.ts';
@@ -23,6 +25,7 @@ import { SERVER_DEFAULTS } from '../settings/derived.ts';
 import { ConfigError } from '../settings/options.ts';
 import { MemberState } from '../state/state.ts';
 import { foreignDataError } from './foreign-data.ts';
+import { judgeMember, statePartOf } from './own-parts.ts';
 
 /*
  * After the loss of the majority, one survivor becomes a cluster of its own, with a new life:
@@ -159,6 +162,7 @@ export async function openStoredSurvivor(options: StoredSurvivor): Promise<OwnSu
       identity: { clusterId, memberId },
       confState: ALONE(memberId),
       base: index === 0 ? null : { index, term },
+      check: checkOf(options, state),
       onFailure: (error) => onFailure(error),
     });
     const { noted } = stored;
@@ -189,6 +193,20 @@ export async function openStoredSurvivor(options: StoredSurvivor): Promise<OwnSu
     await state.close();
     throw cause;
   }
+}
+
+/** A recovery replaces the list of members, so only the state must fit the log. */
+function checkOf({ stored, dataDir }: StoredSurvivor, state: MemberState) {
+  const { memberId } = stored;
+  const config = { memberId, confState: ALONE(memberId), listSource: listSourceOf(stored) };
+  return (outline: LogOutline): void => {
+    const { mismatch } = judgeMember(config, statePartOf(state), outline);
+    if (mismatch === null) return;
+    const { message } = mismatchError(mismatch, dataDir);
+    throw new ConfigError(
+      `--data-dir: ${message}: use 'quorate repair', which compares the copies`,
+    );
+  };
 }
 
 /** When the log or the state was last written. Call it before they are opened. */
@@ -249,7 +267,7 @@ function survey(parts: Parts, { index: lastIndex, term: lastTerm, conf }: Replay
   const doubts: string[] = [];
   if (!conf.voters.includes(memberId))
     doubts.push('It had no vote, so it may lack more than others.');
-  if (wal.recovery.rejoinFloorTerm !== null) {
+  if (isCatchingUp(wal.recovery.rejoinFloorTerm, lastTerm)) {
     doubts.push('It had lost its data before, and was not up to date again.');
   }
   return {

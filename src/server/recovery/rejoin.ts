@@ -1,10 +1,10 @@
 import { advise, REPAIR_HERE } from '../../advice/index.ts';
 import type { ClusterState } from '../../kv/index.ts';
 import { assert, settled } from '../../lib/index.ts';
-import type { MemberId } from '../../raft/index.ts';
+import type { Entry, MemberId } from '../../raft/index.ts';
 import { replayEntries } from '../../replica/apply.ts';
 import type { StatePosition } from '../../replica/index.ts';
-import { resetState, StoreError } from '../../store/index.ts';
+import { readDamage, resetState, StoreError } from '../../store/index.ts';
 import { CALLED_WITHIN_MS } from '../../transport/index.ts';
 import {
   type FreshLog,
@@ -17,23 +17,20 @@ import {
   WalError,
   type WalLocation,
 } from '../../wal/index.ts';
+import type { DirectoryParts } from '../base/directory-parts.ts';
 import { lineageOf } from '../member/founding.ts';
 import { Member } from '../member/member.ts';
 import { directoryOf, type MemberOptions } from '../member/member-options.ts';
-import {
-  type Answers,
-  askTerms,
-  type Decide,
-  type OpenAskLink,
-  OtherVotersError,
-} from '../membership/ask-terms.ts';
+import { type Answers, askTerms, type Decide, type OpenAskLink } from '../membership/ask-terms.ts';
 import { hasState } from '../membership/members-file.ts';
 import { REJOIN_MEMBERS_MIN } from '../membership/place.ts';
 import { ConfigError } from '../settings/options.ts';
 import { MemberState, type MemberStateOptions } from '../state/state.ts';
+import { isOutvoted } from '../upkeep/divergence.ts';
 import { isAhead, type WaitingCopy } from './copy-report.ts';
 import { emptyStartOf, floorOf, hasHistory, majorityOf } from './floor.ts';
 import { rejoinOlderCopy } from './older-copy.ts';
+import { judgeMember, NO_STATE, statePartOf } from './own-parts.ts';
 
 /*
  * A member that may have lost what it promised: docs/internals/decisions/0007 has the rule and its
@@ -211,16 +208,18 @@ async function actOnFinding(options: OpenMemberOptions): Promise<void> {
   const finding = await readFinding(place);
   if (finding === null) return;
   assert(finding === 'olderCopy', 'the plan of the start refuses another history');
-  const voterCount = voterCountOf(options);
-  if (voterCount === 1) throw new OtherVotersError();
   await withState(options, async (state) => {
-    options.onWait?.(waitingCopy('olderCopy', keptOf(state), await salvageWal(place)));
+    const kept = keptOf(state);
+    const salvage = await salvageOf(options, kept.position);
+    options.onWait?.(waitingCopy('olderCopy', kept, salvage));
     await rejoinOlderCopy({
       place,
       state,
-      voterCount,
+      salvage,
+      verdict: judgeMember(config, kept.position, salvage.outline),
+      voterCount: voterCountOf(options),
       confState: config.confState,
-      ask: (decide) => ask(options, { isNew: false, state: keptOf(state) }, decide),
+      ask: (decide) => ask(options, { isNew: false, state: kept }, decide),
     });
   });
 }
@@ -245,23 +244,38 @@ async function heal(options: OpenMemberOptions, damage: Damage): Promise<void> {
   const offset = damage instanceof WalError ? damage.offset : null;
   log.error(`damaged: ${damage.message}`, { file: damage.file, offset });
   const state = await keptState(options);
-  if (state === null && (await isWholeLog(options))) {
+  const salvage = await salvageOf(options, state?.position ?? null);
+  const voterCount = voterCountOf(options);
+  const mayRejoin = voterCount >= REJOIN_MEMBERS_MIN;
+  // The log may lead to the very state that the majority has outvoted.
+  const mustFetch = mayRejoin && isOutvoted(await readDamage(stateHome(options)));
+  const verdict = judgeMember(options.config, state?.position ?? NO_STATE, salvage.outline);
+  if (state === null && salvage.damage === null && verdict.mismatch === null && !mustFetch) {
     log.warn('the state is rebuilt from the log, which holds everything from the first entry');
     return await resetState(stateHome(options));
   }
-  const voterCount = voterCountOf(options);
-  if (voterCount >= REJOIN_MEMBERS_MIN) return await rejoin(options, state);
-  if (voterCount > 1 || options.truncateDamagedLog !== true || state === null) {
-    throw refusal(damage, { isAlone: voterCount === 1, isStateGood: state !== null });
+  // A log that does not fit the other parts may be an older copy, which lacks a vote.
+  const isTermCertain = salvage.isTermCertain && verdict.mismatch === null;
+  if (mayRejoin) return await rejoin(options, state, { ...salvage, isTermCertain });
+  // A change of the members before the damage may have been followed by others.
+  const hasChange = verdict.entries.some(({ kind }) => kind === 'confChange');
+  const isAlone =
+    voterCount === 1 && verdict.isListWhole && verdict.mismatch === null && !hasChange;
+  if (!isAlone || options.truncateDamagedLog !== true || state === null) {
+    const hasData = state !== null && state.position.index + verdict.entries.length > 0;
+    throw refusal(damage, { isAlone, hasData });
   }
-  await truncate(options, state.position);
+  await truncate(options, salvage, verdict.entries);
 }
 
 /** Asks the others, discards the damaged data, and prepares a normal start to catch up. */
-async function rejoin(options: OpenMemberOptions, kept: KeptState | null): Promise<void> {
+async function rejoin(
+  options: OpenMemberOptions,
+  kept: KeptState | null,
+  salvage: Salvage,
+): Promise<void> {
   const { io } = options;
   const state = kept?.position ?? null;
-  const salvage = await salvageOf(options, state);
   const voterCount = voterCountOf(options);
   const needsAll = !salvage.isTermCertain || (await readFinding(walPlace(options))) !== null;
   options.onWait?.(waitingCopy('damaged', kept, salvage));
@@ -294,10 +308,10 @@ function freshLog(
 
 function refusal(
   damage: Damage,
-  { isAlone, isStateGood }: { isAlone: boolean; isStateGood: boolean },
+  { isAlone, hasData }: { isAlone: boolean; hasData: boolean },
 ): Damage {
-  let advice = isAlone && !isStateGood ? advise('restoreBackup', {}) : REPAIR_HERE;
-  if (isAlone && isStateGood) {
+  let advice = isAlone && !hasData ? advise('restoreBackup', {}) : REPAIR_HERE;
+  if (isAlone && hasData) {
     advice += ', or start once with --truncate-damaged-log to discard the log after the damage';
   }
   const message = `${damage.message}. What to do: ${advice}`;
@@ -313,21 +327,15 @@ function refusal(
  * Discards the log after the damage. The earlier entries go into the state in one flush, and a new
  * log starts after them. A crash in between leaves the damaged log, which is truncated again.
  */
-async function truncate(options: OpenMemberOptions, before: StatePosition): Promise<void> {
+async function truncate(
+  options: OpenMemberOptions,
+  salvage: Salvage,
+  entries: readonly Entry[],
+): Promise<void> {
   const { config, io } = options;
-  const salvage = await salvageOf(options, before);
-  const change = salvage.entries.find(
-    ({ kind, index }) => kind === 'confChange' && index > before.index,
-  );
-  if (change !== undefined) {
-    throw new ConfigError(
-      `--truncate-damaged-log: entry ${change.index} changes the members: restore this one from ` +
-        'a backup',
-    );
-  }
   const after = await withState(options, async (state) => {
     // Every entry in a sole voter's log is committed.
-    replayEntries(state, salvage.entries, config.confState);
+    replayEntries(state, entries, config.confState);
     await settled((done) => state.flush(done));
     return state.durable;
   });
@@ -346,18 +354,13 @@ async function truncate(options: OpenMemberOptions, before: StatePosition): Prom
 
 // ── what is on the disk ─────────────────────────────────────────────────────────────────────────
 
-/** Whether the state can be rebuilt from the log alone. */
-async function isWholeLog(options: OpenMemberOptions): Promise<boolean> {
-  return (await salvageWal(walPlace(options))).damage === null;
-}
-
 function salvageOf(options: OpenMemberOptions, state: StatePosition | null): Promise<Salvage> {
   return salvageWal({ ...walPlace(options), base: baseOf(state) });
 }
 
 /** The surviving state. */
 interface KeptState {
-  readonly position: StatePosition;
+  readonly position: DirectoryParts['state'];
   readonly cluster: ClusterState;
 }
 
@@ -371,8 +374,9 @@ async function keptState(options: OpenMemberOptions): Promise<KeptState | null> 
   }
 }
 
-function keptOf({ durable, machine: { level, life } }: MemberState): KeptState {
-  return { position: durable, cluster: { level, life } };
+function keptOf(state: MemberState): KeptState {
+  const { level, life } = state.machine;
+  return { position: statePartOf(state), cluster: { level, life } };
 }
 
 async function withState<T>(

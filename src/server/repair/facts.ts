@@ -1,6 +1,7 @@
-import type { KnownMembers } from '../../api/index.ts';
+import type { KnownMembers, MemberRecord } from '../../api/index.ts';
 import type { ClusterState } from '../../kv/index.ts';
 import type { HistoryFinding, MemberId, TermStarts } from '../../raft/index.ts';
+import type { Mismatch } from '../base/directory-parts.ts';
 import type { CopyReport, LogEnd } from '../recovery/copy-report.ts';
 
 /** A state that was read. */
@@ -20,7 +21,11 @@ export interface OwnCopy extends Content {
   readonly termStarts: TermStarts;
   readonly memberId: MemberId;
   readonly voters: readonly MemberId[];
+  /** The members by its own records. The file MEMBERS may be missing, or older. */
+  readonly members: readonly MemberRecord[];
   readonly isRemoved: boolean;
+  /** If the state does not fit the log, this copy is the state alone. */
+  readonly mismatch: Mismatch | null;
   readonly finding: HistoryFinding | null;
   /** An earlier run has marked the state as damaged, but all its rows are intact now. */
   readonly isMarked: boolean;
@@ -36,10 +41,14 @@ export interface OwnCopy extends Content {
   readonly expectsBackup: boolean;
 }
 
-export type OwnDirectory =
+export type OwnDirectory = {
+  /** The directory may lack the names of some voters. Default false. */
+  readonly isListInDoubt?: boolean;
+} & (
   | { readonly type: 'empty' | 'running' }
   | { readonly type: 'unreadable'; readonly reason: string; readonly end: LogEnd | null }
-  | { readonly type: 'copy'; readonly copy: OwnCopy };
+  | { readonly type: 'copy'; readonly copy: OwnCopy }
+);
 
 /** The answer of a peer port. */
 export type PeerAnswer =

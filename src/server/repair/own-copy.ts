@@ -2,8 +2,7 @@ import { type Disk, type Log, memoryDisk } from '../../io/index.ts';
 import { StateView } from '../../kv/index.ts';
 import { settled } from '../../lib/index.ts';
 import {
-  type ConfState,
-  type Entry,
+  isSoleVoter,
   joinStarts,
   startsUpTo,
   startsWithEntry,
@@ -20,28 +19,28 @@ import {
   StoreError,
 } from '../../store/index.ts';
 import {
+  noLog,
   readFinding,
-  readTerms,
   replaceWal,
   type Salvage,
   salvageWal,
   writeFinding,
 } from '../../wal/index.ts';
+import { isCatchingUp } from '../base/directory-parts.ts';
 import type { ServerConfig } from '../config/config.ts';
 import { hasState, namesIn } from '../membership/members-file.ts';
+import { judgeMember, type ListConfig, statePartOf } from '../recovery/own-parts.ts';
 import { SnapshotCheck, SnapshotError } from '../snapshots/file.ts';
 import { MemberState } from '../state/state.ts';
+import { isOutvoted } from '../upkeep/divergence.ts';
 import type { OwnCopy, OwnDirectory } from './facts.ts';
-
-/** Words of upkeep/divergence.ts, which all releases have written into the note of damage. */
-const OUTVOTED = 'differs from that of';
 
 /** The directory of a stopped member. */
 export interface Stopped {
   readonly disk: Disk;
   readonly log: Log;
   readonly dataDir: string;
-  readonly config: Pick<ServerConfig, 'clusterId' | 'memberId' | 'confState'>;
+  readonly config: Pick<ServerConfig, 'clusterId'> & ListConfig;
 }
 
 /**
@@ -58,23 +57,29 @@ export async function readOwnCopy(stopped: Stopped, checksRows: boolean): Promis
   const state = needsRebuild ? await MemberState.open({ ...inMemory, ...config }) : stored;
   try {
     const salvage = await salvageAfter(stopped, state);
-    const last = salvage.entries.at(-1);
+    const verdict = judgeMember(config, statePartOf(state), salvage.outline);
+    const { mismatch, entries } = verdict;
+    const isListInDoubt = !verdict.isListWhole;
     if (needsRebuild && salvage.damage !== null) {
-      return { type: 'unreadable', reason: stored, end: last ?? null };
+      const end = salvage.entries.at(-1) ?? null;
+      return { type: 'unreadable', reason: stored, end, isListInDoubt };
     }
-    const committedIndex = Math.max(state.durable.index, salvage.hardState?.commitIndex ?? 0);
-    const conf = replay(state, salvage, config.confState);
+    const isLogUsable = mismatch?.part !== 'state';
+    const loggedIndex = isLogUsable ? (salvage.hardState?.commitIndex ?? 0) : 0;
+    const committedIndex = Math.max(state.durable.index, loggedIndex);
+    const conf = replayEntries(state, entries, config.confState);
     const { machine, appliedIndex: index, appliedTerm: term } = state;
-    if (index === 0) return { type: 'empty' };
+    if (index === 0) return { type: 'empty', isListInDoubt };
     const hasLog = (await namesIn(disk, `${dataDir}/wal`)).length > 0;
-    const saved = hasLog ? await readTerms({ disk, log, directory: `${dataDir}/wal` }) : [];
-    const logged = salvage.entries.reduce<TermStarts>(startsWithEntry, []);
-    const isSole = String(votersOf(conf)) === String(config.memberId);
+    const { savedTermStarts: saved } = salvage.outline;
+    const logged = isLogUsable ? salvage.entries.reduce<TermStarts>(startsWithEntry, []) : [];
     const copy: OwnCopy = {
       end: { index, term },
-      committedIndex: isSole ? index : committedIndex,
+      committedIndex: isSoleVoter(conf, config.memberId) ? index : committedIndex,
       termStarts: joinStarts(saved, startsUpTo(logged, { index, term })),
       names: machine.members?.members.map(({ name }) => name) ?? [],
+      members: machine.members?.members ?? [],
+      mismatch,
       cluster: { level: machine.level, life: machine.life },
       revision: machine.revision,
       keys: machine.keys,
@@ -83,13 +88,13 @@ export async function readOwnCopy(stopped: Stopped, checksRows: boolean): Promis
       isRemoved: machine.members?.removed.includes(config.memberId) === true,
       finding: hasLog ? await readFinding({ disk, directory: dataDir }) : null,
       isMarked: damage !== null && !needsRebuild,
-      isOutvoted: damage?.includes(OUTVOTED) === true && !needsRebuild,
+      isOutvoted: isOutvoted(damage) && !needsRebuild,
       needsRebuild,
-      isCut: salvage.damage !== null,
-      isRefilling: salvage.rejoinFloorTerm !== null && term <= salvage.rejoinFloorTerm,
+      isCut: salvage.damage !== null || !isLogUsable,
+      isRefilling: isCatchingUp(salvage.rejoinFloorTerm, term),
       expectsBackup: new StateView(state.store, machine).archivedUntilMs() !== null,
     };
-    return { type: 'copy', copy };
+    return { type: 'copy', copy, isListInDoubt };
   } finally {
     await state.close();
   }
@@ -117,7 +122,8 @@ export async function makeReadable(stopped: Stopped, copy: OwnCopy): Promise<voi
   const state = await MemberState.open({ ...place, ...config, engines: lmdbEngines() });
   try {
     const salvage = await salvageAfter(stopped, state);
-    replay(state, salvage, config.confState);
+    const { entries } = judgeMember(config, statePartOf(state), salvage.outline);
+    replayEntries(state, entries, config.confState);
     await settled((done) => state.flush(done));
     const { hardState } = salvage;
     await replaceWal(place, { ...config, hardState, base: copy.end, rejoinFloorTerm: null });
@@ -162,16 +168,7 @@ async function salvageAfter(stopped: Stopped, { durable }: MemberState): Promise
   if ((await namesIn(stopped.disk, folder)).length > 0) {
     return await salvageWal({ ...logOf(stopped), base: durable.index === 0 ? null : durable });
   }
-  const nothing = { hardState: null, isTermCertain: false, entries: [], rejoinFloorTerm: null };
-  return { ...nothing, damage: { file: folder, offset: 0 } };
-}
-
-/** Applies the entries that continue the state. A snapshot may have replaced them all. */
-function replay(state: MemberState, { entries }: Salvage, firstConf: ConfState): ConfState {
-  const { index, term } = state.durable;
-  const isStale = (entry: Entry): boolean =>
-    entry.index === index ? entry.term !== term : entry.index > index && entry.term < term;
-  return replayEntries(state, entries.some(isStale) ? [] : entries, firstConf);
+  return noLog(folder);
 }
 
 function logOf({ disk, log, dataDir, config: { clusterId, memberId } }: Stopped) {

@@ -38,6 +38,8 @@ function own(changes: Partial<OwnCopy> = {}): RepairFacts['own'] {
     committedIndex: 9,
     termStarts: [at(1)],
     names: [],
+    members: [],
+    mismatch: null,
     cluster: OURS,
     memberId: 1n,
     voters: [1n, 2n, 3n],
@@ -252,3 +254,32 @@ test.each(['', 'null', '{}', '\b\u0001', '{"name":"a","state":"running","cluster
   'the answer %j is no report',
   (text) => expect(decodeReport(Buffer.from(text))).toBeNull(),
 );
+
+const EMPTY = {
+  name: 'a',
+  dataDir: '',
+  isStartRefused: false,
+  isMissing: false,
+  self: null,
+  files: [],
+  unreadLives: [],
+};
+
+test.each<[string, Partial<OwnCopy>, Peer]>([
+  ['does not fit its log', { mismatch: { part: 'state', reason: '' }, isCut: true }, silent('b')],
+  ['has no log, and a higher term than a peer', { isCut: true }, runs('b')],
+])('a state that %s continues only if it is chosen', (_, flaws, peer) => {
+  const state = { end: { index: 50, term: 9 }, committedIndex: 50, termStarts: [] };
+  const found = { ...EMPTY, own: own({ ...state, ...flaws }), peers: [peer] };
+  expect(planRepair(found)).toMatchObject({ obstacle: 'choose' });
+  expect(planRepair(found, { from: 'a' })).toEqual({ type: 'recover' });
+});
+
+test.each([
+  own({ voters: [1n], finding: 'diverged' }),
+  { ...own({ voters: [1n], isCut: true }), isListInDoubt: true },
+])('a directory that may not name its peers begins no cluster unasked (%#)', (directory) => {
+  const found = { ...EMPTY, own: directory, peers: [] };
+  expect(planRepair(found)).toMatchObject({ obstacle: 'unlisted' });
+  expect(planRepair(found, { from: 'a' })).toEqual({ type: 'recover' });
+});

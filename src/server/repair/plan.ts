@@ -1,7 +1,16 @@
 import type { KnownMembers } from '../../api/index.ts';
 import { type ClusterState, isDeliberate } from '../../kv/index.ts';
 import { type CopyReport, isAhead } from '../recovery/copy-report.ts';
-import { type Copy, copiesIn, copiesOf, isSameLife, lacks, newestOf, reportsOf } from './copies.ts';
+import {
+  type Copy,
+  copiesIn,
+  copiesOf,
+  holds,
+  isSameLife,
+  lacks,
+  newestOf,
+  reportsOf,
+} from './copies.ts';
 import type { OwnCopy, Peer, RepairFacts } from './facts.ts';
 
 /*
@@ -32,7 +41,7 @@ export type Obstacle =
   | 'running'
   /** It runs in a majority, so it should not be stopped. The named members hold another life. */
   | 'serving'
-  /** It belongs to the chosen member's cluster, which has no majority without it. */
+  /** The chosen member has no majority without this one. The named voters do not run. */
   | 'needed'
   /** The chosen member runs, and needs the named voters for a majority. */
   | 'noMajority'
@@ -44,6 +53,8 @@ export type Obstacle =
   | 'newerElsewhere'
   /** The named members hold data that cannot be compared. */
   | 'choose'
+  /** The cluster may have other members, and no file or setting names them. */
+  | 'unlisted'
   /** The named members listen, but tell nothing. */
   | 'unclear'
   /** The chosen member is in no running majority, or does not lead it. */
@@ -81,7 +92,17 @@ export function planRepair(facts: RepairFacts, choice: RepairChoice = {}): Repai
     return own.type === 'copy' && !own.copy.isRemoved ? { type: 'recover' } : blocked('notUsable');
   }
   if (servers.length > 0) return besideMajority(facts, servers, choice.from);
-  return choice.from === undefined ? withoutMajority(facts) : besideMinority(facts, choice.from);
+  const { from } = choice;
+  const plan = from === undefined ? withoutMajority(facts) : besideMinority(facts, from);
+  return plan.type !== 'nothing' && mayHaveOthers(facts) ? blocked('unlisted') : plan;
+}
+
+/** True if a majority may run that this command cannot ask. */
+function mayHaveOthers({ own, peers }: RepairFacts): boolean {
+  const { finding = null, isCut = false } = own.type === 'copy' ? own.copy : {};
+  // Only a peer causes a finding, except that an interrupted repair marks a log that it cuts.
+  const hasMetPeer = finding === 'diverged' || (finding === 'olderCopy' && !isCut);
+  return peers.length === 0 && (hasMetPeer || own.isListInDoubt === true);
 }
 
 function whileRunning(facts: RepairFacts, { from, restore }: RepairChoice): RepairPlan {
@@ -107,11 +128,11 @@ function besideMinority(facts: RepairFacts, from: string): RepairPlan {
   if (source === undefined) return blocked('notServing');
   const { report, known } = source;
   const isFellow = own.type === 'copy' && isSameLife(own.copy.cluster, report.cluster);
-  if (isFellow && !hasRival(facts, [source]) && withOwnVote(facts, own.copy)?.type === 'nothing') {
-    return blocked('needed');
-  }
   const voters = known.members.filter((each) => each.role === 'voter' && each.name !== name);
   const stopped = voters.filter((each) => !all.some((peer) => peer.name === each.name));
+  if (isFellow && !hasRival(facts, [source]) && withOwnVote(facts, own.copy)?.type === 'nothing') {
+    return blocked('needed', stopped);
+  }
   return stopped.length > 0 ? blocked('noMajority', stopped) : blocked('notServing');
 }
 
@@ -190,7 +211,7 @@ function withoutMajority(facts: RepairFacts): RepairPlan {
     isForked ||
     (isBackupUnread && best !== undefined) ||
     all.some(isApart) ||
-    copy?.isOutvoted === true
+    (copy !== null && isDoubted(copy, all))
   ) {
     const names = new Set(all.flatMap(({ peer }) => peer ?? []));
     return { type: 'blocked', obstacle: 'choose', names: [...names] };
@@ -198,6 +219,17 @@ function withoutMajority(facts: RepairFacts): RepairPlan {
   if (best === undefined) return blocked('noCopy');
   if (best.peer !== null) return blocked('newerElsewhere', [{ name: best.peer }]);
   return best.file === null ? { type: 'recover' } : { type: 'restore', path: best.file.path };
+}
+
+/**
+ * True if only the operator may choose this copy. A state without its log has no earlier terms, so
+ * its higher term does not show that it has the writes of a peer.
+ */
+function isDoubted(copy: OwnCopy, all: readonly Copy[]): boolean {
+  if (copy.isOutvoted || copy.mismatch !== null) return true;
+  const [own] = all;
+  if (own === undefined || !(copy.isCut || copy.isRefilling)) return false;
+  return all.some((each) => each.peer !== null && holds(own, each, each.committedIndex) === null);
 }
 
 /** A plan that keeps the life, if this member's vote completes a majority; else null. */
@@ -210,7 +242,7 @@ function withOwnVote({ peers }: RepairFacts, copy: OwnCopy): RepairPlan | null {
       isSameLife(report.cluster, copy.cluster) &&
       known.members.some((member) => member.memberId === memberId),
   );
-  if (copy.isOutvoted) return null;
+  if (copy.isOutvoted || copy.mismatch !== null) return null;
   // The marks of the others may be removed in the same way.
   const marked = isMarked ? reportsOf(peers).filter(({ state }) => state === 'damaged') : [];
   if (1 + fellows.length + marked.length <= voters.length / 2) return null;
@@ -250,8 +282,8 @@ function lifeOf(peer: Peer | null): ClusterState | null {
   return peer?.answer.type === 'report' ? peer.answer.report.cluster : null;
 }
 
-function isIntact({ finding, isCut, isMarked, isRemoved }: OwnCopy): boolean {
-  return finding === null && !isCut && !isMarked && !isRemoved;
+function isIntact({ finding, mismatch, isCut, isMarked, isRemoved }: OwnCopy): boolean {
+  return finding === null && mismatch === null && !isCut && !isMarked && !isRemoved;
 }
 
 function blocked(obstacle: Obstacle, peers: readonly { name: string }[] = []): RepairPlan {

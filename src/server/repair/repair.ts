@@ -1,5 +1,6 @@
 import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
+import type { MemberRecord } from '../../api/index.ts';
 import {
   type Disk,
   DiskError,
@@ -23,10 +24,10 @@ import { openSecured } from '../config/secured-ports.ts';
 import { resolveTls } from '../config/tls.ts';
 import { askPeerForMembers } from '../member/peer-links.ts';
 import { askClientPorts } from '../membership/join.ts';
-import { readNote } from '../membership/members-file.ts';
+import { hasState, isDiscarded, readNote } from '../membership/members-file.ts';
 import { keptDataText, layoutOf, wrongLayout } from '../recovery/foreign-data.ts';
 import { readFormerNames } from '../recovery/former-members.ts';
-import { inspectDirectory } from '../recovery/start-check.ts';
+import { type Inspection, inspectDirectory } from '../recovery/start-check.ts';
 import { ConfigError, type ServerOptions } from '../settings/options.ts';
 import { localhostAddress } from '../settings/own-address.ts';
 import { bindAddress, parseUrl } from '../settings/url.ts';
@@ -88,6 +89,8 @@ export class Repair {
   readonly #closers = new Closers();
   #lock: DiskLock | null = null;
   #saved: readonly SavedFile[] = [];
+  /** The members that only the state or the log names. */
+  #unlisted: readonly MemberRecord[] = [];
 
   private constructor(options: RepairOptions, config: ServerConfig, dataDir: string) {
     this.#options = options;
@@ -121,18 +124,18 @@ export class Repair {
     const isMissing = !existsSync(dataDir);
     const isLocked = !isMissing && !(await this.#tryLock());
     const directory = await inspectDirectory(disk, dataDir);
-    const { self, peers } = await this.askAround(isLocked);
+    let { self, peers } = await this.askAround(isLocked);
     const isRunning = isLocked || isWaiting(self);
     // The rows matter only if this directory may have to continue.
     const isNeeded = !isRunning && serving(running(peers)).length === 0;
     const checksRows = isNeeded && choice.restore === undefined;
-    let own: OwnDirectory = { type: isRunning ? 'running' : 'empty' };
-    if (!isRunning && (await layoutOf(disk, dataDir)) === 'restoring') {
-      const said = 'a restore was interrupted, and should be repeated';
-      own = { type: 'unreadable', reason: said + (await keptDataText(disk, dataDir)), end: null };
-    } else if (!isRunning && !directory.isForeign && directory.member !== 'none') {
-      own = await readOwnCopy(this.#stopped, checksRows || self?.answer.type === 'report');
-    }
+    const own: OwnDirectory = isRunning
+      ? { type: 'running' }
+      : await this.#readOwn(directory, checksRows || self?.answer.type === 'report');
+    const asked = [this.#config.name, ...peers.map(({ name }) => name)];
+    const recorded = own.type === 'copy' && own.isListInDoubt === true ? own.copy.members : [];
+    this.#unlisted = recorded.filter(({ name }) => !asked.includes(name));
+    if (this.#unlisted.length > 0) ({ self, peers } = await this.askAround(isLocked));
     this.#saved = await listSaved(disk, dataDir, cacheDir);
     const index = own.type === 'copy' ? own.copy.end.index : 0;
     const isStartRefused =
@@ -152,6 +155,24 @@ export class Repair {
     return { name: this.#config.name, dataDir, ...found, ...answers };
   }
 
+  async #readOwn(directory: Inspection, checksRows: boolean): Promise<OwnDirectory> {
+    const { disk, dataDir } = this.#stopped;
+    if ((await layoutOf(disk, dataDir)) === 'restoring') {
+      const said = 'a restore was interrupted, and should be repeated';
+      return { type: 'unreadable', reason: said + (await keptDataText(disk, dataDir)), end: null };
+    }
+    if (directory.isForeign) return { type: 'empty' };
+    if (directory.member !== 'none') return await readOwnCopy(this.#stopped, checksRows);
+    if (!(await hasState(disk, dataDir)) || (await isDiscarded(disk, dataDir))) {
+      return { type: 'empty' };
+    }
+    // Only the state is left, so the ids come from the flags. They must be those of its member.
+    const own = await readOwnCopy(this.#stopped, checksRows);
+    if (own.type !== 'copy' || own.copy.voters.includes(this.#config.memberId)) return own;
+    const reason = 'only its state is left, and these settings describe none of its voters';
+    return { type: 'unreadable', reason, end: null, isListInDoubt: true };
+  }
+
   /** Asks every member that the directory, the settings or another member names. */
   async askAround(isRunning = false): Promise<Pick<RepairFacts, 'self' | 'peers'>> {
     const { settings, timeoutMs, signal } = this.#options;
@@ -167,7 +188,7 @@ export class Repair {
     const asking = { clock: io.clock, timeoutMs, signal, ask };
     const noted = await readNote(io.disk, this.#stopped.dataDir);
     const joined = settings.join && (await askClientPorts(settings, settings.join));
-    const lists = [config.members, noted?.members, settings.initialCluster];
+    const lists = [config.members, noted?.members, settings.initialCluster, this.#unlisted];
     const listed = [...lists, joined === 'locked' ? [] : joined?.members].flatMap((it) => it ?? []);
     const { name, members, memberId } = config;
     const [url] = members.find((each) => each.memberId === memberId)?.peerUrls ?? [];

@@ -73,7 +73,10 @@ export class SnapshotCheck {
       const meta = decodeSnapshotMeta(this.#parser.meta ?? new Uint8Array(0));
       const { position, stateHash, keys, sessions, leases } = this.#census.finish();
       if (!isStateOf(meta, position) || stateHash !== position.stateHash) {
-        throw new Error('snapshot: its rows do not match its header; take another one');
+        throw new Error(
+          'snapshot: its rows do not match its header, so the state of its member may be ' +
+            'damaged; take one from another member',
+        );
       }
       const sha256 = Buffer.from(this.#tail).toString('hex');
       return { ...meta, keys, sessions, leases, ...totals, sha256 };

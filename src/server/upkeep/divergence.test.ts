@@ -14,8 +14,11 @@ class World {
   /** The empty entries that members have asked for. */
   advances = 0;
 
+  readonly voters: bigint[];
+
   constructor(size: number) {
     const voters = Array.from({ length: size }, (_, i) => BigInt(i + 1));
+    this.voters = voters;
     this.states = voters.map(() => '00'.repeat(16));
     this.members = voters.map(
       (memberId, i) =>
@@ -45,6 +48,16 @@ let world: World;
 afterEach(() => world.close());
 
 describe('members that compare their states', () => {
+  test('report a member that differs only until it is removed', () => {
+    world = new World(2);
+    world.states[1] = '11'.repeat(16);
+    for (const member of world.members) member.applied(16);
+    world.clock.advance(1_000);
+    expect(world.members[0]?.disagreeing).toEqual([2n]);
+    world.voters.pop();
+    expect([world.members[0]?.disagreeing, world.members[0]?.isInDoubt]).toEqual([[], false]);
+  });
+
   test('say nothing while they are equal, however far they are apart', () => {
     world = new World(3);
     for (let index = 1; index <= 320; index++) {

@@ -16,6 +16,14 @@ const DISPUTES_MAX = 64;
 /** A differing member is no longer reported after it has been silent this long. */
 const FINDING_MS = 60_000;
 
+/** All releases write these words into the note of damage, if a majority has another state. */
+const OUTVOTED = 'differs from that of';
+
+/** Whether a state's note of damage comes from this comparison. Intact rows do not refute it. */
+export function isOutvoted(damage: string | null): boolean {
+  return damage?.includes(OUTVOTED) === true;
+}
+
 export interface DivergenceParts {
   readonly memberId: MemberId;
   /** Read again for each comparison: members come and go. */
@@ -86,7 +94,10 @@ export class Divergence {
     const oldMs = this.#parts.clock.nowMs() - FINDING_MS;
     const newest = this.#newest?.index ?? 0;
     const isCurrent = ({ index, foundMs }: Finding): boolean => index >= newest || foundMs > oldMs;
-    return [...this.#findings].filter(([, finding]) => isCurrent(finding)).map(([id]) => id);
+    const { voters } = this.#parts;
+    return [...this.#findings].flatMap(([id, it]) =>
+      voters.includes(id) && isCurrent(it) ? id : [],
+    );
   }
 
   /** True if some state differs, and no majority has shown since that it shares this one. */

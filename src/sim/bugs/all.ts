@@ -10,6 +10,7 @@ import { LOSS_BUGS } from './losses.ts';
 import { MACHINE_BUGS } from './machine.ts';
 import { MEMBER_BUGS } from './members.ts';
 import { MESSAGE_BUGS } from './messages.ts';
+import { PART_BUGS } from './parts.ts';
 import { RAFT_BUGS } from './raft.ts';
 import { RESOURCE_BUGS } from './resources.ts';
 import { CLIENT_BUGS, SERVICE_BUGS } from './service.ts';
@@ -30,6 +31,7 @@ export const BUGS: readonly Bug[] = [
   ...INSIDE_BUGS,
   ...SNAPSHOT_BUGS,
   ...LOSS_BUGS,
+  ...PART_BUGS,
   ...LIFE_BUGS,
   ...FOUNDER_BUGS,
   ...MACHINE_BUGS,

@@ -151,13 +151,17 @@ export const LOSS_BUGS: readonly Bug[] = [
   {
     name: 'a diverged member is repaired like a damaged one',
     patches: [
-      { file: 'raft/history.js', find: "HistoryError('diverged'", put: "HistoryError('olderCopy'" },
+      {
+        file: 'raft/history.js',
+        find: "return false;\n    throw new HistoryError('diverged'",
+        put: "return false;\n    throw new HistoryError('olderCopy'",
+      },
       {
         file: 'server/recovery/rejoin.js',
-        find: 'if (voterCount === 1)',
+        find: "assert(finding === 'olderCopy',",
         put:
-          'await rejoin(options, null);' +
-          " return await place.disk.remove(place.directory + '/wal/OLDER_COPY'); if (false)",
+          'await rejoin(options, null, await salvageOf(options, null));' +
+          " return await place.disk.remove(place.directory + '/wal/OLDER_COPY'); assert(true,",
       },
     ],
     run: after('all'),

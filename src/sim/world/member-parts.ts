@@ -83,4 +83,9 @@ export interface DiskCopy {
   isPrefix(): boolean;
   /** Restores the disk from the copy. */
   restore(): void;
+  /** Puts one part of the copy on a disk that lacks it. */
+  put(part: DirectoryPart): void;
 }
+
+/** The folders `wal` and `state`, and the file MEMBERS. */
+export type DirectoryPart = 'log' | 'state' | 'list';

@@ -16,6 +16,11 @@ const WRITE_US = 5_000;
 export class MembersNote {
   readonly #flags: Known;
   #noted: Known | null = null;
+  /** What the flags say if the file was deleted; null if it was not. */
+  #unnoted: Known | null = null;
+
+  /** A build up to 0.8.0 has written the file. */
+  isOfOlderBuild = false;
 
   constructor(flags: Known) {
     this.#flags = flags;
@@ -25,6 +30,7 @@ export class MembersNote {
   follow(world: World, process: Process, { members, firstVoters }: Members): void {
     world.schedule(process, { kind: 'io', delayUs: WRITE_US, label: '' }, () => {
       this.#noted = { members, firstVoters };
+      this.isOfOlderBuild = false;
     });
   }
 
@@ -36,22 +42,41 @@ export class MembersNote {
   /** Replaces the file's contents. Null removes the file. */
   replace(by: Known | null): void {
     this.#noted = by;
+    this.#unnoted = null;
+  }
+
+  /** Deletes the file. No flags name the other members of a member that has joined. */
+  lose(self: MemberId): void {
+    const { members, firstVoters } = this.#flags;
+    const own = members.flatMap((it) =>
+      it.memberId === self ? { ...it, role: 'voter' as const } : [],
+    );
+    this.#noted = null;
+    this.#unnoted = firstVoters === undefined ? this.#flags : { members: own, firstVoters };
   }
 
   get noted(): Known | null {
     return this.#noted;
   }
 
-  get config(): Pick<MemberOptions['config'], 'members' | 'voters' | 'peerOf' | 'isRecorded'> {
-    const { members, firstVoters } = this.#noted ?? this.#flags;
+  get config(): Partial<MemberOptions['config']> {
+    const { members, firstVoters } = this.#noted ?? this.#unnoted ?? this.#flags;
+    const stored = this.isOfOlderBuild ? 'olderBuild' : 'stored';
+    const listSource = this.#noted === null && this.#unnoted !== null ? 'flags' : stored;
     const voters = members.filter(({ role = 'voter' }) => role === 'voter');
     const isRecorded = firstVoters !== undefined;
-    return { members, voters: voters.map(({ memberId }) => memberId), peerOf, isRecorded };
+    return {
+      members,
+      voters: voters.map(({ memberId }) => memberId),
+      peerOf,
+      isRecorded,
+      listSource,
+    };
   }
 
   /** The peers that a member dials. */
   peersOf(self: MemberId): Peer[] {
-    const { members } = this.#noted ?? this.#flags;
+    const { members } = this.#noted ?? this.#unnoted ?? this.#flags;
     return members.filter(({ memberId }) => memberId !== self).map(peerOf);
   }
 }

@@ -22,6 +22,7 @@ import type { Shown } from '../oracles/oracle.ts';
 import { defectOf, isOfDamage, isOfOtherVoters, tracedLog } from '../oracles/utterances.ts';
 import { Violation } from '../violation.ts';
 import type { ClientDoor } from './client-network.ts';
+import { copyDisk } from './disk-copy.ts';
 import { HeldBack, NewId, startEmpty } from './empty-start.ts';
 import { Holdings, holdingClock } from './holdings.ts';
 import { linkPeers, openDoor, optionsOf } from './member-links.ts';
@@ -81,6 +82,9 @@ export class SimMember {
   #isRemoved = false;
   #isWiped = false;
   #refusals = 0;
+  #isComposed = false;
+  /** The message with which it last refused a composed directory; null if it has not. */
+  refusal: string | null = null;
   /** Called when it begins to discard its life. */
   onDiscard = (): void => {};
   #closePort = (): void => {};
@@ -179,7 +183,9 @@ export class SimMember {
       if (opening !== undefined) note.begin(opening.membership);
       const own = { host, holdings, note, dataDir, io, engines, opening };
       const onDefect = (error: unknown): void => this.#exit(process, error);
-      const options = { ...optionsOf(own, this.#parts), onDefect };
+      // The operator takes the flag that the last refusal has offered.
+      const truncateDamagedLog = this.refusal?.includes('--truncate-damaged-log');
+      const options = { ...optionsOf(own, this.#parts), onDefect, truncateDamagedLog };
       return openMember(options, (error) => {
         if (error instanceof EmptyLifeError) this.#discard(options, error);
         else this.#exit(process, error);
@@ -347,22 +353,16 @@ export class SimMember {
 
   /** Copies the disk as it is, to be given to the member again when it is down. */
   copyDisk(): DiskCopy {
-    const { oracle } = this.#parts;
-    const image = this.device.copy();
-    const engines = this.stateDevice.copy();
-    const shadow = oracle.copyOf(this.id);
-    const { note } = this.#machine;
-    const { noted } = note;
-    return {
-      isPrefix: () => oracle.isPrefix(this.id, shadow),
-      restore: () => {
-        this.#memory.lose({ isRolledBack: true });
-        oracle.rollBack(this.id, shadow);
-        this.device.replace(image);
-        this.stateDevice.replace(engines);
-        note.replace(noted);
-      },
-    };
+    const onRestore = (): void => this.#memory.lose({ isRolledBack: true });
+    return copyDisk(this, { ...this.#parts, note: this.#machine.note, onRestore });
+  }
+
+  /** Empties the disk for parts of copies. From now on, the member stays down after a refusal. */
+  clearForParts({ isOfOlderBuild }: { readonly isOfOlderBuild: boolean }): void {
+    this.wipe();
+    this.#machine.note.lose(this.id);
+    this.#machine.note.isOfOlderBuild = isOfOlderBuild;
+    this.#isComposed = true;
   }
 
   restartAfter(delayMs: number): void {
@@ -452,6 +452,10 @@ export class SimMember {
     if (isRemoval || reason instanceof JoinError) {
       if (++this.#refusals >= REFUSALS_MAX) return this.#giveUp();
       return this.restartAfter(this.#stream.between(100, 3_000));
+    }
+    if (this.#isComposed && (isOfDamage(reason) || isOfOtherVoters(reason))) {
+      this.refusal = reason.message;
+      return;
     }
     if (this.#isDiskGivenUp(reason)) {
       this.wipe();

@@ -1,0 +1,37 @@
+import {
+  HistoryError,
+  isSoleVoter,
+  type MemberId,
+  type Message,
+  membersOf,
+  type Raft,
+} from '../raft/index.ts';
+
+/*
+ * No cluster grows without its sole voter, so that member knows every member that its cluster has
+ * ever had. If another one campaigns or leads, the sole voter was reverted to before the growth.
+ * The core cannot tell such a member from a removed one, and a lone peer sends no entries that the
+ * core could compare (docs/internals/decisions/0026).
+ */
+
+/**
+ * @param isNewcomer see `ReplicaOptions.isNewcomer`
+ * @throws HistoryError
+ */
+export function checkLaterVoter(
+  message: Message,
+  raft: Raft,
+  applied: number,
+  isNewcomer: (memberId: MemberId) => boolean,
+): void {
+  const { from, type, term } = message;
+  // A PreVote of term 0 only asks for the term, which a learner does too.
+  if ((type !== 'preVote' && type !== 'heartbeat') || term === 0) return;
+  // The owner knows the members only up to the last applied entry.
+  if (!raft.isConfirmed || applied < raft.commitIndex) return;
+  const conf = raft.confState;
+  if (!isSoleVoter(conf, raft.id) || membersOf(conf).includes(from)) return;
+  if (!isNewcomer(from)) return;
+  const reason = `member ${from.toString(16)} votes in this cluster, but this log has never had it`;
+  throw new HistoryError('diverged', reason);
+}

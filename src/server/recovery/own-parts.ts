@@ -1,0 +1,31 @@
+import type { LogOutline } from '../../wal/index.ts';
+import { type DirectoryParts, judgeParts, type Verdict } from '../base/directory-parts.ts';
+import type { ServerConfig } from '../config/config.ts';
+import type { MemberState } from '../state/state.ts';
+
+/* Connects `judgeParts` to the state and the settings of a key/value member. */
+
+export type ListConfig = Pick<ServerConfig, 'memberId' | 'confState'> &
+  Partial<Pick<ServerConfig, 'voters' | 'listSource'>>;
+
+/** Stands for a state that is missing or damaged. */
+export const NO_STATE: DirectoryParts['state'] = {
+  index: 0,
+  term: 0,
+  confState: null,
+  removed: [],
+  hasLife: false,
+};
+
+/** Call it before any entry is applied. */
+export function statePartOf({ durable, machine }: MemberState): DirectoryParts['state'] {
+  return { ...durable, removed: machine.members?.removed ?? [], hasLife: machine.life !== null };
+}
+
+export function judgeMember(
+  { memberId, confState, voters = confState.voters, listSource = 'stored' }: ListConfig,
+  state: DirectoryParts['state'],
+  log: LogOutline,
+): Verdict {
+  return judgeParts({ state, log, list: { memberId, voters, source: listSource } });
+}

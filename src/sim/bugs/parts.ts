@@ -1,0 +1,75 @@
+import type { Composition } from '../plan.ts';
+import type { Bug } from './bug.ts';
+import type { Patch } from './patch.ts';
+
+const PARTS = 'server/base/directory-parts.js';
+
+/** The run before the composition is over at once. */
+function bug(name: string, composition: Composition, patch: Patch): Bug {
+  const run = { members: 1, safetyMs: 1_000, faults: [], watchers: 0, holders: 0, composition };
+  return { name, patches: [patch], run };
+}
+
+/** Mistakes with a directory whose parts are from different times or histories. */
+export const PART_BUGS: readonly Bug[] = [
+  bug("a state may contradict the log's committed entries", 'swapped', {
+    file: PARTS,
+    find: 'contradiction(parts) ??',
+    put: '',
+  }),
+  bug('a state after the end of the log replaces it, whatever its term', 'swapped', {
+    file: PARTS,
+    find: 'if (starts.findLast((start) => start.index <= index)?.term === term)',
+    put: 'if (true)',
+  }),
+  bug("an older build's log takes a state of a term that it never reached", 'founded', {
+    file: PARTS,
+    find: ' && term <= log.term',
+    put: '',
+  }),
+  bug('a log from before the growth outweighs the list of members', 'grown', {
+    file: PARTS,
+    find: 'if (!isListAhead(parts, confs))',
+    put: 'if (true)',
+  }),
+  bug('a short list of members proves a small cluster', 'grown', {
+    file: 'server/recovery/rejoin.js',
+    find: ' && verdict.isListWhole',
+    put: '',
+  }),
+  bug("the floor of a fresh log is below its state's term", 'swapped', {
+    file: 'wal/salvage.js',
+    find: 'Math.max(floor, baseTerm)',
+    put: 'floor',
+  }),
+  bug('an older copy replays its log onto any state', 'swapped', {
+    file: 'server/recovery/older-copy.js',
+    find: 'verdict.entries.filter(',
+    put: 'salvage.entries.filter(',
+  }),
+  bug('a reverted founder ignores a voter that it has never had', 'founder', {
+    file: 'replica/later-voter.js',
+    find: 'if (!isNewcomer(from))',
+    put: 'if (true)',
+  }),
+  bug('a reverted founder ignores the objection of a former learner', 'founder', {
+    file: 'raft/history.js',
+    find: 'checkObjection(state, message.from);',
+    put: ';',
+  }),
+  bug('a reverted founder votes for a member that lags', 'founder', {
+    file: 'raft/election.js',
+    find: ' || isSoleVoter(state.log.conf, state.id)',
+    put: '',
+  }),
+  bug('a reverted founder takes the next term of its grown cluster', 'founder', {
+    file: 'raft/roles.js',
+    find: 'if (!isSoleVoter(state.log.conf, state.id))',
+    put: '',
+  }),
+  bug('a reverted founder disputes a leader, and elects itself again', 'founder', {
+    file: 'raft/history.js',
+    find: 'if (isSoleVoter(state.log.conf, state.id))',
+    put: 'if (false)',
+  }),
+];
