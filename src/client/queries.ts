@@ -9,6 +9,7 @@ import { RISKY, rejectUnknownOptions, warnUnknownOptions } from './option-names.
 import { CALL_NAMES, type CallOptions } from './options.ts';
 import { checkPageOrder } from './page-order.ts';
 import { RANGE_NAMES, type RangeOptions, rangeOf, type Span } from './request.ts';
+import { noteReader } from './origin.ts';
 import { expectType, type RangeOutcome, rangeOutcomeOf } from './result.ts';
 import {
   type As,
@@ -153,5 +154,7 @@ export async function range<A extends ValueAs>(
   const answer = await core.ask('range', query, options);
   const result = expectType(answer, 'range', wanted('range', {}));
   checkPageOrder(core, query.query, result);
-  return rangeOutcomeOf(result, formatOf(core, options));
+  const outcome = rangeOutcomeOf(result, formatOf(core, options));
+  for (const entry of outcome.entries) noteReader(entry, core);
+  return outcome;
 }

@@ -11,9 +11,9 @@ import type { Core } from './core.ts';
 import { CLERK_LIMITS } from './limits.ts';
 import { rejectUnknownOptions } from './option-names.ts';
 import { CALL_NAMES, type CallOptions } from './options.ts';
+import { noteReader } from './origin.ts';
 import { type RangeOptions, rangeOf, type Span } from './request.ts';
 import { type Entry, entryOf, expectType } from './result.ts';
-import type { Origin } from './shared-attempt.ts';
 import { type As, type Format, formatOf, type ValueAs } from './text.ts';
 
 /** Options of `clerk.scan`. `timeoutMs` applies to each page. */
@@ -33,7 +33,7 @@ const SCAN_NAMES: OptionNames<ScanOptions<As>> = {
 
 /** Lets `batch` read the keys of a scan in its own steps. Copies of the package share this type. */
 export interface ScanPlan {
-  readonly core: NonNullable<Origin['core']>;
+  readonly core: Core;
   /** The read that the caller has asked for. */
   readonly whole: Range;
   pages(part: Range): ReturnType<typeof pagesOf>;
@@ -63,7 +63,8 @@ export function scan<A extends ValueAs>(
   async function* entries(): AsyncGenerator<Entry<A>, void, undefined> {
     hasBegun = true;
     const { whole, pages, entryOf: decode } = plan();
-    for await (const { kvs } of pages(whole)) for (const kv of kvs) yield decode(kv);
+    for await (const { kvs } of pages(whole))
+      for (const kv of kvs) yield noteReader(decode(kv), core);
   }
   return Object.defineProperty(entries(), PLAN, { value: () => (hasBegun ? null : plan()) });
 }

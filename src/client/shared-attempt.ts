@@ -19,6 +19,7 @@ import {
 import { concatBytes, equalBytes } from '../lib/index.ts';
 import type { Change, Recorder, Row, TransactionAttempt } from './attempt.ts';
 import type { Core } from './core.ts';
+import { isSameCluster, type Origin } from './origin.ts';
 
 /*
  * The items of a `batch` share one transaction, but each must behave as if it had its own. Nobody
@@ -43,14 +44,6 @@ type Call =
 /** The calls that one item has made. */
 export interface Recording {
   readonly calls: readonly Call[];
-}
-
-/** The key of a scan from which an item was made. */
-export interface Origin {
-  /** The clerk that made the scan. Null stands for the clerk of the batch. */
-  readonly core: Pick<Core, 'prefix' | 'life' | 'rivals'> | null;
-  readonly key: Uint8Array;
-  readonly modRevision: number;
 }
 
 const MEASURES = ['compares', 'success', 'failure', 'bytes'] as const;
@@ -311,9 +304,7 @@ export class SharedAttempt implements Recorder {
   /** Null if the key is in another cluster, or outside this clerk's namespace. */
   #rangeOf({ core: other, key }: Origin): KeyRange | null {
     if (other === null) return singleKey(key);
-    const { rivals, life } = this.#core;
-    // All views of one clerk have the same `rivals`.
-    if (rivals !== other.rivals && (life === null || life !== other.life)) return null;
+    if (!isSameCluster(this.#core, other)) return null;
     const own = renamed(key, other, this.#core);
     return own && singleKey(own);
   }

@@ -1,5 +1,5 @@
 import type { Clerk, Entry, Transaction, ValueAs } from '../../client/index.ts';
-import { type Origin, type ScanPlan, scanPlanOf } from '../../client/internal.ts';
+import { type Origin, readerOf, type ScanPlan, scanPlanOf } from '../../client/internal.ts';
 import { isBytes, utf8Bytes } from '../../lib/index.ts';
 import {
   check,
@@ -93,10 +93,11 @@ function sourceOf<T>(
   return new ListSource(items, { what, clock: context.clock, signal, itemKey, originOf, isScan });
 }
 
-/** Null unless the item is an entry of the store. */
+/** Null unless a clerk has read the item. An entry from a file tells nothing about this store. */
 function originIn(plan: ScanPlan | null, item: unknown): Origin | null {
-  if (typeof item !== 'object' || item === null || !('modRevision' in item)) return null;
+  const core = plan?.core ?? readerOf(item);
+  if (core === null) return null;
   const { key, modRevision } = item as Entry<ValueAs>;
   const bytes = typeof key === 'string' ? utf8Bytes(key) : key;
-  return isBytes(bytes) ? { core: plan?.core ?? null, key: bytes, modRevision } : null;
+  return isBytes(bytes) ? { core, key: bytes, modRevision } : null;
 }

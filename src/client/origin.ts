@@ -1,0 +1,54 @@
+/** The parts of a clerk that tell its cluster and its namespace. */
+export interface Namespace {
+  readonly prefix: Uint8Array;
+  /** Null if the cluster has reported none. */
+  readonly life: string | null;
+  /** All views of one clerk have the same object here. */
+  readonly rivals: object;
+}
+
+/** The stored key from which an item of a batch was made. */
+export interface Origin {
+  /** The clerk that has read the key. Null, from release 0.8.0, means the clerk of the batch. */
+  readonly core: Namespace | null;
+  readonly key: Uint8Array;
+  readonly modRevision: number;
+}
+
+/** False also if the cluster of two separate clerks reports no life, as etcd does. */
+export function isSameCluster(a: Namespace, b: Namespace): boolean {
+  return a.rivals === b.rivals || (a.life !== null && a.life === b.life);
+}
+
+/** Its constructor returns the given object, so a subclass adds its private fields to that. */
+class Existing {
+  constructor(object: object) {
+    // biome-ignore lint/correctness/noConstructorReturn: see the comment of the class
+    return object;
+  }
+}
+
+/** A private field is invisible to the application, and costs a read far less than a `WeakMap`. */
+class ReadEntry extends Existing {
+  readonly #reader: Namespace;
+
+  constructor(entry: object, reader: Namespace) {
+    super(entry);
+    this.#reader = reader;
+  }
+
+  static readerOf(item: object): Namespace | null {
+    return #reader in item ? item.#reader : null;
+  }
+}
+
+/** Remembers the clerk that has read a new entry, and returns that entry. */
+export function noteReader<T extends object>(entry: T, reader: Namespace): T {
+  new ReadEntry(entry, reader);
+  return entry;
+}
+
+/** Null unless `item` is the very object that `range` or `scan` has returned. */
+export function readerOf(item: unknown): Namespace | null {
+  return typeof item === 'object' && item !== null ? ReadEntry.readerOf(item) : null;
+}
