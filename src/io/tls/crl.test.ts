@@ -52,6 +52,21 @@ test('a list that revokes nothing is empty', async () => {
   for (const file of [empty, derOf(empty)]) expect(await revokedBy(file)).not.toContain(true);
 });
 
+test.each([undefined, 1])('a later list in DER may be tiny (version %s)', async (version) => {
+  const list = AsnConvert.parse(derOf(empty), CertificateList);
+  Object.assign(list.tbsCertList, { version, issuer: nameOf(['A']), crlExtensions: undefined });
+  list.signature = new ArrayBuffer(8);
+  const tiny = Buffer.from(AsnConvert.serialize(list));
+  expect(tiny.length).toBeLessThan(130);
+  for (const parts of [
+    [derOf(two), tiny],
+    [two, tiny, tiny],
+    [tiny, two],
+  ])
+    expect(await revokedBy(Buffer.concat(parts))).toEqual([true, true, false]);
+  await expect(revokedBy(Buffer.concat([two, tiny.subarray(0, -1)]))).rejects.toThrow('cut off');
+});
+
 test('all lists of a file count, each for its own issuer', async () => {
   // All authorities number alike.
   const others = [1, 2, 3].map(() => other.issue());

@@ -22,8 +22,12 @@ const CUT_LINE = /^(?:\xef\xbb\xbf)?[ \t]*(-----B.*|-{1,5}(?![\s\S]))/gm;
 /** DER, UTF-16 and zeroed blocks have such bytes. Some tools end a text with a single zero. */
 // biome-ignore lint/suspicious/noControlCharactersInRegex: they are what it looks for
 const BINARY = /[\x01-\x06]|\0[\s\S]/;
-/** A sequence of more than 127 bytes. No text begins like this. */
-const DER_START = /^(\s*)0[\x80-\x84]/;
+/**
+ * A sequence of more than 127 bytes, or a shorter one whose signed part begins with a version or an
+ * algorithm. No text begins like this.
+ */
+// biome-ignore lint/suspicious/noControlCharactersInRegex: they are the tags of DER
+const DER_START = /^(\s*)0(?:[\x80-\x84]|[\0-\x7f]0[\0-\x7f](?:\x02|0[\0-\x7f]\x06))/;
 /** The object identifier of the extension `certificateIssuer`, in DER. */
 const ISSUER_EXTENSION = Buffer.from('0603551d1d', 'hex');
 /** A longer value is taken for a list at once, because OpenSSL would block the event loop. */

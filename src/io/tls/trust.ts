@@ -48,7 +48,8 @@ export function certificateBlocks(bytes: Buffer): readonly string[] {
  * @throws Error for a broken certificate.
  */
 export function readTrust(bytes: Buffer): TrustedFile {
-  const text = bytes.toString('latin1').replace(/\r\n?/g, '\n');
+  // OpenSSL refuses empty lines, which would arise from line ends that were converted twice.
+  const text = bytes.toString('latin1').replace(/[\r\n](?:[ \t]*[\r\n])*/g, '\n');
   const found = [...text.matchAll(CERTIFICATE)].map(({ 0: block, index }) => {
     const certificate = new X509Certificate(block);
     const startsLine = LINE_START.test(text.slice(Math.max(0, index - 4), index));
