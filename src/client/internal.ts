@@ -23,8 +23,9 @@ export {
   runInScope,
   type Scope,
   scopesSince,
+  trackScopes,
 } from './coordination/scopes.ts';
-export { warnOfSelfWait } from './coordination/waiters.ts';
+export { warnOfSelfWait } from './coordination/self-waits.ts';
 export { ClerkCore } from './core.ts';
 export { eitherOf } from './either-signal.ts';
 export { asRefusal, hasCode, mayEnterAgain, traitsOf } from './error-traits.ts';

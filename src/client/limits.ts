@@ -52,8 +52,10 @@ export const CLERK_LIMITS = {
   sessionTtlMsMin: 1_000,
   /** First and longest pause before a refused removal of a released key is repeated. */
   removalPause: { firstMs: 50, maxMs: 2_000 },
-  /** A waiter warns after this time if its own clerk is the holder. */
+  /** A waiter warns after this time if it waits for the work that has called it. */
   selfWaitMs: 60_000,
+  /** A waiter warns after this time if one result of its clerk's `lock` or `elect` still holds. */
+  ownHolderWaitMs: 15 * 60_000,
   /** A silent cluster ends the wait for a lock at most so long after its `waitMs`. */
   waitSpareMs: 500,
   /** If fake timers end a `waitMs`, the cluster has this much real time for its answer. */

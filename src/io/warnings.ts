@@ -64,6 +64,12 @@ export const WARNINGS = {
       'JSON. The map keeps the last valid value.',
     advice: 'Correct the value, or listen to the event `invalid`.',
   },
+  QUORATE_LOCK_NAME: {
+    cause:
+      'A key with a time to live is stored below the name of a lock or an election, such as ' +
+      '`cart/tea` below `cart`. That key blocks the lock until it expires.',
+    advice: 'Give the lock a name under which nothing else is stored, such as `locks/cart`.',
+  },
   QUORATE_LOSSY_JSON: {
     cause:
       'You stored a value that JSON cannot represent, such as a `Map`, a `Set` or `NaN`. A ' +

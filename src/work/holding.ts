@@ -14,6 +14,7 @@ import {
   type Scope,
   type Stop,
   trackedCopyOf,
+  trackScopes,
   traitsOf,
   withoutTimeout,
 } from '../client/internal.ts';
@@ -281,10 +282,12 @@ function fencedBy(
 export async function inScope<T>(what: string, key: LeasedKey, hold: () => Promise<T>): Promise<T> {
   let isOpen = true;
   const scope: Scope = { what, key, isOpen: () => isOpen };
+  const untrack = trackScopes();
   try {
     return await runInScope(scope, hold);
   } finally {
     isOpen = false;
+    untrack();
     if (scope.isAbandoned === true) await new Promise(() => {});
   }
 }

@@ -49,6 +49,8 @@ export interface Row {
    * - `service`: it repeats, has a time limit, and runs until it is stopped.
    */
   readonly kind: 'lock' | 'leader' | 'claim' | 'service';
+  /** The call returns the held lock, so a wait for itself is reported later. */
+  readonly hasNoFunction?: true;
   /** Keys that make it wait. Default: a holder's, as any released client would put it. */
   readonly blockers?: (name: string) => string[];
   readonly prepare?: (clerk: Clerk, name: string) => Promise<unknown>;
@@ -148,7 +150,7 @@ function plain(take: (p: Program, options: Program['options']) => Promise<Lock |
       await held[Symbol.asyncDispose]().catch(p.onError);
     }
   };
-  return { kind: 'lock', prefix: queueOf, run };
+  return { kind: 'lock', hasNoFunction: true, prefix: queueOf, run };
 }
 
 function fenced(p: Program): (held: Held) => Promise<void> {

@@ -143,7 +143,9 @@ class Trial {
       await this.#strikeAt('releasing');
       this.#stop.abort();
     }
-    await this.#until('rules 4 and 6: the call ends', 8, () => this.#end !== null);
+    const isLong = fault === 'a hang' && row.hasNoFunction === true;
+    const lives = 8 + (isLong ? CLERK_LIMITS.ownHolderWaitMs / this.#setup.ttlMs : 0);
+    await this.#until('rules 4 and 6: the call ends', lives, () => this.#end !== null);
     await this.#healed;
     await this.#until('rule 2: the key goes', 1 / 4, async () => (await this.#keys()).length === 0);
     expect(await admin.getMany(blockers.slice(1)), 'rule 2: others stay').not.toContain(null);
@@ -215,7 +217,9 @@ class Trial {
   /** A lock waits for itself. Other work ignores even its signal. */
   async #hang(): Promise<void> {
     if (this.#row.kind !== 'lock') return await new Promise(() => {});
-    const signal = AbortSignal.timeout(CLERK_LIMITS.selfWaitMs + 1_000);
+    const { selfWaitMs, ownHolderWaitMs } = CLERK_LIMITS;
+    const hasWork = this.#row.hasNoFunction !== true;
+    const signal = AbortSignal.timeout((hasWork ? selfWaitMs : ownHolderWaitMs) + 1_000);
     await this.#row.run({ ...this.#program, options: { ...this.#program.options, signal } });
   }
 

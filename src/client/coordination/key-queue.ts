@@ -1,5 +1,6 @@
 import { KvError, wakesSuccessor } from '../../api/index.ts';
-import { sharedTimeLimit } from '../../lib/index.ts';
+import { warnOnce } from '../../io/index.ts';
+import { sharedTimeLimit, utf8String } from '../../lib/index.ts';
 import { keyText } from '../clarify.ts';
 import { eitherOf } from '../either-signal.ts';
 import { asRefusal, hasCode, mayEnterAgain } from '../error-traits.ts';
@@ -7,14 +8,14 @@ import { failPreparation } from '../in-doubt.ts';
 import { CLERK_LIMITS } from '../limits.ts';
 import type { CallOptions } from '../options.ts';
 import type { RangeOptions } from '../request.ts';
-import type { RangeOutcome } from '../result.ts';
+import type { Entry, RangeOutcome } from '../result.ts';
 import { forCoordination } from '../session/coordination.ts';
 import type { Bytes } from '../text.ts';
 import { type Holder, untilChange, withoutTimeout } from './holder.ts';
 import type { Lease } from './lease.ts';
 import { LeasedKey } from './leased-key.ts';
+import { warnOfSelfWait } from './self-waits.ts';
 import { WaitLimit } from './wait-limit.ts';
-import { warnOfSelfWait } from './waiters.ts';
 
 /*
  * The queue behind locks, elections and semaphores, with etcd's keys. A caller puts NAME/LEASE
@@ -41,6 +42,7 @@ export interface Entrant {
 /** A caller during its wait. Its signal also aborts at the end of `waitMs`. */
 type Waiter = Entrant & { readonly limit: WaitLimit | null };
 
+const SLASH = 0x2f;
 const OLDEST = { limit: CLERK_LIMITS.searchedKeysMax };
 
 /**
@@ -248,7 +250,7 @@ function untilMove(
   );
 }
 
-/** A key without a lease is taken as a mistake: `put backup/last` blocks the lock `backup`. */
+/** Any other key in the queue is taken as a mistake: `put backup/last` blocks the lock `backup`. */
 async function read(
   { clerk }: Holder,
   name: string,
@@ -257,11 +259,26 @@ async function read(
   const sorted = { sortBy: 'createRevision', keysOnly: true, as: 'bytes', ...options } as const;
   const found = await clerk.range({ prefix: `${name}/` }, sorted);
   const blocker = found.entries.find((entry) => entry.lease === undefined);
-  if (blocker === undefined) return found;
+  const stranger = blocker ?? found.entries.find((entry) => !isContender(entry));
+  if (stranger === undefined) return found;
   // The key may be the application's data, or the progress of a recipe such as `batch`.
   const other = JSON.stringify(`locks/${name}`);
   const advice = `take a name under which nothing else is stored, such as ${other}`;
-  const why = 'has no lease, so it would block this lock or election for ever';
-  const said = `the key ${keyText(blocker.key)} ${why}: ${advice}`;
-  throw new KvError('INVALID_ARGUMENT', `${name}: ${said}`);
+  const key = `${name}: the key ${keyText(stranger.key)}`;
+  if (blocker !== undefined) {
+    const why = 'has no lease, so it would block this lock or election for ever';
+    throw new KvError('INVALID_ARGUMENT', `${key} ${why}: ${advice}`);
+  }
+  // An error would stop a program that gets its lock once that key has expired.
+  const why = 'is no lock, but blocks this lock or election until it expires';
+  warnOnce('QUORATE_LOCK_NAME', `${key} ${why}: ${advice}`);
+  return found;
+}
+
+/** A contender's key ends with its lease. Some of etcd's clients write that as a decimal number. */
+function isContender({ key, lease = 0n }: Entry<'bytes'>): boolean {
+  const last = utf8String(key.subarray(key.lastIndexOf(SLASH) + 1)) ?? '';
+  const digits = last.toLowerCase().replace(/^0+/, '');
+  const ids = [BigInt.asIntN(64, lease), BigInt.asUintN(64, lease)];
+  return ids.some((id) => digits === id.toString(16) || digits === id.toString());
 }

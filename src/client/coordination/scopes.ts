@@ -1,11 +1,13 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { KvError } from '../../api/index.ts';
+import { isWorkerd } from '../on-fetch/workerd.ts';
 import type { Holder } from './holder.ts';
 import type { LeasedKey } from './leased-key.ts';
 
 /*
  * Tells a job's handler which locks and steps enclose the running code. A suspended run never
- * reaches its `finally`, so it would keep a lock for ever.
+ * reaches its `finally`, so it would keep a lock for ever. The scopes also tell a lock whether its
+ * own holder asks for it.
  */
 
 /** A lock, a permit or a claim that is held, or a step that runs. */
@@ -19,12 +21,32 @@ export interface Scope {
   isAbandoned?: boolean;
 }
 
-type Entered = { readonly scope: Scope; readonly serial: number };
+interface Entered {
+  readonly scope: Scope;
+  readonly serial: number;
+  /** The scope of `clerk.lock` also leaks into the callers of its holder. */
+  readonly mayLeak?: true;
+}
 
 const storage = new AsyncLocalStorage<readonly Entered[]>();
+const scoped = new WeakSet<object>();
 const locks = new WeakMap<object, Entered>();
-/** It stays 0 in a process without jobs, because the storage slows every promise on Node 20. */
+/** It stays 0 in a process without jobs. */
 let serial = 0;
+/** The calls of `trackScopes` that have not ended. */
+let tracked = 0;
+
+/**
+ * Records scopes in a process without jobs too, until the result is called. The storage is off
+ * otherwise, because it slows every promise on Node 20 and 22.
+ */
+export function trackScopes(): () => void {
+  tracked++;
+  return () => {
+    // A Cloudflare Worker lacks `disable`.
+    if (--tracked === 0 && serial === 0 && !isWorkerd()) storage.disable();
+  };
+}
 
 /** Returns the argument for `scopesSince`. A lock around a whole worker is not a handler's lock. */
 export function markScopes(): number {
@@ -37,7 +59,19 @@ export function scopesSince(mark: number): Scope[] {
 }
 
 export function runInScope<T>(scope: Scope, work: () => T): T {
-  return serial === 0 ? work() : storage.run([...openScopes(), { scope, serial }], work);
+  if (serial === 0 && tracked === 0) return work();
+  if (scope.key !== null) scoped.add(scope.key);
+  return storage.run([...openScopes(), { scope, serial }], work);
+}
+
+/** True for the key of a recipe, whose work `enclosingKeys` recognises. */
+export function hasOwnScope(key: object): boolean {
+  return scoped.has(key);
+}
+
+/** The keys of the recipes whose work has started the running code. */
+export function enclosingKeys(): LeasedKey[] {
+  return openScopes().flatMap(({ scope, mayLeak }) => (mayLeak ? [] : (scope.key ?? [])));
 }
 
 /** Covers the rest of the function that calls `clerk.lock`. Call this before the first `await`. */
@@ -51,7 +85,7 @@ export function enterLock<Key extends LeasedKey | null>(
   const isOpen = (): boolean =>
     scope.key === null ? isAcquiring : core.waiters.held.has(scope.key);
   const scope: Scope = { what: `lock "${name}"`, key: null, isOpen };
-  const entered = { scope, serial };
+  const entered: Entered = { scope, serial, mayLeak: true };
   const settle = (key: LeasedKey | null): void => {
     [isAcquiring, scope.key] = [false, key];
     if (key !== null) locks.set(key, entered);

@@ -1,6 +1,5 @@
-import { type Clock, RankedQueues, type Timer, warnOnce } from '../../io/index.ts';
+import { RankedQueues } from '../../io/index.ts';
 import { bytesKey } from '../../lib/index.ts';
-import { CLERK_LIMITS } from '../limits.ts';
 import type { CallOptions } from '../options.ts';
 
 /** The waits and holds of a clerk. Its namespaces share them, so each name begins with a scope. */
@@ -28,18 +27,4 @@ export function newWaiters(): Waiters {
 
 export function waitersWithin(waiters: Waiters, prefix: Uint8Array): Waiters {
   return { ...waiters, scope: waiters.scope + bytesKey(prefix) };
-}
-
-/** Warns if the same clerk holds an awaited key throughout a long wait. Cancel it afterwards. */
-export function warnOfSelfWait(
-  { clock, waiters }: { readonly clock: Clock; readonly waiters: Waiters },
-  what: string,
-  isAwaited: (fullKey: string) => boolean,
-): Timer {
-  const [beganMs, { selfWaitMs }] = [clock.nowMs(), CLERK_LIMITS];
-  return clock.setTimer(selfWaitMs, () => {
-    if (![...waiters.held].some(([key, ms]) => ms <= beganMs && isAwaited(key.fullKey))) return;
-    const said = `${what}: has waited ${selfWaitMs / 1_000} s for a holder in the same clerk`;
-    warnOnce('QUORATE_STALL', `${said}; if that holder awaits this call, both wait for ever`);
-  });
 }
