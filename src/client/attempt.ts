@@ -38,7 +38,7 @@ import { pagesOf } from './scan.ts';
  * can cause a needless conflict, but never hides one.
  */
 
-/** A stored key, or one that this attempt has put. The latter has no revision. */
+/** A stored key, or one that this attempt has written. The latter has no revision. */
 export type Row = Pick<KeyValue, 'key' | 'value'> & { readonly modRevision?: number };
 
 type Reader = Pick<Core, 'ask' | 'prefix' | 'replacement'>;
@@ -538,7 +538,9 @@ function withChanges(rows: readonly Row[], changes: readonly Change[]): Iterable
   const byName = new Map(rows.map((row) => [bytesKey(row.key), row]));
   for (const change of changes) {
     const name = bytesKey(change.key);
-    byName.set(name, changed(byName.get(name), change));
+    // Like a put, a change gives the row a revision that is not known yet.
+    const { key, value } = changed(byName.get(name), change);
+    byName.set(name, { key, value });
   }
   return byName.values();
 }

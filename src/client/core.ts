@@ -49,6 +49,7 @@ import { TtlLeases } from './session/ttl-leases.ts';
 import type { Write, Written } from './session/write-queue.ts';
 import { measured } from './telemetry.ts';
 import type { ValueAs } from './text.ts';
+import { writeWatcher } from './write-watch.ts';
 
 /** A clerk's clock, randomness and channels. */
 export interface ClerkIo {
@@ -195,6 +196,7 @@ export class ClerkCore {
     const earlier = seq === undefined ? null : this.#session.usedPlace(seq);
     const clarified = (message: string): string => clarify(message, asked, this.limits);
     let written: Promise<Written>;
+    const onWritten = writeWatcher()?.(this, asked);
     try {
       const patience = this.#patience(what, options);
       refuse(what, validateOperation(asked, this.limitsOf(seq)), clarified);
@@ -208,7 +210,9 @@ export class ClerkCore {
       throw earlier === null ? error : errorOfRepeat(error, earlier);
     }
     try {
-      return await measured(what, written);
+      const done = await measured(what, written);
+      if (done.answer.type !== 'txn' || done.answer.succeeded) onWritten?.();
+      return done;
     } catch (error) {
       // A shared lease may be gone, or hold keys that this user may no longer write.
       const code = error instanceof KvError ? error.code : null;

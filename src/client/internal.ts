@@ -14,6 +14,7 @@ export { leaseTtlOf } from './coordination/candidacy.ts';
 export { Grace, inheritLosses, noteHolder, onLossBehind, type Stop } from './coordination/grace.ts';
 export { type Holder, untilChange, withoutTimeout } from './coordination/holder.ts';
 export { acquire, type Entrant } from './coordination/key-queue.ts';
+export { Leases } from './coordination/lease.ts';
 export { LeasedKey } from './coordination/leased-key.ts';
 export { Renewal } from './coordination/renewal.ts';
 export {
@@ -40,5 +41,6 @@ export { COMMITS_UNTIL, IS_UNATTENDED, ON_NO_SPACE } from './retries.ts';
 export { rangeAfter, type ScanPlan, scanPlanOf } from './scan.ts';
 export { Fifo } from './session/fifo.ts';
 export { randomLeaseId } from './session/ttl-leases.ts';
-export type { Recording, SharedAttempt } from './shared-attempt.ts';
+export { operationWrites, type Recording, type SharedAttempt } from './shared-attempt.ts';
 export { lazyInstruments } from './telemetry.ts';
+export { watchWrites } from './write-watch.ts';

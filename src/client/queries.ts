@@ -7,9 +7,9 @@ import type { Core } from './core.ts';
 import { CLERK_LIMITS } from './limits.ts';
 import { RISKY, rejectUnknownOptions, warnUnknownOptions } from './option-names.ts';
 import { CALL_NAMES, type CallOptions } from './options.ts';
+import { noteReader } from './origin.ts';
 import { checkPageOrder } from './page-order.ts';
 import { RANGE_NAMES, type RangeOptions, rangeOf, type Span } from './request.ts';
-import { noteReader } from './origin.ts';
 import { expectType, type RangeOutcome, rangeOutcomeOf } from './result.ts';
 import {
   type As,

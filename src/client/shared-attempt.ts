@@ -6,6 +6,7 @@ import {
   type KeyRange,
   type KeyUse,
   KvError,
+  type Operation,
   overlaps,
   type Put,
   type Range,
@@ -52,6 +53,7 @@ type Size = Record<(typeof MEASURES)[number], number>;
 /** The state of the item that is running. */
 class Item {
   readonly calls: Call[] = [];
+  readonly queueCalls: Promise<unknown>[] = [];
   openReads = 0;
   /**
    * Steps and conditions do not see other writes, and reads do not see steps. So such an item is
@@ -167,7 +169,9 @@ export class SharedAttempt implements Recorder {
 
   mustEndFirst<T>(what: string, call: () => Promise<T>): Promise<T> {
     this.#item.usesQueue = true;
-    return this.#attempt.mustEndFirst(what, call);
+    const running = this.#attempt.mustEndFirst(what, call);
+    this.#item.queueCalls.push(running);
+    return running;
   }
 
   /** The commit holds only if the origin of the present item is unchanged. */
@@ -210,7 +214,8 @@ export class SharedAttempt implements Recorder {
     return this.#attempt.failure !== null;
   }
 
-  get item(): Readonly<Pick<Item, 'calls' | 'hasClash' | 'mustBeAlone' | 'usesQueue'>> {
+  /** Release 0.8.0 lacks `queueCalls`. */
+  get item(): Readonly<Omit<Item, 'queueCalls'> & Partial<Item>> {
     return this.#item;
   }
 
@@ -407,11 +412,19 @@ function usesIn(step: TxnOperation): readonly KeyUse[] {
 }
 
 function mayWrite(call: Call, range: KeyRange): boolean {
-  return usesOf(call).some((use) =>
-    use.effect === 'sets'
-      ? isInside(use.key, range)
-      : use.effect !== 'none' && overlaps(use.range, range),
-  );
+  return usesOf(call).some((use) => writes(use, range));
+}
+
+/** True if the operation is a put, an append or a transaction that may write into the range. */
+export function operationWrites(operation: Operation, range: KeyRange): boolean {
+  const isStep =
+    operation.type === 'put' || operation.type === 'append' || operation.type === 'txn';
+  return isStep && usesIn(operation).some((use) => writes(use, range));
+}
+
+function writes(use: KeyUse, range: KeyRange): boolean {
+  if (use.effect === 'sets') return isInside(use.key, range);
+  return use.effect !== 'none' && overlaps(use.range, range);
 }
 
 /** A write of the same value counts as a change too, because it may renew a time to live. */

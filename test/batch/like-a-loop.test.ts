@@ -5,6 +5,7 @@ import { sleep } from '../../src/io/index.ts';
 import { sized } from '../../src/io/testing/variables.ts';
 import { batch, withLock } from '../../src/recipes/index.ts';
 import { BatchWorld, upTo } from '../../src/recipes/testing/batch-world.ts';
+import { checkLikeALoop, ledgers } from './ledgers.ts';
 
 /*
  * Without faults, a batch must read and write what a loop with one transaction for each item does.
@@ -98,4 +99,12 @@ test('a batch acts as a loop of transactions does, with one call for each item',
     expect(ends[1]).toEqual(ends[0]);
   });
   await fc.assert(property, { numRuns: sized({ quick: 5, wide: 60, full: 500 }) });
+});
+
+test('a batch ends as a loop of transactions does, also if an item throws or adds jobs', async () => {
+  const property = fc.asyncProperty(ledgers(sized({ quick: 12, wide: 80 })), async (items) => {
+    const world = new BatchWorld();
+    await world.run(checkLikeALoop(await world.clerk(), items));
+  });
+  await fc.assert(property, { numRuns: sized({ quick: 4, wide: 60, full: 500 }) });
 });

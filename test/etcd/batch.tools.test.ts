@@ -6,12 +6,65 @@ import { CLERK_LIMITS } from '../../src/client/limits.ts';
 import { Relay } from '../../src/io/testing/relay.ts';
 import { requireTools } from '../../src/io/testing/tools.ts';
 import { sized } from '../../src/io/testing/variables.ts';
+import { batch } from '../../src/recipes/index.ts';
 import { batchesAround, checkBatch, checkExpiredName } from '../batch/batches.ts';
 import { checkPlan, plans, type Site } from '../batch/generated.ts';
+import { checkLikeALoop, ledgers } from '../batch/ledgers.ts';
 import { checkMigration, migrations } from '../batch/migrations.ts';
 import { RealEtcd } from './real-etcd.ts';
 
 requireTools('etcd');
+
+/** Starts an etcd. The result connects a clerk to it. Both end with the test. */
+async function startEtcd(): Promise<() => Promise<Clerk>> {
+  const etcd = await RealEtcd.start(null, { logger: 'zap' });
+  onTestFinished(() => etcd.stop());
+  return async () => {
+    const endpoints = etcd.urls.client;
+    const clerk = await Clerk.connect({ endpoints, store: 'etcd', requestTimeoutMs: 60_000 });
+    onTestFinished(() => clerk.close());
+    return clerk;
+  };
+}
+
+test('on etcd, a batch ends as a loop of transactions does', async () => {
+  const clerk = await (await startEtcd())();
+  // The reads of an item that is taken back stay conditions, and etcd needs one for each key.
+  const teams = [0, 1, 0, 1, 0, 1].map((key, at) => [
+    { type: 'count', key } as const,
+    { type: at % 3 === 2 ? 'addOnce' : 'put', key } as const,
+  ]);
+  await checkLikeALoop(clerk.within('teams/'), teams);
+  let count = 0;
+  const property = fc.asyncProperty(ledgers(40), (items) =>
+    checkLikeALoop(clerk.within(`${count++}/`), items),
+  );
+  await fc.assert(property, { numRuns: sized({ quick: 6, wide: 20, full: 100 }) });
+});
+
+test.each(['the same', 'another'])(
+  'a migration scans %s etcd with a second clerk',
+  async (kind) => {
+    const connect = await startEtcd();
+    const [own, other] = [
+      await connect(),
+      await (kind === 'another' ? await startEtcd() : connect)(),
+    ];
+    for (const key of ['p/1', 'p/0']) await other.put(key, '7');
+    let calls = 0;
+    await batch(
+      own,
+      'b',
+      other.scan({ prefix: 'p/' }),
+      async ({ key, value }, tx) => {
+        if (++calls === 1) await own.put(key, '8');
+        tx.put(key, `${value}00`);
+      },
+      { itemKey: ({ key }) => key },
+    );
+    expect(await own.getMany(['p/0', 'p/1'])).toEqual([kind === 'another' ? '700' : '800', '700']);
+  },
+);
 
 test('on etcd, a batch stores each item once and in order, whatever ends its runs', async () => {
   const etcd = await RealEtcd.start(null, { logger: 'zap' });

@@ -58,7 +58,7 @@ export async function batch<T, D extends AnyFormat = 'text'>(
   name: string,
   items: Iterable<T> | AsyncIterable<T>,
   write: (item: T, tx: Transaction<D>, index: number) => unknown,
-  options: BatchOptions<T> = {},
+  options: BatchOptions<NoInfer<T>> = {},
 ): Promise<BatchProgress> {
   const context = contextOf('batch', clerk);
   check('batch: name', name, NAME);

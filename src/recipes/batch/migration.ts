@@ -7,11 +7,20 @@ import {
   singleKey,
 } from '../../api/index.ts';
 import type { Entry, ValueAs } from '../../client/index.ts';
-import { hasCode, keyText, type Origin, rangeAfter, type ScanPlan } from '../../client/internal.ts';
+import {
+  hasCode,
+  keyText,
+  type Namespace,
+  type Origin,
+  rangeAfter,
+  type ScanPlan,
+} from '../../client/internal.ts';
 import { equalBytes } from '../../lib/index.ts';
 import type { RecipeContext } from '../../work/index.ts';
 import { type Cursor, encodeCursor, type ListCursor, type MigrationCursor } from './cursor.ts';
 import { itemTextOf, ListHash } from './item-text.ts';
+import { OwnWrites } from './own-writes.ts';
+import { readerFor } from './scan-reader.ts';
 import type { Pending, Source } from './source.ts';
 
 /*
@@ -23,6 +32,8 @@ import type { Pending, Source } from './source.ts';
  * later place in the same span would be met again. A copy of the keys has other revisions, so the
  * cursor notes its own create revision before the first item. That takes a second commit.
  */
+
+const NO_BOUNDS = { minModRevision: null, maxModRevision: null, minCreateRevision: null };
 
 interface Found extends Pending<Entry<ValueAs>> {
   readonly kv: KeyValue;
@@ -36,6 +47,9 @@ export class MigrationSource implements Source<Entry<ValueAs>> {
   readonly #context: RecipeContext;
   readonly #cursorKey: string;
   readonly #span: string;
+  readonly #ownWrites = new OwnWrites();
+  /** See `readerFor`. Null before the first item. */
+  #reader: Namespace | null = null;
   /** The stored cursor that this call goes on from. */
   #known: Cursor | null = null;
   #after: Uint8Array | null = null;
@@ -67,12 +81,15 @@ export class MigrationSource implements Source<Entry<ValueAs>> {
       if (this.#known !== null) this.#created = await this.#readCreated();
       return [];
     }
+    if (kvs.length === 0) return [];
+    this.#reader ??= await readerFor(this.#context.clerk, this.#plan.core);
+    const reader = this.#reader;
     // An unchanged key keeps its recorded calls, unless its index has changed.
     const before = this.#pending;
     const portion = kvs.map((kv, at) => {
       const known = before[at];
       const isSame = known?.kv.modRevision === kv.modRevision && equalBytes(known.kv.key, kv.key);
-      return isSame ? known : this.#foundOf(kv);
+      return isSame ? known : this.#foundOf(kv, reader);
     });
     this.#pending = [...portion, ...before.slice(portion.length)];
     return portion;
@@ -94,27 +111,30 @@ export class MigrationSource implements Source<Entry<ValueAs>> {
       revision: this.#revision,
       created: this.#created,
       after: last && Buffer.from(last).toString('base64url'),
-      ended: this.#isAtEnd,
+      ended: this.#isAtEnd && this.#created !== null,
     };
   }
 
   pass(count: number): void {
     const cursor = this.cursorAfter(count);
     if (cursor !== null) this.#adopt(cursor);
+    for (const { kv } of this.#pending.slice(0, count)) this.#ownWrites.forget(kv.key);
     this.#pending = this.#pending.slice(count);
   }
 
   async catchUp(cursor: Cursor): Promise<void> {
     [this.#pending, this.#isAtEnd] = [[], false];
     if (cursor.v === 1) return await this.#convert(cursor);
-    if (cursor.span !== this.#span) {
+    await this.#expectNoCopy(cursor);
+    if (cursor.span !== this.#span && !(cursor.ended && (await this.#mayBeRenamed(cursor)))) {
       const said = `a scan with another span or direction has migrated ${cursor.done} keys`;
-      const advice = 'restore that scan, or choose another name if you mean other keys';
+      const renamed = cursor.ended ? '; if you have renamed those keys, remove this call' : '';
+      const advice = `restore that scan, or choose another name if you mean other keys${renamed}`;
       throw new KvError('INVALID_ARGUMENT', `${said} under this name: ${advice}`);
     }
-    await this.#expectNoCopy(cursor);
     this.#adopt(cursor);
-    // The other call has met no item, and its revision may be that of another cluster.
+    // A cursor without `created` may have been copied from another cluster, with its revision. No
+    // key is migrated yet, so this call can take its own revision as the start.
     if (this.#isStarting) this.#revision = null;
   }
 
@@ -149,11 +169,26 @@ export class MigrationSource implements Source<Entry<ValueAs>> {
     return (await this.#context.clerk.getEntry(this.#cursorKey))?.createRevision ?? null;
   }
 
+  /**
+   * The hash of the span includes the clerk's prefix. So it no longer fits after that prefix was
+   * renamed, which also gives the cursor's key another create revision.
+   */
+  async #mayBeRenamed({ created, revision }: MigrationCursor): Promise<boolean> {
+    const createdNow = await this.#readCreated();
+    if (created !== null) return created !== createdNow;
+    // Release 0.8.0 stored no `created` if the span was empty. Its result also fits this span if
+    // that was empty too. A cursor that is older than its start was imported from another cluster.
+    if (createdNow !== null && createdNow <= revision) return true;
+    const { whole, pages } = this.#plan;
+    const bounds = { ...NO_BOUNDS, maxCreateRevision: revision };
+    const { value: page } = await pages({ ...whole, limit: 1, keysOnly: true, bounds }).next();
+    return page?.kvs.length === 0;
+  }
+
   /** Copied keys may all look new, and the migration would end well without them. */
   async #expectNoCopy({ created, ended, done, after }: MigrationCursor): Promise<void> {
     if (ended || created === null || created === ((await this.#readCreated()) ?? created)) return;
-    const said =
-      'its progress was copied, as by an import, so it cannot tell old keys from new ones';
+    const said = 'its progress was copied or renamed, so it cannot tell old keys from new ones';
     const last = after === null ? null : keyText(Buffer.from(after, 'base64url'));
     const rest = 'so scan the rest under a new name, and skip keys that have the new form';
     const advice =
@@ -193,14 +228,15 @@ export class MigrationSource implements Source<Entry<ValueAs>> {
     return createRevision <= Number(this.#revision);
   }
 
-  #foundOf(kv: KeyValue): Found {
+  #foundOf(kv: KeyValue, reader: Namespace): Found {
     const plan = this.#plan;
     return {
       kv,
       // Each run gets its own copy, so the function may modify a parsed value.
       item: () => plan.entryOf({ ...kv, key: kv.key.slice(), value: kv.value.slice() }),
       label: () => `the key ${keyText(kv.key)}`,
-      origin: { core: plan.core, key: kv.key, modRevision: kv.modRevision },
+      watch: (call) => this.#ownWrites.watch([plan.core, reader], kv.key, call),
+      origin: { core: reader, key: kv.key, modRevision: kv.modRevision },
       recording: null,
       failure: null,
     };

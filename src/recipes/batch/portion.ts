@@ -1,6 +1,11 @@
 import { KvError } from '../../api/index.ts';
 import type { Transaction, ValueAs } from '../../client/index.ts';
-import { internalsOf, type Origin, type SharedAttempt } from '../../client/internal.ts';
+import {
+  internalsOf,
+  type Origin,
+  type Recording,
+  type SharedAttempt,
+} from '../../client/internal.ts';
 import { afterPromises, nextTick } from '../../io/index.ts';
 import { assert, utf8Bytes } from '../../lib/index.ts';
 import { type RecipeContext, warn } from '../../work/index.ts';
@@ -75,7 +80,10 @@ export class PortionWriter<T, D extends ValueAs> {
         this.finished = shared.count;
         if (shared.isFull(this.#limits.bytesMax) || context.clock.nowMs() >= endMs) break;
       }
+      const { queueCalls = [] } = shared.item;
       written = this.#close(portion, shared, isAwaited);
+      // The calls of a failed function can add nothing now, but they must end before the commit.
+      if (!isAwaited) await Promise.allSettled(queueCalls);
     } catch (cause) {
       throw current === undefined ? cause : new ItemError(current, cause);
     }
@@ -105,27 +113,29 @@ export class PortionWriter<T, D extends ValueAs> {
 
   /**
    * Makes the calls of one item. False if its function has failed after other items. The batch then
-   * stores those first, and does not run the function again: it might pass over the item this time.
+   * stores those first, and throws that error if the item's reads are still the same. It does not
+   * run the function again in that case, because the function might pass over the item this time.
    */
   async #run(pending: Pending<T>, shared: SharedAttempt, shown: Transaction<D>): Promise<boolean> {
     const { write, source } = this.#task;
     if (pending.failure !== null && shared.count > 0) return false;
-    if (pending.failure !== null) throw pending.failure.error;
-    const isReplayed = pending.recording !== null && (await shared.replay(pending.recording));
+    const { recording, failure } = pending;
+    const isReplayed = recording !== null && (await shared.replay(recording));
+    if (isReplayed && failure !== null) throw failure.error;
     if (isReplayed) return true;
-    pending.recording = null;
+    [pending.recording, pending.failure] = [null, null];
+    const call = (): unknown => write(pending.item(), shown, source.position + shared.count);
     let hasWaited = false;
     nextTick(() => {
       hasWaited = true;
     });
     try {
-      await write(pending.item(), shown, source.position + shared.count);
+      await (pending.watch?.(call) ?? call());
     } catch (error) {
-      const isOpen = (shared.openCall ?? shared.untilRead()) !== null;
-      if (shared.count === 0 || shared.hasFailed || isOpen) throw error;
-      const { hasClash, usesQueue } = shared.item;
+      if (shared.count === 0 || shared.hasFailed) throw error;
+      const { calls, hasClash, usesQueue } = shared.item;
       const mayBeOurs = hasClash || (usesQueue && error instanceof KvError);
-      if (!mayBeOurs) pending.failure = { error };
+      if (!mayBeOurs) [pending.failure, pending.recording] = [{ error }, readsIn(calls)];
       return false;
     }
     // An item that is alone may rely on reads outside `tx`, which see only committed items.
@@ -209,6 +219,12 @@ export class PortionWriter<T, D extends ValueAs> {
     assert(cursor !== null, 'a commit without progress');
     return encodeCursor(cursor);
   }
+}
+
+/** The calls that decide what a function has read. */
+function readsIn(calls: Recording['calls']): Recording {
+  const untilLast = calls.slice(0, calls.findLastIndex(({ type }) => type === 'read') + 1);
+  return { calls: untilLast.filter(({ type }) => type !== 'step' && type !== 'require') };
 }
 
 function labelsOf(portion: readonly Pending<unknown>[], count: number): string {

@@ -145,18 +145,19 @@ export class BatchRun<T, D extends ValueAs> {
     this.#isInDoubt ||= error instanceof KvError && error.outcome === 'unknown';
     this.#task.signal?.throwIfAborted();
     if (SESSION_ENDS.includes(code) && ++this.#sessionEnds < SESSION_ENDS_MAX) {
-      if (failed !== null) failed.failure = null;
+      if (failed !== null) forgetFailure(failed);
     } else if (failed !== null) {
       // A request of the function itself may succeed next time.
       const mayPass = isRefusal && !TIMEOUTS.includes(code) && code !== 'INVALID_ARGUMENT';
       if (!mayPass || limits.itemsMax === 1) throw this.#ofItem(failed, error);
-      failed.failure = null;
+      forgetFailure(failed);
       limits.shrinkTo(1);
     } else if (code === 'CONFLICT' && limits.itemsMax > 1) limits.shrinkTo(finished >> 1);
     else if (first === undefined) throw error;
     else if (TIMEOUTS.includes(code) && finished > 1) limits.startAgain();
     else if (TIMEOUTS.includes(code) || code === 'CLOSED' || !isRefusal) throw error;
-    else if (finished > 1) limits.shrinkTo(finished >> 1);
+    // Even beside one finished item, the reads of the next one may have caused the refusal.
+    else if (limits.itemsMax > 1) limits.shrinkTo(finished >> 1);
     else throw this.#ofItem(first, error);
     return { type: 'again' };
   }
@@ -175,6 +176,11 @@ export class BatchRun<T, D extends ValueAs> {
     const options = { cause: error, isOutcomeUnknown: error.outcome === 'unknown' };
     return new KvError(error.code, `${pending.label()}: ${said}`, options);
   }
+}
+
+/** The function runs again. The recording of a failed run lacks the item's later calls. */
+function forgetFailure(pending: Pending<unknown>): void {
+  if (pending.failure !== null) [pending.failure, pending.recording] = [null, null];
 }
 
 /** Adds a line to an error's stack, which logs and an uncaught error show. */

@@ -13,9 +13,11 @@ export interface Pending<T> {
   label(): string;
   /** Call it after the function. @throws KvError if the function could not run again. */
   expectUnchanged?(): void;
+  /** Makes each call of the function, to see its writes outside the transaction. */
+  watch?(call: () => unknown): Promise<unknown>;
   /** Null unless the item is an entry of a scan. */
   readonly origin: Origin | null;
-  /** The calls of its function, which a later transaction replays. */
+  /** The calls of its function, which a later transaction replays. With `failure`, its reads. */
   recording: Recording | null;
   /** True if an earlier run of its function has written to `tx`. */
   hasWritten?: boolean;
