@@ -298,6 +298,7 @@ export function queue(owner: Clerk, name: string, options: QueueOptions = {}): Q
       check(`${keys.what}: schedule: id`, id, SCHEDULE_ID);
       checkOptions(`${keys.what}: schedule`, spec, SCHEDULE_RULES);
       checkDeduplication(`${keys.what}: schedule`, spec);
+      void withProducer(async (producer) => producer.noteKept(spec, defaults));
       const given = Object.entries(spec).filter(([, value]) => value !== undefined);
       return await upsertSchedule(clerk, keys, id, { ...options, ...Object.fromEntries(given) });
     },

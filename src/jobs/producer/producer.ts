@@ -84,7 +84,7 @@ export class Producer {
   /** The clerk's workers of this queue. */
   readonly workers = new Set<{ present: { takeIfIdle(): boolean } | null }>();
   readonly probe = new HandlerProbe();
-  /** The options of a queue object that an `add` has replaced with its own. */
+  /** The options of a queue object that an `add` or a schedule has replaced. */
   readonly replacedDefaults = { keepMs: false, keepHistory: false };
   readonly #clerk: Clerk;
   readonly #clock: Clock;
@@ -162,12 +162,19 @@ export class Producer {
     if (this.#spawns.note({ keys, spawner, fresh }) && handler === null) this.probe.prolong();
   }
 
+  /** Notes the options of a queue object that an `add` or a schedule replaces. */
+  noteKept(own: Kept, defaults: Kept): void {
+    for (const name of ['keepMs', 'keepHistory'] as const) {
+      const isGiven = own[name] !== undefined && defaults[name] !== undefined;
+      this.replacedDefaults[name] ||= isGiven && own[name] !== defaults[name];
+    }
+  }
+
   #jobOf(data: unknown, options: AddOptions, origin: Origin): NewJob {
     const { trace, parent, freeId, defaults = {}, source = this.#source } = origin;
     const { id, name, group = null, groupConcurrency, delayMs = 0, priority } = options;
     const { keepMs = defaults.keepMs, keepHistory = defaults.keepHistory } = options;
-    this.replacedDefaults.keepMs ||= keepMs !== (defaults.keepMs ?? keepMs);
-    this.replacedDefaults.keepHistory ||= keepHistory !== (defaults.keepHistory ?? keepHistory);
+    this.noteKept(options, defaults);
     const what = `${this.#keys.what}: add: data`;
     const json = storedJson(what, data);
     const waitMs = Math.min(delayMs, options.deduplication?.delayMsMax ?? delayMs);

@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { Clerk } from '../../client/index.ts';
 import { slow } from '../../io/testing/tiers.ts';
@@ -47,6 +48,17 @@ test('one queue object that adds and works is silent, whatever its jobs are give
     await jobs.result((await jobs.add(1, { keepMs: 600_000, keepHistory: false })).id);
     expect(warnings()).toBe('');
   }));
+
+slow('so does a worker whose queue object has a schedule with values of its own', () =>
+  withQueue(async ({ clerk, work }) => {
+    const jobs = queue(clerk, 'own', KEPT);
+    await jobs.schedule('sweep', { everyMs: 1_000, keepMs: 600_000, keepHistory: false });
+    work(() => {}, {}, jobs);
+    await sleep(110_000);
+    expect((await jobs.counts({ withDone: true })).done).toBeGreaterThan(100);
+    expect(warnings()).toBe('');
+  }),
+);
 
 test('the worker of children names child as the place of keepMs', () =>
   withQueue(async ({ clerk, jobs, work }) => {
