@@ -4,7 +4,7 @@ import { type KvError, limitUser } from '../../src/client/index.ts';
 import { CLERK_LIMITS } from '../../src/client/limits.ts';
 import { MachineWorld } from '../../src/client/testing/machine-world.ts';
 import { later } from '../../src/client/testing/world.ts';
-import { withLock } from '../../src/recipes/index.ts';
+import { batch, withLock } from '../../src/recipes/index.ts';
 import { testMember } from '../../src/server/calls/testing/member.ts';
 import { manualBatch } from '../batch/batches.ts';
 import { codeOf, failureOf, upTo } from '../conformance/world.ts';
@@ -48,8 +48,23 @@ test('a batch goes on under its name after an unknown outcome', async () => {
   expect(await world.run((await world.clerk()).get('slips'))).toBe('abc');
 });
 
+test('a read with the clerk can miss the earlier items of a batch, and one with tx cannot', async () => {
+  expect(rowOf('reference/RECIPES.md', 'Read with `tx` in such')).toContain(
+    'can miss earlier items',
+  );
+  const world = new MachineWorld();
+  const [clerk, reads] = [await world.clerk(), [] as unknown[]];
+  const run = batch(clerk, 'b', ['first', 'open', 'pay'], async (type, tx) => {
+    if (type !== 'pay') return tx.put(type, '0');
+    reads.push([await clerk.get('open'), await tx.get('open')]);
+    tx.require({ key: 'closed', version: 0 });
+  });
+  await world.runThoroughly(run);
+  expect(reads[0]).toEqual([null, '0']);
+});
+
 test('work under two locks commits nothing after the loss of the outer one', async () => {
-  expect(rowOf('manual/CLIENT.md', '| lock multiple')).toContain('tx.require(outer.condition)');
+  expect(rowOf('manual/CLIENT.md', '  tx.require(')).toContain('tx.require(outer.condition)');
   using _warned = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
   const world = new MachineWorld();
   const clerk = await world.clerk();
