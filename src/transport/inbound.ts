@@ -1,5 +1,6 @@
 import type { Connection } from '../io/index.ts';
 import { assert } from '../lib/index.ts';
+import type { MemberId } from '../raft/index.ts';
 import { idText, type TransportContext } from './context.ts';
 import type { Frame } from './frame.ts';
 import { type CloseReason, FramedConnection } from './framed.ts';
@@ -21,6 +22,8 @@ export interface InboundEvents {
   onHello(hello: Hello): Welcome | Reject;
   /** Whether the caller is a second process of a member. */
   isDuplicate(hello: Hello): boolean;
+  /** Whether this member has an address for that one. */
+  isPeer(memberId: MemberId): boolean;
   /** The encoded member list; null if this transport does not provide it. */
   members(question: Uint8Array | undefined): Uint8Array | null;
   /** The caller was welcomed. */
@@ -151,6 +154,15 @@ export class InboundConnection {
     this.#events.onOpen(hello);
   }
 
+  /**
+   * A new member does not know who had its address before, until it has caught up. The caller
+   * knows, and logs an error if that member has not left.
+   */
+  #mayHaveLeft(memberId: MemberId): boolean {
+    if (memberId === this.#context.self.memberId) return false;
+    return this.#context.isLeaving(memberId) || !this.#events.isPeer(memberId);
+  }
+
   #logReject(hello: Hello, reject: Reject): void {
     this.#context.counters.rejectionsSent++;
     const caller = idText(hello.from);
@@ -162,7 +174,7 @@ export class InboundConnection {
         ownLife: lifeText(this.#context.self.lineage),
       });
     }
-    if (reject.code === 'wrongMember' && this.#context.isLeaving(hello.to)) {
+    if (reject.code === 'wrongMember' && this.#mayHaveLeft(hello.to)) {
       return this.#context.log.debug('a peer called the former member at this address', { caller });
     }
     const isOfId = reject.code === 'duplicateMember' || reject.code === 'unknownMember';

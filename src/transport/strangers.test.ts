@@ -39,7 +39,7 @@ describe('the handshake', () => {
 
   test.each([
     ['wrongCluster', { clusterId: 0xc2n }],
-    ['wrongMember', { to: 3n }],
+    ['wrongMember', { from: 3n, to: 2n }],
     ['wrongMember', { from: 1n }],
     ['version', { versionMin: 3, versionMax: 4 }],
   ] as const)('is rejected as %s for %o, logged once and counted', async (code, changes) => {
@@ -54,6 +54,16 @@ describe('the handshake', () => {
     }
     expect(troublesWithCallers(world)).toEqual([`handshake of a caller rejected: ${code}`]);
     expect(one.transport.metrics.rejectionsSent).toBe(3);
+    await world.close(one);
+  });
+
+  test('for a former member at this address is rejected without an error', async () => {
+    const { world, one, call, advance } = await listening();
+    const caller = call();
+    caller.hello({ to: 3n });
+    advance(5);
+    expect(caller.frames[0]).toMatchObject({ kind: 'reject', code: 'wrongMember' });
+    expect(troublesWithCallers(world)).toEqual([]);
     await world.close(one);
   });
 

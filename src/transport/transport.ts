@@ -225,6 +225,7 @@ class NetworkTransport implements PeerTransport {
     const inbound = new InboundConnection(this.#context, connection, {
       onHello: (hello) => this.#answer(hello, connection),
       isDuplicate: (hello) => this.#members.get(hello.from)?.isDuplicate(hello) === true,
+      isPeer: (memberId) => this.#members.get(memberId)?.isGuest === false,
       members: (question) => this.#handlers.members?.(question, connection) ?? null,
       onOpen: (hello) => {
         this.#pending.delete(inbound);

@@ -78,6 +78,25 @@ test('a member that has lost its disk is replaced at its old address, under its 
   expect(await cluster.idOf('c')).not.toBe(before);
 });
 
+test('a replacement as by kubeadm, with a learner at the same address, logs no error', async () => {
+  // The peers call a removed member for two election timeouts, and the new one starts meanwhile.
+  await cluster.found('a', 'b', 'c');
+  const { process: old, peerUrl } = cluster.place('c');
+  await old.kill();
+  await eventually('a leader', 15_000, () => cluster.members().catch(() => null));
+  const peers = ['a', 'b'].map((name) => `${name}=${cluster.place(name).peerUrl}`);
+  const flags = ['--initial-cluster-state', 'existing'];
+  flags.push('--initial-cluster', [...peers, `d=${peerUrl}`].join(','));
+  const d = await cluster.make('d', flags, Number(new URL(peerUrl).port));
+  await remove('c');
+  const change = { type: 'add', name: '', peerUrls: [peerUrl], isLearner: true } as const;
+  await changeMembers({ endpoints: cluster.endpoints }, { ...change, replaces: null });
+  await cluster.start(d);
+  await expect.poll(() => cluster.roles(), within).toEqual(['a voter', 'b voter', 'd learner']);
+  const lines = ['a', 'b', 'd'].flatMap((name) => cluster.lines(name));
+  expect(lines.filter((line) => line.startsWith('error'))).toEqual([]);
+});
+
 test('a learner joins, and does not vote', async () => {
   await cluster.found('a');
   await cluster.join('b', '--learner');
