@@ -32,6 +32,7 @@ export { eitherOf } from './either-signal.ts';
 export { asRefusal, hasCode, mayEnterAgain, traitsOf } from './error-traits.ts';
 export { placeIn } from './for-caller.ts';
 export { asPartial, failCommit, failPreparation, inDoubt } from './in-doubt.ts';
+export { InterruptibleGenerator } from './interruptible-generator.ts';
 export { isWorkerd } from './on-fetch/workerd.ts';
 export { refuseUnknown } from './option-names.ts';
 export { isSameCluster, type Namespace, type Origin, readerOf } from './origin.ts';

@@ -51,8 +51,12 @@ export const WARNINGS = {
     advice: 'Pass the whole error to `resolve`, or give its `sessionId` too.',
   },
   QUORATE_ENDLESS_JOBS: {
-    cause: 'Jobs keep adding copies of themselves, or a chain of child jobs is unusually deep.',
-    advice: 'Give `child` and `fanOut` the option `queue`, or check the queue of the `add`.',
+    cause:
+      'Jobs keep adding copies of themselves, a chain of child jobs is unusually deep, or queues ' +
+      'keep passing a failure to each other.',
+    advice:
+      'Give `child` and `fanOut` the option `queue`, or check the queue of the `add`, or the ' +
+      '`failureQueue` of each worker.',
   },
   QUORATE_IGNORED_OPTION: {
     cause: 'An option has no effect in its place, or beside another option.',

@@ -59,6 +59,14 @@ export {
   type ScheduleReport,
 } from './admin/report.ts';
 export type { LongRun, RunningStep } from './admin/runs.ts';
+export {
+  type FollowJobOptions,
+  followJob,
+  type JobChange,
+  type JobChanges,
+  type WatchJobsOptions,
+  watchJobs,
+} from './follow.ts';
 export { failureOf, type JobStatus, jobOf, Keys, orderOf, statusFor } from './format/index.ts';
 export {
   type JobId,
@@ -92,6 +100,7 @@ export type {
   WaitOptions,
   WorkOptions,
 } from './run/context.ts';
+export type { JobFailure } from './run/failure-queue.ts';
 export { type FanOutOptions, type FanOutResult, fanOut } from './run/fan-out.ts';
 export { type RaceBranch, type RaceResult, race } from './run/race.ts';
 export { type Group, type LinedJob, searchLinesWith } from './steps/deadlock-search.ts';

@@ -32,6 +32,7 @@ import {
   listJobs,
 } from './admin/listing.ts';
 import { isNewestCursor } from './admin/newest.ts';
+import { followMethods } from './follow/methods.ts';
 import { type JobStatus, Keys, statusOf } from './format/index.ts';
 import { AddSource } from './producer/add-source.ts';
 import type { AddOptions } from './producer/options.ts';
@@ -312,6 +313,7 @@ export function queue(owner: Clerk, name: string, options: QueueOptions = {}): Q
     },
     ...operatorsMethods(clerk, keys),
     ...bulkMethods(clerk, keys),
+    ...followMethods(clerk, keys),
   };
   return untyped;
 }

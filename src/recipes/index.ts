@@ -37,9 +37,14 @@ export {
   type FailedOptions,
   type FanOutOptions,
   type FanOutResult,
+  type FollowJobOptions,
   fanOut,
+  followJob,
   type Job,
+  type JobChange,
+  type JobChanges,
   type JobDetails,
+  type JobFailure,
   type JobHandler,
   type JobHandlers,
   type JobId,
@@ -78,7 +83,9 @@ export {
   type StepRun,
   type TimelineEntry,
   type WaitOptions,
+  type WatchJobsOptions,
   type WorkOptions,
+  watchJobs,
 } from '../jobs/index.ts';
 export type { Held, HolderOptions, HoldOptions, Jsonified, Run } from '../work/index.ts';
 export type { AnyFormat } from './any-format.ts';

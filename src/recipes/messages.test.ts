@@ -39,9 +39,11 @@ const HTTP = [
   [clerk, { scope }, undefined],
   [clerk, work, { scope }],
 ];
+/** These need a queue, and have own tests. */
+type Following = 'followJob' | 'watchJobs';
 /** `namedQueue` is `queue` with other types. `fanOut` and `race` need a job, and have own tests. */
 const WRONG: Record<
-  Exclude<keyof typeof recipes, 'StepError' | 'namedQueue' | 'fanOut' | 'race'>,
+  Exclude<keyof typeof recipes, 'StepError' | 'namedQueue' | 'fanOut' | 'race' | Following>,
   unknown[][]
 > = {
   once: [

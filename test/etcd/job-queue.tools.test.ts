@@ -2,6 +2,7 @@ import { afterAll, beforeAll, test } from 'vitest';
 import { Clerk } from '../../src/client/index.ts';
 import { requireTools } from '../../src/io/testing/tools.ts';
 import { installProgram, TEST_MS } from '../examples/application.ts';
+import { followingSuite } from '../recipes/following/suite.ts';
 import { optionsSuite } from '../recipes/options-suite.ts';
 import { controlSuite } from '../recipes/queue-control-suite.ts';
 import { faultWorkers, ROUNDS } from '../recipes/queue-faults.ts';
@@ -25,7 +26,7 @@ afterAll(async () => {
   await etcd.stop();
 });
 
-for (const suite of [queueSuite, controlSuite, stepsSuite, optionsSuite])
+for (const suite of [queueSuite, controlSuite, stepsSuite, optionsSuite, followingSuite])
   suite(() => clerk.within(`test-${++count}/`));
 
 test('jobs commit once and in order under kill -9 and SIGSTOP', {

@@ -244,6 +244,7 @@ interface StoredWorker {
   readonly graceMs?: number;
   /** The names of its handlers. Without them, it may know any name. */
   readonly names?: readonly string[] | undefined;
+  readonly failureQueue?: string | undefined;
 }
 
 /** The value of a key below `control/stopping/`. */

@@ -467,13 +467,18 @@ export class Producer {
       (error: unknown) => (isRefusal(error) ? count(this.#keys.id('')) : Promise.reject(error)),
     );
     const revision = await this.#revisions.after(read);
-    return { stem: `${String(revision).padStart(16, '0')}-${this.#id}-`, exists };
+    return { stem: orderStem(revision, this.#id), exists };
   }
 }
 
 function groupNamesOf(job: StoredJob): string[] {
   const group = orderedGroupOf(job);
   return group === null ? [] : [`group ${group}`];
+}
+
+/** The start of the orders that a producer gives out after it has seen this revision. */
+export function orderStem(revision: number, producer: string): string {
+  return `${String(revision).padStart(16, '0')}-${producer}-`;
 }
 
 /** 60 random bits, as 15 hexadecimal digits. */

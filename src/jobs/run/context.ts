@@ -298,6 +298,12 @@ export interface WorkOptions<Data = unknown, Result = unknown, J = Job<Data>> {
   /** The same as `onCompleted`, for a job's final failure. */
   readonly onFailed?: (error: unknown, job: J) => unknown;
   /**
+   * The name of another queue in the same namespace. The commit of each final failure adds one job
+   * there, with a `JobFailure` as its data. Give it to all workers. They need the right to write
+   * that queue. Default: none.
+   */
+  readonly failureQueue?: string;
+  /**
    * Failed jobs are discarded after this time, from 2,000. That can be ten minutes late, or 20 ms
    * for each failed job. Give it to all workers. Default: they stay.
    */
@@ -401,10 +407,11 @@ export async function reserveWrite(context: WorkerContext, id: string, request: 
 export async function write(
   { clerk, clock, keys, signal }: Pick<WorkerContext, 'clerk' | 'clock' | 'keys' | 'signal'>,
   request: TxnRequest,
+  what = keys.what,
 ): Promise<TxnOutcome> {
   for (;;) {
     try {
-      return await whenThereIsRoom({ clock }, keys.what, signal, () =>
+      return await whenThereIsRoom({ clock }, what, signal, () =>
         clerk.txn(request, withoutTimeout(signal)),
       );
     } catch (error) {

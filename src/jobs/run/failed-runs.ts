@@ -31,11 +31,13 @@ import {
   backOff,
   type Changes,
   fail,
+  type Move,
   putBack,
   suspend,
 } from '../transitions/moves.ts';
 import { accessOf, type Job, type WorkerContext, withOptions, write } from './context.ts';
 import { stackOf, textOf } from './error-text.ts';
+import { writeFailure } from './failure-queue.ts';
 import { afterEnd, callHook } from './job-ends.ts';
 import { type Blame, type NextState, nextState, type RunEnd } from './retry-policy.ts';
 
@@ -200,13 +202,16 @@ export async function recordError(
     ? fail(keys, taken, { ...changes, failedSteps }, Date.now())
     : backOff(keys, taken, { ...changes, dueMs: next.dueMs }, Date.now());
   const told = hasFailed ? tellParent(keys, job, { code: 'JOB_FAILED', message: text }) : [];
-  const { succeeded } = await write(context, along(move, [...data.steps, ...told])).catch(
-    (refusal: unknown) => {
+  const store = (all: Move) =>
+    hasFailed ? writeFailure(context, all, taken, text) : write(context, all);
+  const { succeeded } = await store(along(move, [...data.steps, ...told])).catch(
+    async (refusal: unknown) => {
       if (told.length === 0 || !hasCode(refusal, 'PERMISSION_DENIED')) throw refusal;
+      const outcome = await store(along(move, data.steps));
       const said = 'has failed, but its parent will notice that only later';
       const why = "the worker's user may not write to the parent's queue";
       warn(`${keys.whatJob(id)} ${said}, because ${why}`, refusal);
-      return write(context, along(move, data.steps));
+      return outcome;
     },
   );
   if (!succeeded) return;

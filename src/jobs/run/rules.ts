@@ -156,6 +156,7 @@ export const WORK_RULES: Rules<WorkOptions> = {
   takeOwnJobs: BOOLEAN,
   globalConcurrency: integer(1, QUEUE_LIMITS.concurrencyMax),
   keepFailedMs: KEEP,
+  failureQueue: NAME,
 };
 export const PAGE_RULES = {
   ...CALL_RULES,

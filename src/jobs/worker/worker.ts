@@ -28,6 +28,7 @@ import { excludesOthers } from '../records/writes.ts';
 import { IN_THE_WAY_MS, WorkerRoom } from '../room/worker-room.ts';
 import { makeReady, type WorkerContext, write } from '../run/context.ts';
 import { loadOrFail, returnJob } from '../run/failed-runs.ts';
+import { checkFailureQueue } from '../run/failure-queue.ts';
 import { type FairTake, FairTakes } from '../run/fair-takes.ts';
 import { HandlerScheduler } from '../run/handler-scheduler.ts';
 import { Slots } from '../run/slots.ts';
@@ -265,10 +266,12 @@ class Worker {
     const { signal } = context;
     const key = this.#key;
     const { stopping } = this.#services;
-    const { graceMs = QUEUE_LIMITS.graceMs } = context.options;
+    const { graceMs = QUEUE_LIMITS.graceMs, failureQueue } = context.options;
     key.lost.throwIfAborted();
+    await checkFailureQueue(context, (task) => this.#spawn(task));
 
-    const value = encode({ holder: processName(), graceMs, names: listedNames(context) });
+    const names = listedNames(context);
+    const value = encode({ holder: processName(), graceMs, names, failureQueue });
     const success = [{ put: key.key, value, lease: key.lease.id }];
     await key.put(() => write(context, { success }), withoutTimeout(signal));
     const keyRepair = new KeyRepair(context);

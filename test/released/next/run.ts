@@ -1,2 +1,4 @@
+import { useFollowing } from './program/following.ts';
+
 /** Programs in program/ that use the exports that this release has added. */
-export const PROGRAMS: readonly ((directory: string) => Promise<void>)[] = [];
+export const PROGRAMS: readonly ((directory: string) => Promise<void>)[] = [useFollowing];

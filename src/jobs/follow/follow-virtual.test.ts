@@ -1,0 +1,251 @@
+import { getEventListeners } from 'node:events';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { expect, expectTypeOf, test, vi } from 'vitest';
+import { Clerk } from '../../client/index.ts';
+import { slow } from '../../io/testing/tiers.ts';
+import { followJob, type JobChanges, type JobStatus, watchJobs } from '../index.ts';
+import { namedQueue } from '../named-queue.ts';
+import { queue } from '../queue.ts';
+import { down, withJob, withQueue } from '../testing/job-scene.ts';
+
+const NEW = { state: 'pending', attempts: 0 };
+const DONE = { done: true, value: undefined };
+
+async function all<T>(values: AsyncIterable<T>): Promise<T[]> {
+  const found: T[] = [];
+  for await (const value of values) found.push(value);
+  return found;
+}
+
+async function compact(clerk: Clerk): Promise<void> {
+  await clerk.put('other', '');
+  await clerk.compact((await clerk.put('other', '')).revision);
+}
+
+/** The next batch. The watch must not have ended. */
+async function batchOf(watch: AsyncIterator<JobChanges, void>): Promise<JobChanges> {
+  const { value } = await watch.next();
+  if (value === undefined) throw new Error('the watch has ended');
+  return value;
+}
+
+slow('followJob gives each different status once, and ends with the job', () =>
+  withJob(async ({ jobs, work }) => {
+    const statuses = all(followJob(jobs, 'a'));
+    await sleep(100);
+    await jobs.reschedule('a', 100);
+    work(
+      async ({ attempt }, { progress }) => {
+        for (const value of [1, 1, 2]) await progress(value);
+        return attempt === 1 ? down() : 'result';
+      },
+      { onError() {} },
+    );
+    const retrying = { state: 'pending', attempts: 1, error: '503' };
+    const done = { state: 'done', attempts: 2, result: 'result' };
+    const reports = (status: object) => [1, 2].map((progress) => ({ ...status, progress }));
+    expect(await statuses).toEqual([NEW, ...reports(NEW), retrying, ...reports(retrying), done]);
+    expect(await all(followJob(jobs, 'a'))).toEqual([done]);
+    expect(await all(followJob(jobs, 'unknown'))).toEqual([null]);
+  }),
+);
+
+slow('followJob ends at a cancel or a failure, also if the id goes on', () =>
+  withJob(async ({ jobs, work, end }) => {
+    const [cancelled, failed] = [followJob(jobs, 'a'), followJob(jobs, 'a')];
+    await cancelled.next();
+    await jobs.cancel('a');
+    await jobs.add(2, { id: 'a' });
+    await failed.next();
+    const stop = work(down, { attempts: 1, onError() {} });
+    await end();
+    await stop();
+    await jobs.retry('a');
+    expect(await all(cancelled)).toEqual([null]);
+    expect(await all(failed)).toEqual([{ state: 'failed', attempts: 1, error: '503' }]);
+  }),
+);
+
+slow('after a compaction, followJob skips to the present status', () =>
+  withJob(async ({ clerk, jobs, work, end }) => {
+    const follower = followJob(jobs, 'a');
+    await follower.next();
+    work((_, { progress }) => progress(1).then(() => 7));
+    await end();
+    await compact(clerk);
+    expect(await all(follower)).toEqual([{ state: 'done', attempts: 1, result: 7 }]);
+  }),
+);
+
+test('after a compaction, followJob does not take a new job with the same id for its own', () =>
+  withJob(async ({ clerk, jobs }) => {
+    const follower = followJob(jobs, 'a', { signal: AbortSignal.timeout(1_000) });
+    await follower.next();
+    await jobs.cancel('a');
+    await jobs.add(2, { id: 'a' });
+    await compact(clerk);
+    expect(await all(follower)).toEqual([null]);
+  }));
+
+slow.each(['followJob', 'watchJobs'])('a return or a signal frees %s at once', (name) =>
+  withJob(async ({ jobs }) => {
+    const open = async (signal: AbortSignal) => {
+      const values =
+        name === 'followJob' ? followJob(jobs, 'a', { signal }) : await watchJobs(jobs, { signal });
+      await values.next();
+      return values;
+    };
+    const stop = new AbortController();
+    for await (const _ of followJob(jobs, 'a', stop)) break;
+    const left = await open(stop.signal);
+    const waiting = left.next();
+    await sleep(100);
+    const leftMs = Date.now();
+    await left.return();
+    expect([await waiting, Date.now()]).toEqual([DONE, leftMs]);
+    expect(getEventListeners(stop.signal, 'abort')).toEqual([]);
+
+    const [busy, idle] = [await open(stop.signal), await open(stop.signal)];
+    const next = busy.next();
+    await sleep(100);
+    const [reason, abortedMs] = [new Error('enough'), Date.now()];
+    stop.abort(reason);
+    for (const call of [next, idle.next(), open(stop.signal)])
+      await expect(call).rejects.toBe(reason);
+    expect(Date.now()).toBe(abortedMs);
+  }),
+);
+
+slow('closing the clerk rejects followJob, and ends watchJobs', () =>
+  withJob(async () => {
+    const clerk = await Clerk.connect({ endpoints: '127.0.0.1:1' });
+    const jobs = queue(clerk, 'q');
+    const followed = expect(all(followJob(jobs, 'a'))).rejects.toMatchObject({ code: 'CLOSED' });
+    const watched = all(await watchJobs(jobs));
+    await sleep(100);
+    await clerk.close();
+    await followed;
+    expect(await watched).toMatchObject([{ changes: [] }]);
+  }),
+);
+
+slow('watchJobs gives the changes of its queue in order, and resumes at each revision', () =>
+  withQueue(async ({ clerk, jobs, work, end }) => {
+    const watch = await watchJobs(jobs);
+    const batches = [await batchOf(watch)];
+    await jobs.add(1, { id: 'a', keepMs: 2_000 });
+    await queue(clerk, 'q/id').add(1);
+    await jobs.add(2, { id: 'é/%2F', delayMs: 60_000 });
+    batches.push(await batchOf(watch));
+    await jobs.cancel('é/%2F');
+    work(() => 7);
+    await end();
+    const changes = () => batches.flatMap((batch) => batch.changes);
+    while (changes().length < 5) batches.push(await batchOf(watch));
+    expect(changes()).toEqual([
+      { id: 'a', status: NEW },
+      { id: 'é/%2F', status: NEW },
+      { id: 'é/%2F', status: null },
+      { id: 'a', status: { state: 'done', attempts: 1, result: 7 } },
+      { id: 'a', status: null },
+    ]);
+    for (const [at, { revision }] of batches.slice(0, -1).entries()) {
+      const resumed = await batchOf(await watchJobs(jobs, { fromRevision: revision + 1 }));
+      expect(resumed.changes).toEqual(batches.slice(at + 1).flatMap((batch) => batch.changes));
+    }
+  }),
+);
+
+slow(
+  'the revision of a quiet queue keeps up with the store, and an idle store gives no batch',
+  () =>
+    withJob(async ({ clerk, jobs }) => {
+      const watch = await watchJobs(jobs);
+      await watch.next();
+      const next = batchOf(watch);
+      expect(await Promise.race([next, sleep(20_000, 'nothing')])).toBe('nothing');
+      await compact(clerk);
+      const { revision, changes } = await next;
+      await jobs.cancel('a');
+      const resumed = await batchOf(await watchJobs(jobs, { fromRevision: revision + 1 }));
+      expect([changes, resumed.changes]).toEqual([[], [{ id: 'a', status: null }]]);
+    }),
+);
+
+test('watchJobs throws for a revision that is compacted, or that the store has not reached', () =>
+  withJob(async ({ clerk, jobs }) => {
+    await compact(clerk);
+    const { revision } = await clerk.range('any');
+    await expect(batchOf(await watchJobs(jobs, { fromRevision: 1 }))).rejects.toMatchObject({
+      code: 'COMPACTED',
+      compactRevision: revision,
+      message: expect.stringContaining('Watch without fromRevision'),
+    });
+    await watchJobs(jobs, { fromRevision: revision + 1 });
+    await expect(watchJobs(jobs, { fromRevision: revision + 2 })).rejects.toMatchObject({
+      code: 'FUTURE_REVISION',
+    });
+  }));
+
+slow('watchJobs gives the changes before a foreign value, and says how to pass it', () =>
+  withQueue(async ({ clerk, jobs }) => {
+    const watch = await watchJobs(jobs);
+    await watch.next();
+    await jobs.add(1, { id: 'before' });
+    const { revision } = await clerk.put('queue/q/id/foreign', 'text');
+    await jobs.add(1, { id: 'after' });
+    expect(await batchOf(watch)).toMatchObject({
+      revision: revision - 1,
+      changes: [{ id: 'before' }],
+    });
+    await expect(watch.next()).rejects.toThrow(new RegExp(`id/foreign.* ${revision + 1}$`));
+    const resumed = await watchJobs(jobs, { fromRevision: revision + 1 });
+    expect((await batchOf(resumed)).changes).toMatchObject([{ id: 'after' }]);
+  }),
+);
+
+slow('a reader that pauses causes no requests, and then gets bounded batches', () =>
+  withJob(async ({ jobs, work, end }) => {
+    const [watch, follower] = [await watchJobs(jobs), followJob(jobs, 'a')];
+    await Promise.all([watch.next(), follower.next()]);
+    const parse = vi.spyOn(JSON, 'parse');
+    work(async (_, { progress }) => {
+      for (let n = 0; n < 1_500; n++) await progress(`${n}`.padEnd(4_000));
+    });
+    await sleep(1_000);
+    const decoded = parse.mock.calls.filter(([text]) => text.includes('"progress"'));
+    parse.mockRestore();
+    expect(decoded).toEqual([]);
+    await end();
+    let changes = 0;
+    while (changes < 1_501) {
+      const batch = await batchOf(watch);
+      expect(JSON.stringify(batch).length).toBeLessThan(3 * 2 ** 20);
+      changes += batch.changes.length;
+    }
+    expect([changes, (await all(follower)).length]).toEqual([1_501, 1_501]);
+  }),
+);
+
+test('a wrong call is refused, and the types follow the queue', () =>
+  withQueue(async ({ clerk, jobs }) => {
+    for (const [call, said] of [
+      [() => followJob(clerk as never, 'a'), 'followJob: the first argument must be the result of'],
+      [() => watchJobs('q' as never), 'watchJobs: the first argument must be the result of'],
+      [() => followJob(jobs, { id: 'a' } as never), 'followJob: id: expected a string'],
+      [() => followJob(jobs, 'a', { timeoutMs: 1 } as never), 'timeoutMs'],
+      [() => watchJobs(jobs, { fromRevision: '7' as never }), 'fromRevision: expected an integer'],
+      [() => watchJobs(jobs, { revision: 7 } as never), 'revision'],
+    ] as const) {
+      await expect(async () => call()).rejects.toThrow(said);
+    }
+
+    type Statuses<Result> = AsyncGenerator<JobStatus<Result> | null, void, undefined>;
+    const typed = queue<string, number>(clerk.within('', { as: 'json' }), 'q');
+    const named = namedQueue<{ size: { data: null; result: boolean } }>(clerk, 'q');
+    const { id } = await named.add(null, { name: 'size' });
+    expectTypeOf(followJob(typed, 'a')).toEqualTypeOf<Statuses<number>>();
+    expectTypeOf(followJob(named, id)).toEqualTypeOf<Statuses<boolean>>();
+    expectTypeOf(await watchJobs(typed)).toExtend<AsyncIterable<JobChanges<number>>>();
+    expect((await followJob(typed, id).next()).value).toEqual(NEW);
+  }));

@@ -1,0 +1,190 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { expect, test } from 'vitest';
+import type { Clerk } from '../../client/index.ts';
+import { slow } from '../../io/testing/tiers.ts';
+import { Keys } from '../format/index.ts';
+import { queue } from '../queue.ts';
+import { QUEUE_LIMITS } from '../records/limits.ts';
+import { collectWarnings, down, withJob, withQueue } from '../testing/job-scene.ts';
+import type { JobHandler, WorkOptions } from './context.ts';
+import { type JobFailure, NESTED_FAILURES_MAX } from './failure-queue.ts';
+
+const KEYS = new Keys('q');
+const OPTIONS = { failureQueue: 'failures', attempts: 2, backoffMs: 10, onError() {} };
+const warnings = collectWarnings();
+
+async function failuresIn(clerk: Clerk): Promise<JobFailure[]> {
+  const { jobs } = await queue<JobFailure>(clerk, 'failures').list('ready');
+  return jobs.map(({ data }) => data as JobFailure);
+}
+
+/** Ends the lease of the worker that runs the only job. */
+async function crash(clerk: Clerk): Promise<never> {
+  const [taken] = (await clerk.range({ prefix: KEYS.taken })).entries;
+  const worker = taken?.key.slice(KEYS.taken.length).split('/')[0];
+  await clerk.leases.revoke((await clerk.getEntry(KEYS.workers + worker))?.lease ?? 0n);
+  return await new Promise(() => {});
+}
+
+type Way = [
+  name: string,
+  handlerFor: (clerk: Clerk) => JobHandler,
+  error: string,
+  options?: WorkOptions,
+];
+
+const WAYS: Way[] = [
+  ['an error', () => down, '503'],
+  ['retryIf', () => down, '503', { attempts: 1_000, retryIf: () => false }],
+  ['a timeout', () => () => new Promise(() => {}), 'timeoutMs of 100', { timeoutMs: 100 }],
+  ['a step', () => (_, run) => run.step('ship', down), 'step "ship": 503'],
+  [
+    'the timeout of a step',
+    () => (_, run) => run.step('ship', () => new Promise(() => {})),
+    'step "ship"',
+    { timeoutMs: 100 },
+  ],
+  ['lost workers', (clerk) => () => crash(clerk), 'its worker died'],
+  ['lost workers, with prefetch', (clerk) => () => crash(clerk), 'died', { prefetch: true }],
+  [
+    'a step that loses its workers, inside a catch',
+    (clerk) => (_, run) => run.step('import', () => crash(clerk)).catch(() => 'caught'),
+    'its worker died',
+  ],
+  ['a result that is no JSON', () => () => 1n, 'is not JSON'],
+  ['a refused commit', () => (_, run) => run.tx.put('k', 'x'.repeat(2 ** 21)), 'bytes'],
+  [
+    'a handler that changes its data',
+    () => (job) => {
+      Object(job.data).n = 2;
+      down();
+    },
+    '503',
+  ],
+];
+
+slow.each(WAYS)('a final failure by %s adds one job', (_, handlerFor, error, options) =>
+  withQueue(async ({ clerk, jobs, work, end }) => {
+    await jobs.add({ n: 1 }, { id: 'a', name: 'csv', group: 'g' });
+    work(handlerFor(clerk), { ...OPTIONS, ...options });
+    expect(await end()).toContain(error);
+    await sleep(15_000);
+    const stored = Object(await jobs.status('a')).error;
+    const failure = { queue: 'q', id: 'a', name: 'csv', data: { n: 1 }, error: stored };
+    expect(await failuresIn(clerk)).toEqual([failure]);
+  }),
+);
+
+test('the job is added in the commit of the failure, and a retry that fails adds another', () =>
+  withJob(async ({ clerk, jobs, work, end }) => {
+    work(down, OPTIONS);
+    await end();
+    const failed = await clerk.getEntry(KEYS.id('a'));
+    const { entries } = await clerk.range({ prefix: KEYS.sibling('failures').root });
+    expect(entries.map(({ createRevision }) => createRevision)).toEqual(
+      Array(2).fill(failed?.modRevision),
+    );
+    await jobs.retry('a');
+    await end();
+    const failure = { queue: 'q', id: 'a', data: 1, error: '503' };
+    expect(await failuresIn(clerk)).toStrictEqual([failure, failure]);
+  }));
+
+slow('a success, a cancel and a missing handler add nothing', () =>
+  withQueue(async ({ clerk, jobs, work }) => {
+    for (const id of ['flaky', 'cancelled', 'unknown']) await jobs.add(1, { id, name: id });
+    const cancelled = () => jobs.cancel('cancelled').then(down);
+    const flaky: JobHandler = ({ attempt }) => attempt === 1 && down();
+    work({ flaky, cancelled }, OPTIONS);
+    await sleep(20_000);
+    expect(await jobs.counts({ withDone: true })).toMatchObject({ done: 1, delayed: 1, failed: 0 });
+    expect(await failuresIn(clerk)).toEqual([]);
+  }),
+);
+
+slow('a failed child and its parent add one job each, also to the queue of the parent', () =>
+  withJob(async ({ clerk, jobs, work, end }) => {
+    const told: unknown[] = [];
+    work(down, { ...OPTIONS, failureQueue: 'q' }, queue(clerk, 'pages'));
+    work(
+      ({ id, data }, { child }) =>
+        id === 'a' ? child('page', 7, { queue: 'pages' }) : told.push(data),
+      OPTIONS,
+    );
+    await end();
+    await sleep(1_000);
+    expect(told).toMatchObject([{ queue: 'pages', data: 7, error: '503' }]);
+    expect(await failuresIn(clerk)).toMatchObject([{ queue: 'q', id: 'a' }]);
+    expect(await jobs.counts()).toMatchObject({ failed: 1, ready: 0 });
+  }),
+);
+
+slow.each([false, true])('the largest data arrive whole (separateData: %s)', (separateData) =>
+  withQueue(async ({ clerk, jobs, work, end }) => {
+    const [data, id] = ['x'.repeat(QUEUE_LIMITS.valueBytesMax - 2), '\0'.repeat(1_024)];
+    await jobs.add(data, { id, name: id, group: 'g', keepHistory: true });
+    await jobs.add(data, { group: 'g', id: 'next' });
+    work((job) => job.id === id && crash(clerk), { ...OPTIONS, separateData });
+    expect(await end('next')).toBe(false);
+    const failures = queue<JobFailure>(clerk, 'failures');
+    const [{ id: added = '' } = {}] = (await failures.list('ready')).jobs;
+    work(
+      (job) => (job.attempt === 1 ? down() : Object(job.data).data === data),
+      { ...OPTIONS, failureQueue: 'last', separateData },
+      queue(clerk, 'failures'),
+    );
+    expect(await failures.result(added)).toBe(true);
+    expect((await failures.inspect(added))?.data).toMatchObject({ id, name: id });
+  }),
+);
+
+slow('a job whose separate data were deleted adds a job without data', () =>
+  withQueue(async ({ clerk, jobs, work, end }) => {
+    await jobs.add('x'.repeat(5_000), { id: 'a' });
+    work((_, run) => run.sleep('rest', 5_000), { ...OPTIONS, separateData: true });
+    await sleep(1_000);
+    await clerk.delete({ prefix: KEYS.checkpoints });
+    await end();
+    const error = expect.stringContaining('was deleted');
+    expect(await failuresIn(clerk)).toStrictEqual([{ queue: 'q', id: 'a', error }]);
+  }),
+);
+
+test('queues that name each other stop passing a failure on, and warn', () =>
+  withJob(async ({ clerk, jobs, work }) => {
+    const failures = queue(clerk, 'failures');
+    work(down, { ...OPTIONS, attempts: 1 });
+    work(down, { ...OPTIONS, attempts: 1, failureQueue: 'q' }, failures);
+    await sleep(1_000);
+    const failed = (await jobs.counts()).failed + (await failures.counts()).failed;
+    expect(failed).toBe(NESTED_FAILURES_MAX + 1);
+    expect(warnings()).toContain('Check that no two queues name each other');
+  }));
+
+test('work refuses a failureQueue that is its own queue, or no name', () =>
+  withQueue(async ({ jobs }) => {
+    const start = (failureQueue: unknown) =>
+      jobs.work(down, { failureQueue: failureQueue as string, signal: AbortSignal.timeout(1_000) });
+    await expect(start('q')).rejects.toThrow('failureQueue names this queue itself');
+    for (const name of ['', jobs])
+      await expect(start(name)).rejects.toThrow('failureQueue: expected a string');
+    await expect(start('\ud800')).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' });
+  }));
+
+slow('a worker without the option adds no job, and the other workers warn of it', () =>
+  withJob(async ({ clerk, jobs, work, end }) => {
+    const stopOld = work(down, { attempts: 1, onError() {} });
+    await end();
+    expect(await failuresIn(clerk)).toEqual([]);
+    // A short deployment causes no warning.
+    work(down, OPTIONS);
+    work(down, { ...OPTIONS, failureQueue: 'other' });
+    await sleep(10_000);
+    await stopOld();
+    await sleep(60_000);
+    expect([warnings(), (await jobs.counts()).workers]).toEqual(['', 2]);
+    work(down);
+    await sleep(10 * 60_000);
+    expect(warnings()).toMatch(/^queue "q": work: a worker in ".*" has no failureQueue.*\n$/);
+  }),
+);
