@@ -1,14 +1,18 @@
+import { randomUUID } from 'node:crypto';
+import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
+import { compileFunction } from 'node:vm';
 import { expect, test, vi } from 'vitest';
 import { type KvError, limitUser } from '../../src/client/index.ts';
 import { CLERK_LIMITS } from '../../src/client/limits.ts';
 import { MachineWorld } from '../../src/client/testing/machine-world.ts';
 import { later } from '../../src/client/testing/world.ts';
-import { batch, withLock } from '../../src/recipes/index.ts';
+import { batch, whileLeader, withLock } from '../../src/recipes/index.ts';
 import { testMember } from '../../src/server/calls/testing/member.ts';
 import { manualBatch } from '../batch/batches.ts';
 import { codeOf, failureOf, upTo } from '../conformance/world.ts';
 import { ANN, enableLogins, ROOT } from '../proxies/users.ts';
+import { blocksOf } from './pages.ts';
 
 /* Follows the advice in the tables of the client's pages, where a shorter way would do harm. */
 
@@ -86,25 +90,47 @@ test('work under two locks commits nothing after the loss of the outer one', asy
   expect(await world.run(clerk.get('k'))).toBeNull();
 });
 
-test('a service registers again during the outage that has ended its lease', async () => {
-  expect(rowOf('manual/CLIENT.md', '| discover services')).toContain('`timeoutMs`');
+test('the address of a service comes back after each loss, and goes at a shutdown', async () => {
+  const sample = blocksOf('docs/manual/RECIPES.md', 'js').find((text) =>
+    text.includes('services/'),
+  );
+  const [caller, instance] = `${sample}`
+    .replace(/^import .*\n/gm, '')
+    .trim()
+    .split('\n\n');
   const world = new MachineWorld();
-  const clerk = await world.clerk();
-  const register = async (timeoutMs: number) => {
-    const lease = await clerk.lease({ ttlMs: 3_000, timeoutMs });
-    await clerk.put('service/a', '', { lease: lease.id, timeoutMs });
-    return lease;
-  };
-  const { signal } = await world.run(register(5_000));
-  world.cluster.fate = () => 'drop';
-  await world.clock.advanceAsync(4_000);
-  expect(signal.aborted).toBe(true);
-  const [hasty, patient] = [later(register(5_000)), register(600_000)];
-  await world.clock.advanceAsync(30_000);
-  world.cluster.fate = () => 'serve';
-  await expect(hasty).rejects.toThrow('no answer');
-  const { id } = await world.run(patient);
-  expect(await world.run(clerk.getEntry('service/a'))).toMatchObject({ lease: id });
+  const [clerk, shutdown] = [await world.clerk(), new AbortController()];
+  const given = { clerk, shutdown, whileLeader, once, randomUUID };
+  const run = (code = '') =>
+    compileFunction(
+      `return (async () => {${code}})()`,
+      Object.keys(given),
+    )(...Object.values(given));
+  const addresses: () => string[] = await world.run(run(`${caller}\nreturn addresses;`));
+  const instances = Promise.all([run(instance), run(instance?.replace('.7:', '.8:'))]);
+  const keys = async () => (await world.run(clerk.range({ prefix: 'services/' }))).entries;
+  const losses = [
+    () => world.run(clerk.delete({ prefix: 'services/' })),
+    async () => {
+      for (const { lease } of await keys()) await world.run(clerk.leases.revoke(lease ?? 0n));
+    },
+    async () => {
+      world.cluster.fate = () => 'drop';
+      await world.clock.advanceAsync(600_000);
+      world.cluster.fate = () => 'serve';
+    },
+  ];
+  await world.clock.advanceAsync(1_000);
+  for (const lose of losses) {
+    const before = (await keys()).map(({ createRevision }) => createRevision);
+    await lose();
+    await world.clock.advanceAsync(30_000);
+    expect(addresses().sort()).toEqual(['http://10.0.0.7:8080', 'http://10.0.0.8:8080']);
+    for (const { createRevision } of await keys()) expect(before).not.toContain(createRevision);
+  }
+  shutdown.abort();
+  await world.run(instances);
+  expect(await keys()).toEqual([]);
 });
 
 test('a restored lock is free only after its former holder has released it', async () => {

@@ -23,6 +23,7 @@ function sceneOf(code: string, { clerk, clock }: VirtualCluster) {
     charge: vi.fn(async () => ({ receipt: 1 })),
     ship: vi.fn((_id: string): Promise<void> => sleep(5_000)),
     refund: vi.fn(),
+    insertRows: vi.fn((_rows: { key: string; data: unknown }[]): Promise<void> => sleep(50)),
     fetch: vi.fn(async () => ({ status: 200, text: () => 'page' })),
     console: { log: vi.fn() },
     process: new EventEmitter(),
@@ -76,6 +77,21 @@ const SCENARIOS: Record<string, (scene: ReturnType<typeof sceneOf>) => Promise<v
     await start();
     expect(ship).toHaveBeenCalledTimes(5);
   },
+  async 'Share one database write among jobs'({ start, jobs, insertRows }) {
+    const stored: string[] = [];
+    insertRows.mockImplementation(async (rows) => {
+      await sleep(50);
+      if (rows.some(({ data }) => data === 'bad')) down();
+      for (const { key } of rows) stored.push(key);
+    });
+    await Promise.all(Array.from({ length: 600 }, (_, n) => jobs.add(n)));
+    await start();
+    expect(insertRows.mock.calls.map(([rows]) => rows.length)).toEqual([500, 100]);
+    await Promise.all(['good', 'bad', ''].map((data) => jobs.add(data)));
+    await sleep(30_000);
+    expect(await jobs.failed()).toMatchObject([{ data: 'bad' }]);
+    expect([stored.length, new Set(stored).size]).toEqual([602, 602]);
+  },
   async 'Rate limits'({ start, add, jobs, fetch }) {
     fetch.mockResolvedValueOnce({ status: 429, text: () => 'page' });
     await add(15);
@@ -123,6 +139,33 @@ const SCENARIOS: Record<string, (scene: ReturnType<typeof sceneOf>) => Promise<v
     expect(await jobs.counts()).toMatchObject({ running: 1, workers: 1 });
     await sleep(6_000);
     expect(await jobs.counts({ withDone: true })).toMatchObject({ done: 1, workers: 0 });
+  },
+  async 'Run work after a failure'({ start, add, clerk, ship }) {
+    ship.mockImplementation(async (id) => (id === '1' ? down() : undefined));
+    await add(2);
+    await start();
+    await sleep(30_000);
+    const { entries } = await clerk.range({ prefix: 'orders/' });
+    expect(entries).toMatchObject([{ key: 'orders/1', value: 'not shipped: 503', version: 1 }]);
+  },
+  async "Follow a job's progress"({ start, console }) {
+    await start();
+    expect(console.log).toHaveBeenLastCalledWith('shipping');
+    await sleep(5_000);
+    expect(console.log.mock.calls.flat().filter(Boolean)).toEqual(['shipping', 'done']);
+  },
+  async 'Watch all jobs of a queue'({ start, work, jobs, clerk }) {
+    await start();
+    await start();
+    work('jobs', ({ data }) => data === 'bad' && down());
+    for (let round = 1; round <= 3; round++) {
+      // The jobs end while the election has no leader.
+      const { entries } = await clerk.range({ prefix: 'counter/' });
+      for (const { lease } of entries) await clerk.leases.revoke(lease ?? 0n);
+      await Promise.all(['good', 'bad', 'good'].map((data) => jobs.add(data)));
+      await sleep(30_000);
+      expect(await clerk.get('stats/done')).toBe(`${2 * round}`);
+    }
   },
   async 'Steps and compensation'({ start, add, queue, skipDays, charge, ship, refund }) {
     const orders = queue('orders');
