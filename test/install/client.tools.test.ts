@@ -39,6 +39,25 @@ const MIXED_TYPES = `
   // @ts-expect-error
   export type Differs = Both<whole.Clerk<'bytes'>, client.Clerk>;`;
 
+/** Prints what a follower, a listener and the failure queue get from one failed job. */
+const following = (url: string): string => `
+  import { Clerk } from 'quorate';
+  import { followJob, queue, watchJobs } from 'quorate/recipes';
+  const clerk = await Clerk.connect({ endpoints: '${url}' });
+  const [jobs, stop] = [queue(clerk, 'followed'), new AbortController()];
+  const { id } = await jobs.add(1);
+  const watch = await watchJobs(jobs);
+  const options = { attempts: 1, failureQueue: 'failures', onError() {}, signal: stop.signal };
+  const working = jobs.work(() => Promise.reject(new Error('no')), options);
+  let last;
+  for await (last of followJob(jobs, id));
+  await watch.next();
+  const [{ status }] = (await watch.next()).value.changes;
+  console.log(last.state, status.state, (await queue(clerk, 'failures').counts()).ready);
+  stop.abort();
+  await working;
+  await clerk.close();`;
+
 const directory = useDirectory();
 let tarballs: Awaited<ReturnType<typeof pack>>;
 
@@ -83,6 +102,7 @@ test.each([
     const programs = [
       ...programsFor('README.md', url).slice(0, 3),
       ...programsFor('packaging/client/README.md', url),
+      following(url),
     ];
     const outputs: string[] = [];
     for (const program of programs) {
@@ -90,7 +110,7 @@ test.each([
       writeFileSync(join(place.cwd, 'program.mjs'), text);
       outputs.push(await run('node', ['program.mjs'], place));
     }
-    expect(outputs).toEqual(['hello, world\n', '20000\n', '500\n', '1\n']);
+    expect(outputs).toEqual(['hello, world\n', '20000\n', '500\n', '1\n', 'failed failed 1\n']);
   },
 );
 

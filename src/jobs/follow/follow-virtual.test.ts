@@ -66,6 +66,17 @@ slow('followJob ends at a cancel or a failure, also if the id goes on', () =>
   }),
 );
 
+slow('a cancel gives null also if the job keeps its history', () =>
+  withQueue(async ({ jobs }) => {
+    await jobs.add(1, { id: 'a', keepHistory: true });
+    const [follower, watch] = [followJob(jobs, 'a'), await watchJobs(jobs)];
+    await Promise.all([follower.next(), watch.next()]);
+    await jobs.cancel('a');
+    expect([await all(follower), await all(followJob(jobs, 'a'))]).toEqual([[null], [null]]);
+    expect((await batchOf(watch)).changes).toEqual([{ id: 'a', status: null }]);
+  }),
+);
+
 slow('after a compaction, followJob skips to the present status', () =>
   withJob(async ({ clerk, jobs, work, end }) => {
     const follower = followJob(jobs, 'a');

@@ -90,6 +90,22 @@ test('the job is added in the commit of the failure, and a retry that fails adds
     expect(await failuresIn(clerk)).toStrictEqual([failure, failure]);
   }));
 
+slow('the new job inherits keepMs and keepHistory, but not the name or the group', () =>
+  withQueue(async ({ clerk, jobs, work, end }) => {
+    const kept = { keepMs: 30_000, keepHistory: true };
+    await jobs.add(1, { id: 'a', name: 'csv', group: 'g', ...kept });
+    work(down, OPTIONS);
+    await end();
+    const failures = queue(clerk, 'failures');
+    const [{ id = '' } = {}] = (await failures.list('ready')).jobs;
+    work(({ name, group }) => [name ?? null, group ?? null], {}, failures);
+    expect(await failures.result(id)).toEqual([null, null]);
+    expect(await failures.inspect(id)).toMatchObject({ state: 'done', data: { id: 'a' } });
+    await sleep(2 * kept.keepMs);
+    expect(await failures.status(id)).toBeNull();
+  }),
+);
+
 slow('a success, a cancel and a missing handler add nothing', () =>
   withQueue(async ({ clerk, jobs, work }) => {
     for (const id of ['flaky', 'cancelled', 'unknown']) await jobs.add(1, { id, name: id });
