@@ -261,7 +261,8 @@ function stepsAfterDifference(present: readonly Present[], missing: readonly Mis
   const absent = missing.filter(({ role }) => role === 'voter').map(({ name }) => name);
   const alone = `choose the member NAME that you trust, and ${keepOnly('NAME')}`;
   if (absent.length > 0) {
-    return `Start ${listed(absent)}, so that a majority can decide. If that is impossible, ${alone}.`;
+    const start = `Start ${listed(absent)}, so that a majority can decide`;
+    return `${start}. If that is impossible, ${alone}.`;
   }
   if (present.filter(({ role }) => role === 'voter').length < 3) return sentence(alone);
   return (

@@ -300,8 +300,9 @@ function parseOwner(config: Config, bytes: Uint8Array): Owner {
 }
 
 function damaged({ dataDir, members }: Config, cause: Error): Error {
-  // The option names only the founders. A founder's backup from before the growth would serve alone.
-  const ifSole = `restore it from a backup, unless other members have joined it. Then ${START_EMPTY}`;
+  // The option names only the founders. A backup from before the growth would serve alone.
+  const restore = 'restore it from a backup, unless other members have joined it';
+  const ifSole = `${restore}. Then ${START_EMPTY}`;
   const advice = members.length === 1 ? ifSole : START_EMPTY;
   return refusal(`${dataDir} is damaged (${reasonOf(cause)}): ${advice}`, { cause });
 }

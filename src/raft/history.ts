@@ -140,7 +140,8 @@ function mayFollow(state: State, sender: MemberId): boolean {
 /** A leader of several voters ignores an objection, because it needs a majority anyway. */
 function checkObjection({ id, log }: State, from: MemberId): void {
   if (!isSoleVoter(log.conf, id)) return;
-  const reason = `member ${from.toString(16)} votes in this cluster, and has committed other entries`;
+  const member = `member ${from.toString(16)}`;
+  const reason = `${member} votes in this cluster, and has committed other entries`;
   throw new HistoryError('diverged', reason);
 }
 

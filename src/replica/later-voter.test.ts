@@ -23,7 +23,7 @@ test('a sole voter stops if a member that it has never had campaigns or leads', 
   ]);
 });
 
-test('it does not for a removed member, a question for its term, or before it knows its members', () => {
+test('it does not for a removed member, a question for its term, or a pending list', () => {
   const campaign = preVote({ term: 1 });
   expect(stops(campaign, { isNewcomer: false })).toBe(false);
   expect(stops(preVote({ term: 0 }))).toBe(false);

@@ -28,7 +28,7 @@ export interface ReplicaOptions {
   readonly compaction?: Partial<CompactionLimits>;
   readonly snapshotLimits?: Partial<SnapshotLimits>;
   readonly raftLimits?: Partial<RaftLimits>;
-  /** True for a peer with this cluster's data that the state lists neither as member nor as removed. */
+  /** True for a peer with this cluster's data that is neither a member nor a removed one. */
   readonly isNewcomer?: (memberId: MemberId) => boolean;
   /** Role, term or leader changed. */
   readonly onChange?: (status: ReplicaStatus) => void;

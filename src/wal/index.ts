@@ -30,5 +30,4 @@ export { payloadBytesMax, WAL_LIMITS, type WalLimits } from './limits.ts';
 export { openWal } from './open.ts';
 export { readWalOwner } from './owner.ts';
 export { type FreshLog, hasWal, noLog, replaceWal, type Salvage, salvageWal } from './salvage.ts';
-export { readTerms } from './terms-file.ts';
 export type * from './types.ts';

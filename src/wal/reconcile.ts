@@ -16,9 +16,9 @@ export interface Reconciled {
 }
 
 /**
- * Aligns the log with the state machine's durable position. A crash can leave the state ahead of the
- * log, if a snapshot or a recovery was stored in the state but not yet in the log. The caller has
- * decided that both belong together (`OpenWalOptions.check`).
+ * Aligns the log with the state machine's durable position. A crash can leave the state ahead of
+ * the log, if a snapshot or a recovery was stored in the state but not yet in the log. The caller
+ * has decided that both belong together (`OpenWalOptions.check`).
  *
  * A gap between the state and the log's first entry means that entries are lost.
  * @param base null if the state machine is empty

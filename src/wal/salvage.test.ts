@@ -153,7 +153,7 @@ describe('salvageWal', () => {
 });
 
 describe('replaceWal', () => {
-  test("raises the floor to the state's term, so that the member does not seem caught up", async () => {
+  test("raises the floor to the state's term, so the member does not seem caught up", async () => {
     const [disk, base] = [memoryDisk(), { index: 5, term: 90 }];
     await replaceWal({ ...place(disk), limits: LIMITS }, { ...FRESH, base });
     const { wal } = await open(disk, LIMITS, { base });

@@ -184,7 +184,7 @@ test('a recovery does not doubt a member that has caught up', async () => {
   expect(said).not.toContain('not up to date again');
 });
 
-test('reverted machines that have booted are stopped, and the highest revision goes on', async () => {
+test('after reverted machines have booted, the highest revision goes on', async () => {
   await found('abc');
   await members.stop('c');
   await members.append('2');
@@ -242,7 +242,7 @@ test('two members that differ get the same steps from the repair and the runbook
   await members.agreed();
 });
 
-test('an outvoted member fetches the data, although its log begins with the first entry', async () => {
+test('an outvoted member fetches the data, although its log has all entries', async () => {
   await found('abc');
   await putMany('first');
   await members.agreed();

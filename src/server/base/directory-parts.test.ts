@@ -121,7 +121,7 @@ describe('the list of members', () => {
     expect(judge([2, 1], { ...grown, ...changes }).mismatch).toBeNull();
   });
 
-  test('proves a sole member only if it is stored, or the directory is of the first release', () => {
+  test('proves a sole member only if it is stored, or in a directory of the first release', () => {
     const flags = { ...SOLE.list, source: 'flags' } as const;
     const first = { state: { ...SOLE.state, hasLife: false }, log: { ...SOLE.log, ...OLDER.log } };
     const cases = [SOLE, { ...first, list: flags }, { ...SOLE, list: flags }, { list: SOLE.list }];

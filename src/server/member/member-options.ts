@@ -21,10 +21,10 @@ import {
 import { mismatchError } from '../base/directory-parts.ts';
 import type { MarkerLocation } from '../base/divergence-marker.ts';
 import type { ServerConfig } from '../config/config.ts';
-import { judgeMember, statePartOf } from '../recovery/own-parts.ts';
 import { SERVER_DEFAULTS } from '../settings/derived.ts';
 import type { MemberState, MemberStateOptions, StateTimers } from '../state/state.ts';
 import { reserveBytesOf } from '../upkeep/disk-space.ts';
+import { judgeMember, statePartOf } from './own-parts.ts';
 
 /** A member's configuration and I/O. */
 export interface MemberOptions extends Pick<MemberStateOptions, 'pauses' | 'kvLimits'> {

@@ -150,7 +150,7 @@ test('a replaced member keeps its name, although its list has only the successor
   expect(settleMembership(FIRST, data).membership.memberId).toBe(noted.memberId);
 });
 
-test('a member that has joined needs no file MEMBERS, and keeps the first voters of its log', () => {
+test('a joined member needs no file MEMBERS, and keeps the first voters of its log', () => {
   const data = { clusterId: 1n, memberId: 9n, noted: null, firstVoters: [2n, 3n] };
   const { membership, warnings } = settleMembership({ name: 'c', join: [U] }, data);
   expect(membership).toMatchObject({ clusterId: 1n, memberId: 9n, firstVoters: [2n, 3n] });

@@ -19,13 +19,13 @@ import { listSourceOf } from '../config/config.ts';
 import { returnToOwner } from '../config/data-owner.ts';
 import { lineageOf } from '../member/founding.ts';
 import type { MemberOptions } from '../member/member-options.ts';
+import { judgeMember, statePartOf } from '../member/own-parts.ts';
 import { keepMembership, readMembership } from '../membership/members-file.ts';
 import type { Membership, StoredMembership } from '../membership/membership.ts';
 import { SERVER_DEFAULTS } from '../settings/derived.ts';
 import { ConfigError } from '../settings/options.ts';
 import { MemberState } from '../state/state.ts';
 import { foreignDataError } from './foreign-data.ts';
-import { judgeMember, statePartOf } from './own-parts.ts';
 
 /*
  * After the loss of the majority, one survivor becomes a cluster of its own, with a new life:

@@ -21,6 +21,7 @@ import type { DirectoryParts } from '../base/directory-parts.ts';
 import { lineageOf } from '../member/founding.ts';
 import { Member } from '../member/member.ts';
 import { directoryOf, type MemberOptions } from '../member/member-options.ts';
+import { judgeMember, NO_STATE, statePartOf } from '../member/own-parts.ts';
 import { type Answers, askTerms, type Decide, type OpenAskLink } from '../membership/ask-terms.ts';
 import { hasState } from '../membership/members-file.ts';
 import { REJOIN_MEMBERS_MIN } from '../membership/place.ts';
@@ -30,7 +31,6 @@ import { isOutvoted } from '../upkeep/divergence.ts';
 import { isAhead, type WaitingCopy } from './copy-report.ts';
 import { emptyStartOf, floorOf, hasHistory, majorityOf } from './floor.ts';
 import { rejoinOlderCopy } from './older-copy.ts';
-import { judgeMember, NO_STATE, statePartOf } from './own-parts.ts';
 
 /*
  * A member that may have lost what it promised: docs/internals/decisions/0007 has the rule and its

@@ -28,8 +28,8 @@ import {
 } from '../../wal/index.ts';
 import { isCatchingUp } from '../base/directory-parts.ts';
 import type { ServerConfig } from '../config/config.ts';
+import { judgeMember, type ListConfig, statePartOf } from '../member/own-parts.ts';
 import { hasState, namesIn } from '../membership/members-file.ts';
-import { judgeMember, type ListConfig, statePartOf } from '../recovery/own-parts.ts';
 import { SnapshotCheck, SnapshotError } from '../snapshots/file.ts';
 import { MemberState } from '../state/state.ts';
 import { isOutvoted } from '../upkeep/divergence.ts';

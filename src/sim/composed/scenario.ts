@@ -21,7 +21,10 @@ const KINDS: Readonly<Record<Composition, Kind>> = {
   grown: { sizes: [[1, 3], [1, 3], [1, 3], [3, 5]] },
   small: { sizes: [[1, 2], [2, 2], [1, 1]] },
   swapped: { sizes: [[3, 3]], parts: { list: 'present', log: 'present', state: 'other' } },
-  founder: { sizes: [[1, 3], [1, 3], [1, 2]], parts: { list: 'first', log: 'first', state: 'first' } },
+  founder: {
+    sizes: [[1, 3], [1, 3], [1, 2]],
+    parts: { list: 'first', log: 'first', state: 'first' },
+  },
 };
 
 /** Null leaves a part out. */
