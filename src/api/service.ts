@@ -110,4 +110,10 @@ export interface MemberStatus {
    * and duration as `stalledMs`.
    */
   readonly diskStalledMs?: number;
+  /** Its `--preferred-leaders`. Absent if it has none. */
+  readonly preference?: {
+    readonly leaders: readonly string[];
+    /** Each of them, with the reason why it has not taken over. Known to an unlisted leader. */
+    readonly reasons: readonly string[];
+  };
 }

@@ -206,6 +206,16 @@ export class Raft {
     askRead(this.#state, requestId);
   }
 
+  /** The id of the latest round of reads. The next one has the next number. */
+  get readRound(): number {
+    return this.#state.readRound;
+  }
+
+  /** True if that peer has confirmed this round of reads, or a later one, to this leader. */
+  hasConfirmed(memberId: MemberId, round: number): boolean {
+    return (this.#peer(memberId)?.readAttempt ?? 0) >= round;
+  }
+
   /** Hands leadership to a voter; false when impossible (not leader, unknown, learner, itself). */
   transferLeadership(to: MemberId): boolean {
     const { role } = this.#state;

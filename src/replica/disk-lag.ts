@@ -15,6 +15,16 @@ const LASTING_TIMEOUTS = 10;
 const DOUBLINGS_MAX = 6;
 const DOUBLINGS_KEPT_MS = 60 * 60_000;
 
+/** True if a disk is so much slower than the others that its member should not lead. */
+export function isMuchSlower(
+  { diskMs, otherMs }: { readonly diskMs: number; readonly otherMs: number },
+  electionTimeoutMs: number,
+): boolean {
+  return (
+    diskMs >= SLOW_RATIO * otherMs && diskMs - otherMs >= DELAY_TIMEOUTS_MIN * electionTimeoutMs
+  );
+}
+
 /**
  * Compares a leader's disk with those of a majority. It times one entry after the other, until its
  * commit and until it is durable here. The commit comes first only if a majority of the others is
@@ -73,8 +83,7 @@ export class DiskLag {
     const ownMs = nowMs - sinceMs;
     const isSlow =
       commitMs !== null &&
-      ownMs >= SLOW_RATIO * commitMs &&
-      ownMs - commitMs >= DELAY_TIMEOUTS_MIN * this.#electionTimeoutMs;
+      isMuchSlower({ diskMs: ownMs, otherMs: commitMs }, this.#electionTimeoutMs);
     if (isSlow) this.#lagMs += Math.min(ownMs, WRITE_TIMEOUTS_MAX * this.#electionTimeoutMs);
     else this.#lagMs = Math.max(0, this.#lagMs - (nowMs - this.#judgedMs));
     this.#judgedMs = nowMs;

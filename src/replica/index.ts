@@ -12,6 +12,7 @@
  *   disk-pipeline.ts      writes Readies and installs snapshots, in order
  *   disk-watch.ts         judges a slow disk; backlog.ts: judges the waiting requests
  *   disk-lag.ts           compares a leader's disk with those of a majority
+ *   disk-probe.ts         compares a follower's disk with the leader's
  *   commit-watch.ts       notices commits that take longer than callers wait
  *   stall-report.ts       keeps the latest late wait of either watch for the status
  *   state-keeper.ts       flushes, cuts, transfers; compaction.ts: when, and how much

@@ -30,6 +30,8 @@ export interface ReplicaOptions {
   readonly raftLimits?: Partial<RaftLimits>;
   /** True for a peer with this cluster's data that is neither a member nor a removed one. */
   readonly isNewcomer?: (memberId: MemberId) => boolean;
+  /** Sorts the successors of a leader whose disk is slow. Default: the longest log first. */
+  readonly rankHeirs?: (successors: readonly MemberId[]) => readonly MemberId[];
   /** Role, term or leader changed. */
   readonly onChange?: (status: ReplicaStatus) => void;
   /**

@@ -19,6 +19,7 @@ import { type Backlog, isCongested } from './backlog.ts';
 import { encodeBatch } from './batch.ts';
 import { CommitWatch } from './commit-watch.ts';
 import { DiskPipeline } from './disk-pipeline.ts';
+import { DiskProbe } from './disk-probe.ts';
 import { DiskWatch } from './disk-watch.ts';
 import { checkLaterVoter } from './later-voter.ts';
 import { REPLICA_LIMITS, type ReplicaLimits } from './limits.ts';
@@ -287,6 +288,11 @@ export class Replica {
   /** Members that could lead now, the best first; none when this one does not lead. */
   get successors(): readonly MemberId[] {
     return this.#stopped ? [] : this.#raft.successors;
+  }
+
+  /** Starts to time a follower's disk; see `DiskProbe`. */
+  probeDisk(follower: MemberId): DiskProbe {
+    return new DiskProbe(this.#raft, follower, this.#options);
   }
 
   /** Starts handing leadership to another voter; false when that is impossible from here. */

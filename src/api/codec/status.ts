@@ -29,6 +29,10 @@ const STATUS = new MessageType('StatusResult', {
   alarms: list(string(26)),
   stalledMs: uint(27),
   diskStalledMs: uint(28),
+  preference: inner<NonNullable<MemberStatus['preference']>>(
+    29,
+    new MessageType('Preference', { leaders: list(string(1)), reasons: list(string(2)) }),
+  ),
 });
 
 export function encodeStatus(status: MemberStatus): Uint8Array {
@@ -48,6 +52,7 @@ export function decodeStatus(input: Uint8Array): MemberStatus {
     alarms,
     stalledMs,
     diskStalledMs,
+    preference,
     ...first
   } = STATUS.decode(input);
   const rest = {
@@ -56,6 +61,7 @@ export function decodeStatus(input: Uint8Array): MemberStatus {
     ...(alarms.length > 0 && { alarms }),
     ...(stalledMs > 0 && { stalledMs }),
     ...(diskStalledMs > 0 && { diskStalledMs }),
+    ...(preference !== null && { preference }),
   };
   const isOlder = rule === '' && founders.length === 0;
   const status = isOlder ? rest : { ...rest, founding: { rule, founders } };

@@ -425,6 +425,10 @@ const arbHealth = withSome(
     alarms: fc.subarray(['NOSPACE', 'CORRUPT'], { minLength: 1 }),
     stalledMs: fc.integer({ min: 1 }),
     diskStalledMs: fc.integer({ min: 1 }),
+    preference: fc.record(
+      { leaders: fc.array(fc.string(), { minLength: 1 }), reasons: fc.array(fc.string()) },
+      { noNullPrototype: true },
+    ),
   },
 );
 

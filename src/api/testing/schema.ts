@@ -174,5 +174,6 @@ export function replyPlain(reply: ExecuteReply): unknown {
 export function statusPlain(status: MemberStatus): unknown {
   const role = status.role === 'follower' ? null : constantCase(status.role);
   const leader = status.leader === null ? null : message({ ...status.leader });
-  return plain(message({ ...status, role, leader }));
+  const preference = status.preference ? message({ ...status.preference }) : null;
+  return plain(message({ ...status, role, leader, preference }));
 }

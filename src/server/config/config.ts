@@ -80,6 +80,8 @@ export interface ServerConfig {
   readonly scrubIntervalMs: number;
   /** See `ServerOptions.holdFeatureLevel`. */
   readonly holdsLevel: boolean;
+  /** Names, each once. Empty: no preference. */
+  readonly preferredLeaders: readonly string[];
   /** null: history is compacted only when somebody asks. */
   readonly autoCompaction: AutoCompactionPolicy | null;
   readonly access: AccessConfig;
@@ -157,6 +159,7 @@ export function resolveConfig(
     quotaBytes: Math.max(0, filled.quotaBackendBytes),
     scrubIntervalMs: filled.corruptCheckTimeMs,
     holdsLevel: filled.holdFeatureLevel,
+    preferredLeaders: [...new Set(filled.preferredLeaders)],
     autoCompaction: autoCompactionOf(filled),
     access,
     warnings: [

@@ -16,6 +16,7 @@ import { Scrub } from '../upkeep/scrub.ts';
 import { Founding, mayJoinAnyLife } from './founding.ts';
 import { boundsOf, type MemberOptions } from './member-options.ts';
 import { OlderLife } from './older-life.ts';
+import { PreferredLeaders } from './preferred-leaders.ts';
 
 export interface TaskParts {
   readonly options: MemberOptions;
@@ -46,6 +47,7 @@ export class BackgroundTasks {
   readonly founding: Founding;
   readonly room: Room;
   readonly olderLife: OlderLife;
+  readonly preference: PreferredLeaders;
   readonly #parts: TaskParts;
 
   constructor(parts: TaskParts) {
@@ -65,6 +67,7 @@ export class BackgroundTasks {
     };
     this.founding = openFounding(parts, this.disk);
     this.olderLife = openOlderLife(parts);
+    this.preference = openPreference(parts, this);
   }
 
   /** This member's automatic alarms, then the manual ones. */
@@ -81,6 +84,11 @@ export class BackgroundTasks {
     return [...own, ...manual];
   }
 
+  /** Sorts the successors of this leader. Room on the disk outranks the operator's preference. */
+  ranked(successors: readonly MemberId[]): readonly MemberId[] {
+    return this.room.ranked(this.preference.ranked(successors));
+  }
+
   /** The state holds the entry at `index` now. */
   applied(index: number): void {
     this.housekeeping.afterApply();
@@ -92,6 +100,7 @@ export class BackgroundTasks {
   look(): void {
     this.founding.look();
     this.#lookAtRoom();
+    this.preference.look();
     this.olderLife.look();
   }
 
@@ -105,6 +114,7 @@ export class BackgroundTasks {
     this.disk.close();
     this.scrub.close();
     this.divergence.close();
+    this.preference.close();
   }
 
   #lookAtRoom(): void {
@@ -206,6 +216,25 @@ function openRoom(parts: TaskParts): Room {
     confState: () => replica.confState,
     nameOf: (id) => roster.nameOf(id),
     isConnected,
+    handOver,
+  });
+}
+
+function openPreference(parts: TaskParts, tasks: BackgroundTasks): PreferredLeaders {
+  const { options, replica, roster, transport, handOver } = parts;
+  const { memberId, name, timing, preferredLeaders: names = [] } = options.config;
+  return new PreferredLeaders({
+    ...options.io,
+    names,
+    memberId,
+    name,
+    tickMs: timing.tickMs,
+    replica,
+    members: () => roster.members,
+    connectedPeers: () => transport()?.connectedPeers() ?? [],
+    isDiskFull: (id) => transport()?.lineageOf(id)?.lacksRoom === true,
+    disagreeing: () => tasks.divergence.disagreeing,
+    skip: () => tasks.housekeeping.skip(),
     handOver,
   });
 }

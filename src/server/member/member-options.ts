@@ -51,6 +51,7 @@ export interface MemberOptions extends Pick<MemberStateOptions, 'pauses' | 'kvLi
         | 'founding'
         | 'scrubIntervalMs'
         | 'holdsLevel'
+        | 'preferredLeaders'
         | 'access'
       >
     > & {

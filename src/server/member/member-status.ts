@@ -13,6 +13,7 @@ export interface MemberStatusParts {
   readonly state: MemberState;
   readonly logBytes: number;
   readonly room: MemberStatus['room'];
+  readonly preference: MemberStatus['preference'];
   readonly alarms: readonly Alarm[];
   readonly hintOf: (leader: MemberId) => LeaderHint;
   /** The members that delay raising the feature level. */
@@ -49,6 +50,7 @@ export function memberStatus(parts: MemberStatusParts): MemberStatus {
     life: knownLife(machine, { role, term, appliedTerm }),
     awaited: awaited.map((each) => `${nameOf(each.memberId)}: ${each.reason}`),
     ...(parts.room && { room: parts.room }),
+    ...(parts.preference && { preference: parts.preference }),
     ...(config.founding && { founding: config.founding }),
     ...(parts.alarms.length > 0 && { alarms: alarmNames(parts.alarms) }),
     ...(overdueMs > 0 && { stalledMs: overdueMs }),

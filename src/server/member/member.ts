@@ -131,6 +131,7 @@ export class Member {
       stateMachine: state,
       pacer,
       isNewcomer: (id) => this.#roster.isNewcomer(id, state.machine.life?.id ?? null),
+      rankHeirs: (successors) => this.#tasks.preference.ranked(successors),
       onChange: (status) => this.#reportChange(status),
       onBehind: (reads) => this.#lookBehind(reads),
       onConfiguration: () => this.#tasks.founding.tellPeers(),
@@ -170,15 +171,19 @@ export class Member {
     this.state = localStateOf(faces);
     this.administration = this.#administration();
     this.access = accessView(state, () => this.#replica.logTimeMs());
-    state.onAnswers = (batch, answers) => this.#forwarder.computed(batch, answers);
-    state.onApplied = (index) => {
+    this.#followState(feed);
+    this.handlers = this.#peerHandlers(parts);
+    this.#lookAgain();
+  }
+
+  #followState(feed: MemberFeed): void {
+    this.#state.onAnswers = (batch, answers) => this.#forwarder.computed(batch, answers);
+    this.#state.onApplied = (index) => {
       this.#tasks.applied(index);
       this.#roster.afterApply();
       feed.applied();
       this.#forwarder.applied(index);
     };
-    this.handlers = this.#peerHandlers(parts);
-    this.#lookAgain();
   }
 
   #lookBehind(reads: ReadIndexes): void {
@@ -468,6 +473,7 @@ export class Member {
       alarms: this.#tasks.alarms,
       hintOf: (leader) => this.#hintOf(leader),
       awaited: this.#tasks.founding.awaited,
+      preference: this.#tasks.preference.status,
       isSuspended: this.isSuspended,
       nameOf: (memberId) => this.#roster.nameOf(memberId),
     });
@@ -483,7 +489,7 @@ export class Member {
     this.#handingOver ??= handOver({
       ...config,
       clock: io.clock,
-      successors: () => this.#tasks.room.ranked(this.#replica.successors).filter(mayLead),
+      successors: () => this.#tasks.ranked(this.#replica.successors).filter(mayLead),
       isConnected: (id) => this.#isConnected(id),
       leader: () => this.#replica.status().leader,
       transferTo: (heir) => this.#replica.transferLeadership(heir),

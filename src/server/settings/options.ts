@@ -174,6 +174,12 @@ export interface ServerOptions {
    * [--strict-reconfig-check, true].
    */
   readonly strictReconfigCheck?: boolean;
+  /**
+   * Names of the members that should lead, in any order. If this member leads and is not listed, it
+   * hands over to a listed voter that keeps up. Give all members the same list
+   * [--preferred-leaders, none].
+   */
+  readonly preferredLeaders?: readonly string[];
   /** Milliseconds between a leader's heartbeats [--heartbeat-interval, 100]. */
   readonly heartbeatIntervalMs?: number;
   /**

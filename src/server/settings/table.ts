@@ -139,6 +139,11 @@ export const SETTINGS = {
     help: 'refuse changes of members unless enough are started and connected',
     default: true,
   }),
+  'preferred-leaders': kind.list('preferredLeaders', {
+    help: 'members that should lead: any other leader hands over to one of them that keeps up',
+    default: [],
+    repeatable: true,
+  }),
   'discovery-srv': kind.domain(null, {
     help: 'find the initial members in the SRV records of this domain',
   }),

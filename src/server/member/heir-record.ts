@@ -1,0 +1,80 @@
+/** A preferred member must keep up for this long before it gets the leadership. */
+const FIRST_WAIT_MS = 5_000;
+/** So the longest wait is 320 s. */
+const DOUBLINGS_MAX = 6;
+/** A member that has had no failure for this long starts with the first wait again. */
+const FORGIVEN_MS = 15 * 60_000;
+/** Slow time costs this multiple. A hiccup then only delays a member, but frequent ones bar it. */
+const SLOW_WEIGHT = 4;
+
+/**
+ * One member's record of a preferred leader, which decides how long that one must wait.
+ *
+ * A *failure* is a lost connection, a failed hand-over, or the loss of the leadership to a member
+ * that is not preferred. The first one is free, because every restart is one. A later one doubles
+ * the wait if the member had outlasted it, because that wait was too short. So the wait grows just
+ * beyond the uptime of a member that crashes again and again.
+ */
+export class HeirRecord {
+  /** The time of its connection or of its last failure. Null while it is not connected. */
+  #sinceMs: number | null = null;
+  #failures = 0;
+  /** The time for which it has kept up with this leader, less the cost of slow times. */
+  #creditMs = 0;
+  /** The end of the last probe; null if none counts. */
+  #judgedMs: number | null = null;
+  #isSlow = false;
+
+  /** True if the last probe found it slow. */
+  get isSlow(): boolean {
+    return this.#isSlow;
+  }
+
+  /** True if it has had several failures, and has not yet outlasted its wait since the last. */
+  isUnsteady(nowMs: number): boolean {
+    return this.#failures > 1 && nowMs - (this.#sinceMs ?? nowMs) < this.#waitMs;
+  }
+
+  /** How much longer it must keep up; 0 if it may lead now. */
+  get remainingMs(): number {
+    return Math.max(0, this.#waitMs - this.#creditMs);
+  }
+
+  get #waitMs(): number {
+    return FIRST_WAIT_MS * 2 ** Math.max(0, this.#failures - 1);
+  }
+
+  /** Call it regularly while the member is connected. */
+  noteConnected(nowMs: number): void {
+    this.#sinceMs ??= nowMs;
+    if (nowMs - this.#sinceMs >= FORGIVEN_MS) this.#failures = 0;
+  }
+
+  noteDisconnected(): void {
+    this.#sinceMs = null;
+  }
+
+  noteFailure(nowMs: number): void {
+    this.discardProbes();
+    if (this.#sinceMs === null) return;
+    const hasOutlasted = nowMs - this.#sinceMs >= this.#waitMs;
+    if (hasOutlasted) this.#failures = Math.min(this.#failures + 1, DOUBLINGS_MAX + 1);
+    this.#sinceMs = nowMs;
+  }
+
+  /** A probe's verdict stands for the time since the one before it. */
+  noteProbe(verdict: 'keepsUp' | 'slow', nowMs: number): void {
+    const spanMs = nowMs - (this.#judgedMs ?? nowMs);
+    this.#judgedMs = nowMs;
+    this.#isSlow = verdict === 'slow';
+    const creditMs = this.#creditMs + (this.#isSlow ? -SLOW_WEIGHT * spanMs : spanMs);
+    this.#creditMs = Math.min(Math.max(0, creditMs), this.#waitMs);
+  }
+
+  /** Its wait begins again. */
+  discardProbes(): void {
+    this.#creditMs = 0;
+    this.#judgedMs = null;
+    this.#isSlow = false;
+  }
+}
