@@ -77,6 +77,7 @@ export const MUST_HAPPEN: readonly string[] = [
   'sometimes: laggard caught up by the log alone',
   'sometimes: leader elected',
   'sometimes: leader failed during a membership change',
+  'sometimes: leader handed over to a preferred member',
   'sometimes: leader removed',
   'sometimes: leader with a stalled disk stepped down',
   'sometimes: lease lost, and its holder knew',

@@ -2,6 +2,7 @@ import { KV_LIMITS, type KvLimits } from '../kv/index.ts';
 import type { CompactionLimits, ReplicaTiming } from '../replica/index.ts';
 import type { MemberOptions } from '../server/internal.ts';
 import { type AccessPlan, drawAccess } from './access/plan.ts';
+import type { Preferences } from './preference.ts';
 import type { ClientQuality, StreamLimits } from './world/client-network.ts';
 import type { LinkQuality } from './world/peer-network.ts';
 import type { DiskSpeed } from './world/sim-disk.ts';
@@ -170,6 +171,8 @@ export interface Plan {
   readonly compaction: Pick<CompactionLimits, 'entriesMax' | 'bytesMax'>;
   /** Default: the production limits, with which one entry compacts all of a run's history. */
   readonly kvLimits?: KvLimits | undefined;
+  /** Default: no member prefers any leader. */
+  readonly preferences?: Preferences | undefined;
   /** Default: no quota. */
   readonly quotaBytes?: number;
   /** Default: the production reserve, and no retention. */
@@ -231,6 +234,8 @@ export interface PlanChanges {
   readonly isBalanced?: boolean;
   /** Whether a compaction of the history spans many entries. */
   readonly compactsSlowly?: boolean;
+  /** Whether members have `--preferred-leaders`. */
+  readonly prefersLeaders?: boolean;
   /** Whether access control is on. */
   readonly access?: boolean;
   /** How another cluster is replaced after the run; null: not at all. */

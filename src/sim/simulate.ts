@@ -11,6 +11,7 @@ import type { History } from './oracles/history.ts';
 import { proveLiveness } from './oracles/liveness.ts';
 import { DRIFT_MIN, drawKvLimits, drawPlan, type Plan, type PlanChanges } from './plan.ts';
 import type { Planted } from './planted.ts';
+import { drawPreferences } from './preference.ts';
 import type { Recording } from './recording.ts';
 import { type Replaced, replaceCluster, type SequelOptions } from './replacement.ts';
 import { revertDisks } from './reverted-disks.ts';
@@ -55,7 +56,8 @@ export async function simulate(seed: number, options: SimulateOptions = {}): Pro
   const { trace = null, planted = {}, recording = null } = options;
   // Only this cluster gets them, because a recovery replays the log with the production limits.
   const kvLimits = drawKvLimits(seed, options);
-  const stage = setStage({ ...plan, kvLimits }, { trace, planted, recording });
+  const preferences = drawPreferences(plan, options);
+  const stage = setStage({ ...plan, kvLimits, preferences }, { trace, planted, recording });
   const { world, counters, matrix, history } = stage;
   const faults = new Faults(stage);
   const restore = planted.substitute?.();

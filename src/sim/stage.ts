@@ -98,6 +98,7 @@ export function setStage(
     segmentBytes: plan.segmentBytes,
     keepsCommandsWhole: plan.keepsCommandsWhole,
     kvLimits: plan.kvLimits,
+    preferences: plan.preferences,
     onSnapshot: (id, phase) => {
       for (const watch of snapshotWatchers) watch(id, phase);
     },

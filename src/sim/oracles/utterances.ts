@@ -20,6 +20,7 @@ const COUNTED: readonly (readonly [words: string, counter: string])[] = [
   ['is cut off', 'torn tail cut off'],
   ['the leader cannot show', 'snapshot installed unconfirmed'],
   ['stepping down', 'leader with a stalled disk stepped down'],
+  ['to a preferred member', 'leader handed over to a preferred member'],
 ];
 
 /** A member's log, whose lines are counted, shown to `onLine` and traced. */

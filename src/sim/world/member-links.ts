@@ -39,12 +39,13 @@ export function optionsOf(starting: Starting, parts: MemberParts): OpenMemberOpt
   const { host, holdings, note, dataDir, io, engines, opening } = starting;
   const { process, name, id: memberId } = host;
   const { signal, beforeReturn, onCaller = () => {} } = opening ?? {};
+  const preferredLeaders = parts.preferences?.[name] ?? [];
   return {
     io,
     engines,
     signal,
     beforeReturn,
-    config: { ...parts.config, ...note.config, name, memberId, dataDir },
+    config: { ...parts.config, ...note.config, name, memberId, dataDir, preferredLeaders },
     clientUrls: () => [`http://${name}:1`],
     // Every second member pauses inside small commands too. All must get the same results.
     pauses: memberId % 2n === 0n ? { rowsAtOnce: 6, rowsPerStep: 4 } : undefined,

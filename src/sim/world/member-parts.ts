@@ -4,6 +4,7 @@ import type { Counters } from '../counters.ts';
 import type { SnapshotPhase } from '../faults/snapshot-watch.ts';
 import type { Oracle } from '../oracles/oracle.ts';
 import type { Planted } from '../planted.ts';
+import type { Preferences } from '../preference.ts';
 import type { Recording } from '../recording.ts';
 import type { ClientNetwork } from './client-network.ts';
 import type { MembersNote } from './members-note.ts';
@@ -38,6 +39,7 @@ export interface MemberParts {
   /** See `Plan`. */
   readonly keepsCommandsWhole?: boolean | undefined;
   readonly kvLimits?: MemberOptions['kvLimits'];
+  readonly preferences?: Preferences | undefined;
   /** Reports the phase of a member's incoming snapshot. */
   readonly onSnapshot: (id: MemberId, phase: SnapshotPhase) => void;
   /** A member's process is gone, however it ended. */
