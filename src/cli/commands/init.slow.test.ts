@@ -187,6 +187,26 @@ test('a further member gets the ports and paths of the earlier ones', async () =
   });
 });
 
+test('preferred leaders are named by any host, and a further member inherits them', async () => {
+  const directory = join(root, 'c');
+  const listAt = async (name: string) =>
+    (await optionsIn(join(directory, name, 'quorate.yaml'))).preferredLeaders;
+  const hosts = ['--host', 'a.example,10.0.0.1', '--host', 'b.example', '--host', 'c.example'];
+  expect(await init(directory, ...hosts, '--preferred-leaders', 'x.example')).toMatchObject({
+    code: EXIT.usage,
+    errors: expect.stringContaining("'x.example' is not a member: choose from a.example, b."),
+  });
+  await init(directory, ...hosts, '--preferred-leaders', '10.0.0.1, b.example');
+  await init(directory, '--host', 'd.example');
+  for (const name of ['c.example', 'd.example']) {
+    expect(await listAt(name)).toEqual(['a.example', 'b.example']);
+  }
+  const later = await init(directory, '--host', 'e.example', '--preferred-leaders', 'e.example');
+  expect(later.output).toMatch(/were not changed.*\n\n {2}preferred-leaders: "e.example"\n/);
+  expect(await listAt('e.example')).toEqual(['e.example']);
+  expect(await listAt('a.example')).toEqual(['a.example', 'b.example']);
+});
+
 test('users get certificates in the first run or in a later one', async () => {
   const directory = join(root, 'c');
   await init(directory, '--user', 'ann');

@@ -17,7 +17,8 @@ Without --host: one member, for this machine alone. Otherwise give --host once f
 with all names and addresses of its machine.
 
 A user may log in with a certificate instead of a password: --user makes one. A later run can add
-users, and members to the running cluster. They get the ports and paths of the earlier ones.
+users, and members to the running cluster. They get the ports, paths and preferred leaders of the
+earlier ones.
 
 Examples:
   quorate init ./cluster
@@ -27,6 +28,7 @@ Examples:
 interface InitFlags {
   readonly host: readonly string[];
   readonly balancer: readonly string[];
+  readonly preferredLeaders: readonly string[];
   readonly user: readonly string[];
   readonly renew?: true;
   readonly clientPort?: string;
@@ -43,6 +45,7 @@ export function makeCommand(host: Host, finish: (code: ExitCode) => void): Comma
     .argument('<dir>', 'where to write the files: a new or an empty directory')
     .option('--host <HOSTS>', 'names and addresses of a member; once for each member', collect, [])
     .option('--balancer <HOSTS>', 'names and addresses that lead to any member', collect, [])
+    .option('--preferred-leaders <HOSTS>', 'the members that should lead', collect, [])
     .option(
       '--user <NAME>',
       'also make a client certificate for this user; works in a later run too',
@@ -70,7 +73,7 @@ async function init(given: string, flags: InitFlags, host: Host): Promise<ExitCo
   if (given === '') throw usageError('the directory has no name');
   const directory = resolve(given);
   // Loaded here, so that the other commands start without them.
-  const { planBalancers, planMembers } = await import('../init/member-plan.ts');
+  const { planBalancers, planMembers, planPreferred } = await import('../init/member-plan.ts');
   const { CLUSTER_FILES, makeFiles } = await import('../init/make-files.ts');
   const { lookInto, writeFiles } = await import('../init/directory.ts');
   const { report, rootScripts } = await import('../init/report.ts');
@@ -82,6 +85,9 @@ async function init(given: string, flags: InitFlags, host: Host): Promise<ExitCo
   const peerPort = portIn('--peer-port', flags.peerPort ?? `${USUAL.peerPort}`);
   expectTwoPorts(clientPort, peerPort);
   checkUserNames(flags.user);
+  if (flags.renew === true && flags.preferredLeaders.length > 0) {
+    throw usageError('--preferred-leaders: --renew changes only certificates: leave one out');
+  }
   const wanted = { members, clientPort, peerPort };
   if ((await lookInto(directory, CLUSTER_FILES.clientCa)) === 'made') {
     if (flags.renew === true) return await renew(directory, balancers, host);
@@ -90,7 +96,8 @@ async function init(given: string, flags: InitFlags, host: Host): Promise<ExitCo
   if (flags.renew === true)
     throw usageError(`--renew: ${quotedHere(directory)} holds no certificates`);
   const { directoryOf, dataDir } = placesOf(directory, members, flags);
-  const cluster = { ...wanted, dataDir };
+  const preferredLeaders = planPreferred(flags.preferredLeaders, members);
+  const cluster = { ...wanted, dataDir, preferredLeaders };
   const made = await makeFiles(cluster, directoryOf, balancers);
   const { prometheusFiles } = await import('../init/prometheus.ts');
   const others = [...rootScripts(directory, cluster), ...(await prometheusFiles(cluster))];
@@ -124,6 +131,7 @@ async function extend(
   const { addUsers } = await import('../init/certificates.ts');
   const choices = {
     balancers: flags.balancer,
+    preferredLeaders: flags.preferredLeaders,
     clientPort: flags.clientPort === undefined ? undefined : cluster.clientPort,
     peerPort: flags.peerPort === undefined ? undefined : cluster.peerPort,
     installDir: flags.installDir,

@@ -4,10 +4,10 @@ import { usageError } from '../exit.ts';
 import { readConfigFile } from '../serve/config-file.ts';
 import { quotedHere } from '../shell-words.ts';
 import { openAuthorities, sharedHosts } from './certificates.ts';
-import { configText, MEMBER_FILES } from './config-text.ts';
+import { configText, MEMBER_FILES, preferenceLine } from './config-text.ts';
 import { addFiles } from './directory.ts';
 import { memberFiles } from './make-files.ts';
-import type { MemberPlan } from './member-plan.ts';
+import { type MemberPlan, planPreferred } from './member-plan.ts';
 import { fileIn, quotedThere, resolvePlaces } from './places.ts';
 import { copying } from './report.ts';
 import { expectTwoPorts, USUAL } from './usual.ts';
@@ -15,6 +15,7 @@ import { expectTwoPorts, USUAL } from './usual.ts';
 /** The flags of a later run. For one that is missing, the earlier members' setting holds. */
 interface Choices {
   readonly balancers: readonly string[];
+  readonly preferredLeaders: readonly string[];
   readonly clientPort: number | undefined;
   readonly peerPort: number | undefined;
   readonly installDir: string | undefined;
@@ -44,8 +45,10 @@ export async function addMembers(
   if (missing !== undefined) {
     throw usageError(`--balancer: the earlier certificates lack '${missing}': add --renew`);
   }
-  if (added.length === 0) return [];
+  if (added.length === 0 && choices.preferredLeaders.length === 0) return [];
   const earlier = await settingsIn(directory, names);
+  const { preferredLeaders, advice } = preferenceOf(choices, members, earlier);
+  if (added.length === 0) return advice;
   const urls = earlier.flatMap((each) => each('advertise-client-urls').split(',')).filter(Boolean);
   if (urls.some((url) => url.startsWith('https://localhost:'))) {
     const said = 'is a cluster for one machine, which others cannot reach';
@@ -53,7 +56,7 @@ export async function addMembers(
   }
   const authorities = await openAuthorities(directory);
   const { files, ...common } = completed(choices, earlier[0] ?? (() => ''), directory);
-  const plan = { ...common, join: urls };
+  const plan = { ...common, join: urls, preferredLeaders };
   const config = fileIn(files, MEMBER_FILES.config);
   const isAdmitted = earlier.some((each) => each('admit-by-certificate') === 'true');
   const starts: string[] = [];
@@ -70,7 +73,32 @@ export async function addMembers(
       : 'Start one after the other. FILE holds the password of root, and is needed only once:',
     '',
     ...starts,
+    ...(advice.length === 0 ? [] : ['', ...advice]),
   ];
+}
+
+/** No file is ever overwritten, so the operator must change the list of the earlier members. */
+function preferenceOf(choices: Choices, members: readonly MemberPlan[], earlier: Settings[]) {
+  const listOf = (settings: Settings): string[] =>
+    settings('preferred-leaders')
+      .split(',')
+      .map((name) => name.trim())
+      .filter(Boolean);
+  if (choices.preferredLeaders.length === 0) {
+    const inherited = earlier.map(listOf).find((list) => list.length > 0);
+    return { preferredLeaders: inherited ?? [], advice: [] };
+  }
+  const nameOf = (settings: Settings): string => settings('name');
+  const preferredLeaders = planPreferred(choices.preferredLeaders, members, earlier.map(nameOf));
+  const wanted = preferredLeaders.toSorted().join();
+  const others = earlier.filter((each) => listOf(each).toSorted().join() !== wanted).map(nameOf);
+  const advice = [
+    `The files of ${others.join(', ')} were not changed. Put this line into their ` +
+      `${MEMBER_FILES.config}, here and on their machines, and restart them one by one:`,
+    '',
+    `  ${preferenceLine(preferredLeaders)}`,
+  ];
+  return { preferredLeaders, advice: others.length === 0 ? [] : advice };
 }
 
 function completed(choices: Choices, first: Settings, directory: string) {

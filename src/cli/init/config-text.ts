@@ -7,6 +7,8 @@ export interface CommonPlan {
   readonly peerPort: number;
   /** Where the member's data will lie on its machine. */
   readonly dataDir: string;
+  /** Names of members. Default: none. */
+  readonly preferredLeaders?: readonly string[];
 }
 
 /** A new cluster. */
@@ -77,10 +79,22 @@ peer-transport-security:
 admit-by-certificate: true
 # That does not hold for an authority that also signs for clients.
 admit-shared-authority: false
-
+${preference(cluster)}
 # For a start with an empty data directory: the first one, or one after a lost disk.
 ${beginning}
 `;
+}
+
+function preference({ preferredLeaders: names = [] }: CommonPlan): string {
+  if (names.length === 0) return '';
+  return `
+# Any other leader hands over to one of these members. Keep the list the same on all members.
+${preferenceLine(names)}
+`;
+}
+
+export function preferenceLine(names: readonly string[]): string {
+  return `preferred-leaders: ${quoted(names.join(','))}`;
 }
 
 function firstStart(cluster: ClusterPlan, rootHashFile: string): string {

@@ -26,7 +26,7 @@ export function planMembers(texts: readonly string[]): readonly MemberPlan[] {
   const members = texts.map((text) => {
     const hosts = text.split(',').map((host) => hostIn(host.trim(), text));
     const [first = ''] = hosts;
-    const name = first.replaceAll(':', '-');
+    const name = nameOf(first);
     if (!isFileName(name)) {
       throw usageError(`--host: '${name}' cannot name a folder on Windows: give its address first`);
     }
@@ -49,6 +49,33 @@ export function planBalancers(texts: readonly string[]): readonly string[] {
   return texts.flatMap((text) =>
     text.split(',').map((host) => hostIn(host.trim(), text, '--balancer')),
   );
+}
+
+/**
+ * The names of the members that the texts list, each by its name or by one of its hosts.
+ * @param earlier The names of the members of an earlier run.
+ * @throws CliError (usage)
+ */
+export function planPreferred(
+  texts: readonly string[],
+  members: readonly MemberPlan[],
+  earlier: readonly string[] = [],
+): readonly string[] {
+  const known = [...new Set([...earlier, ...members.map(({ name }) => name)])];
+  const named = (written: string, text: string): string => {
+    if (known.includes(written)) return written;
+    const host = hostIn(written, text, '--preferred-leaders');
+    const name = members.find(({ hosts }) => hosts.includes(host))?.name ?? nameOf(host);
+    if (known.includes(name)) return name;
+    const said = `--preferred-leaders: '${oneLine(written)}' is not a member`;
+    throw usageError(`${said}: choose from ${known.join(', ')}`);
+  };
+  const names = texts.flatMap((text) => text.split(',').map((item) => named(item.trim(), text)));
+  return [...new Set(names)];
+}
+
+function nameOf(firstHost: string): string {
+  return firstHost.replaceAll(':', '-');
 }
 
 /** Where a member listens: on its addresses, or on all of its machine if only names are known. */
