@@ -26,7 +26,15 @@ const COLUMNS: readonly Column<MemberRow>[] = [
       </>
     ),
   ],
-  ['Role', ({ role }) => <span class={`badge ${TONES[role]}`}>{role}</span>],
+  [
+    'Role',
+    ({ role, isPreferred }) => (
+      <>
+        <span class={`badge ${TONES[role]}`}>{role}</span>
+        {isPreferred && <small title="Named in --preferred-leaders"> preferred</small>}
+      </>
+    ),
+  ],
   ['Version', ({ figures }) => figures?.version ?? '–'],
   ['Term', ({ figures }) => count(figures?.term ?? null), 'figure'],
   ['Committed', ({ figures }) => count(figures?.commitIndex ?? null), 'figure'],
@@ -133,10 +141,18 @@ function moveLeader({ members, term }: Cluster, heir: MemberRow): Change {
     title: 'Move the leader',
     preview: () => ({
       shown: (
-        <p>
-          {leader} leads in term {term}, and hands over to <strong>{heir.name}</strong>. Writes wait
-          during the handover.
-        </p>
+        <>
+          <p>
+            {leader} leads in term {term}, and hands over to <strong>{heir.name}</strong>. Writes
+            wait during the handover.
+          </p>
+          {heir.yieldsTo.length > 0 && (
+            <p>
+              <code>--preferred-leaders</code> will undo this: {heir.name} hands over to{' '}
+              {heir.yieldsTo.join(' or ')} once that member keeps up.
+            </p>
+          )}
+        </>
       ),
       apply: () => call('MoveLeader', { member: heir.id, term }),
     }),

@@ -217,6 +217,7 @@ function clusterWords(status: MemberStatus): string[] {
   if (alarms !== undefined) words.push(`alarms=${oneLine(alarms.join(','))}`);
   if (stalledMs !== undefined) words.push(`stalled=${seconds(stalledMs)}s`);
   if (diskStalledMs !== undefined) words.push(`disk_stalled=${seconds(diskStalledMs)}s`);
+  if (status.preference) words.push(`preferred=${oneLine(status.preference.leaders.join())}`);
   return awaited.length === 0 ? words : [...words, `waits for: ${oneLine(awaited.join('; '))}`];
 }
 
@@ -243,6 +244,7 @@ export function statusJson(status: MemberStatus): object {
     ...(status.alarms && { alarms: status.alarms }),
     ...(status.stalledMs !== undefined && { stalled_ms: status.stalledMs }),
     ...(status.diskStalledMs !== undefined && { disk_stalled_ms: status.diskStalledMs }),
+    ...(status.preference && { preference: status.preference }),
   };
 }
 

@@ -510,6 +510,10 @@ export interface MemberRow {
   readonly name: string;
   readonly role: 'leader' | 'follower' | 'candidate' | 'learner' | 'joining' | 'no answer';
   readonly clientUrls: readonly string[];
+  /** True if some member has it in its `--preferred-leaders`. */
+  readonly isPreferred: boolean;
+  /** The voters to which it would hand the leadership by its own list. */
+  readonly yieldsTo: readonly string[];
   /** Null if the member does not answer. A null inside means that it does not tell. */
   readonly figures: {
     readonly version: string;

@@ -97,6 +97,7 @@ export type ProblemKind =
   | 'no-link'
   | 'not-ready'
   | 'far-apart'
+  | 'preferred-leaders'
   | 'address-changed'
   | 'duplicate-member'
   | 'member-behind'

@@ -10,6 +10,7 @@
  *   readiness.ts       finds voters that answer, but cannot serve
  *   stalled.ts         finds writes that time out although there is a leader, and stalled disks
  *   distance.ts        advises timeouts for members that are far apart
+ *   preference-rules.ts  judges the members' `--preferred-leaders`
  *   names.ts           finds a slow name server
  *   founding.ts        finds settings that could found a second cluster
  *   new-cluster.ts     says that a cluster began empty, as after the loss of all disks
@@ -32,6 +33,7 @@ import { lives } from './lives.ts';
 import { MACHINE_RULES, quotasBeyondDisks } from './machine-rules.ts';
 import { slowNames } from './names.ts';
 import { newCluster } from './new-cluster.ts';
+import { contradictoryLists, preferenceNotices } from './preference-rules.ts';
 import { withUnready } from './readiness.ts';
 
 export { summary } from './cluster-rules.ts';
@@ -44,7 +46,8 @@ export { fetchPage, PageError, type PageOptions } from './page.ts';
 export function problemsOf(examination: Examination): readonly Problem[] {
   const split = lives(examination);
   // The rules about one cluster would blame the network for a split.
-  const rules = split.length > 0 ? MACHINE_RULES : [...CLUSTER_RULES, ...MACHINE_RULES];
+  const rules =
+    split.length > 0 ? MACHINE_RULES : [...CLUSTER_RULES, ...MACHINE_RULES, contradictoryLists];
   const found = [...rules, duplicateMembers].flatMap((rule) => rule(examination));
   if (split.length > 0) return [...split, ...found];
   return withUnready(examination, withAddresses(examination, found));
@@ -55,6 +58,7 @@ const NOTICE_RULES: readonly Rule[] = [
   certificateNotices,
   versions,
   farApart,
+  preferenceNotices,
   slowNames,
   secondCluster,
   troubledJobs,

@@ -5,9 +5,11 @@ import type { Host } from '../host.ts';
 import { id } from '../output.ts';
 import { asked, changed, membersOptions, namingNoLeader } from './member-call.ts';
 import { memberOf, memberText } from './member-words.ts';
+import { leaderStatus, undoingNote } from './undone-move.ts';
 
 const EXAMPLES = `
-Writes wait for a moment, and none fails. Any endpoint will do.
+Writes wait for a moment, and none fails. Any endpoint will do. The command says if
+--preferred-leaders will undo the move.
 
 Examples:
   quorate move-leader
@@ -24,7 +26,11 @@ export function makeCommand(host: Host): Command {
       const to = wanted === undefined ? null : memberOf(known, wanted).memberId;
       const memberId = await changed(() => namingNoLeader(options, moveLeader(options, to)));
       const name = known.members.find((member) => member.memberId === memberId)?.name ?? '';
-      const text = `${memberText({ memberId, name })} leads now\n`;
-      await print(flags, host, { text, value: { leader: { ID: id(memberId), name } } });
+      const status = await leaderStatus(flags, host);
+      const note = status === null ? null : undoingNote(known, memberId, status);
+      const moved = `${memberText({ memberId, name })} leads now\n`;
+      const text = note === null ? moved : `${moved}${note}\n`;
+      const value = { leader: { ID: id(memberId), name }, ...(note !== null && { note }) };
+      await print(flags, host, { text, value });
     });
 }

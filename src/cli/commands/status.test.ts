@@ -52,6 +52,23 @@ test('below the table stands the level alone when nothing holds it back', () => 
   expect(asTable([report('b', { level })])).toMatch(/leader is not among these endpoints\.\n$/);
 });
 
+test('below the table stand the preferred leaders, and why none of them leads', () => {
+  const leaders = ['b', 'a'];
+  const a = report('a', { preference: { leaders, reasons: [] } });
+  const reasons = ['a: its disk is full', 'b: it does not answer'];
+  const c = report('c', { role: 'leader', preference: { leaders, reasons } });
+  expect(asTable([a, GONE, c]).split('\n').slice(-5)).toEqual([
+    'Preferred leaders: a, b.',
+    'No preferred member has taken over yet:',
+    '  a: its disk is full',
+    '  b: it does not answer',
+    '',
+  ]);
+  expect(asTable([a, report('b', {})])).toContain(
+    'Preferred leaders at a: a, b.\nPreferred leaders at b: none.\n',
+  );
+});
+
 const ledBy = (memberId: bigint) => ({ leader: { memberId, clientUrls: [] } });
 
 test.each<[string, boolean, Partial<MemberStatus>]>([

@@ -143,7 +143,7 @@ export function asTable(reports: readonly Report[]): string {
   const lines = rows.map((row) =>
     row.map((cell, at) => cell.padEnd(at === 0 ? widest : (widths[at] ?? 0))).join('  '),
   );
-  const notes = [...levelWords(reports), ...warnings(reports)];
+  const notes = [...levelWords(reports), ...preferenceWords(reports), ...warnings(reports)];
   return `${[...lines.map((line) => line.trimEnd()), '', ...notes].join('\n')}\n`;
 }
 
@@ -167,6 +167,23 @@ function warnings(reports: readonly Report[]): readonly string[] {
   });
   if (lines.length === 0) return [];
   return [...lines, "Run 'quorate doctor' for the cause and the next step."];
+}
+
+/** The members' `--preferred-leaders`, and why none of those leads, which the leader knows. */
+function preferenceWords(reports: readonly Report[]): readonly string[] {
+  const statuses = reports.flatMap(({ status }) => (status instanceof KvError ? [] : [status]));
+  const listOf = ({ preference }: MemberStatus): string =>
+    preference?.leaders.toSorted().join(', ') ?? 'none';
+  if (statuses.every(({ preference }) => preference === undefined)) return [];
+  const lists = [...new Set(statuses.map(listOf))].map((list) => {
+    const holders = statuses.filter((status) => listOf(status) === list).map(({ name }) => name);
+    const where = holders.length === statuses.length ? '' : ` at ${holders.join(', ')}`;
+    return oneLine(`Preferred leaders${where}: ${list}.`);
+  });
+  const reasons = statuses.flatMap(({ preference }) => preference?.reasons ?? []);
+  if (reasons.length === 0) return lists;
+  const heading = 'No preferred member has taken over yet:';
+  return [...lists, heading, ...reasons.map((reason) => `  ${oneLine(reason)}`)];
 }
 
 /** The level of the cluster, and what holds it back, which only the leader knows. */

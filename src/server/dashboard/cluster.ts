@@ -86,10 +86,20 @@ function examinationOf(member: Member, survey: Survey, nowMs: number): Examinati
 
 function rowsOf(member: Member, survey: Survey, { present, missing }: Examination): MemberRow[] {
   const committed = Math.max(...present.map(({ status }) => status.commitIndex));
+  const voters = [...present, ...missing].flatMap(({ name, role }) =>
+    role === 'voter' ? name : [],
+  );
   const rows = member.state.members().map(({ memberId, name, clientUrls }): MemberRow => {
     const id = memberId.toString(16);
-    const row = { id, name: name || id, clientUrls };
     const found = present.find((each) => each.id === id);
+    const own = found?.status.preference?.leaders ?? [];
+    const row = {
+      id,
+      name: name || id,
+      clientUrls,
+      isPreferred: present.some(({ status }) => status.preference?.leaders.includes(name)),
+      yieldsTo: own.includes(name) ? [] : own.filter((each) => voters.includes(each)),
+    };
     if (found === undefined) {
       const isJoining = missing.some((each) => each.id === id && each.role === 'joining');
       return { ...row, role: isJoining ? 'joining' : 'no answer', figures: null };

@@ -1,0 +1,46 @@
+import { type ClusterMembers, KvError, type MemberStatus } from '../../client/index.ts';
+import { type ClientFlags, callOptions, connect } from '../client-command.ts';
+import { CliError, oneLine } from '../exit.ts';
+import type { Host } from '../host.ts';
+
+/** The move has succeeded, so a member that is out of reach must not delay the command for long. */
+const ASK_WITHIN = '1s';
+
+/** Says that `--preferred-leaders` will undo the move to `leader`. Null if it will not. */
+export function undoingNote(
+  { members }: Pick<ClusterMembers, 'members'>,
+  leader: bigint,
+  { memberId, name: source, preference }: Pick<MemberStatus, 'memberId' | 'name' | 'preference'>,
+): string | null {
+  const name = members.find((member) => member.memberId === leader)?.name ?? '';
+  const { leaders = [] } = preference ?? {};
+  const heirs = members.filter((each) => each.role === 'voter' && leaders.includes(each.name));
+  if (leaders.includes(name) || heirs.length === 0) return null;
+  const condition = memberId === leader ? '' : `, if ${name} has the same list as ${source}`;
+  const to = heirs.map((heir) => heir.name).join(' or ');
+  return oneLine(
+    `--preferred-leaders will undo this${condition}: ${name} hands over to ${to} once that ` +
+      'member keeps up',
+  );
+}
+
+/** The status of the new leader, or else that of another member. Null if none answers in time. */
+export async function leaderStatus(flags: ClientFlags, host: Host): Promise<MemberStatus | null> {
+  const brief = { ...flags, timeout: ASK_WITHIN };
+  const options = callOptions(brief, host);
+  const clerk = await connect(brief, host, null).catch(unanswered);
+  if (clerk === null) return null;
+  try {
+    const status = await clerk.status(null, options).catch(unanswered);
+    const url = status?.role === 'leader' ? undefined : status?.leader?.clientUrls[0];
+    if (url === undefined) return status;
+    return (await clerk.status(url, options).catch(unanswered)) ?? status;
+  } finally {
+    await clerk.close();
+  }
+}
+
+function unanswered(error: unknown): null {
+  if (error instanceof KvError || error instanceof CliError) return null;
+  throw error;
+}
