@@ -63,6 +63,7 @@ const LIVES: readonly (readonly Chapter[])[] = [
     { heading: 'Two lives', before: () => runAll([SPLIT]) },
     { heading: 'Several members are damaged', before: damageTwo },
   ],
+  [{ heading: 'Two data centres and a third member', after: expectMoveUndone }],
 ];
 
 const SPLIT = `# on each machine in turn
@@ -85,6 +86,19 @@ quorate member list --user root --cacert ./cluster/ca.crt --endpoints https://10
 grep -r --exclude='*.old' '10.0.0.[1-3]:' ./cluster >&2`);
   expect(results[1]?.output.match(/peers=https:\/\/127\.0\.1\./g)).toHaveLength(FOUNDERS.length);
   expect(results[2]).toMatchObject({ code: 1, errors: '' });
+}
+
+/** The far member does not keep the leadership, and the commands say so. */
+async function expectMoveUndone(): Promise<void> {
+  const output = async (command: string) => (await machines.run(AS_ROOT + command))[1]?.output;
+  expect(await output(`quorate move-leader ${B}`)).not.toContain('undo');
+  expect(await output(`quorate move-leader ${C}`)).toContain(
+    'will undo this: 127.0.0.3 hands over to 127.0.0.',
+  );
+  expect(await output('quorate doctor')).toContain('127.0.0.3 leads, but is not a preferred');
+  await expect
+    .poll(() => output('quorate status'), { timeout: 60_000 })
+    .toMatch(/name=127\.0\.0\.[12] +role=leader .*preferred=127\.0\.0\.1,127\.0\.0\.2/);
 }
 
 /** Their logs begin with a snapshot, so they cannot rebuild their states. */
