@@ -188,7 +188,7 @@ export interface Queue<Data = unknown, Result = unknown, D extends ValueAs = 'te
   /**
    * Lets a ready or delayed job start `delayMs` from now. That moves the end of the sleep or
    * backoff that `inspect` names. False for any other job. It does not end a `waitFor`: the job
-   * runs, and waits again.
+   * runs, and waits again. To move a sleep beside a child or another wait, name it in `sleep`.
    */
   reschedule(id: string, delayMs: number, options?: RescheduleOptions): Promise<boolean>;
   /** Workers take no more jobs until `resume`. False if the queue was paused already. */
@@ -381,7 +381,7 @@ function operatorsMethods(clerk: Clerk, keys: Keys): OperatorsMethods {
       check(`${keys.what}: reschedule: id`, id, NAME);
       const store = storeFor('reschedule', given, RESCHEDULE_RULES);
       check(`${keys.what}: reschedule: delayMs`, delayMs, DELAY);
-      return await rescheduleJob(store, keys, id, delayMs, given);
+      return await rescheduleJob(store, keys, id, delayMs, given, () => warnOfSleep(keys));
     },
     async list(state, given = {}) {
       check(`${keys.what}: list: state`, state, STATE);
@@ -393,6 +393,14 @@ function operatorsMethods(clerk: Clerk, keys: Keys): OperatorsMethods {
       return await listJobs(store, keys, state, given);
     },
   };
+}
+
+function warnOfSleep({ what }: Keys): void {
+  const said =
+    "reschedule has not moved a job's sleep, because another wait of that job ends first";
+  const advice =
+    "To move the sleep, give its name, as in reschedule(id, ms, { sleep: 'deadline' })";
+  warnOnce('QUORATE_IGNORED_OPTION', `${what}: ${said}. ${advice}`);
 }
 
 type BulkMethod = 'failed' | 'retryAll' | 'clear' | 'schedules';

@@ -118,13 +118,14 @@ export interface RescheduleOptions extends CallOptions {
   readonly sleep?: string;
 }
 
-/** See `Queue.reschedule`. */
+/** See `Queue.reschedule`. `onMissedSleep` learns that the job has a sleep which stays as it is. */
 export function rescheduleJob(
   store: QueueStore,
   keys: Keys,
   id: string,
   delayMs: number,
   { sleep, ...calls }: RescheduleOptions,
+  onMissedSleep?: () => void,
 ): Promise<boolean> {
   const dueMs = dueAfter(delayMs);
   const queue = new Access(store, keys, calls);
@@ -140,7 +141,7 @@ export function rescheduleJob(
         ? reschedule(keys, place, { dueMs: ms }, Date.now())
         : endIdleRun(keys, place, mark.entry, status);
     const name = sleep ?? ('name' in reason ? reason.name : undefined);
-    if (name === undefined) return moveTo(dueMs);
+    if (name === undefined && runsOf(job) === 0) return moveTo(dueMs);
     const order = orderOf(entry.key);
     const waits = openWaitsOf(await readRows(queue, { id, order }));
     const moved = waits.find((wait) => wait.name === name && wait.section !== 'waits');
@@ -151,7 +152,8 @@ export function rescheduleJob(
       return along(moveTo(Math.min(dueMs, ...others)), [{ put, value: encode({ ...row, dueMs }) }]);
     }
     if (sleep !== undefined) return null;
-    // The job still has the name of an earlier sleep.
+    if (waits.some(({ section }) => section === 'steps')) onMissedSleep?.();
+    // The job names no sleep, or it still has the name of an earlier one.
     return moveTo(dueMs);
   });
 }
