@@ -10,7 +10,7 @@
 // STORE=etcd runs it on etcd.
 import { setTimeout as delay } from 'node:timers/promises';
 import { Clerk } from 'quorate';
-import { queue, race } from 'quorate/recipes';
+import { queue, race, workflow } from 'quorate/recipes';
 
 const DAY = 86_400_000;
 const PARCELS = Array.from({ length: 10 }, (_, n) => `parcel-${n + 1}`);
@@ -35,7 +35,7 @@ async function fulfil({ id, data }, run) {
   const { step, waitFor, child } = run;
   await step('charge', (tools) => perform('charge', id, tools));
   const { winner, value } = await race(run, 'payment', {
-    paid: waitFor('paid', { timeoutMs: 3 * DAY, nullAsUndefined: true }),
+    paid: waitFor('paid', { timeoutMs: 3 * DAY }),
     cancelled: waitFor('cancel'),
   });
   if (winner === 'cancelled') return 'cancelled';
@@ -76,10 +76,9 @@ if (command === 'work') {
     backoffMs: 50,
     leaseTtlMs: 2_000,
     onError,
-    removedSteps: 'any',
     signal: stop.signal,
   };
-  await Promise.all([orders.work(fulfil, options), parcels.work(pack, options)]);
+  await Promise.all([orders.work(workflow(fulfil), options), parcels.work(pack, options)]);
 } else if (command === 'order' && address)
   console.log(await orders.add({ address }, { id, keepMs: 7 * DAY, keepHistory: true }));
 else if (['paid', 'cancel'].includes(command) && id) console.log(await orders.send(id, command));

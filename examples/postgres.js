@@ -8,7 +8,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import pg from 'pg';
 import { Clerk } from 'quorate';
-import { queue, withLock } from 'quorate/recipes';
+import { queue, withLock, workflow } from 'quorate/recipes';
 
 const db = new pg.Pool();
 const clerk = await Clerk.connect({ endpoints: process.env.QUORATE_ENDPOINTS ?? '127.0.0.1:2379' });
@@ -90,7 +90,7 @@ const options = { signal: shutdown.signal, leaseTtlMs };
 await Promise.all([
   ...process.argv.slice(2).map(placeOrder),
   relayOutbox(options),
-  orders.work(fulfil, { ...options, concurrency: 4, attempts: 25, backoffMsMax: 2_000 }),
+  orders.work(workflow(fulfil), { ...options, concurrency: 4, attempts: 25, backoffMsMax: 2_000 }),
 ]);
 await clerk.close();
 await db.end();

@@ -149,8 +149,7 @@ export const WARNINGS = {
   },
   QUORATE_SKIPPED_STEP: {
     cause: 'A handler has called a stored step late or not at all, or a race has lost a branch.',
-    advice:
-      "Check the job. Use `race` for `Promise.race`, and give `removedSteps: 'any'` to `work`.",
+    advice: 'Check the job. Use `race` for `Promise.race`, and wrap the handler in `workflow`.',
   },
   QUORATE_STALL: {
     cause:

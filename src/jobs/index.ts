@@ -102,7 +102,8 @@ export type {
 } from './run/context.ts';
 export type { JobFailure } from './run/failure-queue.ts';
 export { type FanOutOptions, type FanOutResult, fanOut } from './run/fan-out.ts';
-export { type RaceBranch, type RaceResult, race } from './run/race.ts';
+export { type RaceBranch, type RaceOptions, type RaceResult, race } from './run/race.ts';
+export { workflow } from './run/workflow.ts';
 export { type Group, type LinedJob, searchLinesWith } from './steps/deadlock-search.ts';
 export { addToFamily, classify, type Family, groupRepair } from './transitions/groups.ts';
 export { restore } from './transitions/moves.ts';

@@ -68,6 +68,7 @@ export {
   type QueueWorker,
   queue,
   type RaceBranch,
+  type RaceOptions,
   type RaceResult,
   type RescheduleOptions,
   type RetryOptions,
@@ -86,6 +87,7 @@ export {
   type WatchJobsOptions,
   type WorkOptions,
   watchJobs,
+  workflow,
 } from '../jobs/index.ts';
 export type { Held, HolderOptions, HoldOptions, Jsonified, Run } from '../work/index.ts';
 export type { AnyFormat } from './any-format.ts';

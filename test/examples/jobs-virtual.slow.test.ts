@@ -172,11 +172,11 @@ const SCENARIOS: Record<string, (scene: ReturnType<typeof sceneOf>) => Promise<v
     ship.mockImplementation(async (id) => (id === '1' ? down() : undefined));
     await add(3, 'orders');
     await start();
-    for (const id of ['0', '1']) await orders.send(id, 'paid', null);
+    for (const id of ['0', '1']) await orders.send(id, 'approved', null);
     await expect(orders.result('1')).rejects.toThrow('503');
     await skipDays(7);
-    expect([await orders.result('0'), await orders.result('2')]).toEqual(['shipped', 'unpaid']);
-    expect([charge, ship, refund].map(({ mock }) => mock.calls.length)).toEqual([3, 11, 1]);
+    expect([await orders.result('0'), await orders.result('2')]).toEqual(['shipped', 'expired']);
+    expect([charge, ship, refund].map(({ mock }) => mock.calls.length)).toEqual([2, 11, 1]);
   },
   async 'Retry a step'({ start, add, jobs, ship }) {
     ship.mockImplementation(async (id) => (id === '0' ? down() : undefined));
@@ -193,6 +193,13 @@ const SCENARIOS: Record<string, (scene: ReturnType<typeof sceneOf>) => Promise<v
       await skipDays(1);
       expect(ship).toHaveBeenCalledTimes(shipped);
     }
+  },
+  async 'Limit the time of a workflow'({ start, add, jobs, ship }) {
+    await add(1);
+    await start();
+    expect([await jobs.result('0'), ship.mock.calls.length]).toEqual(['too slow', 12]);
+    ship.mockImplementation(async () => {});
+    expect(await jobs.result((await jobs.add({})).id)).toBe('shipped');
   },
   async 'Events and webhooks'({ start, work, queue, console }) {
     work('orders', (_, { waitFor }) => waitFor('paid'));
@@ -211,6 +218,15 @@ const SCENARIOS: Record<string, (scene: ReturnType<typeof sceneOf>) => Promise<v
     await skipDays(3);
     results.push(await jobs.result('2'));
     expect([results, ship.mock.calls.length]).toEqual([['shipped', 'cancelled', 'unpaid'], 1]);
+  },
+  async 'Take the first success'({ start, add, jobs, fetch }) {
+    const unavailable = { status: 503, text: () => 'page' as const };
+    fetch.mockResolvedValueOnce(unavailable);
+    await add(1);
+    await start();
+    expect(await jobs.result('0')).toBe('road');
+    fetch.mockResolvedValue(unavailable);
+    await expect(jobs.result((await jobs.add({})).id)).rejects.toThrow('road says 503');
   },
   async 'Undo the work of a loser'({ start, add, jobs, queue, ship, refund }) {
     const startMs = Date.now();
@@ -292,10 +308,12 @@ test('an order of the samples is charged once, also if it is repeated an hour la
     const [producer, worker] = [sceneFor('Start a workflow'), sceneFor('Steps and compensation')];
     await producer.start();
     await worker.start();
-    await worker.skipDays(3);
-    await worker.skipDays(1 / 24);
     const orders = worker.queue('orders');
-    expect((await orders.inspect('order-7'))?.timeline).toMatchObject([{ name: 'charge' }, {}]);
+    await orders.send('order-7', 'approved');
+    await worker.skipDays(7);
+    await worker.skipDays(1 / 24);
+    const order = await orders.inspect('order-7');
+    expect([order?.state, order?.timeline[1]?.name]).toEqual(['done', 'charge']);
     expect(await orders.add({}, { id: 'order-7' })).toMatchObject({ added: false });
     await worker.stop();
     expect([worker.charge.mock.calls.length, warnings()]).toEqual([1, '']);

@@ -276,7 +276,7 @@ export async function inspectJob(
     ...shown,
     ...(isRunning && { waitsFor: eventsOfWideRun(timeline) }),
     ...((isRunning || job.state === 'ready') && missingCallOf(rows)),
-    progress: status.state === 'pending' ? status.progress : undefined,
+    progress: status.state === 'done' ? undefined : status.progress,
     worker,
     timeline,
     waits: waitsOf(shown, timeline),

@@ -60,7 +60,7 @@ export interface StoredJob {
   readonly suspendedBy?: string | undefined;
   /** Such marks have woken the job so often, and it has stored nothing since. */
   readonly rechecks?: number | undefined;
-  /** The last report before the job was suspended. */
+  /** The last report of the runs that have ended. The status has that of the present run. */
   readonly progress?: unknown;
   readonly keepHistory?: true | undefined;
   /** The span of the `add`, as `TRACE-SPAN-FLAGS`. */
@@ -200,11 +200,17 @@ export type JobStatus<Result = unknown> = {
       readonly state: 'pending';
       readonly attempts: number;
       readonly error?: string;
-      /** The last report of this attempt. It outlasts sleeps and waits. */
+      /** The last report. It outlasts sleeps, waits and failed attempts. */
       readonly progress?: unknown;
     }
   | { readonly state: 'done'; readonly attempts: number; readonly result: Result }
-  | { readonly state: 'failed'; readonly attempts: number; readonly error: string }
+  | {
+      readonly state: 'failed';
+      readonly attempts: number;
+      readonly error: string;
+      /** The last report. */
+      readonly progress?: unknown;
+    }
 );
 
 /** The jobs that were taken up to a wall time. */
@@ -308,7 +314,7 @@ export function pendingStatus(job: StoredJob, order: string): string {
 }
 
 export function failedStatus(job: StoredFailure): string {
-  return encode({ state: 'failed', ...countsOf(job), error: job.error });
+  return encode({ state: 'failed', ...countsOf(job), error: job.error, progress: job.progress });
 }
 
 /** The value of `id/ID` that fits a job's key. @throws KvError as `jobOf`. */

@@ -69,8 +69,8 @@ export interface WaitOptions {
   /** It counts from the first run that reaches the call. Default: no limit. */
   readonly timeoutMs?: number;
   /**
-   * The data null arrive as undefined, so null means only the timeout. Give it with `timeoutMs`.
-   * Default: they arrive as null, and cause a warning if the wait has a timeout.
+   * The data null arrive as undefined, so null means only the timeout. Default: true in a
+   * `workflow`. Elsewhere they arrive as null, and cause a warning if the wait has a timeout.
    */
   readonly nullAsUndefined?: boolean;
 }
@@ -100,8 +100,8 @@ export interface JobRun<D extends ValueAs = 'text'> {
   /** Larger for each later attempt, and for each later job of the group. */
   readonly fencingToken: number;
   /**
-   * Stores a JSON value of up to 4 KiB for `status`, until the job's attempt ends. It need not be
-   * awaited.
+   * Stores a JSON value of up to 4 KiB for `status` and `inspect`, until the job is done. A replay
+   * does not store the reports of earlier runs again. It need not be awaited.
    */
   readonly progress: (value: unknown) => Promise<void>;
   /**
@@ -110,13 +110,13 @@ export interface JobRun<D extends ValueAs = 'text'> {
    * nested. See docs/reference/JOBS.md#steps.
    * @throws StepError after the last attempt.
    * @example
-   * jobs.work(async (job, { step }) => {
+   * jobs.work(workflow(async (job, { step }) => {
    *   const url = `https://pay.example/orders/${job.id}`;
    *   return await step('charge', async ({ key, signal }) => {
    *     const headers = { 'Idempotency-Key': key };
    *     return (await fetch(url, { method: 'POST', headers, signal })).status;
    *   });
-   * });
+   * }));
    */
   readonly step: <T>(
     name: string,
@@ -129,7 +129,7 @@ export interface JobRun<D extends ValueAs = 'text'> {
    * @throws StepError with the child's last `message`, `child` as `{ queue, id }`, and the `code`
    *   JOB_FAILED, JOB_CANCELLED or JOB_UNKNOWN.
    * @example
-   * jobs.work((job, { child }) => child<number>('thumbnail', job.data, { queue: 'images' }));
+   * jobs.work(workflow((job, { child }) => child<number>('icon', job.data, { queue: 'images' })));
    */
   readonly child: <T = unknown>(
     name: string,
@@ -137,14 +137,13 @@ export interface JobRun<D extends ValueAs = 'text'> {
     options?: ChildOptions,
   ) => Promise<Jsonified<T>>;
   /**
-   * Suspends the job until this event is sent. Returns its data, or null at the timeout. The data
-   * can be null too, so give `nullAsUndefined` with a timeout. See
-   * docs/reference/JOBS.md#sleeps-and-waits.
+   * Suspends the job until this event is sent. Returns its data, or null at the timeout. Outside a
+   * `workflow`, the data can be null too. See docs/reference/JOBS.md#sleeps-and-waits.
    * @example
-   * jobs.work(async (job, { waitFor }) => {
-   *   const payment = await waitFor('paid', { timeoutMs: 86_400_000, nullAsUndefined: true });
+   * jobs.work(workflow(async (job, { waitFor }) => {
+   *   const payment = await waitFor('paid', { timeoutMs: 86_400_000 });
    *   return payment === null ? 'unpaid' : 'paid';
-   * });
+   * }));
    */
   readonly waitFor: <T = unknown>(
     name: string,
@@ -218,14 +217,14 @@ export interface WorkOptions<Data = unknown, Result = unknown, J = Job<Data>> {
   readonly globalConcurrency?: number;
   /**
    * Other jobs run during a step's short backoff, so a failing partner does not hold them up. More
-   * handlers can then have begun than `concurrency` says. Leave it out if handlers borrow a
+   * handlers can then have begun than `concurrency` says. Give false if handlers borrow a
    * connection outside their steps, or if steps take over ten minutes. See
-   * docs/reference/JOBS.md#pauses-between-attempts. Default: false.
+   * docs/reference/JOBS.md#pauses-between-attempts. Default: true only for a `workflow`.
    */
   readonly freeSlotInBackoff?: boolean;
   /**
    * Stores data of 4 KiB or more once, instead of copying them at each sleep, wait and retry of
-   * their job. See docs/reference/JOBS.md#large-data. Default: false.
+   * their job. See docs/reference/JOBS.md#large-data. Default: true only for a `workflow`.
    */
   readonly separateData?: boolean;
   /**
@@ -269,9 +268,9 @@ export interface WorkOptions<Data = unknown, Result = unknown, J = Job<Data>> {
    */
   readonly timeoutMs?: number;
   /**
-   * Says which stored steps, sleeps and waits the handler may leave out. Give `'any'`, and use
-   * `race` in place of `Promise.race`. You can then add, remove and move steps while jobs are in
-   * flight, and a missing step costs a job a second.
+   * Says which stored steps, sleeps and waits the handler may leave out. A `workflow` always has
+   * `'any'`, which needs `race` in place of `Promise.race`. You can then add, remove and move steps
+   * while jobs are in flight, and a missing step costs a job a second.
    *
    * A handler with `Promise.race` can give a list of names instead, or a function that returns true
    * for them. With a list, and without this option, a job can wait up to 30 minutes for a missing
@@ -335,6 +334,8 @@ export interface WorkerContext extends RecipeContext {
   /** The names that the handler knows. Absent if it takes all jobs. */
   readonly names?: ReadonlySet<string>;
   readonly options: WorkOptions;
+  /** The default of that option of `waitFor`. Only the run of a `workflow` has it. */
+  readonly nullAsUndefined?: true;
   /** Its name in keys. It is never used again. */
   readonly worker: string;
   /** Aborted when the worker must end at once. The reason says why. */

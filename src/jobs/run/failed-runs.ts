@@ -4,6 +4,7 @@ import { hasCode, isStoreSilent, warn } from '../../work/index.ts';
 import {
   attemptsOf,
   fanOutOrder,
+  ifReadable,
   type Keys,
   type Located,
   orderOf,
@@ -11,6 +12,7 @@ import {
   type Section,
   STORED_NAMES_MAX,
   type StoredJob,
+  storedStatusOf,
 } from '../format/index.ts';
 import { givenGroup, withoutLane } from '../records/lanes.ts';
 import { QUEUE_LIMITS } from '../records/limits.ts';
@@ -73,11 +75,16 @@ export function retryPolicyOf({ options, random }: WorkerContext): Parameters<ty
   return { ...options, nowMs: Date.now(), jitter: random() };
 }
 
-/** The job after further calls of its handler. */
-export function afterRuns(job: StoredJob, runs: number, hasProgress: boolean): StoredJob {
+/** The job after further calls of its handler. `progress` is their last report. */
+export function afterRuns(
+  job: StoredJob,
+  runs: number,
+  hasProgress: boolean,
+  progress: unknown,
+): StoredJob {
   const { counters } = nextState(job, { type: 'stop', hasProgress }, { nowMs: 0, jitter: 0 });
   const rechecks = hasProgress ? undefined : job.rechecks;
-  return afterRun(job, { runs: runsOf(job) + runs, ...counters, rechecks }, Date.now());
+  return afterRun(job, { runs: runsOf(job) + runs, ...counters, rechecks, progress }, Date.now());
 }
 
 /** Returns a changed job to the queue. False if the job has moved on. */
@@ -94,7 +101,7 @@ export async function postpone(
   context: WorkerContext,
   taken: Located,
   { dueMs, suspension }: Postponement,
-  kept: Pick<StoredJob, 'progress' | 'lingerMs' | 'suspendedBy'> = {},
+  kept: Pick<StoredJob, 'lingerMs' | 'suspendedBy'> = {},
 ): Promise<Located | null> {
   const { keys, options } = context;
   const end = { type: 'postponed', dueMs, hasProgress: false } as const;
@@ -159,7 +166,11 @@ export async function recordLostWorker(
   const hasProgress =
     (await rowsOfRun('steps', true)).length > 0 ||
     (Boolean(taken.job.deaths) && (await rowsOfRun('waits', true, fanOutOrder(order))).length > 0);
-  const counted = afterRuns(taken.job, 1, hasProgress);
+  // Only the status has the reports of the lost run.
+  const row = await accessOf(context).get(keys.id(taken.job.id));
+  const status = row && ifReadable(() => storedStatusOf(keys, row));
+  const { progress } = status?.state === 'pending' ? status : taken.job;
+  const counted = afterRuns(taken.job, 1, hasProgress, progress);
   // Many jobs can be in a pause when their worker dies. An attempt that has failed clears them.
   const attemptRows = counted.deaths ? await rowsOfRun('retries', false) : [];
   const isCleared = attemptRows.some((row) => attemptsOf(keys, row).stack !== undefined);

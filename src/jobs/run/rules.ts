@@ -23,6 +23,7 @@ import { QUEUE_LIMITS } from '../records/limits.ts';
 import { JOB_STATES } from '../records/lookup.ts';
 import type { ChildOptions, StepOptions, WorkOptions } from './context.ts';
 import type { FanOutOptions } from './fan-out.ts';
+import type { RaceOptions } from './race.ts';
 
 /* The arguments that the queue accepts. */
 
@@ -166,4 +167,5 @@ export const PAGE_RULES = {
 export const LIST_RULES = { ...PAGE_RULES, after: STRING, newestFirst: BOOLEAN };
 export const COUNTS_RULES = { ...CALL_RULES, withDone: BOOLEAN };
 
+export const RACE_RULES: Rules<RaceOptions> = { firstSuccess: BOOLEAN };
 export const WAIT_RULES = { timeoutMs: DELAY, nullAsUndefined: BOOLEAN };

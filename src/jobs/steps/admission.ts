@@ -10,6 +10,8 @@ export interface StepLocation {
   readonly what: string;
   /** It is inside a step, which a later run may skip. */
   readonly isNested: boolean;
+  /** The handler had returned before this call. */
+  readonly followsReturn: boolean;
   /** The locks and steps around it. */
   readonly scopes: readonly Scope[];
   /** Further locks that the handler may hold. They keep the run in memory. */
@@ -26,6 +28,8 @@ export class Admission {
   usesSteps = false;
   /** True after the handler has returned or thrown. */
   hasReturned = false;
+  /** True if the handler has returned while a branch of `race` could still begin attempts. */
+  hasLeftBranch = false;
   /** Calls that wait for a slot or for the rate. That time is not the handler's. */
   waiting = 0;
   readonly idle: IdleRun;
@@ -79,6 +83,14 @@ export class Admission {
     if (leftMs === null || this.hasReturned || this.#mustFinish(place)) return false;
     // A handler with only checkpoints may rely on its `finally`. A long one is still handed over.
     return this.usesSteps || leftMs <= graceMs / 2;
+  }
+
+  /**
+   * True if this attempt must never begin, because the handler has returned without its branch. A
+   * step that was called before the return gets one attempt.
+   */
+  mustDrop(place: StepLocation, isFirst: boolean): boolean {
+    return this.hasLeftBranch && (place.followsReturn || !isFirst) && !this.#mustFinish(place);
   }
 
   /** Notes the pause before a retry. The take has paid for a retry that was due then. */

@@ -24,6 +24,7 @@ import type { DeadlockSearches } from './deadlock-search.ts';
 import { InferredRaces } from './inferred-races.ts';
 import { type GapPolicy, OutcomeOrder } from './outcome-order.ts';
 import { RaceBranches } from './race-branches.ts';
+import { ReplayPosition } from './replay-position.ts';
 import { SkippedCalls } from './skipped-calls.ts';
 
 /** One call of a handler. */
@@ -44,6 +45,8 @@ export interface Call extends RunParts {
   readonly interrupt: (reason: unknown) => void;
   /** The handler went on after it was suspended. Its next run must stay in memory so long. */
   readonly resume: (lingerMs: number) => void;
+  /** Gives `context` the defaults of `workflow`. */
+  readonly useWorkflowDefaults: () => void;
   readonly failWorker: (error: unknown) => void;
 }
 
@@ -51,10 +54,12 @@ export interface Call extends RunParts {
 export class CheckpointStore {
   /** Resolves when the stored rows are known. */
   readonly loaded: Promise<void>;
+  isLoaded = false;
   readonly order: OutcomeOrder;
-  readonly gaps: GapPolicy;
+  gaps: GapPolicy;
   /** Hints for `InferredRaces`. Every worker stores them. */
   readonly history = new CallHistory(this);
+  readonly replay = new ReplayPosition(this);
   readonly branches = new RaceBranches();
   /** True once this call has stored an outcome, or has begun a wait. */
   hasProgress = false;
@@ -81,6 +86,18 @@ export class CheckpointStore {
     this.loaded = this.#load();
   }
 
+  /** Goes on as with `removedSteps: 'any'`. A wrapper may make calls before its `workflow`. */
+  allowAnyRemoval(): void {
+    if (this.gaps instanceof SkippedCalls) return;
+    this.gaps.close();
+    this.gaps = new SkippedCalls(this.#call, this);
+    for (const [key, value] of this.rows)
+      if (!this.#isRace(key))
+        this.gaps.noteRow(key, rowOf(this.#call.context.keys, { key, value }));
+    for (const key of this.history.openKeys) this.gaps.noteCall([key]);
+    this.order.deliverSoon();
+  }
+
   /** The space that the job's outcomes take. */
   get storedBytes(): number {
     return this.bytes + this.#sizes.size * ROW_BYTES;
@@ -101,6 +118,7 @@ export class CheckpointStore {
     const attempts = section === 'steps' ? [this.keyOf('retries', name)] : [];
     const keys = [this.keyOf(section, name), ...attempts] as const;
     this.history.noteCall(keys);
+    this.replay.noteCall(keys);
     this.gaps.noteCall(keys);
   }
 
@@ -189,10 +207,13 @@ export class CheckpointStore {
       this.rows.set(key, value);
       this.history.noteRow(key, stored);
       const hasEnded = stored.dueMs === undefined || ('isOver' in stored && stored.isOver);
-      if (hasEnded && !key.startsWith(retries)) outcomes.push({ key, modRevision, stored });
+      const isOutcome = hasEnded === true && !key.startsWith(retries);
+      this.replay.noteRow(key, stored, isOutcome);
+      if (isOutcome) outcomes.push({ key, modRevision, stored });
     }
     this.order.load(outcomes);
     await checkFence();
     stop.signal.throwIfAborted();
+    this.isLoaded = true;
   }
 }

@@ -1,3 +1,4 @@
+import type { Entry } from '../../client/index.ts';
 import { untilChange } from '../../client/internal.ts';
 import { warn } from '../../work/index.ts';
 import { encode, STORED_NAMES_MAX, type StoredEvent, storedEventOf } from '../format/index.ts';
@@ -7,6 +8,11 @@ import { accessOf } from '../run/context.ts';
 import type { Call, CheckpointStore } from './checkpoint-store.ts';
 
 type Arrived = StoredEvent & { readonly modRevision: number };
+
+/** Sorts events. Senders' clocks may differ, but an undo or an import gives many one revision. */
+export function byArrival(a: Arrived, b: Arrived): number {
+  return a.modRevision - b.modRevision || a.atMs - b.atMs;
+}
 
 /** The events of a job, as one call of its handler knows them. It reads only awaited ones. */
 export class Events {
@@ -43,11 +49,24 @@ export class Events {
     const revision = this.#presentRevision;
     const fresh = names.filter((name) => this.#present.has(name) && !this.#arrived.has(name));
     for (const entry of await Promise.all(fresh.map((name) => queue.get(prefix + name)))) {
-      if (entry === null) continue;
-      const event = { ...storedEventOf(queue.keys, entry), modRevision: entry.modRevision };
-      this.#arrived.set(entry.key.slice(prefix.length), event);
+      if (entry !== null) this.#arrived.set(entry.key.slice(prefix.length), this.#eventOf(entry));
     }
     this.revision = revision;
+  }
+
+  /** Looks for one event. It needs no read for one that cannot have come up to `revision`. */
+  async find(name: string, revision = Infinity): Promise<Arrived | null> {
+    const known = this.get(name);
+    if (known !== null || (revision <= this.#presentRevision && !this.#present.has(name)))
+      return known;
+    const entry = await accessOf(this.#call.context, this.#call.stop.signal).get(
+      this.#prefix + name,
+    );
+    return entry && this.#eventOf(entry);
+  }
+
+  #eventOf(entry: Entry): Arrived {
+    return { ...storedEventOf(this.#call.context.keys, entry), modRevision: entry.modRevision };
   }
 
   /** Lets the timeout take the event's key, unless the event has it. So only one of them counts. */
@@ -81,6 +100,6 @@ export function putEvent(call: Call, store: CheckpointStore, key: string, value:
 /** Call it if a wait returns the data null, and would also return null at its timeout. */
 export function warnOfNull({ context, taken }: Call, what: string): void {
   const said = `${what} has got the data null, which the handler cannot tell from a timeout`;
-  const advice = 'check the job, and give nullAsUndefined: true to waitFor';
+  const advice = 'check the job, and use workflow, or give nullAsUndefined: true to waitFor';
   warn(context.keys.whatJob(taken.job.id), `${said}; ${advice}`);
 }

@@ -187,6 +187,7 @@ export class OutcomeOrder {
       this.#replayedEndsMs.push(endOf(stored));
     }
     this.#store.history.noteDelivery(next.key, stored === null);
+    this.#store.replay.noteDelivery(next.key, stored === null);
     this.deliveredPosition = Math.max(this.deliveredPosition, position);
     this.release(next.key);
     this.isDelivering = true;

@@ -7,6 +7,13 @@ export type Outcome = { readonly value: unknown } | { readonly error: unknown };
 /** The running branches of one call of `race`, by key. These promises never reject. */
 export type Branches = ReadonlyMap<string, Promise<Outcome>>;
 
+/** The started branches of one call of `race`. */
+export interface StartedRace {
+  readonly branches: Branches;
+  /** The branches that are the promise of a step, sleep, wait or child, with the key of its row. */
+  readonly calls: ReadonlyMap<string, string>;
+}
+
 type Entry = readonly [key: string, branch: unknown];
 
 const PENDING = Symbol('pending');
@@ -42,12 +49,16 @@ interface OpaqueRace {
 }
 
 /**
- * Starts the branches of races, and knows which calls belong to one. That only decides whether a
- * late call causes a warning, and how the new order is stored.
+ * Starts the branches of races, and knows which calls belong to one. That decides whether a late
+ * call causes a warning, and how the new order is stored.
  */
 export class RaceBranches {
   /** True once this run has called a race that no earlier run has stored. */
   hasNewRace = false;
+  /** The number of branches that have not ended, and that can still begin an attempt. */
+  atWork = 0;
+  /** The promises of the calls that begin no attempts, such as sleeps. */
+  readonly #passive = new WeakSet<object>();
   /** The key of each promise that `step`, `sleep` and the other calls have returned. */
   readonly #keys = new WeakMap<object, string>();
   readonly #inRace = new Set<string>();
@@ -59,8 +70,9 @@ export class RaceBranches {
   #isClosed = false;
 
   /** Call it for each call of the handler, with the promise that the handler gets. */
-  noteCall(key: string, scopes: readonly Scope[], promise: Promise<unknown>): void {
+  noteCall(key: string, scopes: readonly Scope[], promise: Promise<unknown>, kind: string): void {
     this.#keys.set(promise, key);
+    if (kind !== 'step') this.#passive.add(promise);
     if (scopes.some((scope) => scope instanceof BranchScope)) this.#inRace.add(key);
     else this.#open.add(key);
   }
@@ -82,28 +94,37 @@ export class RaceBranches {
     );
   }
 
-  /** Calls the branches that are functions. @throws KvError INVALID_ARGUMENT for wrong ones. */
-  start(what: string, given: unknown): Branches {
+  /**
+   * Calls the branches that are functions. `keepsList` is asked with the key of the first listed
+   * call that has ended. @throws KvError INVALID_ARGUMENT for wrong branches.
+   */
+  start(what: string, given: unknown, keepsList: (key: string) => boolean): StartedRace {
     check(`${what}: branches`, given, BRANCHES);
-    const entries = this.#inOrderOfEnds(Object.entries(Object(given)));
+    const entries = this.#inOrderOfEnds(Object.entries(Object(given)), keepsList);
+    const calls = new Map<string, string>();
     let running = 0;
     for (const [name, branch] of entries) {
       check(`${what}: the key of a branch`, name, NAME);
       check(`${what}: branch ${JSON.stringify(name)}`, branch, BRANCH);
       const key = this.#keys.get(Object(branch));
       if (key === undefined) running += typeof branch === 'function' ? 0 : 1;
-      else this.#claim(key);
+      else calls.set(name, key);
     }
+    for (const key of calls.values()) this.#claim(key);
     const race = { running, earlier: running > 0 ? [...this.#open] : [] };
     if (running > 0) this.#opaque.add(race);
-    return new Map(entries.map(([name, branch]) => [name, this.#run(branch, race)]));
+    const branches = new Map(entries.map(([name, branch]) => [name, this.#run(branch, race)]));
+    return { branches, calls };
   }
 
   /** True if several branches have ended before their race, and their order is not known. */
-  async isAmbiguous(given: unknown): Promise<boolean> {
+  async isAmbiguous(given: unknown, countsFailures: boolean): Promise<boolean> {
     const promises = Object.values(Object(given)).filter((each) => each instanceof Promise);
     const states = await Promise.allSettled(promises.map((each) => Promise.race([each, PENDING])));
-    const ended = promises.filter((_, at) => Object(states[at]).value !== PENDING);
+    const ended = promises.filter((_, at) => {
+      const state = states[at];
+      return state?.status === 'fulfilled' ? state.value !== PENDING : countsFailures;
+    });
     return ended.length > 1 && ended.some((each) => !this.#keys.has(each));
   }
 
@@ -112,9 +133,11 @@ export class RaceBranches {
   }
 
   /** Sorts the calls that have ended already, because the first one in the list wins. */
-  #inOrderOfEnds(entries: readonly Entry[]): Entry[] {
-    const placeOf = ([, branch]: Entry) => this.#ended.get(this.#keys.get(Object(branch)) ?? '');
+  #inOrderOfEnds(entries: readonly Entry[], keepsList: (key: string) => boolean): readonly Entry[] {
+    const keyOf = ([, branch]: Entry): string => this.#keys.get(Object(branch)) ?? '';
+    const placeOf = (entry: Entry) => this.#ended.get(keyOf(entry));
     const ended = entries.filter((entry) => placeOf(entry) !== undefined);
+    if (ended[0] === undefined || keepsList(keyOf(ended[0]))) return entries;
     ended.sort((a, b) => Number(placeOf(a)) - Number(placeOf(b)));
     return entries.map((entry) =>
       placeOf(entry) === undefined ? entry : (ended.shift() ?? entry),
@@ -130,12 +153,15 @@ export class RaceBranches {
     const isFunction = typeof branch === 'function';
     let isRunning = true;
     const scope = new BranchScope(() => isRunning && !this.#isClosed);
+    const canAttempt = !this.#passive.has(Object(branch));
+    if (canAttempt) this.atWork++;
     try {
       return { value: await (isFunction ? runInScope(scope, () => branch()) : branch) };
     } catch (error) {
       return { error };
     } finally {
       isRunning = false;
+      if (canAttempt) this.atWork--;
       const isOpaque = !isFunction && !this.#keys.has(Object(branch));
       if (isOpaque && --race.running === 0) this.#opaque.delete(race);
     }

@@ -1,10 +1,10 @@
 import { Admission } from './admission.ts';
 import { type Call, CheckpointStore } from './checkpoint-store.ts';
 import { Siblings } from './child.ts';
-import { Races } from './race.ts';
 import type { Outcome } from './race-branches.ts';
 import { SeenFailures } from './seen-failures.ts';
 import type { StepScope } from './step-attempt.ts';
+import { Races } from './stored-races.ts';
 import { Waits } from './waits.ts';
 
 /** The state of a `StepRunner`. A handler without steps or waits makes none, and reads nothing. */

@@ -149,8 +149,10 @@ export class SkippedCalls implements GapPolicy {
   }
 
   get #knownGaps(): Map<string, string> {
-    const known = knownGaps.get(this.#call.context) ?? new Map<string, string>();
-    knownGaps.set(this.#call.context, known);
+    // A run can have a context of its own, but all runs of a worker share the scheduler.
+    const { scheduler } = this.#call;
+    const known = knownGaps.get(scheduler) ?? new Map<string, string>();
+    knownGaps.set(scheduler, known);
     return known;
   }
 

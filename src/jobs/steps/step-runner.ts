@@ -4,6 +4,7 @@ import {
   holderOf,
   locksSince,
   markScopes,
+  type Scope,
   scopesSince,
   traitsOf,
 } from '../../client/internal.ts';
@@ -23,9 +24,11 @@ import type { ChildOptions, StepOptions, WaitOptions } from '../run/context.ts';
 import { Postponement } from '../run/failed-runs.ts';
 import type { FanOutOptions } from '../run/fan-out.ts';
 import { checkStepOptions } from '../run/ignored-options.ts';
+import type { RaceOptions } from '../run/race.ts';
 import type { Next } from '../run/resumption.ts';
-import { CHILD_RULES, DELAY, STEP_RULES, WAIT_RULES } from '../run/rules.ts';
+import { CHILD_RULES, DELAY, RACE_RULES, STEP_RULES, WAIT_RULES } from '../run/rules.ts';
 import type { StepLocation } from './admission.ts';
+import { claimName, type Kind } from './call-names.ts';
 import type { Call, CheckpointStore } from './checkpoint-store.ts';
 import { Child } from './child.ts';
 import type { CutAttempt } from './cut-attempts.ts';
@@ -49,7 +52,6 @@ import type { Wait } from './waits.ts';
  */
 
 type Surroundings = Pick<Wait, 'scopes' | 'possibleLocks' | 'round'>;
-type Kind = 'step' | 'checkpoint' | 'sleep' | 'waitFor' | 'child' | 'fanOut' | 'race';
 
 /** One call of a function of `JobRun`. */
 interface Request extends Parts, Surroundings, StepLocation {
@@ -72,6 +74,8 @@ export class StepRunner {
   #running = 0;
   #onIdle: (() => void) | null = null;
   #isClosed = false;
+  /** The last answer of `isRepeating` that had to wait for the rows. */
+  #answer: Promise<boolean> | null = null;
   #rejections = 0;
   #outcomes = 0;
   /** Notes that the handler's own code has ended, or will never go on. */
@@ -129,6 +133,8 @@ export class StepRunner {
         if (this.#isUnwinding) await this.#call.scheduler.turn();
       }
       this.#isClosed = true;
+      // A handler may report its progress without awaiting that, and throw at once.
+      if (this.#answer !== null) await this.#answer;
     }
   }
 
@@ -150,6 +156,23 @@ export class StepRunner {
       (tx) => void (this.#parts !== null && this.#txRules.checkUse(tx)),
     );
     return this.#txRules.handlerTx;
+  }
+
+  /** See the function `workflow`. */
+  workflow(): void {
+    this.#call.useWorkflowDefaults();
+    this.#parts?.store.allowAnyRemoval();
+  }
+
+  /** True if an earlier run has passed the caller's code. A promise until the rows are read. */
+  isRepeating(): boolean | Promise<boolean> {
+    if (this.#isClosed || scopesSince(this.#mark).some((scope) => this.#isOwnStep(scope)))
+      return false;
+    const { store } = this.#madeParts();
+    if (store.isLoaded) return store.replay.isRepeating;
+    // A failed read ends the run.
+    this.#answer = Promise.allSettled([store.loaded]).then(() => store.replay.hasReplay);
+    return this.#answer;
   }
 
   /** See `JobRun.step`. */
@@ -222,14 +245,21 @@ export class StepRunner {
   }
 
   /** See the function `race`. */
-  race(name: string, given: unknown): Promise<unknown> {
+  race(name: string, given: unknown, options: RaceOptions = {}): Promise<unknown> {
     // A branch must not become an unhandled rejection if the call is refused.
     void Promise.allSettled(Object.values(Object(given)).filter((it) => it instanceof Promise));
     return this.#serve('race', name, (request) => {
-      const branches = request.store.branches.start(`${this.#keys.what}: ${request.what}`, given);
+      const { store } = request;
+      const what = `${this.#keys.what}: ${request.what}`;
+      checkOptions(what, options, RACE_RULES);
+      const { firstSuccess = false } = options;
+      // This race may replace a `Promise.race`, which took the first ended branch of its list.
+      const keepsList = (key: string): boolean =>
+        store.row('races', name) === null && store.replay.wasActedOn(key);
+      const started = store.branches.start(what, given, keepsList);
       const idle = <T>(task: Promise<T>): Promise<T> => this.#awaitBranch(request, task);
-      const isAmbiguous = request.store.branches.isAmbiguous(given);
-      return () => request.races.run({ ...request, branches, isAmbiguous, idle });
+      const isAmbiguous = store.branches.isAmbiguous(given, !firstSuccess);
+      return () => request.races.run({ ...request, ...started, firstSuccess, isAmbiguous, idle });
     });
   }
 
@@ -240,9 +270,7 @@ export class StepRunner {
     prepare: (request: Request) => () => Promise<Outcome>,
   ): Promise<unknown> {
     const enclosing = scopesSince(this.#mark);
-    const scopes = enclosing.filter((scope) =>
-      scope instanceof StepScope ? scope.step.call === this.#call : scope.key !== null,
-    );
+    const scopes = enclosing.filter((scope) => scope.key !== null || this.#isOwnStep(scope));
     const locks = locksSince(holderOf(this.#call.context.clerk), this.#mark);
     const possibleLocks = locks.filter((lock) => !scopes.includes(lock));
     const around = { scopes, possibleLocks, round: this.#outcomes };
@@ -272,11 +300,20 @@ export class StepRunner {
       return outcome.value;
     };
     const settled = settle();
-    claimed?.store.branches.noteCall(claimed.key, enclosing, settled);
+    claimed?.store.branches.noteCall(claimed.key, enclosing, settled, kind);
     // A replay rejects earlier than the first run, perhaps before the handler awaits the promise.
     // That must not end the process. `onError` has the error already.
     if (kind !== 'checkpoint') void Promise.allSettled([settled]);
     return settled;
+  }
+
+  #isOwnStep(scope: Scope): boolean {
+    return scope instanceof StepScope && scope.step.call === this.#call;
+  }
+
+  #madeParts(): Parts {
+    this.#parts ??= makeParts(this.#call, () => this.#running > 0);
+    return this.#parts;
   }
 
   /** Rejects if the error is final, or if an outer step must end. Hangs otherwise. */
@@ -309,30 +346,17 @@ export class StepRunner {
     this.#parts?.store.noteCall(section, name);
     this.#parts?.waits.resumeIfSuspended();
     this.#checkOpen(what);
-    if (this.#parts === null) {
-      this.#parts = makeParts(this.#call, () => this.#running > 0);
-      this.#parts.store.noteCall(section, name);
-    }
-    const { store, used, admission } = this.#parts;
+    if (this.#parts === null) this.#madeParts().store.noteCall(section, name);
+    const parts = this.#madeParts();
+    const { store, admission } = parts;
     admission.usesSteps = this.#usesSteps;
     const key = store.keyOf(section, name);
-    // The next attempt of an outer step uses the same names again.
-    const before = used.get(key);
     const outer = around.scopes.findLast((scope) => scope instanceof StepScope) ?? null;
-    if (before !== undefined && !(before?.hasEnded === true && before.what === outer?.what)) {
-      const advice =
-        kind === 'waitFor' ? 'keep its promise, and await that again' : 'add a counter to the name';
-      throw this.#keys.invalid(`${what}: this run has used the name already: ${advice}`);
-    }
-    // A child sends its end as an event of its name.
-    const shared = store.keyOf('waits', name);
-    if (kind === 'child' && before === undefined && used.has(shared))
-      throw this.#keys.invalid(`${what}: a waitFor of this run has that name: choose another name`);
-    if (kind === 'child') used.set(shared, outer);
-    used.set(key, outer);
+    claimName(this.#keys, parts, { kind, name, what, key, outer });
     if (kind === 'child' || kind === 'fanOut') admission.idle.noteCall(key);
     if (outer !== null) outer.hasInner = true;
-    return { ...this.#parts, name, what, key, ...around, isNested: outer !== null };
+    const place = { isNested: outer !== null, followsReturn: admission.hasReturned };
+    return { ...parts, name, what, key, ...around, ...place };
   }
 
   #checkWork({ what }: Request, work: unknown): void {
@@ -436,7 +460,7 @@ export class StepRunner {
     request: Request,
     kind: 'sleep' | 'waitFor',
     dueMs: number,
-    { timeoutMs, nullAsUndefined }: WaitOptions = {},
+    { timeoutMs, nullAsUndefined = this.#call.context.nullAsUndefined }: WaitOptions = {},
   ): Promise<Outcome> {
     const { store, admission, waits, failures, name, key } = request;
     let row = store.get<StoredWait>(key);
@@ -484,7 +508,10 @@ export class StepRunner {
   async #begin(request: Request, next: Next, isFirst = true): Promise<void> {
     const { store, admission, failures, key } = request;
     await this.#goOn(request, next);
-    if (admission.mustHold(request)) await this.#idle(request, 'held', NEVER_MS);
+    const isDropped = admission.mustDrop(request, isFirst);
+    // A running step may be waiting for a lock around this call.
+    if (isDropped) for (const scope of request.scopes) abandonScope(scope);
+    if (isDropped || admission.mustHold(request)) await this.#idle(request, 'held', NEVER_MS);
     store.reserve(key, '');
     admission.noteAttempt(request);
     if (isFirst && (this.#usesSteps || !admission.hasReturned)) await failures.markHandled();
@@ -555,6 +582,8 @@ export class StepRunner {
     this.#endHandler();
     if (this.#parts === null) return;
     this.#parts.admission.hasReturned = true;
+    // After a throw, the other branches go on, because they may have to undo their work.
+    this.#parts.admission.hasLeftBranch = thrown === null && this.#parts.store.branches.atWork > 0;
     this.#parts.store.gaps.noteReturn();
     if (this.#parts.store.gaps.isWaiting) this.#parts.store.order.deliverSoon();
     this.#parts.failures.forgetSteps(failedStepsOf(thrown?.error));

@@ -6,7 +6,7 @@ import { fanOutOrder, orderOf, STORED_NAMES_MAX } from '../format/index.ts';
 import { Postponement } from '../run/failed-runs.ts';
 import type { Admission, StepLocation } from './admission.ts';
 import type { Call, CheckpointStore } from './checkpoint-store.ts';
-import { Events } from './events.ts';
+import { byArrival, Events } from './events.ts';
 import { BRANCH_WAIT_MS } from './idle-run.ts';
 
 /** A step's pause passes in memory up to this length. The default pauses all do. */
@@ -212,7 +212,8 @@ export class Waits {
     if (this.#isBusy() || this.#admission.isEnding) return;
     const isLocked = waits.some(({ scopes }) => scopes.some((scope) => scope.isOpen()));
     if (isLocked || mayHoldLock(waits) || this.#worksInSection()) return;
-    this.#call.slot.notePause(Date.now() - this.#activeMs);
+    if (this.#call.context.options.freeSlotInBackoff === undefined)
+      this.#call.slot.notePause(Date.now() - this.#activeMs);
     if (Date.now() >= this.#awaitsUntilMs) this.#lendSlot();
   }
 
@@ -229,8 +230,7 @@ export class Waits {
       const event = isForEvent(wait) ? this.events.get(wait.name) : null;
       if (event === null || event.isTimeout === true)
         timed = timeOf(wait) < timeOf(timed) ? wait : timed;
-      else if (first === undefined || event.modRevision < first.modRevision)
-        first = { ...event, wait };
+      else if (first === undefined || byArrival(event, first) < 0) first = { ...event, wait };
     }
     return first === undefined || timeOf(timed) < Math.min(first.atMs, Date.now())
       ? timed

@@ -38,7 +38,7 @@ const SAME_FIELDS = { sets: [], clears: [] } as const;
 
 /** These changes precede each move of a job whose handler was called. */
 export const END_OF_RUN = {
-  sets: ['dueMs', 'runs', 'rechecks', 'error', ...COUNTERS],
+  sets: ['dueMs', 'runs', 'rechecks', 'error', 'progress', ...COUNTERS],
   clears: [...SUSPENSION, ...DEFERRAL],
 } as const;
 
@@ -106,7 +106,7 @@ export const TRANSITIONS = {
     to: READY_OR_DELAYED,
     fence: 'revision',
     sets: ['dueMs', 'hasSeparateData', ...ERROR, ...COUNTERS],
-    clears: ['progress', 'aloneIn'],
+    clears: ['aloneIn'],
   },
   complete: { from: ['running'], to: ['done'], fence: 'revision', ...SAME_FIELDS },
   fail: {
@@ -114,7 +114,7 @@ export const TRANSITIONS = {
     to: ['failed'],
     fence: 'revision',
     sets: ['order', 'failedMs', 'failedSteps', 'hasSeparateData', ...ERROR, ...COUNTERS],
-    clears: ['dueMs', 'progress'],
+    clears: ['dueMs'],
   },
   reschedule: {
     from: READY_OR_DELAYED,

@@ -144,7 +144,7 @@ test.each<[string, (context: WorkerContext, taken: Located) => Promise<unknown>]
 test("the record of a run's start does not replace its progress", async () => {
   const { context, jobs, take } = await queueScene(newClerk());
   const taken = await take();
-  await new Progress(context, taken).report(50);
+  await new Progress(context, taken).report(50, false);
   await recordStart(context, taken);
   expect(await jobs.status('a')).toMatchObject({ progress: 50 });
 });

@@ -8,6 +8,7 @@ import { Postponement } from '../run/failed-runs.ts';
 import { FAN_OUT } from '../run/fan-out.ts';
 import { RACE } from '../run/race.ts';
 import { DELAY } from '../run/rules.ts';
+import { WORKFLOW } from '../run/workflow.ts';
 import type { Call } from '../steps/checkpoint-store.ts';
 import type { StepRunner } from '../steps/step-runner.ts';
 
@@ -20,7 +21,11 @@ interface Sources {
 
 const SOURCES = Symbol('sources');
 type WithSources = { readonly [SOURCES]: () => Sources };
-type HiddenTools = { [FAN_OUT]: StepRunner['fanOut']; [RACE]: StepRunner['race'] };
+type HiddenTools = {
+  [FAN_OUT]: StepRunner['fanOut'];
+  [RACE]: StepRunner['race'];
+  [WORKFLOW]: StepRunner['workflow'];
+};
 
 /*
  * `tx` and `signal` are made on first use, because they cost more than a short job. All runs share
@@ -45,12 +50,15 @@ function lazy(make: (sources: Sources) => unknown): PropertyDescriptor {
 /** The handler's second argument. The types of stored values are not checked. */
 export function toolsOf(sources: Sources): JobRun {
   const { call, steps, progress } = sources;
+  // Without an earlier report, progress cannot go back.
+  const mayGoBack = progress.last !== undefined;
   const tools: Omit<JobRun, 'tx' | 'signal'> & WithSources & HiddenTools = {
-    [RACE]: (name, branches) => steps.race(name, branches),
+    [RACE]: (name, branches, options) => steps.race(name, branches, options),
+    [WORKFLOW]: () => steps.workflow(),
     [FAN_OUT]: (name, items, options) => steps.fanOut(name, items, options),
     [SOURCES]: () => sources,
     fencingToken: call.taken.entry.modRevision,
-    progress: (value) => progress.report(value),
+    progress: (value) => progress.report(value, mayGoBack && steps.isRepeating()),
     step: (name, work, options) => steps.step(name, work, options) as Promise<never>,
     waitFor: (name, options) => steps.waitFor(name, options) as Promise<never>,
     child: (name, data, options) => steps.child(name, data, options) as Promise<never>,
@@ -80,9 +88,16 @@ export class Progress {
     this.last = taken.job.progress;
   }
 
-  report(value: unknown): Promise<void> {
+  /** Drops a report that `isRepeated` by a replay. @throws KvError for a wrong value. */
+  report(value: unknown, isRepeated: boolean | Promise<boolean>): Promise<void> {
     const what = `${this.#context.keys.what}: progress`;
     const json = jsonOf(what, value, QUEUE_LIMITS.progressBytesMax, warnOfLoss(what));
+    const store = (isDropped: boolean) => (isDropped ? Promise.resolve() : this.#store(json));
+    if (typeof isRepeated === 'boolean') return store(isRepeated);
+    return isRepeated.then(store);
+  }
+
+  #store(json: string | undefined): Promise<void> {
     this.last = json === undefined ? undefined : JSON.parse(json);
     this.#isStored = false;
     this.#sending ??= this.#send();

@@ -1,7 +1,8 @@
 import type { StoredRace } from '../format/index.ts';
 import { failedStepsOf, fieldsOf, withCauses } from '../records/step-error.ts';
 import type { Call, CheckpointStore } from './checkpoint-store.ts';
-import type { Branches, Outcome } from './race-branches.ts';
+import { byArrival } from './events.ts';
+import type { Outcome, StartedRace } from './race-branches.ts';
 import type { SeenFailures } from './seen-failures.ts';
 import { warnOfReplay } from './skipped-calls.ts';
 import type { Waits } from './waits.ts';
@@ -20,18 +21,31 @@ import type { Waits } from './waits.ts';
  */
 
 /** One call of `race`. */
-export interface RaceCall {
+export interface RaceCall extends StartedRace {
   readonly name: string;
   readonly key: string;
   readonly what: string;
   readonly isNested: boolean;
-  readonly branches: Branches;
+  readonly firstSuccess: boolean;
   readonly isAmbiguous: Promise<boolean>;
   /** Awaits the application's code. The run may be suspended meanwhile. */
   readonly idle: <T>(task: Promise<T>) => Promise<T>;
 }
 
-type End = readonly [winner: string, outcome: Outcome];
+/** If all branches have failed, `errors` has the error of each. */
+type End = readonly [winner: string, outcome: Outcome, errors?: readonly unknown[]];
+
+/** The first success, or else the last failure. */
+function firstSuccessOf(ends: readonly Promise<End>[]): Promise<End> {
+  const errors: unknown[] = [];
+  return new Promise((resolve) => {
+    for (const end of ends)
+      void end.then(([branch, outcome]) => {
+        if ('value' in outcome) resolve([branch, outcome]);
+        else if (errors.push(outcome.error) === ends.length) resolve([branch, outcome, errors]);
+      });
+  });
+}
 
 /** The races in one call of a handler. */
 export class Races {
@@ -55,7 +69,7 @@ export class Races {
   async run(race: RaceCall): Promise<Outcome> {
     const { name, key, branches, idle } = race;
     const ends = Array.from(branches, ([each, end]) => end.then((it): End => [each, it]));
-    const first = Promise.race(ends);
+    const first = race.firstSuccess ? firstSuccessOf(ends) : Promise.race(ends);
     const row = this.#store.row('races', name);
     const atMs = row?.atMs ?? Date.now();
     if (row === null) this.#store.branches.hasNewRace = true;
@@ -63,7 +77,10 @@ export class Races {
     if (winner === null) {
       if (row?.winner !== undefined && !branches.has(row.winner)) this.#warnOfLoss(race, row);
       else if (row === null || row.winner !== undefined) await this.#put(key, { atMs });
-      winner = await this.#decide(race, atMs, await idle(first));
+      const end = await idle(first);
+      const search = this.#earlierEvent(race, end[0]);
+      const earlier = search && (await this.#keepOrderDuring(search));
+      winner = await this.#decide(race, atMs, earlier === null ? end : [earlier, { value: null }]);
       if (await race.isAmbiguous) this.#warnOfOrder(race, winner);
     }
     const stored = this.#store.row('races', name);
@@ -99,7 +116,40 @@ export class Races {
     return winner === undefined || isReopened || !branches.has(winner) ? null : winner;
   }
 
-  async #decide(race: RaceCall, atMs: number, [winner, outcome]: End): Promise<string> {
+  /**
+   * A wait that is called late can have an event from before the end of the `first` branch, such as
+   * a deadline that has passed in an outage. Gives that wait's branch, or null.
+   */
+  #earlierEvent({ calls }: RaceCall, first: string): Promise<string | null> | null {
+    const store = this.#store;
+    const { events } = this.#waits;
+    const isWait = (key: string): boolean => key.startsWith(store.keyOf('waits', ''));
+    const own = calls.get(first);
+    const rivals = [...calls].filter(([, key]) => key !== own && isWait(key));
+    // A handler with `Promise.race` may have acted on the first branch before it got this race.
+    if (own === undefined || rivals.length === 0 || store.replay.wasActedOn(own)) return null;
+    const name = store.nameOf(own);
+    const { dueMs } = store.get(own) ?? {};
+    const hasEvent = isWait(own) || (dueMs === undefined && store.row('retries', name)?.child);
+    // A step has had its effect, so it stays the winner.
+    if (dueMs === undefined && !hasEvent) return null;
+    const search = async (): Promise<string | null> => {
+      const found = hasEvent ? await events.find(name) : null;
+      const event = found?.isTimeout ? null : found;
+      const timely = await Promise.all(
+        rivals.map(async ([branch, key]) => {
+          const rival = await events.find(store.nameOf(key), event?.modRevision);
+          if (rival === null || rival.isTimeout) return [];
+          const isEarlier = event ? byArrival(rival, event) < 0 : rival.atMs <= Number(dueMs);
+          return isEarlier ? { ...rival, branch } : [];
+        }),
+      );
+      return timely.flat().sort(byArrival)[0]?.branch ?? null;
+    };
+    return search();
+  }
+
+  async #decide(race: RaceCall, atMs: number, [winner, outcome, errors]: End): Promise<string> {
     const { key, isNested } = race;
     for (let write = this.#writes.get(key); write; write = this.#writes.get(key)) await write;
     const earlier = this.#winnerOf(race);
@@ -110,7 +160,10 @@ export class Races {
       this.#store.hasProgress = true;
       return winner;
     }
-    const failedSteps = [...new Set(failedStepsOf(outcome.error))];
+    const own = failedStepsOf(outcome.error);
+    // After all branches have failed, a `retry` of any of their steps opens the race again.
+    const others = own.length > 0 ? (errors ?? []).flatMap(failedStepsOf) : [];
+    const failedSteps = [...new Set([...own, ...others])];
     const failed = { ...row, failedSteps, error: String(fieldsOf(outcome.error)['message'] ?? '') };
     if (failedSteps.length > 0) await this.#put(key, failed);
     // The step around the race stores what became of the error.
@@ -122,8 +175,12 @@ export class Races {
   #put(key: string, row: StoredRace): Promise<void> {
     const write = this.#store.put({ [key]: row }).finally(() => this.#writes.delete(key));
     this.#writes.set(key, write);
-    this.#store.order.holdDuring(Promise.allSettled([write]));
-    return this.#waits.keepOrderDuring(write);
+    return this.#keepOrderDuring(write);
+  }
+
+  #keepOrderDuring<T>(task: Promise<T>): Promise<T> {
+    this.#store.order.holdDuring(Promise.allSettled([task]));
+    return this.#waits.keepOrderDuring(task);
   }
 
   #warnOfOrder({ what }: RaceCall, winner: string): void {

@@ -1,0 +1,34 @@
+import type { Keys } from '../format/index.ts';
+import type { Parts } from './runner-parts.ts';
+import type { StepScope } from './step-attempt.ts';
+
+/** The functions with which a handler makes a named call. */
+export type Kind = 'step' | 'checkpoint' | 'sleep' | 'waitFor' | 'child' | 'fanOut' | 'race';
+
+interface NamedCall {
+  readonly kind: Kind;
+  readonly name: string;
+  readonly what: string;
+  /** The key of its outcome. */
+  readonly key: string;
+  /** The innermost step around it. */
+  readonly outer: StepScope | null;
+}
+
+/** Gives a call its name for this run. @throws KvError INVALID_ARGUMENT if another call has it. */
+export function claimName(keys: Keys, { store, used }: Parts, call: NamedCall): void {
+  const { kind, name, what, key, outer } = call;
+  // The next attempt of an outer step uses the same names again.
+  const before = used.get(key);
+  if (before !== undefined && !(before?.hasEnded === true && before.what === outer?.what)) {
+    const advice =
+      kind === 'waitFor' ? 'keep its promise, and await that again' : 'add a counter to the name';
+    throw keys.invalid(`${what}: this run has used the name already: ${advice}`);
+  }
+  // A child sends its end as an event of its name.
+  const shared = store.keyOf('waits', name);
+  if (kind === 'child' && before === undefined && used.has(shared))
+    throw keys.invalid(`${what}: a waitFor of this run has that name: choose another name`);
+  if (kind === 'child') used.set(shared, outer);
+  used.set(key, outer);
+}
