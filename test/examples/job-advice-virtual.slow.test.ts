@@ -1,9 +1,66 @@
+import { readFileSync } from 'node:fs';
 import { setTimeout as wait } from 'node:timers/promises';
 import { expect, test } from 'vitest';
-import { HOUR_MS, withJob, withQueue } from '../../src/jobs/testing/job-scene.ts';
-import { fanOut, queue } from '../../src/recipes/index.ts';
+import { down, HOUR_MS, withJob, withQueue } from '../../src/jobs/testing/job-scene.ts';
+import { fanOut, queue, race, workflow } from '../../src/recipes/index.ts';
 
 /* The caveats that JOBS.md and FROM-BULLMQ.md give for begun jobs, and for many jobs. */
+
+function pageOf(name: string): string {
+  return readFileSync(new URL(`../../docs/${name}.md`, import.meta.url), 'utf8');
+}
+
+test('a job that is cancelled and added again has lost its events, as the manual warns', () =>
+  withJob(async ({ jobs, work, end }) => {
+    await jobs.send('a', 'paid');
+    await jobs.cancel('a');
+    await jobs.add(1, { id: 'a', priority: 1 });
+    work(workflow((_, { waitFor }) => waitFor('paid', { timeoutMs: 100 })));
+    expect(await end()).toBeNull();
+    const paragraphs = pageOf('manual/JOBS').split('\n\n');
+    const advice = paragraphs.find((text) => text.includes('cancel the job and add it again'));
+    expect(advice).toContain('Never do this to a job that gets [events]');
+  }));
+
+test('an event without data gives true, as the manual warns', () =>
+  withJob(async ({ jobs, work, end }) => {
+    await jobs.send('a', 'bare', undefined);
+    await jobs.send('a', 'advised', false);
+    work(workflow((_, { waitFor }) => Promise.all([waitFor('bare'), waitFor('advised')])));
+    expect(await end()).toEqual([true, false]);
+    expect(pageOf('manual/WORKFLOWS')).toContain('An event without data gives `true`');
+  }));
+
+test("a step's key ends with its name, and fits a header once it is encoded", () =>
+  withJob(async ({ work, end }) => {
+    work(workflow((_, { step }) => step('mail-Łukasz', ({ key }) => key)));
+    const key = String(await end());
+    expect(key).toMatch(/:mail-Łukasz$/);
+    expect(() => new Headers({ key })).toThrow(TypeError);
+    expect(new Headers({ key: encodeURIComponent(key) }).has('key')).toBe(true);
+    expect(pageOf('manual/WORKFLOWS')).toContain("The key ends with the step's name");
+  }));
+
+test('a race inside a step keeps its winner in later attempts, as the reference warns', () =>
+  withJob(async ({ work, end }) => {
+    const winners: string[] = [];
+    const handler = workflow((_, run) =>
+      run.step('ask', async ({ attempt }) => {
+        const branches = { answer: wait(attempt === 1 ? 900 : 0), late: wait(100) };
+        winners.push((await race(run, 'limit', branches)).winner);
+        if (attempt === 1) down();
+      }),
+    );
+    work(handler, { onError() {} });
+    await end();
+    expect(winners).toEqual(['late', 'late']);
+    expect(pageOf('reference/JOBS')).toContain('also holds in the later attempts of that step');
+  }));
+
+test('the manual names what a throw after a deadline, and a rollback from race, can do', () => {
+  expect(pageOf('manual/WORKFLOWS')).toContain('If you throw instead, the work goes on');
+  expect(pageOf('manual/UPGRADING')).toContain('had ended before the handler called `race`');
+});
 
 test('a child that has not begun shows its parent, which its cancel fails', () =>
   withJob(async ({ clerk, work, end }) => {
