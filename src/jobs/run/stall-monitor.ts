@@ -4,12 +4,24 @@ import type { WorkerContext } from './context.ts';
 /** All handlers stand still if nothing has ended for so long. Steps often take long. */
 const STALL_MINUTES = { outsideSteps: 2, inStep: 10 };
 
-/** Warns once if all handlers of a worker stand still after it has suspended a run. */
+/** One call of a handler. */
+interface Watched {
+  /** True if it is in code that each run of a workflow repeats, and that should be quick. */
+  isInRepeatedCode(): boolean | Promise<boolean>;
+}
+
+/**
+ * Warns once if all handlers of a worker stand still after it has suspended a run. A plain handler
+ * and a step may take any time, so one of the handlers must stand where no long work belongs.
+ */
 export class StallMonitor {
+  /** The calls of handlers that have not ended. */
+  readonly calls = new Set<Watched>();
   readonly #context: WorkerContext;
   readonly #running = { handlers: 0, steps: 0 };
   #quietMinutes = 0;
   #timer: Timer | undefined;
+  #isClosed = false;
 
   constructor(context: WorkerContext) {
     this.#context = context;
@@ -22,19 +34,21 @@ export class StallMonitor {
   }
 
   noteSuspension(): void {
-    this.#timer ??= repeatEvery(this.#context.clock, 60_000, () => this.#look());
+    if (this.#isClosed) return;
+    this.#timer ??= repeatEvery(this.#context.clock, 60_000, () => void this.#look());
   }
 
   close(): void {
-    // A run that is suspended later must not start it again.
+    this.#isClosed = true;
     this.#timer?.cancel();
-    this.#timer = { cancel() {} };
   }
 
-  #look(): void {
+  async #look(): Promise<void> {
     const { handlers, steps } = this.#running;
     const minutes = STALL_MINUTES[steps > 0 ? 'inStep' : 'outsideSteps'];
     if (handlers === 0 || this.#quietMinutes++ < minutes) return;
+    const answers = await Promise.all(Array.from(this.calls, (call) => call.isInRepeatedCode()));
+    if (!answers.includes(true) || this.#isClosed) return;
     this.close();
     const said = `no handler or step has ended for ${minutes} minutes`;
     const cause =

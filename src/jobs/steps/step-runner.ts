@@ -13,6 +13,7 @@ import {
   type Keys,
   NEVER_MS,
   type RowIn,
+  runsOf,
   type StoredOutcome,
   type StoredWait,
 } from '../format/index.ts';
@@ -74,6 +75,7 @@ export class StepRunner {
   #running = 0;
   #onIdle: (() => void) | null = null;
   #isClosed = false;
+  #isWorkflow = false;
   /** The last answer of `isRepeating` that had to wait for the rows. */
   #answer: Promise<boolean> | null = null;
   #rejections = 0;
@@ -160,6 +162,7 @@ export class StepRunner {
 
   /** See the function `workflow`. */
   workflow(): void {
+    this.#isWorkflow = true;
     this.#call.useWorkflowDefaults();
     this.#parts?.store.allowAnyRemoval();
   }
@@ -173,6 +176,13 @@ export class StepRunner {
     // A failed read ends the run.
     this.#answer = Promise.allSettled([store.loaded]).then(() => store.replay.hasReplay);
     return this.#answer;
+  }
+
+  /** True if the handler is in a replay's own code, or before the first call of a `workflow`. */
+  isInRepeatedCode(): boolean | Promise<boolean> {
+    if (this.#running > 0 || this.isWaiting) return false;
+    if (this.#isWorkflow && !this.#parts?.used.size) return true;
+    return runsOf(this.#call.taken.job) > 0 && this.isRepeating();
   }
 
   /** See `JobRun.step`. */

@@ -38,7 +38,7 @@ const HOUR_MS = 3_600_000;
 function servicesOf(context: WorkerContext): RunServices {
   const scheduler = new HandlerScheduler(context.clock, HOUR_MS, async () => {});
   onTestFinished(() => scheduler.close());
-  const stalls = { count() {} } as unknown as RunServices['stalls'];
+  const stalls = { count() {}, calls: new Set() } as unknown as RunServices['stalls'];
   const completions = new CompletionBatcher(context);
   return {
     context,
