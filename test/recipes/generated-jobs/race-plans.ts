@@ -8,6 +8,11 @@ export const KINDS = [
   ...['add', 'remove', 'rename', 'reorder', 'rollback'],
 ] as const;
 
+const BLOCKS = [
+  ...['steps', 'all', 'race', 'race', 'deadline', 'deadline'],
+  ...['nested', 'remind', 'early', 'early', 'shared'],
+] as const;
+
 /** An `await` outside steps, for one of three services. */
 export interface Read {
   readonly type: 'read';
@@ -16,10 +21,10 @@ export interface Read {
   readonly ms: number;
 }
 
-/** A step with `backoffMs` fails once. `open` calls `waitFor`, and a `join` awaits it. */
+/** A step with `backoffMs` fails once. A `join` awaits an `open` wait or a `deadline`. */
 export type Call = { readonly name: string; readonly ms: number } & (
   | { readonly type: 'step'; readonly backoffMs: number }
-  | { readonly type: 'sleep' | 'child' | 'fanOut' }
+  | { readonly type: 'sleep' | 'deadline' | 'child' | 'fanOut' }
   | { readonly type: 'event' | 'open'; readonly sentMs: number }
 );
 
@@ -28,6 +33,8 @@ export interface Race {
   readonly name: string;
   readonly branches: Node[][];
   readonly takesFunctions: boolean;
+  /** These calls come after the start of the branches, and before the race. */
+  readonly between: Node[];
 }
 
 export type Node =
@@ -59,6 +66,7 @@ function listsOf(list: Node[]): Node[][] {
   return [
     list,
     ...list.flatMap((node) => ('branches' in node ? node.branches.flatMap(listsOf) : [])),
+    ...list.flatMap((node) => ('between' in node ? listsOf(node.between) : [])),
   ];
 }
 
@@ -84,7 +92,9 @@ class Drawer {
     const next = structuredClone(body);
     for (const _ of this.#some(1, 2, () => null)) {
       const places = listsOf(next).flatMap((list) => list.map((node, at) => ({ list, node, at })));
-      const movable = places.filter(({ node }) => !['open', 'join', 'read'].includes(node.type));
+      const movable = places.filter(
+        ({ node }) => !['open', 'deadline', 'join', 'read'].includes(node.type),
+      );
       const { list, node, at } = this.pick(...(how === 'add' ? places : movable));
       if (how === 'add') list.splice(at, 0, ...this.pick([this.#call()], this.#block()));
       else if (how === 'rename') list[at] = { ...node, name: this.#name(node.type) };
@@ -97,7 +107,7 @@ class Drawer {
 
   #block(): Node[] {
     const branches = () => this.#some(2, 3, () => this.#branch());
-    switch (this.pick('steps', 'all', 'race', 'race', 'deadline', 'deadline', 'nested', 'remind')) {
+    switch (this.pick(...BLOCKS)) {
       case 'steps':
         return [...this.#reads(0.4), this.#step(), ...this.#reads(0.3), this.#step()];
       case 'all':
@@ -110,6 +120,15 @@ class Drawer {
         return [this.#race([[this.#race(branches())], [this.#sleep()]])];
       case 'remind':
         return this.#reminders();
+      case 'early': {
+        const early = this.#some(2, 3, () =>
+          this.pick([this.#call()], [this.#event()], this.#branch()),
+        );
+        const between = [this.pick(this.#step(), this.#sleep()), ...this.#reads(0.3)];
+        return [{ ...this.#race(early), takesFunctions: false, between }];
+      }
+      case 'shared':
+        return this.#signatures();
     }
   }
 
@@ -120,9 +139,21 @@ class Drawer {
     return [open, ...this.#some(1, 2, day).flat(), join()];
   }
 
+  /** Each round races an event against the same deadline. */
+  #signatures(): Node[] {
+    const [name, ms] = [this.#name('deadline'), this.pick(1_500, 4_000, 7_000)];
+    const join = (): Node => ({ type: 'join', name: this.#name('join'), of: name });
+    const round = () => [
+      this.#race([[join()], [this.#event()]]),
+      ...this.#reads(0.3),
+      this.#step(),
+    ];
+    return [{ type: 'deadline', name, ms }, ...this.#some(2, 3, round).flat()];
+  }
+
   #race(branches: Node[][]): Race {
     const takesFunctions = this.#random.chance(0.5);
-    return { type: 'race', name: this.#name('race'), branches, takesFunctions };
+    return { type: 'race', name: this.#name('race'), branches, takesFunctions, between: [] };
   }
 
   #branch(): Node[] {

@@ -1,6 +1,6 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import { Prng } from '../../../src/lib/index.ts';
-import { fanOut, type JobRun, queue, race } from '../../../src/recipes/index.ts';
+import { fanOut, type JobRun, queue, race, workflow } from '../../../src/recipes/index.ts';
 import {
   type Call,
   drawPlan,
@@ -15,7 +15,7 @@ import type { Rig } from './run.ts';
 import { withVirtualRig } from './virtual-rig.ts';
 
 /*
- * Plays the plans of race-plans.ts with `race` and `removedSteps: 'any'`. The jobs of a seed share
+ * Plays the plans of race-plans.ts with `race` in a `workflow`. The jobs of a seed share
  * one queue and its worker, which is deployed twice, and crashes in every second seed.
  */
 
@@ -26,7 +26,7 @@ const BACKOFF_MS = 100;
 
 /** Decides a race between functions. The tests also plant `Promise.race` here. */
 export type Decide = (run: JobRun, name: string, branches: Branches) => Promise<string>;
-type Branches = Record<string, Promise<void> | (() => Promise<void>)>;
+type Branches = Record<string, Promise<unknown> | (() => Promise<unknown>)>;
 
 const withRace: Decide = async (run, name, branches) => (await race(run, name, branches)).winner;
 
@@ -84,7 +84,8 @@ class PlayedJob {
   async #perform(run: JobRun, list: Node[], open: Map<string, Promise<unknown>>): Promise<void> {
     for (const node of list) {
       if (node.type === 'read') await this.#read(node);
-      else if (node.type === 'open') open.set(node.name, this.#call(run, node));
+      else if (node.type === 'open' || node.type === 'deadline')
+        open.set(node.name, this.#call(run, node));
       else if (node.type === 'join') await open.get(node.of);
       else if (node.type === 'all')
         await Promise.all(node.branches.map((branch) => this.#perform(run, branch, open)));
@@ -96,16 +97,29 @@ class PlayedJob {
   async #race(run: JobRun, node: Race, open: Map<string, Promise<unknown>>): Promise<void> {
     const branches = node.branches.map((branch, at) => {
       const start = () => this.#perform(run, branch, open).then(this.#onMoment);
-      return [`b${at}`, node.takesFunctions ? start : start()] as const;
+      const given = node.takesFunctions ? start : (this.#plainCall(run, branch, open) ?? start());
+      return [`b${at}`, given] as const;
     });
+    // A branch may fail before its race awaits it.
+    void Promise.allSettled(branches.map(([, branch]) => branch));
+    if (node.between.length > 0) await this.#perform(run, node.between, open);
     const winner = await this.#decide(run, node.name, Object.fromEntries(branches));
     this.winners.set(node.name, new Set(this.winners.get(node.name)).add(winner));
     await run.step(`${node.name}-${winner}`, () => wait(30));
   }
 
+  /** The promise of a branch that is one call. `race` knows when such a branch has ended. */
+  #plainCall(run: JobRun, branch: Node[], open: Map<string, Promise<unknown>>) {
+    const [only, ...others] = branch;
+    if (only === undefined || others.length > 0) return undefined;
+    if (only.type === 'join') return open.get(only.of);
+    if ('branches' in only || ['open', 'deadline'].includes(only.type)) return undefined;
+    return only.type === 'read' ? undefined : this.#call(run, only);
+  }
+
   #call(run: JobRun, node: Call): Promise<unknown> {
     const { type, name, ms } = node;
-    if (type === 'sleep') return run.sleep(name, ms);
+    if (type === 'sleep' || type === 'deadline') return run.sleep(name, ms);
     if (type === 'child') return run.child(name, ms, { queue: 'parts' });
     if (type === 'fanOut') return fanOut(run, name, [0, 10, ms], { queue: 'parts', pendingMax: 2 });
     if (type !== 'step') return run.waitFor(name, { timeoutMs: ms });
@@ -155,9 +169,9 @@ class Deployment {
       const stopping = new AbortController();
       let isDead = false;
       const working = queue(clerk, 'orders').work(
-        ({ id }, run) => this.#jobs.get(id)?.handle(run, release),
+        workflow(({ id }, run) => this.#jobs.get(id)?.handle(run, release)),
         {
-          ...{ removedSteps: 'any', concurrency: this.#jobs.size, signal: stopping.signal },
+          ...{ concurrency: this.#jobs.size, signal: stopping.signal },
           ...{ leaseTtlMs: willCrash ? 4_000 : DAY_MS, graceMs: 200, backoffMs: BACKOFF_MS },
           onError() {},
           onCompleted: (_, { id }) => this.#onEnd(id, null),
