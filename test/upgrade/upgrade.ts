@@ -23,6 +23,7 @@ import { shareQueue } from './queue.ts';
 import { buildReleased, copyPresent } from './released-build.ts';
 import { changeMixedReplicas, upgradeReplicas } from './replicas.ts';
 import { StateComparison } from './state-comparison.ts';
+import { moveToWorkflowAndBack } from './workflows.ts';
 
 /*
  * Rolling upgrades from one release, under the kill test's load: members of both builds in
@@ -86,6 +87,11 @@ export function testUpgradeFrom(commit: string): void {
   if (release === RELEASES.at(-1))
     test(`generated jobs run beside workers of release ${commit}`, () =>
       shareGeneratedJobs(builds.released));
+
+  if (release.version === '0.8.0')
+    test(`jobs move to workflow and back, beside release ${commit}`, { timeout: 120_000 }, () =>
+      moveToWorkflowAndBack(builds),
+    );
 
   if (release === RELEASES.at(-1))
     test(`wide parents run beside a worker of release ${commit}`, { timeout: 180_000 }, () =>
