@@ -9,8 +9,8 @@ import {
 import { type Access, PARALLEL_READS, SAMPLE_SIZE } from '../records/lookup.ts';
 
 /*
- * Only a worker moves a delayed job whose event has come (`run/wake-jobs.ts`). Until then, the
- * event's notice is the only sign. Each event has a notice, also one that no job awaits.
+ * If `send` has not woken a job, a worker does that (`run/wake-jobs.ts`). Until then, the event's
+ * notice is the only sign. An event that no job awaits has a notice too.
  */
 
 /** One examination of a queue. */

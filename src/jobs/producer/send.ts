@@ -1,10 +1,19 @@
 import { KvError } from '../../api/index.ts';
-import type { CallOptions, Condition, Step, Transaction, ValueAs } from '../../client/index.ts';
+import type {
+  CallOptions,
+  Condition,
+  Entry,
+  Step,
+  Transaction,
+  ValueAs,
+} from '../../client/index.ts';
 import { failPreparation } from '../../client/internal.ts';
-import { grouped } from '../../work/index.ts';
+import { grouped, hasCode } from '../../work/index.ts';
 import {
   attemptsOf,
   encode,
+  ifReadable,
+  jobOf,
   type Keys,
   type Section,
   storedEventOf,
@@ -13,12 +22,19 @@ import {
   withField,
 } from '../format/index.ts';
 import { HandlerTx } from '../records/handler-tx.ts';
+import { lacksLane } from '../records/lanes.ts';
 import { QUEUE_LIMITS, storedJson } from '../records/limits.ts';
 import { Access, findJob, type QueueStore, storedOrderOf } from '../records/lookup.ts';
-import { noticeOf, RETRIES_MAX, useReserve } from '../records/writes.ts';
+import { noticeOf, RETRIES_MAX, unmark, useReserve } from '../records/writes.ts';
+import { along, type Move, wake } from '../transitions/moves.ts';
+import { isWokenBy } from '../transitions/wait-reason.ts';
 
 /** A full store accepts an awaited event up to this size. */
 const RESERVE_EVENT_BYTES_MAX = 4 * 1024;
+/** A sender leaves the move of a larger job to a worker. */
+const WOKEN_JOB_CHARACTERS_MAX = 16 * 1024;
+/** A sender's rights or a limit may allow the event, but not the move of its job. */
+const REFUSALS = ['PERMISSION_DENIED', 'TOO_LARGE', 'NO_SPACE'] as const;
 
 /** Options of `send`. */
 export interface SendOptions extends CallOptions {
@@ -55,6 +71,8 @@ interface Target {
   /** Tells the job from a later one with its id. */
   readonly createRevision: number;
   readonly isAwaited: boolean;
+  /** The key of the job while it is delayed. Null if it is not, or if that key was not read. */
+  readonly delayed: Entry | null;
 }
 
 interface Refusal {
@@ -75,8 +93,24 @@ export async function sendEvent(
 ): Promise<SendOutcome> {
   const queue = new Access(store, keys, calls);
   const value = rowOf(keys, event);
+  try {
+    return await commitEvent(queue, event, value, true);
+  } catch (error) {
+    if (!REFUSALS.some((code) => hasCode(error, code))) throw error;
+    return await commitEvent(queue, event, value, false);
+  }
+}
+
+/** With `mayWake`, the event's commit also wakes its job. That saves three reads and a commit. */
+async function commitEvent(
+  queue: Access,
+  event: JobEvent,
+  value: string,
+  mayWake: boolean,
+): Promise<SendOutcome> {
+  const { store, keys, calls } = queue;
   for (let retries = 0; retries < RETRIES_MAX; retries++) {
-    const target = await targetOf(queue, event);
+    const target = await targetOf(queue, event, mayWake);
     if ('reason' in target) {
       // A repeated event also repairs a notice that was deleted by hand.
       if (target.reason === 'duplicate')
@@ -107,7 +141,7 @@ export async function sendEventIn(
   const sent = keysByTx.get(tx) ?? new Set<string>();
   const key = into.keys.noticesOf(event.id) + event.name;
   keysByTx.set(tx, sent);
-  const target = await targetOf(queue, event);
+  const target = await targetOf(queue, event, false);
   if ('reason' in target) {
     const { reason, createRevision } = target;
     // A refusal holds until another job gets the id.
@@ -156,28 +190,44 @@ function rowOf(keys: Keys, { data = true }: JobEvent): string {
 function requestOf(
   keys: Keys,
   event: JobEvent,
-  { order, createRevision }: Target,
+  { order, createRevision, delayed }: Target,
   value: string,
 ): { compares: Condition[]; success: Step[] } {
   const status = keys.id(event.id);
   const key = keys.checkpointsOf(event.id, order, 'events') + event.name;
+  const notice = noticeOf(keys, event);
+  const move = delayed && wakeOf(keys, delayed, event.name);
+  // If a worker has moved the job meanwhile, the event is stored all the same.
+  const tell = move === null ? notice : { txn: { ...move, failure: [notice] } };
   return {
     compares: [
       { key: status, createRevision },
       { key: status, lease: 0n },
       { key, version: 0 },
     ],
-    success: [{ put: key, value }, noticeOf(keys, event)],
+    success: [{ put: key, value }, tell],
   };
 }
 
-async function targetOf(queue: Access, { id, name }: JobEvent): Promise<Refusal | Target> {
+/** Null if a worker must decide. A job without a lane stays delayed, by the clock of its mover. */
+function wakeOf(keys: Keys, entry: Entry, name: string): Move | null {
+  if (entry.value.length > WOKEN_JOB_CHARACTERS_MAX) return null;
+  const job = ifReadable(() => jobOf(keys, entry));
+  if (!job?.waitsFor || lacksLane(job) || !isWokenBy(job, [name])) return null;
+  return along(wake(keys, { entry, job }, Date.now()), unmark(keys, job));
+}
+
+async function targetOf(
+  queue: Access,
+  { id, name }: JobEvent,
+  readsJob: boolean,
+): Promise<Refusal | Target> {
   const { keys } = queue;
   const claim = await queue.get(keys.id(id));
   const createRevision = claim?.createRevision ?? 0;
   const refusal = (reason: Refusal['reason']): Refusal => ({ reason, createRevision });
   if (claim === null) return refusal('unknown');
-  let { state, order } = storedStatusOf(keys, claim);
+  let { state, order, dueMs } = storedStatusOf(keys, claim);
   if (state === 'done') return refusal('done');
   if (order === undefined) {
     const entry = (await findJob(queue, id))?.place?.entry;
@@ -185,11 +235,12 @@ async function targetOf(queue: Access, { id, name }: JobEvent): Promise<Refusal 
     order = storedOrderOf(keys, entry);
   }
   const prefixOf = (section: Section): string => keys.checkpointsOf(id, order, section);
-  const [earlier, wait, attempts, count] = await Promise.all([
+  const [earlier, wait, attempts, count, delayed] = await Promise.all([
     queue.read(prefixOf('events') + name, storedEventOf),
     queue.read(prefixOf('waits') + name, storedWaitOf),
     queue.read(prefixOf('retries') + name, attemptsOf),
     queue.count({ prefix: prefixOf('events') }),
+    readsJob && dueMs !== undefined ? queue.get(keys.dueAt(dueMs) + order) : null,
   ]);
   if (attempts?.child !== undefined) return refusal('duplicate');
   if (earlier !== null) return refusal(earlier.isTimeout ? 'late' : 'duplicate');
@@ -197,7 +248,7 @@ async function targetOf(queue: Access, { id, name }: JobEvent): Promise<Refusal 
   const excess = wait === null ? count - QUEUE_LIMITS.checkpointsMax : -1;
   // The events of children do not count. Each child has a row of attempts.
   if (excess < 0 || excess < (await queue.count({ prefix: prefixOf('retries') })))
-    return { order, createRevision, isAwaited: wait !== null };
+    return { order, createRevision, isAwaited: wait !== null, delayed };
   const most = grouped(QUEUE_LIMITS.checkpointsMax);
   const said = `job ${JSON.stringify(id)} has reached its limit of ${most} events`;
   throw new KvError('TOO_LARGE', `${keys.what}: send: ${said}: split the job`);

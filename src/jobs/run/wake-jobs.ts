@@ -1,19 +1,12 @@
 import type { Entry, Step } from '../../client/index.ts';
-import {
-  FOREIGN,
-  jobOf,
-  type Located,
-  STORED_NAMES_MAX,
-  storedStatusOf,
-  unreadable,
-} from '../format/index.ts';
+import { FOREIGN, jobOf, type Located, storedStatusOf, unreadable } from '../format/index.ts';
 import { unmark } from '../records/writes.ts';
 import { along, wake } from '../transitions/moves.ts';
-import { waitReasonOf } from '../transitions/wait-reason.ts';
+import { isWokenBy } from '../transitions/wait-reason.ts';
 import { accessOf, type WorkerContext, write } from './context.ts';
 
 /*
- * `send` leaves a notice, because it would conflict with workers if it moved the job.
+ * `send` leaves a notice unless it can wake the job itself. A child's end always leaves one.
  * A job that is not suspended needs no notice: its suspension checks that no event has arrived.
  */
 
@@ -38,14 +31,10 @@ async function wakeJob(context: WorkerContext, id: string, notices: Notice[]): P
   const { keys } = context;
   const success: Step[] = notices.map(({ key }) => ({ delete: key }));
   const place = await delayedJob(context, id);
-  const reason = place && waitReasonOf(place.job);
   // The notice of a cancel has the id of the cancelled predecessor.
-  const names = reason?.type === 'predecessor' ? [reason.id] : (place?.job.waitsFor ?? []);
-  const isAwaited =
-    names.length >= STORED_NAMES_MAX ||
-    notices.some(({ key }) => names.includes(key.slice(keys.noticesOf(id).length)));
+  const names = notices.map(({ key }) => key.slice(keys.noticesOf(id).length));
   const move =
-    place !== null && isAwaited
+    place !== null && isWokenBy(place.job, names)
       ? along(wake(keys, place, Date.now()), unmark(keys, place.job))
       : { compares: [], success: [] };
   return (await write(context, along(move, success, notices))).succeeded;

@@ -7,6 +7,7 @@ import {
   orderOf,
   type RowIn,
   rowOf,
+  runsOf,
   type Section,
   type StoredCall,
   type StoredRace,
@@ -182,9 +183,22 @@ export class CheckpointStore {
     return key.startsWith(this.keyOf('races', ''));
   }
 
-  /** A lost job may have lost its rows too, and must not repeat their effects. */
+  /**
+   * A lost job may have lost its rows too, and must not repeat their effects. Rows are deleted
+   * together, so only a read that finds none needs a check of the fence after it.
+   */
   async #load(): Promise<void> {
-    const { context, taken, stop, checkFence } = this.#call;
+    const { context, taken, stop, scheduler, checkFence } = this.#call;
+    // The inference for `Promise.race` keeps its timing.
+    const expectsRows = context.options.removedSteps === 'any' && runsOf(taken.job) > 0;
+    await Promise.all([this.#readRows(), expectsRows && checkFence()]);
+    await (expectsRows && this.rows.size > 0 ? scheduler.turn() : checkFence());
+    stop.signal.throwIfAborted();
+    this.isLoaded = true;
+  }
+
+  async #readRows(): Promise<void> {
+    const { context, taken, stop } = this.#call;
     const retries = this.keyOf('retries', '');
     const steps = this.keyOf('steps', '');
     const span = {
@@ -212,8 +226,5 @@ export class CheckpointStore {
       if (isOutcome) outcomes.push({ key, modRevision, stored });
     }
     this.order.load(outcomes);
-    await checkFence();
-    stop.signal.throwIfAborted();
-    this.isLoaded = true;
   }
 }

@@ -1,11 +1,20 @@
-import type { Entry } from '../../client/index.ts';
 import { untilChange } from '../../client/internal.ts';
 import { warn } from '../../work/index.ts';
-import { encode, STORED_NAMES_MAX, type StoredEvent, storedEventOf } from '../format/index.ts';
+import {
+  encode,
+  runsOf,
+  STORED_NAMES_MAX,
+  type StoredEvent,
+  storedEventOf,
+} from '../format/index.ts';
 import { keysLeftBy, revisionOf } from '../records/changes.ts';
+import type { Access } from '../records/lookup.ts';
 import { useReserve } from '../records/writes.ts';
 import { accessOf } from '../run/context.ts';
 import type { Call, CheckpointStore } from './checkpoint-store.ts';
+
+/** A run reads so many events before it knows which ones have arrived. */
+const GUESSED_EVENTS_MAX = 4;
 
 type Arrived = StoredEvent & { readonly modRevision: number };
 
@@ -38,20 +47,32 @@ export class Events {
   }
 
   async read(names: readonly string[]): Promise<void> {
-    const queue = accessOf(this.#call.context, this.#call.stop.signal);
-    const prefix = this.#prefix;
-    // A job with many events must not list them all for each new one.
-    if (!this.#isFollowing || this.#present.size < STORED_NAMES_MAX) {
-      const listed = await queue.range({ prefix }, { keysOnly: true });
-      for (const { key } of listed.entries) this.#present.add(key.slice(prefix.length));
-      this.#presentRevision = Math.max(this.#presentRevision, listed.revision);
-    }
+    const fresh = names.filter((name) => !this.#arrived.has(name));
+    // A woken job usually finds its event, so reading that beside the list saves a round trip.
+    const isWoken = this.#presentRevision === 0 && runsOf(this.#call.taken.job) > 0;
+    const guessed = isWoken && fresh.length <= GUESSED_EVENTS_MAX ? fresh : [];
+    const [early] = await Promise.all([
+      Promise.all(guessed.map((name) => this.#fetch(name))),
+      this.#list(),
+    ]);
     const revision = this.#presentRevision;
-    const fresh = names.filter((name) => this.#present.has(name) && !this.#arrived.has(name));
-    for (const entry of await Promise.all(fresh.map((name) => queue.get(prefix + name)))) {
-      if (entry !== null) this.#arrived.set(entry.key.slice(prefix.length), this.#eventOf(entry));
-    }
+    // Only listed events count, because an earlier one could be missing beside a newer one.
+    await Promise.all(
+      fresh.map(async (name, at) => {
+        const event = this.#present.has(name) ? (early[at] ?? (await this.#fetch(name))) : null;
+        if (event !== null) this.#arrived.set(name, event);
+      }),
+    );
     this.revision = revision;
+  }
+
+  async #list(): Promise<void> {
+    // A job with many events must not list them all for each new one.
+    if (this.#isFollowing && this.#present.size >= STORED_NAMES_MAX) return;
+    const prefix = this.#prefix;
+    const { entries, revision } = await this.#queue.range({ prefix }, { keysOnly: true });
+    for (const { key } of entries) this.#present.add(key.slice(prefix.length));
+    this.#presentRevision = Math.max(this.#presentRevision, revision);
   }
 
   /** Looks for one event. It needs no read for one that cannot have come up to `revision`. */
@@ -59,14 +80,17 @@ export class Events {
     const known = this.get(name);
     if (known !== null || (revision <= this.#presentRevision && !this.#present.has(name)))
       return known;
-    const entry = await accessOf(this.#call.context, this.#call.stop.signal).get(
-      this.#prefix + name,
-    );
-    return entry && this.#eventOf(entry);
+    return await this.#fetch(name);
   }
 
-  #eventOf(entry: Entry): Arrived {
-    return { ...storedEventOf(this.#call.context.keys, entry), modRevision: entry.modRevision };
+  async #fetch(name: string): Promise<Arrived | null> {
+    const queue = this.#queue;
+    const entry = await queue.get(this.#prefix + name);
+    return entry && { ...storedEventOf(queue.keys, entry), modRevision: entry.modRevision };
+  }
+
+  get #queue(): Access {
+    return accessOf(this.#call.context, this.#call.stop.signal);
   }
 
   /** Lets the timeout take the event's key, unless the event has it. So only one of them counts. */

@@ -182,8 +182,29 @@ export class Waits {
   #lookAfter(delayMs: number): void {
     if (this.#pending.size === 0) return;
     this.#timer?.cancel();
+    if (delayMs === 0 && this.#expectsEvent) return this.#lookInThisTurn();
     const pauseMs = Math.min(Math.max(1, delayMs), CLOCK_SKEW_MS);
     this.#timer = setApplicationTimer(this.#call.context.clock, pauseMs, () => this.#look());
+  }
+
+  /** The inference for `Promise.race` keeps its timing. */
+  get #expectsEvent(): boolean {
+    if (this.#call.context.options.removedSteps !== 'any') return false;
+    if (this.#mustRead) return true;
+    for (const { kind, name } of this.#pending)
+      if (kind === 'waitFor' && this.events.get(name) !== null) return true;
+    return false;
+  }
+
+  /** A timer would cost a millisecond before the read of an event, and another one after it. */
+  #lookInThisTurn(): void {
+    let isCancelled = false;
+    this.#timer = {
+      cancel() {
+        isCancelled = true;
+      },
+    };
+    this.#call.context.clock.defer(() => isCancelled || this.#look());
   }
 
   #look(): void {

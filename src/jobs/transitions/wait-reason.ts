@@ -1,4 +1,4 @@
-import type { StoredJob } from '../format/index.ts';
+import { STORED_NAMES_MAX, type StoredJob } from '../format/index.ts';
 
 /** Pause before a job or a task that cannot get on yet is tried again. */
 export const DEFERRAL_PAUSE = { firstMs: 1_000, maxMs: 30_000 };
@@ -19,6 +19,13 @@ export function waitReasonOf(job: StoredJob): WaitReason {
   if (sleep !== undefined) return { type: 'sleep', name: sleep };
   if (retryingStep !== undefined) return { type: 'stepBackoff', name: retryingStep };
   return { type: 'other' };
+}
+
+/** True if a delayed job may wait for one of these events, or for a predecessor with such an id. */
+export function isWokenBy(job: StoredJob, names: readonly string[]): boolean {
+  const reason = waitReasonOf(job);
+  const awaited = reason.type === 'predecessor' ? [reason.id] : (job.waitsFor ?? []);
+  return awaited.length >= STORED_NAMES_MAX || names.some((name) => awaited.includes(name));
 }
 
 const NO_HANDLER = 'a worker has no handler ';
