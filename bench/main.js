@@ -19,7 +19,7 @@ const NAMES = [
   ...['table', 'access', 'channels', 'backup', 'builds', 'dashboard', 'flood', 'list', 'login'],
   ...['queue', 'ranges', 'refusals', 'size', 'state', 'steady', 'watchers'],
   ...['export', 'large-requests', 'move', 'calls', 'light', 'peers', 'growth', 'distance'],
-  ...['workloads', 'day', 'deletion', 'capacity', 'burst', 'batch', 'follow'],
+  ...['workloads', 'day', 'deletion', 'capacity', 'burst', 'batch', 'follow', 'workflows'],
 ];
 
 const args = process.argv.slice(2);

@@ -143,7 +143,7 @@ function readOf({ pid }, file) {
 }
 
 /** Returns null if the file is missing or its thread has ended. @param {string} path */
-function readProc(path) {
+export function readProc(path) {
   try {
     return fs.readFileSync(`/proc/${path}`, 'utf8');
   } catch (error) {
