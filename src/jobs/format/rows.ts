@@ -106,6 +106,11 @@ export interface StoredRace {
   readonly error?: string;
   /** With `error`: the steps whose failures it has passed on. The list may be empty. */
   readonly failedSteps?: readonly string[];
+  /**
+   * The open calls of its branches, and once decided those of its losers, as `SECTIONS` and name.
+   * Absent while an open race has a branch whose calls are unknown. Only operators read it.
+   */
+  readonly calls?: readonly string[] | undefined;
 }
 
 /** An event, the end of a child, or the timeout that came first. */

@@ -42,6 +42,8 @@ export interface StoredJob {
   readonly stack?: string | undefined;
   /** The other JSON fields of that error, such as `code` or `response`. */
   readonly errorFields?: Record<string, unknown> | undefined;
+  /** The wall time of that error. */
+  readonly errorMs?: number | undefined;
   /** Runs in a row that ended with the loss of their worker. */
   readonly deaths?: number | undefined;
   /** Runs in a row that an error of the store ended. */

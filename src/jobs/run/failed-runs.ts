@@ -205,6 +205,7 @@ export async function recordError(
     ...next.counters,
     stack: end.type === 'workerLost' ? undefined : stackOf(error),
     errorFields: end.type === 'workerLost' ? undefined : detailsOf(error),
+    errorMs: Date.now(),
     error: text,
     hasSeparateData: data.hasSeparateData,
   };

@@ -12,6 +12,8 @@ export interface StartedRace {
   readonly branches: Branches;
   /** The branches that are the promise of a step, sleep, wait or child, with the key of its row. */
   readonly calls: ReadonlyMap<string, string>;
+  /** The keys of the calls that a branch has made so far, and that have not ended. */
+  readonly openCallsOf: (branch: string) => readonly string[];
 }
 
 type Entry = readonly [key: string, branch: unknown];
@@ -34,9 +36,12 @@ export class BranchScope implements Scope {
   readonly what = 'a branch of race';
   readonly key = null;
   readonly isOpen: () => boolean;
+  /** The keys of the calls inside it. */
+  readonly calls: string[];
 
-  constructor(isOpen: () => boolean) {
+  constructor(isOpen: () => boolean, calls: string[]) {
     this.isOpen = isOpen;
+    this.calls = calls;
   }
 }
 
@@ -75,6 +80,7 @@ export class RaceBranches {
     if (kind !== 'step') this.#passive.add(promise);
     if (scopes.some((scope) => scope instanceof BranchScope)) this.#inRace.add(key);
     else this.#open.add(key);
+    for (const scope of scopes) if (scope instanceof BranchScope) scope.calls.push(key);
   }
 
   noteEnd(key: string): void {
@@ -113,8 +119,17 @@ export class RaceBranches {
     for (const key of calls.values()) this.#claim(key);
     const race = { running, earlier: running > 0 ? [...this.#open] : [] };
     if (running > 0) this.#opaque.add(race);
-    const branches = new Map(entries.map(([name, branch]) => [name, this.#run(branch, race)]));
-    return { branches, calls };
+    const branches = new Map<string, Promise<Outcome>>();
+    const made = new Map<string, string[]>();
+    for (const [name, branch] of entries) {
+      const own = calls.get(name);
+      const keys = own === undefined ? [] : [own];
+      made.set(name, keys);
+      branches.set(name, this.#run(branch, race, keys));
+    }
+    const openCallsOf = (name: string): string[] =>
+      made.get(name)?.filter((key) => !this.#ended.has(key)) ?? [];
+    return { branches, calls, openCallsOf };
   }
 
   /** True if several branches have ended before their race, and their order is not known. */
@@ -149,10 +164,10 @@ export class RaceBranches {
     this.#open.delete(key);
   }
 
-  async #run(branch: unknown, race: OpaqueRace): Promise<Outcome> {
+  async #run(branch: unknown, race: OpaqueRace, calls: string[]): Promise<Outcome> {
     const isFunction = typeof branch === 'function';
     let isRunning = true;
-    const scope = new BranchScope(() => isRunning && !this.#isClosed);
+    const scope = new BranchScope(() => isRunning && !this.#isClosed, calls);
     const canAttempt = !this.#passive.has(Object(branch));
     if (canAttempt) this.atWork++;
     try {

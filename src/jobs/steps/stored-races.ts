@@ -1,4 +1,4 @@
-import type { StoredRace } from '../format/index.ts';
+import { SECTIONS, STORED_NAMES_MAX, type StoredRace } from '../format/index.ts';
 import { failedStepsOf, fieldsOf, withCauses } from '../records/step-error.ts';
 import type { Call, CheckpointStore } from './checkpoint-store.ts';
 import { byArrival } from './events.ts';
@@ -76,7 +76,8 @@ export class Races {
     let winner = this.#winnerOf(race);
     if (winner === null) {
       if (row?.winner !== undefined && !branches.has(row.winner)) this.#warnOfLoss(race, row);
-      else if (row === null || row.winner !== undefined) await this.#put(key, { atMs });
+      else if (row === null || row.winner !== undefined)
+        await this.#put(key, { atMs, calls: this.#awaitedCalls(race) });
       const end = await idle(first);
       const search = this.#earlierEvent(race, end[0]);
       const earlier = search && (await this.#keepOrderDuring(search));
@@ -154,7 +155,10 @@ export class Races {
     for (let write = this.#writes.get(key); write; write = this.#writes.get(key)) await write;
     const earlier = this.#winnerOf(race);
     if (earlier !== null) return earlier;
-    const row: StoredRace = { atMs, winner, endedMs: Date.now() };
+    const losers = [...race.branches.keys()].filter((branch) => branch !== winner);
+    const lost = this.#storedCalls(losers.flatMap(race.openCallsOf));
+    const calls = lost.length > 0 ? lost.slice(0, STORED_NAMES_MAX) : undefined;
+    const row: StoredRace = { atMs, winner, endedMs: Date.now(), calls };
     if ('value' in outcome) {
       await this.#put(key, row);
       this.#store.hasProgress = true;
@@ -169,6 +173,19 @@ export class Races {
     // The step around the race stores what became of the error.
     else if (!isNested) this.#failures.noteRow(key, failed);
     return winner;
+  }
+
+  /** Undefined if they are too many, or if a branch may be waiting for a call from outside. */
+  #awaitedCalls({ branches, openCallsOf }: RaceCall): string[] | undefined {
+    const each = Array.from(branches.keys(), openCallsOf);
+    const calls = this.#storedCalls(each.flat());
+    const isKnown = each.every((keys) => keys.length > 0);
+    return isKnown && calls.length <= STORED_NAMES_MAX ? calls : undefined;
+  }
+
+  #storedCalls(keys: readonly string[]): string[] {
+    const stem = this.#store.keyOf('steps', '').length - SECTIONS.steps.length;
+    return keys.map((key) => key.slice(stem));
   }
 
   /** No outcome passes this write. So a race ends right after its winner, as it does on replay. */

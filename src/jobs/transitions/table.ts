@@ -28,7 +28,7 @@ const READY_OR_DELAYED = ['ready', 'delayed'] as const;
 
 const SUSPENSION = ['sleep', 'retryingStep', 'waitsFor', 'suspendedBy'] as const;
 const DEFERRAL = ['deferrals', 'after'] as const;
-const ERROR = ['error', 'stack', 'errorFields'] as const;
+const ERROR = ['error', 'stack', 'errorFields', 'errorMs'] as const;
 const COUNTERS = ['attempts', 'deaths', 'excuses'] as const;
 const REPLACED = {
   sets: ['name', 'policy', 'trace', 'dueMs', 'isReplaced', 'deferrals', 'data', 'error'],
