@@ -85,9 +85,14 @@ async function wake(place: QueuePlace, id: string): Promise<Change> {
   const { job } = await call('Job', { key, name, id });
   const { timeline = [], waits = [], sleep: named = null } = job ?? {};
   const open = waits.flatMap((at) => timeline[at] ?? []);
-  const timed = open.filter(({ kind, dueMs }) => kind !== 'event' && dueMs !== null);
-  // Without a name, the member ends the wait that the job itself names.
-  const mayEndNone = named === null && timed.every(({ kind }) => kind === 'sleep');
+  const awaited = open.filter(({ kind, dueMs }) => kind !== 'event' && dueMs !== null);
+  const lost = timeline.filter(
+    ({ kind, state, isAwaited }) => kind === 'sleep' && state === 'waiting' && !isAwaited,
+  );
+  const timed = awaited.length > 0 ? awaited : lost;
+  // Without a name, the member ends the wait that the job itself names, perhaps a lost one.
+  const mayEndNone =
+    named === null && lost.length === 0 && timed.every(({ kind }) => kind === 'sleep');
   const choices = [...(mayEndNone ? [null] : []), ...timed];
   const fields = (
     <fieldset class="stack options">

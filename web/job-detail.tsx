@@ -42,9 +42,13 @@ export function Job(props: {
 
 function LastError({ title, job }: { title: string; job: JobDetail }): VNode | null {
   if (job.error === null) return null;
+  // A job that runs, sleeps or waits again has got past its error.
+  const hasGoneOn = job.state === 'running' || (job.state === 'delayed' && job.waitsFor !== null);
+  const isOld = hasGoneOn && job.errorMs !== undefined;
+  const when = job.errorMs === undefined ? undefined : <At ms={job.errorMs} as="full" />;
   return (
-    <Card title={title}>
-      <p class="alert">
+    <Card title={title} tools={when && <small>{when}</small>}>
+      <p class={isOld ? undefined : 'alert'}>
         <Text of={job.error} hasLines />
       </p>
       {job.errorFields !== null && <JsonValue text={job.errorFields} />}
@@ -85,7 +89,7 @@ function JsonValue({ text }: { text: string }): VNode {
 /** In the API, `waiting` means only the wait for a group, and every other wait is `delayed`. */
 function stateOf({ state, waitsFor }: JobDetail): string {
   if (state === 'waiting') return 'queued in its group';
-  // `waits` also has the lost branch of a race, while the job only waits for its next attempt.
+  // `waits` also has the losers of `Promise.race`, while the job only waits for its next attempt.
   return state === 'delayed' && waitsFor?.startsWith('event ') ? 'waiting for an event' : state;
 }
 

@@ -17,14 +17,17 @@ const STATES: Readonly<Record<TimelineRow['state'], Label>> = {
 };
 const DUE = { step: 'Next attempt', sleep: 'Ends', event: 'Times out' } as const;
 
-function labelOf({ state, runningMs, isAwaited }: TimelineRow, job: JobDetail): Label {
+function labelOf(row: TimelineRow, job: JobDetail): Label {
+  const { state, runningMs, isAwaited, lostRace } = row;
   if (runningMs !== null) return ['running', 'accent'];
+  const isOpen = state === 'waiting' || state === 'unread';
+  if (lostRace !== undefined && isOpen && !isAwaited) return ['lost', ''];
   if (state === 'unread' && isAwaited && job.state === 'running') return ['arrived', ''];
   if (state === 'unread' && isAwaited) return ['arrived, needs a worker', 'warning'];
   if (state === 'unread' && hasEnded(job.state)) return ['never read', ''];
   if (state !== 'waiting' && state !== 'retrying') return STATES[state];
   if (!isAwaited) return ['unfinished', ''];
-  // A wait stays open after it has lost a race, so a running job need not be waiting for it.
+  // A wait stays open after it has lost `Promise.race`, so a running job need not be waiting for it.
   return state === 'waiting' && job.state === 'running' ? ['open', ''] : STATES[state];
 }
 
@@ -105,6 +108,11 @@ function Outcome({ place, row }: RowProps): VNode {
       {row.race?.winner != null && (
         <div>
           Winner: <Text of={row.race.winner} />
+        </div>
+      )}
+      {row.lostRace !== undefined && (
+        <div>
+          Lost the race <Text of={row.lostRace} />
         </div>
       )}
       {row.childCount !== undefined && <div>Children: {count(row.childCount)}</div>}

@@ -198,6 +198,14 @@ function Head(props: {
   );
 }
 
+function Waits({ of }: { of: string | null }): VNode {
+  return (
+    <span class="short waits">
+      <Text of={of} />
+    </span>
+  );
+}
+
 /** Omits the columns that no row fills. */
 function columnsOf(place: QueuePlace, rows: readonly JobRow[]): Column<JobRow>[] {
   const link = ({ id }: JobRow): VNode => (
@@ -211,7 +219,8 @@ function columnsOf(place: QueuePlace, rows: readonly JobRow[]): Column<JobRow>[]
     ['group', 'Group', ({ group }) => <Short of={group} />],
     ['value', place.state === 'done' ? 'Result' : 'Data', ({ value }) => <Text of={value} />],
     ['error', 'Last error', ({ error }) => <Text of={error} />],
-    ['waitsFor', 'Waits for', ({ waitsFor }) => <Short of={waitsFor} />],
+    ['errorMs', 'Error at', ({ errorMs }) => <At ms={errorMs ?? null} />, 'figure'],
+    ['waitsFor', 'Waits for', ({ waitsFor }) => <Waits of={waitsFor} />],
     ['children', 'Children', ({ children }) => children ?? '–'],
     ['step', 'In step', ({ step }) => <Short of={step} />],
     ['runningMs', 'Run began', ({ runningMs }) => <At ms={runningMs} />, 'figure'],
@@ -223,6 +232,8 @@ function columnsOf(place: QueuePlace, rows: readonly JobRow[]): Column<JobRow>[]
     ['attempts', 'Attempts', (job) => begun(job, 'attempts'), 'figure'],
     ['runs', 'Runs', (job) => begun(job, 'runs'), 'figure'],
   ];
-  const filled = all.filter(([field]) => rows.some((row) => row[field] !== null));
+  const filled = all
+    .filter(([field]) => field !== 'errorMs' || place.state !== 'failed')
+    .filter(([field]) => rows.some((row) => (row[field] ?? null) !== null));
   return filled.map(([, ...column]) => column);
 }

@@ -242,6 +242,8 @@ export interface JobRow {
   /** The events, the sleep or the step's next attempt that delay it, in words. */
   readonly waitsFor: string | null;
   readonly error: string | null;
+  /** Absent if the time of that error is not known. */
+  readonly errorMs?: number;
   /** JSON of the data, or of a done job's result. Null if it is missing or was not asked for. */
   readonly value: string | null;
 }
@@ -268,6 +270,8 @@ export interface TimelineRow {
   readonly childCount?: number;
   /** Only for a call of `race`. Its winner is null while it is open. */
   readonly race?: { readonly winner: string | null };
+  /** The race that it has lost. */
+  readonly lostRace?: string;
   readonly isAwaited: boolean;
 }
 

@@ -12,7 +12,7 @@ import {
   shipOrder,
   workUntil,
 } from '../../src/jobs/testing/troubled-jobs.ts';
-import { type JobHandler, type Queue, queue } from '../../src/recipes/index.ts';
+import { type JobHandler, type Queue, queue, race, workflow } from '../../src/recipes/index.ts';
 import { crossGroups, failChildren } from '../../src/server/dashboard/testing/families.ts';
 import type { Server } from '../../src/server/index.ts';
 import { base64, CHROMIUM, launch, sees, Visitor } from './visitor.ts';
@@ -189,6 +189,40 @@ test('a job in its backoff does not wait for the event that has lost its race', 
   await sees(visitor.main, 'State delayed');
 });
 
+test('a paid order waits for its delivery, its losers are lost, and its error is old', async () => {
+  const parcels = queue(shop, 'parcels');
+  await parcels.add(null, { id: 'a', attempts: 2, backoffMs: 1 });
+  await parcels.send('a', 'paid');
+  const deliver = workflow(async ({ attempt }, run) => {
+    if (attempt === 1) throw new Error('a crash');
+    await race(run, '<b>pay', {
+      paid: run.waitFor('paid'),
+      cancelled: run.waitFor('cancelled'),
+      late: run.sleep('deadline', 24 * HOUR_MS),
+    });
+    await run.sleep('delivery', 7 * 24 * HOUR_MS);
+  });
+  const stop = new AbortController();
+  const working = parcels.work(deliver, { signal: stop.signal, onError() {} });
+  try {
+    await expect.poll(async () => (await parcels.inspect('a'))?.sleep).toBe('delivery');
+  } finally {
+    stop.abort();
+    await working;
+  }
+  await open({ name: 'parcels', state: 'delayed' });
+  await sees(visitor.labelled('Jobs'), /Error at .* a crash .* end of sleep delivery .* in 7 d/);
+  await visitor.inspect('call-race-list', 'light', 'narrow');
+  await open({ name: 'parcels', id: 'a' });
+  await sees(visitor.main, /State delayed Waits for sleep delivery Ends in 7 d.* Due in 7 d/);
+  await sees(visitor.labelled('Timeline'), 'cancelled lost Lost the race <b>pay');
+  await sees(visitor.labelled('Timeline'), 'deadline lost Lost the race <b>pay');
+  await sees(visitor.main, /Last error .*\d:\d\d.* a crash/);
+  expect(await visitor.main.locator('.alert', { hasText: 'a crash' }).count()).toBe(0);
+  await visitor.inspect('call-race', 'light', 'dark', 'narrow');
+  await parcels.cancel('a');
+});
+
 test('what does it wait for, and can I send the lost webhook?', async () => {
   const approvals = queue(shop, 'approvals', { keepHistory: true });
   await approvals.add(null, { id: 'a' });
@@ -345,7 +379,7 @@ test('which children have failed? Their parent links them, and says that there a
   await sees(visitor.main, 'More than these 20 have failed. See the failed jobs of pictures.');
   await visitor.inspect('call-failed-children', 'light', 'dark', 'narrow');
   await failed.getByRole('link').nth(1).press('Enter');
-  await sees(visitor.main, /Parent trip in albums .* Last error no 1 /);
+  await sees(visitor.main, /Parent trip in albums .* Last error .* no 1 /);
 });
 
 test('why does nothing move? A deadlock names its jobs, and a cancel ends it', async () => {

@@ -137,6 +137,7 @@ export function jobText(job: JobDetails & ParentProgress): string {
   );
   const facts = {
     ...factsOf(job, word),
+    errored: job.errorAt?.toJSON(),
     'error fields': json(job.errorFields ?? undefined),
     'failed steps': steps.join(', '),
     'open waits': job.waits.map(({ kind, name }) => `${word(kind)} ${word(name)}`).join(', '),
@@ -190,6 +191,7 @@ function outcomeOf(entry: TimelineEntry): string {
   return [
     child && `child ${addressText(child)}`,
     entry.race?.winner != null && `winner ${word(entry.race.winner)}`,
+    entry.lostRace !== undefined && `lost race ${word(entry.lostRace)}`,
     entry.children && counted(entry.children.total, 'child job'),
     isValueOmitted ? '(too large to keep)' : json(value),
     isDue && `${DUE[kind]} ${dueAt.toJSON()}`,

@@ -40,7 +40,9 @@ import {
   timelineOf,
 } from '../records/timeline.ts';
 import { IDLE_CALLS_MIN, IDLE_RUNS_MIN } from '../steps/idle-run.ts';
+import { lastFailureOf } from '../transitions/wait-reason.ts';
 import { matchesError } from './failures.ts';
+import { withLostWaits, withoutLosers } from './lost-waits.ts';
 import { newestJobs, type Position } from './newest.ts';
 import { NOT_RUNNING, type RunningFields, runReader } from './runs.ts';
 
@@ -108,6 +110,8 @@ export interface ListedJob<Data = unknown> extends RunningFields {
   readonly sleep: string | null;
   /** The last failure, also of a job that will run again, or the cause of an unusual wait. */
   readonly error: string | null;
+  /** The time of that failure. Absent for none, and for one that 0.8.0 or older has stored. */
+  readonly errorAt?: Date;
   readonly stack: string | null;
   /**
    * The other JSON fields of that error, such as `response`; null for none. They may hold secrets.
@@ -126,8 +130,8 @@ export interface JobDetails<Data = unknown> extends ListedJob<Data> {
   /** Its steps, sleeps and events, oldest first. */
   readonly timeline: readonly TimelineEntry[];
   /**
-   * The entries that it waits for. Those in `sleep`, `retryingStep` and `waitsFor` are first. A
-   * sleep that has lost a race is still among them.
+   * The entries that it waits for. Those in `sleep`, `retryingStep` and `waitsFor` are first. The
+   * losers of `Promise.race` are among them, and those of `race` only if nothing else is left.
    */
   readonly waits: readonly TimelineEntry[];
   /** A failed job's choices for `from`. `retry` needs `from` or `force` if one is in doubt. */
@@ -270,12 +274,14 @@ export async function inspectJob(
   const holder = keys.workers + workerOf(keys, entry.key);
   const worker = isRunning ? await queue.read(holder, processOf) : null;
   const shown = isRunning ? { ...job, ...(await runReader(queue)(entry)) } : job;
-  const timeline = timelineOf(rows).map((each) => shownEntry(each, failure === null));
+  const entries = timelineOf(rows).map((each) => shownEntry(each, failure === null));
+  const timeline = withLostWaits(entries, job);
+  const missing = isRunning || job.state === 'ready' ? missingCallOf(rows) : null;
+  const { errorAt: _, ...undated } = shown;
   const { open = [], inDoubt = [] } = failure === null ? {} : new RetryPlan(failure, rows);
   return {
-    ...shown,
+    ...(missing === null ? shown : { ...undated, ...missing }),
     ...(isRunning && { waitsFor: eventsOfWideRun(timeline) }),
-    ...((isRunning || job.state === 'ready') && missingCallOf(rows)),
     progress: status.state === 'done' ? undefined : status.progress,
     worker,
     timeline,
@@ -286,9 +292,9 @@ export async function inspectJob(
 }
 
 /** A replay that waits for a call shows that as its error. See `steps/inferred-races.ts`. */
-function missingCallOf({ steps, waits }: JobRows): Partial<ListedJob> {
+function missingCallOf({ steps, waits }: JobRows): Partial<ListedJob> | null {
   const { missing } = [...steps.values(), ...waits.values()].find((row) => row.missing) ?? {};
-  if (missing === undefined) return {};
+  if (missing === undefined) return null;
   const said = `the job waits for its handler to call ${JSON.stringify(missing.name)}`;
   const advice = 'if you have removed that step, or it now comes later, add it to removedSteps';
   const cure = "with race and removedSteps: 'any', no job waits so long";
@@ -298,11 +304,12 @@ function missingCallOf({ steps, waits }: JobRows): Partial<ListedJob> {
 /** A job with many calls can wait in its worker's memory, so its own value names no events. */
 function eventsOfWideRun(timeline: readonly TimelineEntry[]): string[] {
   const events = timeline.filter(({ kind, child }) => kind === 'event' || child !== null);
-  const awaited = events.length < IDLE_CALLS_MIN ? [] : events.filter((e) => e.state === 'waiting');
+  const isOpen = (entry: TimelineEntry): boolean => entry.state === 'waiting' && entry.isAwaited;
+  const awaited = events.length < IDLE_CALLS_MIN ? [] : events.filter(isOpen);
   return awaited.slice(0, STORED_NAMES_MAX).map(({ name }) => name);
 }
 
-/** Nothing records that a wait has lost a race, but the newest wait is the least likely to have. */
+/** Nothing records the losers of `Promise.race`, but the newest wait is least likely to be one. */
 function waitsOf(job: ListedJob, timeline: readonly TimelineEntry[]): TimelineEntry[] {
   const named = [job.sleep, job.retryingStep, ...job.waitsFor];
   const isRunning = ({ kind, name }: TimelineEntry): boolean =>
@@ -332,7 +339,9 @@ async function readListed(queue: Access, entry: Entry) {
   const { error = null, stack = null } = stored;
   const waits: Partial<StoredJob> = state === 'delayed' ? (idle ?? stored) : {};
   const dueMs = state === 'delayed' ? (idle?.dueMs ?? keys.dueMsOf(entry.key)) : NEVER_MS;
-  const job: ListedJob = {
+  // The cause of an unusual wait replaces the error, and has no time.
+  const errorMs = error !== null && error === lastFailureOf(stored) ? stored.errorMs : undefined;
+  const listed: ListedJob = {
     ...listedJob(stored.id, state, { job: whole, order }, stored),
     ...(stored.after !== undefined && state !== 'running' && { after: stored.after }),
     dueAt: dueMs === NEVER_MS ? null : new Date(dueMs),
@@ -341,7 +350,9 @@ async function readListed(queue: Access, entry: Entry) {
     retryingStep: waits.retryingStep ?? null,
     sleep: waits.sleep ?? null,
     ...(error !== null && { error, stack, errorFields: filled(stored.errorFields) }),
+    ...(errorMs !== undefined && { errorAt: new Date(failure?.failedMs ?? errorMs) }),
   };
+  const job = await withoutLosers(queue, listed, { id: stored.id, order });
   const characters = entry.value.length + separate;
   return { job, failure, order, characters, lacksData: lacksData(whole) };
 }

@@ -55,6 +55,8 @@ export interface TimelineEntry {
   readonly children?: { readonly total: number; readonly done: number; readonly failed: number };
   /** Only for `race`: the key of the branch that has won; null while the race is open. */
   readonly race?: { readonly winner: string | null };
+  /** The name of a race whose losing branch has made this call. Absent while a race awaits it. */
+  readonly lostRace?: string;
   /** True while the job waits for it. A job that has ended or failed waits for nothing. */
   readonly isAwaited: boolean;
 }
@@ -65,6 +67,7 @@ interface Line extends StoredEntry, Pick<StoredAttempts, 'child' | 'errorFields'
   readonly isAwaited?: boolean;
   readonly children?: TimelineEntry['children'];
   readonly race?: TimelineEntry['race'];
+  readonly lostRace?: string;
 }
 
 /** The fields that `readRows` adds to a stored row. */
@@ -143,7 +146,26 @@ export function timelineOf({ events, races, retries, waits, steps }: JobRows): L
   }
   for (const [name, row] of races) found.push([row, raceEntry(name, row)]);
   found.sort(([a, x], [b, y]) => a.createRevision - b.createRevision || x.startedMs - y.startedMs);
-  return found.map(([, entry]) => entry);
+  const losers = losersOf(races);
+  return found.map(([, entry]) => {
+    const section = entry.race ? 'races' : entry.kind === 'event' ? 'waits' : 'steps';
+    const lostRace = losers.get(SECTIONS[section] + entry.name);
+    return lostRace === undefined ? entry : { ...entry, lostRace };
+  });
+}
+
+/** For each call that has lost, its race. A deadline that an open race shares has not lost. */
+export function losersOf(races: ReadonlyMap<string, StoredRace>): Map<string, string> {
+  const losers = new Map<string, string>();
+  const byEnd = [...races].sort(([, a], [, b]) => (a.endedMs ?? 0) - (b.endedMs ?? 0));
+  for (const [name, { winner, calls = [] }] of byEnd)
+    if (winner !== undefined) for (const call of calls) losers.set(call, name);
+  for (const [name, { winner, calls }] of races) {
+    // A race inside a losing branch has lost with it.
+    if (winner !== undefined || losers.has(SECTIONS.races + name)) continue;
+    for (const call of calls ?? [...losers.keys()]) losers.delete(call);
+  }
+  return losers;
 }
 
 /** `first` is the row of the step's attempts, or its outcome if no attempt has failed. */
@@ -215,6 +237,7 @@ export function shownEntry(entry: Line, isPending: boolean): TimelineEntry {
     child: entry.child ?? null,
     ...(entry.children && { children: entry.children }),
     ...(entry.race && { race: entry.race }),
+    ...(entry.lostRace !== undefined && { lostRace: entry.lostRace }),
     isAwaited: isPending && isAwaited,
   };
 }

@@ -37,6 +37,7 @@ export function rowOf(
     events: job.events ?? job.waitsFor,
     children: job.children === undefined ? null : progressText(job.children),
     error: clipped(job.error, charactersMax),
+    ...(job.errorAt && { errorMs: job.errorAt.getTime() }),
     value: hasValue ? clipped(JSON.stringify(value), charactersMax) : null,
   };
 }
@@ -103,6 +104,7 @@ function timelineRowOf(entry: TimelineEntry, charactersMax: number): TimelineRow
   return {
     ...{ kind, name, state, attempts, isValueOmitted, child, isAwaited },
     ...(entry.race && { race: entry.race }),
+    ...(entry.lostRace !== undefined && { lostRace: entry.lostRace }),
     ...(entry.children && { childCount: entry.children.total }),
     startedMs: entry.startedAt.getTime(),
     endedMs: entry.endedAt?.getTime() ?? null,

@@ -1,0 +1,78 @@
+import { rowOf, type StoredRace } from '../format/index.ts';
+import type { Access } from '../records/lookup.ts';
+import {
+  type JobPlace,
+  losersOf,
+  readRows,
+  shownEntry,
+  type TimelineEntry,
+  timelineOf,
+} from '../records/timeline.ts';
+
+/*
+ * The losers of a race go on, so a suspended job names their events and wakes at their times.
+ * Operators want to know what the handler itself waits for.
+ */
+
+/** The fields of a `ListedJob` that tell of its suspension. */
+export interface Suspension {
+  readonly dueAt: Date | null;
+  readonly waitsFor: readonly string[];
+  readonly retryingStep: string | null;
+  readonly sleep: string | null;
+}
+
+export function isSuspended({ waitsFor, sleep, retryingStep }: Suspension): boolean {
+  return waitsFor.length > 0 || sleep !== null || retryingStep !== null;
+}
+
+/** A job that is suspended with nothing else to wait for must be awaiting a loser. */
+export function withLostWaits(
+  timeline: readonly TimelineEntry[],
+  job: Suspension,
+): readonly TimelineEntry[] {
+  const isLost = ({ lostRace }: TimelineEntry): boolean => lostRace !== undefined;
+  const awaited = timeline.filter(({ isAwaited, race }) => isAwaited && race === undefined);
+  if (isSuspended(job) && awaited.every(isLost)) return timeline;
+  // A losing step is still retried.
+  return timeline.map((entry) =>
+    isLost(entry) && entry.state !== 'retrying' ? { ...entry, isAwaited: false } : entry,
+  );
+}
+
+/** Reads all rows of the job only if one of its races has losers. */
+export async function withoutLosers<Job extends Suspension>(
+  queue: Access,
+  job: Job,
+  place: JobPlace,
+): Promise<Job> {
+  if (!isSuspended(job)) return job;
+  const prefix = queue.keys.checkpointsOf(place.id, place.order, 'races');
+  const races = new Map<string, StoredRace>();
+  for await (const entry of queue.scan(prefix))
+    races.set(entry.key.slice(prefix.length), rowOf<StoredRace>(queue.keys, entry));
+  if (losersOf(races).size === 0) return job;
+  const stored = timelineOf(await readRows(queue, place)).map((each) => shownEntry(each, true));
+  const timeline = withLostWaits(stored, job);
+  const lost = timeline.filter((entry, at) => !entry.isAwaited && stored[at]?.isAwaited);
+  const timeOf = ({ dueAt }: Pick<Suspension, 'dueAt'>): number => dueAt?.getTime() ?? Infinity;
+  const timed = timeline
+    .filter((entry) => entry.isAwaited && entry.dueAt !== null)
+    .sort((a, b) => timeOf(a) - timeOf(b));
+  const isLostEvent = (name: string): boolean =>
+    lost.some((entry) => entry.name === name && entry.kind !== 'sleep');
+  const hasLostSleep = lost.some(({ kind, name }) => kind === 'sleep' && name === job.sleep);
+  // A child has no time of its own, but its parent wakes to look at it.
+  const hasLostTime = lost.some((entry) => entry.child !== null || timeOf(entry) === timeOf(job));
+  const [next] = timed;
+  return {
+    ...job,
+    waitsFor: job.waitsFor.filter((name) => !isLostEvent(name)),
+    ...(hasLostTime && { dueAt: next?.dueAt ?? null }),
+    ...(hasLostSleep && { sleep: null }),
+    ...((hasLostSleep || (hasLostTime && (job.sleep ?? job.retryingStep) === null)) && {
+      sleep: next?.kind === 'sleep' ? next.name : null,
+      retryingStep: next?.kind === 'step' ? next.name : null,
+    }),
+  };
+}
