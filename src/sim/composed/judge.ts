@@ -61,9 +61,9 @@ export class CompositionJudge {
     const { victim } = this.#past;
     const { world } = this.#scene.stage;
     await world.run(durationMs, () => {
-      const { leader = null, role } = victim.member?.status() ?? {};
-      this.#hasFollowed ||= leader !== null && role === 'follower';
-      if (this.#expectation === 'alone' && this.#hasFollowed && role === 'leader') {
+      this.#hasFollowed ||= isFollowing(victim);
+      const leads = victim.member?.status().role === 'leader';
+      if (this.#expectation === 'alone' && this.#hasFollowed && leads) {
         world.stop(new Violation('a founder that has met its cluster leads no more', victim.name));
       }
       return isDone();
@@ -71,17 +71,20 @@ export class CompositionJudge {
   }
 
   /** Call it once all members have been started. @throws Violation */
-  async finish(): Promise<void> {
+  async finish({ hasTerms }: { readonly hasTerms: boolean }): Promise<void> {
     const { stage, probes } = this.#scene;
-    if (this.#expectation === 'a revert') return await this.#checkWitnesses();
+    if (this.#expectation === 'a revert') return await this.#checkWitnesses(hasTerms);
     const { victim, laggards, witnesses } = this.#past;
     const others = [...laggards, ...witnesses];
     const fromMs = stage.world.nowMs;
     const hasServed = ({ name }: SimMember): boolean =>
       probes.answered.some(({ host, sentMs }) => host === name && sentMs > fromMs);
+    // A founder that has committed nothing alone can follow its cluster like any other member.
+    const mayServe = (): boolean => this.#expectation === 'harmless' || isFollowing(victim);
+    const isSuspended = (): boolean =>
+      this.#expectation === 'alone' && victim.member?.isSuspended === true;
     const isSettled = (): boolean =>
-      hasStopped(victim) ||
-      (this.#expectation === 'harmless' ? hasServed(victim) : victim.member?.isSuspended === true);
+      hasStopped(victim) || isSuspended() || (mayServe() && hasServed(victim));
     // One of two cannot fetch the data, and may wait for ever.
     if (others.length > 1 || this.#expectation === 'alone') {
       await awaitStep(stage, 'a composed member catches up or stops', isSettled);
@@ -139,10 +142,12 @@ export class CompositionJudge {
     checkKeys(victim, written, { has: (key) => stored.includes(key) });
   }
 
-  async #checkWitnesses(): Promise<void> {
+  async #checkWitnesses(hasTerms: boolean): Promise<void> {
     const { stage, probes } = this.#scene;
     await stage.world.run(20 * stage.plan.timing.electionTimeoutMs);
     probes.stop();
+    // A limit of decision 0026: a leader without its list of terms cannot be checked.
+    if (!hasTerms && stage.counters.get('sometimes: snapshot installed unconfirmed') > 0) return;
     for (const [one, kept] of this.#kept) {
       const stored = one.everythingStored();
       const has = (key: string): boolean => stored.includes(key);
@@ -155,6 +160,11 @@ export class CompositionJudge {
     const answers = this.#scene.probes.answered.slice(this.#firstAfter);
     return answers.filter(({ sentMs }) => sentMs > this.#aloneUntilMs);
   }
+}
+
+function isFollowing({ member }: SimMember): boolean {
+  const { leader = null, role } = member?.status() ?? {};
+  return leader !== null && role === 'follower';
 }
 
 function hasStopped({ state, device, refusal, isGone }: SimMember): boolean {

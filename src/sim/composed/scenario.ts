@@ -88,7 +88,7 @@ async function run(scene: Scene, past: Past, draw: Draw): Promise<void> {
   }
   for (const member of witnesses) member.start();
   await judge.run(4 * timeoutMs);
-  await judge.finish();
+  await judge.finish({ hasTerms: hasTerms(draw) });
 }
 
 /** True for a grown cluster's founder whose list and state are both from before the growth. */
@@ -110,6 +110,10 @@ function drawParts({ stream, stage }: Scene, { endsInElection }: Past): Draw {
   return { list, log, state: log === null ? (state ?? 'other') : state, flaw };
 }
 
+function hasTerms({ flaw }: Draw): boolean {
+  return flaw !== 'noTerms' && flaw !== 'olderBuild';
+}
+
 /** Returns whether the log was damaged. */
 function compose({ victim, copies }: Past, draw: Draw): boolean {
   victim.clearForParts({ isOfOlderBuild: draw.flaw === 'olderBuild' });
@@ -119,8 +123,7 @@ function compose({ victim, copies }: Past, draw: Draw): boolean {
   }
   if (draw.log === null) return false;
   const { device, dataDir } = victim;
-  const hasTerms = draw.flaw !== 'noTerms' && draw.flaw !== 'olderBuild';
-  if (!hasTerms) device.image.poke(`${dataDir}/wal/TERMS`, null);
+  if (!hasTerms(draw)) device.image.poke(`${dataDir}/wal/TERMS`, null);
   if (draw.flaw === 'mark') device.image.poke(`${dataDir}/wal/OLDER_COPY`, new Uint8Array(0));
   return draw.flaw === 'damage' && device.damage('bitRot') !== null;
 }
