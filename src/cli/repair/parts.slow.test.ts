@@ -129,6 +129,9 @@ test.each(['abc', 'ab'])('a founder from before %s stops, and keeps its data', a
   await members.agreed();
   await members.stop('a');
   copy('a.first', 'a');
+  // Nothing in this directory shows the growth yet, so the advice must allow for it.
+  expect((await repair('a')).said).toMatch(/other members have joined.*add --join/);
+  expect((await repair('a', '--from', 'b')).said).toContain('add --join');
   expect((await (await start('a')).stopped)?.message).toContain('do not delete it');
   await members.stop('a');
   expect(await repair('a')).toMatchObject({ code: 1, said: expect.stringContaining('add --join') });

@@ -67,8 +67,10 @@ function nothingText({ own, name, peers }: RepairFacts): string {
       ? 'Nothing needs a repair: this member runs in a majority.'
       : 'Nothing needs a repair. Start this member; it mends the rest by itself.';
   const ifSole =
-    'If its machine was reverted to an older disk, stop it instead, and run this command with ' +
-    `--from ${quotedHere(name)}, so that no revision is used twice.`;
+    'If its machine was reverted to an older disk, stop it instead, and run this command again.\n' +
+    'If other members have joined since that disk was saved, add --join with the client URL of ' +
+    'one, and --from with the name of their leader.\n' +
+    `Otherwise add --from ${quotedHere(name)}, so that no revision is used twice.`;
   return `${said}\n${peers.length === 0 ? ifSole : IF_REVERTED}\n`;
 }
 

@@ -127,6 +127,7 @@ test.each<[string, Partial<RepairFacts> & RepairChoice, string]>([
   ['the leader is chosen', { peers: WELL, from: 'b' }, 'refill'],
   ['a follower is chosen', { peers: WELL, from: 'c' }, 'notLeader'],
   ['a silent member is chosen', { from: 'b' }, 'notServing'],
+  ['no peer is known, but one is chosen', { peers: [], from: 'b' }, 'unlisted'],
   ['this one is chosen beside a majority', { peers: WELL, from: 'a' }, 'stopOthers'],
   ['a file is chosen beside a majority', { peers: WELL, restore: 'x' }, 'stopOthers'],
   ['an empty directory is chosen', { own: { type: 'empty' }, from: 'a' }, 'notUsable'],

@@ -125,7 +125,7 @@ function besideMinority(facts: RepairFacts, from: string): RepairPlan {
   const { own, name } = facts;
   const all = running(facts.peers);
   const source = all.find((peer) => peer.name === from);
-  if (source === undefined) return blocked('notServing');
+  if (source === undefined) return blocked(facts.peers.length === 0 ? 'unlisted' : 'notServing');
   const { report, known } = source;
   const isFellow = own.type === 'copy' && isSameLife(own.copy.cluster, report.cluster);
   const voters = known.members.filter((each) => each.role === 'voter' && each.name !== name);
