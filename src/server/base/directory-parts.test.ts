@@ -121,6 +121,16 @@ describe('the list of members', () => {
     expect(judge([2, 1], { ...grown, ...changes }).mismatch).toBeNull();
   });
 
+  test('is not compared with the first voters, if the state that followed them is lost', () => {
+    const log = { before: { index: 4, term: 5 }, entries: [], isCut: true };
+    const lost = { state: { confState: null, hasLife: false }, log };
+    const sources = ['stored', 'flags'] as const;
+    const verdicts = sources.map((source) =>
+      judge([0, 0], { ...lost, list: { voters: [1n], source } }),
+    );
+    expect(verdicts.map(({ isListWhole }) => isListWhole)).toEqual([true, false]);
+  });
+
   test('proves a sole member only if it is stored, or in a directory of the first release', () => {
     const flags = { ...SOLE.list, source: 'flags' } as const;
     const first = { state: { ...SOLE.state, hasLife: false }, log: { ...SOLE.log, ...OLDER.log } };

@@ -60,7 +60,10 @@ export function judgeParts(parts: DirectoryParts): Verdict {
   const entries =
     isContinued && reason === null ? log.entries.slice(state.index - log.before.index) : [];
   const confs = configurations(state.confState ?? log.firstConf, entries);
-  const voters = confs.slice(-1).flatMap(votersOf);
+  // The first voters may have left in entries that neither the state nor the log holds any more.
+  const isOutdated =
+    state.confState === null && state.index < log.before.index && list.source !== 'flags';
+  const voters = isOutdated ? [] : confs.slice(-1).flatMap(votersOf);
   const isFirstRelease = !state.hasLife && log.savedTermStarts.length === 0;
   const isListLost = list.source === 'flags' && !isFirstRelease;
   const isListWhole = !isListLost && voters.every((id) => list.voters.includes(id));
