@@ -250,10 +250,12 @@ function verdictOf(
   log: LogOutline,
 ): Verdict {
   const voters = place.members.flatMap(({ memberId, role }) => (role === 'voter' ? memberId : []));
+  // The owner does not record its build. Only those before 0.4.0 leave a log without its terms.
+  const source = log.savedTermStarts.length === 0 ? 'olderBuild' : 'stored';
   return judgeParts({
     state: { ...state.durable, removed: members?.removed ?? [], hasLife: life !== null },
     log,
-    list: { memberId: place.memberId, voters, source: 'stored' },
+    list: { memberId: place.memberId, voters, source },
   });
 }
 

@@ -1,4 +1,4 @@
-import { cpSync } from 'node:fs';
+import { cpSync, rmSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { systemDisk } from '../io/index.ts';
 import { readFinding, writeFinding } from '../wal/index.ts';
@@ -71,4 +71,20 @@ test('a founder from before the growth stops when a later member calls it', asyn
   await grown.close();
   const { stopped } = await start('a', { ...alone, dataDir: dirOf('a.old') });
   expect((await stopped)?.message).toContain('do not delete it');
+});
+
+test('a replica starts after a crash in a snapshot of a build before 0.4.0', async () => {
+  const { start, dirOf } = await cluster(['a'], FAST);
+  const [log, earlier] = [`${dirOf('a')}/log`, dirOf('earlier')];
+  const first = await start('a');
+  await first.execute(1, PATIENT);
+  cpSync(`${log}/wal`, earlier, {
+    recursive: true,
+    filter: (path) => !/TERMS|\.(new|tmp)/.test(path),
+  });
+  await first.execute(2, PATIENT);
+  await first.close();
+  rmSync(`${log}/wal`, { recursive: true });
+  cpSync(earlier, `${log}/wal`, { recursive: true });
+  expect(await itemsOf(await start('a'))).toEqual([1, 2]);
 });
