@@ -1,7 +1,7 @@
 import { dirname } from 'node:path';
 import { promisify } from 'node:util';
 import { DiskError } from '../io/index.ts';
-import { DecodeError } from '../lib/index.ts';
+import { DecodeError, utf8Bytes } from '../lib/index.ts';
 import {
   type StateMachine,
   savedMachine,
@@ -253,7 +253,11 @@ function verdictOf(
   // The owner does not record its build. Only those before 0.4.0 leave a log without its terms.
   const source = log.savedTermStarts.length === 0 ? 'olderBuild' : 'stored';
   return judgeParts({
-    state: { ...state.durable, removed: members?.removed ?? [], hasLife: life !== null },
+    state: {
+      ...state.durable,
+      removed: members?.removed ?? [],
+      life: life === null ? null : utf8Bytes(life),
+    },
     log,
     list: { memberId: place.memberId, voters, source },
   });

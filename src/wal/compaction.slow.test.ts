@@ -269,7 +269,7 @@ describe('a state machine ahead of the log', () => {
     await wal.close();
     const base = { index: 2, term: 5 };
     const check = (log: LogOutline): void => {
-      const state = { ...base, confState: null, removed: [], hasLife: true };
+      const state = { ...base, confState: null, removed: [], life: null };
       const list = { memberId: 1n, voters: [], source: 'stored' } as const;
       throw new Error(judgeParts({ state, log, list }).mismatch?.reason);
     };

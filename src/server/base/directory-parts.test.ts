@@ -9,9 +9,11 @@ const confOf = (...voters: bigint[]): ConfState => ({
   autoLeave: false,
 });
 const [ALONE, THREE] = [confOf(1n), confOf(1n, 2n, 3n)];
+const LIFE = Uint8Array.of(7, 8, 9);
+const GIVING = Uint8Array.of(0, ...LIFE, 0);
 
 function entriesOf(terms: readonly number[]): Entry[] {
-  return terms.map((term, at) => ({ kind: 'empty', index: at + 1, term }));
+  return terms.map((term, at) => ({ kind: 'command', index: at + 1, term, data: GIVING }));
 }
 
 function logOf(terms: readonly number[], changes: Partial<LogOutline> = {}): LogOutline {
@@ -33,7 +35,7 @@ interface Changes {
 /** The log has the terms 1, 1, 5, 5, and has committed three entries. */
 function judge([index, term]: readonly [number, number], { state, log, list }: Changes = {}) {
   return judgeParts({
-    state: { index, term, confState: THREE, removed: [], hasLife: true, ...state },
+    state: { index, term, confState: THREE, removed: [], life: LIFE, ...state },
     log: logOf([1, 1, 5, 5], log),
     list: { memberId: 1n, voters: THREE.voters, source: 'stored', ...list },
   });
@@ -60,6 +62,7 @@ describe('a state does not belong to its log', () => {
     ['if the list of terms is gone', [9, 5], { log: { savedTermStarts: [] } }],
     ['with a term that the log of an older build never reached', [9, 8], OLDER],
     ['of a sole voter either', [9, 8], SOLE],
+    ['with a life that no entry gives', [2, 1], { state: { life: Uint8Array.of(9, 9) } }],
   ])('%s', (_, position, changes) => {
     expect(judge(position, changes)).toMatchObject({ mismatch: { part: 'state' }, entries: [] });
   });
@@ -82,6 +85,11 @@ describe('a state beyond its log is accepted', () => {
   ])('%s', (_, position, changes) => {
     expect(judge(position, changes)).toMatchObject({ mismatch: null, entries: [] });
   });
+});
+
+test('a compacted log need not give the life', () => {
+  const log = { before: { index: 4, term: 5 }, entries: [] };
+  expect(judge([4, 5], { log }).mismatch).toBeNull();
 });
 
 test('one history fits itself at every crash, and another history never continues it', () => {
@@ -123,7 +131,7 @@ describe('the list of members', () => {
 
   test('is not compared with the first voters, if the state that followed them is lost', () => {
     const log = { before: { index: 4, term: 5 }, entries: [], isCut: true };
-    const lost = { state: { confState: null, hasLife: false }, log };
+    const lost = { state: { confState: null, life: null }, log };
     const sources = ['stored', 'flags'] as const;
     const verdicts = sources.map((source) =>
       judge([0, 0], { ...lost, list: { voters: [1n], source } }),
@@ -133,7 +141,7 @@ describe('the list of members', () => {
 
   test('proves a sole member only if it is stored, or in a directory of the first release', () => {
     const flags = { ...SOLE.list, source: 'flags' } as const;
-    const first = { state: { ...SOLE.state, hasLife: false }, log: { ...SOLE.log, ...OLDER.log } };
+    const first = { state: { ...SOLE.state, life: null }, log: { ...SOLE.log, ...OLDER.log } };
     const cases = [SOLE, { ...first, list: flags }, { ...SOLE, list: flags }, { list: SOLE.list }];
     expect(cases.map((each) => judge([2, 1], each).isListWhole)).toEqual([
       true,

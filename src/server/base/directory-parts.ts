@@ -20,8 +20,11 @@ export interface DirectoryParts {
   readonly state: StatePosition & {
     /** The members that have left the cluster. */
     readonly removed: readonly MemberId[];
-    /** False in a state of the first release, which has no list of members either. */
-    readonly hasLife: boolean;
+    /**
+     * The id of its life, as the bytes in the entry that gives it. Null in a state of the first
+     * release, which has no list of members either.
+     */
+    readonly life: Uint8Array | null;
   };
   readonly log: LogOutline;
   readonly list: VoterList;
@@ -56,7 +59,7 @@ export interface Mismatch {
 export function judgeParts(parts: DirectoryParts): Verdict {
   const { state, log, list } = parts;
   const isContinued = continues(parts);
-  const reason = contradiction(parts) ?? (isContinued || log.isCut ? null : unannounced(parts));
+  const reason = contradiction(parts) ?? (isContinued ? otherLife(parts) : unannounced(parts));
   const entries =
     isContinued && reason === null ? log.entries.slice(state.index - log.before.index) : [];
   const confs = configurations(state.confState ?? log.firstConf, entries);
@@ -64,7 +67,7 @@ export function judgeParts(parts: DirectoryParts): Verdict {
   const isOutdated =
     state.confState === null && state.index < log.before.index && list.source !== 'flags';
   const voters = isOutdated ? [] : confs.slice(-1).flatMap(votersOf);
-  const isFirstRelease = !state.hasLife && log.savedTermStarts.length === 0;
+  const isFirstRelease = state.life === null && log.savedTermStarts.length === 0;
   const isListLost = list.source === 'flags' && !isFirstRelease;
   const isListWhole = !isListLost && voters.every((id) => list.voters.includes(id));
   if (reason !== null) return { mismatch: { part: 'state', reason }, entries, isListWhole };
@@ -92,15 +95,27 @@ function contradiction({ state: { index, term }, log }: DirectoryParts): string 
   );
 }
 
+/** All foundings begin with the same terms. But a log from entry 1 has given the state its life. */
+function otherLife({ state: { index, life }, log }: DirectoryParts): string | null {
+  if (life === null || log.before.index > 0) return null;
+  const id = Buffer.from(life);
+  const givesLife = (entry: Entry): boolean => {
+    if (entry.kind !== 'command' || entry.index > index) return false;
+    const { buffer, byteOffset, length } = entry.data;
+    return Buffer.from(buffer, byteOffset, length).includes(id);
+  };
+  return log.entries.some(givesLife) ? null : 'the state is of another life than the log';
+}
+
 /**
  * Only a recovery or a snapshot gives the state an entry that the log lacks. A snapshot's term is
  * first stored in the log's list of terms.
  */
 function unannounced({ state, log, list }: DirectoryParts): string | null {
   const { index, term, confState } = state;
-  // The log has lost its first entries, which `openWal` reports as damage.
-  if (index < log.before.index) return null;
-  const isOlder = list.source === 'olderBuild' || (list.source === 'flags' && !state.hasLife);
+  // The log has lost its first or its last entries, which `openWal` reports as damage.
+  if (index < log.before.index || log.isCut) return null;
+  const isOlder = list.source === 'olderBuild' || (list.source === 'flags' && state.life === null);
   if (confState !== null && isSoleVoter(confState, list.memberId)) {
     // A recovery adds two entries in the next term, and stores them before it changes the log.
     if (index === log.before.index + log.entries.length + 2 && term === log.term + 1) return null;

@@ -14,12 +14,13 @@ export const NO_STATE: DirectoryParts['state'] = {
   term: 0,
   confState: null,
   removed: [],
-  hasLife: false,
+  life: null,
 };
 
 /** Call it before any entry is applied. */
 export function statePartOf({ durable, machine }: MemberState): DirectoryParts['state'] {
-  return { ...durable, removed: machine.members?.removed ?? [], hasLife: machine.life !== null };
+  const life = machine.life && Buffer.from(machine.life.id, 'hex');
+  return { ...durable, removed: machine.members?.removed ?? [], life };
 }
 
 export function judgeMember(
