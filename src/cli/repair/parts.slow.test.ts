@@ -99,6 +99,8 @@ test('a state of another history neither votes nor leads, beside a member that l
   expect([await valueAt('a'), await valueAt('b')]).toEqual(['12', '12']);
   await members.stop('c');
   expect((await repair('c')).said).toContain('Choose the one to keep');
+  await members.says('c', /coming back after damage/);
+  expect(runbook('Files that do not belong')).toMatch(/coming back after damage.*Put nothing back/);
 });
 
 test('one of two refuses such a state, and a repair does not keep it unasked', async () => {
