@@ -180,6 +180,7 @@ test('a member that has joined starts without MEMBERS', async () => {
   await members.append('2');
   await start('c', 'a');
   expect(await valueAt('c')).toBe('12');
+  await members.stop('c');
   expect(readFileSync(path('c', 'MEMBERS'), 'utf8')).toContain(members.peerUrl('b'));
 });
 
