@@ -188,6 +188,11 @@ export class ConfHistory {
     return record.conf;
   }
 
+  /** True if the member votes in any of these configurations. */
+  hasVoter(id: MemberId): boolean {
+    return this.#records.some(({ conf }) => isVoter(conf, id));
+  }
+
   /** Puts a change into force. A leader has already validated it. */
   push(index: number, change: ConfChange): void {
     assert(index > this.latestIndex, 'configurations out of order', { index });

@@ -98,6 +98,18 @@ describe('a sole voter, which may be from before its cluster grew', () => {
     expect(() => sole().receive(append)).toThrow(DIVERGED);
   });
 
+  test('outlasts a leader that it has removed, and that was reverted since', () => {
+    const solo = new Solo({ voters: [1n, 2n] });
+    solo.becomeSettledLeader();
+    solo.changeConf(simple('remove', 2n));
+    const { term, commitIndex } = solo.raft;
+    solo.receive(
+      appendEntries({ term: term + 1, prevLogIndex: commitIndex, prevLogTerm: term + 1 }),
+    );
+    solo.tick(2 * ELECTION_TICKS);
+    expect(solo.raft.role).toBe('leader');
+  });
+
   test('stops for an objection, which a leader of three ignores', () => {
     const objection = ({ raft }: Solo) => ({ ...OBJECTION, from: 2n, to: 1n, term: raft.term });
     const [alone, ofThree] = [sole(), new Solo()];

@@ -198,11 +198,18 @@ function unfitChange(log: RaftLog, message: AppendEntries): Entry | null {
 function dispute(state: Writable<State>, leader: MemberId, finding: string): false {
   const { term, tick } = state;
   const reason = `member ${leader.toString(16)} is the leader of term ${term}, but ${finding}`;
-  // A sole voter would elect itself, and so end the dispute.
-  if (isSoleVoter(state.log.conf, state.id)) throw new HistoryError('diverged', reason);
+  if (isSoleVoter(state.log.conf, state.id)) checkSoleDispute(state.log, leader, reason);
   state.dispute = { leader, term, tick, reason };
   if (leaderOf(state) === leader) becomeFollower(state, { term, leader: null });
   return false;
+}
+
+/**
+ * A sole voter would elect itself, and so end the dispute. That is right only if it has removed
+ * that leader, whom the transport admits until the removal is applied.
+ */
+function checkSoleDispute(log: RaftLog, leader: MemberId, reason: string): void {
+  if (!log.hasHadVoter(leader)) throw new HistoryError('diverged', reason);
 }
 
 function olderCopy(index: number): HistoryError {

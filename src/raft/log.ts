@@ -1,7 +1,7 @@
 import { assert } from '../lib/index.ts';
 import { entryBytes } from './codec.ts';
 import { ConfHistory } from './conf.ts';
-import type { ConfState, Entry, LogPosition, SnapshotMeta } from './types.ts';
+import type { ConfState, Entry, LogPosition, MemberId, SnapshotMeta } from './types.ts';
 import { PendingWrites } from './writes.ts';
 
 /*
@@ -305,6 +305,11 @@ export class RaftLog {
   /** The configuration in force for the log that ends at `index`, which is not compacted. */
   confAt(index: number): ConfState {
     return this.#confs.at(index);
+  }
+
+  /** True if the member votes, or has voted since the log's start. */
+  hasHadVoter(id: MemberId): boolean {
+    return this.#confs.hasVoter(id);
   }
 
   /** Discards entries up to an applied index. Does nothing if it is already compacted. */
