@@ -108,7 +108,7 @@ const WRONG: Record<
     ...after([clerk], undefined, work, { ttlMs: 5_000 }),
     ...after([clerk, { Store: Object }], 60, { ttl: 60 }, { ttlMs: 60 }, { prefix: 'a' }),
   ],
-  workflow: [[undefined], [{ default: work }]],
+  workflow: after([], undefined, null, '', 'order', 3, true, 7n, [], [work], { default: work }),
   fencedFile: [
     ...after([], undefined, '', 3, clerk),
     ...after(['file'], undefined, 0, 1.5, '7', 7n, {}),

@@ -339,6 +339,7 @@ export const WITHOUT_ROW = {
       (name) => `queue.${name}`,
     ),
     ...['leadership.constructor', 'StepError', 'onceOf', 'queue', 'namedQueue'],
+    ...['followJob', 'watchJobs', 'workflow'],
   ],
   mayBeRepeated: ['leases.keepAlive'],
   writesNoKey: ['fencedFile'],

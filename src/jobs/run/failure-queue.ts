@@ -106,9 +106,10 @@ function stepsOf(target: Keys, { entry, job: failed }: Located, data: JobFailure
     keepHistory,
     data,
   };
+  const value = encode(job);
   return [
     { put: target.id(job.id), value: pendingStatus(job, order) },
-    add(target, job, [{ order, value: encode(job) }]),
+    add(target, job, [{ order, value }]),
   ];
 }
 

@@ -34,7 +34,8 @@ export function queueText(
   const own = steps.filter((step) => queueOf(step) === undefined && step.type !== 'txn');
   if (own.length > 0) return `commit ${stepsText(own)}`;
   // If `send` tries to wake the job itself, its notice is the alternative to that.
-  for (const step of steps.flatMap((each) => (each.type === 'txn' ? each.failure : [each]))) {
+  const alternatives = steps.flatMap((each) => (each.type === 'txn' ? each.failure : []));
+  for (const step of [...steps, ...alternatives]) {
     const [, notice] =
       step.type === 'put' ? Buffer.from(step.key).toString().split(queue.notices) : [];
     if (notice !== undefined) return `sends job ${notice.replace('/', ' the event ')}`;
