@@ -79,5 +79,5 @@ export function keepOnly(name: string): string {
 
 /** No command can see a revert, so advice to start a member or to leave it running has this. */
 export const IF_REVERTED: string =
-  'If most machines were reverted to older disks, stop all members instead, and follow ' +
-  "'A machine was reverted' in docs/manual/RUNBOOKS.md.";
+  "If any machine was reverted to an older disk, follow 'A machine was reverted' in " +
+  'docs/manual/RUNBOOKS.md instead.';

@@ -199,7 +199,8 @@ function leadership({ present, missing }: Examination): readonly Problem[] {
         : `${listed(members)} ${members.length === 1 ? 'knows' : 'know'} no leader, others do.`,
       next:
         'An election takes a second: ask again. If it stays so, check that the members reach ' +
-        `each other at their peer URLs (${listed(peerUrlsOf(present))}).`,
+        `each other at their peer URLs (${listed(peerUrlsOf(present))}).` +
+        (isGeneral ? ` ${IF_REVERTED}` : ''),
     },
   ];
 }

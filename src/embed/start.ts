@@ -95,7 +95,11 @@ async function open<M extends Machine>(
       onMessage: (message) => running?.replica.step(message),
       onBulk: (message) => running?.receive(message),
       onUnreachable: (memberId) => running?.replica.reportUnreachable(memberId),
-      onCaller: ({ from }, isRefused) => isRefused || running?.replica.reportReachable(from),
+      onCaller({ from, lineage }, isRefused) {
+        if (!isRefused) running?.replica.reportReachable(from);
+        else if (running?.membership.roster.isNewcomer(from, sessions.life, lineage))
+          running.replica.reportNewcomer(from);
+      },
       onRemoved: () => running?.membership.removed(0),
       isReplaced: (id) => sharesAddress((running?.membership.roster ?? place).members, id),
       members: (question) => running?.membership.answer(question) ?? null,

@@ -10,6 +10,7 @@ import {
 /*
  * No cluster grows without its sole voter, so that member knows every member that its cluster has
  * ever had. If another one campaigns or leads, the sole voter was reverted to before the growth.
+ * The same holds if that member calls a successor, which has got the founder's address since.
  * The core cannot tell such a member from a removed one, and a lone peer sends no entries that the
  * core could compare (docs/internals/decisions/0026).
  */
@@ -27,11 +28,18 @@ export function checkLaterVoter(
   const { from, type, term } = message;
   // A PreVote of term 0 only asks for the term, which a learner does too.
   if ((type !== 'preVote' && type !== 'heartbeat') || term === 0) return;
+  if (isNewcomer(from)) checkNewcomer(from, raft, applied);
+}
+
+/**
+ * Call it on a leader, for a member of its life that its state does not list.
+ * @throws HistoryError
+ */
+export function checkNewcomer(from: MemberId, raft: Raft, applied: number): void {
   // The owner knows the members only up to the last applied entry.
   if (!raft.isConfirmed || applied < raft.commitIndex) return;
   const conf = raft.confState;
   if (!isSoleVoter(conf, raft.id) || membersOf(conf).includes(from)) return;
-  if (!isNewcomer(from)) return;
-  const reason = `member ${from.toString(16)} votes in this cluster, but this log has never had it`;
+  const reason = `member ${from.toString(16)} is in this cluster, but this log has never had it`;
   throw new HistoryError('diverged', reason);
 }

@@ -21,7 +21,7 @@ import { CommitWatch } from './commit-watch.ts';
 import { DiskPipeline } from './disk-pipeline.ts';
 import { DiskProbe } from './disk-probe.ts';
 import { DiskWatch } from './disk-watch.ts';
-import { checkLaterVoter } from './later-voter.ts';
+import { checkLaterVoter, checkNewcomer } from './later-voter.ts';
 import { REPLICA_LIMITS, type ReplicaLimits } from './limits.ts';
 import { LogTime } from './log-time.ts';
 import { CommitNotices } from './notices.ts';
@@ -277,6 +277,12 @@ export class Replica {
   /** This member has connected. */
   reportReachable(memberId: MemberId): void {
     if (!this.#stopped) this.#raft.reportReachable(memberId);
+  }
+
+  /** This member, for which `isNewcomer` holds, has called another id at this address. */
+  reportNewcomer(memberId: MemberId): void {
+    if (this.#stopped || !this.#leads) return;
+    this.#guard(() => checkNewcomer(memberId, this.#raft, this.#applied));
   }
 
   /** Campaigns without waiting for the election timeout. */

@@ -1,6 +1,7 @@
 import { cpSync, readFileSync, rmSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, expect, test } from 'vitest';
+import { fetchMembers } from '../../client/index.ts';
 import { alterRow } from '../../server/testing/altered-row.ts';
 import { Members } from '../../server/testing/members.ts';
 import { run } from '../program.ts';
@@ -160,6 +161,24 @@ test.each(['abc', 'ab'])('a founder from before %s stops, and keeps its data', a
   expect(await valueAt('a')).toBe('12');
 });
 
+test('such a founder also stops if the others call the id that it has got since', async () => {
+  await found('a');
+  const { memberId } = members.server('a').status();
+  await members.stop('a');
+  copy('a', 'a.first');
+  await start('a');
+  await grow('abc', 'a');
+  await members.loseDisk('a');
+  await start('a', 'b');
+  await members.haveVoters('a', 'b', 'c');
+  const ids = async () => (await fetchMembers({ endpoints: members.urls('b') })).members;
+  const former = expect.objectContaining({ memberId });
+  await expect.poll(ids, { timeout: 30_000 }).not.toContainEqual(former);
+  await members.stop('a');
+  copy('a.first', 'a');
+  expect((await (await start('a')).stopped)?.message).toContain('this log has never had it');
+});
+
 test('a founder without MEMBERS and with a cut log is led back to its grown cluster', async () => {
   await found('abc', 'a');
   await members.stop('a');
@@ -218,7 +237,7 @@ test('after reverted machines have booted, the highest revision goes on', async 
   for (const name of 'ab') copy(`${name}.old`, name);
   await members.startAll(['a', 'b']);
   await members.read();
-  expect((await repair('a', '--dry-run')).said).toMatch(/were reverted.*stop all members/);
+  expect((await repair('a', '--dry-run')).said).toMatch(/any machine was reverted.*RUNBOOKS/);
   expect(runbook('A machine was reverted')).toMatch(/stop all members[\s\S]*highest `revision`/);
   await members.stop('a', 'b');
   const revisionAt = async (name: string): Promise<number> =>

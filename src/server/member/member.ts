@@ -199,6 +199,8 @@ export class Member {
       tasks: this.#tasks,
       forwarder: this.#forwarder,
       transport: () => this.#transport,
+      isNewcomer: ({ from, lineage }) =>
+        this.#roster.isNewcomer(from, this.#state.machine.life?.id ?? null, lineage),
       onEmpty: this.#stopFor,
       onRemoved: () => this.#removed(0),
     });

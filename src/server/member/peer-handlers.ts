@@ -1,5 +1,5 @@
 import type { Replica } from '../../replica/index.ts';
-import type { TransportHandlers } from '../../transport/index.ts';
+import type { Caller, TransportHandlers } from '../../transport/index.ts';
 import type { BackgroundTasks } from './background-tasks.ts';
 import { type BlankFounderParts, guardBlankFounder } from './blank-founder.ts';
 import { receiveBulk } from './bulk.ts';
@@ -11,6 +11,7 @@ interface HandlerParts extends BlankFounderParts {
   readonly replica: Replica;
   readonly tasks: BackgroundTasks;
   readonly forwarder: Forwarder;
+  readonly isNewcomer: (caller: Caller) => boolean;
   readonly onRemoved: () => void;
 }
 
@@ -27,7 +28,10 @@ export function peerHandlers(parts: HandlerParts): TransportHandlers {
     onUnreachable: (memberId) => replica.reportUnreachable(memberId),
     onRemoved,
     onOtherLife: (memberId) => olderLife.refusedBy(memberId),
-    onCaller: (caller, isRefused) =>
-      isRefused ? olderLife.hear(caller) : replica.reportReachable(caller.from),
+    onCaller(caller, isRefused) {
+      if (!isRefused) return replica.reportReachable(caller.from);
+      olderLife.hear(caller);
+      if (parts.isNewcomer(caller)) replica.reportNewcomer(caller.from);
+    },
   };
 }

@@ -64,11 +64,18 @@ export class Roster {
     return { clusterId, members, firstVoters };
   }
 
-  /** True for a peer of this life that the state lists neither as a member nor as removed. */
-  isNewcomer(memberId: MemberId, life: string | null): boolean {
+  /**
+   * True for a peer of this life that the state lists neither as a member nor as removed. A refused
+   * caller has no connection, so give the `lineage` of its call.
+   */
+  isNewcomer(
+    memberId: MemberId,
+    life: string | null,
+    lineage = this.#transport?.lineageOf(memberId),
+  ): boolean {
     const { members = [], removed = [] } = this.#parts.known() ?? {};
     if (removed.includes(memberId) || members.some((it) => it.memberId === memberId)) return false;
-    return life !== null && this.#transport?.lineageOf(memberId)?.life?.id === life;
+    return life !== null && lineage?.life?.id === life;
   }
 
   /** The member's name, or its id if the name is unknown. */

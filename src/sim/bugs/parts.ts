@@ -49,8 +49,8 @@ export const PART_BUGS: readonly Bug[] = [
   }),
   bug('a reverted founder ignores a voter that it has never had', 'founder', {
     file: 'replica/later-voter.js',
-    find: 'if (!isNewcomer(from))',
-    put: 'if (true)',
+    find: 'if (isNewcomer(from))',
+    put: 'if (false)',
   }),
   bug('a reverted founder ignores the objection of a former learner', 'founder', {
     file: 'raft/history.js',
