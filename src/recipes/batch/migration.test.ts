@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { Clerk, Entry, Transaction } from '../../client/index.ts';
+import type { Clerk, Condition, Entry, Transaction } from '../../client/index.ts';
 import { sleep } from '../../io/index.ts';
 import { collectFirstWarnings } from '../../io/testing/warnings.ts';
 import { type BatchOptions, batch } from '../index.ts';
@@ -61,11 +61,34 @@ test.each<[string, (clerk: Clerk, entry: Entry) => Promise<unknown>]>([
   ['put', (clerk, { key, value }) => clerk.put(key, `${value}00`)],
   ['append', (clerk, { key }) => clerk.append(key, '00')],
   ['update', (clerk, { key }) => clerk.update(key, (value) => `${value}00`)],
+  ['compareAndSet', (clerk, { key, value }) => clerk.compareAndSet(key, value, `${value}00`)],
 ])('a function that converts its key with clerk.%s is stopped', async (_, convert) => {
   const { migrate, values, old } = await shop(2);
   const refusal = await migrate(old, (entry) => convert(old, entry)).catch(String);
   expect(refusal).toContain('the function writes "p/0" with the clerk');
   expect(await values('shop/')).toBe('700,7');
+});
+
+test.each<[string, (key: string) => Condition]>([
+  ['its old value', (key) => ({ key, value: '7' })],
+  ['its version', (key) => ({ key, version: 1 })],
+  ['a mark', (key) => ({ key: `done/${key}`, version: 0 })],
+])('such a function works if a condition on %s stops its second write', async (_, conditionOf) => {
+  const { migrate, values, old } = await shop(2);
+  await migrate(old, ({ key, value }) => {
+    const success = [key, `done/${key}`].map((put) => ({ put, value: `${value}00` }));
+    return old.txn({ compares: [conditionOf(key)], success });
+  });
+  expect(await values('shop/')).toBe('700,700');
+});
+
+test('such a function is stopped after two writes if its condition always holds', async () => {
+  const { migrate, values, old } = await shop(2);
+  const compares = [{ key: 'paused', version: 0 }];
+  const write: Write = ({ key, value }) =>
+    old.txn({ compares, success: [{ put: key, value: `${value}00` }] });
+  await expect(migrate(old, write)).rejects.toThrow('has got that write twice');
+  expect(await values('shop/')).toBe('70000,7');
 });
 
 test('such a function works if it skips the new form, also after a lost race', async () => {

@@ -235,7 +235,7 @@ export class MigrationSource implements Source<Entry<ValueAs>> {
       // Each run gets its own copy, so the function may modify a parsed value.
       item: () => plan.entryOf({ ...kv, key: kv.key.slice(), value: kv.value.slice() }),
       label: () => `the key ${keyText(kv.key)}`,
-      watch: (call) => this.#ownWrites.watch([plan.core, reader], kv.key, call),
+      watch: (call) => this.#ownWrites.watch([plan.core, reader], kv, call),
       origin: { core: reader, key: kv.key, modRevision: kv.modRevision },
       recording: null,
       failure: null,
