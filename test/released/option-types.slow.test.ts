@@ -182,3 +182,17 @@ test('a variable of each exported type of options fits its calls, and changes no
     Object.keys(PARTS).sort(),
   );
 });
+
+test('the options of a batch give the type of items that have none, as on 0.8.0', () => {
+  const call = (options: string): string =>
+    `batch(clerk, 'b', JSON.parse('[]'), (row, tx) => tx.put(row.id, ''), ${options})`;
+  const program = programOf(`
+    import type { Clerk } from ${JSON.stringify(PATHS[NAMES.indexOf('client')])};
+    import { batch, type BatchOptions } from ${JSON.stringify(PATHS[NAMES.indexOf('recipes')])};
+    type Row = { id: string };
+    declare const clerk: Clerk, options: BatchOptions<Row>;
+    ${call('options')};
+    ${call('{ itemKey: (row: Row) => row.id }')};`);
+  const errors = program.getSemanticDiagnostics(program.getSourceFile(FILE));
+  expect(errors.map(({ messageText }) => messageText)).toEqual([]);
+});

@@ -58,7 +58,8 @@ export async function batch<T, D extends AnyFormat = 'text'>(
   name: string,
   items: Iterable<T> | AsyncIterable<T>,
   write: (item: T, tx: Transaction<D>, index: number) => unknown,
-  options: BatchOptions<NoInfer<T>> = {},
+  // The intersection lets the options decide `T` only if the items do not, as with `JSON.parse`.
+  options: BatchOptions<T & NoInfer<T>> = {},
 ): Promise<BatchProgress> {
   const context = contextOf('batch', clerk);
   check('batch: name', name, NAME);
@@ -66,7 +67,7 @@ export async function batch<T, D extends AnyFormat = 'text'>(
   check('batch: write', write, FUNCTION);
   checkOptions('batch', options, { signal: SIGNAL, onProgress: FUNCTION, itemKey: FUNCTION });
   const task = { what: `batch ${JSON.stringify(name)}`, key: cursorKeyOf(name), context };
-  const source = sourceOf(items, options, task);
+  const source = sourceOf<T>(items, options, task);
   const run = new BatchRun({ ...task, write, source, signal: options.signal });
   try {
     return await run.toEnd(options.onProgress);
