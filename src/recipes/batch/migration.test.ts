@@ -63,10 +63,18 @@ test.each<[string, (clerk: Clerk, entry: Entry) => Promise<unknown>]>([
   ['update', (clerk, { key }) => clerk.update(key, (value) => `${value}00`)],
   ['compareAndSet', (clerk, { key, value }) => clerk.compareAndSet(key, value, `${value}00`)],
 ])('a function that converts its key with clerk.%s is stopped', async (_, convert) => {
-  const { migrate, values, old } = await shop(2);
+  const { world, migrate, values, old } = await shop(2);
   const refusal = await migrate(old, (entry) => convert(old, entry)).catch(String);
-  expect(refusal).toContain('the function writes "p/0" with the clerk');
-  expect(await values('shop/')).toBe('700,7');
+  expect(refusal).toContain('the function writes "p/0" with the clerk, so it ran 10 times');
+  expect(await values('shop/')).toBe(`7${'00'.repeat(10)},7`);
+  const revision = Number(/value of revision (\d+)/.exec(String(refusal))?.[1]);
+  expect(await world.run(old.get('p/0', { revision }))).toBe('7');
+});
+
+test('such a function works if it reaches the new form in a few runs', async () => {
+  const { migrate, values, old } = await shop(2);
+  await migrate(old, ({ key, value }) => value.length < 4 && old.put(key, `${value}0`));
+  expect(await values('shop/')).toBe('7000,7000');
 });
 
 test.each<[string, (key: string) => Condition]>([
@@ -80,15 +88,6 @@ test.each<[string, (key: string) => Condition]>([
     return old.txn({ compares: [conditionOf(key)], success });
   });
   expect(await values('shop/')).toBe('700,700');
-});
-
-test('such a function is stopped after two writes if its condition always holds', async () => {
-  const { migrate, values, old } = await shop(2);
-  const compares = [{ key: 'paused', version: 0 }];
-  const write: Write = ({ key, value }) =>
-    old.txn({ compares, success: [{ put: key, value: `${value}00` }] });
-  await expect(migrate(old, write)).rejects.toThrow('has got that write twice');
-  expect(await values('shop/')).toBe('70000,7');
 });
 
 test('such a function works if it skips the new form, also after a lost race', async () => {

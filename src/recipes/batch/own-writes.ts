@@ -1,4 +1,4 @@
-import { isInside, type KeyValue, KvError, type Operation, singleKey } from '../../api/index.ts';
+import { type KeyValue, KvError, type Operation, singleKey } from '../../api/index.ts';
 import {
   isSameCluster,
   keyText,
@@ -6,37 +6,36 @@ import {
   operationWrites,
   watchWrites,
 } from '../../client/internal.ts';
-import { bytesKey, concatBytes, equalBytes } from '../../lib/index.ts';
+import { bytesKey, concatBytes } from '../../lib/index.ts';
+
+/** A right function may need a few runs, such as one for each version of a record. */
+const OWN_WRITES_MAX = 10;
 
 /**
  * A migration runs its function again if the key has changed. If the function has changed it with
- * the clerk, each run would convert the result of the run before. So its second such write is
- * refused. The first one is allowed, because the second run may see the new form and skip the key.
- * A condition of the write may do the same, so it is refused only after it has held twice.
+ * the clerk, each run converts the result of the run before. That ends only if the function skips
+ * the new form, so its writes are refused after a few runs.
  */
 export class OwnWrites {
-  /** For each unfinished key, the runs of its function that have written it with a clerk. */
-  readonly #written = new Map<string, number>();
+  /** For each unfinished key, the runs that have written it so, and its revision before them. */
+  readonly #written = new Map<string, { readonly runs: number; readonly revision: number }>();
 
   /** Calls the function for a key. `readers` are the clerks that are known to reach that key. */
   watch(
     readers: readonly [Namespace, ...Namespace[]],
-    kv: KeyValue,
+    { key, modRevision }: KeyValue,
     run: () => unknown,
   ): Promise<unknown> {
-    const { key } = kv;
-    const runs = this.#written.get(bytesKey(key)) ?? 0;
-    const whole = { ...kv, key: concatBytes([readers[0].prefix, key]) };
+    const { runs = 0, revision = modRevision } = this.#written.get(bytesKey(key)) ?? {};
+    const whole = singleKey(concatBytes([readers[0].prefix, key]));
     const isOwn = (writer: Namespace, operation: Operation): boolean =>
-      readers.some((reader) => isSameCluster(reader, writer)) &&
-      operationWrites(operation, singleKey(whole.key));
+      readers.some((reader) => isSameCluster(reader, writer)) && operationWrites(operation, whole);
     return watchWrites((writer, operation) => {
       if (!isOwn(writer, operation)) return null;
-      if (runs === 0 || (runs === 1 && mayBeSkipped(operation, whole)))
-        return () => this.#written.set(bytesKey(key), runs + 1);
-      const said = `the function writes ${keyText(key)} with the clerk, so it runs again and again`;
-      const got = `which has got that write ${runs === 1 ? 'once' : 'twice'}`;
-      const advice = `write only with tx, and check this key, ${got}`;
+      if (runs < OWN_WRITES_MAX)
+        return () => this.#written.set(bytesKey(key), { runs: runs + 1, revision });
+      const said = `the function writes ${keyText(key)} with the clerk, so it ran ${runs} times`;
+      const advice = `write only with tx, and restore this key's value of revision ${revision}`;
       throw new KvError('INVALID_ARGUMENT', `${said}: ${advice}`);
     }, run);
   }
@@ -45,14 +44,4 @@ export class OwnWrites {
   forget(key: Uint8Array): void {
     this.#written.delete(bytesKey(key));
   }
-}
-
-/** False for a write without conditions, and for one that expects the key just as it is now. */
-function mayBeSkipped(operation: Operation, { key, value, modRevision }: KeyValue): boolean {
-  if (operation.type !== 'txn' || operation.compares.length === 0) return false;
-  return !operation.compares.some(({ range, relation, operand }) => {
-    if (relation !== 'equal' || !isInside(key, range)) return false;
-    if (operand.target === 'value') return equalBytes(operand.value, value);
-    return operand.target === 'modRevision' && operand.value === modRevision;
-  });
 }
