@@ -5,7 +5,7 @@
 export const WARNINGS = {
   QUORATE_ARRAY_NAME: {
     cause:
-      'You passed an array as the name of a lock or an election. It is joined into a single ' +
+      'You passed an array as the name to `clerk.lock` or `clerk.elect`. It is joined into one ' +
       'name, so its elements are not locked.',
     advice: 'Take one lock for each element, or pass a string.',
   },

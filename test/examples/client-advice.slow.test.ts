@@ -197,3 +197,19 @@ test('follow reads a span that is too large for one range', async () => {
   await using all = await clerk.follow({ prefix: 'k' });
   expect(all.size).toBe(9);
 });
+
+test.each([
+  ['is the old one', (key: string) => key.toLowerCase(), ['Ann', 'bob'], ['ann', 'bob']],
+  ['comes later', (key: string) => key.replace(/\d/, (n) => `${+n + 1}`), ['1', '2'], ['1', '3']],
+])('the sample that moves keys loses none if the new key %s', async (_, newKeyOf, names, after) => {
+  const sample = blocksOf('docs/manual/CLIENT.md', 'js').find((it) => it.includes('logins-to-'));
+  const call = /await batch\([\s\S]*?=> key \}\);/.exec(sample ?? '')?.[0] ?? '';
+  const code = call.replace("key.replace('login/', 'session/')", 'newKeyOf(key)');
+  const clerk = await (await testMember()).clerk();
+  for (const name of names) await clerk.put(`login/${name}`, name);
+  const run = compileFunction(`return (async () => { ${code} })()`, ['clerk', 'batch', 'newKeyOf']);
+  await run(clerk, batch, newKeyOf);
+  const { entries } = await clerk.range({ prefix: 'login/' });
+  const expected = after.map((name, at) => [`login/${name}`, names[at]]);
+  expect(entries.map(({ key, value }) => [key, value])).toEqual(expected);
+});
