@@ -35,18 +35,16 @@ function scene() {
     for (const [rest, row] of Object.entries(rows))
       await clerk.put(keys.checkpointsOf(id, null) + order + rest, encode({ atMs: 1, ...row }));
   };
-  /** In a transaction, `send` leaves the job to the workers. */
-  const send = (name: string) => clerk.atomically((tx) => jobs.send('a', name, true, { tx }));
-  return { clerk, jobs, suspend, send, report: () => reportOn(clerk, keys, {}) };
+  return { clerk, jobs, suspend, report: () => reportOn(clerk, keys, {}) };
 }
 
 slow('a job waits for a worker once an event that it awaits has come, and not before', async () => {
-  const { jobs, suspend, send, report } = scene();
+  const { jobs, suspend, report } = scene();
   await suspend('a', ['paid', 'void'], { '.waits/paid': { dueMs: NEVER_MS } });
   await jobs.add(null, { id: 'asleep', delayMs: 60 * MINUTE_MS });
   for (const id of ['a', 'asleep']) await jobs.send(id, 'other');
   expect(await report()).toMatchObject({ due: 0, unattended: 0, oldestMs: null, troubles: [] });
-  for (const name of ['paid', 'void']) await send(name);
+  for (const name of ['paid', 'void']) await jobs.send('a', name);
   expect(await jobs.summary()).toMatchObject({ due: 1, waitingSince: expect.any(Date) });
   expect(await report()).toMatchObject({ backlog: 1, unattended: 1, troubles: ['no worker'] });
   expect((await jobs.inspect('a'))?.timeline.slice(0, 2)).toMatchObject([
@@ -56,12 +54,12 @@ slow('a job waits for a worker once an event that it awaits has come, and not be
 });
 
 test('an awaited event counts beyond the stored names, and each overdue job counts', async () => {
-  const { clerk, suspend, send, report } = scene();
+  const { clerk, jobs, suspend, report } = scene();
   const names = Array.from({ length: STORED_NAMES_MAX }, (_, at) => `e${at}`);
   await suspend('a', names, { '.waits/last': { dueMs: NEVER_MS } });
-  await send('other');
+  await jobs.send('a', 'other');
   expect((await report()).due).toBe(0);
-  await send('last');
+  await jobs.send('a', 'last');
   for (const order of '123') await clerk.put(keys.dueAt(1) + order, '');
   expect(await report()).toMatchObject({ due: 4, unattended: 4 });
 });

@@ -9,10 +9,11 @@ import { suspend } from '../transitions/moves.ts';
 
 const newClerk = sharedMember();
 
-/** The job `a` waits for the event `paid`, and no worker runs. */
+/** The job `a` waits for the event `paid`, and a registered worker does nothing. */
 async function waiting(fields: Partial<StoredJob> = {}) {
   const scene = await queueScene(newClerk());
-  const { keys, context, jobs, keysIn } = scene;
+  const { clerk, keys, context, jobs, keysIn } = scene;
+  await clerk.put(`${keys.workers}w`, '{}');
   const { entry, job } = await scene.take();
   const place = { entry, job: { ...job, ...fields } };
   await write(context, suspend(keys, place, { dueMs: NEVER_MS, waitsFor: ['paid'] }, Date.now()));
@@ -26,6 +27,13 @@ async function waiting(fields: Partial<StoredJob> = {}) {
 test('an awaited event makes its job ready, and another one does not', async () => {
   expect(await (await waiting()).send()).toEqual(['ready', 0]);
   expect(await (await waiting()).send('other')).toEqual(['delayed', 1]);
+});
+
+test('without a worker, the job stays delayed and due, as released programs expect', async () => {
+  const { clerk, keys, jobs, send } = await waiting();
+  await clerk.delete(`${keys.workers}w`);
+  expect(await send()).toEqual(['delayed', 1]);
+  expect(await jobs.counts()).toMatchObject({ ready: 0, delayed: 1 });
 });
 
 test('an event leaves a notice if its job has moved since the reads', async () => {

@@ -71,7 +71,7 @@ interface Target {
   /** Tells the job from a later one with its id. */
   readonly createRevision: number;
   readonly isAwaited: boolean;
-  /** The key of the job while it is delayed. Null if it is not, or if that key was not read. */
+  /** The key of the job while it is delayed. Null if it is not, or if a worker must wake it. */
   readonly delayed: Entry | null;
 }
 
@@ -217,6 +217,15 @@ function wakeOf(keys: Keys, entry: Entry, name: string): Move | null {
   return along(wake(keys, { entry, job }, Date.now()), unmark(keys, job));
 }
 
+/** Programs can see that a job stays delayed until its queue has a worker. */
+async function wakeableJob(queue: Access, key: string): Promise<Entry | null> {
+  const [entry, workers] = await Promise.all([
+    queue.get(key),
+    queue.count({ prefix: queue.keys.workers }),
+  ]);
+  return workers > 0 ? entry : null;
+}
+
 async function targetOf(
   queue: Access,
   { id, name }: JobEvent,
@@ -240,7 +249,7 @@ async function targetOf(
     queue.read(prefixOf('waits') + name, storedWaitOf),
     queue.read(prefixOf('retries') + name, attemptsOf),
     queue.count({ prefix: prefixOf('events') }),
-    readsJob && dueMs !== undefined ? queue.get(keys.dueAt(dueMs) + order) : null,
+    readsJob && dueMs !== undefined ? wakeableJob(queue, keys.dueAt(dueMs) + order) : null,
   ]);
   if (attempts?.child !== undefined) return refusal('duplicate');
   if (earlier !== null) return refusal(earlier.isTimeout ? 'late' : 'duplicate');

@@ -226,8 +226,7 @@ test.each<[string, (scene: QueueScene) => Promise<unknown>]>([
   const scene = await queueScene(newClerk());
   const { clerk, context, jobs, keys } = scene;
   await suspend(context, await scene.take());
-  // In a transaction, `send` always leaves a notice.
-  await clerk.atomically((tx) => jobs.send('a', 'e', true, { tx }));
+  await jobs.send('a', 'e');
   beforeTxn(clerk, () => rival(scene));
   await wakeJobs(context, (await clerk.range({ prefix: keys.notices })).entries);
   expect(await scene.keysIn(keys.ready)).toEqual([]);
