@@ -1,7 +1,7 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { slow, some } from '../../io/testing/tiers.ts';
-import type { JobHandler } from '../../recipes/index.ts';
+import { type JobHandler, workflow } from '../../recipes/index.ts';
 import { collectWarnings, down, HOUR_MS, withJob, withQueue } from '../testing/job-scene.ts';
 
 /* Pauses, polling and aborted handlers must not harm other jobs. */
@@ -90,23 +90,60 @@ test('a paused run gets a slot in a paused queue', () =>
     expect(await end()).toBe(true);
   }));
 
-slow.each([
-  ['outside its step', 30_000],
-  ['inside its step', 570_000],
-])('a job that needs the connection of a paused one %s causes no deadlock', (where, waitMs) =>
-  withJob(async ({ jobs, work, end }) => {
+/** Job `a` pauses after its first attempt, and lends the only slot to job `b`. */
+function withLentSlot(
+  isWorkflow: boolean,
+  other: (held: Promise<unknown>) => JobHandler,
+  check: (retriedAfterMinutes: number) => void,
+): Promise<void> {
+  return withJob(async ({ jobs, work }) => {
     let held: Promise<unknown> = Promise.resolve();
     await jobs.add(2, { id: 'b' });
-    const handler: JobHandler = ({ id }, { step }) => {
-      if (id === 'b') return where.startsWith('inside') ? step('query', () => held) : held;
-      held = step('call', ({ attempt }) => attempt > 1 || down());
+    const paused: JobHandler = (_, { step }) => {
+      held = step('call', ({ attempt }) => (attempt > 1 ? Date.now() : down()));
       return held;
     };
-    work(handler, { ...freeing, leaseTtlMs: HOUR_MS });
-    await wait(waitMs);
-    expect([await end(), await end('b')]).toEqual([true, true]);
-    expect(warnings()).toContain('freeSlotInBackoff');
-  }),
+    const first = isWorkflow ? workflow(paused) : paused;
+    const startMs = Date.now();
+    work((job, run) => (job.id === 'a' ? first : other(held))(job, run), {
+      ...(isWorkflow ? quiet : freeing),
+      leaseTtlMs: HOUR_MS,
+    });
+    await jobs.result('b');
+    check(Math.floor((Number(await jobs.result('a')) - startMs) / 60_000));
+  });
+}
+
+// Only a workflow that stands before its first call shows that the program is wrong.
+some.each<[string, boolean, (held: Promise<unknown>) => JobHandler, number, boolean]>([
+  ['a plain handler', false, (held) => () => held, 1, false],
+  ['a plain handler', true, (held) => () => held, 10, false],
+  ['a step', false, (held) => (_, run) => run.step('query', () => held), 10, false],
+  ['a workflow', true, (held) => workflow(() => held), 1, true],
+])(
+  '%s that needs the connection of a paused job (workflow: %s) causes no deadlock',
+  (_, isWorkflow, other, minutes, warns) =>
+    withLentSlot(isWorkflow, other, (after) => {
+      expect(after).toBe(minutes);
+      expect(warnings()).toMatch(warns ? /^.*exceeds concurrency.*freeSlotInBackoff.*\n$/ : /^$/);
+    }),
+);
+
+test.each<[string, JobHandler, number]>([
+  ['a plain handler', () => wait(9 * 60_000), 9],
+  [
+    'a row of steps',
+    workflow(async (_, { step }) => {
+      for (const name of 'abcd') await step(name, () => wait(3 * 60_000));
+    }),
+    12,
+  ],
+])('%s may use the slot of a paused workflow for minutes', (_, handler, minutes) =>
+  withLentSlot(
+    true,
+    () => handler,
+    (after) => expect([after, warnings()]).toEqual([minutes, '']),
+  ),
 );
 
 slow.each<[string, JobHandler]>([
