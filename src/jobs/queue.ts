@@ -188,7 +188,8 @@ export interface Queue<Data = unknown, Result = unknown, D extends ValueAs = 'te
   /**
    * Lets a ready or delayed job start `delayMs` from now. That moves the end of the sleep or
    * backoff that `inspect` names. False for any other job. It does not end a `waitFor`: the job
-   * runs, and waits again. To move a sleep beside a child or another wait, name it in `sleep`.
+   * runs, and waits again. To move a sleep beside a child, another wait or the loser of a race,
+   * name it in `sleep`.
    */
   reschedule(id: string, delayMs: number, options?: RescheduleOptions): Promise<boolean>;
   /** Workers take no more jobs until `resume`. False if the queue was paused already. */

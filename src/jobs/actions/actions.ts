@@ -12,6 +12,7 @@ import {
   orderOf,
   pointedIdOf,
   runsOf,
+  SECTIONS,
   STORED_NAMES_MAX,
   type StoredFailure,
   statusOf,
@@ -29,7 +30,7 @@ import {
   workerOf,
 } from '../records/lookup.ts';
 import { tellParent } from '../records/parents.ts';
-import { type JobRows, readHistory, readRows } from '../records/timeline.ts';
+import { type JobRows, losersOf, readHistory, readRows } from '../records/timeline.ts';
 import {
   dueAfter,
   excludesOthers,
@@ -143,8 +144,14 @@ export function rescheduleJob(
     const name = sleep ?? ('name' in reason ? reason.name : undefined);
     if (name === undefined && runsOf(job) === 0) return moveTo(dueMs);
     const order = orderOf(entry.key);
-    const waits = openWaitsOf(await readRows(queue, { id, order }));
+    const rows = await readRows(queue, { id, order });
+    const waits = openWaitsOf(rows);
     const moved = waits.find((wait) => wait.name === name && wait.section !== 'waits');
+    // The sleep that has lost a race neither needs a move, nor makes up for another one.
+    const losers = losersOf(rows.races);
+    const own = waits.filter((wait) => !losers.has(SECTIONS[wait.section] + wait.name));
+    const hasSleep = own.some(({ section }) => section === 'steps');
+    if (sleep === undefined && hasSleep && !own.some((wait) => wait === moved)) onMissedSleep?.();
     if (moved !== undefined) {
       const others = waits.flatMap((wait) => (wait === moved ? [] : (wait.row.dueMs ?? [])));
       const { createRevision: _, ...row } = moved.row;
@@ -152,7 +159,6 @@ export function rescheduleJob(
       return along(moveTo(Math.min(dueMs, ...others)), [{ put, value: encode({ ...row, dueMs }) }]);
     }
     if (sleep !== undefined) return null;
-    if (waits.some(({ section }) => section === 'steps')) onMissedSleep?.();
     // The job names no sleep, or it still has the name of an earlier one.
     return moveTo(dueMs);
   });

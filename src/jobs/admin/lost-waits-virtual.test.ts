@@ -1,7 +1,9 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { type JobRun, race, workflow } from '../../recipes/index.ts';
-import { HOUR_MS, withJob } from '../testing/job-scene.ts';
+import { collectWarnings, HOUR_MS, withJob } from '../testing/job-scene.ts';
+
+const warnings = collectWarnings();
 
 type Rest = (run: JobRun, deadline: Promise<unknown>) => Promise<unknown>;
 
@@ -56,3 +58,29 @@ test('a race whose branch may hide the deadline has no losers beside it', () =>
 
 test('a job that awaits only a loser waits for it', () =>
   expectShown((_, deadline) => deadline, { hours: 1, sleep: 'deadline', waits: lost, lost }));
+
+// The warning comes once in a process, so the case without it is first.
+test.each<[string, Rest, RegExp]>([
+  ['no other sleep', (run) => run.waitFor('signed', { timeoutMs: 60_000 }), /^$/],
+  [
+    'an older sleep',
+    async (run) => {
+      const limit = run.sleep('limit', 7 * HOUR_MS);
+      await run.step('ask', () => 1);
+      await race(run, 'second', { limit, signed: run.waitFor('signed') });
+    },
+    /has not moved/,
+  ],
+])('reschedule beside a lost deadline and %s warns only of a miss', (_, rest, warning) =>
+  withJob(async ({ work, jobs }) => {
+    const handler = workflow(async (_, run) => {
+      const deadline = run.sleep('deadline', HOUR_MS);
+      await race(run, 'first', { paid: run.step('pay', () => 1), deadline });
+      await rest(run, deadline);
+    });
+    work(handler, { leaseTtlMs: HOUR_MS });
+    await wait(2_000).then(() => jobs.reschedule('a', 0));
+    expect((await wait(2_000).then(() => jobs.inspect('a')))?.waitsFor).toEqual(['signed']);
+    expect(warnings()).toMatch(warning);
+  }),
+);
