@@ -20,6 +20,9 @@ test('a job that is cancelled and added again has lost its events, as the manual
     const paragraphs = pageOf('manual/JOBS').split('\n\n');
     const advice = paragraphs.find((text) => text.includes('cancel the job and add it again'));
     expect(advice).toContain('Never do this to a job that gets [events]');
+    expect(pageOf('manual/FROM-BULLMQ')).toMatch(
+      /`changePriority`.*Never do this to a job that gets/,
+    );
   }));
 
 test('an event without data gives true, as the manual warns', () =>

@@ -218,7 +218,7 @@ export interface WorkOptions<Data = unknown, Result = unknown, J = Job<Data>> {
   /**
    * Other jobs run during a step's short backoff, so a failing partner does not hold them up. More
    * handlers can then have begun than `concurrency` says. Give false if handlers borrow a
-   * connection outside their steps, or if steps take over ten minutes. See
+   * connection outside their steps, or if steps or plain handlers take over ten minutes. See
    * docs/reference/JOBS.md#pauses-between-attempts. Default: true only for a `workflow`.
    */
   readonly freeSlotInBackoff?: boolean;
