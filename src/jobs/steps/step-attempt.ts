@@ -27,6 +27,7 @@ import {
   shownJob,
 } from '../run/failed-runs.ts';
 import { nextState, type RunEnd, STORE_ERRORS_MAX } from '../run/retry-policy.ts';
+import type { StepLocation } from './admission.ts';
 import type { Call, CheckpointStore } from './checkpoint-store.ts';
 
 /** One call of a step's function. */
@@ -72,6 +73,19 @@ export interface OpenStep {
   readonly checkUse: (tx: HandlerTx) => void;
   /** Has the attempts of this call that have neither ended nor run out of time. */
   readonly running: Set<StepScope>;
+}
+
+type CalledStep = Omit<OpenStep, 'startedMs' | 'replayedEndMs' | 'isOptional' | 'outer'> &
+  Pick<StepLocation, 'isNested' | 'scopes'> & { readonly key: string };
+
+/** Notes the start of a step that the handler has called. */
+export function openStep(called: CalledStep): OpenStep {
+  const { store, name, key, kind, isNested, scopes } = called;
+  const startedMs = store.row('retries', name)?.atMs ?? Date.now();
+  store.history.noteStart(key);
+  const isOptional = isNested || kind === 'checkpoint' || undefined;
+  const outer = scopes.find((scope) => scope instanceof StepScope)?.step.name;
+  return { ...called, outer, startedMs, replayedEndMs: store.order.nextReplayedEnd(), isOptional };
 }
 
 /**

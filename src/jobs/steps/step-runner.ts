@@ -37,7 +37,7 @@ import { warnOfNull } from './events.ts';
 import { checkedItems, FanOut } from './fan-out.ts';
 import type { Outcome } from './race-branches.ts';
 import { makeParts, type Parts } from './runner-parts.ts';
-import { attemptStep, type OpenStep, recordAttempt, StepScope } from './step-attempt.ts';
+import { attemptStep, type OpenStep, openStep, recordAttempt, StepScope } from './step-attempt.ts';
 import { TxRules } from './tx-rules.ts';
 import type { Wait } from './waits.ts';
 
@@ -51,6 +51,8 @@ import type { Wait } from './waits.ts';
  * stored, and each run gets the outcomes in the same order (outcome-order.ts). Decision 0027 has
  * the reasons.
  */
+
+const LATE_CALL = 'began after its handler ended: await each step before you return';
 
 type Surroundings = Pick<Wait, 'scopes' | 'possibleLocks' | 'round'>;
 
@@ -375,15 +377,8 @@ export class StepRunner {
   }
 
   #open(request: Request, given: Pick<OpenStep, 'kind' | 'work' | 'options'>): OpenStep {
-    const { store, name, isNested } = request;
-    const startedMs = store.row('retries', name)?.atMs ?? Date.now();
-    store.history.noteStart(request.key);
-    const isOptional = isNested || given.kind === 'checkpoint' || undefined;
     const checkUse = (tx: HandlerTx): void => this.#txRules.checkUse(tx);
-    const outer = request.scopes.find((scope) => scope instanceof StepScope)?.step.name;
-    const replayedEndMs = store.order.nextReplayedEnd();
-    const own = { outer, startedMs, replayedEndMs, isOptional, checkUse };
-    return { ...request, ...given, ...own, call: this.#call };
+    return openStep({ ...request, ...given, checkUse, call: this.#call });
   }
 
   async #step(request: Request, step: OpenStep): Promise<Outcome> {
@@ -610,9 +605,6 @@ export class StepRunner {
 
   #checkOpen(what: string): void {
     this.#call.stop.signal.throwIfAborted();
-    if (this.#isClosed)
-      throw this.#keys.invalid(
-        `${what} began after its handler ended: await each step before you return`,
-      );
+    if (this.#isClosed) throw this.#keys.invalid(`${what} ${LATE_CALL}`);
   }
 }
