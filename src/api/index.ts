@@ -151,6 +151,7 @@ export type {
   StateFeed,
   Withdraw,
 } from './service.ts';
+export { PREFERS_OTHERS } from './service.ts';
 export { doubtOfLastSeq, locksWith, refusalOfRepeat, wasOfLock } from './sessions/lock-seqs.ts';
 export { isEmptyTxn, keysHashOf, markedRepeat, nameHashOf, unmarked } from './sessions/repeats.ts';
 export {

@@ -51,6 +51,13 @@ test('an unlisted leader is named with its reasons', () => {
   ]);
 });
 
+test('waiting does not help if the listed member prefers others', () => {
+  const leader = listing('a', 'b', ['b: its own list does not name it']);
+  expect(findings(leader, listing('b', 'a')).notices).toEqual([
+    expect.stringContaining('does not name it). Give all voters the same'),
+  ]);
+});
+
 test.each([
   ['1.0.0', 'without --preferred-leaders. Restart a'],
   ['0.8.0', 'without --preferred-leaders. Finish the upgrade first. Restart a'],

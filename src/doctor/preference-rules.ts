@@ -4,13 +4,13 @@ import { type Examination, listed, type Present, type Problem } from './examinat
 const FLAG = '--preferred-leaders';
 const SAME_LIST = `Give all voters the same ${FLAG}, and restart the changed ones, one by one.`;
 
-/** Finds lists by which the members hand the leadership round in a circle. */
+/** Finds lists that form a circle. No leader hands over to a member in it. */
 export function contradictoryLists(examination: Examination): readonly Problem[] {
   const circle = circleOf(votersOf(examination));
   if (circle.length === 0) return [];
   const text =
     `The lists of ${FLAG} contradict each other: ${listsText(circle)}. ` +
-    'So the leadership moves between these members again and again, and leases end late.';
+    'So no list moves the leadership to any of these members.';
   return [{ kind: 'preferred-leaders', members: namesOf(circle), text, next: SAME_LIST }];
 }
 
@@ -68,9 +68,11 @@ function unlistedLeader(examination: Examination): readonly Problem[] {
   }
   const { reasons } = status.preference;
   if (reasons.length === 0) return [];
+  const yielding = namesOf(voters.filter(prefersOthers));
+  const needsLists = listOf(leader).every((heir) => yielding.includes(heir));
   return notice(
     `No preferred member can take over yet (${oneLine(reasons.join('; '))}).`,
-    'Remove that cause, or wait. The leadership then moves by itself.',
+    needsLists ? SAME_LIST : 'Remove that cause, or wait. The leadership then moves by itself.',
   );
 }
 
@@ -80,7 +82,7 @@ function afterUpgrade(voters: readonly Present[], next: string): string {
   return versions.size > 1 ? `Finish the upgrade first. ${next}` : next;
 }
 
-/** The voters that get the leadership back after they have handed it over. */
+/** The voters to which the lists lead back. */
 function circleOf(voters: readonly Present[]): readonly Present[] {
   const heirsOf = (member: Present): readonly Present[] => {
     const list = listOf(member);
@@ -106,6 +108,11 @@ function listsText(members: readonly Present[]): string {
 /** The order of a list has no meaning. */
 function keyOf(member: Present): string {
   return listOf(member).toSorted().join();
+}
+
+function prefersOthers(member: Present): boolean {
+  const list = listOf(member);
+  return list.length > 0 && !list.includes(member.name);
 }
 
 function listOf({ status }: Present): readonly string[] {

@@ -15,6 +15,7 @@ export * from './index.ts';
 export { Member } from './member/member.ts';
 export type { MemberOptions } from './member/member-options.ts';
 export { EmptyLifeError } from './member/older-life.ts';
+export { prefersOthers } from './member/preferred-leaders.ts';
 export { shortRevision } from './member/raised-revision.ts';
 export type { ClerkSupport } from './member/service.ts';
 export { Stager } from './member/stager.ts';

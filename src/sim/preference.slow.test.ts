@@ -176,16 +176,26 @@ test.each([
   expect(await leads(m1, BACK_WITHIN_MS)).toBe(true);
 });
 
-test.each(SEEDS)('contradictory lists fail no write, and slow down (seed %i)', async (seed) => {
-  const { scene, world, members, write } = await open(seed, { m1: ['m2'], m2: ['m1'], m3: ['m1'] });
-  const stop = write(members);
-  await world.run(2 * MINUTE_MS);
-  await stop();
-  await world.run(3 * MINUTE_MS);
+test.each<Preferences>([
+  { m1: ['m2'], m2: ['m1'], m3: ['m1'] },
+  { m1: ['m3'], m2: ['m1'], m3: ['m2'] },
+])('lists that form a circle move no leader: %j', async (lists) => {
+  const { scene, world, m2, moveTo, reasons } = await open(1, lists);
+  await moveTo(m2);
   const { term } = scene;
-  await world.run(3 * MINUTE_MS);
-  expect(scene.term - term).toBeLessThanOrEqual(2);
+  await world.run(MINUTE_MS);
+  expect(scene.term).toBe(term);
+  expect(reasons()).toEqual(['m1: its own list does not name it']);
 });
+
+test.each<Preferences>([{ m3: ['m1'] }, { m1: ['m1'], m2: ['m3'], m3: ['m1', 'm2'] }])(
+  'lists that differ choose the member that stays: %j',
+  async (lists) => {
+    const { m1, m3, moveTo, leads } = await open(1, lists);
+    await moveTo(m3);
+    expect(await leads(m1, 8_000)).toBe(true);
+  },
+);
 
 test.each([
   ['m2', 'stops'],
@@ -220,7 +230,7 @@ test.each(SEEDS)('right and wrong lists keep safety and liveness (seed %i)', asy
   expect(failure).toBeNull();
 });
 
-test('leases end although five members hand over in a circle', async () => {
+test('leases end although the lists of five members form a circle', async () => {
   const { failure } = await simulate(91231470, {
     prefersLeaders: true,
     safetyMs: 20_000,

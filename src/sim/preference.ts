@@ -4,11 +4,6 @@ import { Stream } from './world/streams.ts';
 /** Each member's `--preferred-leaders`, by its name. */
 export type Preferences = Readonly<Record<string, readonly string[]>>;
 
-type Lists = Pick<Plan, 'preferences' | 'skewMax'>;
-
-/** The shortest time between two hand-overs, by the leader's clock. */
-const FIRST_WAIT_MS = 5_000;
-
 /** The ways in which an operator gives out the lists. All but the first are mistakes. */
 const LIST_KINDS = ['same', 'someMembers', 'unknownName', 'circle', 'random'] as const;
 
@@ -35,21 +30,7 @@ export function drawPreferences(
   return Object.fromEntries(names.map((name, at) => [name, listOf(at)]));
 }
 
-/** The changes of leader that the lists may cause within `spanMs`. Lists that agree cause one. */
-export function handOversMax(plan: Lists, spanMs: number): number {
-  const lists = distinctLists(plan);
-  return lists < 2 ? lists : 1 + Math.floor((spanMs * (1 + plan.skewMax)) / FIRST_WAIT_MS);
-}
-
-/**
- * How long hand-overs may keep a lease alive, because each new leader restarts its TTL. In a circle
- * of lists, each member's waits double until one outlasts the TTL. They add up to twice the last.
- */
-export function leaseDelayMs(plan: Lists, ttlMs: number): number {
-  const lists = distinctLists(plan);
-  return lists < 2 ? lists * ttlMs : lists * 4 * (ttlMs + FIRST_WAIT_MS);
-}
-
-function distinctLists({ preferences = {} }: Lists): number {
-  return new Set(Object.values(preferences).map(String).filter(Boolean)).size;
+/** The changes of leader that the lists may add. Even wrong ones choose an heir that stays. */
+export function handOversMax({ preferences }: Pick<Plan, 'preferences'>): number {
+  return preferences === undefined ? 0 : 1;
 }

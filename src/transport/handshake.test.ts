@@ -148,7 +148,10 @@ test('fields that a later version appends are skipped', () => {
     ...HELLO,
     info: { ...HELLO.info, listenPort: 2380, peerUrls: ['http://a:2380'] },
   };
-  expect(decode(Uint8Array.of(...encode(hello), 1, 2, 3))).toEqual(hello);
+  expect(decode(Uint8Array.of(...encode(hello), 2, 3))).toEqual(hello);
+  const marked = { ...hello, info: { ...hello.info, prefersOthers: true as const } };
+  expect([...encode(marked)]).toEqual([...encode(hello), 1]);
+  expect(decode(Uint8Array.of(...encode(marked), 2, 3))).toEqual(marked);
 });
 
 test('a handshake frame cut short anywhere is refused', () => {

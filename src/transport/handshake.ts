@@ -287,6 +287,9 @@ function begin(writer: ByteWriter, kind: number): void {
   writer.u32(MAGIC);
 }
 
+/** A bit of the sender's marks. */
+const PREFERS_OTHERS = 1;
+
 type Identity = Pick<Hello, 'clusterId' | 'from' | 'to' | 'incarnation' | 'info' | 'lineage'>;
 
 function encodeIdentity(writer: ByteWriter, identity: Identity): void {
@@ -297,10 +300,12 @@ function encodeIdentity(writer: ByteWriter, identity: Identity): void {
   writer.bytes(utf8Bytes(identity.info.name));
   encodeUrls(writer, identity.info.clientUrls);
   encodeLineage(writer, identity.lineage);
-  const { peerUrls, listenPort } = identity.info;
+  const { peerUrls, listenPort, prefersOthers } = identity.info;
   if (peerUrls === undefined) return;
   encodeUrls(writer, peerUrls);
-  if (listenPort !== undefined) writer.varint(listenPort);
+  if (listenPort === undefined) return;
+  writer.varint(listenPort);
+  if (prefersOthers) writer.u8(PREFERS_OTHERS);
 }
 
 function encodeUrls(writer: ByteWriter, urls: readonly string[]): void {
@@ -324,7 +329,9 @@ function decodeIdentity(reader: ByteReader): Identity {
   const lineage = reader.remaining === 0 ? FIRST_LINEAGE : decodeLineage(reader);
   const more = reader.remaining === 0 ? {} : { peerUrls: decodeUrls(reader) };
   const port = reader.remaining === 0 ? {} : { listenPort: reader.varint() };
-  return { ...ids, incarnation, info: { name, clientUrls, ...more, ...port }, lineage };
+  const marks = reader.remaining === 0 ? 0 : reader.u8();
+  const wish = (marks & PREFERS_OTHERS) !== 0 && { prefersOthers: true as const };
+  return { ...ids, incarnation, info: { name, clientUrls, ...more, ...port, ...wish }, lineage };
 }
 
 /** @throws RangeError when the info exceeds the limits of the wire or holds control characters. */

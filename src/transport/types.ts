@@ -27,6 +27,8 @@ export interface MemberInfo {
   readonly peerUrls?: readonly string[];
   /** The port at which this process listens for peers. Needs `peerUrls`; absent before 0.4.0. */
   readonly listenPort?: number;
+  /** Its own `--preferred-leaders` names only others. Needs `listenPort`; absent if not. */
+  readonly prefersOthers?: true;
 }
 
 /** Two processes that have run under one id at the same time. The addresses are for people. */

@@ -24,3 +24,8 @@ test("another member's list gives only a conditional note", () => {
 test('a move lasts if the member is listed, or no voter is', () => {
   expect([note(['a', 'c']), note(['d', 'nobody']), note([])]).toEqual([null, null, null]);
 });
+
+test('a move lasts if the listed member prefers others', () => {
+  const preference = { leaders: ['a'], reasons: ['a: its own list does not name it'] };
+  expect(undoingNote({ members }, 3n, { memberId: 3n, name: 'c', preference })).toBeNull();
+});

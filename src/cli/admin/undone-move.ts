@@ -1,3 +1,4 @@
+import { PREFERS_OTHERS } from '../../api/index.ts';
 import { type ClusterMembers, KvError, type MemberStatus } from '../../client/index.ts';
 import { type ClientFlags, callOptions, connect } from '../client-command.ts';
 import { CliError, oneLine } from '../exit.ts';
@@ -13,8 +14,10 @@ export function undoingNote(
   { memberId, name: source, preference }: Pick<MemberStatus, 'memberId' | 'name' | 'preference'>,
 ): string | null {
   const name = members.find((member) => member.memberId === leader)?.name ?? '';
-  const { leaders = [] } = preference ?? {};
-  const heirs = members.filter((each) => each.role === 'voter' && leaders.includes(each.name));
+  const { leaders = [], reasons = [] } = preference ?? {};
+  const heirs = members
+    .filter((each) => each.role === 'voter' && leaders.includes(each.name))
+    .filter((each) => !reasons.includes(`${each.name}: ${PREFERS_OTHERS}`));
   if (leaders.includes(name) || heirs.length === 0) return null;
   const condition = memberId === leader ? '' : `, if ${name} has the same list as ${source}`;
   const to = heirs.map((heir) => heir.name).join(' or ');

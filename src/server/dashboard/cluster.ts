@@ -11,6 +11,7 @@ import {
   summary,
 } from '../../doctor/index.ts';
 import type { Member } from '../member/member.ts';
+import { prefersOthers } from '../member/preferred-leaders.ts';
 import type { Survey } from './survey.ts';
 
 /** Problems that stop writes or endanger data. */
@@ -86,8 +87,11 @@ function examinationOf(member: Member, survey: Survey, nowMs: number): Examinati
 
 function rowsOf(member: Member, survey: Survey, { present, missing }: Examination): MemberRow[] {
   const committed = Math.max(...present.map(({ status }) => status.commitIndex));
-  const voters = [...present, ...missing].flatMap(({ name, role }) =>
-    role === 'voter' ? name : [],
+  const yielding = present
+    .filter(({ name, status }) => prefersOthers(status.preference?.leaders ?? [], name))
+    .map(({ name }) => name);
+  const heirs = [...present, ...missing].flatMap(({ name, role }) =>
+    role === 'voter' && !yielding.includes(name) ? name : [],
   );
   const rows = member.state.members().map(({ memberId, name, clientUrls }): MemberRow => {
     const id = memberId.toString(16);
@@ -98,7 +102,7 @@ function rowsOf(member: Member, survey: Survey, { present, missing }: Examinatio
       name: name || id,
       clientUrls,
       isPreferred: present.some(({ status }) => status.preference?.leaders.includes(name)),
-      yieldsTo: own.includes(name) ? [] : own.filter((each) => voters.includes(each)),
+      yieldsTo: own.includes(name) ? [] : own.filter((each) => heirs.includes(each)),
     };
     if (found === undefined) {
       const isJoining = missing.some((each) => each.id === id && each.role === 'joining');

@@ -233,6 +233,7 @@ function openPreference(parts: TaskParts, tasks: BackgroundTasks): PreferredLead
     members: () => roster.members,
     connectedPeers: () => transport()?.connectedPeers() ?? [],
     isDiskFull: (id) => transport()?.lineageOf(id)?.lacksRoom === true,
+    prefersOthers: (id) => transport()?.peerInfo(id)?.prefersOthers === true,
     disagreeing: () => tasks.divergence.disagreeing,
     skip: () => tasks.housekeeping.skip(),
     handOver,

@@ -19,6 +19,7 @@ import type { ServerConfig } from '../config/config.ts';
 import { ownPeerHosts } from '../config/own-hosts.ts';
 import type { Secured, SecuredPorts } from '../config/secured-ports.ts';
 import type { OpenAskLink } from '../membership/ask-terms.ts';
+import { prefersOthers } from './preferred-leaders.ts';
 
 /** How long a member may take to list the members, milliseconds. */
 const ASKED_WITHIN_MS = 3_000;
@@ -121,6 +122,7 @@ export function openPeerTransport(
         clientUrls,
         peerUrls: self?.peerUrls.slice(0, 1) ?? [],
         listenPort: listen.port,
+        ...(prefersOthers(config.preferredLeaders, config.name) && { prefersOthers: true }),
       },
     },
     lineage,

@@ -14,6 +14,7 @@ function open(names = ['a']) {
     connected: [1n, 2n],
     full: [] as bigint[],
     disagreeing: [] as bigint[],
+    yielding: [] as bigint[],
     verdict: 'keepsUp',
     accepts: true,
     entries: 0,
@@ -37,6 +38,7 @@ function open(names = ['a']) {
     members: () => ['a', 'b', 'c'].map((name, at) => ({ name, memberId: BigInt(at + 1) })),
     connectedPeers: () => facts.connected,
     isDiskFull: (id) => facts.full.includes(id),
+    prefersOthers: (id) => facts.yielding.includes(id),
     disagreeing: () => facts.disagreeing,
     skip: () => void facts.entries++,
     async handOver(mayLead) {
@@ -82,6 +84,7 @@ test.each([
   ['it has no vote', { voters: [2n, 3n] }],
   ['it does not answer', { connected: [2n] }],
   ['its disk is full', { full: [1n] }],
+  ['its own list does not name it', { yielding: [1n] }],
   ['its state differs', { disagreeing: [1n] }],
   ['its disk is slow, or it is catching up', { verdict: 'slow' }],
 ])('a member does not lead, and is the last heir, while %s', async (reason, fault) => {

@@ -1,4 +1,4 @@
-import type { MemberRecord, MemberStatus } from '../../api/index.ts';
+import { type MemberRecord, type MemberStatus, PREFERS_OTHERS } from '../../api/index.ts';
 import type { Clock, Log, Timer } from '../../io/index.ts';
 import type { MemberId } from '../../raft/index.ts';
 import type { Replica } from '../../replica/index.ts';
@@ -22,6 +22,8 @@ export interface PreferenceParts {
   readonly members: () => readonly Pick<MemberRecord, 'memberId' | 'name'>[];
   readonly connectedPeers: () => readonly MemberId[];
   readonly isDiskFull: (id: MemberId) => boolean;
+  /** Whether that member has said that its own list names only others. */
+  readonly prefersOthers: (id: MemberId) => boolean;
   /** The voters whose state differs from this member's. */
   readonly disagreeing: () => readonly MemberId[];
   /** Appends an entry that changes nothing. */
@@ -30,10 +32,18 @@ export interface PreferenceParts {
   readonly handOver: (mayLead: (id: MemberId) => boolean) => Promise<void>;
 }
 
+/** True if the member `name` gives the leadership away by its own list. */
+export function prefersOthers(list: readonly string[], name: string): boolean {
+  return list.length > 0 && !list.includes(name);
+}
+
 /**
  * Moves the leadership to the members of `--preferred-leaders`. Elections know nothing of that
  * list, so any member leads if it must. A leader that is not on its own list probes the listed
  * voters, and hands over to one that has kept up for its wait (heir-record.ts).
+ *
+ * The heir must be one that keeps the leadership. So wrong lists cannot pass it round in a circle,
+ * in which each new leader would restart the time of all leases.
  *
  * Followers keep the records too, so a new leader knows which member restarts again and again.
  */
@@ -99,7 +109,7 @@ export class PreferredLeaders {
 
   get #shouldYield(): boolean {
     const { names, name, replica } = this.#parts;
-    return !names.includes(name) && replica.status().role === 'leader';
+    return prefersOthers(names, name) && replica.status().role === 'leader';
   }
 
   #followMembers(): void {
@@ -142,6 +152,7 @@ export class PreferredLeaders {
   #obstacleOf(id: MemberId): string | null {
     const { replica, connectedPeers, isDiskFull, disagreeing } = this.#parts;
     if (!replica.confState.voters.includes(id)) return 'it has no vote';
+    if (this.#parts.prefersOthers(id)) return PREFERS_OTHERS;
     const isHeard = connectedPeers().includes(id) && replica.progressOf(id)?.isActive === true;
     if (!isHeard) return 'it does not answer';
     // An operator may have chosen this leader, so that repaired members fetch its data.

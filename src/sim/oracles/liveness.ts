@@ -1,7 +1,7 @@
 import { type Clerk, createClerk } from '../../client/index.ts';
 import { asError } from '../../lib/index.ts';
 import { SNAPSHOT_LIMITS } from '../../replica/index.ts';
-import { handOversMax, leaseDelayMs } from '../preference.ts';
+import { handOversMax } from '../preference.ts';
 import type { Stage } from '../stage.ts';
 import { Violation } from '../violation.ts';
 import type { SimMember } from '../world/sim-member.ts';
@@ -40,7 +40,6 @@ export async function proveLiveness(stage: Stage): Promise<ReadonlyMap<string, s
     throw new Violation('a majority elects a leader', `none in ${LEADER_WITHIN} timeouts`);
   }
   const leadersBefore = stage.oracle.leaders.size;
-  const ledMs = world.nowMs;
   const leftBefore = stage.fleet.former.length;
   const damagedBefore = stage.counters.get(DAMAGE_FOUND);
   await world.run(3_000);
@@ -64,8 +63,7 @@ export async function proveLiveness(stage: Stage): Promise<ReadonlyMap<string, s
   const left = stage.fleet.former.length - leftBefore;
   // A leader rightly stops when it reads a row that an earlier fault damaged.
   const damaged = stage.counters.get(DAMAGE_FOUND) - damagedBefore;
-  const preferred = handOversMax(plan, world.nowMs - ledMs);
-  if (changes > LEADER_CHANGES_MAX + 2 * left + damaged + preferred) {
+  if (changes > LEADER_CHANGES_MAX + 2 * left + damaged + handOversMax(plan)) {
     throw new Violation('leadership is stable', `${changes} leaders after the first`);
   }
   await proveClosing(stage, core);
@@ -166,8 +164,8 @@ function callersOf({ clerks, etcdClients, watchers, access }: Stage) {
 async function endLeases({ world, plan, replay }: Stage, limitMs: number): Promise<void> {
   const longestMs = Math.max(0, ...plan.holders.map(({ ttlMs }) => ttlMs));
   // Each new leader restarts their TTL.
-  const restartedMs = LEADER_CHANGES_MAX * longestMs + leaseDelayMs(plan, longestMs);
-  const lifeMs = (longestMs + restartedMs) / (1 - plan.skewMax);
+  const leaders = 1 + LEADER_CHANGES_MAX + handOversMax(plan);
+  const lifeMs = (leaders * longestMs) / (1 - plan.skewMax);
   if (await world.run(lifeMs + limitMs, () => replay.leases === 0)) return;
   throw new Violation('leases end', `${replay.leases} of them have not`);
 }

@@ -7,6 +7,7 @@ import {
   type MemberOptions,
   type Opening,
   type OpenMemberOptions,
+  prefersOthers,
   Stager,
 } from '../../server/internal.ts';
 import type { Peer, Transport, TransportHandlers } from '../../transport/index.ts';
@@ -138,17 +139,18 @@ function stagerOf(
 export function linkPeers(
   { host, member, onDefect }: Opened,
   links: { readonly handlers: TransportHandlers; readonly peers: readonly Peer[] },
-  { network, ports, planted, names, config }: MemberParts,
+  { network, ports, planted, names, config, preferences }: MemberParts,
 ): () => void {
   const { id, process } = host;
   const handlers = planted.handlers?.(links.handlers) ?? links.handlers;
   let { peers } = links;
   const endpoint: PeerEndpoint = { process, handlers, onDefect, peers };
   network.attach(id, endpoint);
-  const plain = network.transport(id, endpoint, (peer) => ({
-    name: names.get(peer) ?? '',
-    clientUrls: [`http://${names.get(peer)}:1`],
-  }));
+  const plain = network.transport(id, endpoint, (peer) => {
+    const name = names.get(peer) ?? '';
+    const wish = prefersOthers(preferences?.[name] ?? [], name) && { prefersOthers: true as const };
+    return { name, clientUrls: [`http://${names.get(peer)}:1`], ...wish };
+  });
   const greeted = new Set<MemberId>();
   const isLinked = (peer: MemberId): boolean =>
     plain.lineageOf(peer) !== null || plain.connectedPeers().includes(peer);
