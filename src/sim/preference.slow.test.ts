@@ -176,6 +176,21 @@ test.each([
   expect(await leads(m1, BACK_WITHIN_MS)).toBe(true);
 });
 
+test('a member that crashes after each 6 minutes ceases to lead', async () => {
+  const { world, m1, moveTo } = await open(1, everywhere('m1'));
+  await moveTo(m1);
+  const leads: boolean[] = [];
+  // The short lives only hasten the growth of the wait.
+  for (const upS of [10, 10, 15, 25, 45, 85, 165, 360, 360]) {
+    await world.run(upS * 1_000);
+    leads.push(m1.isLeader);
+    m1.crash({ type: 'kill' });
+    await world.run(1_500);
+    m1.start();
+  }
+  expect(leads.slice(-2)).toEqual([true, false]);
+});
+
 test.each<Preferences>([
   { m1: ['m2'], m2: ['m1'], m3: ['m1'] },
   { m1: ['m3'], m2: ['m1'], m3: ['m2'] },

@@ -1,8 +1,6 @@
 /** A preferred member must keep up for this long before it gets the leadership. */
 const FIRST_WAIT_MS = 5_000;
-/** So the longest wait is 320 s. */
-const DOUBLINGS_MAX = 6;
-/** A member that has had no failure for this long starts with the first wait again. */
+/** After this long without a failure, the first wait holds again. So no wait is longer. */
 const FORGIVEN_MS = 15 * 60_000;
 /** Slow time costs this multiple. A hiccup then only delays a member, but frequent ones bar it. */
 const SLOW_WEIGHT = 4;
@@ -41,7 +39,7 @@ export class HeirRecord {
   }
 
   get #waitMs(): number {
-    return FIRST_WAIT_MS * 2 ** Math.max(0, this.#failures - 1);
+    return Math.min(FIRST_WAIT_MS * 2 ** Math.max(0, this.#failures - 1), FORGIVEN_MS);
   }
 
   /** Call it regularly while the member is connected. */
@@ -57,8 +55,7 @@ export class HeirRecord {
   noteFailure(nowMs: number): void {
     this.discardProbes();
     if (this.#sinceMs === null) return;
-    const hasOutlasted = nowMs - this.#sinceMs >= this.#waitMs;
-    if (hasOutlasted) this.#failures = Math.min(this.#failures + 1, DOUBLINGS_MAX + 1);
+    if (nowMs - this.#sinceMs >= this.#waitMs) this.#failures++;
     this.#sinceMs = nowMs;
   }
 

@@ -53,10 +53,10 @@ function open(names = ['a']) {
       clock.advance(LOOK_MS);
     }
   };
-  /** The whole seconds until another member leads, but at most 400. */
+  /** The whole seconds until another member leads, but at most 1,000. */
   const waitS = async (): Promise<number> => {
     let seconds = 0;
-    for (; seconds < 400 && facts.leader === 3n; seconds++) await pass(1_000);
+    for (; seconds < 1_000 && facts.leader === 3n; seconds++) await pass(1_000);
     return seconds - 1;
   };
   /** Member a is down for a second, and c takes over. */
@@ -109,17 +109,16 @@ test('a disk that is slow a third of the time never leads', async () => {
   expect(facts.attempts).toBe(0);
 });
 
-test('repeated crashes double the wait up to 320 s, and 15 quiet minutes reset it', async () => {
-  const { pass, waitS, crash } = open();
+test('repeated crashes double the wait, until 15 quiet minutes reset it', async () => {
+  const { waitS, crash } = open();
   await waitS();
   const waits: number[] = [];
-  for (let round = 0; round < 8; round++) {
+  for (let round = 0; round < 9; round++) {
     await crash();
     waits.push(await waitS());
   }
-  await pass(15 * 60_000);
   await crash();
-  expect([...waits, await waitS()]).toEqual([5, 10, 20, 40, 80, 160, 320, 320, 5]);
+  expect([...waits, await waitS()]).toEqual([5, 10, 20, 40, 80, 160, 320, 640, 900, 5]);
 });
 
 test('failed hand-overs become rarer', async () => {
