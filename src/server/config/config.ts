@@ -20,6 +20,7 @@ import { IPV4_LOOPBACK, isAnyHost, isLoopback, localhostAddress } from '../setti
 import { bindAddress, isPeerUrl, parseUrl, type UrlAddress } from '../settings/url.ts';
 import type { AutoCompactionPolicy } from '../upkeep/ages.ts';
 import { withExclusivePorts } from './exclusive-ports.ts';
+import { checkPreferred } from './preferred-names.ts';
 import { type AccessConfig, accessWarnings, resolveAccess } from './token-settings.ts';
 
 /** A checked configuration: ids derived, defaults filled in, addresses parsed. */
@@ -166,6 +167,7 @@ export function resolveConfig(
       ...warnings,
       ...undialable('--advertise-client-urls', options.advertiseClientUrls ?? []),
       ...accessWarnings(access),
+      ...checkPreferred(filled.preferredLeaders, members),
     ],
   };
 }

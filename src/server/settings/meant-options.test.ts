@@ -40,7 +40,8 @@ test.each([
   [{ clientTls: true }, 'clientTls: expected an object'],
   [{ initialCluster: 'a=http://127.0.0.1:1' }, 'initialCluster: expected [{ name, peerUrls'],
   [{ dataDir: { path: 'data' } }, 'dataDir: expected a path'],
-  [{ listenClientUrls: [2379] }, 'listenClientUrls: expected a list of strings'],
+  [{ listenClientUrls: [2379] }, 'listenClientUrls[0]: expected a string, got 2379'],
+  [{ listenClientUrls: 2379 }, 'listenClientUrls: expected a list of strings'],
   [{ electionTimeoutMs: '1s' }, 'electionTimeoutMs: expected a number'],
   [{ dashboard: 'off' }, 'dashboard: expected true or false'],
 ])('%j is refused', (options, said) => {

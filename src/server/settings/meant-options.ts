@@ -7,6 +7,7 @@ import {
   problemOf,
   type Rule,
   type Rules,
+  STRING,
   screenOptions,
 } from '../../io/index.ts';
 import { OPTION_ROWS } from './derived.ts';
@@ -54,7 +55,7 @@ const RULES: Rules<Pick<ServerOptions, 'dataDir' | 'founding' | 'initialCluster'
 };
 const LIST: Rule = {
   expected: 'a list of strings, or one string with commas',
-  accepts: (value) => Array.isArray(value) && value.every((item) => typeof item === 'string'),
+  accepts: Array.isArray,
 };
 const NUMBER: Rule = {
   expected: 'a number without a unit',
@@ -111,7 +112,7 @@ function shaped<T extends object>(given: T, section: Section | null): T {
 function inShape(what: string, value: unknown, shape: Shape): unknown {
   switch (shape) {
     case 'list':
-      return checked(what, typeof value === 'string' ? itemsOf(value) : value, LIST);
+      return listIn(what, typeof value === 'string' ? itemsOf(value) : value);
     case 'number':
       return checked(what, numberIn(value), NUMBER);
     case 'boolean':
@@ -119,6 +120,12 @@ function inShape(what: string, value: unknown, shape: Shape): unknown {
     case undefined:
       return value;
   }
+}
+
+function listIn(what: string, value: unknown): unknown {
+  checked(what, value, LIST);
+  (value as unknown[]).forEach((item, at) => void checked(`${what}[${at}]`, item, STRING));
+  return value;
 }
 
 /** A URL with a login stays whole, so that its refusal can hide a password with a comma. */

@@ -1,0 +1,28 @@
+import { withoutLogin } from '../../lib/index.ts';
+import { problemOfName } from '../membership/membership.ts';
+import { ConfigError } from '../settings/options.ts';
+
+const FLAG = '--preferred-leaders';
+const ADVICE = 'give the --name of each member, with commas between them';
+
+/** A member may have such a name, but a URL or a wrong separator is far more likely. */
+const UNLIKELY = /;|:\/\//;
+
+/**
+ * Returns the warnings about a list. Other unknown names may be those of future members.
+ * @throws ConfigError for a name that no member can have.
+ */
+export function checkPreferred(
+  names: readonly string[],
+  members: readonly { readonly name: string }[],
+): string[] {
+  return names.flatMap((name) => {
+    const shown = withoutLogin(name);
+    if (problemOfName(name) !== null) {
+      const problem = problemOfName(shown) ?? `'${shown}' is not a member name`;
+      throw new ConfigError(`${FLAG}: ${problem}: ${ADVICE}`);
+    }
+    if (!UNLIKELY.test(name) || members.some((member) => member.name === name)) return [];
+    return [`${FLAG}: no member is called '${shown}': ${ADVICE}`];
+  });
+}
