@@ -67,7 +67,7 @@ test("the first workflow of the manual has the options of its producer's process
   expect(await adding.code).toBe(0);
   const orders = queue(await member.clerk(), 'orders');
   const timeline = async () => (await orders.inspect('order-7'))?.timeline;
-  await expect.poll(timeline).toMatchObject([{ name: 'charge' }, { name: 'paid' }]);
+  await expect.poll(timeline).toMatchObject([{ name: 'approved' }]);
   await orders.cancel('order-7');
-  expect(await timeline()).toHaveLength(2);
+  expect(await timeline()).toHaveLength(1);
 });

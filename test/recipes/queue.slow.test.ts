@@ -187,6 +187,8 @@ test('this build writes format 1', async () => {
     // These optional fields are younger than the fixture. format-1-replay.json has them.
     .replace(/,\s+"seenPosition": \d+,\s+"isAdded": false/g, '')
     .replace(/,\s+"openCalls": \{[^}]*\}/g, '')
+    // The time of an error is younger than all fixtures.
+    .replace(/,\s+"errorMs": \d+/g, '')
     .replace(/\d{13}(?=[,/\n])(?<=[ /]0{0,2}\d{13})/g, '1700000000000');
   await expect(`${text}\n`).toMatchFileSnapshot(WITH_STEPS);
 });

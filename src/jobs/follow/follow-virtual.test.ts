@@ -41,7 +41,7 @@ slow('followJob gives each different status once, and ends with the job', () =>
       },
       { onError() {} },
     );
-    const retrying = { state: 'pending', attempts: 1, error: '503' };
+    const retrying = { state: 'pending', attempts: 1, error: '503', progress: 2 };
     const done = { state: 'done', attempts: 2, result: 'result' };
     const reports = (status: object) => [1, 2].map((progress) => ({ ...status, progress }));
     expect(await statuses).toEqual([NEW, ...reports(NEW), retrying, ...reports(retrying), done]);

@@ -1,5 +1,5 @@
-import { beforeEach, vi } from 'vitest';
 import type { Clerk } from '../../client/index.ts';
+import { collectFirstWarnings } from '../../io/testing/warnings.ts';
 import {
   type JobHandler,
   type JobHandlers,
@@ -26,17 +26,13 @@ export interface Scene {
   readonly end: (id?: string) => Promise<unknown>;
 }
 
-/** Returns a function that gives the present test's process warnings. */
+/** Returns a function that gives the present test's process warnings, one on each line. */
 export function collectWarnings(): () => string {
-  let warnings = '';
-  beforeEach(() => {
-    warnings = '';
-    const warned = vi.spyOn(process, 'emitWarning').mockImplementation((said) => {
-      warnings += `${said}\n`;
-    });
-    return () => warned.mockRestore();
-  });
-  return () => warnings;
+  const warnings = collectFirstWarnings();
+  return () =>
+    warnings()
+      .map((said) => `${said}\n`)
+      .join('');
 }
 
 export function withQueue(body: (scene: Scene) => Promise<void>): Promise<void> {
