@@ -35,6 +35,8 @@ export interface OwnCopy extends Content {
   readonly needsRebuild: boolean;
   /** The log is damaged or missing after `end`. */
   readonly isCut: boolean;
+  /** The log has no entry, so no member has run on it. */
+  readonly isLogEmpty: boolean;
   /** It had lost its data, and has not caught up. */
   readonly isRefilling: boolean;
   /** The cluster has had a continuous backup. */

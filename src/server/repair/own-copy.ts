@@ -91,6 +91,7 @@ export async function readOwnCopy(stopped: Stopped, checksRows: boolean): Promis
       isOutvoted: isOutvoted(damage) && !needsRebuild,
       needsRebuild,
       isCut: salvage.damage !== null || !isLogUsable,
+      isLogEmpty: salvage.outline.entries.length === 0,
       isRefilling: isCatchingUp(salvage.rejoinFloorTerm, term),
       expectsBackup: new StateView(state.store, machine).archivedUntilMs() !== null,
     };

@@ -26,6 +26,7 @@ function own(changes: Partial<OwnCopy> = {}): RepairFacts['own'] {
   const rest = {
     isOutvoted: false,
     finding: null,
+    isLogEmpty: false,
     isRefilling: false,
     expectsBackup: false,
     revision: 9,
@@ -278,9 +279,18 @@ test.each<[string, Partial<OwnCopy>, Peer]>([
 
 test.each([
   own({ voters: [1n], finding: 'diverged' }),
+  own({ voters: [1n], finding: 'olderCopy' }),
   { ...own({ voters: [1n], isCut: true }), isListInDoubt: true },
 ])('a directory that may not name its peers begins no cluster unasked (%#)', (directory) => {
   const found = { ...EMPTY, own: directory, peers: [] };
   expect(planRepair(found)).toMatchObject({ obstacle: 'unlisted' });
   expect(planRepair(found, { from: 'a' })).toEqual({ type: 'recover' });
 });
+
+test.each([{ isCut: true }, { isLogEmpty: true }])(
+  'the interrupted repair of a sole member is repeated unasked: %o',
+  (flaws) => {
+    const directory = own({ voters: [1n], finding: 'olderCopy', ...flaws });
+    expect(planRepair({ ...EMPTY, own: directory, peers: [] })).toEqual({ type: 'recover' });
+  },
+);

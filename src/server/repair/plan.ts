@@ -99,9 +99,10 @@ export function planRepair(facts: RepairFacts, choice: RepairChoice = {}): Repai
 
 /** True if a majority may run that this command cannot ask. */
 function mayHaveOthers({ own, peers }: RepairFacts): boolean {
-  const { finding = null, isCut = false } = own.type === 'copy' ? own.copy : {};
-  // Only a peer causes a finding, except that an interrupted repair marks a log that it cuts.
-  const hasMetPeer = finding === 'diverged' || (finding === 'olderCopy' && !isCut);
+  const { finding = null, isCut = false, isLogEmpty = false } = own.type === 'copy' ? own.copy : {};
+  // Only a peer causes a finding, except that a repair marks a damaged log, and then replaces it.
+  const isInterrupted = isCut || isLogEmpty;
+  const hasMetPeer = finding === 'diverged' || (finding === 'olderCopy' && !isInterrupted);
   return peers.length === 0 && (hasMetPeer || own.isListInDoubt === true);
 }
 
