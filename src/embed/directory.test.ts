@@ -1,4 +1,4 @@
-import { mkdirSync } from 'node:fs';
+import { cpSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, onTestFinished, test, vi } from 'vitest';
@@ -50,4 +50,17 @@ test('an empty member does not ask a caller of another cluster for the members',
   });
   await expect(start('a')).rejects.toThrow('the search has ended');
   expect(asked.mock.calls).toMatchObject([[{}, { port: 2 }]]);
+});
+
+test('a member refuses the machine of another founding, whose terms are the same', async () => {
+  const { start, dirOf } = await cluster(['a']);
+  for (const [name, commands] of [
+    ['other', [1]],
+    ['a', [2, 3, 4]],
+  ] as const) {
+    await using replica = await start('a', { dataDir: dirOf(name) });
+    for (const command of commands) await replica.execute(command);
+  }
+  cpSync(`${dirOf('other')}/machine`, `${dirOf('a')}/machine`, { recursive: true });
+  await expect(start('a')).rejects.toThrow('do not belong together');
 });

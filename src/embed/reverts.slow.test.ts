@@ -88,16 +88,3 @@ test('a replica starts after a crash in a snapshot of a build before 0.4.0', asy
   cpSync(earlier, `${log}/wal`, { recursive: true });
   expect(await itemsOf(await start('a'))).toEqual([1, 2]);
 });
-
-test('a replica refuses the machine of another founding, whose terms are the same', async () => {
-  const { start, dirOf } = await cluster(['a'], FAST);
-  for (const [name, commands] of [
-    ['other', [1]],
-    ['a', [2, 3, 4]],
-  ] as const) {
-    await using replica = await start('a', { dataDir: dirOf(name) });
-    for (const command of commands) await replica.execute(command, PATIENT);
-  }
-  cpSync(`${dirOf('other')}/machine`, `${dirOf('a')}/machine`, { recursive: true });
-  await expect(start('a')).rejects.toThrow('do not belong together');
-});

@@ -219,10 +219,19 @@ function snapshotOf(terms: readonly number[], { term = 3, forgotten = 0 } = {}):
   return { type: 'installSnapshot', from: 2n, to: 1n, term, snapshot, termStarts };
 }
 
-function openCore(skippedTerms: number): Raft {
+test('a sole voter skips terms in each election, because its cluster may have grown', () => {
+  const raft = openCore(100, conf([1n], [2n]));
+  raft.campaign();
+  raft.step(heartbeatReply({ term: raft.term + 1 }));
+  const heard = raft.term;
+  raft.campaign();
+  expect(raft.term).toBeGreaterThan(heard + 100);
+});
+
+function openCore(skippedTerms: number, members = confState): Raft {
   return new Raft({
     id: 1n,
-    confState,
+    confState: members,
     hardState: { term: 1, vote: null, commitIndex: 0 },
     snapshot: null,
     entries: entries([1, 1]),

@@ -3,10 +3,11 @@ import type { Message } from '../raft/index.ts';
 import { ELECTION_TICKS, heartbeat, preVote, Solo } from '../raft/testing/solo.ts';
 import { checkLaterVoter } from './later-voter.ts';
 
-/** Member 2 sends the message to a sole voter that leads. */
-function stops(message: Message, { isNewcomer = true, lag = 0 } = {}): boolean {
-  const solo = new Solo({ voters: [1n] });
-  solo.tick(2 * ELECTION_TICKS);
+/** Member 2 sends the message to a leader. */
+function stops(message: Message, { isNewcomer = true, lag = 0, voters = [1n] } = {}): boolean {
+  const solo = new Solo({ voters });
+  if (voters.length === 1) solo.tick(2 * ELECTION_TICKS);
+  else solo.becomeSettledLeader();
   try {
     checkLaterVoter(message, solo.raft, solo.raft.commitIndex - lag, () => isNewcomer);
     return false;
@@ -28,4 +29,8 @@ test('it does not for a removed member, a question for its term, or a pending li
   expect(stops(campaign, { isNewcomer: false })).toBe(false);
   expect(stops(preVote({ term: 0 }))).toBe(false);
   expect(stops(campaign, { lag: 1 })).toBe(false);
+});
+
+test('one of several voters does not, because the cluster may have grown without it', () => {
+  expect(stops(preVote({ term: 1 }), { voters: [1n, 3n] })).toBe(false);
 });

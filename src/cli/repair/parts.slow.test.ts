@@ -122,22 +122,6 @@ test('one of two refuses such a state, and a repair does not keep it unasked', a
   expect(await valueAt('a')).toBe('12');
 });
 
-test('a state of another founding is refused, although its terms are the same', async () => {
-  await found('a');
-  await members.stop('a');
-  copy('a', 'other');
-  await members.loseDisk('a');
-  await start('a');
-  await putMany('real');
-  await members.stop('a');
-  copy('a', 'real');
-  copy('other', 'a', 'state');
-  await expect(start('a')).rejects.toThrow(/do not belong together.*another life/);
-  copy('real', 'a', 'state');
-  await start('a');
-  expect(await members.use((clerk) => clerk.get('key-0'))).toBe('real');
-});
-
 test.each(['abc', 'ab'])('a founder from before %s stops, and keeps its data', async (names) => {
   await found('a');
   await members.stop('a');

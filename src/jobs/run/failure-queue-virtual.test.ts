@@ -187,7 +187,7 @@ test('work refuses a failureQueue that is its own queue, or no name', () =>
     await expect(start('\ud800')).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' });
   }));
 
-slow('a worker without the option adds no job, and the other workers warn of it', () =>
+test('a worker without the option adds no job, and the other workers warn of it', () =>
   withJob(async ({ clerk, jobs, work, end }) => {
     const stopOld = work(down, { attempts: 1, onError() {} });
     await end();
@@ -202,5 +202,4 @@ slow('a worker without the option adds no job, and the other workers warn of it'
     work(down);
     await sleep(10 * 60_000);
     expect(warnings()).toMatch(/^queue "q": work: a worker in ".*" has no failureQueue.*\n$/);
-  }),
-);
+  }));

@@ -1,7 +1,8 @@
 import { expect, test } from 'vitest';
 import type { MemberRecord } from '../../api/index.ts';
 import type { Members } from '../../kv/index.ts';
-import type { Transport } from '../../transport/index.ts';
+import { conf } from '../../raft/testing/solo.ts';
+import type { Lineage, Transport } from '../../transport/index.ts';
 import { Roster } from './roster.ts';
 
 const record = (memberId: bigint): MemberRecord => ({
@@ -60,4 +61,19 @@ test('a successor that the state does not know yet names the voter at its addres
     onRemoved: () => {},
   });
   expect(roster.told.members.map(({ replaces }) => replaces)).toEqual([null, null, 2n, null]);
+});
+
+test('a newcomer is in this life of the cluster, and has never been a member', () => {
+  const known: Members = { firstVoters: [1n], members: [1n, 2n].map(record), removed: [3n] };
+  const roster = new Roster({
+    ...{ clusterId: 7n, memberId: 1n, confState: conf([1n]) },
+    known: () => known,
+    first: known.members,
+    onChange: () => {},
+    onRemoved: () => {},
+  });
+  const isNew = (memberId: bigint, id: string): boolean =>
+    roster.isNewcomer(memberId, 'ours', { life: { id } } as Lineage);
+  expect([2n, 3n, 4n].map((memberId) => isNew(memberId, 'ours'))).toEqual([false, false, true]);
+  expect(isNew(4n, 'another')).toBe(false);
 });

@@ -4,13 +4,14 @@ import { memoryDisk, silentLog } from '../../io/index.ts';
 import { ManualClock } from '../../io/testing/manual-clock.ts';
 import { slow } from '../../io/testing/tiers.ts';
 import type { Message } from '../../raft/index.ts';
-import { memoryEngines } from '../../store/index.ts';
+import { writeDamage } from '../../store/damage-file.ts';
+import { memoryEngines, StoreError } from '../../store/index.ts';
 import { CALLED_WITHIN_MS } from '../../transport/index.ts';
 import { seededRandom } from '../../transport/testing/index.ts';
 import { openMember } from './rejoin.ts';
 
-/** Member 1 of three starts with an empty directory. The test speaks for the other two. */
-function startEmpty() {
+/** Member 1 of three starts, by default with an empty directory. The test speaks for the others. */
+function start({ disk, engines } = { disk: memoryDisk(), engines: memoryEngines() }) {
   const clock = new ManualClock();
   const floors: unknown[] = [];
   const seen = { floors, isOpen: false, isAsking: false };
@@ -27,11 +28,11 @@ function startEmpty() {
       },
       io: {
         clock,
-        disk: memoryDisk(),
+        disk,
         random: seededRandom(1),
         log: { ...silentLog, warn: (_, fields) => void floors.push(fields?.['floorTerm']) },
       },
-      engines: memoryEngines(),
+      engines,
       clientUrls: () => [],
       openLink: async (onMessage) => {
         receive = onMessage;
@@ -66,7 +67,7 @@ function startEmpty() {
 }
 
 slow('a term heard just after "the cluster is new" makes the member wait for a floor', async () => {
-  const { seen, pass, asks, runs, close } = startEmpty();
+  const { seen, pass, asks, runs, close } = start();
   await pass(CALLED_WITHIN_MS + 100);
   expect(seen.isAsking).toBe(true);
   asks(2n);
@@ -82,7 +83,7 @@ slow('a term heard just after "the cluster is new" makes the member wait for a f
 });
 
 test('a majority that starts together begins a new cluster without a floor', async () => {
-  const { seen, pass, asks, close } = startEmpty();
+  const { seen, pass, asks, close } = start();
   await pass(300);
   asks(2n);
   await pass(200);
@@ -90,5 +91,23 @@ test('a majority that starts together begins a new cluster without a floor', asy
   expect(seen.isOpen).toBe(false);
   await pass(CALLED_WITHIN_MS);
   expect(seen).toMatchObject({ isOpen: true, floors: [] });
+  await close();
+});
+
+test('a member whose state was outvoted does not rebuild it from its own log', async () => {
+  const files = { disk: memoryDisk(), engines: memoryEngines() };
+  const first = start(files);
+  await first.pass(300);
+  first.asks(2n);
+  await first.pass(CALLED_WITHIN_MS + 200);
+  await first.close();
+  const finding = new StoreError('CORRUPT', 'its state differs from that of a majority');
+  await writeDamage({ ...files, directory: 'a/state' }, 1, finding);
+  const { seen, pass, runs, close } = start(files);
+  await pass(200);
+  expect(seen).toMatchObject({ isAsking: true, isOpen: false });
+  for (const peer of [2n, 3n]) runs(peer, 7);
+  await pass(CALLED_WITHIN_MS);
+  expect(seen.floors).toContain(7);
   await close();
 });

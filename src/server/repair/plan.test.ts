@@ -294,3 +294,9 @@ test.each([{ isCut: true }, { isLogEmpty: true }])(
     expect(planRepair({ ...EMPTY, own: directory, peers: [] })).toEqual({ type: 'recover' });
   },
 );
+
+test('a directory whose list does not fit its log is not left to vote', () => {
+  const mixed = { ...LOST, own: own({ mismatch: { part: 'list', reason: '' } }) };
+  expect(planRepair({ ...mixed, peers: WELL }).type).toBe('refill');
+  expect(planRepair({ ...mixed, peers: [runs('b'), silent('c')] }).type).toBe('blocked');
+});
