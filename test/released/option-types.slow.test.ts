@@ -191,6 +191,7 @@ test('the options of a batch give the type of items that have none, as on 0.8.0'
     import { batch, type BatchOptions } from ${JSON.stringify(PATHS[NAMES.indexOf('recipes')])};
     type Row = { id: string };
     declare const clerk: Clerk, options: BatchOptions<Row>;
+    batch(clerk, 'b', new Map<string, Row>(), () => {}, { itemKey: ([, ...rest]) => rest[0].id });
     ${call('options')};
     ${call('{ itemKey: (row: Row) => row.id }')};`);
   const errors = program.getSemanticDiagnostics(program.getSourceFile(FILE));

@@ -137,7 +137,7 @@ export function jobText(job: JobDetails & ParentProgress): string {
   );
   const facts = {
     ...factsOf(job, word),
-    'time of error': job.errorAt?.toJSON(),
+    'error at': job.errorAt?.toJSON(),
     'error fields': json(job.errorFields ?? undefined),
     'failed steps': steps.join(', '),
     'open waits': job.waits.map(({ kind, name }) => `${word(kind)} ${word(name)}`).join(', '),

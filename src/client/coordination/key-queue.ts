@@ -244,7 +244,9 @@ function untilMove(
     // A predecessor that has died wakes nobody, so each report of progress causes a look too.
     return untilChange(clerk, { ...watched, span: before.key, progress: true }, () => true);
   }
-  const span = permits === 1 && before !== undefined ? before.key : { prefix: `${name}/` };
+  // Another key may outlast the holder whose lease it shares, and then needs a warning.
+  const isNext = permits === 1 && before !== undefined && isContender(before);
+  const span = isNext ? before.key : { prefix: `${name}/` };
   return untilChange(clerk, { ...watched, span }, (events) =>
     events.some((event) => event.type === 'delete' || event.entry.lease === undefined),
   );
@@ -269,6 +271,9 @@ async function read(
     const why = 'has no lease, so it would block this lock or election for ever';
     throw new KvError('INVALID_ARGUMENT', `${key} ${why}: ${advice}`);
   }
+  // A holder's note on the lease of its lock delays nobody while that holder is there.
+  const sibling = `${name}/${(stranger.lease ?? 0n).toString(16)}`;
+  if ((await clerk.range(sibling, sorted)).entries.length > 0) return found;
   // An error would stop a program that gets its lock once that key has expired.
   const why = 'is no lock, but blocks this lock or election until it expires';
   warnOnce('QUORATE_LOCK_NAME', `${key} ${why}: ${advice}`);

@@ -113,3 +113,17 @@ test("the keys of etcd's clients and of an inner name are contenders", async () 
     await world.runThoroughly(clerk.put(`a/${key}`, '', { lease }));
   expect([await world.runThoroughly(clerk.tryLock('a')), warnings()]).toEqual([null, []]);
 });
+
+test.each([
+  ['revoke', 0],
+  ['release', 1],
+] as const)("a holder's note on its lease warns only if it outlasts a %s", async (end, count) => {
+  const { world, clerk, hold, wait, run } = await scene();
+  const lease = await world.runThoroughly(clerk.lease({ ttlMs: MINUTE_MS }));
+  const lock = await world.runThoroughly(clerk.lock('a', { lease }));
+  await world.runThoroughly(clerk.put('a/owner', 'ann', { lease: lease.id }));
+  const ended = wait(0.1).then<unknown>(() => (end === 'revoke' ? lease.revoke() : lock.release()));
+  const waiter = hold('lock', 'a', () => wait(0));
+  await run(0.2, waiter, ended);
+  expect(warnings()).toHaveLength(count);
+});

@@ -151,7 +151,10 @@ export function rescheduleJob(
     const losers = losersOf(rows.races);
     const own = waits.filter((wait) => !losers.has(SECTIONS[wait.section] + wait.name));
     const hasSleep = own.some(({ section }) => section === 'steps');
-    if (sleep === undefined && hasSleep && !own.some((wait) => wait === moved)) onMissedSleep?.();
+    const isMissed = hasSleep && !own.some((wait) => wait === moved);
+    // A job in its backoff waits for none of its sleeps. A delay of 0 may only be meant to wake it.
+    const isWaiting = mark !== null || 'name' in reason || job.waitsFor !== undefined;
+    if (sleep === undefined && delayMs > 0 && isWaiting && isMissed) onMissedSleep?.();
     if (moved !== undefined) {
       const others = waits.flatMap((wait) => (wait === moved ? [] : (wait.row.dueMs ?? [])));
       const { createRevision: _, ...row } = moved.row;

@@ -282,7 +282,7 @@ export async function inspectJob(
   return {
     ...(missing === null ? shown : { ...undated, ...missing }),
     ...(isRunning && { waitsFor: eventsOfWideRun(timeline) }),
-    progress: status.state === 'done' ? undefined : status.progress,
+    progress: status.state === 'pending' ? status.progress : failure?.progress,
     worker,
     timeline,
     waits: waitsOf(shown, timeline),

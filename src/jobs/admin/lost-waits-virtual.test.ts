@@ -59,19 +59,18 @@ test('a race whose branch may hide the deadline has no losers beside it', () =>
 test('a job that awaits only a loser waits for it', () =>
   expectShown((_, deadline) => deadline, { hours: 1, sleep: 'deadline', waits: lost, lost }));
 
-// The warning comes once in a process, so the case without it is first.
-test.each<[string, Rest, RegExp]>([
-  ['no other sleep', (run) => run.waitFor('signed', { timeoutMs: 60_000 }), /^$/],
-  [
-    'an older sleep',
-    async (run) => {
-      const limit = run.sleep('limit', 7 * HOUR_MS);
-      await run.step('ask', () => 1);
-      await race(run, 'second', { limit, signed: run.waitFor('signed') });
-    },
-    /has not moved/,
-  ],
-])('reschedule beside a lost deadline and %s warns only of a miss', (_, rest, warning) =>
+const besideOlderSleep: Rest = async (run) => {
+  const limit = run.sleep('limit', 7 * HOUR_MS);
+  await run.step('ask', () => 1);
+  await race(run, 'second', { limit, signed: run.waitFor('signed') });
+};
+
+// The warning comes once in a process, so the cases without it are first.
+test.each<[string, number, Rest, RegExp]>([
+  ['no other sleep', 1, (run) => run.waitFor('signed', { timeoutMs: 60_000 }), /^$/],
+  ['an older sleep', 0, besideOlderSleep, /^$/],
+  ['an older sleep', 1, besideOlderSleep, /has not moved/],
+])('reschedule beside a lost deadline and %s, by %i ms', (_, delayMs, rest, warning) =>
   withJob(async ({ work, jobs }) => {
     const handler = workflow(async (_, run) => {
       const deadline = run.sleep('deadline', HOUR_MS);
@@ -79,7 +78,7 @@ test.each<[string, Rest, RegExp]>([
       await rest(run, deadline);
     });
     work(handler, { leaseTtlMs: HOUR_MS });
-    await wait(2_000).then(() => jobs.reschedule('a', 0));
+    await wait(2_000).then(() => jobs.reschedule('a', delayMs));
     expect((await wait(2_000).then(() => jobs.inspect('a')))?.waitsFor).toEqual(['signed']);
     expect(warnings()).toMatch(warning);
   }),

@@ -64,6 +64,8 @@ export interface StoredJob {
   readonly rechecks?: number | undefined;
   /** The last report of the runs that have ended. The status has that of the present run. */
   readonly progress?: unknown;
+  /** The last run has failed after a report, so the next one may report from its start. */
+  readonly isProgressOld?: true | undefined;
   readonly keepHistory?: true | undefined;
   /** The span of the `add`, as `TRACE-SPAN-FLAGS`. */
   readonly trace?: string | undefined;
@@ -206,13 +208,7 @@ export type JobStatus<Result = unknown> = {
       readonly progress?: unknown;
     }
   | { readonly state: 'done'; readonly attempts: number; readonly result: Result }
-  | {
-      readonly state: 'failed';
-      readonly attempts: number;
-      readonly error: string;
-      /** The last report. */
-      readonly progress?: unknown;
-    }
+  | { readonly state: 'failed'; readonly attempts: number; readonly error: string }
 );
 
 /** The jobs that were taken up to a wall time. */
@@ -316,7 +312,7 @@ export function pendingStatus(job: StoredJob, order: string): string {
 }
 
 export function failedStatus(job: StoredFailure): string {
-  return encode({ state: 'failed', ...countsOf(job), error: job.error, progress: job.progress });
+  return encode({ state: 'failed', ...countsOf(job), error: job.error });
 }
 
 /** The value of `id/ID` that fits a job's key. @throws KvError as `jobOf`. */

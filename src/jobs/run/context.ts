@@ -100,8 +100,9 @@ export interface JobRun<D extends ValueAs = 'text'> {
   /** Larger for each later attempt, and for each later job of the group. */
   readonly fencingToken: number;
   /**
-   * Stores a JSON value of up to 4 KiB for `status` and `inspect`, until the job is done. A replay
-   * does not store the reports of earlier runs again. It need not be awaited.
+   * Stores a JSON value of up to 4 KiB for `status` and `inspect`, until the job ends. `inspect`
+   * also has it for a failed job. A replay does not store the reports of earlier runs again. It
+   * need not be awaited.
    */
   readonly progress: (value: unknown) => Promise<void>;
   /**

@@ -208,6 +208,7 @@ export async function recordError(
     errorMs: Date.now(),
     error: text,
     hasSeparateData: data.hasSeparateData,
+    isProgressOld: job.progress !== undefined || undefined,
   };
   const failedSteps = steps.length > 0 ? steps : undefined;
   const move = hasFailed

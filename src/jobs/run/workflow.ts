@@ -11,8 +11,8 @@ export const WORKFLOW = Symbol.for('quorate.workflow');
 /**
  * Gives a handler the defaults that a workflow needs: `removedSteps: 'any'`, `nullAsUndefined`,
  * `freeSlotInBackoff` and `separateData`. An explicit `false` wins, and the worker's other handlers
- * keep their options. Use `race` in such a handler, and not `Promise.race`. See
- * docs/manual/WORKFLOWS.md.
+ * keep their options. Use `race` in such a handler, and not `Promise.race`. Its losers begin no
+ * attempt after the handler has returned. See docs/manual/WORKFLOWS.md.
  * @throws KvError INVALID_ARGUMENT if `handler` is no function.
  * @example
  * jobs.work(workflow(async (job, { waitFor }) => {

@@ -28,7 +28,7 @@ export class Admission {
   usesSteps = false;
   /** True after the handler has returned or thrown. */
   hasReturned = false;
-  /** True if the handler has returned while a branch of `race` could still begin attempts. */
+  /** True if a `workflow` has returned while a branch of `race` could still begin attempts. */
   hasLeftBranch = false;
   /** Calls that wait for a slot or for the rate. That time is not the handler's. */
   waiting = 0;

@@ -48,6 +48,16 @@ test('a loser is not retried beside a long step, but the last call of the handle
     expect(await lateAttempts(scene, all, (step) => void step('log', 0))).toEqual(['log']);
   }));
 
+test('without workflow, a losing step gets the outcome of a step that must be retried', () =>
+  withJob(async ({ work, end }) => {
+    work(async (_, run) => {
+      const token = run.step('login', ({ attempt }) => (attempt < 3 ? down() : 'token'));
+      const live = run.step('live', () => token);
+      return (await race(run, 'price', { live, cached: run.step('cached', () => 1) })).winner;
+    }, QUIET);
+    expect(await end()).toBe('cached');
+  }));
+
 slow('after a throw, losers go on, because they may have to undo their work', () =>
   withJob(async (scene) => {
     const late = await lateAttempts(scene, twoSeries, () => {
@@ -106,3 +116,16 @@ slow.each([
     expect(warnings()).toMatch(warned);
   }),
 );
+
+test('reschedule in a backoff does not warn of the loser of a Promise.race', () =>
+  withJob(async ({ jobs, work, end }) => {
+    const options = { ...QUIET, backoffMs: HOUR_MS, backoffMsMax: HOUR_MS };
+    work(async ({ attempt }, run) => {
+      await Promise.race([run.waitFor('paid'), run.sleep('deadline', 24 * HOUR_MS)]);
+      if (attempt === 1) down();
+    }, options);
+    await wait(1_000).then(() => jobs.send('a', 'paid'));
+    await wait(1_000).then(() => jobs.reschedule('a', 1));
+    await end();
+    expect(warnings()).toBe('');
+  }));

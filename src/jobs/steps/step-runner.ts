@@ -68,6 +68,8 @@ interface Request extends Parts, Surroundings, StepLocation {
  * errors. If the run ends otherwise, its promises never settle, so no `catch` can act on that.
  */
 export class StepRunner {
+  /** True once the handler has entered a `workflow`. */
+  isWorkflow = false;
   readonly #call: Call;
   readonly #keys: Keys;
   readonly #mark = markScopes();
@@ -77,7 +79,6 @@ export class StepRunner {
   #running = 0;
   #onIdle: (() => void) | null = null;
   #isClosed = false;
-  #isWorkflow = false;
   /** The last answer of `isRepeating` that had to wait for the rows. */
   #answer: Promise<boolean> | null = null;
   #rejections = 0;
@@ -164,7 +165,7 @@ export class StepRunner {
 
   /** See the function `workflow`. */
   workflow(): void {
-    this.#isWorkflow = true;
+    this.isWorkflow = true;
     this.#call.useWorkflowDefaults();
     this.#parts?.store.allowAnyRemoval();
   }
@@ -183,7 +184,7 @@ export class StepRunner {
   /** True if the handler is in a replay's own code, or before the first call of a `workflow`. */
   isInRepeatedCode(): boolean | Promise<boolean> {
     if (this.#running > 0 || this.isWaiting) return false;
-    if (this.#isWorkflow && !this.#parts?.used.size) return true;
+    if (this.isWorkflow && !this.#parts?.used.size) return true;
     return runsOf(this.#call.taken.job) > 0 && this.isRepeating();
   }
 
@@ -587,8 +588,10 @@ export class StepRunner {
     this.#endHandler();
     if (this.#parts === null) return;
     this.#parts.admission.hasReturned = true;
-    // After a throw, the other branches go on, because they may have to undo their work.
-    this.#parts.admission.hasLeftBranch = thrown === null && this.#parts.store.branches.atWork > 0;
+    // After a throw, the other branches go on, because they may have to undo their work. So they
+    // do outside a `workflow`, where a released program's running step may await one of them.
+    const stopsLosers = this.isWorkflow && thrown === null;
+    this.#parts.admission.hasLeftBranch = stopsLosers && this.#parts.store.branches.atWork > 0;
     this.#parts.store.gaps.noteReturn();
     if (this.#parts.store.gaps.isWaiting) this.#parts.store.order.deliverSoon();
     this.#parts.failures.forgetSteps(failedStepsOf(thrown?.error));

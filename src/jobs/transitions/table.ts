@@ -29,6 +29,7 @@ const READY_OR_DELAYED = ['ready', 'delayed'] as const;
 const SUSPENSION = ['sleep', 'retryingStep', 'waitsFor', 'suspendedBy'] as const;
 const DEFERRAL = ['deferrals', 'after'] as const;
 const ERROR = ['error', 'stack', 'errorFields', 'errorMs'] as const;
+const FAILED_RUN = ['hasSeparateData', 'isProgressOld', ...ERROR] as const;
 const COUNTERS = ['attempts', 'deaths', 'excuses'] as const;
 const REPLACED = {
   sets: ['name', 'policy', 'trace', 'dueMs', 'isReplaced', 'deferrals', 'data', 'error'],
@@ -39,7 +40,7 @@ const SAME_FIELDS = { sets: [], clears: [] } as const;
 /** These changes precede each move of a job whose handler was called. */
 export const END_OF_RUN = {
   sets: ['dueMs', 'runs', 'rechecks', 'error', 'progress', ...COUNTERS],
-  clears: [...SUSPENSION, ...DEFERRAL],
+  clears: [...SUSPENSION, ...DEFERRAL, 'isProgressOld'],
 } as const;
 
 export const TRANSITIONS = {
@@ -105,7 +106,7 @@ export const TRANSITIONS = {
     from: ['running'],
     to: READY_OR_DELAYED,
     fence: 'revision',
-    sets: ['dueMs', 'hasSeparateData', ...ERROR, ...COUNTERS],
+    sets: ['dueMs', ...FAILED_RUN, ...COUNTERS],
     clears: ['aloneIn'],
   },
   complete: { from: ['running'], to: ['done'], fence: 'revision', ...SAME_FIELDS },
@@ -113,7 +114,7 @@ export const TRANSITIONS = {
     from: ['running'],
     to: ['failed'],
     fence: 'revision',
-    sets: ['order', 'failedMs', 'failedSteps', 'hasSeparateData', ...ERROR, ...COUNTERS],
+    sets: ['order', 'failedMs', 'failedSteps', ...FAILED_RUN, ...COUNTERS],
     clears: ['dueMs'],
   },
   reschedule: {

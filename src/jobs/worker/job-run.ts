@@ -51,14 +51,16 @@ function lazy(make: (sources: Sources) => unknown): PropertyDescriptor {
 export function toolsOf(sources: Sources): JobRun {
   const { call, steps, progress } = sources;
   // Without an earlier report, progress cannot go back.
-  const mayGoBack = progress.last !== undefined;
+  const hasReport = progress.last !== undefined;
+  // After a failure, a handler that is no `workflow` may repeat real work between its steps.
+  const mayGoBack = (): boolean => hasReport && (steps.isWorkflow || !call.taken.job.isProgressOld);
   const tools: Omit<JobRun, 'tx' | 'signal'> & WithSources & HiddenTools = {
     [RACE]: (name, branches, options) => steps.race(name, branches, options),
     [WORKFLOW]: () => steps.workflow(),
     [FAN_OUT]: (name, items, options) => steps.fanOut(name, items, options),
     [SOURCES]: () => sources,
     fencingToken: call.taken.entry.modRevision,
-    progress: (value) => progress.report(value, mayGoBack && steps.isRepeating()),
+    progress: (value) => progress.report(value, mayGoBack() && steps.isRepeating()),
     step: (name, work, options) => steps.step(name, work, options) as Promise<never>,
     waitFor: (name, options) => steps.waitFor(name, options) as Promise<never>,
     child: (name, data, options) => steps.child(name, data, options) as Promise<never>,

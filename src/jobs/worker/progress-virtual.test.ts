@@ -67,9 +67,10 @@ const FLOWS: Record<string, JobHandler> = {
   },
 };
 
+const FAILING = ['a failure between steps', 'a removed last step'];
 const CASES = Object.entries(FLOWS).flatMap(([name, flow]) => [
   [`workflow with ${name}`, workflow(flow)] as const,
-  [`plain handler with ${name}`, flow] as const,
+  ...(FAILING.includes(name) ? [] : [[`plain handler with ${name}`, flow] as const]),
 ]);
 
 some.each(CASES)('the progress of a %s never goes back', (_, handler) =>
@@ -108,8 +109,8 @@ test('a job keeps its last progress in its backoff and after its failure', () =>
     await wait(500);
     expect(await jobs.inspect('a')).toMatchObject({ state: 'delayed', progress: 1 });
     await end();
-    for (const shown of [await jobs.inspect('a'), await jobs.status('a')])
-      expect(shown).toMatchObject({ state: 'failed', progress: 2 });
+    expect(await jobs.inspect('a')).toMatchObject({ state: 'failed', progress: 2 });
+    expect(await jobs.status('a')).toEqual({ state: 'failed', attempts: 2, error: '503' });
   }));
 
 some.each<[string, (inner: JobHandler) => JobHandler]>([
@@ -151,3 +152,15 @@ slow('a replay refuses a report that is too large, as the first run does', () =>
     expect(await end()).toContain('progress');
   }),
 );
+
+test('after a failure, a plain handler reports its work again, and a later replay does not', () =>
+  withJob(async ({ clerk, work, end }) => {
+    work(async ({ run }, { progress, step, sleep }) => {
+      for (const n of [1, 2]) await progress(n);
+      await step('record', () => 1);
+      if (run === 1) down();
+      await sleep('night', 500);
+    }, QUIET);
+    await end();
+    expect(await reportsOf(clerk)).toEqual([1, 2, 1, 2]);
+  }));

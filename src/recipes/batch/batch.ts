@@ -59,7 +59,8 @@ export async function batch<T, D extends AnyFormat = 'text'>(
   items: Iterable<T> | AsyncIterable<T>,
   write: (item: T, tx: Transaction<D>, index: number) => unknown,
   // The intersection lets the options decide `T` only if the items do not, as with `JSON.parse`.
-  options: BatchOptions<T & NoInfer<T>> = {},
+  // Its second part is `NoInfer<T>` in a form that leaves a tuple a tuple.
+  options: BatchOptions<T & [T][T extends unknown ? 0 : never]> = {},
 ): Promise<BatchProgress> {
   const context = contextOf('batch', clerk);
   check('batch: name', name, NAME);
