@@ -91,7 +91,9 @@ grep -r --exclude='*.old' '10.0.0.[1-3]:' ./cluster >&2`);
 /** The far member does not keep the leadership, and the commands say so. */
 async function expectMoveUndone(): Promise<void> {
   const output = async (command: string) => (await machines.run(AS_ROOT + command))[1]?.output;
-  expect(await output(`quorate move-leader ${B}`)).not.toContain('undo');
+  // A named pipe can be read only once.
+  const piped = `mkfifo ca.pipe; cat "$QUORATE_CACERT" >ca.pipe & quorate move-leader ${B}`;
+  expect(await output(`${piped} --cacert ca.pipe`)).toMatch(/leads now\n$/);
   expect(await output(`quorate move-leader ${C}`)).toContain(
     'will undo this: 127.0.0.3 hands over to 127.0.0.',
   );

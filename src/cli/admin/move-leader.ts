@@ -26,7 +26,7 @@ export function makeCommand(host: Host): Command {
       const to = wanted === undefined ? null : memberOf(known, wanted).memberId;
       const memberId = await changed(() => namingNoLeader(options, moveLeader(options, to)));
       const name = known.members.find((member) => member.memberId === memberId)?.name ?? '';
-      const status = await leaderStatus(flags, host);
+      const status = await leaderStatus(options);
       const note = status === null ? null : undoingNote(known, memberId, status);
       const moved = `${memberText({ memberId, name })} leads now\n`;
       const text = note === null ? moved : `${moved}${note}\n`;

@@ -1,11 +1,15 @@
 import { PREFERS_OTHERS } from '../../api/index.ts';
-import { type ClusterMembers, KvError, type MemberStatus } from '../../client/index.ts';
-import { type ClientFlags, callOptions, connect } from '../client-command.ts';
-import { CliError, oneLine } from '../exit.ts';
-import type { Host } from '../host.ts';
+import {
+  Clerk,
+  type ClusterMembers,
+  KvError,
+  type MemberStatus,
+  type MembersOptions,
+} from '../../client/index.ts';
+import { oneLine } from '../exit.ts';
 
 /** The move has succeeded, so a member that is out of reach must not delay the command for long. */
-const ASK_WITHIN = '1s';
+const ASK_WITHIN_MS = 1_000;
 
 /** Says that `--preferred-leaders` will undo the move to `leader`. Null if it will not. */
 export function undoingNote(
@@ -27,11 +31,20 @@ export function undoingNote(
   );
 }
 
-/** The status of the new leader, or else that of another member. Null if none answers in time. */
-export async function leaderStatus(flags: ClientFlags, host: Host): Promise<MemberStatus | null> {
-  const brief = { ...flags, timeout: ASK_WITHIN };
-  const options = callOptions(brief, host);
-  const clerk = await connect(brief, host, null).catch(unanswered);
+/**
+ * The status of the new leader, or else that of another member. Null if none answers in time. It
+ * takes the options that the command has read, because a pipe can be read only once.
+ */
+export async function leaderStatus(given: MembersOptions): Promise<MemberStatus | null> {
+  const { endpoints, tls, auth, signal } = given;
+  const options = { timeoutMs: ASK_WITHIN_MS, ...(signal && { signal }) };
+  const clerk = await Clerk.connect({
+    endpoints,
+    requestTimeoutMs: ASK_WITHIN_MS,
+    ...(signal && { signal }),
+    ...(tls && { tls }),
+    ...(auth && { auth }),
+  }).catch(unanswered);
   if (clerk === null) return null;
   try {
     const status = await clerk.status(null, options).catch(unanswered);
@@ -44,6 +57,6 @@ export async function leaderStatus(flags: ClientFlags, host: Host): Promise<Memb
 }
 
 function unanswered(error: unknown): null {
-  if (error instanceof KvError || error instanceof CliError) return null;
+  if (error instanceof KvError) return null;
   throw error;
 }

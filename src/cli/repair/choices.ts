@@ -10,12 +10,14 @@ import {
 import { quotedHere } from '../shell-words.ts';
 import { copyName, type Telling } from './telling.ts';
 
+const CHOOSE =
+  'The copies have different histories, or cannot be compared. Choose the one to keep.';
 const STATE_ALONE =
   'Of this directory, only the state would count, and its log may have other writes. If you ' +
   'have the folder state/ that belongs to this wal/, put it back, and start the member instead.';
 
 /** One line for each copy: how to go on with it, and whose writes it lacks. */
-export function choiceLines(names: readonly string[], telling: Telling): string[] {
+export function choiceLines(names: readonly string[], telling: Telling, ask = CHOOSE): string[] {
   const { facts } = telling;
   const runs = facts.own.type === 'running';
   const members = running(runs && facts.self !== null ? [facts.self, ...facts.peers] : facts.peers);
@@ -54,7 +56,7 @@ export function choiceLines(names: readonly string[], telling: Telling): string[
   const own = facts.own.type === 'copy' ? facts.own.copy : null;
   const mayStart = own?.mismatch === null && servers.length === 0 && !facts.isStartRefused;
   return [
-    'The copies have different histories, which cannot be merged. Choose the one to keep.',
+    ask,
     ...ofPeers,
     ...ofMachine,
     ...(own?.mismatch?.part === 'state' ? [STATE_ALONE] : []),

@@ -33,7 +33,7 @@ async function quorate(...words: string[]): Promise<string> {
   return [host.output, ...host.errors].join('\n');
 }
 
-test('a sole member refuses the state of another founding, and files that may hide peers', async () => {
+test('a sole member refuses a state of another founding, and files that hide peers', async () => {
   members = await Members.open({ names: ['a'] });
   await write('x');
   copy('a', 'other');

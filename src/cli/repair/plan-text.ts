@@ -125,9 +125,7 @@ function obstacleLines(obstacle: Obstacle, list: readonly string[], telling: Tel
     unlisted: [
       'This directory names no other member, but its cluster may have some.',
       'If it has, add --join with the client URL of one, and run this command again.',
-      facts.own.type === 'copy'
-        ? `If this is the only member, add ${own}.`
-        : 'If this is the only member, give --restore FILE.',
+      ...soleLines(own, telling),
     ],
     newerElsewhere: [
       `${names} has newer data: ${advise('repair', { name: names })}.`,
@@ -158,6 +156,15 @@ function obstacleLines(obstacle: Obstacle, list: readonly string[], telling: Tel
     ],
   };
   return [...lines[obstacle]];
+}
+
+/** A backup or a saved state may be newer than the directory. */
+function soleLines(own: string, telling: Telling): string[] {
+  const { facts } = telling;
+  const ifSole = 'If this is the only member';
+  if (copiesOf(facts).some(({ file }) => file !== null))
+    return choiceLines([], telling, `${ifSole}, choose the copy to keep.`);
+  return [facts.own.type === 'copy' ? `${ifSole}, add ${own}.` : `${ifSole}, give --restore FILE.`];
 }
 
 /** `strays`: the running members of another life. */

@@ -383,6 +383,23 @@ test('an interrupted repair of a damaged log is repeated beside other copies', a
   }
 });
 
+test('a sole member without its log and MEMBERS continues with its newer backup', async () => {
+  await found(1);
+  const archive = join(members.root, 'archive');
+  await members.stop('m1');
+  cpSync(join(members.directory('m1'), 'state'), join(members.root, 'state'), { recursive: true });
+  await members.start('m1');
+  await members.append('y');
+  await backUp({ archive, endpoints: members.urls('m1') });
+  await members.stop('m1');
+  for (const part of ['wal', 'MEMBERS', 'state'])
+    rmSync(join(members.directory('m1'), part), { recursive: true });
+  renameSync(join(members.root, 'state'), join(members.directory('m1'), 'state'));
+  await mend('m1', /Done/, '--backup', archive);
+  await members.start('m1');
+  expect(await members.read()).toBe('xy');
+});
+
 test('a backup that has followed a reverted member still offers the earlier writes', async () => {
   await found(1);
   const [archive, image] = [join(members.root, 'archive'), join(members.root, 'image')];

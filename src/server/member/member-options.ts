@@ -11,13 +11,7 @@ import type { Members } from '../../kv/index.ts';
 import type { MemberId } from '../../raft/index.ts';
 import type { Engines } from '../../store/index.ts';
 import type { Caller } from '../../transport/index.ts';
-import {
-  type LogPosition,
-  openWal,
-  type Wal,
-  type WalLimits,
-  type WalRecovery,
-} from '../../wal/index.ts';
+import { openWal, type Wal, type WalLimits, type WalRecovery } from '../../wal/index.ts';
 import { mismatchError } from '../base/directory-parts.ts';
 import type { MarkerLocation } from '../base/divergence-marker.ts';
 import type { ServerConfig } from '../config/config.ts';
@@ -69,7 +63,7 @@ export interface MemberOptions extends Pick<MemberStateOptions, 'pauses' | 'kvLi
   /** The members that a caller of another cluster knows; null if it does not tell. */
   readonly askCaller?: (caller: Caller) => Promise<KnownMembers | null>;
   /** Sees the log before the member uses it. An exception ends the start. */
-  readonly checkLog?: (recovery: WalRecovery, state: LogPosition) => void;
+  readonly checkLog?: (recovery: WalRecovery, stateIndex: number, stateTerm?: number) => void;
   /** Default WAL_LIMITS. */
   readonly walLimits?: Partial<WalLimits>;
   /** Default: nothing of the state is timed. */
@@ -127,7 +121,7 @@ export async function openLog(
     onFailure,
   });
   try {
-    options.checkLog?.(wal.recovery, { index, term });
+    options.checkLog?.(wal.recovery, index, term);
     return wal;
   } catch (error) {
     await wal.close();

@@ -1,6 +1,6 @@
 import { REPAIR_HERE } from '../../advice/index.ts';
 import type { Disk, Io, Log } from '../../io/index.ts';
-import type { LogPosition, WalRecovery } from '../../wal/index.ts';
+import type { WalRecovery } from '../../wal/index.ts';
 import { FileWatch } from '../base/file-watch.ts';
 import {
   isOlderThan,
@@ -63,7 +63,8 @@ export function lostFilesWarning(saved: SavedState): string {
 
 /** A value for `MemberOptions.checkLog`, which refuses a copy that is older than `saved`. */
 export function refusingOlder(saved: SavedState | null, dataDir: string | null) {
-  return (recovery: WalRecovery, state: LogPosition): void => {
+  return (recovery: WalRecovery, index: number, term = 0): void => {
+    const state = { index, term };
     if (saved === null || dataDir === null || !isOlderThan(saved, recovery, state)) return;
     throw refusal(saved, dataDir, 'holds an older copy');
   };

@@ -300,3 +300,13 @@ test('a directory whose list does not fit its log is not left to vote', () => {
   expect(planRepair({ ...mixed, peers: WELL }).type).toBe('refill');
   expect(planRepair({ ...mixed, peers: [runs('b'), silent('c')] }).type).toBe('blocked');
 });
+
+test.each([
+  [['a'], 'restore'],
+  [['a', 'b', 'c'], 'blocked'],
+])('a newer backup of %j decides for a directory without a list: %s', (names, type) => {
+  const directory = { ...own({ voters: [1n], isCut: true }), isListInDoubt: true };
+  const content = { end: at(20), cluster: OURS, revision: 9, keys: 1, names };
+  const files = [{ ...file(20), content }];
+  expect(planRepair({ ...LOST, own: directory, peers: [], files }).type).toBe(type);
+});
