@@ -32,7 +32,7 @@ export function* slowReplay(evidence: Evidence): Iterable<Finding> {
 }
 
 /** The older release has then added its step late, and a replay grants it that time again. */
-function wasRolledBack(runs: readonly Span[]): boolean {
+export function wasRolledBack(runs: readonly Span[]): boolean {
   return runs.some(
     ({ process }, at) => process.isFirstRelease && runs[at - 1]?.process.isFirstRelease === false,
   );

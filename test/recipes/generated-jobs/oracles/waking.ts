@@ -2,6 +2,7 @@ import { resultOf } from '../handlers.ts';
 import { overMs, type Span } from '../log.ts';
 import { needlessWaits, TAKEOVER_MS } from './free-slots.ts';
 import { cancelMsOf, type Evidence, type Finding, partOf, type ReadyTime } from './oracle.ts';
+import { wasRolledBack } from './pauses.ts';
 
 /* No job waits without something that will wake it. Every state shows in the counts. */
 
@@ -9,7 +10,9 @@ import { cancelMsOf, type Evidence, type Finding, partOf, type ReadyTime } from 
 export function* stranded(evidence: Evidence): Iterable<Finding> {
   const { log, scenario } = evidence;
   const groupOf = (job: string) => scenario.jobs.find(({ name }) => name === job)?.group ?? job;
-  const excused = [...log.ends.keys()].filter((job) => wasCutOffUnseen(evidence, job));
+  const excused = [...log.ends.keys()].filter(
+    (job) => wasCutOffUnseen(evidence, job) || awaitsRemovedStep(evidence, job),
+  );
   for (const [job, end] of log.ends) {
     if (end?.state === 'done' || end?.state === 'failed') continue;
     if (end === null && cancelMsOf(evidence, job) !== Infinity) continue;
@@ -27,6 +30,18 @@ function wasCutOffUnseen(evidence: Evidence, job: string): boolean {
   const read = evidence.log.of('read', job).at(-1);
   if (read === undefined || partOf(evidence, read)?.type !== 'question') return false;
   return read.process.isKilled && read.process.endMs <= read.endMs + evidence.slackMs;
+}
+
+/**
+ * After a rollback, the older release has added its step beside a sleep. A replay of the newer one
+ * then waits 30 minutes for that step, which is longer than a scenario is watched.
+ */
+function awaitsRemovedStep(evidence: Evidence, job: string): boolean {
+  const { log } = evidence;
+  const wait = log.of('wait', job).at(-1);
+  if (wait === undefined || wait.end === 'returned' || wait.process.isFirstRelease) return false;
+  const isRunning = log.ends.get(job)?.state === 'running';
+  return isRunning && partOf(evidence, wait)?.type === 'poll' && wasRolledBack(log.of('run', job));
 }
 
 /** An event, or the end of a child, wakes a suspended job at once. */
