@@ -16,8 +16,21 @@ const STATE_ALONE =
   'Of this directory, only the state would count, and its log may have other writes. If you ' +
   'have the folder state/ that belongs to this wal/, put it back, and start the member instead.';
 
+/** Asks for a choice between the copies of these peers, and those on this machine. */
+export function choiceLines(names: readonly string[], telling: Telling): string[] {
+  const { facts } = telling;
+  const own = facts.own.type === 'copy' ? facts.own.copy : null;
+  const isServed = serving(running(facts.peers)).length > 0;
+  const mayStart = own?.mismatch === null && !isServed && !facts.isStartRefused;
+  return [
+    CHOOSE,
+    ...copyLines(names, telling),
+    ...(mayStart ? ['If this directory belongs to a majority, you can also just start it.'] : []),
+  ];
+}
+
 /** One line for each copy: how to go on with it, and whose writes it lacks. */
-export function choiceLines(names: readonly string[], telling: Telling, ask = CHOOSE): string[] {
+export function copyLines(names: readonly string[], telling: Telling): string[] {
   const { facts } = telling;
   const runs = facts.own.type === 'running';
   const members = running(runs && facts.self !== null ? [facts.self, ...facts.peers] : facts.peers);
@@ -53,15 +66,8 @@ export function choiceLines(names: readonly string[], telling: Telling, ask = CH
       const name = file?.source === 'saved' ? 'the saved state' : copyName(copy);
       return `For ${name}, ${stop}${step}.${lossOf(copy)}`;
     });
-  const own = facts.own.type === 'copy' ? facts.own.copy : null;
-  const mayStart = own?.mismatch === null && servers.length === 0 && !facts.isStartRefused;
-  return [
-    ask,
-    ...ofPeers,
-    ...ofMachine,
-    ...(own?.mismatch?.part === 'state' ? [STATE_ALONE] : []),
-    ...(mayStart ? ['If this directory belongs to a majority, you can also just start it.'] : []),
-  ];
+  const hasOtherLog = facts.own.type === 'copy' && facts.own.copy.mismatch?.part === 'state';
+  return [...ofPeers, ...ofMachine, ...(hasOtherLog ? [STATE_ALONE] : [])];
 }
 
 function fileStep({ path, archived }: SnapshotCopy, { archive = '', choice }: Telling): string {

@@ -18,7 +18,7 @@ import {
 } from '../../server/internal.ts';
 import { REVISIONS } from '../admin/new-revision.ts';
 import { quotedHere } from '../shell-words.ts';
-import { choiceLines } from './choices.ts';
+import { choiceLines, copyLines } from './choices.ts';
 import { endText, flawsOf } from './copies-text.ts';
 import { peerGroups } from './next-steps.ts';
 import { copyName, fileName, section, type Telling } from './telling.ts';
@@ -163,7 +163,7 @@ function soleLines(own: string, telling: Telling): string[] {
   const { facts } = telling;
   const ifSole = 'If this is the only member';
   if (copiesOf(facts).some(({ file }) => file !== null))
-    return choiceLines([], telling, `${ifSole}, choose the copy to keep.`);
+    return [`${ifSole}, choose the copy to keep.`, ...copyLines([], telling)];
   return [facts.own.type === 'copy' ? `${ifSole}, add ${own}.` : `${ifSole}, give --restore FILE.`];
 }
 

@@ -383,7 +383,7 @@ test('an interrupted repair of a damaged log is repeated beside other copies', a
   }
 });
 
-test('a sole member without its log and MEMBERS continues with its newer backup', async () => {
+test('a sole member without its log and MEMBERS is offered its newer backup', async () => {
   await found(1);
   const archive = join(members.root, 'archive');
   await members.stop('m1');
@@ -395,7 +395,16 @@ test('a sole member without its log and MEMBERS continues with its newer backup'
   for (const part of ['wal', 'MEMBERS', 'state'])
     rmSync(join(members.directory('m1'), part), { recursive: true });
   renameSync(join(members.root, 'state'), join(members.directory('m1'), 'state'));
-  await mend('m1', /Done/, '--backup', archive);
+  const { code, said } = await repair('m1', '--yes', '--backup', archive);
+  expect([code, said]).toEqual([
+    1,
+    expect.stringMatching(/add --join.*lacks writes of the backup/s),
+  ]);
+  expect(said).not.toContain('just start it');
+  const [, life = ''] = /FILE --life (\w+)'/.exec(said) ?? [];
+  const file = join(members.root, 'newer.snap');
+  await quorate('backup', 'snapshot', archive, file, '--life', life);
+  await mend('m1', /Done/, '--restore', file, '--backup', archive);
   await members.start('m1');
   expect(await members.read()).toBe('xy');
 });

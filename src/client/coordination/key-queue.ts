@@ -273,7 +273,8 @@ async function read(
   }
   // A holder's note on the lease of its lock delays nobody while that holder is there.
   const sibling = `${name}/${(stranger.lease ?? 0n).toString(16)}`;
-  if ((await clerk.range(sibling, sorted)).entries.length > 0) return found;
+  const [holder] = (await clerk.range(sibling, sorted)).entries;
+  if (holder !== undefined && holder.createRevision < stranger.createRevision) return found;
   // An error would stop a program that gets its lock once that key has expired.
   const why = 'is no lock, but blocks this lock or election until it expires';
   warnOnce('QUORATE_LOCK_NAME', `${key} ${why}: ${advice}`);

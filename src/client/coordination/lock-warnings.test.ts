@@ -127,3 +127,12 @@ test.each([
   await run(0.2, waiter, ended);
   expect(warnings()).toHaveLength(count);
 });
+
+test('an earlier key on the lease of the waiter warns', async () => {
+  const { world, clerk, wait, run } = await scene();
+  const lease = await world.runThoroughly(clerk.lease({ ttlMs: MINUTE_MS }));
+  await world.runThoroughly(clerk.put('a/host', 'ann', { lease: lease.id }));
+  const removed = wait(0.1).then(() => clerk.delete('a/host'));
+  await run(0.2, clerk.lock('a', { lease }), removed);
+  expect(warnings()).toEqual([expect.stringContaining('"a/host" is no lock')]);
+});

@@ -301,12 +301,14 @@ test('a directory whose list does not fit its log is not left to vote', () => {
   expect(planRepair({ ...mixed, peers: [runs('b'), silent('c')] }).type).toBe('blocked');
 });
 
-test.each([
-  [['a'], 'restore'],
-  [['a', 'b', 'c'], 'blocked'],
-])('a newer backup of %j decides for a directory without a list: %s', (names, type) => {
+test('a newer backup of a sole member does not show that the cluster has not grown since', () => {
   const directory = { ...own({ voters: [1n], isCut: true }), isListInDoubt: true };
-  const content = { end: at(20), cluster: OURS, revision: 9, keys: 1, names };
-  const files = [{ ...file(20), content }];
-  expect(planRepair({ ...LOST, own: directory, peers: [], files }).type).toBe(type);
+  const content = { end: at(20), cluster: OURS, revision: 9, keys: 1, names: ['a'] };
+  const plan = planRepair({
+    ...LOST,
+    own: directory,
+    peers: [],
+    files: [{ ...file(20), content }],
+  });
+  expect(plan).toMatchObject({ type: 'blocked', obstacle: 'unlisted' });
 });

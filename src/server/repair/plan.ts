@@ -94,19 +94,16 @@ export function planRepair(facts: RepairFacts, choice: RepairChoice = {}): Repai
   if (servers.length > 0) return besideMajority(facts, servers, choice.from);
   const { from } = choice;
   const plan = from === undefined ? withoutMajority(facts) : besideMinority(facts, from);
-  return plan.type !== 'nothing' && mayHaveOthers(facts, plan) ? blocked('unlisted') : plan;
+  return plan.type !== 'nothing' && mayHaveOthers(facts) ? blocked('unlisted') : plan;
 }
 
 /** True if a majority may run that this command cannot ask. */
-function mayHaveOthers({ own, peers, files }: RepairFacts, plan: RepairPlan): boolean {
+function mayHaveOthers({ own, peers }: RepairFacts): boolean {
   const { finding = null, isCut = false, isLogEmpty = false } = own.type === 'copy' ? own.copy : {};
   // Only a peer causes a finding, except that a repair marks a damaged log, and then replaces it.
   const isInterrupted = isCut || isLogEmpty;
   const hasMetPeer = finding === 'diverged' || (finding === 'olderCopy' && !isInterrupted);
-  // The newest copy knows the members better than the directory does.
-  const { content } = files.find(({ path }) => plan.type === 'restore' && path === plan.path) ?? {};
-  const isSole = typeof content === 'object' && content.names.length === 1;
-  return peers.length === 0 && (hasMetPeer || (own.isListInDoubt === true && !isSole));
+  return peers.length === 0 && (hasMetPeer || own.isListInDoubt === true);
 }
 
 function whileRunning(facts: RepairFacts, { from, restore }: RepairChoice): RepairPlan {
