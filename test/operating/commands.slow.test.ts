@@ -1,7 +1,8 @@
+import { execFileSync, spawn } from 'node:child_process';
 import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
 import { eventually } from '../../src/cli/testing/process.ts';
 import { FOUNDERS, Machines, type Result } from './machines.ts';
 import { AS_ROOT, blocksOf, SECTIONS, WITH_BUCKET } from './page.ts';
@@ -88,12 +89,23 @@ grep -r --exclude='*.old' '10.0.0.[1-3]:' ./cluster >&2`);
   expect(results[2]).toMatchObject({ code: 1, errors: '' });
 }
 
+/** A named pipe that gives the content of a file once. A second reader gets nothing. */
+function pipeWith(file: string): string {
+  const pipe = `${file}.pipe`;
+  execFileSync('mkfifo', [pipe]);
+  const writer = spawn('sh', ['-c', 'cat "$0" >"$1"; sleep 0.1; : >"$1"', file, pipe], {
+    stdio: 'ignore',
+  });
+  onTestFinished(() => void writer.kill('SIGKILL'));
+  return pipe;
+}
+
 /** The far member does not keep the leadership, and the commands say so. */
 async function expectMoveUndone(): Promise<void> {
   const output = async (command: string) => (await machines.run(AS_ROOT + command))[1]?.output;
-  // A named pipe can be read only once.
-  const piped = `mkfifo ca.pipe; cat "$QUORATE_CACERT" >ca.pipe & quorate move-leader ${B}`;
-  expect(await output(`${piped} --cacert ca.pipe`)).toMatch(/leads now\n$/);
+  await machines.run(AS_ROOT);
+  const pipe = pipeWith(machines.environment['QUORATE_CACERT'] ?? '');
+  expect(await output(`quorate move-leader ${B} --cacert ${pipe}`)).toMatch(/leads now\n$/);
   expect(await output(`quorate move-leader ${C}`)).toContain(
     'will undo this: 127.0.0.3 hands over to 127.0.0.',
   );
