@@ -69,7 +69,9 @@ async function open(seed: number, preferences: Preferences) {
 }
 
 test.each(SEEDS)('a far leader hands over, and no write fails (seed %i)', async (seed) => {
-  const { scene, world, members, m3, moveTo, write } = await open(seed, everywhere('m1', 'm2'));
+  const { scene, world, members, m1, m3, moveTo, write } = await open(seed, everywhere('m1', 'm2'));
+  // If m3 has won the first election, its time as leader would have begun already.
+  await moveTo(m1);
   await moveTo(m3);
   const { term } = scene;
   const stop = write(members);
