@@ -60,6 +60,17 @@ test('of the calls that have ended before their race, the earliest wins', () =>
     expect([await end(), warnings()]).toEqual(['cancel', '']);
   }));
 
+test('of the steps that have ended before their race, the earliest wins', () =>
+  withJob(async ({ work, end }) => {
+    work(async (_, run) => {
+      const late = run.step('late', () => wait(200));
+      const early = run.step('early', () => wait(100));
+      await Promise.all([late, early]);
+      return (await race(run, 'known', { late, early })).winner;
+    }, ANY);
+    expect([await end(), warnings()]).toEqual(['early', '']);
+  }));
+
 test('a race warns if it cannot know which of its ended branches came first', () =>
   withJob(async ({ work, end }) => {
     work(async (_, run) => {
