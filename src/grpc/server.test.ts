@@ -457,21 +457,19 @@ describe('close', () => {
   });
 });
 
-describe('a quiet connection', () => {
-  test('with an open call lives as long as it answers pings', async () => {
-    const { method, stream } = held();
-    // The client has the same time to answer, also on a busy machine.
-    const { client } = await serve({ '/t/Held': method }, { keepaliveMs: 400, greetingMs: 5_000 });
-    const c = client();
-    const call = c.open('/t/Held');
-    const own = await stream;
-    const pings = deferred<void>();
-    let count = 0;
-    c.session.on('ping', () => {
-      if (++count === 3) pings.resolve();
-    });
-    await pings.promise;
-    own.send(bytesOf('still here'));
-    expect((await call.received(1)).map(textOf)).toEqual(['still here']);
+slow('a quiet connection with an open call lives as long as it answers pings', async () => {
+  const { method, stream } = held();
+  // The client has the same time to answer, also on a busy machine.
+  const { client } = await serve({ '/t/Held': method }, { keepaliveMs: 400, greetingMs: 5_000 });
+  const c = client();
+  const call = c.open('/t/Held');
+  const own = await stream;
+  const pings = deferred<void>();
+  let count = 0;
+  c.session.on('ping', () => {
+    if (++count === 3) pings.resolve();
   });
+  await pings.promise;
+  own.send(bytesOf('still here'));
+  expect((await call.received(1)).map(textOf)).toEqual(['still here']);
 });

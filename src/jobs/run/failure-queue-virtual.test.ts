@@ -188,10 +188,19 @@ test('work refuses a failureQueue that is its own queue, or no name', () =>
   }));
 
 test('a worker without the option adds no job, and the other workers warn of it', () =>
-  withJob(async ({ clerk, jobs, work, end }) => {
-    const stopOld = work(down, { attempts: 1, onError() {} });
+  withJob(async ({ clerk, work, end }) => {
+    work(down, { attempts: 1, onError() {} });
     await end();
     expect(await failuresIn(clerk)).toEqual([]);
+    work(down, OPTIONS);
+    await sleep(31_000);
+    expect(warnings()).toContain('has no failureQueue');
+  }));
+
+slow('only a worker that stays without the option causes that warning, and once', () =>
+  withJob(async ({ jobs, work, end }) => {
+    const stopOld = work(down, { attempts: 1, onError() {} });
+    await end();
     // A short deployment causes no warning.
     work(down, OPTIONS);
     work(down, { ...OPTIONS, failureQueue: 'other' });
@@ -202,4 +211,5 @@ test('a worker without the option adds no job, and the other workers warn of it'
     work(down);
     await sleep(10 * 60_000);
     expect(warnings()).toMatch(/^queue "q": work: a worker in ".*" has no failureQueue.*\n$/);
-  }));
+  }),
+);
