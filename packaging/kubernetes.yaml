@@ -98,7 +98,7 @@ spec:
                       values: [quorate-0, quorate-1, quorate-2, quorate-3, quorate-4, quorate-5, quorate-6, quorate-7, quorate-8]
       containers:
         - name: quorate
-          image: "quorate:0.9.0"
+          image: "quorate:0.10.0"
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

@@ -1,2 +1,2 @@
 /** The version in package.json, which an application's bundle cannot read. A test compares them. */
-export const VERSION: string = '0.9.0';
+export const VERSION: string = '0.10.0';
