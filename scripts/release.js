@@ -3,20 +3,23 @@
  * The work is done in a fresh clone, so a failure changes nothing, and no stale file gets packed.
  */
 import { execFileSync, spawnSync } from 'node:child_process';
-import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { obstaclesIn, RELEASES_FILE } from './release-checks.js';
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
-const NEXT = 'test/released/next';
+const INTERFACE = 'test/released/golden';
+const REMOVED = 'test/released/removed.txt';
 const USAGE = `Usage: npm run release [-- --check | --dry-run]
 
   --check     checks only the version, the changelog and the files that name the version
   --dry-run   does everything, but leaves this checkout unchanged`;
-const NO_PROGRAMS = `/** Programs in program/ that use the exports that this release has added. */
-export const PROGRAMS: readonly ((directory: string) => Promise<void>)[] = [];
+const STORED = `import { storedSample } from '../sample/stored.ts';
+import type { Stored } from '../stored.ts';
+
+export const STORED: Stored = storedSample(import.meta.url);
 `;
 
 /** A failure that needs no stack. */
@@ -71,8 +74,6 @@ async function release(clone) {
   for (const path of [...recorded, ...tarballs]) {
     cpSync(join(clone, path), join(ROOT, path), { recursive: true });
   }
-  rmSync(join(ROOT, NEXT, 'program'), { recursive: true, force: true });
-  writeFileSync(join(ROOT, NEXT, 'run.ts'), NO_PROGRAMS);
   console.log(`
 ${tarballs.join(' and ')} are ready, and nothing was published. Next:
 
@@ -83,7 +84,8 @@ ${tarballs.join(' and ')} are ready, and nothing was published. Next:
 }
 
 /**
- * Records the interface and the data of the build, and tests them. Returns the changed paths.
+ * Replaces the recorded interface, adds the data of the build, and tests both. Returns the changed
+ * paths.
  * @param {string} clone
  * @param {{ commit: string, version: string }} release
  */
@@ -92,8 +94,14 @@ async function record(clone, { commit, version }) {
   const copy = (from, to) => cpSync(join(clone, from), join(clone, to), { recursive: true });
   const folder = `test/released/${commit}`;
   const archive = `src/backup/golden/${commit}.json`;
-  copy(NEXT, folder);
-  run(clone, 'npx vitest run test/released/interface test/released/program', { RECORD: commit });
+  const checks = 'npx vitest run test/released/interface test/released/program';
+  // The old record is compared once more, because the new one would hide a loss.
+  run(clone, checks);
+  const removed = join(clone, REMOVED);
+  writeFileSync(removed, readFileSync(removed, 'utf8').replace(/^(?!#).*\n/gm, ''));
+  run(clone, checks, { RECORD: '1' });
+  mkdirSync(join(clone, folder, 'golden'), { recursive: true });
+  writeFileSync(join(clone, folder, 'stored.ts'), STORED);
   run(clone, `node test/released/sample/record.js ${folder}/golden`);
   run(clone, 'npx vitest run src/backup/golden', { UPDATE_GOLDEN: '1' });
   copy('src/backup/golden/unreleased.json', archive);
@@ -104,12 +112,7 @@ async function record(clone, { commit, version }) {
   writeFileSync(list, JSON.stringify(releases));
   run(clone, `npx biome format --write ${RELEASES_FILE}`);
   run(clone, `npx vitest run test/released -t ${commit}`);
-
-  const previous = releases.at(-2).commit;
-  const upgrade = `test/upgrade/from-${commit}.tools.test.ts`;
-  const model = readFileSync(join(clone, upgrade.replace(commit, previous)), 'utf8');
-  writeFileSync(join(clone, upgrade), model.replace(previous, commit));
-  return [folder, archive, upgrade, RELEASES_FILE];
+  return [INTERFACE, REMOVED, folder, archive, RELEASES_FILE];
 }
 
 /** @param {string} cwd @param {string} command @param {Record<string, string>} [variables] */

@@ -1,7 +1,4 @@
-/**
- * The entry for the command, the simulator and `backup`: the public one, and internals. Some are
- * public but deprecated, so they are named here again.
- */
+/** The entry for the command, the simulator and `backup`: the public one, and internals. */
 
 export { LEVEL_MAX } from '../kv/index.ts';
 export { lineOf as auditLine } from './access/audit.ts';

@@ -5,7 +5,7 @@ import { beforeAll, describe, expect, test } from 'vitest';
 import { requireTools } from '../../src/io/testing/tools.ts';
 import { sized } from '../../src/io/testing/variables.ts';
 import { blocksOf, readmeSimulation } from '../examples/pages.ts';
-import { programsOf, RELEASES } from '../released/releases.ts';
+import { PROGRAM_FILES } from '../released/exports.ts';
 import {
   COMMAND_MS_MAX,
   expectToWork,
@@ -105,14 +105,11 @@ describe('the packed package, installed on', () => {
       }
     });
 
-    test('has types that fit programs written for each release', async () => {
-      const programs = RELEASES.flatMap(({ commit }) =>
-        programsOf(commit).map((file) => {
-          const text = readFileSync(file, 'utf8');
-          const name = `${commit}-${basename(file.pathname)}`;
-          return [name, text.replace(/'[./]+src\/(\w+)(?:\/app)?\/index.ts'/g, entryPoint)];
-        }),
-      );
+    test('has types that fit the programs which use each export', async () => {
+      const programs = PROGRAM_FILES.map((file) => [
+        basename(file.pathname),
+        readFileSync(file, 'utf8').replace(/'[./]+src\/(\w+)(?:\/app)?\/index.ts'/g, entryPoint),
+      ]);
       expect(await typeErrors(Object.fromEntries(programs), '--module nodenext', place)).toBe('');
     });
 

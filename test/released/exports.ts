@@ -1,4 +1,4 @@
-import { readFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import ts from 'typescript';
 
 /** The exported names, by entry of the package. A `type` does not exist at run time. */
@@ -15,6 +15,11 @@ export const ENTRIES: ReadonlyMap<string, URL> = new Map(
     const source = target.default.replace(/^\.\/dist\/(.*)\.js$/, 'src/$1.ts');
     return [[`quorate${path.slice(1)}`, new URL(source, ROOT)] as const];
   }),
+);
+
+/** The programs that use these entries. program.test.ts runs them. */
+export const PROGRAM_FILES: readonly URL[] = readdirSync(new URL('program', import.meta.url)).map(
+  (name) => new URL(`program/${name}`, import.meta.url),
 );
 
 export async function presentExports(): Promise<Exports> {

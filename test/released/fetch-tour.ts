@@ -2,13 +2,13 @@ import { expect } from 'vitest';
 import { Clerk, changeAccess, type Fetch } from '../../src/client/index.ts';
 import type { Server } from '../../src/server/index.ts';
 
-/** In a release's routes, this stands before the names of those for a clerk on `fetch`. */
+/** In the recorded routes, this stands before the names of those for a clerk on `fetch`. */
 export const FETCH_SERVICE = '/fetch/';
 
 /** The root that the tour of etcd's Auth leaves. */
 const ROOT = { user: 'root', password: 'new' };
 
-/** Uses each of these binary routes, at its released URL and with the headers of 0.6.0. */
+/** Uses each of these binary routes, at its released URL and with the released headers. */
 export async function fetchTour(server: Server, urlOf: (name: string) => string): Promise<void> {
   const endpoints = server.clientUrls;
   await changeAccess({ endpoints }, { type: 'enable' });

@@ -183,7 +183,7 @@ test('a variable of each exported type of options fits its calls, and changes no
   );
 });
 
-test('the options of a batch give the type of items that have none, as on 0.8.0', () => {
+test('the options of a batch give the type of items that have none', () => {
   const call = (options: string): string =>
     `batch(clerk, 'b', JSON.parse('[]'), (row, tx) => tx.put(row.id, ''), ${options})`;
   const program = programOf(`

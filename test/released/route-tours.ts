@@ -13,10 +13,7 @@ export type Call = <Answer = unknown>(
   token?: string,
 ) => Promise<Answer>;
 
-/** Whether the release has this method of the tour's service. */
-type Has = (method: string) => boolean;
-
-type Tour = (call: Call, server: Server, has: Has) => Promise<void>;
+type Tour = (call: Call, server: Server) => Promise<void>;
 
 /**
  * Calls of every method, by service. They run in this order on one new member. An answer, or the
@@ -101,7 +98,7 @@ async function maintenance(call: Call, { memberId }: Server): Promise<void> {
   await call('Downgrade', { action: 'VALIDATE', version: '3.4' }, refusal('downgrade'));
 }
 
-async function dashboard(call: Call, server: Server, has: Has): Promise<void> {
+async function dashboard(call: Call, server: Server): Promise<void> {
   const key = btoa('page');
   const { revision, term } = server.status();
   const saved = (at: number): object => ({ text: `Saved in revision ${revision + at}.` });
@@ -116,13 +113,11 @@ async function dashboard(call: Call, server: Server, has: Has): Promise<void> {
   await call('MoveLeader', { member: '1', term }, refusal('only a member with a vote can lead'));
   const added = { name: 'b', peerUrl: ABSENT, membersHash: 'outdated' };
   await call('AddMember', added, refusal('the members have changed'));
-  if (has('Undo')) await foldersAndUndo(call, server);
-  if (has('Queues')) await queues(call, server);
-  if (has('Jobs')) await jobsByState(call);
-  if (has('Failures')) {
-    await call('Failures', { key: '', name: 'mail' }, { isWhole: true });
-    await call('PlanRetry', { key: '', name: 'mail' }, { inDoubt: 0 });
-  }
+  await foldersAndUndo(call, server);
+  await queues(call, server);
+  await jobsByState(call);
+  await call('Failures', { key: '', name: 'mail' }, { isWhole: true });
+  await call('PlanRetry', { key: '', name: 'mail' }, { inDoubt: 0 });
 }
 
 async function foldersAndUndo(call: Call, server: Server): Promise<void> {

@@ -7,7 +7,7 @@ import { FETCH_SERVICE, fetchTour } from './fetch-tour.ts';
 import { type Call, TOURS } from './route-tours.ts';
 import { ANY } from './stored.ts';
 
-/** Method by HTTP path, as in a release's golden/routes.json. */
+/** Method by HTTP path, as in golden/routes.json. */
 export type Routes = Readonly<Record<string, string>>;
 
 /** The routes in this build's table of methods. */
@@ -46,19 +46,17 @@ async function runTours(routes: Routes, uncalled: Set<string>): Promise<void> {
     if (!chosen.has(method) || uncalled.has(path)) chosen.set(method, path);
   }
   for (const [service, tour] of Object.entries(TOURS)) {
-    if (![...chosen.keys()].some((method) => method.startsWith(`/${service}/`))) continue;
     const call: Call = async (name, request, expected, token) => {
       const method = name.startsWith('/') ? name : `/${service}/${name}`;
       const path = chosen.get(method);
-      if (path === undefined) throw new Error(`the release has no path for ${method}`);
+      if (path === undefined) throw new Error(`no path leads to ${method}`);
       const answer = await firstMessage(server.clientUrls[0] + path, request, token);
       expect(answer, `${path} answered ${JSON.stringify(answer)}`).toMatchObject(expected);
       uncalled.delete(path);
       return answer as never;
     };
-    await tour(call, server, (name) => chosen.has(`/${service}/${name}`));
+    await tour(call, server);
   }
-  if (!chosen.has(`${FETCH_SERVICE}execute`)) return;
   await fetchTour(server, (name) => {
     const path = chosen.get(FETCH_SERVICE + name) ?? '';
     uncalled.delete(path);

@@ -16,8 +16,8 @@ import { namesOf, SETTING_NAMES } from '../../src/cli/setting-names.ts';
 import { TestHost } from '../../src/cli/testing/host.ts';
 
 /*
- * This build's public interface as plain data. Each release's golden/interface.json holds the same
- * data. Pages, metrics and methods are asked of a running member.
+ * This build's public interface as plain data. golden/interface.json holds those of the last
+ * release. Pages, metrics and methods are asked of a running member.
  */
 
 /** Flags with their defaults, by command; null: the help names none, or describes it in words. */

@@ -1,4 +1,0 @@
-import { useJobOptions } from './program/jobs.ts';
-
-/** Programs in program/ that use the exports that this release has added. */
-export const PROGRAMS: readonly ((directory: string) => Promise<void>)[] = [useJobOptions];

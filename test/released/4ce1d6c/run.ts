@@ -1,8 +1,0 @@
-import { useFollowing } from './program/following.ts';
-import { useWorkflows } from './program/workflows.ts';
-
-/** Programs in program/ that use the exports that this release has added. */
-export const PROGRAMS: readonly ((directory: string) => Promise<void>)[] = [
-  useFollowing,
-  useWorkflows,
-];

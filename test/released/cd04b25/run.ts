@@ -1,4 +1,0 @@
-import { useSteps } from './program/steps.ts';
-
-/** Programs in program/ that use the exports that this release has added. */
-export const PROGRAMS: readonly ((directory: string) => Promise<void>)[] = [useSteps];

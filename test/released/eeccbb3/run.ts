@@ -1,4 +1,0 @@
-import { useFanOut } from './program/fan-out.ts';
-
-/** Programs in program/ that use the exports that this release has added. */
-export const PROGRAMS: readonly ((directory: string) => Promise<void>)[] = [useFanOut];
