@@ -9,20 +9,12 @@ const END = `${PREFIX}end`;
 const PAUSE_MS = 20;
 /** The shortest time to live that is granted. */
 const SHORT_MS = 2_000;
-/** Longer than a test. */
-const LONG_MS = 3_600_000;
 /** Longer than any fault lasts. */
 const PATIENCE_MS = 120_000;
 /** Leases remembered for renewal or revocation. */
 const LEASES = 30;
 
-/**
- * Leases and sessions under load: granted, renewed, revoked and expired.
- *
- * If several leases expire in one entry, their order at level 1 depends on when each member
- * last started. So only one lease expires at a time at that level. `endMany` lifts that
- * limit, because from level 2 on all members use the same order.
- */
+/** Leases and sessions under load: granted, renewed, revoked and expired. */
 export class ExpiringLoad {
   /** Leases that were granted, and sessions that were left to expire. */
   granted = 0;
@@ -31,9 +23,6 @@ export class ExpiringLoad {
   readonly #recorder: HistoryRecorder;
   readonly #prng: Prng;
   readonly #leases: bigint[] = [];
-  /** The only lease that expires before `endMany` is called. */
-  #short: bigint | null = null;
-  #endsMany = false;
   #isOver = false;
   #running: Promise<void> = Promise.resolve();
 
@@ -46,11 +35,6 @@ export class ExpiringLoad {
   start(): void {
     this.#running = this.#run();
     this.#running.catch(() => {}); // `stop` throws it
-  }
-
-  /** From now on many leases expire at a time, some after being renewed. */
-  endMany(): void {
-    this.#endsMany = true;
   }
 
   /** Ends all leases and their keys. @throws KvError when a call failed meanwhile */
@@ -94,8 +78,7 @@ export class ExpiringLoad {
   }
 
   async #step(clerk: Clerk, n: number): Promise<void> {
-    if (!this.#endsMany) await this.#renewShort(clerk);
-    const ttlMs = this.#endsMany ? SHORT_MS + this.#prng.below(SHORT_MS / 4) : LONG_MS;
+    const ttlMs = SHORT_MS + this.#prng.below(SHORT_MS / 4);
     const { id } = await clerk.leases.grant({ ttlMs });
     this.granted++;
     const at = n % LEASES;
@@ -104,16 +87,8 @@ export class ExpiringLoad {
     await clerk.put(PREFIX + at, 'x', { lease: id });
     const other = this.#leases[this.#prng.below(this.#leases.length)] ?? id;
     await ifAlive(clerk.leases.keepAlive(other));
-    const isRevoked = !this.#endsMany || this.#prng.chance(0.2);
+    const isRevoked = this.#prng.chance(0.2);
     if (replaced !== undefined && isRevoked) await clerk.leases.revoke(replaced);
-  }
-
-  /** Grants the short lease again after it has expired. */
-  async #renewShort(clerk: Clerk): Promise<void> {
-    if (this.#short !== null && (await clerk.leases.timeToLive(this.#short)) !== null) return;
-    const { id } = await clerk.leases.grant({ ttlMs: SHORT_MS });
-    this.#short = id;
-    await clerk.put(`${PREFIX}short`, 'x', { lease: id });
   }
 
   /** A named session outlives its clerk, for a second here. */

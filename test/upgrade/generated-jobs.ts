@@ -2,12 +2,11 @@ import { createRequire } from 'node:module';
 import { expect, onTestFinished, vi } from 'vitest';
 import { seedsOr, sized } from '../../src/io/testing/variables.ts';
 import { drawScenario, THEME_NAMES } from '../recipes/generated-jobs/draw.ts';
-import type { ObservedMove } from '../recipes/generated-jobs/observed-moves.ts';
 import { runScenario } from '../recipes/generated-jobs/run.ts';
 import { UNTIMED, verdictOn } from '../recipes/generated-jobs/verdict.ts';
 import { withVirtualRig } from '../recipes/generated-jobs/virtual-rig.ts';
 
-/** Every second worker is one of a release from 0.5.0 on. `main` is its `quorate` command. */
+/** Every second worker is a released one. `main` is its `quorate` command. */
 export async function shareGeneratedJobs(main: string): Promise<void> {
   const released = createRequire(main);
   const release = {
@@ -20,19 +19,8 @@ export async function shareGeneratedJobs(main: string): Promise<void> {
     const drawn = drawScenario(seed);
     const scenario = { ...drawn, workers: Math.max(2, drawn.workers) };
     const log = await withVirtualRig((rig) => runScenario(scenario, rig), release);
-    log.moves = log.moves.map(withoutNewFields);
     const replay = `SEED=${seed} npx vitest run test/upgrade -t "generated jobs"`;
     const { broken, report } = verdictOn({ scenario, log, slackMs: 50 }, replay, UNTIMED);
     expect.soft(broken, report).toEqual([]);
   }
-}
-
-/** Releases up to 0.8.0 do not know these fields, and keep them where the table clears them. */
-function withoutNewFields(move: ObservedMove): ObservedMove {
-  if (move.after === null) return move;
-  const known = (fields: Record<string, unknown>): Record<string, unknown> => {
-    const { errorMs: _errorMs, isProgressOld: _isProgressOld, ...others } = fields;
-    return others;
-  };
-  return { ...move, before: move.before && known(move.before), after: known(move.after) };
 }

@@ -67,7 +67,7 @@ export async function shareQueue(main: string): Promise<void> {
   await shareSeparateData(queue(clerk, 's'), released('../recipes/index.js').queue(oldClerk, 's'));
 }
 
-/** A released worker must not run a job without its data, and must not lose that job. */
+/** A released worker finds the data that this build has stored apart. */
 async function shareSeparateData(present: Queue, old: Queue): Promise<void> {
   const large = 'x'.repeat(5_000);
   await old.add(large, { id: 'a' });
@@ -76,17 +76,11 @@ async function shareSeparateData(present: Queue, old: Queue): Promise<void> {
   await untilDelayed(present, 'a');
   await stop();
   await present.reschedule('a', 0);
-  // Format 2 came with the stored schedules.
-  const hasFormat = 'schedules' in (old as object);
-  if (!hasFormat) await expect(old.work(() => 'ran without data')).rejects.toThrow('has format 2');
-  start(hasFormat ? old : present, ({ data }) => data);
+  start(old, ({ data }) => data);
   expect(await present.result('a')).toBe(large);
 }
 
-/**
- * A released worker repairs the queue when it starts. One that knows no events must leave them and
- * their jobs alone. A later one goes on with these jobs.
- */
+/** A released worker goes on with jobs that have waited for events under this build. */
 async function waitBeside(present: Queue, old: Queue): Promise<void> {
   const handler: JobHandler = async (_, { step, waitFor }) => [
     await step('charge', () => 1),
@@ -98,17 +92,7 @@ async function waitBeside(present: Queue, old: Queue): Promise<void> {
   for (const id of 'ab') await untilDelayed(present, id);
   await stop();
   await present.send('a', 'paid', 'a');
-  const hasEvents = 'send' in (old as object);
-  const stopOld = start(old, hasEvents ? handler : () => 'old');
+  start(old, handler);
   await present.send('b', 'paid', 'b');
-  if (hasEvents) {
-    for (const id of 'ab') expect(await present.result(id)).toEqual([1, id]);
-    return;
-  }
-  expect(await old.result((await old.add(null, { delayMs: 1 })).id)).toBe('old');
-  expect(await old.counts()).toMatchObject({ delayed: 2, failed: 0 });
-  expect(await old.status('a')).toMatchObject({ state: 'pending' });
-  await stopOld();
-  start(present, handler);
-  for (const id of 'ab') expect(await old.result(id)).toEqual([1, id]);
+  for (const id of 'ab') expect(await present.result(id)).toEqual([1, id]);
 }

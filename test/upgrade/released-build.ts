@@ -30,9 +30,7 @@ export async function buildReleased(commit: string, directory: string): Promise<
   const tsc = join(ROOT, 'node_modules', 'typescript', 'bin', 'tsc');
   const noTypes = ['--noCheck', '--declaration', 'false', '--declarationDir', 'null'];
   await run(process.execPath, [tsc, '-p', 'tsconfig.build.json', ...noTypes], { cwd: source });
-  // Since 0.2.0, the command runs from a bundle.
-  const bundler = join(source, 'scripts', 'bundle.js');
-  if (existsSync(bundler)) await run(process.execPath, [bundler], { cwd: source });
+  await run(process.execPath, [join(source, 'scripts', 'bundle.js')], { cwd: source });
   return join(source, 'dist', 'cli', 'main.js');
 }
 
