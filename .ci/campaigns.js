@@ -204,7 +204,7 @@ export const CAMPAIGNS = [
     part: 2,
     phase: 'foreground',
     files: [
-      ...tests('src', 'etcd/codec gateway/json-codec gateway/websocket undo/undo'),
+      ...tests('src', 'etcd/codec gateway/json-codec undo/undo'),
       ...tests('test/batch', 'generated like-a-loop migrations restarts'),
       ...tests('src/cli/formats', 'formats yaml'),
       ...tests('src/client', 'clerk-property coordination/following-property'),

@@ -104,7 +104,9 @@ describe('the bundled command', () => {
   test('loads no TLS, YAML, tokens or simulator for a plain member', () => {
     expect(serve.sources).toContain('src/server/server.ts');
     expect(matching(serve.sources, /\/(sim|checker|demo|yaml|pino-pretty)\//)).toEqual([]);
-    expect(matching(serve.names, /^(tls|https|http2)$|koffi|peculiar|jose|bcrypt/)).toEqual([]);
+    expect(matching(serve.names, /^(tls|https|http2)$|koffi|peculiar|jose|bcrypt|\/ws\//)).toEqual(
+      [],
+    );
   });
 
   test('is ASCII, which V8 keeps in one byte per character', () => {

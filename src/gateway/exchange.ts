@@ -14,6 +14,10 @@ import { GATEWAY_LIMITS } from './limits.ts';
 export interface HttpHandlers {
   /** Bytes of the body. */
   onData(bytes: Uint8Array): void;
+  /** The largest message of the body, for a transport that collects whole messages. */
+  readonly bytesMax?: number;
+  /** Such a transport has `bytes` of a message. `fits` is false if they exceed the budget. */
+  onUnfinished?(bytes: number, fits: boolean): void;
   /** The body is complete. */
   onEnd(): void;
   /** The connection has accepted all written bytes. */

@@ -362,6 +362,17 @@ export class HttpCall implements GrpcCall, GrpcStream, GrpcReply, HttpHandlers {
     });
   }
 
+  get bytesMax(): number {
+    return this.#parts.format.bytesMax;
+  }
+
+  onUnfinished(bytes: number, fits: boolean): void {
+    this.#guardInput(() => {
+      this.#checkSize(bytes);
+      if (!fits) throw NO_ROOM;
+    });
+  }
+
   onEnd(): void {
     if (this.#input !== 'open') return;
     this.#input = 'ended';

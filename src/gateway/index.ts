@@ -12,7 +12,7 @@
  *   refusal.ts        errors in grpc-gateway's format
  *   exchange.ts       a request and its answer in any HTTP version; the HTTP/1.1 adapter
  *   http2-exchange.ts the adapter for HTTP/2, which clients use on a TLS port
- *   websocket-*.ts    the WebSocket adapter: one JSON value per message
+ *   websocket-exchange.ts  the adapter for the package `ws`: one JSON value per message
  */
 export {
   type ExchangeHost,

@@ -17,7 +17,10 @@ export const GATEWAY_LIMITS = {
   discardedBytesMax: 16 * 1024 * 1024,
   /** The connection of a finished call is closed after this time if its client does not stop. */
   lingerMs: 2_000,
-  /** WebSocket frames without message bytes, per `floodWindowMs`: pings, pongs and empty ones. */
+  /** Fragments of a WebSocket's message. Under raised limits, one for each `largeFragmentBytes`. */
+  fragmentsMax: 4_096,
+  largeFragmentBytes: 2_048,
+  /** A WebSocket's pings, pongs and empty messages, per `floodWindowMs`. */
   idleFramesMax: 1_000,
   floodWindowMs: 5_000,
 } as const;

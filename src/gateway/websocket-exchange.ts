@@ -1,6 +1,6 @@
-import { createHash } from 'node:crypto';
 import { type IncomingMessage, STATUS_CODES } from 'node:http';
 import type { Duplex } from 'node:stream';
+import type { WebSocket, WebSocketServer } from 'ws';
 import {
   commonNameOf,
   GRPC_LIMITS,
@@ -8,23 +8,20 @@ import {
   Reservation,
   type Standing,
 } from '../grpc/index.ts';
-import type { ExchangeHost, HttpExchange, HttpHandlers } from './exchange.ts';
+import { lazyImport } from '../io/index.ts';
+import { asError } from '../lib/index.ts';
+import { type ExchangeHost, type HttpExchange, type HttpHandlers, refuse } from './exchange.ts';
 import { GATEWAY_LIMITS } from './limits.ts';
-import {
-  CLOSE,
-  type CloseCode,
-  closeFrame,
-  FrameReader,
-  pongFrame,
-  SocketError,
-  type SocketEvent,
-  textFrame,
-} from './websocket-frames.ts';
 
-/** RFC 6455, section 1.3. */
-const ACCEPT_SUFFIX = '258EAFA5-E914-47DA-95CA-C5AB0DC85B11';
+const loadWs = lazyImport(() => import('ws'));
+
+/** Why a connection is closed (RFC 6455, section 7.4.1). */
+const CLOSE = { normal: 1000, goingAway: 1001, policy: 1008 } as const;
+/** `ws` also accepts a draft whose browsers send their origin in another header. */
 const VERSION = '13';
 const NEWLINE = 0x0a;
+/** The memory of a fragment or a read that `ws` keeps, beyond its bytes. */
+const PIECE_BYTES = 256;
 /** Browsers cannot set headers, so they offer `Bearer` and the token as subprotocols. */
 const BEARER = /^Bearer *, *([^\s,]+)$/;
 
@@ -33,7 +30,7 @@ export interface UpgradeRequest {
   readonly request: IncomingMessage;
   readonly socket: Duplex;
   /** Bytes that arrived after the request. */
-  readonly head: Uint8Array;
+  readonly head: Buffer;
 }
 
 export interface WebSocketHost extends ExchangeHost {
@@ -51,14 +48,27 @@ export function serveWebSocket(
   handle: (exchange: HttpExchange) => void,
   host: WebSocketHost,
 ): void {
-  const exchange = new WebSocketExchange(request, socket, host);
-  const key = exchange.header('sec-websocket-key');
-  if (key === null || exchange.header('sec-websocket-version') !== VERSION) {
-    exchange.respond(426, { 'sec-websocket-version': VERSION, upgrade: 'websocket' });
-    return exchange.end();
-  }
-  handle(exchange);
-  exchange.open(createHash('sha1').update(`${key}${ACCEPT_SUFFIX}`).digest('base64'), head);
+  const serve = (ws: Awaited<ReturnType<typeof loadWs>>): void => {
+    if (socket.destroyed) return;
+    const exchange = new WebSocketExchange(request, socket, host);
+    if (exchange.header('sec-websocket-version') !== VERSION) {
+      exchange.respond(426, { 'sec-websocket-version': VERSION, upgrade: 'websocket' });
+      return exchange.end();
+    }
+    handle(exchange);
+    exchange.open(ws.WebSocketServer, head);
+  };
+  // A member without free descriptors cannot load the library.
+  const postpone = (error: unknown): void => {
+    const said = `WebSockets are not available now: try again (${asError(error).message})`;
+    refuse(new WebSocketExchange(request, socket, host), 503, said);
+  };
+  loadWs()
+    .then(serve, postpone)
+    .catch((error: unknown) => {
+      socket.destroy();
+      host.onDefect(error);
+    });
 }
 
 /**
@@ -77,17 +87,17 @@ class WebSocketExchange implements HttpExchange {
   readonly #socket: Duplex;
   readonly #host: WebSocketHost;
   readonly #reservation: Reservation;
-  readonly #frames = new FrameReader();
+  #webSocket: WebSocket | null = null;
   #state: 'asked' | 'open' | 'refused' | 'closed' = 'asked';
   #handlers: HttpHandlers | null = null;
-  #isOneMessage = false;
-  /** The last frame that was sent does not end its message. */
-  #isContinuing = false;
-  /** Frames without message bytes that the client has sent since `sinceMs`. */
+  /** The number of further messages that the call takes. */
+  #messagesLeft = Number.POSITIVE_INFINITY;
+  /** What `ws` keeps of an unfinished message, and the part of the budget that covers it. */
+  #unfinished = { bytes: 0, reads: 0, heldBytes: 0 };
+  /** Pings, pongs and empty messages that the client has sent since `sinceMs`. */
   #idle = { frames: 0, sinceMs: Number.NEGATIVE_INFINITY };
   /** The last ping that came while the client did not read. */
   #unansweredPing: Uint8Array | null = null;
-  #discardedBytes = 0;
 
   constructor(request: IncomingMessage, socket: Duplex, host: WebSocketHost) {
     this.#request = request;
@@ -115,6 +125,7 @@ class WebSocketExchange implements HttpExchange {
     this.#handlers = handlers;
     const onStopping = (): void => handlers.onStopping?.();
     this.#host.stopping?.addEventListener('abort', onStopping);
+    if (this.#host.stopping?.aborted) queueMicrotask(onStopping);
     this.#socket.on('drain', () => {
       if (this.#unansweredPing !== null) this.#answerPing(this.#unansweredPing);
       handlers.onDrain();
@@ -146,65 +157,115 @@ class WebSocketExchange implements HttpExchange {
 
   /** The client cannot end its request, so the first message is the whole body. */
   expectOneMessage(): void {
-    this.#isOneMessage = true;
+    this.#messagesLeft = 1;
   }
 
-  open(accept: string, head: Uint8Array): void {
+  open(Server: typeof WebSocketServer, head: Buffer): void {
     if (this.#state !== 'asked') return;
-    this.#state = 'open';
-    this.#socket.write(
-      'HTTP/1.1 101 Switching Protocols\r\nupgrade: websocket\r\nconnection: upgrade\r\n' +
-        (this.#offeredToken === null ? '' : 'sec-websocket-protocol: Bearer\r\n') +
-        `sec-websocket-accept: ${accept}\r\n\r\n`,
-    );
-    this.#socket.on('data', (bytes: Uint8Array) => this.#receive(bytes));
-    this.#socket.on('end', () => this.#finish());
-    if (head.length > 0) this.#receive(head);
+    const options = {
+      noServer: true,
+      clientTracking: false,
+      // The call checks size and text, so that the client gets its errors.
+      maxPayload: 0,
+      skipUTF8Validation: true,
+      maxFragments: this.#fragmentsMax,
+      // Automatic pongs would end a client that pings while it reads slowly.
+      autoPong: false,
+      closeTimeout: GRPC_LIMITS.answerStallMs,
+      handleProtocols: () => this.#offeredToken !== null && 'Bearer',
+    };
+    new Server(options).handleUpgrade(this.#request, this.#socket, head, (webSocket) => {
+      this.#state = 'open';
+      this.#webSocket = webSocket;
+      webSocket.on('message', (bytes: Buffer) => this.#guard(() => this.#takeMessage(bytes)));
+      webSocket.on('ping', (bytes) => this.#guard(() => this.#takePing(bytes)));
+      webSocket.on('pong', (bytes) => this.#guard(() => this.#takeIdleFrame(bytes)));
+      // The client has broken the protocol, and `ws` has told it so.
+      webSocket.on('error', () => this.#finish());
+      // This listener runs after that of `ws`.
+      this.#socket.on('data', (bytes: Buffer) => this.#guard(() => this.#afterRead(bytes)));
+      this.#socket.on('end', () => this.#finish());
+    });
   }
 
-  #receive(bytes: Uint8Array): void {
-    if (this.#state !== 'open') return this.#discard(bytes);
+  get #fragmentsMax(): number {
+    const { fragmentsMax, largeFragmentBytes } = GATEWAY_LIMITS;
+    return Math.max(fragmentsMax, Math.ceil((this.#handlers?.bytesMax ?? 0) / largeFragmentBytes));
+  }
+
+  #guard(take: () => void): void {
     try {
-      for (const event of this.#frames.push(bytes)) {
-        if (this.#state !== 'open') return;
-        this.#take(event);
-      }
+      if (this.#state === 'open') take();
     } catch (error) {
-      if (error instanceof SocketError) return this.#close(error.code);
       this.destroy();
       this.#host.onDefect(error);
     }
   }
 
-  #discard({ length }: Uint8Array): void {
-    this.#discardedBytes += length;
-    if (this.#discardedBytes > GATEWAY_LIMITS.discardedBytesMax) this.#socket.pause();
+  #takeMessage(bytes: Buffer): void {
+    const unfinished = this.#unfinished;
+    this.release(unfinished.heldBytes);
+    unfinished.heldBytes = 0;
+    unfinished.reads = 0;
+    if (bytes.length === 0) this.#takeIdleFrame(bytes);
+    else unfinished.bytes -= frameBytes(bytes.length);
+    if (this.#state !== 'open' || this.#messagesLeft === 0) return;
+    this.#messagesLeft--;
+    this.#handlers?.onData(bytes);
+    if (this.#messagesLeft === 0) this.#handlers?.onEnd();
+    // Some clients send an empty message after each other one.
+    if (bytes.length > 0) this.#idle.frames = Math.max(0, this.#idle.frames - 1);
   }
 
-  #take(event: SocketEvent): void {
-    if (event.type !== 'data' || event.bytes.length === 0) this.#countIdleFrame();
-    if (event.type === 'close') this.end();
-    if (event.type === 'ping') this.#answerPing(event.bytes);
-    if (event.type !== 'data') return;
-    this.#handlers?.onData(event.bytes);
-    if (event.isLast && this.#isOneMessage) this.#handlers?.onEnd();
-    // Some clients end every message with an empty frame.
-    if (event.bytes.length > 0) this.#idle.frames = Math.max(0, this.#idle.frames - 1);
+  /** `ws` reports only whole messages, but the bounds must hold while the bytes arrive. */
+  #afterRead({ length }: Buffer): void {
+    if (this.#webSocket?.readyState !== this.#webSocket?.OPEN) return this.#finish();
+    const unfinished = this.#unfinished;
+    unfinished.bytes += length;
+    // A message has ended in this read. The headers of its fragments were not subtracted.
+    if (unfinished.reads === 0) unfinished.bytes = Math.min(unfinished.bytes, length);
+    unfinished.reads = unfinished.bytes === 0 ? 0 : unfinished.reads + 1;
+    // `ws` does not tell the number of fragments, so this assumes the smallest ones.
+    const fragments = Math.min(Math.floor(unfinished.bytes / frameBytes(1)), this.#fragmentsMax);
+    const needed = unfinished.bytes + (unfinished.reads + fragments) * PIECE_BYTES;
+    const more = needed - unfinished.heldBytes;
+    if (more < 0) this.release(-more);
+    const fits = more <= 0 || this.hold(more);
+    if (fits) unfinished.heldBytes = needed;
+    if (this.#messagesLeft > 0 && this.#handlers?.onUnfinished !== undefined) {
+      if (unfinished.bytes > 0) this.#handlers.onUnfinished(unfinished.bytes, fits);
+    } else if (!fits || unfinished.bytes > GATEWAY_LIMITS.messageBytesMax) {
+      // The call ignores this message. It may have written already, so it must not fail.
+      this.#discardInput();
+    }
   }
 
-  /** @throws SocketError in a flood. */
-  #countIdleFrame(): void {
+  #discardInput(): void {
+    let bytesLeft: number = GATEWAY_LIMITS.discardedBytesMax;
+    this.#socket.removeAllListeners('data').on('data', ({ length }: Buffer) => {
+      bytesLeft -= length;
+      if (bytesLeft < 0) this.pause();
+    });
+  }
+
+  #takePing(payload: Buffer): void {
+    this.#takeIdleFrame(payload);
+    this.#answerPing(payload);
+  }
+
+  #takeIdleFrame({ length }: Buffer): void {
+    this.#unfinished.bytes -= frameBytes(length);
     const { idleFramesMax, floodWindowMs } = GATEWAY_LIMITS;
     const nowMs = this.#host.clock.nowMs();
     if (nowMs - this.#idle.sinceMs > floodWindowMs) this.#idle = { frames: 0, sinceMs: nowMs };
-    if (++this.#idle.frames > idleFramesMax) throw new SocketError(CLOSE.policy, 'flood of frames');
+    if (++this.#idle.frames > idleFramesMax) this.#close(CLOSE.policy);
   }
 
   /** While the client does not read, only its last ping is answered (section 5.5.3). */
   #answerPing(payload: Uint8Array): void {
     const mayWrite = this.#state === 'open' && !this.#socket.writableNeedDrain;
     this.#unansweredPing = mayWrite ? null : payload;
-    if (mayWrite) this.#socket.write(pongFrame(payload));
+    if (mayWrite) this.#webSocket?.pong(payload);
   }
 
   respond(status: number, headers: Readonly<Record<string, string>>): void {
@@ -220,16 +281,15 @@ class WebSocketExchange implements HttpExchange {
     if (this.#state === 'refused') this.#socket.write(bytes);
     if (this.#state !== 'open') return;
     const text = bytes.at(-1) === NEWLINE ? bytes.subarray(0, -1) : bytes;
-    this.#socket.write(textFrame(text, { isFirst: !this.#isContinuing, isLast: !isContinued }));
-    this.#isContinuing = isContinued;
+    this.#webSocket?.send(text, { binary: false, fin: !isContinued });
   }
 
   end(): void {
     this.#close(this.#host.stopping?.aborted === true ? CLOSE.goingAway : CLOSE.normal);
   }
 
-  #close(code: CloseCode): void {
-    if (this.#state === 'open') this.#socket.write(closeFrame(code));
+  #close(code: number): void {
+    if (this.#state === 'open') this.#webSocket?.close(code);
     this.#finish();
   }
 
@@ -239,6 +299,7 @@ class WebSocketExchange implements HttpExchange {
     this.#state = 'closed';
     const socket = this.#socket;
     if (socket.destroyed) return;
+    this.#discardInput();
     const { clock } = this.#host;
     let timer = clock.setTimer(GRPC_LIMITS.answerStallMs, () => socket.destroy());
     socket.once('close', () => timer.cancel());
@@ -254,14 +315,19 @@ class WebSocketExchange implements HttpExchange {
   }
 
   pause(): void {
-    this.#socket.pause();
+    (this.#webSocket ?? this.#socket).pause();
   }
 
   resume(): void {
-    this.#socket.resume();
+    (this.#webSocket ?? this.#socket).resume();
   }
 
   destroy(): void {
     this.#socket.destroy();
   }
+}
+
+/** The size of a client's frame with its header and mask (section 5.2). */
+function frameBytes(payloadBytes: number): number {
+  return payloadBytes + (payloadBytes < 126 ? 6 : payloadBytes < 2 ** 16 ? 8 : 14);
 }

@@ -1,61 +1,9 @@
-import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { sampled } from '../io/testing/tiers.ts';
-import { sized } from '../io/testing/variables.ts';
-import { concatBytes, utf8Bytes, utf8String } from '../lib/index.ts';
 import { type Server, startServer } from '../server/index.ts';
+import { GATEWAY_LIMITS } from './limits.ts';
 import { SocketClient } from './testing/socket-client.ts';
-import { FrameReader, type SocketEvent, textFrame } from './websocket-frames.ts';
 
-/** As a client sends it. */
-function masked(frame: Uint8Array, mask: Uint8Array): Uint8Array {
-  const short = frame[1] as number;
-  const start = short < 126 ? 2 : short === 126 ? 4 : 10;
-  const head = frame.slice(0, start).with(1, short | 0x80);
-  return concatBytes([head, mask, frame.slice(start).map((byte, i) => byte ^ (mask[i & 3] ?? 0))]);
-}
-
-describe('frames', () => {
-  test('give the messages that were sent, however they are cut', () => {
-    const mask = fc.uint8Array({ minLength: 4, maxLength: 4 });
-    const texts = fc.array(
-      fc.oneof(
-        fc.string(),
-        fc.nat(70_000).map((n) => 'x'.repeat(n)),
-      ),
-    );
-    fc.assert(
-      fc.property(texts, mask, fc.integer({ min: 1, max: 9_999 }), (sent, key, cut) => {
-        const bytes = concatBytes(sent.map((text) => masked(textFrame(utf8Bytes(text)), key)));
-        const reader = new FrameReader();
-        const events: SocketEvent[] = [];
-        for (let at = 0; at < bytes.length; at += cut) {
-          events.push(...reader.push(bytes.subarray(at, at + cut)));
-        }
-        const messages: Uint8Array[][] = [[]];
-        for (const event of events) {
-          if (event.type !== 'data') throw new Error(`unexpected ${event.type}`);
-          messages.at(-1)?.push(event.bytes);
-          if (event.isLast) messages.push([]);
-        }
-        expect(messages.map((parts) => utf8String(concatBytes(parts)))).toEqual([...sent, '']);
-      }),
-      { numRuns: sampled(sized({ quick: 10, wide: 30 })) },
-    );
-  });
-
-  test('of any other kind end in a SocketError or in nothing', () => {
-    fc.assert(
-      fc.property(fc.uint8Array({ maxLength: 40 }), (bytes) => {
-        try {
-          for (const event of new FrameReader().push(bytes)) expect(event).toBeDefined();
-        } catch (error) {
-          expect(error).toMatchObject({ name: 'SocketError' });
-        }
-      }),
-    );
-  });
-});
+const TOO_LARGE = ' '.repeat(GATEWAY_LIMITS.messageBytesMax + 1);
 
 describe('a member over a WebSocket', () => {
   let server: Server;
@@ -107,6 +55,45 @@ describe('a member over a WebSocket', () => {
     const client = await open('/v3/watch');
     client.frame(0xf1, 'x');
     expect(await client.next()).toEqual({ kind: 8, payload: Buffer.from([0x03, 0xea]) });
+  });
+
+  test('refuses a message that is too large before it ends', async () => {
+    const client = await open('/v3/kv/put');
+    client.frame(0x01, TOO_LARGE);
+    expect(JSON.stringify(await client.message())).toContain('request is too large');
+  });
+
+  test('ignores such a message after the only request of a call', async () => {
+    const observer = await open('/v3/election/observe');
+    observer.send({ name: 'ZQ==' });
+    observer.frame(0x01, TOO_LARGE);
+    const candidate = await open('/v3/election/campaign');
+    candidate.send({ name: 'ZQ==', value: 'dg==' });
+    expect(await observer.message()).toMatchObject({ result: { kv: { value: 'dg==' } } });
+    observer.close();
+  });
+
+  test('limits the size of each message of a stream, and not their sum', async () => {
+    const watch = await open('/v3/watch');
+    for (let i = 0; i < 3; i++) {
+      watch.frame(0x01, `{"create_request":${TOO_LARGE.slice(TOO_LARGE.length / 2)}`);
+      watch.frame(0x89, 'ping');
+      watch.frame(0x80, '{"key":"eA=="}}');
+      expect(await watch.next()).toMatchObject({ kind: 10 });
+      expect(await watch.message()).toMatchObject({ result: { created: true } });
+    }
+    watch.close();
+  });
+
+  test.each([
+    [GATEWAY_LIMITS.fragmentsMax, { kind: 1 }],
+    [GATEWAY_LIMITS.fragmentsMax + 1, { kind: 8, payload: Buffer.of(0x03, 0xf0) }],
+  ])('bounds the fragments of a message: %i', async (fragments, answer) => {
+    const client = await open('/v3/kv/range');
+    client.frame(0x01, '{"key":"eA=="');
+    for (let i = 2; i < fragments; i++) client.frame(0x00, ' ');
+    client.frame(0x80, '}');
+    expect(await client.next()).toMatchObject(answer);
   });
 
   test('tells its clients when it stops', async () => {

@@ -6,8 +6,8 @@ import { LEADER_RESPONSE } from '../../api/etcd/queue.ts';
 import { ReorderBuffer } from '../../etcd/reorder-buffer.ts';
 import * as call from '../../etcd/testing/exchanges.ts';
 import { WatchSender } from '../../etcd/watch-sender.ts';
+import { HttpCall } from '../../gateway/index.ts';
 import { post } from '../../gateway/testing/post.ts';
-import { FrameReader } from '../../gateway/websocket-frames.ts';
 import { ServerCall } from '../../grpc/call.ts';
 import { slow, some } from '../../io/testing/tiers.ts';
 import { KvStateMachine } from '../../kv/index.ts';
@@ -118,7 +118,7 @@ describe('a bug ends only its call', () => {
 
   slow('in a WebSocket, and in the dashboard', async () => {
     const member = await testMember();
-    vi.spyOn(FrameReader.prototype, 'push').mockImplementationOnce(bug);
+    vi.spyOn(HttpCall.prototype, 'onData').mockImplementationOnce(bug);
     const socket = await member.webSocket('watch');
     socket.send({});
     expect(await socket.next()).toBeNull();
