@@ -21,6 +21,7 @@ export { type Inlet, Intake } from './intake.ts';
 export { type Log, type LogFields, silentLog } from './log.ts';
 export { LogThrottle } from './log-throttle.ts';
 export { memoryDisk } from './memory-disk.ts';
+export { nativeChecksums } from './native-checksums.ts';
 export type { Address, Connection, ConnectionHandlers, Listener, Network } from './network.ts';
 export { hasOtherListener, onAbort } from './on-abort.ts';
 export { type Pace, Pacer, type Work } from './pace.ts';

@@ -1,5 +1,4 @@
-import { createRequire } from 'node:module';
-import { isBundled, KEEP_EXTERNAL, useForLongChecksums } from '../io/index.ts';
+import { isBundled, KEEP_EXTERNAL, nativeChecksums, useForLongChecksums } from '../io/index.ts';
 import { StoreError } from './error.ts';
 
 export type LmdbPackage = typeof import('lmdb');
@@ -13,7 +12,7 @@ export const GLIBC_MIN = '2.34';
  */
 export async function loadLmdb(): Promise<LmdbPackage> {
   try {
-    useNativeChecksum();
+    useForLongChecksums(nativeChecksums().crc32);
     keepOpenFilesPrivate();
     return await import('lmdb');
   } catch (cause) {
@@ -64,13 +63,4 @@ export function openWithOwnBuffer(lmdb: LmdbPackage, path: string, options: obje
 interface Internals {
   readonly nativeAddon: { readonly Compression: new (options: object) => object };
   _allocateGetBuffer(bytes: number): void;
-}
-
-/** An application's bundler would follow `import()`, and fail at the package's binary. */
-function useNativeChecksum(): void {
-  try {
-    useForLongChecksums(createRequire(import.meta.url)('@node-rs/crc32').crc32);
-  } catch {
-    // Without the binary, zlib computes the same.
-  }
 }

@@ -1,6 +1,6 @@
 import { utf8Bytes } from '../../lib/index.ts';
 import { crc32c, joinedCrc32c } from './crc32c.ts';
-import { type Crc, RowSum } from './row-sum.ts';
+import { RowSum } from './row-sum.ts';
 import type { Change, ChangeId, HistorySpan } from './state-rows.ts';
 
 /*
@@ -25,12 +25,12 @@ interface PastChange extends Change {
 }
 
 /** `span.compacting` must be false. @throws DecodeError */
-export function hashHistory(rows: HistoryRows, span: HistorySpan, crc: Crc = crc32c): number {
-  const recent = sumOfRecent(rows, span, crc);
-  const old = sumOfOld(rows, span, recent.replaced, crc);
+export function hashHistory(rows: HistoryRows, span: HistorySpan): number {
+  const recent = sumOfRecent(rows, span);
+  const old = sumOfOld(rows, span, recent.replaced);
   // If no key lives at R, etcd leaves nothing out.
   const livesAny = old.keys + recent.keysAdded > 0;
-  const { sum } = livesAny ? old : sumOfOld(rows, span, new ChangeSet(), crc);
+  const { sum } = livesAny ? old : sumOfOld(rows, span, new ChangeSet());
   return joinedCrc32c(sum, recent.sum, recent.bytes);
 }
 
@@ -82,13 +82,9 @@ interface RecentSum {
   readonly keysAdded: number;
 }
 
-function sumOfRecent(
-  rows: HistoryRows,
-  { revision, compactRevision }: HistorySpan,
-  crc: Crc,
-): RecentSum {
+function sumOfRecent(rows: HistoryRows, { revision, compactRevision }: HistorySpan): RecentSum {
   const replaced = new ChangeSet();
-  const row = new RowSum(crc);
+  const row = new RowSum();
   let keysAdded = 0;
   for (const { id, change } of rows.history({ revision: compactRevision + 1, sub: 0 })) {
     if (id.revision > revision) break;
@@ -106,9 +102,8 @@ function sumOfOld(
   rows: HistoryRows,
   { compactRevision }: HistorySpan,
   replaced: ChangeSet,
-  crc: Crc,
 ): { readonly sum: number; readonly keys: number } {
-  const row = new RowSum(crc, crc32c(BUCKET_NAME));
+  const row = new RowSum(crc32c(BUCKET_NAME));
   let keys = 0;
   if (compactRevision === 0) return { sum: row.sum, keys };
   for (const { id, change } of rows.history({ revision: 0, sub: 0 })) {

@@ -1,8 +1,6 @@
 import { ByteWriter } from '../../lib/index.ts';
+import { crc32c } from './crc32c.ts';
 import type { Change, ChangeId } from './state-rows.ts';
-
-/** Computes the same as `crc32c`. */
-export type Crc = (bytes: Uint8Array, sum: number) => number;
 
 const UNDERSCORE = 0x5f;
 const TOMBSTONE = 0x74;
@@ -22,13 +20,11 @@ export class RowSum {
   readonly #writer = new ByteWriter();
   /** Revision, underscore, sub. */
   readonly #id = new Uint8Array(17).fill(UNDERSCORE, 8, 9);
-  readonly #crc: Crc;
   #sum: number;
   #summedBytes = 0;
 
-  constructor(crc: Crc, sum = 0) {
+  constructor(sum = 0) {
     this.#sum = sum;
-    this.#crc = crc;
   }
 
   get sum(): number {
@@ -65,7 +61,7 @@ export class RowSum {
   }
 
   #sumBatch(): void {
-    this.#sum = this.#crc(this.#writer.view(), this.#sum);
+    this.#sum = crc32c(this.#writer.view(), this.#sum);
     this.#summedBytes += this.#writer.length;
     this.#writer.clear();
   }
