@@ -1,10 +1,8 @@
 import { parentPort } from 'node:worker_threads';
-import { fastestBcrypt } from './bcrypt.ts';
+import { compareSync, hashSync } from 'bcryptjs';
 import type { PasswordTask } from './passwords-thread.ts';
 
 /* The thread that `PasswordThread` starts. An exception ends the thread and fails one task. */
-
-const { compareSync, hashSync } = fastestBcrypt();
 
 parentPort?.on('message', ({ password, work }: PasswordTask) => {
   const result =

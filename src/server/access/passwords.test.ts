@@ -1,14 +1,15 @@
-import { cpSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { fileURLToPath, pathToFileURL } from 'node:url';
+import { pathToFileURL } from 'node:url';
 import { Worker } from 'node:worker_threads';
+import { compareSync, hashSync } from 'bcryptjs';
 import fc from 'fast-check';
-import { afterEach, beforeEach, describe, expect, inject, test, vi } from 'vitest';
+import { afterEach, beforeEach, expect, inject, test, vi } from 'vitest';
 import { GrpcError } from '../../grpc/index.ts';
 import { sampled, slow } from '../../io/testing/tiers.ts';
 import { sized } from '../../io/testing/variables.ts';
-import { costOf, decoyHash, loadBcrypt, loadNativeBcrypt } from './bcrypt.ts';
+import { costOf, decoyHash } from './bcrypt.ts';
 import { PasswordHasher, type PasswordOptions } from './passwords.ts';
 
 /* On a thread of compiled code, as in the product. */
@@ -26,17 +27,6 @@ function open(options: PasswordOptions): PasswordHasher {
   const made = new PasswordHasher({ program, ...options });
   opened.push(made);
   return made;
-}
-
-/** The thread's program, in a place where only `bcryptjs` is installed. */
-function programWithoutNative(): URL {
-  for (const file of ['access/passwords-worker.js', 'access/bcrypt.js', 'base/password-cost.js']) {
-    cpSync(join(COMPILED, '..', file), join(directory, file));
-  }
-  writeFileSync(join(directory, 'package.json'), '{ "type": "module" }');
-  const installed = fileURLToPath(new URL('../../../node_modules/bcryptjs', import.meta.url));
-  cpSync(installed, join(directory, 'node_modules', 'bcryptjs'), { recursive: true });
-  return pathToFileURL(join(directory, 'access/passwords-worker.js'));
 }
 
 /** A thread that runs `code` for each `password`. `done` sends a result. */
@@ -71,13 +61,13 @@ slow('each password gets a hash of its own, which etcd reads too', async () => {
   expect(new Set(hashes).size).toBe(3);
   for (const [i, hash] of hashes.entries()) {
     expect(hash).toMatch(/^\$2[ab]\$04\$.{53}$/);
-    expect(loadBcrypt().compareSync(passwords[i] ?? '', hash ?? '')).toBe(true);
+    expect(compareSync(passwords[i] ?? '', hash ?? '')).toBe(true);
   }
 });
 
 slow('a password is checked against hashes of any cost and of older versions', async () => {
   for (const cost of [4, 7]) {
-    const hash = loadBcrypt().hashSync('zwölf', cost);
+    const hash = hashSync('zwölf', cost);
     for (const version of ['a', 'b', 'y']) {
       const text = hash.replace(/^\$2./, `$2${version}`);
       expect(await hasher.verify('zwölf', text, HERE)).toBe(true);
@@ -106,7 +96,7 @@ slow('when too many wait, the next is refused at once; the rest ends with the th
 
 test('a login does not wait for all new passwords, nor they for all logins', async () => {
   const order: string[] = [];
-  const right = loadBcrypt().hashSync('right', 4);
+  const right = hashSync('right', 4);
   const hashes = Array.from({ length: 20 }, async () => {
     await hasher.hash('new');
     order.push('hash');
@@ -121,7 +111,7 @@ test('a login does not wait for all new passwords, nor they for all logins', asy
 });
 
 slow('a client that guesses holds up nobody at another address', async () => {
-  const right = loadBcrypt().hashSync('right', 4);
+  const right = hashSync('right', 4);
   const guesses = Array.from({ length: 200 }, (_, i) => hasher.verify(`${i}`, right, '10.0.0.1'));
   let guessed = 0;
   for (const guess of guesses) void guess.then((isRight) => (guessed += isRight === false ? 1 : 0));
@@ -132,7 +122,7 @@ slow('a client that guesses holds up nobody at another address', async () => {
 });
 
 slow('a service that logs in from a thousand places at once costs one check', async () => {
-  const right = loadBcrypt().hashSync('right', 4);
+  const right = hashSync('right', 4);
   const logins = Array.from({ length: 1_000 }, () => hasher.verify('right', right, HERE));
   expect(new Set(await Promise.all(logins))).toEqual(new Set([true]));
 });
@@ -145,7 +135,7 @@ test.each(['00', '03', '15', '20', '31', '99'])(
 );
 
 test('a hash that is malformed or too costly matches nothing, after one usual check', async () => {
-  const right = loadBcrypt().hashSync('right', 4);
+  const right = hashSync('right', 4);
   const hashes = [
     ...['00', '03', '21', '31', '32', '99'].map(hashOfCost),
     ...[`$2a$04$${'!'.repeat(53)}`, right.replace('$2b', '$2x'), `${right}\n`, 'right'],
@@ -167,7 +157,7 @@ test('no password is set at a cost that cannot be checked', async () => {
 
 slow('a slow hash holds up no other login', async () => {
   const slow = hasher.verify('right', hashOfCost('20'), HERE);
-  expect(await hasher.verify('right', loadBcrypt().hashSync('right', 4), HERE)).toBe(true);
+  expect(await hasher.verify('right', hashSync('right', 4), HERE)).toBe(true);
   hasher.close();
   await expect(slow).rejects.toThrow('server stopped');
 });
@@ -200,7 +190,7 @@ slow('the late answer of a terminated thread does not let the next login in', as
   try {
     const outcomes = Promise.allSettled([check('right'), check('wrong')]);
     // The thread answers while this one is blocked, so the timeout comes before the answer.
-    loadBcrypt().hashSync('busy', 10);
+    hashSync('busy', 10);
     vi.runOnlyPendingTimers();
     expect(await outcomes).toMatchObject([{ status: 'rejected' }, { value: false }]);
   } finally {
@@ -227,45 +217,36 @@ test('only the start of a huge password reaches the thread', async () => {
   expect(await open({ program }).verify('x'.repeat(2_000_000), hashOfCost('04'), HERE)).toBe(true);
 });
 
-test('the native library is installed for these tests', () => {
-  expect(loadNativeBcrypt()).not.toBeNull();
-});
-
-describe.each(['with', 'without'])('%s the native library', (kind) => {
-  beforeEach(() => {
-    if (kind === 'without') hasher = open({ cost: 4, program: programWithoutNative() });
-  });
-
-  const unit = fc.constantFrom('a', '\0', '\xff', 'ö', '€', '🐘', '\ud83d', '\ufffd');
-  const tail = fc.string({ unit, maxLength: 4 });
-  /** Starts that end near the 72nd byte, or far beyond bcrypt's old limit of 255. */
-  const start = fc.constantFrom(0, 66, 69, 70, 71, 72, 255, 300).map((count) => 'x'.repeat(count));
-
-  slow('odd passwords match exactly the hashes that they match in bcryptjs', async () => {
-    const { compareSync, hashSync } = loadBcrypt();
-    const version = fc.constantFrom('a', 'b', 'y');
-    const property = fc.asyncProperty(start, tail, tail, version, async (head, a, b, letter) => {
-      const hash = hashSync(head + a, 4).replace('$2b', `$2${letter}`);
+slow(
+  'a password matches its hash as a whole, also if only its start reaches the thread',
+  async () => {
+    const unit = fc.constantFrom('a', '\0', '\xff', 'ö', '€', '🐘', '\ud83d', '\ufffd');
+    const tail = fc.string({ unit, maxLength: 4 });
+    // The starts end near the 72nd byte, or far beyond it.
+    const start = fc
+      .constantFrom(0, 66, 69, 70, 71, 72, 255, 300)
+      .map((count) => 'x'.repeat(count));
+    const property = fc.asyncProperty(start, tail, tail, async (head, a, b) => {
+      const hash = hashSync(head + a, 4);
       expect(await hasher.verify(head + a, hash, HERE)).toBe(true);
       expect(await hasher.verify(head + b, hash, HERE)).toBe(compareSync(head + b, hash));
       expect(compareSync(head + a, (await hasher.hash(head + a)) ?? '')).toBe(true);
     });
     await fc.assert(property, { numRuns: sampled(sized({ quick: 20, wide: 150 })) });
-  });
+  },
+);
 
-  test('a hash with spare bits set matches nothing, as in bcryptjs', async () => {
-    const hash = loadBcrypt().hashSync('right', 4);
-    for (const at of [28, 59]) {
-      const next = String.fromCharCode(hash.charCodeAt(at) + 1);
-      const changed = hash.slice(0, at) + next + hash.slice(at + 1);
-      expect(loadBcrypt().compareSync('right', changed)).toBe(false);
-      expect(await hasher.verify('right', changed, HERE)).toBe(false);
-    }
-  });
+test('stored hashes from the native package `bcrypt` match their passwords', async () => {
+  const stored = [
+    ['zwölf 🐘', '$2b$04$34ByTkac9xfqqAa0.vtxi.ZzLQ/IgvfRd1H2zPd1mrAQP0/u2G416'],
+    ['a\u0000b', '$2b$04$eWK0tLuiCeSbTD4Mgpm2YOuEZZ0HbnrAw8Xxl6bQHgEMq1wCP0WF.'],
+  ] as const;
+  for (const [password, hash] of stored)
+    expect(await hasher.verify(password, hash, HERE)).toBe(true);
 });
 
 slow('a wrong password does not share the check of the right one', async () => {
-  const hash = loadBcrypt().hashSync('right', 4);
+  const hash = hashSync('right', 4);
   const checks = ['right', 'wrong'].map((password) => hasher.verify(password, hash, HERE));
   expect(await Promise.all(checks)).toEqual([true, false]);
 });
