@@ -1,18 +1,16 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { serviceManager, type Ways } from './service-manager.ts';
+import { serviceManager } from './service-manager.ts';
+import type { SendDatagram } from './unix-datagram.ts';
 
 const SOCKET = { NOTIFY_SOCKET: '/run/systemd/notify' };
 
 let told: string[];
 let warned: string[];
-let answers: ReturnType<NonNullable<Ways['datagram']>>[];
+let answers: ReturnType<SendDatagram>[];
 const log = { warn: (line: string): void => void warned.push(line) };
-const ways: Ways = {
-  datagram: (address, text) => {
-    told.push(`${address} ${text.replaceAll('\n', ' ')}`);
-    return answers.shift() ?? 'sent';
-  },
-  command: () => expect.unreachable(),
+const open = (): SendDatagram => (address, text) => {
+  told.push(`${address} ${text.replaceAll('\n', ' ')}`);
+  return answers.shift() ?? 'sent';
 };
 
 beforeEach(() => {
@@ -25,7 +23,7 @@ afterEach(() => {
 });
 
 test('systemd hears READY when the member serves, the watchdog in time, and STOPPING', () => {
-  const manager = serviceManager({ ...SOCKET, WATCHDOG_USEC: '4000000' }, log, ways);
+  const manager = serviceManager({ ...SOCKET, WATCHDOG_USEC: '4000000' }, log, open);
   manager.ready();
   vi.advanceTimersByTime(5_000);
   manager.stopping();
@@ -39,7 +37,7 @@ test('systemd hears READY when the member serves, the watchdog in time, and STOP
 });
 
 test('while a member waits for the others, systemd is asked for more time', () => {
-  const manager = serviceManager(SOCKET, log, ways);
+  const manager = serviceManager(SOCKET, log, open);
   vi.advanceTimersByTime(20_000);
   expect(told).toHaveLength(2);
   expect(told[0]).toContain('EXTEND_TIMEOUT_USEC=90000000');
@@ -49,17 +47,17 @@ test('while a member waits for the others, systemd is asked for more time', () =
 });
 
 test('nothing is said without NOTIFY_SOCKET, nor for the watchdog of another process', () => {
-  serviceManager({ WATCHDOG_USEC: '2000' }, log, ways).ready();
+  serviceManager({ WATCHDOG_USEC: '2000' }, log, open).ready();
   vi.advanceTimersByTime(100);
   expect(told).toEqual([]);
-  serviceManager({ ...SOCKET, WATCHDOG_USEC: '2000', WATCHDOG_PID: '1' }, log, ways).ready();
+  serviceManager({ ...SOCKET, WATCHDOG_USEC: '2000', WATCHDOG_PID: '1' }, log, open).ready();
   vi.advanceTimersByTime(100);
   expect(told).toHaveLength(1);
 });
 
 test('a full queue is tried again, another failure is logged', () => {
   answers = ['full', 'full', 'sent', 'error 111'];
-  const manager = serviceManager(SOCKET, log, ways);
+  const manager = serviceManager(SOCKET, log, open);
   manager.ready();
   vi.advanceTimersByTime(1_000);
   expect(told).toHaveLength(3);
@@ -69,18 +67,13 @@ test('a full queue is tried again, another failure is logged', () => {
 
 test('a watchdog message that keeps failing is logged once', () => {
   answers = ['sent', 'error 111', 'error 111', 'error 111'];
-  serviceManager({ ...SOCKET, WATCHDOG_USEC: '2000000' }, log, ways).ready();
+  serviceManager({ ...SOCKET, WATCHDOG_USEC: '2000000' }, log, open).ready();
   vi.advanceTimersByTime(4_000);
   expect([told.length, warned.length]).toEqual([5, 1]);
 });
 
-test('without a way of its own the member asks the command of systemd', () => {
-  const lines: string[][] = [];
-  const command: Ways['command'] = (each, done) => {
-    lines.push([...each]);
-    done(new Error('spawn systemd-notify ENOENT'));
-  };
-  serviceManager(SOCKET, log, { datagram: null, command }).ready();
-  expect(lines).toEqual([['READY=1', 'STATUS=serving']]);
-  expect(warned).toEqual([expect.stringContaining('ENOENT')]);
+test('without koffi, one warning says what to do', () => {
+  serviceManager({ ...SOCKET, WATCHDOG_USEC: '2000000' }, log, () => null).ready();
+  vi.advanceTimersByTime(20_000);
+  expect(warned).toEqual([expect.stringContaining('koffi: install it')]);
 });

@@ -1,7 +1,4 @@
-import { execFile } from 'node:child_process';
 import type { Log } from '../../io/index.ts';
-import { asError } from '../../lib/index.ts';
-import { reasonOf } from '../exit.ts';
 import { type SendDatagram, unixDatagrams } from './unix-datagram.ts';
 
 /*
@@ -27,25 +24,24 @@ export interface ServiceManager {
   stopping(): void;
 }
 
-/** Ways to send a message. Tests replace them. */
-export interface Ways {
-  /** From this process itself; null where the machine or the installation has no such way. */
-  readonly datagram: SendDatagram | null;
-  /** By the command `systemd-notify`. */
-  readonly command: (lines: readonly string[], done: (error: Error | null) => void) => void;
-}
-
 const SILENT: ServiceManager = { ready() {}, stopping() {} };
 
 /** Speaks with systemd when it started this process as a unit of `Type=notify`. */
 export function serviceManager(
   environment: Readonly<Record<string, string | undefined>>,
   log: Pick<Log, 'warn'>,
-  givenWays?: Ways,
+  openSocket: () => SendDatagram | null = unixDatagrams,
 ): ServiceManager {
   const socket = environment['NOTIFY_SOCKET'] ?? '';
   if (socket === '') return SILENT;
-  const ways = givenWays ?? { datagram: unixDatagrams(), command: notifyCommand };
+  const datagram = openSocket();
+  if (datagram === null) {
+    log.warn(
+      'systemd cannot be notified without the optional package koffi: install it, or set ' +
+        'Type=exec and WatchdogSec=0 in the unit',
+    );
+    return SILENT;
+  }
   let failing: string | null = null;
   // A repeated message that keeps failing is logged once.
   const report: Message['report'] = (line, reason) => {
@@ -54,7 +50,7 @@ export function serviceManager(
     }
     failing = reason === null ? null : line;
   };
-  const tell = (...lines: string[]): void => send({ socket, lines, report, ways }, TRIES_MAX);
+  const tell = (...lines: string[]): void => send({ socket, lines, report, datagram }, TRIES_MAX);
   const extend = setInterval(() => {
     tell(`EXTEND_TIMEOUT_USEC=${EXTEND_BY_MS * 1_000}`, 'STATUS=waiting for other members');
   }, EXTEND_EVERY_MS);
@@ -89,25 +85,14 @@ interface Message {
   readonly lines: readonly string[];
   /** Gets the first line, and why it was not sent, or null. */
   readonly report: (line: string, reason: string | null) => void;
-  readonly ways: Ways;
+  readonly datagram: SendDatagram;
 }
 
 function send(message: Message, triesLeft: number): void {
-  const { socket, lines, report, ways } = message;
+  const { socket, lines, report, datagram } = message;
   const end = (reason: string | null): void => report(lines[0] ?? '', reason);
-  if (ways.datagram === null) return ways.command(lines, (error) => end(error && reasonOf(error)));
-  const outcome = ways.datagram(socket, lines.join('\n'));
+  const outcome = datagram(socket, lines.join('\n'));
   if (outcome === 'sent') return end(null);
   if (outcome !== 'full' || triesLeft === 1) return end(outcome);
   setTimeout(() => send(message, triesLeft - 1), RETRY_MS).unref();
-}
-
-/** Notifies on behalf of this process, because by default systemd accepts only the main one. */
-function notifyCommand(lines: readonly string[], done: (error: Error | null) => void): void {
-  try {
-    execFile('systemd-notify', [`--pid=${process.pid}`, ...lines], done);
-  } catch (error) {
-    // Node throws some errors of a start at once, such as a lack of memory.
-    done(asError(error));
-  }
 }

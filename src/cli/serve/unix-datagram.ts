@@ -2,7 +2,8 @@ import { linuxLibrary } from './linux-library.ts';
 
 /*
  * systemd listens on a Unix datagram socket, which Node does not support, and checks the sender's
- * process id. So this process makes the system calls itself.
+ * process id. So this process makes the system calls itself. The command `systemd-notify` would
+ * need `NotifyAccess=all` in the unit, and free descriptors.
  */
 
 /**
