@@ -1,35 +1,20 @@
-import { createRequire } from 'node:module';
-import { codeOf } from '../../lib/index.ts';
 import { BucketError } from './bucket.ts';
 
-/** AWS's table of partitions has moved between these dependencies of its credential providers. */
-const TABLES = ['@aws-sdk/core/client', '@aws-sdk/util-endpoints'];
+/** By the start of a region's name. AWS's own table comes with 10 MB of packages. */
+const DOMAINS = Object.entries({
+  'cn-': 'amazonaws.com.cn',
+  'eusc-': 'amazonaws.eu',
+  'us-iso-': 'c2s.ic.gov',
+  'us-isob-': 'sc2s.sgov.gov',
+  'eu-isoe-': 'cloud.adc-e.uk',
+  'us-isof-': 'csp.hci.ic.gov',
+});
 
 /** The host of one of Amazon's services. @throws BucketError if the region's domain is unknown. */
 export function amazonHost(service: string, region: string): string {
-  return `${service}.${region}.${domainByAws(region) ?? publicDomain(region)}`;
-}
-
-/** Null if AWS's optional packages are not installed. */
-function domainByAws(region: string): string | null {
-  // A bundle in CommonJS may have no URL to resolve packages from.
-  if (import.meta.url === undefined) return null;
-  for (const table of TABLES) {
-    try {
-      const providers = createRequire(import.meta.url).resolve('@aws-sdk/credential-providers');
-      const { partition } = createRequire(providers)(table);
-      if (partition !== undefined) return partition(region).dnsSuffix;
-    } catch (error) {
-      if (codeOf(error) !== 'MODULE_NOT_FOUND') throw error;
-    }
-  }
-  return null;
-}
-
-function publicDomain(region: string): string {
-  if (region.includes('-iso')) {
+  const domain = DOMAINS.find(([start]) => region.startsWith(start))?.[1];
+  if (domain === undefined && region.includes('-iso')) {
     throw new BucketError(`the domain of ${region} is unknown: set AWS_ENDPOINT_URL_S3`);
   }
-  if (region.startsWith('eusc-')) return 'amazonaws.eu';
-  return region.startsWith('cn-') ? 'amazonaws.com.cn' : 'amazonaws.com';
+  return `${service}.${region}.${domain ?? 'amazonaws.com'}`;
 }

@@ -6,6 +6,7 @@ import { afterAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { scratch } from '../../backup/testing/rig.ts';
 import { Authority } from '../testing/authority.ts';
 import { slow, some } from '../testing/tiers.ts';
+import { amazonHost } from './aws-hosts.ts';
 import type { S3Flags } from './aws-settings.ts';
 import { findS3Options, s3Bucket, withRepeatablePuts } from './index.ts';
 import { type Environment, proxyFor, proxyUrlOf, SecureAgent } from './proxy.ts';
@@ -262,6 +263,24 @@ describe('settings', () => {
       await expect(bucketAt(url, more, flags)).rejects.toThrow(said);
     expect(calls).toEqual([]);
   });
+});
+
+test("each of Amazon's partitions has its own domain, and an unknown one is refused", () => {
+  const regions = [
+    'cn-north-1',
+    'us-gov-west-1',
+    'us-isob-east-1',
+    'eu-isoe-west-1',
+    'us-isof-east-1',
+  ];
+  expect(regions.map((region) => amazonHost('s3', region))).toEqual([
+    's3.cn-north-1.amazonaws.com.cn',
+    's3.us-gov-west-1.amazonaws.com',
+    's3.us-isob-east-1.sc2s.sgov.gov',
+    's3.eu-isoe-west-1.cloud.adc-e.uk',
+    's3.us-isof-east-1.csp.hci.ic.gov',
+  ]);
+  expect(() => amazonHost('s3', 'us-isoz-east-1')).toThrow('AWS_ENDPOINT_URL_S3');
 });
 
 some.each([
