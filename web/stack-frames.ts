@@ -3,7 +3,7 @@ const LIBRARY_FRAME = /[ (]node:|\((<anonymous>|index \d+)\)$|node_modules\/quor
 /** Elsewhere, a frame of the queue shows the folder of Quorate's modules. */
 const QUEUE_FRAME =
   /\/[^/\n]*\/(?:src|dist)\/(?=jobs\/worker\/run\.|jobs\/steps\/step-|recipes\/queue\/|esm\/own-recipes\.)/;
-/** Stored errors of older releases name `recipes/`. */
+/** The stacks that older releases have stored name `recipes/`. */
 const OWN_FOLDERS = [
   ...['producer', 'records', 'room', 'run', 'steps', 'worker'].map((layer) => `jobs/${layer}/`),
   ...['work/', 'recipes/queue/', 'recipes/runner.'],

@@ -256,10 +256,7 @@ export class KvError extends Error {
     return errorFields(this);
   }
 }
-recognizeCopies(KvError, 'KvError', (value) => {
-  const { name, code } = value as Partial<KvError>;
-  return value instanceof Error && name === 'KvError' && Object.hasOwn(ERRORS, String(code));
-});
+recognizeCopies(KvError, 'KvError');
 
 const CODE_BY_NUMBER: ReadonlyMap<number, ErrorCode> = new Map(
   Object.entries(ERRORS).map(([code, row]) => [row.number, code as ErrorCode]),

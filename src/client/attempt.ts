@@ -70,7 +70,6 @@ export type Recorder = Readonly<
     | 'step'
     | 'require'
     | 'writes'
-    | 'ownParts'
     | 'uncounted'
     | 'mustEndFirst'
   >
@@ -82,8 +81,6 @@ export type Recorder = Readonly<
  * compacted, it moves on to a newer one at which all its reads are the same.
  */
 export class TransactionAttempt {
-  /** See `Internals.ownParts`. */
-  ownParts = 0;
   readonly #openCalls = new Set<{ readonly what: string }>();
   readonly #core: Reader;
   readonly #what: string;
@@ -184,22 +181,19 @@ export class TransactionAttempt {
 
   /** Adds a step, or replaces the step of that name. Reads do not see its effect. */
   step(step: TxnOperation, name: string | null, reviser: Reviser | null): void {
-    this.ownParts++;
     if (reviser !== null) this.#markRevisable([step], reviser);
     this.#steps.set(name ?? Symbol(), step);
   }
 
   require(compares: readonly Compare[], reviser: Reviser | null): void {
-    this.ownParts++;
     if (reviser !== null) this.#markRevisable(compares, reviser);
     for (const compare of compares) this.#required.push(compare);
   }
 
   /** See `Internals.uncounted`. */
   uncounted(add: () => void): void {
-    const [ownParts, before] = [this.ownParts, this.#required.length];
+    const before = this.#required.length;
     add();
-    this.ownParts = ownParts;
     for (const compare of this.#required.slice(before)) this.#uncounted.push(compare);
   }
 
@@ -220,7 +214,7 @@ export class TransactionAttempt {
   forgetWrites(): void {
     for (const map of [this.#puts, this.#changes, this.#deletedKeys, this.#steps]) map.clear();
     for (const list of [this.#deleted, this.#deletedSpans]) list.length = 0;
-    [this.#required, this.#uncounted, this.ownParts] = [[], [], 0];
+    [this.#required, this.#uncounted] = [[], []];
   }
 
   /** After a conflict: names the key of a caller's condition that is false now, or is empty. */

@@ -111,7 +111,7 @@ export function holderOf<D extends ValueAs>(given: Clerk<D>): Holder {
   const known = holders.get(given);
   if (known !== undefined) return known;
   const own = cores.get(given);
-  const needsView = INTERNALS in given && given.format !== 'text';
+  const needsView = given.format !== 'text';
   const clerk = needsView ? given.within('', { as: 'text' }) : (given as unknown as Clerk);
   // A clerk of another copy of the package hides its core. Its calls tell when it is closed.
   const core = own ?? {
@@ -155,7 +155,7 @@ export class Clerk<D extends ValueAs = 'text'> {
     }
     this.#core = core;
     cores.set(this, core);
-    // Tells other copies of the package that its transactions can change their format.
+    // Tells other copies of the package that its transactions have `Internals`.
     Object.defineProperty(this, INTERNALS, { value: true });
     this.#leases = new Leases(core);
   }

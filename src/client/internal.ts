@@ -2,7 +2,7 @@
 export { fetchEntries, sendReceipt } from './admin/backup.ts';
 export { MembersChangingError } from './admin/members.ts';
 export { expected, expectFunction, expectObject } from './arguments.ts';
-export { beforeCommit, internalsOf } from './atomically.ts';
+export { beforeCommit, INTERNALS, internalsOf, internalsOfGiven } from './atomically.ts';
 export { keyText } from './clarify.ts';
 export { coreOf, holderOf, usagesOf } from './clerk.ts';
 export { trackedCopyOf, wasUsed } from './condition-uses.ts';

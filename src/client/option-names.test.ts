@@ -93,7 +93,7 @@ test('known options, also undefined ones, are not worth a warning', async () => 
   expect(warnings).toEqual([]);
 });
 
-test('functions that no released program calls refuse them', async () => {
+test('the strict functions refuse them', async () => {
   const endpoints = '127.0.0.1:1';
   const code = 'INVALID_ARGUMENT';
   const asked = fetchMembers({ endpoints, timeout: 5 } as { endpoints: string });

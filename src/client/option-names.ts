@@ -52,7 +52,7 @@ export const RISKY = {
 } as const;
 
 /**
- * Only warns about harmless unknown options, so that programs for the released build keep working.
+ * Only warns about an unknown option that looks harmless.
  * @throws KvError INVALID_ARGUMENT for one that looks like a guard, a bound or an expiry.
  */
 export function warnUnknownOptions(
@@ -67,7 +67,7 @@ export function warnUnknownOptions(
 }
 
 /**
- * Newer functions refuse unknown options, because no existing program passes any.
+ * Refuses every unknown option.
  * @throws KvError INVALID_ARGUMENT
  */
 export function refuseUnknown(what: string, given: unknown, known: object): void {

@@ -9,8 +9,8 @@ export interface Namespace {
 
 /** The stored key from which an item of a batch was made. */
 export interface Origin {
-  /** The clerk that has read the key. Null, from release 0.8.0, means the clerk of the batch. */
-  readonly core: Namespace | null;
+  /** The clerk that has read the key. */
+  readonly core: Namespace;
   readonly key: Uint8Array;
   readonly modRevision: number;
 }

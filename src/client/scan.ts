@@ -116,7 +116,7 @@ export async function* pagesOf(
   }
 }
 
-/** Null if the caller must ask for fewer keys. The first release does not shorten large pages. */
+/** Null if the caller must ask for fewer keys. etcd does not shorten large pages. */
 export async function pageOf(
   core: Pick<Core, 'ask'>,
   what: string,

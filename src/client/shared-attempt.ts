@@ -57,7 +57,7 @@ class Item {
   openReads = 0;
   /**
    * Steps and conditions do not see other writes, and reads do not see steps. So such an item is
-   * alone. Released programs also rely on that for their reads outside the transaction.
+   * alone. Its reads outside the transaction then see all earlier items too.
    */
   mustBeAlone = false;
   /** A queue plans its steps for one transaction, so they cannot be replayed in another. */
@@ -71,7 +71,7 @@ class Item {
   }
 }
 
-/** An attempt that several items share. Copies of the package call it, so it may only grow. */
+/** An attempt that several items share. The `batch` of another copy of the package may call it. */
 export class SharedAttempt implements Recorder {
   /** The number of accepted items. */
   count = 0;
@@ -102,10 +102,6 @@ export class SharedAttempt implements Recorder {
   /** The writes of the present item. It may also overwrite keys of earlier ones. */
   get writes(): number {
     return this.#attempt.writes - this.#item.writesBefore;
-  }
-
-  get ownParts(): number {
-    return this.#attempt.ownParts;
   }
 
   async read(range: Range): Promise<Row[]> {
@@ -192,7 +188,7 @@ export class SharedAttempt implements Recorder {
   keysSet(origin: Origin): Uint8Array[] {
     if (this.#rangeOf(origin) === null) return [];
     return this.#item.calls.flatMap(usesOf).flatMap((use) => {
-      const key = use.effect === 'sets' && renamed(use.key, this.#core, origin.core ?? this.#core);
+      const key = use.effect === 'sets' && renamed(use.key, this.#core, origin.core);
       return key ? [key] : [];
     });
   }
@@ -214,8 +210,7 @@ export class SharedAttempt implements Recorder {
     return this.#attempt.failure !== null;
   }
 
-  /** Release 0.8.0 lacks `queueCalls`. */
-  get item(): Readonly<Omit<Item, 'queueCalls'> & Partial<Item>> {
+  get item(): Readonly<Item> {
     return this.#item;
   }
 
@@ -308,7 +303,6 @@ export class SharedAttempt implements Recorder {
 
   /** Null if the key is in another cluster, or outside this clerk's namespace. */
   #rangeOf({ core: other, key }: Origin): KeyRange | null {
-    if (other === null) return singleKey(key);
     if (!isSameCluster(this.#core, other)) return null;
     const own = renamed(key, other, this.#core);
     return own && singleKey(own);

@@ -58,8 +58,8 @@ function isWrite({ service, method }: PoolCall): boolean {
 
 const TIMEOUT_MS = 60_000;
 /**
- * Writes that may hold a seq at once. The first release takes 100 calls per connection. With
- * more, a retry would queue behind its successors, which in turn wait for it.
+ * Writes that may hold a seq at once. A server or proxy may take only 100 calls per connection.
+ * With more, a retry would queue behind its successors, which in turn wait for it.
  */
 const NUMBERED_MAX = 50;
 /** An open gets this much more time than a write, because it makes the first connection. */

@@ -17,7 +17,7 @@ export interface ExactlyOnceOptions {
   readonly timeoutMs?: number;
 }
 
-/** Programs for released builds may pass a fraction, Infinity, or text from a variable. */
+/** Also takes a fraction, Infinity, or text from an environment variable. */
 const MILLISECONDS: Rule = {
   expected: 'a number of milliseconds',
   accepts: (value) => value === undefined || !Number.isNaN(Number(value)),
@@ -29,7 +29,7 @@ const RULES: Rules<ExactlyOnceOptions> = {
 };
 
 /**
- * The options as they were meant. An unknown one only warns, so programs that pass it keep running.
+ * The options as they were meant. An unknown one only warns.
  * @throws TypeError for a wrong value.
  */
 export function checkedOptions(given: ExactlyOnceOptions): ExactlyOnceOptions {

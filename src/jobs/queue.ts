@@ -73,7 +73,6 @@ import {
   SCHEDULE_RULES,
   SEND_RULES,
   STATE,
-  WITH_PREFIX,
 } from './run/rules.ts';
 import { startWorker } from './worker/start.ts';
 
@@ -250,7 +249,6 @@ export function queue<Data = unknown, Result = unknown>(
 export function queue(owner: Clerk, name: string, options: QueueOptions = {}): Queue {
   const context = contextOf('queue', owner);
   const { clerk } = context;
-  check('queue: clerk', clerk, WITH_PREFIX);
   check('queue: name', name, NAME);
   refuseMisplaced('queue', options, 'queue');
   checkOptions('queue', options, QUEUE_RULES);
@@ -260,7 +258,7 @@ export function queue(owner: Clerk, name: string, options: QueueOptions = {}): Q
   const source = new AddSource();
   const untyped: Queue = {
     async add(data, given = {}, ...rest: unknown[]) {
-      // `forEach` and `map` pass an array, and released programs may pass anything.
+      // `forEach` and `map` pass an array as the third argument.
       if (typeof data === 'string' && rest[0]?.constructor === Object) {
         const said = 'ignores its third argument, and takes the first one for the data';
         const advice = "in place of BullMQ's add(name, data, options), write add(data, { name })";

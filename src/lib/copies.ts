@@ -1,11 +1,10 @@
 /**
  * Makes `instanceof` accept instances from every copy of this package, because an application can
- * contain several. `name` must never change. `isUnmarked` recognizes those of release 0.1.0.
+ * contain several. `name` must never change.
  */
 export function recognizeCopies(
   type: abstract new (...given: never[]) => object,
   name: string,
-  isUnmarked: (value: unknown) => boolean = () => false,
 ): void {
   const mark = Symbol.for(`quorate.${name}`);
   Object.defineProperty(type.prototype, mark, { value: true });
@@ -13,7 +12,7 @@ export function recognizeCopies(
     value(this: unknown, value: unknown): boolean {
       // A subclass inherits this method, but must not accept all instances of its parent.
       if (this !== type) return Function.prototype[Symbol.hasInstance].call(this, value);
-      return typeof value === 'object' && value !== null && (mark in value || isUnmarked(value));
+      return typeof value === 'object' && value !== null && mark in value;
     },
   });
 }

@@ -66,7 +66,7 @@ function middlewareOf<R extends HttpRequest>(
   return (message, response, next) => {
     const request = message as IncomingMessage & R;
     if (!needsOnce(request)) return next();
-    // Released programs may call it from `node:http`, which has no error handlers.
+    // Another framework may call it too, but its errors cannot be observed.
     if (!wrapLayers(request) && !isWarned) {
       isWarned = true;
       warn(what, unknownInternals(what, 'Express 4 and 5'));

@@ -204,7 +204,7 @@ class HeldReply {
   }
 }
 
-/** The hook `onError` would tell this too, but released programs add only two hooks. */
+/** The hook `onError` would tell this too, but each route would then need a third hook. */
 function hasMetError(reply: Reply): boolean {
   return hasSymbol(reply, 'fastify.reply.nextErrorHandler');
 }

@@ -1,9 +1,10 @@
 import { expect, test } from 'vitest';
 import { Clerk, KvError } from '../client/index.ts';
+import { INTERNALS } from '../client/internal.ts';
 import * as recipes from './index.ts';
 
 /** Every call below is refused before it uses the clerk. */
-const clerk = Object.create(Clerk.prototype, { format: { value: 'text' } });
+const clerk = Object.create(Clerk.prototype, { format: { value: 'text' }, [INTERNALS]: {} });
 const work = (): void => {};
 const scope = (): string => '';
 const promise = Promise.resolve();
@@ -59,11 +60,7 @@ const WRONG: Record<
     ...[work, Symbol(), new Error('no'), [].keys()].map((item) => [clerk, 'name', [item], work]),
   ],
   withLock: NAMED,
-  whileLeader: [
-    ...NAMED,
-    [Object.create(clerk, { format: { value: 'json' } }), 'name', work],
-    [clerk, 'name', work, { value: 1 }],
-  ],
+  whileLeader: [...NAMED, [clerk, 'name', work, { value: 1 }]],
   semaphore: [...NAMED, ...after([clerk, 'name', work], undefined, { permits: 0 })],
   schedule: [
     ['@daily', work],

@@ -9,11 +9,6 @@ const KEY_DIGITS = 32;
  * apart. A run may be repeated by another version, so the result must never change.
  */
 export function runKeyOf({ clerk }: RecipeContext, storedKey: string, variant: string): string {
-  // A clerk of an old copy of the package has no `prefix`.
   const hash = createHash('sha256').update(`${variant}\n`);
-  return hash
-    .update(clerk.prefix ?? '')
-    .update(storedKey)
-    .digest('hex')
-    .slice(0, KEY_DIGITS);
+  return hash.update(clerk.prefix).update(storedKey).digest('hex').slice(0, KEY_DIGITS);
 }

@@ -190,8 +190,7 @@ async function takeOver(held: Hold, job: Job): Promise<Date> {
 }
 
 function resetCommand({ clerk, name }: Job): string {
-  // A clerk of an old copy of the package has no `prefix`.
-  const prefix = Buffer.from(clerk.prefix ?? []).toString();
+  const prefix = Buffer.from(clerk.prefix).toString();
   const namespace = prefix === '' ? '' : ` --namespace ${JSON.stringify(prefix)}`;
   return `quorate schedule reset ${JSON.stringify(name)}${namespace}`;
 }

@@ -18,7 +18,7 @@ export interface Session {
 export interface Stored {
   readonly endMs: number;
   readonly session: Session;
-  /** By field: the `startMs` of the request that last changed it. Version 0.2 omits it. */
+  /** By field: the `startMs` of the request that last changed it. Release 0.2.0 stored none. */
   readonly changedMs?: Readonly<Record<string, number>>;
 }
 

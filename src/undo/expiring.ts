@@ -33,7 +33,7 @@ export class ExpiringKeys {
       this.#store.ask({ serializable: false, query }),
     );
     if (found?.type !== 'leaseTimeToLive' || found.remainingMs === 0) return false;
-    // Older members do not tell the kind of a lease, but that of a recipe's result is known.
+    // Release 0.1.0 stored leases without their kind, but that of a recipe's result is known.
     const { kind } = recipeOf(old) ?? {};
     if (found.isFixed !== true && kind !== 'answer' && kind !== 'id') return false;
     // The user needs the right to all keys that share the lease. The undo reports a lack of space.

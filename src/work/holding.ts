@@ -254,7 +254,7 @@ function fencedBy(
       key.lost.throwIfAborted();
       const returned = await body(tx);
       over?.throwIfAborted();
-      hasWrites = internalsOf(tx)?.hasWrites() ?? true;
+      hasWrites = internalsOf(tx).hasWrites();
       if (hasWrites) commits.add(call);
       return returned;
     }, options);

@@ -55,7 +55,7 @@ export function refuseLoss(_name: string, value: unknown): unknown {
   throw new TypeError(`it holds ${lost}; ${ADVICE}`);
 }
 
-/** For values that earlier releases accepted. `what` names the kind of value, and holds no data. */
+/** Warns where `refuseLoss` throws. `what` names the kind of value, and holds no data. */
 export function warnOfLoss(what: string): typeof refuseLoss {
   return (_name, value) => {
     const lost = contentLossOf(value);

@@ -43,7 +43,6 @@ test.each([
   [502, PAGE, /502: the proxy got no answer from a member/],
   [307, PAGE, /307: a redirect to "https:\/\/sso\/in" is not followed/],
   [200, PAGE, /200: got "text\/html" instead of a member's answer, perhaps a login page/],
-  [404, '{"error":"not found"}\n', /404: this member is too old for the option fetch/],
 ])('status %i gets one line with its cause, and a true outcome', async (status, page, cause) => {
   const { clerk, proxy } = await behindProxy();
   const headers = { 'content-type': 'text/html', location: 'https://a:secret@sso/in?secret' };

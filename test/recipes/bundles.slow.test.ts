@@ -7,7 +7,7 @@ import { promisify } from 'node:util';
 import express from 'express';
 import { build } from 'rolldown';
 import { describe, expect, inject, onTestFinished, test, vi } from 'vitest';
-import { Clerk, KvError, Login } from '../../src/client/index.ts';
+import { Clerk, Login } from '../../src/client/index.ts';
 import { expressOnce, onceOf } from '../../src/recipes/index.ts';
 import { startServer } from '../../src/server/index.ts';
 import { serve } from './http-servers.ts';
@@ -109,10 +109,6 @@ describe('with a second copy of the package', () => {
       expect(Object.create(other[name].prototype)).toBeInstanceOf(own[name]);
       expect(Object.assign(new Error(), { name })).not.toBeInstanceOf(own[name]);
     }
-  });
-
-  test('an error of release 0.1.0 is a KvError', () => {
-    expect(Object.assign(new Error(), { name: 'KvError', code: 'CLOSED' })).toBeInstanceOf(KvError);
   });
 
   test("a recipe understands the errors of the other copy's clerk", async () => {

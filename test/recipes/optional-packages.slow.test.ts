@@ -11,6 +11,7 @@ const PROGRAM = `
   import { Clerk } from 'quorate';
   import { rateLimiter } from 'quorate/recipes';
   const clerk = Object.create(Clerk.prototype, { format: { value: 'text' } });
+  clerk[Symbol.for('quorate.internals')] = true;
   try { rateLimiter(clerk, { points: 1, duration: 1 }); }
   catch (error) { console.log(error.message); }`;
 

@@ -4,7 +4,7 @@ import { Clerk } from '../../src/client/index.ts';
 import * as present from '../../src/recipes/index.ts';
 import { startServer } from '../../src/server/index.ts';
 
-/** The recipes of both builds, each on the clerks of both, share locks, permits and claims. */
+/** The recipes of both builds, each on the clerks of both, share locks, claims and batches. */
 export async function shareLocks(main: string): Promise<void> {
   const released = createRequire(main);
   const urls = ['http://127.0.0.1:0'];
@@ -29,11 +29,14 @@ export async function shareLocks(main: string): Promise<void> {
     await recipes.semaphore(own, 's', work('permit', 2), { ...hold, permits: 2 });
     await recipes.withLock(own, 'l', work('lock', 1), hold);
     await recipes.once(own, 'k', ({ tx }) => tx.increment('count/once'), hold);
+    await recipes.batch(own, 'b', [1, 2, 3], (by, tx) => tx.increment('count/batch', { by }));
   };
   const builds = [old, present, old, present];
   await Promise.all(builds.flatMap((recipes) => [use(recipes, clerk), use(recipes, oldClerk)]));
   const { entries } = await clerk.range({ prefix: '' });
   expect(entries).toMatchObject([
+    { key: 'batch/b' },
+    { value: '6' },
     { value: '8' },
     { value: '1' },
     { value: '8' },

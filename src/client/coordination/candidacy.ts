@@ -129,9 +129,9 @@ function graceOf(
  * @throws KvError INVALID_ARGUMENT for a name like `undefined`, which buggy callers would share.
  */
 export function checkQueueName(name: string): void {
-  // Allow numbers and the like. They convert to distinct text, and existing programs may pass them.
+  // Allow numbers and the like. They convert to distinct text.
   if (name == null || String(name).startsWith('[object ')) throw expected('name', 'a string', name);
-  // Redlock takes a list of resources here. Released programs may use one as a compound name.
+  // Redlock takes a list of resources here. Such a list may also be meant as a compound name.
   if (Array.isArray(name) && name.length > 1) {
     const said = 'an array is joined into a single name, so its elements are not locked';
     warnOnce('QUORATE_ARRAY_NAME', `name: ${said}; take one lock for each, or pass a string`);

@@ -8,7 +8,7 @@ import type { Format, ValueAs } from '../text.ts';
 import type { GrantOptions, Lease, Leases } from './lease.ts';
 import { HINTS, type Watch, type WatchEvent, type WatchHints, type WatchOptions } from './watch.ts';
 
-/** The parts of a clerk that hold keys. A recipe's clerk may come from another release. */
+/** The parts of a clerk that hold keys. The clerk may come from another copy of the package. */
 export interface Holder {
   readonly core: Pick<
     Core,

@@ -60,7 +60,6 @@ export async function takeLock(
   return held && new Lock(from, name, held, options);
 }
 
-/** The default must stay empty, because `withLock` of version 0.1 expects that of any clerk. */
 function noteOf(holder = ''): string {
   if (typeof holder !== 'string') throw expected('holder', 'a string', holder);
   return encodeHolder({ holder });

@@ -41,7 +41,7 @@ export const WATCH_NAMES: OptionNames<WatchOptions<As>> = {
 /** They let a member send less. The reader must also work with all changes. */
 export type WatchHints = Pick<Changes, 'untilKey' | 'valuePrefix'>;
 
-/** The internal option with the hints. A clerk of another release ignores a symbol. */
+/** The internal option with the hints. A clerk of another copy of the package ignores it. */
 export const HINTS: unique symbol = Symbol('hints');
 
 /** One change to one key. */

@@ -26,7 +26,7 @@ export interface Owner {
   /** All keys of the session end with this lease. */
   readonly lease: bigint;
   readonly ttlMs: number;
-  /** Only if its first clerk had `refuseExpiredSession`. Older clerks keep the field. */
+  /** Only if its first clerk had `refuseExpiredSession`. */
   readonly name?: { readonly fingerprint: string; readonly hasExpired: boolean };
 }
 
@@ -37,7 +37,7 @@ export interface Progress {
   readonly ackedSeq: number;
   /** The command `lastSeq + 1`, if it has begun outside of a transaction. */
   readonly intent: Intent | null;
-  /** Releases up to 0.3.0 drop it with their next command, so it never has gaps. */
+  /** It has no gaps. The rows of releases up to 0.3.0 lack it. */
   readonly history?: SeqHistory;
 }
 

@@ -100,7 +100,7 @@ test('a failed lookup leaves the write in doubt, and its error can be resolved',
   expect(foreign.message).toContain('a seq or a KvError');
 });
 
-test("an old member's word on a dropped answer counts only if the clerk saw it", async () => {
+test('an unverified word on a dropped answer counts only if the clerk saw it', async () => {
   const { world, clerk } = await restarted();
   await world.run(clerk.put('bob', ''));
   const answers = {

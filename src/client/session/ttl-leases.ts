@@ -26,8 +26,8 @@ type Granter = Pick<Core, 'clock' | 'random' | 'write'>;
  * each put would cost a further command and two rows. A grant is not awaited. It precedes the write
  * in the session, so the write keeps its place in the order of the calls.
  *
- * The write itself names its `ttlMs` too. From feature level 3 on, the cluster then counts that
- * time from the commit. etcd and older clusters need the grant, and count from there.
+ * The write itself names its `ttlMs` too. The cluster then counts that time from the commit. etcd
+ * needs the grant, and counts from there.
  */
 export class TtlLeases {
   readonly #core: Granter;

@@ -110,7 +110,7 @@ export interface ListedJob<Data = unknown> extends RunningFields {
   readonly sleep: string | null;
   /** The last failure, also of a job that will run again, or the cause of an unusual wait. */
   readonly error: string | null;
-  /** The time of that failure. Absent for none. A worker of 0.8.0 or older does not update it. */
+  /** The time of that failure. Absent for none. */
   readonly errorAt?: Date;
   readonly stack: string | null;
   /**

@@ -8,7 +8,6 @@
  *   fan-out.ts   builds the keys of a call of `fanOut`
  *   schedule.ts  builds the keys of the recipe `schedule`
  *   kinds.ts     parses any key, and has the table of their properties
- *   older-releases.ts  lists what they have stored differently
  *
  * A job is always under exactly one of these keys:
  *
@@ -51,7 +50,6 @@ export {
   recipeOf,
   riskOf,
 } from './kinds.ts';
-export { rankingOf } from './older-releases.ts';
 export {
   attemptsOf,
   endOf,

@@ -99,7 +99,7 @@ slow('a handler of a group can debounce in its transaction, and its group goes o
   }),
 );
 
-slow('a key that an older worker has left blocks nothing, and is deleted', () =>
+slow('a key that has outlasted its job blocks nothing, and is deleted', () =>
   withQueue(async ({ clerk, jobs, work }) => {
     for (const key of ['doc', 'other'])
       await clerk.put(`queue/q/control/unique/${key}`, '{"v":1,"jobId":"gone"}');

@@ -29,7 +29,7 @@ test('an awaited event makes its job ready, and another one does not', async () 
   expect(await (await waiting()).send('other')).toEqual(['delayed', 1]);
 });
 
-test('without a worker, the job stays delayed and due, as released programs expect', async () => {
+test('without a worker, the job stays delayed and due', async () => {
   const { clerk, keys, jobs, send } = await waiting();
   await clerk.delete(`${keys.workers}w`);
   expect(await send()).toEqual(['delayed', 1]);

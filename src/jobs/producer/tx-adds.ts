@@ -1,5 +1,5 @@
 import type { Clerk, Condition, Step, Transaction, ValueAs } from '../../client/index.ts';
-import { internalsOf } from '../../client/internal.ts';
+import { internalsOfGiven } from '../../client/internal.ts';
 import { equalBytes, utf8String } from '../../lib/index.ts';
 import { Keys, pendingStatus, type StoredJob } from '../format/index.ts';
 import { bytesOfJob, suffixBelow } from '../records/depth.ts';
@@ -191,7 +191,7 @@ export class TxAdds {
 
   /** Plain adds see each other, so the items of a `batch` may share their transaction. */
   #shareable(add: () => void): void {
-    const uncounted = HandlerTx.of(this.#tx) === null && internalsOf(this.#tx)?.uncounted;
+    const uncounted = HandlerTx.of(this.#tx) === null && internalsOfGiven(this.#tx)?.uncounted;
     if (uncounted) uncounted(add);
     else add();
   }

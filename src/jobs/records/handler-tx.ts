@@ -72,8 +72,7 @@ export class HandlerTx {
     if (!this.isReplanning) this.#check(this);
     this.isUsed = true;
     this.mayConflict ||= method === 'require';
-    this.#writer ??=
-      internalsOf(this.#inner)?.revisable?.((calls) => this.#replan(calls)) ?? this.#inner;
+    this.#writer ??= internalsOf(this.#inner).revisable((calls) => this.#replan(calls));
     return this.#writer;
   }
 

@@ -3,8 +3,8 @@ import type { GroupLimit, Keys, StoredJob } from '../format/index.ts';
 
 /*
  * A group with `groupConcurrency: N` is stored as N ordinary groups, its *lanes*. So the cluster
- * keeps the limit without a counter, and so does a worker of an earlier release. A job's `group` is
- * its lane, and its `limit` has the group that the application gave.
+ * keeps the limit without a counter. A job's `group` is its lane, and its `limit` has the group
+ * that the application gave.
  *
  * A delayed job has no lane, because it must not occupy one. The worker that finds it due puts
  * it into a lane. Workers also move a waiting job to a lane that has become free, and give it the

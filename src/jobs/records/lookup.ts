@@ -230,6 +230,6 @@ async function* candidates(
     for await (const { key } of keysOf(keys.taken))
       if (orderOf(key) === order) yield* await read(key);
   }
-  // The status names no place, or the job's key was deleted.
+  // The job's key was deleted, or its status is from a release up to 0.2.0, and names no place.
   for (const prefix of [keys.taken, keys.later, keys.ready, keys.lines]) yield* queue.scan(prefix);
 }

@@ -195,7 +195,7 @@ function stepEntry(name: string, first: StoredAttempts & Read, outcome?: StoredO
   };
 }
 
-/** Released programs know only three kinds, so a race is a step with a further field. */
+/** A race appears as a step with a further field. */
 function raceEntry(name: string, { atMs, winner, endedMs, error }: StoredRace): Line {
   const state = winner === undefined ? 'waiting' : error === undefined ? 'done' : 'failed';
   const errors = error === undefined ? undefined : [{ atMs: endedMs ?? atMs, message: error }];

@@ -28,10 +28,6 @@ import type { RaceOptions } from './race.ts';
 /* The arguments that the queue accepts. */
 
 const { timerMsMax, keepMsMax } = RECIPE_LIMITS;
-export const WITH_PREFIX: Rule = {
-  expected: 'a clerk of quorate 0.2.0 or newer',
-  accepts: (clerk) => 'prefix' in Object(clerk),
-};
 /** People pass `due - Date.now()`, which may be negative or fractional. */
 export const DELAY: Rule = {
   expected: `a number of milliseconds up to ${grouped(keepMsMax)}`,

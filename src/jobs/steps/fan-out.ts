@@ -359,7 +359,7 @@ export class FanOut {
     const { what, options } = this.#given;
     const { isComplete, placeOf } = await this.#items.pairWith(log.state);
     if (!isComplete && options.itemKey !== undefined) throw this.#changedItemsError();
-    // An edited item looks like another one, and a released handler may not pair results at all.
+    // An edited item looks like another one, and the handler may not pair results at all.
     if (!isComplete) {
       const said = `the items of ${what} have changed, so a result may belong to another item`;
       warn(this.#job, `${said}; check the job, and give itemKey, which rules that out`);

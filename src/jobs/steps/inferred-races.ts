@@ -11,8 +11,8 @@ import { warnOfReplay } from './skipped-calls.ts';
 
 /*
  * The inference for handlers that use `Promise.race`. A replay with `removedSteps: 'any'` does not
- * run this code. It is frozen: released programs rely on it, and it gets no new rule, because each
- * rule has only moved its faults. A handler that needs more uses `race`, which stores its winner.
+ * run this code. It is frozen, because each further rule only moves its faults. A handler that
+ * needs more uses `race`, which stores its winner.
  *
  * A replay can reach a stored call that the handler does not make. Either the call was removed, or
  * a slow `await` precedes it. The job waits for a *rival*: a call that overlapped the waiting one,

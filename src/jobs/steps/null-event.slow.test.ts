@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { queue } from '../../recipes/index.ts';
 import { startServer } from '../../server/index.ts';
 
-test('the data null arrives as null, as in 0.4.0, and as undefined only on request', async () => {
+test('the data null arrives as null, and as undefined only on request', async () => {
   const any = ['http://127.0.0.1:0'];
   const urls = { listenClientUrls: any, listenPeerUrls: any };
   await using server = await startServer({ dataDir: { memory: true }, ...urls });

@@ -1,4 +1,4 @@
-import { endOf, rankingOf, type StoredCall } from '../format/index.ts';
+import { endOf, type StoredCall } from '../format/index.ts';
 import { QUEUE_LIMITS } from '../records/limits.ts';
 import type { HandlerScheduler } from '../run/handler-scheduler.ts';
 import type { CheckpointStore } from './checkpoint-store.ts';
@@ -96,9 +96,11 @@ export class OutcomeOrder {
   }
 
   load(rows: { key: string; modRevision: number; stored: StoredCall }[]): void {
-    const { hasPositions, compare } = rankingOf(rows);
-    this.hasPositions = hasPositions;
-    for (const { key, stored } of rows.sort(compare)) {
+    // Positions survive an undo or an import, but releases up to 0.3.0 have stored none.
+    this.hasPositions = rows.every(({ stored }) => stored.position !== undefined);
+    const rank = (row: (typeof rows)[number]): number =>
+      this.hasPositions ? Number(row.stored.position) : row.modRevision;
+    for (const { key, stored } of rows.sort((a, b) => rank(a) - rank(b))) {
       const { position = 0, isOptional } = stored;
       this.#undelivered.set(key, { stored, position, asked: null });
       this.#position = Math.max(this.#position, Math.ceil(position));

@@ -589,7 +589,7 @@ export class StepRunner {
     if (this.#parts === null) return;
     this.#parts.admission.hasReturned = true;
     // After a throw, the other branches go on, because they may have to undo their work. So they
-    // do outside a `workflow`, where a released program's running step may await one of them.
+    // do outside a `workflow`, where a running step may await one of them.
     const stopsLosers = this.isWorkflow && thrown === null;
     this.#parts.admission.hasLeftBranch = stopsLosers && this.#parts.store.branches.atWork > 0;
     this.#parts.store.gaps.noteReturn();

@@ -109,7 +109,7 @@ some.each<[string, unknown, (run: JobRun, scene: Scene) => Promise<unknown>, Wor
     },
   ],
   [
-    "a released handler's watchdog does not see a sleep",
+    "a handler's watchdog does not see a sleep",
     undefined,
     ({ sleep }) => Promise.race([sleep('night', 5_000), wait(1_000).then(down)]),
     { attempts: 1 },

@@ -9,7 +9,7 @@ import type { Waits } from './waits.ts';
 
 /*
  * A call of `race` stores only the key of its winner. Each run starts all branches again, and
- * waits for that one. The row has no position: no outcome ever waits for it, and a release without
+ * waits for that one. The row has no position: no outcome ever waits for it, and a handler without
  * this race does not see it.
  *
  * A branch can also win with an error. If that error passes, the race must be open again, or the

@@ -1,6 +1,6 @@
 import { Clerk } from '../../client/index.ts';
 
-/** Without hints, a member sends all changes to all workers, as an older one or etcd does. */
+/** Without hints, a member sends all changes to all workers, as etcd does. */
 export function setHints(clerk: Clerk, hasHints: boolean): void {
   clerk.watch = (span, options = {}) => {
     const sent = hasHints ? options : Object.fromEntries(Object.entries(options));
