@@ -1,7 +1,7 @@
 import { generateKeyPairSync } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { afterAll, beforeAll, expect, test, vi } from 'vitest';
+import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { ServerOptions } from '../src/server/index.ts';
 import { Members } from '../src/server/testing/members.ts';
 
@@ -41,10 +41,8 @@ async function readEverywhere(token: string): Promise<number[]> {
 beforeAll(async () => {
   members = await Members.start(3, { bcryptCost: 4, authTokenTtlMs: TTL_MS });
   await Promise.all([...members.servers.values()].map(({ ready }) => ready));
-  // The leader raises the feature level when it has met every member.
-  const add = async () => (await call('m1', 'auth/user/add', ROOT)).status === 200;
-  await vi.waitUntil(add, { timeout: 10_000 });
   for (const [path, body] of [
+    ['auth/user/add', ROOT],
     ['auth/role/add', { name: 'root' }],
     ['auth/user/grant', { user: 'root', role: 'root' }],
     ['auth/enable', {}],

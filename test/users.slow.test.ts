@@ -19,9 +19,6 @@ afterAll(async () => {
 });
 
 test('a user that one member has made is there for the next call at any other', async () => {
-  // The leader raises the feature level when it has met every member.
-  const add = () => (callers[0] as Caller).call(call.ROLE_ADD, { name: 'first' });
-  await expect.poll(async () => (await add()).ok).toBe(true);
   for (let i = 0; i < 30; i++) {
     const name = `u${i}`;
     const [writer, reader] = [callers[i % 3], callers[(i + 1 + (i % 2)) % 3]] as [Caller, Caller];

@@ -55,9 +55,6 @@ const RECEIPT_COMMAND = 7;
 /** The time in the receipt of a backup that has stored nothing. Every real receipt is later. */
 export const NOTHING_ARCHIVED_MS = 1;
 
-/** First feature level that keeps receipts. */
-export const RECEIPTS_LEVEL = 3;
-
 /** The command that records the time of the newest archived mark. Null: backups have ended. */
 export function encodeReceipt(wallMs: number | null): Uint8Array {
   const writer = new ByteWriter();

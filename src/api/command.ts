@@ -52,7 +52,7 @@ export interface Put {
   readonly lease?: bigint;
   /**
    * Gives `lease` a fixed end, at least this many milliseconds after the commit, and creates it if
-   * it is missing. No change of leader moves that end. Ignored below feature level 3.
+   * it is missing. No change of leader moves that end.
    */
   readonly ttlMs?: number;
   /** Keep the current value (`value` is empty). Refused for a missing key. */
@@ -161,10 +161,10 @@ export interface LeaseGrant {
   readonly ttlMs: number;
   /**
    * Automatic compaction keeps this revision while the lease lives. A future one stands for the
-   * newest. Ignored below feature level 4.
+   * newest.
    */
   readonly heldRevision?: number;
-  /** Nobody will renew it, because it is for keys with `ttlMs`. Ignored below feature level 7. */
+  /** Nobody will renew it, because it is for keys with `ttlMs`. */
   readonly isFixed?: true;
 }
 
@@ -197,7 +197,7 @@ export interface OpenSession {
   readonly nonce: Uint8Array;
   /** Idle timeout in milliseconds of log time, clamped to the limits. */
   readonly ttlMs: number;
-  /** `ttlMs` is only a default, so a session with a longer time keeps it. From feature level 7. */
+  /** `ttlMs` is only a default, so a session with a longer time keeps it. */
   readonly keepsLongerTtl?: true;
 }
 
@@ -285,7 +285,7 @@ export interface Query {
    * than the limit, and its `count` is meaningless.
    */
   readonly page?: true;
-  /** The answer to a short range also has `usages`. Members before 0.6.0 ignore this. */
+  /** The answer to a short range also has `usages`. */
   readonly withUsages?: true;
   /**
    * A range or transaction is TOO_LARGE if it costs more than an answer of this size. The door can
@@ -401,7 +401,7 @@ export interface LeaseTimeToLiveResult {
   readonly ttlMs: number;
   /** In the order of their bytes; empty when not asked for. */
   readonly keys: readonly Uint8Array[];
-  /** It carries keys with `ttlMs`, and nobody renews it. Releases up to 0.2.0 do not tell. */
+  /** It carries keys with `ttlMs`, and nobody renews it. */
   readonly isFixed?: true;
 }
 
@@ -450,10 +450,7 @@ export interface ResolveResult {
   readonly type: 'resolve';
   readonly state: 'executed' | 'notExecuted' | 'acknowledged';
   readonly answer: Uint8Array | null;
-  /**
-   * The session's history was asked. Releases up to 0.3.0 ignore `incarnation`, and say
-   * `acknowledged` also of skipped and refused commands.
-   */
+  /** The session's history was asked. Otherwise `acknowledged` may be a skipped or refused seq. */
   readonly isVerified?: true;
   /** See `keysHashOf`. */
   readonly keysHash?: number;

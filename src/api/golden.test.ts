@@ -310,6 +310,6 @@ describe('golden bytes', () => {
       replies: REPLIES,
     });
     expect(decodeExecuteReply(old('executeReply.hello'))).toEqual({ type: 'hello', ...HELLO });
-    expect(decodeStatus(old('status'))).toEqual(STATUS);
+    expect(decodeStatus(old('status'))).toEqual({ ...STATUS, level: 0, life: null, awaited: [] });
   });
 });

@@ -1,8 +1,5 @@
 /* Terms that members and clients share about held history (decision 0024). */
 
-/** First feature level at which leases and deletions hold revisions. */
-export const HOLDS_LEVEL = 4;
-
 /** Revisions, lengths and checksums in a key's two rows. */
 const KEY_OVERHEAD_BYTES = 32;
 

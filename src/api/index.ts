@@ -77,7 +77,7 @@ export {
   type Retry,
 } from './errors.ts';
 export { decodeHolder, encodeHolder, wakesSuccessor } from './holder.ts';
-export { HOLDS_LEVEL, storedBytesOf } from './holds.ts';
+export { storedBytesOf } from './holds.ts';
 export * from './key-history.ts';
 export {
   briefKeyRange,
@@ -123,7 +123,6 @@ export {
   mapValues,
   mayAdd,
   mayChange,
-  namesOfLevel,
   rangeWithin,
   STEP_TYPES,
   stepRowOf,
@@ -140,7 +139,7 @@ export {
   type QuotaChange,
   quotaRefusal,
 } from './quotas/quota.ts';
-export { RESERVE_ENDS, RESERVE_LEVEL, workerCommandOf } from './quotas/reserve.ts';
+export { RESERVE_ENDS, workerCommandOf } from './quotas/reserve.ts';
 export * from './raised.ts';
 export * from './revision-times.ts';
 export type {
@@ -166,7 +165,6 @@ export {
   isUnverifiedStale,
   NO_HISTORY,
   resolveByHistory,
-  SEQ_HISTORY_LEVEL,
   type SeqHistory,
   type SeqRuns,
   wasSkipped,
@@ -190,4 +188,4 @@ export {
   validateOperation,
   validateQuery,
 } from './validate.ts';
-export { keyLimitAt, LONG_KEYS_LEVEL, type Refusal } from './validate-parts.ts';
+export { type CheckedLimits, LONG_KEYS, type Refusal } from './validate-parts.ts';

@@ -6,13 +6,13 @@ export const API_LIMITS = {
   requestBytesMax: 1.5 * 1024 * 1024,
   /** Bytes of one key. etcd has no separate key limit. */
   keyBytesMax: 64 * 1024,
-  /** The same below `LONG_KEYS_LEVEL`. Logs and statistics keep about this much of a key. */
+  /** The same below feature level 3. Logs and statistics keep about this much of a key. */
   shortKeyBytesMax: 1536,
   /** Room for the framing around those bytes in one encoded command. */
   requestOverheadBytesMax: 64 * 1024,
   /** Compares, success and failure operations each, nested ones included; see --max-txn-ops. */
   txnOperationsMax: 128,
-  /** Rows that a transaction in the log may read, from `ROWS_LEVEL` on; see --max-txn-rows. */
+  /** Rows that a transaction in the log may read; see --max-txn-rows. */
   txnRowsMax: 2_000_000,
   /** Nesting of transactions. */
   txnDepthMax: 8,

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { utf8Bytes } from '../lib/index.ts';
 import type { Compare, Operation, Txn, TxnOperation } from './command.ts';
 import { prefixRange, singleKey, withPrefix } from './key-range.ts';
-import { isReadTxn, levelOf, mayAdd, namesOfLevel, stepRowOf, within } from './operations.ts';
+import { COMMANDS_LEVEL, isReadTxn, levelOf, mayAdd, stepRowOf, within } from './operations.ts';
 import { LONG_KEYS } from './validate-parts.ts';
 
 type Step = Exclude<TxnOperation, Txn>;
@@ -46,8 +46,9 @@ test('a condition raises the level of its transaction', () => {
   expect(levels).toEqual([1, 2]);
 });
 
-test('the released level 2 gains nothing', () => {
-  expect(namesOfLevel(2)).toEqual(['increment', 'move', 'unchangedSince']);
+test('the released levels gain no step', () => {
+  const later = EXAMPLES.filter((step) => level(hidden([step])) > 1).map(({ type }) => type);
+  expect([new Set(later), COMMANDS_LEVEL]).toEqual([new Set(['increment', 'move']), 2]);
 });
 
 test.each(EXAMPLES)('a prefix moves all keys of $type, and keeps the step valid', (step) => {

@@ -154,11 +154,6 @@ const LEVELS = Object.entries({ ...OPERATIONS, ...CONDITIONS });
 /** From this feature level on, a cluster knows every command. */
 export const COMMANDS_LEVEL = Math.max(...LEVELS.map(([, { level }]) => level));
 
-/** The operations, steps and conditions that came with this feature level. */
-export function namesOfLevel(level: number): string[] {
-  return LEVELS.filter(([, row]) => row.level === level).map(([name]) => name);
-}
-
 export function rowOf(operation: Single): Row<Single> {
   return OPERATIONS[operation.type];
 }

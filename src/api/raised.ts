@@ -12,11 +12,6 @@ import { possibleLimits, type RequestLimits } from './limits.ts';
  * If the second byte has the bit 80, the limits end with that of rows.
  */
 
-/** First feature level that knows them. */
-export const RAISED_LEVEL = 3;
-/** First feature level that limits the rows of a transaction. */
-export const ROWS_LEVEL = 4;
-
 /** No protobuf message begins with this byte: a field has a number above 0. */
 const RAISED = 6;
 const FIRST_TAG = 1 << 3;

@@ -79,7 +79,7 @@ export interface MemberStatus {
   readonly sessions: number;
   /** Bytes of the log on disk. */
   readonly logBytes: number;
-  /** Feature level of the cluster. Builds without levels omit this and the following fields. */
+  /** Feature level of the cluster. A clerk on etcd omits this and the following fields. */
   readonly level?: number;
   /**
    * Id of the cluster's life, 32 hexadecimal digits; null until assigned. Undefined on a leader

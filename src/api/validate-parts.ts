@@ -19,16 +19,7 @@ export interface KeyLimit {
 /** All limits of a check. */
 export interface CheckedLimits extends KeyLimit, RequestLimits {}
 
-/** First feature level whose builds can store a key above `API_LIMITS.shortKeyBytesMax`. */
-export const LONG_KEYS_LEVEL = 3;
-
-const SHORT_KEYS: CheckedLimits = { ...DEFAULT_LIMITS, keyBytesMax: API_LIMITS.shortKeyBytesMax };
 export const LONG_KEYS: CheckedLimits = { ...DEFAULT_LIMITS, keyBytesMax: API_LIMITS.keyBytesMax };
-
-/** The limit for commands at a feature level. Queries store nothing, and always take long keys. */
-export function keyLimitAt(level: number): CheckedLimits {
-  return level < LONG_KEYS_LEVEL ? SHORT_KEYS : LONG_KEYS;
-}
 
 export function keyTooLong({ keyBytesMax }: KeyLimit): Refusal {
   return invalid(`key is longer than ${keyBytesMax} bytes`);

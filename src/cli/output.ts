@@ -209,7 +209,7 @@ export function statusLine(endpoint: string, status: MemberStatus): string {
   ].join('  ');
 }
 
-/** The cluster's level and health as a member reports them. Empty for the first builds. */
+/** The cluster's level and health as a member reports them. Empty for etcd. */
 function clusterWords(status: MemberStatus): string[] {
   const { level, life = null, awaited = [], alarms, stalledMs, diskStalledMs } = status;
   if (level === undefined) return [];

@@ -31,8 +31,6 @@ export interface Present extends Listed {
 export interface Missing extends Listed {
   /** Where it was asked. */
   readonly endpoints: readonly string[];
-  /** True if the examiner has a peer link to it. Default: the others' metrics decide. */
-  readonly isLinked?: true;
   readonly reason: string;
 }
 

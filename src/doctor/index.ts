@@ -15,7 +15,6 @@
  *   founding.ts        finds settings that could found a second cluster
  *   new-cluster.ts     says that a cluster began empty, as after the loss of all disks
  *   backup.ts          finds a continuous backup that has stopped
- *   locked.ts          advises on members that take no login, because they have no leader
  *   machine-rules.ts   rules about single members
  *   thresholds.ts      where a problem begins
  *   page.ts            fetches a page of a member; metrics.ts parses `/metrics`

@@ -83,7 +83,7 @@ function roomOf({ metrics }: Present): number {
   return metrics?.value('quorate_disk_room_bytes') ?? Number.POSITIVE_INFINITY;
 }
 
-/** New data needs a leader and a majority of voters with room. Older builds do not hand over. */
+/** New data needs a leader and a majority of voters with room. */
 function effectOfFullDisks({ present, missing }: Examination, name: string): string {
   const voters = [...present, ...missing].filter(({ role }) => role === 'voter');
   const able = present.filter((member) => member.role === 'voter' && roomOf(member) > 0);

@@ -58,10 +58,7 @@ test('waiting does not help if the listed member prefers others', () => {
   ]);
 });
 
-test.each([
-  ['1.0.0', 'without --preferred-leaders. Restart a'],
-  ['0.8.0', 'without --preferred-leaders. Finish the upgrade first. Restart a'],
-])('a leader of version %s without a list is told to get one', (version, said) => {
-  const { notices } = findings(present('a', { status: { version } }), listing('b', 'b'));
-  expect(notices).toContainEqual(expect.stringContaining(said));
+test('a leader without a list is told to get one', () => {
+  const { notices } = findings(present('a'), listing('b', 'b'));
+  expect(notices).toContainEqual(expect.stringContaining('without --preferred-leaders. Restart a'));
 });

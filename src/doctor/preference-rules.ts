@@ -45,8 +45,7 @@ function differingLists(examination: Examination): readonly Problem[] {
   const lists = new Set(voters.map(keyOf));
   if (lists.size < 2 || circleOf(voters).length > 0) return [];
   const text = `A leader follows only its own ${FLAG}, and these differ: ${listsText(voters)}.`;
-  const next = afterUpgrade(voters, SAME_LIST);
-  return [{ kind: 'preferred-leaders', members: namesOf(voters), text, next }];
+  return [{ kind: 'preferred-leaders', members: namesOf(voters), text, next: SAME_LIST }];
 }
 
 function unlistedLeader(examination: Examination): readonly Problem[] {
@@ -64,7 +63,7 @@ function unlistedLeader(examination: Examination): readonly Problem[] {
     const preferred = voters.flatMap(listOf);
     if (preferred.length === 0 || preferred.includes(name)) return [];
     const reason = `It stays the leader, because it runs without ${FLAG}.`;
-    return notice(reason, afterUpgrade(voters, `Restart ${name} with that setting.`));
+    return notice(reason, `Restart ${name} with that setting.`);
   }
   const { reasons } = status.preference;
   if (reasons.length === 0) return [];
@@ -74,12 +73,6 @@ function unlistedLeader(examination: Examination): readonly Problem[] {
     `No preferred member can take over yet (${oneLine(reasons.join('; '))}).`,
     needsLists ? SAME_LIST : 'Remove that cause, or wait. The leadership then moves by itself.',
   );
-}
-
-/** An older release does not start with the flag. */
-function afterUpgrade(voters: readonly Present[], next: string): string {
-  const versions = new Set(voters.map(({ status }) => status.version));
-  return versions.size > 1 ? `Finish the upgrade first. ${next}` : next;
 }
 
 /** The voters to which the lists lead back. */

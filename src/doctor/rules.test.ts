@@ -36,17 +36,6 @@ test('a missing pod may have been scaled away', () => {
   expect(problem(present('a'), b, missing('c', { peerUrls })).next).toContain('back to at least 3');
 });
 
-test('a suspended member that takes no login is a second life', () => {
-  const metrics = new Metrics('quorate_server_has_leader 0\nquorate_life_suspended 1\n');
-  const strays = [{ endpoint: 'a:2379', reason: 'no leader', metrics }];
-  expect(judge({ ...examination([b, c]), strays })).toMatchObject([
-    {
-      kind: 'two-lives',
-      next: expect.stringContaining("stop a:2379, run 'quorate repair --from b'"),
-    },
-  ]);
-});
-
 test('a second process of a member is reported once, with both addresses', () => {
   const metrics = 'quorate_peer_duplicate{Remote="c",address="real:2380",refused="copy:2380"} 1\n';
   const found = problem(present('a', { metrics }), present('b', { metrics }), present('c'));
@@ -257,14 +246,6 @@ describe('members that answer', () => {
       'Members run different versions: 1.0.0 (a and b) and 0.9.0 (c). ' +
         'The cluster stays at feature level 1, because of ' +
         'c: its build knows level 1 only: upgrade it.',
-    );
-  });
-
-  test('may be of the first release, whose leader does not say that it is old', () => {
-    const { level, awaited, life, ...status } = present('a').status;
-    const old = { ...present('a'), status };
-    expect(notice(old, b, c).text).toBe(
-      'Members run different versions: the first release, 1.0.0 (a) and 1.0.0 (b and c).',
     );
   });
 

@@ -66,10 +66,3 @@ test('a refused request is sent again after a pause', () => {
   proposed[0]?.({ type: 'overloaded' });
   expect([run(ASK_MS - 100), run(100), run(60_000)]).toEqual([1, 2, 2]);
 });
-
-test('a leader of an older build, which answers no question, gets copies at growing pauses', () => {
-  const { run } = open();
-  const ignoresQuestions = ({ commands }: Forward): boolean => commands.length > 0;
-  expect(run(ASK_MS + 100, ignoresQuestions)).toBe(2);
-  expect(run(30 * ASK_MS, ignoresQuestions)).toBe(6);
-});

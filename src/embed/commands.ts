@@ -1,4 +1,4 @@
-import { backoffMs, type Io } from '../io/index.ts';
+import type { Io } from '../io/index.ts';
 import { hex } from '../lib/index.ts';
 import type { Call } from './calls.ts';
 import { EMBED_LIMITS } from './limits.ts';
@@ -19,8 +19,6 @@ export interface CommandsParts extends Pick<Io, 'clock' | 'random'> {
   readonly ask: (id: number) => void;
 }
 
-/** The pause between two copies for an older build doubles up to this many times `askMs`. */
-const PAUSES_MAX = 16;
 /** Attempts have odd ids above those of relay.ts, whose replies they share. */
 const FIRST_ID = 2 ** 34 + 1;
 
@@ -37,8 +35,9 @@ interface Flight extends Request {
   readonly replaces: string | null;
   /** The leader has said that it lacks this attempt. */
   isLost: boolean;
-  /** How often the request was found late in this term, and when it is next looked at. */
-  looks: number;
+  /** The leader was asked about this attempt. */
+  isAsked: boolean;
+  /** When the attempt is next looked after. */
   lookAtMs: number;
 }
 
@@ -56,9 +55,6 @@ export class Commands {
   #flight: Flight | null = null;
   #seq = 0;
   #lastId: number;
-  /** The last term whose leader was asked anything, and the last whose leader has answered. */
-  #askedTerm: number | null = null;
-  #answeredTerm: number | null = null;
 
   constructor(parts: CommandsParts) {
     this.#parts = parts;
@@ -82,24 +78,17 @@ export class Commands {
 
   /** Takes the leader's answer to a question, or its refusal. */
   told(id: number, hasIt: boolean): void {
-    if (id < FIRST_ID) return;
-    this.#answeredTerm = this.#askedTerm;
     const flight = this.#flight;
     if (hasIt || flight?.id !== id) return;
     flight.isLost = true;
     // A refusal may come at once, and the leader then needs a pause. An answer is late enough.
-    if (flight.looks > 0) flight.lookAtMs = 0;
+    if (flight.isAsked) flight.lookAtMs = 0;
   }
 
   /** Sends the next request, or looks after the one in flight. */
   maybeSend(): void {
     const term = this.#parts.leaderTerm();
     if (term === null) return;
-    if (term !== this.#askedTerm) {
-      // The answer shows that this leader's build takes questions.
-      this.#askedTerm = term;
-      this.#parts.ask(FIRST_ID);
-    }
     const replaces = this.#parts.row()?.session ?? null;
     const flight = this.#flight;
     if (flight === null) {
@@ -107,29 +96,23 @@ export class Commands {
       if (this.#queue.size === 0 && replaces === this.#session) return;
       this.#sendNew({ seq: ++this.#seq, commands: this.#nextCommands() }, { term, replaces });
     } else if (flight.term !== term || flight.replaces !== replaces) {
-      this.#send(flight, { term, replaces }, 0);
+      this.#send(flight, { term, replaces });
     } else if (this.#parts.clock.nowMs() >= flight.lookAtMs) this.#lookAfter(flight);
   }
 
   #lookAfter(flight: Flight): void {
-    if (flight.isLost) return void this.#send(flight, flight, 0);
-    const takesQuestions = this.#answeredTerm === flight.term;
-    flight.looks++;
-    // A question is tiny, and a longer pause would delay the repeat after a new connection.
-    flight.lookAtMs = this.#lookAtMs(takesQuestions ? 0 : flight.looks);
-    if (takesQuestions) return this.#parts.ask(flight.id);
-    // An older build answers no question, so only the growing pauses limit the copies.
-    this.#parts.ask(FIRST_ID);
-    this.#send(flight, flight, flight.looks);
+    if (flight.isLost) return void this.#send(flight, flight);
+    flight.isAsked = true;
+    flight.lookAtMs = this.#lookAtMs();
+    this.#parts.ask(flight.id);
   }
 
-  #lookAtMs(looks: number): number {
-    const { clock, askMs } = this.#parts;
-    return clock.nowMs() + backoffMs(looks, { firstMs: askMs, maxMs: PAUSES_MAX * askMs });
+  #lookAtMs(): number {
+    return this.#parts.clock.nowMs() + this.#parts.askMs;
   }
 
   #sendNew(flight: Request, view: Pick<Flight, 'term' | 'replaces'>): void {
-    if (!this.#send(flight, view, 0)) return;
+    if (!this.#send(flight, view)) return;
     let pending = flight.commands.size;
     for (const call of flight.commands.keys()) {
       this.#queue.delete(call);
@@ -141,7 +124,7 @@ export class Commands {
     }
   }
 
-  #send(request: Request, view: Pick<Flight, 'term' | 'replaces'>, looks: number): boolean {
+  #send(request: Request, view: Pick<Flight, 'term' | 'replaces'>): boolean {
     const { member, send } = this.#parts;
     const { seq } = request;
     const { term, replaces } = view;
@@ -150,7 +133,8 @@ export class Commands {
     const id = this.#lastId;
     const bytes = encodeRequest({ member, session: this.#session, replaces, seq, commands });
     if (!send(bytes, id)) return false;
-    const attempt = { id, term, replaces, isLost: false, looks, lookAtMs: this.#lookAtMs(looks) };
+    const lookAtMs = this.#lookAtMs();
+    const attempt = { id, term, replaces, isLost: false, isAsked: false, lookAtMs };
     this.#flight = { seq, commands: request.commands, ...attempt };
     return true;
   }

@@ -7,7 +7,7 @@ import type { Forward, Transport } from '../transport/index.ts';
  * A follower's request travels as a Forward, whose `firstId` names the attempt. A Forward without a
  * request asks whether the leader has that attempt. It follows the request on the same connection.
  * The answer is a ForwardReply with that id: empty for yes, and null for no. A refusal gets the
- * answer no without a question. Builds up to 0.4.0 send the id 0, and answer nothing.
+ * answer no without a question.
  */
 
 /** The leader's side of its members' requests. */
@@ -42,8 +42,6 @@ export class Forwards {
   }
 
   #answer(to: MemberId, id: number, hasIt: boolean): void {
-    // An even id would be a request for a change of members (relay.ts).
-    if (id % 2 === 0) return;
     const [from, answers] = [this.#memberId, [{ id, answer: hasIt ? EMPTY_BYTES : null }]];
     this.#transport.sendBulk({ type: 'forwardReply', from, to, answers, appliedIndex: null });
   }

@@ -127,7 +127,7 @@ function joiner(seeker: Seeker): (contacts: readonly Contact[]) => Promise<Begin
 async function attempt(seeker: Seeker, contact: Contact | undefined): Promise<Beginning> {
   const { config } = seeker;
   if (contact === undefined) {
-    throw new Setback('no address in members answers, or the members run an older build');
+    throw new Setback('no address in members answers');
   }
   const { list } = await askUntilDone(seeker, contact.address, null);
   const added = await addSelf(newcomerOf(config, list.members), async (request) => {

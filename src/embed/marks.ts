@@ -1,7 +1,7 @@
 /*
  * JSON gives every object a prototype, and turns -0 into 0. Marks after the JSON text undo that.
  * Each object and each zero has one mark, in the order of `visit`. A tab means "no prototype" or
- * "-0". Marks are white space, so that members of older builds still read the text.
+ * "-0". Marks are white space, so the whole text is still JSON.
  */
 const USUAL = ' ';
 const CHANGED = '\t';

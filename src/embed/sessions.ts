@@ -24,7 +24,7 @@ import { textOf } from './values.ts';
  *   list    := count:varint  value:bytes…                             (an empty text is null)
  *
  * From the first change of members on, the log also holds the store's member commands, and the
- * state has version 2, with the store's row of members as bytes. Released builds stop at both.
+ * state has version 2, with the store's row of members as bytes.
  */
 const VERSION = 1;
 const WITH_MEMBERS = 2;

@@ -1,17 +1,11 @@
 import { readdir, readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
-import { encodeAnswer } from '../api/index.ts';
-import type { GrpcCall, GrpcReply } from '../grpc/index.ts';
 import type { Log } from '../io/index.ts';
 import { slow } from '../io/testing/tiers.ts';
 import { utf8Bytes } from '../lib/index.ts';
 import { type Server, startServer } from '../server/index.ts';
 import { tempDirectory } from '../store/testing/index.ts';
-import { AUTH } from './auth-service.ts';
-import type { EtcdMember } from './context.ts';
-import { ETCD_LIMITS } from './limits.ts';
-import type { EtcdScope } from './scope.ts';
 import { Caller, type Outcome } from './testing/caller.ts';
 import * as call from './testing/exchanges.ts';
 
@@ -65,21 +59,6 @@ test('roles and their permissions are managed over JSON as over gRPC', async () 
     perm: [{ permType: 'READWRITE', key: 'YQ==' }],
   });
   expect(JSON.parse(await post('role/list', '{}'))).toMatchObject({ roles: ['reader'] });
-});
-
-test('while members of the first builds take part, a change says what to do', async () => {
-  const notACommand = { code: 'INVALID_ARGUMENT', message: 'not a command', leader: null } as const;
-  const service = {
-    execute: (_command: Uint8Array, reply: (answer: Uint8Array) => void) =>
-      reply(encodeAnswer({ type: 'error', ...notACommand })),
-  };
-  const member = { service } as unknown as EtcdMember;
-  const scope = { member, limits: ETCD_LIMITS } as unknown as EtcdScope;
-  const refusal = await new Promise((_resolve, reject) => {
-    const grpcCall = { metadata: () => null } as unknown as GrpcCall;
-    AUTH.RoleAdd.handle(scope, { name: '' }, grpcCall, { fail: reject } as unknown as GrpcReply);
-  }).catch((error: Error) => error.message);
-  expect(refusal).toMatch('start and upgrade all members');
 });
 
 test('authentication cannot be enabled without a user root that has the role root', async () => {

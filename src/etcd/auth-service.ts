@@ -170,12 +170,9 @@ export async function changeAccess(
   if (reply.refusal !== null) throw accessRefusal(reply.refusal);
 }
 
-/** The state machine treats the command as unknown while a member runs an early build. */
 function errorIn(answer: Answer): Error {
-  if (answer.type !== 'error') return new Error(`the store answered ${answer.type} to a change`);
-  if (answer.code !== 'INVALID_ARGUMENT') return errorOf(answer);
-  const text = 'users and roles need feature level 2: start and upgrade all members';
-  return etcdError('FAILED_PRECONDITION', text);
+  if (answer.type === 'error') return errorOf(answer);
+  return new Error(`the store answered ${answer.type} to a change`);
 }
 
 /** Uses etcd's texts where they exist. */

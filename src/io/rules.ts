@@ -103,7 +103,7 @@ export function tildeProblemOf(what: string, path: unknown): string | null {
   return `${what} is ${shown(path)}: only a shell expands ~, so give the full path`;
 }
 
-/** For a path that released builds have accepted. Their data are in a folder named `~`. */
+/** For a path at which data may already be stored, in a folder named `~`. */
 export function warnOfTilde(what: string, path: unknown): void {
   const problem = tildeProblemOf(what, path);
   const place = 'the data are in a folder named ~ in the working directory';

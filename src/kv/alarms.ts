@@ -9,9 +9,6 @@ import {
 import { assert, DecodeError, EMPTY_BYTES } from '../lib/index.ts';
 import { ALARMS_KEY, type Tables } from './tables.ts';
 
-/** First feature level that supports alarms. */
-export const ALARMS_LEVEL = 2;
-
 /**
  * Manually raised alarms, which stay until they are manually disarmed. Conditions that a member
  * detects itself, such as a full disk, are not stored here.

@@ -8,10 +8,10 @@ import {
   encodeClusterCommand,
   isClusterCommand,
   KvStateMachine,
-  LEVEL_MAX,
   positionOf,
   provisionalLifeRows,
 } from './index.ts';
+import { LEVEL_MAX } from './levels.ts';
 import { Harness } from './testing/harness.ts';
 
 const A = 'a'.repeat(32);
@@ -36,6 +36,41 @@ function rowOf(store: OrderedStore): string {
 function lookup(store: OrderedStore) {
   return (table: string, key: Uint8Array) => store.get(table, key);
 }
+
+describe('the founding', () => {
+  const raise = (level: number, isFounding = false): Uint8Array =>
+    encodeClusterCommand({
+      level,
+      life: null,
+      isProvisional: false,
+      ...(isFounding && { isFounding }),
+    });
+
+  test('goes on at level 8, also after a restart, until a command ends it for good', () => {
+    const kv = new Harness();
+    expect(kv.machine.isFounding).toBe(true);
+    apply(kv, raise(8, true));
+    kv.restart();
+    expect([kv.machine.level, kv.machine.isFounding, rowOf(kv.store)]).toEqual([8, true, '0810']);
+    apply(kv, raise(8), raise(8, true));
+    kv.restart();
+    expect([kv.machine.isFounding, rowOf(kv.store)]).toEqual([undefined, '0800']);
+  });
+
+  test('ends with any other raise of the level, and with a life', () => {
+    for (const commands of [[raise(2)], [raise(8, true), command(A)]]) {
+      const kv = new Harness();
+      apply(kv, ...commands);
+      expect(kv.machine.isFounding).toBeUndefined();
+    }
+  });
+
+  test('has no flag below level 8, whose builds refuse it too', () => {
+    const kv = new Harness();
+    expect(apply(kv, raise(7, true))).toMatchObject([{ message: 'not a command' }]);
+    expect(kv.machine.level).toBe(1);
+  });
+});
 
 describe('the cluster command', () => {
   test('a state begins at level 1 without a life, and without a row', () => {
@@ -96,7 +131,7 @@ describe('the cluster command', () => {
     const run = (): unknown => kv.applyBytes(command(A), NEXT_LEVEL);
     expect(run).toThrow(ClusterLevelError);
     expect(run).toThrow(
-      'the cluster is at feature level 8, this build knows up to 7: start a newer build',
+      'the cluster is at feature level 9, this build knows up to 8: start a newer build',
     );
     expect(kv.machine).toMatchObject({ level: 1, life: null });
     expect(kv.machine.recomputeStateHash()).toBe(hash);

@@ -1,4 +1,5 @@
 import { assert, ByteReader, ByteWriter, DecodeError, hex } from '../lib/index.ts';
+import { FIRST_LEVEL, LEVEL_MAX, rulesAt } from './levels.ts';
 import { CLUSTER_KEY, type Tables } from './tables.ts';
 
 /*
@@ -6,25 +7,16 @@ import { CLUSTER_KEY, type Tables } from './tables.ts';
  * replicated. See docs/internals/STATE.md for the format.
  */
 
-/** Highest feature level that this build knows. Level 1 is the build without levels. */
-export const LEVEL_MAX = 7;
-
-/** First feature level at which the leftovers of short-lived clients shut no other client out. */
-export const SHORT_CLIENTS_LEVEL = 7;
-
-/** First feature level at which a new life can begin at a revision that its leader chooses. */
-export const NEW_REVISION_LEVEL = 5;
-
-const FIRST_LEVEL = 1;
 const LIFE_BYTES = 16;
 /** No protobuf message begins with this byte, so no client can send such a command. */
 const CLUSTER_COMMAND = 0;
 
-/** Flags of the row; a command has only the second and the last one. */
+/** Flags of the row. A command has at most one of the second and the last two. */
 const HAS_LIFE = 1;
 const IS_PROVISIONAL = 2;
 const HAS_PREVIOUS = 4;
 const RAISES_REVISION = 8;
+const IS_FOUNDING = 16;
 
 /** One life of a cluster: from its first entry, or from its restore, until it is replaced. */
 export interface ClusterLife {
@@ -44,7 +36,15 @@ export interface ClusterState {
   readonly level: number;
   /** Null until a leader assigns one. */
   readonly life: ClusterLife | null;
+  /**
+   * The founders have not all met yet, so this may be a second cluster that some of them began
+   * after they had lost their disks. Never with a life. Once it is gone, it never returns.
+   */
+  readonly isFounding?: true | undefined;
 }
+
+/** The state before the first entry. */
+export const NEW_CLUSTER: ClusterState = { level: FIRST_LEVEL, life: null, isFounding: true };
 
 /** A leader's command to set the level and the life. */
 export interface ClusterCommand {
@@ -58,6 +58,8 @@ export interface ClusterCommand {
   readonly isProvisional: boolean;
   /** For a life that awaits it: the new revision. All earlier ones count as compacted. */
   readonly revision?: number;
+  /** Keeps `ClusterState.isFounding`, which a command without it ends. Only without a life. */
+  readonly isFounding?: true;
 }
 
 /** The state or command comes from a newer build. Nothing was changed. */
@@ -78,12 +80,16 @@ export class ClusterLevelError extends Error {
 // ── the command ────────────────────────────────────────────────────────────────────────────────
 
 export function encodeClusterCommand(command: ClusterCommand): Uint8Array {
-  const { level, life, isProvisional, revision } = command;
+  const { level, life, isProvisional, revision, isFounding } = command;
   assert(level >= FIRST_LEVEL && level <= LEVEL_MAX, 'level out of range', { level });
   const writer = new ByteWriter();
   writer.u8(CLUSTER_COMMAND);
   writer.varint(level);
-  writer.u8((isProvisional ? IS_PROVISIONAL : 0) | (revision === undefined ? 0 : RAISES_REVISION));
+  writer.u8(
+    (isProvisional ? IS_PROVISIONAL : 0) |
+      (revision === undefined ? 0 : RAISES_REVISION) |
+      (isFounding ? IS_FOUNDING : 0),
+  );
   if (revision !== undefined) writer.varint(revision);
   if (life !== null) writer.raw(lifeBytes(life));
   return writer.finish();
@@ -104,10 +110,13 @@ export function decodeClusterCommand(bytes: Uint8Array): ClusterCommand | null {
     const level = readLevel(reader);
     const flags = reader.u8();
     const raised =
-      flags === RAISES_REVISION && level >= NEW_REVISION_LEVEL ? reader.varint() : null;
+      flags === RAISES_REVISION && rulesAt(level).chosenRevision ? reader.varint() : null;
     const life = reader.remaining === 0 ? null : hex(reader.raw(LIFE_BYTES));
     reader.end();
     if (raised !== null) return { level, life, isProvisional: false, revision: raised };
+    if (flags === IS_FOUNDING && life === null && rulesAt(level).foundingFlag) {
+      return { level, life, isProvisional: false, isFounding: true };
+    }
     return (flags & ~IS_PROVISIONAL) === 0 ? { level, life, isProvisional: flags !== 0 } : null;
   } catch (cause) {
     if (cause instanceof DecodeError) return null;
@@ -126,7 +135,8 @@ export function afterClusterCommand(state: ClusterState, command: ClusterCommand
   const level = Math.max(state.level, command.level);
   const { life: id, isProvisional } = command;
   const isFinal = state.life !== null && !state.life.isProvisional;
-  if (isFinal || id === null) return { level, life: state.life };
+  const isFounding = state.isFounding && (command.isFounding || level === FIRST_LEVEL);
+  if (isFinal || id === null) return { level, life: state.life, ...(isFounding && { isFounding }) };
   return { level, life: { id, previous: state.life?.id ?? null, isProvisional } };
 }
 
@@ -140,9 +150,10 @@ export function sessionIdsPassedOver(life: string): number {
 
 // ── the row ────────────────────────────────────────────────────────────────────────────────────
 
-export function writeClusterRow(writer: ByteWriter, { level, life }: ClusterState): void {
+export function writeClusterRow(writer: ByteWriter, cluster: ClusterState): void {
+  const { level, life, isFounding } = cluster;
   writer.varint(level);
-  if (life === null) return writer.u8(0);
+  if (life === null) return writer.u8(isFounding && rulesAt(level).foundingFlag ? IS_FOUNDING : 0);
   const { id, previous, isProvisional } = life;
   writer.u8(
     HAS_LIFE |
@@ -154,15 +165,16 @@ export function writeClusterRow(writer: ByteWriter, { level, life }: ClusterStat
   if (previous !== null) writer.raw(lifeBytes(previous));
 }
 
-/** Level 1 without a life when there is no row. @throws ClusterLevelError */
+/** A cluster at the first level is founding, with or without a row. @throws ClusterLevelError */
 export function readClusterRow(row: Uint8Array | null): ClusterState {
-  if (row === null) return { level: FIRST_LEVEL, life: null };
+  if (row === null) return NEW_CLUSTER;
   const reader = new ByteReader(row);
   const level = readLevel(reader);
   const flags = reader.u8();
   if ((flags & HAS_LIFE) === 0) {
     reader.end();
-    return { level, life: null };
+    const isFounding = level === FIRST_LEVEL || (flags & IS_FOUNDING) !== 0;
+    return { level, life: null, ...(isFounding && { isFounding }) };
   }
   const id = hex(reader.raw(LIFE_BYTES));
   const previous = (flags & HAS_PREVIOUS) === 0 ? null : hex(reader.raw(LIFE_BYTES));

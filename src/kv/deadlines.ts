@@ -1,3 +1,4 @@
+import { rulesAt } from './levels.ts';
 import { PairHeap } from './pair-heap.ts';
 
 /** The heap is swept when its size exceeds twice the live entries plus this slack. */
@@ -72,11 +73,11 @@ export class Deadlines<Id extends number | bigint, Life> {
       const life = id === null ? undefined : this.#lives.get(id);
       if (id === null || life === undefined) continue;
       const deadlineMs = this.#deadlineOf(life);
-      if (deadlineMs === dueMs || (level < 2 && deadlineMs <= nowMs)) return id;
+      if (deadlineMs === dueMs || (!rulesAt(level).orderedExpiry && deadlineMs <= nowMs)) return id;
       this.#heap.push(deadlineMs, id);
       outdated++;
       const areMany = outdated > Math.max(OUTDATED_MAX, this.#heap.size * OUTDATED_SHARE);
-      if (areMany && level >= 2) this.#rebuild();
+      if (areMany && rulesAt(level).orderedExpiry) this.#rebuild();
     }
   }
 

@@ -24,9 +24,9 @@ import {
   KV_LIMITS,
   type KvLimits,
   KvStateMachine,
-  LEVEL_MAX,
   PACKED_TABLES,
 } from './index.ts';
+import { LEVEL_MAX } from './levels.ts';
 import { HostileInputs } from './testing/hostile-inputs.ts';
 
 /*

@@ -1,9 +1,10 @@
-import { API_LIMITS, type AuthState, LONG_KEYS_LEVEL, type Role, type User } from '../api/index.ts';
+import type { AuthState, Role, User } from '../api/index.ts';
 import { assert, atOnce, ByteWriter, type OrderedStore } from '../lib/index.ts';
 import { isSoundPermission } from './access/auth.ts';
 import { encodeAuthRow, encodeRoleRow, encodeUserRow, nameKey } from './access/auth-rows.ts';
 import { writeClusterRow } from './cluster.ts';
 import { Leases } from './leases.ts';
+import { LEVEL_MIN } from './levels.ts';
 import { KV_LIMITS } from './limits.ts';
 import { FIRST_REVISION, FIRST_SESSION_ID, writeCounters, writePositionRow } from './position.ts';
 import {
@@ -69,8 +70,6 @@ export class StateImport {
   #last: ChangeId = { revision: 0, sub: 0 };
   #keys = 0;
   #changes = 0;
-  /** The lowest feature level whose builds can hold all rows so far. */
-  #level = 1;
 
   constructor(store: OrderedStore) {
     this.#store = store;
@@ -82,7 +81,7 @@ export class StateImport {
 
   /** @throws KvError LEASE_EXISTS, LEASES_FULL. */
   addLease(lease: bigint, ttlMs: number): void {
-    this.#leases.grant({ type: 'leaseGrant', lease, ttlMs }, 1);
+    this.#leases.grant({ type: 'leaseGrant', lease, ttlMs }, LEVEL_MIN);
   }
 
   /**
@@ -117,9 +116,7 @@ export class StateImport {
     else if (row !== null) this.#delete(change, row);
     else return;
     this.#changes++;
-    const isLarge = (after?.value.length ?? 0) > KV_LIMITS.valueBytesMax;
-    if (isLarge) atOnce(this.#tables.finishHash());
-    if (isLarge || key.length > API_LIMITS.shortKeyBytesMax) this.#level = LONG_KEYS_LEVEL;
+    if ((after?.value.length ?? 0) > KV_LIMITS.valueBytesMax) atOnce(this.#tables.finishHash());
   }
 
   /** Call once, after adding all changes and leases. */
@@ -136,12 +133,10 @@ export class StateImport {
       compactionNext: compactRevision === 0 ? null : { revision: 0, sub: 0 },
     });
     this.#tables.put('counters', COUNTERS_KEY, this.#row.view(), null);
-    const level = this.#level;
-    if (level > 1) {
-      this.#row.clear();
-      writeClusterRow(this.#row, { level, life: null });
-      this.#tables.put('counters', CLUSTER_KEY, this.#row.view(), null);
-    }
+    const level = LEVEL_MIN;
+    this.#row.clear();
+    writeClusterRow(this.#row, { level, life: null });
+    this.#tables.put('counters', CLUSTER_KEY, this.#row.view(), null);
     this.#row.clear();
     writePositionRow(this.#row, { index, term, hash: this.#tables.saveHash(), level });
     this.#store.put(POSITION_TABLE, POSITION_KEYS.applied, this.#row.view());

@@ -13,6 +13,7 @@
  *   changes.ts         the history as a watch reads it
  *   compaction/        discards history, a bounded number of rows per batch
  *   holds.ts           revisions that automatic compaction must keep
+ *   levels.ts          the rules of each feature level
  *   cluster.ts         feature level and life of the cluster; the command that sets them
  *   staged.ts          long commands, which come in parts
  *   alarms.ts          manually raised alarms
@@ -26,7 +27,6 @@
  *   tables.ts          the tables with their incremental hash; formats: docs/internals/STATE.md
  */
 
-export { AUTH_LEVEL } from './access/auth.ts';
 export type { Rights } from './access/permissions.ts';
 export type { CommandBatch } from './batch.ts';
 export { StateCensus } from './census.ts';
@@ -39,16 +39,14 @@ export {
   encodeClusterCommand,
   isClusterCommand,
   isDeliberate,
-  LEVEL_MAX,
-  NEW_REVISION_LEVEL,
+  NEW_CLUSTER,
 } from './cluster.ts';
-export { SWEEP_LEVEL } from './compaction/sweep.ts';
 export { type ImportTotals, StateImport } from './import.ts';
+export { FIRST_LEVEL, FIRST_LEVEL_OF, LEVEL_MAX, LEVEL_MIN } from './levels.ts';
 export { KV_LIMITS, type KvLimits, type PauseLimits } from './limits.ts';
 export {
   type ConfigurationChange,
   encodeMembersRow,
-  MEMBERS_LEVEL,
   type Members,
   membersAfterChange,
   membersAfterCommand,

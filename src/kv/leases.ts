@@ -7,9 +7,9 @@ import {
 } from '../api/index.ts';
 import { assert, ByteReader, ByteWriter, EMPTY_BYTES } from '../lib/index.ts';
 import { LeaseRightsCache } from './access/lease-checks.ts';
-import { SHORT_CLIENTS_LEVEL } from './cluster.ts';
 import { Deadlines } from './deadlines.ts';
 import { endsBefore, type LeaseEnd, LeaseEnds } from './lease-ends.ts';
+import { rulesAt } from './levels.ts';
 import { type KvLimits, TIME_MARK_LIMITS } from './limits.ts';
 import { attachedKeyOf, attachmentKey, attachmentsOf, leaseKey, leaseOf } from './rows.ts';
 import type { StateTime } from './state-time.ts';
@@ -148,7 +148,7 @@ export class Leases {
   grant({ lease: id, ttlMs: askedMs, isFixed }: LeaseGrant, level: number): number {
     if (this.#get(id) !== null) throw new KvError('LEASE_EXISTS', 'lease already exists');
     const ttlMs = Math.max(askedMs, this.#limits.leaseTtlMsMin);
-    const kind = isFixed === true && level >= SHORT_CLIENTS_LEVEL ? INDEXED : RENEWED;
+    const kind = isFixed === true && rulesAt(level).shortClients ? INDEXED : RENEWED;
     this.#set(id, { ttlMs, renewedMs: this.#time.logTimeMs, ...kind }, null);
     return ttlMs;
   }
@@ -168,7 +168,7 @@ export class Leases {
     const livesLongEnough = was !== null && was.renewedMs + was.ttlMs >= nowMs + lifeMs;
     if (livesLongEnough && was.isFixed) return;
     const life = livesLongEnough ? was : { ttlMs: lifeMs, renewedMs: nowMs };
-    const lease = { ...life, isFixed: true, isIndexed: level >= SHORT_CLIENTS_LEVEL };
+    const lease = { ...life, isFixed: true, isIndexed: rulesAt(level).shortClients };
     this.#set(id, lease, was);
     if (was?.isFixed === false && !lease.isIndexed) {
       this.#leases.hasten(id, this.#deadlineOf(lease));

@@ -8,9 +8,6 @@ import {
 import { ByteReader, ByteWriter, DecodeError } from '../lib/index.ts';
 import { MEMBERS_KEY, type Tables } from './tables.ts';
 
-/** First feature level that stores member records. */
-export const MEMBERS_LEVEL = 2;
-
 /** The replicated membership. See docs/internals/STATE.md for the format. */
 export interface Members {
   /** Voters at the start of the log. A member without data starts with these. */

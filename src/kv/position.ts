@@ -1,5 +1,6 @@
 import { ByteReader, ByteWriter } from '../lib/index.ts';
-import { clusterOf, NEW_REVISION_LEVEL, sessionIdsPassedOver, writeClusterRow } from './cluster.ts';
+import { clusterOf, sessionIdsPassedOver, writeClusterRow } from './cluster.ts';
+import { FIRST_LEVEL_OF, rulesAt } from './levels.ts';
 import { hashText, ROW_SET_HASH_BYTES, RowSetHash } from './row-hash.ts';
 import type { ChangeId } from './rows.ts';
 import type { TermStart } from './state-time.ts';
@@ -18,9 +19,6 @@ import {
  * the state. The level in the cluster row keeps all later builds from rows that they do not know.
  */
 const FORMAT_VERSION_MAX = 2;
-
-/** First feature level at which a cluster has a life. */
-const LIVES_LEVEL = 2;
 
 /** An empty store has revision 1, as in etcd, so 0 can mean "never" in a compare. */
 export const FIRST_REVISION = 1;
@@ -88,12 +86,12 @@ export function configurationRow(conf: Uint8Array): StateRow {
 }
 
 /**
- * Replacement rows that start a new life of the cluster. The level is kept, or raised to 2, so that
- * every build that can read the state makes the same rows.
+ * Replacement rows that start a new life of the cluster. The level rises only as far as
+ * the rows need it, so that members of different builds make the same rows.
  * - `life` is provisional. Every restore of the same snapshot for the same cluster passes the same
  *   id, and the first leader replaces it.
  * - `revisionBump` is added to the revision. All earlier revisions count as compacted. With `auto`,
- *   the first leader chooses the revision, which needs level 5.
+ *   the first leader chooses the revision.
  * - `keepsMembers`: the member records already describe the new life. By default they are dropped.
  * @throws StateFormatError, ClusterLevelError
  */
@@ -118,7 +116,10 @@ export function provisionalLifeRows(
     return { table: 'counters', key, value };
   };
   const isAuto = revisionBump === 'auto';
-  const level = Math.max(clusterOf(get).level, isAuto ? NEW_REVISION_LEVEL : LIVES_LEVEL);
+  const level = Math.max(
+    clusterOf(get).level,
+    isAuto ? FIRST_LEVEL_OF.chosenRevision : FIRST_LEVEL_OF.lives,
+  );
   const awaits = isAuto && { awaitsRevision: true as const };
   const cluster = { level, life: { id: life, previous: null, isProvisional: true, ...awaits } };
   const own = readCounters(get('counters', COUNTERS_KEY));
@@ -159,7 +160,7 @@ export interface NewPositionRow extends PositionRow {
 }
 
 export function writePositionRow(writer: ByteWriter, row: NewPositionRow): void {
-  writer.u8(row.level >= 2 ? 2 : 1);
+  writer.u8(rulesAt(row.level).lives ? 2 : 1);
   writer.varint(row.index);
   writer.varint(row.term);
   writer.raw(row.hash);

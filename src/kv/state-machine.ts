@@ -19,8 +19,6 @@ import {
   type KvError,
   type Operation,
   type Query,
-  RAISED_LEVEL,
-  RECEIPTS_LEVEL,
   type RequestLimits,
   type SessionRef,
   validateCommand,
@@ -34,9 +32,9 @@ import {
   type OrderedStore,
   type Work,
 } from '../lib/index.ts';
-import { AUTH_LEVEL, Auth } from './access/auth.ts';
+import { Auth } from './access/auth.ts';
 import { AccessGuard, type Sender, type UserRights } from './access/guard.ts';
-import { ALARMS_LEVEL, Alarms } from './alarms.ts';
+import { Alarms } from './alarms.ts';
 import type { CommandBatch } from './batch.ts';
 import {
   afterClusterCommand,
@@ -45,15 +43,15 @@ import {
   clusterOf,
   decodeClusterCommand,
   isClusterCommand,
-  LEVEL_MAX,
   sessionIdsPassedOver,
   writeClusterRow,
 } from './cluster.ts';
 import { Compaction } from './compaction/compaction.ts';
 import { CompactionHolds } from './holds.ts';
 import { type LeaseLife, Leases } from './leases.ts';
+import { FIRST_LEVEL, LEVEL_MAX, rulesAt } from './levels.ts';
 import { KV_LIMITS, type KvLimits, PAUSE_LIMITS, type PauseLimits } from './limits.ts';
-import { MEMBERS_LEVEL, MemberRows, type Members } from './members.ts';
+import { MemberRows, type Members } from './members.ts';
 import { Mvcc } from './mvcc.ts';
 import { Operations } from './operations/operations.ts';
 import { answerQuery, type Read, readBriefly, readFrozen } from './operations/reads.ts';
@@ -111,8 +109,8 @@ export class KvStateMachine {
   #savedHash: Uint8Array;
 
   /**
-   * `firstLevel` is the feature level of a new state; default: the newest. A member starts at 1,
-   * because older builds may execute the same log.
+   * `firstLevel` is the feature level of a new state; default: the newest. A member starts at
+   * `FIRST_LEVEL`, like every log.
    * @throws ClusterLevelError, StateFormatError if a newer build wrote the store's rows.
    */
   constructor(options: KvStateMachineOptions) {
@@ -123,8 +121,8 @@ export class KvStateMachine {
     this.#tables = tables;
     const { index, term, hash } = readPositionRow(store.get(POSITION_TABLE, POSITION_KEYS.applied));
     this.#index = index;
-    this.#cluster =
-      index > 0 ? cluster : { ...cluster, level: Math.max(cluster.level, firstLevel) };
+    const isRaised = index === 0 && cluster.level < firstLevel;
+    this.#cluster = isRaised ? { level: firstLevel, life: cluster.life } : cluster;
     tables.restoreHash(hash);
     this.#savedHash = tables.saveHash();
     const counters = readCounters(tables.get('counters', COUNTERS_KEY));
@@ -160,6 +158,11 @@ export class KvStateMachine {
   /** The cluster's current life; null until a leader assigns one. */
   get life(): ClusterLife | null {
     return this.#cluster.life;
+  }
+
+  /** See `ClusterState.isFounding`. */
+  get isFounding(): true | undefined {
+    return this.#cluster.isFounding;
   }
 
   /** Alarms that were raised by hand. */
@@ -300,7 +303,7 @@ export class KvStateMachine {
     this.#isApplying = true;
     this.#time.advance({ term, timeMs }, this.level);
     this.#sessions.endExpired(this.level);
-    if (this.#index === 0 && this.level > 1) this.#saveCluster();
+    if (this.#index === 0 && this.level > FIRST_LEVEL) this.#saveCluster();
     const { effort } = this.#tables;
     let pausedAt = effort.rows;
     yield* this.#operations.startBatch(this.level);
@@ -384,7 +387,7 @@ export class KvStateMachine {
   *#applyCommand(bytes: Uint8Array): Work<Uint8Array> {
     if (isClusterCommand(bytes)) return encodeAnswer(this.#applyClusterCommand(bytes));
     if (isMemberCommand(bytes)) return encodeAnswer(this.#applyMemberCommand(bytes));
-    const call = this.level >= AUTH_LEVEL && isCall(bytes) ? decodedCall(bytes) : null;
+    const call = rulesAt(this.level).users && isCall(bytes) ? decodedCall(bytes) : null;
     // Access errors take precedence over all other checks.
     try {
       const answer = this.#applyFrom(call?.caller, bytes, call?.commandAt ?? 0);
@@ -401,16 +404,16 @@ export class KvStateMachine {
       this.#guard.demandRoot(rights);
       return encodeAnswer(this.#applyAlarmCommand(bytes.subarray(at)));
     }
-    if (isReceipt(bytes, at) && this.level >= RECEIPTS_LEVEL) {
+    if (isReceipt(bytes, at) && rulesAt(this.level).receipts) {
       this.#guard.demandRoot(rights);
       return encodeAnswer(keepReceipt(this.#tables, bytes.subarray(at)));
     }
     if (isAuthCommand(bytes, at)) {
       this.#guard.demandRoot(rights);
-      const reply = this.level < AUTH_LEVEL ? null : this.#auth.execute(bytes.subarray(at));
+      const reply = !rulesAt(this.level).users ? null : this.#auth.execute(bytes.subarray(at));
       return reply ?? encodeAnswer(NOT_A_COMMAND);
     }
-    if (isRaisedCommand(bytes, at) && this.level >= RAISED_LEVEL) {
+    if (isRaisedCommand(bytes, at) && rulesAt(this.level).raisedLimits) {
       return this.#applyRaised(bytes.subarray(at), rights);
     }
     const command = decodedCommand(bytes, at, this.level);
@@ -445,13 +448,13 @@ export class KvStateMachine {
   }
 
   #applyAlarmCommand(bytes: Uint8Array): Answer {
-    if (this.level < ALARMS_LEVEL) return NOT_A_COMMAND;
+    if (!rulesAt(this.level).alarms) return NOT_A_COMMAND;
     this.#alarms.execute(bytes);
     return { type: 'skip' };
   }
 
   #applyMemberCommand(bytes: Uint8Array): Answer {
-    const isKnown = this.level >= MEMBERS_LEVEL && this.#members.execute(bytes);
+    const isKnown = rulesAt(this.level).memberRecords && this.#members.execute(bytes);
     return isKnown ? { type: 'skip' } : NOT_A_COMMAND;
   }
 

@@ -1,4 +1,5 @@
 import { assert, ByteReader, ByteWriter } from '../lib/index.ts';
+import { rulesAt } from './levels.ts';
 import { PAUSE_KEY, type Tables } from './tables.ts';
 
 /** When the newest term began, in log time. */
@@ -66,9 +67,10 @@ export class StateTime {
     const passedMs = Math.max(timeMs - this.#logTimeMs, 0);
     this.#logTimeMs += passedMs;
     this.#term = term;
-    if (!this.awaitsTerm || (level >= 2 && passedMs === 0)) return;
+    const { pauseBetweenTerms } = rulesAt(level);
+    if (!this.awaitsTerm || (pauseBetweenTerms && passedMs === 0)) return;
     this.#termStart = { term, timeMs: this.#logTimeMs };
-    if (level >= 2) this.#pause(passedMs);
+    if (pauseBetweenTerms) this.#pause(passedMs);
   }
 
   #pause(passedMs: number): void {

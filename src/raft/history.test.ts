@@ -177,7 +177,7 @@ slow('a snapshot is confirmed if it has the committed entries, and else disputed
   expect(seen.size).toBe(3);
 });
 
-test('a snapshot of an older build is taken, but never confirmed', () => {
+test('a snapshot without terms is taken, but never confirmed', () => {
   const { raft } = new Solo({ terms: [1, 2, 2], commitIndex: 3, term: 3 });
   const message = { ...snapshotOf([1, 2, 2, 2]), termStarts: undefined };
   expect([raft.admitSnapshot(message), raft.confirmsCommitted(message)]).toEqual([true, false]);

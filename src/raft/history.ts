@@ -104,7 +104,7 @@ export function isDisputed({ dispute, log }: State, request: PreVote | RequestVo
 
 /**
  * True if the snapshot's log names the term of this log's last committed entry, at or after that
- * entry. Older builds name no terms, and use them again after a revert.
+ * entry. A snapshot without terms confirms nothing.
  */
 export function confirmsCommitted({ log }: State, message: InstallSnapshot): boolean {
   const { commitIndex } = log;

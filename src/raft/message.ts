@@ -84,7 +84,7 @@ export interface HeartbeatReply extends Envelope {
 export interface InstallSnapshot extends Envelope {
   readonly type: 'installSnapshot';
   readonly snapshot: SnapshotMeta;
-  /** The term starts of the sender's log, up to the snapshot. Older builds send none. */
+  /** The term starts of the sender's log, up to the snapshot. */
   readonly termStarts?: TermStarts | undefined;
 }
 

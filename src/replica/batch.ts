@@ -5,18 +5,16 @@ import { ByteReader, ByteWriter, DecodeError } from '../lib/index.ts';
  *
  *   batch := version:u8 (1 | 2)  timeMs:varint  count:varint  command:bytes*
  *
- * Version 2 marks a batch with a command that the first builds do not know. They stop at such an
- * entry instead of skipping it.
+ * Both versions mean the same, and logs hold both.
  */
-const VERSION = { common: 1, needsNewerBuild: 2 } as const;
+const VERSION = 1;
+const VERSION_MAX = 2;
 
 /** Commands of one entry with the log time that the leader stamped on them. */
 export interface Batch {
   /** Log time, whole milliseconds. */
   readonly timeMs: number;
   readonly commands: readonly Uint8Array[];
-  /** True if the first builds would misread one of the commands. Default false. */
-  readonly needsNewerBuild?: boolean;
 }
 
 /** Upper bound of a batch's encoded size. `commandBytes`: of all commands together. */
@@ -28,7 +26,7 @@ export function batchBytes(commandBytes: number, count: number): number {
 export function encodeBatch(batch: Batch): Uint8Array {
   const commandBytes = batch.commands.reduce((sum, command) => sum + command.length, 0);
   const writer = new ByteWriter(batchBytes(commandBytes, batch.commands.length));
-  writer.u8(batch.needsNewerBuild === true ? VERSION.needsNewerBuild : VERSION.common);
+  writer.u8(VERSION);
   writer.varint(batch.timeMs);
   writer.varint(batch.commands.length);
   for (const command of batch.commands) writer.bytes(command);
@@ -42,7 +40,7 @@ export function encodeBatch(batch: Batch): Uint8Array {
 export function decodeBatch(data: Uint8Array): Batch {
   const reader = new ByteReader(data);
   const version = reader.u8();
-  if (version !== VERSION.common && version !== VERSION.needsNewerBuild) {
+  if (version < VERSION || version > VERSION_MAX) {
     throw new DecodeError(`batch version ${version} is not known here: start a newer build`, 0);
   }
   const timeMs = reader.varint();

@@ -9,8 +9,6 @@ export interface Proposal {
   /** One per command. */
   readonly waiters: ProposeDone[];
   bytes: number;
-  /** A command is unknown to the first builds. */
-  needsNewerBuild: boolean;
 }
 
 /** Gathers the commands of one turn into as few entries as their size allows. */
@@ -43,7 +41,7 @@ export class Proposals {
     return batchBytes(this.#bytes + command.length, this.#count + 1);
   }
 
-  add(command: Uint8Array, done: ProposeDone, needsNewerBuild: boolean): void {
+  add(command: Uint8Array, done: ProposeDone): void {
     const bytes = command.length;
     this.#count++;
     this.#bytes += bytes;
@@ -51,13 +49,12 @@ export class Proposals {
     const { entryBytesMax, entryCommandsMax } = this.#limits;
     const isFull = last === undefined || last.commands.length === entryCommandsMax;
     if (isFull || last.bytes + bytes > entryBytesMax) {
-      this.#entries.push({ commands: [command], waiters: [done], bytes, needsNewerBuild });
+      this.#entries.push({ commands: [command], waiters: [done], bytes });
       return;
     }
     last.commands.push(command);
     last.waiters.push(done);
     last.bytes += bytes;
-    last.needsNewerBuild ||= needsNewerBuild;
   }
 
   /** Removes and returns all entries, in order. */

@@ -163,9 +163,9 @@ export class Replica {
 
   /**
    * Replicates a command; `done` is called exactly once, and never later than the request timeout
-   * allows. With `needsNewerBuild`, the first builds stop at this command.
+   * allows.
    */
-  propose(command: Uint8Array, done: ProposeDone, needsNewerBuild = false): void {
+  propose(command: Uint8Array, done: ProposeDone): void {
     if (this.#stopped) return done({ type: 'stopped' });
     if (this.#raft.role !== 'leader') return done(this.#notLeader());
     const full =
@@ -173,7 +173,7 @@ export class Replica {
       this.#proposals.bytes + command.length > this.#limits.queuedBytesMax ||
       this.#keeper.isFull(this.#proposals.logBytesWith(command));
     if (full) return done({ type: 'overloaded' });
-    this.#proposals.add(command, done, needsNewerBuild);
+    this.#proposals.add(command, done);
     this.#schedule();
   }
 
@@ -425,8 +425,8 @@ export class Replica {
 
   // ── commands ─────────────────────────────────────────────────────────────────────────────────
 
-  #proposeEntry({ commands, waiters, bytes, needsNewerBuild }: Proposal): void {
-    const data = encodeBatch({ timeMs: this.#logTime.stampMs(), commands, needsNewerBuild });
+  #proposeEntry({ commands, waiters, bytes }: Proposal): void {
+    const data = encodeBatch({ timeMs: this.#logTime.stampMs(), commands });
     const result = this.#raft.propose(data);
     if (!result.accepted) {
       const refusal: Refusal =

@@ -206,7 +206,7 @@ export class SnapshotSender {
     send({ type: 'snapshotChunk', from, to, term, position, ...OFFER, transferId });
   }
 
-  /** The answer names the first chunk that the receiver lacks. Builds up to 0.4.0 always say 0. */
+  /** The answer names the first chunk that the receiver lacks. */
   #resendMissing(transfer: Transfer, { nextSequence, status }: SnapshotChunkReply): void {
     const sentBelow = transfer.question?.sentBelow ?? 0;
     const acked = transfer.nextSequence - transfer.unacked.length;

@@ -330,7 +330,6 @@ async function openServer(parts: Parts): Promise<LaunchedServer> {
     memberId: config.memberId,
     peers: () => otherMembers(member),
     clock: io.clock,
-    mayAsk: () => (member.status().level ?? 1) > 1,
     send: (message) => transport?.sendBulk(message) ?? false,
   });
   closers.add(async () => watched.close());

@@ -5,7 +5,6 @@
 
 export {
   encodeMembersRow,
-  MEMBERS_LEVEL,
   type Members,
   membersAfterChange,
   membersAfterCommand,

@@ -10,7 +10,7 @@ export const VALUE_BYTES_MAX = 512 * 1024 * 1024;
  */
 export const SHORT_KEY_BYTES_MAX = 1_552;
 
-/** Larger values are stored in pieces. No row of a released build is larger. */
+/** Larger values are stored in pieces. */
 export const WHOLE_VALUE_BYTES_MAX = 16 * 1024 * 1024;
 
 /** An overlay keeps larger values outside its pages, which are copied when they grow or split. */

@@ -6,8 +6,8 @@ import type { Row } from './types.ts';
 
 /** `QUORSNAP` */
 export const MAGIC: Uint8Array = Uint8Array.of(0x51, 0x55, 0x4f, 0x52, 0x53, 0x4e, 0x41, 0x50);
-/** The versions have one layout. Readers of the first take only short keys and smaller blocks. */
-export const SNAPSHOT_VERSIONS = { ordinary: 1, oversized: 2 } as const;
+/** Version 1 has the same layout, but no long keys and no large values. */
+export const SNAPSHOT_VERSION = 2;
 
 /** Header before `meta`: magic, version, length of `meta`. */
 export const HEADER_START_BYTES = 16;

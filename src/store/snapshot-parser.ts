@@ -24,7 +24,7 @@ import {
   MAGIC,
   PART,
   SHA256_BYTES,
-  SNAPSHOT_VERSIONS,
+  SNAPSHOT_VERSION,
   type SnapshotTotals,
   TRAILER_BYTES,
 } from './snapshot-format.ts';
@@ -98,7 +98,7 @@ export class SnapshotParser {
     if (this.#rest.length < HEADER_START_BYTES) return false;
     const reader = new ByteReader(this.#rest.subarray(MAGIC.length));
     const version = reader.u32();
-    if (version !== SNAPSHOT_VERSIONS.ordinary && version !== SNAPSHOT_VERSIONS.oversized) {
+    if (version < 1 || version > SNAPSHOT_VERSION) {
       throw new StoreError(
         'VERSION',
         `snapshot: format ${version} is unknown. Use the version of the program that wrote it, ` +

@@ -6,7 +6,7 @@ import {
   encodeHeader,
   encodeTrailerStart,
   SHA256_BYTES,
-  SNAPSHOT_VERSIONS,
+  SNAPSHOT_VERSION,
   TRAILER_BYTES,
 } from './snapshot-format.ts';
 import type { EngineView, Row } from './types.ts';
@@ -72,8 +72,7 @@ function* snapshotParts(view: EngineView, meta: Uint8Array): Generator<Uint8Arra
   const hash = createHash('sha256');
   let rows = 0;
   let bytes = TRAILER_BYTES;
-  const version = SNAPSHOT_VERSIONS[view.hasOversizedRows ? 'oversized' : 'ordinary'];
-  const header = encodeHeader(meta, version);
+  const header = encodeHeader(meta, SNAPSHOT_VERSION);
   hash.update(header);
   bytes += header.length;
   yield header;

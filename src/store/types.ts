@@ -127,7 +127,7 @@ export interface Moved {
 
 /** An immutable state of the engine. While it is open, replaced rows keep their space. */
 export interface EngineView {
-  /** True if a key is too long, or a value too large, for the formats of the released builds. */
+  /** True if a key is so long, or a value so large, that it is stored in pieces. */
   readonly hasOversizedRows: boolean;
   get(table: string, key: Uint8Array, isBrief?: boolean): Uint8Array | null;
   range(table: string, span: RangeSpan): Iterable<StoreEntry>;

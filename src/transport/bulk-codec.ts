@@ -19,9 +19,8 @@ import type { BulkMessage, SnapshotChunk, SnapshotChunkReply } from './types.ts'
  *   forwardReply:= count:varint (id:varint isAnswer:bool answer:bytes?)*
  *   appliedReply:= appliedIndex:varint forwardReply
  *
- * The last one takes the place of a forwardReply from feature level 2 on: the first builds do not
- * know it. From protocol version 2 on, a chunk with term starts has a kind of its own, and after
- * its confState count:varint (index:varint term:varint)*.
+ * The last one answers commands of the store's log. A chunk with term starts has a kind of its own,
+ * and after its confState count:varint (index:varint term:varint)*.
  *
  * The kinds continue those of Raft's messages (message-codec.ts).
  */

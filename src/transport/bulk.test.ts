@@ -33,22 +33,19 @@ describe('the bulk lane', () => {
     await world.close(one, two);
   });
 
-  test.each([
-    [1, {}],
-    [2, { termStarts: [{ index: 1, term: 1 }] }],
-  ])('gives a peer of version %i only what it can read', async (versionMax, arriving) => {
+  test("carries the term starts of a chunk, also on a caller's connection", async () => {
     const world = new World();
     const one = await world.start(1n, [2n]);
     const [control, bulk] = [world.call(1n, host(2n)), world.call(1n, host(2n))];
     world.clock.advance(5);
-    control.hello({ versionMax });
-    bulk.hello({ versionMax, lane: 'bulk' });
+    control.hello();
+    bulk.hello({ lane: 'bulk' });
     world.clock.advance(5);
     one.transport.sendBulk({ ...chunk(1n, 2n), termStarts: [{ index: 1, term: 1 }] });
     world.clock.advance(5);
-    const message = { ...chunk(1n, 2n), ...arriving };
+    const message = { ...chunk(1n, 2n), termStarts: [{ index: 1, term: 1 }] };
     expect(bulk.frames).toEqual([
-      expect.objectContaining({ version: versionMax }),
+      expect.objectContaining({ kind: 'welcome' }),
       { kind: 'message', message },
     ]);
     await world.close(one);

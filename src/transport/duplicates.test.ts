@@ -66,7 +66,7 @@ test('a member that has moved gets in when its old connections have timed out', 
 });
 
 test.each([
-  ['of an older build gets a code that it knows', {}, 'unknownMember'],
+  ['is told that it is one', {}, 'duplicateMember'],
   [
     'that does not fit cuts no link',
     { lineage: { ...FIRST_LINEAGE, levelMax: 9, level: 9 } },

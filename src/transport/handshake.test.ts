@@ -14,7 +14,13 @@ import {
   type RejectCode,
   type Welcome,
 } from './handshake.ts';
-import { conflictBetween, FIRST_LINEAGE, type Lineage, type LineageLife } from './lineage.ts';
+import {
+  conflictBetween,
+  FIRST_LINEAGE,
+  type Lineage,
+  type LineageConflict,
+  type LineageLife,
+} from './lineage.ts';
 
 /** A life whose id is made of one letter. */
 function lifeOf(letter: string, changes: Partial<LineageLife> = {}): LineageLife {
@@ -45,6 +51,11 @@ const LINEAGE_OF_P = { ...LINEAGE, life: lifeOf('a', { previous: lifeOf('p').id 
 const HELLO = helloOf(ONE, 2n, 'append');
 const WELCOME = answerHello(HELLO, TWO, 'known') as Welcome;
 
+const OUTDATED = {
+  code: 'version',
+  text: expect.stringMatching(/roll all members to 0.9.0 first, or stop all/),
+};
+
 describe('golden bytes:', () => {
   const u64 = (byte: string) => `${byte}00000000000000`;
   const url = `01${'0a'}687474703a2f2f613a31`;
@@ -52,7 +63,7 @@ describe('golden bytes:', () => {
 
   test('hello', () => {
     const ids = `${u64('c1')}${u64('01')}${u64('02')}${u64('11')}`;
-    expect(hex(encode(HELLO))).toBe(`81${'51525450'}010202${ids}026e31${url}${lineage}`);
+    expect(hex(encode(HELLO))).toBe(`81${'51525450'}020202${ids}026e31${url}${lineage}`);
   });
 
   test.each([
@@ -82,12 +93,21 @@ describe('golden bytes:', () => {
     expect(hex(encode({ kind: 'lineage', lineage: LINEAGE }))).toBe(`8451525450${lineage}`);
     const blank = { levelMax: 2, level: 1, life: null, isEmpty: true };
     expect(hex(encode({ kind: 'lineage', lineage: blank }))).toBe('8451525450020108');
+    const founding = { ...blank, levelMax: 8, level: 8, isFounding: true } as const;
+    const frame = { kind: 'lineage', lineage: founding } as const;
+    expect([hex(encode(frame)), decode(encode(frame))]).toEqual(['845152545008080a', frame]);
   });
 
-  test('a hello of the first builds ends with the URLs: they know level 1 and no lives', () => {
+  test('a hello of version 1 may end with the URLs, and is told what to do', () => {
     const ids = `${u64('c1')}${u64('01')}${u64('02')}${u64('11')}`;
     const bytes = Buffer.from(`8151525450010102${ids}026e31${url}`, 'hex');
-    expect(decode(bytes)).toEqual({ ...HELLO, versionMax: 1, lineage: FIRST_LINEAGE });
+    expect(decode(bytes)).toEqual({
+      ...HELLO,
+      versionMin: 1,
+      versionMax: 1,
+      lineage: FIRST_LINEAGE,
+    });
+    expect(answerHello(decode(bytes) as Hello, TWO, 'known')).toMatchObject(OUTDATED);
   });
 });
 
@@ -95,7 +115,7 @@ function anyLineage(): fc.Arbitrary<Lineage> {
   const life = fc.stringMatching(/^[0-9a-f]{32}$/);
   return fc.record({
     levelMax: fc.integer({ min: 3, max: 300 }),
-    level: fc.integer({ min: 1, max: 3 }),
+    level: fc.integer({ min: 2, max: 3 }),
     isEmpty: fc.boolean(),
     life: fc.option(
       fc.record({ id: life, previous: fc.option(life), isProvisional: fc.boolean() }),
@@ -157,7 +177,7 @@ test('fields that a later version appends are skipped', () => {
 test('a handshake frame cut short anywhere is refused', () => {
   for (const frame of [HELLO, WELCOME]) {
     const bytes = encode(frame);
-    // Without the whole lineage it is a hello of the first builds.
+    // Without the whole lineage it is a hello of version 1.
     const firstBytes = bytes.length - 35;
     for (let length = 0; length < bytes.length; length++) {
       if (length === firstBytes) continue;
@@ -174,11 +194,12 @@ describe('two members', () => {
     isEmpty: false,
   });
   const restored = lineage(lifeOf('p', { isProvisional: true }));
-  const begun = lineage(null, 1);
+  const begun = { ...lineage(null), isFounding: true } as const;
 
   test.each<[string, Lineage, Lineage]>([
     ['of one life', lineage(lifeOf('a')), lineage(lifeOf('a'))],
-    ['without lives, as the first builds have them', begun, FIRST_LINEAGE],
+    ['that are both founding', begun, begun],
+    ['whose builds are one level apart', lineage(null), { ...lineage(null), levelMax: 3 }],
     ['of which one has the snapshot that the other began from', restored, LINEAGE_OF_P],
     ['of which one has no data', { ...begun, isEmpty: true }, lineage(lifeOf('a'))],
     ['of which one was down when the life was given', lineage(null), lineage(lifeOf('a'))],
@@ -187,13 +208,14 @@ describe('two members', () => {
     expect(conflictBetween(two, one)).toBe(null);
   });
 
-  test.each<[string, 'life' | 'level', Lineage, Lineage]>([
+  test.each<[string, LineageConflict, Lineage, Lineage]>([
     ['of different lives', 'life', lineage(lifeOf('a')), lineage(lifeOf('b'))],
     ['of which one was restored and one has older data', 'life', restored, lineage(lifeOf('a'))],
     ['of which one was restored and one never had a life', 'life', restored, begun],
     ['of a restored cluster and one without a life', 'life', LINEAGE_OF_P, lineage(null)],
     ['of which one was begun anew without the other', 'life', begun, lineage(lifeOf('a'))],
-    ['of which one build is too old', 'level', FIRST_LINEAGE, lineage(null)],
+    ['of which one build lacks the level', 'level', FIRST_LINEAGE, lineage(null)],
+    ['whose builds are two levels apart', 'outdated', begun, { ...begun, levelMax: 4 }],
   ])('%s refuse each other', (_name, conflict, one, two) => {
     expect(conflictBetween(one, two)).toBe(conflict);
     expect(conflictBetween(two, one)).toBe(conflict);
@@ -220,7 +242,12 @@ describe('a hello is answered', () => {
 
   test('with the highest version that both speak', () => {
     expect(reply({ versionMin: 1, versionMax: 9 })).toMatchObject({ version: 2 });
-    expect(reply({ versionMin: 1, versionMax: 1 })).toMatchObject({ version: 1 });
+  });
+
+  test('with the step for a release that is too old', () => {
+    const newer = { ...TWO, lineage: { ...LINEAGE, levelMax: 4 } };
+    expect(answerHello(HELLO, newer, 'known')).toMatchObject(OUTDATED);
+    expect(reply({}, 'outdated')).toMatchObject(OUTDATED);
   });
 
   test.each<[RejectCode, Partial<Hello>, Parameters<typeof answerHello>[2]]>([
@@ -233,7 +260,7 @@ describe('a hello is answered', () => {
     ['unknownMember', {}, 'crowded'],
     ['wrongCertificate', {}, 'unproven'],
     ['wrongLife', { lineage: { ...LINEAGE, life: lifeOf('c') } }, 'known'],
-    ['version', { lineage: FIRST_LINEAGE }, 'known'],
+    ['version', { lineage: { ...LINEAGE, levelMax: 3, level: 3 } }, 'known'],
   ])('with reject %s for %o of a %s member', (code, changes, standing) => {
     expect(reply(changes, standing)).toMatchObject({ kind: 'reject', code });
   });
@@ -247,7 +274,7 @@ test.each<[RejectCode | null, Partial<Welcome>]>([
   ['wrongMember', { from: 3n }],
   ['wrongMember', { to: 3n }],
   ['wrongLife', { lineage: { ...LINEAGE, life: lifeOf('c') } }],
-  ['version', { lineage: FIRST_LINEAGE }],
+  ['version', { lineage: { ...LINEAGE, levelMax: 3, level: 3 } }],
 ])('a dialler finds %s with a welcome of %o', (wrong, changes) => {
   expect(checkWelcome({ ...WELCOME, ...changes }, ONE, 2n)).toBe(wrong);
 });

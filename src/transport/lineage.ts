@@ -19,6 +19,8 @@ const HAS_VOTERS = 16;
 const LACKS_ROOM = 32;
 const IS_SHORT_OF_ROOM = 64;
 const HOLDS_LEVEL = 128;
+/** Without a life, the second flag has this meaning. The first level always implies it. */
+const IS_FOUNDING = IS_PROVISIONAL;
 
 /** A member's description of the cluster that its data belongs to. */
 export interface Lineage {
@@ -28,6 +30,8 @@ export interface Lineage {
   readonly level: number;
   /** The life of the cluster as its state knows it; null while the cluster has none. */
   readonly life: LineageLife | null;
+  /** It has not met all founders yet, so its data may be those of a second cluster. */
+  readonly isFounding?: true | undefined;
   /** It has no data of its own, so it may join every life. */
   readonly isEmpty: boolean;
   /**
@@ -35,11 +39,11 @@ export interface Lineage {
    * configuration includes the old voters. Absent if not reported.
    */
   readonly voters?: readonly bigint[] | undefined;
-  /** Its disk is full. Absent if it has room, or if its build does not report that. */
+  /** Its disk is full. Absent if it has room. */
   readonly lacksRoom?: boolean;
   /** Its disk has no room for held history. Absent like `lacksRoom`. */
   readonly isShortOfRoom?: boolean;
-  /** Its operator does not want the feature level to rise. Builds up to 0.4.0 ignore that. */
+  /** Its operator does not want the feature level to rise. */
   readonly holdsLevel?: boolean;
 }
 
@@ -52,30 +56,42 @@ export interface LineageLife {
   readonly isProvisional: boolean;
 }
 
-/** The lineage assumed for a build that sends none. */
-export const FIRST_LINEAGE: Lineage = { levelMax: 1, level: 1, life: null, isEmpty: false };
+/** The lineage of a member that reports none of its own. */
+export const FIRST_LINEAGE: Lineage = {
+  levelMax: 1,
+  level: 1,
+  life: null,
+  isFounding: true,
+  isEmpty: false,
+};
 
-/** Why two members must not talk: `level`: one of the builds is too old. */
-export type LineageConflict = 'level' | 'life';
+/**
+ * Why two members must not talk.
+ * - `outdated`: their builds are more than one feature level apart.
+ * - `level`: one build does not know the level of the other's data.
+ */
+export type LineageConflict = 'outdated' | 'life' | 'level';
 
 /** Null if both members may belong to one cluster. Symmetric. */
 export function conflictBetween(a: Lineage, b: Lineage): LineageConflict | null {
-  if (a.level > b.levelMax || b.level > a.levelMax) return 'level';
-  if (a.life === null && b.life === null) return null;
-  if (a.life === null) return mayLackLife(a, b.life as LineageLife) ? null : 'life';
-  if (b.life === null) return mayLackLife(b, a.life) ? null : 'life';
-  const isSame =
-    a.life.id === b.life.id || a.life.id === b.life.previous || b.life.id === a.life.previous;
-  return isSame ? null : 'life';
+  if (Math.abs(a.levelMax - b.levelMax) > 1) return 'outdated';
+  if (!mayShareLife(a, b)) return 'life';
+  return a.level > b.levelMax || b.level > a.levelMax ? 'level' : null;
+}
+
+function mayShareLife(a: Lineage, b: Lineage): boolean {
+  if (a.life === null) return b.life === null || mayLackLife(a, b.life);
+  if (b.life === null) return mayLackLife(b, a.life);
+  return a.life.id === b.life.id || a.life.id === b.life.previous || b.life.id === a.life.previous;
 }
 
 /**
  * A member without a life may belong to a cluster with one if it holds nothing, or if it was down
- * when the leader gave the life. All members had reached level 2 by then. The members of a restored
+ * when the leader gave the life. All members had met by then. The members of a restored
  * cluster have a life from the start.
  */
-function mayLackLife({ isEmpty, level }: Lineage, life: LineageLife): boolean {
-  return isEmpty || (level > 1 && !life.isProvisional && life.previous === null);
+function mayLackLife({ isEmpty, isFounding }: Lineage, life: LineageLife): boolean {
+  return isEmpty || (!isFounding && !life.isProvisional && life.previous === null);
 }
 
 export function sameLineage(a: Lineage, b: Lineage): boolean {
@@ -83,6 +99,7 @@ export function sameLineage(a: Lineage, b: Lineage): boolean {
     a.levelMax === b.levelMax &&
     a.level === b.level &&
     a.isEmpty === b.isEmpty &&
+    a.isFounding === b.isFounding &&
     (a.lacksRoom === true) === (b.lacksRoom === true) &&
     (a.isShortOfRoom === true) === (b.isShortOfRoom === true) &&
     (a.holdsLevel === true) === (b.holdsLevel === true) &&
@@ -98,7 +115,9 @@ export function encodeLineage(writer: ByteWriter, lineage: Lineage): void {
   writer.varint(level);
   const ofLife =
     life === null
-      ? 0
+      ? lineage.isFounding && level > 1
+        ? IS_FOUNDING
+        : 0
       : HAS_LIFE |
         (life.isProvisional ? IS_PROVISIONAL : 0) |
         (life.previous === null ? 0 : HAS_PREVIOUS);
@@ -123,7 +142,9 @@ export function decodeLineage(reader: ByteReader): Lineage {
   const flags = reader.u8();
   const isEmpty = (flags & IS_EMPTY) !== 0;
   const life = (flags & HAS_LIFE) === 0 ? null : readLife(reader, flags);
+  const isFounding = life === null && (level === 1 || (flags & IS_FOUNDING) !== 0);
   const marks = {
+    ...(isFounding && { isFounding }),
     ...((flags & LACKS_ROOM) !== 0 && { lacksRoom: true }),
     ...((flags & IS_SHORT_OF_ROOM) !== 0 && { isShortOfRoom: true }),
     ...((flags & HOLDS_LEVEL) !== 0 && { holdsLevel: true }),

@@ -153,7 +153,7 @@ describe('the dialler', () => {
     const ids = { clusterId: 0xc1n, from: 2n, to: 1n, incarnation: 1n, lineage: FIRST_LINEAGE };
     await world.network.host(host(2n)).listen(world.address(2n), (connection) => {
       const greet = () => {
-        connection.write(writer.handshake({ kind: 'welcome', version: 1, ...ids, info }));
+        connection.write(writer.handshake({ kind: 'welcome', version: 2, ...ids, info }));
         connection.write(writer.messages([append(2n, 1n), question(2n, 1n)], 1000));
       };
       connection.start({ onData: greet, onClose: () => {} });
@@ -171,7 +171,7 @@ describe('the dialler', () => {
     const writer = new FrameWriter();
     const info = { name: 'liar', clientUrls: [] };
     const ids = { clusterId: 0xc1n, from: 3n, to: 1n, incarnation: 1n };
-    const lie = { version: 1, ...ids, info, lineage: FIRST_LINEAGE };
+    const lie = { version: 2, ...ids, info, lineage: FIRST_LINEAGE };
     await world.network.host(host(2n)).listen(world.address(2n), (connection) => {
       connection.start({
         onData: () => connection.write(writer.handshake({ kind: 'welcome', ...lie })),

@@ -224,7 +224,6 @@ class NetworkTransport implements PeerTransport {
     if (this.#closed) return connection.destroy();
     const inbound = new InboundConnection(this.#context, connection, {
       onHello: (hello) => this.#answer(hello, connection),
-      isDuplicate: (hello) => this.#members.get(hello.from)?.isDuplicate(hello) === true,
       isPeer: (memberId) => this.#members.get(memberId)?.isGuest === false,
       members: (question) => this.#handlers.members?.(question, connection) ?? null,
       onOpen: (hello) => {
@@ -240,8 +239,12 @@ class NetworkTransport implements PeerTransport {
     inbound.start();
   }
 
+  refuseOutdated(memberId: MemberId): void {
+    this.#members.get(memberId)?.refuseOutdated();
+  }
+
   #answer(hello: Hello, connection: Connection): Welcome | Reject {
-    const standing = this.#standing(hello.from, connection);
+    const standing = this.#standing(hello, connection);
     const answer = answerHello(hello, this.#context.self, standing);
     const member = this.#members.get(hello.from);
     const refusal = answer.kind === 'welcome' && member?.refuseDuplicate(hello, connection);
@@ -265,10 +268,11 @@ class NetworkTransport implements PeerTransport {
     }
   }
 
-  #standing(memberId: MemberId, connection: Connection): Standing {
-    const known = this.#members.get(memberId);
+  #standing(hello: Hello, connection: Connection): Standing {
+    const known = this.#members.get(hello.from);
+    if (known?.isOutdated(hello)) return 'outdated';
     if (known !== undefined) return known.isProvedBy(connection) ? 'known' : 'unproven';
-    if (this.#removed.has(memberId)) return 'removed';
+    if (this.#removed.has(hello.from)) return 'removed';
     let guests = 0;
     for (const member of this.#members.values()) if (member.isGuest) guests++;
     return guests < this.#context.limits.guestsMax ? 'guest' : 'crowded';

@@ -23,9 +23,9 @@ export interface MemberInfo {
   readonly name: string;
   /** URLs under which clients reach it. */
   readonly clientUrls: readonly string[];
-  /** URLs under which peers reach it. Absent for older builds. */
+  /** URLs under which peers reach it. */
   readonly peerUrls?: readonly string[];
-  /** The port at which this process listens for peers. Needs `peerUrls`; absent before 0.4.0. */
+  /** The port at which this process listens for peers. Needs `peerUrls`. */
   readonly listenPort?: number;
   /** Its own `--preferred-leaders` names only others. Needs `listenPort`; absent if not. */
   readonly prefersOthers?: true;
@@ -70,7 +70,7 @@ export interface SnapshotChunk {
   readonly term: number;
   /** The snapshot's log position; the same in every chunk of a transfer. */
   readonly position: SnapshotMeta;
-  /** The term starts up to `position`. From protocol 2 on, a first chunk or an offer has them. */
+  /** The term starts up to `position`. A first chunk or an offer has them. */
   readonly termStarts?: TermStarts | undefined;
   /** Position of the chunk in its transfer; the first has 0. */
   readonly sequence: number;
@@ -126,8 +126,8 @@ export interface ForwardReply {
   /** At most `WIRE_LIMITS.forwardsMax`. */
   readonly answers: readonly ForwardAnswer[];
   /**
-   * The sender's applied index when it answered, which covers all these commands. Null if either
-   * member runs an older build without this field.
+   * The sender's applied index when it answered, which covers all these commands. Null if the
+   * answers are not those of commands in the store's log.
    */
   readonly appliedIndex: number | null;
 }
@@ -196,6 +196,8 @@ export interface Transport {
 
 /** The transport over a `Network`. */
 export interface PeerTransport extends Transport {
+  /** Refuses the process that runs as this member now, because its release is too old. */
+  refuseOutdated(memberId: MemberId): void;
   /** Live counters. */
   readonly metrics: TransportMetrics;
   /** The dialled peers that answered at an address that the cluster has not recorded. */

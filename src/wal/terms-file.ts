@@ -5,7 +5,7 @@ import { areTermStarts, type TermStarts } from '../raft/index.ts';
 
 /*
  * TERMS keeps the start of each term beyond the life of its segment. It is a file of its own, so
- * that older builds can still open the log.
+ * that it survives the removal of segments.
  *
  *   quorate terms 1
  *   1 1                     index and term

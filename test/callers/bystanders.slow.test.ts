@@ -36,7 +36,6 @@ test('every member renews leases during a costly command, but not one that it en
   onTestFinished(() => members.close());
   const urls = members.urls('m1', 'm2', 'm3');
   await using bulk = await Clerk.connect({ ...PATIENT, endpoints: urls });
-  await bulk.increment('needs a feature level');
   const [kept, doomed] = [await bulk.leases.grant(LONG), await bulk.leases.grant(LONG)];
   const stall = stallRevocations();
   const revoked = bulk.leases.revoke(doomed.id);
@@ -122,7 +121,6 @@ test.each([
 test('a transaction that reads too many rows is refused, and names the flag', async () => {
   const member = await testMember({ maxTxnRows: 1_000 });
   const clerk = await member.clerk(PATIENT);
-  await clerk.increment('needs a feature level');
   await clerk.txn({
     success: Array.from({ length: 100 }, (_, n) => ({ put: `k${n}`, value: '' })),
   });

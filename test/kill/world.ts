@@ -30,11 +30,7 @@ export interface WorldOptions {
   /** The compiled command. */
   readonly main: string;
   readonly clerks: number;
-  /**
-   * Applications that hold leases and wait for one lock. Default: 3. They need feature level 2,
-   * because below it restarted members end leases in another order. Use 0 for a cluster that stays
-   * below.
-   */
+  /** Applications that hold leases and wait for one lock. Default: 3. */
   readonly holders?: number;
   /** Extra environment variables for the members, given the world's directory. */
   readonly environment?: (directory: string) => Readonly<Record<string, string>>;
@@ -96,7 +92,6 @@ export class World {
     try {
       await cluster.startAll();
       await Promise.all(clerks.map((clerk) => clerk.start()));
-      if (holders.length > 0) await reachLevel2(cluster);
       for (const holder of holders) holder.start();
       return world;
     } catch (error) {
@@ -224,13 +219,6 @@ export class World {
     const line = this.cluster.member(member).lastLine();
     this.failures.push(`member ${member} ended by itself (${how}): ${line}`);
   }
-}
-
-async function reachLevel2(cluster: ProcessCluster): Promise<void> {
-  await until('feature level 2', async () => {
-    const statuses = [...(await cluster.statuses()).values()];
-    return statuses.length > 0 && statuses.every(({ level = 1 }) => level >= 2);
-  });
 }
 
 function revisionOf(event: WatchEvent): number {

@@ -67,7 +67,7 @@ test('other changes are refused with the name of the missing member, until it is
     ].map((attempt) => expect(attempt).rejects.toThrow(said)),
   );
   await expect(remove('m2')).rejects.toThrow(said);
-  expect(members.server('m1').status().level).toBe(1);
+  expect(members.server('m1').status().life).toBeNull();
   await remove('m3');
   await expectFounded('m1', 'm2');
 });
@@ -75,7 +75,7 @@ test('other changes are refused with the name of the missing member, until it is
 test('two missing members of five are named one after the other', async () => {
   await found(5, 3);
   await expect(remove('m4')).rejects.toThrow(/m5 is missing: .* repeat this change of m4/);
-  expect(members.server('m1').status().level).toBe(1);
+  expect(members.server('m1').status().life).toBeNull();
   await remove('m5');
   await remove('m4');
   await expectFounded('m1', 'm2', 'm3');

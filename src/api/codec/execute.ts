@@ -41,7 +41,7 @@ export interface IdentifiedAnswer {
 export interface Hello {
   readonly clusterId: bigint;
   readonly memberId: bigint;
-  /** The life of the cluster. Absent while it has none, and from the first builds. */
+  /** The life of the cluster. Absent while it has none. */
   readonly life?: string;
   /** The member's part in a cluster that has a leader. Absent while it knows none. */
   readonly part?: ClusterPart;

@@ -43,9 +43,7 @@ export function encodeStatus(status: MemberStatus): Uint8Array {
 /** @throws DecodeError on bytes that are not a StatusResult. */
 export function decodeStatus(input: Uint8Array): MemberStatus {
   const {
-    level,
     life,
-    awaited,
     foundingRule: rule,
     founders,
     room,
@@ -63,9 +61,6 @@ export function decodeStatus(input: Uint8Array): MemberStatus {
     ...(diskStalledMs > 0 && { diskStalledMs }),
     ...(preference !== null && { preference }),
   };
-  const isOlder = rule === '' && founders.length === 0;
-  const status = isOlder ? rest : { ...rest, founding: { rule, founders } };
-  // The first release sends none of these three.
-  const isSilent = level === 0 && life === '' && awaited.length === 0;
-  return isSilent ? status : { ...status, level, life: life || null, awaited };
+  const founding = rule !== '' && { founding: { rule, founders } };
+  return { ...rest, ...founding, life: life || null };
 }

@@ -11,9 +11,6 @@ import type { TxnOperation } from '../command.ts';
  * The state machine applies this file to the quotas of prefixes, so a change needs a feature level.
  */
 
-/** First feature level at which a prefix's quota has a reserve. */
-export const RESERVE_LEVEL = 6;
-
 /** The end of each part, in multiples of the first one. */
 export const RESERVE_ENDS = { adding: 1, small: 1.5, freeing: 2 } as const;
 
@@ -56,7 +53,7 @@ export interface WorkerCommand {
   readonly isTransient: boolean;
 }
 
-/** Null for any other command. It also recognises the workers of older releases. */
+/** Null for any other command. Stored logs hold the commands of every release's workers. */
 export function workerCommandOf(operation: TxnOperation): WorkerCommand | null {
   const all = writesOf(operation);
   const writes = all.filter((each) => each !== null);

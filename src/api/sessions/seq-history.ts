@@ -9,9 +9,6 @@ import { QUOTA_REACHED } from '../quotas/quota.ts';
  * etcd store it, and both answer from it with the functions of this file.
  */
 
-/** First feature level that stores histories, and the hashes of commands' keys. */
-export const SEQ_HISTORY_LEVEL = 5;
-
 /** A value holds from its seq up to the next run. Nothing is known before the first run. */
 export type SeqRuns = readonly (readonly [firstSeq: number, value: number])[];
 

@@ -205,7 +205,7 @@ test('clear asks once, and leaves the states that it has not named', async () =>
   });
   expect((await quorate('queue clear clear running --yes')).err).toContain('queue cancel');
   expect(await answer('no\n')).toMatchObject({ code: 1, out: '' });
-  expect((await quorate('queue clear')).out).toMatch(/\nclear +1 +1 +1 +0 +1 /);
+  expect(await quorate('queue clear')).toMatchObject({ code: 2, out: '' });
   expect(await answer('yes\n')).toMatchObject({ code: 0, out: '3 jobs cleared\n' });
   expect((await quorate('queue clear clear failed --yes -w json')).out).toBe('{"cleared":1}\n');
 });

@@ -149,19 +149,11 @@ async function listQueues(names: string[], flags: Flags, host: Host): Promise<vo
   await print(flags, host, { text, value: { queues: queues.map(snakeCased) } });
 }
 
-/** In release 0.5.0, the word of a newer subcommand named a queue. Alone, it still does. */
-function listNamesake(command: string, flags: Flags, host: Host): Promise<void> {
-  host.err(`quorate: this lists the queue "${command}"; the command is: queue ${command} NAME`);
-  return listQueues([command], flags, host);
-}
-
 function schedulesCommand(host: Host): Command {
   return queueCommand('schedules', 'Lists stored schedules by their next time, overdue ones first.')
-    .usage('[options] <name>')
-    .argument('[name]', 'the queue')
+    .argument('<name>', 'the queue')
     .option('--limit <N>', `list at most so many (default: ${PAGE_JOBS})`)
-    .action(async (name: string | undefined, flags: Flags) => {
-      if (name === undefined) return await listNamesake('schedules', flags, host);
+    .action(async (name: string, flags: Flags) => {
       const limit = positiveFlag('--limit', flags.limit) ?? PAGE_JOBS;
       const { found, more } = await inQueue({ name, flags, host }, async (_jobs, calls, clerk) => {
         const keys = new Keys(name);
@@ -177,15 +169,12 @@ function schedulesCommand(host: Host): Command {
 
 function clearCommand(host: Host): Command {
   return queueCommand('clear', 'Deletes all jobs in some states, after one question.')
-    .usage('[options] <name> [states...]')
-    .argument('[name]', 'the queue')
+    .argument('<name>', 'the queue')
     .argument('[states...]', `${CLEARED_STATES.join(', ')} (default: the first three)`)
     .option('--yes', 'do not ask')
-    .action(async (name: string | undefined, states: string[], flags: Flags) => {
-      if (name !== undefined) return await clearQueue({ name, flags, host }, states);
-      if (flags.yes) throw usageError('name the queue: queue clear NAME --yes');
-      await listNamesake('clear', flags, host);
-    });
+    .action((name: string, states: string[], flags: Flags) =>
+      clearQueue({ name, flags, host }, states),
+    );
 }
 
 /** Looks at the same queues again. */

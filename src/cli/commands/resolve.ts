@@ -42,7 +42,7 @@ async function resolve(flags: WriteFlags, host: Host): Promise<ExitCode> {
       await print(flags, host, { text: `${lastSeq}\n`, value: { last_seq: lastSeq } });
       return EXIT.ok;
     }
-    // Such a number stems from an earlier session, even if an older release left no trace of it.
+    // Such a number stems from an earlier session, even if the cluster has no trace of it.
     if (clerk.session?.lastSeq === 0 && seq > 1) throw forgottenWithName(seq);
     const resolution = await clerk.resolve(seq, callOptions(flags, host));
     await host.out(formatResolution(resolution, flags.writeOut));

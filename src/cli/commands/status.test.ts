@@ -27,23 +27,18 @@ function report(name: string, status: Partial<MemberStatus>): Report {
 const GONE: Report = { endpoint: 'c:1', status: new KvError('STOPPING', 'gone') };
 
 test('on a terminal, a table shows versions and the level, and what holds it back', () => {
-  const awaited = ['b: its build knows level 1 only: upgrade it'];
-  const leader = report('a', { role: 'leader', level: 1, awaited });
-  expect(asTable([leader, report('b', { version: '0.9.0' }), GONE]).split('\n')).toEqual([
+  const awaited = ['b: its build knows level 7 only: upgrade it'];
+  const leader = report('a', { role: 'leader', level: 7, life: 'a1'.repeat(16), awaited });
+  expect(asTable([leader, report('b', { version: '0.9.0', level: 7 }), GONE]).split('\n')).toEqual([
     'ENDPOINT        NAME  ROLE      VERSION  LEVEL  TERM  APPLIED  REVISION',
-    'a.example:2379  a     leader    1.0.0    1      3     120      99',
-    'b.example:2379  b     follower  0.9.0    1      3     120      99',
+    'a.example:2379  a     leader    1.0.0    7      3     120      99',
+    'b.example:2379  b     follower  0.9.0    7      3     120      99',
     'c:1             unreachable: gone',
     '',
-    'The cluster stays at feature level 1 until these members can follow:',
-    '  b: its build knows level 1 only: upgrade it',
+    'The cluster stays at feature level 7 until these members can follow:',
+    '  b: its build knows level 7 only: upgrade it',
     '',
   ]);
-});
-
-test('a leader of the first release is named, though it does not know levels', () => {
-  const table = asTable([report('a', { role: 'leader' }), report('b', { level: 1 })]);
-  expect(table).toMatch(/stays at feature level 1 until.*\n {2}a: its build knows level 1 only/);
 });
 
 test('below the table stands the level alone when nothing holds it back', () => {
@@ -96,4 +91,10 @@ test('alarms and stalled writes stand below the table', () => {
     "Run 'quorate doctor' for the cause and the next step.",
     '',
   ]);
+});
+
+test('a founder that the cluster has never seen is named', () => {
+  const awaited = ['c: not seen since this leader started'];
+  const table = asTable([report('a', { role: 'leader', level: 8, life: null, awaited })]);
+  expect(table).toContain('level 8, and its founding waits for these members:\n  c: not seen');
 });

@@ -65,7 +65,7 @@ export function queuesText(
     .join('\n');
 }
 
-/** Scripts know the words of release 0.5.0, so a newer one only replaces a false "well". */
+/** The more serious conditions hide the lesser ones. */
 function conditionOf(row: QueueReport): string {
   const known = [row.isPaused && 'paused', row.blockage, ...row.troubles].filter(Boolean);
   if (known.length > 0) return known.join(', ');

@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { HOLDS_LEVEL, type KeyRange, KvError, prefixRange, singleKey } from '../../api/index.ts';
+import { type KeyRange, KvError, prefixRange, singleKey } from '../../api/index.ts';
 import { fetchQuotas } from '../../client/index.ts';
 import { compareBytes } from '../../lib/index.ts';
 import {
@@ -137,7 +137,7 @@ async function shownPlan(
   store: UndoStore,
   { target, origin, flags, host }: Job,
 ): Promise<UndoPlan> {
-  const { level = 1, room } = await store.status();
+  const { room } = await store.status();
   // Only root may list them.
   const quotas = room?.hasQuotas
     ? await unless(['PERMISSION_DENIED'], fetchQuotas(await membersOptions(flags, host)))
@@ -165,10 +165,6 @@ async function shownPlan(
   await preview.say([...summaryOf(plan, origin), hint], {
     plan: { revision: origin.revision, ...counts, transactions },
   });
-  if (level < HOLDS_LEVEL && transactions > 1 && flags.from === undefined) {
-    const risk = 'until all members are upgraded, a compaction can remove the old keys meanwhile';
-    host.err(`note: ${risk}; save them first with quorate export --rev ${origin.revision}`);
-  }
   return plan;
 }
 

@@ -22,7 +22,7 @@ interface Choices {
   readonly dataDir: string | undefined;
 }
 
-/** For a cluster whose files are from a build before 0.5.0. */
+/** For a cluster whose stored files do not admit a member by its certificate. */
 const LOGIN = ' --join-user root --join-password-file FILE';
 
 /** Looks up a setting in one member's file. */

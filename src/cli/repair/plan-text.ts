@@ -8,6 +8,7 @@ import {
   isAhead,
   isSameLife,
   LEVEL_MAX,
+  LEVEL_MIN,
   lacks,
   newestOf,
   type Obstacle,
@@ -247,11 +248,10 @@ function keptCopy(path: string | null, facts: RepairFacts): Copy | undefined {
 }
 
 function levelLines(kept: Copy | undefined, { settings }: Telling): string[] {
-  const level = kept?.cluster?.level ?? LEVEL_MAX;
-  if (level === LEVEL_MAX || (settings.holdFeatureLevel === true && level > 1)) return [];
-  const cure =
-    level > 1 ? ' To keep it, give this command and the member --hold-feature-level.' : '';
-  return [`The feature level will rise above ${level}, which ends a rollback.${cure}`];
+  const level = Math.max(kept?.cluster?.level ?? LEVEL_MAX, LEVEL_MIN);
+  if (level === LEVEL_MAX || settings.holdFeatureLevel === true) return [];
+  const cure = 'To keep it, give this command and the member --hold-feature-level.';
+  return [`The feature level will rise above ${level}, which ends a rollback. ${cure}`];
 }
 
 /** Nothing stops the old members, because a mistaken repair must not stop a healthy majority. */

@@ -1,8 +1,7 @@
 import type { SettingValues } from '../../server/settings/index.ts';
 
 /**
- * Warnings about settings that ask for safety, but apply only together with another one. Released
- * builds start with them, so they are not refused.
+ * Warnings about settings that ask for safety, but apply only together with another one.
  */
 export function idleSettings(settings: SettingValues): string[] {
   const has = (name: keyof SettingValues): boolean =>

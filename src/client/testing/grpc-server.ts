@@ -110,4 +110,7 @@ export const STATUS: MemberStatus = {
   stateHash: 'ab',
   sessions: 1,
   logBytes: 100,
+  level: 8,
+  life: null,
+  awaited: [],
 };

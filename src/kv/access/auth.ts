@@ -8,7 +8,6 @@ import {
   encodeAuthReply,
   KvError,
   LIMIT_NAMES,
-  LONG_KEYS_LEVEL,
   NO_LIMITS,
   type Permission,
   type Quota,
@@ -20,6 +19,7 @@ import {
 } from '../../api/index.ts';
 import { compareBytes, DecodeError, equalBytes, utf8Bytes, utf8String } from '../../lib/index.ts';
 import { levelIn } from '../cluster.ts';
+import { rulesAt } from '../levels.ts';
 import type { KvLimits } from '../limits.ts';
 import type { StateTime } from '../state-time.ts';
 import { AUTH_KEY, ROLE_PREFIX, type Tables, USER_PREFIX } from '../tables.ts';
@@ -39,9 +39,6 @@ import type { UserRights } from './guard.ts';
 import { rightsOf } from './permissions.ts';
 import type { Quotas } from './quotas.ts';
 import { Tokens } from './tokens.ts';
-
-/** First feature level that supports users and roles. */
-export const AUTH_LEVEL = 2;
 
 /** While access control is enabled, this user exists and has the role `root`. */
 const ROOT_USER = 'root';
@@ -331,7 +328,7 @@ export class Auth {
   }
 
   #saveRole({ name, permissions }: Role): AuthRefusal | 'changed' {
-    const freeBytes = levelIn(this.#tables) < LONG_KEYS_LEVEL ? 0 : bytesBeyondShort(permissions);
+    const freeBytes = !rulesAt(levelIn(this.#tables)).longKeys ? 0 : bytesBeyondShort(permissions);
     return this.#save(ROLE_PREFIX, name, encodeRoleRow(permissions), freeBytes);
   }
 

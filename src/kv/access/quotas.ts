@@ -1,7 +1,6 @@
 import {
   type AuthRefusal,
   KvError,
-  keyLimitAt,
   prefixRange,
   type Quota,
   quotaRefusal,
@@ -11,6 +10,7 @@ import {
 } from '../../api/index.ts';
 import { assert, ByteReader, ByteWriter, compareBytes } from '../../lib/index.ts';
 import { levelIn } from '../cluster.ts';
+import { keyLimitAt } from '../levels.ts';
 import type { KvLimits } from '../limits.ts';
 import { type KeyRow, readKeyRow } from '../rows.ts';
 import { QUOTA_PREFIX, type Tables } from '../tables.ts';

@@ -1,6 +1,7 @@
 import type { Caller, TokenOwner } from '../../api/index.ts';
 import { ByteReader, ByteWriter, EMPTY_BYTES, utf8Bytes, utf8String } from '../../lib/index.ts';
-import { levelIn, SHORT_CLIENTS_LEVEL } from '../cluster.ts';
+import { levelIn } from '../cluster.ts';
+import { rulesAt } from '../levels.ts';
 import type { KvLimits } from '../limits.ts';
 import type { StateTime } from '../state-time.ts';
 import { type Tables, TOKEN_END_PREFIX, TOKEN_PREFIX } from '../tables.ts';
@@ -47,7 +48,7 @@ export class Tokens {
     // The same login again, because its first answer was lost.
     if (this.#load(hash) !== null) return true;
     if (this.#counted() >= tokensMax) {
-      if (levelIn(this.#tables) < SHORT_CLIENTS_LEVEL) return false;
+      if (!rulesAt(levelIn(this.#tables)).shortClients) return false;
       this.#removeFirst(1, this.#time.logTimeMs + tokenTtlMsMax);
     }
     const granted = Math.min(Math.max(ttlMs, tokenTtlMsMin), tokenTtlMsMax);

@@ -1,12 +1,10 @@
 import type { Work } from '../../lib/index.ts';
+import { rulesAt } from '../levels.ts';
 import type { KvLimits } from '../limits.ts';
 import { type ChangeId, changeIdOf, changeKey, type KeyState, readChange } from '../rows.ts';
 import type { Tables } from '../tables.ts';
 import { forgetDeletion } from './forget-deletion.ts';
-import { SWEEP_LEVEL, Sweep } from './sweep.ts';
-
-/** First feature level that bounds a step in bytes. */
-const BYTES_LEVEL = 2;
+import { Sweep } from './sweep.ts';
 
 /** A copy of a scanned `history` row. */
 interface Seen {
@@ -27,8 +25,8 @@ interface Seen {
  * Progress is part of the state, and each batch handles a bounded number of rows and bytes. Every
  * member therefore removes the same rows at the same index.
  *
- * From `SWEEP_LEVEL` on, `Sweep` does the work. Below it, each obsolete change is removed as soon
- * as the scan finds it, as older members do.
+ * `Sweep` does the work. In a log from before the rule `sweep`, each obsolete change is removed as
+ * soon as the scan finds it.
  */
 export class Compaction {
   readonly #tables: Tables;
@@ -69,9 +67,10 @@ export class Compaction {
     const { compactionRowsPerBatch, compactionRowsPerBatchMax, compactionBytesPerBatch } =
       this.#limits;
     const rows = Math.min(compactionRowsPerBatch + 2 * changes, compactionRowsPerBatchMax);
-    const bytes =
-      level < BYTES_LEVEL ? Number.POSITIVE_INFINITY : compactionBytesPerBatch + 2 * writtenBytes;
-    if (level >= SWEEP_LEVEL) {
+    const bytes = !rulesAt(level).compactionBytes
+      ? Number.POSITIVE_INFINITY
+      : compactionBytesPerBatch + 2 * writtenBytes;
+    if (rulesAt(level).sweep) {
       this.#next = this.#sweep.advance(this.#next, compactRevision, { rows, bytes });
       return;
     }

@@ -5,15 +5,15 @@ import { SEED, sized } from '../../io/testing/variables.ts';
 import { hex, Prng, utf8Bytes } from '../../lib/index.ts';
 import { memoryStore } from '../../store/index.ts';
 import { encodeClusterCommand } from '../cluster.ts';
+import { FIRST_LEVEL_OF } from '../levels.ts';
 import type { KvLimits } from '../limits.ts';
 import { provisionalLifeRows } from '../position.ts';
 import { murmur128 } from '../row-hash.ts';
 import { changeIdOf } from '../rows.ts';
 import { del, Harness, put, span, txn } from '../testing/harness.ts';
-import { SWEEP_LEVEL } from './sweep.ts';
 import { loadWindow } from './window-row.ts';
 
-const OLD_LEVEL = SWEEP_LEVEL - 1;
+const OLD_LEVEL = FIRST_LEVEL_OF.sweep - 1;
 const EVERYTHING = span('', null);
 const SHORT_STEPS = {
   compactionRowsPerBatch: 1,
@@ -65,7 +65,7 @@ describe('under random commands', () => {
     const [old, steady, restarted] = [open(), open(), open()];
     for (let batch = 0; batch < 250; batch++) {
       if (steady.machine.level === OLD_LEVEL && steady.machine.compacting && prng.chance(0.2)) {
-        for (const kv of [steady, restarted]) raise(kv, SWEEP_LEVEL);
+        for (const kv of [steady, restarted]) raise(kv, FIRST_LEVEL_OF.sweep);
       }
       const commands = Array.from({ length: prng.below(5) }, () =>
         commandOf(randomOperation(prng, old.machine.revision)),
@@ -82,14 +82,14 @@ describe('under random commands', () => {
     for (const table of ['history', 'deleted', 'counters']) {
       expect(keysOf(steady, table), table).toEqual(keysOf(old, table));
     }
-    expect(steady.machine.level).toBe(SWEEP_LEVEL);
+    expect(steady.machine.level).toBe(FIRST_LEVEL_OF.sweep);
     expect(steady.machine.recomputeStateHash()).toBe(steady.machine.stateHash());
   });
 
   // The first hash comes from release 0.5.0.
   test.each([
     [OLD_LEVEL, '291d4326ca59a26981ed31ad31d28219'],
-    [SWEEP_LEVEL, '33302055f8c0737e4b3d631e893350a1'],
+    [FIRST_LEVEL_OF.sweep, '33302055f8c0737e4b3d631e893350a1'],
   ])('the states at level %i never change, because other builds share them', (level, expected) => {
     const [prng, kv] = [new Prng(1), raise(new Harness(SHORT_STEPS), level)];
     let hashes = '';
@@ -108,7 +108,7 @@ interface Shape {
 }
 
 /** Compacted keys are overwritten in a scattered order, or deleted. Their compaction has begun. */
-function aged(limits: Partial<KvLimits>, shape: Shape, level = SWEEP_LEVEL): Harness {
+function aged(limits: Partial<KvLimits>, shape: Shape, level = FIRST_LEVEL_OF.sweep): Harness {
   const { keys, valueBytes = 1, isDeleted = false } = shape;
   const kv = raise(new Harness(limits, memoryStore()), level);
   const value = new Uint8Array(valueBytes);

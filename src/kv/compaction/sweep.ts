@@ -15,9 +15,6 @@ import type { Tables } from '../tables.ts';
 import { forgetDeletion } from './forget-deletion.ts';
 import { loadWindow, saveWindow, type Window } from './window-row.ts';
 
-/** First feature level that compacts by mark and sweep. */
-export const SWEEP_LEVEL = 6;
-
 const OLDEST: ChangeId = { revision: 0, sub: 0 };
 
 /** An amount of work. */

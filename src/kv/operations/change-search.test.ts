@@ -10,8 +10,8 @@ import {
 } from '../../api/index.ts';
 import { slow } from '../../io/testing/tiers.ts';
 import { encodeClusterCommand } from '../cluster.ts';
+import { FIRST_LEVEL_OF } from '../levels.ts';
 import { del, Harness, put, span, txn } from '../testing/harness.ts';
-import { CHANGE_SEARCH_LEVEL } from './change-search.ts';
 
 const KEYS = 120;
 const keyOf = (n: number): string => `k${String(n).padStart(3, '0')}`;
@@ -51,7 +51,7 @@ slow('conditions on wide ranges cost only the changes since, and give the true r
   const spans = fc.array(fc.tuple(key, fc.option(key)), { minLength: 1, maxLength: 4 });
   fc.assert(
     fc.property(changes, spans, fc.nat(6), (changed, read, before) => {
-      const kv = filled(CHANGE_SEARCH_LEVEL);
+      const kv = filled(FIRST_LEVEL_OF.changeSearch);
       for (const [n, isPut] of changed) kv.run(isPut ? put(keyOf(n), '') : del(keyOf(n)));
       const compares = read.map(([from, to]) => {
         const range = span(keyOf(from), keyOf(to ?? 0));
@@ -64,7 +64,7 @@ slow('conditions on wide ranges cost only the changes since, and give the true r
 });
 
 test('a long history costs a narrow range nothing, and another revision is judged apart', () => {
-  const kv = filled(CHANGE_SEARCH_LEVEL);
+  const kv = filled(FIRST_LEVEL_OF.changeSearch);
   for (let n = 0; n < 50; n++) kv.put(keyOf(100), '');
   expect(verdictOf(kv, [unchanged(span(keyOf(0), keyOf(14)), 2)], 14)).toBe(true);
   const all = span('k', 'l');
@@ -73,7 +73,7 @@ test('a long history costs a narrow range nothing, and another revision is judge
 
 test('the level before counts every key', () => {
   const verdict = verdictOf(
-    filled(CHANGE_SEARCH_LEVEL - 1),
+    filled(FIRST_LEVEL_OF.changeSearch - 1),
     [unchanged(span('k', 'l'), 2)],
     KEYS - 1,
   );

@@ -4,9 +4,6 @@ import type { Rows } from '../deletions.ts';
 import { HISTORY_STEP_BYTES } from '../limits.ts';
 import { changeKey, readChange } from '../rows.ts';
 
-/** First feature level that searches the history. The search saves rows, so it decides results. */
-export const CHANGE_SEARCH_LEVEL = 5;
-
 /** Opening the history costs about as much as passing this many keys. */
 const HEAD_START_ROWS = 8;
 

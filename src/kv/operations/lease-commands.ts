@@ -1,6 +1,5 @@
 import {
   type Answer,
-  HOLDS_LEVEL,
   hasTtl,
   KvError,
   type LeaseGrant,
@@ -12,13 +11,9 @@ import { unreachable, type Work } from '../../lib/index.ts';
 import type { UserRights } from '../access/guard.ts';
 import type { CompactionHolds } from '../holds.ts';
 import type { Leases } from '../leases.ts';
+import { rulesAt } from '../levels.ts';
 import type { Mvcc } from '../mvcc.ts';
 import { allOrNothing } from './all-or-nothing.ts';
-
-/** Feature level from which `ttlMs` in a write counts. */
-const FIXED_LEVEL = 3;
-/** Feature level from which a hold needs a right to read, and counts for its user. */
-const HOLD_USERS_LEVEL = 5;
 
 /** A lease ends with its keys and its hold, so they change together. */
 export interface LeaseParts {
@@ -57,9 +52,9 @@ function grant(
   { leases, holds, mvcc }: LeaseParts,
 ): number {
   const { lease, heldRevision } = operation;
-  if (heldRevision === undefined || mvcc.level < HOLDS_LEVEL)
+  if (heldRevision === undefined || !rulesAt(mvcc.level).holds)
     return leases.grant(operation, mvcc.level);
-  const isLimited = rights !== null && !rights.isRoot && mvcc.level >= HOLD_USERS_LEVEL;
+  const isLimited = rights !== null && !rights.isRoot && rulesAt(mvcc.level).holdsPerUser;
   if (isLimited && rights.read.length === 0) {
     throw new KvError('PERMISSION_DENIED', 'permission denied');
   }
@@ -80,7 +75,7 @@ export function fixLeases(
   leases: Leases,
   level: number,
 ): void {
-  if (level < FIXED_LEVEL) return;
+  if (!rulesAt(level).fixedLeases) return;
   if (operation.type === 'txn') {
     for (const step of operation.success) fixLeases(step, leases, level);
     for (const step of operation.failure) fixLeases(step, leases, level);

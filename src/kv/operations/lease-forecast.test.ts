@@ -7,7 +7,8 @@ import {
   type Operation,
 } from '../../api/index.ts';
 import { sampled } from '../../io/testing/tiers.ts';
-import { encodeClusterCommand, LEVEL_MAX } from '../cluster.ts';
+import { encodeClusterCommand } from '../cluster.ts';
+import { LEVEL_MAX } from '../levels.ts';
 import { Harness, put, txn } from '../testing/harness.ts';
 import { clusterKeepAlive, LeaseForecast, renewedBy } from './lease-forecast.ts';
 

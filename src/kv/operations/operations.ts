@@ -3,12 +3,8 @@ import {
   API_LIMITS,
   type Compact,
   type CompactResult,
-  HOLDS_LEVEL,
-  keyLimitAt,
   type Operation,
-  RESERVE_LEVEL,
   type RequestLimits,
-  ROWS_LEVEL,
   type Skip,
   validateInSteps,
   validateOperation,
@@ -16,6 +12,7 @@ import {
 import { unreachable, type Work } from '../../lib/index.ts';
 import type { AccessGuard, UserRights } from '../access/guard.ts';
 import type { Compaction } from '../compaction/compaction.ts';
+import { keyLimitAt, rulesAt } from '../levels.ts';
 import type { KvLimits } from '../limits.ts';
 import type { Mvcc } from '../mvcc.ts';
 import { errorOf, refuse } from '../refusals.ts';
@@ -79,11 +76,13 @@ export class Operations {
       if (raised !== null) yield* this.#mvcc.preparationOf(operation) ?? [];
       fixLeases(operation, this.#parts.leases, level);
       this.#mvcc.begin(raised);
-      const rowsMax = level < ROWS_LEVEL ? null : (raised?.txnRowsMax ?? API_LIMITS.txnRowsMax);
+      const rowsMax = !rulesAt(level).rowLimit
+        ? null
+        : (raised?.txnRowsMax ?? API_LIMITS.txnRowsMax);
       const change = this.#change(operation, rights, rowsMax, level);
       const result = 'type' in change ? change : yield* change;
       this.#changes += this.#mvcc.commit();
-      if (level >= HOLDS_LEVEL) this.#parts.holds.note(result, this.#mvcc.revision);
+      if (rulesAt(level).holds) this.#parts.holds.note(result, this.#mvcc.revision);
       return result;
     } catch (cause) {
       return errorOf(cause);
@@ -109,7 +108,7 @@ export class Operations {
           this.#mvcc,
           (mvcc) =>
             executeTxn(mvcc, operation, rowsMax === null ? null : new RowMeter(rowsMax, level)),
-          level < RESERVE_LEVEL ? null : operation,
+          !rulesAt(level).quotaReserve ? null : operation,
         );
       case 'compact':
         return this.#compact(operation);

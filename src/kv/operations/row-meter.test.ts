@@ -5,17 +5,17 @@ import {
   encodeCommand,
   encodeRaisedCommand,
   type Range,
-  ROWS_LEVEL,
   type Txn,
 } from '../../api/index.ts';
 import { encodeClusterCommand } from '../cluster.ts';
+import { FIRST_LEVEL_OF } from '../levels.ts';
 import { compare, del, Harness, put, rangeOf, span, txn } from '../testing/harness.ts';
 
 const KEYS = 128;
 const ALL = span('k', 'l');
 const first = (more: Partial<Range>): Range => ({ ...rangeOf(ALL), limit: 1, ...more });
 
-function filled(level = ROWS_LEVEL): Harness {
+function filled(level = FIRST_LEVEL_OF.rowLimit): Harness {
   const harness = new Harness();
   harness.applyBytes(encodeClusterCommand({ level, life: null, isProvisional: false }));
   harness.run(
@@ -68,5 +68,5 @@ test('a deletion takes no rows', () => {
 
 test('older feature levels have no limit', () => {
   const operation = txn([compare(ALL, 'version', 'equal', 1)], []);
-  expect(outcomeOf(filled(ROWS_LEVEL - 1), operation, 1)).toBe('done');
+  expect(outcomeOf(filled(FIRST_LEVEL_OF.rowLimit - 1), operation, 1)).toBe('done');
 });

@@ -6,13 +6,13 @@ import {
   type IncrementResult,
   incremented,
   type KeyValue,
-  keyLimitAt,
   type Move,
   type MoveResult,
   movedKey,
   type Put,
 } from '../../api/index.ts';
 import { briefCopy, briefKey, unreachable, type Work } from '../../lib/index.ts';
+import { keyLimitAt } from '../levels.ts';
 import type { Mvcc } from '../mvcc.ts';
 import { readKeyRow } from '../rows.ts';
 import type { RowMeter } from './row-meter.ts';

@@ -10,9 +10,10 @@ import {
 } from '../../api/index.ts';
 import { compareBytes, unreachable, type Work } from '../../lib/index.ts';
 import { deletionsSince } from '../deletions.ts';
+import { rulesAt } from '../levels.ts';
 import type { Mvcc } from '../mvcc.ts';
 import { type KeyRow, readChangeId } from '../rows.ts';
-import { CHANGE_SEARCH_LEVEL, ChangeSearch } from './change-search.ts';
+import { ChangeSearch } from './change-search.ts';
 import type { RowMeter } from './row-meter.ts';
 import { executeComputed } from './steps.ts';
 
@@ -105,7 +106,8 @@ function* holdAll(mvcc: Mvcc, compares: readonly Compare[], meter: Meter): Work<
     for (const compare of compares) {
       if (mvcc.shouldPause()) yield;
       const { target, value } = compare.operand;
-      const maySearch = target === 'unchangedSince' && (meter?.level ?? 0) >= CHANGE_SEARCH_LEVEL;
+      const maySearch =
+        target === 'unchangedSince' && meter != null && rulesAt(meter.level).changeSearch;
       if (maySearch) search ??= new ChangeSearch(mvcc.tables, compares, value);
       const own = maySearch && search?.revision === value ? search : null;
       if (!(yield* holds(mvcc, compare, meter, own))) return false;

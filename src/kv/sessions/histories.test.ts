@@ -1,10 +1,11 @@
 import { expect, test } from 'vitest';
-import { keysHashOf, type Operation, SEQ_HISTORY_LEVEL } from '../../api/index.ts';
+import { keysHashOf, type Operation } from '../../api/index.ts';
 import { slow } from '../../io/testing/tiers.ts';
 import { sized } from '../../io/testing/variables.ts';
 import { EMPTY_BYTES, hex } from '../../lib/index.ts';
 import { memoryStore } from '../../store/index.ts';
 import { encodeClusterCommand } from '../cluster.ts';
+import { FIRST_LEVEL_OF } from '../levels.ts';
 import {
   closeSession,
   compare,
@@ -20,7 +21,7 @@ const SKIP = { type: 'skip' } as const;
 const REFUSED = { ...put('k', ''), lease: 9n };
 const FORGOTTEN = { code: 'SESSION_LOST_UNKNOWN' };
 
-function scene(firstLevel = SEQ_HISTORY_LEVEL) {
+function scene(firstLevel = FIRST_LEVEL_OF.seqHistory) {
   const kv = new Harness({}, memoryStore());
   const raise = (level: number) =>
     kv.applyBytes(encodeClusterCommand({ level, life: null, isProvisional: false }));
@@ -41,7 +42,7 @@ test('a session of level 4 keeps its rows, and claims nothing about its dropped 
   const { kv, id, raise, run, rows, repeat } = scene(4);
   run([SKIP, put('k', '')]);
   expect(rows()).toEqual(['0a020802']);
-  raise(SEQ_HISTORY_LEVEL);
+  raise(FIRST_LEVEL_OF.seqHistory);
   expect(repeat(2)).toMatchObject({ type: 'put' });
   run([put('k', ''), REFUSED, SKIP, put('k', '')]);
   kv.restart();

@@ -15,6 +15,7 @@ import {
 } from '../../api/index.ts';
 import { ByteReader, ByteWriter, briefConcat } from '../../lib/index.ts';
 import { isAllowed, isKeyAllowed, type Rights } from '../access/permissions.ts';
+import { rulesAt } from '../levels.ts';
 
 /*
  * The rows of `answers`. A kept answer goes only to a user who may read what it reveals, because
@@ -25,9 +26,6 @@ import { isAllowed, isKeyAllowed, type Rights } from '../access/permissions.ts';
  *   00, count, (key, range end) *, answer      a transaction that read these ranges
  *   01, keysHash:u32, one of the above         an applied command of a named session
  */
-
-/** First feature level that stores the ranges, and gives a session to its first user. */
-export const OWNERS_LEVEL = 3;
 
 /** No protobuf message begins with this byte: a field has a number above 0. */
 const HAS_RANGES = 0;
@@ -47,7 +45,7 @@ export interface KeptAnswer {
 
 /** The row for the encoded answer to an operation that was not refused. */
 export function answerRow(operation: Operation, answer: Uint8Array, level: number): Uint8Array {
-  if (operation.type !== 'txn' || level < OWNERS_LEVEL) return answer;
+  if (operation.type !== 'txn' || !rulesAt(level).sessionOwners) return answer;
   const ranges: KeyRange[] = [];
   addRangesReadBy(operation, ranges);
   if (ranges.length === 0) return answer;

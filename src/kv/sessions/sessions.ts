@@ -21,7 +21,6 @@ import {
   type ResolveResult,
   refusalOfRepeat,
   resolveByHistory,
-  SEQ_HISTORY_LEVEL,
   type SessionRef,
   wasOfLock,
   wasSkipped,
@@ -29,8 +28,9 @@ import {
 import { assert, ByteWriter, isShared } from '../../lib/index.ts';
 import type { UserRights } from '../access/guard.ts';
 import type { Rights } from '../access/permissions.ts';
-import { levelIn, SHORT_CLIENTS_LEVEL } from '../cluster.ts';
+import { levelIn } from '../cluster.ts';
 import { Deadlines } from '../deadlines.ts';
+import { rulesAt } from '../levels.ts';
 import type { KvLimits } from '../limits.ts';
 import { answerKey, sessionKey } from '../rows.ts';
 import type { StateTime } from '../state-time.ts';
@@ -41,7 +41,6 @@ import {
   answerRow,
   type KeptAnswer,
   mayRead,
-  OWNERS_LEVEL,
   readAnswerRow,
   withKeysHash,
 } from './kept-answers.ts';
@@ -184,12 +183,12 @@ export class Sessions {
       if (position > 0) throw fenced(session);
       if (position < 0) this.#replaceIncarnation(session, nonces, command, level);
       // The new client may log in as another user later.
-      if (position < 0 && level >= OWNERS_LEVEL) session.owner = user;
+      if (position < 0 && rulesAt(level).sessionOwners) session.owner = user;
     }
     // Only after the last refusal, or the cache would differ from the row.
     session.owner ??= user;
     this.#touch(session);
-    return this.#describe(session, level < OWNERS_LEVEL ? null : rights);
+    return this.#describe(session, !rulesAt(level).sessionOwners ? null : rights);
   }
 
   /** @throws KvError SESSION_FENCED, SESSION_EXPIRED, SESSION_UNKNOWN, PERMISSION_DENIED. */
@@ -237,7 +236,7 @@ export class Sessions {
     const { sessionsMax } = this.#limits;
     if (this.count < sessionsMax) return;
     const said = `there are ${sessionsMax} sessions already`;
-    if (levelIn(this.#tables) < SHORT_CLIENTS_LEVEL) throw new KvError('SESSIONS_FULL', said);
+    if (!rulesAt(levelIn(this.#tables)).shortClients) throw new KvError('SESSIONS_FULL', said);
     if ((isNamed ? this.#namedCount : this.count - this.#namedCount) < sessionsMax) return;
     const advice = isNamed
       ? 'with names: reuse names, or shorten their time to live'
@@ -256,7 +255,7 @@ export class Sessions {
     this.#putName(session, remembered, was);
     const deadlineMs = deadlineOf(session);
     session.incarnation++;
-    const keptMs = keepsLongerTtl === true && level >= SHORT_CLIENTS_LEVEL ? session.ttlMs : 0;
+    const keptMs = keepsLongerTtl === true && rulesAt(level).shortClients ? session.ttlMs : 0;
     session.ttlMs = Math.max(keptMs, this.#clampTtl(ttlMs));
     this.#touch(session);
     if (deadlineOf(session) < deadlineMs) this.#deadlines.hasten(session.id, deadlineOf(session));
@@ -293,7 +292,7 @@ export class Sessions {
   }
 
   get #notesNames(): boolean {
-    return levelIn(this.#tables) >= SEQ_HISTORY_LEVEL;
+    return rulesAt(levelIn(this.#tables)).seqHistory;
   }
 
   /** Removes a session completely. Its id is never reused. */
@@ -344,12 +343,12 @@ export class Sessions {
       if (refusal !== null) return answered(refusal);
     }
     if (ref.seq <= session.ackedSeq) {
-      if (level < SEQ_HISTORY_LEVEL) {
+      if (!rulesAt(level).seqHistory) {
         throw new KvError('SESSION_STALE', `answer ${ref.seq} was acknowledged and dropped`);
       }
       return answered(droppedAnswer(this.#histories.of(session), ref.seq));
     }
-    if (session.owner === null && rights !== null && level >= OWNERS_LEVEL) {
+    if (session.owner === null && rights !== null && rulesAt(level).sessionOwners) {
       session.owner = rights.user;
       this.#changed.add(session);
     }
@@ -359,7 +358,7 @@ export class Sessions {
       return { type: 'execute', session };
     }
     this.#touch(session);
-    return this.#repeat(session, { ref, operation }, level < OWNERS_LEVEL ? null : rights);
+    return this.#repeat(session, { ref, operation }, !rulesAt(level).sessionOwners ? null : rights);
   }
 
   /** Only a session with locks can refuse, and only level 7 notes those. */
@@ -391,9 +390,9 @@ export class Sessions {
   record(session: Session, { ref, operation, result, answer }: Execution, level: number): void {
     session.lastSeq++;
     let row = result.type === 'error' ? answer : answerRow(operation, answer, level);
-    if (level >= SEQ_HISTORY_LEVEL) {
+    if (rulesAt(level).seqHistory) {
       const end = ref.givesUp && isEmptyTxn(operation) ? END_SKIPPED : endOf(result);
-      this.#histories.note(session, end, ref.isOfLock === true && level >= SHORT_CLIENTS_LEVEL);
+      this.#histories.note(session, end, ref.isOfLock === true && rulesAt(level).shortClients);
       const hasHash = end === END_APPLIED && !isAnonymous(session.nameKey);
       if (hasHash) row = withKeysHash(row, keysHashOf(operation));
     }

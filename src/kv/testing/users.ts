@@ -14,7 +14,8 @@ import {
   rangeEndOf,
 } from '../../api/index.ts';
 import { EMPTY_BYTES, type OrderedStore } from '../../lib/index.ts';
-import { encodeClusterCommand, LEVEL_MAX } from '../index.ts';
+import { encodeClusterCommand } from '../index.ts';
+import { LEVEL_MAX } from '../levels.ts';
 import { Harness, text } from './harness.ts';
 
 /** A machine with users, whose logins never get old. Access control starts switched off. */

@@ -129,7 +129,7 @@ export class FirstRoot {
         if (step.type === 'enable') log.info('access control is on: log in as root');
         return this.#look();
       }
-      // A refusal means another member was faster. Other errors mean no leader, or an old member.
+      // A refusal means another member was faster. Other errors mean no leader.
       if (reply === null) log.debug('access control waits', reasonOf(decodeAnswer(bytes)));
       this.#lookLater();
       this.#reportWait();

@@ -93,6 +93,4 @@ export const STAGING_LIMITS = {
    */
   retryMs: 50,
   patienceMs: 5_000,
-  /** A command waits this long for a new cluster to reach its feature level. */
-  levelWaitMs: 1_000,
 } as const;

@@ -5,7 +5,6 @@ import {
   encodeReceipt,
   NOTHING_ARCHIVED_MS,
   RECEIPT_REQUEST,
-  RECEIPTS_LEVEL,
 } from '../../api/index.ts';
 import { type EtcdScope, errorOf } from '../../etcd/index.ts';
 import {
@@ -43,10 +42,6 @@ export const ENTRIES: ServerStreamHandler<BackupScope, { readonly fromIndex: num
 /** quorate.v1.Maintenance/BackupReceipt */
 export const BACKUP_RECEIPT = unaryHandler(RECEIPT_REQUEST, async (scope: BackupScope, request) => {
   const { member, clock, backups } = scope;
-  if ((backups.source.status().level ?? 1) < RECEIPTS_LEVEL) {
-    const message = `a backup's age needs feature level ${RECEIPTS_LEVEL}: upgrade all members`;
-    throw errorOf({ code: 'OVERLOADED', message });
-  }
   const nowMs = Math.floor(clock.wallMs());
   const wallMs = request.wallMs === 0 ? null : Math.min(request.wallMs, nowMs);
   // A second backup may be further. A time in the future has the age 0, and is replaced.
@@ -136,7 +131,6 @@ class EntryStream implements StreamEvents {
 }
 
 function receiptMsOf({ clock, backups: { source } }: BackupScope): number {
-  if ((source.status().level ?? 1) < RECEIPTS_LEVEL) return 0;
   const ageMs = source.state.backupAgeMs ?? Infinity;
   return Math.max(Math.ceil(clock.wallMs() - ageMs), NOTHING_ARCHIVED_MS);
 }

@@ -99,7 +99,7 @@ async function moveLeader(scope: MembersScope, to: bigint): Promise<MoveLeaderRe
   };
 }
 
-/** The caller may not reach the leader. False if that refuses, as older builds always do. */
+/** The caller may not reach the leader. False if that refuses. */
 async function askLeaderToMove({ requests }: Cluster, to: bigint): Promise<boolean> {
   const answer = decodeAnswer(
     await new Promise<Uint8Array>((resolve) =>

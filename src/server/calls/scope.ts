@@ -96,8 +96,7 @@ export function openScopes(parts: ScopeParts): (caller: Caller | null) => Scope 
   const backups: BackupScope['backups'] = { source: member, streams: new Set() };
   const shared = { cluster: member, access: member.access, memberUrls, pages, snapshots, backups };
   const { raised } = parts;
-  const level = (): number => member.state.level;
-  const stager = new Stager({ limits: raised, clock, random: io.random, pacer, level, onDefect });
+  const stager = new Stager({ limits: raised, clock, random: io.random, pacer, onDefect });
   const make = (caller: Caller | null): Scope => {
     const wrapped = (service: KvService): KvService =>
       parts.sampled(stager.around(service, denialsOf(member, caller)));

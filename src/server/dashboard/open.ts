@@ -20,6 +20,7 @@ import type { Closers } from '../base/closers.ts';
 import type { ServerConfig } from '../config/config.ts';
 import type { SecuredPorts } from '../config/secured-ports.ts';
 import type { Member } from '../member/member.ts';
+import { refusingOutdated } from '../member/outdated-peers.ts';
 import type { DiskTimes } from '../metrics/disk.ts';
 import type { ServerOptions } from '../settings/options.ts';
 import type { TimesScope } from '../times/open.ts';
@@ -27,6 +28,7 @@ import { Activity } from './activity.ts';
 import type { Pages } from './handlers.ts';
 import { PeerCalls } from './peer-calls.ts';
 import { watchReadiness } from './readiness.ts';
+import type { Report } from './report.ts';
 import type { Timeline } from './timeline.ts';
 
 interface DashboardParts extends TimesScope {
@@ -115,9 +117,19 @@ export function openDashboard(parts: DashboardParts): Dashboard {
     pages ??= code.openPages(sources);
     await code.serveVisit(sources, methods, visit);
   };
+  const askStatus = async (peer: bigint): Promise<Uint8Array | null> => {
+    const question = { type: 'report', event: null, pointMs: io.clock.wallMs() } as const;
+    const report = await peers.ask<Report>(peer, question);
+    return report && Buffer.from(report.status, 'base64');
+  };
   return {
     sampled: (service) => activity?.sampler.around(service) ?? service,
-    peerHandlers: (others) => peers.around(others),
+    peerHandlers: (others) =>
+      refusingOutdated(peers.around(others), {
+        askStatus,
+        refuse: (peer) => links()?.refuseOutdated(peer),
+        onDefect,
+      }),
     door: (methods, others) =>
       activity === null ? others : doorOf((visit) => serve(methods, visit), others, onDefect),
     pages() {

@@ -23,8 +23,8 @@ export interface Report {
   readonly status: Base64;
   /** The lines of `/metrics` that are judged or shown. A whole scrape would delay calls. */
   readonly metrics: string;
-  /** Why its last linearizable read failed; null if it worked. Older builds do not tell. */
-  readonly unready?: string | null;
+  /** Why its last linearizable read failed; null if it worked. */
+  readonly unready: string | null;
   /** Null if there is nothing new. */
   readonly events: readonly TimelineEvent[] | null;
   readonly activity: MemberActivity | null;

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { type Alarm, decodeAnswer, encodeCommand } from '../../api/index.ts';
-import { put, text, txn } from '../../kv/testing/harness.ts';
+import { put } from '../../kv/testing/harness.ts';
 import { footprintAdvice, footprintOf } from '../upkeep/footprint.ts';
 import { refusalOf } from './admission.ts';
 
@@ -8,7 +8,7 @@ const quota = { refuses: () => false, keepsHistory: false, advice: [] };
 const command = encodeCommand({ type: 'operation', session: null, operation: put('a', 'b') });
 
 function codeOf(alarms: readonly Alarm[], leads: boolean): string | null {
-  const refusal = refusalOf(command, { quota, alarms, level: 2, leads: () => leads });
+  const refusal = refusalOf(command, { quota, alarms, leads: () => leads });
   const answer = refusal && decodeAnswer(refusal);
   return answer?.type === 'error' ? answer.code : null;
 }
@@ -19,29 +19,6 @@ test('only the leader refuses for an alarm: others may hear later that it was di
   expect(codeOf([], true)).toBe(null);
 });
 
-test('a leader keeps new steps out of the log until all members know them', () => {
-  const operation = txn([], [{ type: 'increment', key: text('n'), by: 1 }]);
-  const bytes = encodeCommand({ type: 'operation', session: null, operation });
-  const [early, later] = [1, 2].map((level) =>
-    refusalOf(bytes, { quota, alarms: [], level, leads: () => true }),
-  );
-  expect(early && decodeAnswer(early)).toMatchObject({ code: 'OVERLOADED' });
-  expect(later).toBeNull();
-});
-
-test('a long key waits for level 3, but neither a long value nor a key that never fits', () => {
-  const messageOf = (keyBytes: number, level: number): string | null => {
-    const operation = put('k'.repeat(keyBytes), 'v'.repeat(2_000));
-    const bytes = encodeCommand({ type: 'operation', session: null, operation });
-    const refusal = refusalOf(bytes, { quota, alarms: [], level, leads: () => true });
-    const answer = refusal && decodeAnswer(refusal);
-    return answer?.type === 'error' ? `${answer.code} ${answer.message}` : null;
-  };
-  expect(messageOf(1_537, 2)).toMatch('OVERLOADED a key above 1536 bytes needs feature level 3');
-  const others = [messageOf(1_537, 3), messageOf(1_536, 2), messageOf(65_537, 2)];
-  expect(others).toEqual([null, null, null]);
-});
-
 test.each([
   [{ leases: 10 }, /raise --quota-backend-bytes$/],
   [{ leases: 10_000 }, /exceeded: Leases \(10000\) take about 90 % .*lease revoke'\)\. For/],
@@ -49,6 +26,6 @@ test.each([
 ])('the refusal at the quota names what fills it: %o', (counts, words) => {
   const footprint = footprintOf({ leases: 0, sessions: 0, keptAnswerBytes: 0, ...counts });
   const full = { ...quota, refuses: () => true, advice: footprintAdvice(footprint, 1e6) };
-  const answer = refusalOf(command, { quota: full, alarms: [], level: 7, leads: () => true });
+  const answer = refusalOf(command, { quota: full, alarms: [], leads: () => true });
   expect(answer && decodeAnswer(answer)).toMatchObject({ message: expect.stringMatching(words) });
 });

@@ -1,19 +1,12 @@
 import {
   type Alarm,
   type AlarmKind,
-  API_LIMITS,
-  COMMANDS_LEVEL,
   type ErrorCode,
   errorAnswer,
   isAlarmCommand,
-  keyLimitAt,
-  LONG_KEYS_LEVEL,
-  levelOf,
-  namesOfLevel,
-  validateOperation,
 } from '../../api/index.ts';
 import type { Housekeeping } from '../upkeep/housekeeping.ts';
-import { decoded, mayAddData, mayChangeData } from '../upkeep/quota.ts';
+import { mayAddData, mayChangeData } from '../upkeep/quota.ts';
 
 const FULL =
   'database space exceeded: live data fill the quota; delete keys, or raise --quota-backend-bytes';
@@ -28,26 +21,6 @@ const RAISED: Readonly<Record<AlarmKind, Uint8Array>> = {
   corrupt: refusal('CORRUPT', 'the alarm CORRUPT was raised: disarm it (etcdctl alarm disarm)'),
 };
 
-/** The clerk retries this one, because a new cluster reaches the level within a moment. */
-function tooNew(level: number, names = namesOfLevel(level)): Uint8Array {
-  const last = names.pop();
-  const subject = names.length === 0 ? `${last} needs` : `${names.join(', ')} and ${last} need`;
-  const advice = 'start and upgrade all members (quorate status)';
-  return refusal('OVERLOADED', `${subject} feature level ${level}: ${advice}`);
-}
-
-/** True if the state machine would refuse the command only because of a key's length. */
-function awaitsLongKeys(bytes: Uint8Array, level: number): boolean {
-  if (level >= LONG_KEYS_LEVEL || bytes.length <= API_LIMITS.shortKeyBytesMax) return false;
-  const command = decoded(bytes);
-  if (command?.type !== 'operation') return false;
-  const { operation } = command;
-  return (
-    validateOperation(operation, keyLimitAt(level)) !== null &&
-    validateOperation(operation) === null
-  );
-}
-
 function refusal(code: ErrorCode, message: string): Uint8Array {
   return errorAnswer({ code, message });
 }
@@ -58,8 +31,6 @@ interface Admission {
   /** The answer to new data while too many disks are full. */
   readonly diskRefusal?: Uint8Array | null;
   readonly alarms: readonly Alarm[];
-  /** Feature level of the cluster. */
-  readonly level: number;
   readonly leads: () => boolean;
 }
 
@@ -70,13 +41,8 @@ interface Admission {
  */
 export function refusalOf(
   command: Uint8Array,
-  { quota, diskRefusal = null, alarms, level, leads }: Admission,
+  { quota, diskRefusal = null, alarms, leads }: Admission,
 ): Uint8Array | null {
-  const early = level < COMMANDS_LEVEL ? decoded(command) : null;
-  if (early !== null && level < levelOf(early) && leads()) return tooNew(levelOf(early));
-  if (awaitsLongKeys(command, level) && leads()) {
-    return tooNew(LONG_KEYS_LEVEL, [`a key above ${API_LIMITS.shortKeyBytesMax} bytes`]);
-  }
   if (alarms.length > 0 && !isAlarmCommand(command) && leads()) {
     const isRaised = (kind: AlarmKind): boolean => alarms.some((alarm) => alarm.kind === kind);
     if (isRaised('corrupt') && mayChangeData(command)) return RAISED.corrupt;

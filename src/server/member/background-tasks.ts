@@ -110,6 +110,7 @@ export class BackgroundTasks {
   }
 
   close(): void {
+    this.founding.close();
     this.housekeeping.close();
     this.disk.close();
     this.scrub.close();
@@ -203,8 +204,11 @@ function openFounding(parts: TaskParts, disk: DiskSpace): Founding {
     isDiskShort: () => disk.isAtReserve,
     holdsLevel: options.config.holdsLevel,
     givenUp,
+    isConnected: parts.isConnected,
+    // The last entry of a new leader is its own empty one.
+    isCurrent: () => state.appliedIndex + 1 >= replica.status().lastIndex,
     tell: (lineage) => transport()?.setLineage(lineage),
-    propose: (command, done) => replica.propose(command, done, true),
+    propose: (command, done) => replica.propose(command, done),
   });
 }
 

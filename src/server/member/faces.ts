@@ -51,6 +51,7 @@ export interface LocalState {
   readonly sinceEmptyStartMs: number | null;
   /** Feature level of the cluster. */
   readonly level: number;
+  readonly isFounding: KvStateMachine['isFounding'];
   /** Valid in this turn. Null once the member is closed. */
   rows(): StateView | null;
   /** Valid in this turn, if `rows` is not null. */
@@ -153,6 +154,9 @@ export function localStateOf(parts: FaceParts): LocalState {
     },
     get level() {
       return state.machine.level;
+    },
+    get isFounding() {
+      return state.machine.isFounding;
     },
     get life() {
       return state.machine.life;

@@ -1,12 +1,20 @@
 import { expect, test } from 'vitest';
 import { ManualClock } from '../../io/testing/manual-clock.ts';
-import { type ClusterState, encodeClusterCommand, LEVEL_MAX } from '../../kv/index.ts';
+import {
+  type ClusterState,
+  encodeClusterCommand,
+  LEVEL_MAX,
+  LEVEL_MIN,
+  NEW_CLUSTER,
+} from '../../kv/index.ts';
 import { hex } from '../../lib/index.ts';
-import { FIRST_LINEAGE, type Lineage } from '../../transport/index.ts';
+import type { Lineage } from '../../transport/index.ts';
 import { seededRandom } from '../../transport/testing/index.ts';
 import { Founding, knownLife, lineageOf } from './founding.ts';
 
-const BLANK: ClusterState = { level: 1, life: null };
+const BLANK = NEW_CLUSTER;
+const MET: ClusterState = { level: LEVEL_MAX, life: null };
+const FOUNDING: ClusterState = { ...MET, isFounding: true };
 const LIFE = { id: 'a'.repeat(32), previous: null, isProvisional: false };
 
 /** Member 1 of three. Its proposals are recorded, and applied when the test says so. */
@@ -18,6 +26,11 @@ class Scene {
   readonly told: Lineage[] = [];
   readonly lines: string[] = [];
   leads = true;
+  isCurrent = true;
+  /** Members that were seen, and have gone. */
+  gone: bigint[] = [];
+  /** The callback of the proposal in flight; null: a proposal ends at once. */
+  ends: (() => void)[] | null = null;
   others = [2n, 3n];
   givenUp: bigint[] = [];
   readonly founding: Founding;
@@ -39,12 +52,15 @@ class Scene {
       isDiskShort: () => false,
       isDiskFull: () => false,
       leads: () => this.leads,
+      isCurrent: () => this.isCurrent,
+      isConnected: (id) => this.peers.has(id) && !this.gone.includes(id),
       lineageOf: (id) => this.peers.get(id) ?? null,
       givenUp: () => this.givenUp,
       tell: (lineage) => this.told.push(lineage),
       propose: (command, done) => {
         this.proposed.push(hex(command));
-        done();
+        if (this.ends === null) done();
+        else this.ends.push(done);
       },
     });
   }
@@ -65,6 +81,17 @@ class Scene {
     this.peers.set(id, lineageOf(cluster, false));
   }
 
+  /** Sends a client's command. The list gets its fate. */
+  command(): string[] {
+    const fates: string[] = [];
+    this.ends ??= [];
+    const note = (refusal: Uint8Array | null): void =>
+      void fates.push(refusal ? 'refused' : 'runs');
+    if (this.founding.mustWait) this.founding.wait(note);
+    else note(null);
+    return fates;
+  }
+
   /** Advances time and returns the distinct commands proposed. */
   next(): string[] {
     this.proposed.length = 0;
@@ -79,20 +106,30 @@ class Scene {
 let scene: Scene;
 
 const RAISE = hex(encodeClusterCommand({ level: LEVEL_MAX, life: null, isProvisional: false }));
-const GIVE_LIFE = '000700';
+const GIVE_LIFE = '000800';
+const RAISE_TO_MIN = '000700';
+const KEEP_FOUNDING = '000810';
 
-test('the level rises when all members know it; the life comes when all have it', () => {
+/** The lineage of a member of the previous release. */
+function previous(cluster: ClusterState): Lineage {
+  return { ...lineageOf(cluster, false), levelMax: LEVEL_MIN };
+}
+
+test('the founding ends when all founders were seen; the life comes when all know that', () => {
   scene = new Scene();
   scene.meet(2n, BLANK);
+  expect(scene.next()).toEqual([KEEP_FOUNDING]);
+  scene.apply(FOUNDING);
+  expect(scene.told.splice(0)).toMatchObject([FOUNDING]);
   expect(scene.next()).toEqual([]);
-  scene.meet(3n, BLANK);
+  scene.meet(3n, FOUNDING);
   expect(scene.next()).toEqual([RAISE]);
-  scene.apply({ level: LEVEL_MAX, life: null });
+  scene.apply(MET);
   const voters = [1n, 2n, 3n];
-  expect(scene.told).toEqual([{ ...lineageOf({ level: LEVEL_MAX, life: null }, false), voters }]);
-  scene.meet(2n, { level: LEVEL_MAX, life: null });
+  expect(scene.told).toEqual([{ ...lineageOf(MET, false), voters }]);
+  scene.meet(2n, MET);
   expect(scene.next()).toEqual([]);
-  scene.meet(3n, { level: LEVEL_MAX, life: null });
+  scene.meet(3n, MET);
   expect(scene.next()).toEqual([GIVE_LIFE]);
   expect(scene.proposed[0]).toHaveLength(6 + 32);
   scene.apply({ level: LEVEL_MAX, life: LIFE });
@@ -103,9 +140,9 @@ test('the level rises when all members know it; the life comes when all have it'
 test('the life waits until the level is durable on the leader too', () => {
   scene = new Scene();
   const flushes = scene.holdFlushes();
-  scene.apply({ level: LEVEL_MAX, life: null });
-  scene.meet(2n, { level: LEVEL_MAX, life: null });
-  scene.meet(3n, { level: LEVEL_MAX, life: null });
+  scene.apply(MET);
+  scene.meet(2n, MET);
+  scene.meet(3n, MET);
   expect(scene.next()).toEqual([]);
   for (const done of flushes) done(null);
   expect(scene.next()).toEqual([GIVE_LIFE]);
@@ -114,7 +151,7 @@ test('the life waits until the level is durable on the leader too', () => {
 test('a member that replays both steps never reports the first, which admits every life', () => {
   scene = new Scene();
   const flushes = scene.holdFlushes();
-  scene.apply({ level: LEVEL_MAX, life: null });
+  scene.apply(MET);
   scene.apply({ level: LEVEL_MAX, life: LIFE });
   for (const done of flushes) done(null);
   expect(scene.told.map(({ life }) => life)).toEqual([LIFE]);
@@ -127,33 +164,71 @@ test('a sole founder takes both steps in one command', () => {
   expect(scene.proposed).toEqual([expect.stringMatching(`^${GIVE_LIFE}[0-9a-f]{32}$`)]);
 });
 
-test('a cluster stays at level 2 until its last member of that build is upgraded', () => {
-  const cluster = { level: 2, life: LIFE };
+test('a cluster keeps its level until its last member of the previous release is upgraded', () => {
+  const cluster = { level: LEVEL_MIN, life: LIFE };
   scene = new Scene(cluster);
   scene.meet(2n, cluster);
-  scene.peers.set(3n, { ...lineageOf(cluster, false), levelMax: 2 });
-  expect(scene.next()).toEqual([]);
-  scene.meet(3n, cluster);
-  expect(scene.next()).toEqual([RAISE]);
-});
-
-test('nothing rises beside a member of the first builds; the status says why', () => {
-  scene = new Scene();
-  scene.peers.set(2n, FIRST_LINEAGE);
-  expect(scene.next()).toEqual([]);
+  scene.peers.set(3n, previous(cluster));
+  expect([scene.next(), scene.command()]).toEqual([[], ['runs']]);
   expect(scene.founding.awaited).toEqual([
-    { memberId: 2n, cause: 'build', reason: 'its build knows level 1 only: upgrade it' },
-    { memberId: 3n, cause: 'unseen', reason: 'not seen since this leader started' },
+    { memberId: 3n, cause: 'build', reason: 'its build knows level 7 only: upgrade it' },
   ]);
   scene.clock.advance(600_000);
   scene.founding.look();
   expect(scene.lines).toHaveLength(1);
+  scene.meet(3n, cluster);
+  expect(scene.next()).toEqual([RAISE]);
+});
+
+test('a command waits until an old level has risen, whoever holds it or is missing', () => {
+  scene = new Scene({ level: 4, life: LIFE }, true);
+  const fates = scene.command();
+  expect([scene.proposed, fates]).toEqual([[RAISE_TO_MIN], []]);
+  scene.apply({ level: LEVEL_MIN, life: LIFE });
+  expect(fates).toEqual(['runs']);
+});
+
+test('a waiting command goes on if the member stops leading or closes', () => {
+  for (const end of ['leadershipChanged', 'close'] as const) {
+    scene = new Scene({ level: 4, life: LIFE });
+    const fates = scene.command();
+    scene.leads = end === 'close';
+    scene.founding[end]();
+    expect([fates, scene.command()]).toEqual([['runs'], ['runs']]);
+  }
+});
+
+test('a waiting command is refused if the raise fails', () => {
+  scene = new Scene({ level: 4, life: LIFE });
+  const fates = scene.command();
+  scene.ends?.[0]?.();
+  expect(fates).toEqual(['refused']);
+});
+
+test('a leader that still replays its log does not take the cluster for a new one', () => {
+  scene = new Scene();
+  scene.isCurrent = false;
+  const fates = scene.command();
+  expect([scene.next(), fates]).toEqual([[], []]);
+  scene.apply({ level: LEVEL_MIN, life: LIFE });
+  expect([scene.proposed, fates]).toEqual([[], ['runs']]);
+});
+
+test('a founding beside the previous release never gets a level that stops that member', () => {
+  scene = new Scene();
+  scene.peers.set(2n, previous(BLANK));
+  expect([scene.next(), scene.command()]).toEqual([[], ['refused']]);
+  scene.ends = null;
+  scene.gone = [2n];
+  expect(scene.next()).toEqual([KEEP_FOUNDING]);
+  scene.meet(3n, BLANK);
+  expect(scene.next()).toEqual([RAISE_TO_MIN]);
 });
 
 test('a member whose data belong to another life is not waited for in silence', () => {
-  scene = new Scene();
-  scene.meet(2n, BLANK);
-  scene.meet(3n, { level: 2, life: LIFE });
+  scene = new Scene(FOUNDING);
+  scene.meet(2n, FOUNDING);
+  scene.meet(3n, { level: LEVEL_MAX, life: LIFE });
   expect(scene.next()).toEqual([]);
   expect(scene.founding.awaited.map(({ reason }) => reason)).toEqual([
     'its data belong to another life of the cluster',
@@ -167,17 +242,15 @@ test('the first leader of a restored cluster replaces its life at once', () => {
   expect(scene.proposed).toHaveLength(1);
 });
 
-test('members that were given up are skipped for level 2, but never for the life', () => {
-  scene = new Scene();
-  scene.peers.set(2n, FIRST_LINEAGE);
+test('members that were given up are skipped for the founding, but never for the life', () => {
+  scene = new Scene(FOUNDING);
   scene.givenUp = [3n];
   expect(scene.next()).toEqual([]);
   scene.givenUp = [2n, 3n];
-  const toSecond = hex(encodeClusterCommand({ level: 2, life: null, isProvisional: false }));
-  expect(scene.next()).toEqual([toSecond]);
-  scene.apply({ level: 2, life: null });
+  expect(scene.next()).toEqual([RAISE]);
+  scene.apply(MET);
   expect(scene.next()).toEqual([]);
-  expect(scene.founding.awaited.map(({ cause }) => cause)).toEqual(['build', 'unseen']);
+  expect(scene.founding.awaited.map(({ cause }) => cause)).toEqual(['unseen', 'unseen']);
 });
 
 test('followers propose nothing', () => {
@@ -193,6 +266,7 @@ test('a leader says that there is no life only if no other member can have one',
     knownLife(cluster, { role, term: 3, appliedTerm });
   expect(told(BLANK, 'leader', 2)).toBe(undefined);
   expect(told(BLANK, 'leader', 3)).toBe(null);
+  expect(told(FOUNDING, 'leader', 3)).toBe(null);
   expect(told(BLANK, 'follower', 2)).toBe(null);
   expect(told({ level: 2, life: LIFE }, 'leader', 2)).toBe(LIFE.id);
   // A follower with a faster disk applies the life before its leader does.
@@ -202,16 +276,18 @@ test('a leader says that there is no life only if no other member can have one',
 
 test("a life that awaits its revision gets it before a client's command", () => {
   const life = { ...LIFE, isProvisional: true, awaitsRevision: true } as const;
-  const { founding, proposed } = new Scene({ level: 5, life });
-  founding.beforeCommand();
-  expect(proposed).toEqual([expect.stringMatching(/^000508/)]);
+  scene = new Scene({ level: LEVEL_MAX, life });
+  const fates = scene.command();
+  expect([scene.proposed, fates]).toEqual([[expect.stringMatching(/^000808/)], []]);
+  scene.apply({ level: LEVEL_MAX, life: { ...LIFE, id: 'b'.repeat(32), previous: LIFE.id } });
+  expect(fates).toEqual(['runs']);
 });
 
 test('a step whose flush failed is reported when the disk has space again', () => {
   scene = new Scene();
   scene.leads = false;
   scene.state.flush = (done) => done(new Error('the disk is full'));
-  scene.apply({ level: LEVEL_MAX, life: null });
+  scene.apply(MET);
   for (let round = 0; round < 20; round++) scene.next();
   expect(scene.told).toEqual([]);
   scene.state.flush = (done) => done(null);

@@ -283,6 +283,7 @@ export class Member {
       replica: this.#replica,
       held: this.held,
       bystanders: this.bystanders,
+      founding: () => this.#tasks.founding,
       delayed: () => this.#tasks.housekeeping.delayed,
       machine: () => this.#state.machine,
       longReads: this.#state.longReads,
@@ -291,16 +292,13 @@ export class Member {
       isSuspended: () => this.isSuspended,
       status: () => this.status(),
       isOpen: () => this.#closing === null,
-      refusalOf: (command) => {
-        this.#tasks.founding.beforeCommand();
-        return refusalOf(command, {
+      refusalOf: (command) =>
+        refusalOf(command, {
           quota: this.#tasks.housekeeping,
           diskRefusal: this.#tasks.room.refusal,
           alarms: this.#state.machine.alarms,
-          level: this.#state.machine.level,
           leads: () => this.#replica.status().role === 'leader',
-        });
-      },
+        }),
       quotaBytes: this.#options.config.quotaBytes ?? 0,
       usagesOf: (key) => this.#tasks.housekeeping.space.usagesOf(key),
       failures: this.failures,

@@ -1,6 +1,7 @@
 import { expect, test, vi } from 'vitest';
 import type { MemberRecord } from '../../api/index.ts';
 import { silentLog, systemClock } from '../../io/index.ts';
+import { LEVEL_MAX } from '../../kv/index.ts';
 import { OlderLife, type OlderLifeParts } from './older-life.ts';
 
 const lifeOf = (id: string) => ({ id, previous: null, isProvisional: false });
@@ -16,7 +17,8 @@ function isSuspendedBy(
   { isCatchingUp = false, isRebuilt = false, isRestored = false, log = silentLog } = {},
 ): boolean {
   const machine = {
-    level: isRebuilt ? 3 : 1,
+    level: LEVEL_MAX,
+    isFounding: isCatchingUp || undefined,
     life: isCatchingUp || isRebuilt ? null : lifeOf('new'),
     members: null,
     ...{ revision: 5, leases: 0, auth: { state: { enabled: false, revision: 1 } } },
@@ -31,7 +33,7 @@ function isSuspendedBy(
     onEmpty: (error) => expect.unreachable(error.message),
   });
   const life = { ...lifeOf('old'), previous: isRestored ? 'provisional' : null };
-  const lineage = { levelMax: 3, level: 3, life, isEmpty: false };
+  const lineage = { levelMax: LEVEL_MAX, level: LEVEL_MAX, life, isEmpty: false };
   olderLife.hear({ clusterId: 7n, from, to: 1n, info: { name: 'old', clientUrls: [] }, lineage });
   olderLife.look();
   return olderLife.isSuspended;

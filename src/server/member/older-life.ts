@@ -52,7 +52,7 @@ export interface OlderLifeParts {
   readonly state: {
     readonly machine: Pick<
       KvStateMachine,
-      'level' | 'life' | 'members' | 'revision' | 'leases' | 'auth'
+      'level' | 'life' | 'isFounding' | 'members' | 'revision' | 'leases' | 'auth'
     >;
   };
   /** The members of this member's own life. */
@@ -101,8 +101,7 @@ export class OlderLife {
    */
   refusedBy(from: MemberId): void {
     const { state, members, hasJoined, clock } = this.#parts;
-    // The level rises only when all founders have met.
-    if (state.machine.level > 1 || hasJoined || this.#isFellow(from)) return;
+    if (!state.machine.isFounding || hasJoined || this.#isFellow(from)) return;
     const name = members().find(({ memberId }) => memberId === from)?.name ?? from.toString(16);
     const caller = this.#claim?.caller ?? { from, info: { name, clientUrls: [] } };
     this.#claim = { caller, membership: null, atMs: clock.nowMs() };
@@ -149,7 +148,7 @@ export class OlderLife {
   /** False if this member's life was made on purpose, or if the caller has left that life. */
   #mayBeOlder({ clusterId, from, lineage }: Caller): boolean {
     const { state, members } = this.#parts;
-    const { level, life, members: recorded } = state.machine;
+    const { life, members: recorded } = state.machine;
     if (lineage.life === null || lineage.life.isProvisional) return false;
     // This member has founded nothing. It is catching up, and the caller dials its former id.
     if (life === null && this.#parts.hasJoined) return false;
@@ -158,12 +157,12 @@ export class OlderLife {
     if (removed.length > 0 || now.length > firstVoters.length) return false;
     if (clusterId !== this.#parts.clusterId) return true;
     // A state that is rebuilt from the log reports its old lineage until it is flushed.
-    if (conflictBetween(lineageOf({ level, life }, false), lineage) === null) return false;
+    if (conflictBetween(lineageOf(state.machine, false), lineage) === null) return false;
     const record = members().find(({ memberId }) => memberId === from);
     return !this.#isFellow(from) && (record?.clientUrls.length ?? 0) === 0;
   }
 
-  /** A handshake alone proves nothing, because a cluster without a life lets older members in. */
+  /** A handshake alone proves nothing, because a cluster without a life lets members of the older one in. */
   #isFellow(id: MemberId): boolean {
     const { members, hasGreeted } = this.#parts;
     return hasGreeted(id) && members().some(({ memberId }) => memberId === id);

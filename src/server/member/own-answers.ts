@@ -10,7 +10,7 @@ import { ByteReader, ByteWriter } from '../../lib/index.ts';
  * The leader's usual answer still follows.
  */
 
-/** A place travels as an answer with this id. No command has it, so older members ignore it. */
+/** A place travels as an answer with this id. No command has it. */
 export const PLACE_ID = Number.MAX_SAFE_INTEGER;
 
 /** Memory of a kept answer, beyond its bytes. */

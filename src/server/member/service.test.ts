@@ -49,6 +49,7 @@ function doors({ leads = true } = {}) {
     held: replica,
     bystanders: { watch: (_command, _inner, reply) => reply },
     handOver() {},
+    founding: () => ({ mustWait: false, wait: (resume) => resume(null) }),
     delayed: () => ({ mustWait: () => false, add: (_command, resume) => resume(null) }),
     machine: () => machine,
     longReads: { answer: async () => 'stopped' },

@@ -34,7 +34,6 @@ async function answersTo(writes: readonly Write[], level: number, partBytes: num
     clock,
     random: { bytes: (length) => new Uint8Array(length) },
     pacer: new Pacer(clock),
-    level: () => level,
     onDefect: rethrow,
     partBytes,
   }).around({ execute } as KvService, async (run) => kv.machine.refusalOf(CALLER, { run }));

@@ -11,8 +11,8 @@ import {
 } from '../../api/index.ts';
 import { Pacer } from '../../io/index.ts';
 import { ManualClock } from '../../io/testing/manual-clock.ts';
-import { encodeClusterCommand } from '../../kv/index.ts';
-import { append, del, Harness, put, txn } from '../../kv/testing/harness.ts';
+import { encodeClusterCommand, LEVEL_MAX } from '../../kv/index.ts';
+import { append, del, Harness, put } from '../../kv/testing/harness.ts';
 import { rethrow } from '../../lib/index.ts';
 import { needsQuota } from '../upkeep/quota.ts';
 import { type DenialOf, Stager } from './stager.ts';
@@ -24,12 +24,9 @@ const LONG = append('key', 'x'.repeat(40));
  * `faults` replace the answers to the first commands. All but OVERLOADED ones run anyway.
  * Each answer takes `delayMs`.
  */
-function rig(
-  { level = 3, faults = [] as (ErrorCode | null)[], delayMs = 0 } = {},
-  denialOf?: DenialOf,
-) {
+function rig({ faults = [] as (ErrorCode | null)[], delayMs = 0 } = {}, denialOf?: DenialOf) {
   const [kv, clock] = [new Harness(), new ManualClock()];
-  kv.applyBytes(encodeClusterCommand({ level, life: null, isProvisional: false }));
+  kv.applyBytes(encodeClusterCommand({ level: LEVEL_MAX, life: null, isProvisional: false }));
   const sent: Uint8Array[] = [];
   const execute: KvService['execute'] = (command, reply) => {
     const code = faults[sent.push(command) - 1] ?? null;
@@ -43,7 +40,6 @@ function rig(
     clock,
     random: { bytes: (length) => new Uint8Array(length) },
     pacer: new Pacer(clock),
-    level: () => level,
     onDefect: rethrow,
     partBytes: 20,
   }).around({ execute } as KvService, denialOf);
@@ -103,17 +99,6 @@ test('the quota judges a command by its first part, and lets deletes pass', asyn
   const { sent, run } = rig();
   for (const operation of [LONG, del('x'.repeat(20)), put('k', ''), del('k')]) await run(operation);
   expect(sent.map((command) => Number(needsQuota(command))).join('')).toBe('100000010');
-});
-
-test('below level 3, only commands within the default limits enter the log', async () => {
-  const { sent, run } = rig({ level: 2 });
-  expect(await run(LONG)).toMatchObject({ type: 'append' });
-  const wide = txn(
-    [],
-    Array.from({ length: 129 }, (_, n) => put(`${n}`, '')),
-  );
-  expect(await run(wide)).toMatchObject({ message: expect.stringContaining('feature level 3') });
-  expect(sent).toHaveLength(1);
 });
 
 test('no part of a denied command enters the log', async () => {

@@ -1,7 +1,6 @@
 import {
   areRaised,
   type Command,
-  DEFAULT_LIMITS,
   decodeAnswer,
   decodeCommandInSteps,
   type ErrorCode,
@@ -9,33 +8,25 @@ import {
   encodeRaisedCommand,
   errorAnswer,
   isErrorAnswer,
-  isWithin,
   type KvError,
   type KvService,
   mayAdd,
   mayBeRaised,
   type Operation,
-  possibleLimits,
-  RAISED_LEVEL,
   type RaisedCommand,
   type Reply,
   type RequestLimits,
-  ROWS_LEVEL,
-  sizeOf,
 } from '../../api/index.ts';
 
 import type { Clock, Pace, Random } from '../../io/index.ts';
 import { ByteReader, briefConcat, DecodeError, EMPTY_BYTES, type Work } from '../../lib/index.ts';
 import { STAGING_LIMITS } from '../base/limits.ts';
-import { decoded } from '../upkeep/quota.ts';
 
 export interface StagerParts {
   readonly limits: RequestLimits;
   readonly clock: Clock;
   readonly random: Pick<Random, 'bytes'>;
   readonly pacer: Pace;
-  /** Feature level of the cluster, as far as this member knows. */
-  readonly level: () => number;
   readonly onDefect: (error: unknown) => void;
   /** Default: that of STAGING_LIMITS. */
   readonly partBytes?: number;
@@ -57,17 +48,11 @@ const STALLED = errorAnswer({
   code: 'OVERLOADED',
   message: 'the large requests before this one were not decided in time',
 });
-const TOO_NEW = errorAnswer({
-  code: 'OVERLOADED',
-  message:
-    `raised limits need feature level ${RAISED_LEVEL}: start and upgrade all members ` +
-    '(quorate status)',
-});
 const NOT_A_COMMAND = errorAnswer({ code: 'INVALID_ARGUMENT', message: 'not a command' });
 const INTERNAL = errorAnswer({ code: 'BAD_PEER', message: 'internal error' });
 
 /**
- * Takes the place of a denied command in its session, at every feature level. It gets the answer of
+ * Takes the place of a denied command in its session. It gets the answer of
  * an earlier attempt, or the session keeps its denial. It changes nothing, even for root.
  */
 const FOR_ROOT_ONLY: Operation = { type: 'compact', revision: Number.MAX_SAFE_INTEGER };
@@ -85,10 +70,8 @@ const UNDECIDED: readonly ErrorCode[] = [...PART_RETRIES, 'NOT_LEADER'];
 export class Stager {
   readonly #parts: StagerParts;
   readonly #partBytes: number;
-  /** The limits that older feature levels know. */
-  readonly #sizes: RequestLimits;
-  /** The beginning of each command that is sent whole, by its limits. */
-  readonly #heads = new Map<RequestLimits, Uint8Array>();
+  /** The beginning of each command that is sent whole. */
+  readonly #head: Uint8Array;
   /** Resolves when the last long command has its answer. */
   #last: Promise<void> = Promise.resolve();
   #waitingBytes = 0;
@@ -98,20 +81,7 @@ export class Stager {
   constructor(parts: StagerParts) {
     this.#parts = parts;
     this.#partBytes = parts.partBytes ?? STAGING_LIMITS.partBytes;
-    this.#sizes = possibleLimits(parts.limits);
-  }
-
-  get #limits(): RequestLimits {
-    return this.#parts.level() >= ROWS_LEVEL ? this.#parts.limits : this.#sizes;
-  }
-
-  get #head(): Uint8Array {
-    const limits = this.#limits;
-    const head =
-      this.#heads.get(limits) ??
-      encodeRaisedCommand({ type: 'whole', limits, command: EMPTY_BYTES });
-    this.#heads.set(limits, head);
-    return head;
+    this.#head = encodeRaisedCommand({ type: 'whole', limits: parts.limits, command: EMPTY_BYTES });
   }
 
   /** `service` must name the caller itself. With default limits it is returned as it is. */
@@ -130,10 +100,8 @@ export class Stager {
   }
 
   #execute(service: Sender, command: Uint8Array, reply: Reply): void {
-    const isKnown = this.#parts.level() >= RAISED_LEVEL;
-    if (!mayBeRaised(command) || (!isKnown && fitsDefaults(command)))
-      service.execute(command, reply);
-    else if (!isKnown || command.length > this.#partBytes) this.#enqueue(service, command, reply);
+    if (!mayBeRaised(command)) service.execute(command, reply);
+    else if (command.length > this.#partBytes) this.#enqueue(service, command, reply);
     else service.execute(briefConcat(this.#head, command), reply);
   }
 
@@ -146,8 +114,7 @@ export class Stager {
     const run = async (): Promise<void> => {
       let answer = INTERNAL;
       try {
-        if (!(await this.#reachesLevel(sinceMs + STAGING_LIMITS.levelWaitMs))) answer = TOO_NEW;
-        else answer = this.#isStalled(sinceMs) ? STALLED : await this.#stage(service, command);
+        answer = this.#isStalled(sinceMs) ? STALLED : await this.#stage(service, command);
         this.#note(answer);
       } finally {
         this.#waitingBytes -= command.length;
@@ -173,12 +140,6 @@ export class Stager {
     else this.#failedMs = null;
   }
 
-  async #reachesLevel(untilMs: number): Promise<boolean> {
-    const { level, clock } = this.#parts;
-    while (level() < RAISED_LEVEL && clock.nowMs() < untilMs) await this.#pause();
-    return level() >= RAISED_LEVEL;
-  }
-
   async #stage(service: Sender, command: Uint8Array): Promise<Uint8Array> {
     const { limits, pacer, random } = this.#parts;
     const whole = await pacer.run('urgent', commandOf(command, limits));
@@ -189,7 +150,7 @@ export class Stager {
     if (denial) {
       if (whole.type !== 'operation' || whole.session === null) return errorAnswer(denial);
       const standIn = encodeCommand({ ...whole, operation: FOR_ROOT_ONLY });
-      return await this.#send(service, { type: 'whole', limits: this.#limits, command: standIn });
+      return await this.#send(service, { type: 'whole', limits, command: standIn });
     }
     const adds = operation !== null && mayAdd(operation);
     const id = new ByteReader(random.bytes(8)).u64();
@@ -200,7 +161,7 @@ export class Stager {
       if (isErrorAnswer(answer)) return answer;
       this.#note(answer);
     }
-    return await this.#send(service, { type: 'staged', limits: this.#limits, id });
+    return await this.#send(service, { type: 'staged', limits, id });
   }
 
   async #send(service: Sender, raised: RaisedCommand): Promise<Uint8Array> {
@@ -223,12 +184,6 @@ export class Stager {
 function isOneOf(codes: readonly ErrorCode[], answer: Uint8Array): boolean {
   const error = isErrorAnswer(answer) ? decodeAnswer(answer) : null;
   return error?.type === 'error' && codes.includes(error.code);
-}
-
-function fitsDefaults(bytes: Uint8Array): boolean {
-  const command = decoded(bytes);
-  if (command?.type !== 'operation') return command !== null;
-  return isWithin(sizeOf(command.operation), DEFAULT_LIMITS);
 }
 
 /** Null for a malformed command. */

@@ -5,7 +5,7 @@ import { mustTry } from './address-trial.ts';
 /** The leader is member 1. It has dialled the next `dialled` members, and all call it. */
 const USUAL = {
   ...{ voters: 3, dialled: 1, moved: 2n, url: 'http://new:1' },
-  ...{ isStrict: true, isCalling: true, answersCallers: true, provesHosts: false },
+  ...{ isStrict: true, isCalling: true, provesHosts: false },
 };
 
 test.each<[string, Partial<typeof USUAL>, boolean]>([
@@ -20,7 +20,6 @@ test.each<[string, Partial<typeof USUAL>, boolean]>([
   ['a needed voter that changes its TLS host', { provesHosts: true }, true],
   ['a needed voter that keeps its TLS host', { provesHosts: true, url: 'https://m2:9' }, false],
   ['a needed leader', { moved: 1n }, false],
-  ['a needed leader of older builds', { moved: 1n, answersCallers: false }, true],
   ['a leader that has dialled nobody', { moved: 1n, dialled: 0 }, true],
 ])('whether the new address of %s is tried', (_, changes, expected) => {
   const given = { ...USUAL, ...changes };
@@ -32,7 +31,6 @@ test.each<[string, Partial<typeof USUAL>, boolean]>([
   const trial = {
     isDialled: (id: bigint) => id <= 1 + given.dialled,
     isCalling: () => given.isCalling,
-    answersCallers: () => given.answersCallers,
     provesHosts: given.provesHosts,
     probe: () => {},
   };

@@ -13,7 +13,7 @@ import { MemberChanges, type MemberChangesParts } from './member-changes.ts';
 import type { Awaited } from './missing-founders.ts';
 
 const LEADER = 1n;
-const UNTRIED = { isCalling: () => true, answersCallers: () => true, provesHosts: false };
+const UNTRIED = { isCalling: () => true, provesHosts: false };
 
 /** Three voters, of which the first leads; `connected` is who can be reached now. */
 function partsOf(clock: ManualClock, connected: ReadonlySet<MemberId>): MemberChangesParts {
@@ -39,7 +39,7 @@ function partsOf(clock: ManualClock, connected: ReadonlySet<MemberId>): MemberCh
     requestTimeoutMs: 1_000,
     mayDecide: () => true,
     leads: () => true,
-    cluster: () => ({ level: 2, life: { id: 'a', previous: null, isProvisional: false } }),
+    cluster: () => ({ life: { id: 'a', previous: null, isProvisional: false } }),
     awaited: () => [],
     refusalOf: () => null,
     known: () => ({ firstVoters: [LEADER, 2n, 3n], members, removed: [] }),
@@ -228,7 +228,7 @@ function unfounded(causeOfSecond: Awaited['cause'], connected = new Set<MemberId
   const changes = new MemberChanges({
     ...partsOf(clock, connected),
     isStrict: false,
-    cluster: () => ({ level: 1, life: null }),
+    cluster: () => ({ isFounding: true, life: null }),
     known: () => null,
     awaited: () => [
       { memberId: 2n, cause: causeOfSecond, reason: '' },

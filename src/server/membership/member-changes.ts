@@ -11,7 +11,7 @@ import {
   type MemberRequest,
 } from '../../api/index.ts';
 import type { Log } from '../../io/index.ts';
-import { type ClusterState, MEMBERS_LEVEL, type Members } from '../../kv/index.ts';
+import type { ClusterState, Members } from '../../kv/index.ts';
 import { DecodeError, EMPTY_BYTES, nullOn } from '../../lib/index.ts';
 import type { ConfChange, MemberId, MemberProgress, ProposeRefusal } from '../../raft/index.ts';
 import type { ProposeDone, ProposeOutcome } from '../../replica/index.ts';
@@ -66,7 +66,7 @@ export interface MemberChangesParts extends MissingFoundersParts {
   /** This member leads and has applied an entry of its own term, so no older one is pending. */
   readonly mayDecide: () => boolean;
   readonly leads: () => boolean;
-  readonly cluster: () => ClusterState;
+  readonly cluster: () => Pick<ClusterState, 'life' | 'isFounding'>;
   /** Why the caller may not change the members; null: allowed. */
   readonly refusalOf: (caller: Caller | null | undefined) => KvError | null;
   readonly known: () => Members | null;
@@ -122,7 +122,7 @@ export class MemberChanges {
     return this.#queue.waiting.length > 0;
   }
 
-  /** Missing members for which the level need not wait. Empty unless a request waits for that. */
+  /** Missing members for which the founding need not wait. Empty unless a request waits for that. */
   get givenUp(): readonly MemberId[] {
     const { named } = this.#missing;
     const leavers = this.#queue.waiting.map(({ request }) => this.#missing.leaverOf(request));
@@ -194,8 +194,8 @@ export class MemberChanges {
 
   /** Changes wait for the cluster's life, unless a missing member has to leave before it. */
   #isReady(): boolean {
-    const { level, life } = this.#parts.cluster();
-    if (level < MEMBERS_LEVEL) return false;
+    const { isFounding, life } = this.#parts.cluster();
+    if (isFounding) return false;
     if (life !== null) return !life.isProvisional;
     return this.#parts.known() !== null || this.givenUp.length > 0;
   }

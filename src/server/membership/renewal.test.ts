@@ -4,7 +4,6 @@ import {
   decodeMemberRequest,
   encodeMemberReply,
   encodeMemberRequest,
-  encodeMembers,
   type MemberRecord,
   type MemberRequest,
 } from '../../api/index.ts';
@@ -61,8 +60,7 @@ slow('a renewal removes the earlier attempt, and repeated questions act once', a
   expect(executed).toEqual([{ type: 'remove', memberId: 3n }, ADD]);
 });
 
-test('an older build or another cluster gives no id', async () => {
-  await expect(renewAt(async () => encodeMembers(KNOWN))).rejects.toThrow('before 0.3.0');
+test('another cluster gives no id', async () => {
   const { answer } = openDesk();
   const other = { ...KNOWN, clusterId: 1n };
   await expect(renewAt(async (_, bytes) => answer(bytes), other)).rejects.toThrow('only renews');

@@ -8,19 +8,14 @@ test('each member is asked now and then what it refuses at once, and its answer 
   const clock = new ManualClock();
   const asked: Forward[] = [];
   const measured: [bigint, number][] = [];
-  let mayAsk = false;
   const trips = new RoundTrips({
     memberId: 1n,
     peers: () => [2n, 3n],
     clock,
-    mayAsk: () => mayAsk,
     send: (message) => asked.push(message) > 0,
     onMeasured: (peer, seconds) => void measured.push([peer, seconds]),
   });
   clock.advance(1_000);
-  expect(asked).toEqual([]);
-  mayAsk = true;
-  clock.advance(3_000);
   expect(asked.map(({ to }) => to)).toEqual([2n, 3n]);
   expect(asked.every(({ commands }) => commands.every(isClusterCommand))).toBe(true);
 

@@ -16,8 +16,6 @@ export interface RoundTripParts {
   readonly memberId: MemberId;
   readonly peers: () => readonly MemberId[];
   readonly clock: Clock;
-  /** Whether all members know such a command. */
-  readonly mayAsk: () => boolean;
   readonly send: (message: Forward) => boolean;
   readonly onMeasured: (peer: MemberId, seconds: number) => void;
 }
@@ -71,7 +69,7 @@ export class RoundTrips {
   #later(delayMs: number): Timer {
     return this.#parts.clock.setTimer(delayMs, () => {
       this.#timer = this.#later(INTERVAL_MS);
-      if (this.#parts.mayAsk()) this.#ask();
+      this.#ask();
     });
   }
 

@@ -1,11 +1,12 @@
-import type { ClusterState } from '../../kv/index.ts';
+import { type ClusterState, NEW_CLUSTER } from '../../kv/index.ts';
 import { equalBytes, utf8Bytes, utf8String } from '../../lib/index.ts';
 import { areTermStarts, startsUpTo, type TermStarts } from '../../raft/index.ts';
+import { clusterIn } from '../member/founding.ts';
 import type { Member } from '../member/member.ts';
 
 /*
  * `quorate repair` asks each peer port what its member holds. That needs neither a leader nor a
- * login, and the answer has positions only. Builds up to 0.4.0 send their member list instead.
+ * login, and the answer has positions only.
  *
  *   question := "copy"          answer := a CopyReport as JSON
  */
@@ -38,7 +39,7 @@ export interface CopyReport {
   readonly isLeader: boolean;
   /** Its state differs from another member's. */
   readonly differs: boolean;
-  /** The entries up to here were committed. Builds up to 0.5.0 lack this field and the rest. */
+  /** The entries up to here were committed. Absent without a log, like the rest. */
   readonly committedIndex?: number;
   readonly termStarts?: TermStarts;
   readonly revision?: number;
@@ -64,11 +65,10 @@ export function runningReport(
 ): CopyReport {
   const { name, memberId, role, commitIndex, revision } = member.status();
   const { isWhole, termStarts, ...end } = member.administration.logEnd();
-  const { level, life } = member.state;
   return {
     ...emptyReport(name),
     state: member.isSuspended ? 'suspended' : 'running',
-    cluster: member.lineage.isEmpty ? null : { level, life },
+    cluster: member.lineage.isEmpty ? null : clusterIn(member.state),
     end,
     canVote: isWhole && member.lineage.voters?.includes(memberId) === true,
     isLeader: role === 'leader',
@@ -106,7 +106,10 @@ export function decodeReport(answer: Uint8Array): CopyReport | null {
       (cluster?.life === null || typeof cluster?.life?.id === 'string'));
   const isNamed = typeof name === 'string' && STATES.some((each) => each === state);
   const isValid = isNamed && isCluster && isEnd(end) && isEnd(savedEnd) && hasValidDetails(report);
-  return isValid ? (report as CopyReport) : null;
+  if (!isValid) return null;
+  // The previous release does not name the founding, which it ends by leaving the first level.
+  const isNew = cluster?.level === NEW_CLUSTER.level;
+  return { ...(report as CopyReport), ...(isNew && { cluster: NEW_CLUSTER }) };
 }
 
 function hasValidDetails(report: Partial<CopyReport>): boolean {

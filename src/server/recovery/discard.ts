@@ -12,7 +12,7 @@ import type { Membership } from '../membership/membership.ts';
  *   3. The state and the log are removed.
  *   4. DISCARD is renamed to MEMBERS.
  *
- * DISCARD means nothing beside MEMBERS. So it cannot harm data that an older build stores later.
+ * DISCARD means nothing beside MEMBERS. So it cannot harm data that are stored later.
  */
 
 interface DataDirectory {

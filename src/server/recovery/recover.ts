@@ -1,12 +1,7 @@
 import { readdir, stat } from 'node:fs/promises';
 import { encodeMemberCommand, type MemberRecord } from '../../api/index.ts';
 import { type Disk, type Log, realPath, systemClock, systemRandom } from '../../io/index.ts';
-import {
-  encodeClusterCommand,
-  LEVEL_MAX,
-  MEMBERS_LEVEL,
-  provisionalLifeRows,
-} from '../../kv/index.ts';
+import { encodeClusterCommand, LEVEL_MAX, LEVEL_MIN, provisionalLifeRows } from '../../kv/index.ts';
 import { hex, settled } from '../../lib/index.ts';
 import { type ConfState, type MemberId, membersOf } from '../../raft/index.ts';
 import { replayEntries } from '../../replica/apply.ts';
@@ -112,7 +107,7 @@ interface OwnSurvivor extends OpenedSurvivor {
 }
 
 interface LevelChoice {
-  /** The new life keeps the feature level, unless `raisesRevision: true` needs a higher one. */
+  /** The new life keeps the feature level, if that is at least LEVEL_MIN. */
   readonly holdsLevel?: boolean | undefined;
 }
 
@@ -173,7 +168,7 @@ export async function openStoredSurvivor(options: StoredSurvivor): Promise<OwnSu
     };
     try {
       const replayed = replay(parts);
-      const level = options.holdsLevel ? Math.max(state.machine.level, MEMBERS_LEVEL) : LEVEL_MAX;
+      const level = options.holdsLevel ? Math.max(state.machine.level, LEVEL_MIN) : LEVEL_MAX;
       return {
         hasLogins: state.machine.auth.state.enabled,
         survivor: survey(parts, replayed),

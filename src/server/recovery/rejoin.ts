@@ -1,5 +1,5 @@
 import { advise, REPAIR_HERE } from '../../advice/index.ts';
-import type { ClusterState } from '../../kv/index.ts';
+import { type ClusterState, NEW_CLUSTER } from '../../kv/index.ts';
 import { assert, settled } from '../../lib/index.ts';
 import type { Entry, MemberId } from '../../raft/index.ts';
 import { replayEntries } from '../../replica/apply.ts';
@@ -18,7 +18,7 @@ import {
   type WalLocation,
 } from '../../wal/index.ts';
 import type { DirectoryParts } from '../base/directory-parts.ts';
-import { lineageOf } from '../member/founding.ts';
+import { clusterIn, lineageOf } from '../member/founding.ts';
 import { Member } from '../member/member.ts';
 import { directoryOf, type MemberOptions } from '../member/member-options.ts';
 import { judgeMember, NO_STATE, statePartOf } from '../member/own-parts.ts';
@@ -191,7 +191,7 @@ function ask<T>(
   const others = voters.filter((id) => id !== memberId);
   const { clock, log } = io;
   const isEmpty = state === null || state.position.index === 0;
-  const lineage = lineageOf(state?.cluster ?? { level: 1, life: null }, isEmpty);
+  const lineage = lineageOf(state?.cluster ?? NEW_CLUSTER, isEmpty);
   const nameOf = (id: MemberId) => config.members?.find((each) => each.memberId === id)?.name;
   const self = { memberId, name: config.name, directory: config.dataDir, nameOf };
   return askTerms(
@@ -375,8 +375,7 @@ async function keptState(options: OpenMemberOptions): Promise<KeptState | null> 
 }
 
 function keptOf(state: MemberState): KeptState {
-  const { level, life } = state.machine;
-  return { position: statePartOf(state), cluster: { level, life } };
+  return { position: statePartOf(state), cluster: clusterIn(state.machine) };
 }
 
 async function withState<T>(

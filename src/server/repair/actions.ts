@@ -1,7 +1,6 @@
 import { rm } from 'node:fs/promises';
 import type { KnownMembers } from '../../api/index.ts';
-import { type Io, systemClock } from '../../io/index.ts';
-import { NEW_REVISION_LEVEL } from '../../kv/index.ts';
+import type { Io } from '../../io/index.ts';
 import { lmdbEngines } from '../../store/index.ts';
 import {
   DUAL_STACK_FILE,
@@ -11,7 +10,6 @@ import {
   TIMELINE_FILE,
   TIMES_FILE,
 } from '../base/directory-entries.ts';
-import { raisedRevision } from '../member/raised-revision.ts';
 import { advertisedUrls } from '../membership/join.ts';
 import { namesIn } from '../membership/members-file.ts';
 import { UNDECIDED } from '../membership/membership.ts';
@@ -49,16 +47,12 @@ export interface NewLife {
 
 /** Makes the member a cluster of one. Returns whether that has access control. */
 export async function recover(directory: Directory, how: NewLife): Promise<boolean> {
-  const { disk, log, dataDir } = directory;
+  const { disk, dataDir } = directory;
   const holdsLevel = how.options.holdFeatureLevel === true;
   const opened = await openOwnSurvivor({ ...directory, holdsLevel });
   try {
     const { revision } = opened.survivor;
-    let raisesRevision = how.raise(revision);
-    // At a lower level, the first leader cannot raise the revision.
-    if (raisesRevision === true && holdsLevel && opened.lineage.level < NEW_REVISION_LEVEL) {
-      raisesRevision = raisedRevision(revision, { clock: systemClock, log }) - revision;
-    }
+    const raisesRevision = how.raise(revision);
     await writeFormerNames(disk, dataDir, how.formerNames);
     await opened.recover({ raisesRevision });
     return opened.hasLogins;

@@ -59,7 +59,6 @@ export type PeerAnswer =
   | { readonly type: 'unclear'; readonly reason: string }
   | {
       readonly type: 'report';
-      /** An older build tells neither life nor position. */
       readonly report: CopyReport;
       /** Null unless the member runs. */
       readonly known: KnownMembers | null;

@@ -28,6 +28,7 @@ import {
 } from '../../wal/index.ts';
 import { isCatchingUp } from '../base/directory-parts.ts';
 import type { ServerConfig } from '../config/config.ts';
+import { clusterIn } from '../member/founding.ts';
 import { judgeMember, type ListConfig, statePartOf } from '../member/own-parts.ts';
 import { hasState, namesIn } from '../membership/members-file.ts';
 import { SnapshotCheck, SnapshotError } from '../snapshots/file.ts';
@@ -80,7 +81,7 @@ export async function readOwnCopy(stopped: Stopped, checksRows: boolean): Promis
       names: machine.members?.members.map(({ name }) => name) ?? [],
       members: machine.members?.members ?? [],
       mismatch,
-      cluster: { level: machine.level, life: machine.life },
+      cluster: clusterIn(machine),
       revision: machine.revision,
       keys: machine.keys,
       memberId: config.memberId,

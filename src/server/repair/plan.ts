@@ -139,8 +139,6 @@ function besideMinority(facts: RepairFacts, from: string): RepairPlan {
 
 /** True if a copy on this machine has committed entries that all these members lack. */
 function hasRival(facts: RepairFacts, members: readonly RunningPeer[]): boolean {
-  // An older build tells no position, and may hold everything.
-  if (members.some(({ report }) => report.end === null)) return false;
   const theirs = members.flatMap(({ report }) => copiesIn(report));
   const isReplaced = ({ file, cluster }: Copy, by: Copy): boolean =>
     file?.source === 'saved' && isDeliberate(by.cluster) && !isSameLife(cluster, by.cluster);
@@ -250,7 +248,7 @@ function withOwnVote({ peers }: RepairFacts, copy: OwnCopy): RepairPlan | null {
   return { type: isMarked ? 'unmark' : 'nothing' };
 }
 
-/** Up to 0.5.0, a member that waits for its peers holds no lock on its directory, but answers. */
+/** A member that waits for its peers answers, also if it was started on another directory. */
 export function isWaiting(self: Peer | null): boolean {
   return self?.answer.type === 'report' && self.answer.known === null;
 }

@@ -61,7 +61,7 @@ const NUMBER: Rule = {
   expected: 'a number without a unit',
   accepts: (value) => typeof value === 'number',
 };
-/** Programs for released builds may pass another truthy or falsy value, such as 1. */
+/** A program may pass another truthy or falsy value, such as 1. */
 const FLAG: Rule = { ...BOOLEAN, accepts: (value) => typeof value !== 'string' };
 
 /**

@@ -73,7 +73,7 @@ export class EntryCursor {
     const { life, position } = this.#source.state.machine;
     const { index, term, revision, stateHash } = position;
     if (life === null || life.isProvisional) {
-      return 'the cluster has no life yet: start and upgrade all members (quorate status)';
+      return 'the cluster has no life yet: start all members (quorate status)';
     }
     // A reader beyond the end gets this mark, and learns from it that the life is another one.
     this.#index = Math.min(this.#index ?? index, index);

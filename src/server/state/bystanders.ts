@@ -1,5 +1,5 @@
 import { type Caller, decodeCallHead, encodeAnswer, isCall, type Reply } from '../../api/index.ts';
-import { AUTH_LEVEL, clusterKeepAlive, LeaseForecast, renewedBy } from '../../kv/index.ts';
+import { clusterKeepAlive, LeaseForecast, renewedBy } from '../../kv/index.ts';
 import { decodeBatch, type ReadIndexes, type Replica } from '../../replica/index.ts';
 import { LoginForecast } from './login-forecast.ts';
 import type { MemberState } from './state.ts';
@@ -60,7 +60,7 @@ export class Bystanders {
     const { role, term, lastIndex } = this.#replica.status();
     const { machine } = this.#state;
     const renews = role === 'leader' && this.#waiting.size > 0;
-    if (!(renews || this.logins.isAwaited) || machine.level < AUTH_LEVEL) return;
+    if (!renews && !this.logins.isAwaited) return;
     const isComplete = this.#readAhead();
     this.logins.answer(reads);
     if (!renews) return;

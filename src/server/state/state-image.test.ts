@@ -5,7 +5,7 @@ import { expect, test } from 'vitest';
 import { encodeCommand } from '../../api/index.ts';
 import { silentLog, systemDisk } from '../../io/index.ts';
 import { slow } from '../../io/testing/tiers.ts';
-import { encodeClusterCommand, SWEEP_LEVEL } from '../../kv/index.ts';
+import { encodeClusterCommand, FIRST_LEVEL_OF } from '../../kv/index.ts';
 import { utf8Bytes } from '../../lib/index.ts';
 import type { SnapshotReader, SnapshotWriter } from '../../replica/index.ts';
 import { type Engines, isImage, lmdbEngines, memoryEngines } from '../../store/index.ts';
@@ -184,7 +184,10 @@ slow.each([
     let into = await open(join(directory, 'into'));
     const apply = (state: MemberState, ...commands: Uint8Array[]) =>
       state.apply({ index: state.appliedIndex + 1, term: 1, timeMs: 0, commands, confState: null });
-    apply(from, encodeClusterCommand({ level: SWEEP_LEVEL, life: null, isProvisional: false }));
+    apply(
+      from,
+      encodeClusterCommand({ level: FIRST_LEVEL_OF.sweep, life: null, isProvisional: false }),
+    );
     for (let index = 2; index < 2 * KEYS; index++) put(from, index);
     const operation = { type: 'compact', revision: from.machine.revision } as const;
     apply(from, encodeCommand({ type: 'operation', session: null, operation }));

@@ -9,6 +9,7 @@ import {
 import {
   type ClusterState,
   clusterOf,
+  FIRST_LEVEL,
   type KvLimits,
   type KvPosition,
   KvStateMachine,
@@ -150,7 +151,7 @@ export class MemberState implements StateMachine {
       store: this.#store,
       pauses: options.pauses,
       limits: options.kvLimits,
-      firstLevel: 1,
+      firstLevel: FIRST_LEVEL,
     });
     this.#durable = statePosition(this.#machine.position);
     this.durableStagedBytes = this.#machine.stagedBytes;

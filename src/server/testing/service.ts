@@ -16,6 +16,9 @@ export function testStatus(): MemberStatus {
     stateHash: 'ab',
     sessions: 1,
     logBytes: 4096,
+    level: 8,
+    life: null,
+    awaited: [],
   };
 }
 

@@ -4,14 +4,13 @@ import {
   decodeAnswer,
   encodeCommand,
   encodeRaisedCommand,
-  HOLDS_LEVEL,
   type Operation,
   storedBytesOf,
 } from '../../api/index.ts';
 import { memoryDisk, Pacer, silentLog } from '../../io/index.ts';
 import { ManualClock } from '../../io/testing/manual-clock.ts';
 import { slow } from '../../io/testing/tiers.ts';
-import { encodeClusterCommand } from '../../kv/index.ts';
+import { encodeClusterCommand, LEVEL_MAX } from '../../kv/index.ts';
 import { del, inSession, put, span } from '../../kv/testing/harness.ts';
 import { STEP_COMMAND, WORKER_COMMANDS } from '../../kv/testing/worker-commands.ts';
 import { utf8Bytes } from '../../lib/index.ts';
@@ -290,7 +289,7 @@ function deleteMost(): number {
 }
 
 function keepHolds(retention: AutoCompactionPolicy | null): void {
-  execute(encodeClusterCommand({ level: HOLDS_LEVEL, life: null, isProvisional: false }));
+  execute(encodeClusterCommand({ level: LEVEL_MAX, life: null, isProvisional: false }));
   keepHouse(retention);
 }
 

@@ -6,7 +6,7 @@ import {
   RESERVE_ENDS,
 } from '../../api/index.ts';
 import type { Random } from '../../io/index.ts';
-import { StateView, SWEEP_LEVEL } from '../../kv/index.ts';
+import { StateView } from '../../kv/index.ts';
 import { DelayedWrites } from './delayed-writes.ts';
 import { EarlyFlush } from './early-flush.ts';
 import { type Footprint, footprintAdvice, footprintOf } from './footprint.ts';
@@ -128,8 +128,7 @@ export class Housekeeping {
     // Steps that only mark free nothing, so a member that needs room must not pause between them.
     const { level, measured } = this.space.plan;
     const needsRoom = level !== 'room' || measured.disk !== 'room';
-    const isPressing =
-      this.#steps >= SLOW_STEPS || (needsRoom && state.machine.level >= SWEEP_LEVEL);
+    const isPressing = this.#steps >= SLOW_STEPS || needsRoom;
     const isQuick = mayHurry && isPressing && state.unflushedBytes < QUICK_UNFLUSHED_BYTES_MAX;
     this.#tasks.start('step', isQuick ? 'urgent' : COMPACTION_STEP_MS, (done) => {
       const next = (hasRun: boolean): void => {
@@ -157,7 +156,7 @@ export class Housekeeping {
   /** A refusal is harmless: another leader will run the operation, or it has already run. */
   #run(operation: Operation, done?: (hasRun: boolean) => void): void {
     const command = encodeCommand({ type: 'operation', session: null, operation });
-    // No client sent this, so it needs no user. Older builds know neither callers nor users.
+    // No client sent this, so it needs no user.
     const { enabled } = this.#parts.state.machine.auth.state;
     const sent = enabled ? encodeCall({ caller: null, command }) : command;
     this.#parts.execute(sent, (bytes) => {

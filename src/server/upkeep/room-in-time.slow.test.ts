@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { encodeCommand, type Operation } from '../../api/index.ts';
 import { memoryDisk, Pacer, silentLog } from '../../io/index.ts';
 import { ManualClock } from '../../io/testing/manual-clock.ts';
-import { encodeClusterCommand, KV_LIMITS, SWEEP_LEVEL } from '../../kv/index.ts';
+import { encodeClusterCommand, FIRST_LEVEL_OF, KV_LIMITS } from '../../kv/index.ts';
 import { del, put, span } from '../../kv/testing/harness.ts';
 import { memoryEngines } from '../../store/index.ts';
 import { seededRandom } from '../../transport/testing/index.ts';
@@ -75,8 +75,8 @@ test.each(CASES)(
   'a full $full gets room from $fate values of $valueBytes bytes as soon as without marking',
   async (each) => {
     const [beforeMs, nowMs] = [
-      await timeToRoom(SWEEP_LEVEL - 1, each),
-      await timeToRoom(SWEEP_LEVEL, each),
+      await timeToRoom(FIRST_LEVEL_OF.sweep - 1, each),
+      await timeToRoom(FIRST_LEVEL_OF.sweep, each),
     ];
     expect(nowMs).toBeLessThanOrEqual(beforeMs);
   },

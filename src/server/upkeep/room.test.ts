@@ -18,7 +18,7 @@ function scene(disks: string, outgoingVoters: readonly bigint[] = []) {
     leads: () => state.leads,
     confState: () => ({ voters: ids, outgoingVoters }),
     isDiskFull: () => diskOf(1n) === 'f',
-    lineageOf: (id) => ({ levelMax: diskOf(id) === 'o' ? 2 : 3, lacksRoom: diskOf(id) === 'f' }),
+    lineageOf: (id) => ({ lacksRoom: diskOf(id) === 'f' }),
     isConnected: (id) => diskOf(id) !== '-',
     nameOf: (id) => `m${id}`,
     handOver: async (mayLead) => void state.heirs.push(room.ranked(ids).filter(mayLead)),
@@ -27,13 +27,10 @@ function scene(disks: string, outgoingVoters: readonly bigint[] = []) {
   return { clock, room, state };
 }
 
-test.each(['r', 'rrr', 'rfr', 'rfo', 'r--', 'rffrr'])(
-  'new data is taken with disks %s',
-  (disks) => {
-    const { room, state } = scene(disks);
-    expect([room.refusal, state.heirs]).toEqual([null, []]);
-  },
-);
+test.each(['r', 'rrr', 'rfr', 'r--', 'rffrr'])('new data is taken with disks %s', (disks) => {
+  const { room, state } = scene(disks);
+  expect([room.refusal, state.heirs]).toEqual([null, []]);
+});
 
 test.each(['f', 'fr', 'ffr', 'rff', 'rf-', 'fr-', 'fffrr'])(
   'new data is refused, and the leader stays, with disks %s',
@@ -48,9 +45,9 @@ test('a joint configuration needs room in both quorums', () => {
   expect(scene('rffrr', [1n, 2n, 3n]).room.refusal).not.toBeNull();
 });
 
-test('a full leader hands over to voters with room, and tries older builds last', () => {
-  const { room, state } = scene('fofrr');
-  expect([room.refusal, state.heirs]).toEqual([null, [[4n, 5n, 2n]]]);
+test('a full leader hands over to voters with room', () => {
+  const { room, state } = scene('ffrrr');
+  expect([room.refusal, state.heirs]).toEqual([null, [[3n, 4n, 5n]]]);
 });
 
 test('a leader that could not hand over refuses new data until its next attempt', async () => {

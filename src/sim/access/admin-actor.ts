@@ -14,9 +14,6 @@ import type { World } from '../world/world.ts';
 import { verdictIn } from './judge.ts';
 import type { AccessPlan } from './plan.ts';
 
-/** The first feature level with users. */
-const LEVEL_MIN = 2;
-const LOOKS_EVERY_MS = 200;
 /** An unanswered command is retried or abandoned after this time. */
 const PATIENCE_MS = 1_000;
 /** Probability of two changes at once. */
@@ -74,8 +71,7 @@ export class AdminActor {
   }
 
   start(): void {
-    if (this.#parts.replay.level >= LEVEL_MIN) return this.#setUp(this.#first());
-    this.#later(LOOKS_EVERY_MS, () => this.start());
+    this.#setUp(this.#first());
   }
 
   /** Changes nothing more. */

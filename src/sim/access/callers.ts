@@ -6,8 +6,6 @@ import { type AccessJudge, verdictIn } from './judge.ts';
 
 /** Upper bound on the size of a refusal. */
 const REFUSAL_BYTES_MAX = 300;
-/** From this feature level on commands have callers. */
-const LEVEL_MIN = 2;
 
 /**
  * Maps places to users. As in production, a member binds a connection to the user who has logged
@@ -74,8 +72,7 @@ export class Callers {
   #ofCluster(service: KvService): KvService {
     return {
       execute: (command, reply) => {
-        const isKnown = this.#replay.level >= LEVEL_MIN;
-        service.execute(isKnown ? encodeCall({ caller: null, command }) : command, reply);
+        service.execute(encodeCall({ caller: null, command }), reply);
       },
       read: (query, reply) => service.read({ ...query, caller: null }, reply),
       status: () => service.status(),

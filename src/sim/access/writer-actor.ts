@@ -20,8 +20,6 @@ import type { AccessWriterPlan } from './plan.ts';
 const KEYS = ['k1', 'k2', 'k3', 'k4', 'k5'];
 /** Keys of others, which a user may have no right to. */
 const FOREIGN = ['a1', 'r1', 'x1', 'none'];
-/** Before this feature level there are no users, and leases end in another order. */
-const LEVEL_MIN = 2;
 const LEASES = 3;
 const LEASE_TTL_MS = 2_000;
 /** Commands in sessions that are remembered for others to repeat. */
@@ -66,9 +64,7 @@ export class AccessWriter {
 
   start(): void {
     this.#process.clock.setTimer(this.#stream.exponential(this.plan.thinkMs), () => {
-      if (this.#stopped) return;
-      if (this.#parts.replay.level < LEVEL_MIN) this.start();
-      else this.#act();
+      if (!this.#stopped) this.#act();
     });
   }
 

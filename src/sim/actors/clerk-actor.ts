@@ -35,8 +35,6 @@ const KEPT_REVISIONS = 30;
 
 /** Probability that a clerk of random transactions grants one of their leases instead. */
 const GRANTS = 0.08;
-/** Before this feature level, leases end in another order. */
-const LEASES_LEVEL = 2;
 
 /** Clerks with values of this length change many keys at once, now and then. */
 const LARGE_BYTES = 20_000;
@@ -245,8 +243,7 @@ export class ClerkActor {
 
   /** Sends a random transaction, and compares its whole outcome with the replay's. */
   async #transact(label: string, clerk: Clerk): Promise<void> {
-    const { replay } = this.#parts;
-    if (replay.level >= LEASES_LEVEL && this.#stream.chance(GRANTS)) {
+    if (this.#stream.chance(GRANTS)) {
       await clerk.leases.grant({ id: this.#stream.pick(STEP_LEASES), ttlMs: 2_000 });
       return;
     }
@@ -255,7 +252,7 @@ export class ClerkActor {
     this.#acknowledged(clerk, seq);
     const { session } = coreOf(clerk);
     if (session === null) return;
-    judgeResult(label, replay.expectedOf(session.id, seq), { type: 'txn', ...outcome });
+    judgeResult(label, this.#parts.replay.expectedOf(session.id, seq), { type: 'txn', ...outcome });
   }
 
   async #look(clerk: Clerk): Promise<void> {

@@ -10,10 +10,6 @@ import { type ApplicationParts, clerkIo, fail, later, startProcess } from './app
 const DIES = 0.1;
 /** Probability that it pauses, for up to two lease TTLs. */
 const SLEEPS = 0.1;
-/** Before this feature level members that were restarted end leases in another order. */
-const LEVEL_MIN = 2;
-/** How often it looks at the level, milliseconds. */
-const LOOKS_EVERY_MS = 100;
 /** The number of names for locks and elections. It is small, to cause contention. */
 const NAMES = 2;
 /** Changes under one lock, or proclamations of one leader, at most. */
@@ -75,7 +71,6 @@ export class HolderActor {
   }
 
   async #live(process: Process, clerk: Clerk): Promise<void> {
-    while (this.#parts.replay.level < LEVEL_MIN) await this.#sleep(process, LOOKS_EVERY_MS);
     for (;;) {
       await this.#sleep(process, this.#stream.exponential(this.plan.thinkMs));
       if (this.#stream.chance(DIES)) return this.start();

@@ -11,7 +11,7 @@ export const STEP_LEASES = [0x100n, 2n ** 63n + 0x100n];
 /** Few keys, so that clerks contend for them. */
 const FOLDERS = ['a/', 'b/', 'c/', 'd/'].map((name) => STEP_KEYS + name);
 const NAMES = ['1', '2', '22', '3'];
-/** The longest key below feature level 3, and from that level on. */
+/** The longest key that is stored whole, and the longest of all. */
 const [SHORT_KEY_BYTES, LONG_KEY_BYTES] = [1_536, 65_536];
 
 const MAX = Number.MAX_SAFE_INTEGER;
@@ -144,8 +144,9 @@ export class StepDraws {
 
   /** After a folder, this leaves one byte of the longest key: `2` fits, and `22` does not. */
   #padding(): string {
-    const isLong = this.#fitsLongKeys && this.#replay.level >= 3;
-    return '~'.repeat((isLong ? LONG_KEY_BYTES : SHORT_KEY_BYTES) - `${STEP_KEYS}a/1`.length);
+    return '~'.repeat(
+      (this.#fitsLongKeys ? LONG_KEY_BYTES : SHORT_KEY_BYTES) - `${STEP_KEYS}a/1`.length,
+    );
   }
 
   #value(): string {

@@ -7,7 +7,7 @@ export const LIFE_BUGS: readonly Bug[] = [
     patches: [
       {
         file: 'kv/deadlines.js',
-        find: 'if (deadlineMs === dueMs || (level < 2 && deadlineMs <= nowMs))',
+        find: 'if (deadlineMs === dueMs || (!rulesAt(level).orderedExpiry && deadlineMs <= nowMs))',
         put: 'if (deadlineMs <= nowMs)',
       },
     ],
@@ -19,7 +19,7 @@ export const LIFE_BUGS: readonly Bug[] = [
     patches: [
       {
         file: 'kv/state-time.js',
-        find: '(level >= 2 && passedMs === 0)',
+        find: '(pauseBetweenTerms && passedMs === 0)',
         put: 'false',
       },
     ],

@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { type Answer, encodeCommand, type Operation, singleKey } from '../../api/index.ts';
+import { encodeClusterCommand, LEVEL_MAX } from '../../kv/index.ts';
 import { utf8Bytes } from '../../lib/index.ts';
 import { encodeBatch } from '../../replica/index.ts';
 import { judgeAnswer, judgeDelete, judgeResult, judgeWrite } from './answer-judge.ts';
@@ -20,13 +21,15 @@ function deleteOf(key: string): Extract<Operation, { type: 'delete' }> {
   return { type: 'delete', range: singleKey(utf8Bytes(key)), prevKv: false };
 }
 
+const RAISE = encodeClusterCommand({ level: LEVEL_MAX, life: null, isProvisional: false });
+
 /** The log gives a = "1" at revision 2, "12" at 3, deleted at 4; b = "3" at 5. */
 function replayed(): Replay {
   const replay = new Replay();
   const operations = [put('a', '1'), append('a', '2'), deleteOf('a'), put('b', '3')];
   for (const [i, operation] of operations.entries()) {
     const command = encodeCommand({ type: 'operation', session: null, operation });
-    const data = encodeBatch({ timeMs: 0, commands: [command] }).slice();
+    const data = encodeBatch({ timeMs: 0, commands: [RAISE, command] }).slice();
     replay.apply({ kind: 'command', index: i + 1, term: 1, data });
   }
   return replay;

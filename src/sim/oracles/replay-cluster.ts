@@ -6,6 +6,8 @@ const CLUSTER_COMMAND = 0;
 const MEMBER_COMMAND = 2;
 const IS_PROVISIONAL = 2;
 const LIFE_BYTES = 16;
+/** A leader raises the cluster to this level before its first command. */
+const LEVEL_MIN = 7;
 
 /** Feature level and life of the cluster, by the rules of docs/internals/STATE.md. */
 export class ReplayCluster {
@@ -13,9 +15,9 @@ export class ReplayCluster {
   #life: string | null = null;
   #isProvisional = false;
 
-  /** Selects the behaviour where builds differ. */
-  get level(): number {
-    return this.#level;
+  /** False in a new cluster's first entries, which must hold no client's command. */
+  get isRaised(): boolean {
+    return this.#level >= LEVEL_MIN;
   }
 
   /** Executes a cluster command and returns the number of skipped session ids. Null for others. */

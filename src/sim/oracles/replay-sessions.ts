@@ -10,12 +10,7 @@ const TTL_MS_MIN = 1_000;
 const TTL_MS_MAX = 31 * 24 * 60 * 60 * 1_000;
 /** Nonces that a named session remembers besides its newest. */
 const OLD_NONCES_MAX = 16;
-/** From this feature level on, a session goes to its first user, and answers may be withheld. */
-const OWNERS_LEVEL = 3;
-
-/** From this one on, a session remembers how its commands ended after it drops their answers. */
-const HISTORY_LEVEL = 5;
-/** It does so for at least this many seqs and incarnations (docs/reference/LIMITS.md). */
+/** A session remembers the outcomes of so many seqs and incarnations (docs/reference/LIMITS.md). */
 const REMEMBERED = { seqs: 512, incarnations: 64 } as const;
 
 /** The command that used a seq. */
@@ -24,7 +19,6 @@ export interface SeqUse {
   readonly type: Operation['type'];
   /** The key of a put or an append. */
   readonly key: Uint8Array | null;
-  readonly level: number;
 }
 
 interface Session {
@@ -61,16 +55,6 @@ export class ReplaySessions {
   readonly #names = new Map<string, number>();
   #nextId = 1;
   #timeMs = 0;
-  readonly #cluster: { readonly level: number };
-
-  constructor(cluster: { readonly level: number }) {
-    this.#cluster = cluster;
-  }
-
-  /** Whether the rules of `OWNERS_LEVEL` are in force. */
-  get #guardsAnswers(): boolean {
-    return this.#cluster.level >= OWNERS_LEVEL;
-  }
 
   /** Advances session time, which never goes back. */
   advanceTo(timeMs: number): void {
@@ -99,9 +83,8 @@ export class ReplaySessions {
       if (position < 0) {
         session.nonces = [nonceText, ...session.nonces.slice(0, OLD_NONCES_MAX)];
         session.incarnation++;
-        const mayShorten = keepsLongerTtl !== true || this.#cluster.level < 7;
-        if (mayShorten || lifeMs > session.ttlMs) session.ttlMs = lifeMs;
-        if (this.#guardsAnswers) session.owner = user;
+        if (keepsLongerTtl !== true || lifeMs > session.ttlMs) session.ttlMs = lifeMs;
+        session.owner = user;
       }
     }
     session.owner ??= user;
@@ -131,10 +114,10 @@ export class ReplaySessions {
     if (incarnation !== session.incarnation) return 'refused';
     if (seq > session.lastSeq + 1) return 'refused';
     if (seq <= session.ackedSeq) {
-      const isNoted = (session.uses.get(seq)?.level ?? 0) >= HISTORY_LEVEL;
+      const isNoted = session.uses.has(seq);
       return isNoted && session.denied.has(seq) ? 'denied' : 'refused';
     }
-    if (this.#guardsAnswers) session.owner ??= user;
+    session.owner ??= user;
     session.ackedSeq = Math.max(session.ackedSeq, ackedSeq);
     session.activityMs = this.#timeMs;
     if (seq <= session.lastSeq) return session.denied.has(seq) ? 'denied' : 'answered';
@@ -145,7 +128,7 @@ export class ReplaySessions {
   /** Notes the command just admitted. */
   note({ sessionId, seq, incarnation }: SessionRef, operation: Operation): void {
     const key = 'key' in operation ? operation.key.slice() : null;
-    const use = { incarnation, type: operation.type, key, level: this.#cluster.level };
+    const use = { incarnation, type: operation.type, key };
     this.#sessions.get(sessionId)?.uses.set(seq, use);
   }
 
@@ -158,7 +141,6 @@ export class ReplaySessions {
     const use = session?.uses.get(seq);
     if (session === undefined || use === undefined) return null;
     const isRemembered =
-      use.level >= HISTORY_LEVEL &&
       session.lastSeq - seq < REMEMBERED.seqs &&
       session.incarnation - use.incarnation < REMEMBERED.incarnations;
     return { ...use, isDenied: session.denied.has(seq), isRemembered };
@@ -176,7 +158,7 @@ export class ReplaySessions {
 
   /** The rights that a retry needs to get the kept answer. */
   needsOf({ sessionId, seq }: SessionRef): readonly Need[] {
-    return (this.#guardsAnswers ? this.#sessions.get(sessionId)?.needs.get(seq) : null) ?? [];
+    return this.#sessions.get(sessionId)?.needs.get(seq) ?? [];
   }
 
   #create(

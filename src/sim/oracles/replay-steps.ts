@@ -20,12 +20,8 @@ import type { ReplayChange, ReplayKeys } from './replay-keys.ts';
 
 const NOTHING = new Uint8Array(0);
 const KEY_BYTES_MAX = 65_536;
-/** The same below feature level 3. */
-const SHORT_KEY_BYTES_MAX = 1_536;
 const COUNTER_BYTES_MAX = 64;
 const COUNTER_MAX = 2n ** 53n - 1n;
-
-const LEVELS = { put: 1, append: 1, delete: 1, range: 1, increment: 2, move: 2 };
 
 /** The reasons to refuse a step, and their codes. */
 export const STEP_REFUSALS = {
@@ -44,7 +40,6 @@ export type Expected = TxnOperationResult | { readonly type: 'error'; readonly c
 /** The state that steps work on, and their observers. */
 export interface StepParts {
   readonly keys: ReplayKeys;
-  readonly level: () => number;
   readonly leaseLives: (lease: bigint) => boolean;
   /** Counts a situation. */
   readonly count: (name: string) => void;
@@ -203,12 +198,11 @@ export class ReplaySteps {
   /** No simulated move reaches the limit of 1 MiB. */
   #move({ range, stripBytes, to, limit, lease }: Move): TxnOperationResult {
     const keys = this.#keys;
-    const bytesMax = this.#parts.level() < 3 ? SHORT_KEY_BYTES_MAX : KEY_BYTES_MAX;
     const chosen: (readonly [source: ReplayChange, name: string])[] = [];
     for (const source of keys.inside(range)) {
       if (chosen.length === limit) break;
       const name = bytesKey(to) + source.key.slice(stripBytes);
-      if (name.length === 0 || name.length > bytesMax) throw new Refused('a long name');
+      if (name.length === 0 || name.length > KEY_BYTES_MAX) throw new Refused('a long name');
       if (keys.at(name) === null) chosen.push([source, name]);
       else this.#parts.count('step: move skipped a key');
     }
@@ -223,16 +217,6 @@ export class ReplaySteps {
     if (lease === null || this.#parts.leaseLives(lease)) return lease;
     throw new Refused('an ended lease');
   }
-}
-
-/** The first feature level that knows all parts of a step. */
-export function firstLevelOf(step: TxnOperation): number {
-  if (step.type !== 'txn') return LEVELS[step.type];
-  const levels = [
-    ...step.compares.map(({ operand }) => (operand.target === 'unchangedSince' ? 2 : 1)),
-    ...[...step.success, ...step.failure].map(firstLevelOf),
-  ];
-  return levels.reduce((a, b) => Math.max(a, b), 1);
 }
 
 function fits(order: number, relation: Compare['relation']): boolean {

@@ -10,7 +10,7 @@ export class ReplayTime {
     return this.#logMs;
   }
 
-  /** Log time minus the gaps between terms, from level 2 on. */
+  /** Log time minus the gaps between terms. */
   get sessionMs(): number {
     return this.#sessionMs;
   }
@@ -23,10 +23,10 @@ export class ReplayTime {
   /** The next entry; `timeMs` 0 for one without a time. */
   advance(
     { term, timeMs }: { readonly term: number; readonly timeMs: number },
-    level: number,
+    isRaised: boolean,
   ): void {
     const passedMs = Math.max(timeMs - this.#logMs, 0);
-    const isBetweenTerms = term !== this.#term && level >= 2;
+    const isBetweenTerms = term !== this.#term && isRaised;
     this.#logMs += passedMs;
     if (!isBetweenTerms) this.#sessionMs += passedMs;
     if (term === this.#term || (isBetweenTerms && passedMs === 0)) return;

@@ -10,7 +10,7 @@ import {
   type LeaseOperation,
   type Operation,
 } from '../../api/index.ts';
-import { bytesKey } from '../../lib/index.ts';
+import { assert, bytesKey } from '../../lib/index.ts';
 import type { Entry } from '../../raft/index.ts';
 import { decodeBatch } from '../../replica/index.ts';
 import { needsOf, revealedBy } from '../access/needs.ts';
@@ -22,7 +22,7 @@ import { type ReplayChange, ReplayKeys } from './replay-keys.ts';
 import { type LeaseEnd, ReplayLeases } from './replay-leases.ts';
 import { ReplayParts } from './replay-parts.ts';
 import { ReplaySessions } from './replay-sessions.ts';
-import { type Expected, firstLevelOf, ReplaySteps } from './replay-steps.ts';
+import { type Expected, ReplaySteps } from './replay-steps.ts';
 import { ReplayTime } from './replay-time.ts';
 
 export type { ReplayChange };
@@ -53,7 +53,7 @@ export interface ReplayCondition {
 export class Replay {
   readonly #cluster = new ReplayCluster();
   readonly #time = new ReplayTime();
-  readonly #sessions = new ReplaySessions(this.#cluster);
+  readonly #sessions = new ReplaySessions();
   readonly #leases = new ReplayLeases();
   /** Users, roles, and what they may do. */
   readonly access = new ReplayAccess();
@@ -76,7 +76,6 @@ export class Replay {
   constructor(counters = new Counters()) {
     this.#parts = new ReplayParts((name) => counters.add(name));
     this.#steps = new ReplaySteps({
-      level: () => this.level,
       keys: this.#keys,
       leaseLives: (lease) => this.leaseLives(lease),
       count: (name) => counters.add(name),
@@ -132,11 +131,6 @@ export class Replay {
     return [...keys].slice(0, count);
   }
 
-  /** Feature level of the cluster. */
-  get level(): number {
-    return this.#cluster.level;
-  }
-
   /** Leases that have not ended. */
   get leases(): number {
     return this.#leases.count;
@@ -161,7 +155,7 @@ export class Replay {
   apply(entry: Entry): void {
     const batch = entry.kind === 'command' ? decodeBatch(entry.data) : null;
     const { timeMs, commands } = batch ?? { timeMs: 0, commands: [] };
-    this.#time.advance({ term: entry.term, timeMs }, this.#cluster.level);
+    this.#time.advance({ term: entry.term, timeMs }, this.#cluster.isRaised);
     this.#parts.advanceTo(this.#time.logMs);
     this.#sessions.advanceTo(this.#time.sessionMs);
     for (const lease of this.#leases.advanceTo(this.#time)) {
@@ -202,7 +196,7 @@ export class Replay {
       return this.#sessions.close(command, user) ? null : 'PERMISSION_DENIED';
     }
     const { session, operation } = command;
-    if (operation.type === 'txn' && this.level < firstLevelOf(operation)) return null;
+    assert(this.#cluster.isRaised, 'a command ran before the level was raised');
     if (session !== null) {
       const admission = this.#sessions.admit(session, user);
       if (admission === 'denied') return 'PERMISSION_DENIED';
@@ -213,7 +207,7 @@ export class Replay {
       this.#sessions.note(session, operation);
     }
     if (this.#isAllowed(operation, user)) {
-      if (this.level >= 3) this.#leases.fixEnds(operation);
+      this.#leases.fixEnds(operation);
       const expected = this.#change(operation, context);
       if (expected === null) return null;
       this.#expected.set(this.#position, expected);
@@ -251,7 +245,7 @@ export class Replay {
   #changeLease(operation: LeaseOperation, term: number): void {
     const { lease } = operation;
     if (operation.type === 'leaseGrant')
-      this.#leases.grant(lease, operation.ttlMs, operation.isFixed === true && this.level >= 7);
+      this.#leases.grant(lease, operation.ttlMs, operation.isFixed === true);
     else if (operation.type === 'leaseKeepAlive') this.#leases.keepAlive(lease);
     else if (this.#leases.lives(lease)) this.#endLease(lease, { how: 'revoked', term });
   }

@@ -1,9 +1,9 @@
 import { decodeAnswer } from '../../api/index.ts';
 import {
   type ConfigurationChange,
+  FIRST_LEVEL,
   type KvLimits,
   KvStateMachine,
-  SWEEP_LEVEL,
 } from '../../kv/index.ts';
 import type { Entry } from '../../raft/index.ts';
 import { decodeBatch } from '../../replica/index.ts';
@@ -51,7 +51,7 @@ export class Twins {
     readonly onAnswers: AnswersWatcher | null;
     readonly limits: KvLimits | undefined;
   }) {
-    this.#options = { limits: parts.limits, firstLevel: 1 };
+    this.#options = { limits: parts.limits, firstLevel: FIRST_LEVEL };
     this.#running = new KvStateMachine({ ...this.#options, store: memoryStore() });
     this.#reopened = new KvStateMachine({ ...this.#options, store: this.#store });
     this.#stream = parts.stream;
@@ -79,7 +79,7 @@ export class Twins {
     const next = { ...position, commands, conf: null, change: this.#changeBy(entry) };
     if (this.#stream.chance(REOPENS)) {
       this.#reopened = new KvStateMachine({ ...this.#options, store: this.#store });
-      if (this.#reopened.compacting && this.#reopened.level >= SWEEP_LEVEL) {
+      if (this.#reopened.compacting) {
         this.#counters.add('sometimes: state reopened inside a mark and sweep');
       }
       if (this.#reopened.leases > 0) {

@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { encodeCommand, type Operation, type SessionRef, singleKey } from '../../api/index.ts';
 import type { WatchBatch, WatchEvent } from '../../client/index.ts';
+import { encodeClusterCommand, LEVEL_MAX } from '../../kv/index.ts';
 import { utf8Bytes } from '../../lib/index.ts';
 import { encodeBatch } from '../../replica/index.ts';
 import { Counters } from '../counters.ts';
@@ -13,6 +14,10 @@ const NOTHING = new Uint8Array(0);
 class Log {
   readonly replay = new Replay();
   #index = 0;
+
+  constructor() {
+    this.#entry(encodeClusterCommand({ level: LEVEL_MAX, life: null, isProvisional: false }), 0);
+  }
 
   write(operation: Operation, session: SessionRef | null = null, timeMs = 0): void {
     this.#entry(encodeCommand({ type: 'operation', session, operation }), timeMs);

@@ -113,7 +113,6 @@ function stagerOf(
   const hasWrapper = planted.service !== undefined || planted.substitute !== undefined;
   if (hasWrapper || keepsCommandsWhole || !stream.chance(RAISED_MEMBERS))
     return (service) => service;
-  const level = (): number => member.state.level;
   // The stager awaits timers, paced work and answers, so the world must learn of each.
   const clock = wakingClock(host.process, world);
   const pacer: Pace = {
@@ -121,7 +120,7 @@ function stagerOf(
     run: (priority, work) => member.pacer.run(priority, waking(work, world)),
   };
   const { random } = host.process;
-  const parts = { limits: HIGHEST_LIMITS, clock, random, pacer, level, onDefect };
+  const parts = { limits: HIGHEST_LIMITS, clock, random, pacer, onDefect };
   return (service) => ({
     execute(command, reply) {
       if (!stream.chance(RAISED_COMMANDS)) return service.execute(command, reply);
