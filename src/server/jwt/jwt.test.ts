@@ -11,7 +11,7 @@ import { slow } from '../../io/testing/tiers.ts';
 import { keyPair } from '../access/testing/key-pair.ts';
 import { hasJwtForm, SIGN_METHODS, type SignMethod, signJwt, verifyJwt } from './jwt.ts';
 
-/* The other side signs and verifies with Node's functions, as the released builds do. */
+/* The other side signs and verifies with Node's functions. */
 
 const CLAIMS = { username: 'zwölf', revision: 4, exp: 10 };
 
@@ -85,9 +85,9 @@ test('the key of one method does not verify the tokens of another', async () => 
   }
 });
 
-test('spare bits after the signature are ignored', async () => {
+test('a signature that is no valid base64url is refused', async () => {
   const keys = { method: 'HS384', ...keyPair('HS384') } as const;
-  expect(await verifyJwt(keys, `${theirToken(keys)}A`)).toEqual(CLAIMS);
+  expect(await verifyJwt(keys, `${theirToken(keys)}A`)).toBeNull();
 });
 
 test('a token whose header names another method is refused before its signature is checked', () => {

@@ -61,17 +61,15 @@ export async function verifyJwt(
   token: string,
 ): Promise<Claims | null> {
   if (!hasJwtForm(token, method)) return null;
-  const [head = '', body = '', tail = ''] = token.split('.');
-  const signature = Buffer.from(tail, 'base64url');
   if (method.startsWith('PS')) {
+    const [head = '', body = '', tail = ''] = token.split('.');
+    const signature = Buffer.from(tail, 'base64url');
     const isRight = await verifyPss({ method, key }, `${head}.${body}`, signature);
     return isRight ? objectIn(Buffer.from(body, 'base64url')) : null;
   }
   const { compactVerify, errors } = await loadJose();
-  // Released builds ignore spare bits after the signature. `jose` refuses some of them.
-  const canonical = `${head}.${body}.${signature.toString('base64url')}`;
   try {
-    const { payload } = await compactVerify(canonical, key, { algorithms: [method] });
+    const { payload } = await compactVerify(token, key, { algorithms: [method] });
     return objectIn(Buffer.from(payload));
   } catch (cause) {
     if (cause instanceof errors.JOSEError) return null;
