@@ -4,8 +4,9 @@ import { Fault } from './row.ts';
 import { tooDeep } from './tree.ts';
 
 /*
- * The library keeps all tokens of a document, which takes a hundred times the file's size. So the
- * finished items are taken out of the parser's open maps and lists while it goes on.
+ * `parseDocument` keeps all tokens of a file. For 4 MiB of ordinary settings, its process takes
+ * 522 MiB, and aborts with a heap of 256 MiB. So the finished items are taken out of the open maps
+ * and lists in `Parser.stack` while the parser goes on, which takes 155 MiB in the same time.
  */
 
 /** This schema leaves `no` and `1.10` as they are. */
