@@ -10,6 +10,7 @@ import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'rolldown';
 import { transformSync } from 'rolldown/utils';
+import { licensesOf } from './licenses.js';
 import { sharingModule } from './shared-parts.js';
 import { mapOptions, withMap } from './source-maps.js';
 
@@ -28,6 +29,9 @@ const ENTRIES = ['client/index', 'client/internal', 'client/core', 'recipes/inde
 const BASE = ['api/errors', 'io/clock', 'lib/assert', 'lib/reader'];
 /** It stays a CommonJS file, so that an application's bundler follows its `require`. */
 const RATE_LIBRARY = 'recipes/rate-library';
+
+/** It has only ES modules, which DIST/cjs could not load, and the client needs one function. */
+const INLINED = '@exodus/bytes';
 
 const sourceOf = (module) => join(root, 'src', `${module}.ts`);
 const moduleOf = (id) => /[\\/]src[\\/](?!.*[\\/]src[\\/])(.*)\.c?ts$/.exec(id)?.[1] ?? '';
@@ -63,7 +67,7 @@ async function bundle({ input, plugins, format, entryFileNames, chunkFileNames }
     plugins,
     platform: 'node',
     transform: { target: 'node20.19' },
-    external: Object.keys({ ...dependencies, ...peerDependencies }),
+    external: Object.keys({ ...dependencies, ...peerDependencies }).filter((it) => it !== INLINED),
     makeAbsoluteExternalsRelative: false,
     // Our modules do nothing on import, so an `index.ts` brings only the names that are used.
     treeshake: { moduleSideEffects: false },
@@ -84,7 +88,7 @@ async function bundle({ input, plugins, format, entryFileNames, chunkFileNames }
   const hash = createHash('sha256');
   for (const { code } of output) hash.update(code);
   const origin = { name, version, build: hash.digest('hex').slice(0, 16) };
-  return output.flatMap((chunk) => {
+  const written = output.flatMap((chunk) => {
     const isPart = !chunk.isEntry && PARTS.some(([part]) => part === chunk.name);
     if (!isPart) return withMap(chunk.fileName, chunk.code, chunk.map);
     const own = chunk.fileName.replace('part-', 'own-');
@@ -94,6 +98,7 @@ async function bundle({ input, plugins, format, entryFileNames, chunkFileNames }
       [chunk.fileName, sharingModule(part, { format, own, names: chunk.exports })],
     ];
   });
+  return [...written, [`${format}/LICENSES.txt`, licensesOf(output)]];
 }
 
 /** A planted bug edits single modules, so src/sim/bugs/patch.ts puts these back. */

@@ -15,7 +15,7 @@ const sources = join(root, 'src', sep);
 const dist = process.argv[2] ?? join(root, 'dist');
 
 /** Installed packages stay outside, except these: each start would load dozens of their files. */
-const INLINED = ['@opentelemetry/api', 'prom-client'];
+const INLINED = ['@exodus/bytes', '@opentelemetry/api', 'prom-client'];
 
 /** Modules of Node that cost time or memory, and that many runs never call. */
 const DEFERRED = [
@@ -147,7 +147,11 @@ const { output: files } = await build({
   ),
   resolve: { mainFields: ['module', 'main'], conditionNames: ['esnext', 'node', 'default'] },
   // Our modules do nothing on import, so an `index.ts` brings only the names that are used.
-  treeshake: { moduleSideEffects: (id, isExternal) => !isExternal && !id.startsWith(sources) },
+  // The same holds for the modules of `@exodus/bytes`.
+  treeshake: {
+    moduleSideEffects: (id, isExternal) =>
+      !isExternal && !id.startsWith(sources) && !id.includes('@exodus'),
+  },
   plugins: [keepUrls, requireLmdb, deferBuiltins, plainMembers].map(required),
   write: false,
   output: {

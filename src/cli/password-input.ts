@@ -3,7 +3,7 @@ import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline/promises';
 import { type Readable, Writable } from 'node:stream';
-import { missingSecretFileProblemOf } from '../io/index.ts';
+import { decoderFor, decodeText, missingSecretFileProblemOf } from '../io/index.ts';
 import { CliError, EXIT, oneLine, reasonOf, usageError } from './exit.ts';
 import type { Host } from './host.ts';
 
@@ -87,31 +87,33 @@ async function readStart(path: string): Promise<Uint8Array> {
   }
 }
 
-const LINE_FEED = 10;
-
 /** The rest stays for the command itself: a value, for instance. */
 async function firstLine({ stdin, signal }: Host): Promise<Uint8Array> {
-  const parts: Buffer[] = [];
-  let length = 0;
-  while (length <= FILE_BYTES_MAX) {
+  let bytes = Buffer.alloc(0);
+  while (bytes.length <= FILE_BYTES_MAX) {
     const part: unknown = stdin.read();
     if (part === null) {
       if (stdin.readableEnded || stdin.destroyed) break;
       await nextPart(stdin, signal);
       continue;
     }
-    const chunk = Buffer.from(part as Uint8Array);
-    const end = chunk.indexOf(LINE_FEED);
-    if (end === -1) {
-      parts.push(chunk);
-      length += chunk.length;
-      continue;
-    }
-    parts.push(chunk.subarray(0, end + 1));
-    if (end + 1 < chunk.length) stdin.unshift(chunk.subarray(end + 1));
-    break;
+    bytes = Buffer.concat([bytes, Buffer.from(part as Uint8Array)]);
+    const end = lineEnd(bytes);
+    if (end === null) continue;
+    if (end < bytes.length) stdin.unshift(bytes.subarray(end));
+    return bytes.subarray(0, end);
   }
-  return Buffer.concat(parts);
+  return bytes;
+}
+
+/** The offset after the first line feed. In UTF-16, its byte is also a half of other characters. */
+function lineEnd(bytes: Buffer): number | null {
+  const { encoding } = decoderFor(bytes);
+  const feed = Buffer.from('\n', encoding === 'utf-8' ? 'utf8' : 'utf16le');
+  if (encoding === 'utf-16be') feed.swap16();
+  let at = bytes.indexOf(feed);
+  while (at >= 0 && at % feed.length !== 0) at = bytes.indexOf(feed, at + 1);
+  return at < 0 ? null : at + feed.length;
 }
 
 function nextPart(stdin: Readable, signal: AbortSignal): Promise<void> {
@@ -146,9 +148,9 @@ function textOf(bytes: Uint8Array, { path, source }: PasswordFile): string {
   }
   let text: string;
   try {
-    text = new TextDecoder('utf-8', { fatal: true }).decode(bytes);
+    text = decodeText(bytes, where);
   } catch (cause) {
-    throw new CliError(EXIT.usage, `${where} is not UTF-8 text`, { cause });
+    throw new CliError(EXIT.usage, reasonOf(cause), { cause });
   }
   const password = text.replace(/[\r\n]+$/, '');
   if (password === '') throw usageError(`${where} is empty: a password is needed`);

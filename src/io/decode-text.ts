@@ -1,21 +1,26 @@
+import { TextDecoder } from 'node:util';
+import { getBOMEncoding } from '@exodus/bytes/encoding-lite.js';
+import { nullOn } from '../lib/index.ts';
+
+/* Every text file and all text on standard input is decoded here. */
+
+/** It follows the name of a file in a message. */
+export const NOT_TEXT = 'is not UTF-8 text, nor UTF-16 with a byte order mark; save it as UTF-8';
+
 /**
- * The encoding of a text file, from its first two bytes. Windows writes UTF-16, mostly with a byte
- * order mark. Without one, the zero half of the first character tells it.
+ * The decoder for a file that begins with these bytes, of which it needs two. It follows a byte
+ * order mark, and drops it. A file without one is UTF-8.
  */
-export function encodingOf([first, second]: Uint8Array): 'utf-8' | 'utf-16le' | 'utf-16be' {
-  if (second === 0 || (first === 0xff && second === 0xfe)) return 'utf-16le';
-  return first === 0 || (first === 0xfe && second === 0xff) ? 'utf-16be' : 'utf-8';
+export function decoderFor(start: Uint8Array, { fatal } = { fatal: true }): TextDecoder {
+  return new TextDecoder(getBOMEncoding(start) ?? 'utf-8', { fatal });
 }
 
 /**
- * Decodes by the byte order mark that Windows editors write, or else as UTF-8. Normalizes line ends
- * and spaces, because text copied from web pages has unusual ones.
+ * The text of a whole file. Zeros are refused, because UTF-16 without its mark is valid UTF-8.
+ * @throws RangeError with `NOT_TEXT`, after the `name` if there is one.
  */
-export function decodeText(bytes: Uint8Array): string {
-  try {
-    const text = new TextDecoder(encodingOf(bytes), { fatal: true }).decode(bytes);
-    return text.replace(/\r\n?/g, '\n').replaceAll('\u00a0', ' ');
-  } catch (cause) {
-    throw new Error('is not UTF-8 text: save it as UTF-8', { cause });
-  }
+export function decodeText(bytes: Uint8Array, name?: string): string {
+  const text = nullOn(TypeError, () => decoderFor(bytes).decode(bytes));
+  if (text !== null && !text.includes('\0')) return text;
+  throw new RangeError(name === undefined ? NOT_TEXT : `${name} ${NOT_TEXT}`);
 }

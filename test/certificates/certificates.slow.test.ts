@@ -66,7 +66,7 @@ test("the check passes a client port of another authority, and a sole member's p
   expect(await site.check(A)).toEqual(saying(0, /notice: peer port: .*lacks the usage/));
 });
 
-test('one authority for both ports admits a member only with the settings of 0.5.0', async () => {
+test('one authority for both ports admits a member only without admit-shared-authority: false', async () => {
   const site = await Site.open([A], [B]);
   await shareAuthority(site);
   await site.start(A);

@@ -1,5 +1,6 @@
 import { createReadStream } from 'node:fs';
 import { stat } from 'node:fs/promises';
+import type { TextDecoder } from 'node:util';
 import { Command, InvalidArgumentError } from 'commander';
 import {
   carriesRevisions,
@@ -11,6 +12,7 @@ import {
   judge,
   judgementLines,
 } from '../../checker/index.ts';
+import { decoderFor, NOT_TEXT } from '../../io/index.ts';
 import { CliError, EXIT, type ExitCode, oneLine, reasonOf, usageError } from '../exit.ts';
 import type { Host } from '../host.ts';
 import { writePage } from '../output.ts';
@@ -104,13 +106,16 @@ async function isSameFile(a: string, b: string): Promise<boolean> {
 async function readHistory(path: string): Promise<History> {
   const reader = new HistoryReader();
   let rest = '';
+  let decoder: TextDecoder | undefined;
   try {
-    for await (const piece of createReadStream(path, { encoding: 'utf8' })) {
-      const lines = (rest + (piece as string)).split('\n');
+    for await (const piece of createReadStream(path)) {
+      decoder ??= decoderFor(piece);
+      const lines = (rest + decoder.decode(piece, { stream: true })).split('\n');
       rest = lines.pop() ?? '';
       for (const line of lines) reader.push(line);
       if (rest.length > LINE_CHARACTERS_MAX) throw usageError(`${path}: a line is too long`);
     }
+    rest += decoder?.decode() ?? '';
     if (rest !== '') reader.push(rest);
     return reader.end();
   } catch (error) {
@@ -118,6 +123,7 @@ async function readHistory(path: string): Promise<History> {
       throw new CliError(EXIT.usage, oneLine(`${path}: ${error.message}`), { cause: error });
     }
     if (error instanceof CliError) throw error;
-    throw new CliError(EXIT.usage, `${oneLine(path)}: ${reasonOf(error)}`, { cause: error });
+    const reason = error instanceof TypeError ? NOT_TEXT : reasonOf(error);
+    throw new CliError(EXIT.usage, `${oneLine(path)}: ${reason}`, { cause: error });
   }
 }

@@ -1,8 +1,9 @@
-import { readFileSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
 import type { Command } from 'commander';
+import { decodeText } from '../../io/index.ts';
 import { readAll } from '../bytes-input.ts';
 import { type WriteFlags, write, writeCommand } from '../client-command.ts';
-import { reasonOf, usageError } from '../exit.ts';
+import { EXIT, orExit } from '../exit.ts';
 import type { Host } from '../host.ts';
 import { formatResult } from '../output.ts';
 import { parseTxnScript } from './txn-script.ts';
@@ -47,10 +48,9 @@ export function makeCommand(host: Host): Command {
 }
 
 async function script(path: string | undefined, host: Host): Promise<string> {
-  if (path === undefined) return Buffer.from(await readAll(host, 'script')).toString();
-  try {
-    return readFileSync(path, 'utf8');
-  } catch (error) {
-    throw usageError(`--file: ${reasonOf(error)}`);
+  if (path !== undefined) {
+    return await orExit(EXIT.usage, '--file: ', async () => decodeText(await readFile(path), path));
   }
+  const bytes = await readAll(host, 'script');
+  return await orExit(EXIT.usage, 'the script ', async () => decodeText(bytes));
 }

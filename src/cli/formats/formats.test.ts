@@ -65,7 +65,7 @@ const SAVED: readonly ((text: string) => Buffer)[] = [
   (text) => Buffer.from(`\ufeff\n${text}\n`.replaceAll('\n', '\r\n')),
   (text) => Buffer.from(text.slice(0, -1).replaceAll('\n', '\r')),
   (text) => Buffer.from(`\ufeff${text}`.replaceAll('\n', '\r\n'), 'utf16le'),
-  (text) => Buffer.from(text, 'utf16le').swap16(),
+  (text) => Buffer.from(`\ufeff${text}`, 'utf16le').swap16(),
 ];
 
 describe.each(NAMES)('%s', (format) => {
@@ -80,6 +80,11 @@ describe.each(NAMES)('%s', (format) => {
       }),
       { numRuns: sampled(100) },
     );
+  });
+
+  test('refuses UTF-16 without a byte order mark', async () => {
+    const file = Buffer.from(write(format, []), 'utf16le');
+    await expect(read(format, file)).rejects.toThrow('save it as UTF-8');
   });
 
   test('names a code fence that was copied with the text', async () => {

@@ -1,5 +1,5 @@
 import { TextDecoder } from 'node:util';
-import { encodingOf } from '../../io/index.ts';
+import { decoderFor, NOT_TEXT } from '../../io/index.ts';
 import { FORMAT_LIMITS } from './limits.ts';
 import { MORE_HEAP } from './room.ts';
 import { type Chunks, Fault } from './row.ts';
@@ -20,7 +20,7 @@ export async function* textsOf(chunks: Chunks): AsyncGenerator<{ text: string; l
     if (isFirst && chunk[0] === 0x1f && chunk[1] === 0x8b) {
       throw new Fault(1, 'is compressed; use gunzip -c FILE | quorate import -');
     }
-    decoder ??= new TextDecoder(encodingOf(chunk), { fatal: true });
+    decoder ??= decoderFor(chunk);
     const text: string = held + decode(decoder, chunk, line);
     held = /\r*$/.exec(text.slice(-2))?.[0] ?? '';
     const lines = text.slice(0, text.length - held.length).split(LINE_END);
@@ -72,7 +72,7 @@ function decode(decoder: TextDecoder, chunk: Uint8Array | undefined, line: numbe
 }
 
 function notText(line: number): Fault {
-  return new Fault(line, 'is neither UTF-8 nor UTF-16 text; save the file as UTF-8');
+  return new Fault(line, NOT_TEXT);
 }
 
 /** The whole file, with a line feed for each line end. @throws Fault */

@@ -2,7 +2,13 @@ import { X509Certificate } from 'node:crypto';
 import { chmod, mkdir, readdir, readFile, rename, writeFile } from 'node:fs/promises';
 import { isIPv6 } from 'node:net';
 import { join } from 'node:path';
-import { commonNamesOf, type KeyPair, type Subject, TlsAuthority } from '../../io/index.ts';
+import {
+  commonNamesOf,
+  type KeyPair,
+  pemText,
+  type Subject,
+  TlsAuthority,
+} from '../../io/index.ts';
 import { EXIT, oneLine, orExit, usageError } from '../exit.ts';
 import { MEMBER_FILES } from './config-text.ts';
 import { type Authorities, CLUSTER_FILES, certificateLifetime } from './make-files.ts';
@@ -72,7 +78,7 @@ export async function renewAll(
     const file = path.replace(/\.crt$/, '');
     if (file === path || !paths.includes(`${file}.key`)) continue;
     const former = await attempt(async () => {
-      return new X509Certificate(await readFile(join(directory, path)));
+      return new X509Certificate(await readPem(join(directory, path)));
     });
     // The content marks an authority. The file's name cannot, because a user may have any name.
     if (former.ca) continue;
@@ -93,7 +99,7 @@ export async function renewAll(
 /** The hosts that a member's client port has beside its own. */
 export async function sharedHosts(memberDirectory: string): Promise<readonly string[]> {
   const hostsIn = (name: string): Promise<string[]> =>
-    attempt(async () => hostsOf(new X509Certificate(await readFile(join(memberDirectory, name)))));
+    attempt(async () => hostsOf(new X509Certificate(await readPem(join(memberDirectory, name)))));
   const own = await hostsIn(MEMBER_FILES.peerCert);
   return (await hostsIn(MEMBER_FILES.clientCert)).filter((host) => !own.includes(host));
 }
@@ -130,10 +136,14 @@ async function openAuthority(
 ): Promise<TlsAuthority> {
   return await attempt(async () =>
     TlsAuthority.open({
-      certificate: await readFile(join(directory, CLUSTER_FILES[certificate]), 'utf8'),
-      key: await readFile(join(directory, CLUSTER_FILES[key]), 'utf8'),
+      certificate: await readPem(join(directory, CLUSTER_FILES[certificate])),
+      key: await readPem(join(directory, CLUSTER_FILES[key])),
     }),
   );
+}
+
+async function readPem(path: string): Promise<string> {
+  return pemText(await readFile(path));
 }
 
 /** A member that reads between the two writes finds a pair that does not fit, and reads again. */

@@ -36,7 +36,7 @@ export async function unitEnvironment(
   );
   const path = environmentFile ?? (isNamed || !existsSync(UNIT.file) ? null : UNIT.file);
   if (path === null) return { environment, cacheDir };
-  const read = async (): Promise<Texts> => parseVariables(decodeText(await readFile(path)));
+  const read = async (): Promise<Texts> => parseVariables(decodeText(await readFile(path), path));
   const written = await orExit(EXIT.usage, '--environment-file: ', read);
   if (environmentFile === undefined) err(`reading the member's settings from ${path}`);
   const hasFile = (written['QUORATE_CONFIG_FILE'] ?? written['ETCD_CONFIG_FILE']) !== undefined;
@@ -47,7 +47,10 @@ export async function unitEnvironment(
 
 /** As in systemd's `EnvironmentFile=`, a comment is a whole line, and `export` is no keyword. */
 export function parseVariables(text: string): Texts {
-  const lines = text.replace(/\r\n?/g, '\n').replace(/^\s*[#;].*$/gm, '');
+  const lines = text
+    .replace(/\r\n?/g, '\n')
+    .replaceAll('\u00a0', ' ')
+    .replace(/^\s*[#;].*$/gm, '');
   const assignments = lines.replaceAll('\\\n', '').matchAll(/^[ \t]*(\w+)[ \t]*=(.*)$/gm);
   return Object.fromEntries(
     [...assignments].map(([, name, value = '']) => [

@@ -62,8 +62,9 @@ async function readWhole(path: string): Promise<Uint8Array> {
 /** @throws Error when the bytes are no text. */
 export function parseConfig(path: string, bytes: Uint8Array): ConfigFile {
   const lines = new LineCounter();
+  // Text that is copied from a web page has no-break spaces.
+  const text = decodeText(bytes).replace(/\r\n?/g, '\n').replaceAll('\u00a0', ' ');
   // Values stay text, because each setting parses its own.
-  const text = decodeText(bytes);
   const document = parseDocument(text, {
     schema: 'failsafe',
     lineCounter: lines,

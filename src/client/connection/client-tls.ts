@@ -3,7 +3,7 @@ import { readFileSync, statSync } from 'node:fs';
 import { createSecureContext, type SecureContext, type SecureContextOptions } from 'node:tls';
 import { isDeepStrictEqual } from 'node:util';
 import { KvError } from '../../api/index.ts';
-import { lacksAnchor, type OptionNames, TLS_PROTOCOL } from '../../io/index.ts';
+import { lacksAnchor, type OptionNames, pemText, TLS_PROTOCOL } from '../../io/index.ts';
 import { asError } from '../../lib/index.ts';
 
 /** Trust and client identity for `https` endpoints. All contents are PEM. */
@@ -72,7 +72,7 @@ export function loadTls(tls: ClerkTls): LoadedTls {
     // A file with a root keeps its meaning: an authority whose root was removed stays distrusted.
     const options = {
       ...pems,
-      allowPartialTrustChain: pems.ca !== undefined && lacksAnchor(pems.ca),
+      allowPartialTrustChain: pems.ca !== undefined && lacksAnchor(String(pems.ca)),
     };
     const context = createSecureContext({ ...TLS_PROTOCOL, ...options });
     const loaded = { pems, options, context, problem: null };
@@ -90,13 +90,13 @@ function pemsOf(tls: ClerkTls): Pems {
   const pems: Pems = {};
   for (const part of PARTS) {
     const [content, path] = [tls[part], tls[`${part}File`]];
-    if (content !== undefined) pems[part] = Buffer.from(content);
+    if (content !== undefined) pems[part] = Buffer.from(pemText(Buffer.from(content)));
     else if (path !== undefined) {
       // The system's error would quote the key.
       if (String(path).includes('-----BEGIN')) throw new Error(`${part}File takes a path`);
       // A pipe would block the process at the second read.
       if (!statSync(path).isFile()) throw new Error(`${path} is not a regular file`);
-      pems[part] = readFileSync(path);
+      pems[part] = Buffer.from(pemText(readFileSync(path)));
     }
   }
   return pems;

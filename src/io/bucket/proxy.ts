@@ -10,6 +10,7 @@ import { HttpsProxyAgent } from 'https-proxy-agent';
 import { oneLine, withoutLogin } from '../../lib/index.ts';
 import { hostLookup } from '../host-lookup.ts';
 import type { Address } from '../network.ts';
+import { pemText } from '../tls/pem.ts';
 import { BucketError } from './bucket.ts';
 
 /* The way to a store: through a proxy, and with a private authority. Node 20 knows no proxies. */
@@ -103,9 +104,12 @@ export class SecureAgent extends Agent {
     const ca =
       caFile === undefined
         ? undefined
-        : await readFile(caFile).catch((cause: Error) => {
-            throw new BucketError(`AWS_CA_BUNDLE: ${cause.message}`, { cause });
-          });
+        : await readFile(caFile).then(
+            (file) => Buffer.from(pemText(file)),
+            (cause: Error) => {
+              throw new BucketError(`AWS_CA_BUNDLE: ${cause.message}`, { cause });
+            },
+          );
     const proxy = this.#route.proxyFor(`https://${isIPv6(host) ? `[${host}]` : host}:${port}`);
     const socket = proxy === null ? undefined : await this.#tunnel(proxy, request, { host, port });
     const servername = isIP(host) === 0 ? host : '';

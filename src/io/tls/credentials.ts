@@ -5,6 +5,7 @@ import { createSecureContext, type SecureContext, type SecureContextOptions } fr
 import { asError } from '../../lib/index.ts';
 import { NO_REVOCATIONS, type Revocations, readRevocations } from './crl.ts';
 import { TLS_LIMITS } from './limits.ts';
+import { pemText } from './pem.ts';
 import { contextBase, type TlsProtocol } from './protocol.ts';
 import { certificateBlocks, readTrust, type TrustedFile } from './trust.ts';
 
@@ -130,10 +131,7 @@ export async function credentialsOf(
   protocol: TlsProtocol,
 ): Promise<TlsCredentials> {
   const { cert, key, clientCert, clientKey, ca, crl } = contents;
-  const trusted = ca && attempt(ca.file, () => readTrust(ca.bytes));
-  // A file whose only root is commented out is valid, and admits nobody.
-  if (ca !== null && trusted?.authorities.length === 0 && !trusted.hasOwnAnchor)
-    throw new TlsError(ca.file, NO_CERTIFICATE);
+  const trusted = ca && trustIn(ca);
   const base = { ...contextBase(protocol), ...(trusted && { ca: trusted.ca }) };
   const server = { ...base, ...pairOf(cert, key) };
   const client = { ...base, ...pairOf(clientCert ?? cert, clientKey ?? key) };
@@ -146,11 +144,18 @@ export async function credentialsOf(
     fingerprint: fingerprintOf(contents),
     listening,
     dialling: clientCert === null ? listening : chainIn(clientCert),
-    trust: trusted ?? { authorities: [], anchors: [], unreadCount: 0, commented: [] },
+    trust: trusted ?? { authorities: [], anchors: [], unreadCount: 0 },
     unmarked: ca?.unmarked ?? (trusted?.hasOwnAnchor === false ? trusted.anchors : []),
     usedAuthorities: new Set(),
     contents,
   };
+}
+
+/** A file whose certificates are all commented out is valid, and admits nobody. */
+function trustIn({ file, bytes }: Content): TrustedFile {
+  const text = pemText(bytes);
+  if (certificateBlocks(text).length === 0) throw new TlsError(file, NO_CERTIFICATE);
+  return attempt(file, () => readTrust(text));
 }
 
 function chainIn(content: Content): OwnChain {
@@ -159,12 +164,13 @@ function chainIn(content: Content): OwnChain {
 }
 
 function pairOf(cert: Content, key: Content): SecureContextOptions {
-  const leaf = attempt(cert.file, () => new X509Certificate(cert.bytes));
-  const privateKey = attempt(key.file, () => createPrivateKey(key.bytes));
+  const pair = { cert: pemText(cert.bytes), key: pemText(key.bytes) };
+  const leaf = chainIn(cert).leaf;
+  const privateKey = attempt(key.file, () => createPrivateKey(pair.key));
   if (!leaf.checkPrivateKey(privateKey)) {
     throw new TlsError(key.file, `is not the key of the certificate in ${cert.file}`);
   }
-  return { cert: cert.bytes, key: key.bytes };
+  return pair;
 }
 
 /** A reload builds several credentials from one list, which may be long. */
@@ -184,7 +190,7 @@ const NO_CERTIFICATE = 'holds no certificate in PEM';
 
 /** @throws TlsError when there is none, or a broken one. */
 export function certificatesIn({ file, bytes }: Omit<Content, 'digest'>): X509Certificate[] {
-  const blocks = certificateBlocks(bytes);
+  const blocks = certificateBlocks(pemText(bytes));
   if (blocks.length === 0) throw new TlsError(file, NO_CERTIFICATE);
   return blocks.map((block) => attempt(file, () => new X509Certificate(block)));
 }

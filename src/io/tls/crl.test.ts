@@ -153,6 +153,16 @@ test.each<[string, (Buffer | string)[]]>([
   expect(await revokedBy(file)).toEqual([true, true, false]);
 });
 
+test('lists in UTF-16 count, and one in another encoding after them is not skipped', async () => {
+  const wide = (pem: Buffer) => Buffer.from(`\ufeff${pem}`.replaceAll('\n', '\r\n'), 'utf16le');
+  for (const file of [wide(two), wide(two).swap16(), Buffer.concat([wide(empty), wide(two)])]) {
+    expect(await revokedBy(file)).toEqual([true, true, false]);
+  }
+  for (const second of [two, Buffer.from(`${two}\n`), derOf(two)]) {
+    await expect(readRevocations(Buffer.concat([wide(empty), second]))).rejects.toThrow('UTF-8');
+  }
+});
+
 test.each<[string, Buffer]>([
   ['cut off', two.subarray(0, 200)],
   ['cut off in DER', derOf(two).subarray(0, 100)],

@@ -1,6 +1,7 @@
 import { X509Certificate } from 'node:crypto';
 import { setImmediate } from 'node:timers/promises';
 import { nullOn } from '../../lib/index.ts';
+import { decoderFor, decodeText } from '../decode-text.ts';
 import { bytesOf, type DerValue, itemsOf, TAG, valueAt } from './der.ts';
 import { TLS_LIMITS } from './limits.ts';
 
@@ -63,7 +64,7 @@ export async function readRevocations(file: Uint8Array): Promise<Revocations> {
   const serialsByIssuer = new Map<string, Set<string>>();
   const listIssuers = new Set<string>();
   let count = 0;
-  for (const list of listsIn(Buffer.from(file.buffer, file.byteOffset, file.length))) {
+  for (const list of listsIn(withoutUtf16(file))) {
     const { issuer, entries } = described(() => headOf(list, names));
     listIssuers.add(issuer);
     for (;;) {
@@ -77,7 +78,7 @@ export async function readRevocations(file: Uint8Array): Promise<Revocations> {
     await setImmediate();
   }
   const isListed = (serial: string) => [...serialsByIssuer.values()].some((all) => all.has(serial));
-  const issuerOf = ({ raw }: X509Certificate) => nullOn(Error, () => names.of(issuerBytesOf(raw)));
+  const issuerOf = ({ raw }: X509Certificate) => nullOn(Error, () => names.ofIssuer(raw));
   return {
     count,
     names(certificate) {
@@ -92,6 +93,17 @@ export async function readRevocations(file: Uint8Array): Promise<Revocations> {
       isListed(serialOfHex(certificate.serialNumber)) &&
       !listIssuers.has(issuerOf(certificate) ?? ''),
   };
+}
+
+/** A file may mix DER and PEM, so it stays bytes unless it is UTF-16. */
+function withoutUtf16(file: Uint8Array): Buffer {
+  if (decoderFor(file).encoding === 'utf-8') {
+    return Buffer.from(file.buffer, file.byteOffset, file.length);
+  }
+  const text = decodeText(file, 'it').replaceAll('\ufeff', '');
+  // A list that was appended in another encoding would pass for a comment in these characters.
+  if (/[\u0100-\uffff]/.test(text)) throw damaged();
+  return Buffer.from(text);
 }
 
 /** Each list in DER. A damaged one must not be skipped, because it may revoke somebody. */
@@ -110,13 +122,15 @@ function* listsIn(file: Buffer): Generator<Buffer> {
       rest = rest.subarray(end);
       mustBeDer = false;
     }
-    if (mayBeRestOfList(rest.toString('latin1'))) {
-      throw new RangeError(
-        'a revocation list in it is cut off or damaged, or it has bytes that are neither a list ' +
-          'nor plain text: write the file again, with all lists in PEM',
-      );
-    }
+    if (mayBeRestOfList(rest.toString('latin1'))) throw damaged();
   }
+}
+
+function damaged(): RangeError {
+  return new RangeError(
+    'a revocation list in it is cut off or damaged, or it has bytes that are neither a list ' +
+      'nor plain text: write the file again, with all lists in PEM and UTF-8',
+  );
 }
 
 function isCertificate(der: Buffer): boolean {
@@ -167,22 +181,17 @@ function indirectIssuer(list: Buffer, extensions: DerValue, names: Names): strin
   return undefined;
 }
 
-function issuerBytesOf(certificate: Buffer): Buffer {
-  const [signed] = itemsOf(certificate, valueAt(certificate, 0));
-  const fields = [...itemsOf(certificate, signed)];
-  return bytesOf(certificate, fields[fields[0]?.tag === TAG.explicitZero ? 3 : 2] as DerValue);
-}
-
 /** Turns the DER of names into texts that are equal for one authority. */
 interface Names {
   of(name: Buffer): string;
+  ofIssuer(certificate: Buffer): string;
   ofExtension(value: Buffer): string | undefined;
 }
 
 async function loadNames(): Promise<Names> {
   // Loaded here, so that only members with a revocation list pay for it.
   const { AsnConvert } = await import('@peculiar/asn1-schema');
-  const { CertificateIssuer, Name } = await import('@peculiar/asn1-x509');
+  const { Certificate, CertificateIssuer, Name } = await import('@peculiar/asn1-x509');
   /** Tools write one name in several string types, cases, spacings (§7.1) and orders. */
   const comparable = (name: InstanceType<typeof Name>): string => {
     const parts = [...name].flatMap((set) => [...set]);
@@ -196,6 +205,7 @@ async function loadNames(): Promise<Names> {
   const known = new Map<string, string | undefined>();
   return {
     of: (name) => comparable(AsnConvert.parse(name, Name)),
+    ofIssuer: (der) => comparable(AsnConvert.parse(der, Certificate).tbsCertificate.issuer),
     ofExtension(value) {
       const key = value.toString('latin1');
       if (!known.has(key)) {

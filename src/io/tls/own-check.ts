@@ -9,13 +9,7 @@ import { MARK_COMMAND, rootlessAuthorities } from './trust.ts';
 /* The one check of a member's own certificates, for start, reload, `serve --check` and doctor. */
 
 /** The kinds that depend on the settings of callers, which the member does not know. */
-const UNCERTAIN = [
-  'chain',
-  'dialled-host',
-  'no-root',
-  'unread-authority',
-  'commented-authority',
-] as const;
+const UNCERTAIN = ['chain', 'dialled-host', 'no-root', 'unread-authority'] as const;
 
 /** A reason for which others would refuse a member's own certificate. */
 export interface CertificateProblem {
@@ -89,12 +83,7 @@ export async function checkOwnCertificates(
       ...(role.port === 'peer' ? listProblems(chain, verdicts[side], role, credentials) : []),
     ];
   });
-  const all = [
-    ...found,
-    ...rootProblems(credentials, nowMs),
-    ...unreadProblems(credentials),
-    ...commentProblems(credentials),
-  ];
+  const all = [...found, ...rootProblems(credentials, nowMs), ...unreadProblems(credentials)];
   return [...new Map(all.map((each) => [each.text, each])).values()];
 }
 
@@ -203,17 +192,6 @@ function unreadProblems({ trust, contents }: TlsCredentials): CertificateProblem
     `${contents.ca?.file} has certificates that are cut off, damaged or commented out ` +
     `(${trust.unreadCount}), and these verify nothing: copy them again, or remove them`;
   return [{ kind: 'unread-authority', text, mayBeMeant: true }];
-}
-
-function commentProblems({ trust, contents }: TlsCredentials): CertificateProblem[] {
-  return trust.commented.map(({ subject }) => ({
-    kind: 'commented-authority',
-    text:
-      `the authority ${quoted(subject)} in ${contents.ca?.file} looks commented out, but is ` +
-      'still trusted, because the file has no root: delete it to lock its holders out, or delete ' +
-      'the text before its BEGIN line',
-    mayBeMeant: true,
-  }));
 }
 
 function hostProblems(chain: OwnChain, role: CertificateRole): CertificateProblem[] {

@@ -1,6 +1,7 @@
 import { isSameAuthority, quoted, signersOf } from './chains.ts';
 import { contentOf, type TlsContents, type TlsCredentials } from './credentials.ts';
 import type { CertificateProblem } from './own-check.ts';
+import { pemText } from './pem.ts';
 import { alsoTrusting, certificateBlocks, MARK_COMMAND, rootlessAuthorities } from './trust.ts';
 
 /* Decides how much of changed files takes effect. A new revocation list always does. */
@@ -37,7 +38,7 @@ export async function keepSoleAuthorities(
     current.unmarked.some((each) => isSameAuthority(each, authority)),
   );
   if (ca === null || kept.length === 0) return { next: read, refusal: null };
-  const both = await contentOf(ca.file, alsoTrusting(ca.bytes, kept));
+  const both = await contentOf(ca.file, alsoTrusting(pemText(ca.bytes), kept));
   const names = kept.map(({ subject }) => quoted(subject)).join(' and ');
   const refusal =
     `${ca.file} now has a root, so it drops the authority ${names}, whose own root it lacks. ` +
@@ -110,9 +111,7 @@ async function trustingBoth(
 ): Promise<TlsContents> {
   const { contents } = credentials;
   if (contents.ca === null || other.contents.ca === null) return contents;
-  const blocks = [other, credentials].flatMap(({ server }) =>
-    certificateBlocks(server.ca as Buffer),
-  );
+  const blocks = [other, credentials].flatMap(({ server }) => certificateBlocks(String(server.ca)));
   const both = await contentOf(contents.ca.file, Buffer.from(`${blocks.join('\n')}\n`));
   return { ...contents, ca: { ...both, unmarked: [...credentials.unmarked, ...other.unmarked] } };
 }

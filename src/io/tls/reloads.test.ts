@@ -124,15 +124,17 @@ test('a file whose only root is commented out admits nobody', async () => {
   expect([await admits(), material.hasRefusedFiles]).toEqual([false, false]);
 });
 
-test('a commented-out authority of a file without roots is reported as still trusted', async () => {
-  const { issuing, material, trustedCaFile, admits, log } = await openPort(['issuing']);
-  writeFileSync(trustedCaFile, `#${textOf(issuing.caFile)}`);
-  await material.reload();
-  expect(await admits()).toBe(true);
-  const found = material.problems.map((each) => [each.kind, mayWork(each, ROLE)]);
-  expect(found).toEqual([['commented-authority', true]]);
-  expect(log.troubles).toEqual([expect.stringMatching(/'CN=issuing' .* is still trusted/)]);
-});
+test.each([0, 1])(
+  'a commented-out authority of a file without roots is distrusted, and reported (%i others)',
+  async (count) => {
+    const { issuing, root, material, trustedCaFile, admits } = await openPort(['issuing']);
+    const others = textOf(root.issue().certFile).repeat(count);
+    writeFileSync(trustedCaFile, `${others}#${textOf(issuing.caFile)}`);
+    await material.reload();
+    expect([await admits(), material.hasRefusedFiles]).toEqual([false, false]);
+    expect(material.problems.map(({ kind }) => kind)).toContain('unread-authority');
+  },
+);
 
 test('an unexpected error in a reload is logged, and reported until one succeeds', async () => {
   const { material, trust, log } = await openPort(['root']);

@@ -7,13 +7,13 @@ import { allowsUsage, isSameAuthority, pathOf, type Trust, type Usage } from './
  * -addtrust`). A file without either would admit nobody, so its authorities get such settings here.
  * Every other file stays as it is, because an operator may have removed a root to distrust the
  * authorities below it. Node's option `allowPartialTrustChain` has no effect on a server.
+ * The functions here take the result of `pemText`.
  */
 
+/** Node parses only the first certificate of a text, so this finds their borders. */
 const CERTIFICATE =
   /-----BEGIN (TRUSTED |X509 |)CERTIFICATE-----([A-Za-z0-9+/=\s]*)-----END \1CERTIFICATE-----/g;
 const CERTIFICATE_START = /-----BEGIN (?:TRUSTED |X509 |)CERTIFICATE-----/g;
-/** The text before a certificate: a line break, a byte order mark, or another one's last line. */
-const LINE_START = /(?:^|\n|\xef\xbb\xbf|----)$/;
 
 /** The object identifiers of the usages, in DER. */
 const USAGES: readonly (readonly [Usage, Buffer])[] = [
@@ -33,13 +33,11 @@ export interface TrustedFile extends Trust {
   readonly hasOwnAnchor: boolean;
   /** Certificates that begin in the file, but are damaged or commented out. */
   readonly unreadCount: number;
-  /** The authorities that are trusted although text stands before their first line. */
-  readonly commented: readonly X509Certificate[];
 }
 
 /** The certificates of a PEM file, each as its own text. */
-export function certificateBlocks(bytes: Buffer): readonly string[] {
-  return bytes.toString('latin1').match(CERTIFICATE) ?? [];
+export function certificateBlocks(text: string): readonly string[] {
+  return text.match(CERTIFICATE) ?? [];
 }
 
 /**
@@ -47,18 +45,18 @@ export function certificateBlocks(bytes: Buffer): readonly string[] {
  * without an error at a damaged one, or where two files were joined without a line break.
  * @throws Error for a broken certificate.
  */
-export function readTrust(bytes: Buffer): TrustedFile {
-  // OpenSSL refuses empty lines, which would arise from line ends that were converted twice.
-  const text = bytes.toString('latin1').replace(/[\r\n](?:[ \t]*[\r\n])*/g, '\n');
+export function readTrust(text: string): TrustedFile {
   const found = [...text.matchAll(CERTIFICATE)].map(({ 0: block, index }) => {
     const certificate = new X509Certificate(block);
-    const startsLine = LINE_START.test(text.slice(Math.max(0, index - 4), index));
+    const startsLine = index === 0 || text[index - 1] === '\n';
     return { block, certificate, startsLine, isAnchor: isAnchor(certificate, block) };
   });
+  // A root that is switched off counts here, so that the authorities below it stay distrusted.
   const hasAnchor = found.some((each) => each.isAnchor);
-  // An operator can switch a certificate off by text before its first line. Released builds
-  // ignore such text in a file without an anchor, and callers may depend on that.
-  const read = found.filter(({ startsLine }) => startsLine || !hasAnchor);
+  // As in OpenSSL, text before the first line switches a certificate off.
+  const read = found.filter(({ startsLine }) => startsLine);
+  // PowerShell's `>>` appends UTF-16 to any file. Such a certificate counts as damaged.
+  const begun = text.replaceAll('\0', '').match(CERTIFICATE_START) ?? [];
   const blocks = read.map((each) => (hasAnchor ? each.block : withTrustSettings(each.certificate)));
   const anchors = read.filter((each) => (hasAnchor ? each.isAnchor : each.certificate.ca));
   return {
@@ -66,14 +64,13 @@ export function readTrust(bytes: Buffer): TrustedFile {
     authorities: read.map(({ certificate }) => certificate),
     anchors: anchors.map(({ certificate }) => certificate),
     hasOwnAnchor: hasAnchor,
-    unreadCount: (text.match(CERTIFICATE_START)?.length ?? 0) - read.length,
-    commented: anchors.filter((each) => !each.startsLine).map(({ certificate }) => certificate),
+    unreadCount: begun.length - read.length,
   };
 }
 
 /** True if the file has only certificates at which OpenSSL would end no path. */
-export function lacksAnchor(bytes: Buffer): boolean {
-  const blocks = certificateBlocks(bytes);
+export function lacksAnchor(text: string): boolean {
+  const blocks = certificateBlocks(text);
   const isLink = (block: string) => !isAnchor(new X509Certificate(block), block);
   // OpenSSL judges a broken file, when the caller makes its context.
   return blocks.length > 0 && nullOn(Error, () => blocks.every(isLink)) === true;
@@ -98,9 +95,9 @@ export function droppedAuthorities(before: Trust, after: Trust, nowMs: number) {
 }
 
 /** The content of a file that also trusts these authorities without their roots. */
-export function alsoTrusting(bytes: Buffer, authorities: readonly X509Certificate[]): Buffer {
+export function alsoTrusting(text: string, authorities: readonly X509Certificate[]): Buffer {
   // OpenSSL uses the first of two equal certificates.
-  return Buffer.concat([Buffer.from(authorities.map(withTrustSettings).join('')), bytes]);
+  return Buffer.from(authorities.map(withTrustSettings).join('') + text);
 }
 
 function isAnchor({ subject, issuer, raw }: X509Certificate, block: string): boolean {
@@ -120,7 +117,7 @@ function withTrustSettings(certificate: X509Certificate): string {
   return `-----BEGIN TRUSTED CERTIFICATE-----\n${lines}-----END TRUSTED CERTIFICATE-----\n`;
 }
 
-/** For a content below 128 bytes. */
+/** For a content below 128 bytes. Loading the ASN.1 library would add 0.2 s to a start. */
 function sequenceOf(content: Buffer): Buffer {
   return Buffer.concat([Buffer.of(SEQUENCE, content.length), content]);
 }

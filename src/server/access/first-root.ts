@@ -10,6 +10,7 @@ import {
 import { isBcryptHash, type StateRows } from '../../etcd/file/index.ts';
 import {
   type Clock,
+  decodeText,
   type Log,
   type LogFields,
   missingSecretFileProblemOf,
@@ -70,7 +71,7 @@ export async function readRootHash(file: string | undefined): Promise<string | n
 /** @throws ConfigError that names the flag. */
 export async function readRootFile(flag: string, file: string): Promise<string> {
   try {
-    return await readFile(file, 'utf8');
+    return decodeText(await readFile(file), file);
   } catch (cause) {
     const advice = 'once the cluster has users, the setting can be removed';
     const missing = missingSecretFileProblemOf(cause);

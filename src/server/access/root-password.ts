@@ -29,7 +29,7 @@ export async function firstRootHash(options: ServerOptions): Promise<string | nu
   if (initialRootHashFile !== undefined) {
     throw new ConfigError(`${flag}: --initial-root-hash-file is set too: give only one`);
   }
-  const password = (await readRootFile(flag, file)).replace(/^\uFEFF|[\r\n]+$/g, '');
+  const password = (await readRootFile(flag, file)).replace(/[\r\n]+$/, '');
   if (!/^.+$/.test(password) || Buffer.byteLength(password) > BYTES_MAX) {
     throw new ConfigError(`${flag}: ${file} must hold one line of 1 to ${BYTES_MAX} bytes`);
   }

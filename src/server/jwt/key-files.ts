@@ -1,5 +1,6 @@
 import { createPrivateKey, createPublicKey, createSecretKey, type KeyObject } from 'node:crypto';
 import { readFileSync } from 'node:fs';
+import { pemText } from '../../io/index.ts';
 
 const FILE_BYTES_MAX = 1024 * 1024;
 
@@ -33,13 +34,9 @@ function parsed(file: string, what: string, parse: () => KeyObject): KeyObject {
   }
 }
 
-/** Tolerates changes by editors: a byte order mark, other line ends, indentation. */
+/** A key that was copied from JSON or a variable has `\n` for its line ends. */
 function readPem(file: string): string {
-  const bytes = readBytes(file);
-  const isUtf16 = bytes[0] === 0xff && bytes[1] === 0xfe;
-  const lines = bytes.toString(isUtf16 ? 'utf16le' : 'utf8').split(/\\n|\r\n?|\n/);
-  // `trim` treats a byte order mark as white space.
-  return lines.map((line) => line.trim()).join('\n');
+  return pemText(readBytes(file)).replaceAll('\\n', '\n').replace(/^ +/gm, '');
 }
 
 function readBytes(file: string): Buffer {
