@@ -2,7 +2,7 @@ import { createHash, createPrivateKey, X509Certificate } from 'node:crypto';
 import { readFile, stat } from 'node:fs/promises';
 import { setImmediate } from 'node:timers/promises';
 import { createSecureContext, type SecureContext, type SecureContextOptions } from 'node:tls';
-import { asError } from '../../lib/index.ts';
+import { asError, nullOn } from '../../lib/index.ts';
 import { NO_REVOCATIONS, type Revocations, readRevocations } from './crl.ts';
 import { TLS_LIMITS } from './limits.ts';
 import { pemText } from './pem.ts';
@@ -166,7 +166,8 @@ function chainIn(content: Content): OwnChain {
 function pairOf(cert: Content, key: Content): SecureContextOptions {
   const pair = { cert: pemText(cert.bytes), key: pemText(key.bytes) };
   const leaf = chainIn(cert).leaf;
-  const privateKey = attempt(key.file, () => createPrivateKey(pair.key));
+  const privateKey = nullOn(Error, () => createPrivateKey(pair.key));
+  if (privateKey === null) throw new TlsError(key.file, NO_KEY);
   if (!leaf.checkPrivateKey(privateKey)) {
     throw new TlsError(key.file, `is not the key of the certificate in ${cert.file}`);
   }
@@ -187,6 +188,7 @@ async function revokedIn(content: Content): Promise<Revocations> {
 }
 
 const NO_CERTIFICATE = 'holds no certificate in PEM';
+const NO_KEY = 'holds no private key in PEM, or one that is damaged or has a passphrase';
 
 /** @throws TlsError when there is none, or a broken one. */
 export function certificatesIn({ file, bytes }: Omit<Content, 'digest'>): X509Certificate[] {
