@@ -1,25 +1,22 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 
 /** The files in golden/. They hold the interface of the last release. Never edit them. */
-const NAMES = ['exports', 'interface', 'routes'] as const;
-type Name = (typeof NAMES)[number];
+type Name = 'exports' | 'interface' | 'routes';
 
 const fileOf = (name: Name): URL => new URL(`golden/${name}.json`, import.meta.url);
 
 /** A file of golden/, without the parts that removed.txt lists. */
 export function readRecorded<T>(name: Name): T {
-  const recorded = Object.fromEntries(
-    NAMES.map((each) => [each, JSON.parse(readFileSync(fileOf(each), 'utf8'))]),
-  );
+  const recorded = JSON.parse(readFileSync(fileOf(name), 'utf8'));
   const lines = readFileSync(new URL('removed.txt', import.meta.url), 'utf8').split(/\r?\n/);
-  for (const line of lines.filter((each) => each !== '' && !each.startsWith('#'))) {
-    const keys = line.split(' > ');
+  for (const line of lines.filter((each) => each.startsWith(`${name} > `))) {
+    const [, ...keys] = line.split(' > ');
     const last = keys.pop() ?? '';
     const parent = keys.reduce((part, key) => part[key] ?? {}, recorded);
     if (!Object.hasOwn(parent, last)) throw new Error(`removed.txt: golden/ has no '${line}'`);
     delete parent[last];
   }
-  return recorded[name];
+  return recorded;
 }
 
 /** With `RECORD=1`, replaces a file of golden/ with the interface of this build. */
