@@ -21,15 +21,15 @@ await import(builds[name]);
  * Acts as one build but picks a real build for each member and clerk. The kill test's world can
  * then run a mixed cluster unchanged.
  */
-export class MixedBuild {
+export class MixedBuild<Name extends string = BuildName> {
   /** Path of its `quorate` command. */
   readonly main: string;
   readonly #directory: string;
-  readonly #builds: Builds;
-  readonly #members = new Map<string, BuildName>();
+  readonly #builds: Readonly<Record<Name, string>>;
+  readonly #members = new Map<string, Name>();
 
   /** Half of the clerks, c1 and c3, use the released client. */
-  constructor(directory: string, builds: Builds) {
+  constructor(directory: string, builds: Builds & Readonly<Record<Name, string>>) {
     this.#directory = directory;
     this.#builds = builds;
     for (const folder of ['cli', 'client']) mkdirSync(join(directory, folder), { recursive: true });
@@ -44,12 +44,12 @@ export class MixedBuild {
     writeFileSync(join(directory, 'client', 'index.js'), client);
   }
 
-  buildOf(member: string): BuildName | undefined {
+  buildOf(member: string): Name | undefined {
     return this.#members.get(member);
   }
 
   /** From its next start on the member runs that build. */
-  use(member: string, build: BuildName): void {
+  use(member: string, build: Name): void {
     this.#members.set(member, build);
     const mains = [...this.#members].map(([name, each]) => [name, this.#builds[each]]);
     const file = join(this.#directory, 'members.json');
