@@ -10,8 +10,9 @@ const TABLE = /(?<=<!-- settings -->\n).*(?=<!-- \/settings -->)/s;
 const REMEDY = 'the page is stale; run UPDATE_GOLDEN=1 npx vitest run test/settings-page';
 
 function rowOf(flag: string, setting: Setting<unknown>): string {
-  const { argument, alias, option, bounds, help } = setting;
-  const flags = `\`--${flag} ${argument}\`${ETCD_FLAGS.has(flag) ? '' : ' †'}`;
+  const { argument, alias, option, bounds, help, protects } = setting;
+  const marks = `${ETCD_FLAGS.has(flag) ? '' : ' †'}${protects === 'access' ? ' ‡' : ''}`;
+  const flags = `\`--${flag} ${argument}\`${marks}`;
   const also = alias === undefined ? '' : `; also \`--${alias}\``;
   const words = [defaultOf(setting), bounds?.words ?? '', help];
   const escaped = words.map((text) => text.replace(/[*_|]/g, '\\$&'));

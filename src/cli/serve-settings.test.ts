@@ -140,8 +140,8 @@ describe('a value that cannot be used gives one line', () => {
 
 describe('a variable', () => {
   test('that looks like a mistyped flag is warned about', () => {
-    expect(resolveSettings({}, { QUORATE_DATADIR: '/x' }).warnings).toEqual([
-      'QUORATE_DATADIR is not known and ignored (did you mean QUORATE_DATA_DIR?)',
+    expect(resolveSettings({}, { QUORATE_LOGLEVEL: 'debug' }).warnings).toEqual([
+      'QUORATE_LOGLEVEL is not known and ignored (did you mean QUORATE_LOG_LEVEL?)',
     ]);
   });
 
@@ -173,13 +173,13 @@ describe('a variable', () => {
   test('that is no setting is named, all in one line, and never with its value', () => {
     const environment = {
       ETCD_CFG_NAME: 'secret',
-      ETCD_ROOT_PASSWORD: 'secret',
+      ETCD_BACKUP_PASSWORD: 'secret',
       ETCD_PORT: '2379',
       ETCD_EMPTY: '',
       QUORATE_DISCOVERY_PASSWORD: 'secret',
     };
     expect(resolveSettings({}, environment).warnings).toEqual([
-      'variables that are not settings: ETCD_CFG_NAME, ETCD_ROOT_PASSWORD, ETCD_PORT',
+      'variables that are not settings: ETCD_CFG_NAME, ETCD_BACKUP_PASSWORD, ETCD_PORT',
       'settings of etcd without a meaning here are ignored: QUORATE_DISCOVERY_PASSWORD',
     ]);
   });

@@ -2,6 +2,7 @@ import type { SettingValues } from '../server/settings/index.ts';
 import { CliError, EXIT, oneLine, reasonOf } from './exit.ts';
 import type { ConfigFile } from './serve/config-file.ts';
 import { ETCD_FLAGS, type EtcdFlag } from './serve/etcd-flags.ts';
+import { asksProtection } from './serve/protections.ts';
 import { unknownVariables } from './serve/unknown-variables.ts';
 import { flagOf, namesOf, SETTING_NAMES, variableOf } from './setting-names.ts';
 
@@ -69,13 +70,15 @@ export function refuseProblems(problems: readonly string[]): void {
  */
 export function readSettings(given: GivenSettings): ReadSettings {
   const settings: Record<string, unknown> = {};
-  const warnings = [...(given.file?.warnings ?? []), ...unknownVariables(given.environment)];
-  const problems = [...(given.file?.problems ?? [])];
+  const unknown = unknownVariables(given.environment);
+  const warnings = [...(given.file?.warnings ?? []), ...unknown.warnings];
+  const problems = [...(given.file?.problems ?? []), ...unknown.problems];
   const foundingProblems: string[] = [];
   const variables = new Map<string, Origin>();
   const ignored: string[] = [];
   for (const setting of SETTING_NAMES) {
     const found = findText(setting, given);
+    problems.push(...lostProtections(setting, found, given));
     if (found === null) continue;
     const { text, spelling, origin } = found;
     if (origin !== null) variables.set(setting, origin);
@@ -133,38 +136,61 @@ function withoutText(line: string, text: string): string {
   return told;
 }
 
-function findText(setting: string, given: GivenSettings): Found | null {
-  const { file } = given;
-  const inFile = file?.values.get(setting);
-  // An etcd file cannot hold settings that etcd lacks, so their flags apply even with a file.
-  const isAlone = file !== null && ETCD_FLAGS.has(setting);
-  const found = isAlone ? null : findFlag(setting, given.flags);
-  if (found !== null) return found;
-  if (file !== null && inFile !== undefined) {
-    const label = `${file.path}, line ${inFile.line}`;
-    const spelling = `${inFile.key} (line ${inFile.line})`;
-    return { text: inFile.text, spelling, origin: { label, secret: null } };
-  }
-  return isAlone ? null : findVariable(setting, given.environment);
+function findText(setting: string, { flags, environment, file }: GivenSettings): Found | null {
+  const inFile = findInFile(setting, file);
+  if (isFileAlone(setting, file)) return inFile[0] ?? null;
+  return (
+    [...findFlags(setting, flags), ...inFile, ...findVariables(setting, environment)][0] ?? null
+  );
 }
 
-function findFlag(setting: string, flags: Texts): Found | null {
-  for (const name of namesOf(setting)) {
+/** An etcd file cannot hold settings that etcd lacks, so their flags apply even with a file. */
+function isFileAlone(setting: string, file: ConfigFile | null): file is ConfigFile {
+  return file !== null && ETCD_FLAGS.has(setting);
+}
+
+function findInFile(setting: string, file: ConfigFile | null): Found[] {
+  const value = file?.values.get(setting);
+  if (file === null || value === undefined) return [];
+  const origin = { label: `${file.path}, line ${value.line}`, secret: null };
+  return [{ text: value.text, spelling: `${value.key} (line ${value.line})`, origin }];
+}
+
+function findFlags(setting: string, flags: Texts): Found[] {
+  return namesOf(setting).flatMap((name) => {
     const text = flags[name];
-    if (text !== undefined) return { text, spelling: `--${name}`, origin: null };
-  }
-  return null;
+    return text === undefined ? [] : { text, spelling: `--${name}`, origin: null };
+  });
 }
 
-function findVariable(setting: string, environment: Texts): Found | null {
-  for (const prefix of ['QUORATE', 'ETCD'] as const) {
-    for (const name of namesOf(setting)) {
+/** In the order of their precedence. */
+function findVariables(setting: string, environment: Texts): Found[] {
+  return (['QUORATE', 'ETCD'] as const).flatMap((prefix) =>
+    namesOf(setting).flatMap((name) => {
       const label = variableOf(name, prefix);
       const text = environment[label] ?? '';
-      if (text !== '') return { text, spelling: label, origin: { label, secret: text } };
-    }
-  }
-  return null;
+      return text === '' ? [] : { text, spelling: label, origin: { label, secret: text } };
+    }),
+  );
+}
+
+/**
+ * One line for each source whose protection is lost, because another source switches it off or a
+ * configuration file hides it. Elsewhere, a source may still replace one value by another.
+ */
+function lostProtections(setting: string, used: Found | null, given: GivenSettings): string[] {
+  if (flagOf(setting)?.protects !== 'access') return [];
+  const { flags, environment, file } = given;
+  const hiding = isFileAlone(setting, file) ? file.path : null;
+  if (hiding === null && asksProtection(setting, used?.text ?? '')) return [];
+  const why =
+    hiding === null
+      ? `${used?.spelling} switches it off: leave one of them out`
+      : `${hiding} takes precedence: move the setting into that file`;
+  return [findFlags(setting, flags), findInFile(setting, file), findVariables(setting, environment)]
+    .flat()
+    .filter(({ text }) => text !== used?.text && asksProtection(setting, text))
+    .map(({ spelling }) => `${spelling} would have no effect, because ${why}`);
 }
 
 /** @throws Error for any value but etcd's default. */
@@ -197,8 +223,8 @@ function besideFile({ flags, environment, file }: GivenSettings): string[] {
     const written = file.values.get(setting)?.text;
     const isHarmless = ({ spelling, text }: Found): boolean =>
       text === written || (spelling === 'QUORATE_NAME' && written !== undefined);
-    const found = [findFlag(setting, flags), findVariable(setting, environment)];
-    return found.flatMap((each) => (each === null || isHarmless(each) ? [] : [each.spelling]));
+    const found = [findFlags(setting, flags)[0], findVariables(setting, environment)[0]];
+    return found.flatMap((each) => (each === undefined || isHarmless(each) ? [] : each.spelling));
   });
   if (spellings.length === 0) return [];
   return [`${file.path} takes precedence, so these have no effect: ${spellings.join(', ')}`];

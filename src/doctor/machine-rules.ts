@@ -38,8 +38,8 @@ function missingLogins({ present }: Examination): readonly Problem[] {
     'Access control is off, so everybody can read and write without a login, although the ' +
     `settings of ${listed(members)} give root a password.`;
   const next =
-    'Run `quorate user add root` with that password, and `quorate auth enable`. If the cluster ' +
-    'is meant to be open, remove --initial-root-password-file or --initial-root-hash-file.';
+    'Run `quorate auth enable`. If the cluster is meant to be open, remove ' +
+    '--initial-root-password-file or --initial-root-hash-file.';
   return [{ kind: 'auth-missing', members, text, next }];
 }
 

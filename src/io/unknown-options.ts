@@ -46,8 +46,12 @@ export function screenOptions(
 }
 
 /** A message for each unknown option, with the closest known one. */
-export function unknownOptions(given: unknown, known: object): readonly string[] {
-  return unknownNames(given, known).map((name) => describe(name, known));
+export function unknownOptions(
+  given: unknown,
+  known: object,
+  meanings?: OptionRules['meanings'],
+): readonly string[] {
+  return unknownNames(given, known).map((name) => describe(name, known, meanings));
 }
 
 function unknownNames(given: unknown, known: object): readonly string[] {

@@ -69,7 +69,7 @@ import { type OpenMemberOptions, openMember } from './recovery/rejoin.ts';
 import { checkStart } from './recovery/start-check.ts';
 import { keepingLock } from './recovery/start-lock.ts';
 import { savedEndOf } from './repair/snapshot-copies.ts';
-import { boundErrors, withDefaults } from './settings/derived.ts';
+import { boundErrors, needErrors, withDefaults } from './settings/derived.ts';
 import { meantOptions } from './settings/meant-options.ts';
 import type { ServerOptions } from './settings/options.ts';
 import { dialableUrls } from './settings/own-address.ts';
@@ -145,8 +145,8 @@ export async function startServer(wanted: ServerOptions = {}): Promise<Server> {
 /** Settles the settings against the data directory, and plans the start. Changes nothing. */
 async function prepareStart(wanted: ServerOptions) {
   let options = meantOptions(wanted);
-  const [outOfBounds] = boundErrors(options);
-  if (outOfBounds !== undefined) throw outOfBounds;
+  const [refusal] = [...boundErrors(options), ...needErrors(options)];
+  if (refusal !== undefined) throw refusal;
   const io: Io = {
     clock: systemClock,
     disk: typeof options.dataDir === 'object' ? memoryDisk() : systemDisk,
@@ -322,7 +322,7 @@ async function openServer(parts: Parts): Promise<LaunchedServer> {
   await note.begin();
   const { times, closeTimes } = await openTimes({ ...parts, member });
   member.administration.recallAges(times());
-  const access = startAccess({ ...parts, member });
+  const access = startAccess({ ...parts, member, fail });
   let transport: PeerTransport | null = null;
   const links = (): PeerTransport | null => transport;
   const dashboard = openDashboard({ ...parts, member, links, times, onDefect });

@@ -66,7 +66,7 @@ test("the check passes a client port of another authority, and a sole member's p
   expect(await site.check(A)).toEqual(saying(0, /notice: peer port: .*lacks the usage/));
 });
 
-test('one authority for both ports admits a member only without admit-shared-authority: false', async () => {
+test('one authority for both ports admits a member only with admit-shared-authority', async () => {
   const site = await Site.open([A], [B]);
   await shareAuthority(site);
   await site.start(A);
@@ -75,7 +75,8 @@ test('one authority for both ports admits a member only without admit-shared-aut
   expect((await site.asRoot(A, 'member', 'list')).said).not.toContain(B);
   for (const host of [B, A]) await site.stop(host);
 
-  site.edit(A, 'admit-shared-authority: false', '');
+  const admits = 'admit-by-certificate: true';
+  site.edit(A, admits, `${admits}\nadmit-shared-authority: true`);
   const warning = /can\s+join\s.*--peer-cert-allowed-cn/s;
   expect(await site.check(A)).toEqual(saying(0, warning));
   await site.start(A);

@@ -5,6 +5,7 @@ import { expect, inject, onTestFinished, test } from 'vitest';
 import { scratch } from '../../src/backup/testing/rig.ts';
 import { findFreePorts } from '../../src/cli/cluster/index.ts';
 import { testMember } from '../../src/server/calls/testing/member.ts';
+import { startServer } from '../../src/server/index.ts';
 
 const SLOW_NAMES = new URL('slow-names.mjs', import.meta.url).href;
 
@@ -62,22 +63,29 @@ test('members that start one after the other log no warning', async () => {
   ).toEqual([]);
 });
 
-test("a root password that cannot apply is an error, until doctor's advice is followed", async () => {
+test('a root password that cannot apply stops the member, until its advice is followed', async () => {
   const dataDir = `${scratch()}/data`;
+  const withPassword = { dataDir, initialRootPasswordFile: `${dataDir}.password` };
+  writeFileSync(withPassword.initialRootPasswordFile, 'secret');
   const open = await testMember({ dataDir });
-  await open.json('auth/user/add', { name: 'app', password: 'secret' });
+  await open.json('auth/role/add', { name: 'shop' });
   await open.server.close();
-  writeFileSync(`${dataDir}.password`, 'secret');
-  const member = await testMember({ dataDir, initialRootPasswordFile: `${dataDir}.password` });
-  await expect.poll(() => member.errors.join()).toContain('access control is off');
+  const anyPort = ['http://127.0.0.1:0'];
+  const ports = { listenClientUrls: anyPort, listenPeerUrls: anyPort };
+  const refused = await startServer({ ...ports, ...withPassword });
+  expect(String(await refused.stopped)).toContain("'quorate auth enable'");
+
+  const byHand = await testMember({ dataDir });
+  await quorate('user', 'add', 'root:secret', `--endpoints=${byHand.url}`);
+  await quorate('auth', 'enable', `--endpoints=${byHand.url}`);
+  await byHand.server.close();
+  const member = await testMember(withPassword);
   const at = `--endpoints=${member.url}`;
+  expect((await quorate('auth', 'disable', '--user=root:secret', at)).code).toBe(0);
   expect(await quorate('doctor', at)).toMatchObject({
     code: 1,
     out: expect.stringContaining('auth enable'),
   });
-  await quorate('user', 'add', 'root:secret', at);
-  await quorate('auth', 'enable', at);
-  expect(await member.metric('quorate_auth_missing')).toBe(0);
 });
 
 test("a lost root password is reset through a member's directory", async () => {

@@ -77,8 +77,6 @@ peer-transport-security:
   trusted-ca-file: ${file('peerCa')}
 # A machine with a certificate of that authority may join, and needs no password.
 admit-by-certificate: true
-# That does not hold for an authority that also signs for clients.
-admit-shared-authority: false
 ${preference(cluster)}
 # For a start with an empty data directory: the first one, or one after a lost disk.
 ${beginning}

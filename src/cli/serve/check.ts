@@ -4,7 +4,6 @@ import { EXIT, type ExitCode, oneLine } from '../exit.ts';
 import type { Host } from '../host.ts';
 import { unitEnvironment } from '../repair/unit-environment.ts';
 import { gatherSettings } from './gather-settings.ts';
-import { idleSettings } from './idle-settings.ts';
 import { Instance } from './instance.ts';
 import type { ServeArguments } from './serve-arguments.ts';
 import { serverOptions } from './server-options.ts';
@@ -21,7 +20,7 @@ export async function checkSettings(command: ServeArguments, host: Host): Promis
   const { environment } = await unitEnvironment(command.texts, command.opts(), host);
   const resolved = await gatherSettings(command, { environment, signal: host.signal });
   const { settings } = resolved;
-  const warnings = [...resolved.warnings, ...idleSettings(settings)];
+  const warnings = [...resolved.warnings];
   const notices: string[] = [];
   const warn = (line: string, { file, subject, expires, mayWork }: LogFields = {}): void => {
     if (mayWork === true) notices.push(line);

@@ -109,8 +109,8 @@ describe('a configuration file gives a warning for', () => {
     ],
     ['\nwhatever: {a: b}', 'etcd.yml, line 2: whatever is not known and ignored'],
     [
-      'peer-transport-security:\n  trusted-ca-fil: x',
-      'etcd.yml, line 2: peer-transport-security.trusted-ca-fil is not known and ignored ' +
+      'peer-transport-security:\n  ca-file:',
+      'etcd.yml, line 2: peer-transport-security.ca-file is not known and ignored ' +
         '(did you mean trusted-ca-file?)',
     ],
     ['name: a\nname: b', 'etcd.yml, lines 1 and 2: name appears twice; the last one counts'],

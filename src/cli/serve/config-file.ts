@@ -16,6 +16,7 @@ import { CliError, EXIT, oneLine, reasonOf } from '../exit.ts';
 import { flagOf } from '../setting-names.ts';
 import { KEYS, SECTION } from './config-file-keys.ts';
 import { ETCD_FLAGS } from './etcd-flags.ts';
+import { asksProtection, meantProtection } from './protections.ts';
 
 /** Largest file that is read. */
 const FILE_BYTES_MAX = 1024 * 1024;
@@ -98,6 +99,16 @@ function syntaxProblem(path: string, text: string, message: string): string {
   return `${path}: ${oneLine(message.split('\n')[0] ?? '').replace(/:$/, '')}`;
 }
 
+/** A key of the file, with its sections, and its value. */
+interface Entry {
+  readonly node: Node | null;
+  readonly key: string;
+  readonly line: number;
+}
+
+/** Every key of these sections concerns a protection. */
+const TLS_SECTIONS = ['client-transport-security', 'peer-transport-security'];
+
 class Reading implements ConfigFile {
   readonly path: string;
   readonly values = new Map<string, FileValue>();
@@ -125,37 +136,43 @@ class Reading implements ConfigFile {
       const key = section === '' ? name : `${section}.${name}`;
       const meaning = keys.get(name.toLowerCase());
       const node = this.#resolve(pair.value as Node | null) ?? null;
-      if (meaning === undefined) {
-        const meant = suggest(name.toLowerCase(), keys.keys());
-        const hint = meant === null ? '' : ` (did you mean ${meant}?)`;
-        this.warnings.push(`${this.path}, line ${line}: ${key} is not known and ignored${hint}`);
-      } else if (meaning === SECTION) {
+      if (meaning === undefined) this.#readUnknown(section, name, { node, key, line });
+      else if (meaning === SECTION) {
         if (isMap(node)) this.readSection(key.toLowerCase(), node);
         else if (!isEmpty(node)) this.#refuse(line, `${key} holds settings of its own, one a line`);
       } else this.#readSetting(meaning, { node, key, line });
     }
   }
 
-  #readSetting(
-    setting: string,
-    { node, key, line }: { node: Node | null; key: string; line: number },
-  ): void {
+  #readUnknown(section: string, name: string, { node, key, line }: Entry): void {
+    const near = suggest(name.toLowerCase(), KEYS.get(section)?.keys() ?? []);
+    const protection = meantProtection(name) ?? protectionBelow(node);
+    const meant = section === '' ? (protection ?? near) : (near ?? protection);
+    const hint = meant === null || meant === name ? '' : ` (did you mean ${meant}?)`;
+    const isOfTls = TLS_SECTIONS.includes(section === '' ? (near ?? '') : section);
+    if ((protection !== null || isOfTls) && !isEmpty(node)) {
+      const advice = 'correct its name or its indentation, or remove it';
+      this.#refuse(line, `${key} is not known${hint}: ${advice}`);
+    } else this.warnings.push(`${this.path}, line ${line}: ${key} is not known and ignored${hint}`);
+  }
+
+  #readSetting(setting: string, { node, key, line }: Entry): void {
     const items = isSeq(node) ? node.items.map((item) => this.#resolve(item as Node)) : [node];
     const texts = items.filter((item) => !isEmpty(item ?? null));
     if (!texts.every((item): item is Scalar => isScalar(item))) {
       this.#refuse(line, `${key} is one value, or a list of values`);
       return;
     }
+    const text = texts.map(({ value }) => asFlag(setting, String(value))).join(',');
     const earlier = this.values.get(setting);
-    if (earlier?.key.toLowerCase() === key.toLowerCase()) {
+    if (earlier !== undefined && earlier.text !== text && asksProtection(setting, earlier.text)) {
+      this.#refuse(line, `${key} would undo line ${earlier.line}: keep only one of them`);
+    } else if (earlier?.key.toLowerCase() === key.toLowerCase()) {
       const at = `lines ${earlier.line} and ${line}`;
       this.warnings.push(`${this.path}, ${at}: ${key} appears twice; the last one counts`);
     } else if (earlier !== undefined && key.toLowerCase().startsWith('experimental-')) return;
     if (texts.length === 0) this.values.delete(setting);
-    else {
-      const text = texts.map(({ value }) => asFlag(setting, String(value))).join(',');
-      this.values.set(setting, { text, key, line });
-    }
+    else this.values.set(setting, { text, key, line });
   }
 
   #refuse(line: number, problem: string): void {
@@ -165,6 +182,15 @@ class Reading implements ConfigFile {
   #lineOf(node: Node): number {
     return this.#lines.linePos(node.range?.[0] ?? 0).line;
   }
+}
+
+/** A protecting setting among the keys below an unknown one; null if there is none. */
+function protectionBelow(node: unknown): string | null {
+  if (!isMap(node)) return null;
+  const found = node.items.map(
+    ({ key, value }) => meantProtection(String(key)) ?? protectionBelow(value),
+  );
+  return found.find((setting) => setting !== null) ?? null;
 }
 
 /** `key:`, `key: null`, `key: ""`: the default stays. */

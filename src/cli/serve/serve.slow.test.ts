@@ -156,13 +156,13 @@ describe('a member as a process', () => {
   });
 
   test('warns about a variable that looks mistyped, and about tuning of etcd', async () => {
-    const { lines } = await serve(['--max-snapshots', '5'], { QUORATE_DATADIR: 'x' });
+    const { lines } = await serve(['--max-snapshots', '5'], { QUORATE_LOGLEVEL: 'x' });
     const warnings = lines.filter((line) => line['level'] === 'warn').map((line) => line['msg']);
     expect(warnings).toContain(
       'settings of etcd without a meaning here are ignored: --max-snapshots',
     );
     expect(warnings).toContain(
-      'QUORATE_DATADIR is not known and ignored (did you mean QUORATE_DATA_DIR?)',
+      'QUORATE_LOGLEVEL is not known and ignored (did you mean QUORATE_LOG_LEVEL?)',
     );
   });
 });

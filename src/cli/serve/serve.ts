@@ -5,7 +5,6 @@ import { type CliError, EXIT, type ExitCode, reasonOf, usageError } from '../exi
 import type { Host } from '../host.ts';
 import { readVersion } from '../version.ts';
 import { gatherSettings } from './gather-settings.ts';
-import { idleSettings } from './idle-settings.ts';
 import { Instance } from './instance.ts';
 import type { ProcessLog } from './log.ts';
 import { reportRemoval, reportToParent, stopByParent } from './parent.ts';
@@ -58,7 +57,9 @@ async function serve(command: ServeArguments, host: Host): Promise<ExitCode> {
   const resolved = await gatherSettings(command, host);
   const { settings } = resolved;
   // Loaded here, so that the other commands start without it.
-  const { MemberRemovedError, launchServer } = await import('../../server/internal.ts');
+  const { ConfigError, MemberRemovedError, launchServer } = await import(
+    '../../server/internal.ts'
+  );
   const { processLog } = await import('./log.ts');
   const { logPlaces } = await import('./log-outputs.ts');
   const { endOfLifeWarning, guardProcess } = await import('../runtime.ts');
@@ -74,7 +75,7 @@ async function serve(command: ServeArguments, host: Host): Promise<ExitCode> {
   letHeapGrow();
   limitYoungGeneration();
   collectRegularly();
-  for (const warning of [...resolved.warnings, ...idleSettings(settings)]) log.warn(warning);
+  for (const warning of resolved.warnings) log.warn(warning);
   const endOfLife = endOfLifeWarning(process.version, Date.now());
   if (endOfLife !== null) log.warn(endOfLife);
 
@@ -121,6 +122,7 @@ async function serve(command: ServeArguments, host: Host): Promise<ExitCode> {
   else if (typeof reason === 'string') log.error(`shutdown failed: ${reasonOf(failure)}`);
   if (isRemoved) afterRemoval(instance);
   await log.flush(FLUSH_MS);
+  if (failure instanceof ConfigError) return EXIT.usage;
   return failure === null || isRemoved ? EXIT.ok : EXIT.failed;
 }
 

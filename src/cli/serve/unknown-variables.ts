@@ -1,5 +1,6 @@
 import { suggest } from '../../lib/index.ts';
 import { namesOf, SETTING_NAMES, variableOf } from '../setting-names.ts';
+import { meantProtection } from './protections.ts';
 
 /** Variables of the client commands, of what they start, and of etcd's program and images. */
 const OTHER_VARIABLES = [
@@ -27,12 +28,13 @@ const PREFIXES = (['QUORATE', 'ETCD'] as const).map((prefix) => {
 
 /**
  * One line for each variable that looks like a mistyped setting, and one for all others that begin
- * as ours do. Never with their values, which may be passwords.
+ * as ours do. Never with their values, which may be passwords. A mistyped protection is a problem.
  */
 export function unknownVariables(
   environment: Readonly<Record<string, string | undefined>>,
-): string[] {
+): Record<'warnings' | 'problems', string[]> {
   const warnings: string[] = [];
+  const problems: string[] = [];
   const others: string[] = [];
   for (const [variable, value = ''] of Object.entries(environment)) {
     const ours = PREFIXES.find(({ prefix }) => variable.startsWith(`${prefix}_`));
@@ -40,6 +42,12 @@ export function unknownVariables(
     if (isServiceLink(variable, value)) continue;
     // Compare without the prefix, which would lengthen the word and allow looser guesses.
     const { length } = ours.prefix;
+    const protection = meantProtection(variable.slice(length + 1));
+    if (protection !== null) {
+      const meant = variableOf(protection, ours.prefix);
+      problems.push(`${variable} is not known (did you mean ${meant}?): correct it, or unset it`);
+      continue;
+    }
     const words = ours.settings.map((name) => name.slice(length));
     const meant = suggest(variable.slice(length), words);
     if (meant === null) others.push(variable);
@@ -47,7 +55,7 @@ export function unknownVariables(
       warnings.push(`${variable} is not known and ignored (did you mean ${ours.prefix}${meant}?)`);
   }
   if (others.length > 0) warnings.push(`variables that are not settings: ${others.join(', ')}`);
-  return warnings;
+  return { warnings, problems };
 }
 
 /** Kubernetes tells every container in this way where a service is, such as one named `etcd`. */

@@ -22,6 +22,8 @@ import { FirstRoot, readRootHash } from './first-root.ts';
 const HASH = `$2b$10$${'a'.repeat(53)}`;
 const OTHER = `$2b$10$${'b'.repeat(53)}`;
 
+const fail = (error: Error): never => expect.unreachable(error.message);
+
 let member: Member;
 let roots: FirstRoot[];
 
@@ -43,7 +45,14 @@ afterEach(async () => {
 /** Acts as a member that was started with the setting, and waits until it has finished. */
 async function begin(passwordHash = HASH): Promise<void> {
   const { requests, state } = member;
-  const root = new FirstRoot({ clock: systemClock, log: silentLog, requests, state, passwordHash });
+  const root = new FirstRoot({
+    clock: systemClock,
+    log: silentLog,
+    requests,
+    state,
+    passwordHash,
+    fail,
+  });
   roots.push(root);
   await expect.poll(() => root.isSettled).toBe(true);
 }
@@ -66,7 +75,7 @@ slow('a new cluster gets a user root with that password, and clients have to log
 
 slow('a member without a leader is not settled', async () => {
   const leaderless = { hasLeader: false, service: member.requests.service };
-  const parts = { clock: systemClock, log: silentLog, passwordHash: HASH };
+  const parts = { clock: systemClock, log: silentLog, passwordHash: HASH, fail };
   const waiting = new FirstRoot({ ...parts, requests: leaderless, state: member.state });
   roots.push(waiting);
   expect(waiting.isSettled).toBe(false);
@@ -80,7 +89,9 @@ slow('a member that is still fetching the data advises nobody to empty a directo
   const read: KvService['read'] = (_query, reply) => void reply(behind);
   const requests = { hasLeader: true, service: { ...member.requests.service, read } };
   const log = { ...silentLog, warn };
-  roots.push(new FirstRoot({ clock, log, passwordHash: HASH, requests, state: member.state }));
+  roots.push(
+    new FirstRoot({ clock, log, passwordHash: HASH, requests, state: member.state, fail }),
+  );
   clock.advance(120_000);
   expect(warn).not.toHaveBeenCalled();
 });
@@ -97,9 +108,13 @@ slow('a start that was interrupted after any step is finished by the next one', 
   expect(member.state.rows()?.user('root')).toMatchObject({ passwordHash: HASH, roles: ['root'] });
 });
 
-test('users that were made by hand are left alone', async () => {
+test('beside users that were made by hand, the member stops, and changes nothing', async () => {
   await change({ type: 'userAdd', name: 'alice', passwordHash: OTHER, noPassword: false });
-  await begin();
+  const { requests, state } = member;
+  const parts = { clock: systemClock, log: silentLog, requests, state, passwordHash: HASH };
+  const error = await new Promise((fail) => roots.push(new FirstRoot({ ...parts, fail })));
+  expect(String(error)).toContain('start without --initial-root-password-file');
+  expect(roots[0]?.isSettled).toBe(false);
   expect(member.state.rows()?.auth().enabled).toBe(false);
   expect(member.state.rows()?.userNames()).toEqual(['alice']);
 });

@@ -39,6 +39,8 @@ export interface FirstRootParts {
   /** Any member will do, because it forwards commands to the leader. */
   readonly requests: Pick<MemberRequests, 'hasLeader' | 'service'>;
   readonly state: Pick<LocalState, 'rows'>;
+  /** Stops the member, which has served no client. */
+  readonly fail: (error: ConfigError) => void;
 }
 
 const ROOT_USER = 'root';
@@ -49,9 +51,13 @@ const REPORT_EVERY_MS = 60_000;
 
 /** Switching logins on would lock out the running clients of a cluster that is managed by hand. */
 const STAYS_OPEN =
-  "access control is off, and everybody may read and write: root's initial password applies only " +
-  "to a cluster that never had users or roles. Run 'quorate user add root' and " +
-  "'quorate auth enable'";
+  "root's initial password has no effect, because this cluster has had users or roles, and " +
+  'everybody could read and write: start without --initial-root-password-file and ' +
+  "--initial-root-hash-file, then run 'quorate user add root' and 'quorate auth enable'";
+
+const WAS_DISABLED =
+  "access control is off since 'quorate auth disable', and everybody may read and write: " +
+  "run 'quorate auth enable'";
 
 /** Why a member refuses clients while `isSettled` is false. */
 export const UNSETTLED = 'the first user is created when all first members have started';
@@ -94,7 +100,7 @@ export class FirstRoot {
     this.#look();
   }
 
-  /** The cluster has users, or had some: they are managed by hand from now on. */
+  /** Logins are on, or root has switched them off. Users are managed by hand from now on. */
   get isSettled(): boolean {
     return this.#isSettled;
   }
@@ -117,8 +123,11 @@ export class FirstRoot {
       if (!isUpToDate || view === null) return this.#lookLater();
       const step = nextStep(view, this.#parts.passwordHash);
       if (step !== null) return this.#take(step);
+      const { enabled, since } = view.auth();
+      // Only `auth disable` raises `since`. That was root's own decision, so the member serves.
+      if (!enabled && since === 1) return this.#parts.fail(new ConfigError(STAYS_OPEN));
       this.#isSettled = true;
-      if (!view.auth().enabled) this.#parts.log.error(STAYS_OPEN);
+      if (!enabled) this.#parts.log.error(WAS_DISABLED);
     });
   }
 

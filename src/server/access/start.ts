@@ -21,6 +21,8 @@ export interface AccessParts {
   readonly closers: Closers;
   /** bcrypt hash for the first user of a new cluster; null: it begins without users. */
   readonly rootHash: string | null;
+  /** Stops the member. */
+  readonly fail: (error: Error) => void;
 }
 
 export interface Access {
@@ -32,10 +34,12 @@ export interface Access {
 
 /** Starts the background tasks of access control. */
 export function startAccess(parts: AccessParts): Access {
-  const { config, secured, io, closers, rootHash } = parts;
+  const { config, secured, io, closers, rootHash, fail } = parts;
   const { requests, state } = parts.member;
   const firstRoot =
-    rootHash === null ? null : new FirstRoot({ ...io, requests, state, passwordHash: rootHash });
+    rootHash === null
+      ? null
+      : new FirstRoot({ ...io, requests, state, passwordHash: rootHash, fail });
   closers.add(async () => firstRoot?.close());
   const tls = secured.client?.tls;
   const endReport = reportExposure({

@@ -1,5 +1,5 @@
 import { systemDisk } from '../../io/index.ts';
-import { boundErrors, givenRows } from '../settings/derived.ts';
+import { boundErrors, givenRows, needErrors } from '../settings/derived.ts';
 import { ConfigError, type ServerOptions } from '../settings/options.ts';
 import { parseUrl } from '../settings/url.ts';
 import { readConfig } from './config.ts';
@@ -11,7 +11,11 @@ import { resolveAccess } from './token-settings.ts';
  * directory, which decides which options apply, and changes nothing.
  */
 export async function checkOptions(options: ServerOptions): Promise<readonly ConfigError[]> {
-  const errors = [...boundErrors(options), ...errorsOf(() => resolveAccess(options))];
+  const errors = [
+    ...boundErrors(options),
+    ...needErrors(options),
+    ...errorsOf(() => resolveAccess(options)),
+  ];
   try {
     // A wrong key for tokens is listed already, and must not hide other errors.
     resolveTls(options, await readConfig({ ...options, authToken: 'simple' }, systemDisk));

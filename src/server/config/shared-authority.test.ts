@@ -42,7 +42,7 @@ test.each<[string, Authority[], Authority[], Authority, string[], 'quiet' | 'war
       clientTls: portOf(clients),
       peerTls: { ...portOf(peers), allowedCommonNames },
       admitByCertificate: true,
-      ...(isStrict && { admitSharedAuthority: false }),
+      ...(!isStrict && { admitSharedAuthority: true }),
     };
     const [io, closers] = [{ clock: systemClock, log: silentLog } as Io, new Closers()];
     const tls = resolveTls(options, resolveConfig(options));

@@ -291,7 +291,7 @@ function resolvePeer(
     isAlone: config.peers.length === 0 && options.join === undefined && !options.admitByCertificate,
     hasDialUrls: Object.keys(options.peerDial ?? {}).length > 0,
     ...(options.admitByCertificate === true && {
-      admits: options.admitSharedAuthority === false ? 'unshared' : 'all',
+      admits: options.admitSharedAuthority === true ? 'all' : 'unshared',
     }),
   };
 }

@@ -47,10 +47,10 @@ test('by default, a peer certificate admits no new member', async () => {
 });
 
 slow('with admitByCertificate, it does', async () => {
-  expect(await join({ admitByCertificate: true })).toBeGreaterThan(0n);
+  expect(await join({ admitByCertificate: true, admitSharedAuthority: true })).toBeGreaterThan(0n);
 });
 
-test("with admitSharedAuthority off, the clients' authority admits nobody", async () => {
-  const joining = join({ admitByCertificate: true, admitSharedAuthority: false });
+test("without admitSharedAuthority, the clients' authority admits nobody", async () => {
+  const joining = join({ admitByCertificate: true });
   await expect(joining).rejects.toThrow('its peer certificate admits no');
 });

@@ -1,5 +1,5 @@
 import { API_LIMITS, possibleLimits, type RequestLimits } from '../../api/index.ts';
-import type { Section, Setting } from './kinds.ts';
+import { isDefault, type Section, type Setting } from './kinds.ts';
 import { ConfigError, type ServerOptions } from './options.ts';
 import { type Flag, SETTINGS, type SettingValues } from './table.ts';
 
@@ -76,6 +76,16 @@ export function boundErrors(options: ServerOptions): ConfigError[] {
     );
   }
   return lines.map((line) => new ConfigError(line));
+}
+
+/** One error for each setting that would have no effect, because it needs another one. */
+export function needErrors(options: ServerOptions): ConfigError[] {
+  const given = givenRows(options).filter((row) => !isDefault(row, row.value));
+  return given.flatMap(({ flag, needs }) => {
+    if (needs === undefined || given.some((row) => needs.includes(row.flag))) return [];
+    const needed = needs.map((name) => `--${name}`).join(' or ');
+    return new ConfigError(`--${flag}: has no effect without ${needed}: add that, or leave it out`);
+  });
 }
 
 /** The limits of this member's commands. */

@@ -32,6 +32,14 @@ export interface Row<T> extends Partial<Kind<T>> {
   readonly defaultWords?: string;
   /** Checked for flags and options alike. */
   readonly bounds?: Bounds;
+  /**
+   * Marks a setting that must work, or else the start is refused. Without an `access` setting,
+   * others could read or write, or do so unrecorded. Without a `data` setting, the member could use
+   * another directory or cluster, or lose a way back.
+   */
+  readonly protects?: 'access' | 'data';
+  /** Flags of which one must be given too, because this setting has no effect without them. */
+  readonly needs?: readonly string[];
   /** The warning for a flag's value that is accepted but only partly effective. */
   note?(value: T): string | null;
   /** Another name that etcd has for the flag. */
@@ -104,6 +112,12 @@ export const tlsVersion = kind('VERSION', parse.oneOf('TLS1.2', 'TLS1.3'));
 function durationText(ms: number): string {
   if (ms % 3_600_000 === 0) return `${ms / 3_600_000}h`;
   return ms % 60_000 === 0 ? `${ms / 60_000}m` : `${ms / 1_000}s`;
+}
+
+/** Whether a value is the one that an unset setting has. */
+export function isDefault(setting: Setting<unknown>, value: unknown): boolean {
+  const unset = setting.default ?? (setting.shape === 'boolean' ? false : '');
+  return value === undefined || String(value) === String(unset);
 }
 
 /** The default as a flag would have it; empty if there is none. */

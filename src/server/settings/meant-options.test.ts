@@ -1,22 +1,18 @@
-import { expect, test, vi } from 'vitest';
+import { expect, test } from 'vitest';
 import { startServer } from '../server.ts';
 import { meantOptions } from './meant-options.ts';
 import type { ServerOptions } from './options.ts';
 
-test('startServer names unknown options in a warning, and starts', async () => {
-  const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
-  const any = ['http://127.0.0.1:0'];
-  const options: ServerOptions = {
-    dataDir: { memory: true },
-    listenClientUrls: any,
-    listenPeerUrls: any,
-  };
-  const server = await startServer({ ...options, electionTimeout: 700 } as ServerOptions);
-  await server.close();
-  const said =
-    'unknown option "electionTimeout" (did you mean "electionTimeoutMs"?); it is ignored';
-  expect(warn.mock.calls.map(([text]) => text)).toEqual([`startServer: ${said}`]);
-  warn.mockRestore();
+test('startServer refuses an unknown option', async () => {
+  await expect(startServer({ electionTimeout: 700 } as ServerOptions)).rejects.toThrow(
+    'startServer: unknown option "electionTimeout" (did you mean "electionTimeoutMs"?)',
+  );
+});
+
+test('a truthy value switches a check on, and null stands for an absent option', () => {
+  expect(meantOptions({ clientTls: { clientCertAuth: 1, trustedCaFile: null } } as never)).toEqual({
+    clientTls: { clientCertAuth: true },
+  });
 });
 
 test('text from the environment is taken as meant', () => {
@@ -37,6 +33,7 @@ test.each([
   [{ members: {} }, 'unknown option "members" (did you mean "initialCluster"?)'],
   [{ initalCluster: [] }, 'unknown option "initalCluster"'],
   [{ clientTls: { ca: 'ca.pem' } }, 'unknown option "ca"'],
+  [{ authToken: { signMethod: 'HS256', ttl: 5 } }, 'unknown option "ttl"'],
   [{ clientTls: true }, 'clientTls: expected an object'],
   [{ initialCluster: 'a=http://127.0.0.1:1' }, 'initialCluster: expected [{ name, peerUrls'],
   [{ dataDir: { path: 'data' } }, 'dataDir: expected a path'],

@@ -3,16 +3,17 @@ import {
   BOOLEAN,
   booleanIn,
   numberIn,
+  type OptionNames,
   oneOf,
   problemOf,
   type Rule,
   type Rules,
   STRING,
-  screenOptions,
+  unknownOptions,
 } from '../../io/index.ts';
 import { OPTION_ROWS } from './derived.ts';
 import type { Section, Setting } from './kinds.ts';
-import { ConfigError, FOUNDING_RULES, type ServerOptions } from './options.ts';
+import { ConfigError, FOUNDING_RULES, type JwtOptions, type ServerOptions } from './options.ts';
 import { OPTIONS_WITHOUT_ROW } from './table.ts';
 
 const MEANINGS = new Map([
@@ -21,18 +22,13 @@ const MEANINGS = new Map([
   ['tls', 'clientTls'],
 ]);
 
-/** Without these, a member would form a cluster of its own, store elsewhere, or be unprotected. */
-const RISKY_IN_SERVER = new RegExp(
-  '^(members|peers|nodes|cluster|initial cluster|join|founding|auth|data ?dir\\w*)$|' +
-    '\\b(tls|ssl|cert|quota|root|whitelist)\\b',
-);
-const RISKY_IN_TLS = /\b(ca|crl|allowed|request cert|reject|ciphers?|version)\b/;
-const RISKY_IN_SECTION: Readonly<Record<Section, RegExp>> = {
-  clientTls: new RegExp(`${RISKY_IN_TLS.source}|\\bauth\\b`),
-  peerTls: RISKY_IN_TLS,
-  tlsProtocol: RISKY_IN_TLS,
+const SECTIONS: readonly Section[] = ['clientTls', 'peerTls', 'tlsProtocol'];
+const JWT_NAMES: OptionNames<JwtOptions> = {
+  signMethod: true,
+  privateKeyFile: true,
+  publicKeyFile: true,
+  ttlMs: true,
 };
-const SECTIONS = Object.keys(RISKY_IN_SECTION) as Section[];
 
 /** A section that is text may be a key, and a list of members may hold a login. */
 const OPTIONS: Rule = {
@@ -65,9 +61,8 @@ const NUMBER: Rule = {
 const FLAG: Rule = { ...BOOLEAN, accepts: (value) => typeof value !== 'string' };
 
 /**
- * The options as they were meant. Harmless unknown options only cause a warning, so programs that
- * pass one keep running.
- * @throws ConfigError for a value of the wrong shape, or a risky unknown option.
+ * The options as they were meant.
+ * @throws ConfigError for a value of the wrong shape, or an unknown option.
  */
 export function meantOptions(given: ServerOptions): ServerOptions {
   const options = shaped(given, null);
@@ -75,6 +70,7 @@ export function meantOptions(given: ServerOptions): ServerOptions {
     const value: unknown = Reflect.get(options, name);
     if (value != null) checked(`startServer: ${name}`, value, rule);
   }
+  refuseUnknown('startServer, authToken', options.authToken, JWT_NAMES);
   const { log } = options;
   const sections = SECTIONS.flatMap((name) =>
     options[name] ? [[name, shaped(options[name], name)]] : [],
@@ -98,15 +94,17 @@ function shaped<T extends object>(given: T, section: Section | null): T {
   const what = section === null ? 'startServer' : `startServer, ${section}`;
   checked(what, given, OPTIONS);
   const shapes = shapesIn(section);
-  const risky = section === null ? RISKY_IN_SERVER : RISKY_IN_SECTION[section];
-  const refusal = screenOptions(what, given, shapes, { meanings: MEANINGS, risky });
-  if (refusal !== null) throw new ConfigError(refusal);
+  refuseUnknown(what, given, shapes);
   const entries = Object.entries(shapes).flatMap(([name, shape]) => {
     const value: unknown = Reflect.get(given, name);
-    if (value === undefined || (value === null && name === 'signal')) return [];
-    return [[name, value === null ? value : inShape(`${what}: ${name}`, value, shape)]];
+    return value == null ? [] : [[name, inShape(`${what}: ${name}`, value, shape)]];
   });
   return Object.fromEntries(entries);
+}
+
+function refuseUnknown(what: string, given: unknown, known: object): void {
+  const [unknown] = unknownOptions(given, known, MEANINGS);
+  if (unknown !== undefined) throw new ConfigError(`${what}: ${unknown}`);
 }
 
 function inShape(what: string, value: unknown, shape: Shape): unknown {
@@ -116,7 +114,7 @@ function inShape(what: string, value: unknown, shape: Shape): unknown {
     case 'number':
       return checked(what, numberIn(value), NUMBER);
     case 'boolean':
-      return checked(what, booleanIn(value), FLAG);
+      return Boolean(checked(what, booleanIn(value), FLAG));
     case undefined:
       return value;
   }

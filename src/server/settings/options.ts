@@ -55,6 +55,8 @@ export interface PeerTlsOptions {
   readonly clientKeyFile?: string;
   /** The authority that signs members' certificates [--peer-trusted-ca-file]. */
   readonly trustedCaFile?: string;
+  /** Refuses a start without `trustedCaFile`, which makes the check [--peer-client-cert-auth]. */
+  readonly clientCertAuth?: boolean;
   /** Revoked certificates [--peer-crl-file]. */
   readonly crlFile?: string;
   /** A member's certificate must have one of these common names [--peer-cert-allowed-cn, all]. */
@@ -147,8 +149,8 @@ export interface ServerOptions {
    */
   readonly admitByCertificate?: boolean;
   /**
-   * With false, `admitByCertificate` ignores an authority that the client port has too, unless
-   * `peerTls` lists the allowed names [--admit-shared-authority, true].
+   * Without this, `admitByCertificate` ignores an authority that the client port has too, unless
+   * `peerTls` lists the allowed names [--admit-shared-authority, false].
    */
   readonly admitSharedAuthority?: boolean;
   /** Name or id of the member that leaves when this one has caught up [--replace, none]. */

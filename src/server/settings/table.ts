@@ -21,10 +21,12 @@ export const SETTINGS = {
     default: 'default',
   }),
   'data-dir': kind.directory('dataDir', {
+    protects: 'data',
     help: "the directory for this member's log and state",
     defaultWords: 'NAME.quorate',
   }),
   'config-file': kind.file(null, {
+    protects: 'data',
     help: "settings in etcd's YAML; etcd's flags and variables are then ignored",
   }),
 
@@ -55,11 +57,13 @@ export const SETTINGS = {
     default: [],
   }),
   'host-whitelist': kind.list('hostWhitelist', {
+    protects: 'access',
     help: 'host names for which plain HTTP/1.1 is answered',
     default: ['*'],
     defaultWords: 'all',
   }),
   dashboard: kind.boolean('dashboard', {
+    protects: 'access',
     help: 'serve the dashboard at / of the client ports',
     default: true,
   }),
@@ -82,14 +86,17 @@ export const SETTINGS = {
 
   // ── members ─────────────────────────────────────────────────────────────────────────────────
   'initial-cluster': kind.members('initialCluster', {
+    protects: 'data',
     help: 'all members at the first start, the same text for each',
     defaultWords: 'this member alone',
   }),
   'initial-cluster-state': kind.clusterState('initialClusterState', {
+    protects: 'data',
     help: 'new, or existing for a member that was added to a running cluster',
     default: 'new',
   }),
   founding: kind.foundingRule('founding', {
+    protects: 'data',
     help: 'how many first members must be empty to begin a cluster: all, majority, or never',
     default: 'majority',
   }),
@@ -99,12 +106,15 @@ export const SETTINGS = {
     default: 'quorate-cluster',
   }),
   'initial-root-hash-file': kind.file('initialRootHashFile', {
+    protects: 'access',
     help: 'a new cluster has a user root whose password has this bcrypt hash (see quorate init)',
   }),
   'initial-root-password-file': kind.file('initialRootPasswordFile', {
+    protects: 'access',
     help: 'a new cluster has a user root whose password is in this file',
   }),
   join: kind.list('join', {
+    protects: 'data',
     argument: 'URLS',
     help: 'adds this member to the running cluster that serves clients there',
   }),
@@ -118,7 +128,7 @@ export const SETTINGS = {
   }),
   'admit-shared-authority': kind.boolean('admitSharedAuthority', {
     help: 'with --admit-by-certificate: also if the client port has the same authority',
-    default: true,
+    default: false,
   }),
   instance: kind.text(null, {
     argument: 'ID',
@@ -235,6 +245,7 @@ export const SETTINGS = {
     bounds: UP_TO_A_DAY,
   }),
   'hold-feature-level': kind.boolean('holdFeatureLevel', {
+    protects: 'data',
     help: 'keep the feature level after an upgrade, so that a rollback stays possible',
     default: false,
   }),
@@ -276,20 +287,28 @@ export const SETTINGS = {
     note: slowLogins,
   }),
   'audit-log': kind.file('auditLog', {
+    protects: 'access',
     help: 'log audited calls as JSON lines to a file, stderr, stdout or -',
     defaultWords: 'none',
   }),
   'audit-log-level': kind.auditLevel('auditLogLevel', {
+    protects: 'access',
+    needs: ['audit-log'],
     help: 'what to audit: admin (logins, refusals, administration), write (also writes) or all',
     default: 'admin',
   }),
 
   // ── TLS ─────────────────────────────────────────────────────────────────────────────────────
   'cert-file': kind.file('clientTls.certFile', {
+    protects: 'access',
     help: "this member's certificate for clients, PEM; for https client URLs",
   }),
-  'key-file': kind.file('clientTls.keyFile', { help: 'the key of --cert-file' }),
+  'key-file': kind.file('clientTls.keyFile', {
+    protects: 'access',
+    help: 'the key of --cert-file',
+  }),
   'auto-tls': kind.boolean('clientTls.auto', {
+    protects: 'access',
     help: 'make a self-signed certificate and keep it in the data directory',
   }),
   'self-signed-cert-validity': kind.count('clientTls.autoValidityDays', {
@@ -300,9 +319,11 @@ export const SETTINGS = {
     default: 365,
   }),
   'trusted-ca-file': kind.file('clientTls.trustedCaFile', {
+    protects: 'access',
     help: 'clients must show a certificate that this CA has signed',
   }),
   'client-cert-auth': kind.boolean('clientTls.clientCertAuth', {
+    protects: 'access',
     help: 'clients must show a certificate; needs --trusted-ca-file',
   }),
   'client-cert-optional': kind.boolean('clientTls.certOptional', {
@@ -310,20 +331,29 @@ export const SETTINGS = {
     default: false,
   }),
   'client-crl-file': kind.file('clientTls.crlFile', {
+    protects: 'access',
     help: "revocation list for clients' certificates",
   }),
   'client-cert-allowed-hostname': kind.list('clientTls.allowedHostnames', {
+    protects: 'access',
+    needs: ['trusted-ca-file'],
     help: "a client's certificate must have one of these names",
     defaultWords: 'any',
   }),
   'peer-cert-file': kind.file('peerTls.certFile', {
+    protects: 'access',
     help: "this member's certificate for members, PEM; for https peer URLs",
   }),
-  'peer-key-file': kind.file('peerTls.keyFile', { help: 'the key of --peer-cert-file' }),
+  'peer-key-file': kind.file('peerTls.keyFile', {
+    protects: 'access',
+    help: 'the key of --peer-cert-file',
+  }),
   'peer-trusted-ca-file': kind.file('peerTls.trustedCaFile', {
+    protects: 'access',
     help: "the CA that signs members' certificates; required for https peer URLs",
   }),
   'peer-auto-tls': kind.boolean('peerTls.auto', {
+    protects: 'access',
     help: 'encrypt with a self-signed certificate, without authenticating members',
   }),
   'peer-client-cert-file': kind.file('peerTls.clientCertFile', {
@@ -333,17 +363,24 @@ export const SETTINGS = {
   'peer-client-key-file': kind.file('peerTls.clientKeyFile', {
     help: 'the private key of --peer-client-cert-file',
   }),
-  'peer-client-cert-auth': kind.boolean(null, {
-    help: 'has no effect: members with https URLs always check each other',
+  'peer-client-cert-auth': kind.boolean('peerTls.clientCertAuth', {
+    protects: 'access',
+    needs: ['peer-trusted-ca-file'],
+    help: 'members must show a certificate, as they always do with --peer-trusted-ca-file',
   }),
   'peer-crl-file': kind.file('peerTls.crlFile', {
+    protects: 'access',
     help: "revocation list for members' certificates",
   }),
   'peer-cert-allowed-cn': kind.list('peerTls.allowedCommonNames', {
+    protects: 'access',
+    needs: ['peer-trusted-ca-file'],
     help: "a member's certificate must have one of these common names",
     defaultWords: 'any',
   }),
   'peer-cert-allowed-hostname': kind.list('peerTls.allowedHostnames', {
+    protects: 'access',
+    needs: ['peer-trusted-ca-file'],
     help: "a member's certificate must have one of these alternative names",
   }),
   'peer-skip-client-san-verification': kind.boolean('peerTls.skipHostProof', {
@@ -351,11 +388,15 @@ export const SETTINGS = {
     help: 'callers need not have a certificate for the host of their peer URL',
     default: false,
   }),
+  // etcd's sample file lists suites beside http URLs, so this setting `needs` nothing.
   'cipher-suites': kind.list('tlsProtocol.cipherSuites', {
+    protects: 'access',
     help: 'suites of TLS 1.2, IANA names',
     defaultWords: 'all with AEAD and forward secrecy',
   }),
   'tls-min-version': kind.tlsVersion('tlsProtocol.minVersion', {
+    protects: 'access',
+    needs: ['cert-file', 'auto-tls', 'peer-cert-file', 'peer-auto-tls'],
     help: 'the oldest TLS version to accept: TLS1.2 or TLS1.3',
     default: 'TLS1.2',
   }),

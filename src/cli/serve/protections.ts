@@ -1,0 +1,43 @@
+import { misspelled, suggest } from '../../lib/index.ts';
+import { isDefault } from '../../server/settings/index.ts';
+import { flagOf, namesOf, SETTING_NAMES } from '../setting-names.ts';
+
+/*
+ * A setting that the table marks with `protects` works, or the start is refused. These functions
+ * find the ways in which variables and files could drop such a setting.
+ */
+
+const PROTECTING = SETTING_NAMES.filter((name) => flagOf(name)?.protects !== undefined);
+const BY_PLAIN_NAME = new Map(
+  SETTING_NAMES.flatMap((setting) => namesOf(setting).map((name) => [plainOf(name), setting])),
+);
+
+/**
+ * The protecting setting that an unknown name probably stands for; else null. The name may be
+ * misspelt, or may lack some words, as `root-password` and `ca-file` do. A single word does not
+ * count, because other programs have variables such as ETCD_HOST.
+ */
+export function meantProtection(unknown: string): string | null {
+  const closest = BY_PLAIN_NAME.get(misspelled(plainOf(unknown), BY_PLAIN_NAME.keys()) ?? '');
+  if (closest !== undefined) return PROTECTING.includes(closest) ? closest : null;
+  const words = unknown.toLowerCase().split(/[-_]/);
+  if (words.length < 2) return null;
+  const longer = PROTECTING.filter((name) => words.every((word) => name.split('-').includes(word)));
+  return suggest(unknown, longer) ?? longer[0] ?? null;
+}
+
+/** Whether this text for a setting asks for a protection of access. */
+export function asksProtection(setting: string, text: string): boolean {
+  const flag = flagOf(setting);
+  if (flag?.protects !== 'access' || text === '') return false;
+  try {
+    return !isDefault(flag, flag.parse(text, {}));
+  } catch {
+    // A text such as `yes` is invalid, but it is no request for the default.
+    return true;
+  }
+}
+
+function plainOf(name: string): string {
+  return name.replaceAll(/[-_]/g, '').toLowerCase();
+}
