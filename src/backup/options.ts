@@ -7,12 +7,12 @@ import {
   type Log,
   type OptionNames,
   optionsProblemOf,
+  pathProblemOf,
   problemOf,
   type Rule,
   type Rules,
   SIGNAL,
   unknownOptions,
-  warnOfTilde,
 } from '../io/index.ts';
 import { BackupError } from './error.ts';
 
@@ -143,7 +143,10 @@ export const RESTORE_RULES: Rules<RestoreOptions> = {
 /** Also refuses unknown options: a misspelled one could leave a backup unencrypted. */
 export function checkOptions(given: ArchiveOptions, rules: Readonly<Record<string, Rule>>): void {
   const problem =
-    optionsProblemOf(given, rules) ?? problemOf('archive', given.archive, ARCHIVE_RULES.archive);
+    optionsProblemOf(given, rules) ??
+    problemOf('archive', given.archive, ARCHIVE_RULES.archive) ??
+    pathProblemOf('archive', given.archive) ??
+    pathProblemOf('workDir', Reflect.get(given, 'workDir')) ??
+    pathProblemOf('s3.caFile', given.s3?.caFile);
   if (problem !== null) throw new BackupError('INVALID_ARGUMENT', problem);
-  warnOfTilde('archive', given.archive);
 }

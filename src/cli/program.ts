@@ -1,8 +1,9 @@
 import { Command, CommanderError, Help } from 'commander';
 import { KvError } from '../api/index.ts';
+import { pathProblemOf } from '../io/index.ts';
 import { snapshotFirst } from './admin/snapshot-spelling.ts';
 import { COMMANDS, groupedHelp } from './commands.ts';
-import { CliError, EXIT, type ExitCode, oneLine, reasonOf } from './exit.ts';
+import { CliError, EXIT, type ExitCode, oneLine, reasonOf, usageError } from './exit.ts';
 import { commandHelp } from './help.ts';
 import { noSubcommand, unknownCommand, unknownFlag } from './hints.ts';
 import type { Host } from './host.ts';
@@ -32,7 +33,10 @@ export async function run(argv: readonly string[], host: Host): Promise<ExitCode
     .configureHelp(groupedHelp(new Help()))
     .helpCommand('help [command]', 'show the help of a command')
     .addHelpText('after', EXIT_CODES)
-    .hook('preAction', async (_program, action) => await addLogin(action, host));
+    .hook('preAction', async (_program, action) => {
+      refuseWrongPaths(action);
+      await addLogin(action, host);
+    });
   const needsAll = !COMMANDS.has(argv[0] ?? '') || argv[0] === 'completion';
   const finish = (exitCode: ExitCode): void => {
     code = exitCode;
@@ -51,6 +55,32 @@ export async function run(argv: readonly string[], host: Host): Promise<ExitCode
   } catch (error) {
     return report(error, program, host);
   }
+}
+
+/** The placeholders of the flags and arguments that take a path. */
+const PATH_PLACEHOLDER = /<(file|dir|path|archive|history)>/i;
+
+/** `serve` checks its own settings, and reports all mistakes together. */
+function refuseWrongPaths(command: Command): void {
+  if (command.name() === 'serve') return;
+  const given = [
+    ...command.options.map((option) => ({
+      what: `--${option.name()}`,
+      usage: option.flags,
+      value: command.getOptionValue(option.attributeName()),
+    })),
+    ...command.registeredArguments.map((argument, at) => ({
+      what: argument.name(),
+      usage: `<${argument.name()}>`,
+      value: command.processedArgs[at],
+    })),
+  ];
+  const [problem] = given
+    .filter(({ usage }) => PATH_PLACEHOLDER.test(usage))
+    .flatMap(({ what, value }) =>
+      [value].flat().flatMap((path) => pathProblemOf(what, path) ?? []),
+    );
+  if (problem !== undefined) throw usageError(problem);
 }
 
 /** Commander neither prints nor exits. Unknown words get our hints. */

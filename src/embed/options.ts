@@ -16,6 +16,7 @@ import {
   OBJECT,
   oneOf,
   optionsProblemOf,
+  pathProblemOf,
   problemOf,
   type Rule,
   type Rules,
@@ -29,9 +30,7 @@ import {
   systemDisk,
   systemNetwork,
   systemRandom,
-  tildeProblemOf,
   unknownOptions,
-  warnOfTilde,
 } from '../io/index.ts';
 import type { ReplicaTiming } from '../replica/index.ts';
 import {
@@ -240,7 +239,6 @@ export function checkedOptions<M extends Machine>(
   } catch (cause) {
     throw refusal(`machine.save failed: ${reasonOf(cause)}`, { cause });
   }
-  warnOfTilde('dataDir', options.dataDir);
   return options;
 }
 
@@ -256,7 +254,9 @@ function meantOptions<M extends Machine>(given: StartReplicaOptions<M>): StartRe
 
 function dataDirProblem(dataDir: StartReplicaOptions['dataDir']): string | null {
   const [unknown = null] = unknownOptions(dataDir, { memory: true });
-  return problemOf('dataDir', dataDir, RULES.dataDir) ?? unknown;
+  return (
+    problemOf('dataDir', dataDir, RULES.dataDir) ?? pathProblemOf('dataDir', dataDir) ?? unknown
+  );
 }
 
 function joinProblem({ join, replace }: StartReplicaOptions): string | null {
@@ -272,7 +272,7 @@ function tlsProblem(tls: ReplicaTls | undefined): string | null {
   if (tls === undefined) return null;
   const wrongPaths = Object.entries(TLS_RULES).flatMap(([name, rule]) => {
     const [what, path] = [`tls.${name}`, Reflect.get(tls, name)];
-    return problemOf(what, path, rule) ?? tildeProblemOf(what, path) ?? [];
+    return problemOf(what, path, rule) ?? pathProblemOf(what, path) ?? [];
   });
   return unknownOptions(tls, TLS_RULES)[0] ?? wrongPaths[0] ?? null;
 }

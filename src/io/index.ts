@@ -41,15 +41,14 @@ export {
   OBJECT,
   oneOf,
   optionsProblemOf,
+  pathProblemOf,
   problemOf,
   type Rule,
   type Rules,
   SIGNAL,
   STRING,
   shown,
-  tildeProblemOf,
   warnOfIgnored,
-  warnOfTilde,
   withMethod,
 } from './rules.ts';
 export { openScratchFile, type ScratchFile } from './scratch-file.ts';

@@ -97,17 +97,24 @@ export function booleanIn<T>(value: T): T | boolean {
   return isFlag ? /^(true|1)$/i.test(value) : value;
 }
 
-/** The objection to a path that begins with `~`; null for any other. */
-export function tildeProblemOf(what: string, path: unknown): string | null {
-  if (typeof path !== 'string' || !/^~([\\/]|$)/.test(path)) return null;
-  return `${what} is ${shown(path)}: only a shell expands ~, so give the full path`;
-}
+/** The parts of a path that a shell would have replaced or removed. */
+const SHELL_SYNTAX = [
+  [/^\s*~(\w*[\\/]|$)/, 'begins with ~, which only a shell expands'],
+  [/\$[{(]|(^|[\\/])(\$[A-Z_]+|%\w+%)([\\/]|$)/, 'has a variable, which only a shell expands'],
+  [/^\s*["'`«»‘-‟]|["'`«»‘-‟]\s*$/, 'has quotes, which would become a part of the name'],
+] as const;
 
-/** For a path at which data may already be stored, in a folder named `~`. */
-export function warnOfTilde(what: string, path: unknown): void {
-  const problem = tildeProblemOf(what, path);
-  const place = 'the data are in a folder named ~ in the working directory';
-  if (problem !== null) warnOnce('QUORATE_TILDE', `${problem}; until then, ${place}`);
+/**
+ * The objection to a path that would name another place than its author meant; null for any other
+ * value. Nothing is expanded, because data may be stored under the literal name. The text omits the
+ * path, which may be a misplaced secret.
+ */
+export function pathProblemOf(what: string, path: unknown): string | null {
+  if (typeof path !== 'string') return null;
+  const [, fault] = SHELL_SYNTAX.find(([pattern]) => pattern.test(path)) ?? [];
+  if (fault === undefined) return null;
+  const advice = 'write the full path. If data are stored under that very name, move them first';
+  return `${what}: the path ${fault}: ${advice}`;
 }
 
 /**

@@ -159,12 +159,6 @@ export const WARNINGS = {
       'The message names the work. Give it a `timeoutMs`, and make it stop when its `signal` ' +
       'aborts.',
   },
-  QUORATE_TILDE: {
-    cause:
-      'A path begins with `~`, which only a shell expands. So the data are in a folder named ' +
-      '`~` in the working directory.',
-    advice: 'Give the full path, and move the data there.',
-  },
   QUORATE_UNKNOWN_JOB: {
     cause:
       'A worker has no handler for the name of a job, so it has put the job back. The job waits ' +

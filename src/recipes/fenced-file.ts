@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { mkdir, open, readdir, readFile, rm, stat, statfs } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { KvError } from '../api/index.ts';
-import { renameWithRetries, warnOnce } from '../io/index.ts';
+import { pathProblemOf, renameWithRetries, warnOnce } from '../io/index.ts';
 import { isBytes } from '../lib/index.ts';
 import { check, integer, RECIPE_LIMITS, type Rule } from '../work/index.ts';
 
@@ -47,6 +47,8 @@ const CONTENT: Rule = {
 export async function fencedFile(path: string, fencingToken: number): Promise<FencedFile> {
   check('fencedFile: path', path, PATH);
   check('fencedFile: fencingToken', fencingToken, integer(1));
+  const problem = pathProblemOf('fencedFile', path);
+  if (problem !== null) throw new KvError('INVALID_ARGUMENT', problem);
   const target = resolve(path);
   const fence = `${target}.fence`;
   const own = join(fence, `${fencingToken}-${randomUUID()}`);

@@ -69,7 +69,7 @@ import { type OpenMemberOptions, openMember } from './recovery/rejoin.ts';
 import { checkStart } from './recovery/start-check.ts';
 import { keepingLock } from './recovery/start-lock.ts';
 import { savedEndOf } from './repair/snapshot-copies.ts';
-import { boundErrors, needErrors, withDefaults } from './settings/derived.ts';
+import { boundErrors, needErrors, pathErrors, withDefaults } from './settings/derived.ts';
 import { meantOptions } from './settings/meant-options.ts';
 import type { ServerOptions } from './settings/options.ts';
 import { dialableUrls } from './settings/own-address.ts';
@@ -145,7 +145,7 @@ export async function startServer(wanted: ServerOptions = {}): Promise<Server> {
 /** Settles the settings against the data directory, and plans the start. Changes nothing. */
 async function prepareStart(wanted: ServerOptions) {
   let options = meantOptions(wanted);
-  const [refusal] = [...boundErrors(options), ...needErrors(options)];
+  const [refusal] = [...boundErrors(options), ...pathErrors(options), ...needErrors(options)];
   if (refusal !== undefined) throw refusal;
   const io: Io = {
     clock: systemClock,

@@ -1,9 +1,7 @@
-import { join } from 'node:path';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { runBackup, verifyBackup } from '../../src/backup/index.ts';
 import { type Clerk, changeQuota } from '../../src/client/index.ts';
 import { startReplica } from '../../src/embed/index.ts';
-import { checkedOptions } from '../../src/embed/options.ts';
 import { withExactlyOnce } from '../../src/etcd3/index.ts';
 import { BucketError } from '../../src/io/bucket/index.ts';
 import { sleepUntil } from '../../src/io/index.ts';
@@ -17,7 +15,6 @@ import {
   whileLeader,
   withLock,
 } from '../../src/recipes/index.ts';
-import { resolveDataDir } from '../../src/server/config/config.ts';
 import { type Server, startServer } from '../../src/server/index.ts';
 import { meantOptions } from '../../src/server/settings/meant-options.ts';
 
@@ -196,15 +193,6 @@ test('a backup with a null signal gets as far as its bucket', async () => {
   const archive = { put: refuse, get: refuse, list: refuse, delete: refuse };
   const options = { archive, endpoints: member.clientUrls, signal: null as never };
   await expect(runBackup(options)).rejects.toThrow('no access');
-});
-
-test('both kinds of member take a path with a tilde, and warn', () => {
-  using warned = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
-  const options = { dataDir: join('~', 'data'), members: { a: '127.0.0.1:0' }, machine: MACHINE };
-  expect(checkedOptions(options).dataDir).toBe(options.dataDir);
-  expect(resolveDataDir(options, 'a')).toBe(options.dataDir);
-  const said = expect.stringContaining('only a shell expands ~');
-  expect(warned.mock.calls.map(([text]) => text)).toEqual([said, said]);
 });
 
 test('each checker shows a wrong value, and suggests a name, in the same words', async () => {

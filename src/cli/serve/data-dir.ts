@@ -12,7 +12,7 @@ const UNCLEAR = /\s#|^["']|["']$/;
 
 /**
  * Replaces the data directory by the one that was meant. A name under which a member already has
- * data is kept as written, with a warning.
+ * data is kept as written, with a warning. With quotes, the check of paths then refuses it.
  * @throws CliError (usage) if the meaning is unclear; DiskError.
  */
 export async function withMeantDataDir<T extends ResolvedSettings>(resolved: T): Promise<T> {
@@ -27,7 +27,7 @@ export async function withMeantDataDir<T extends ResolvedSettings>(resolved: T):
   const { hasData } = await import('../../server/internal.ts');
   if (await hasData({ dataDir: written })) {
     const warning = line(
-      `${JSON.stringify(written)} has quotes, spaces or a comment, and is used as written ` +
+      `${JSON.stringify(written)} has spaces or a comment, and is used as written ` +
         'because it holds data: stop the member, move the data, and correct the value',
     );
     return { ...resolved, warnings: [...warnings, warning] };

@@ -1,7 +1,8 @@
 import type { ServerOptions } from '../../server/internal.ts';
-import { SERVER_DEFAULTS } from '../../server/settings/index.ts';
+import { pathProblems, SERVER_DEFAULTS, SETTINGS } from '../../server/settings/index.ts';
 import { CliError, EXIT, reasonOf } from '../exit.ts';
 import type { Host } from '../host.ts';
+import { SERVE_FLAGS } from '../serve-flags.ts';
 import {
   type ReadSettings,
   type ResolvedSettings,
@@ -46,7 +47,7 @@ export async function gatherSettings(
     throw startFailure(error, written);
   };
   const read = await withMeantDataDir(written).catch(fail);
-  const problems = [...command.problems, ...read.problems];
+  const problems = [...command.problems, ...read.problems, ...wrongPaths(read)];
   const tell = ({ message }: Error): void => {
     problems.push(withSource(message, read.variables));
   };
@@ -73,6 +74,12 @@ export async function gatherSettings(
   return { ...read, warnings: [...read.warnings, warning] };
 }
 
+function wrongPaths({ settings, variables }: ResolvedSettings): string[] {
+  return Object.entries(SERVE_FLAGS)
+    .flatMap(([flag, setting]) => pathProblems(flag, setting, Reflect.get(settings, flag)))
+    .map((line) => withSource(line, variables));
+}
+
 function withDataDir(file: ConfigFile | null, text: string | undefined): ConfigFile | null {
   if (file === null || text === undefined) return file;
   const value = { line: 1, ...file.values.get('data-dir'), key: '--data-dir', text };
@@ -84,6 +91,7 @@ export async function configFileOf(flags: Texts, environment: Texts): Promise<Co
   const variable = CONFIG_VARIABLES.find((name) => (environment[name] ?? '') !== '');
   const path = flags['config-file'] ?? environment[variable ?? ''] ?? '';
   if (path === '') return null;
+  refuseProblems(pathProblems('config-file', SETTINGS['config-file'], path));
   const { readConfigFile } = await import('./config-file.ts');
   return readConfigFile(path);
 }

@@ -1,5 +1,5 @@
 import { dirname, join } from 'node:path';
-import { type Disk, DiskError, realPath, systemDisk, warnOfTilde } from '../../io/index.ts';
+import { type Disk, DiskError, realPath, systemDisk } from '../../io/index.ts';
 import type { ConfState, MemberId } from '../../raft/index.ts';
 import type { CompactionLimits, ReplicaTiming } from '../../replica/index.ts';
 import type { Peer } from '../../transport/index.ts';
@@ -237,7 +237,6 @@ export function resolveDataDir(options: ServerOptions, name: string): string | n
   if (dataDir === undefined) return `${name}${DEFAULT_ENDING}`;
   if (typeof dataDir !== 'string') return null;
   if (dataDir === '') throw new ConfigError('--data-dir: is empty: name a directory');
-  warnOfTilde('--data-dir', dataDir);
   return dataDir;
 }
 

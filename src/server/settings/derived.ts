@@ -1,5 +1,5 @@
 import { API_LIMITS, possibleLimits, type RequestLimits } from '../../api/index.ts';
-import { isDefault, type Section, type Setting } from './kinds.ts';
+import { isDefault, pathProblems, type Section, type Setting } from './kinds.ts';
 import { ConfigError, type ServerOptions } from './options.ts';
 import { type Flag, SETTINGS, type SettingValues } from './table.ts';
 
@@ -75,6 +75,12 @@ export function boundErrors(options: ServerOptions): ConfigError[] {
         `interval (${heartbeatIntervalMs} ms): raise it or lower --heartbeat-interval`,
     );
   }
+  return lines.map((line) => new ConfigError(line));
+}
+
+/** One error for each path that only a shell could understand. */
+export function pathErrors(options: ServerOptions): ConfigError[] {
+  const lines = givenRows(options).flatMap((row) => pathProblems(row.flag, row, row.value));
   return lines.map((line) => new ConfigError(line));
 }
 

@@ -11,5 +11,5 @@
  */
 
 export { optionsOf, SERVER_DEFAULTS } from './derived.ts';
-export { helpOf, isDefault, type Setting } from './kinds.ts';
+export { helpOf, isDefault, pathProblems, type Setting } from './kinds.ts';
 export { type Flag, SETTING_GROUPS, SETTINGS, type SettingValues } from './table.ts';

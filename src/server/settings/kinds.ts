@@ -1,3 +1,4 @@
+import { pathProblemOf } from '../../io/index.ts';
 import { parseAuthToken } from './auth-token.ts';
 import type { Bounds } from './bounds.ts';
 import { parseGates } from './feature-gates.ts';
@@ -21,6 +22,8 @@ export interface Kind<T> {
   readonly shape?: 'list' | 'number' | 'boolean';
   /** The URLs in a value, which must be `http://HOST:PORT` or `https://HOST:PORT`. */
   urlsIn?(value: T): readonly string[];
+  /** The parts of a value that are paths if they are strings. */
+  pathsIn?(value: T): readonly unknown[];
 }
 
 /** The fields of one setting. They may also override those of its kind. */
@@ -81,11 +84,12 @@ function kind<T>(argument: string, read: Kind<T>['parse'], more: Partial<Kind<T>
 }
 
 const NUMBER = { shape: 'number' } as const;
+const PATH = { pathsIn: (path: string) => [path] } as const;
 const LIST = { shape: 'list', show: (items: readonly string[]) => items.join() || 'none' } as const;
 
 export const text = kind('NAME', (written) => written);
-export const file = kind('FILE', parse.path('file'));
-export const directory = kind('DIR', parse.path('directory'));
+export const file = kind('FILE', parse.path('file'), PATH);
+export const directory = kind('DIR', parse.path('directory'), PATH);
 export const domain = kind('DOMAIN', parse.domain);
 export const boolean = kind('BOOL', parse.boolean, { shape: 'boolean' });
 export const count = kind('N', parse.count, NUMBER);
@@ -99,7 +103,9 @@ export const members = kind<readonly InitialMember[]>('NAME=URL,...', parse.memb
   urlsIn: (all) => all.flatMap(({ peerUrls }) => peerUrls),
 });
 export const dials = kind('NAME=URL', parse.dials);
-export const tokenType = kind('TOKEN', parseAuthToken);
+export const tokenType = kind('TOKEN', parseAuthToken, {
+  pathsIn: (token) => (token === 'simple' ? [] : [token.privateKeyFile, token.publicKeyFile]),
+});
 export const gates = kind('GATE=BOOL,...', parseGates);
 export const logLevel = kind('LEVEL', parse.logLevel);
 export const logFormat = kind('FORMAT', parse.logFormat);
@@ -112,6 +118,12 @@ export const tlsVersion = kind('VERSION', parse.oneOf('TLS1.2', 'TLS1.3'));
 function durationText(ms: number): string {
   if (ms % 3_600_000 === 0) return `${ms / 3_600_000}h`;
   return ms % 60_000 === 0 ? `${ms / 60_000}m` : `${ms / 1_000}s`;
+}
+
+/** One line for each path in a flag's value that only a shell could understand. */
+export function pathProblems(flag: string, setting: Setting<unknown>, value: unknown): string[] {
+  const paths = value === undefined ? [] : (setting.pathsIn?.(value) ?? []);
+  return paths.flatMap((path) => pathProblemOf(`--${flag}`, path) ?? []);
 }
 
 /** Whether a value is the one that an unset setting has. */

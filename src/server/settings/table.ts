@@ -265,6 +265,7 @@ export const SETTINGS = {
   }),
   'log-outputs': kind.list(null, {
     argument: 'PLACES',
+    pathsIn: (places) => places,
     help: 'where to log: stderr, stdout, or files to append to',
     default: ['stderr'],
   }),

@@ -22,6 +22,7 @@ import { resolveConfig, type ServerConfig } from '../config/config.ts';
 import { returnToOwner } from '../config/data-owner.ts';
 import { allowDualStack } from '../config/dual-stack.ts';
 import { keepMembership } from '../membership/members-file.ts';
+import { pathErrors } from '../settings/derived.ts';
 import { ConfigError, type ServerOptions } from '../settings/options.ts';
 import { isStateOf } from '../state/snapshot-meta.ts';
 import { isDatabaseFile } from './database.ts';
@@ -113,6 +114,8 @@ export async function restoreWithLife(
 ): Promise<Restored> {
   const { member, onProgress, signal, bumpRevision = null } = options;
   checkBump(bumpRevision);
+  const [wrongPath] = pathErrors(member);
+  if (wrongPath !== undefined) throw wrongPath;
   const config = resolveConfig(member);
   assert(config.dataDir !== null, 'a restored member needs a directory');
   const directory = await realPath(config.dataDir);
