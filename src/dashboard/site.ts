@@ -1,8 +1,8 @@
 import { readFile } from 'node:fs/promises';
-import { isIP, Socket } from 'node:net';
+import { Socket } from 'node:net';
 import { promisify } from 'node:util';
 import { gunzip } from 'node:zlib';
-import type { HttpExchange } from '../gateway/index.ts';
+import { type HttpExchange, hostIn, mayBeRebound } from '../gateway/index.ts';
 import type { Failure } from './protocol.ts';
 
 const API_PREFIX = '/dashboard/api/';
@@ -46,7 +46,7 @@ export async function serveSite(
   hosts: readonly string[],
   call: (method: string) => void,
 ): Promise<void> {
-  if (mayBeRebound(exchange, hosts)) {
+  if (isForOtherHost(exchange, hosts)) {
     const advice = 'use an IP address, or list the name in --host-whitelist';
     return refuse(exchange, 421, `the dashboard does not know this host name: ${advice}`);
   }
@@ -59,12 +59,11 @@ export async function serveSite(
 }
 
 /** Another site can point its DNS name at this server, but has no certificate for it here. */
-function mayBeRebound(exchange: HttpExchange, hosts: readonly string[]): boolean {
+function isForOtherHost(exchange: HttpExchange, hosts: readonly string[]): boolean {
   const { connection } = exchange;
   // Other connections are HTTP/2, which browsers use only with TLS.
   if (!(connection instanceof Socket) || 'encrypted' in connection) return false;
-  const host = (exchange.header('host') ?? '').toLowerCase().replace(/^\[|\]?(:\d+)?$/g, '');
-  return isIP(host) === 0 && host !== 'localhost' && !hosts.includes(host);
+  return mayBeRebound(hostIn(exchange.header('host')), hosts);
 }
 
 /** To send JSON, another origin needs a preflight request, which is always refused. */

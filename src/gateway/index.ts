@@ -23,6 +23,7 @@ export {
 } from './exchange.ts';
 export { fetchDoor } from './fetch-door.ts';
 export { createGateway, GATEWAY_PREFIXES, type Gateway, type GatewayMethod } from './gateway.ts';
+export { hostIn, mayBeRebound } from './host-header.ts';
 export { type BodyFormat, HttpCall } from './http-call.ts';
 export { http2Exchange } from './http2-exchange.ts';
 export { httpStatusOf } from './refusal.ts';

@@ -132,7 +132,7 @@ export function resolveConfig(
     listenMore: places('--listen-client-http-urls', filled.listenClientHttpUrls, localhost),
     listenMetrics: places('--listen-metrics-urls', filled.listenMetricsUrls, localhost),
     corsOrigins: filled.corsOrigins,
-    hostWhitelist: filled.hostWhitelist,
+    hostWhitelist: filled.hostWhitelist.map((host) => host.toLowerCase()),
     queueNamespaces: filled.queueNamespaces,
     publicQueueNames: filled.publicQueueNames,
     advertiseClientUrls: options.advertiseClientUrls ?? null,

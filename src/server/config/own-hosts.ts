@@ -26,6 +26,19 @@ export function ownClientHosts({ advertiseClientUrls }: ServerConfig): readonly 
   return hostsOf(places.filter(({ tls }) => tls));
 }
 
+/** The names under which a browser may load this member's pages, in lower case. */
+export function ownPageHosts(
+  { memberId, listenClients, listenMore, hostWhitelist }: ServerConfig,
+  members: readonly Pick<MemberRecord, 'memberId' | 'clientUrls'>[],
+): readonly string[] {
+  const urls = members.find((each) => each.memberId === memberId)?.clientUrls ?? [];
+  return [
+    ...urls.filter((url) => URL.canParse(url)).map((url) => new URL(url).hostname),
+    ...[...listenClients, ...listenMore].map(({ host }) => host),
+    ...hostWhitelist,
+  ].map((host) => host.toLowerCase());
+}
+
 function hostsOf(places: readonly UrlAddress[]): readonly string[] {
   const hosts = [...new Set(places.map(({ host }) => host))];
   return hosts.some(isAnyHost) ? [] : hosts;

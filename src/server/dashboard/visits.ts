@@ -9,6 +9,7 @@ import { errorOf } from '../../etcd/index.ts';
 import { type BodyFormat, HttpCall, httpStatusOf } from '../../gateway/index.ts';
 import { GrpcError, type GrpcMethod } from '../../grpc/index.ts';
 import type { Work } from '../../io/index.ts';
+import { ownPageHosts } from '../config/own-hosts.ts';
 import { type Asked, addMember, changeKey, moveLeader } from './edits.ts';
 import type { Pages } from './handlers.ts';
 import { historyOf, pieceOf } from './keys.ts';
@@ -93,7 +94,8 @@ export async function serveVisit(
   const { exchange } = visit;
   if (visit.isClosed) return;
   if (visit.isStopping) return refuse(exchange, 503, 'this member is stopping');
-  await serveSite(exchange, hostsOf(sources), (name) => {
+  const hosts = ownPageHosts(sources.config, sources.member.state.members());
+  await serveSite(exchange, hosts, (name) => {
     const path = `/dashboard/${name}`;
     const method = methods.get(path);
     if (method === undefined) return refuse(exchange, 404, 'not found');
@@ -144,15 +146,4 @@ const FORMAT: BodyFormat = {
 function statusOf(error: GrpcError): number {
   if (error === TOO_LARGE || error.trailers['quorate-reason'] !== undefined) return 413;
   return NEEDS_LOGIN.includes(error.message) ? 401 : httpStatusOf(error);
-}
-
-/** The names that the operator gave this member. The default `*` of the list does not count. */
-function hostsOf({ config, member }: Sources): readonly string[] {
-  const self = member.state.members().find(({ memberId }) => memberId === config.memberId);
-  const urls = (self?.clientUrls ?? []).filter((url) => URL.canParse(url));
-  return [
-    ...urls.map((url) => new URL(url).hostname),
-    ...[...config.listenClients, ...config.listenMore].map(({ host }) => host),
-    ...config.hostWhitelist,
-  ].map((host) => host.toLowerCase());
 }

@@ -1,5 +1,6 @@
 import type { IncomingMessage } from 'node:http';
-import { type HttpExchange, NOT_LISTENING } from '../../gateway/index.ts';
+import { type HttpExchange, hostIn, mayBeRebound, NOT_LISTENING } from '../../gateway/index.ts';
+import type { ServerConfig } from '../config/config.ts';
 
 /*
  * A web page can reach any member that the browser's user can reach. The operator limits that with
@@ -59,19 +60,29 @@ export function allowOrigins(
   };
 }
 
+/** The hosts for which a port without TLS answers. */
+export interface HostRules extends Pick<ServerConfig, 'hostWhitelist' | 'corsOrigins'> {
+  readonly ownHosts: () => readonly string[];
+}
+
 /**
- * Returns `handle`, or a refusal if the request came without TLS and names an unlisted host (`*`
- * allows all). This stops DNS rebinding (CVE-2018-5702), because the attacking page still sends its
- * own host name.
+ * Returns `handle`, or a refusal if the request came without TLS and names an unlisted host. The
+ * `*` of the list allows programs every host. Browsers send an `Origin` with each POST and
+ * WebSocket, and `*` allows them only the member's own hosts, or the sites of `--cors`.
  */
 export function forHost(
-  hosts: readonly string[],
+  { hostWhitelist, corsOrigins, ownHosts }: HostRules,
   request: Pick<IncomingMessage, 'headers' | 'socket'>,
   handle: (exchange: HttpExchange) => void,
 ): (exchange: HttpExchange) => void {
-  if (hosts.includes('*') || 'encrypted' in request.socket) return handle;
-  const host = (request.headers.host ?? '').replace(/:\d+$/, '').replace(/^\[(.*)\]$/, '$1');
-  if (hosts.includes(host)) return handle;
+  if ('encrypted' in request.socket) return handle;
+  const { origin } = request.headers;
+  const host = hostIn(request.headers.host);
+  const isOtherSite =
+    origin !== undefined &&
+    !corsOrigins.some((site) => site === '*' || site === origin) &&
+    mayBeRebound(host, ownHosts());
+  if (hostWhitelist.includes(host) || (hostWhitelist.includes('*') && !isOtherSite)) return handle;
   const text = `this member does not answer for host '${host}': see --host-whitelist\n`;
   return (exchange) => {
     exchange.listen(NOT_LISTENING);

@@ -25,6 +25,7 @@ import { helloOf } from '../calls/execute-session.ts';
 import { KeysHasher } from '../calls/keys-hash.ts';
 import { type Calls, openCalls } from '../calls/open.ts';
 import type { ServerConfig } from '../config/config.ts';
+import { ownPageHosts } from '../config/own-hosts.ts';
 import {
   certificateEnds,
   certificateFindings,
@@ -128,11 +129,11 @@ export async function openDoors(parts: DoorParts): Promise<Doors> {
   const stopping = new AbortController();
   setMaxListeners(0, stopping.signal);
   const host = { clock, held, stopping: stopping.signal, onDefect };
-  const { hostWhitelist } = config;
+  const hosts = { ...config, ownHosts: () => ownPageHosts(config, member.state.members()) };
   const http: RequestListener = (request, response) =>
-    forHost(hostWhitelist, request, withPage)(nodeExchange(request, response, host));
+    forHost(hosts, request, withPage)(nodeExchange(request, response, host));
   const webSocket = (upgrade: UpgradeRequest): void =>
-    serveWebSocket(upgrade, forHost(hostWhitelist, upgrade.request, handle), host);
+    serveWebSocket(upgrade, forHost(hosts, upgrade.request, handle), host);
   const limits = { connectionsMax: await connectionsMax(config, io) };
   const options = { grpc, http, webSocket, intake, log: io.log, limits, onDefect };
   const { doors, urls } = await openPlaces(parts, options);

@@ -113,7 +113,10 @@ export interface ServerOptions {
   readonly dualStackIfNew?: boolean;
   /** Sites whose pages may call this member; `*`: all [--cors, none; etcd: all]. */
   readonly corsOrigins?: readonly string[];
-  /** Host names for which plain HTTP/1.1 is answered [--host-whitelist, `*`: all]. */
+  /**
+   * Host names for which plain HTTP/1.1 is answered. `*` allows programs every name, and web pages
+   * the member's own [--host-whitelist, `*`].
+   */
   readonly hostWhitelist?: readonly string[];
   /** Serves the dashboard at `/` of the client ports, and records for it [--dashboard, true]. */
   readonly dashboard?: boolean;

@@ -60,7 +60,7 @@ export const SETTINGS = {
     protects: 'access',
     help: 'host names for which plain HTTP/1.1 is answered',
     default: ['*'],
-    defaultWords: 'all',
+    defaultWords: "all for programs, the member's own for web pages",
   }),
   dashboard: kind.boolean('dashboard', {
     protects: 'access',
