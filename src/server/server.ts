@@ -27,6 +27,7 @@ import { allowDualStack, withDualStack } from './config/dual-stack.ts';
 import { openSecured, type SecuredPorts } from './config/secured-ports.ts';
 import { admissionRefusal } from './config/shared-authority.ts';
 import { resolveTls } from './config/tls.ts';
+import { publicHostRefusal, unguardedPublicHost } from './config/trusted-callers.ts';
 import { openDashboard } from './dashboard/open.ts';
 import { Timeline } from './dashboard/timeline.ts';
 import { openDoors } from './doors/open-doors.ts';
@@ -175,10 +176,11 @@ async function prepareStart(wanted: ServerOptions) {
   if (tls.peer?.askCertificate === false) {
     io.log.warn(
       '--peer-auto-tls: peer traffic is encrypted, but members are not authenticated: ' +
-        'anyone who reaches the peer port can take part',
+        'anyone in a private or trusted network can take part',
     );
   }
-  return { options, config, io, tls, start };
+  const publicHost = await unguardedPublicHost(options, config);
+  return { options, config, io, tls, start, publicHost };
 }
 
 /**
@@ -187,20 +189,24 @@ async function prepareStart(wanted: ServerOptions) {
  * @throws as `startServer`.
  */
 export async function checkServer(wanted: ServerOptions) {
-  const { options, config, io, tls, start } = await prepareStart(wanted);
+  const { options, config, io, tls, start, publicHost } = await prepareStart(wanted);
   const closers = new Closers();
   // Certificates that the member signs itself are made at its start.
   const client = options.clientTls?.auto === true ? null : tls.client;
   const peer = tls.peer?.selfSigned ? null : tls.peer;
   await openSecured({ tls: { ...tls, client, peer }, io, closers }).finally(() => closers.close());
   await firstRootHash(options);
+  if (publicHost !== null) {
+    // Only a running member knows whether logins are on.
+    io.log.warn(`the start is refused unless logins are on: ${publicHostRefusal(publicHost)}`);
+  }
   if (config.dataDir !== null) await reportNestedData(io, config.dataDir);
   return { name: config.name, dataDir: config.dataDir, start: start.type };
 }
 
 /** `startServer` for a caller that reports a failure at once, because closing can take long. */
 export async function launchServer(wanted: ServerOptions): Promise<LaunchedServer> {
-  const { options, config, io: given, tls, start } = await prepareStart(wanted);
+  const { options, config, io: given, tls, start, publicHost } = await prepareStart(wanted);
   const times = diskTimes();
   const closers = new Closers();
   const timed = timedDisk(given.disk, times.onDurable);
@@ -228,7 +234,7 @@ export async function launchServer(wanted: ServerOptions): Promise<LaunchedServe
     const audit = await openAudit(options.auditLog, auditLogLevel, io);
     closers.add(() => audit.close());
     const parts = { audit, config: decided, secured, io, closers, choices, limits, rootHash };
-    const all = { ...parts, options, timeline, diskTimes: times, answer, formerNames };
+    const all = { ...parts, options, timeline, diskTimes: times, answer, formerNames, publicHost };
     // Joining comes last, because it makes this member known to the others.
     return await (start.type === 'seek' ? openEmpty(all) : openServer(all));
   } catch (error) {
@@ -255,6 +261,7 @@ interface Parts {
   readonly audit: Audit;
   /** bcrypt hash for the first user; null: a new cluster has no users. */
   readonly rootHash: string | null;
+  readonly publicHost: string | null;
   readonly diskTimes: DiskTimes;
   readonly formerNames: readonly string[];
   readonly answer: NonNullable<WaitingParts['answer']>;
@@ -337,12 +344,16 @@ async function openServer(parts: Parts): Promise<LaunchedServer> {
   const doors = await openDoors({ ...parts, ...served, defects });
   toldUrls = await dialableUrls(config.advertiseClientUrls ?? doors.urls);
   const reach = { config, secured, io, clientUrls: clientUrls(), lineage: member.lineage };
-  transport = await openPeerTransport(reach, {
-    ...watched.handlers,
-    ...listHandlers(member, parts),
-  });
+  const members = () => member.members.members;
+  transport = await openPeerTransport(
+    { ...reach, members },
+    {
+      ...watched.handlers,
+      ...listHandlers(member, parts),
+    },
+  );
   member.connect(transport);
-  tryReloadsAtPeers(parts, () => member.members.members);
+  tryReloadsAtPeers(parts, members);
   awaitPeers(member, transport, parts);
   shutdown.addLinks(transport);
   // Closed first, so that pending requests are answered while the doors are still open.
@@ -355,6 +366,7 @@ async function openServer(parts: Parts): Promise<LaunchedServer> {
   shutdown.addWatch(watch);
   await watch;
 
+  const ready = access.passed.then(() => member.ready);
   const server: Server = {
     memberId: config.memberId,
     clusterId: config.clusterId,
@@ -362,8 +374,8 @@ async function openServer(parts: Parts): Promise<LaunchedServer> {
     peerUrls: peerUrlsOf(config, transport),
     status: () => member.status(),
     clerk: ownClerks(doors.urls, closers, shutdown),
-    ready: member.ready,
-    whenReady: (options) => whenReady({ ready: member.ready, stopped }, options?.signal),
+    ready,
+    whenReady: (options) => whenReady({ ready, stopped }, options?.signal),
     stopped,
     close,
     [Symbol.asyncDispose]: close,

@@ -47,6 +47,8 @@ export interface ExposureParts extends Omit<Protection, 'needsLogin'> {
   readonly member: BarrierMember;
   /** Null while it is being decided, or when the member is closed. */
   readonly needsLogin: () => boolean | null;
+  /** Learns whether all callers must prove who they are. Returns false to prevent the warning. */
+  readonly onKnown?: (isGuarded: boolean) => boolean;
 }
 
 /**
@@ -56,7 +58,10 @@ export interface ExposureParts extends Omit<Protection, 'needsLogin'> {
 export function reportExposure(parts: ExposureParts): () => void {
   const { clock, log, member } = parts;
   // Most members need not check their state.
-  if (exposureOf({ ...parts, needsLogin: false }) === null) return () => {};
+  if (exposureOf({ ...parts, needsLogin: false }) === null) {
+    parts.onKnown?.(true);
+    return () => {};
+  }
   let timer: Timer | null = null;
   let isEnded = false;
   const look = (): void => {
@@ -67,6 +72,7 @@ export function reportExposure(parts: ExposureParts): () => void {
         timer = clock.setTimer(LOOK_MS, look);
         return;
       }
+      if (parts.onKnown?.(needsLogin) === false) return;
       const warning = exposureOf({ ...parts, needsLogin });
       if (warning !== null) log.warn(warning);
     });

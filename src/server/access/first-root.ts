@@ -16,7 +16,7 @@ import {
   missingSecretFileProblemOf,
   type Timer,
 } from '../../io/index.ts';
-import { asError } from '../../lib/index.ts';
+import { asError, deferred } from '../../lib/index.ts';
 import type { LocalState, MemberRequests } from '../member/faces.ts';
 import { ConfigError } from '../settings/options.ts';
 import { askBarrier } from './barrier.ts';
@@ -42,6 +42,8 @@ export interface FirstRootParts {
   /** Stops the member, which has served no client. */
   readonly fail: (error: ConfigError) => void;
 }
+
+type AuthRows = Pick<StateRows, 'auth' | 'user' | 'userNames'>;
 
 const ROOT_USER = 'root';
 const LOOK_MS = 50;
@@ -93,6 +95,9 @@ export class FirstRoot {
   #timer: Timer | null = null;
   #isClosed = false;
   #reportMs: number;
+  readonly #passed = deferred<void>();
+  /** Pending as long as the local state says that the member will have to stop. */
+  readonly passed: Promise<void> = this.#passed.promise;
 
   constructor(parts: FirstRootParts) {
     this.#parts = parts;
@@ -113,7 +118,9 @@ export class FirstRoot {
   #look(): void {
     const { requests, state } = this.#parts;
     if (this.#isClosed) return;
-    if (state.rows()?.auth().enabled === true) {
+    const local = state.rows();
+    if (local === null || !this.#staysOpen(local)) this.#passed.resolve();
+    if (local?.auth().enabled === true) {
       this.#isSettled = true;
       return;
     }
@@ -121,14 +128,19 @@ export class FirstRoot {
       const view = state.rows();
       // A member that is still fetching the data knows nothing about the cluster's users.
       if (!isUpToDate || view === null) return this.#lookLater();
+      if (this.#staysOpen(view)) return this.#parts.fail(new ConfigError(STAYS_OPEN));
+      this.#passed.resolve();
       const step = nextStep(view, this.#parts.passwordHash);
       if (step !== null) return this.#take(step);
-      const { enabled, since } = view.auth();
-      // Only `auth disable` raises `since`. That was root's own decision, so the member serves.
-      if (!enabled && since === 1) return this.#parts.fail(new ConfigError(STAYS_OPEN));
       this.#isSettled = true;
-      if (!enabled) this.#parts.log.error(WAS_DISABLED);
+      if (!view.auth().enabled) this.#parts.log.error(WAS_DISABLED);
     });
+  }
+
+  /** Only `auth disable` raises `since`. That is root's own decision, so it does not count. */
+  #staysOpen(rows: AuthRows): boolean {
+    const { enabled, since } = rows.auth();
+    return !enabled && since === 1 && nextStep(rows, this.#parts.passwordHash) === null;
   }
 
   #take(step: AuthCommand): void {
@@ -164,10 +176,7 @@ export class FirstRoot {
 }
 
 /** Null if all steps are done, or an operator has taken over. */
-function nextStep(
-  rows: Pick<StateRows, 'auth' | 'user' | 'userNames'>,
-  passwordHash: string,
-): AuthCommand | null {
+function nextStep(rows: AuthRows, passwordHash: string): AuthCommand | null {
   const { enabled, revision } = rows.auth();
   if (enabled) return null;
   const names = rows.userNames();

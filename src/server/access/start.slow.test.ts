@@ -23,7 +23,16 @@ async function warningOf(rootHash: string | null): Promise<string> {
   const member = await Member.open({ ...options, clientUrls: () => [] }, () => {});
   closers.add(() => member.close());
   const secured = { client: null, peer: null };
-  startAccess({ config, secured, member, io, closers, rootHash });
+  startAccess({
+    config,
+    secured,
+    member,
+    io,
+    closers,
+    rootHash,
+    publicHost: null,
+    fail: (error) => expect.unreachable(error.message),
+  });
   await expect.poll(() => warnings.length).toBe(1);
   return warnings[0] ?? '';
 }

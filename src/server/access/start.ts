@@ -5,7 +5,9 @@ import type { Closers } from '../base/closers.ts';
 import type { ServerConfig } from '../config/config.ts';
 import type { SecuredPorts } from '../config/secured-ports.ts';
 import type { TokenSettings } from '../config/token-settings.ts';
+import { publicHostRefusal } from '../config/trusted-callers.ts';
 import type { Member } from '../member/member.ts';
+import { ConfigError } from '../settings/options.ts';
 import { CONFIRMATION } from './barrier.ts';
 import { reportExposure } from './exposure.ts';
 import { FirstRoot } from './first-root.ts';
@@ -21,13 +23,20 @@ export interface AccessParts {
   readonly closers: Closers;
   /** bcrypt hash for the first user of a new cluster; null: it begins without users. */
   readonly rootHash: string | null;
+  /** See `unguardedPublicHost`. */
+  readonly publicHost: string | null;
   /** Stops the member. */
   readonly fail: (error: Error) => void;
 }
 
 export interface Access {
-  /** False while a new cluster gets its first user. */
+  /** False while a new cluster gets its first user, or the member may still have to stop. */
   readonly isSettled: () => boolean;
+  /**
+   * Stays pending if the member stops because logins are off. It must not report that it is ready
+   * before, or a rolling upgrade would go on to the next member.
+   */
+  readonly passed: Promise<unknown>;
   /** The settings give root a password, but clients need not log in. */
   readonly lacksLogins: () => boolean;
 }
@@ -42,6 +51,9 @@ export function startAccess(parts: AccessParts): Access {
       : new FirstRoot({ ...io, requests, state, passwordHash: rootHash, fail });
   closers.add(async () => firstRoot?.close());
   const tls = secured.client?.tls;
+  const known = deferred<void>();
+  let publicHost = state.rows()?.auth().enabled === true ? null : parts.publicHost;
+  if (publicHost === null) known.resolve();
   const endReport = reportExposure({
     ...io,
     member: requests,
@@ -49,6 +61,15 @@ export function startAccess(parts: AccessParts): Access {
     needsCertificate: tls?.askCertificate === true && !tls.mayShowNone,
     needsLogin: () => {
       return firstRoot?.isSettled === false ? null : (state.rows()?.auth().enabled ?? null);
+    },
+    onKnown: (isGuarded) => {
+      if (publicHost !== null && !isGuarded) {
+        fail(new ConfigError(publicHostRefusal(publicHost)));
+        return false;
+      }
+      publicHost = null;
+      known.resolve();
+      return true;
     },
   });
   closers.add(async () => endReport());
@@ -60,7 +81,8 @@ export function startAccess(parts: AccessParts): Access {
     );
   }
   return {
-    isSettled: () => firstRoot?.isSettled !== false,
+    isSettled: () => firstRoot?.isSettled !== false && publicHost === null,
+    passed: Promise.all([firstRoot?.passed, known.promise]),
     lacksLogins: () => firstRoot?.isSettled === true && state.rows()?.auth().enabled === false,
   };
 }

@@ -1,3 +1,4 @@
+import type { BlockList } from 'node:net';
 import { dirname, join } from 'node:path';
 import { type Disk, DiskError, realPath, systemDisk } from '../../io/index.ts';
 import type { ConfState, MemberId } from '../../raft/index.ts';
@@ -15,6 +16,7 @@ import {
   settleMembership,
 } from '../membership/membership.ts';
 import { type FilledOptions, SERVER_DEFAULTS, withDefaults } from '../settings/derived.ts';
+import { privateNetworksAnd } from '../settings/networks.ts';
 import { ConfigError, type FoundingRule, type ServerOptions } from '../settings/options.ts';
 import { IPV4_LOOPBACK, isAnyHost, isLoopback, localhostAddress } from '../settings/own-address.ts';
 import { bindAddress, isPeerUrl, parseUrl, type UrlAddress } from '../settings/url.ts';
@@ -50,6 +52,8 @@ export interface ServerConfig {
   readonly corsOrigins: readonly string[];
   /** `*`: all. */
   readonly hostWhitelist: readonly string[];
+  /** Their callers need no login or certificate. The private networks are among them. */
+  readonly trustedNetworks: BlockList;
   readonly queueNamespaces: readonly string[];
   readonly publicQueueNames: boolean;
   /** As given; null: advertise the door's real address. See `dialableUrls`. */
@@ -133,6 +137,7 @@ export function resolveConfig(
     listenMetrics: places('--listen-metrics-urls', filled.listenMetricsUrls, localhost),
     corsOrigins: filled.corsOrigins,
     hostWhitelist: filled.hostWhitelist.map((host) => host.toLowerCase()),
+    trustedNetworks: privateNetworksAnd(filled.trustedNetworks),
     queueNamespaces: filled.queueNamespaces,
     publicQueueNames: filled.publicQueueNames,
     advertiseClientUrls: options.advertiseClientUrls ?? null,

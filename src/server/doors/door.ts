@@ -42,6 +42,8 @@ export interface DoorOptions {
   readonly listen: Address;
   /** Default: none, the port is plain. */
   readonly tls?: DoorTls | null;
+  /** Decides about each caller that has shown no certificate. Default: all are admitted. */
+  readonly admits?: (socket: Socket) => boolean;
   /** Serves the connections that speak HTTP/2. */
   readonly grpc: GrpcServer;
   /** Serves HTTP/1.1 requests. */
@@ -84,13 +86,17 @@ export async function openDoor(options: DoorOptions): Promise<Door> {
 /** ALPN protocols, the preferred one first. */
 const TLS_PROTOCOLS = ['h2', 'http/1.1'];
 
-function refusal(said: string): string {
-  const head = 'HTTP/1.1 400 Bad Request\r\ncontent-type: text/plain\r\nconnection: close\r\n\r\n';
+function refusal(said: string, status = '400 Bad Request'): string {
+  const head = `HTTP/1.1 ${status}\r\ncontent-type: text/plain\r\nconnection: close\r\n\r\n`;
   return `${head}${said}\n`;
 }
 
 const REFUSAL = refusal('this port speaks HTTP/1.1 and HTTP/2');
 const PLAIN = refusal('this port speaks TLS: write https://');
+const STRANGER =
+  'a caller with a public address is refused, because logins are off: switch them on, or add its ' +
+  'network to --trusted-networks';
+const FORBIDDEN = refusal(STRANGER, '403 Forbidden');
 
 const ADVICE: Readonly<Record<string, string>> = {
   EADDRINUSE: 'the address is in use: stop the other process, or choose another port',
@@ -102,6 +108,7 @@ const ADVICE: Readonly<Record<string, string>> = {
 class SniffingDoor implements Door {
   address: Address;
   readonly #grpc: GrpcServer;
+  readonly #admits: (socket: Socket) => boolean;
   readonly #log: Log;
   readonly #onDefect: (error: unknown) => void;
   readonly #limits: DoorLimits;
@@ -131,6 +138,7 @@ class SniffingDoor implements Door {
     const { webSocket, intake = new Intake(clock, () => false) } = options;
     this.address = listen;
     this.#grpc = grpc;
+    this.#admits = options.admits ?? (() => true);
     this.#log = log;
     this.#onDefect = options.onDefect ?? ((error) => log.error('a request failed', { error }));
     this.#limits = { ...DOOR_LIMITS, ...limits };
@@ -307,8 +315,8 @@ class SniffingDoor implements Door {
         log: this.#log,
         limits: { handshakesMax: this.#limits.handshakesMax },
       },
-      (socket) => {
-        if (this.#closing === null) this.#sniff(socket, true);
+      (socket, shown) => {
+        if (this.#closing === null) this.#sniff(socket, true, shown !== null);
         else socket.destroy();
       },
     );
@@ -318,7 +326,7 @@ class SniffingDoor implements Door {
    * Reads a connection's first bytes and passes both to the server for that protocol. On a TLS port
    * this happens twice. `inside` is true for the decrypted stream.
    */
-  #sniff(socket: Socket, inside: boolean): void {
+  #sniff(socket: Socket, inside: boolean, hasCertificate = false): void {
     let seen: Uint8Array = new Uint8Array(0);
     this.#watch(socket, this.#limits.firstBytesMs);
     socket.on('error', (error) => this.#log.debug(`client socket: ${error.message}`));
@@ -334,8 +342,9 @@ class SniffingDoor implements Door {
       socket.off('data', onData);
       socket.off('end', onEnd);
       socket.pause();
-      if (this.#tls === null || inside) this.#handOver(socket, protocol, seen);
-      else this.#startTls(socket, protocol, seen);
+      if (this.#tls !== null && !inside) this.#startTls(socket, protocol, seen);
+      else if (hasCertificate || this.#admits(socket)) this.#handOver(socket, protocol, seen);
+      else this.#refuse(socket, STRANGER, FORBIDDEN);
     };
     socket.on('data', onData);
     socket.on('end', onEnd);

@@ -33,6 +33,7 @@ import {
   type SecuredPorts,
   tlsOf,
 } from '../config/secured-ports.ts';
+import { TrustedCallers } from '../config/trusted-callers.ts';
 import { unrecordedUrls } from '../config/unrecorded-urls.ts';
 import type { Dashboard } from '../dashboard/open.ts';
 import type { Member } from '../member/member.ts';
@@ -51,6 +52,7 @@ import { createHttpHandler, type HttpHandlerOptions } from './http.ts';
 import { openMetricsDoors } from './metrics-doors.ts';
 import { readProbe } from './readiness.ts';
 import type { ServiceLimits } from './service-limits.ts';
+import { Strangers } from './strangers.ts';
 
 interface DoorParts extends TimesScope {
   readonly config: ServerConfig;
@@ -93,13 +95,14 @@ export async function openDoors(parts: DoorParts): Promise<Doors> {
   });
   const { raised } = parts.limits;
   const { pacer } = member;
+  const strangers = strangersOf(parts);
   const calls = openCalls({
     ...parts,
     raised,
     limits: parts.limits.etcd,
     login,
     threads,
-    isSettled: parts.access.isSettled,
+    isSettled: () => strangers.mayServe() && parts.access.isSettled(),
     tokenTtlMs: config.access.tokens.ttlMs,
     sampled: dashboard.sampled,
     pages: dashboard.pages,
@@ -136,7 +139,7 @@ export async function openDoors(parts: DoorParts): Promise<Doors> {
     serveWebSocket(upgrade, forHost(hosts, upgrade.request, handle), host);
   const limits = { connectionsMax: await connectionsMax(config, io) };
   const options = { grpc, http, webSocket, intake, log: io.log, limits, onDefect };
-  const { doors, urls } = await openPlaces(parts, options);
+  const { doors, urls } = await openPlaces(parts, { ...options, admits: strangers.admits });
   const metricsParts = { ...parts, host, onDefect };
   await openMetricsDoors({ ...metricsParts, tlsOf: (place) => tlsOf(place, secured) }, pages);
   const drain = async (): Promise<void> => {
@@ -147,6 +150,11 @@ export async function openDoors(parts: DoorParts): Promise<Doors> {
     await Promise.all([grpc.close(), ...drained]);
   };
   return { urls, drain };
+}
+
+function strangersOf({ config, io: { clock }, member }: DoorParts): Strangers {
+  const trusted = new TrustedCallers({ config, clock, members: () => member.members.members });
+  return new Strangers(trusted, () => member.access.state.enabled);
 }
 
 function openThreads({ config, io, member, closers }: DoorParts): Threads {

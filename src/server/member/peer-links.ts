@@ -1,6 +1,7 @@
 import { decodeMembers, type MemberRecord } from '../../api/index.ts';
 import {
   type Address,
+  type Connection,
   encryptedNetwork,
   type Io,
   type Network,
@@ -18,11 +19,18 @@ import {
 import type { ServerConfig } from '../config/config.ts';
 import { ownPeerHosts } from '../config/own-hosts.ts';
 import type { Secured, SecuredPorts } from '../config/secured-ports.ts';
+import { type ListedMember, TrustedCallers } from '../config/trusted-callers.ts';
 import type { OpenAskLink } from '../membership/ask-terms.ts';
 import { prefersOthers } from './preferred-leaders.ts';
 
 /** How long a member may take to list the members, milliseconds. */
 const ASKED_WITHIN_MS = 3_000;
+
+/** Callers must not be able to flood the log, milliseconds. */
+const WARN_EVERY_MS = 60_000;
+const REFUSED =
+  'the peer port has refused a public address that is not known to belong to a member: if a ' +
+  'member keeps calling from there, add the address to --trusted-networks';
 
 export type OnCaller = (caller: Caller, isRefused: boolean) => void;
 
@@ -97,17 +105,20 @@ export interface WaitingParts extends PeerParts {
 interface PeerLinkParts extends PeerParts {
   readonly clientUrls: readonly string[];
   readonly lineage: Lineage;
+  /** The current members. Default: those of the configuration. */
+  readonly members?: () => readonly ListedMember[];
 }
 
 export function openPeerTransport(
-  { config, secured, io, clientUrls, lineage }: PeerLinkParts,
+  parts: PeerLinkParts,
   handlers: TransportHandlers,
 ): Promise<PeerTransport> {
+  const { config, io, clientUrls, lineage } = parts;
   const [listen, ...alsoListen] = config.listenPeers;
   assert(listen !== undefined, 'nowhere to listen for peers');
   const self = config.members.find(({ memberId }) => memberId === config.memberId);
   return openTransport({
-    network: networkOf(secured, io),
+    network: guardedNetwork(parts),
     clock: io.clock,
     random: io.random,
     log: io.log,
@@ -127,10 +138,7 @@ export function openPeerTransport(
     },
     lineage,
     peers: config.peers,
-    peersIn: (list) => {
-      const { clusterId, members } = decodeMembers(list);
-      return clusterId === config.clusterId ? members.map(config.peerOf) : [];
-    },
+    peersIn: (list) => membersIn(list, config).map(config.peerOf),
     // A link that is silent for two election timeouts is as good as dead.
     limits: {
       linkTimeoutMs: 2 * config.timing.electionTimeoutMs,
@@ -138,6 +146,36 @@ export function openPeerTransport(
     },
     handlers,
   });
+}
+
+/** Empty for the list of another cluster. */
+function membersIn(list: Uint8Array, config: ServerConfig): readonly MemberRecord[] {
+  const { clusterId, members } = decodeMembers(list);
+  return clusterId === config.clusterId ? members : [];
+}
+
+/** A peer gets all data. So a port that checks no certificates admits only trusted callers. */
+function guardedNetwork(parts: PeerLinkParts): Network {
+  const { config, secured, io, members = () => config.members } = parts;
+  const network = networkOf(secured, io);
+  if (secured.peer?.tls.askCertificate === true) return network;
+  const ask = async (at: Address) => membersIn(await askPeerForMembers(parts, at), config);
+  const trusted = new TrustedCallers({ config, clock: io.clock, members, ask });
+  let nextWarningMs = Number.NEGATIVE_INFINITY;
+  const refuse = (caller: Connection): void => {
+    caller.destroy();
+    if (io.clock.nowMs() < nextWarningMs) return;
+    nextWarningMs = io.clock.nowMs() + WARN_EVERY_MS;
+    io.log.warn(REFUSED, { remote: caller.remote });
+  };
+  return {
+    connect: (address) => network.connect(address),
+    listen: (address, accept) =>
+      network.listen(address, (caller) => {
+        if (trusted.has(caller.remote.replace(/:\d+$/, ''))) accept(caller);
+        else refuse(caller);
+      }),
+  };
 }
 
 /** The network for peers: plain, or TLS with the peer certificates. */

@@ -5,6 +5,7 @@
  *   table.ts          one row per setting
  *   kinds.ts          what a row holds, and one function per kind of value that makes a row
  *   parse.ts          from text to value (also auth-token.ts, feature-gates.ts)
+ *   networks.ts       private and trusted networks
  *   bounds.ts         the numbers that a setting accepts
  *   derived.ts        from the table to `ServerOptions`: paths, defaults, bounds
  *   meant-options.ts  the names and shapes of options that come from a program

@@ -118,6 +118,11 @@ export interface ServerOptions {
    * the member's own [--host-whitelist, `*`].
    */
   readonly hostWhitelist?: readonly string[];
+  /**
+   * Networks such as `203.0.113.0/24`, or single addresses, whose callers need no login or
+   * certificate. Private networks and the members never do [--trusted-networks, none].
+   */
+  readonly trustedNetworks?: readonly string[];
   /** Serves the dashboard at `/` of the client ports, and records for it [--dashboard, true]. */
   readonly dashboard?: boolean;
   /** Prefixes of `clerk.within` whose job queues need no search [--queue-namespaces, none]. */

@@ -62,6 +62,11 @@ export const SETTINGS = {
     default: ['*'],
     defaultWords: "all for programs, the member's own for web pages",
   }),
+  'trusted-networks': kind.list('trustedNetworks', {
+    argument: 'NETWORKS',
+    help: 'public networks whose callers need no login or certificate, such as 203.0.113.0/24',
+    default: [],
+  }),
   dashboard: kind.boolean('dashboard', {
     protects: 'access',
     help: 'serve the dashboard at / of the client ports',

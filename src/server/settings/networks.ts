@@ -1,0 +1,45 @@
+import { BlockList, isIP } from 'node:net';
+import { ConfigError } from './options.ts';
+
+/** The internet routes none of these: loopback, link-local, RFC 1918, 6598 and 4193. */
+const PRIVATE_NETWORKS = [
+  '127.0.0.0/8',
+  '::1',
+  '169.254.0.0/16',
+  'fe80::/10',
+  '10.0.0.0/8',
+  '172.16.0.0/12',
+  '192.168.0.0/16',
+  '100.64.0.0/10',
+  'fc00::/7',
+];
+
+/**
+ * The private networks and the given ones. A single address stands for itself.
+ * @throws ConfigError for an item that is neither.
+ */
+export function privateNetworksAnd(networks: readonly string[]): BlockList {
+  const list = new BlockList();
+  for (const network of [...PRIVATE_NETWORKS, ...networks]) {
+    const [, address = '', bits] = /^([^/%]+)(?:\/(\d+))?$/.exec(network) ?? [];
+    const bitsMax = isIP(address) === 6 ? 128 : 32;
+    if (isIP(address) === 0 || Number(bits ?? 0) > bitsMax) {
+      throw new ConfigError(
+        `--trusted-networks: '${network}' is no network: write it as 203.0.113.0/24 or ` +
+          '2001:db8::/32, or write 0.0.0.0/0,::/0 for all',
+      );
+    }
+    list.addSubnet(address, Number(bits ?? bitsMax), familyOf(address));
+  }
+  return list;
+}
+
+/** False for a text that is no IP address. */
+export function isIn(list: BlockList, address: string): boolean {
+  const withoutZone = address.replace(/%.*/, '');
+  return isIP(withoutZone) !== 0 && list.check(withoutZone, familyOf(withoutZone));
+}
+
+function familyOf(address: string): 'ipv4' | 'ipv6' {
+  return isIP(address) === 6 ? 'ipv6' : 'ipv4';
+}
