@@ -85,6 +85,7 @@ test('a flag may replace the certificate of a variable, but not that of a file',
 test.each<[string, string]>([
   ['ETCD_ROOT_PASSWORD', 'ETCD_INITIAL_ROOT_PASSWORD_FILE'],
   ['ETCD_PEER_CA_FILE', 'ETCD_PEER_TRUSTED_CA_FILE'],
+  ['QUORATE_INITIAL_ROOT_PASSWORD', 'QUORATE_INITIAL_ROOT_PASSWORD_FILE'],
   ['QUORATE_DATADIR', 'QUORATE_DATA_DIR'],
 ])('%s is refused', (variable, meant) => {
   expect(

@@ -1,4 +1,4 @@
-import { misspelled, suggest } from '../../lib/index.ts';
+import { misspelled } from '../../lib/index.ts';
 import { isDefault } from '../../server/settings/index.ts';
 import { flagOf, namesOf, SETTING_NAMES } from '../setting-names.ts';
 
@@ -18,12 +18,13 @@ const BY_PLAIN_NAME = new Map(
  * count, because other programs have variables such as ETCD_HOST.
  */
 export function meantProtection(unknown: string): string | null {
-  const closest = BY_PLAIN_NAME.get(misspelled(plainOf(unknown), BY_PLAIN_NAME.keys()) ?? '');
-  if (closest !== undefined) return PROTECTING.includes(closest) ? closest : null;
   const words = unknown.toLowerCase().split(/[-_]/);
-  if (words.length < 2) return null;
-  const longer = PROTECTING.filter((name) => words.every((word) => name.split('-').includes(word)));
-  return suggest(unknown, longer) ?? longer[0] ?? null;
+  const hasWords = (name: string) => words.every((word) => name.split('-').includes(word));
+  const meant =
+    BY_PLAIN_NAME.get(plainOf(unknown)) ??
+    (words.length > 1 ? PROTECTING.find(hasWords) : undefined) ??
+    BY_PLAIN_NAME.get(misspelled(plainOf(unknown), BY_PLAIN_NAME.keys()) ?? '');
+  return PROTECTING.find((name) => name === meant) ?? null;
 }
 
 /** Whether this text for a setting asks for a protection of access. */

@@ -1,15 +1,20 @@
-import { once } from 'node:events';
+import { EventEmitter, once } from 'node:events';
 import { Agent, request } from 'node:http';
-import { Socket } from 'node:net';
+import { Server } from 'node:net';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { systemClock, systemNetwork } from '../../io/index.ts';
 import { askMembers } from '../../transport/index.ts';
 import { testMember } from '../calls/testing/member.ts';
 import { startServer } from '../server.ts';
 
-/** From now on, each caller on the loopback seems to have this address. */
+/** From now on, each new caller on the loopback seems to have this address. */
 function callFrom(address: string): void {
-  const spy = vi.spyOn(Socket.prototype, 'remoteAddress', 'get').mockReturnValue(address);
+  const spy = vi.spyOn(Server.prototype as EventEmitter, 'emit');
+  spy.mockImplementation(function (this: Server, event, ...given) {
+    if (event === 'connection')
+      Object.defineProperty(given[0], 'remoteAddress', { value: address });
+    return EventEmitter.prototype.emit.call(this, event, ...given);
+  });
   onTestFinished(() => spy.mockRestore());
 }
 
