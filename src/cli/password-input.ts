@@ -1,9 +1,7 @@
 import { open, stat } from 'node:fs/promises';
-import { homedir } from 'node:os';
-import { join } from 'node:path';
 import { createInterface } from 'node:readline/promises';
 import { type Readable, Writable } from 'node:stream';
-import { decoderFor, decodeText, missingSecretFileProblemOf } from '../io/index.ts';
+import { decoderFor, decodeText, missingSecretFileProblemOf, pathProblemOf } from '../io/index.ts';
 import { CliError, EXIT, oneLine, reasonOf, usageError } from './exit.ts';
 import type { Host } from './host.ts';
 
@@ -29,8 +27,10 @@ export async function readPasswordFile(file: PasswordFile, host: Host): Promise<
 
 /** The same for a file alone. @throws CliError */
 export async function passwordIn(file: PasswordFile): Promise<string> {
+  const problem = pathProblemOf(file.source, file.path);
+  if (problem !== null) throw usageError(problem);
   try {
-    return textOf(await readStart(expanded(file.path)), file);
+    return textOf(await readStart(file.path), file);
   } catch (cause) {
     if (cause instanceof CliError) throw cause;
     const missing = missingSecretFileProblemOf(cause);
@@ -45,7 +45,7 @@ export function isTerminal(stdin: Readable): boolean {
 
 /** A regular file can be read again, unlike a pipe. */
 export async function isRegular({ path }: PasswordFile): Promise<boolean> {
-  return path !== '-' && (await stat(expanded(path))).isFile();
+  return path !== '-' && (await stat(path)).isFile();
 }
 
 /** Asks on the terminal; nothing of the answer is shown. */
@@ -63,11 +63,6 @@ export async function askPassword(question: string, { stdin, signal }: Host): Pr
     reader.close();
     process.stderr.write('\n');
   }
-}
-
-/** Shells leave the `~` of `--password-file=~/secret` as it is. */
-function expanded(path: string): string {
-  return path.startsWith('~/') ? join(homedir(), path.slice(2)) : path;
 }
 
 /** At most one byte more than a password file may have. Pipes work, too. */
