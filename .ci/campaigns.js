@@ -206,7 +206,7 @@ export const CAMPAIGNS = [
     files: [
       ...tests('src', 'etcd/codec gateway/json-codec undo/undo'),
       ...tests('test/batch', 'generated like-a-loop migrations restarts'),
-      ...tests('src/cli/formats', 'formats yaml'),
+      ...tests('src/cli', 'formats/formats formats/yaml serve/protections'),
       ...tests('src/client', 'clerk-property coordination/following-property'),
       ...tests('src/replica', 'commit-watch disk-watch slow-link.slow storm'),
       ...tests('src/server', 'access/jwt-tokens access/passwords member/service snapshots/file'),

@@ -305,7 +305,7 @@ describe('the command line', () => {
     // With etcd's default, members still verify each other.
     expect(
       serverOptions(resolveSettings({ 'peer-client-cert-auth': 'false' }, {}).settings),
-    ).toEqual({});
+    ).toEqual({ peerTls: { clientCertAuth: false } });
     expect(() => resolveSettings({ 'auto-tls': 'maybe' }, {})).toThrow(/is not true or false/);
   });
 });

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { seedsOr } from '../../io/testing/variables.ts';
+import { seedsOr, sized } from '../../io/testing/variables.ts';
 import { Prng } from '../../lib/index.ts';
 import { checkOptions, startServer } from '../../server/internal.ts';
 import { optionsOf } from '../../server/settings/index.ts';
@@ -42,27 +42,30 @@ function misspelt(name: string, random: Prng): string {
   return name.slice(0, at) + pick(random, ['', 'q', `q${name[at]}`]) + name.slice(at + 1);
 }
 
-test.each(seedsOr(1))('in mixes of sources, a protection works or is refused: seed %i', (seed) => {
-  const random = new Prng(seed);
-  const outcomes = new Set<string>();
-  for (let round = 0; round < 400; round++) {
-    const [name, row] = pick(random, ROWS);
-    const [on, off] = textsOf(row);
-    const source = pick(random, SOURCES);
-    // The parser of the command line refuses every unknown flag.
-    const written = source !== 'flag' && random.below(3) === 0 ? misspelt(name, random) : name;
-    const lines: Line[] = [[source, written, on]];
-    const other = pick(random, SOURCES);
-    if (random.below(2) === 0 && (other !== source || other === 'file')) {
-      lines.splice(random.below(2), 0, [other, name, off]);
+test.each(seedsOr(sized({ quick: 1, wide: 50 })))(
+  'in mixes of sources, a protection works or is refused: seed %i',
+  (seed) => {
+    const random = new Prng(seed);
+    const outcomes = new Set<string>();
+    for (let round = 0; round < 400; round++) {
+      const [name, row] = pick(random, ROWS);
+      const [on, off] = textsOf(row);
+      const source = pick(random, SOURCES);
+      // The parser of the command line refuses every unknown flag.
+      const written = source !== 'flag' && random.below(3) === 0 ? misspelt(name, random) : name;
+      const lines: Line[] = [[source, written, on]];
+      const other = pick(random, SOURCES);
+      if (random.below(2) === 0 && (other !== source || other === 'file')) {
+        lines.splice(random.below(2), 0, [other, name, off]);
+      }
+      const { settings, problems } = read(lines, random.below(4) === 0 || undefined);
+      outcomes.add(problems.length > 0 ? 'refused' : 'works');
+      if (problems.length > 0) continue;
+      expect(Reflect.get(settings, name), JSON.stringify(lines)).toEqual(row.parse(on, {}));
     }
-    const { settings, problems } = read(lines, random.below(4) === 0 || undefined);
-    outcomes.add(problems.length > 0 ? 'refused' : 'works');
-    if (problems.length > 0) continue;
-    expect(Reflect.get(settings, name), JSON.stringify(lines)).toEqual(row.parse(on, {}));
-  }
-  expect(outcomes).toEqual(new Set(['refused', 'works']));
-});
+    expect(outcomes).toEqual(new Set(['refused', 'works']));
+  },
+);
 
 test('each protection works from each single source, and from all of them together', () => {
   for (const [name, row] of ROWS) {
