@@ -99,6 +99,8 @@ async function start() {
   await post(url, 'kv/put', { key: 'YQ==' });
   // The first visit loads the dashboard's code.
   await (await fetch(`${url}/dashboard/`)).arrayBuffer();
+  // So does the first WebSocket with its library. This frame closes it.
+  await webSocket(Number(new URL(url).port), Buffer.of(0x88, 0x80, 0, 0, 0, 0));
   await settle();
   return cluster;
 }

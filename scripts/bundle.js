@@ -45,10 +45,10 @@ const keepUrls = {
   },
 };
 
-/** The package lmdb is one file for `require`, and many for `import`, which also needs a loader. */
+/** These packages load faster by `require`: `import` needs a loader, and reads more files. */
 const requireLmdb = {
   name: 'require-lmdb',
-  renderChunk: (code) => code.replace(/import\(("lmdb"|"@node-rs\/crc32")\)/g, 'require($1)'),
+  renderChunk: (code) => code.replace(/import\(("lmdb"|"ws")\)/g, 'require($1)'),
 };
 
 /**

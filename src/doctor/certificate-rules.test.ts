@@ -46,16 +46,13 @@ test.each([
   });
 });
 
-test.each(['no-root', 'unread-authority', 'commented-authority'])(
-  'beside %s, not all is well',
-  (kind) => {
-    const level = kind === 'no-root' ? 'problem' : 'notice';
-    const metrics = `quorate_tls_certificate_${level}{port="client",kind="${kind}"} 1`;
-    const seen = examination([present('a', { metrics }), present('b'), present('c')]);
-    expect(problemsOf(seen)).toEqual([]);
-    expect(summary(seen)).toMatch(/^The cluster serves, but read the notice/);
-  },
-);
+test.each(['no-root', 'unread-authority'])('beside %s, not all is well', (kind) => {
+  const level = kind === 'no-root' ? 'problem' : 'notice';
+  const metrics = `quorate_tls_certificate_${level}{port="client",kind="${kind}"} 1`;
+  const seen = examination([present('a', { metrics }), present('b'), present('c')]);
+  expect(problemsOf(seen)).toEqual([]);
+  expect(summary(seen)).toMatch(/^The cluster serves, but read the notice/);
+});
 
 test('a member with fewer revocations is named, unless it is too old to tell', () => {
   const having = (name: string, count: number) =>

@@ -28,9 +28,6 @@ const FINDINGS: Readonly<Record<string, readonly [text: string, next?: string]>>
     'Its log says why. Correct the file now, because the member does not start with it either.',
   ],
   'unread-authority': ['is used with a trusted file in which a certificate cannot be read'],
-  'commented-authority': [
-    'is used with a trusted file in which a commented-out authority is still trusted',
-  ],
   'shared-authority': [
     "has the same authority as its client port, so a client's certificate opens the peer port",
     SEPARATE,
@@ -50,13 +47,12 @@ const MAY_WORK = [
   'dialled-host',
   'no-root',
   'unread-authority',
-  'commented-authority',
   'shared-authority',
   'admits-clients',
 ];
 
 /** With these kinds, a trusted file does not do what it seems to say. */
-const OF_TRUST = ['no-root', 'unread-authority', 'commented-authority'];
+const OF_TRUST = ['no-root', 'unread-authority'];
 
 /** Reports the certificates that cannot work, by each member's own check. */
 export function certificateProblems(examination: Examination): readonly Problem[] {

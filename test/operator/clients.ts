@@ -44,11 +44,10 @@ export class Clients {
     let falseProbes = 0;
     while (!this.#isClosed) {
       await setTimeout(PAUSE_MS);
-      const { run, build } = machine;
+      const { run } = machine;
       const isReady = await door.isReady();
       if (isReady === null) continue;
-      // The released build is known to call its learners ready.
-      const isFalse = isReady && build === 'present' && !(await door.reads());
+      const isFalse = isReady && !(await door.reads());
       falseProbes = isFalse && run === machine.run ? falseProbes + 1 : 0;
       if (falseProbes === FALSE_PROBES_MAX) {
         this.#ledger.breaches.push(`${machine.name} is ready, but fails reads: ${door.refusal}`);

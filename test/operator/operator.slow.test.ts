@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, inject, test, vi } from 'vitest';
 import { seedsOr } from '../../src/io/testing/variables.ts';
+import { LAST_RELEASE } from '../released/releases.ts';
 import { buildReleased, copyPresent } from '../upgrade/released-build.ts';
 import { ADVICE_IDS } from './heard.ts';
 import type { Build } from './machine.ts';
@@ -24,7 +25,6 @@ import { playYear, STEPS } from './year.ts';
 const SEEDS = seedsOr(3);
 /** From this many seeds on, every piece of advice must have been carried out. */
 const CAMPAIGN_SEEDS = 100;
-const RELEASE = 'fcca8c8';
 const YEAR_MS_MAX = 600_000;
 
 vi.setConfig({ maxConcurrency: Number(process.env['PARALLEL'] ?? 2) });
@@ -38,7 +38,7 @@ afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
 async function mainOf(build: Build): Promise<string> {
   if (build === 'present') return present;
-  released ??= buildReleased(RELEASE, directory);
+  released ??= buildReleased(LAST_RELEASE.commit, directory);
   return await released;
 }
 

@@ -115,8 +115,7 @@ export class Site {
     const others = this.members.filter((each) => each !== machine && !each.isGone);
     const named = hasOneConfiguration ? this.members : others;
     const join = named.map(({ address }) => address.clientUrl);
-    if (!hasOneConfiguration)
-      return { join, hasLogin: this.commands.logsIn && this.build === 'released' };
+    if (!hasOneConfiguration) return { join };
     return { cluster: this.cluster, join, founding: 'all', hasLogin: hasAccessControl };
   }
 

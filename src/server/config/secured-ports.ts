@@ -68,7 +68,7 @@ export async function openSecured({ tls, io, closers }: SecuringParts): Promise<
 type CertificateFinding = { readonly port: string; readonly kind: string };
 
 /** A released `doctor` fails for an unknown problem, so these have their own metric. */
-const NOTICES = ['unread-authority', 'commented-authority'];
+const NOTICES = ['unread-authority'];
 
 /** The samples of `quorate_tls_certificate_problem` and `quorate_tls_certificate_notice`. */
 export function certificateFindings(

@@ -69,18 +69,18 @@ export const LIFE_BUGS: readonly Bug[] = [
     patches: [
       {
         file: 'transport/lineage.js',
-        find: "return isSame ? null : 'life';",
-        put: 'return null;',
+        find: 'return a.life.id === b.life.id ||',
+        put: 'return true ||',
       },
       {
         file: 'transport/lineage.js',
-        find: "return mayLackLife(a, b.life) ? null : 'life';",
-        put: 'return null;',
+        find: 'mayLackLife(a, b.life)',
+        put: 'true',
       },
       {
         file: 'transport/lineage.js',
-        find: "return mayLackLife(b, a.life) ? null : 'life';",
-        put: 'return null;',
+        find: 'mayLackLife(b, a.life)',
+        put: 'true',
       },
     ],
     run: { members: 3, safetyMs: 1_000, faults: [], replacement },
