@@ -223,8 +223,8 @@ groups:
         annotations:
           summary: 'Everybody can read and write {{ $labels.job }} without a login'
           description: >-
-            The settings give root a password, but access control is off. Run `quorate user add root`
-            and `quorate auth enable`, or remove that setting.
+            The settings give root a password, but access control is off. Run
+            `quorate auth enable`, or remove that setting.
           runbook: Access control is off
 
       - alert: QuorateBackupStopped

@@ -345,13 +345,8 @@ async function openServer(parts: Parts): Promise<LaunchedServer> {
   toldUrls = await dialableUrls(config.advertiseClientUrls ?? doors.urls);
   const reach = { config, secured, io, clientUrls: clientUrls(), lineage: member.lineage };
   const members = () => member.members.members;
-  transport = await openPeerTransport(
-    { ...reach, members },
-    {
-      ...watched.handlers,
-      ...listHandlers(member, parts),
-    },
-  );
+  const handlers = { ...watched.handlers, ...listHandlers(member, parts) };
+  transport = await openPeerTransport({ ...reach, members }, handlers);
   member.connect(transport);
   tryReloadsAtPeers(parts, members);
   awaitPeers(member, transport, parts);

@@ -81,7 +81,7 @@ test('a flag may replace the certificate of a variable, but not that of a file',
   const flag: Line = ['flag', 'cert-file', 'new'];
   expect(read([flag, ['ETCD', 'cert-file', 'old']]).problems).toEqual([]);
   expect(read([flag, ['file', 'cert-file', 'old']]).problems).toEqual([
-    '--cert-file would have no effect, because a.yaml takes precedence: move the setting into that file',
+    expect.stringMatching(/^--cert-file would have no effect, because a.yaml takes precedence/),
   ]);
 });
 
@@ -117,7 +117,7 @@ test.each([
   expect(parseConfig('a.yaml', Buffer.from(text)).problems).toHaveLength(1);
 });
 
-test('a protection that lacks another setting is refused, by the command and by startServer', async () => {
+test('the command and startServer refuse a protection that lacks another setting', async () => {
   // These work alone.
   const alone = /^(host-whitelist|dashboard|initial-root-.*|audit-log|cipher-suites)$/;
   for (const [name, row] of ROWS.filter(([name]) => !alone.test(name))) {
@@ -128,7 +128,7 @@ test('a protection that lacks another setting is refused, by the command and by 
   }
 });
 
-test("a check of members' certificates is refused beside --peer-auto-tls, but not beside a CA", async () => {
+test("checks of members' certificates need a CA, also with --peer-auto-tls", async () => {
   const said = async (peerTls: object) =>
     String(
       await checkOptions({

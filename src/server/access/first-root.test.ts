@@ -1,18 +1,15 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { afterEach, beforeEach, expect, test } from 'vitest';
 import {
   type AuthCommand,
   type Caller,
   decodeAuthReply,
   encodeAuthCommand,
   encodeCall,
-  errorAnswer,
-  type KvService,
 } from '../../api/index.ts';
 import { memoryDisk, silentLog, systemClock, systemRandom } from '../../io/index.ts';
-import { ManualClock } from '../../io/testing/manual-clock.ts';
 import { slow } from '../../io/testing/tiers.ts';
 import { memoryEngines } from '../../store/index.ts';
 import { resolveConfig } from '../config/config.ts';
@@ -81,19 +78,6 @@ slow('a member without a leader is not settled', async () => {
   expect(waiting.isSettled).toBe(false);
   await begin();
   expect(roots.at(-1)?.isSettled).toBe(true);
-});
-
-slow('a member that is still fetching the data advises nobody to empty a directory', () => {
-  const [clock, warn] = [new ManualClock(), vi.fn()];
-  const behind = errorAnswer({ code: 'READ_UNCONFIRMED', message: 'it did not catch up in time' });
-  const read: KvService['read'] = (_query, reply) => void reply(behind);
-  const requests = { hasLeader: true, service: { ...member.requests.service, read } };
-  const log = { ...silentLog, warn };
-  roots.push(
-    new FirstRoot({ clock, log, passwordHash: HASH, requests, state: member.state, fail }),
-  );
-  clock.advance(120_000);
-  expect(warn).not.toHaveBeenCalled();
 });
 
 slow('three members that begin at once make one user', async () => {

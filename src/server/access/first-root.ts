@@ -47,9 +47,6 @@ type AuthRows = Pick<StateRows, 'auth' | 'user' | 'userNames'>;
 
 const ROOT_USER = 'root';
 const LOOK_MS = 50;
-/** A wait is logged after this long, and then at this interval. */
-const PATIENCE_MS = 5_000;
-const REPORT_EVERY_MS = 60_000;
 
 /** Switching logins on would lock out the running clients of a cluster that is managed by hand. */
 const STAYS_OPEN =
@@ -62,7 +59,7 @@ const WAS_DISABLED =
   "run 'quorate auth enable'";
 
 /** Why a member refuses clients while `isSettled` is false. */
-export const UNSETTLED = 'the first user is created when all first members have started';
+export const UNSETTLED = 'the member does not know yet whether clients have to log in';
 
 /**
  * The hash in the file; null without a file.
@@ -94,14 +91,12 @@ export class FirstRoot {
   #isSettled = false;
   #timer: Timer | null = null;
   #isClosed = false;
-  #reportMs: number;
   readonly #passed = deferred<void>();
   /** Pending as long as the local state says that the member will have to stop. */
   readonly passed: Promise<void> = this.#passed.promise;
 
   constructor(parts: FirstRootParts) {
     this.#parts = parts;
-    this.#reportMs = parts.clock.nowMs() + PATIENCE_MS;
     this.#look();
   }
 
@@ -154,24 +149,11 @@ export class FirstRoot {
       // A refusal means another member was faster. Other errors mean no leader.
       if (reply === null) log.debug('access control waits', reasonOf(decodeAnswer(bytes)));
       this.#lookLater();
-      this.#reportWait();
     });
   }
 
   #lookLater(): void {
     if (!this.#isClosed) this.#timer = this.#parts.clock.setTimer(LOOK_MS, () => this.#look());
-  }
-
-  /** Call only if the cluster's newest state lacks the user. It has then served no client. */
-  #reportWait(): void {
-    const { clock, log, requests } = this.#parts;
-    if (this.#isClosed || clock.nowMs() < this.#reportMs || !requests.hasLeader) return;
-    this.#reportMs = clock.nowMs() + REPORT_EVERY_MS;
-    log.warn(`waiting: ${UNSETTLED}, and clients are refused until then`, {
-      advice:
-        'start the missing members. If one will never start, empty the directories of the others ' +
-        'and found the cluster without it',
-    });
   }
 }
 
