@@ -329,7 +329,7 @@ async function openServer(parts: Parts): Promise<LaunchedServer> {
   await note.begin();
   const { times, closeTimes } = await openTimes({ ...parts, member });
   member.administration.recallAges(times());
-  const access = startAccess({ ...parts, member, fail });
+  const access = startAccess({ ...parts, member });
   let transport: PeerTransport | null = null;
   const links = (): PeerTransport | null => transport;
   const dashboard = openDashboard({ ...parts, member, links, times, onDefect });
@@ -361,6 +361,8 @@ async function openServer(parts: Parts): Promise<LaunchedServer> {
   shutdown.addWatch(watch);
   await watch;
 
+  // Only now, because a failure closes only the parts that are open.
+  void access.refused.then(fail);
   const ready = access.passed.then(() => member.ready);
   const server: Server = {
     memberId: config.memberId,

@@ -31,7 +31,6 @@ async function warningOf(rootHash: string | null): Promise<string> {
     closers,
     rootHash,
     publicHost: null,
-    fail: (error) => expect.unreachable(error.message),
   });
   await expect.poll(() => warnings.length).toBe(1);
   return warnings[0] ?? '';

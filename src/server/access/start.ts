@@ -25,8 +25,6 @@ export interface AccessParts {
   readonly rootHash: string | null;
   /** See `unguardedPublicHost`. */
   readonly publicHost: string | null;
-  /** Stops the member. */
-  readonly fail: (error: Error) => void;
 }
 
 export interface Access {
@@ -37,13 +35,16 @@ export interface Access {
    * before, or a rolling upgrade would go on to the next member.
    */
   readonly passed: Promise<unknown>;
+  /** Resolves with the reason if the member must stop. */
+  readonly refused: Promise<ConfigError>;
   /** The settings give root a password, but clients need not log in. */
   readonly lacksLogins: () => boolean;
 }
 
 /** Starts the background tasks of access control. */
 export function startAccess(parts: AccessParts): Access {
-  const { config, secured, io, closers, rootHash, fail } = parts;
+  const { config, secured, io, closers, rootHash } = parts;
+  const { promise: refused, resolve: fail } = deferred<ConfigError>();
   const { requests, state } = parts.member;
   const firstRoot =
     rootHash === null
@@ -83,6 +84,7 @@ export function startAccess(parts: AccessParts): Access {
   return {
     isSettled: () => firstRoot?.isSettled !== false && publicHost === null,
     passed: Promise.all([firstRoot?.passed, known.promise]),
+    refused,
     lacksLogins: () => firstRoot?.isSettled === true && state.rows()?.auth().enabled === false,
   };
 }
