@@ -149,7 +149,7 @@ export async function readConfig(options: StartReplicaOptions): Promise<Config> 
   return {
     ...own,
     founding,
-    rule: options.founding ?? 'majority',
+    rule: options.founding ?? 'all',
     mayJoin: join,
     replace,
     hasTls: options.tls !== undefined && simulated === null,

@@ -73,9 +73,9 @@ export interface StartReplicaOptions<M extends Machine = Machine> {
   /** This member's name in `members`. A sole member needs none. */
   readonly name?: string;
   /**
-   * How many of `members` must be empty to begin a cluster. Choose `all`: with the default
-   * `majority`, members that start without their data begin a second one while the rest is down.
-   * `never` begins none.
+   * How many of `members` must be empty to begin a cluster. Default: `all`. With `majority`,
+   * members that start without their data begin a second one while the rest is down. `never` begins
+   * none.
    */
   readonly founding?: 'majority' | 'all' | 'never';
   /** With an empty directory, ask the running `members` to add this one. Never found a cluster. */

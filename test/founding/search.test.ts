@@ -107,7 +107,7 @@ function simpleFor(action: 'addVoter' | 'remove'): Partial<Rules> {
   };
 }
 
-test('by the rules of 0.2.0, one of two founders loses a write with its disk', () => {
+test('without a joint change, one of two founders loses a write with its disk', () => {
   expect(without(simpleFor('addVoter'), TWO)).toEqual([
     'among ac, a promotes 3',
     'among a, a starts empty: found',
@@ -115,7 +115,7 @@ test('by the rules of 0.2.0, one of two founders loses a write with its disk', (
   ]);
 });
 
-slow('by the rules of 0.2.0, two empty founders of three serve an empty store', () => {
+slow('by the rule `majority`, two empty founders of three serve an empty store', () => {
   const emptyStartOf: Rules['emptyStartOf'] = (answers, founder) =>
     RULES.emptyStartOf(answers, { ...founder, rule: 'majority' });
   expect(without({ emptyStartOf }, { mayJoin: true })).toEqual([
@@ -138,7 +138,7 @@ slow.each<[string, string, Partial<Rules>, Partial<Setup>]>([
   ['a blank founder checks the voters', LOST_WRITE, { blankVerdict: () => 'take' }, TWO],
   ['a founder learns its floor', LOST_WRITE, { emptyStartOf: () => ({ floorTerm: 0 }) }, {}],
   ['a listed member learns its floor', LOST_WRITE, { floorOf: () => 0 }, { founders: 1 }],
-  ['a late member asks for a new id', LOST_WRITE, { stepSeek: keepingOldId }, { mayJoin: true }],
+  ['a late member asks for a new id', LOST_WRITE, { stepSeek: keepingOldId }, {}],
   [
     'never means never',
     SECOND_CLUSTER,

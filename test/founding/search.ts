@@ -59,7 +59,7 @@ function* stepsFrom(
     const emptied =
       data === null ? world : withMachine(world, at, { data: null, hidden: data, wasEmpty: true });
     // If the same id has run meanwhile, the volume is an older copy. Only these settings cover that.
-    const isCovered = setup.mayJoin && setup.rule !== 'majority';
+    const isCovered = setup.rule !== 'majority';
     if (hidden !== null && (data?.id !== hidden.id || isCovered)) {
       const mounted = { data: hidden, hidden: null, noted: null };
       yield [`${name} gets its volume back`, withMachine(world, at, mounted)];

@@ -91,7 +91,6 @@ async function perform(
     directory: run.directory,
     members: run.members,
     proxied: true,
-    flags: ['--founding', 'all'],
   });
   const page = new DemoPage(cluster);
   try {

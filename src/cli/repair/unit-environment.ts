@@ -42,7 +42,7 @@ export async function unitEnvironment(
   const hasFile = (written['QUORATE_CONFIG_FILE'] ?? written['ETCD_CONFIG_FILE']) !== undefined;
   // A configuration file overrides these two, and would cause a warning about them.
   const defaults = hasFile ? {} : { QUORATE_NAME: hostname(), QUORATE_DATA_DIR: UNIT.dataDir };
-  return { environment: { ...defaults, QUORATE_FOUNDING: 'all', ...written }, cacheDir };
+  return { environment: { ...defaults, ...written }, cacheDir };
 }
 
 /** As in systemd's `EnvironmentFile=`, a comment is a whole line, and `export` is no keyword. */

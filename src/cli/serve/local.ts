@@ -52,7 +52,6 @@ async function local(flags: LocalFlags, host: Host): Promise<ExitCode> {
     directory,
     members: ports.length,
     ports,
-    flags: ['--founding', 'all'],
     onExit: (name, exit) => {
       if (serving) supervisor.exited(cluster.member(name), exit);
     },

@@ -19,7 +19,7 @@ Without flags: a single member on ports 2379 (clients) and 2380 (members).
 
 Examples:
   quorate serve --data-dir /var/lib/quorate
-  quorate serve --name m1 --data-dir /var/lib/quorate --founding all \\
+  quorate serve --name m1 --data-dir /var/lib/quorate \\
     --listen-client-urls http://10.0.0.1:2379 --listen-peer-urls http://10.0.0.1:2380 \\
     --initial-cluster m1=http://10.0.0.1:2380,m2=http://10.0.0.2:2380,m3=http://10.0.0.3:2380
 

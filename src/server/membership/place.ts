@@ -88,8 +88,8 @@ export function decide(seeker: Seeker, heard: Heard): Plan {
  * Whether a member that could now take its old id must ask for a new one instead. A volume that is
  * mounted later would set the old id's log back.
  */
-export function prefersNewId({ mayJoin, rule }: Seeker): boolean {
-  return mayJoin && rule !== 'majority';
+export function prefersNewId({ rule }: Seeker): boolean {
+  return rule !== 'majority';
 }
 
 /** The member's own record. During a replacement at one address, that of the successor. */
@@ -135,14 +135,18 @@ function planIn(known: KnownMembers, seeker: Seeker, { isDenied, hasHistory }: H
   if (!mayJoin && !isOwnCluster(seeker, known.clusterId)) {
     return { type: 'wait', line: otherClusterLine(known, self), membership: null };
   }
+  const mayRenew = mayJoin || prefersNewId(seeker);
   if (self?.role !== 'voter') {
-    return mayJoin ? { type: 'join', self } : { type: 'refuse', joinUrl: joinUrlIn(known, null) };
+    // A successor at this address is an earlier attempt to get a new id.
+    const isRenewing = mayRenew && self?.role === 'joining' && self.replaces !== null;
+    if (mayJoin || isRenewing) return { type: 'join', self };
+    return { type: 'refuse', joinUrl: joinUrlIn(known, null) };
   }
   const isFounder = founding?.memberId === self.memberId && isUnchanged(founding, known);
   const isLarge = votersOf(known).length >= REJOIN_MEMBERS_MIN;
   const hasRun = hasHistory || self.clientUrls.length > 0;
   // A new id is safer than the old one, because the old directory may still turn up.
-  if (mayJoin && !isDenied && isLarge && (hasRun || !isFounder)) return { type: 'join', self };
+  if (mayRenew && !isDenied && isLarge && (hasRun || !isFounder)) return { type: 'join', self };
   // Otherwise a member that has run could begin anew, beside a learner with all data.
   if (isFounder && (!hasRun || seeker.rule === 'majority')) return { type: 'found' };
   const membership = membershipIn(known, self.memberId);

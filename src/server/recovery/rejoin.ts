@@ -141,7 +141,7 @@ async function floorOfFounder(options: OpenMemberOptions): Promise<number | null
   const voterCount = voterCountOf(options);
   const isAdded = !config.confState.voters.includes(config.memberId);
   const rule = config.founding?.rule ?? 'majority';
-  // By the released rule, one of two founders relies on its peer instead: see two-founders.ts.
+  // By the rule `majority`, one of two founders relies on its peer instead: see two-founders.ts.
   if (isAdded || voterCount < (rule === 'majority' ? REJOIN_MEMBERS_MIN : 2)) return null;
   // Members that were added later are not in the flags, and need this time to call.
   const graceMs = Math.max(CALLED_WITHIN_MS, config.timing.electionTimeoutMs / 2);

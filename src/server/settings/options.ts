@@ -137,7 +137,7 @@ export interface ServerOptions {
   readonly initialCluster?: readonly InitialMember[];
   /** Whether the cluster is being formed now [--initial-cluster-state, "new"]. */
   readonly initialClusterState?: 'new' | 'existing';
-  /** How many founders must be empty to begin a cluster [--founding, "majority"]. */
+  /** How many founders must be empty to begin a cluster [--founding, "all"]. */
   readonly founding?: FoundingRule;
   /**
    * Client URLs of a cluster to join if this member's directory is empty. A member that has lost

@@ -103,7 +103,7 @@ export const SETTINGS = {
   founding: kind.foundingRule('founding', {
     protects: 'data',
     help: 'how many first members must be empty to begin a cluster: all, majority, or never',
-    default: 'majority',
+    default: 'all',
   }),
   'initial-cluster-token': kind.text('initialClusterToken', {
     argument: 'TOKEN',

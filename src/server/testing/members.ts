@@ -46,7 +46,8 @@ export class Members {
   /** Starts members m1, m2, …, all with these options. Those beyond `started` stay down. */
   static async start(count: number, options: Options = {}, started = count): Promise<Members> {
     const names = numbered(count);
-    const members = await Members.open({ names, options: { ...FAST, ...options } });
+    const founding = started < count && { founding: 'majority' as const };
+    const members = await Members.open({ names, options: { ...FAST, ...founding, ...options } });
     await members.startAll(names.slice(0, started));
     return members;
   }
