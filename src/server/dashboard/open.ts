@@ -20,7 +20,7 @@ import type { Closers } from '../base/closers.ts';
 import type { ServerConfig } from '../config/config.ts';
 import type { SecuredPorts } from '../config/secured-ports.ts';
 import type { Member } from '../member/member.ts';
-import { refusingOutdated } from '../member/outdated-peers.ts';
+import { OutdatedPeers } from '../member/outdated-peers.ts';
 import type { DiskTimes } from '../metrics/disk.ts';
 import type { ServerOptions } from '../settings/options.ts';
 import type { TimesScope } from '../times/open.ts';
@@ -122,14 +122,11 @@ export function openDashboard(parts: DashboardParts): Dashboard {
     const report = await peers.ask<Report>(peer, question);
     return report && Buffer.from(report.status, 'base64');
   };
+  const outdated = new OutdatedPeers({ clock: io.clock, links, askStatus, onDefect });
+  closers.add(async () => outdated.close());
   return {
     sampled: (service) => activity?.sampler.around(service) ?? service,
-    peerHandlers: (others) =>
-      refusingOutdated(peers.around(others), {
-        askStatus,
-        refuse: (peer) => links()?.refuseOutdated(peer),
-        onDefect,
-      }),
+    peerHandlers: (others) => outdated.around(peers.around(others)),
     door: (methods, others) =>
       activity === null ? others : doorOf((visit) => serve(methods, visit), others, onDefect),
     pages() {
