@@ -8,7 +8,6 @@ export type Base64 = string;
 
 /** The methods with one answer. `Follow` takes a `View` and answers with lines of `News`. */
 export interface Calls {
-  List(request: { key: Base64; from: Base64 }): Listing;
   Folders(request: TreePage): Rows<FolderRow>;
   Keys(request: TreePage): Rows<KeyRow>;
   Count(request: TreePage): Count;
@@ -65,12 +64,6 @@ export interface Calls {
       filter?: ErrorFilter;
     } & ClearedStates,
   ): Done;
-  /** The page of version 0.2 calls this method and the next. */
-  FailedJobs(request: { key: Base64; name: string; after: string | null }): {
-    readonly rows: readonly FailedRow[];
-    readonly hasMore: boolean;
-  };
-  RetryJob(request: { key: Base64; name: string; id: string }): Done;
   MoveLeader(request: { member: string; term: number }): Done;
   AddMember(request: NewMember): Done;
 }
@@ -291,24 +284,6 @@ export interface JobDetail extends JobRow {
   readonly deadlock: Deadlock | null;
   readonly worker: string | null;
   readonly progress: string | null;
-  /** The page of version 0.3 reads it. */
-  readonly checkpoints: readonly {
-    readonly name: string;
-    readonly atMs: number;
-    /** Null unless it is a sleep. */
-    readonly dueMs: number | null;
-    readonly value: string | null;
-  }[];
-}
-
-export interface FailedRow {
-  readonly id: string;
-  /** The key that holds the job. */
-  readonly key: Base64;
-  readonly group: string | null;
-  readonly attempts: number;
-  readonly error: string;
-  readonly atMs: number;
 }
 
 export interface ShownKey {
@@ -426,12 +401,6 @@ export interface Piece {
   readonly value: Base64;
   /** Size of the whole value. */
   readonly bytes: number;
-}
-
-/** Folders and keys in one order, split only at `/`. The page of version 0.1 asks for it. */
-export interface Listing {
-  readonly entries: readonly { readonly key: Base64; readonly isFolder: boolean }[];
-  readonly next: Base64 | null;
 }
 
 export interface ChangeId {

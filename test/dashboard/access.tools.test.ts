@@ -204,7 +204,7 @@ test('a client certificate is a login, and every method checks the rights', asyn
     'MoveLeader',
     'AddMember',
   ];
-  for (const name of [...methods, 'List', 'Folders', 'Keys', 'Count', 'Deletions', 'Follow']) {
+  for (const name of [...methods, 'Folders', 'Keys', 'Count', 'Deletions', 'Follow']) {
     expect(await post(null, `dashboard/api/${name}`, body), name).toMatch(/^401/);
   }
   for (const name of methods) {

@@ -257,11 +257,11 @@ test('other origins and rebound names can neither read, write nor frame, despite
     );
   };
   for (const mode of ['cors', 'no-cors']) {
-    for (const name of ['List', 'Put'])
+    for (const name of ['Keys', 'Put'])
       expect(await send(`${url}/dashboard/api/${name}`, mode)).toBe(0);
   }
   await page.goto(`${url.replace('127.0.0.1', 'rebound.test')}/version`);
-  for (const name of ['List', 'Put'])
+  for (const name of ['Keys', 'Put'])
     expect(await send(`/dashboard/api/${name}`, 'cors')).toBe(421);
   expect(await clerk.get('intruder')).toBeNull();
   await page.close();

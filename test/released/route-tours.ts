@@ -104,7 +104,6 @@ async function dashboard(call: Call, server: Server): Promise<void> {
   const saved = (at: number): object => ({ text: `Saved in revision ${revision + at}.` });
   await call('Put', { key, value: ONE, revision: 0 }, saved(1));
   await call('Append', { key, value: TWO, revision: revision + 1 }, saved(2));
-  await call('List', { key, from: '' }, { entries: [{ key, isFolder: false }] });
   await call('History', { key }, { versions: [{ bytes: 6 }, { bytes: 3 }] });
   await call('Value', { key, id: { revision: revision + 2, sub: 0 } }, { value: btoa('onetwo') });
   const deleted = { text: `Deleted in revision ${revision + 3}.` };
@@ -146,8 +145,11 @@ async function queues(call: Call, server: Server): Promise<void> {
   await expect(jobs.result('a')).rejects.toThrow('no mailbox');
   stop.abort();
   await worker;
-  await call('FailedJobs', { key: '', name: 'mail' }, { rows: [{ id: 'a' }] });
-  await call('RetryJob', { key: '', name: 'mail', id: 'a' }, { text: expect.any(String) });
+  await call(
+    'ChangeJob',
+    { type: 'retry', key: '', name: 'mail', id: 'a' },
+    { text: expect.any(String) },
+  );
   await call('Queues', { key: '' }, { rows: [{ name: 'mail', ready: 1, failed: 0 }] });
 }
 

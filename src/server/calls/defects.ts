@@ -104,6 +104,9 @@ export function containedFeed(feed: StateFeed, onDefect: OnDefect): StateFeed {
     get compactRevision() {
       return feed.compactRevision;
     },
+    get gaps() {
+      return feed.gaps;
+    },
     get compacting() {
       return feed.compacting;
     },

@@ -313,7 +313,6 @@ const EDITS = { ...WRITES, ...ON_PAGE, bytesMax: DASHBOARD_LIMITS.requestBytesMa
 /** The dashboard's methods. Lists and streams omit the rows that the user may not see. */
 export const PAGE_ROWS: readonly Row[] = service('dashboard', OURS, {
   Follow: row(PAGE.Follow, { ...STATUS, ...ON_PAGE }),
-  List: row(PAGE.List, { ...STATUS, ...ON_PAGE }),
   Folders: row(PAGE.Folders, { ...STATUS, ...ON_PAGE }),
   Keys: row(PAGE.Keys, { ...STATUS, ...ON_PAGE }),
   Count: row(PAGE.Count, { ...STATUS, ...ON_PAGE }),
@@ -332,8 +331,6 @@ export const PAGE_ROWS: readonly Row[] = service('dashboard', OURS, {
   PlanRetry: row(PAGE.PlanRetry, { need: 'keys', audit: 'all', ...ON_PAGE }),
   ChangeJob: row(PAGE.ChangeJob, EDITS),
   ChangeQueue: row(PAGE.ChangeQueue, EDITS),
-  FailedJobs: row(PAGE.FailedJobs, { need: 'keys', audit: 'all', ...ON_PAGE }),
-  RetryJob: row(PAGE.RetryJob, EDITS),
   MoveLeader: row(PAGE.MoveLeader, { ...ADMIN, ...ON_PAGE }),
   AddMember: row(PAGE.AddMember, { ...ADMIN, ...ON_PAGE }),
 });

@@ -27,8 +27,8 @@ const FOR_USERS: Readonly<Record<string, string>> = {
   'quorate.v1.Clerk': 'Execute OpenSession CloseSession Resolve Status',
   'quorate.v1.Maintenance': 'Members KeyHistory RevisionTimes UserLimits',
   dashboard:
-    'Follow List Folders Keys Count Deletions History Value Put Append Delete PlanUndo Undo ' +
-    'Queues Jobs Job Failures PlanRetry ChangeJob ChangeQueue FailedJobs RetryJob',
+    'Follow Folders Keys Count Deletions History Value Put Append Delete PlanUndo Undo ' +
+    'Queues Jobs Job Failures PlanRetry ChangeJob ChangeQueue',
 };
 
 const DENIED = { code: 'PERMISSION_DENIED' };

@@ -244,21 +244,15 @@ test('a user sees and retries the failed jobs of her own queues only', async () 
   const second = await call('Jobs', { ...newest, after: first.next });
   const listed = [...first.rows, ...second.rows].map(({ id }) => id);
   expect([listed[0], listed.toSorted(), second.next]).toEqual(['job-30', ids, null]);
-  for (const name of ['FailedJobs', 'RetryJob'] as const) {
-    await expect(call(name, { ...own, key: '' })).rejects.toThrow('403');
-    await expect(call(name, { ...own, name: 'x'.repeat(70_000) })).rejects.toThrow(/^4\d\d/);
-  }
-  expect(await call('FailedJobs', own)).toMatchObject({ rows: { length: 50 }, hasMore: true });
-  expect(await call('FailedJobs', { ...own, after: 'job-60' })).toMatchObject({
-    rows: [{ id: 'job-61', error: 'no luck', key: b64('ann/queue/a%2Fb/failed/job-61') }],
-    hasMore: false,
-  });
-  await call('RetryJob', own);
+  const retry = { ...own, type: 'retry' } as const;
+  await expect(call('ChangeJob', { ...retry, key: '' })).rejects.toThrow('403');
+  await expect(call('ChangeJob', { ...retry, name: 'x'.repeat(70_000) })).rejects.toThrow(/^4\d\d/);
+  await call('ChangeJob', retry);
   expect(member.audited.at(-1)).toMatchObject({
     user: 'ann',
     target: expect.stringMatching(/job-10/),
   });
-  await expect(call('RetryJob', own)).rejects.toThrow(/409 .*outdated/);
+  await expect(call('ChangeJob', retry)).rejects.toThrow(/409 .*outdated/);
   expect((await call('Queues', own)).rows).toMatchObject([{ ready: 1, failed: 51 }]);
   expect(member.errors).toEqual([]);
 });

@@ -81,7 +81,7 @@ test('the timeline is bounded, and survives a restart and a torn line', async ()
 slow('a member with the dashboard off does not know its paths', async () => {
   const url = await member(false);
   expect(await (await fetch(url)).json()).toEqual({ error: 'not found' });
-  expect(await call(url, 'List', { key: '', from: '' })).toMatch(/^404/);
+  expect(await call(url, 'Keys', { key: '', from: '' })).toMatch(/^404/);
 });
 
 test('bad requests get one clear line, and an edit keeps the lease', async () => {

@@ -46,7 +46,6 @@ const FOLLOW: ServerStreamHandler<PageScope, Request> = {
 /** The dashboard's methods. They are not served by gRPC. */
 export const PAGE = {
   Follow: FOLLOW,
-  List: page('List'),
   Folders: page('Folders'),
   Keys: page('Keys'),
   Count: page('Count'),
@@ -65,8 +64,6 @@ export const PAGE = {
   PlanRetry: page('PlanRetry'),
   ChangeJob: page('ChangeJob'),
   ChangeQueue: page('ChangeQueue'),
-  FailedJobs: page('FailedJobs'),
-  RetryJob: page('RetryJob'),
   MoveLeader: page('MoveLeader'),
   AddMember: page('AddMember'),
 };

@@ -64,12 +64,6 @@ export function detailOf(
       job.timeline.map((entry) => timelineRowOf(entry, share)),
     ),
     waits: waits.map((entry) => job.timeline.indexOf(entry)),
-    checkpoints: job.checkpoints.map(({ name, at, value, dueAt }) => ({
-      name,
-      atMs: at.getTime(),
-      dueMs: dueAt?.getTime() ?? null,
-      value: clipped(JSON.stringify(value), share),
-    })),
   };
 }
 

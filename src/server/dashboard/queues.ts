@@ -1,7 +1,6 @@
 import { KvError } from '../../api/index.ts';
 import type {
   Done,
-  FailedRow,
   Failures,
   JobDetail,
   Jobs,
@@ -18,7 +17,6 @@ import {
   discardAllJobs,
   discardJob,
   explainLeft,
-  failedJobs,
   findJob,
   forecastRetry,
   groupFailures,
@@ -161,19 +159,6 @@ export function planRetry(asked: Asked): Promise<RetryPreview> {
   return inQueue(asked, (store, keys) => forecastRetry(store, keys, options));
 }
 
-/** The page of version 0.2 asks for it. */
-export function listFailedJobs(asked: Asked): Promise<{ rows: FailedRow[]; hasMore: boolean }> {
-  return inQueue(asked, async (store, keys) => {
-    const rows: FailedRow[] = [];
-    for await (const job of failedJobs(store, keys, pageOf(asked, rowsMax + 1))) {
-      const { id, group, attempts, error, failedAt } = job;
-      const key = base64(fullKey(asked, keys.failed + id));
-      rows.push({ id, key, group, attempts, error, atMs: failedAt.getTime() });
-    }
-    return { rows: rows.slice(0, rowsMax), hasMore: rows.length > rowsMax };
-  });
-}
-
 const RETRY = {
   run: retryJob,
   needs: 'among the failed ones',
@@ -205,10 +190,8 @@ function promoteJob(
   return rescheduleJob(store, keys, id, 0, options);
 }
 
-export function changeJob(
-  asked: Asked,
-  type = asked.request.choice('type', JOB_TYPES),
-): Promise<Done> {
+export function changeJob(asked: Asked): Promise<Done> {
+  const type = asked.request.choice('type', JOB_TYPES);
   if (type === 'send') return sendToJob(asked);
   if (type === 'cancel' && asked.request.flag('withChildren')) return cancelParent(asked);
   const [{ run, needs, text }, id] = [JOB_CHANGES[type], asked.request.text('id')];

@@ -74,7 +74,7 @@ test('lists and live views show a user no key outside its rights', async () => {
   }
   await queue(clerk, 'hidden').add(1);
   const from = { revision: 1, sub: 0 };
-  for (const method of ['List', 'Folders', 'Deletions', 'Queues']) {
+  for (const method of ['Keys', 'Folders', 'Deletions', 'Queues']) {
     expect(await call(root, method, ALL), method).toContain('hidden');
     expect(await call(ann, method, ALL), method).toMatch(/^200 (?!.*hidden)/);
   }

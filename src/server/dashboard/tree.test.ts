@@ -14,7 +14,7 @@ import { DASHBOARD_LIMITS } from './limits.ts';
 import { locksOf } from './locks.ts';
 import { Reader, type Seen } from './reader.ts';
 import { fromBase64, jsonLine, Request } from './request.ts';
-import { type Branch, countOf, deletionsOf, foldersOf, keysOf, listKeys } from './tree.ts';
+import { type Branch, countOf, deletionsOf, foldersOf, keysOf } from './tree.ts';
 
 function put(key: string, value = '') {
   return { type: 'put', key: utf8Bytes(key), value: utf8Bytes(value), prevKv: false } as const;
@@ -98,14 +98,6 @@ test('the tree has exactly the folders, counts and keys that readable keys imply
       const plain = allPages((from) => keysOf(reader, { prefix, from, isDeleted }));
       expect(plain.map(({ key }) => atob(key))).toEqual(
         seen.filter((key) => folderOf(key).length === 0),
-      );
-      if (isDeleted) return;
-      const mixed = seen.map((key) =>
-        key.slice(0, key.indexOf('/', start.length) + 1 || undefined),
-      );
-      const { entries } = finish(listKeys(reader, prefix, EMPTY_BYTES));
-      expect(entries.map(({ key }) => atob(key))).toEqual(
-        [...new Set(mixed)].slice(0, DASHBOARD_LIMITS.rowsMax),
       );
     },
   );

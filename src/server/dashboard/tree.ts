@@ -1,13 +1,5 @@
 import { isInside, prefixRange } from '../../api/index.ts';
-import type {
-  Count,
-  Deletion,
-  Deletions,
-  FolderRow,
-  KeyRow,
-  Listing,
-  Rows,
-} from '../../dashboard/index.ts';
+import type { Count, Deletion, Deletions, FolderRow, KeyRow, Rows } from '../../dashboard/index.ts';
 import type { Work } from '../../io/index.ts';
 import type { ListedKey } from '../../kv/index.ts';
 import { parseKey } from '../../undo/index.ts';
@@ -34,16 +26,6 @@ export interface Branch {
 interface Child {
   readonly first: ListedKey;
   readonly folder: Uint8Array | null;
-}
-
-/** Folders and keys in one order, split only at `/`. */
-export function* listKeys(reader: Reader, prefix: Uint8Array, from: Uint8Array): Work<Listing> {
-  const { rows, next } = yield* childrenOf(reader, { prefix, from, isDeleted: false }, 'mixed');
-  const entries = rows.map(({ first, folder }) => ({
-    key: base64(folder ?? first.key),
-    isFolder: folder !== null,
-  }));
-  return { entries, next };
 }
 
 /** The folders share one limit for counting. Small ones leave their share to the others. */
@@ -103,7 +85,7 @@ function cursorOf(reader: Reader, { prefix, from, isDeleted }: Branch): KeyCurso
 function* childrenOf(
   reader: Reader,
   branch: Branch,
-  wanted: 'folders' | 'keys' | 'mixed',
+  wanted: 'folders' | 'keys',
 ): Work<Rows<Child>> {
   const cursor = cursorOf(reader, branch);
   const room = new Room();
@@ -111,7 +93,7 @@ function* childrenOf(
   for (let isFirst = true; ; isFirst = false) {
     const first = yield* cursor.take();
     if (first === null) return { rows, next: null };
-    let folder = folderOf(first.key, branch.prefix.length, wanted !== 'mixed');
+    let folder = folderOf(first.key, branch.prefix.length);
     if (folder?.at(-1) === COLON) {
       // A colon in a single key is mostly part of a time or an address.
       const second = yield* cursor.peek();
@@ -129,9 +111,9 @@ function* childrenOf(
   }
 }
 
-function folderOf(key: Uint8Array, start: number, splitsAtColon: boolean): Uint8Array | null {
+function folderOf(key: Uint8Array, start: number): Uint8Array | null {
   for (let at = start; at < key.length; at++) {
-    if (key[at] === SLASH || (splitsAtColon && key[at] === COLON)) return key.slice(0, at + 1);
+    if (key[at] === SLASH || key[at] === COLON) return key.slice(0, at + 1);
   }
   return null;
 }

@@ -19,7 +19,6 @@ import {
   changeJob,
   changeQueue,
   listErrors,
-  listFailedJobs,
   listJobsOfState,
   listQueues,
   planRetry,
@@ -28,14 +27,11 @@ import {
 import { Reader } from './reader.ts';
 import { jsonLine, type Request } from './request.ts';
 import { Scans } from './scans.ts';
-import { type Branch, countOf, deletionsOf, foldersOf, keysOf, listKeys } from './tree.ts';
+import { type Branch, countOf, deletionsOf, foldersOf, keysOf } from './tree.ts';
 import { previewUndo, undo } from './undo.ts';
 import { Viewers } from './viewers.ts';
 
 const CALLS: { [Name in keyof Calls]: (asked: Asked) => Promise<ReturnType<Calls[Name]>> } = {
-  List: scanning((reader, request) =>
-    listKeys(reader, request.prefix('key'), request.prefix('from')),
-  ),
   Folders: scanning((reader, request) => foldersOf(reader, branchOf(request))),
   Keys: scanning((reader, request) => keysOf(reader, branchOf(request))),
   Count: scanning((reader, request) => countOf(reader, branchOf(request))),
@@ -56,8 +52,6 @@ const CALLS: { [Name in keyof Calls]: (asked: Asked) => Promise<ReturnType<Calls
   PlanRetry: planRetry,
   ChangeJob: changeJob,
   ChangeQueue: changeQueue,
-  FailedJobs: listFailedJobs,
-  RetryJob: (asked) => changeJob(asked, 'retry'),
   MoveLeader: moveLeader,
   AddMember: addMember,
 };
