@@ -96,7 +96,10 @@ test('a survivor refuses a new cluster with the same names, and keeps its data',
   const { a, b, c, start, wipe, lines } = await three();
   await Promise.all([a, b, c].map((each) => each.close()));
   for (const name of ['a', 'b']) wipe(name);
-  const fresh = await Promise.all([start('a'), start('b')]);
+  const fresh = await Promise.all([
+    start('a', { founding: 'majority' }),
+    start('b', { founding: 'majority' }),
+  ]);
   for (const replica of fresh) await replica.execute('new');
   const machine = listWith({});
   const survivor = await start('c', { machine });

@@ -1,5 +1,6 @@
 import type { ChangesPage, ChangesRequest } from './changes.ts';
 import type { LeaderHint, Query } from './command.ts';
+import type { RevisionGap } from './revision-gaps.ts';
 
 /** Receives an encoded `Answer` (see codec), exactly once. */
 export type Reply = (answer: Uint8Array) => void;
@@ -31,6 +32,8 @@ export interface StateFeed {
   readonly revision: number;
   /** The oldest revision that can be read; 0 while nothing was compacted. */
   readonly compactRevision: number;
+  /** The gaps above `compactRevision`. Each change makes a new array. Default: none. */
+  readonly gaps?: readonly RevisionGap[] | undefined;
   /** Rows below the compact revision wait for their removal. */
   readonly compacting: boolean;
   /**

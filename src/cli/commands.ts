@@ -48,7 +48,7 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, Entry>>>> = {
     compact: ['discard old history', () => import('./commands/compact.ts')],
     defrag: ['shrink the files of members', () => import('./admin/defrag.ts')],
     repair: ["mend a member's data, or restore them", () => import('./repair/repair.ts')],
-    recover: ['continue after a lost majority', () => import('./admin/recover.ts')],
+    recover: ['continue after a lost majority', () => import('./repair/recover.ts')],
   },
   Access: {
     user: ['manage users and passwords', () => import('./admin/user.ts')],

@@ -226,7 +226,7 @@ test('a state whose revision was bumped has the present keys, and no past', () =
 test("a life that awaits its revision takes the first leader's, and no later one", () => {
   const kv = new Harness();
   for (const value of ['1', '2', '3']) kv.put('a', value);
-  const rows = provisionalLifeRows(lookup(kv.store), B, { revisionBump: 'auto' });
+  const rows = provisionalLifeRows(lookup(kv.store), B, { revisionBump: 'auto', holdsLevel: true });
   for (const { table, key, value } of rows) kv.store.put(table, key, value);
   kv.restart();
   const raise = (revision: number) =>

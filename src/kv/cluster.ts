@@ -11,12 +11,14 @@ const LIFE_BYTES = 16;
 /** No protobuf message begins with this byte, so no client can send such a command. */
 const CLUSTER_COMMAND = 0;
 
-/** Flags of the row. A command has at most one of the second and the last two. */
+/** Flags of the row. A command has at most one, of 2, 8 and 16. */
 const HAS_LIFE = 1;
 const IS_PROVISIONAL = 2;
 const HAS_PREVIOUS = 4;
 const RAISES_REVISION = 8;
 const IS_FOUNDING = 16;
+const IS_SHORT = 32;
+const KEEPS_HISTORY = 64;
 
 /** One life of a cluster: from its first entry, or from its restore, until it is replaced. */
 export interface ClusterLife {
@@ -28,6 +30,10 @@ export interface ClusterLife {
   readonly isProvisional: boolean;
   /** That leader must also raise the revision above those of all earlier lives. */
   readonly awaitsRevision?: true;
+  /** That revision has at most 14 digits, if the present one allows it. */
+  readonly isShort?: true;
+  /** The history stays readable below a gap. Otherwise it is compacted. */
+  readonly keepsHistory?: true;
 }
 
 /** A row of `counters`; part of the replicated state. */
@@ -56,7 +62,7 @@ export interface ClusterCommand {
    */
   readonly life: string | null;
   readonly isProvisional: boolean;
-  /** For a life that awaits it: the new revision. All earlier ones count as compacted. */
+  /** For a life that awaits it: the new revision. */
   readonly revision?: number;
   /** Keeps `ClusterState.isFounding`, which a command without it ends. Only without a life. */
   readonly isFounding?: true;
@@ -159,7 +165,9 @@ export function writeClusterRow(writer: ByteWriter, cluster: ClusterState): void
     HAS_LIFE |
       (isProvisional ? IS_PROVISIONAL : 0) |
       (previous === null ? 0 : HAS_PREVIOUS) |
-      (life.awaitsRevision ? RAISES_REVISION : 0),
+      (life.awaitsRevision ? RAISES_REVISION : 0) |
+      (life.isShort ? IS_SHORT : 0) |
+      (life.keepsHistory ? KEEPS_HISTORY : 0),
   );
   writer.raw(lifeBytes(id));
   if (previous !== null) writer.raw(lifeBytes(previous));
@@ -180,10 +188,12 @@ export function readClusterRow(row: Uint8Array | null): ClusterState {
   const previous = (flags & HAS_PREVIOUS) === 0 ? null : hex(reader.raw(LIFE_BYTES));
   reader.end();
   const life = { id, previous, isProvisional: (flags & IS_PROVISIONAL) !== 0 };
-  return {
-    level,
-    life: (flags & RAISES_REVISION) === 0 ? life : { ...life, awaitsRevision: true },
+  const raise = {
+    ...((flags & RAISES_REVISION) !== 0 && { awaitsRevision: true as const }),
+    ...((flags & IS_SHORT) !== 0 && { isShort: true as const }),
+    ...((flags & KEEPS_HISTORY) !== 0 && { keepsHistory: true as const }),
   };
+  return { level, life: { ...life, ...raise } };
 }
 
 /**

@@ -59,6 +59,7 @@ export {
   type KvPosition,
   positionOf,
   provisionalLifeRows,
+  type RevisionBump,
   type RowLookup,
 } from './position.ts';
 export { KvStateMachine } from './state-machine.ts';

@@ -61,6 +61,8 @@ export const FIRST_LEVEL_OF = {
 
   /** A cluster can have a level above the first before its founders have met. */
   foundingFlag: 8,
+  /** A new life can begin at a short revision, and keep the history below a gap. */
+  revisionGaps: 8,
 };
 
 /** Whether each rule is in force. */

@@ -7,6 +7,8 @@ import {
   type Delete,
   type DeleteResult,
   extraBytesOf,
+  gapEndAt,
+  gapEndFrom,
   isSingleKey,
   type KeyValue,
   KvError,
@@ -16,6 +18,7 @@ import {
   type Range,
   type RangeResult,
   type RequestLimits,
+  type RevisionGap,
 } from '../api/index.ts';
 import {
   assert,
@@ -30,6 +33,7 @@ import { AnswerRoom, KEY_VALUE_OVERHEAD_BYTES } from './answer-room.ts';
 import { changesFrom } from './changes.ts';
 import { levelIn } from './cluster.ts';
 import { ORDERED_KEYS_MAX } from './creation-orders.ts';
+import { readGaps, writeGaps } from './gaps-row.ts';
 import type { Leases } from './leases.ts';
 import { COUNT_LIMITS, type KvLimits } from './limits.ts';
 import { keysAt, valueAt } from './mvcc-past.ts';
@@ -75,6 +79,7 @@ export class Mvcc {
   #raised: RequestLimits | null = null;
   /** The oldest revision that can be read; 0 while nothing was compacted. */
   #compactRevision: number;
+  #gaps: readonly RevisionGap[];
 
   constructor(options: {
     tables: Tables;
@@ -84,6 +89,7 @@ export class Mvcc {
     compactRevision: number;
     /** Default: they are read from the tables. */
     quotas?: Quotas;
+    gaps?: readonly RevisionGap[];
   }) {
     this.#tables = options.tables;
     this.#limits = options.limits;
@@ -93,6 +99,7 @@ export class Mvcc {
     this.#leases = options.leases;
     this.#revision = options.revision;
     this.#compactRevision = options.compactRevision;
+    this.#gaps = options.gaps ?? readGaps(options.tables);
   }
 
   get tables(): Tables {
@@ -120,6 +127,17 @@ export class Mvcc {
 
   get compactRevision(): number {
     return this.#compactRevision;
+  }
+
+  /** The gaps above the compact revision. Each change makes a new array. */
+  get gaps(): readonly RevisionGap[] {
+    return this.#gaps;
+  }
+
+  /** Null if `revision` can be read. Otherwise the next revision that can. */
+  compactedUpTo(revision: number): number | null {
+    if (revision < this.#compactRevision) return this.#compactRevision;
+    return gapEndAt(this.#gaps, revision);
   }
 
   /** Call before each command. Discards the leftovers of a refused one. */
@@ -158,9 +176,9 @@ export class Mvcc {
 
   /** The same keys, on a copy of the tables. */
   copyOn(tables: Tables): Mvcc {
-    const { revision, compactRevision, quotas } = this;
+    const { revision, compactRevision, quotas, gaps } = this;
     const parts = { tables, limits: this.#limits, leases: this.#leases };
-    return new Mvcc({ ...parts, revision, compactRevision, quotas });
+    return new Mvcc({ ...parts, revision, compactRevision, quotas, gaps });
   }
 
   /** A copy for one command, which has begun. See `Tables.draft`. */
@@ -192,7 +210,20 @@ export class Mvcc {
     if (mayRaise) this.#revision = Math.max(this.#revision, revision);
     if (revision <= this.#compactRevision) throw compacted(this.#compactRevision);
     if (revision > this.#revision) throw inFuture();
-    this.#compactRevision = revision;
+    this.#compactRevision = gapEndAt(this.#gaps, revision) ?? revision;
+    const left = this.#gaps.filter(({ end }) => end > this.#compactRevision);
+    if (left.length < this.#gaps.length) this.#setGaps(left);
+  }
+
+  /** Makes a future revision the newest one, and keeps the history. */
+  skipTo(revision: number): void {
+    this.#setGaps([...this.#gaps, { after: this.#revision, end: revision }]);
+    this.#revision = revision;
+  }
+
+  #setGaps(gaps: readonly RevisionGap[]): void {
+    this.#gaps = gaps;
+    writeGaps(this.#tables, gaps);
   }
 
   // ── reading ──────────────────────────────────────────────────────────────────────────────────
@@ -263,7 +294,8 @@ export class Mvcc {
   #pastRevision({ revision }: Range): number | null {
     if (revision === null) return null;
     if (revision > this.#revision) throw inFuture();
-    if (revision < this.#compactRevision) throw compacted(this.#compactRevision);
+    const next = this.compactedUpTo(revision);
+    if (next !== null) throw compacted(next);
     return revision < this.visibleRevision ? revision : null;
   }
 
@@ -363,6 +395,8 @@ export class Mvcc {
   changes(request: ChangesRequest): ChangesPage {
     const span = { compactRevision: this.#compactRevision, revision: this.#revision };
     if (request.from < span.compactRevision) throw compacted(span.compactRevision);
+    const gapEnd = gapEndFrom(this.#gaps, request.from);
+    if (gapEnd !== null) throw compacted(gapEnd);
     return changesFrom(this.#tables, span, request);
   }
 

@@ -86,23 +86,31 @@ export function configurationRow(conf: Uint8Array): StateRow {
 }
 
 /**
- * Replacement rows that start a new life of the cluster. The level rises only as far as
- * the rows need it, so that members of different builds make the same rows.
- * - `life` is provisional. Every restore of the same snapshot for the same cluster passes the same
- *   id, and the first leader replaces it.
- * - `revisionBump` is added to the revision. All earlier revisions count as compacted. With `auto`,
- *   the first leader chooses the revision.
- * - `keepsMembers`: the member records already describe the new life. By default they are dropped.
+ * How a new life raises the revision. A number is added at once, and all earlier revisions count as
+ * compacted; 0 keeps the revision. Otherwise the first leader takes it from its clock: with 16
+ * digits for `auto`, and with at most 14 for `short`.
+ */
+export type RevisionBump = number | 'auto' | 'short';
+
+export interface NewLife {
+  /** Default: 0. */
+  readonly revisionBump?: RevisionBump;
+  /** The state has only committed entries, so a raise by the leader need not end its history. */
+  readonly keepsHistory?: boolean;
+  /** The member records already describe the new life. By default they are dropped. */
+  readonly keepsMembers?: boolean;
+  /** The previous release must still open the state. Below level 8, a raise is that of `auto`. */
+  readonly holdsLevel?: boolean | undefined;
+}
+
+/**
+ * Replacement rows that start a new life of the cluster. The level rises only as far as the rows
+ * need it. `life` is provisional: every restore of the same snapshot for the same cluster passes
+ * the same id, and the first leader replaces it.
  * @throws StateFormatError, ClusterLevelError
  */
-export function provisionalLifeRows(
-  get: RowLookup,
-  life: string,
-  {
-    revisionBump = null,
-    keepsMembers = false,
-  }: { readonly revisionBump?: number | 'auto' | null; readonly keepsMembers?: boolean } = {},
-): StateRow[] {
+export function provisionalLifeRows(get: RowLookup, life: string, how: NewLife = {}): StateRow[] {
+  const { revisionBump = 0, keepsMembers = false } = how;
   const position = readPositionRow(get(POSITION_TABLE, POSITION_KEYS.applied));
   const hash = new RowSetHash();
   hash.restore(position.hash);
@@ -115,15 +123,11 @@ export function provisionalLifeRows(
     else hash.replace(HASHED_TABLES.counters, key, { was, value });
     return { table: 'counters', key, value };
   };
-  const isAuto = revisionBump === 'auto';
-  const level = Math.max(
-    clusterOf(get).level,
-    isAuto ? FIRST_LEVEL_OF.chosenRevision : FIRST_LEVEL_OF.lives,
-  );
-  const awaits = isAuto && { awaitsRevision: true as const };
-  const cluster = { level, life: { id: life, previous: null, isProvisional: true, ...awaits } };
+  const { level, raise } = raiseOf(clusterOf(get).level, how);
+  const cluster = { level, life: { id: life, previous: null, isProvisional: true, ...raise } };
   const own = readCounters(get('counters', COUNTERS_KEY));
-  const counters = revisionBump === null || isAuto ? own : bumped(own, revisionBump);
+  const counters =
+    typeof revisionBump === 'number' && revisionBump > 0 ? bumped(own, revisionBump) : own;
   const nextSessionId = counters.nextSessionId + sessionIdsPassedOver(life);
   const rows = [
     replaced(CLUSTER_KEY, (writer) => writeClusterRow(writer, cluster)),
@@ -135,6 +139,18 @@ export function provisionalLifeRows(
   const writer = new ByteWriter();
   writePositionRow(writer, { ...position, hash: hash.save(), level });
   return [...rows, { table: POSITION_TABLE, key: POSITION_KEYS.applied, value: writer.finish() }];
+}
+
+/** The level of the new life, and its flags for the first leader. */
+function raiseOf(was: number, { revisionBump = 0, keepsHistory, holdsLevel }: NewLife) {
+  const { lives, chosenRevision, revisionGaps } = FIRST_LEVEL_OF;
+  if (typeof revisionBump === 'number') return { level: Math.max(was, lives), raise: {} };
+  const level = Math.max(was, holdsLevel ? chosenRevision : revisionGaps);
+  const flags = rulesAt(level).revisionGaps && {
+    ...(revisionBump === 'short' && { isShort: true as const }),
+    ...(keepsHistory && { keepsHistory }),
+  };
+  return { level, raise: { awaitsRevision: true as const, ...flags } };
 }
 
 function bumped(counters: Counters, revisionBump: number): Counters {

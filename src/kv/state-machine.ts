@@ -195,6 +195,11 @@ export class KvStateMachine {
     return this.#mvcc.compactRevision;
   }
 
+  /** See `Mvcc.gaps`. */
+  get gaps(): Mvcc['gaps'] {
+    return this.#mvcc.gaps;
+  }
+
   /** True while compacted rows await removal. Every batch removes some, even an empty one. */
   get compacting(): boolean {
     return this.#compaction.next !== null;
@@ -437,14 +442,17 @@ export class KvStateMachine {
     if (state.life !== null && state.life !== this.#cluster.life) {
       this.#sessions.passOverIds(sessionIdsPassedOver(state.life.id));
       const { revision = 0 } = command;
-      if (this.life?.awaitsRevision && revision > this.revision) {
-        this.#compaction.start(this.compactRevision);
-        this.#mvcc.compactTo(revision, { mayRaise: true });
-      }
+      if (this.life?.awaitsRevision && revision > this.revision) this.#raiseRevision(revision);
     }
     this.#cluster = state;
     this.#saveCluster();
     return { type: 'skip' };
+  }
+
+  #raiseRevision(revision: number): void {
+    if (this.life?.keepsHistory) return this.#mvcc.skipTo(revision);
+    this.#compaction.start(this.compactRevision);
+    this.#mvcc.compactTo(revision, { mayRaise: true });
   }
 
   #applyAlarmCommand(bytes: Uint8Array): Answer {

@@ -69,6 +69,8 @@ export const ENDED_NAMES_PREFIX = 0x23;
 export const WINDOW_KEY = Uint8Array.of(0x24);
 /** Key prefix of the index of fixed leases by deadline. */
 export const LEASE_END_PREFIX = 0x25;
+/** The key of the revisions that restores have skipped. */
+export const GAPS_KEY = Uint8Array.of(0x26);
 
 /**
  * This member's own rows, which are not hashed. `applied` holds the last applied entry and the

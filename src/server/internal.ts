@@ -1,6 +1,6 @@
 /** The entry for the command, the simulator and `backup`: the public one, and internals. */
 
-export { LEVEL_MAX, LEVEL_MIN } from '../kv/index.ts';
+export { LEVEL_MAX, LEVEL_MIN, type RevisionBump } from '../kv/index.ts';
 export { lineOf as auditLine } from './access/audit.ts';
 export { serviceOf } from './access/caller-service.ts';
 export { requestRootReset } from './access/root-reset.ts';
@@ -27,7 +27,7 @@ export { type CopyReport, isAhead, type LogEnd } from './recovery/copy-report.ts
 export { discardLife, settleDiscard } from './recovery/discard.ts';
 export { forceNewCluster } from './recovery/force-new-cluster.ts';
 export { LOCAL_FILE, layoutOf, wrongLayout } from './recovery/foreign-data.ts';
-export { openStoredSurvivor, openSurvivor, type Survivor } from './recovery/recover.ts';
+export { openStoredSurvivor } from './recovery/recover.ts';
 export { type OpenMemberOptions, openMember } from './recovery/rejoin.ts';
 export {
   type Copy,

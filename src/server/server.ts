@@ -214,14 +214,14 @@ export async function launchServer(wanted: ServerOptions): Promise<LaunchedServe
   const timeline = new Timeline(given);
   const io: Io = { ...given, disk, log: timeline.log };
   try {
-    const { truncateDamagedLog, auditLogLevel, signal } = withDefaults(options);
+    const { auditLogLevel, signal } = withDefaults(options);
     let report = { ...emptyReport(config.name), savedEnd: await savedEndOf(start.saved) };
     const answer: Parts['answer'] = (question) => answerWith(question, () => report);
     const onWait = (copy: WaitingCopy): void => {
       report = { ...report, ...copy };
     };
     const checkLog = refusingOlder(start.saved, config.dataDir);
-    const choices = { truncateDamagedLog, signal, checkLog, onWait };
+    const choices = { signal, checkLog, onWait };
     const limits = serviceLimits(options);
     await checkPlaces(config, io);
     await settleDiscard({ config, io, engines: lmdbEngines() });
@@ -251,10 +251,7 @@ interface Parts {
   readonly io: Io;
   readonly closers: Closers;
   /** For this start alone. */
-  readonly choices: Pick<
-    OpenMemberOptions,
-    'truncateDamagedLog' | 'signal' | 'beforeReturn' | 'checkLog' | 'onWait'
-  > & {
+  readonly choices: Pick<OpenMemberOptions, 'signal' | 'beforeReturn' | 'checkLog' | 'onWait'> & {
     readonly onCaller?: OnCaller;
   };
   readonly limits: ServiceLimits;

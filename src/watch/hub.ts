@@ -3,6 +3,7 @@ import {
   type ChangeEvent,
   type ChangesPage,
   type ChangesRequest,
+  gapEndFrom,
   type KeyRange,
   KvError,
   type StateFeed,
@@ -88,6 +89,8 @@ export class WatchHub {
   /** The auth state that all followers were last checked against. */
   #checked: AuthState | null = null;
   #isScheduled = false;
+  /** No follower is in one of these gaps. */
+  #gaps: StateFeed['gaps'];
   #isClosed = false;
   /** True if the next page for lagging followers goes to the one that lags most. */
   #isTurnOfLast = false;
@@ -129,6 +132,7 @@ export class WatchHub {
     this.#index.add(cursor);
     if (follower.prevKv) this.#prevKvs++;
     this.#moveTo(cursor, from, sub);
+    if (this.#gapEndFrom(from) !== null) this.#gaps = undefined;
     if (cursor.state === 'lagging') this.#schedule();
   }
 
@@ -183,6 +187,7 @@ export class WatchHub {
 
   /** The first revision at or after `from` that may have changed the range. Reads nothing. */
   skipQuiet(range: KeyRange, from: number): number {
+    if (this.#gapEndFrom(from) !== null) return from;
     return this.#quiet.skip(range, { from, unread: this.#revision + 1 });
   }
 
@@ -347,6 +352,7 @@ export class WatchHub {
 
   /** Serves one page of each kind. Further pages are long work. */
   #servePages(): void {
+    if (this.feed.gaps !== this.#gaps) this.#removeInGaps();
     if (this.hasNews) this.#serveLive();
     if (!this.#kept.isEmpty) this.#removeCompacted();
     this.#serveLagging();
@@ -440,6 +446,21 @@ export class WatchHub {
     const served = new Set(near.filter(({ next }) => next < page.next));
     this.#deliver(page, (cursor) => served.has(cursor));
     for (const cursor of served) if (cursor.state === 'lagging') this.#moveTo(cursor, page.next);
+  }
+
+  #gapEndFrom(from: number): number | null {
+    return gapEndFrom(this.feed.gaps ?? [], from);
+  }
+
+  /** Such a follower has seen revisions that a restore has lost. */
+  #removeInGaps(): void {
+    this.#gaps = this.feed.gaps;
+    for (const { follower, next } of this.#cursors.values()) {
+      const end = this.#gapEndFrom(next);
+      if (end === null) continue;
+      this.remove(follower);
+      follower.onCompacted(end);
+    }
   }
 
   #removeCompacted(): void {

@@ -51,6 +51,7 @@ test('two backups share an archive, a restored cluster uses it too, and both liv
     initialCluster: members.listed('m1'),
   };
   await restoreMember({
+    bumpRevision: 0,
     file,
     member: { ...member, initialAdvertisePeerUrls: [members.peerUrl('m1')] },
   });

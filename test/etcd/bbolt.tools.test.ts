@@ -96,7 +96,16 @@ async function restoredMember(
   const dataDir = path('member');
   const who = ['--name', 'm1', '--initial-cluster', 'm1=http://127.0.0.1:2380'];
   const host = new TestHost();
-  const args = ['snapshot', 'restore', file, '--data-dir', dataDir, ...who, ...flags];
+  const args = [
+    'snapshot',
+    'restore',
+    file,
+    '--data-dir',
+    dataDir,
+    '--bump-revision=0',
+    ...who,
+    ...flags,
+  ];
   const code = await run(args, host);
   expect(host.errors).toEqual([expect.stringContaining('warning: fencing tokens may repeat')]);
   expect(code).toBe(0);

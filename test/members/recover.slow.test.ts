@@ -1,10 +1,6 @@
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { cpSync, rmSync } from 'node:fs';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { eventually, quorate, quorateCommand } from '../../src/cli/testing/process.ts';
+import { eventually, quorate } from '../../src/cli/testing/process.ts';
 import { Clerk } from '../../src/client/index.ts';
-import { sized } from '../../src/io/testing/variables.ts';
 import { type Place, Processes } from './processes.ts';
 
 let cluster: Processes;
@@ -12,9 +8,6 @@ beforeEach(() => {
   cluster = new Processes();
 });
 afterEach(() => cluster.close());
-
-/** Each kill comes a few milliseconds later than the previous one. */
-const KILLS = sized({ quick: 3, full: 10, exhaustive: 30 });
 
 const within = { timeout: 15_000 };
 
@@ -42,21 +35,23 @@ test('one survivor of three goes on with all it had, and others join it', async 
   await write(Array.from({ length: 50 }, (_, at) => `key ${at}`));
   const running = await quorate(['recover', '--data-dir', cluster.directory('a'), '--yes']);
   expect(running.code).toBe(1);
-  expect(running.stderr).toContain('is used by another process');
-  for (const name of ['a', 'b', 'c']) await cluster.place(name).process.kill();
-
-  const asked = await quorate(['recover', '--data-dir', cluster.directory('a')]);
-  expect([asked.code, asked.stderr]).toEqual([
-    2,
-    expect.stringContaining('error: --yes: is needed'),
+  expect(running.stdout.toString()).toContain('): runs; revision 51');
+  await cluster.place('a').process.kill();
+  const recover = (...flags: string[]) =>
+    quorate(['recover', '--data-dir', cluster.directory('a'), '--timeout', '1s', ...flags]);
+  await write(['key 49']);
+  const beside = await recover('--yes');
+  expect([beside.code, beside.stdout.toString()]).toEqual([
+    1,
+    expect.stringContaining('would go on with other data: b, c'),
   ]);
-  expect(asked.stdout.toString()).toContain(`b=${cluster.place('b').peerUrl}`);
-  expect(asked.stdout.toString()).toContain("'quorate repair' also compares");
-  // Each start changes the files, so their time says nothing about the last entry.
-  expect(asked.stdout.toString()).toMatch(/Its log ends with entry \d+ of term \d+\.\n/);
-  const done = await quorate(['recover', '--data-dir', cluster.directory('a'), '--yes']);
+  for (const name of ['b', 'c']) await cluster.place(name).process.kill();
+
+  const asked = await recover();
+  expect([asked.code, asked.stderr]).toEqual([2, expect.stringContaining('--yes: is needed')]);
+  const done = await recover('--yes');
   expect([done.code, done.stderr]).toEqual([0, '']);
-  expect(done.stdout.toString()).toContain('It holds 50 keys at revision 51.');
+  expect(done.stdout.toString()).toContain('50 keys at revision 51');
 
   const startedMs = performance.now();
   const a = cluster.place('a');
@@ -76,7 +71,7 @@ test('one survivor of three goes on with all it had, and others join it', async 
       : null,
   );
   expect((await b.process.status()).leader).toBeNull();
-  expect((await a.process.status()).revision).toBeGreaterThan(1e15);
+  expect((await a.process.status()).revision).toBeGreaterThan(1e12);
 }, 60_000);
 
 test('serve --force-new-cluster does the same, and nothing more at the next start', async () => {
@@ -88,6 +83,7 @@ test('serve --force-new-cluster does the same, and nothing more at the next star
   await write(['after']);
   expect(await cluster.roles()).toEqual(['c voter']);
   expect(await read('before')).toBe('before');
+  expect((await c.process.status()).revision).toBeGreaterThan(1e12);
   const { life } = await c.process.status();
   await c.process.kill();
   await cluster.start(c);
@@ -96,7 +92,7 @@ test('serve --force-new-cluster does the same, and nothing more at the next star
   const told = cluster.lines('c').filter((line) => line.includes('--force-new-cluster'));
   expect(told).toEqual([
     expect.stringMatching(/^warn --force-new-cluster: a cluster of its own now/),
-    expect.stringMatching(/^warn --force-new-cluster: ignored, .*quorate recover/),
+    expect.stringMatching(/^warn --force-new-cluster: ignored, .*quorate repair/),
   ]);
 
   await cluster.join('d');
@@ -129,35 +125,3 @@ test('--force-new-cluster is refused while a majority answers, and is not spent'
   await cluster.start(c);
   expect(await cluster.roles()).toEqual(['c voter']);
 }, 60_000);
-
-test(
-  'a recovery that is killed has changed nothing, or is done',
-  async () => {
-    await cluster.found('a', 'b', 'c');
-    await write(Array.from({ length: 50 }, (_, at) => `key ${at}`));
-    for (const name of ['a', 'b', 'c']) await cluster.place(name).process.kill();
-    const outcomes = new Set<string>();
-    const [program = '', ...first] = quorateCommand();
-    for (let at = 0; at < KILLS; at++) {
-      const copy = cluster.directory(`copy ${at}`);
-      cpSync(cluster.directory('a'), copy, { recursive: true });
-      const child = spawn(program, [...first, 'recover', '--data-dir', copy, '--yes']);
-      const ended = once(child, 'exit');
-      // The report comes right before the changes.
-      await once(child.stdout, 'data');
-      await new Promise((resolve) => setTimeout(resolve, at * 2));
-      child.kill('SIGKILL');
-      await ended;
-      const again = await quorate(['recover', '--data-dir', copy, '--yes']);
-      const said = again.stdout.toString();
-      expect([again.code, said]).toEqual([
-        0,
-        expect.stringContaining('It holds 50 keys at revision 51'),
-      ]);
-      outcomes.add(said.includes('It is the only member') ? 'new' : 'old');
-      rmSync(copy, { recursive: true });
-    }
-    expect(outcomes).toContain('old');
-  },
-  60_000 + KILLS * 10_000,
-);

@@ -89,7 +89,11 @@ async function stop(): Promise<void> {
 }
 
 async function restore(file: string): Promise<void> {
-  await restoreMember({ file, member: { ...RESTORED, dataDir: join(directory, 'r') } });
+  await restoreMember({
+    file,
+    bumpRevision: 0,
+    member: { ...RESTORED, dataDir: join(directory, 'r') },
+  });
 }
 
 async function startRestored(): Promise<Server[]> {

@@ -78,7 +78,14 @@ describe('a snapshot of etcd', () => {
 
   test('becomes a member, which goes on where etcd was and keeps it over a restart', async () => {
     const dataDir = join(directory, 'member');
-    const restored = await snapshot('restore', file, '--data-dir', dataDir, ...MEMBER);
+    const restored = await snapshot(
+      'restore',
+      file,
+      '--bump-revision=0',
+      '--data-dir',
+      dataDir,
+      ...MEMBER,
+    );
     expect(restored).toMatchObject({
       code: EXIT.ok,
       errors: [expect.stringContaining('warning: fencing tokens may repeat')],
@@ -127,12 +134,12 @@ describe('a snapshot of etcd', () => {
     const clerk = await Clerk.connect({
       endpoints: servers.flatMap(({ clientUrls }) => clientUrls),
     });
-    await clerk.put('a', 'by three');
+    const { revision } = await clerk.put('a', 'by three');
     await clerk.close();
     const states = await eventually('three equal states', 10_000, () => {
       const found = servers.map((server) => server.status());
       const isSame = found.every(({ appliedIndex }) => appliedIndex === found[0]?.appliedIndex);
-      return isSame && found[0]?.revision === 17 ? found : null;
+      return isSame && found[0]?.revision === revision ? found : null;
     });
     expect(new Set(states.map(({ stateHash }) => stateHash)).size).toBe(1);
     await Promise.all(servers.map((server) => server.close()));
@@ -196,7 +203,8 @@ describe("the spellings of etcd's tools", () => {
 
   test('restore and save, with flags first and values for switches', async () => {
     write('copy.db', bytes.subarray(0, -32));
-    const restore = '--data-dir DIR/spelt --wal-dir DIR/wal snapshot restore DIR/copy.db';
+    const restore =
+      '--data-dir DIR/spelt --wal-dir DIR/wal snapshot restore DIR/copy.db --bump-revision 0';
     expect((await typed(`${restore} --skip-hash-check=false`)).code).toBe(EXIT.failed);
     expect(await typed(`${restore} --skip-hash-check=true`)).toMatchObject({
       code: EXIT.ok,

@@ -26,6 +26,7 @@ const FLAGS = [
   'initial-cluster',
   'initial-cluster-token',
   'initial-advertise-peer-urls',
+  'hold-feature-level',
 ] as const satisfies readonly Flag[];
 
 const EXAMPLES = `
@@ -33,9 +34,10 @@ Makes the data directory of one member of a new cluster that begins with the sta
 Run it for every member with the same file and flags, then start each. The new cluster has a life
 of its own: members that still have other data are refused, and keep them.
 
-If the old cluster wrote after the snapshot, give --bump-revision auto. The new cluster then begins
-above all old revisions, which count as compacted. So fencing tokens keep rising, and old watches
-end. A number with --mark-compacted, as for etcd, repeats tokens if you restore a second time.
+The new cluster begins above all revisions of the old one, so fencing tokens keep rising, and old
+watches end. The history stays readable. The revision gets at most 14 digits. If the old cluster's
+had 16, give --bump-revision auto. If nothing was written after the snapshot, --bump-revision 0
+keeps the revision. A number with --mark-compacted, as for etcd, repeats tokens at a second restore.
 
 A file of etcd's (etcdctl snapshot save, or a copy of DATA-DIR/member/snap/db with
 --skip-hash-check) is taken too: keys, their history and revisions, users and roles, and leases,
@@ -45,7 +47,7 @@ The directory must be new or empty. The file is verified from end to end before 
 written, and the directory gets its name when all is on the disk.
 
 Examples, with the member's configuration file or with its flags:
-  quorate snapshot restore backup.snap --config-file /etc/quorate/quorate.yaml --bump-revision auto
+  quorate snapshot restore backup.snap --config-file /etc/quorate/quorate.yaml
   quorate snapshot restore backup.snap --name m1 --data-dir /var/lib/quorate \\
     --initial-cluster-token second-life --initial-advertise-peer-urls http://10.0.0.1:2380 \\
     --initial-cluster m1=http://10.0.0.1:2380,m2=http://10.0.0.2:2380,m3=http://10.0.0.3:2380`;
@@ -56,7 +58,7 @@ export function restoreCommand(host: Host, finish: (code: ExitCode) => void): Co
     .description("Makes a member's data directory from a snapshot.")
     .argument('<file>', 'the snapshot')
     .option('--skip-hash-check', "accept etcd's file without checking its SHA-256")
-    .option('--bump-revision <count>', "raise the revision: 'auto', or by a count")
+    .option('--bump-revision <count>', "'auto' for 16 digits, 0 to keep the revision, or a count")
     .option('--mark-compacted', 'old revisions count as compacted, so that old watchers end')
     .option('--once <MARK>', 'restore a founder unless this file exists, then create it')
     .addOption(new Option('--wal-dir <DIR>').hideHelp())
@@ -119,12 +121,14 @@ async function restore(file: string, command: Command, host: Host): Promise<Exit
     progress.stop();
   }
   await mark?.finish();
-  if (bumpRevision !== 'auto') {
+  if (typeof bumpRevision === 'number') {
     const when =
-      bumpRevision === null
+      bumpRevision === 0
         ? 'the old cluster wrote after this snapshot'
         : 'this is not the first restore';
-    host.err(`warning: fencing tokens may repeat if ${when}: --bump-revision auto prevents that`);
+    host.err(
+      `warning: fencing tokens may repeat if ${when}: leave --bump-revision out to prevent that`,
+    );
   }
   await host.out(line(restored));
   return EXIT.ok;
@@ -132,8 +136,7 @@ async function restore(file: string, command: Command, host: Host): Promise<Exit
 
 /** Unlike in `serve`, flags override the file, so a restore can choose a token or directory. */
 async function settingsOf(flags: Texts, { environment }: Host): Promise<ResolvedSettings> {
-  // A variable names no file here, because that would change what existing scripts restore.
-  const file = await configFileOf(flags, {});
+  const file = await configFileOf(flags, environment);
   if (file === null) return resolveSettings(flags, environment);
   const values = new Map([...file.values].filter(([name]) => flags[name] === undefined));
   const read = readSettings({ flags: {}, environment, file: { ...file, values } });
@@ -154,12 +157,12 @@ async function settingsOf(flags: Texts, { environment }: Host): Promise<Resolved
   return { ...read, settings: { ...(own && { 'initial-advertise-peer-urls': own }), ...settings } };
 }
 
-/** As with etcdutl, a count and --mark-compacted need each other. */
+/** Null for the default. As with etcdutl, a count and --mark-compacted need each other. */
 function revisionBump(command: Command): number | 'auto' | null {
   const count: unknown = command.getOptionValue('bumpRevision');
   const isMarked = command.getOptionValue('markCompacted') === true;
   if (count === 'auto') return count;
-  if ((count ?? '0') === '0' && !isMarked) return null;
+  if ((count ?? '0') === '0' && !isMarked) return count === undefined ? null : 0;
   if (typeof count !== 'string' || !isMarked) {
     throw usageError('--bump-revision and --mark-compacted go together: give both');
   }
@@ -174,6 +177,7 @@ function memberOf(settings: SettingValues): RestoredMember {
     initialCluster: settings['initial-cluster'],
     initialClusterToken: settings['initial-cluster-token'],
     initialAdvertisePeerUrls: settings['initial-advertise-peer-urls'],
+    holdFeatureLevel: settings['hold-feature-level'],
   };
   const given = Object.entries(options).filter(([, value]) => value !== undefined);
   return Object.fromEntries(given) as RestoredMember;

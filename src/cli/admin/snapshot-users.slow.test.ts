@@ -92,9 +92,7 @@ test('users and roles are in a snapshot, and in a file for etcd, and come back',
   const forEtcd = join(directory, 'etcd.db');
   writeFileSync(forEtcd, await databaseFrom(server));
   for (const file of [ours, forEtcd]) {
-    expect(await restore(file, `${file}.member`)).toEqual([
-      expect.stringContaining('warning: fencing tokens may repeat'),
-    ]);
+    expect(await restore(file, `${file}.member`)).toEqual([]);
     expect(await usersOf(callerOf(await started(`${file}.member`)))).toEqual(expected);
   }
 });

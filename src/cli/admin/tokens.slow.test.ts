@@ -51,17 +51,18 @@ test('tokens rise if one survivor is recovered twice, unless it keeps its revisi
   const recovered = async (...flags: string[]): Promise<number> => {
     await members.loseDisk('m1', 'm2', 'm3');
     await cp(copy, directory, { recursive: true });
-    await quorate('recover', '--data-dir', directory, '--yes', ...flags);
+    await quorate('recover', '--data-dir', directory, '--yes', '--timeout', '1ms', ...flags);
     await members.start('m3');
     return await writeFenced(members);
   };
   await expect(recovered('--keep-revision')).rejects.toThrow(/token/);
   const short = await recovered('--short-revision');
   expect([short > first, short < 1e14]).toEqual([true, true]);
-  expect(await recovered('--short-revision')).toBeGreaterThan(short);
-  const second = await recovered();
-  expect(second).toBeGreaterThan(short);
-  expect(await recovered()).toBeGreaterThan(second);
+  const usual = await recovered();
+  expect([usual > short, usual < 1e14]).toEqual([true, true]);
+  const long = await recovered('--long-revision');
+  expect(long).toBeGreaterThan(1e15);
+  expect(await recovered('--long-revision')).toBeGreaterThan(long);
 });
 
 test('tokens rise and old watches end if one snapshot is restored twice', async () => {

@@ -169,8 +169,9 @@ test('a founder without MEMBERS and with a cut log is led back to its grown clus
   await members.append('2');
   truncateSync(path('a', 'wal/0000000000000001.wal'), 32_768);
   rmSync(path('a', 'MEMBERS'));
-  const cutting = members.start('a', { truncateDamagedLog: true });
-  await expect(cutting).rejects.toThrow(/run 'quorate repair' on its machine, and start it again$/);
+  await expect(members.start('a')).rejects.toThrow(
+    /run 'quorate repair' on its machine, and start it again$/,
+  );
   expect((await repair('a')).said).toContain('Empty the directory');
   await start('a', 'b');
   expect(await valueAt('a')).toBe('12');
@@ -204,9 +205,9 @@ test('a recovery does not doubt a member that has caught up', async () => {
   await members.append('2');
   await members.agreed();
   await members.stop('c', 'b', 'a');
-  const { said } = await quorate('recover', '--data-dir', path('c'));
+  const { said } = await quorate('recover', '--data-dir', path('c'), '--timeout', '1ms');
   expect(said).toMatch(/revision/i);
-  expect(said).not.toContain('not up to date again');
+  expect(said).not.toContain('has not caught up');
 });
 
 test('after reverted machines have booted, the highest revision goes on', async () => {

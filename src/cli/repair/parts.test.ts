@@ -7,8 +7,6 @@ import { TestHost } from '../testing/host.ts';
 
 /* Bad restores of a sole member. `parts.slow.test.ts` has those of a cluster. */
 
-const TRUNCATE = { truncateDamagedLog: true };
-
 let members: Members;
 afterEach(() => members.close());
 
@@ -41,7 +39,7 @@ test('a sole member refuses a state of another founding, and files that hide pee
   await write('real');
   copy('a', 'real');
   copy('other', 'a', 'state');
-  await expect(members.start('a', TRUNCATE)).rejects.toThrow(/not belong together.*another life/);
+  await expect(members.start('a')).rejects.toThrow(/not belong together.*another life/);
   expect(await quorate('recover')).toContain('do not belong together');
   const own = ['--name', 'a', '--listen-peer-urls', members.peerUrl('a')];
   expect(await quorate('repair', ...own, '--yes')).toContain('put it back');
@@ -51,11 +49,11 @@ test('a sole member refuses a state of another founding, and files that hide pee
   writeFileSync(path('a', 'wal/OLDER_COPY'), '');
   await expect(members.start('a')).rejects.toThrow("run 'quorate repair'");
 
-  // Without MEMBERS, nothing shows that it is alone, so it may not cut its log.
+  // Without MEMBERS, nothing shows that it is alone, so it is not told to restore a backup.
   copy('real', 'a');
   truncateSync(path('a', 'wal/0000000000000001.wal'), 8_192);
   rmSync(path('a', 'MEMBERS'));
-  await expect(members.start('a', TRUNCATE)).rejects.toThrow(/and start it again$/);
+  await expect(members.start('a')).rejects.toThrow(/and start it again$/);
 
   copy('real', 'a');
   await members.start('a');

@@ -138,7 +138,7 @@ function obstacleLines(obstacle: Obstacle, list: readonly string[], telling: Tel
       `It is unknown what these members hold: ${names}. Check that this command has the member's ` +
         'TLS settings. If they are right, stop those members, and compare a dry run on each.',
       'A member that is just starting or stopping looks the same, so first run this command again.',
-      "If other programs have those ports, use 'quorate recover' or 'quorate snapshot restore'.",
+      'If those members are down, and other programs have their ports, name them in --stopped.',
     ],
     notServing: [
       `No majority runs with a member named '${choice.from}'. To go on with its data, ` +
@@ -275,12 +275,11 @@ function lossLine(kept: Copy, other: Copy): string[] {
   return [`Perhaps writes of ${name}: the kept data are not known to have its ${end}.`];
 }
 
-function lossesOf(path: string | null, { facts, archive, choice }: Telling): string[] {
+function lossesOf(path: string | null, { facts }: Telling): string[] {
   const { own, files } = facts;
   const kept = keptCopy(path, facts);
   if (kept === undefined) return ['The cluster will lack every write after the snapshot.'];
   const logEnd = own.type === 'unreadable' ? own.end : null;
-  const lacksBackup = own.type === 'copy' && own.copy.expectsBackup && archive === undefined;
   return [
     `Any write that was acknowledged after ${endText(kept.end)}.`,
     ...copiesOf(facts).flatMap((other) => lossLine(kept, other)),
@@ -292,9 +291,6 @@ function lossesOf(path: string | null, { facts, archive, choice }: Telling): str
         ? `Perhaps writes of ${fileName(file)}, which cannot be read.`
         : [],
     ),
-    ...(lacksBackup && (choice.from ?? choice.restore) === undefined
-      ? ['This cluster has a continuous backup, which may be newer: add --backup ARCHIVE.']
-      : []),
     ...silentLines(facts),
   ];
 }

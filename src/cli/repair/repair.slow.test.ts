@@ -106,7 +106,7 @@ test('a survivor becomes the cluster, keeps its earlier data, and the others joi
   if (process.platform !== 'win32') expect(statSync(kept).mode & 0o077).toBe(0);
   await members.start('m1');
   await members.append('y');
-  expect(members.server('m1').status().revision).toBeGreaterThan(1e15);
+  expect(members.server('m1').status().revision).toBeGreaterThan(1e12);
   for (const name of ['m2', 'm3']) await refill(name, 'm1');
   await members.haveVoters('m1', 'm2', 'm3');
   expect(await members.read()).toBe('xy');
@@ -538,5 +538,5 @@ test('a restore keeps a held feature level, and otherwise says that it rises', a
   const server = await members.start('m1', { holdFeatureLevel: true });
   await expect.poll(() => server.status().life).toBeTruthy();
   expect(server.status().level).toBe(7);
-  expect(server.status().revision).toBeGreaterThan(1e15);
+  expect(server.status().revision).toBeGreaterThan(1e12);
 });

@@ -1,4 +1,5 @@
 import { type Command, Option } from 'commander';
+import { revisionOptions } from '../admin/new-revision.ts';
 import { withReplay } from '../backup/archive-flags.ts';
 import type { ExitCode } from '../exit.ts';
 import type { Host } from '../host.ts';
@@ -26,27 +27,35 @@ Examples:
 
 /** `quorate repair`. */
 export function makeCommand(host: Host, finish: (code: ExitCode) => void): Command {
-  const command = new ServeArguments('repair')
+  return repairCommand({ name: 'repair', choosesOwn: false }, host, finish)
     .description("Finds out what is wrong with a member's data, and mends it.")
+    .addHelpText('after', HELP);
+}
+
+/** With `choosesOwn`, this directory's data go on, and no flag chooses others. */
+export function repairCommand(
+  { name, choosesOwn }: { readonly name: string; readonly choosesOwn: boolean },
+  host: Host,
+  finish: (code: ExitCode) => void,
+): Command {
+  const command = new ServeArguments(name)
     .option('--dry-run', 'only say what it would do')
     .option('--yes', 'do not ask for confirmation')
     .option('--backup <ARCHIVE>', 'also compare the newest state of a continuous backup')
-    .option('--from <NAME>', 'go on with the data of this member')
-    .addOption(new Option('--restore <FILE>', 'go on with this snapshot').conflicts('from'))
-    .option('--keep-revision', 'keep revision and history; fencing tokens may then repeat')
-    .addOption(
-      new Option('--short-revision', 'raise it to 14 digits only, for clients in Lua').conflicts(
-        'keepRevision',
-      ),
-    )
+    .option('--stopped <NAMES>', 'these members are down, although their peer ports answer')
     .option('--timeout <TIME>', 'how long to wait for the other members', '5s')
-    .option('--environment-file <FILE>', "the unit's variables, in place of /etc/default/quorate")
-    .addHelpText('after', HELP);
+    .option('--environment-file <FILE>', "the unit's variables, in place of /etc/default/quorate");
+  if (!choosesOwn) {
+    command
+      .option('--from <NAME>', 'go on with the data of this member')
+      .addOption(new Option('--restore <FILE>', 'go on with this snapshot').conflicts('from'));
+  }
+  for (const option of revisionOptions()) command.addOption(option);
   addSettingFlags(command, ['config-file', 'data-dir', 'name']);
   withReplay(command);
   return command.action(async (flags: RepairFlags) => {
     // Loaded here, so that the other commands start without the server.
     const { repair } = await import('./run.ts');
-    finish(await repair(command, flags, host));
+    finish(await repair(command, { ...flags, choosesOwn }, host));
   });
 }

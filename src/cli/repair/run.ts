@@ -1,6 +1,12 @@
 import { isDeepStrictEqual } from 'node:util';
-import { planRepair, Repair, type RepairFacts, SnapshotError } from '../../server/internal.ts';
-import { type RevisionFlags, raiseOf, revisionChangeOf } from '../admin/new-revision.ts';
+import {
+  planRepair,
+  Repair,
+  type RepairFacts,
+  SnapshotError,
+  shortRevision,
+} from '../../server/internal.ts';
+import { type RevisionFlags, revisionChangeOf } from '../admin/new-revision.ts';
 import type { ReplayFlags } from '../backup/archive-flags.ts';
 import { callOptions } from '../client-command.ts';
 import { confirm } from '../confirm.ts';
@@ -24,6 +30,9 @@ export interface RepairFlags extends ReplayFlags, RevisionFlags {
   readonly backup?: string;
   readonly from?: string;
   readonly restore?: string;
+  readonly stopped?: string;
+  /** The command is `recover`. */
+  readonly choosesOwn: boolean;
   readonly timeout: string;
   readonly environmentFile?: string;
 }
@@ -47,7 +56,8 @@ export async function repair(
   const settings = serverOptions(resolved.settings);
   const { backup: archive } = flags;
   const backup = archive === undefined ? null : backupReader(archive, flags, host);
-  const options = { settings, timeoutMs, signal, cacheDir, backup };
+  const stopped = flags.stopped?.split(',').map((name) => name.trim());
+  const options = { settings, timeoutMs, signal, cacheDir, backup, stopped };
   try {
     const opened = await Repair.open(options);
     const telling = { archive, settings };
@@ -64,17 +74,33 @@ export async function repair(
 async function mend(
   opened: Repair,
   given: Pick<Telling, 'archive' | 'settings'>,
-  { flags, host }: { readonly flags: RepairFlags; readonly host: Host },
+  { flags: written, host }: { readonly flags: RepairFlags; readonly host: Host },
 ): Promise<ExitCode> {
-  const facts = await opened.examine(flags);
+  const facts = await opened.examine(written);
+  const flags =
+    written.choosesOwn && !mayHaveNewerBackup(facts, written)
+      ? { ...written, from: facts.name }
+      : written;
   const plan = planRepair(facts, flags);
-  const revision = revisionChangeOf(flags);
-  const raise = raiseOf(revision);
-  // A refusal of --short-revision must come before the question.
-  if (plan.type === 'recover' || plan.type === 'restore') raise(revisionOf(facts, plan));
+  const beginsLife = plan.type === 'recover' || plan.type === 'restore';
+  // A refusal of --short-revision comes before the question, and the time is that of the answer.
+  const raise = () =>
+    revisionChangeOf(beginsLife ? flags : {}, {
+      kept: revisionOf(facts, plan),
+      highest: highestRevision(facts),
+      short: shortRevision(0, Date.now()),
+      isHeld: given.settings.holdFeatureLevel === true,
+    });
+  const revision = raise().change;
   const telling = { ...given, facts, choice: flags, revision };
   await host.out(`${copiesText(facts, given.archive)}\n${planText(plan, telling)}`);
   if (plan.type === 'blocked') return EXIT.failed;
+  const isUncompared = mayHaveNewerBackup(facts, flags) && flags.backup === undefined;
+  if (beginsLife && isUncompared && (flags.from ?? flags.restore) === undefined) {
+    const without = `run 'quorate repair --from ${oneLine(facts.name)}' to do without it`;
+    const said = `the continuous backup may be newer, so nothing was changed: add --backup ARCHIVE`;
+    throw new CliError(EXIT.failed, `${said}, or ${without}`);
+  }
   if (plan.type === 'nothing' || flags.dryRun) return EXIT.ok;
   if (!flags.yes) {
     if (!isTerminal(host.stdin)) {
@@ -90,13 +116,21 @@ async function mend(
       throw new CliError(EXIT.failed, said);
     }
   }
-  const repaired = await opened.carryOut(plan, facts, raise).catch(async (error: unknown) => {
-    const kept = await opened.keptText();
-    if (kept !== null) host.err(kept);
-    throw error;
-  });
+  const repaired = await opened
+    .carryOut(plan, facts, raise().bump)
+    .catch(async (error: unknown) => {
+      const kept = await opened.keptText();
+      if (kept !== null) host.err(kept);
+      throw error;
+    });
   await host.out(doneText(plan, repaired, telling));
   return EXIT.ok;
+}
+
+/** The backup of a copy belongs to its original, which still runs. */
+function mayHaveNewerBackup({ own, self }: RepairFacts, flags: RepairFlags): boolean {
+  if (flags.backup !== undefined) return true;
+  return own.type === 'copy' && own.copy.expectsBackup && self?.answer.type !== 'report';
 }
 
 /** The revision of the data that continue; 0 for a file of etcd. */
@@ -107,4 +141,13 @@ function revisionOf(
   if (plan.path === undefined) return own.type === 'copy' ? own.copy.revision : 0;
   const { content } = files.find(({ path }) => path === plan.path) ?? {};
   return typeof content === 'object' ? content.revision : 0;
+}
+
+function highestRevision({ own, self, peers, files }: RepairFacts): number {
+  const answers = [self, ...peers].map((peer) => peer?.answer);
+  return Math.max(
+    own.type === 'copy' ? own.copy.revision : 0,
+    ...answers.map((answer) => (answer?.type === 'report' ? (answer.report.revision ?? 0) : 0)),
+    ...files.map(({ content }) => (typeof content === 'object' ? content.revision : 0)),
+  );
 }

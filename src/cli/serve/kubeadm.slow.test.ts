@@ -96,5 +96,5 @@ test("a restore that names no member starts with kubeadm's flags", async () => {
   expect(await checkOptions(serverOptions(settings))).toEqual([]);
   await using server = await startServer(serverOptions(settings));
   await server.ready;
-  expect(server.status()).toMatchObject({ role: 'leader', revision: 16 });
+  await expect.poll(() => server.status().revision).toBeGreaterThan(1e12);
 });

@@ -154,7 +154,7 @@ function* mayHaveLost(
   meter: Meter,
   search: Search,
 ): Work<boolean> {
-  if (revision < mvcc.compactRevision) return true;
+  if (mvcc.compactedUpTo(revision) !== null) return true;
   for (const { value } of deletionsSince(mvcc.tables, range, revision)) {
     if (readChangeId(value).revision > revision) return true;
     // A deletion pays half, because it also pays for the search of `deletionsSince`.

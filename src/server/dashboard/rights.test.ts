@@ -74,7 +74,7 @@ test('lists and live views show a user no key outside its rights', async () => {
   }
   await queue(clerk, 'hidden').add(1);
   const from = { revision: 1, sub: 0 };
-  for (const method of ['Keys', 'Folders', 'Deletions', 'Queues']) {
+  for (const method of ['Folders', 'Deletions', 'Queues']) {
     expect(await call(root, method, ALL), method).toContain('hidden');
     expect(await call(ann, method, ALL), method).toMatch(/^200 (?!.*hidden)/);
   }
@@ -182,7 +182,7 @@ test('the dashboard takes calls only from its own page', async () => {
   const { url } = await testMember({ dashboard: true });
   const statusOf = async (more: object, method = 'POST'): Promise<number> => {
     const headers = { ...JSON_TYPE, ...more };
-    return (await post(`${url}/dashboard/api/List`, ALL, { method, headers })).status;
+    return (await post(`${url}/dashboard/api/Keys`, ALL, { method, headers })).status;
   };
   expect(await statusOf({ origin: url })).toBe(200);
   expect(await statusOf({ origin: 'http://other.example' })).toBe(403);

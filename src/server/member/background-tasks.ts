@@ -205,6 +205,7 @@ function openFounding(parts: TaskParts, disk: DiskSpace): Founding {
     holdsLevel: options.config.holdsLevel,
     givenUp,
     isConnected: parts.isConnected,
+    handOver: (mayLead) => void parts.handOver(mayLead),
     // The last entry of a new leader is its own empty one.
     isCurrent: () => state.appliedIndex + 1 >= replica.status().lastIndex,
     tell: (lineage) => transport()?.setLineage(lineage),

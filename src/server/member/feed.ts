@@ -1,4 +1,4 @@
-import type { ChangesPage, ChangesRequest, StateFeed } from '../../api/index.ts';
+import type { ChangesPage, ChangesRequest, RevisionGap, StateFeed } from '../../api/index.ts';
 import type { KvStateMachine } from '../../kv/index.ts';
 
 /** Lets doors follow a member's state, even when the state machine is replaced. */
@@ -19,6 +19,10 @@ export class MemberFeed implements StateFeed {
 
   get compactRevision(): number {
     return this.#machine().compactRevision;
+  }
+
+  get gaps(): readonly RevisionGap[] {
+    return this.#machine().gaps;
   }
 
   get compacting(): boolean {

@@ -10,7 +10,7 @@ import {
 import { hex } from '../../lib/index.ts';
 import type { Lineage } from '../../transport/index.ts';
 import { seededRandom } from '../../transport/testing/index.ts';
-import { Founding, knownLife, lineageOf } from './founding.ts';
+import { Founding, knownLife, lineageOf, refuseHeldFounding } from './founding.ts';
 
 const BLANK = NEW_CLUSTER;
 const MET: ClusterState = { level: LEVEL_MAX, life: null };
@@ -27,6 +27,7 @@ class Scene {
   readonly lines: string[] = [];
   leads = true;
   isCurrent = true;
+  heirs: bigint[] = [];
   /** Members that were seen, and have gone. */
   gone: bigint[] = [];
   /** The callback of the proposal in flight; null: a proposal ends at once. */
@@ -52,6 +53,9 @@ class Scene {
       isDiskShort: () => false,
       isDiskFull: () => false,
       leads: () => this.leads,
+      handOver: (mayLead) => {
+        this.heirs = this.others.filter(mayLead);
+      },
       isCurrent: () => this.isCurrent,
       isConnected: (id) => this.peers.has(id) && !this.gone.includes(id),
       lineageOf: (id) => this.peers.get(id) ?? null,
@@ -217,7 +221,7 @@ test('a leader that still replays its log does not take the cluster for a new on
 test('a founding beside the previous release never gets a level that stops that member', () => {
   scene = new Scene();
   scene.peers.set(2n, previous(BLANK));
-  expect([scene.next(), scene.command()]).toEqual([[], ['refused']]);
+  expect([scene.next(), scene.command(), scene.heirs]).toEqual([[], ['refused'], [2n]]);
   scene.ends = null;
   scene.gone = [2n];
   expect(scene.next()).toEqual([KEEP_FOUNDING]);
@@ -316,4 +320,14 @@ test('a new cluster gets the newest level, also with a hold', () => {
   scene.founding.look();
   const command = encodeClusterCommand({ level: LEVEL_MAX, life: null, isProvisional: false });
   expect(scene.proposed).toEqual([hex(command)]);
+});
+
+test('a hold is refused only for a founding cluster that the previous release has written to', () => {
+  expect(() => refuseHeldFounding({ ...BLANK, revision: 2 })).toThrow('could not roll back');
+  for (const state of [
+    { ...BLANK, revision: 1 },
+    { ...FOUNDING, revision: 2 },
+  ]) {
+    expect(() => refuseHeldFounding(state)).not.toThrow();
+  }
 });

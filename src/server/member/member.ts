@@ -35,6 +35,7 @@ import {
 } from './faces.ts';
 import { MemberFeed } from './feed.ts';
 import type { Forwarder } from './forwarder.ts';
+import { refuseHeldFounding } from './founding.ts';
 import { handOver } from './hand-over.ts';
 import { HeldCommands } from './held-commands.ts';
 import {
@@ -348,6 +349,7 @@ export class Member {
     const pacer = new Pacer(io.clock);
     const state = await MemberState.open({ ...place, ...io, engines, pacer, pauses, kvLimits });
     try {
+      if (config.holdsLevel) refuseHeldFounding(state.machine);
       const wal = await openLog(options, state, onFailure);
       state.timers = options.timers ?? null;
       return new Member(options, { state, wal, pacer }, onFailure);

@@ -3,7 +3,8 @@ import { basename, dirname, join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { type Disk, DiskError, silentLog, systemDisk } from '../../io/index.ts';
 import { startServer } from '../index.ts';
-import { openSurvivor, restoreMember } from '../internal.ts';
+import { restoreMember } from '../internal.ts';
+import { openSurvivor } from '../recovery/recover.ts';
 import { checkSnapshotFile } from '../snapshots/file.ts';
 import { Members } from '../testing/members.ts';
 

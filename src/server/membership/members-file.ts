@@ -45,7 +45,14 @@ export async function readMembership(
   }
   const { clusterId, memberId } = owner.identity;
   if (stored?.clusterId === clusterId && stored.memberId === memberId) return stored;
-  return { clusterId, memberId, noted: null, firstVoters: owner.confState?.voters ?? [] };
+  const isNoteForeign = stored !== null && stored.clusterId !== clusterId;
+  return {
+    clusterId,
+    memberId,
+    noted: null,
+    isNoteForeign,
+    firstVoters: owner.confState?.voters ?? [],
+  };
 }
 
 function fromNote(note: Written): StoredMembership {

@@ -42,6 +42,8 @@ export type StoredMembership = Pick<Membership, 'clusterId' | 'memberId'> & {
   readonly noted: Membership | null;
   /** With `noted`: a build up to 0.8.0 has written it. */
   readonly isOfOlderBuild?: boolean;
+  /** Without `noted`: the file MEMBERS is intact, but names another cluster than the log. */
+  readonly isNoteForeign?: boolean;
   /** Without `noted`: the voters at the start of the log. Empty if they are unreadable. */
   readonly firstVoters?: readonly MemberId[];
 };
@@ -285,7 +287,13 @@ function withoutNote(
 }
 
 /** The error must not suggest an empty directory, because that would be another member. */
-function unknownOthers({ clusterId, memberId }: StoredMembership): ConfigError {
+function unknownOthers({ clusterId, memberId, isNoteForeign }: StoredMembership): ConfigError {
+  if (isNoteForeign) {
+    return new ConfigError(
+      '--data-dir: the files in the data directory do not belong together, because wal/ is of ' +
+        'another cluster than MEMBERS: put back the files of one member',
+    );
+  }
   return new ConfigError(
     `--initial-cluster: the data directory belongs to member ${memberId.toString(16)} of cluster ` +
       `${clusterId.toString(16)}, which these flags do not describe: start it with the ` +

@@ -327,6 +327,7 @@ describe('of the links to other members', () => {
     const [a = '', b = ''] = ports.map((port) => `http://127.0.0.1:${port}`);
     const server = await member({
       name: 'a',
+      founding: 'majority',
       initialCluster: [
         { name: 'a', peerUrls: [a] },
         { name: 'b', peerUrls: [b] },

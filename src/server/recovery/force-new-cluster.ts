@@ -6,7 +6,7 @@ import { askTerms, type OpenAskLink } from '../membership/ask-terms.ts';
 import { readMembership } from '../membership/members-file.ts';
 import { ConfigError } from '../settings/options.ts';
 import { majorityOf } from './floor.ts';
-import { type OpenedSurvivor, openOwnSurvivor } from './recover.ts';
+import { type OpenedSurvivor, openSurvivor } from './recover.ts';
 
 /*
  * `--force-new-cluster` recovers without confirmation, for scripts that were written for etcd. The
@@ -18,10 +18,11 @@ const FLAG = '--force-new-cluster';
 const LEAVE_OUT = advise('leaveOutFlag', { flag: FLAG });
 
 export interface ForceParts {
-  readonly config: Pick<ServerConfig, 'dataDir' | 'memberId' | 'name' | 'timing' | 'voters'>;
+  readonly config: Pick<ServerConfig, 'dataDir' | 'memberId' | 'name' | 'timing' | 'voters'> &
+    Partial<Pick<ServerConfig, 'holdsLevel'>>;
   readonly io: Pick<Io, 'clock' | 'disk' | 'log'>;
   /** Default: with the system's clock and LMDB. */
-  readonly openSurvivor?: typeof openOwnSurvivor;
+  readonly openSurvivor?: typeof openSurvivor;
   readonly openLink: OpenAskLink;
   /** Ends the wait for other members. */
   readonly signal: AbortSignal | undefined;
@@ -40,7 +41,7 @@ export async function forceNewCluster(parts: ForceParts): Promise<boolean> {
   if ((await disk.list(dataDir)).includes(FORCED_FILE)) {
     log.warn(
       `${FLAG}: ignored, because it acts only once: ${LEAVE_OUT}. If the majority is lost again, ` +
-        "use 'quorate recover'",
+        "use 'quorate repair'",
     );
     return false;
   }
@@ -52,7 +53,12 @@ export async function forceNewCluster(parts: ForceParts): Promise<boolean> {
 
 async function force(parts: ForceParts, dataDir: string): Promise<boolean> {
   const { disk, log } = parts.io;
-  const opened = await (parts.openSurvivor ?? openOwnSurvivor)({ dataDir, disk, log });
+  const opened = await (parts.openSurvivor ?? openSurvivor)({
+    dataDir,
+    disk,
+    log,
+    holdsLevel: parts.config.holdsLevel,
+  });
   try {
     const { others, revision, keys, lastTerm, lastIndex, written, doubts } = opened.survivor;
     if (others.length === 0) {
@@ -61,8 +67,13 @@ async function force(parts: ForceParts, dataDir: string): Promise<boolean> {
     }
     if (await majorityAnswers(parts, opened)) {
       throw new ConfigError(
-        `${FLAG}: refused, because a majority of the cluster answers: ${LEAVE_OUT}. To split it ` +
-          "off on purpose, use 'quorate recover'",
+        `${FLAG}: refused, because a majority of the cluster answers: ${LEAVE_OUT}`,
+      );
+    }
+    if (opened.expectsBackup) {
+      throw new ConfigError(
+        `${FLAG}: refused, because the continuous backup may have newer writes: ${LEAVE_OUT}, and ` +
+          "run 'quorate repair --backup ARCHIVE'",
       );
     }
     await opened.recover();
@@ -75,10 +86,6 @@ async function force(parts: ForceParts, dataDir: string): Promise<boolean> {
       written: written.toISOString(),
       neverStartAgain: others,
     });
-    log.warn(
-      'the revision was kept, so fencing tokens of lost writes may repeat: to raise it, stop ' +
-        "this member and run 'quorate recover' before you add others",
-    );
     return true;
   } finally {
     await opened.close();

@@ -96,7 +96,11 @@ test('doctor advises never to a sole founder, which then waits for its cluster',
 });
 
 test('a third voter decides nothing until both founders know of it', async () => {
-  const first = { initialCluster: machines.listed('a', 'b'), requestTimeoutMs: 1_000 };
+  const first: ServerOptions = {
+    founding: 'majority',
+    initialCluster: machines.listed('a', 'b'),
+    requestTimeoutMs: 1_000,
+  };
   await start(['a', 'b'], first);
   await machines.haveVoters('a', 'b');
   await machines.start('c', { join: machines.urls('a', 'b'), joinAsLearner: true });

@@ -57,13 +57,13 @@ async function wipe(name: string): Promise<void> {
   await rm(cluster.directory(name), { recursive: true });
 }
 
-test('three new members have level 7 and one life within a second after the election', async () => {
+test('three new members have the newest level and one life within a second after the election', async () => {
   await cluster.startAll();
   await Promise.all([...cluster.servers.values()].map((server) => server.ready));
   const electedMs = performance.now();
   expect(await founded()).toMatch(/^[0-9a-f]{32}$/);
   expect(performance.now() - electedMs).toBeLessThan(1000);
-  expect([...cluster.servers.values()].map((server) => server.status().level)).toEqual([7, 7, 7]);
+  expect([...cluster.servers.values()].map((server) => server.status().level)).toEqual([8, 8, 8]);
 });
 
 describe('a member with the last copy of the data keeps them', () => {
@@ -74,7 +74,7 @@ describe('a member with the last copy of the data keeps them', () => {
     await cluster.agreed();
     for (const name of ['a', 'b', 'c']) await cluster.stop(name);
     await Promise.all(['b', 'c'].map(wipe));
-    await Promise.all(['b', 'c'].map((name) => cluster.start(name)));
+    await Promise.all(['b', 'c'].map((name) => cluster.start(name, { founding: 'majority' })));
     await cluster.append('new');
     await cluster.start('a');
     await expect.poll(() => refusals('a').length, { timeout: 10_000 }).toBe(1);

@@ -1,17 +1,23 @@
 import { readdir, stat } from 'node:fs/promises';
 import { encodeMemberCommand, type MemberRecord } from '../../api/index.ts';
 import { type Disk, type Log, realPath, systemClock, systemRandom } from '../../io/index.ts';
-import { encodeClusterCommand, LEVEL_MAX, LEVEL_MIN, provisionalLifeRows } from '../../kv/index.ts';
+import {
+  encodeClusterCommand,
+  LEVEL_MAX,
+  LEVEL_MIN,
+  provisionalLifeRows,
+  type RevisionBump,
+  StateView,
+} from '../../kv/index.ts';
 import { hex, settled } from '../../lib/index.ts';
 import { type ConfState, type MemberId, membersOf } from '../../raft/index.ts';
 import { replayEntries } from '../../replica/apply.ts';
 import { lmdbEngines } from '../../store/index.ts';
 import type { Lineage } from '../../transport/index.ts';
-import { type LogOutline, openWal, readFinding, removeFinding, type Wal } from '../../wal/index.ts';
+import { type LogOutline, openWal, removeFinding, type Wal } from '../../wal/index.ts';
 import { entryOf } from '../base/directory-entries.ts';
 import { isCatchingUp, mismatchError } from '../base/directory-parts.ts';
 import { listSourceOf } from '../config/config.ts';
-import { returnToOwner } from '../config/data-owner.ts';
 import { lineageOf } from '../member/founding.ts';
 import type { MemberOptions } from '../member/member-options.ts';
 import { judgeMember, statePartOf } from '../member/own-parts.ts';
@@ -59,21 +65,26 @@ export interface Survivor {
 /** A survivor that is locked: nobody can start it meanwhile. */
 export interface OpenedSurvivor {
   readonly survivor: Survivor;
+  /** Access control is on. */
+  readonly hasLogins: boolean;
+  /** The cluster has had a continuous backup. */
+  readonly expectsBackup: boolean;
   /** The life and level at the end of its log. */
   readonly lineage: Lineage;
   /**
-   * Makes it a cluster of one. A crash at any moment leaves the old member or the new one. With
-   * `raisesRevision`, its first start raises the revision, and compacts all earlier ones.
-   * A number does that at once, and is added to the revision.
+   * Makes it a cluster of one. A crash at any moment leaves the old member or the new one. Its log
+   * may end with entries that no client has seen, so a raised revision compacts the history.
    */
-  recover(options?: { readonly raisesRevision?: boolean | number }): Promise<void>;
+  recover(options?: Raise): Promise<void>;
   close(): Promise<void>;
 }
 
-const FINDINGS = {
-  olderCopy: 'It was set back to an older copy, so another member had newer data.',
-  diverged: 'It has another history than the majority had, and lacks the writes of that one.',
-} as const;
+export interface Raise {
+  /** Default: `short`. */
+  readonly revisionBump?: RevisionBump;
+  /** The directory was just restored from a snapshot, so all its entries are committed. */
+  readonly keepsHistory?: boolean;
+}
 
 export interface SurvivorOptions {
   readonly dataDir: string;
@@ -81,40 +92,19 @@ export interface SurvivorOptions {
   readonly log: Log;
 }
 
-/**
- * Reads a member's directory without changing it. New files are left to the directory's owner.
- * @throws ConfigError, DiskError, WalError, StoreError: it has no data, cannot be read, is damaged,
- *   or its member runs.
- */
-export async function openSurvivor(options: SurvivorOptions): Promise<OpenedSurvivor> {
-  const opened = await openOwnSurvivor(options);
-  const { survivor } = opened;
-  const finding = await readFinding({ disk: options.disk, directory: survivor.dataDir });
-  const doubts = [...survivor.doubts, ...(finding === null ? [] : [FINDINGS[finding]])];
-  return {
-    ...opened,
-    survivor: { ...survivor, doubts },
-    async close() {
-      await opened.close();
-      await returnToOwner(opened.survivor.dataDir);
-    },
-  };
-}
-
-interface OwnSurvivor extends OpenedSurvivor {
-  /** Access control is on. */
-  readonly hasLogins: boolean;
-}
-
 interface LevelChoice {
   /** The new life keeps the feature level, if that is at least LEVEL_MIN. */
   readonly holdsLevel?: boolean | undefined;
 }
 
-/** Like `openSurvivor`, for the member itself, which keeps its new files. */
-export async function openOwnSurvivor(
+/**
+ * Reads a member's directory without changing it.
+ * @throws ConfigError, DiskError, WalError, StoreError: it has no data, cannot be read, is damaged,
+ *   or its member runs.
+ */
+export async function openSurvivor(
   options: SurvivorOptions & LevelChoice,
-): Promise<OwnSurvivor> {
+): Promise<OpenedSurvivor> {
   const { disk, log, holdsLevel } = options;
   const dataDir = await realPath(options.dataDir);
   const stored = await readMembership(disk, dataDir);
@@ -140,8 +130,8 @@ interface StoredSurvivor extends LevelChoice, Pick<MemberOptions, 'io' | 'engine
   readonly written: Date;
 }
 
-/** Like `openOwnSurvivor`, on the given I/O alone. */
-export async function openStoredSurvivor(options: StoredSurvivor): Promise<OwnSurvivor> {
+/** Like `openSurvivor`, on the given I/O alone. */
+export async function openStoredSurvivor(options: StoredSurvivor): Promise<OpenedSurvivor> {
   const { dataDir, stored, written, engines, walLimits: limits = {} } = options;
   const { disk, log, clock, random } = options.io;
   const { clusterId, memberId } = stored;
@@ -171,12 +161,13 @@ export async function openStoredSurvivor(options: StoredSurvivor): Promise<OwnSu
       const level = options.holdsLevel ? Math.max(state.machine.level, LEVEL_MIN) : LEVEL_MAX;
       return {
         hasLogins: state.machine.auth.state.enabled,
+        expectsBackup: new StateView(state.store, state.machine).archivedUntilMs() !== null,
         survivor: survey(parts, replayed),
         lineage: lineageOf(state.machine, false),
-        recover: ({ raisesRevision = false } = {}) =>
+        recover: (raise = {}) =>
           new Promise((resolve, reject) => {
             onFailure = reject;
-            begin(parts, replayed, { raisesRevision, level }).then(resolve, reject);
+            begin(parts, replayed, { ...raise, level }).then(resolve, reject);
           }),
         close,
       };
@@ -297,7 +288,7 @@ function recordsOf({ state, noted }: Parts, conf: ConfState): readonly MemberRec
 async function begin(
   parts: Parts,
   { index, nextTerm: term, conf }: Replayed,
-  { raisesRevision, level }: { readonly raisesRevision: boolean | number; readonly level: number },
+  { revisionBump = 'short', keepsHistory = false, level }: Raise & { readonly level: number },
 ): Promise<void> {
   const { state, wal, disk, dataDir, memberId, clusterId, noted } = parts;
   const members = recordsOf(parts, conf);
@@ -323,7 +314,9 @@ async function begin(
   const life = hex(parts.random.bytes(16));
   const rows = provisionalLifeRows((table, key) => store.get(table, key), life, {
     keepsMembers: true,
-    revisionBump: raisesRevision === true ? 'auto' : raisesRevision || null,
+    revisionBump,
+    keepsHistory,
+    holdsLevel: level < LEVEL_MAX,
   });
   for (const { table, key, value } of rows) store.put(table, key, value);
   await settled((done) => state.flush(done));

@@ -2,15 +2,18 @@ import { readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, describe, expect, test } from 'vitest';
 import type { MemberStatus } from '../../api/index.ts';
-import { Members } from '../testing/members.ts';
+import { FAST, Members } from '../testing/members.ts';
 
 let cluster: Members;
 afterEach(async () => {
   await cluster.close();
 });
 
+/** By this rule, an empty member returns under its old id. */
+const MAJORITY = { ...FAST, founding: 'majority' } as const;
+
 async function make(members: number): Promise<void> {
-  cluster = await Members.open({ names: ['a', 'b', 'c'].slice(0, members) });
+  cluster = await Members.open({ names: ['a', 'b', 'c'].slice(0, members), options: MAJORITY });
   await cluster.startAll();
 }
 
@@ -122,8 +125,8 @@ describe('a member of three comes back from what it lost (docs/internals/decisio
   });
 });
 
-test('two of three members of a new cluster form it', async () => {
-  cluster = await Members.open({ names: ['a', 'b', 'c'] });
+test('by the rule `majority`, two of three members of a new cluster form it', async () => {
+  cluster = await Members.open({ names: ['a', 'b', 'c'], options: MAJORITY });
   await Promise.all([cluster.start('a'), cluster.start('b')]);
   await cluster.append('1');
   await cluster.start('c');
@@ -131,20 +134,13 @@ test('two of three members of a new cluster form it', async () => {
   expect(await cluster.read()).toBe('1');
 });
 
-test('a sole member refuses a damaged log, naming its place, and cuts it when told', async () => {
+test('a sole member refuses a damaged log, and names its place and the repair', async () => {
   await make(1);
   await cluster.append('1');
   await cluster.stop('a');
   const path = await firstSegment('a');
   await damageLog('a');
   await expect(cluster.start('a')).rejects.toThrow(
-    new RegExp(`${path}: .* at byte \\d+.*--truncate-damaged-log`),
-  );
-  const server = await cluster.start('a', { truncateDamagedLog: true });
-  await server.ready;
-  await cluster.append('2');
-  expect(await cluster.read()).toMatch(/2$/);
-  expect(await readdir(join(cluster.directory('a'), 'wal'))).toContainEqual(
-    expect.stringMatching(/\.damaged$/),
+    new RegExp(`${path}: .* at byte \\d+.*'quorate repair'`),
   );
 });

@@ -1,8 +1,7 @@
 import { advise, REPAIR_HERE } from '../../advice/index.ts';
 import { type ClusterState, NEW_CLUSTER } from '../../kv/index.ts';
-import { assert, settled } from '../../lib/index.ts';
-import type { Entry, MemberId } from '../../raft/index.ts';
-import { replayEntries } from '../../replica/apply.ts';
+import { assert } from '../../lib/index.ts';
+import type { MemberId } from '../../raft/index.ts';
 import type { StatePosition } from '../../replica/index.ts';
 import { readDamage, resetState, StoreError } from '../../store/index.ts';
 import { CALLED_WITHIN_MS } from '../../transport/index.ts';
@@ -40,8 +39,6 @@ import { rejoinOlderCopy } from './older-copy.ts';
 /** Extra options for opening a member whose directory is new or damaged. */
 export interface OpenMemberOptions extends MemberOptions {
   readonly openLink: OpenAskLink;
-  /** A sole member discards its log after the damage. Default false. */
-  readonly truncateDamagedLog?: boolean | undefined;
   /** Ends the wait for other members. */
   readonly signal?: AbortSignal | undefined;
   /** Called before an empty member takes its old id again. It throws to prevent that. */
@@ -261,11 +258,8 @@ async function heal(options: OpenMemberOptions, damage: Damage): Promise<void> {
   const hasChange = verdict.entries.some(({ kind }) => kind === 'confChange');
   const isAlone =
     voterCount === 1 && verdict.isListWhole && verdict.mismatch === null && !hasChange;
-  if (!isAlone || options.truncateDamagedLog !== true || state === null) {
-    const hasData = state !== null && state.position.index + verdict.entries.length > 0;
-    throw refusal(damage, { isAlone, hasData });
-  }
-  await truncate(options, salvage, verdict.entries);
+  const hasData = state !== null && state.position.index + verdict.entries.length > 0;
+  throw refusal(damage, isAlone && !hasData ? advise('restoreBackup', {}) : REPAIR_HERE);
 }
 
 /** Asks the others, discards the damaged data, and prepares a normal start to catch up. */
@@ -306,50 +300,12 @@ function freshLog(
   return { confState: config.confState, hardState, base, rejoinFloorTerm: floorTerm };
 }
 
-function refusal(
-  damage: Damage,
-  { isAlone, hasData }: { isAlone: boolean; hasData: boolean },
-): Damage {
-  let advice = isAlone && !hasData ? advise('restoreBackup', {}) : REPAIR_HERE;
-  if (isAlone && hasData) {
-    advice += ', or start once with --truncate-damaged-log to discard the log after the damage';
-  }
+function refusal(damage: Damage, advice: string): Damage {
   const message = `${damage.message}. What to do: ${advice}`;
   const { file, cause } = damage;
   if (damage instanceof StoreError) return new StoreError('CORRUPT', message, { file, cause });
   const place = { file: damage.file, ...(damage.offset === null ? {} : { offset: damage.offset }) };
   return new WalError('CORRUPT', message, { ...place, cause });
-}
-
-// ── a sole member ───────────────────────────────────────────────────────────────────────────────
-
-/**
- * Discards the log after the damage. The earlier entries go into the state in one flush, and a new
- * log starts after them. A crash in between leaves the damaged log, which is truncated again.
- */
-async function truncate(
-  options: OpenMemberOptions,
-  salvage: Salvage,
-  entries: readonly Entry[],
-): Promise<void> {
-  const { config, io } = options;
-  const after = await withState(options, async (state) => {
-    // Every entry in a sole voter's log is committed.
-    replayEntries(state, entries, config.confState);
-    await settled((done) => state.flush(done));
-    return state.durable;
-  });
-  await replaceLog(options, {
-    confState: config.confState,
-    hardState: salvage.hardState,
-    base: baseOf(after),
-    rejoinFloorTerm: null,
-  });
-  io.log.warn('the damaged log was cut as requested: entries after the damage are lost', {
-    ...salvage.damage,
-    lastIndex: after.index,
-    damagedLog: `${walPlace(options).directory}/wal/*.damaged`,
-  });
 }
 
 // ── what is on the disk ─────────────────────────────────────────────────────────────────────────

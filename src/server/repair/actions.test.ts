@@ -19,9 +19,9 @@ test.each([
     return {} as never;
   });
   const opened = { survivor: { revision: 1 }, recover() {}, close() {} };
-  using _open = vi.spyOn(recovery, 'openOwnSurvivor').mockResolvedValue(opened as never);
+  using _open = vi.spyOn(recovery, 'openSurvivor').mockResolvedValue(opened as never);
   const { signal } = new AbortController();
-  const how = { file: 'any', name: 'a', signal, options: {}, raise: () => true, formerNames: [] };
+  const how = { file: 'any', name: 'a', signal, options: {}, revisionBump: 0, formerNames: [] };
   await stage({ disk: systemDisk, log: silentLog, dataDir }, how);
   expect(existsSync(marker)).toBe(hasIpv6);
 });

@@ -1,6 +1,7 @@
 import { rm } from 'node:fs/promises';
 import type { KnownMembers } from '../../api/index.ts';
 import type { Io } from '../../io/index.ts';
+import type { RevisionBump } from '../../kv/index.ts';
 import { lmdbEngines } from '../../store/index.ts';
 import {
   DUAL_STACK_FILE,
@@ -16,15 +17,12 @@ import { UNDECIDED } from '../membership/membership.ts';
 import { membershipIn } from '../membership/place.ts';
 import { discardLife } from '../recovery/discard.ts';
 import { writeFormerNames } from '../recovery/former-members.ts';
-import { openOwnSurvivor } from '../recovery/recover.ts';
+import { openSurvivor } from '../recovery/recover.ts';
 import type { ServerOptions } from '../settings/options.ts';
 import { dialableUrls } from '../settings/own-address.ts';
 import { restoreMember } from '../snapshots/restore.ts';
 
 /* The steps that change a directory. Each may be interrupted, and is then repeated as a whole. */
-
-/** Chooses how a new life raises the revision: see `OpenedSurvivor.recover`. */
-export type Raise = (revision: number) => boolean | number;
 
 type Directory = Pick<Io, 'disk' | 'log'> & { readonly dataDir: string };
 
@@ -40,21 +38,23 @@ export async function empty({ disk, dataDir }: Directory, known: KnownMembers): 
 
 export interface NewLife {
   readonly options: ServerOptions;
-  readonly raise: Raise;
+  readonly revisionBump: RevisionBump;
   /** The other members until now. */
   readonly formerNames: readonly string[];
 }
 
 /** Makes the member a cluster of one. Returns whether that has access control. */
-export async function recover(directory: Directory, how: NewLife): Promise<boolean> {
+export async function recover(
+  directory: Directory,
+  how: NewLife,
+  keepsHistory = false,
+): Promise<boolean> {
   const { disk, dataDir } = directory;
   const holdsLevel = how.options.holdFeatureLevel === true;
-  const opened = await openOwnSurvivor({ ...directory, holdsLevel });
+  const opened = await openSurvivor({ ...directory, holdsLevel });
   try {
-    const { revision } = opened.survivor;
-    const raisesRevision = how.raise(revision);
     await writeFormerNames(disk, dataDir, how.formerNames);
-    await opened.recover({ raisesRevision });
+    await opened.recover({ revisionBump: how.revisionBump, keepsHistory });
     return opened.hasLogins;
   } finally {
     await opened.close();
@@ -84,8 +84,8 @@ export async function stage({ disk, log, dataDir }: Directory, how: Restoring): 
   // A member that listened only on IPv4 must not open IPv6 because of a repair.
   const staysIpv4 = before.includes('wal') && !before.includes(DUAL_STACK_FILE);
   await disk.makeDirectory(member.dataDir);
-  await restoreMember({ file, member, signal });
+  await restoreMember({ file, member, signal, bumpRevision: 0 });
   if (staysIpv4) await rm(`${member.dataDir}/${DUAL_STACK_FILE}`);
   // A recovery records the members, so settings that list all founders stay valid.
-  return await recover({ disk, log, dataDir: member.dataDir }, how);
+  return await recover({ disk, log, dataDir: member.dataDir }, how, true);
 }

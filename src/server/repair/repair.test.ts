@@ -21,7 +21,7 @@ test('a repair does not empty a directory that a member has locked since the pla
   onTestFinished(() => lock.release().then(() => repair.close()));
   const known = { clusterId: 1n, members: [], firstVoters: [] };
   const source = { known } as unknown as RunningPeer;
-  const refill = repair.carryOut({ type: 'refill', source }, {} as RepairFacts, () => true);
+  const refill = repair.carryOut({ type: 'refill', source }, {} as RepairFacts, 0);
   await expect(refill).rejects.toMatchObject({ code: 'ELOCKED' });
   expect(existsSync(`${dataDir}/MEMBERS`)).toBe(false);
 });
@@ -30,7 +30,7 @@ test('a repair restores nothing into a directory with foreign files', async () =
   const repair = await open(directoryWith('notes.txt'));
   onTestFinished(() => repair.close());
   const facts = { own: { type: 'empty' }, peers: [], files: [] } as unknown as RepairFacts;
-  const restore = repair.carryOut({ type: 'restore', path: 'none' }, facts, () => true);
+  const restore = repair.carryOut({ type: 'restore', path: 'none' }, facts, 0);
   await expect(restore).rejects.toThrow("move 'notes.txt' away");
 });
 

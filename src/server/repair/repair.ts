@@ -12,6 +12,7 @@ import {
   systemNetwork,
   systemRandom,
 } from '../../io/index.ts';
+import type { RevisionBump } from '../../kv/index.ts';
 import { assert } from '../../lib/index.ts';
 import { loadLmdb } from '../../store/index.ts';
 import { Closers } from '../base/closers.ts';
@@ -33,10 +34,10 @@ import { localhostAddress } from '../settings/own-address.ts';
 import { bindAddress, parseUrl } from '../settings/url.ts';
 import { checkRestorable } from '../snapshots/restore.ts';
 import { checkReplaceable, replaceData } from '../snapshots/restore-folder.ts';
-import { empty, type Raise, recover, stage } from './actions.ts';
+import { empty, recover, stage } from './actions.ts';
 import { type Asking, askPeer, askPeers } from './ask-peers.ts';
 import { copiesOf, livesToRead } from './copies.ts';
-import type { ArchivedState, OwnDirectory, RepairFacts, SnapshotCopy } from './facts.ts';
+import type { ArchivedState, OwnDirectory, Peer, RepairFacts, SnapshotCopy } from './facts.ts';
 import { keepData } from './keep-data.ts';
 import { makeReadable, readOwnCopy, type Stopped, unmark } from './own-copy.ts';
 import { isWaiting, type RepairChoice, type RepairPlan, running, serving } from './plan.ts';
@@ -55,6 +56,8 @@ export interface RepairOptions {
   readonly signal: AbortSignal;
   /** The member's `CACHE_DIRECTORY`, where it may have saved its state. */
   readonly cacheDir: string;
+  /** The operator knows that these members are down. Other programs hold their peer ports. */
+  readonly stopped?: readonly string[] | undefined;
   readonly backup: BackupReader | null;
 }
 
@@ -198,11 +201,19 @@ export class Repair {
       asksSelf ? askPeer({ ...asking, timeoutMs: 0 }, { name, url }) : null,
       askPeers(asking, { listed, ownName: name }),
     ]);
-    return { self, peers };
+    const settle = (peer: Peer): Peer =>
+      peer.answer.type === 'unclear' && this.#options.stopped?.includes(peer.name)
+        ? { ...peer, answer: { type: 'silent', reason: 'it is named in --stopped' } }
+        : peer;
+    return { self, peers: peers.map(settle) };
   }
 
   /** Builds any new data, keeps the earlier data, and only then changes the directory. */
-  async carryOut(action: RepairAction, facts: RepairFacts, raise: Raise): Promise<Repaired> {
+  async carryOut(
+    action: RepairAction,
+    facts: RepairFacts,
+    revisionBump: RevisionBump,
+  ): Promise<Repaired> {
     const { disk, dataDir } = this.#stopped;
     if (action.type === 'unmark') {
       await unmark(this.#stopped);
@@ -214,7 +225,7 @@ export class Repair {
     const unstage = () => rm(`${dataDir}/${STAGING_FOLDER}`, { recursive: true, force: true });
     await unstage();
     try {
-      const change = await this.#prepare(action, facts, raise);
+      const change = await this.#prepare(action, facts, revisionBump);
       const how = action.type === 'recover' ? 'copy' : 'link';
       // The remains of a restore are no member's data. An earlier run has kept those.
       const isRemains = (await layoutOf(disk, dataDir)) === 'restoring';
@@ -245,7 +256,7 @@ export class Repair {
   async #prepare(
     action: Exclude<RepairAction, { type: 'unmark' }>,
     { name, own, peers, files }: RepairFacts,
-    raise: Raise,
+    revisionBump: RevisionBump,
   ): Promise<() => Promise<boolean>> {
     const stopped = this.#stopped;
     const { disk, dataDir } = stopped;
@@ -258,7 +269,7 @@ export class Repair {
       ...(own.type === 'copy' ? own.copy.names : []),
       ...files.flatMap(({ content }) => (typeof content === 'string' ? [] : content.names)),
     ]);
-    const life = { options, raise, formerNames: [...names].filter((each) => each !== name) };
+    const life = { options, revisionBump, formerNames: [...names].filter((each) => each !== name) };
     if (action.type === 'recover') {
       assert(own.type === 'copy', 'a recovery without data');
       return () => makeReadable(stopped, own.copy).then(() => recover(stopped, life));

@@ -19,12 +19,12 @@ test('text from the environment is taken as meant', () => {
   const given = {
     join: 'http://a:1, http://b:1',
     snapshotCount: '50',
-    truncateDamagedLog: 'false',
+    forceNewCluster: 'false',
   };
   expect(meantOptions({ ...given, clientTls: { clientCertAuth: 'true' } } as never)).toEqual({
     join: ['http://a:1', 'http://b:1'],
     snapshotCount: 50,
-    truncateDamagedLog: false,
+    forceNewCluster: false,
     clientTls: { clientCertAuth: true },
   });
 });

@@ -271,11 +271,6 @@ export interface ServerOptions {
   readonly peerTls?: PeerTlsOptions;
   /** Default: TLS 1.2 and 1.3 with authenticated encryption. */
   readonly tlsProtocol?: TlsProtocolOptions;
-  /**
-   * At this start, a sole member with a damaged log discards everything after the damage
-   * [--truncate-damaged-log, false].
-   */
-  readonly truncateDamagedLog?: boolean;
   /** Ends a start that still waits for other members. */
   readonly signal?: AbortSignal;
   /**

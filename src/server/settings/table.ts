@@ -147,7 +147,7 @@ export const SETTINGS = {
     default: false,
   }),
   'force-new-cluster': kind.boolean('forceNewCluster', {
-    help: 'as quorate recover --yes --keep-revision, but only once',
+    help: 'as quorate recover --yes, but only once',
     default: false,
   }),
   'strict-reconfig-check': kind.boolean('strictReconfigCheck', {
@@ -412,10 +412,6 @@ export const SETTINGS = {
   }),
 
   // ── repairs and tests ───────────────────────────────────────────────────────────────────────
-  'truncate-damaged-log': kind.boolean('truncateDamagedLog', {
-    help: 'a sole member discards its damaged log from the damage on',
-    default: false,
-  }),
   'peer-dial': kind.dials('peerDial', {
     help: 'dials that member at another URL than the advertised one',
     repeatable: true,
@@ -435,7 +431,7 @@ export const SETTING_GROUPS: Readonly<Partial<Record<Flag, string>>> = {
   'cert-file': 'TLS for clients:',
   'peer-cert-file': 'TLS between members:',
   'cipher-suites': 'TLS versions and ciphers:',
-  'truncate-damaged-log': 'Repair:',
+  'peer-dial': 'Repair:',
 };
 
 /** The values by flag. Unset flags are missing. */

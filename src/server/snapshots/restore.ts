@@ -3,9 +3,11 @@ import { realPath, silentLog, systemClock, systemDisk } from '../../io/index.ts'
 import {
   configurationRow,
   type KvPosition,
+  LEVEL_MAX,
   PACKED_TABLES,
   positionOf,
   provisionalLifeRows,
+  type RevisionBump,
   type RowLookup,
 } from '../../kv/index.ts';
 import { assert, ByteWriter, settled } from '../../lib/index.ts';
@@ -53,7 +55,11 @@ import { beginFolder, checkFolder } from './restore-folder.ts';
 /** The identity of the restored member. Other options are given when it starts. */
 export type RestoredMember = Pick<
   ServerOptions,
-  'name' | 'initialCluster' | 'initialClusterToken' | 'initialAdvertisePeerUrls'
+  | 'name'
+  | 'initialCluster'
+  | 'initialClusterToken'
+  | 'initialAdvertisePeerUrls'
+  | 'holdFeatureLevel'
 > & {
   /** Must not exist, or be empty. Default: `NAME.quorate`. */
   readonly dataDir?: string;
@@ -66,15 +72,14 @@ export interface RestoreOptions extends SnapshotFileOptions {
   /** Accept an etcd file whose SHA-256 is missing or wrong. */
   readonly skipHashCheck?: boolean;
   /**
-   * Raises the revision by this amount, and marks all earlier revisions as compacted. Old etcd
-   * watchers then fail as compacted, instead of waiting for revisions that they have already seen.
-   * With `auto`, the first leader takes the revision from its clock. Fencing tokens then rise even
-   * if the snapshot was restored before. Default: revisions continue from the snapshot.
+   * By default, the first leader raises the revision by its clock, to at most 14 digits. So fencing
+   * tokens keep rising, and old watches end. The history stays readable.
+   * - `auto` does the same with 16 digits, for a cluster that once had those.
+   * - 0 keeps the revision. That is safe only if nothing was written after the snapshot.
+   * - Another number is added, and all earlier revisions count as compacted, as in etcd.
    */
   readonly bumpRevision?: number | 'auto';
 }
-
-type Bump = number | 'auto' | null;
 
 /** More than any cluster writes between a backup and its restore; etcd's documentation: 10^9. */
 const REVISION_BUMP_MAX = 2 ** 40;
@@ -112,7 +117,7 @@ export async function restoreWithLife(
   options: RestoreOptions,
   onLife: (life: string, built: string) => Promise<void>,
 ): Promise<Restored> {
-  const { member, onProgress, signal, bumpRevision = null } = options;
+  const { member, onProgress, signal, bumpRevision = 'short' } = options;
   checkBump(bumpRevision);
   const [wrongPath] = pathErrors(member);
   if (wrongPath !== undefined) throw wrongPath;
@@ -173,19 +178,23 @@ interface Making {
   readonly part: string;
 }
 
-function checkBump(bumpRevision: Bump): void {
-  if (bumpRevision === null || bumpRevision === 'auto') return;
-  if (Number.isSafeInteger(bumpRevision) && bumpRevision > 0 && bumpRevision <= REVISION_BUMP_MAX) {
+function checkBump(bumpRevision: RevisionBump): void {
+  if (bumpRevision === 'short' || bumpRevision === 'auto') return;
+  if (
+    Number.isSafeInteger(bumpRevision) &&
+    bumpRevision >= 0 &&
+    bumpRevision <= REVISION_BUMP_MAX
+  ) {
     return;
   }
   throw new ConfigError(
-    `--bump-revision: ${bumpRevision} is not possible: give an integer from 1 to ` +
+    `--bump-revision: ${bumpRevision} is not possible: give an integer from 0 to ` +
       `${REVISION_BUMP_MAX}`,
   );
 }
 
 async function makeState(
-  { config, part, bumpRevision }: Making & { readonly bumpRevision: Bump },
+  { config, part, bumpRevision }: Making & { readonly bumpRevision: RevisionBump },
   fill: (engine: Engine) => Promise<Content>,
 ): Promise<Content & { readonly life: string }> {
   const home = await openStateHome({
@@ -235,15 +244,19 @@ function finished(restore: SnapshotRestore): Promise<void> {
  */
 async function beginLife(
   engine: Engine,
-  { config, bumpRevision }: { readonly config: ServerConfig; readonly bumpRevision: Bump },
+  { config, bumpRevision }: { readonly config: ServerConfig; readonly bumpRevision: RevisionBump },
 ): Promise<KvPosition & { readonly life: string }> {
   const get: RowLookup = (table, key) => engine.get(table, key);
   const conf = new ByteWriter();
   encodeConfState(conf, config.confState);
-  const life = provisionalLife(positionOf(get), config.clusterId, bumpRevision);
+  const life = provisionalLife(positionOf(get), config, bumpRevision);
   const rows = [
     configurationRow(conf.finish()),
-    ...provisionalLifeRows(get, life, { revisionBump: bumpRevision }),
+    ...provisionalLifeRows(get, life, {
+      revisionBump: bumpRevision,
+      keepsHistory: true,
+      holdsLevel: config.holdsLevel,
+    }),
   ];
   await settled((done) => engine.commit(rows, done));
   return { ...positionOf(get), life };
@@ -255,10 +268,12 @@ async function beginLife(
  */
 function provisionalLife(
   { index, term, revision, stateHash }: KvPosition,
-  clusterId: bigint,
-  bumpRevision: Bump,
+  { clusterId, holdsLevel }: ServerConfig,
+  bumpRevision: RevisionBump,
 ): string {
-  const facts = [index, term, revision, stateHash, clusterId, bumpRevision ?? 0];
+  // A hold changes the rows of a raise by the leader.
+  const level = typeof bumpRevision === 'number' || holdsLevel ? [] : [LEVEL_MAX];
+  const facts = [index, term, revision, stateHash, clusterId, bumpRevision, ...level];
   return createHash('sha256').update(facts.join(' ')).digest('hex').slice(0, 32);
 }
 

@@ -10,7 +10,7 @@ import { type InitialMember, type Server, type ServerOptions, startServer } from
 type Options = Partial<ServerOptions>;
 
 /** Short timeouts, so that elections take little of a test's time. */
-const FAST = { heartbeatIntervalMs: 20, electionTimeoutMs: 200 };
+export const FAST = { heartbeatIntervalMs: 20, electionTimeoutMs: 200 };
 /** Only a hang reaches this limit. */
 const WITHIN = { timeout: 60_000 };
 

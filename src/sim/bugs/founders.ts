@@ -128,7 +128,7 @@ export const FOUNDER_BUGS: readonly Bug[] = [
   },
   {
     name: 'recovery hands out the revisions of lost writes again',
-    patches: [{ file: RECOVER, find: "raisesRevision === true ? 'auto'", put: 'true ? null' }],
+    patches: [{ file: RECOVER, find: 'revisionBump,', put: 'revisionBump: 0,' }],
     run: { ...BRIEF, recovery: 'recover' },
   },
   {

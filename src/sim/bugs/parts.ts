@@ -32,11 +32,6 @@ export const PART_BUGS: readonly Bug[] = [
     find: 'if (!isListAhead(parts, confs))',
     put: 'if (true)',
   }),
-  bug('a short list of members proves a small cluster', 'grown', {
-    file: 'server/recovery/rejoin.js',
-    find: ' && verdict.isListWhole',
-    put: '',
-  }),
   bug("the floor of a fresh log is below its state's term", 'swapped', {
     file: 'wal/salvage.js',
     find: 'Math.max(floor, baseTerm)',

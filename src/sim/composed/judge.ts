@@ -37,11 +37,6 @@ export class CompositionJudge {
     this.#before = answered.filter(({ written }) => written && !past.otherWrites.has(written));
   }
 
-  /** The operator has cut the log, which was the only part that knew other voters. */
-  allowAlone(): void {
-    this.#expectation = 'alone';
-  }
-
   /** Starts each witness alone, to see what its disk holds. */
   async readWitnesses(): Promise<void> {
     const { stage } = this.#scene;

@@ -80,21 +80,9 @@ async function run(scene: Scene, past: Past, draw: Draw): Promise<void> {
   const timeoutMs = stage.plan.timing.electionTimeoutMs;
   for (const member of [victim, ...laggards]) member.start();
   await judge.run(stream.pick([0, 4, 8]) * timeoutMs, () => victim.refusal !== null);
-  if (victim.refusal?.includes('--truncate-damaged-log') === true) {
-    // The only member of a cluster loses writes by that flag, so its operator declines.
-    if (witnesses.length > 0) victim.start();
-    if (namesNoOtherVoter(past, draw)) judge.allowAlone();
-    await judge.run(4 * timeoutMs);
-  }
   for (const member of witnesses) member.start();
   await judge.run(4 * timeoutMs);
   await judge.finish({ hasTerms: hasTerms(draw) });
-}
-
-/** True for a grown cluster's founder whose list and state are both from before the growth. */
-function namesNoOtherVoter({ copies }: Past, { list, state }: Draw): boolean {
-  const votersAt = (source: Source): number => (source === null ? 1 : copies[source].voters);
-  return copies.present.voters > 1 && list !== null && votersAt(list) + votersAt(state) === 2;
 }
 
 function drawParts({ stream, stage }: Scene, { endsInElection }: Past): Draw {

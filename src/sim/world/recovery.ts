@@ -80,7 +80,7 @@ async function recover(
     return await forceNewCluster({ ...options, config, openSurvivor, signal: undefined });
   }
   const opened = await openSurvivor();
-  await opened.recover({ raisesRevision: true });
+  await opened.recover({ revisionBump: 'auto' });
   await opened.close();
   return true;
 }

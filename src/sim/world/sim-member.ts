@@ -183,9 +183,7 @@ export class SimMember {
       if (opening !== undefined) note.begin(opening.membership);
       const own = { host, holdings, note, dataDir, io, engines, opening };
       const onDefect = (error: unknown): void => this.#exit(process, error);
-      // The operator takes the flag that the last refusal has offered.
-      const truncateDamagedLog = this.refusal?.includes('--truncate-damaged-log');
-      const options = { ...optionsOf(own, this.#parts), onDefect, truncateDamagedLog };
+      const options = { ...optionsOf(own, this.#parts), onDefect };
       return openMember(options, (error) => {
         if (error instanceof EmptyLifeError) this.#discard(options, error);
         else this.#exit(process, error);

@@ -69,7 +69,6 @@ function optionsFor(dataDir: string): ServerOptions {
     autoCompactionRetention: 0,
     corruptCheckTimeMs: SERVER_DEFAULTS.corruptCheckTimeMs,
     peerDial: {},
-    truncateDamagedLog: false,
     signal: new AbortController().signal,
     log: { debug() {}, info() {}, warn() {}, error() {} },
     io: {},

@@ -83,7 +83,11 @@ export function copyTests(
   { title, files, options, check }: Copies,
 ): Stored['others'] {
   const expectRestored = async (file: string, directory: string): Promise<void> => {
-    await restoreMember({ file, member: { ...SOLO, dataDir: join(directory, 'solo') } });
+    await restoreMember({
+      file,
+      bumpRevision: 0,
+      member: { ...SOLO, dataDir: join(directory, 'solo') },
+    });
     await using server = await start(directory, options);
     await check(server, { hasHistory: true });
   };

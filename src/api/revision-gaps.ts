@@ -1,0 +1,23 @@
+/*
+ * A restore raises the revision above all that the lost cluster can have reached, and keeps the
+ * snapshot's history. The revisions between the two are a gap. Only a client of the lost cluster
+ * can name one, and it may have seen writes that are gone. So such a revision counts as compacted.
+ */
+
+export interface RevisionGap {
+  /** The snapshot's revision, which can still be read. */
+  readonly after: number;
+  /** The raised revision, at which the new life begins. */
+  readonly end: number;
+}
+
+/** The revision at which a read can go on, if `revision` is in a gap; otherwise null. */
+export function gapEndAt(gaps: readonly RevisionGap[], revision: number): number | null {
+  return gaps.find(({ after, end }) => after < revision && revision < end)?.end ?? null;
+}
+
+/** The same for a watch from this revision on, whose client has seen the one before it. */
+export function gapEndFrom(gaps: readonly RevisionGap[], from: number): number | null {
+  const end = gapEndAt(gaps, from - 1);
+  return end === from ? null : end;
+}

@@ -1,0 +1,74 @@
+import { expect, test } from 'vitest';
+import { KvError, singleKey } from '../api/index.ts';
+import { encodeClusterCommand } from './cluster.ts';
+import { type NewLife, provisionalLifeRows } from './position.ts';
+import { Harness, put, text, txn } from './testing/harness.ts';
+
+/** A state with the revisions 2 and 3 that a restore has raised to 1,000. */
+function restored(how: NewLife = { revisionBump: 'short', keepsHistory: true }): Harness {
+  const kv = new Harness();
+  kv.put('a', '1');
+  kv.put('a', '2');
+  const rows = provisionalLifeRows((table, key) => kv.store.get(table, key), 'a'.repeat(32), how);
+  for (const { table, key, value } of rows) kv.store.put(table, key, value);
+  kv.restart();
+  const { level } = kv.machine;
+  const life = 'b'.repeat(32);
+  kv.applyBytes(encodeClusterCommand({ level, life, isProvisional: false, revision: 1_000 }));
+  kv.restart();
+  return kv;
+}
+
+/** The revisions of the changes, or the revision at which the watch may go on. */
+function watched({ machine }: Harness, from: number): number[] | number | null {
+  const range = singleKey(text('a'));
+  try {
+    const { events } = machine.changes({
+      from,
+      range,
+      prevKv: false,
+      changesMax: 9,
+      bytesMax: 999,
+    });
+    return events.map(({ kv }) => kv.modRevision);
+  } catch (error) {
+    if (error instanceof KvError) return error.compactRevision;
+    throw error;
+  }
+}
+
+test('a restore keeps the history, and refuses only the watches of the lost revisions', () => {
+  const kv = restored();
+  kv.put('a', '3');
+  const fates = [2, 4, 5, 999, 1_000].map((from) => watched(kv, from));
+  expect(fates).toEqual([[2, 3, 1_001], [1_001], 1_000, 1_000, [1_001]]);
+  expect(kv.machine.stateHash()).toBe(kv.machine.recomputeStateHash());
+});
+
+test('a key does not count as unchanged since a lost revision', () => {
+  const kv = restored();
+  const isUnchangedSince = (value: number): unknown => {
+    const operand = { target: 'unchangedSince', value } as const;
+    const compare = { range: singleKey(text('a')), relation: 'equal', operand } as const;
+    const answer = kv.run(txn([compare], [put('b', 'x')]));
+    return answer.type === 'txn' && answer.succeeded;
+  };
+  expect([3, 4, 999, 1_000].map(isUnchangedSince)).toEqual([true, false, false, true]);
+});
+
+test('a compaction into the gap reaches its end, and forgets it', () => {
+  const kv = restored();
+  kv.run({ type: 'compact', revision: 3 });
+  expect(kv.machine.gaps).toEqual([{ after: 3, end: 1_000 }]);
+  kv.run({ type: 'compact', revision: 500 });
+  kv.restart();
+  expect(kv.machine).toMatchObject({ compactRevision: 1_000, gaps: [] });
+  expect(kv.machine.stateHash()).toBe(kv.machine.recomputeStateHash());
+});
+
+test.each<[string, NewLife]>([
+  ['a log that may end with entries that nobody saw', { revisionBump: 'short' }],
+  ['a held feature level', { revisionBump: 'short', keepsHistory: true, holdsLevel: true }],
+])('the history ends with %s', (_, how) => {
+  expect(watched(restored(how), 2)).toBe(1_000);
+});
