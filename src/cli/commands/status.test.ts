@@ -35,7 +35,7 @@ test('on a terminal, a table shows versions and the level, and what holds it bac
     'b.example:2379  b     follower  0.9.0    7      3     120      99',
     'c:1             unreachable: gone',
     '',
-    'The cluster stays at feature level 7 until these members can follow:',
+    'The cluster stays at feature level 7 because of these members:',
     '  b: its build knows level 7 only: upgrade it',
     '',
   ]);

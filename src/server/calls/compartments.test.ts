@@ -124,7 +124,7 @@ describe('a bug ends only its call', () => {
     expect(await socket.next()).toBeNull();
     vi.spyOn(Request.prototype, 'prefix').mockImplementationOnce(bug);
     const headers = { 'content-type': 'application/json' };
-    expect((await post(`${member.url}/dashboard/api/List`, {}, { headers })).status).toBe(500);
+    expect((await post(`${member.url}/dashboard/api/Keys`, {}, { headers })).status).toBe(500);
     await expectServing(member, 2);
   });
 

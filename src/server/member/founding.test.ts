@@ -40,6 +40,7 @@ class Scene {
     this.state.machine = machine;
     const say = (message: string): void => void this.lines.push(message);
     this.founding = new Founding({
+      memberId: 1n,
       clock: this.clock,
       log: { debug: say, info: say, warn: say, error: say },
       random: seededRandom(1),
@@ -306,6 +307,8 @@ test.each(['leader', 'follower'])('a %s holds the level until its operator lets 
   scene.peers.set(2n, lineage).set(3n, { ...lineage, holdsLevel: holder === 'follower' });
   for (let looks = 0; looks < 2; looks++) scene.founding.look();
   expect([scene.proposed, scene.lines]).toEqual([[], [expect.stringContaining('--hold-')]]);
+  const named = { memberId: holder === 'leader' ? 1n : 3n, reason: expect.stringMatching(/holds/) };
+  expect(scene.founding.awaited).toMatchObject([named]);
   expect(scene.founding.lineage.holdsLevel === true).toBe(holder === 'leader');
   scene.peers.set(3n, lineage);
   scene.founding.look();
@@ -322,7 +325,7 @@ test('a new cluster gets the newest level, also with a hold', () => {
   expect(scene.proposed).toEqual([hex(command)]);
 });
 
-test('a hold is refused only for a founding cluster that the previous release has written to', () => {
+test('a hold is refused only for a founding cluster with writes at the first level', () => {
   expect(() => refuseHeldFounding({ ...BLANK, revision: 2 })).toThrow('could not roll back');
   for (const state of [
     { ...BLANK, revision: 1 },

@@ -162,7 +162,7 @@ export class OlderLife {
     return !this.#isFellow(from) && (record?.clientUrls.length ?? 0) === 0;
   }
 
-  /** A handshake alone proves nothing, because a cluster without a life lets members of the older one in. */
+  /** A handshake alone proves nothing, because a cluster without a life admits other lives. */
   #isFellow(id: MemberId): boolean {
     const { members, hasGreeted } = this.#parts;
     return hasGreeted(id) && members().some(({ memberId }) => memberId === id);

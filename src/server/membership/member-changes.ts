@@ -122,7 +122,7 @@ export class MemberChanges {
     return this.#queue.waiting.length > 0;
   }
 
-  /** Missing members for which the founding need not wait. Empty unless a request waits for that. */
+  /** Missing members that the founding need not wait for. Empty unless a request needs that. */
   get givenUp(): readonly MemberId[] {
     const { named } = this.#missing;
     const leavers = this.#queue.waiting.map(({ request }) => this.#missing.leaverOf(request));

@@ -72,8 +72,8 @@ async function force(parts: ForceParts, dataDir: string): Promise<boolean> {
     }
     if (opened.expectsBackup) {
       throw new ConfigError(
-        `${FLAG}: refused, because the continuous backup may have newer writes: ${LEAVE_OUT}, and ` +
-          "run 'quorate repair --backup ARCHIVE'",
+        `${FLAG}: refused, because the continuous backup may have newer writes: ${LEAVE_OUT}, ` +
+          "and run 'quorate repair --backup ARCHIVE'",
       );
     }
     await opened.recover();

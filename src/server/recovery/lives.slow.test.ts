@@ -57,7 +57,7 @@ async function wipe(name: string): Promise<void> {
   await rm(cluster.directory(name), { recursive: true });
 }
 
-test('three new members have the newest level and one life within a second after the election', async () => {
+test('three new members soon have the newest level and one life', async () => {
   await cluster.startAll();
   await Promise.all([...cluster.servers.values()].map((server) => server.ready));
   const electedMs = performance.now();
