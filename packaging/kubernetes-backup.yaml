@@ -50,7 +50,10 @@ spec:
             - "s3://backups/prod"
             - --write-out=json
             - --endpoints=http://quorate-0.quorate-members.$(NAMESPACE).svc.cluster.local:2379,http://quorate-1.quorate-members.$(NAMESPACE).svc.cluster.local:2379,http://quorate-2.quorate-members.$(NAMESPACE).svc.cluster.local:2379
-            - "--keep=30d"
+            - --user=root
+            - --password-file=/etc/quorate/auth/password
+            # A later --keep replaces this one.
+            - --keep=30d
           envFrom:
             - secretRef: { name: "quorate-backup" }
           resources:
@@ -59,5 +62,8 @@ spec:
               memory: 300Mi
           volumeMounts:
             - { name: tmp, mountPath: /tmp }
+            - { name: auth, mountPath: /etc/quorate/auth, readOnly: true }
       volumes:
         - { name: tmp, emptyDir: {} }
+        - name: auth
+          secret: { secretName: "quorate-root", optional: true }

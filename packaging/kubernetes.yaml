@@ -1,6 +1,33 @@
 # Three members on Kubernetes, rendered from the chart in helm/. Build the image with the Dockerfile
-# beside this file and name it below. Clients call http://quorate:2379. There is no TLS and no access
-# control: use the chart for those, and for shrinking. See docs/manual/KUBERNETES.md.
+# beside this file and name it below. Clients call http://quorate:2379, and log in. First store root's
+# password: kubectl create secret generic quorate-root --from-file password=FILE
+# Use the chart for TLS, for a cluster without logins, and for shrinking. See docs/manual/KUBERNETES.md.
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: quorate-peers
+  labels:
+    app.kubernetes.io/component: member
+    app.kubernetes.io/instance: quorate
+    app.kubernetes.io/name: quorate
+spec:
+  podSelector:
+    matchLabels:
+      app: "quorate"
+      app.kubernetes.io/name: "quorate"
+      app.kubernetes.io/instance: "quorate"
+      app.kubernetes.io/component: member
+  ingress:
+    - ports: [{ port: 2379 }, { port: 2381 }]
+    - ports: [{ port: 2380 }]
+      from:
+        - podSelector:
+            matchLabels:
+              app: "quorate"
+              app.kubernetes.io/name: "quorate"
+              app.kubernetes.io/instance: "quorate"
+              app.kubernetes.io/component: member
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -13,11 +40,11 @@ metadata:
 spec:
   maxUnavailable: 1
   selector:
-    matchLabels: { app: "quorate" }
-    matchExpressions:
-      - key: statefulset.kubernetes.io/pod-name
-        operator: In
-        values: [quorate-0, quorate-1, quorate-2, quorate-3, quorate-4, quorate-5, quorate-6, quorate-7, quorate-8]
+    matchLabels:
+      app: "quorate"
+      app.kubernetes.io/name: "quorate"
+      app.kubernetes.io/instance: "quorate"
+      app.kubernetes.io/component: member
 ---
 apiVersion: v1
 kind: Service
@@ -30,6 +57,9 @@ metadata:
 spec:
   selector:
     app: "quorate"
+    app.kubernetes.io/name: "quorate"
+    app.kubernetes.io/instance: "quorate"
+    app.kubernetes.io/component: member
   ports:
     - { name: client, port: 2379, targetPort: client }
 ---
@@ -47,6 +77,9 @@ spec:
   publishNotReadyAddresses: true
   selector:
     app: "quorate"
+    app.kubernetes.io/name: "quorate"
+    app.kubernetes.io/instance: "quorate"
+    app.kubernetes.io/component: member
   ports:
     - { name: client, port: 2379, targetPort: client }
     - { name: peer, port: 2380, targetPort: peer }
@@ -91,11 +124,11 @@ spec:
               podAffinityTerm:
                 topologyKey: kubernetes.io/hostname
                 labelSelector:
-                  matchLabels: { app: "quorate" }
-                  matchExpressions:
-                    - key: statefulset.kubernetes.io/pod-name
-                      operator: In
-                      values: [quorate-0, quorate-1, quorate-2, quorate-3, quorate-4, quorate-5, quorate-6, quorate-7, quorate-8]
+                  matchLabels:
+                    app: "quorate"
+                    app.kubernetes.io/name: "quorate"
+                    app.kubernetes.io/instance: "quorate"
+                    app.kubernetes.io/component: member
       containers:
         - name: quorate
           image: "quorate:0.10.0"
@@ -112,6 +145,8 @@ spec:
             # For commands under `kubectl exec`.
             - name: QUORATE_ENDPOINTS
               value: http://$(NAME).quorate-members.$(NAMESPACE).svc.cluster.local:2379
+            - { name: QUORATE_USER, value: root }
+            - { name: QUORATE_PASSWORD_FILE, value: /etc/quorate/auth/password }
           args:
             - serve
             - --name=$(NAME)
@@ -126,6 +161,9 @@ spec:
             - --advertise-client-urls=http://$(NAME).quorate-members.$(NAMESPACE).svc.cluster.local:2379
             - --listen-peer-urls=http://0.0.0.0:2380
             - --listen-metrics-urls=http://0.0.0.0:2381
+            - --initial-root-password-file=/etc/quorate/auth/password
+            - --join-user=root
+            - --join-password-file=/etc/quorate/auth/password
           ports:
             - { name: client, containerPort: 2379 }
             - { name: peer, containerPort: 2380 }
@@ -152,8 +190,10 @@ spec:
           volumeMounts:
             - { name: data, mountPath: /var/lib/quorate }
             - { name: tmp, mountPath: /tmp }
+            - { name: auth, mountPath: /etc/quorate/auth, readOnly: true }
       volumes:
         - { name: tmp, emptyDir: {} }
+        - { name: auth, secret: { secretName: "quorate-root" } }
   volumeClaimTemplates:
     - metadata:
         name: data

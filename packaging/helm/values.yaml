@@ -6,8 +6,6 @@ enabled: true
 nameOverride: ''
 # The whole name of the objects. It cannot change later.
 fullnameOverride: ''
-# The Services also select by the standard labels. Set it only when all running pods have them.
-strictSelectors: false
 # More labels for all objects and pods.
 commonLabels: {}
 # More labels for the pods.
@@ -41,8 +39,10 @@ tls:
   # cert-manager creates both CAs and both Secrets. `secret` then defaults to RELEASE-tls.
   certManager: false
 auth:
-  # A Secret whose key `password` is root's password. Without it, nobody has to log in.
+  # A Secret whose key `password` is root's password. The chart needs it, or `open`.
   secret: ''
+  # Without `secret`, lets everybody who reaches a member read and change all data.
+  open: false
 
 storage:
   # The size of each member's PVC. Keep it well above `--quota-backend-bytes`.
@@ -79,8 +79,9 @@ backup:
   secret: ''
   # A ServiceAccount whose role may use the archive.
   serviceAccount: ''
-  # More flags of `quorate backup run`. To encrypt, add `--recipient=age1...`.
-  args: [--keep=30d]
+  # More flags of `quorate backup run`. To encrypt, add `--recipient=age1...`. The archive
+  # keeps 30 days, unless you add another `--keep`.
+  args: []
   # The requests and limits of the backup's container.
   resources:
     requests: { cpu: 100m, memory: 300Mi }

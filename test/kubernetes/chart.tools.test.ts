@@ -6,7 +6,8 @@ import { expect, test } from 'vitest';
 import { Clerk } from '../../src/client/index.ts';
 import { requireTools } from '../../src/io/testing/tools.ts';
 import { sized } from '../../src/io/testing/variables.ts';
-import { render, template, type Values } from './helm.ts';
+import { isIn, privateNetworksAnd } from '../../src/server/settings/networks.ts';
+import { OPEN, render, template, type Values } from './helm.ts';
 import { PATIENCE, Release } from './release.ts';
 
 requireTools('helm');
@@ -16,7 +17,7 @@ requireTools('helm');
 const FOUNDERS = ['db-0', 'db-1', 'db-2'];
 
 test.each<[string, Values, string]>([
-  ['kubernetes.yaml', { networkPolicy: false }, '--no-hooks'],
+  ['kubernetes.yaml', {}, '--no-hooks'],
   [
     'kubernetes-backup.yaml',
     { 'backup.to': 's3://backups/prod', 'backup.secret': 'quorate-backup' },
@@ -28,7 +29,8 @@ test.each<[string, Values, string]>([
   // These files suit any namespace, and no release of Helm owns them.
   const dropped =
     /^(# Source: .*| {2}namespace: .*|.*(managed-by|helm.sh\/chart|io\/version): .*)?\n/gm;
-  const text = header + (await template('quorate', values, flag)).replace(dropped, '');
+  const withLogins = { ...values, 'auth.secret': 'quorate-root' };
+  const text = header + (await template('quorate', withLogins, flag)).replace(dropped, '');
   if (process.env['UPDATE_GOLDEN'] !== undefined) writeFileSync(path, text);
   expect(
     readFileSync(path, 'utf8'),
@@ -38,7 +40,7 @@ test.each<[string, Values, string]>([
 
 test('a large number keeps its digits', async () => {
   const values = ['commonLabels.a', 'podAnnotations.a', 'args[0]'];
-  const text = await template('db', {}, ...values.map((name) => `--set-json=${name}=8589934592`));
+  const text = await template('db', OPEN, ...values.map((name) => `--set-json=${name}=8589934592`));
   expect(text).toContain('- "8589934592"');
   expect(text).not.toContain('e+09');
 });
@@ -46,7 +48,7 @@ test('a large number keeps its digits', async () => {
 test('the optional parts are the same each time', async () => {
   const all = () =>
     render(
-      { 'tls.certManager': true, 'monitoring.podMonitor': true },
+      { ...OPEN, 'tls.certManager': true, 'monitoring.podMonitor': true },
       '--set-file=monitoring.rules=packaging/prometheus-rules.yaml',
     );
   const objects = await all();
@@ -57,13 +59,40 @@ test('the optional parts are the same each time', async () => {
 });
 
 test.each<[Values, string]>([
+  [{ 'auth.open': false }, 'or set auth.open=true'],
   [{ replicas: 1 }, 'has 3 founders'],
   [{ 'auth.secrte': 'x' }, 'secrte'],
   [{ 'storage.size': '10GB' }, 'size'],
   [{ 'restore.from': 'x' }, 'give both'],
   [{ 'tls.secret': 'x', 'tls.peerSecret': 'x' }, 'a different tls.secret'],
 ])('%o is refused', async (values, words) => {
-  await expect(render(values)).rejects.toMatchObject({ stderr: expect.stringContaining(words) });
+  await expect(render({ ...OPEN, ...values })).rejects.toMatchObject({
+    stderr: expect.stringContaining(words),
+  });
+});
+
+async function containerOf(kind: string, values: Values) {
+  const object = (await render(values)).find((each) => each.kind === kind);
+  return object?.spec.template?.spec.containers[0];
+}
+
+test('pods with public addresses need no login only in an open cluster', async () => {
+  const admits = async (values: Values): Promise<boolean> => {
+    const { env = [] } = (await containerOf('StatefulSet', values)) ?? {};
+    const networks = env.find(({ name }) => name === 'QUORATE_TRUSTED_NETWORKS')?.value;
+    return isIn(privateNetworksAnd(networks?.split(',') ?? []), '2001:db8::7');
+  };
+  expect(await admits(OPEN)).toBe(true);
+  expect(await admits({ ...OPEN, 'auth.secret': 'db-root' })).toBe(false);
+});
+
+test.each([
+  ['--recipient=age1', '--keep=30d'],
+  ['--keep=forever', '--keep=forever'],
+])('a backup with the argument %s runs with %s', async (arg, keep) => {
+  const values = { ...OPEN, 'backup.to': 's3://b', 'backup.args[0]': arg };
+  const backup = await containerOf('Deployment', values);
+  expect(backup?.args.findLast((each) => each.startsWith('--keep'))).toBe(keep);
 });
 
 /** Counts up while `work` runs. Each answer shows that no earlier write was lost or repeated. */

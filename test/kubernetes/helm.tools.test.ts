@@ -16,6 +16,7 @@ requireTools('kube-apiserver', 'helm', 'git', 'tar');
 const CHART = 'packaging/helm';
 const CORE = '/api/v1/namespaces/default';
 const DUAL_STACK = { name: 'QUORATE_DUAL_STACK_IF_NEW', value: 'true' };
+const OPEN = '--set=auth.open=true';
 const run = promisify(execFile);
 let root: string;
 let api: ApiServer;
@@ -51,12 +52,16 @@ function helm(...args: string[]) {
 const read = async (path: string) => JSON.parse(await api.call('GET', path));
 const members = (name: string) => read(`/apis/apps/v1/namespaces/default/statefulsets/${name}`);
 
-test('a release of 0.3.0 upgrades in place, and keeps its claims and its network', async () => {
-  await run('git', ['archive', '--output', join(root, 'old.tar'), 'dc74b17', CHART]);
+async function installReleased(name: string, ...flags: string[]): Promise<void> {
+  await run('git', ['archive', '--output', join(root, 'old.tar'), '4ce1d6c', CHART]);
   await run('tar', ['-xf', 'old.tar'], { cwd: root });
-  await helm('install', 'db', join(root, CHART), '--set=backup.to=s3://b,auth.secret=root');
+  await helm('install', name, join(root, CHART), ...flags);
+}
+
+test('a release of 0.9.0 upgrades in place, and its Services select only its pods', async () => {
+  await installReleased('db', '--set=backup.to=s3://b,auth.secret=root');
   const old = await members('db');
-  const renamed = helm('upgrade', 'db', CHART, '--set=nameOverride=kv');
+  const renamed = helm('upgrade', 'db', CHART, '--reuse-values', '--set=nameOverride=kv');
   await expect(renamed).rejects.toThrow('set fullnameOverride=db');
   for (const flag of ['--reuse-values', '--reset-then-reuse-values']) {
     await helm('upgrade', 'db', CHART, flag, '--set=commonLabels.team=7,priorityClassName=high');
@@ -66,12 +71,23 @@ test('a release of 0.3.0 upgrades in place, and keeps its claims and its network
     expect(spec.template.spec.containers[0].args).toEqual(
       old.spec.template.spec.containers[0].args,
     );
-    expect(spec.template.spec.containers[0].env).not.toContainEqual(DUAL_STACK);
     for (const name of ['db', 'db-members']) {
       const { selector } = (await read(`${CORE}/services/${name}`)).spec;
-      expect(old.spec.template.metadata.labels).toMatchObject(selector);
+      expect(selector).toEqual(old.spec.template.metadata.labels);
     }
   }
+});
+
+test('an open release of 0.9.0 upgrades with the value that the refusal names', async () => {
+  await installReleased('open', '--set=strictSelectors=true,ipv6=false');
+  const upgrade = (...flags: string[]) =>
+    helm('upgrade', 'open', CHART, '--reuse-values', ...flags);
+  await expect(upgrade()).rejects.toThrow('set auth.open=true');
+  expect((await members('open')).metadata.generation).toBe(1);
+  await upgrade(OPEN);
+  const { env } = (await members('open')).spec.template.spec.containers[0];
+  expect(env).toContainEqual({ name: 'QUORATE_TRUSTED_NETWORKS', value: '0.0.0.0/0,::/0' });
+  expect(env).not.toContainEqual(DUAL_STACK);
 });
 
 test('the chart works as a dependency, on both address families', async () => {
@@ -81,7 +97,8 @@ test('the chart works as a dependency, on both address families', async () => {
   const dependency = "{ name: quorate, version: '*', condition: quorate.enabled }";
   appendFileSync(join(shop, 'Chart.yaml'), `\ndependencies: [${dependency}]\n`);
   await helm('install', 'shop', shop, '--set=quorate.enabled=false');
-  await helm('upgrade', 'shop', shop, '--set=quorate.enabled=true,quorate.nameOverride=kv');
+  const values = 'quorate.enabled=true,quorate.nameOverride=kv,quorate.auth.open=true';
+  await helm('upgrade', 'shop', shop, `--set=${values}`);
   const { metadata, spec } = (await members('shop-kv')).spec.template;
   expect(spec.containers[0].env).toContainEqual(DUAL_STACK);
   expect(metadata.labels).toEqual((await read(`${CORE}/services/shop-kv`)).spec.selector);
@@ -95,14 +112,14 @@ test('a restore over the claims of an earlier release is refused', async () => {
     spec,
   });
   const install = (name: string) =>
-    helm('install', name, CHART, '--set=restore.from=f,restore.claim=c');
+    helm('install', name, CHART, OPEN, '--set=restore.from=f,restore.claim=c');
   await expect(install('old')).rejects.toThrow('data-old-0 exists');
   await install('new');
 });
 
 test('a rendering without a cluster leaves IPv6 to the volumes, unless ipv6 is set', async () => {
   const networks = async (...flags: string[]) => {
-    const { stdout } = await helm('template', 'db', CHART, ...flags);
+    const { stdout } = await helm('template', 'db', CHART, OPEN, ...flags);
     return [stdout.includes('[::]'), stdout.includes(DUAL_STACK.name)];
   };
   expect(await networks()).toEqual([false, true]);
@@ -117,8 +134,9 @@ test('two aliases with one name are refused, and the advice works', async () => 
   const chart = { apiVersion: 'v2', name: 'pair', version: '1.0.0', dependencies };
   appendFileSync(join(pair, 'Chart.yaml'), JSON.stringify(chart));
   const advice = 'locks.fullnameOverride=pair-locks';
-  await expect(helm('template', 'pair', pair)).rejects.toThrow(advice);
-  await helm('install', 'pair', pair, `--set=${advice}`);
+  const open = '--set=jobs.auth.open=true,locks.auth.open=true';
+  await expect(helm('template', 'pair', pair, open)).rejects.toThrow(advice);
+  await helm('install', 'pair', pair, open, `--set=${advice}`);
   for (const name of ['pair', 'pair-locks']) expect((await members(name)).spec.replicas).toBe(3);
 });
 
@@ -138,6 +156,7 @@ test.each([
   ['storage.size=1Gi,args={--quota-backend-bytes=300000000}', false],
   ['storage.size=10G', false],
 ])('an installation with %s warns of a quota above the volume: %s', async (values, warns) => {
-  const { stdout } = await helm('install', 'small', CHART, '--dry-run=client', `--set=${values}`);
+  const flags = ['--dry-run=client', OPEN, `--set=${values}`];
+  const { stdout } = await helm('install', 'small', CHART, ...flags);
   expect(stdout.includes('before the data reach their quota')).toBe(warns);
 });

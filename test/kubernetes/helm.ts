@@ -3,6 +3,7 @@ import { promisify } from 'node:util';
 import { parseAllDocuments } from 'yaml';
 
 export const NAMESPACE = 'infra';
+export const OPEN = { 'auth.open': true };
 export const SECURE = { 'tls.secret': 'db-tls', 'auth.secret': 'db-root' };
 
 export type Values = Readonly<Record<string, string | number | boolean>>;

@@ -147,17 +147,14 @@ export class Release {
 
   /** Runs the backup's pod with other leading arguments, and returns its exit code. */
   async asBackup(...args: string[]): Promise<number | null> {
-    const objects = await render({
-      ...this.#values,
-      'backup.to': 's3://unused',
-      'backup.args': 'null',
-    });
+    const objects = await render({ ...this.#values, 'backup.to': 's3://unused' });
     const pod = this.#add(
       'db-backup',
       objects.find(({ kind }) => kind === 'Deployment')?.spec.template?.spec,
     );
     const [container] = pod.spec.containers;
-    const ended = this.#run(pod, { ...container, args: [...args, ...container.args.slice(3)] });
+    const flags = container.args.slice(3).filter((flag) => !flag.startsWith('--keep'));
+    const ended = this.#run(pod, { ...container, args: [...args, ...flags] });
     pod.ended = ended;
     return await ended;
   }

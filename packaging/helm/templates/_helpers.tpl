@@ -44,25 +44,10 @@ annotations:
 {{- end }}
 {{- end }}
 
-{{/* Selects exactly the members' pods, also those of the chart of 0.3.0, which have only `app`. */}}
+{{/* The labels that select the members' pods, and no foreign pod with the same `app`. */}}
 {{- define "quorate.members" -}}
-{{- $name := include "quorate.fullname" . -}}
-matchLabels: { app: {{ quote $name }} }
-matchExpressions:
-  - key: statefulset.kubernetes.io/pod-name
-    operator: In
-    values: [{{ range $n := until 9 }}{{ if $n }}, {{ end }}{{ $name }}-{{ $n }}{{ end }}]
-{{- end }}
-
-{{/*
-A Service takes no expressions, and must keep the pods of 0.3.0 during an upgrade. Its ports have
-names, so that a foreign pod with the same `app` gets no connections.
-*/}}
-{{- define "quorate.serviceSelector" -}}
 app: {{ include "quorate.fullname" . | quote }}
-{{- if or .Values.strictSelectors (ne (include "quorate.fullname" .) .Release.Name) }}
 {{ include "quorate.selectorLabels" (list . "member") }}
-{{- end }}
 {{- end }}
 
 {{/*

@@ -25,6 +25,8 @@ spec:
             - {{ quote .Values.backup.to }}
             - --write-out=json
             {{- include "quorate.clientFlags" . | nindent 12 }}
+            # A later --keep replaces this one.
+            - --keep=30d
             {{- range .Values.backup.args }}
             - {{ include "quorate.text" . | quote }}
             {{- end }}

@@ -3,6 +3,9 @@
 {{- if and $replicas (lt $replicas (int .Values.founders)) }}
 {{- fail (printf "replicas is %d, but the cluster has %v founders: give 0, or at least that many. A new cluster may set founders=1" $replicas .Values.founders) }}
 {{- end }}
+{{- if not (or .Values.auth.secret .Values.auth.open) }}
+{{- fail "without logins, every pod could read and change all data: set auth.secret to a Secret with root's password, or set auth.open=true if the cluster shall be or stay open" }}
+{{- end }}
 {{- if and .Values.tls.peerSecret (or (not $tls) (eq $tls .Values.tls.peerSecret)) }}
 {{- fail "tls.peerSecret needs a different tls.secret, because a client's certificate must not admit a member" }}
 {{- end }}
@@ -35,7 +38,7 @@ default name, because an existing release would then move to empty volumes.
 {{- if .Release.IsUpgrade }}
 {{- $own := list }}
 {{- range (lookup "apps/v1" "StatefulSet" .Release.Namespace "").items }}
-{{- $isOfChart := dig "labels" "helm.sh/chart" (print $.Chart.Name "-") .metadata | hasPrefix (print $.Chart.Name "-") }}
+{{- $isOfChart := dig "labels" "helm.sh/chart" "" .metadata | hasPrefix (print $.Chart.Name "-") }}
 {{- if and $isOfChart (eq (dig "annotations" "meta.helm.sh/release-name" "" .metadata) $.Release.Name) (eq (first .spec.template.spec.containers).name "quorate") }}
 {{- $own = append $own .metadata.name }}
 {{- end }}

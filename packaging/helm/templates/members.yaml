@@ -9,7 +9,8 @@ metadata:
   {{- include "quorate.metadata" (list $ "member" dict) | nindent 2 }}
 spec:
   maxUnavailable: 1
-  selector: {{- include "quorate.members" $ | nindent 4 }}
+  selector:
+    matchLabels: {{- include "quorate.members" $ | nindent 6 }}
 ---
 apiVersion: apps/v1
 kind: StatefulSet
@@ -40,7 +41,8 @@ spec:
             - weight: 100
               podAffinityTerm:
                 topologyKey: kubernetes.io/hostname
-                labelSelector: {{- include "quorate.members" $ | nindent 18 }}
+                labelSelector:
+                  matchLabels: {{- include "quorate.members" $ | nindent 20 }}
         {{- end }}
       {{- with .Values.restore.from }}
       initContainers:
@@ -68,6 +70,10 @@ spec:
             {{- if include "quorate.dualStack" . }}
             # A member that began on IPv4 alone stays closed to IPv6.
             - { name: QUORATE_DUAL_STACK_IF_NEW, value: 'true' }
+            {{- end }}
+            {{- if not .Values.auth.secret }}
+            # The cluster is open, and pods may have public addresses.
+            - { name: QUORATE_TRUSTED_NETWORKS, value: '0.0.0.0/0,::/0' }
             {{- end }}
             {{- if .Values.holdFeatureLevel }}
             # A variable, because an older image would refuse the flag.

@@ -6,7 +6,8 @@ metadata:
   name: {{ include "quorate.fullname" $ | quote }}
   {{- include "quorate.metadata" (list $ "member" $.Values.monitoring.labels) | nindent 2 }}
 spec:
-  selector: {{- include "quorate.members" $ | nindent 4 }}
+  selector:
+    matchLabels: {{- include "quorate.members" $ | nindent 6 }}
   podMetricsEndpoints:
     - port: metrics
 {{- end }}

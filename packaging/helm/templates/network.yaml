@@ -4,7 +4,7 @@ metadata:
   name: {{ include "quorate.fullname" $ | quote }}
   {{- include "quorate.metadata" (list $ "member" dict) | nindent 2 }}
 spec:
-  selector: {{- include "quorate.serviceSelector" . | nindent 4 }}
+  selector: {{- include "quorate.members" . | nindent 4 }}
   ports:
     - { name: client, port: 2379, targetPort: client }
 ---
@@ -17,7 +17,7 @@ metadata:
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
-  selector: {{- include "quorate.serviceSelector" . | nindent 4 }}
+  selector: {{- include "quorate.members" . | nindent 4 }}
   ports:
     - { name: client, port: 2379, targetPort: client }
     - { name: peer, port: 2380, targetPort: peer }
@@ -29,10 +29,12 @@ metadata:
   name: {{ include "quorate.fullname" $ }}-peers
   {{- include "quorate.metadata" (list $ "member" dict) | nindent 2 }}
 spec:
-  podSelector: {{- include "quorate.members" $ | nindent 4 }}
+  podSelector:
+    matchLabels: {{- include "quorate.members" $ | nindent 6 }}
   ingress:
     - ports: [{ port: 2379 }, { port: 2381 }]
     - ports: [{ port: 2380 }]
       from:
-        - podSelector: {{- include "quorate.members" $ | nindent 12 }}
+        - podSelector:
+            matchLabels: {{- include "quorate.members" $ | nindent 14 }}
 {{- end }}
