@@ -16,7 +16,6 @@ export const MARK_INTERVAL_MS_MAX = 1_500;
 /** The search for a second history replays the log of this many bases, which is about two days. */
 export const FORK_BASES_MAX = 3;
 export const KEYS_PER_PAGE = 256;
-export const KEEP_MS_DEFAULT = 30 * 24 * HOUR_MS;
 /** Pauses before each look for a new base, because some stores list new objects late. */
 export const LISTING_PAUSES_MS = [0, 500, 2_000, 8_000];
 

@@ -30,7 +30,7 @@ export type OnProgress = (work: string, bytes: number, totalBytes: number) => vo
 
 /** Options of `runBackup`. */
 export interface BackupOptions extends ArchiveOptions, Omit<MembersOptions, 'signal'> {
-  /** How far back restores reach. Default: 30 days. */
+  /** How far back restores reach. Default: `forever`, which deletes nothing. */
   readonly keepMs?: number | 'forever' | undefined;
   /** Public keys of `age`. Default: no encryption. */
   readonly recipients?: readonly string[] | undefined;

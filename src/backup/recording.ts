@@ -6,7 +6,7 @@ import { SegmentChain } from './chain.ts';
 import { BackupError } from './error.ts';
 import type { BackupIo } from './io.ts';
 import { type Base, LifeFolder, type Point, type WholeBase } from './life.ts';
-import { KEEP_MS_DEFAULT, type RunLimits } from './limits.ts';
+import type { RunLimits } from './limits.ts';
 import { LogWriter, type StreamEnd } from './log-writer.ts';
 import type { BackupOptions } from './options.ts';
 import { prune } from './retention.ts';
@@ -262,7 +262,7 @@ export class Recording {
     const [base, point] = [this.#base, this.#point];
     if (base === null || point === null) return;
     const { options, limits, io } = this.#run;
-    const { keepMs = KEEP_MS_DEFAULT } = options;
+    const { keepMs = 'forever' } = options;
     const { signal } = this.#over;
     this.#run.worked();
     // Without receipts, doctor reports the backup if the new base fails too.

@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { cp, writeFile } from 'node:fs/promises';
 import { generateIdentity, identityToRecipient } from 'age-encryption';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import {
   type Bucket,
   BucketError,
@@ -20,6 +20,7 @@ import {
   scratch,
   startBackup,
 } from '../../src/backup/testing/rig.ts';
+import { systemClock } from '../../src/io/index.ts';
 import { deferred, Prng } from '../../src/lib/index.ts';
 import { restoreMember } from '../../src/server/index.ts';
 
@@ -189,6 +190,29 @@ test('a running backup deletes old bases unless it keeps them forever; new keys 
   await backup.stop();
   await expect(restored({ archive })).rejects.toThrow('is encrypted');
   expect((await restored({ archive, identities: [identity] })).keys).toEqual(['k']);
+});
+
+test('a backup deletes nothing unless it is told how long to keep', async () => {
+  const dayMs = 24 * 3_600_000;
+  let daysAgo = 100;
+  const clock = vi.spyOn(systemClock, 'wallMs');
+  clock.mockImplementation(() => Date.now() - daysAgo * dayMs);
+  onTestFinished(() => clock.mockRestore());
+  const { clerk, endpoints } = await oneMember();
+  const archive = memoryBucket();
+  const limits = { segmentMs: 0, idleSegmentMs: 0, pruneMs: 0 };
+  const deletions = vi.spyOn(archive, 'delete');
+  for (daysAgo of [100, 50, 0]) {
+    const backup = await startBackup({ archive, endpoints }, limits);
+    if (daysAgo > 0) await backup.says('stored a base');
+    const { revision } = await clerk.put('k', '');
+    await expect.poll(() => ends(archive)).toEqual([revision]);
+    await backup.stop();
+  }
+  expect(deletions).not.toHaveBeenCalled();
+  await startBackup({ archive, endpoints, keepMs: 30 * dayMs }, limits);
+  await clerk.put('k', '');
+  await expect.poll(() => deletions).toHaveBeenCalled();
 });
 
 test('a running backup notices a new life whose log is shorter than the old one', async () => {

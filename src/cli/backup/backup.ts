@@ -17,7 +17,7 @@ Stores a snapshot, and then all writes within five seconds. It runs until you st
 where the archive ends. Name all members in --endpoints. With logins, it needs the role root.
 
 Example:
-  quorate backup run /var/backups/archive --recipients-file recipients.txt`;
+  quorate backup run /var/backups/archive --keep 30d --recipients-file recipients.txt`;
 
 const SNAPSHOT_HELP = `
 Without --at and --revision, it writes the newest state. quorate snapshot restore takes the file.
@@ -32,7 +32,7 @@ const actions = () => import('./actions.ts');
 export function makeCommand(host: Host): Command {
   const run = withBucket(clientCommand('run', 'Copies every write of a cluster to an archive.'))
     .argument(...ARCHIVE)
-    .option('--keep <TIME>', 'how far back restores reach, or forever (default: 30d)')
+    .option('--keep <TIME>', 'delete what is older, such as 30d (default: forever)')
     .option('--recipient <KEY>', 'encrypt to this public key of age; may be repeated', collect)
     .option(
       '--recipients-file <FILE>',
