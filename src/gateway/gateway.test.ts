@@ -127,6 +127,18 @@ describe('a refusal', () => {
     expect([refused.status, (refused.body as { code: number }).code]).toEqual([status, code]);
   });
 
+  test('of text after the request stores nothing; white space may follow', async () => {
+    const put = JSON.stringify({ key: b64('followed') });
+    for (const rest of [`\n${put}\n`, '}', `${' '.repeat(200_000)}x`]) {
+      expect(await ask('kv/put', put + rest)).toMatchObject({
+        status: 400,
+        body: { message: expect.stringContaining('text after its JSON object') },
+      });
+    }
+    expect((await ask('kv/range', put)).body).not.toHaveProperty('kvs');
+    expect((await ask('kv/put', `${put} \t\r\n`)).status).toBe(200);
+  });
+
   test('of an unknown path is 404, of another method 405', async () => {
     expect(await ask('kv/nope')).toMatchObject({ status: 404, body: 'Not Found\n' });
     const get = await ask('kv/range', '', { method: 'GET' });

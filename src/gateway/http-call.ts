@@ -23,6 +23,11 @@ import type { HttpExchange, HttpHandlers } from './exchange.ts';
 import { JsonSplitter } from './json-splitter.ts';
 import { GATEWAY_LIMITS } from './limits.ts';
 
+const TRAILING_TEXT = new GrpcError(
+  'INVALID_ARGUMENT',
+  'the body has text after its JSON object: send one request in each call, or use /v3/kv/txn',
+);
+
 /** The text around a response. */
 interface Frame {
   readonly before: string;
@@ -77,7 +82,7 @@ export interface HttpCallParts {
 
 /**
  * A call in an HTTP exchange. A method with one request gets the body's
- * first value, once the body has ended. The answer goes through
+ * only value, once the body has ended. The answer goes through
  *
  *   silent ──send──▶ streaming ──end──▶ ended
  *      └──── answer of a unary method, or a refusal ───▲
@@ -357,7 +362,7 @@ export class HttpCall implements GrpcCall, GrpcStream, GrpcReply, HttpHandlers {
     if (this.#state === 'ended' || this.#input !== 'open') return;
     this.#guardInput(() => {
       this.#receivedBytes += bytes.length;
-      if (!this.#hasValue) this.#splitter.push(bytes);
+      this.#splitter.push(bytes);
       this.#deliver();
     });
   }
@@ -420,11 +425,13 @@ export class HttpCall implements GrpcCall, GrpcStream, GrpcReply, HttpHandlers {
     this.#handlers?.onEnd();
   }
 
-  /** Returns true if the request was delivered. As in etcd, further values are ignored. */
+  /** Returns true if the request was delivered. */
   #deliverOne(): boolean {
     this.#hasValue ||= this.#splitter.scan();
     this.#checkSize(this.#receivedBytes);
+    const hasMore = this.#hasValue && this.#splitter.hasTrailingText();
     if (this.#input === 'open' || this.#isPaused) return false;
+    if (hasMore) throw TRAILING_TEXT;
     const { paced } = this.#parts.format;
     if (paced?.request == null || this.#splitter.bytes <= GATEWAY_LIMITS.atOnceRequestBytesMax) {
       this.#deliverValue();

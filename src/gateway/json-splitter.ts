@@ -64,6 +64,18 @@ export class JsonSplitter {
     }
   }
 
+  /** Call it after a scan has found the end. True if more than white space follows the object. */
+  hasTrailingText(): boolean {
+    for (;;) {
+      this.#chunk = withoutLeadingSpace(this.#chunk);
+      // If a misplaced byte has ended the object, the parser's error says more.
+      if (this.#chunk.length > 0) return this.#depth <= 0;
+      const next = this.#input.take(ALL);
+      if (next === null) return false;
+      this.#chunk = next;
+    }
+  }
+
   /** The present object, even if it is incomplete. Empty if none has begun. */
   take(): Uint8Array {
     const parts = this.takeChunks();

@@ -24,6 +24,10 @@ export class WholeBody implements Splitter {
     return false;
   }
 
+  hasTrailingText(): boolean {
+    return false;
+  }
+
   /** Returns a copy, because the `slice` of a socket's Buffer would not copy. */
   take(): Uint8Array {
     return concatBytes(this.takeChunks());
