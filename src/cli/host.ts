@@ -20,6 +20,8 @@ export interface Host {
   readonly isTerminal: boolean;
   /** Writes one line to standard error. */
   err(line: string): void;
+  /** Removes the arguments from the process list, except for the subcommand's name. */
+  hideArguments(): void;
   /** Aborted when the user asks to stop (Ctrl-C, SIGTERM). */
   readonly signal: AbortSignal;
 }
@@ -60,6 +62,9 @@ export function processHost(): Host {
     isTerminal: process.stdout.isTTY === true,
     err: (line) => {
       process.stderr.write(`${line}\n`);
+    },
+    hideArguments: () => {
+      process.title = `quorate ${process.argv[2]}`;
     },
     signal: interrupted.signal,
   };

@@ -97,6 +97,18 @@ describe('the password comes', () => {
   });
 });
 
+test.each([
+  ['get k --user ann:secret', true],
+  ['get k --user ann --password secret', true],
+  ['user add eve:secret --user ann', true],
+  ['get k --user ann', false],
+])('the arguments of %s leave the process list: %s', async (line, isHidden) => {
+  const environment = { QUORATE_ENDPOINTS: server.address, QUORATE_PASSWORD: 'secret' };
+  const host = new TestHost({ environment });
+  await run(line.split(' '), host);
+  expect(host.areArgumentsHidden).toBe(isHidden);
+});
+
 describe('one line says what is wrong, without the password', () => {
   test.each<[string, readonly string[], ExitCode, RegExp]>([
     [

@@ -17,6 +17,12 @@ export const PASSWORD_IS_VISIBLE =
   'warning: other users of this machine can read a password on the command line';
 export const PASSWORD_WARNING = `${PASSWORD_IS_VISIBLE}: use --password-file, or QUORATE_PASSWORD`;
 
+/** The warning is still needed, because the password was visible while the process started. */
+export function hidePassword(host: Host, warning: string): void {
+  host.hideArguments();
+  host.err(warning);
+}
+
 /** Adds the login to a client command's flags before it runs. */
 export async function addLogin(command: Command, host: Host): Promise<void> {
   if (!command.options.some(({ long }) => long === '--password-file')) return;
@@ -52,11 +58,11 @@ async function authOf(flags: ClientFlags, host: Host): Promise<ClerkAuth | null>
   const other = password ?? file;
   const isBeside = colon !== -1 && (other === null || (isFlag(user) && !isFlag(other)));
   if (isBeside) {
-    if (isFlag(user)) host.err(PASSWORD_WARNING);
+    if (isFlag(user)) hidePassword(host, PASSWORD_WARNING);
     return { user: user.text.slice(0, colon), password: user.text.slice(colon + 1) };
   }
   if (password !== null) {
-    if (isFlag(password)) host.err(PASSWORD_WARNING);
+    if (isFlag(password)) hidePassword(host, PASSWORD_WARNING);
     return { user: user.text, password: password.text };
   }
   if (file !== null)

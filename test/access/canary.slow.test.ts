@@ -192,9 +192,15 @@ async function useCommands(endpoints: string): Promise<void> {
   const as = (user: string, path: string): string[] => {
     return ['--endpoints', endpoints, '--user', user, '--password-file', path];
   };
-  const watch = new Running(['watch', 'a', ...as('ann', file.ann)]);
-  // A new process has no command line for a moment.
-  tell(await vi.waitFor(processList, { timeout: 10_000 }));
+  const watch = new Running([
+    'watch',
+    'a',
+    '--endpoints',
+    endpoints,
+    `--user=ann:${PASSWORDS.ann}`,
+  ]);
+  await vi.waitFor(() => expect(watch.stderr).toContain('warning'), { timeout: 10_000 });
+  tell(processList());
   const passwd = ['user', 'passwd', 'ann', '--interactive=false'];
   const variables = { QUORATE_ENDPOINTS: endpoints, QUORATE_USER: `ann:${PASSWORDS.wrong}` };
   const runs = await Promise.all([

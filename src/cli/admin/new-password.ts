@@ -2,7 +2,7 @@ import type { Command } from 'commander';
 import type { ClientFlags } from '../client-command.ts';
 import { usageError } from '../exit.ts';
 import type { Host } from '../host.ts';
-import { PASSWORD_IS_VISIBLE } from '../login.ts';
+import { hidePassword, PASSWORD_IS_VISIBLE } from '../login.ts';
 import { askPassword, isTerminal, readPasswordFile } from '../password-input.ts';
 
 /** Flags that say where a new password comes from. */
@@ -46,7 +46,7 @@ export async function newPassword(
   const shown = beside ?? given;
   if (shown !== undefined) {
     if (shown === '') throw usageError('the new password is empty');
-    host.err(`${PASSWORD_IS_VISIBLE}: use --new-user-password-file`);
+    hidePassword(host, `${PASSWORD_IS_VISIBLE}: use --new-user-password-file`);
     return shown;
   }
   if (path !== undefined || isFromInput) {

@@ -7,6 +7,7 @@ export class TestHost implements Host {
   readonly stdin: Readable;
   readonly signal: AbortSignal;
   readonly isTerminal = false;
+  areArgumentsHidden = false;
   readonly #out: Uint8Array[] = [];
   readonly #errors: string[] = [];
 
@@ -29,6 +30,10 @@ export class TestHost implements Host {
 
   err(line: string): void {
     this.#errors.push(line);
+  }
+
+  hideArguments(): void {
+    this.areArgumentsHidden = true;
   }
 
   /** Everything written to standard output, as text. */
