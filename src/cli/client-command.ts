@@ -2,6 +2,7 @@ import { readFile, stat } from 'node:fs/promises';
 import { Command, Option } from 'commander';
 import { isForgotten, KvError } from '../api/index.ts';
 import { Clerk, type ClerkTls, type Login } from '../client/index.ts';
+import { isPlainUrl } from '../client/internal.ts';
 import { parseDurationMs, withoutLogin } from '../lib/index.ts';
 import { safeJson } from './data/shown.ts';
 import { CliError, EXIT, type ExitCode, oneLine, orExit, reasonOf, usageError } from './exit.ts';
@@ -202,7 +203,20 @@ export async function tlsOf(flags: ClientFlags, host: Host): Promise<ClerkTls | 
   const believe = settingOf(undefined, 'insecure-skip-tls-verify', host).text;
   const insecureSkipVerify = flags.insecureSkipTlsVerify ?? (believe !== null && isTrue(believe));
   if (ca === null && cert === null && key === null && !insecureSkipVerify) return undefined;
+  refusePlain(flags, host);
   return { ...ca, ...cert, ...key, insecureSkipVerify };
+}
+
+function refusePlain(flags: ClientFlags, host: Host): void {
+  const plain = endpointsOf(flags, host).find(isPlainUrl);
+  if (plain === undefined) return;
+  const sources = (['cacert', 'cert', 'key'] as const).map(
+    (flag) => settingOf(flags[flag], flag, host).source,
+  );
+  const source = sources.find(Boolean) ?? '--insecure-skip-tls-verify';
+  throw usageError(
+    `${source} asks for TLS, but ${oneLine(plain)} is not encrypted: name an https:// port, or remove the TLS settings`,
+  );
 }
 
 /** The value of a flag or variable. */

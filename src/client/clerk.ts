@@ -652,7 +652,7 @@ export async function createClerk<D extends ValueAs = 'text'>(
   options: ClerkOptions<D>,
   io: ClerkIo,
 ): Promise<Clerk<D>> {
-  warnUnknownOptions('Clerk.connect', options, CONNECT_NAMES, RISKY.namespace);
+  warnUnknownOptions('Clerk.connect', options, CONNECT_NAMES, RISKY.connect);
   warnUnknownOptions('Clerk.connect, tls', options.tls ?? {}, TLS_NAMES);
   const checked = checkOptions(options);
   warnOfIgnoredInConnect(options, checked);

@@ -21,9 +21,6 @@ test.each<[Partial<ClerkOptions>, string | null]>([
   [{ fetch: true, discover: true }, 'discover has no effect'],
   [{ tls: { ca: PEM, caFile: 'ca.pem' } }, 'tls.caFile has no effect'],
   [{ tls: { caFile: 'ca.pem', insecureSkipVerify: true } }, 'trusts any member'],
-  [{ tls: { ca: PEM }, endpoints: 'http://a:1' }, 'not encrypted'],
-  [{ tls: { ca: PEM }, endpoints: 'http://a:1,b:1' }, null],
-  [{ tls: { insecureSkipVerify: false }, endpoints: 'http://a:1' }, null],
 ])('connect with %j warns with %s', (options, part) => {
   const given = { endpoints: 'a:1', ...options };
   warnOfIgnoredInConnect(given, checkOptions(given));

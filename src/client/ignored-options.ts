@@ -23,10 +23,6 @@ export function warnOfIgnoredInConnect(given: ClerkOptions<ValueAs>, own: Checke
     const said = 'the authority in tls has no effect, because insecureSkipVerify trusts any member';
     warn(said, 'Remove insecureSkipVerify');
   }
-  if (Object.values(tls).some(Boolean) && !own.endpoints.some((endpoint) => endpoint.tls)) {
-    const said = 'tls has no effect on endpoints that begin with http://, which are not encrypted';
-    warn(said, 'Write https:// instead');
-  }
 }
 
 /** Recipes give the longest time limit to all their calls, to say that they want none. */

@@ -6,8 +6,8 @@ export { beforeCommit, INTERNALS, internalsOf, internalsOfGiven } from './atomic
 export { keyText } from './clarify.ts';
 export { coreOf, holderOf, usagesOf } from './clerk.ts';
 export { trackedCopyOf, wasUsed } from './condition-uses.ts';
-export { loadTls } from './connection/client-tls.ts';
-export { tryParseEndpoint } from './connection/endpoint.ts';
+export { allowPlain, loadTls } from './connection/client-tls.ts';
+export { isPlainUrl, preferredUrls, tryParseEndpoint } from './connection/endpoint.ts';
 export { acceptLocalTokens } from './connection/login.ts';
 export { reachOf } from './connection/unary.ts';
 export { leaseTtlOf } from './coordination/candidacy.ts';

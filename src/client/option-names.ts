@@ -48,7 +48,7 @@ export const RISKY = {
   revision: anyOf(REVISIONS),
   bound: anyOf(BOUNDS),
   expiry: anyOf(EXPIRIES),
-  namespace: anyOf('prefix|namespace'),
+  connect: anyOf('prefix|namespace|ssl|tls|https|secure|ca|cacert|cert'),
 } as const;
 
 /**

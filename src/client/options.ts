@@ -1,7 +1,7 @@
 import { API_LIMITS, KvError } from '../api/index.ts';
 import type { OptionNames } from '../io/index.ts';
 import { expected, expectSignal, flagOf, shown } from './arguments.ts';
-import type { ClerkTls } from './connection/client-tls.ts';
+import { allowsPlain, type ClerkTls } from './connection/client-tls.ts';
 import type { ClerkAuth } from './connection/credentials.ts';
 import {
   type Endpoint,
@@ -33,7 +33,7 @@ export interface ClerkOptions<D extends ValueAs = 'text'> {
    * path. Default: true in a Cloudflare Worker, and otherwise false, which means HTTP/2.
    */
   readonly fetch?: boolean | Fetch;
-  /** TLS settings for `https` endpoints. If set, endpoints without a scheme also use TLS. */
+  /** TLS settings. If set, endpoints without a scheme use TLS, and `http://` is refused. */
   readonly tls?: ClerkTls;
   /**
    * A user and password, or a token (etcd: --user, --password). The secret may be a function, which
@@ -103,6 +103,8 @@ export interface CheckedOptions {
   readonly endpoints: readonly Endpoint[];
   /** Endpoints without a scheme speak TLS. */
   readonly bareTls: boolean;
+  /** Plain endpoints are refused. */
+  readonly needsTls: boolean;
   /** Absent on HTTP/2. */
   readonly fetch?: Fetch;
   readonly session: SessionOptions;
@@ -129,7 +131,8 @@ export function checkOptions(options: ClerkOptions<ValueAs>): CheckedOptions {
   if (name !== null) checkName(name);
   const anonymousMs = isWorkerd() ? CLERK_LIMITS.workerdTtlMs : CLERK_LIMITS.anonymousTtlMs;
   const ttlMs = name === null ? anonymousMs : CLERK_LIMITS.namedTtlMs;
-  const transport = { bareTls, ...checkFetch(options) };
+  const needsTls = options.tls !== undefined && !allowsPlain(options.tls);
+  const transport = { bareTls, needsTls, ...checkFetch(options) };
   const endpoints = checkEndpoints(options.endpoints, transport);
   if (endpoints.every(({ tls }) => tls)) checkAuthority(options.tls ?? {});
   return {
@@ -162,11 +165,16 @@ function checkMs(value: number, what: string): number {
   throw expected(what, 'a positive whole number of milliseconds', value);
 }
 
-type Transport = Pick<CheckedOptions, 'bareTls' | 'fetch'>;
+type Transport = Pick<CheckedOptions, 'bareTls' | 'needsTls' | 'fetch'>;
 
 /** @throws KvError INVALID_ARGUMENT */
-export function endpointOn({ bareTls, fetch }: Transport, text: string): Endpoint {
-  return fetch === undefined ? parseEndpoint(text, bareTls) : parseFetchEndpoint(text);
+export function endpointOn({ bareTls, needsTls, fetch }: Transport, text: string): Endpoint {
+  if (fetch !== undefined) return parseFetchEndpoint(text);
+  const endpoint = parseEndpoint(text, bareTls);
+  if (endpoint.tls || !needsTls) return endpoint;
+  const said =
+    'is not encrypted, although TLS is set: use an https:// port, or remove the TLS settings';
+  throw new KvError('INVALID_ARGUMENT', `endpoint ${shown(text)} ${said}`);
 }
 
 function checkFetch(options: ClerkOptions<ValueAs>): Pick<CheckedOptions, 'fetch'> {

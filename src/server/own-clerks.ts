@@ -1,4 +1,5 @@
 import { Clerk, type ClerkOptions, KvError, type ValueAs } from '../client/index.ts';
+import { preferredUrls } from '../client/internal.ts';
 import type { Closers } from './base/closers.ts';
 import type { Shutdown } from './base/shutdown.ts';
 
@@ -12,7 +13,7 @@ export type ConnectClerk = <D extends ValueAs = 'text'>(
  * After a failure they are closed last, because their rejected calls can end the application.
  */
 export function ownClerks(
-  endpoints: readonly string[],
+  urls: readonly string[],
   closers: Closers,
   shutdown: Shutdown,
 ): ConnectClerk {
@@ -28,6 +29,7 @@ export function ownClerks(
   });
   return async (options) => {
     if (!isClosed) {
+      const endpoints = preferredUrls(urls, options?.tls !== undefined);
       const clerk = await Clerk.connect({ ...options, endpoints });
       clerks.push(clerk);
       if (!isClosed) return clerk;

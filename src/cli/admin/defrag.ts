@@ -1,5 +1,6 @@
 import type { Command } from 'commander';
 import { fetchMembers, parseEndpoint } from '../../client/index.ts';
+import { preferredUrls } from '../../client/internal.ts';
 import { fetchPage, PageError } from '../../doctor/index.ts';
 import {
   type ClientFlags,
@@ -40,7 +41,7 @@ async function defragment(flags: DefragFlags, host: Host): Promise<ExitCode> {
   const options = { ...callerOptions(flags, host), tls: reach.tls, timeoutMs: COPY_MS_MAX };
   const endpoints = flags.cluster
     ? (await asked(() => fetchMembers(reach))).members.flatMap(
-        ({ clientUrls }) => clientUrls[0] ?? [],
+        ({ clientUrls }) => preferredUrls(clientUrls, reach.tls !== undefined)[0] ?? [],
       )
     : endpointsOf(flags, host);
   let code: ExitCode = EXIT.ok;

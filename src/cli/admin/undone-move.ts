@@ -6,6 +6,7 @@ import {
   type MemberStatus,
   type MembersOptions,
 } from '../../client/index.ts';
+import { preferredUrls } from '../../client/internal.ts';
 import { oneLine } from '../exit.ts';
 
 /** The move has succeeded, so a member that is out of reach must not delay the command for long. */
@@ -48,7 +49,8 @@ export async function leaderStatus(given: MembersOptions): Promise<MemberStatus 
   if (clerk === null) return null;
   try {
     const status = await clerk.status(null, options).catch(unanswered);
-    const url = status?.role === 'leader' ? undefined : status?.leader?.clientUrls[0];
+    const urls = status?.role === 'leader' ? [] : (status?.leader?.clientUrls ?? []);
+    const [url] = preferredUrls(urls, tls !== undefined);
     if (url === undefined) return status;
     return (await clerk.status(url, options).catch(unanswered)) ?? status;
   } finally {

@@ -5,6 +5,7 @@ import {
   type MemberStatus,
   parseEndpoint,
 } from '../../client/index.ts';
+import { isPlainUrl } from '../../client/internal.ts';
 import type {
   Alarm,
   ClockReading,
@@ -165,6 +166,12 @@ function strayOfRemoved({ endpoint, status }: Answer): Stray {
 const OF_LOGIN: readonly string[] = ['LOGIN_REQUIRED', 'PERMISSION_DENIED'];
 
 async function ask(endpoint: string, options: ExamineOptions): Promise<Answer | Stray> {
+  if (options.tls !== undefined && isPlainUrl(endpoint)) {
+    return {
+      endpoint,
+      reason: 'it was not asked, because TLS is set and its URL is not encrypted',
+    };
+  }
   try {
     await hostLookup.prepare(endpointOf(endpoint, options.tls).host, options.signal);
     const call = () => options.status(endpoint);

@@ -10,7 +10,7 @@ import {
   type MemberRequest,
 } from '../../api/index.ts';
 import { EMPTY_BYTES } from '../../lib/index.ts';
-import { tryParseEndpoint } from '../connection/endpoint.ts';
+import { isPlainUrl, tryParseEndpoint } from '../connection/endpoint.ts';
 import { askFirst, checkUnaryOptions, type UnaryOptions } from '../connection/unary.ts';
 import { withJson } from '../json-ids.ts';
 import { checkOptions } from '../options.ts';
@@ -113,7 +113,8 @@ function readChange(bytes: Uint8Array): bigint {
  */
 export async function moveLeader(options: MembersOptions, to: bigint | null): Promise<bigint> {
   checkUnaryOptions(options);
-  checkOptions({ endpoints: options.endpoints });
+  const { endpoints } = checkOptions({ endpoints: options.endpoints });
+  const needsTls = options.tls !== undefined || endpoints.every(({ tls }) => tls);
   expectKind(to, 'to', 'idOrNull');
   const question = {
     path: `${SERVICE}/MoveLeader`,
@@ -128,7 +129,9 @@ export async function moveLeader(options: MembersOptions, to: bigint | null): Pr
     const result = await askFirst({ ...options, endpoints: [...hinted, ...given] }, question);
     if (result.type === 'moved') return result.leader;
     if (result.type === 'refused') throw new KvError('MEMBERS_UNCHANGED', result.text);
-    hinted = result.leader.clientUrls.filter((url) => tryParseEndpoint(url) !== null);
+    hinted = result.leader.clientUrls.filter(
+      (url) => tryParseEndpoint(url) !== null && !(needsTls && isPlainUrl(url)),
+    );
     // If the leader's advertised address is unreachable, another endpoint may lead to it.
     given = [...given.slice(1), ...given.slice(0, 1)];
   }

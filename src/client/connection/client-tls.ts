@@ -54,6 +54,17 @@ export interface LoadedTls {
 /** Kept by options, because calls without a clerk share nothing else. */
 const lastUsable = new WeakMap<ClerkTls, LoadedTls>();
 
+const optional = new WeakSet<ClerkTls>();
+
+/** Lets these settings stand beside `http://`. A member has them for its own port in any case. */
+export function allowPlain(tls: ClerkTls): void {
+  optional.add(tls);
+}
+
+export function allowsPlain(tls: ClerkTls): boolean {
+  return optional.has(tls);
+}
+
 /** True if the options name a file, so `loadTls` may give other certificates later. */
 export function isRenewable(tls: ClerkTls): boolean {
   return PARTS.some((part) => tls[`${part}File`] !== undefined);

@@ -72,6 +72,16 @@ export function tryParseEndpoint(text: string): Endpoint | null {
   return nullOn(KvError, () => parseEndpoint(text));
 }
 
+export function isPlainUrl(text: string): boolean {
+  return /^http:\/\//i.test(text);
+}
+
+/** A caller with TLS gets only the encrypted ones of a member's URLs, if it has any. */
+export function preferredUrls(urls: readonly string[], hasTls: boolean): readonly string[] {
+  const encrypted = urls.filter((url) => !isPlainUrl(url));
+  return hasTls && encrypted.length > 0 ? encrypted : urls;
+}
+
 /** `host:port` for a URL, without any IPv6 zone such as in `fe80::1%eth0` (RFC 6874). */
 export function authorityOf({ host, port }: Endpoint): string {
   return `${host.includes(':') ? `[${host.replace(/%.*/, '')}]` : host}:${port}`;

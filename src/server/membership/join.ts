@@ -9,7 +9,7 @@ import {
   Login,
   type MembersOptions,
 } from '../../client/index.ts';
-import { MembersChangingError } from '../../client/internal.ts';
+import { allowPlain, isPlainUrl, MembersChangingError } from '../../client/internal.ts';
 import type { Log } from '../../io/index.ts';
 import { recognizeCopies } from '../../lib/index.ts';
 import { SERVER_DEFAULTS } from '../settings/derived.ts';
@@ -98,8 +98,12 @@ export async function joinCluster(
   const name = options.name ?? SERVER_DEFAULTS.name;
   // The URLs in the flags may be those of members that have left.
   const others = (found.known?.members ?? []).filter((member) => member !== found.self);
-  const listed = others.flatMap(({ clientUrls }) => clientUrls.slice(0, 1));
-  const endpoints = [...new Set([...(options.join ?? []), ...listed])];
+  const { join: given = [] } = options;
+  const mayBePlain = given.length === 0 || given.some((url) => !/^https:/i.test(url));
+  const listed = others.flatMap(
+    ({ clientUrls }) => clientUrls.find((url) => mayBePlain || !isPlainUrl(url)) ?? [],
+  );
+  const endpoints = [...new Set([...given, ...listed])];
   const asking = { ...(await credentialsOf(options)), endpoints, timeoutMs: ANSWERS_WITHIN_MS };
   const { fetch, change }: JoinPorts = peerPorts ?? {
     fetch: () => fetchMembers(asking),
@@ -159,7 +163,9 @@ const OF_LOGIN: readonly ErrorCode[] = ['LOGIN_REQUIRED', 'PERMISSION_DENIED'];
 async function credentialsOf(
   options: ServerOptions,
 ): Promise<Pick<MembersOptions, 'tls' | 'auth'>> {
-  return { tls: await tlsOf(options), auth: options.joinAuth && new Login(options.joinAuth) };
+  const tls = await tlsOf(options);
+  if (tls !== undefined) allowPlain(tls);
+  return { tls, auth: options.joinAuth && new Login(options.joinAuth) };
 }
 
 function newcomerOf(
