@@ -215,7 +215,8 @@ function refusePlain(flags: ClientFlags, host: Host): void {
   );
   const source = sources.find(Boolean) ?? '--insecure-skip-tls-verify';
   throw usageError(
-    `${source} asks for TLS, but ${oneLine(plain)} is not encrypted: name an https:// port, or remove the TLS settings`,
+    `${source} asks for TLS, but ${oneLine(plain)} is not encrypted: ` +
+      'name an https:// port, or remove the TLS settings',
   );
 }
 
