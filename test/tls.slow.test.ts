@@ -103,7 +103,8 @@ describe('three members with TLS on both ports', () => {
   test('leave out a member whose common name is not allowed, and say why', async () => {
     const [a, b, c] = await three();
     const only = ({ peerTls }: ServerOptions) => {
-      return { peerTls: { ...peerTls, allowedCommonNames: ['a', 'b'] } };
+      const founding = 'majority' as const;
+      return { founding, peerTls: { ...peerTls, allowedCommonNames: ['a', 'b'] } };
     };
     const giveUp = new AbortController();
     // Its start needs contact with peers, so it never completes.
