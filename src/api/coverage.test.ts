@@ -153,6 +153,7 @@ function requiredBeside(type: Type, field: Field, depth: number): Record<string,
   if (type.name === 'Reply' && field.name !== 'answer') beside['answer'] = Buffer.from('a');
   if (type.name === 'ChangeEvent' && field.name !== 'kv') beside['kv'] = {};
   if (type.name === 'Error' && field.name !== 'code') beside['code'] = 1;
+  if (type.name === 'StatusResult' && field.name === 'founders') beside['foundingRule'] = 'all';
   if (type.name === 'ChangeMembersResult' && field.name === 'isTemporary') beside['refusal'] = 'r';
   return beside;
 }

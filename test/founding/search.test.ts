@@ -20,6 +20,7 @@ type Shape = Omit<Setup, 'rules' | 'reached'>;
 
 const THREE = { founders: 3, voters: 3, machines: 3, rule: 'all', mayJoin: false } as const;
 const TWO = { founders: 2, voters: 2, rule: 'majority' } as const;
+const MAJORITY = { rule: 'majority' } as const;
 const REPLICA = { isReplica: true, mayJoin: true } as const;
 
 /** The shapes in which the controls below need all steps, and one of each other kind. */
@@ -136,8 +137,13 @@ slow.each<[string, string, Partial<Rules>, Partial<Setup>]>([
   ['the removal of one of two founders is joint', LOST_WRITE, simpleFor('remove'), TWO],
   ['a founder that leaves a pair says so', LOST_WRITE, { reportedVoters: votersOf }, TWO],
   ['a blank founder checks the voters', LOST_WRITE, { blankVerdict: () => 'take' }, TWO],
-  ['a founder learns its floor', LOST_WRITE, { emptyStartOf: () => ({ floorTerm: 0 }) }, {}],
-  ['a listed member learns its floor', LOST_WRITE, { floorOf: () => 0 }, { founders: 1 }],
+  ['a founder learns its floor', LOST_WRITE, { emptyStartOf: () => ({ floorTerm: 0 }) }, MAJORITY],
+  [
+    'a listed member learns its floor',
+    LOST_WRITE,
+    { floorOf: () => 0 },
+    { ...MAJORITY, founders: 1 },
+  ],
   ['a late member asks for a new id', LOST_WRITE, { stepSeek: keepingOldId }, {}],
   [
     'never means never',

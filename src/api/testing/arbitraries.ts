@@ -432,9 +432,8 @@ const arbHealth = withSome(
   },
 );
 
-/** Includes the status of a build without levels. */
 export const arbMemberStatus: fc.Arbitrary<MemberStatus> = fc
-  .tuple(arbOwnStatus, fc.oneof(fc.constant({}), arbClusterStatus), arbHealth)
+  .tuple(arbOwnStatus, arbClusterStatus, arbHealth)
   .map(([own, cluster, health]) => ({ ...own, ...cluster, ...health }));
 
 /** A record with a random subset of the `optional` fields. */
