@@ -4,7 +4,7 @@ import { type Address, silentLog, systemClock, systemNetwork, systemRandom } fro
 import { equalBytes } from '../lib/index.ts';
 import type { Message } from '../raft/index.ts';
 import { decodeFrame, FrameReader, FrameWriter } from './frame.ts';
-import type { Hello, Lane } from './handshake.ts';
+import { type Hello, type Lane, VERSIONS } from './handshake.ts';
 import { FIRST_LINEAGE } from './lineage.ts';
 import { append, CLUSTER, chunk, heartbeat, kept, question } from './testing/index.ts';
 import { openTransport } from './transport.ts';
@@ -160,7 +160,7 @@ async function deafOn(deafLane: Lane): Promise<{
   const greet = (socket: Socket, { from, to, lane, clusterId }: Hello) => {
     const info = { name: 'deaf', clientUrls: [] };
     const ids = { clusterId, from: to, to: from, incarnation: 1n, lineage: FIRST_LINEAGE };
-    socket.write(writer.handshake({ kind: 'welcome', version: 1, ...ids, info }));
+    socket.write(writer.handshake({ kind: 'welcome', version: VERSIONS.max, ...ids, info }));
     if (lane === deafLane) socket.pause();
   };
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));

@@ -10,7 +10,7 @@ import { ETCD_LIMITS, type EtcdMember } from '../../etcd/index.ts';
 import { RenewalBatch } from '../../etcd/shared-renewals.ts';
 import { Pacer, systemClock } from '../../io/index.ts';
 import { onFixedSeeds, SEED } from '../../io/testing/variables.ts';
-import { StateView } from '../../kv/index.ts';
+import { LEVEL_MIN, StateView } from '../../kv/index.ts';
 import { Prng } from '../../lib/index.ts';
 import { MachineWorld, randomOperation } from '../testing/database.ts';
 import { checkDatabaseFile, isDatabaseFile } from './database.ts';
@@ -316,13 +316,13 @@ function changeRow(sizes: { revision: number; keyBytes: number; valueBytes: numb
 }
 
 test.each([
-  [1_536, 1.5 * 1024 * 1024, 1],
-  [65_536, 0, 3],
-  [1, 1.5 * 1024 * 1024 + 1, 3],
-])('%i bytes of key and %i of value need level %i', async (keyBytes, valueBytes, level) => {
+  [1_536, 1.5 * 1024 * 1024],
+  [65_536, 0],
+  [1, 1.5 * 1024 * 1024 + 1],
+])('%i bytes of key and %i of value are imported', async (keyBytes, valueBytes) => {
   const key = [changeRow({ revision: 2, keyBytes, valueBytes })];
   const { machine } = await imported(fileOf(await databaseOf({ key })));
-  expect([machine.revision, machine.level]).toEqual([2, level]);
+  expect([machine.revision, machine.level]).toEqual([2, LEVEL_MIN]);
   expect(machine.recomputeStateHash()).toBe(machine.stateHash());
 });
 
