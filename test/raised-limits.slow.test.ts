@@ -11,6 +11,7 @@ import { Clerk } from '../src/client/index.ts';
 import { Caller, type Outcome } from '../src/etcd/testing/caller.ts';
 import * as etcd from '../src/etcd/testing/exchanges.ts';
 import { post } from '../src/gateway/testing/post.ts';
+import { LEVEL_MAX } from '../src/kv/index.ts';
 import { utf8Bytes } from '../src/lib/index.ts';
 
 const MIB = 1024 * 1024;
@@ -50,7 +51,7 @@ beforeAll(async () => {
   await Promise.all(peers().map(({ process }) => process.start()));
   for (const { process } of peers()) {
     await process.ready();
-    await vi.waitUntil(async () => (await process.status()).level === 7, 30_000);
+    await vi.waitUntil(async () => (await process.status()).level === LEVEL_MAX, 30_000);
   }
   await lead(leader);
   clerk = await Clerk.connect({ endpoints: [leader.url], requestTimeoutMs: 60_000 });

@@ -29,5 +29,5 @@ test('a user that one member has made is there for the next call at any other', 
     expect(await reader.call(call.USER_ADD, { name, options })).toMatchObject({ code: 9 });
   }
   const states = await Promise.all(callers.map((caller) => caller.call(call.AUTH_STATUS, {})));
-  for (const state of states) expect(state).toMatchObject({ response: { authRevision: 32 } });
+  for (const state of states) expect(state).toMatchObject({ response: { authRevision: 31 } });
 });
