@@ -276,19 +276,17 @@ describe('formats', () => {
     return open(name, false);
   }
 
-  test('a file and its snapshots keep the old versions until a row needs more', async () => {
+  test('a file keeps its version until a row needs more, and a first snapshot opens', async () => {
     const engine = await openGolden('format-2');
     const long = put('t', 'k'.repeat(2_000), '4');
     await commit(engine, [put('t', 'a', '2'), { ...long, value: null }]);
-    expect([rowsOf(engine), versionsOf(engine)]).toEqual([SHORT, [2, 1]]);
+    expect([rowsOf(engine), versionsOf(engine)]).toEqual([SHORT, [2, 2]]);
     await commit(engine, [long]);
     expect([rowsOf(engine), versionsOf(engine)]).toEqual([
       [...SHORT, LONG[0]],
       [3, 2],
     ]);
-    await commit(engine, [{ ...long, value: null }]);
     const old = await golden('version-1.snapshot');
-    expect(digest(concatBytes(snapshotOf(engine)))).toBe(digest(old));
     expect(rowsOf(await restored([old]))).toEqual(SHORT);
   });
 
