@@ -79,6 +79,7 @@ describe('options', () => {
         { host: 'b', port: 2, tls: false },
       ],
       bareTls: false,
+      needsTls: false,
       session: { name: null, ttlMs: 300_000 },
       requestTimeoutMs: 5_000,
       discover: true,
