@@ -27,7 +27,7 @@ workers that have a queue each. Then one clerk scans two spans of different size
         Promise.all(
           clerks.map(async (clerk, n) => {
             const [queue, done] = [{ prefix: `${queueOf(n)}/` }, `${round}-${queues}/done/`];
-            while ((await clerk.move(queue, done)).entries.length > 0) got++;
+            while ((await clerk.move(queue, done, { limit: 1 })).entries.length > 0) got++;
           }),
         ),
       );

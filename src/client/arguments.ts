@@ -10,6 +10,11 @@ export function expected(what: string, wanted: string, given: unknown): KvError 
   return new KvError('INVALID_ARGUMENT', `${what}: ${mismatchOf(wanted, given)}`);
 }
 
+/** The error for an option that would do nothing in its place. */
+export function noEffect(what: string, said: string, advice: string): KvError {
+  return new KvError('INVALID_ARGUMENT', `${what}: ${said}; ${advice}`);
+}
+
 /** @throws KvError INVALID_ARGUMENT */
 export function expectFunction(value: unknown, what: string): void {
   if (typeof value !== 'function') throw expected(what, 'a function', value);

@@ -264,7 +264,7 @@ test('a step joins the commit without a read, and one of the same name replaces 
   const work = (tx: Transaction): Uint8Array => {
     tx.step({ put: 'note', value: 'first' }, { name: 'note' });
     tx.step({ put: 'note', value: [2] }, { name: 'note', ...JSONS });
-    tx.step({ move: { prefix: 'todo/' }, to: 'done/' });
+    tx.step({ move: { prefix: 'todo/' }, to: 'done/', limit: 1 });
     return tx.prefix;
   };
   expect(await world.run(clerk.atomically(work))).toEqual(utf8Bytes('n/'));

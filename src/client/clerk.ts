@@ -1,5 +1,5 @@
 import type { Usage } from '../api/index.ts';
-import { KvError, type MemberStatus } from '../api/index.ts';
+import { DEFAULT_LIMITS, KvError, type MemberStatus } from '../api/index.ts';
 import { simulator, systemClock, systemRandom } from '../io/index.ts';
 import { assert } from '../lib/index.ts';
 import {
@@ -12,7 +12,6 @@ import {
   type Updater,
   update,
 } from './atomically.ts';
-import { TLS_NAMES } from './connection/client-tls.ts';
 import { dialer } from './connection/dial.ts';
 import { grpcChannels } from './connection/grpc-channel.ts';
 import { loginOf } from './connection/login.ts';
@@ -45,18 +44,12 @@ import {
   deleteInParts,
 } from './delete-in-parts.ts';
 import type { ClerkEvents } from './events.ts';
-import { warnOfIgnoredInConnect, warnOfIgnoredInWatch } from './ignored-options.ts';
+import { refuseIgnoredInConnect, refuseIgnoredInWatch } from './ignored-options.ts';
 import { CLERK_LIMITS } from './limits.ts';
 import { namespaced } from './namespace.ts';
 import { clockOfRequest, isWorkerd } from './on-fetch/workerd.ts';
-import { RISKY, rejectUnknownOptions, warnUnknownOptions } from './option-names.ts';
-import {
-  CALL_NAMES,
-  type CallOptions,
-  type ClerkOptions,
-  CONNECT_NAMES,
-  checkOptions,
-} from './options.ts';
+import { rejectUnknownOptions } from './option-names.ts';
+import { CALL_NAMES, type CallOptions, type ClerkOptions, checkOptions } from './options.ts';
 import type { GetOptions, ReadOptions } from './queries.ts';
 import * as queries from './queries.ts';
 import type { Expiring, RangeOptions, Span, TxnRequest } from './request.ts';
@@ -68,7 +61,6 @@ import {
   type Entry,
   entryOf,
   type PutOutcome,
-  type RangeOutcome,
   type Resolution,
   type TxnOutcome,
 } from './result.ts';
@@ -118,6 +110,7 @@ export function holderOf<D extends ValueAs>(given: Clerk<D>): Holder {
     clock: systemClock,
     random: systemRandom,
     requestTimeoutMs: CLERK_LIMITS.requestTimeoutMs,
+    limits: DEFAULT_LIMITS,
     waiters: newWaiters(),
     isClosed: false,
     onClose: () => () => {},
@@ -448,12 +441,12 @@ export class Clerk<D extends ValueAs = 'text'> {
    * their bytes. Use `scan` for a large span.
    * @throws KvError as `get`.
    * @example
-   * const { entries, more } = await clerk.range({ prefix: 'user/' }, { limit: 100 });
+   * const { entries, next } = await clerk.range({ prefix: 'user/' }, { limit: 100 });
    */
   range<A extends ValueAs = D>(
     span: Span,
     options: ReadOptions<A> & RangeOptions = {},
-  ): Promise<RangeOutcome<A>> {
+  ): Promise<queries.RangePage<A>> {
     return queries.range(this.#core, span, options);
   }
 
@@ -466,8 +459,14 @@ export class Clerk<D extends ValueAs = 'text'> {
    */
   scan<A extends ValueAs = D>(
     span: Span,
-    options: ScanOptions<A> = {},
-  ): AsyncGenerator<Entry<A>, void, undefined> {
+    options?: ScanOptions<A>,
+  ): AsyncGenerator<Entry<A>, void, undefined>;
+  /** With `as: 'json'`, the values can have a type `T`, which is not checked. */
+  scan<T>(
+    span: Span,
+    ...options: JsonOptions<D, ScanOptions<'json'>>
+  ): AsyncGenerator<Entry<Json<T>>, void, undefined>;
+  scan(span: Span, options: ScanOptions<ValueAs> = {}): unknown {
     return scan(this.#core, span, options);
   }
 
@@ -479,7 +478,13 @@ export class Clerk<D extends ValueAs = 'text'> {
    * flags.on('change', ({ key, value }) => console.log(key, value));
    * console.log(flags.get('flags/dark-mode'));
    */
-  follow<A extends ValueAs = D>(span: Span, options: FollowOptions<A> = {}): Promise<LiveMap<A>> {
+  follow<A extends ValueAs = D>(span: Span, options?: FollowOptions<A>): Promise<LiveMap<A>>;
+  /** With `as: 'json'`, the values can have a type `T`, which is not checked. */
+  follow<T>(
+    span: Span,
+    ...options: JsonOptions<D, FollowOptions<'json'>>
+  ): Promise<LiveMap<Json<T>>>;
+  follow(span: Span, options: FollowOptions<ValueAs> = {}): Promise<unknown> {
     return LiveMap.open(this.#core, span, options);
   }
 
@@ -542,8 +547,8 @@ export class Clerk<D extends ValueAs = 'text'> {
    * }
    */
   async watch<A extends ValueAs = D>(span: Span, options: WatchOptions<A> = {}): Promise<Watch<A>> {
-    warnUnknownOptions('watch', options, WATCH_NAMES, RISKY.bound);
-    warnOfIgnoredInWatch(options);
+    rejectUnknownOptions('watch', options, WATCH_NAMES);
+    refuseIgnoredInWatch(options);
     return await openWatch(this.#core, span, options);
   }
 
@@ -578,7 +583,7 @@ export class Clerk<D extends ValueAs = 'text'> {
    * }
    */
   async lock(name: string, options: LockOptions = {}): Promise<Lock> {
-    warnUnknownOptions('lock', options, LOCK_NAMES, RISKY.expiry);
+    rejectUnknownOptions('lock', options, LOCK_NAMES);
     return await acquireLock(holderOf(this), name, options);
   }
 
@@ -599,7 +604,7 @@ export class Clerk<D extends ValueAs = 'text'> {
    * leadership.signal.addEventListener('abort', () => console.log('no longer the leader'));
    */
   async elect(name: string, value: Bytes, options: ElectOptions = {}): Promise<Leadership> {
-    warnUnknownOptions('elect', options, ENTER_NAMES, RISKY.expiry);
+    rejectUnknownOptions('elect', options, ENTER_NAMES);
     return await campaign(holderOf(this), { name, value }, options);
   }
 
@@ -611,7 +616,7 @@ export class Clerk<D extends ValueAs = 'text'> {
     name: string,
     options: ObserveOptions<A> = {},
   ): AsyncGenerator<Entry<A>, void, undefined> {
-    warnUnknownOptions('observe', options, OBSERVE_NAMES);
+    rejectUnknownOptions('observe', options, OBSERVE_NAMES);
     return observeLeaders(holderOf(this), name, options);
   }
 
@@ -620,7 +625,7 @@ export class Clerk<D extends ValueAs = 'text'> {
    * member may answer.
    */
   async status(endpoint: string | null = null, options: CallOptions = {}): Promise<MemberStatus> {
-    warnUnknownOptions('status', options, CALL_NAMES);
+    rejectUnknownOptions('status', options, CALL_NAMES);
     const parsed = endpoint === null ? null : this.#core.endpointOf(endpoint);
     return await this.#core.status(parsed, options);
   }
@@ -652,10 +657,8 @@ export async function createClerk<D extends ValueAs = 'text'>(
   options: ClerkOptions<D>,
   io: ClerkIo,
 ): Promise<Clerk<D>> {
-  warnUnknownOptions('Clerk.connect', options, CONNECT_NAMES, RISKY.connect);
-  warnUnknownOptions('Clerk.connect, tls', options.tls ?? {}, TLS_NAMES);
   const checked = checkOptions(options);
-  warnOfIgnoredInConnect(options, checked);
+  refuseIgnoredInConnect(options, checked);
   const { signal } = options;
   const core = new ClerkCore(checked, io);
   try {

@@ -1,15 +1,23 @@
 import { expect, test } from 'vitest';
-import { collectFirstWarnings } from '../io/testing/warnings.ts';
 import { rateLimiter, semaphore } from '../recipes/index.ts';
-import { warnOfIgnoredInConnect } from './ignored-options.ts';
+import { refuseIgnoredInConnect } from './ignored-options.ts';
 import type { Clerk, ClerkOptions } from './index.ts';
 import { checkOptions } from './options.ts';
 import { MachineWorld } from './testing/machine-world.ts';
 
-const warnings = collectFirstWarnings();
-
-function expectWarning(part: string | null): void {
-  expect(warnings()).toEqual(part === null ? [] : [expect.stringContaining(part)]);
+async function expectRefusal(part: string | null, call: () => unknown): Promise<void> {
+  const error = await Promise.resolve()
+    .then(call)
+    .then(
+      () => null,
+      (thrown: unknown) => thrown,
+    );
+  if (part === null) expect(error).toBeNull();
+  else
+    expect(error).toMatchObject({
+      code: 'INVALID_ARGUMENT',
+      message: expect.stringContaining(part),
+    });
 }
 
 const PEM = '-----BEGIN';
@@ -21,10 +29,9 @@ test.each<[Partial<ClerkOptions>, string | null]>([
   [{ fetch: true, discover: true }, 'discover has no effect'],
   [{ tls: { ca: PEM, caFile: 'ca.pem' } }, 'tls.caFile has no effect'],
   [{ tls: { caFile: 'ca.pem', insecureSkipVerify: true } }, 'trusts any member'],
-])('connect with %j warns with %s', (options, part) => {
+])('connect with %j is refused with %s', async (options, part) => {
   const given = { endpoints: 'a:1', ...options };
-  warnOfIgnoredInConnect(given, checkOptions(given));
-  expectWarning(part);
+  await expectRefusal(part, () => refuseIgnoredInConnect(given, checkOptions(given)));
 });
 
 const ALL = { prefix: 'k/' };
@@ -55,17 +62,8 @@ test.each<[string | null, (clerk: Clerk) => unknown]>([
     null,
     async (clerk) => clerk.lock('l', { lease: await clerk.lease({ ttlMs: 1_000 }), ttlMs: 1_000 }),
   ],
-  [
-    null,
-    async (clerk) => {
-      for (const key of ['log/a', 'log/b']) await clerk.put(key, '');
-      const newest = { limit: 1, descending: true };
-      await clerk.range({ prefix: 'log/' }, newest);
-      await clerk.range({ prefix: 'log/', from: 'log/b\0' }, newest);
-    },
-  ],
-  ['only the first key', (clerk) => clerk.move(ALL, 'new/')],
-  ['only the first key', (clerk) => clerk.txn({ success: [{ move: ALL, to: 'new/' }] })],
+  ['needs a limit', (clerk) => clerk.move(ALL, 'new/')],
+  ['needs a limit', (clerk) => clerk.txn({ success: [{ move: ALL, to: 'new/' }] })],
   [null, (clerk) => clerk.move(ALL, 'new/', { limit: 1 })],
   [null, (clerk) => clerk.move('k/a', 'b')],
   [
@@ -78,29 +76,8 @@ test.each<[string | null, (clerk: Clerk) => unknown]>([
   ['never ends', (clerk) => rateLimiter(clerk, { points: 5, duration: 0, execEvenly: true })],
   ['reached first', (clerk) => rateLimiter(clerk, { ...BLOCK, inMemoryBlockOnConsumed: 6 })],
   [null, (clerk) => rateLimiter(clerk, { ...BLOCK, inMemoryBlockOnConsumed: 7 })],
-])('call %# warns with %s', async (part, call) => {
-  const world = new MachineWorld();
-  await world.run(Promise.resolve(call(await world.clerk())));
-  expectWarning(part);
-});
-
-type Bound = (lastKey: string) => object;
-const AFTER: Bound = (key) => ({ from: `${key}\0` });
-const BEFORE: Bound = (key) => ({ to: key });
-
-test.each<[object, Bound, string | null]>([
-  [{}, AFTER, null],
-  [{ descending: true }, BEFORE, null],
-  [{ descending: true }, AFTER, 'Give that key as to'],
-  [{ descending: true }, (key) => ({ from: key }), 'Give that key as to'],
-  [{ sortBy: 'modRevision' }, AFTER, 'skips and repeats'],
-  [{ sortBy: 'modRevision', descending: true }, BEFORE, 'skips and repeats'],
-])('a second page with %j and %s warns with %s', async (order, bound, part) => {
+])('call %# is refused with %s', async (part, call) => {
   const world = new MachineWorld();
   const clerk = await world.clerk();
-  for (const name of 'abcdef') world.put(`k/${name}`);
-  const options = { limit: 2, ...order };
-  const { entries } = await world.run(clerk.range(ALL, options));
-  await world.run(clerk.range({ ...ALL, ...bound(String(entries.at(-1)?.key)) }, options));
-  expectWarning(part);
+  await expectRefusal(part, () => world.run(Promise.resolve(call(clerk))));
 });

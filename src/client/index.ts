@@ -108,7 +108,7 @@ export type { ClerkEvents, MemberEvent } from './events.ts';
 export type { FetchResponse } from './on-fetch/failures.ts';
 export type { Fetch, FetchInit } from './on-fetch/post.ts';
 export type { CallOptions, ClerkOptions } from './options.ts';
-export type { GetOptions, ReadOptions } from './queries.ts';
+export type { GetOptions, RangePage, ReadOptions } from './queries.ts';
 export type {
   Condition,
   Expiring,

@@ -1,7 +1,7 @@
 /** Parts that only other folders of this package use. They are not public. */
 export { fetchEntries, sendReceipt } from './admin/backup.ts';
 export { MembersChangingError } from './admin/members.ts';
-export { expected, expectFunction, expectObject } from './arguments.ts';
+export { expected, expectFunction, expectObject, noEffect } from './arguments.ts';
 export { beforeCommit, INTERNALS, internalsOf, internalsOfGiven } from './atomically.ts';
 export { keyText } from './clarify.ts';
 export { coreOf, holderOf, usagesOf } from './clerk.ts';
@@ -33,6 +33,7 @@ export { asRefusal, hasCode, mayEnterAgain, traitsOf } from './error-traits.ts';
 export { placeIn } from './for-caller.ts';
 export { asPartial, failCommit, failPreparation, inDoubt } from './in-doubt.ts';
 export { InterruptibleGenerator } from './interruptible-generator.ts';
+export { jsonOf } from './json.ts';
 export { isWorkerd } from './on-fetch/workerd.ts';
 export { refuseUnknown } from './option-names.ts';
 export { isSameCluster, type Namespace, type Origin, readerOf } from './origin.ts';

@@ -1,41 +1,32 @@
-import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { expect, test } from 'vitest';
 import { fetchMembers } from './admin/members.ts';
 import { limitUser } from './admin/user-limits.ts';
 import type { Clerk } from './clerk.ts';
 import { MachineWorld } from './testing/machine-world.ts';
 
-const warnings: string[] = [];
-
-beforeEach(() => {
-  warnings.length = 0;
-  vi.spyOn(process, 'emitWarning').mockImplementation((said) => void warnings.push(String(said)));
+test('an unknown option is refused, with the closest known one', async () => {
+  const world = new MachineWorld();
+  await expect(world.clerk({ requestTimeoutMS: 1_000 } as object)).rejects.toThrow(
+    'Clerk.connect: unknown option "requestTimeoutMS" (did you mean "requestTimeoutMs"?)',
+  );
+  const clerk = await world.clerk();
+  await expect(clerk.range({ prefix: 'k', label: 'l' } as { prefix: string })).rejects.toThrow(
+    'span: unknown option "label" (known are prefix, from, to)',
+  );
+  await expect(clerk.get('k', 'json' as never)).rejects.toThrow('get: options: expected an object');
+  await expect(clerk.get('k', AbortSignal.abort() as never)).rejects.toThrow('expected { signal }');
 });
 
-afterEach(() => vi.restoreAllMocks());
-
-test('an unknown option is named once, with the closest known one, and ignored', async () => {
-  const world = new MachineWorld();
-  const clerk = await world.clerk({ requestTimeoutMS: 1_000 } as object);
-  for (let time = 0; time < 2; time++) {
-    await world.run(clerk.put('k', 'v', { prevKV: true } as object));
-    await world.run(clerk.range({ prefix: 'k', label: 'l' } as { prefix: string }));
-    await world.run(clerk.get('k', { ttlMs: 5 } as object));
-    await world.run(clerk.txn({ success: [{ put: 'k', value: 'v', note: 5 } as never] }));
-  }
-  expect(warnings.map((said) => said.replace('; it is ignored', ''))).toEqual([
-    'Clerk.connect: unknown option "requestTimeoutMS" (did you mean "requestTimeoutMs"?)',
-    'put: unknown option "prevKV" (did you mean "prevKv"?)',
-    'span: unknown option "label" (known are prefix, from, to)',
-    expect.stringMatching(/^get: unknown option "ttlMs" \(known are signal, /),
-    expect.stringMatching(/^txn, put: unknown option "note" /),
-  ]);
+test('a path of tls that needs a shell is refused', async () => {
+  const connecting = new MachineWorld().clerk({ tls: { caFile: '~/ca.pem' } });
+  await expect(connecting).rejects.toThrow('tls.caFile: the path begins with ~');
 });
 
 test.each<[string, (clerk: Clerk, odd: never) => Promise<unknown>, string]>([
   [
     'put',
     (clerk, odd) => clerk.put('k', 'v', odd),
-    'ttl TTL expiresIn EX NX ifAbsent leaseId laese',
+    'seconds ttl TTL expiresIn EX NX ifAbsent leaseId laese',
   ],
   ['append', (clerk, odd) => clerk.append('k', 'v', odd), 'ttlMs lease'],
   ['delete', (clerk, odd) => clerk.delete('k', odd), 'limit prevValue dryRun if_version'],
@@ -58,7 +49,7 @@ test.each<[string, (clerk: Clerk, odd: never) => Promise<unknown>, string]>([
   ['get', (clerk, odd) => clerk.get('k', odd), 'rev'],
   ['watch', (clerk, odd) => clerk.watch('k', odd), 'startRevision'],
   ['lock', (clerk, odd) => clerk.lock('l', odd), 'ttl'],
-])('%s refuses what looks like a guard, a bound or an expiry', async (what, call, names) => {
+])('%s refuses the options of other clients', async (what, call, names) => {
   const world = new MachineWorld();
   const clerk = await world.clerk();
   for (const name of names.split(' ')) {
@@ -66,34 +57,19 @@ test.each<[string, (clerk: Clerk, odd: never) => Promise<unknown>, string]>([
     expect(`${code} ${message}`).toContain(`INVALID_ARGUMENT ${what}: unknown option "${name}"`);
   }
   expect(clerk.session).toBeNull();
-  expect(warnings).toEqual([]);
 });
 
-test('a value that JSON changes is named once', async () => {
-  const world = new MachineWorld();
-  const clerk = await world.clerk();
-  const harmless = { at: new Date(), gone: undefined, user: new (class User {})(), none: null };
-  for (const value of [harmless, { a: [new Map()] }, new Map(), new Set(), [Number.NaN]]) {
-    await world.run(clerk.put('k', value, { as: 'json' }));
-  }
-  expect(warnings.map((said) => /bring back (.*):/.exec(said)?.[1])).toEqual([
-    'an instance of Map',
-    'an instance of Set',
-    'NaN',
-  ]);
-});
-
-test('known options, also undefined ones, are not worth a warning', async () => {
+test('known options, also undefined ones, are accepted', async () => {
   const world = new MachineWorld();
   const clerk = await world.clerk();
   await world.run(clerk.put('k', 'v', { prevKv: true, timeout: undefined } as object));
+  expect(await world.run(clerk.get('k'))).toBe('v');
   await using lock = await world.run(clerk.lock('l', { ttlMs: 9_000 }));
   await world.run(clerk.txn({ compares: [lock.condition], success: [{ range: 'k', limit: 1 }] }));
   await world.run(lock.release());
-  expect(warnings).toEqual([]);
 });
 
-test('the strict functions refuse them', async () => {
+test('the functions for administration refuse unknown options', async () => {
   const endpoints = '127.0.0.1:1';
   const code = 'INVALID_ARGUMENT';
   const asked = fetchMembers({ endpoints, timeout: 5 } as { endpoints: string });

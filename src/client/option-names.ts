@@ -1,17 +1,9 @@
-import { KvError, STEP_TYPES } from '../api/index.ts';
-import { screenOptions, unknownOptions } from '../io/index.ts';
-import { expectObject, expectSignal } from './arguments.ts';
+import { KvError } from '../api/index.ts';
+import { optionsProblemOf, unknownOptions } from '../io/index.ts';
+import { expectSignal } from './arguments.ts';
 import { expectFormat } from './text.ts';
 
-/* Checks for unknown options. Each function's names stand beside its options' type, or its call. */
-
-/** @throws KvError INVALID_ARGUMENT for an unknown option or format. */
-export function rejectUnknownOptions(what: string, given: object, known: object): void {
-  expectObject(given, `${what}, options`);
-  refuseUnknown(`${what}: `, given, known);
-  expectSignal(Reflect.get(given, 'signal'));
-  expectFormat(Reflect.get(given, 'as'));
-}
+/* Each function's names stand beside its options' type, or its call. */
 
 /** Option names that other clients use. */
 const MEANINGS = new Map([
@@ -22,55 +14,24 @@ const MEANINGS = new Map([
   ['start', 'from'],
 ]);
 
-const GUARDS =
-  'if|unless|when|where|compares?|conditions?|guards?|expect(ed)?|match|filter|only|exists?|' +
-  'absent|nx|xx|cas|version|overwrite|ignore|dry|seq|prev (value|index)|then|else|success|failure';
-const REVISIONS = 'rev|revision';
-const BOUNDS =
-  `${REVISIONS}|prefix|range|from|to|start|end|since|until|before|after|[gl]te?|limit|offset|` +
-  'count|suffix|pattern|glob|reverse|desc|order|^(min|max)$';
-const EXPIRIES = '(keep)?ttl(ms)?|lifetime|expir[a-z]*|ex|px|max age|lease';
-/** A step with two of these would run only one. */
-const STEPS = STEP_TYPES.join('|').replace(/[A-Z]/g, ' $&').toLowerCase();
-
-function anyOf(...words: readonly string[]): RegExp {
-  return new RegExp(`\\b(${words.join('|')})\\b`);
-}
-
-/** Words of unknown options that a function refuses, because it would do more than was asked. */
-export const RISKY = {
-  write: anyOf(GUARDS, BOUNDS, EXPIRIES),
-  compact: anyOf(GUARDS, BOUNDS),
-  step: anyOf(GUARDS, BOUNDS, EXPIRIES, STEPS),
-  rangeStep: anyOf(BOUNDS, STEPS),
-  condition: anyOf(GUARDS, BOUNDS, 'value|lease|is|not|op|operator|relation|result'),
-  span: anyOf(GUARDS, BOUNDS, 'key'),
-  revision: anyOf(REVISIONS),
-  bound: anyOf(BOUNDS),
-  expiry: anyOf(EXPIRIES),
-  connect: anyOf('prefix|namespace|ssl|tls|https|secure|ca|cacert|cert'),
-} as const;
-
-/**
- * Only warns about an unknown option that looks harmless.
- * @throws KvError INVALID_ARGUMENT for one that looks like a guard, a bound or an expiry.
- */
-export function warnUnknownOptions(
+/** @throws KvError INVALID_ARGUMENT for an unknown option, or a wrong signal or format. */
+export function rejectUnknownOptions(
   what: string,
-  given: unknown,
-  known: object,
-  risky?: RegExp,
+  given: object,
+  known: Readonly<Record<string, true>>,
 ): void {
-  if (given === null) expectObject(given, `${what}, options`);
-  const said = screenOptions(what, given, known, { meanings: MEANINGS, risky });
-  if (said !== null) throw new KvError('INVALID_ARGUMENT', said);
+  const problem = optionsProblemOf(given, known, MEANINGS);
+  if (problem !== null) throw new KvError('INVALID_ARGUMENT', `${what}: ${problem}`);
+  const { signal, as } = given as { signal?: AbortSignal; as?: unknown };
+  expectSignal(signal);
+  expectFormat(as);
 }
 
 /**
- * Refuses every unknown option.
+ * The same for the fields of an argument, such as a span or a step.
  * @throws KvError INVALID_ARGUMENT
  */
 export function refuseUnknown(what: string, given: unknown, known: object): void {
-  const [first] = unknownOptions(given, known);
+  const [first] = unknownOptions(given, known, MEANINGS);
   if (first !== undefined) throw new KvError('INVALID_ARGUMENT', `${what}${first}`);
 }

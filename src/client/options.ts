@@ -1,7 +1,7 @@
 import { API_LIMITS, KvError } from '../api/index.ts';
 import type { OptionNames } from '../io/index.ts';
-import { expected, expectSignal, flagOf, shown } from './arguments.ts';
-import { allowsPlain, type ClerkTls } from './connection/client-tls.ts';
+import { expected, flagOf, shown } from './arguments.ts';
+import { allowsPlain, type ClerkTls, checkTls } from './connection/client-tls.ts';
 import type { ClerkAuth } from './connection/credentials.ts';
 import {
   type Endpoint,
@@ -15,8 +15,9 @@ import { CLERK_LIMITS } from './limits.ts';
 import { globalFetch, ownFetch } from './on-fetch/caller-context.ts';
 import type { Fetch } from './on-fetch/post.ts';
 import { isWorkerd } from './on-fetch/workerd.ts';
+import { rejectUnknownOptions } from './option-names.ts';
 import type { SessionOptions } from './session/opening.ts';
-import { bytesOf, expectFormat, type ValueAs } from './text.ts';
+import { bytesOf, type ValueAs } from './text.ts';
 
 /** A clerk's connection, login and session options. */
 export interface ClerkOptions<D extends ValueAs = 'text'> {
@@ -69,7 +70,7 @@ export interface ClerkOptions<D extends ValueAs = 'text'> {
   readonly signal?: AbortSignal;
 }
 
-export const CONNECT_NAMES: OptionNames<ClerkOptions> = {
+const CONNECT_NAMES: OptionNames<ClerkOptions> = {
   endpoints: true,
   store: true,
   fetch: true,
@@ -121,8 +122,8 @@ export function checkOptions(options: ClerkOptions<ValueAs>): CheckedOptions {
     const said = `expected options such as { endpoints: '127.0.0.1:2379' }, got ${shown(options)}`;
     throw new KvError('INVALID_ARGUMENT', said);
   }
-  expectSignal(options.signal);
-  expectFormat(options.as);
+  rejectUnknownOptions('Clerk.connect', options, CONNECT_NAMES);
+  checkTls(options.tls ?? {});
   const { store = 'quorate' } = options;
   if (store !== 'quorate' && store !== 'etcd')
     throw expected('store', "'quorate' or 'etcd'", store);

@@ -1,14 +1,13 @@
-import { type KeyValue, KvError, type Range, type Txn } from '../api/index.ts';
+import { type KeyValue, KvError, keyAfter, type Range, type Txn } from '../api/index.ts';
 import type { OptionNames } from '../io/index.ts';
 import { sharedTimeLimit } from '../lib/index.ts';
 import { expected, flagOf } from './arguments.ts';
 import { Leases } from './coordination/lease.ts';
 import type { Core } from './core.ts';
 import { CLERK_LIMITS } from './limits.ts';
-import { RISKY, rejectUnknownOptions, warnUnknownOptions } from './option-names.ts';
+import { rejectUnknownOptions } from './option-names.ts';
 import { CALL_NAMES, type CallOptions } from './options.ts';
 import { noteReader } from './origin.ts';
-import { checkPageOrder } from './page-order.ts';
 import { RANGE_NAMES, type RangeOptions, rangeOf, type Span } from './request.ts';
 import { expectType, type RangeOutcome, rangeOutcomeOf } from './result.ts';
 import {
@@ -33,12 +32,23 @@ export interface ReadOptions<A extends ValueAs> extends CallOptions, Format<A> {
 }
 
 const READ_NAMES: OptionNames<ReadOptions<As>> = { ...CALL_NAMES, as: true, serializable: true };
-const GET_NAMES = { ...READ_NAMES, revision: true };
+const GET_NAMES = { ...READ_NAMES, revision: true } as const;
+const PAGE_NAMES = { ...READ_NAMES, ...RANGE_NAMES };
 
 /** Options for reading single keys. */
 export interface GetOptions<A extends ValueAs>
   extends ReadOptions<A>,
     Pick<RangeOptions, 'revision'> {}
+
+/** The result of `clerk.range`. */
+export interface RangePage<A extends ValueAs = 'text'> extends RangeOutcome<A> {
+  /**
+   * The span of the next page, for a call with the same options; null after the last page. It is
+   * not enumerable.
+   * @throws KvError INVALID_ARGUMENT if more keys follow, and `sortBy` is not `key`.
+   */
+  readonly next: Span | null;
+}
 
 /** See `clerk.get`. */
 export async function getOne(
@@ -46,7 +56,7 @@ export async function getOne(
   key: Bytes,
   options: GetOptions<ValueAs>,
 ): Promise<KeyValue | null> {
-  warnUnknownOptions('get', options, GET_NAMES, RISKY.revision);
+  rejectUnknownOptions('get', options, GET_NAMES);
   const { revision } = options;
   const serializable = flagOf(options.serializable, 'serializable');
   const range = rangeOf(bytesOf(key, 'key'), revision === undefined ? {} : { revision });
@@ -145,16 +155,32 @@ export async function range<A extends ValueAs>(
   core: Core,
   span: Span,
   options: ReadOptions<A> & RangeOptions,
-): Promise<RangeOutcome<A>> {
-  warnUnknownOptions('range', options, { ...READ_NAMES, ...RANGE_NAMES }, RISKY.bound);
+): Promise<RangePage<A>> {
+  rejectUnknownOptions('range', options, PAGE_NAMES);
   const query = {
     serializable: flagOf(options.serializable, 'serializable'),
     query: rangeOf(span, options),
   };
   const answer = await core.ask('range', query, options);
   const result = expectType(answer, 'range', wanted('range', {}));
-  checkPageOrder(core, query.query, result);
   const outcome = rangeOutcomeOf(result, formatOf(core, options));
   for (const entry of outcome.entries) noteReader(entry, core);
-  return outcome;
+  if (!outcome.more) return Object.defineProperty(outcome, 'next', LAST_PAGE) as RangePage<A>;
+  const [whole, last] = [{ ...(span as Exclude<Span, Bytes>) }, outcome.entries.at(-1)?.key];
+  const get = (): Span => spanAfter(whole, last, query.query);
+  return Object.defineProperty(outcome, 'next', { get }) as RangePage<A>;
+}
+
+const LAST_PAGE = { value: null };
+
+/** It keeps the caller's form, so that a span of text can be sent to a browser as JSON. */
+function spanAfter(whole: Exclude<Span, Bytes>, last: Bytes | undefined, { order }: Range): Span {
+  if (last === undefined) return whole;
+  if (order !== undefined && order.target !== 'key') {
+    const said = `no span holds the rest of an order by ${order.target}`;
+    const advice = 'read all keys in one range, or use scan and sort them yourself';
+    throw new KvError('INVALID_ARGUMENT', `range: next: ${said}; ${advice}`);
+  }
+  if (order?.descending === true) return { ...whole, to: last };
+  return { ...whole, from: typeof last === 'string' ? `${last}\0` : keyAfter(last) };
 }

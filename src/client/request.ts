@@ -19,12 +19,12 @@ import {
   type Txn,
   type TxnOperation,
 } from '../api/index.ts';
-import { type OptionNames, warnOnce } from '../io/index.ts';
+import type { OptionNames } from '../io/index.ts';
 import { compareBytes, equalBytes, isBytes } from '../lib/index.ts';
 import { expected, expectObject, flagOf } from './arguments.ts';
 import { noteUse } from './condition-uses.ts';
-import { warnOfIgnoredInRange } from './ignored-options.ts';
-import { RISKY, refuseUnknown, warnUnknownOptions } from './option-names.ts';
+import { refuseIgnoredInRange } from './ignored-options.ts';
+import { refuseUnknown } from './option-names.ts';
 import { type Bytes, briefBytesOf, bytesOf, type ValueAs, valueBytes } from './text.ts';
 
 /**
@@ -48,11 +48,11 @@ export interface RangeOptions {
   readonly revision?: number;
   /** Leave the values out. */
   readonly keysOnly?: boolean;
-  /** Only count all keys of the span. Limit, order and filters then have no effect, and warn. */
+  /** Only count all keys of the span. It excludes a limit, an order and the filters. */
   readonly countOnly?: boolean;
   /** Sort field, applied before the limit. Ties are ordered by key bytes. Default: key. */
   readonly sortBy?: RangeOrder['target'];
-  /** Reverses the order. For the next page, give the last key as `to`. Default: false. */
+  /** Reverses the order. Default: false. */
   readonly descending?: boolean;
   /** Only keys last changed in this revision or later. All four filters apply before the limit. */
   readonly minModRevision?: number;
@@ -130,10 +130,7 @@ export const INCREMENT_NAMES: OptionNames<IncrementFields> = { by: true, ...EXPI
 
 /** The options of a move, as a call or as a step. */
 export interface MoveFields {
-  /**
-   * At most this many keys, 1 to 1,000; fewer once they hold 1 MiB. Default: 1, with a warning
-   * unless the span is a single key.
-   */
+  /** At most this many keys, 1 to 1,000; fewer once they hold 1 MiB. Only one key needs none. */
   readonly limit?: number;
   /** The prefix to replace. Default: the span's `prefix`, its `from`, or the single key. */
   readonly strip?: Bytes;
@@ -179,7 +176,7 @@ const CONDITION_NAMES = {
 export function keyRangeOf(span: Span): KeyRange {
   if (typeof span === 'string' || isBytes(span)) return singleKey(bytesOf(span, 'key'));
   if (typeof span === 'object' && span !== null) {
-    warnUnknownOptions('span', span, { prefix: true, from: true, to: true }, RISKY.span);
+    refuseUnknown('span: ', span, { prefix: true, from: true, to: true });
     const to = span.to === undefined ? null : bytesOf(span.to, 'to');
     if ('prefix' in span) {
       const all = prefixRange(bytesOf(span.prefix, 'prefix'));
@@ -219,7 +216,7 @@ export function rangeOf(span: Span, options: RangeOptions): Range {
     ...orderOf(options),
     ...boundsOf(options),
   };
-  warnOfIgnoredInRange(range);
+  refuseIgnoredInRange(range);
   return range;
 }
 
@@ -256,9 +253,9 @@ export function moveOf(span: Span, to: Bytes, { limit, strip, lease }: MoveField
     throw expected('strip', 'a prefix of all keys of the span', strip);
   }
   if (limit === undefined && !isSingleKey(range)) {
-    const said = 'without a limit, it moves only the first key of the span';
-    const advice = 'To move all, give a limit and repeat the call until it returns no entries';
-    warnOnce('QUORATE_MOVE_LIMIT', `move: ${said}. ${advice}. To take one key, give limit: 1`);
+    const all = 'to move all keys, give one and repeat the call until it returns no entries';
+    const said = `move: a span needs a limit: ${all}; to take the first key, give limit: 1`;
+    throw new KvError('INVALID_ARGUMENT', said);
   }
   return {
     type: 'move',
@@ -337,7 +334,7 @@ export function txnOf(request: TxnRequest<unknown>, as: ValueAs): Txn {
     const said = `txn: expected { compares, success, failure }, got ${request}`;
     throw new KvError('INVALID_ARGUMENT', said);
   }
-  warnUnknownOptions('txn, request', request, TXN_NAMES, RISKY.write);
+  refuseUnknown('txn, request: ', request, TXN_NAMES);
   return {
     type: 'txn',
     compares: listOf(request.compares, 'compares').flatMap((each) => comparesOf(each, as)),
@@ -374,11 +371,11 @@ const STEPS: {
   ) => Extract<TxnOperation, { type: Type }>;
 } = {
   put(step, as) {
-    warnUnknownOptions('txn, put', step, PUT_STEP_NAMES, RISKY.step);
+    refuseUnknown('txn, put: ', step, PUT_STEP_NAMES);
     return putOf(step.put, step.value, step, as);
   },
   append(step) {
-    warnUnknownOptions('txn, append', step, { append: true, value: true }, RISKY.step);
+    refuseUnknown('txn, append: ', step, { append: true, value: true });
     return {
       type: 'append',
       key: bytesOf(step.append, 'key'),
@@ -386,15 +383,15 @@ const STEPS: {
     };
   },
   delete(step) {
-    warnUnknownOptions('txn, delete', step, { delete: true, prevKv: true }, RISKY.step);
+    refuseUnknown('txn, delete: ', step, { delete: true, prevKv: true });
     return deleteOf(step.delete, flagOf(step.prevKv, 'prevKv'));
   },
   range(step) {
-    warnUnknownOptions('txn, range', step, RANGE_STEP_NAMES, RISKY.rangeStep);
+    refuseUnknown('txn, range: ', step, RANGE_STEP_NAMES);
     return rangeOf(step.range, step);
   },
   txn(step, as) {
-    warnUnknownOptions('txn, txn', step, { txn: true }, RISKY.step);
+    refuseUnknown('txn, txn: ', step, { txn: true });
     return txnOf(step.txn, as);
   },
   increment(step) {
@@ -417,7 +414,7 @@ export function stepOf(step: Step<unknown>, as: ValueAs): TxnOperation {
 
 /** One compare for each operand, so that none is dropped. */
 export function comparesOf(condition: Condition<unknown>, as: ValueAs): Compare[] {
-  warnUnknownOptions('txn, condition', condition, CONDITION_NAMES, RISKY.condition);
+  refuseUnknown('txn, condition: ', condition, CONDITION_NAMES);
   noteUse(condition);
   const range = briefRangeOf(condition.key);
   const relation = condition.is ?? 'equal';

@@ -1,8 +1,8 @@
 import { type KeyValue, KvError } from '../api/index.ts';
-import { warnOnce } from '../io/index.ts';
-import { briefBytes, briefCopy, contentLossOf, HEAP_BYTES_MAX, isBytes } from '../lib/index.ts';
+import { briefBytes, briefCopy, HEAP_BYTES_MAX, isBytes } from '../lib/index.ts';
 import { expected } from './arguments.ts';
 import { keyText } from './clarify.ts';
+import { jsonOf } from './json.ts';
 
 /** A key or a value: bytes, or text that stands for its UTF-8 encoding. */
 export type Bytes = Uint8Array | string;
@@ -110,33 +110,16 @@ export function expectFormat(as: unknown): void {
   throw expected('as', "'text', 'bytes' or 'json'", as);
 }
 
-/** @throws KvError INVALID_ARGUMENT for a value that the format cannot hold. */
+/** @throws KvError INVALID_ARGUMENT for a value that the format cannot hold; TOO_LARGE. */
 export function valueBytes(value: unknown, as: ValueAs, what = 'value'): Uint8Array {
   if (as !== 'json') {
     if (typeof value === 'string') return briefBytesOf(value, what);
     if (isBytes(value)) return briefCopy(value);
     throw expected(what, "a string or a Uint8Array (or pass { as: 'json' })", value);
   }
-  let json: string | undefined;
-  try {
-    // A forgotten await would store "{}".
-    json = value instanceof Promise ? undefined : JSON.stringify(value, warnOfLoss);
-  } catch (cause) {
-    const said = `${what}: JSON cannot hold it: look for a bigint or a cycle`;
-    throw new KvError('INVALID_ARGUMENT', said, { cause });
-  }
+  const json = jsonOf(what, value);
   if (json === undefined) throw expected(what, 'a value that JSON can hold', value);
   return briefBytesOf(json, what);
-}
-
-/** The warning names no field, because names may be data. */
-function warnOfLoss(_name: string, value: unknown): unknown {
-  const lost = contentLossOf(value);
-  if (lost !== null) {
-    const advice = 'convert it to plain objects, arrays, strings or finite numbers';
-    warnOnce('QUORATE_LOSSY_JSON', `as: 'json' does not bring back ${lost}: ${advice}`);
-  }
-  return value;
 }
 
 /**

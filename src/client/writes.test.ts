@@ -107,7 +107,7 @@ slow('fifty workers take fifty different jobs with fifty commands', async () => 
   for (let n = 0; n < 60; n++) world.put(`todo/${n}`);
   const workers = await Promise.all(Array.from({ length: 50 }, () => world.connect()));
   const taken = await world.run(
-    Promise.all(workers.map((w) => w.move({ prefix: 'todo/' }, 'run/'))),
+    Promise.all(workers.map((w) => w.move({ prefix: 'todo/' }, 'run/', { limit: 1 }))),
   );
   expect(new Set(taken.flatMap(({ entries }) => entries.map(({ key }) => key))).size).toBe(50);
   expect(new Set(taken.map(({ seq }) => seq))).toEqual(new Set([1]));

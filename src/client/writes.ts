@@ -11,7 +11,7 @@ import type { OptionNames } from '../io/index.ts';
 import { expected, flagOf } from './arguments.ts';
 import type { Core } from './core.ts';
 import { forCaller } from './for-caller.ts';
-import { RISKY, rejectUnknownOptions, warnUnknownOptions } from './option-names.ts';
+import { rejectUnknownOptions } from './option-names.ts';
 import { CALL_NAMES, type CallOptions } from './options.ts';
 import {
   deleteOf,
@@ -77,6 +77,7 @@ export interface PrevOptions<A extends ValueAs> extends WriteOptions, Format<A> 
 
 const PREV_NAMES: OptionNames<PrevOptions<As>> = { ...WRITE_NAMES, as: true, prevKv: true };
 const PUT_NAMES = { ...PREV_NAMES, ...EXPIRING_NAMES };
+const TXN_NAMES = { ...WRITE_NAMES, as: true } as const;
 
 /** The result of `touch`. */
 export interface TouchOutcome {
@@ -141,7 +142,7 @@ export async function put<A extends ValueAs>(
   if (typeof options === 'number' || typeof options === 'string') {
     throw expected('put, options', 'an object such as { ttlMs: 5000 }', options);
   }
-  warnUnknownOptions('put', options, PUT_NAMES, RISKY.write);
+  rejectUnknownOptions('put', options, PUT_NAMES);
   const put = putOf(key, value, options, formatOf(core, options));
   const written = await core.write('put', put, options);
   const { revision, prevKv } = expectType(written.answer, 'put', wanted('put', options));
@@ -155,7 +156,7 @@ export async function append(
   { key, value }: { readonly key: Bytes; readonly value: Bytes },
   options: WriteOptions,
 ): Promise<AppendOutcome> {
-  warnUnknownOptions('append', options, WRITE_NAMES, RISKY.write);
+  rejectUnknownOptions('append', options, WRITE_NAMES);
   const operation = { key: bytesOf(key, 'key'), value: bytesOf(value, 'value') };
   const written = await core.write('append', { type: 'append', ...operation }, options);
   const result = expectType(written.answer, 'append', wanted('append', options));
@@ -172,7 +173,7 @@ export async function deleteSpan<A extends ValueAs>(
   span: Span,
   options: PrevOptions<A>,
 ): Promise<DeleteOutcome<A>> {
-  warnUnknownOptions('delete', options, PREV_NAMES, RISKY.write);
+  rejectUnknownOptions('delete', options, PREV_NAMES);
   const operation = deleteOf(span, flagOf(options.prevKv, 'prevKv'));
   let written: Written;
   try {
@@ -199,7 +200,7 @@ export async function txn<A extends ValueAs>(
   request: TxnRequest<unknown>,
   options: WriteOptions & Format<A>,
 ): Promise<TxnOutcome<A>> {
-  warnUnknownOptions('txn', options, { ...WRITE_NAMES, as: true }, RISKY.write);
+  rejectUnknownOptions('txn', options, TXN_NAMES);
   const txn = txnOf(request, formatOf(core, options));
   const written = await core.write('txn', txn, options);
   const result = expectType(written.answer, 'txn', wanted('txn', options));
@@ -217,7 +218,7 @@ export async function compact(
   revision: number,
   options: WriteOptions,
 ): Promise<CompactOutcome> {
-  warnUnknownOptions('compact', options, WRITE_NAMES, RISKY.compact);
+  rejectUnknownOptions('compact', options, WRITE_NAMES);
   integer(revision, 'revision', 1);
   const written = await core.write('compact', { type: 'compact', revision }, options);
   const result = expectType(written.answer, 'compact', wanted('compact', options));

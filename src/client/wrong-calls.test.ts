@@ -78,7 +78,7 @@ const FUNCTIONS: Readonly<Record<string, readonly (readonly string[])[]>> = {
   'clerk.move': [
     ["{ prefix: 'a/' }", ...SPAN, "{ from: 'a', to: 'c' }"],
     ["'x/'", 'undefined', "'a/b/'"],
-    ['{}', '{ limit: 0 }', '{ limit: 5000 }', "{ strip: 'b' }"],
+    ['{ limit: 1 }', '{}', '{ limit: 0 }', '{ limit: 5000 }', "{ strip: 'b' }"],
   ],
   'clerk.deleteInParts': [
     ["'k'", ...SPAN],

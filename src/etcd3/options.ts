@@ -1,8 +1,8 @@
-import { problemOf, type Rule, type Rules, STRING, screenOptions } from '../io/index.ts';
+import { problemOf, type Rule, type Rules, STRING, unknownOptions } from '../io/index.ts';
 
 /**
- * Options of `withExactlyOnce`. Numbers may be text. A wrong value is a `TypeError`, and an unknown
- * option causes a warning.
+ * Options of `withExactlyOnce`. Numbers may be text. An unknown option or a wrong value is a
+ * `TypeError`.
  */
 export interface ExactlyOnceOptions {
   /** Name of the session. The last client to open it fences all earlier ones. */
@@ -29,11 +29,12 @@ const RULES: Rules<ExactlyOnceOptions> = {
 };
 
 /**
- * The options as they were meant. An unknown one only warns.
- * @throws TypeError for a wrong value.
+ * The options as they were meant.
+ * @throws TypeError for an unknown option or a wrong value.
  */
 export function checkedOptions(given: ExactlyOnceOptions): ExactlyOnceOptions {
-  screenOptions('withExactlyOnce', given, RULES, {});
+  const [unknown] = unknownOptions(given, RULES);
+  if (unknown !== undefined) throw new TypeError(`withExactlyOnce: ${unknown}`);
   for (const [name, rule] of Object.entries(RULES)) {
     const problem = problemOf(`withExactlyOnce: ${name}`, Object(given)[name], rule);
     if (problem !== null) throw new TypeError(problem);

@@ -39,6 +39,7 @@ export {
   missingSecretFileProblemOf,
   numberIn,
   OBJECT,
+  type OptionNames,
   oneOf,
   optionsProblemOf,
   pathProblemOf,
@@ -48,6 +49,7 @@ export {
   SIGNAL,
   STRING,
   shown,
+  unknownOptions,
   warnOfIgnored,
   withMethod,
 } from './rules.ts';
@@ -81,7 +83,6 @@ export { ALL_NAMES, type AllowedNames } from './tls/rules.ts';
 export { keepSelfSigned } from './tls/self-signed.ts';
 export { createTlsServer } from './tls/server.ts';
 export { lacksAnchor } from './tls/trust.ts';
-export { type OptionNames, screenOptions, unknownOptions, warnOnce } from './unknown-options.ts';
 export {
   abortable,
   backoffMs,
@@ -91,6 +92,7 @@ export {
   sleepOrThrow,
   sleepUntil,
 } from './wait.ts';
+export { warnOnce } from './warn-once.ts';
 export { readWholeFile, replaceFile, writeMarker } from './whole-file.ts';
 
 /** The outside world, as one value. */

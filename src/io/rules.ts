@@ -1,5 +1,5 @@
-import { codeOf, withoutLogin } from '../lib/index.ts';
-import { unknownOptions, warnOnce } from './unknown-options.ts';
+import { codeOf, suggest, withoutLogin } from '../lib/index.ts';
+import { warnOnce } from './warn-once.ts';
 
 /*
  * The checker of arguments and options. A function lists a rule for each option, and throws its own
@@ -16,6 +16,9 @@ export interface Rule {
 
 /** A rule for every option of `T`. */
 export type Rules<T> = Readonly<Record<keyof T, Rule>>;
+
+/** All options of a function, by name: the compiler refuses a list that lacks one. */
+export type OptionNames<T> = Readonly<Record<keyof T, true>>;
 
 const SHOWN_BYTES_MAX = 60;
 
@@ -70,20 +73,49 @@ export function mismatchOf(expected: string, value: unknown): string {
   return `expected ${expected}, got ${got}`;
 }
 
-/** The first unknown option or wrong value; null if there is none. Each option may be absent. */
+/**
+ * The first unknown option or wrong value; null if there is none. Each option may be absent or
+ * undefined. `true` in place of a rule leaves the value to the caller.
+ */
 export function optionsProblemOf(
   options: unknown,
-  rules: Readonly<Record<string, Rule>>,
+  rules: Readonly<Record<string, Rule | true>>,
+  meanings?: ReadonlyMap<string, string>,
 ): string | null {
   if (!OBJECT.accepts(options)) return problemOf('options', options, OBJECT);
-  const [unknown] = unknownOptions(options, rules);
+  const given = options as Readonly<Record<string, unknown>>;
+  if ('throwIfAborted' in given) return 'options: expected { signal }, got a signal';
+  const [unknown] = unknownOptions(given, rules, meanings);
   if (unknown !== undefined) return unknown;
-  for (const [name, rule] of Object.entries(rules)) {
-    const value: unknown = Object(options)[name];
-    const problem = value === undefined ? null : problemOf(name, value, rule);
+  for (const name in rules) {
+    const rule = rules[name];
+    if (typeof rule !== 'object' || given[name] === undefined) continue;
+    const problem = problemOf(name, given[name], rule);
     if (problem !== null) return problem;
   }
   return null;
+}
+
+/**
+ * A message for each unknown option, with the closest known one. `meanings` maps words that
+ * resemble no option to the intended one.
+ */
+export function unknownOptions(
+  given: unknown,
+  known: object,
+  meanings?: ReadonlyMap<string, string>,
+): readonly string[] {
+  const found: string[] = [];
+  if (typeof given !== 'object' || given === null) return found;
+  for (const name of Object.keys(given)) {
+    if (Object.hasOwn(known, name) || Reflect.get(given, name) === undefined) continue;
+    const names = Object.keys(known);
+    const meant = suggest(name, names, meanings);
+    const others = names.length === 0 ? 'it takes none' : `known are ${names.join(', ')}`;
+    const hint = meant === null ? others : `did you mean "${meant}"?`;
+    found.push(`unknown option ${JSON.stringify(name)} (${hint})`);
+  }
+  return found;
 }
 
 /** A setting of a member may come from a variable, so its number may be text. */

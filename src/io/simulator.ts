@@ -2,7 +2,7 @@ import type { Clock } from './clock.ts';
 import type { Disk } from './disk.ts';
 import type { Address, Network } from './network.ts';
 import type { Random } from './random.ts';
-import { warnOnce } from './unknown-options.ts';
+import { warnOnce } from './warn-once.ts';
 
 /** A call that a simulator tells in its story, and at which it aims faults. */
 export interface WatchedCall {

@@ -1,7 +1,7 @@
 import { KvError } from '../api/index.ts';
 import type { CallOptions, Entry, Transaction } from '../client/index.ts';
 import { LeasedKey, mayEnterAgain } from '../client/internal.ts';
-import { hasCode, messageOf, type RecipeContext, warnOfLoss } from '../work/index.ts';
+import { hasCode, jsonOf, messageOf, type RecipeContext } from '../work/index.ts';
 import { ClaimLease } from './claim-lease.ts';
 
 /*
@@ -24,16 +24,20 @@ export interface Task {
 
 /** The key's value, as JSON. `owner` makes the value of each claim unique. */
 type Stored = Pick<Task, 'fingerprint'> &
-  (
-    | { readonly state: 'running'; readonly owner: string }
-    | { readonly state: 'done'; readonly answer: unknown }
-  );
+  ({ readonly state: 'running'; readonly owner: string } | Done);
+
+/** `unusable` says why the answer of the finished work could not be stored. */
+export interface Done {
+  readonly state: 'done';
+  readonly answer?: unknown;
+  readonly unusable?: string;
+}
 
 /** `running`: another caller held the claim at that revision. `mismatch`: the inputs differ. */
 export type Claim =
   | { readonly state: 'claimed'; readonly key: LeasedKey }
   | { readonly state: 'running'; readonly revision: number }
-  | { readonly state: 'done'; readonly answer: unknown }
+  | Done
   | { readonly state: 'mismatch' };
 
 /** Claims a task unless its key exists. The caller must pass the key to `holding`. */
@@ -81,20 +85,19 @@ async function putClaim(context: RecipeContext, task: Task, calls: CallOptions):
 }
 
 /**
- * Replaces the claim with the answer. Returns the answer as later callers will read it.
- * @throws KvError INVALID_ARGUMENT if JSON cannot express the answer.
+ * Replaces the claim with the answer, and returns it as later callers will read it. If the answer
+ * cannot be stored, the task is still done, because another run would repeat the work's effects.
  */
-export function putAnswer(tx: Transaction, task: Task, answer: unknown): unknown {
-  const done: Stored = { state: 'done', answer, fingerprint: task.fingerprint };
+export function putAnswer(tx: Transaction, task: Task, answer: unknown, bytesMax?: number): Done {
+  const { fingerprint } = task;
   let text: string;
   try {
-    text = JSON.stringify(done, warnOfLoss('once: an answer'));
-  } catch (cause) {
-    const said = `${task.what}: the answer is not JSON, so nothing was stored`;
-    throw new KvError('INVALID_ARGUMENT', `${said}: ${messageOf(cause)}`, { cause });
+    text = jsonOf('its answer', { state: 'done', answer, fingerprint }, bytesMax) ?? '';
+  } catch (error) {
+    text = JSON.stringify({ state: 'done', fingerprint, unusable: messageOf(error) });
   }
   tx.put(task.key, text, { ttlMs: task.keepMs });
-  return JSON.parse(text).answer;
+  return JSON.parse(text);
 }
 
 function claimOf(task: Task, entry: Entry, revision: number): Claim {

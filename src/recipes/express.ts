@@ -39,7 +39,8 @@ const what = 'expressOnce';
  * });
  */
 export function expressOnce<
-  R extends HttpRequest = HttpRequest & Express.Request,
+  // biome-ignore lint/suspicious/noExplicitAny: Express gives a body this type
+  R extends HttpRequest = HttpRequest & Express.Request & { readonly body: any },
   D extends AnyFormat = 'text',
 >(
   clerk: Clerk<D>,

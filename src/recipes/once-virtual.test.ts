@@ -45,3 +45,25 @@ test.each([0, 1, 2])(
       expect([await clerk.get('once/k'), await neighbour]).toEqual([null, 1]);
     }),
 );
+
+test.each<[string, unknown]>([
+  ['holds an instance of Map', new Map([['tea', 2]])],
+  ['bytes as JSON; at most', 'x'.repeat(2_000_000)],
+])('work whose answer %s commits, and never runs again', (said, answer) =>
+  withVirtualCluster(async ({ clerk }) => {
+    let runs = 0;
+    const pay = () =>
+      once(clerk, 'order/1', ({ tx }) => {
+        tx.put('payments', String(++runs));
+        return answer;
+      });
+    const error = {
+      code: 'WRONG_FORMAT',
+      outcome: 'applied',
+      message: expect.stringContaining(said),
+    };
+    await expect(pay()).rejects.toMatchObject(error);
+    await expect(pay()).rejects.toMatchObject(error);
+    expect([runs, await clerk.get('payments')]).toEqual([1, '1']);
+  }),
+);

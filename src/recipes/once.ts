@@ -35,8 +35,11 @@ import {
   withoutTimeout,
 } from '../work/index.ts';
 import type { AnyFormat } from './any-format.ts';
-import { type Claim, claim, putAnswer, type Task } from './claim.ts';
+import { type Claim, claim, type Done, putAnswer, type Task } from './claim.ts';
 import { runKeyOf } from './run-key.ts';
+
+/** The part of a request that an answer leaves to its key and to the commit's conditions. */
+const FRAME_BYTES = 4_096;
 
 /** Options of `once`. */
 export interface OnceOptions extends HoldOptions {
@@ -63,8 +66,9 @@ export interface OnceOptions extends HoldOptions {
  * If the work throws, nothing is stored, and the next caller runs it. To store a refusal, return
  * it.
  * @throws The work's error; KvError INVALID_ARGUMENT for another fingerprint; KvError LEASE_LOST
- *   after five interrupted attempts. After an abort: the signal's reason, unless the work commits,
- *   or CANCELLED_UNKNOWN if the commit is in doubt.
+ *   after five interrupted attempts; KvError WRONG_FORMAT for every caller if JSON cannot hold the
+ *   answer, although the work has committed. After an abort: the signal's reason, unless the work
+ *   commits, or CANCELLED_UNKNOWN if the commit is in doubt.
  * @example
  * const answer = await once(clerk, 'signup/ann', ({ tx }) => {
  *   tx.increment('users');
@@ -95,9 +99,15 @@ export async function once<T, D extends AnyFormat = 'text'>(
     leaseTtlMs: options.leaseTtlMs ?? RECIPE_LIMITS.leaseTtlMs,
     keepMs: options.keepMs ?? RECIPE_LIMITS.keepMs,
   };
-  return (await stoppable(context, options.signal, simulator().watched('once', work), (own) =>
-    runUntilDone(context, task, own, options),
-  )) as T;
+  const { answer, unusable } = await stoppable(
+    context,
+    options.signal,
+    simulator().watched('once', work),
+    (own) => runUntilDone(context, task, own, options),
+  );
+  if (unusable === undefined) return answer as T;
+  const said = 'the work is done and its writes are committed, so it does not run again';
+  throw new KvError('WRONG_FORMAT', `${task.what}: ${said}, but ${unusable}`);
 }
 
 async function runUntilDone<D extends ValueAs>(
@@ -105,12 +115,12 @@ async function runUntilDone<D extends ValueAs>(
   task: Task,
   work: (run: Run<D>) => unknown,
   { signal, graceMs, timeoutMs }: OnceOptions,
-): Promise<unknown> {
+): Promise<Done> {
   const [{ clock }, { what }, attempts] = [context, task, new FaultCounter()];
   /** The error of a commit that may have run. The next look at the key settles it. */
   let doubt: KvError | null = null;
   let isCommitting = false;
-  const commit = async (hold: Hold, key: LeasedKey): Promise<unknown> => {
+  const commit = async (hold: Hold, key: LeasedKey): Promise<Done> => {
     const answer = await hold
       .atomically(
         async (tx) => {
@@ -123,7 +133,7 @@ async function runUntilDone<D extends ValueAs>(
           };
           const returned = await runInTime({ clock, what, timeoutMs }, hold.runSignal, run, work);
           isCommitting = true;
-          return putAnswer(tx, task, returned);
+          return putAnswer(tx, task, returned, context.core.limits.requestBytesMax - FRAME_BYTES);
         },
         { until: hold.runSignal },
       )
@@ -137,7 +147,7 @@ async function runUntilDone<D extends ValueAs>(
   try {
     for (;;) {
       const found = await claimOrAnswer(context, task, signal).catch(failPreparation);
-      if (found.state === 'done') return found.answer;
+      if (found.state === 'done') return found;
       const { key } = found;
       [doubt, isCommitting] = [null, false];
       try {

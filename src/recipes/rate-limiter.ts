@@ -1,12 +1,14 @@
-import { KvError } from '../api/index.ts';
+import { API_LIMITS, KvError } from '../api/index.ts';
 import type { Clerk } from '../client/index.ts';
-import { warnOfIgnored } from '../io/index.ts';
+import { noEffect } from '../client/internal.ts';
 import {
   BOOLEAN,
   check,
   checkOptions,
   contextOf,
   integer,
+  perClerk,
+  type RecipeContext,
   type Rule,
   type Rules,
   STRING,
@@ -33,7 +35,7 @@ export interface RateLimiterOptions {
   readonly points: number;
   /** Length of a window in seconds; 0 means that it never ends. */
   readonly duration: number;
-  /** Limiters with the same prefix share their counts. Default: `rlflx`. */
+  /** Limiters with one prefix share their counts, and need one `duration`. Default: `rlflx`. */
   readonly keyPrefix?: string;
   readonly blockDuration?: number;
   readonly blockOnConsumed?: number;
@@ -105,6 +107,10 @@ interface Library {
   ) => RateLimiterResult;
 }
 
+/** A longer window or block never ends. Half of the longest time to live is over a century. */
+const WINDOW_MS_MAX = API_LIMITS.leaseTtlMsMax / 2;
+const KNOWN_PREFIXES_MAX = 10_000;
+
 const SECONDS: Rule = {
   expected: 'a number of seconds from 0',
   accepts: (value) => Number.isFinite(value) && Number(value) >= 0,
@@ -134,17 +140,19 @@ export function rateLimiter<D extends AnyFormat = 'text'>(
   given: Clerk<D>,
   options: RateLimiterOptions,
 ): RateLimiter {
-  const { clerk } = contextOf('rateLimiter', given);
+  const context = contextOf('rateLimiter', given);
+  const { clerk } = context;
   checkOptions('rateLimiter', options, RULES);
   check('rateLimiter: points', options.points, RULES.points);
   check('rateLimiter: duration', options.duration, RULES.duration);
-  warnOfIgnoredOptions(options);
+  refuseIgnoredOptions(options);
   const { Store, Result } = loadLibrary();
 
   class RateLimiterQuorate extends Store {
     async _upsert(key: Key, points: number, ms: number, replaces = false): Promise<RateWindow> {
       check('rateLimiter: points', points, POINTS);
-      const usage = { points, durationMs: ms > 0 ? Math.ceil(ms) : null };
+      // The library would answer a refused time to live with its insurance, which blocks nobody.
+      const usage = { points, durationMs: ms > 0 && ms <= WINDOW_MS_MAX ? Math.ceil(ms) : null };
       return await (replaces ? startWindow : addToWindow)(clerk, String(key), usage);
     }
 
@@ -162,24 +170,50 @@ export function rateLimiter<D extends AnyFormat = 'text'>(
       return new Result(Math.max(this.points - points, 0), restMs, points, isNew);
     }
   }
-  return new RateLimiterQuorate(options);
+  const limiter = new RateLimiterQuorate(options);
+  claimPrefix(context, limiter.keyPrefix, options);
+  return limiter;
+}
+
+/** The first limiter of each prefix. Prefixes may be data, so their number is bounded. */
+const firstLimiters = perClerk(() => new Map<string, RateLimiterOptions>());
+
+/**
+ * Limiters with one prefix count in one window. Other `points` on the same counts can be meant, as
+ * for a paying user, but only with a prefix that the caller has chosen.
+ */
+function claimPrefix(context: RecipeContext, prefix: string, options: RateLimiterOptions): void {
+  const { points, duration, keyPrefix } = options;
+  const [known, name] = [
+    firstLimiters(context),
+    JSON.stringify([context.core.waiters.scope, prefix]),
+  ];
+  const first = known.get(name) ?? { points, duration };
+  if (known.size < KNOWN_PREFIXES_MAX) known.set(name, first);
+  if (first.duration === duration && (first.points === points || keyPrefix !== undefined)) return;
+  const other = `a limiter of ${first.points} points in ${first.duration} s`;
+  const said = `${other} has the keyPrefix ${JSON.stringify(prefix)}, so both would share one count`;
+  const advice = 'give each its own keyPrefix, or set points and duration on the first one';
+  throw new KvError('INVALID_ARGUMENT', `rateLimiter: ${said}; ${advice}`);
 }
 
 /** The library accepts these combinations in silence. */
-function warnOfIgnoredOptions(options: RateLimiterOptions): void {
+function refuseIgnoredOptions(options: RateLimiterOptions): void {
   const { points, duration, blockDuration, blockOnConsumed = 0, execEvenly } = options;
   const { inMemoryBlockOnConsumed: inMemoryAt, inMemoryBlockDuration } = options;
-  const warn = (said: string, advice: string): void => warnOfIgnored('rateLimiter', said, advice);
+  const refuse = (said: string, advice: string): never => {
+    throw noEffect('rateLimiter', said, advice);
+  };
   if (blockOnConsumed > 0 && !blockDuration)
-    warn('blockOnConsumed has no effect without blockDuration', 'Give the seconds of the block');
+    refuse('blockOnConsumed has no effect without blockDuration', 'give the seconds of the block');
   if (options.execEvenlyMinDelayMs && execEvenly !== true)
-    warn('execEvenlyMinDelayMs has no effect without execEvenly', 'Give execEvenly: true');
+    refuse('execEvenlyMinDelayMs has no effect without execEvenly', 'give execEvenly: true');
   if (execEvenly === true && duration === 0)
-    warn('execEvenly has no effect in a window that never ends', 'Give a duration above 0');
+    refuse('execEvenly has no effect in a window that never ends', 'give a duration above 0');
   const blocksAt = Math.max(blockOnConsumed, points + 1);
   if (blockDuration && inMemoryAt && inMemoryAt <= blocksAt && !inMemoryBlockDuration) {
     const said = 'blockDuration has no effect, because inMemoryBlockOnConsumed is reached first';
-    warn(said, 'Give inMemoryBlockDuration too');
+    refuse(said, 'give inMemoryBlockDuration too');
   }
 }
 

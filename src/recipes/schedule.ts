@@ -68,7 +68,7 @@ interface Job extends RecipeContext {
   /** Holds the pattern in force, as JSON. Release 0.1.0 did not store it. */
   readonly patternKey: string;
   readonly pattern: string;
-  readonly work: (run: ScheduledRun) => unknown;
+  readonly work: (run: Omit<ScheduledRun, 'key'>) => unknown;
   readonly onError: ScheduleOptions['onError'];
   readonly onRepeat: ScheduleOptions['onRepeat'];
   readonly catchUp: NonNullable<ScheduleOptions['catchUp']>;

@@ -1,7 +1,7 @@
 import { KvError } from '../api/index.ts';
 import type { Clerk } from '../client/index.ts';
 import { failCommit } from '../client/internal.ts';
-import { RECIPE_LIMITS, warnOfLoss } from '../work/index.ts';
+import { jsonOf, RECIPE_LIMITS } from '../work/index.ts';
 import { type Edit, merged, type Session, type Stored } from './session-merge.ts';
 
 export const PREFIX = 'session/';
@@ -134,7 +134,7 @@ function inTurn(origin: Origin, save: () => Promise<void>): Promise<void> {
 }
 
 function snapshotOf(copy: Copy): Session {
-  return JSON.parse(JSON.stringify(copy, warnOfLoss('sessionStore: a session')));
+  return JSON.parse(jsonOf('sessionStore: the session', copy) ?? 'null');
 }
 
 function encode(stored: Stored): { value: string; ttlMs: number } {

@@ -124,10 +124,9 @@ export interface Run<D extends ValueAs = 'text'> extends Fenced {
   readonly tx: Transaction<D>;
   /**
    * An idempotency key for external services. It is the same if this work runs again, also in
-   * another process, and differs for all other work of the cluster. It is always present, and
-   * optional only so that a fake run fits this type.
+   * another process, and differs for all other work of the cluster.
    */
-  readonly key?: string;
+  readonly key: string;
   /** Counts this caller's runs of the work from 1. A conflict or a lost lease causes another. */
   readonly run: number;
 }

@@ -11,6 +11,7 @@
  *   due-times.ts   the due times of a cron pattern
  */
 
+export { jsonOf } from '../client/internal.ts';
 export {
   BOOLEAN,
   check,
@@ -46,7 +47,7 @@ export {
   type Run,
   withoutTimeout,
 } from './holding.ts';
-export { type Jsonified, jsonOf, refuseLoss, warnOfLoss } from './json.ts';
+export type { Jsonified } from './json.ts';
 export { RECIPE_LIMITS } from './limits.ts';
 export { FaultCounter, isOfStore, isStoreSilent, runInTime, startRunTimer } from './runner.ts';
 export { isCausedByStop, stoppable, watchForOutage } from './stops.ts';

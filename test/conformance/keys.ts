@@ -72,7 +72,7 @@ export function keyCases(store: () => Store): void {
       expect(await keysOf(none)).toBe('');
     expect((await clerk.delete({ prefix: '', to: '' })).deleted).toBe(0);
     await clerk.delete({ prefix: 'l/', to: 'l/2' });
-    await clerk.move({ prefix: 'l/', from: 'l/3' }, 'm/');
+    await clerk.move({ prefix: 'l/', from: 'l/3' }, 'm/', { limit: 1 });
     expect(Object.keys(await contentOf(clerk))).toEqual(['a', 'l/2', 'm/3', 'z']);
   });
 
@@ -223,7 +223,7 @@ export function keyCases(store: () => Store): void {
     const work = async (worker: number): Promise<void> => {
       const clerk = await connect(store());
       for (;;) {
-        const [job] = (await clerk.move({ prefix: 'q/' }, `w${worker}/`)).entries;
+        const [job] = (await clerk.move({ prefix: 'q/' }, `w${worker}/`, { limit: 1 })).entries;
         if (job === undefined) return;
         taken.push(Number(job.value));
       }

@@ -37,7 +37,7 @@ export function leaseCases(store: () => Store): void {
     await clerk.put('q/n', '1', { lease: lease.id });
     await clerk.append('q/n', '0');
     await clerk.increment('q/n', LONG_TTL);
-    const { entries } = await clerk.move({ prefix: 'q/' }, 'w/');
+    const { entries } = await clerk.move({ prefix: 'q/' }, 'w/', { limit: 1 });
     expect(entries).toMatchObject([{ value: '11', lease: lease.id }]);
     await lease.revoke();
     expect(await contentOf(clerk)).toEqual({});

@@ -33,7 +33,7 @@ export function sessionCases(store: () => Store): void {
         { range: { from: 'a', to: 'c' } },
         { delete: 'b' },
         { increment: 'n' },
-        { move: { prefix: 'q/' }, to: 'w/' },
+        { move: { prefix: 'q/' }, to: 'w/', limit: 1 },
       ],
     });
     await lost;

@@ -51,7 +51,6 @@ describe('once', () => {
       throw new Error('declined');
     });
     await expect(failing).rejects.toThrow('declined');
-    await expect(once(clerk, 'k', () => 1n)).rejects.toThrow('the answer is not JSON');
     expect((await clerk.range({ prefix: '' })).count).toBe(0);
   });
 

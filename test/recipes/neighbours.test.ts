@@ -196,17 +196,16 @@ test('a backup with a null signal gets as far as its bucket', async () => {
 });
 
 test('each checker shows a wrong value, and suggests a name, in the same words', async () => {
-  using warned = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
   const [clerk, wrong] = [await newClerk(), '5s' as never];
   const replica = { dataDir: 'unused', members: { a: '127.0.0.1:0' }, machine: MACHINE };
   const calls = [
     () => once(clerk, 'k', () => {}, { timeoutMs: wrong }),
     () => startReplica({ ...replica, electionTimeoutMs: wrong }),
     () => startServer({ electionTimeoutMs: wrong }),
-    () => withExactlyOnce(null as never, { session: 's', timeoutMs: wrong, timeout: 5 } as never),
+    () => withExactlyOnce(null as never, { session: 's', timeoutMs: wrong }),
   ];
   for (const call of calls) await expect(call()).rejects.toThrow(/Ms: expected .*, got "5s"$/);
-  expect(warned.mock.calls.join()).toContain(
-    '"timeout" (did you mean "timeoutMs"?); it is ignored',
-  );
+  await expect(
+    withExactlyOnce(null as never, { session: 's', timeout: 5 } as never),
+  ).rejects.toThrow('"timeout" (did you mean "timeoutMs"?)');
 });

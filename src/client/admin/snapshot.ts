@@ -8,7 +8,7 @@ import { reachOf, UNARY_NAMES, type UnaryOptions } from '../connection/unary.ts'
 import { eitherOf } from '../either-signal.ts';
 import { InterruptibleGenerator } from '../interruptible-generator.ts';
 import { CLERK_LIMITS } from '../limits.ts';
-import { warnUnknownOptions } from '../option-names.ts';
+import { rejectUnknownOptions } from '../option-names.ts';
 import { SnapshotLength } from './snapshot-length.ts';
 
 export type { SnapshotChunk };
@@ -40,7 +40,7 @@ const SNAPSHOT_NAMES: OptionNames<FetchSnapshotOptions> = {
 export function fetchSnapshot(
   options: FetchSnapshotOptions,
 ): AsyncGenerator<SnapshotChunk, void, undefined> {
-  warnUnknownOptions('fetchSnapshot', options, SNAPSHOT_NAMES);
+  rejectUnknownOptions('fetchSnapshot', options, SNAPSHOT_NAMES);
   return new InterruptibleGenerator(async function* (leaving) {
     expectObject(options, 'options');
     expectSignal(options.signal);

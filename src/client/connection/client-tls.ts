@@ -3,8 +3,15 @@ import { readFileSync, statSync } from 'node:fs';
 import { createSecureContext, type SecureContext, type SecureContextOptions } from 'node:tls';
 import { isDeepStrictEqual } from 'node:util';
 import { KvError } from '../../api/index.ts';
-import { lacksAnchor, type OptionNames, pemText, TLS_PROTOCOL } from '../../io/index.ts';
+import {
+  lacksAnchor,
+  type OptionNames,
+  pathProblemOf,
+  pemText,
+  TLS_PROTOCOL,
+} from '../../io/index.ts';
 import { asError } from '../../lib/index.ts';
+import { refuseUnknown } from '../option-names.ts';
 
 /** Trust and client identity for `https` endpoints. All contents are PEM. */
 export interface ClerkTls {
@@ -27,7 +34,7 @@ export interface ClerkTls {
   readonly insecureSkipVerify?: boolean;
 }
 
-export const TLS_NAMES: OptionNames<ClerkTls> = {
+const TLS_NAMES: OptionNames<ClerkTls> = {
   ca: true,
   cert: true,
   key: true,
@@ -63,6 +70,15 @@ export function allowPlain(tls: ClerkTls): void {
 
 export function allowsPlain(tls: ClerkTls): boolean {
   return optional.has(tls);
+}
+
+/** @throws KvError INVALID_ARGUMENT for an unknown option, or a path that needs a shell. */
+export function checkTls(tls: ClerkTls): void {
+  refuseUnknown('tls: ', tls, TLS_NAMES);
+  for (const part of PARTS) {
+    const problem = pathProblemOf(`tls.${part}File`, tls[`${part}File`]);
+    if (problem !== null) throw new KvError('INVALID_ARGUMENT', problem);
+  }
 }
 
 /** True if the options name a file, so `loadTls` may give other certificates later. */

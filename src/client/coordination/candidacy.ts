@@ -1,6 +1,6 @@
 import { KvError } from '../../api/index.ts';
-import { type Clock, onAbort, warnOfIgnored, warnOnce } from '../../io/index.ts';
-import { expected, expectFunction, expectSignal } from '../arguments.ts';
+import { type Clock, onAbort, warnOnce } from '../../io/index.ts';
+import { expected, expectFunction, expectSignal, noEffect } from '../arguments.ts';
 import { asPartial, failCommit } from '../in-doubt.ts';
 import { CLERK_LIMITS } from '../limits.ts';
 import { type Condition, integer } from '../request.ts';
@@ -163,7 +163,7 @@ export function entrantOf(
   if (options.onLost != null) expectFunction(options.onLost, 'onLost');
   // A wrapper may pass on a signal that only some of its callers give.
   if (options.graceMs != null && !('signal' in options))
-    warnOfIgnored(kind, 'graceMs has no effect without a signal', 'Give the signal that stops it');
+    throw noEffect(kind, 'graceMs has no effect without a signal', 'give the signal that stops it');
   const times = {
     ttlMs: leaseTtlOf(what, options),
     waitMs: waitMs ?? undefined,
@@ -192,7 +192,7 @@ export function leaseTtlOf(
   const given = leaseTtlMs ?? ttlMs;
   if (lease != null && given != null && granted(given) !== granted(lease.ttlMs)) {
     const said = 'ttlMs and leaseTtlMs have no effect beside lease, which has its own time to live';
-    warnOfIgnored('a lock, election or semaphore', said, 'Give ttlMs to clerk.lease');
+    throw noEffect(what, said, 'give ttlMs to clerk.lease');
   }
   if (ttlMs === undefined || leaseTtlMs === undefined || ttlMs === leaseTtlMs)
     return leaseTtlMs ?? ttlMs;

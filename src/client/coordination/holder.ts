@@ -12,7 +12,7 @@ import { HINTS, type Watch, type WatchEvent, type WatchHints, type WatchOptions 
 export interface Holder {
   readonly core: Pick<
     Core,
-    'clock' | 'random' | 'requestTimeoutMs' | 'waiters' | 'isClosed' | 'onClose'
+    'clock' | 'random' | 'requestTimeoutMs' | 'limits' | 'waiters' | 'isClosed' | 'onClose'
   >;
   readonly clerk: {
     readonly leases: Leases;

@@ -5,7 +5,7 @@ import type { Core } from '../core.ts';
 import { asRefusal } from '../error-traits.ts';
 import { withJson } from '../json-ids.ts';
 import { CLERK_LIMITS } from '../limits.ts';
-import { RISKY, warnUnknownOptions } from '../option-names.ts';
+import { rejectUnknownOptions } from '../option-names.ts';
 import { CALL_NAMES, type CallOptions } from '../options.ts';
 import { integer, leaseId } from '../request.ts';
 import { expectType } from '../result.ts';
@@ -67,7 +67,7 @@ export class Leases {
    */
   async grant(options: GrantOptions): Promise<GrantOutcome> {
     expectObject(options, 'lease grant, options such as { ttlMs: 10000 }');
-    warnUnknownOptions('lease grant', options, GRANT_NAMES, RISKY.expiry);
+    rejectUnknownOptions('lease grant', options, GRANT_NAMES);
     const id = leaseId(options.id ?? randomLeaseId(this.#core.random));
     const ttlMs = integer(options.ttlMs, 'ttlMs', 1);
     const operation = { type: 'leaseGrant', lease: id, ttlMs } as const;
@@ -81,7 +81,7 @@ export class Leases {
    * @throws KvError LEASE_NOT_FOUND.
    */
   async keepAlive(id: bigint, options: CallOptions = {}): Promise<number> {
-    warnUnknownOptions('lease keep-alive', options, CALL_NAMES);
+    rejectUnknownOptions('lease keep-alive', options, CALL_NAMES);
     const what = 'lease keep-alive';
     const operation = { type: 'leaseKeepAlive', lease: leaseId(id) } as const;
     const answer = await this.#core.repeat(what, operation, options);
@@ -93,7 +93,7 @@ export class Leases {
    * @throws KvError LEASE_NOT_FOUND.
    */
   async revoke(id: bigint, options: CallOptions = {}): Promise<RevokeOutcome> {
-    warnUnknownOptions('lease revoke', options, CALL_NAMES);
+    rejectUnknownOptions('lease revoke', options, CALL_NAMES);
     const operation = { type: 'leaseRevoke', lease: leaseId(id) } as const;
     const { answer } = await this.#core.write('lease revoke', operation, options);
     const revoked = expectType(answer, 'leaseRevoke', { what: 'lease revoke', repeatedSeq: null });
@@ -105,7 +105,7 @@ export class Leases {
     id: bigint,
     options: CallOptions & { readonly keys?: boolean; readonly as?: A } = {},
   ): Promise<LeaseStatus<A> | null> {
-    warnUnknownOptions('lease time to live', options, { ...CALL_NAMES, keys: true, as: true });
+    rejectUnknownOptions('lease time to live', options, { ...CALL_NAMES, keys: true, as: true });
     const what = 'lease time to live';
     const { as = 'text' as A } = options;
     const keys = flagOf(options.keys, 'keys');
@@ -124,7 +124,7 @@ export class Leases {
 
   /** Ids of all leases, ascending. */
   async list(options: CallOptions = {}): Promise<readonly bigint[]> {
-    warnUnknownOptions('lease list', options, CALL_NAMES);
+    rejectUnknownOptions('lease list', options, CALL_NAMES);
     const query = { serializable: false, query: { type: 'leases' } } as const;
     const answer = await this.#core.ask('lease list', query, options);
     const { leases } = expectType(answer, 'leases', { what: 'lease list', repeatedSeq: null });

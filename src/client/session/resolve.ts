@@ -4,7 +4,7 @@ import { expected } from '../arguments.ts';
 import type { Core } from '../core.ts';
 import { placeIn } from '../for-caller.ts';
 import { inDoubt } from '../in-doubt.ts';
-import { rejectUnknownOptions, warnUnknownOptions } from '../option-names.ts';
+import { rejectUnknownOptions } from '../option-names.ts';
 import { CALL_NAMES, type CallOptions } from '../options.ts';
 import { integer } from '../request.ts';
 import { expectType, type Resolution, resolutionOf } from '../result.ts';
@@ -20,7 +20,7 @@ export async function resolve(
   options: CallOptions & { readonly sessionId?: number },
 ): Promise<Resolution> {
   if (typeof write === 'object' && write !== null) return await resolveError(core, write, options);
-  warnUnknownOptions('resolve', options, { ...CALL_NAMES, sessionId: true });
+  rejectUnknownOptions('resolve', options, { ...CALL_NAMES, sessionId: true });
   const seq = integer(write, 'seq', 1);
   const sessionId = options.sessionId ?? core.session?.id;
   if (sessionId === undefined) {

@@ -1,5 +1,5 @@
 import { beforeEach, vi } from 'vitest';
-import { told } from '../unknown-options.ts';
+import { told } from '../warn-once.ts';
 
 /** The result gives the present test's warnings, even if an earlier one had them. */
 export function collectFirstWarnings(): () => readonly string[] {

@@ -1,4 +1,4 @@
-import { jsonOf, refuseLoss } from '../../work/index.ts';
+import { jsonOf } from '../../work/index.ts';
 
 /** The bounds and defaults that users meet. Each other limit stands beside its use. */
 export const QUEUE_LIMITS = {
@@ -49,6 +49,6 @@ export const QUEUE_LIMITS = {
 } as const;
 
 /** A job's data or result, an event or a step's value. @throws KvError if it cannot be stored. */
-export function storedJson(what: string, value: unknown, onLoss = refuseLoss): string | undefined {
-  return jsonOf(what, value, QUEUE_LIMITS.valueBytesMax, onLoss);
+export function storedJson(what: string, value: unknown): string | undefined {
+  return jsonOf(what, value, QUEUE_LIMITS.valueBytesMax);
 }

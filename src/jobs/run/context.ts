@@ -27,9 +27,9 @@ export interface Job<Data = unknown> {
   readonly id: string;
   /**
    * An idempotency key for external services. It is the same in each run, and differs for every
-   * other job and step. It is always present, and optional only so that a fake job fits this type.
+   * other job and step.
    */
-  readonly key?: string;
+  readonly key: string;
   /** Absent unless `add` gave one. */
   readonly name?: string;
   readonly group: string | null;

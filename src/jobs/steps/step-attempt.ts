@@ -1,12 +1,6 @@
 import type { Transaction } from '../../client/index.ts';
 import { runInScope, type Scope, traitsOf } from '../../client/internal.ts';
-import {
-  isCausedByStop,
-  refuseLoss,
-  runInTime,
-  warnOfLoss,
-  withoutTimeout,
-} from '../../work/index.ts';
+import { isCausedByStop, runInTime, withoutTimeout } from '../../work/index.ts';
 import { encode, orderOf, withField } from '../format/index.ts';
 import { ROW_BYTES } from '../records/depth.ts';
 import { HandlerTx } from '../records/handler-tx.ts';
@@ -93,12 +87,10 @@ export function openStep(called: CalledStep): OpenStep {
  * @throws any other error. It must end the run, because the work may have had its effect.
  */
 export async function attemptStep(step: OpenStep): Promise<{ error: unknown } | null> {
-  const { call, store, kind, name, what, startedMs, isOptional } = step;
+  const { call, store, name, what, startedMs, isOptional } = step;
   const { clerk, keys } = call.context;
   const { signal } = call.stop;
   const key = store.keyOf('steps', name);
-  const onLoss =
-    kind === 'step' ? refuseLoss : warnOfLoss(`${keys.what}: the value of a checkpoint`);
   const room = call.room().reserve(signal);
   let runs = 0;
   let isInWork = false;
@@ -116,7 +108,7 @@ export async function attemptStep(step: OpenStep): Promise<{ error: unknown } | 
     isInWork = true;
     const returned = await callWork(step, tx);
     isInWork = false;
-    const json = storedJson(`${keys.what}: the value of ${what}`, returned, onLoss);
+    const json = storedJson(`${keys.what}: the value of ${what}`, returned);
     tx.isOpen = false;
     const atMs = isOptional ? Date.now() : store.history.endMsOf(key);
     const row = { atMs, startedMs, position: store.order.reserve(key), isOptional };

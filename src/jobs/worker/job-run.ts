@@ -1,4 +1,4 @@
-import { check, jsonOf, warn, warnOfLoss, withoutTimeout } from '../../work/index.ts';
+import { check, jsonOf, warn, withoutTimeout } from '../../work/index.ts';
 import { type Located, orderOf, pendingStatus } from '../format/index.ts';
 import type { HandlerTx } from '../records/handler-tx.ts';
 import { QUEUE_LIMITS } from '../records/limits.ts';
@@ -93,7 +93,7 @@ export class Progress {
   /** Drops a report that `isRepeated` by a replay. @throws KvError for a wrong value. */
   report(value: unknown, isRepeated: boolean | Promise<boolean>): Promise<void> {
     const what = `${this.#context.keys.what}: progress`;
-    const json = jsonOf(what, value, QUEUE_LIMITS.progressBytesMax, warnOfLoss(what));
+    const json = jsonOf(what, value, QUEUE_LIMITS.progressBytesMax);
     const store = (isDropped: boolean) => (isDropped ? Promise.resolve() : this.#store(json));
     if (typeof isRepeated === 'boolean') return store(isRepeated);
     return isRepeated.then(store);

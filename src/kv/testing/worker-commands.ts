@@ -7,7 +7,7 @@ const TAKEN = 'queue/q/taken/0123456789abcde/';
 export const WORKER_COMMANDS: readonly Txn[] = [
   [{ delete: `${TAKEN}1` }, { put: 'queue/q/ready/2', value: 'new' }],
   [{ delete: `${TAKEN}1` }, { put: 'queue/q/later/5/1', value: 'old' }],
-  [{ move: { prefix: 'queue/q/ready/' }, to: TAKEN }],
+  [{ move: { prefix: 'queue/q/ready/' }, to: TAKEN, limit: 1 }],
 ].map((success) => txnOf({ success }, 'text'));
 
 /** Stores the outcome of a step, which the end of its job removes again. */

@@ -1,0 +1,101 @@
+import { HIGHEST_LIMITS, KvError } from '../api/index.ts';
+import { grouped } from '../io/index.ts';
+import { asError, contentLossOf, isBytes } from '../lib/index.ts';
+import { expected } from './arguments.ts';
+
+/** A Buffer becomes an array of numbers, which takes about 20 times its size in the heap. */
+const BUFFER_BYTES_MAX = 4 * 1024 * 1024;
+
+/**
+ * A caller's value as JSON; undefined stays undefined. It stops as soon as the value is too large.
+ * The default limit is the highest that a member may have.
+ * @throws KvError INVALID_ARGUMENT if JSON would lose content, as of a Map; TOO_LARGE.
+ */
+export function jsonOf(
+  what: string,
+  value: unknown,
+  bytesMax = HIGHEST_LIMITS.requestBytesMax,
+): string | undefined {
+  if (value === undefined) return undefined;
+  // A forgotten await would store "{}".
+  if (typeof value === 'function' || typeof value === 'symbol' || value instanceof Promise)
+    throw expected(what, 'a value that JSON can hold', value);
+  const budget = new Budget(what, bytesMax);
+  let text: string;
+  try {
+    budget.countBuffer(value);
+    text =
+      JSON.stringify(value, function (this: Holder, name: string, part: unknown) {
+        budget.count(this, name, part);
+        return part;
+      }) ?? 'null';
+  } catch (cause) {
+    if (cause instanceof KvError) throw cause;
+    const said = `${what} is not JSON: ${asError(cause).message.split('\n')[0]}`;
+    throw new KvError('INVALID_ARGUMENT', said, { cause });
+  }
+  // UTF-8 takes at most three bytes for each unit of a string.
+  const bytes = text.length * 3 > bytesMax ? Buffer.byteLength(text) : 0;
+  if (bytes > bytesMax) throw budget.exceeded(grouped(bytes));
+  return text;
+}
+
+type Holder = Readonly<Record<string, unknown>>;
+
+/** Judges the parts of one value, and keeps a lower bound of their size. */
+class Budget {
+  readonly #what: string;
+  readonly #bytesMax: number;
+  #bytes = 0;
+  #bufferBytes = 0;
+
+  constructor(what: string, bytesMax: number) {
+    this.#what = what;
+    this.#bytesMax = bytesMax;
+  }
+
+  /** `part` has passed its `toJSON`, and its members have not. */
+  count(holder: Holder, name: string, part: unknown): void {
+    if (part === undefined || typeof part === 'function' || typeof part === 'symbol') return;
+    const nameBytes = Array.isArray(holder) ? 0 : name.length;
+    this.#spend(nameBytes + (typeof part === 'string' ? part.length : 1));
+    if (typeof part === 'string') return;
+    const lost = part === null ? lossBehindNull(holder[name]) : contentLossOf(part);
+    // The message names no field, because names may be data.
+    if (lost !== null)
+      throw new TypeError(`it holds ${lost}; use plain objects, arrays, strings or finite numbers`);
+    if (Array.isArray(part)) {
+      this.#spend(part.length);
+      for (const member of part) this.countBuffer(member);
+    } else if (typeof part === 'object') {
+      for (const field in part) this.countBuffer((part as Holder)[field]);
+    }
+  }
+
+  /** A replacer would see a Buffer only after its `toJSON` has filled the heap. */
+  countBuffer(value: unknown): void {
+    if (typeof value !== 'object' || !isBytes(value)) return;
+    this.#bufferBytes += value.length;
+    if (2 * this.#bufferBytes > this.#bytesMax)
+      throw this.exceeded(`over ${grouped(2 * this.#bufferBytes)}`);
+    if (this.#bufferBytes <= BUFFER_BYTES_MAX) return;
+    const said = `has Buffers of over ${grouped(BUFFER_BYTES_MAX)} bytes, too many for JSON`;
+    throw new KvError('TOO_LARGE', `${this.#what} ${said}: store them elsewhere, or as bytes`);
+  }
+
+  exceeded(size: string): KvError {
+    const said = `${this.#what} has ${size} bytes as JSON; at most ${grouped(this.#bytesMax)} fit`;
+    return new KvError('TOO_LARGE', `${said}: store it elsewhere, and pass its name`);
+  }
+
+  #spend(bytes: number): void {
+    this.#bytes += bytes;
+    if (this.#bytes > this.#bytesMax) throw this.exceeded(`over ${grouped(this.#bytes - 1)}`);
+  }
+}
+
+/** The `toJSON` of an invalid Date returns null. */
+function lossBehindNull(given: unknown): string | null {
+  if (given === null) return null;
+  return Object.prototype.toString.call(given) === '[object Date]' ? 'an invalid Date' : null;
+}
