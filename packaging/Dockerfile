@@ -19,4 +19,4 @@ ENV NODE_OPTIONS=--max-semi-space-size=8 MALLOC_ARENA_MAX=2 MALLOC_TRIM_THRESHOL
 VOLUME /var/lib/quorate
 EXPOSE 2379 2380
 ENTRYPOINT ["quorate"]
-CMD ["serve", "--listen-client-urls=http://0.0.0.0:2379", "--dual-stack-if-new"]
+CMD ["serve", "--listen-client-urls=http://0.0.0.0:2379"]

@@ -140,8 +140,6 @@ spec:
             - { name: NAME, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
             - { name: NAMESPACE, valueFrom: { fieldRef: { fieldPath: metadata.namespace } } }
             - { name: POD_UID, valueFrom: { fieldRef: { fieldPath: metadata.uid } } }
-            # A member that began on IPv4 alone stays closed to IPv6.
-            - { name: QUORATE_DUAL_STACK_IF_NEW, value: 'true' }
             # For commands under `kubectl exec`.
             - name: QUORATE_ENDPOINTS
               value: http://$(NAME).quorate-members.$(NAMESPACE).svc.cluster.local:2379

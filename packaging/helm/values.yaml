@@ -25,8 +25,8 @@ founders: 3
 args: []
 # The DNS domain of the Kubernetes cluster.
 clusterDomain: cluster.local
-# Whether members listen on IPv6 beside IPv4. By default they do, unless they began on IPv4 alone.
-ipv6: null
+# With `auth.open`, `false` refuses the callers that have a public IPv6 address.
+ipv6: true
 # Keeps the feature level after an upgrade, so that `helm rollback` stays possible.
 holdFeatureLevel: false
 
@@ -91,7 +91,7 @@ restore:
   from: ''
   # A ReadWriteMany PVC that holds the snapshot.
   claim: ''
-  # More flags of `quorate snapshot restore`. `--bump-revision=0` keeps revisions and history.
+  # More flags of `quorate snapshot restore`. `--bump-revision=0` lets the revisions continue.
   args: []
 
 monitoring:

@@ -75,8 +75,7 @@ export function hasDoubtfulTrust(examination: Examination): boolean {
 }
 
 function samplesOf({ metrics }: Pick<Examination['present'][number], 'metrics'>) {
-  const names = ['quorate_tls_certificate_problem', 'quorate_tls_certificate_notice'];
-  return names.flatMap((name) => metrics?.all(name) ?? []);
+  return metrics?.all('quorate_tls_certificate_problem') ?? [];
 }
 
 /** Only a notice, because lists also differ while a new one is being copied to the machines. */

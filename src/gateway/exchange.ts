@@ -8,6 +8,7 @@ import {
   type Standing,
 } from '../grpc/index.ts';
 import { type Clock, systemClock } from '../io/index.ts';
+import { plainAddress } from '../lib/index.ts';
 import { GATEWAY_LIMITS } from './limits.ts';
 
 /** Event handlers of an exchange. */
@@ -83,7 +84,10 @@ export function nodeExchange(
   response: ServerResponse,
   { clock, held, stopping }: ExchangeHost = WITHOUT_BODIES,
 ): HttpExchange {
-  const client = { remote: request.socket.remoteAddress ?? '', connection: request.socket };
+  const client = {
+    remote: plainAddress(request.socket.remoteAddress ?? ''),
+    connection: request.socket,
+  };
   const reservation = new Reservation(held, { ...client, cut: () => response.destroy() });
   const url = request.url ?? '';
   const query = url.indexOf('?');

@@ -9,7 +9,7 @@ import {
   type Standing,
 } from '../grpc/index.ts';
 import { lazyImport } from '../io/index.ts';
-import { asError } from '../lib/index.ts';
+import { asError, plainAddress } from '../lib/index.ts';
 import { type ExchangeHost, type HttpExchange, type HttpHandlers, refuse } from './exchange.ts';
 import { GATEWAY_LIMITS } from './limits.ts';
 
@@ -106,7 +106,7 @@ class WebSocketExchange implements HttpExchange {
     this.#reservation = new Reservation(host.held, this);
     this.url = request.url ?? '';
     this.path = this.url.split('?', 1)[0] ?? '';
-    this.remote = request.socket.remoteAddress ?? '';
+    this.remote = plainAddress(request.socket.remoteAddress ?? '');
     this.connection = socket;
     this.commonName = commonNameOf(request.socket);
   }

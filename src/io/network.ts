@@ -4,6 +4,8 @@ export interface Address {
   readonly port: number;
   /** The workers of `node:cluster` may not share this port. Default: true only for port 0. */
   readonly isExclusive?: boolean;
+  /** Listens on all addresses of IPv4 and IPv6. Default: true only for the host `::`. */
+  readonly coversIpv6?: boolean;
 }
 
 /** Byte streams between processes (TCP). */

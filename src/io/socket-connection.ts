@@ -1,5 +1,5 @@
 import { type ListenOptions, type Server, Socket } from 'node:net';
-import { codeOf } from '../lib/index.ts';
+import { codeOf, plainAddress } from '../lib/index.ts';
 import { systemClock } from './clock.ts';
 import type { Address, Connection, ConnectionHandlers, Listener } from './network.ts';
 
@@ -91,15 +91,16 @@ export const PLAIN: SocketKind = { openEvent: 'connect', provesHost: () => true 
 /** The other side of an accepted socket, for log lines. */
 export function remoteOf(socket: Socket): string {
   const { remoteAddress, remotePort } = socket;
-  return remoteAddress === undefined ? 'unknown' : `${remoteAddress}:${remotePort}`;
+  return remoteAddress === undefined ? 'unknown' : `${plainAddress(remoteAddress)}:${remotePort}`;
 }
 
 /**
  * Options for `listen`. Without a host, Node listens on `::`, or on `0.0.0.0` if the kernel has no
  * IPv6. Without `exclusive`, the workers of `node:cluster` would share even port 0.
  */
-export function listenOptions({ host, port, isExclusive = false }: Address): ListenOptions {
-  return { host: host === '::' ? undefined : host, port, exclusive: isExclusive || port === 0 };
+export function listenOptions(address: Address): ListenOptions {
+  const { host, port, isExclusive = false, coversIpv6 = host === '::' } = address;
+  return { host: coversIpv6 ? undefined : host, port, exclusive: isExclusive || port === 0 };
 }
 
 /** Lets a server listen; rejects with the system's error. Closing it leaves connections alone. */

@@ -35,6 +35,7 @@ export type {
   StoreEntry,
   ValueRest,
 } from './ordered-store.ts';
+export { plainAddress } from './plain-address.ts';
 export { Prng } from './prng.ts';
 export { ProtoReader, TooManyFieldsError } from './proto.ts';
 export * from './proto-table.ts';

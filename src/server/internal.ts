@@ -13,7 +13,6 @@ export { Member } from './member/member.ts';
 export type { MemberOptions } from './member/member-options.ts';
 export { EmptyLifeError } from './member/older-life.ts';
 export { prefersOthers } from './member/preferred-leaders.ts';
-export { shortRevision } from './member/raised-revision.ts';
 export type { ClerkSupport } from './member/service.ts';
 export { Stager } from './member/stager.ts';
 export { addSelf, leaverFor } from './membership/add-self.ts';
@@ -25,7 +24,6 @@ export type { Membership } from './membership/membership.ts';
 export { type Opening, seek } from './membership/seek.ts';
 export { type CopyReport, isAhead, type LogEnd } from './recovery/copy-report.ts';
 export { discardLife, settleDiscard } from './recovery/discard.ts';
-export { forceNewCluster } from './recovery/force-new-cluster.ts';
 export { LOCAL_FILE, layoutOf, wrongLayout } from './recovery/foreign-data.ts';
 export { openStoredSurvivor } from './recovery/recover.ts';
 export { type OpenMemberOptions, openMember } from './recovery/rejoin.ts';
@@ -47,7 +45,9 @@ export type {
   RepairFacts,
   SnapshotCopy,
 } from './repair/facts.ts';
+export { type RevisionChange, type RevisionFlags, raiseOf } from './repair/new-revision.ts';
 export {
+  mayHaveNewerBackup,
   type Obstacle,
   planRepair,
   type RepairChoice,

@@ -21,9 +21,9 @@ import { startAccess } from './access/start.ts';
 import { Closers } from './base/closers.ts';
 import { Shutdown } from './base/shutdown.ts';
 import { Defects } from './calls/defects.ts';
+import { checkFirstRoot } from './check-root.ts';
 import { readConfig, type ServerConfig } from './config/config.ts';
 import { refuseOthersFiles } from './config/data-owner.ts';
-import { allowDualStack, withDualStack } from './config/dual-stack.ts';
 import { openSecured, type SecuredPorts } from './config/secured-ports.ts';
 import { admissionRefusal } from './config/shared-authority.ts';
 import { resolveTls } from './config/tls.ts';
@@ -63,12 +63,12 @@ import {
 } from './recovery/copy-report.ts';
 import { discardLife, settleDiscard } from './recovery/discard.ts';
 import { askCallerPorts, startEmpty } from './recovery/empty-start.ts';
-import { forceNewCluster } from './recovery/force-new-cluster.ts';
 import { reportNestedData } from './recovery/foreign-data.ts';
 import { readFormerNames } from './recovery/former-members.ts';
 import { type OpenMemberOptions, openMember } from './recovery/rejoin.ts';
 import { checkStart } from './recovery/start-check.ts';
 import { keepingLock } from './recovery/start-lock.ts';
+import { forceNewCluster } from './repair/force-new-cluster.ts';
 import { savedEndOf } from './repair/snapshot-copies.ts';
 import { boundErrors, needErrors, pathErrors, withDefaults } from './settings/derived.ts';
 import { meantOptions } from './settings/meant-options.ts';
@@ -165,13 +165,16 @@ async function prepareStart(wanted: ServerOptions) {
     options = { ...options, founding: 'never' };
     config = await readConfig(options, io.disk);
   }
-  if (options.dualStackIfNew === true) {
-    options = await withDualStack(options, config, io.disk);
-    config = await readConfig(options, io.disk);
-  }
   const tls = resolveTls(options, config);
   // A system that cannot run LMDB must be refused before this member writes or joins.
   if (config.dataDir !== null) await loadLmdb();
+  const publicHost = await unguardedPublicHost(options, config);
+  return { options, config, io, tls, start, publicHost };
+}
+
+type Prepared = Awaited<ReturnType<typeof prepareStart>>;
+
+function warnOfSettings({ config, tls, io }: Prepared): void {
   for (const warning of config.warnings) io.log.warn(warning);
   if (tls.peer?.askCertificate === false) {
     io.log.warn(
@@ -179,8 +182,6 @@ async function prepareStart(wanted: ServerOptions) {
         'anyone in a private or trusted network can take part',
     );
   }
-  const publicHost = await unguardedPublicHost(options, config);
-  return { options, config, io, tls, start, publicHost };
 }
 
 /**
@@ -189,13 +190,18 @@ async function prepareStart(wanted: ServerOptions) {
  * @throws as `startServer`.
  */
 export async function checkServer(wanted: ServerOptions) {
-  const { options, config, io, tls, start, publicHost } = await prepareStart(wanted);
+  const prepared = await prepareStart(wanted);
+  warnOfSettings(prepared);
+  const { options, config, io, tls, start, publicHost } = prepared;
   const closers = new Closers();
   // Certificates that the member signs itself are made at its start.
   const client = options.clientTls?.auto === true ? null : tls.client;
   const peer = tls.peer?.selfSigned ? null : tls.peer;
   await openSecured({ tls: { ...tls, client, peer }, io, closers }).finally(() => closers.close());
-  await firstRootHash(options);
+  const hasRoot = (await firstRootHash(options)) !== null;
+  if (hasRoot && start.type === 'open' && config.dataDir !== null) {
+    await checkFirstRoot(prepared, config.dataDir);
+  }
   if (publicHost !== null) {
     // Only a running member knows whether logins are on.
     io.log.warn(`the start is refused unless logins are on: ${publicHostRefusal(publicHost)}`);
@@ -206,7 +212,16 @@ export async function checkServer(wanted: ServerOptions) {
 
 /** `startServer` for a caller that reports a failure at once, because closing can take long. */
 export async function launchServer(wanted: ServerOptions): Promise<LaunchedServer> {
-  const { options, config, io: given, tls, start, publicHost } = await prepareStart(wanted);
+  let prepared = await prepareStart(wanted);
+  warnOfSettings(prepared);
+  if (prepared.options.forceNewCluster === true) {
+    // A start that cannot succeed must not change the cluster first.
+    await checkPorts(prepared.config.listenClients);
+    await firstRootHash({ ...prepared.options, log: silentLog });
+    await forceNewCluster(prepared);
+    prepared = await prepareStart({ ...prepared.options, forceNewCluster: false });
+  }
+  const { options, config, io: given, tls, start, publicHost } = prepared;
   const times = diskTimes();
   const closers = new Closers();
   const timed = timedDisk(given.disk, times.onDurable);
@@ -230,10 +245,9 @@ export async function launchServer(wanted: ServerOptions): Promise<LaunchedServe
     // The operator may move a lost directory back, so the lock must not create another.
     if (start.mayBootstrap || existsSync(config.dataDir ?? '')) await lock();
     const formerNames = await readFormerNames(disk, config.dataDir);
-    const decided = await maybeAlone(options, { config, secured, io });
     const audit = await openAudit(options.auditLog, auditLogLevel, io);
     closers.add(() => audit.close());
-    const parts = { audit, config: decided, secured, io, closers, choices, limits, rootHash };
+    const parts = { audit, config, secured, io, closers, choices, limits, rootHash };
     const all = { ...parts, options, timeline, diskTimes: times, answer, formerNames, publicHost };
     // Joining comes last, because it makes this member known to the others.
     return await (start.type === 'seek' ? openEmpty(all) : openServer(all));
@@ -270,15 +284,10 @@ async function checkPlaces(config: ServerConfig, io: Io): Promise<void> {
   const places = [...config.listenClients, ...config.listenMore, ...config.listenMetrics];
   await checkPorts(places);
   if (config.isEmpty) await checkPorts(config.listenPeers);
-  if ([...places, ...config.listenPeers].some(({ host }) => host === '0.0.0.0')) {
-    io.log.info('0.0.0.0 covers only IPv4, unlike in etcd: write [::] to listen on IPv6 too');
-  }
 }
 
 async function openEmpty(parts: Parts): Promise<LaunchedServer> {
   const { options, io, choices } = parts;
-  const { dataDir } = parts.config;
-  if (options.dualStackIfNew === true && dataDir !== null) await allowDualStack(io.disk, dataDir);
   // Without other members to ask, the directory must hold a log.
   if (
     options.initialClusterState === 'existing' &&
@@ -293,18 +302,6 @@ async function openEmpty(parts: Parts): Promise<LaunchedServer> {
   });
 }
 
-async function maybeAlone(
-  options: ServerOptions,
-  parts: Pick<Parts, 'config' | 'secured' | 'io'>,
-): Promise<ServerConfig> {
-  if (options.forceNewCluster !== true) return parts.config;
-  const forcing = { ...parts, openLink: askLinks(parts), signal: options.signal };
-  if (await forceNewCluster(forcing)) return await readConfig(options, parts.io.disk);
-  // The flag had no effect, so every refusal applies.
-  await checkStart({ ...parts.io, log: silentLog }, parts.config.dataDir);
-  return parts.config;
-}
-
 async function openServer(parts: Parts): Promise<LaunchedServer> {
   const { config, secured, io, closers } = parts;
   const shutdown = new Shutdown(closers, io);
@@ -315,7 +312,9 @@ async function openServer(parts: Parts): Promise<LaunchedServer> {
   const { onMembers, memberUrls } = membersTold(note, parts);
   const defects = new Defects(io, fail);
   const onDefect = defects.report;
-  const opening = { ...memberOptions(parts), clientUrls, onMembers, onDefect };
+  let isSettled = (): boolean => parts.rootHash === null && parts.publicHost === null;
+  const mayBeRefused = (): boolean => !isSettled();
+  const opening = { ...memberOptions(parts), clientUrls, onMembers, onDefect, mayBeRefused };
   const member = await openMember(opening, fail);
   closers.add(async () => {
     const { failure } = shutdown;
@@ -327,6 +326,7 @@ async function openServer(parts: Parts): Promise<LaunchedServer> {
   const { times, closeTimes } = await openTimes({ ...parts, member });
   member.administration.recallAges(times());
   const access = startAccess({ ...parts, member });
+  isSettled = access.isSettled;
   let transport: PeerTransport | null = null;
   const links = (): PeerTransport | null => transport;
   const dashboard = openDashboard({ ...parts, member, links, times, onDefect });

@@ -1,7 +1,7 @@
 import { asError } from '../lib/index.ts';
 import { Probes } from './actors/probes.ts';
 import { readEverything } from './oracles/liveness.ts';
-import type { Plan, Recovery } from './plan.ts';
+import type { Plan } from './plan.ts';
 import { type Replaced, type SequelOptions, setSequel } from './replacement.ts';
 import {
   addMember,
@@ -28,21 +28,16 @@ const LIFE_MS = 3_600_000;
 interface Scene {
   readonly stage: Stage;
   readonly probes: Probes;
-  readonly kind: Recovery;
 }
 
 /** Two members of three are lost, and the operator recovers the third while the power fails. */
-export async function loseMajority(
-  plan: Plan,
-  kind: Recovery,
-  options: SequelOptions,
-): Promise<Replaced> {
+export async function loseMajority(plan: Plan, options: SequelOptions): Promise<Replaced> {
   const stage = setSequel({ ...plan, members: 3, founders: 3 }, options);
   const probes = new Probes(stage);
   let failure: Error | null = null;
   try {
-    await play({ stage, probes, kind });
-    stage.counters.add(`sometimes: survivor recovered (${kind})`);
+    await play({ stage, probes });
+    stage.counters.add('sometimes: survivor recovered');
   } catch (error) {
     failure = asError(error);
     stage.world.trace('world', failure.message);
@@ -53,7 +48,7 @@ export async function loseMajority(
 }
 
 async function play(scene: Scene): Promise<void> {
-  const { stage, probes, kind } = scene;
+  const { stage, probes } = scene;
   const { world, members, fleet } = stage;
   const stream = world.stream('lost majority');
   const [survivor, early, late] = stream.shuffled(members) as [SimMember, SimMember, SimMember];
@@ -63,16 +58,13 @@ async function play(scene: Scene): Promise<void> {
   for (const { name } of members) probes.start(name);
   await world.run(stream.between(0, GOES_ON_MS));
   kill([early]);
-  if (kind === 'forceNewCluster' && (await fleet.recover(early, kind)) !== 'refused') {
-    throw new Violation('the flag splits no running cluster', `${early.name} was not refused`);
-  }
   // This write needs the survivor, whose log then holds every acknowledged one.
   await awaitWrite(scene);
   for (const member of [survivor, late]) member.crash({ type: 'powerCut', keep: 0 });
   await world.run(DOWN_MS);
   for (let cuts = stream.below(3); cuts >= 0; cuts--) {
     if (cuts > 0) survivor.device.failAfter('crash', stream.below(RECOVERY_STEPS));
-    if ((await fleet.recover(survivor, kind)) !== 'powerCut') break;
+    if ((await fleet.recover(survivor)) !== 'powerCut') break;
     stage.counters.add('sometimes: power cut during a recovery');
   }
   await beginLife(scene, survivor, 1);
@@ -86,7 +78,7 @@ async function play(scene: Scene): Promise<void> {
   if (lost !== undefined) {
     throw new Violation("recovery keeps the survivor's writes", `${lost.written} is gone`);
   }
-  if (kind === 'recover') await recoverAgain(scene, early);
+  await recoverAgain(scene, early);
 }
 
 /** Starts a recovered member under writes. Each write's revision could be a fencing token. */
@@ -100,7 +92,7 @@ async function beginLife(scene: Scene, member: SimMember, recoveries: number): P
   const old = answered
     .slice(from)
     .find(({ written, revision }) => written !== null && revision <= newest);
-  if (old === undefined || scene.kind !== 'recover') return;
+  if (old === undefined) return;
   throw new Violation('fencing tokens rise', `revision ${old.revision} came after ${newest}`);
 }
 
@@ -109,7 +101,7 @@ async function recoverAgain(scene: Scene, member: SimMember): Promise<void> {
   const { stage, probes } = scene;
   kill(stage.members);
   await stage.world.run(DOWN_MS);
-  await stage.fleet.recover(member, 'recover');
+  await stage.fleet.recover(member);
   probes.mayWrite = () => true;
   await beginLife(scene, member, 2);
 }
@@ -131,14 +123,11 @@ async function meetOldMembers(
   scene.probes.mayWrite = () => false;
 }
 
-/** The flag stays in the unit file, where it must not split the grown cluster. */
-async function growAgain({ stage, kind }: Scene, survivor: SimMember): Promise<void> {
+/** The recovered cluster grows, and both of its members restart. */
+async function growAgain({ stage }: Scene, survivor: SimMember): Promise<void> {
   const added = await addMember(stage, survivor, 'm4');
   await awaitStep(stage, 'a cluster grows', () => recordAt(survivor, 'm4')?.role === 'voter');
   kill([survivor, added]);
   await stage.world.run(DOWN_MS);
-  if (kind === 'forceNewCluster' && (await stage.fleet.recover(survivor, kind)) !== 'unchanged') {
-    throw new Violation('the flag acts only once', `${survivor.name} has left its cluster`);
-  }
   for (const member of [survivor, added]) member.start();
 }

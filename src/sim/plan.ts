@@ -80,11 +80,6 @@ export const COMPOSITIONS = ['founded', 'grown', 'small', 'swapped', 'founder'] 
 
 export type Composition = (typeof COMPOSITIONS)[number];
 
-/** Ways to make a cluster out of one survivor. */
-export const RECOVERIES = ['recover', 'forceNewCluster'] as const;
-
-export type Recovery = (typeof RECOVERIES)[number];
-
 /** One class of faults in a run. */
 export interface FaultPlan {
   readonly kind: FaultKind;
@@ -198,8 +193,8 @@ export interface Plan {
   readonly revert: Revert | null;
   /** The cluster in which a directory is composed after this run; null: there is none. */
   readonly composition: Composition | null;
-  /** How another cluster is recovered after this run; null: there is none. */
-  readonly recovery: Recovery | null;
+  /** Another cluster loses its majority after this run, and is recovered; null: there is none. */
+  readonly recovery: true | null;
   /** How another cluster, on small disks, compacts after this run; null: there is none. */
   readonly smallDisks: SpaceRule | null;
   /** The slow part of a second cluster that runs afterwards. Null if there is none. */
@@ -246,8 +241,8 @@ export interface PlanChanges {
   readonly revert?: Revert | null;
   /** The cluster in which a directory is composed after the run; null: there is none. */
   readonly composition?: Composition | null;
-  /** How another cluster is recovered after the run; null: not at all. */
-  readonly recovery?: Recovery | null;
+  /** Whether another cluster is recovered after the run; null: it is not. */
+  readonly recovery?: true | null;
   /** How another cluster, on small disks, compacts after the run; null: there is none. */
   readonly smallDisks?: SpaceRule | null;
   /** The slow part of a second cluster that runs afterwards. Null if there is none. */
@@ -331,7 +326,7 @@ function drawSequels(seed: number, changes: PlanChanges) {
     composition: draw('plan composition', COMPOSITIONS, changes.composition),
     // This scenario writes much, so it comes half as often as the others.
     smallDisks: draw('plan small disks', [...SPACE_RULES, null, null], changes.smallDisks),
-    recovery: draw('plan recovery', RECOVERIES, changes.recovery),
+    recovery: draw<true>('plan recovery', [true], changes.recovery),
     slowness: draw('plan slowness', SLOWNESSES, changes.slowness),
   };
 }

@@ -184,7 +184,7 @@ async function finish(scene: Scene): Promise<void> {
   for (const member of serving) judge.checkServing(member, await keysAt(stage, member));
   kill(stage.members);
   for (const member of stage.members.filter(isDiverged)) {
-    await stage.fleet.recover(member, 'recover');
+    await stage.fleet.recover(member);
     member.start();
     await awaitStep(stage, 'a diverged member can be recovered', () => member.isLeader);
     judge.checkCopy(member, await keysAt(stage, member));

@@ -131,7 +131,7 @@ async function withSequels(first: RunResult, options: SequelOptions): Promise<Ru
     result = joined(result, await fillSmallDisks(plan, plan.smallDisks, options));
   }
   if (result.failure === null && plan.recovery !== null) {
-    result = joined(result, await loseMajority(plan, plan.recovery, options));
+    result = joined(result, await loseMajority(plan, options));
   }
   if (result.failure === null && plan.slowness !== null) {
     result = joined(result, await runSlowWorld(plan, plan.slowness, options));

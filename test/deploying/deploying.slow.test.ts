@@ -5,7 +5,9 @@ import { expect, inject, onTestFinished, test } from 'vitest';
 import { scratch } from '../../src/backup/testing/rig.ts';
 import { findFreePorts } from '../../src/cli/cluster/index.ts';
 import { testMember } from '../../src/server/calls/testing/member.ts';
-import { startServer } from '../../src/server/index.ts';
+import { restoreMember, startServer } from '../../src/server/index.ts';
+import { Members } from '../../src/server/testing/members.ts';
+import { unpackSnapshot } from '../released/stored.ts';
 
 const SLOW_NAMES = new URL('slow-names.mjs', import.meta.url).href;
 
@@ -72,6 +74,10 @@ test('a root password that cannot apply stops the member, until its advice is fo
   await open.server.close();
   const anyPort = ['http://127.0.0.1:0'];
   const ports = { listenClientUrls: anyPort, listenPeerUrls: anyPort };
+  const password = `--initial-root-password-file=${withPassword.initialRootPasswordFile}`;
+  const check = (...flags: string[]) =>
+    quorate('serve', '--check', `--data-dir=${dataDir}`, password, ...flags);
+  expect((await check()).code).toBe(2);
   const refused = await startServer({ ...ports, ...withPassword });
   expect(String(await refused.stopped)).toContain("'quorate auth enable'");
 
@@ -79,13 +85,43 @@ test('a root password that cannot apply stops the member, until its advice is fo
   await quorate('user', 'add', 'root:secret', `--endpoints=${byHand.url}`);
   await quorate('auth', 'enable', `--endpoints=${byHand.url}`);
   await byHand.server.close();
+  expect((await check()).code).toBe(0);
   const member = await testMember(withPassword);
   const at = `--endpoints=${member.url}`;
+  const checkRunning = async () => (await check(`--listen-client-urls=${member.url}`)).code;
+  expect(await checkRunning()).toBe(0);
   expect((await quorate('auth', 'disable', '--user=root:secret', at)).code).toBe(0);
   expect(await quorate('doctor', at)).toMatchObject({
     code: 1,
     out: expect.stringContaining('auth enable'),
   });
+  expect(await checkRunning()).toBe(1);
+});
+
+test.each([
+  ['is refused', 7],
+  ['passes', 8],
+])('after a start that %s with a root password, the level is %i', async (end, level) => {
+  const members = await Members.open({ names: ['a', 'b'] });
+  onTestFinished(() => members.close());
+  const file = unpackSnapshot('b0eb98e', 'solo.snap', members.root);
+  const held = { holdFeatureLevel: true };
+  const startBoth = (a: object, b: object) =>
+    Promise.all([members.start('a', a), members.start('b', b)]);
+  for (const name of ['a', 'b']) {
+    const place = { name, dataDir: members.directory(name), initialCluster: members.founders };
+    await restoreMember({ file, member: { ...place, ...held } });
+  }
+  await startBoth(held, held);
+  await members.append('x');
+  const at = `--endpoints=${members.urls('a')}`;
+  if (end === 'is refused') expect((await quorate('role', 'add', 'shop', at)).code).toBe(0);
+  for (const name of ['a', 'b']) await members.stop(name);
+  const password = { initialRootPasswordFile: `${members.root}/password`, bcryptCost: 4 };
+  writeFileSync(password.initialRootPasswordFile, 'secret');
+  const [a, b] = await startBoth(end === 'passes' ? password : {}, password);
+  if (end === 'is refused') expect(String(await b.stopped)).toContain('has no effect');
+  await expect.poll(() => a.status().level, { timeout: 30_000 }).toBe(level);
 });
 
 test("a lost root password is reset through a member's directory", async () => {

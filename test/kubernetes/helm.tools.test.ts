@@ -15,7 +15,7 @@ requireTools('kube-apiserver', 'helm', 'git', 'tar');
 
 const CHART = 'packaging/helm';
 const CORE = '/api/v1/namespaces/default';
-const DUAL_STACK = { name: 'QUORATE_DUAL_STACK_IF_NEW', value: 'true' };
+const ALL_NETWORKS = { name: 'QUORATE_TRUSTED_NETWORKS', value: '0.0.0.0/0,::/0' };
 const OPEN = '--set=auth.open=true';
 const run = promisify(execFile);
 let root: string;
@@ -86,8 +86,7 @@ test('an open release of 0.9.0 upgrades with the value that the refusal names', 
   expect((await members('open')).metadata.generation).toBe(1);
   await upgrade(OPEN);
   const { env } = (await members('open')).spec.template.spec.containers[0];
-  expect(env).toContainEqual({ name: 'QUORATE_TRUSTED_NETWORKS', value: '0.0.0.0/0,::/0' });
-  expect(env).not.toContainEqual(DUAL_STACK);
+  expect(env).toContainEqual({ name: 'QUORATE_TRUSTED_NETWORKS', value: '0.0.0.0/0' });
 });
 
 test('the chart works as a dependency, on both address families', async () => {
@@ -100,7 +99,7 @@ test('the chart works as a dependency, on both address families', async () => {
   const values = 'quorate.enabled=true,quorate.nameOverride=kv,quorate.auth.open=true';
   await helm('upgrade', 'shop', shop, `--set=${values}`);
   const { metadata, spec } = (await members('shop-kv')).spec.template;
-  expect(spec.containers[0].env).toContainEqual(DUAL_STACK);
+  expect(spec.containers[0].env).toContainEqual(ALL_NETWORKS);
   expect(metadata.labels).toEqual((await read(`${CORE}/services/shop-kv`)).spec.selector);
   expect(metadata.labels).not.toMatchObject((await read(`${CORE}/services/shop`)).spec.selector);
 });
@@ -117,14 +116,12 @@ test('a restore over the claims of an earlier release is refused', async () => {
   await install('new');
 });
 
-test('a rendering without a cluster leaves IPv6 to the volumes, unless ipv6 is set', async () => {
-  const networks = async (...flags: string[]) => {
-    const { stdout } = await helm('template', 'db', CHART, OPEN, ...flags);
-    return [stdout.includes('[::]'), stdout.includes(DUAL_STACK.name)];
-  };
-  expect(await networks()).toEqual([false, true]);
-  expect(await networks('--set=ipv6=true')).toEqual([true, true]);
-  expect(await networks('--set=ipv6=false')).toEqual([false, false]);
+test('a restore gets the hold of the feature level, and the default revision', async () => {
+  const values = '--set=restore.from=f,restore.claim=c,holdFeatureLevel=true';
+  await helm('install', 'held', CHART, OPEN, values);
+  const [{ env, args }] = (await members('held')).spec.template.spec.initContainers;
+  expect(env).toContainEqual({ name: 'QUORATE_HOLD_FEATURE_LEVEL', value: 'true' });
+  expect(String(args)).not.toContain('--bump-revision');
 });
 
 test('two aliases with one name are refused, and the advice works', async () => {

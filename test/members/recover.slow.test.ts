@@ -1,3 +1,4 @@
+import { readdirSync } from 'node:fs';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { eventually, quorate } from '../../src/cli/testing/process.ts';
 import { Clerk } from '../../src/client/index.ts';
@@ -121,7 +122,11 @@ test('--force-new-cluster is refused while a majority answers, and is not spent'
   const c = await forced('c');
   await expect(cluster.start(c)).rejects.toThrow();
   expect(cluster.lines('c').at(-1)).toMatch(/--force-new-cluster: refused, because a majority/);
-  for (const name of ['a', 'b']) await cluster.place(name).process.kill();
+  // With its own vote, the member completes a majority.
+  await cluster.place('a').process.kill();
+  await expect(cluster.start(c)).rejects.toThrow('refused, because a majority');
+  await cluster.place('b').process.kill();
   await cluster.start(c);
   expect(await cluster.roles()).toEqual(['c voter']);
+  expect(readdirSync(cluster.directory('c')).join()).toContain('before-repair-');
 }, 60_000);

@@ -50,16 +50,6 @@ app: {{ include "quorate.fullname" . | quote }}
 {{ include "quorate.selectorLabels" (list . "member") }}
 {{- end }}
 
-{{/*
-Not empty if members with a new volume listen on IPv6 too. `helm upgrade` also keeps the later
-members of an IPv4 release closed. `lookup` finds nothing under `helm template`.
-*/}}
-{{- define "quorate.dualStack" -}}
-{{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "quorate.fullname" .) }}
-{{- $wasOpen := or (not $running) (toJson $running.spec | contains "QUORATE_DUAL_STACK_IF_NEW") }}
-{{- if ternary .Values.ipv6 $wasOpen (kindIs "bool" .Values.ipv6) }}true{{ end }}
-{{- end }}
-
 {{/* The bytes of a size such as 10Gi, 2GB or 1e9. */}}
 {{- define "quorate.bytes" -}}
 {{- $number := regexFind "^[0-9.]+([eE][0-9]+)?" . }}

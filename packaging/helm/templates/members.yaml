@@ -1,5 +1,4 @@
 {{- $name := include "quorate.fullname" . }}
-{{- $listen := ternary "0.0.0.0" "[::]" (not .Values.ipv6) }}
 {{- $scheme := include "quorate.scheme" . }}
 {{- $tls := include "quorate.tls" . -}}
 apiVersion: policy/v1
@@ -48,13 +47,15 @@ spec:
       initContainers:
         - name: restore
           {{- include "quorate.container" $ | nindent 10 }}
+            {{- if $.Values.holdFeatureLevel }}
+            - { name: QUORATE_HOLD_FEATURE_LEVEL, value: 'true' }
+            {{- end }}
           args:
             - snapshot
             - restore
             - {{ print "/restore/" . | quote }}
             - {{ print "--once=/restore/" . ".$(NAMESPACE).$(NAME).restored" | quote }}
             {{- include "quorate.identity" $ | nindent 12 }}
-            - --bump-revision=auto
             {{- range $.Values.restore.args }}
             - {{ include "quorate.text" . | quote }}
             {{- end }}
@@ -67,13 +68,9 @@ spec:
       containers:
         - name: quorate
           {{- include "quorate.container" . | nindent 10 }}
-            {{- if include "quorate.dualStack" . }}
-            # A member that began on IPv4 alone stays closed to IPv6.
-            - { name: QUORATE_DUAL_STACK_IF_NEW, value: 'true' }
-            {{- end }}
             {{- if not .Values.auth.secret }}
             # The cluster is open, and pods may have public addresses.
-            - { name: QUORATE_TRUSTED_NETWORKS, value: '0.0.0.0/0,::/0' }
+            - { name: QUORATE_TRUSTED_NETWORKS, value: '0.0.0.0/0{{ if ne (toString .Values.ipv6) "false" }},::/0{{ end }}' }
             {{- end }}
             {{- if .Values.holdFeatureLevel }}
             # A variable, because an older image would refuse the flag.
@@ -96,10 +93,10 @@ spec:
             # A pod with an empty volume first looks for the running cluster, and joins it.
             - --join={{ $scheme }}://{{ $name }}.$(NAMESPACE).svc.{{ .Values.clusterDomain }}:2379
             - --instance=$(POD_UID)
-            - --listen-client-urls={{ $scheme }}://{{ $listen }}:2379
+            - --listen-client-urls={{ $scheme }}://0.0.0.0:2379
             - --advertise-client-urls={{ $scheme }}://$(NAME).{{ include "quorate.domain" . }}:2379
-            - --listen-peer-urls={{ $scheme }}://{{ $listen }}:2380
-            - --listen-metrics-urls=http://{{ $listen }}:2381
+            - --listen-peer-urls={{ $scheme }}://0.0.0.0:2380
+            - --listen-metrics-urls=http://0.0.0.0:2381
             {{- if $tls }}
             - --cert-file=/etc/quorate/tls/tls.crt
             - --key-file=/etc/quorate/tls/tls.key

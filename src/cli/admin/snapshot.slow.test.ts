@@ -376,7 +376,7 @@ describe('a file', () => {
     mkdirSync(join(work, 'data.part', 'RESTORING'), { mode: 0o700 });
     expect(await snapshot('restore', file, '--data-dir', dataDir)).toMatchObject({ code: EXIT.ok });
     expect(readdirSync(work)).toEqual(['b.snap', 'data']);
-    expect(readdirSync(dataDir).sort()).toEqual(['DUAL_STACK', 'LOCK', 'MEMBERS', 'state', 'wal']);
+    expect(readdirSync(dataDir).sort()).toEqual(['LOCK', 'MEMBERS', 'state', 'wal']);
   });
 
   test('never takes the place of a directory with something in it', async () => {
@@ -410,13 +410,7 @@ describe('a file', () => {
       code: EXIT.usage,
       errors: [expect.stringMatching(/m\.part' is needed and holds data of a member/)],
     });
-    expect(readdirSync(join(work, 'm.part')).sort()).toEqual([
-      'DUAL_STACK',
-      'LOCK',
-      'MEMBERS',
-      'state',
-      'wal',
-    ]);
+    expect(readdirSync(join(work, 'm.part')).sort()).toEqual(['LOCK', 'MEMBERS', 'state', 'wal']);
   });
 
   test('restored for members that do not fit together is refused by flag', async () => {

@@ -1,12 +1,12 @@
 import { isDeepStrictEqual } from 'node:util';
 import {
+  mayHaveNewerBackup,
   planRepair,
   Repair,
-  type RepairFacts,
+  type RevisionFlags,
+  raiseOf,
   SnapshotError,
-  shortRevision,
 } from '../../server/internal.ts';
-import { type RevisionFlags, revisionChangeOf } from '../admin/new-revision.ts';
 import type { ReplayFlags } from '../backup/archive-flags.ts';
 import { callOptions } from '../client-command.ts';
 import { confirm } from '../confirm.ts';
@@ -77,25 +77,17 @@ async function mend(
   { flags: written, host }: { readonly flags: RepairFlags; readonly host: Host },
 ): Promise<ExitCode> {
   const facts = await opened.examine(written);
-  const flags =
-    written.choosesOwn && !mayHaveNewerBackup(facts, written)
-      ? { ...written, from: facts.name }
-      : written;
+  const hasBackup = written.backup !== undefined || mayHaveNewerBackup(facts);
+  const flags = written.choosesOwn && !hasBackup ? { ...written, from: facts.name } : written;
   const plan = planRepair(facts, flags);
   const beginsLife = plan.type === 'recover' || plan.type === 'restore';
   // A refusal of --short-revision comes before the question, and the time is that of the answer.
-  const raise = () =>
-    revisionChangeOf(beginsLife ? flags : {}, {
-      kept: revisionOf(facts, plan),
-      highest: highestRevision(facts),
-      short: shortRevision(0, Date.now()),
-      isHeld: given.settings.holdFeatureLevel === true,
-    });
+  const raise = () => raiseOf(plan, facts, { ...given, flags: beginsLife ? flags : {} });
   const revision = raise().change;
   const telling = { ...given, facts, choice: flags, revision };
   await host.out(`${copiesText(facts, given.archive)}\n${planText(plan, telling)}`);
   if (plan.type === 'blocked') return EXIT.failed;
-  const isUncompared = mayHaveNewerBackup(facts, flags) && flags.backup === undefined;
+  const isUncompared = hasBackup && flags.backup === undefined;
   if (beginsLife && isUncompared && (flags.from ?? flags.restore) === undefined) {
     const without = `run 'quorate repair --from ${oneLine(facts.name)}' to do without it`;
     const said = `the continuous backup may be newer, so nothing was changed: add --backup ARCHIVE`;
@@ -125,29 +117,4 @@ async function mend(
     });
   await host.out(doneText(plan, repaired, telling));
   return EXIT.ok;
-}
-
-/** The backup of a copy belongs to its original, which still runs. */
-function mayHaveNewerBackup({ own, self }: RepairFacts, flags: RepairFlags): boolean {
-  if (flags.backup !== undefined) return true;
-  return own.type === 'copy' && own.copy.expectsBackup && self?.answer.type !== 'report';
-}
-
-/** The revision of the data that continue; 0 for a file of etcd. */
-function revisionOf(
-  { own, files }: RepairFacts,
-  plan: { readonly type: string; readonly path?: string },
-): number {
-  if (plan.path === undefined) return own.type === 'copy' ? own.copy.revision : 0;
-  const { content } = files.find(({ path }) => path === plan.path) ?? {};
-  return typeof content === 'object' ? content.revision : 0;
-}
-
-function highestRevision({ own, self, peers, files }: RepairFacts): number {
-  const answers = [self, ...peers].map((peer) => peer?.answer);
-  return Math.max(
-    own.type === 'copy' ? own.copy.revision : 0,
-    ...answers.map((answer) => (answer?.type === 'report' ? (answer.report.revision ?? 0) : 0)),
-    ...files.map(({ content }) => (typeof content === 'object' ? content.revision : 0)),
-  );
 }

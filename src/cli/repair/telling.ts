@@ -2,10 +2,10 @@ import type {
   Copy,
   RepairChoice,
   RepairFacts,
+  RevisionChange,
   ServerOptions,
   SnapshotCopy,
 } from '../../server/internal.ts';
-import type { RevisionChange } from '../admin/new-revision.ts';
 import type { ReplayFlags } from '../backup/archive-flags.ts';
 import { oneLine } from '../exit.ts';
 

@@ -15,7 +15,7 @@ const STARTS = {
   seek: 'has no data, and would look for its cluster',
 } as const;
 
-/** `quorate serve --check`. It listens at no port, and calls no member. */
+/** `quorate serve --check`. It listens at no port, and calls no peer. */
 export async function checkSettings(command: ServeArguments, host: Host): Promise<ExitCode> {
   const { environment } = await unitEnvironment(command.texts, command.opts(), host);
   const resolved = await gatherSettings(command, { environment, signal: host.signal });
@@ -31,7 +31,7 @@ export async function checkSettings(command: ServeArguments, host: Host): Promis
   };
   const log = { debug: () => {}, info: () => {}, warn, error: warn };
   if (settings['force-new-cluster'] === true) {
-    warn('--force-new-cluster: each start makes this member a cluster of one; leave it out');
+    warn('--force-new-cluster: the first start with it makes a cluster of one; leave it out');
   }
   try {
     Instance.of(settings, log);

@@ -54,7 +54,7 @@ function lineOf(error: unknown, settings: SettingValues): string {
 
 function listenLine(error: ListenError, settings: SettingValues): string {
   const { code = '', port } = error;
-  const host = error.address ?? error.hostname ?? '';
+  const host = error.address === '::' ? '[::]' : (error.address ?? error.hostname ?? '');
   const peerUrls = settings['listen-peer-urls'] ?? SERVER_DEFAULTS.listenPeerUrls;
   const isPeer = peerUrls.some((url) =>
     port === undefined ? url.includes(host) : url.replace(/\/$/, '').endsWith(`:${port}`),

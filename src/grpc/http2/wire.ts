@@ -1,6 +1,7 @@
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
 import type { Connection, ConnectionHandlers, Inlet, Intake } from '../../io/index.ts';
+import { plainAddress } from '../../lib/index.ts';
 
 /**
  * The byte stream under an HTTP/2 connection: a TCP or TLS socket, or what a simulation or a test
@@ -37,7 +38,7 @@ export function socketWire(socket: Socket, intake: Intake): Wire {
     failure = error;
   });
   return {
-    remote: socket.remoteAddress ?? 'unknown',
+    remote: plainAddress(socket.remoteAddress ?? 'unknown'),
     commonName: commonNameOf(socket),
     get bufferedBytes() {
       return socket.writableLength;

@@ -49,7 +49,7 @@ const ROOT_USER = 'root';
 const LOOK_MS = 50;
 
 /** Switching logins on would lock out the running clients of a cluster that is managed by hand. */
-const STAYS_OPEN =
+export const STAYS_OPEN =
   "root's initial password has no effect, because this cluster has had users or roles, and " +
   'everybody could read and write: start without --initial-root-password-file and ' +
   "--initial-root-hash-file, then run 'quorate user add root' and 'quorate auth enable'";
@@ -114,7 +114,7 @@ export class FirstRoot {
     const { requests, state } = this.#parts;
     if (this.#isClosed) return;
     const local = state.rows();
-    if (local === null || !this.#staysOpen(local)) this.#passed.resolve();
+    if (local === null || !staysOpen(local)) this.#passed.resolve();
     if (local?.auth().enabled === true) {
       this.#isSettled = true;
       return;
@@ -123,19 +123,13 @@ export class FirstRoot {
       const view = state.rows();
       // A member that is still fetching the data knows nothing about the cluster's users.
       if (!isUpToDate || view === null) return this.#lookLater();
-      if (this.#staysOpen(view)) return this.#parts.fail(new ConfigError(STAYS_OPEN));
+      if (staysOpen(view)) return this.#parts.fail(new ConfigError(STAYS_OPEN));
       this.#passed.resolve();
       const step = nextStep(view, this.#parts.passwordHash);
       if (step !== null) return this.#take(step);
       this.#isSettled = true;
       if (!view.auth().enabled) this.#parts.log.error(WAS_DISABLED);
     });
-  }
-
-  /** Only `auth disable` raises `since`. That is root's own decision, so it does not count. */
-  #staysOpen(rows: AuthRows): boolean {
-    const { enabled, since } = rows.auth();
-    return !enabled && since === 1 && nextStep(rows, this.#parts.passwordHash) === null;
   }
 
   #take(step: AuthCommand): void {
@@ -155,6 +149,12 @@ export class FirstRoot {
   #lookLater(): void {
     if (!this.#isClosed) this.#timer = this.#parts.clock.setTimer(LOOK_MS, () => this.#look());
   }
+}
+
+/** Only `auth disable` raises `since`. That is root's own decision, so it does not count. */
+export function staysOpen(rows: AuthRows): boolean {
+  const { enabled, since } = rows.auth();
+  return !enabled && since === 1 && nextStep(rows, '') === null;
 }
 
 /** Null if all steps are done, or an operator has taken over. */

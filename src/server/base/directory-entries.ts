@@ -11,8 +11,6 @@ export const DISCARD_FILE = 'DISCARD';
 export const TIMELINE_FILE = 'TIMELINE';
 /** The map between wall time and revision. */
 export const TIMES_FILE = 'TIMES';
-/** Empty. `--dual-stack-if-new` takes effect in this directory. */
-export const DUAL_STACK_FILE = 'DUAL_STACK';
 /** Empty. The directory was started with `--force-new-cluster`. */
 export const FORCED_FILE = 'FORCED';
 /** The bcrypt hash of root's next password, until the cluster has it. */
@@ -39,7 +37,8 @@ const ENTRIES: ReadonlyMap<string, DirectoryEntry> = new Map([
   ['wal', { isData: true, isRestored: true, onRestore: 'refuse' }],
   ['state', { isData: true, isRestored: true, onRestore: 'refuse' }],
   [MEMBERS_FILE, { isData: true, isRestored: true, onRestore: 'remove' }],
-  [DUAL_STACK_FILE, { isData: false, isRestored: true, onRestore: 'remove' }],
+  // Releases up to 0.9.0 wrote this empty file.
+  ['DUAL_STACK', { isData: false, isRestored: true, onRestore: 'remove' }],
   [TIMES_FILE, { isData: false, isRestored: false, onRestore: 'remove' }],
   [TIMELINE_FILE, { isData: false, isRestored: false, onRestore: 'remove' }],
   [FORMER_FILE, { isData: false, isRestored: false, onRestore: 'remove' }],

@@ -188,14 +188,14 @@ test('every client trusts an issuing authority alone, but not beside another roo
   }
 });
 
-test('a commented-out root is a notice, because a problem fails an older doctor', async () => {
+test('a commented-out root shows in the metrics', async () => {
   const trustedCaFile = `${caFile}.commented`;
   writeFileSync(trustedCaFile, `${readFileSync(caFile)}#${readFileSync(stranger.caFile)}`);
   const place = parseEndpoint(await urlOf({ ...good, trustedCaFile }));
   const options = { tls: { ...good, caFile }, timeoutMs, signal };
   const page = await fetchPage(place, { path: '/metrics' }, options);
-  expect(page.match(/^quorate_tls_certificate_(problem|notice).*/gm)).toEqual([
-    'quorate_tls_certificate_notice{port="client",kind="unread-authority"} 1',
+  expect(page.match(/^quorate_tls_certificate_problem.*/gm)).toEqual([
+    'quorate_tls_certificate_problem{port="client",kind="unread-authority"} 1',
   ]);
 });
 

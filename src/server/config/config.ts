@@ -1,4 +1,4 @@
-import type { BlockList } from 'node:net';
+import { type BlockList, isIPv6 } from 'node:net';
 import { dirname, join } from 'node:path';
 import { type Disk, DiskError, realPath, systemDisk } from '../../io/index.ts';
 import type { ConfState, MemberId } from '../../raft/index.ts';
@@ -19,7 +19,7 @@ import { type FilledOptions, SERVER_DEFAULTS, withDefaults } from '../settings/d
 import { privateNetworksAnd } from '../settings/networks.ts';
 import { ConfigError, type FoundingRule, type ServerOptions } from '../settings/options.ts';
 import { IPV4_LOOPBACK, isAnyHost, isLoopback, localhostAddress } from '../settings/own-address.ts';
-import { bindAddress, isPeerUrl, parseUrl, type UrlAddress } from '../settings/url.ts';
+import { bindAddress, formatUrl, isPeerUrl, parseUrl, type UrlAddress } from '../settings/url.ts';
 import type { AutoCompactionPolicy } from '../upkeep/ages.ts';
 import { withExclusivePorts } from './exclusive-ports.ts';
 import { checkPreferred } from './preferred-names.ts';
@@ -199,10 +199,10 @@ export async function readConfig(
   if (stored !== null || options.dataDir !== undefined) return config;
   const former = await directoryOfFormerName(disk, dataDir, config);
   if (former === null) return config;
-  const warning =
-    `--name: '${config.name}' begins without data in '${named}', and this member has data in ` +
-    `'${former}': stop it and add --data-dir ${former} to use that data`;
-  return { ...config, warnings: [...config.warnings, warning] };
+  throw new ConfigError(
+    `--name: '${config.name}' has no data in '${named}', but this member has data in '${former}': ` +
+      `add --data-dir ${former} to use them, or --data-dir ${named} to begin empty`,
+  );
 }
 
 export function listSourceOf(stored: StoredMembership | null): ListSource {
@@ -255,7 +255,13 @@ function listenPlaces(
 }
 
 function places(option: string, urls: readonly string[], localhost: string): readonly UrlAddress[] {
-  return urls.map((url) => bindAddress(parseUrl(option, url), localhost));
+  const all = urls.map((url) => bindAddress(parseUrl(option, url), localhost));
+  return all.map((place) => {
+    if (place.host !== '0.0.0.0') return place;
+    const covered = all.find(({ host, port }) => port > 0 && port === place.port && isIPv6(host));
+    if (covered === undefined) return { ...place, coversIpv6: true };
+    throw new ConfigError(`${option}: 0.0.0.0 covers IPv6 too: leave ${formatUrl(covered)} out`);
+  });
 }
 
 /** One line for each advertised URL that not every client can dial. */
@@ -322,7 +328,7 @@ function compareIds(a: bigint, b: bigint): number {
 
 /** Suffix of the default data directories: `NAME.quorate`. */
 const DEFAULT_ENDING = '.quorate';
-/** Directories to examine. The warning is best effort. */
+/** Directories to examine. The search is best effort. */
 const LOOKS_MAX = 32;
 
 /**

@@ -86,14 +86,13 @@ slow('a member keeps its data and ids when its initial flags change, and says so
   ]);
 });
 
-slow('a new name that leads to an empty default directory is warned of', async () => {
+slow('a new name that leads to an empty default directory is refused', async () => {
   const urls = { initialAdvertisePeerUrls: ['http://127.0.0.1:1'] };
   await withMember(undefined, (clerk) => clerk.put('k', 'v'), urls);
-  const lines: string[] = [];
-  const warn = (line: string): void => void lines.push(line);
-  const log = { debug() {}, info() {}, warn, error: warn };
-  await withMember(undefined, async () => {}, { ...urls, name: 'n', log });
-  expect(lines[0]).toMatch(/^--name: 'n' begins .* add --data-dir default\.quorate to use/);
+  const read = (dataDir?: string) =>
+    withMember(dataDir, (clerk) => clerk.get('k'), { ...urls, name: 'n' });
+  await expect(read()).rejects.toThrow(/default\.quorate to use .*n\.quorate to begin empty/);
+  expect([await read('default.quorate'), await read('n.quorate')]).toEqual(['v', null]);
 });
 
 slow('a sole member warns if it starts empty where it has run before', async () => {

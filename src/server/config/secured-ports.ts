@@ -67,21 +67,8 @@ export async function openSecured({ tls, io, closers }: SecuringParts): Promise<
 /** The labels of a metric. They name no file, because it is public. */
 type CertificateFinding = { readonly port: string; readonly kind: string };
 
-/** A released `doctor` fails for an unknown problem, so these have their own metric. */
-const NOTICES = ['unread-authority'];
-
-/** The samples of `quorate_tls_certificate_problem` and `quorate_tls_certificate_notice`. */
-export function certificateFindings(
-  secured: SecuredPorts,
-): Record<'problem' | 'notice', readonly CertificateFinding[]> {
-  const found = findingsOf(secured);
-  return {
-    problem: found.filter(({ kind }) => !NOTICES.includes(kind)),
-    notice: found.filter(({ kind }) => NOTICES.includes(kind)),
-  };
-}
-
-function findingsOf(secured: SecuredPorts): CertificateFinding[] {
+/** The samples of `quorate_tls_certificate_problem`. */
+export function certificateFindings(secured: SecuredPorts): CertificateFinding[] {
   const found = (['client', 'peer'] as const).flatMap((port) => {
     const { problems = [], hasRefusedFiles, hasRefusedList } = secured[port]?.material ?? {};
     const kinds = new Set<string>(problems.map(({ kind }) => kind));

@@ -74,9 +74,8 @@ function metricsOf({ member, diskTimes, secured, links, io, config }: Sources): 
       values[`quorate_tls_renewal_due_seconds{port="${port}",of="${of}"}`] = dueMs / 1000;
     }
   }
-  for (const [level, findings] of Object.entries(certificateFindings(secured))) {
-    for (const { port, kind } of findings)
-      values[`quorate_tls_certificate_${level}{port="${port}",kind="${kind}"}`] = 1;
+  for (const { port, kind } of certificateFindings(secured)) {
+    values[`quorate_tls_certificate_problem{port="${port}",kind="${kind}"}`] = 1;
   }
   for (const { port, count } of revocationCounts(secured)) {
     values[`quorate_tls_revocations{port="${port}"}`] = count;

@@ -249,7 +249,7 @@ function metricSources(
     liveBytes: () => member.liveBytes(),
     footprint: () => member.footprint,
     certificateEnds: () => certificateEnds(secured),
-    certificateFindings: (level) => certificateFindings(secured)[level],
+    certificateFindings: () => certificateFindings(secured),
     revocationCounts: () => revocationCounts(secured),
   };
 }

@@ -1,6 +1,7 @@
 import { EventEmitter, once } from 'node:events';
 import { Agent, request } from 'node:http';
 import { Server } from 'node:net';
+import { networkInterfaces } from 'node:os';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { systemClock, systemNetwork } from '../../io/index.ts';
 import { askMembers } from '../../transport/index.ts';
@@ -32,6 +33,9 @@ const STRANGER = '198.51.100.7';
 test.each([
   [STRANGER, [], false],
   ['10.9.0.7', [], true],
+  ['::ffff:10.9.0.7', [], true],
+  [`::ffff:${STRANGER}`, [], false],
+  ['2001:db8::7', ['0.0.0.0/0'], false],
   [STRANGER, ['198.51.100.0/24'], true],
 ])('both open ports, called from %s and trusting %j, serve: %s', async (from, networks, serves) => {
   const { url, server } = await testMember({ trustedNetworks: networks });
@@ -75,4 +79,27 @@ test('an open member that advertises a public address stops, and is never ready'
   });
   onTestFinished(() => server.close());
   await expect(server.whenReady()).rejects.toThrow('--trusted-networks');
+});
+
+test('0.0.0.0 covers IPv6 at both ports, if the machine has it', async () => {
+  const any = ['http://0.0.0.0:0'];
+  const options = { dataDir: { memory: true }, listenPeerUrls: any } as const;
+  const twice = ['http://0.0.0.0:1', 'http://[::1]:1'];
+  await expect(startServer({ ...options, listenClientUrls: twice })).rejects.toThrow('[::1]:1 out');
+  const advertiseClientUrls = ['http://127.0.0.1:1'];
+  await using server = await startServer({
+    ...options,
+    listenClientUrls: any,
+    advertiseClientUrls,
+  });
+  await server.ready;
+  const [client, peer] = [server.clientUrls, server.peerUrls].map(
+    ([url = '']) => new URL(url).port,
+  );
+  const own = Object.values(networkInterfaces()).flatMap((each = []) => each);
+  for (const { address: host } of own.filter(({ address }) => /^(127.0.0.1|::1)$/.test(address))) {
+    expect(await post(`http://${host === '::1' ? '[::1]' : host}:${client}/v3/kv/range`)).toBe(200);
+    const address = { host, port: Number(peer) };
+    await askMembers({ network: systemNetwork, clock: systemClock, address, timeoutMs: 60_000 });
+  }
 });

@@ -202,7 +202,9 @@ function openFounding(parts: TaskParts, disk: DiskSpace): Founding {
     saveCommitIndex: (done) => replica.saveCommitIndex(done),
     revision: () => state.machine.revision,
     isDiskShort: () => disk.isAtReserve,
-    holdsLevel: options.config.holdsLevel,
+    get holdsLevel() {
+      return options.config.holdsLevel || options.mayBeRefused?.();
+    },
     givenUp,
     isConnected: parts.isConnected,
     handOver: (mayLead) => void parts.handOver(mayLead),

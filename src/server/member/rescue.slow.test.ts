@@ -1,10 +1,9 @@
 import { cpSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { type Disk, DiskError, silentLog, systemDisk } from '../../io/index.ts';
+import { type Disk, DiskError, systemDisk } from '../../io/index.ts';
 import { startServer } from '../index.ts';
 import { restoreMember } from '../internal.ts';
-import { openSurvivor } from '../recovery/recover.ts';
 import { checkSnapshotFile } from '../snapshots/file.ts';
 import { Members } from '../testing/members.ts';
 
@@ -259,19 +258,10 @@ test('the saved states of a lost majority hold the writes that the survivor lack
   for (const name of lost) remove(members.directory(name));
   const files = await Promise.all(lost.map((name) => savedBy(members, name)));
   expect(members.lines.join()).toMatch(/delete that file only when.*a majority.*quorate repair/);
-  const opened = await openSurvivor({
-    dataDir: members.directory('m1'),
-    disk: systemDisk,
-    log: silentLog,
-  });
-  await opened.close();
   const ends = await Promise.all(
     files.map(async (file) => ({ ...(await checkSnapshotFile(file)).position, file })),
   );
-  const { lastTerm: term, lastIndex: index } = opened.survivor;
-  const [latest] = [...ends, { term, index, file: 'the survivor' }].toSorted(
-    (a, b) => b.term - a.term || b.index - a.index,
-  );
+  const [latest] = ends.toSorted((a, b) => b.term - a.term || b.index - a.index);
   await members.loseDisk('m1', ...lost);
   for (const name of ['m1', ...lost]) {
     const member = { name, dataDir: members.directory(name), initialCluster: members.founders };

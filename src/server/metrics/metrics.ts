@@ -82,9 +82,7 @@ export interface MetricSources {
   readonly scrubs: () => number;
   /** One for each TLS port. */
   readonly certificateEnds: () => readonly CertificateEnd[];
-  readonly certificateFindings: (
-    level: 'problem' | 'notice',
-  ) => readonly { port: string; kind: string }[];
+  readonly certificateFindings: () => readonly { port: string; kind: string }[];
   readonly revocationCounts: () => readonly { port: string; count: number }[];
 }
 
@@ -436,17 +434,7 @@ function addCertificateGauges(registry: Registry, sources: MetricSources): void 
     registers: [registry],
     collect() {
       this.reset();
-      for (const labels of sources.certificateFindings('problem')) this.set(labels, 1);
-    },
-  });
-  new Gauge({
-    name: 'quorate_tls_certificate_notice',
-    help: "1 for each kind of damaged or commented-out certificate in a port's trusted file.",
-    labelNames: ['port', 'kind'],
-    registers: [registry],
-    collect() {
-      this.reset();
-      for (const labels of sources.certificateFindings('notice')) this.set(labels, 1);
+      for (const labels of sources.certificateFindings()) this.set(labels, 1);
     },
   });
   new Gauge({

@@ -1,4 +1,3 @@
-import { readdir, stat } from 'node:fs/promises';
 import { encodeMemberCommand, type MemberRecord } from '../../api/index.ts';
 import { type Disk, type Log, realPath, systemClock, systemRandom } from '../../io/index.ts';
 import {
@@ -7,18 +6,14 @@ import {
   LEVEL_MIN,
   provisionalLifeRows,
   type RevisionBump,
-  StateView,
 } from '../../kv/index.ts';
 import { hex, settled } from '../../lib/index.ts';
 import { type ConfState, type MemberId, membersOf } from '../../raft/index.ts';
 import { replayEntries } from '../../replica/apply.ts';
 import { lmdbEngines } from '../../store/index.ts';
-import type { Lineage } from '../../transport/index.ts';
 import { type LogOutline, openWal, removeFinding, type Wal } from '../../wal/index.ts';
-import { entryOf } from '../base/directory-entries.ts';
-import { isCatchingUp, mismatchError } from '../base/directory-parts.ts';
+import { mismatchError } from '../base/directory-parts.ts';
 import { listSourceOf } from '../config/config.ts';
-import { lineageOf } from '../member/founding.ts';
 import type { MemberOptions } from '../member/member-options.ts';
 import { judgeMember, statePartOf } from '../member/own-parts.ts';
 import { keepMembership, readMembership } from '../membership/members-file.ts';
@@ -39,38 +34,10 @@ import { foreignDataError } from './foreign-data.ts';
  * new state is ahead of the log, so the log is reset (src/wal/reconcile.ts).
  */
 
-/** A summary of a survivor's data. */
-export interface Survivor {
-  readonly name: string;
-  readonly memberId: bigint;
-  readonly clusterId: bigint;
-  readonly dataDir: string;
-  /** The revision after applying its whole log. */
-  readonly revision: number;
-  readonly keys: number;
-  /** Term of the last entry. The survivor with the highest term has lost the least. */
-  readonly lastTerm: number;
-  /** Index of the last entry. It decides between survivors with equal terms. */
-  readonly lastIndex: number;
-  /** When its files last changed. Opening them does that too, so its data may be much older. */
-  readonly written: Date;
-  /** Entries at the end of its log that it does not know to be committed. */
-  readonly uncertain: number;
-  /** Reasons why it may be a bad choice, one sentence each. */
-  readonly doubts: readonly string[];
-  /** `name=URL,…` of the other members, none of which may start again with its data. */
-  readonly others: readonly string[];
-}
-
 /** A survivor that is locked: nobody can start it meanwhile. */
 export interface OpenedSurvivor {
-  readonly survivor: Survivor;
   /** Access control is on. */
   readonly hasLogins: boolean;
-  /** The cluster has had a continuous backup. */
-  readonly expectsBackup: boolean;
-  /** The life and level at the end of its log. */
-  readonly lineage: Lineage;
   /**
    * Makes it a cluster of one. A crash at any moment leaves the old member or the new one. Its log
    * may end with entries that no client has seen, so a raised revision compacts the history.
@@ -113,26 +80,17 @@ export async function openSurvivor(
     throw foreign ?? new ConfigError(`--data-dir: '${dataDir}' holds no data of a member`);
   }
   const io = { disk, log, clock: systemClock, random: systemRandom };
-  const written = await lastWrite(dataDir);
-  return await openStoredSurvivor({
-    dataDir,
-    stored,
-    written,
-    io,
-    engines: lmdbEngines(),
-    holdsLevel,
-  });
+  return await openStoredSurvivor({ dataDir, stored, io, engines: lmdbEngines(), holdsLevel });
 }
 
 interface StoredSurvivor extends LevelChoice, Pick<MemberOptions, 'io' | 'engines' | 'walLimits'> {
   readonly dataDir: string;
   readonly stored: StoredMembership;
-  readonly written: Date;
 }
 
 /** Like `openSurvivor`, on the given I/O alone. */
 export async function openStoredSurvivor(options: StoredSurvivor): Promise<OpenedSurvivor> {
-  const { dataDir, stored, written, engines, walLimits: limits = {} } = options;
+  const { dataDir, stored, engines, walLimits: limits = {} } = options;
   const { disk, log, clock, random } = options.io;
   const { clusterId, memberId } = stored;
   const place = { disk, log, directory: dataDir };
@@ -151,19 +109,17 @@ export async function openStoredSurvivor(options: StoredSurvivor): Promise<Opene
       onFailure: (error) => onFailure(error),
     });
     const { noted } = stored;
-    const parts = { dataDir, disk, random, state, wal, memberId, clusterId, noted, written };
+    const parts = { dataDir, disk, random, state, wal, memberId, clusterId, noted };
     const close = async (): Promise<void> => {
       await wal.close();
       await state.close();
     };
     try {
       const replayed = replay(parts);
+      refuseUnfit(parts, replayed);
       const level = options.holdsLevel ? Math.max(state.machine.level, LEVEL_MIN) : LEVEL_MAX;
       return {
         hasLogins: state.machine.auth.state.enabled,
-        expectsBackup: new StateView(state.store, state.machine).archivedUntilMs() !== null,
-        survivor: survey(parts, replayed),
-        lineage: lineageOf(state.machine, false),
         recover: (raise = {}) =>
           new Promise((resolve, reject) => {
             onFailure = reject;
@@ -195,19 +151,6 @@ function checkOf({ stored, dataDir }: StoredSurvivor, state: MemberState) {
   };
 }
 
-/** When the log or the state was last written. Call it before they are opened. */
-async function lastWrite(dataDir: string): Promise<Date> {
-  const names: string[] = [];
-  for (const name of (await readdir(dataDir)).filter((each) => entryOf(each)?.isData)) {
-    const isFolder = (await stat(`${dataDir}/${name}`)).isDirectory();
-    const inside = isFolder ? await readdir(`${dataDir}/${name}`) : [];
-    names.push(name, ...inside.map((each) => `${name}/${each}`));
-  }
-  const files = await Promise.all(names.map((name) => stat(`${dataDir}/${name}`)));
-  const written = files.filter((file) => file.isFile()).map(({ mtimeMs }) => mtimeMs);
-  return new Date(Math.max(0, ...written));
-}
-
 interface Parts {
   readonly dataDir: string;
   readonly disk: Disk;
@@ -217,7 +160,6 @@ interface Parts {
   readonly memberId: MemberId;
   readonly clusterId: bigint;
   readonly noted: Membership | null;
-  readonly written: Date;
 }
 
 /** Where the log ends. */
@@ -237,10 +179,8 @@ function replay({ state, wal }: Parts): Replayed {
   return { index, term, nextTerm: Math.max(term, hardState?.term ?? 0) + 1, conf };
 }
 
-function survey(parts: Parts, { index: lastIndex, term: lastTerm, conf }: Replayed): Survivor {
-  const { state, wal, dataDir, memberId, clusterId, written } = parts;
-  const { machine } = state;
-  if (lastIndex === 0) {
+function refuseUnfit({ state: { machine }, dataDir, memberId }: Parts, { index }: Replayed): void {
+  if (index === 0) {
     throw new ConfigError(`--data-dir: '${dataDir}' holds a member without any data`);
   }
   if (machine.members?.removed.includes(memberId) === true) {
@@ -248,30 +188,6 @@ function survey(parts: Parts, { index: lastIndex, term: lastTerm, conf }: Replay
       `--data-dir: '${dataDir}' belongs to a member that was removed: take another survivor`,
     );
   }
-  const records = recordsOf(parts, conf);
-  const self = records.find((member) => member.memberId === memberId);
-  const doubts: string[] = [];
-  if (!conf.voters.includes(memberId))
-    doubts.push('It had no vote, so it may lack more than others.');
-  if (isCatchingUp(wal.recovery.rejoinFloorTerm, lastTerm)) {
-    doubts.push('It had lost its data before, and was not up to date again.');
-  }
-  return {
-    memberId,
-    clusterId,
-    dataDir,
-    lastIndex,
-    doubts,
-    name: self?.name || SERVER_DEFAULTS.name,
-    revision: machine.revision,
-    keys: machine.keys,
-    lastTerm,
-    written,
-    uncertain: Math.max(0, lastIndex - (wal.recovery.hardState?.commitIndex ?? 0)),
-    others: records
-      .filter((member) => member.memberId !== memberId)
-      .map(({ name, memberId: id, peerUrls }) => `${name || id.toString(16)}=${peerUrls}`),
-  };
 }
 
 /** All members, from the state or else from the MEMBERS file. */

@@ -4,7 +4,6 @@ import type { Io } from '../../io/index.ts';
 import type { RevisionBump } from '../../kv/index.ts';
 import { lmdbEngines } from '../../store/index.ts';
 import {
-  DUAL_STACK_FILE,
   FORMER_FILE,
   RESTORE_MARK,
   STAGING_FOLDER,
@@ -12,7 +11,6 @@ import {
   TIMES_FILE,
 } from '../base/directory-entries.ts';
 import { advertisedUrls } from '../membership/join.ts';
-import { namesIn } from '../membership/members-file.ts';
 import { UNDECIDED } from '../membership/membership.ts';
 import { membershipIn } from '../membership/place.ts';
 import { discardLife } from '../recovery/discard.ts';
@@ -80,12 +78,8 @@ export async function stage({ disk, log, dataDir }: Directory, how: Restoring): 
     initialAdvertisePeerUrls: await dialableUrls(advertisedUrls(options)),
     ...(initialClusterToken !== undefined && { initialClusterToken }),
   };
-  const before = await namesIn(disk, dataDir);
-  // A member that listened only on IPv4 must not open IPv6 because of a repair.
-  const staysIpv4 = before.includes('wal') && !before.includes(DUAL_STACK_FILE);
   await disk.makeDirectory(member.dataDir);
   await restoreMember({ file, member, signal, bumpRevision: 0 });
-  if (staysIpv4) await rm(`${member.dataDir}/${DUAL_STACK_FILE}`);
   // A recovery records the members, so settings that list all founders stay valid.
   return await recover({ disk, log, dataDir: member.dataDir }, how, true);
 }

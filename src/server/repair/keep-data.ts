@@ -44,7 +44,7 @@ export async function keepData(
   } catch (cause) {
     await rm(part, { recursive: true, force: true });
     if (codeOf(cause) !== 'ENOSPC') throw cause;
-    const next = "make room, or run 'quorate recover', which keeps no copy";
+    const next = 'make room, or move the directory to a larger disk';
     throw new ConfigError(`--data-dir: the disk has no room for a copy of the data: ${next}`, {
       cause,
     });

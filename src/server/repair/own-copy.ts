@@ -46,10 +46,14 @@ export interface Stopped {
 
 /**
  * Reads as much of a member's data as is intact, and stores nothing. With `checksRows`, it reads
- * every row, which takes as long as a snapshot.
+ * every row, which takes as long as a snapshot. `inspect` sees the rows at the end of the log.
  * @throws DiskError, WalError, StoreError for other reasons than damage.
  */
-export async function readOwnCopy(stopped: Stopped, checksRows: boolean): Promise<OwnDirectory> {
+export async function readOwnCopy(
+  stopped: Stopped,
+  checksRows: boolean,
+  inspect?: (rows: StateView) => void,
+): Promise<OwnDirectory> {
   const { disk, log, dataDir, config } = stopped;
   const damage = await readDamage({ disk, directory: `${dataDir}/state` });
   const stored = await openState(stopped, checksRows);
@@ -71,6 +75,8 @@ export async function readOwnCopy(stopped: Stopped, checksRows: boolean): Promis
     const conf = replayEntries(state, entries, config.confState);
     const { machine, appliedIndex: index, appliedTerm: term } = state;
     if (index === 0) return { type: 'empty', isListInDoubt };
+    const rows = new StateView(state.store, machine);
+    inspect?.(rows);
     const hasLog = (await namesIn(disk, `${dataDir}/wal`)).length > 0;
     const { savedTermStarts: saved } = salvage.outline;
     const logged = isLogUsable ? salvage.entries.reduce<TermStarts>(startsWithEntry, []) : [];
@@ -94,7 +100,7 @@ export async function readOwnCopy(stopped: Stopped, checksRows: boolean): Promis
       isCut: salvage.damage !== null || !isLogUsable,
       isLogEmpty: salvage.outline.entries.length === 0,
       isRefilling: isCatchingUp(salvage.rejoinFloorTerm, term),
-      expectsBackup: new StateView(state.store, machine).archivedUntilMs() !== null,
+      expectsBackup: rows.archivedUntilMs() !== null,
     };
     return { type: 'copy', copy, isListInDoubt };
   } finally {

@@ -248,6 +248,11 @@ function withOwnVote({ peers }: RepairFacts, copy: OwnCopy): RepairPlan | null {
   return { type: isMarked ? 'unmark' : 'nothing' };
 }
 
+/** The backup of a copy belongs to its original, which still runs. */
+export function mayHaveNewerBackup({ own, self }: RepairFacts): boolean {
+  return own.type === 'copy' && own.copy.expectsBackup && self?.answer.type !== 'report';
+}
+
 /** A member that waits for its peers answers, also if it was started on another directory. */
 export function isWaiting(self: Peer | null): boolean {
   return self?.answer.type === 'report' && self.answer.known === null;

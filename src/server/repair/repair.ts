@@ -54,8 +54,8 @@ export interface RepairOptions {
   /** How long a peer may take to answer, milliseconds. */
   readonly timeoutMs: number;
   readonly signal: AbortSignal;
-  /** The member's `CACHE_DIRECTORY`, where it may have saved its state. */
-  readonly cacheDir: string;
+  /** The member's `CACHE_DIRECTORY`, where it may have saved its state. Default: our own. */
+  readonly cacheDir?: string;
   /** The operator knows that these members are down. Other programs hold their peer ports. */
   readonly stopped?: readonly string[] | undefined;
   readonly backup: BackupReader | null;

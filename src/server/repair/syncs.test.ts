@@ -2,12 +2,11 @@ import { readdirSync } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
 import { relative } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { type Disk, silentLog, systemClock, systemDisk } from '../../io/index.ts';
+import { type Disk, silentLog, systemClock, systemDisk, writeMarker } from '../../io/index.ts';
 import { directoryWith } from '../../io/testing/files.ts';
 import { requestRootReset } from '../access/root-reset.ts';
-import { DUAL_STACK_FILE, TIMES_FILE } from '../base/directory-entries.ts';
+import { TIMES_FILE } from '../base/directory-entries.ts';
 import { listSaved } from '../base/rescue-place.ts';
-import { allowDualStack } from '../config/dual-stack.ts';
 import { writeFormerNames } from '../recovery/former-members.ts';
 import { replaceData } from '../snapshots/restore-folder.ts';
 import { empty } from './actions.ts';
@@ -78,7 +77,7 @@ test("root's new password is shown only when its request is durable", async () =
   expect(synced).toEqual(['.: RESET-ROOT wal']);
 });
 
-test('a marker is durable, also one that an interrupted start has left', async () => {
+test('a marker is durable', async () => {
   const { root, synced } = scene();
   const disk: Disk = {
     ...systemDisk,
@@ -87,8 +86,6 @@ test('a marker is durable, also one that an interrupted start has left', async (
         sync: async () => void synced.push('file'),
       }),
   };
-  await allowDualStack(disk, root);
-  expect(synced.splice(0)).toEqual(['file', `.: ${DUAL_STACK_FILE}`]);
-  await allowDualStack(disk, root);
-  expect(synced).toEqual([`.: ${DUAL_STACK_FILE}`]);
+  await writeMarker(disk, { directory: root, name: 'FORCED' });
+  expect(synced).toEqual(['file', '.: FORCED']);
 });

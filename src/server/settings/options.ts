@@ -109,8 +109,6 @@ export interface ServerOptions {
   readonly listenClientHttpUrls?: readonly string[];
   /** Where only /metrics and the pages about health are served [--listen-metrics-urls, none]. */
   readonly listenMetricsUrls?: readonly string[];
-  /** `0.0.0.0` covers IPv6 too, if the data began with this [--dual-stack-if-new, false]. */
-  readonly dualStackIfNew?: boolean;
   /** Sites whose pages may call this member; `*`: all [--cors, none; etcd: all]. */
   readonly corsOrigins?: readonly string[];
   /**

@@ -47,10 +47,6 @@ export const SETTINGS = {
     help: 'more client addresses, not advertised',
     default: [],
   }),
-  'dual-stack-if-new': kind.boolean('dualStackIfNew', {
-    help: '0.0.0.0 covers IPv6 too, if the data directory began with this flag or by a restore',
-    default: false,
-  }),
   cors: kind.list('corsOrigins', {
     argument: 'ORIGINS',
     help: 'sites whose pages may call this member, or * for all',

@@ -22,7 +22,6 @@ import {
 import { openWal } from '../../wal/index.ts';
 import { resolveConfig, type ServerConfig } from '../config/config.ts';
 import { returnToOwner } from '../config/data-owner.ts';
-import { allowDualStack } from '../config/dual-stack.ts';
 import { keepMembership } from '../membership/members-file.ts';
 import { pathErrors } from '../settings/derived.ts';
 import { ConfigError, type ServerOptions } from '../settings/options.ts';
@@ -141,7 +140,6 @@ export async function restoreWithLife(
     content = made;
     await makeLog(making, content.position);
     await keepMembership(systemDisk, folder.path, config.membership);
-    await allowDualStack(systemDisk, folder.path);
     await onLife(life, folder.path);
     await folder.finish();
   } catch (cause) {

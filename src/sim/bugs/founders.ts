@@ -4,7 +4,6 @@ import type { Bug } from './bug.ts';
 const SEEK = 'server/membership/seek.js';
 const PLACE = 'server/membership/place.js';
 const RECOVER = 'server/recovery/recover.js';
-const FORCE = 'server/recovery/force-new-cluster.js';
 const OLDER_LIFE = 'server/member/older-life.js';
 
 /** A run that is over at once, so that the time goes into the scenario after it. */
@@ -119,17 +118,17 @@ export const FOUNDER_BUGS: readonly Bug[] = [
           " entry.index > hardState.commitIndex ? { ...entry, kind: 'empty' } : entry),",
       },
     ],
-    run: { ...BRIEF, recovery: 'recover' },
+    run: { ...BRIEF, recovery: true },
   },
   {
     name: 'recovery keeps the old life',
     patches: [{ file: RECOVER, find: 'store.put(table, key, value);', put: ';' }],
-    run: { ...BRIEF, recovery: 'recover' },
+    run: { ...BRIEF, recovery: true },
   },
   {
     name: 'recovery hands out the revisions of lost writes again',
     patches: [{ file: RECOVER, find: 'revisionBump,', put: 'revisionBump: 0,' }],
-    run: { ...BRIEF, recovery: 'recover' },
+    run: { ...BRIEF, recovery: true },
   },
   {
     name: 'recovery raises the revision by a constant',
@@ -140,16 +139,6 @@ export const FOUNDER_BUGS: readonly Bug[] = [
         put: 'return revision + 1e9;',
       },
     ],
-    run: { ...BRIEF, recovery: 'recover' },
-  },
-  {
-    name: 'recovery by flag ignores a running majority',
-    patches: [{ file: FORCE, find: 'await majorityAnswers(parts, opened)', put: 'false' }],
-    run: { ...BRIEF, recovery: 'forceNewCluster' },
-  },
-  {
-    name: 'recovery by flag acts at every start',
-    patches: [{ file: FORCE, find: 'await recordFlag(disk, dataDir);', put: '' }],
-    run: { ...BRIEF, recovery: 'forceNewCluster' },
+    run: { ...BRIEF, recovery: true },
   },
 ];

@@ -3,7 +3,6 @@ import { assert } from '../../lib/index.ts';
 import type { Entry, MemberId } from '../../raft/index.ts';
 import type { Membership } from '../../server/internal.ts';
 import { membersIn } from '../oracles/configuration.ts';
-import type { Recovery } from '../plan.ts';
 import type { ClientDoor } from './client-network.ts';
 import type { Flags, Machine, MemberParts } from './member-parts.ts';
 import { type Known, MembersNote, peerUrlOf } from './members-note.ts';
@@ -67,10 +66,10 @@ export class Fleet {
   }
 
   /** Makes a member that is down a cluster of its own. The world runs meanwhile. */
-  recover(member: SimMember, kind: Recovery): Promise<RecoveryEnd> {
+  recover(member: SimMember): Promise<RecoveryEnd> {
     const machine = this.#machines.get(member.id);
     assert(machine !== undefined, 'recovery of an unknown machine');
-    return runRecovery({ member, machine, kind }, this.#parts);
+    return runRecovery({ member, machine }, this.#parts);
   }
 
   #drawFlags(name: string, founding: Membership | null): Flags {

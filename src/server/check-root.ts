@@ -1,0 +1,54 @@
+import { parseEndpoint } from '../client/index.ts';
+import { fetchPage, Metrics } from '../doctor/index.ts';
+import { DiskError, type Io, silentLog } from '../io/index.ts';
+import { asError } from '../lib/index.ts';
+import { STAYS_OPEN, staysOpen } from './access/first-root.ts';
+import type { ServerConfig } from './config/config.ts';
+import { returnToOwner } from './config/data-owner.ts';
+import { tlsOf } from './membership/join-tls.ts';
+import { readOwnCopy } from './repair/own-copy.ts';
+import { ConfigError, type ServerOptions } from './settings/options.ts';
+import { dialableUrls } from './settings/own-address.ts';
+import { formatUrl } from './settings/url.ts';
+
+const ANSWERS_WITHIN_MS = 3_000;
+
+interface Checked {
+  readonly options: ServerOptions;
+  readonly config: ServerConfig;
+  readonly io: Pick<Io, 'disk' | 'log'>;
+}
+
+/**
+ * For `serve --check`: finds out whether the stored users let root's initial password take effect.
+ * @throws ConfigError if they do not; DiskError, WalError, StoreError.
+ */
+export async function checkFirstRoot(checked: Checked, dataDir: string): Promise<void> {
+  const { config, io } = checked;
+  try {
+    await (await io.disk.lock(dataDir)).release();
+  } catch (error) {
+    if (error instanceof DiskError && error.code === 'ELOCKED') return await askRunning(checked);
+    throw error;
+  }
+  await readOwnCopy({ disk: io.disk, log: silentLog, dataDir, config }, false, (rows) => {
+    if (staysOpen(rows)) throw new ConfigError(STAYS_OPEN);
+  }).finally(() => returnToOwner(dataDir));
+}
+
+/** A running member locks its state. Its metric cannot tell whether root has chosen to be open. */
+async function askRunning({ options, config, io: { log } }: Checked): Promise<void> {
+  const urls = config.advertiseClientUrls ?? config.listenClients.map(formatUrl);
+  const [url = ''] = await dialableUrls(urls);
+  const { signal = new AbortController().signal } = options;
+  try {
+    const tls = /^https:/i.test(url) ? await tlsOf(options) : undefined;
+    const asking = { tls, timeoutMs: ANSWERS_WITHIN_MS, signal };
+    const page = await fetchPage(parseEndpoint(url), { path: '/metrics' }, asking);
+    if (new Metrics(page).value('quorate_auth_missing') !== 1) return;
+    log.warn(`unless root has run 'quorate auth disable', the start is refused: ${STAYS_OPEN}`);
+  } catch (error) {
+    const said = `root's initial password is not checked, because the running member tells nothing`;
+    log.warn(`${said} at ${url}: ${asError(error).message}`, { mayWork: true });
+  }
+}
