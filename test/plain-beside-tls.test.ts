@@ -10,6 +10,7 @@ import { silentLog } from '../src/io/index.ts';
 import { Authority } from '../src/io/testing/authority.ts';
 import { slow } from '../src/io/testing/tiers.ts';
 import { type ServerOptions, startServer } from '../src/server/index.ts';
+import { joinCluster } from '../src/server/membership/join.ts';
 
 /* A caller that has asked for TLS never calls a plain port, whoever names that port. */
 
@@ -121,4 +122,18 @@ slow('doctor and status report a member that has only a plain URL', async () => 
       .toEqual({ code: EXIT.failed, said: expect.stringContaining('is not encrypted') });
   }
   expect(onPlainCall).not.toHaveBeenCalled();
+});
+
+slow('a join by https:// calls no plain URL of the members, but one by http:// does', async () => {
+  const { clientUrls } = await member({ name: 'first' });
+  const record = { memberId: 1n, name: 'a', peerUrls: [], role: 'voter', replaces: null } as const;
+  const members = [{ ...record, clientUrls: [plain, 'https://127.0.0.1:1'] }];
+  const found = { known: { clusterId: 1n, firstVoters: [1n], members }, self: null };
+  const asked: string[] = [];
+  const log = { ...silentLog, info: (line: string) => void asked.push(line) };
+  for (const url of clientUrls.toReversed()) {
+    const options = { name: 'first', join: [url], clientTls: { trustedCaFile: tls.caFile } };
+    await expect(joinCluster(options, found, log)).rejects.toThrow("a member 'first' already");
+  }
+  expect(asked.map((line) => line.includes(plain))).toEqual([false, true]);
 });

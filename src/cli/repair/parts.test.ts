@@ -1,11 +1,13 @@
 import { cpSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterEach, expect, test } from 'vitest';
+import { afterEach, expect, onTestFinished, test } from 'vitest';
+import { runBackup } from '../../backup/index.ts';
+import { slow } from '../../io/testing/tiers.ts';
 import { Members } from '../../server/testing/members.ts';
 import { run } from '../program.ts';
 import { TestHost } from '../testing/host.ts';
 
-/* Bad restores of a sole member. `parts.slow.test.ts` has those of a cluster. */
+/* Bad restores of one or two members. `parts.slow.test.ts` has those of larger clusters. */
 
 let members: Members;
 afterEach(() => members.close());
@@ -58,4 +60,32 @@ test('a sole member refuses a state of another founding, and files that hide pee
   copy('real', 'a');
   await members.start('a');
   expect(await members.read()).toBe('real');
+});
+
+slow("another cluster's log is blamed on the files, and not on the flags", async () => {
+  const other = await Members.start(2);
+  onTestFinished(() => other.close());
+  members = await Members.start(2);
+  await Promise.all([other.stop('m1'), members.stop('m1')]);
+  rmSync(path('m1', 'wal'), { recursive: true });
+  cpSync(join(other.directory('m1'), 'wal'), path('m1', 'wal'), { recursive: true });
+  await expect(members.start('m1')).rejects.toThrow(/^--data-dir: .* do not belong together/);
+});
+
+slow('no way to recover overlooks a continuous backup, unless it is declined', async () => {
+  members = await Members.open({ names: ['a', 'b'] });
+  await members.startAll();
+  const [stop, endpoints] = [new AbortController(), members.urls('a')];
+  const backup = runBackup({ archive: path('archive'), endpoints, signal: stop.signal });
+  const page = async () => await (await fetch(`${endpoints}/metrics`)).text();
+  await expect.poll(page, { timeout: 60_000 }).toMatch(/^quorate_backup_age_seconds (?!0$)/m);
+  stop.abort();
+  await backup;
+  for (const name of ['b', 'a']) await members.stop(name);
+  await expect(members.start('a', { forceNewCluster: true })).rejects.toThrow('--backup ARCHIVE');
+  const flags = ['--yes', '--timeout', '100ms'];
+  for (const command of ['repair', 'recover']) {
+    expect(await quorate(command, ...flags)).toContain('nothing was changed: add --backup');
+  }
+  expect(await quorate('repair', '--from', 'a', ...flags)).toContain('Done');
 });

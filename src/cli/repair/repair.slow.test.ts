@@ -228,6 +228,7 @@ test('a sole member with a damaged log keeps the entries before the damage', asy
   await mend('m1', /the rest of its log is damaged/);
   await members.start('m1');
   expect(await members.read()).toMatch(/^xabcd/);
+  expect((await members.use((clerk) => clerk.put('token', ''))).revision).toBeGreaterThan(1e12);
 });
 
 test('a backup that is newer than the survivor is restored', async () => {

@@ -1,4 +1,4 @@
-import { rename, writeFile } from 'node:fs/promises';
+import { readdir, rename, writeFile } from 'node:fs/promises';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { EXIT } from '../../cli/exit.ts';
 import { run } from '../../cli/program.ts';
@@ -165,6 +165,9 @@ test('a restore takes the file of a sole member, unless it is empty or joins', a
   const restore = ['snapshot', 'restore', snapshot, '--config-file', file];
   await writeFile(file, `data-dir: ${dirOf('b')}\nlisten-peer-urls: ${machines.peerUrl('a')}`);
   expect(await quorate(...restore)).toContain(memberId.toString(16));
+  await writeFile(file, `data-dir: ${dirOf('d')}`);
+  await run(restore.slice(0, 3), new TestHost({ environment: { QUORATE_CONFIG_FILE: file } }));
+  expect(await readdir(dirOf('d'))).toContain('state');
   await writeFile(file, `data-dir: ${dirOf('c')}\njoin: ${machines.clientUrl('a')}`);
   const host = new TestHost();
   expect(await run(restore, host)).toBe(EXIT.usage);
