@@ -1,6 +1,6 @@
 import { KvError } from '../api/index.ts';
 import { optionsProblemOf, unknownOptions } from '../io/index.ts';
-import { expectSignal } from './arguments.ts';
+import { expectSignal, noEffect } from './arguments.ts';
 import { expectFormat } from './text.ts';
 
 /* Each function's names stand beside its options' type, or its call. */
@@ -34,4 +34,17 @@ export function rejectUnknownOptions(
 export function refuseUnknown(what: string, given: unknown, known: object): void {
   const [first] = unknownOptions(given, known, MEANINGS);
   if (first !== undefined) throw new KvError('INVALID_ARGUMENT', `${what}${first}`);
+}
+
+/**
+ * For a call without options. `more` has its further arguments.
+ * @throws KvError INVALID_ARGUMENT
+ */
+export function refuseOptions(
+  what: string,
+  more: readonly unknown[],
+  advice = 'remove them',
+): void {
+  // `forEach` and `map` pass an index here, which has no fields.
+  if (unknownOptions(more[0], {}).length > 0) throw noEffect(what, 'it takes no options', advice);
 }

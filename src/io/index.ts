@@ -50,7 +50,6 @@ export {
   STRING,
   shown,
   unknownOptions,
-  warnOfIgnored,
   withMethod,
 } from './rules.ts';
 export { openScratchFile, type ScratchFile } from './scratch-file.ts';
@@ -61,7 +60,6 @@ export {
   simulator,
   type WatchedQueue,
   type WatchedSchedule,
-  warnOfRealNetwork,
 } from './simulator.ts';
 export { systemDisk } from './system-disk.ts';
 export { systemNetwork } from './system-network.ts';

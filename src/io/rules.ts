@@ -1,5 +1,4 @@
 import { codeOf, suggest, withoutLogin } from '../lib/index.ts';
-import { warnOnce } from './warn-once.ts';
 
 /*
  * The checker of arguments and options. A function lists a rule for each option, and throws its own
@@ -147,14 +146,6 @@ export function pathProblemOf(what: string, path: unknown): string | null {
   if (fault === undefined) return null;
   const advice = 'write the full path. If data are stored under that very name, move them first';
   return `${what}: the path ${fault}: ${advice}`;
-}
-
-/**
- * Warns once of an option that is accepted, but does nothing in its place. `what` must hold no id
- * and no key, because each new text is a new warning.
- */
-export function warnOfIgnored(what: string, said: string, advice: string): void {
-  warnOnce('QUORATE_IGNORED_OPTION', `${what}: ${said}. ${advice}`);
 }
 
 /** Null unless the file is missing. Node's error shows the path, which may be the secret itself. */

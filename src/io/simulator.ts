@@ -1,8 +1,7 @@
 import type { Clock } from './clock.ts';
 import type { Disk } from './disk.ts';
-import type { Address, Network } from './network.ts';
+import type { Network } from './network.ts';
 import type { Random } from './random.ts';
-import { warnOnce } from './warn-once.ts';
 
 /** A call that a simulator tells in its story, and at which it aims faults. */
 export interface WatchedCall {
@@ -74,11 +73,4 @@ export const NO_SIMULATOR: Simulator = {
 /** Lets a public entry that takes no `Io` run unchanged in `quorate/sim`, without loading it. */
 export function simulator(): Simulator {
   return Reflect.get(globalThis, SIMULATOR) ?? NO_SIMULATOR;
-}
-
-/** Call it before a real connection to a member. A test with a virtual cluster seldom wants one. */
-export function warnOfRealNetwork({ host, port }: Address): void {
-  if (simulator().currentProcess() === null) return;
-  const said = `a simulated process connects to ${host}:${port} over the real network`;
-  warnOnce('QUORATE_REAL_NETWORK', `${said}; only Clerk.connect reaches the virtual cluster`);
 }

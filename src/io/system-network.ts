@@ -2,7 +2,7 @@ import { createServer, Socket } from 'node:net';
 import { asError } from '../lib/index.ts';
 import { hostLookup } from './host-lookup.ts';
 import type { Address, Connection, Listener, Network } from './network.ts';
-import { warnOfRealNetwork } from './simulator.ts';
+import { simulator } from './simulator.ts';
 import { PLAIN, remoteOf, SocketConnection, startListening } from './socket-connection.ts';
 
 /** TCP of the machine. Small writes leave at once (no Nagle); errors arrive at `onClose` only. */
@@ -19,13 +19,14 @@ function listen(
 }
 
 function connect(address: Address): Connection {
-  warnOfRealNetwork(address);
   // Set here, because connect() ignores these options. On a one-way lane, Nagle's algorithm would
   // wait 40 ms for a delayed acknowledgement after every small message.
   const socket = new Socket().setNoDelay(true).setKeepAlive(true);
   const connection = new SocketConnection(socket, `${address.host}:${address.port}`, PLAIN);
   try {
     const { host, port } = address;
+    if (simulator().currentProcess() !== null)
+      throw new Error('a simulated process cannot use the real network');
     socket.connect({ host, port, lookup: hostLookup.lookup });
   } catch (error) {
     // An early failure (port out of range) is reported like any other.

@@ -25,12 +25,6 @@ export const WARNINGS = {
       'Give it an `itemKey`, which names the part of an item that identifies it. For a late use ' +
       'of `tx`, add the missing `await`, and check the items that the message names.',
   },
-  QUORATE_BUNDLED: {
-    cause:
-      '`simulate` runs inside a bundle. There it cannot name the lines of your code in a ' +
-      'report, or aim faults at your timers.',
-    advice: 'Mark `quorate` as external in your bundler.',
-  },
   QUORATE_CHECKPOINT: {
     cause:
       'A handler has caught or rethrown the error of a `checkpoint`. A `checkpoint` throws at ' +
@@ -58,10 +52,6 @@ export const WARNINGS = {
       'Give `child` and `fanOut` the option `queue`, or check the queue of the `add`, or the ' +
       '`failureQueue` of each worker.',
   },
-  QUORATE_IGNORED_OPTION: {
-    cause: 'An option has no effect in its place, or beside another option.',
-    advice: 'Move it to the place that the message names, or remove it.',
-  },
   QUORATE_INVALID_VALUE: {
     cause:
       'A key that you `follow` has a value that is not in the wanted format, such as invalid ' +
@@ -74,37 +64,17 @@ export const WARNINGS = {
       '`cart/tea` below `cart`. That key blocks the lock until it expires.',
     advice: 'Give the lock a name under which nothing else is stored, such as `locks/cart`.',
   },
-  QUORATE_LOSSY_JSON: {
-    cause:
-      'You stored a value that JSON cannot represent, such as a `Map`, a `Set` or `NaN`. A ' +
-      'reader gets a different value back.',
-    advice: 'Convert it to plain objects and arrays first.',
-  },
   QUORATE_MIXED_VERSIONS: {
     cause:
       'Your process has loaded two versions of the client. Neither version knows which locks ' +
       'the other one holds.',
     advice: 'Install the same version of `quorate` and `quorate-client`.',
   },
-  QUORATE_MOVE_LIMIT: {
-    cause: '`move` has got a span of several keys, but no `limit`, so it moves only the first key.',
-    advice: 'Give a `limit`, and repeat the call until it moves nothing. Give 1 to take one key.',
-  },
-  QUORATE_NOTHING_TESTED: {
+  QUORATE_QUEUE_MISMATCH: {
     cause:
-      '`simulate` has passed, but has proved little. Either no fault happened while your code ' +
-      'was working, or some of that work never started or never ended.',
-    advice: 'Give each simulated process some work, and await it.',
-  },
-  QUORATE_PAGE_ORDER: {
-    cause: 'A `range` or `list` goes on after a page in a way that repeats or skips entries.',
-    advice: 'Follow the message. With `descending`, give the last key of the page as `to`.',
-  },
-  QUORATE_REAL_NETWORK: {
-    cause:
-      'Code under `simulate` or in a virtual cluster has connected to an address over the real ' +
-      'network. Only `Clerk.connect` reaches the virtual cluster.',
-    advice: 'Replace that call with a fake in the test.',
+      'Another producer or worker of a queue has used other options, so an option of yours has no ' +
+      'effect on its jobs.',
+    advice: 'Give the option in the place that the message names.',
   },
   QUORATE_RECIPE_FAILED: {
     cause:
@@ -118,12 +88,6 @@ export const WARNINGS = {
       'A `fencedFile` is on a network file system. There it cannot keep out a process that has ' +
       'lost its lock.',
     advice: 'Put the file on a local file system.',
-  },
-  QUORATE_SCHEDULE_TIMEOUT: {
-    cause:
-      "You gave `timeoutMs` to a queue's `schedule`. That limits only the call that stores the " +
-      'schedule, and not the jobs.',
-    advice: 'Give `jobTimeoutMs` to limit each run of a job.',
   },
   QUORATE_SEQ_PASSED: {
     cause:
@@ -164,10 +128,6 @@ export const WARNINGS = {
       'A worker has no handler for the name of a job, so it has put the job back. The job waits ' +
       'for a worker that has the handler.',
     advice: 'Add the handler. During a deployment, the warning ends when the new workers run.',
-  },
-  QUORATE_UNKNOWN_OPTION: {
-    cause: 'You passed an option that the call does not know. The call ignores it.',
-    advice: 'Correct its spelling, or remove it.',
   },
   QUORATE_UNREACHABLE: {
     cause: 'A worker cannot reach its cluster. It keeps trying, and warns once for each outage.',

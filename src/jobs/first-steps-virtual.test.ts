@@ -31,12 +31,13 @@ test('a job keeps its key in each run, and no job or step with the same id share
     expect(keys.map((key) => keys.indexOf(key))).toEqual([0, 1, 0, 3, 4, 3, 6, 7, 6]);
   }));
 
-test("add warns of BullMQ's order of arguments, but not of other extra ones", () =>
+test("add refuses BullMQ's order of arguments, but not other extra ones", () =>
   withQueue(async ({ jobs }) => {
     const add = (...given: unknown[]) => Reflect.apply(jobs.add, jobs, given);
     expect([(await add('ann', {}, ['ann'])).added, warnings()]).toEqual([true, '']);
-    expect((await add('welcome', { id: 'user-7' }, { attempts: 3 })).added).toBe(true);
-    expect(warnings()).toContain('write add(data, { name })');
+    await expect(add('welcome', { id: 'user-7' }, { attempts: 3 })).rejects.toThrow(
+      'write add(data, { name })',
+    );
   }));
 
 slow.each([

@@ -95,7 +95,8 @@ test('a handler that returns the error of retryAfter is told to throw it', () =>
   withVirtualCluster(async ({ clerk }) => {
     const jobs = queue(clerk, 'q');
     const stop = work(jobs, (_, { retryAfter }) => retryAfter(5_000));
-    await jobs.result((await jobs.add(1, { id: 'a' })).id).finally(stop);
+    await jobs.add(1, { id: 'a' });
+    await expect(jobs.result('a').finally(stop)).rejects.toThrow('is done, but');
     const said = String(vi.mocked(process.emitWarning).mock.calls);
     expect(said).toMatch(/job "a" is done, .* write throw retryAfter/);
   }));

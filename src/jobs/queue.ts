@@ -1,6 +1,5 @@
 import type { CallOptions, Clerk, ValueAs } from '../client/index.ts';
 import { beforeCommit } from '../client/internal.ts';
-import { warnOnce } from '../io/index.ts';
 import { check, checkOptions, contextOf, NAME, type Rules, SIGNAL } from '../work/index.ts';
 import {
   cancelJob,
@@ -35,7 +34,7 @@ import { isNewestCursor } from './admin/newest.ts';
 import { followMethods } from './follow/methods.ts';
 import { type JobStatus, Keys, statusOf } from './format/index.ts';
 import { AddSource } from './producer/add-source.ts';
-import type { AddOptions } from './producer/options.ts';
+import { type AddOptions, refuseIgnored } from './producer/options.ts';
 import type { AddOutcome } from './producer/producer.ts';
 import { awaitResult } from './producer/results.ts';
 import {
@@ -148,7 +147,8 @@ export interface Queue<Data = unknown, Result = unknown, D extends ValueAs = 'te
   schedules(options?: SchedulesOptions): Promise<Schedule<Data>[]>;
   /**
    * Waits until a job is done, and returns its handler's result.
-   * @throws An Error with the `code` JOB_FAILED, JOB_CANCELLED or JOB_UNKNOWN; the signal's reason.
+   * @throws An Error with the `code` JOB_FAILED, JOB_CANCELLED or JOB_UNKNOWN; the signal's reason;
+   *   KvError WRONG_FORMAT if the job is done, but its result could not be stored.
    * @example
    * const result = await jobs.result('order-7', { signal: AbortSignal.timeout(10_000) });
    */
@@ -189,6 +189,7 @@ export interface Queue<Data = unknown, Result = unknown, D extends ValueAs = 'te
    * backoff that `inspect` names. False for any other job. It does not end a `waitFor`: the job
    * runs, and waits again. To move a sleep beside a child, another wait or the loser of a race,
    * name it in `sleep`.
+   * @throws KvError INVALID_ARGUMENT if such a sleep would stay as it is, and `delayMs` is above 0.
    */
   reschedule(id: string, delayMs: number, options?: RescheduleOptions): Promise<boolean>;
   /** Workers take no more jobs until `resume`. False if the queue was paused already. */
@@ -259,10 +260,9 @@ export function queue(owner: Clerk, name: string, options: QueueOptions = {}): Q
   const untyped: Queue = {
     async add(data, given = {}, ...rest: unknown[]) {
       // `forEach` and `map` pass an array as the third argument.
-      if (typeof data === 'string' && rest[0]?.constructor === Object) {
-        const said = 'ignores its third argument, and takes the first one for the data';
+      if (rest[0] != null && !Array.isArray(rest[0])) {
         const advice = "in place of BullMQ's add(name, data, options), write add(data, { name })";
-        warnOnce('QUORATE_UNKNOWN_OPTION', `${keys.what}: add ${said}; ${advice}`);
+        throw keys.invalid(`add: it takes no third argument; ${advice}`);
       }
       checkAdd(keys, given);
       const add = () =>
@@ -322,6 +322,7 @@ function checkAdd(keys: Keys, given: AddOptions): void {
   refuseMisplaced(what, given, 'add');
   checkOptions(what, given, ADD_RULES);
   checkDeduplication(what, given);
+  refuseIgnored(what, given);
   if (given.id !== undefined && given.deduplication?.replace === true) {
     const why = 'an add with a taken id does nothing, so its new data would be lost';
     throw keys.invalid(`add: give id or deduplication.replace, not both, because ${why}`);
@@ -380,26 +381,19 @@ function operatorsMethods(clerk: Clerk, keys: Keys): OperatorsMethods {
       check(`${keys.what}: reschedule: id`, id, NAME);
       const store = storeFor('reschedule', given, RESCHEDULE_RULES);
       check(`${keys.what}: reschedule: delayMs`, delayMs, DELAY);
-      return await rescheduleJob(store, keys, id, delayMs, given, () => warnOfSleep(keys));
+      return await rescheduleJob(store, keys, id, delayMs, given);
     },
     async list(state, given = {}) {
       check(`${keys.what}: list: state`, state, STATE);
       const store = storeFor('list', given, LIST_RULES);
-      if (given.newestFirst !== true && isNewestCursor(given.after ?? '')) {
-        const said = 'after comes from a page with newestFirst, but this call lacks that option';
-        warnOnce('QUORATE_PAGE_ORDER', `${keys.what}: list: ${said}. Give it for every page`);
-      }
-      return await listJobs(store, keys, state, given);
+      const isNewest = isNewestCursor(given.after ?? '');
+      if (isNewest && given.newestFirst === false)
+        throw keys.invalid(
+          'list: after comes from a page with newestFirst, so that cannot be false',
+        );
+      return await listJobs(store, keys, state, isNewest ? { ...given, newestFirst: true } : given);
     },
   };
-}
-
-function warnOfSleep({ what }: Keys): void {
-  const said =
-    "reschedule has not moved a job's sleep, because another wait of that job ends first";
-  const advice =
-    "To move the sleep, give its name, as in reschedule(id, ms, { sleep: 'deadline' })";
-  warnOnce('QUORATE_IGNORED_OPTION', `${what}: ${said}. ${advice}`);
 }
 
 type BulkMethod = 'failed' | 'retryAll' | 'clear' | 'schedules';

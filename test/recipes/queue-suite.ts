@@ -125,10 +125,10 @@ export function queueSuite(fresh: () => Clerk): void {
   test('a result or a write that cannot be stored fails the attempt', async () => {
     const jobs = queue<string>(fresh(), 'q');
     const handler: JobHandler<string> = ({ data }, { tx }) =>
-      data === 'result' ? 1n : tx.put('large', 'x'.repeat(2 ** 21));
+      data === 'result' ? 'x'.repeat(2 ** 18) : tx.put('large', 'x'.repeat(2 ** 21));
     start(jobs, handler, { attempts: 1 });
     for (const id of ['result', 'write']) await jobs.add(id, { id });
-    await expect(jobs.result('result')).rejects.toThrow('the result is not JSON');
+    await expect(jobs.result('result')).rejects.toThrow('the result has 262,146 bytes');
     await expect(jobs.result('write')).rejects.toMatchObject({ code: 'JOB_FAILED' });
   });
 
@@ -136,7 +136,7 @@ export function queueSuite(fresh: () => Clerk): void {
     const jobs = queue<string>(fresh(), 'q');
     const failure = new Error('fetch failed', { cause: new Error('refused') });
     const handler: JobHandler<string> = ({ id }) =>
-      id === 'result' ? 1n : Promise.reject(failure);
+      id === 'result' ? 'x'.repeat(2 ** 18) : Promise.reject(failure);
     start(jobs, handler, { retryIf: async (_, { id }) => id === 'result' });
     for (const id of ['async', 'result']) await jobs.add(id, { id });
     await Promise.allSettled([jobs.result('async'), jobs.result('result')]);

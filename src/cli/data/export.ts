@@ -1,6 +1,7 @@
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
 import type { Clerk } from '../../client/index.ts';
-import { clerkStore, recipeOf, whileHeld } from '../../undo/index.ts';
+import { isContender } from '../../client/internal.ts';
+import { clerkStore, whileHeld } from '../../undo/index.ts';
 import { showProgress } from '../admin/snapshot-progress.ts';
 import { openTarget, type Target } from '../admin/snapshot-target.ts';
 import { argumentBytes } from '../bytes-input.ts';
@@ -17,15 +18,16 @@ import { FORMAT_LIMITS } from '../formats/limits.ts';
 import type { Host } from '../host.ts';
 import { type Extent, scanExtent } from './export-scan.ts';
 import { type PastFlags, pastRevision, withPast } from './past.ts';
-import { counted, safeJson } from './shown.ts';
+import { briefKey, counted, safeJson } from './shown.ts';
 
 const EXAMPLES = `
-jsonl holds any bytes. json, yaml and env hold text, and name the keys without the prefix.
+jsonl holds any bytes, and the time that each key has left. Locks are left out.
+json, yaml and env hold text, and name the keys without the prefix.
 
 Examples:
   quorate export "" all.jsonl
   quorate export config/ config.yaml --at 1h
-  quorate export old/ --with-ttl | quorate import - new/
+  quorate export old/ | quorate import - new/
   quorate export user/ | gzip > users.jsonl.gz`;
 
 /** Text is gathered up to this length before it is written. */
@@ -34,7 +36,7 @@ const KNOWN_LEASES_MAX = 10_000;
 
 interface ExportFlags extends PastFlags {
   readonly format?: FormatName;
-  readonly withTtl?: true;
+  readonly withoutTtl?: true;
   readonly force?: true;
 }
 
@@ -54,7 +56,10 @@ export function makeCommand(host: Host): Command {
     .argument('<prefix>', '"" for all keys')
     .argument('[file]', 'default: standard output')
     .addOption(formatOption())
-    .option('--with-ttl', 'also keys with a lease, and the time that they have left; only jsonl')
+    .option('--without-ttl', 'leave out the keys that expire')
+    .addOption(
+      new Option('--with-ttl', 'keep the keys that expire; the default').conflicts('withoutTtl'),
+    )
     .option('--force', 'replace the file if it exists')
     .addHelpText('after', EXAMPLES)
     .action((prefix: string, file: string | undefined, flags: ExportFlags) =>
@@ -64,9 +69,8 @@ export function makeCommand(host: Host): Command {
 
 async function exportTo(given: string, file: string, flags: ExportFlags, host: Host) {
   const prefix = argumentBytes('prefix', given);
-  const [format, withTtl] = [formatOf(file, flags.format), flags.withTtl === true];
+  const [format, withTtl] = [formatOf(file, flags.format), flags.withoutTtl !== true];
   if (format !== 'jsonl') expectFolder(given);
-  if (format !== 'jsonl' && withTtl) throw usageError('--with-ttl: needs --format jsonl');
   if (/\.(gz|zst|xz|bz2|zip)$/i.test(file)) {
     throw usageError('export does not compress; use quorate export PREFIX | gzip > FILE');
   }
@@ -74,7 +78,7 @@ async function exportTo(given: string, file: string, flags: ExportFlags, host: H
   const opening = { ...callOptions(flags, host), host, force: flags.force === true };
   const isOutput = file === '-' || file === '/dev/stdout';
   const target = isOutput ? standardOutput(host) : await openTarget(file, opening);
-  const { revision, keys, skipped, ofRecipes, bytes } = await read(flags, host, (clerk, calls) =>
+  const { revision, keys, skipped, bytes } = await read(flags, host, (clerk, calls) =>
     whileHeld(clerkStore(clerk, calls), past, async () => {
       const at = past === null ? calls : { ...calls, revision: past };
       const found = await clerk.range({ prefix }, { ...at, countOnly: true });
@@ -94,15 +98,8 @@ async function exportTo(given: string, file: string, flags: ExportFlags, host: H
     host.err('note: the first argument is a prefix; for all keys, use quorate export "" FILE');
   }
   if (skipped > 0) {
-    const why = withTtl
-      ? 'whose lease has ended'
-      : 'with a lease or a time to live; to copy or rename all keys, add --with-ttl';
+    const why = withTtl ? 'of a lock, or of a lease that has ended' : 'with a time to live';
     host.err(`note: skipped ${counted(skipped, 'key')} ${why}`);
-  }
-  if (ofRecipes > 0 && !withTtl) {
-    const said = `the export lacks ${counted(ofRecipes, 'record')} of finished work (once or jobs)`;
-    const risk = 'so that work can run again on a copy';
-    host.err(`warning: ${said}, ${risk}; export with --with-ttl before you delete these keys`);
   }
   if (format !== 'jsonl' && bytes > FORMAT_LIMITS.fileBytesMax[format]) {
     host.err(`note: quorate import reads no ${format} of this size; use jsonl for that`);
@@ -127,15 +124,12 @@ function standardOutput(host: Host): Omit<Target, 'leftover'> {
   };
 }
 
-/** `ofRecipes` counts the skipped keys that keep finished work from running again. */
-async function write(
-  job: Job,
-): Promise<Record<'keys' | 'skipped' | 'ofRecipes' | 'bytes', number>> {
+async function write(job: Job): Promise<Record<'keys' | 'skipped' | 'bytes', number>> {
   const { clerk, calls, extent, target } = job;
   const writer = FORMATS[job.format].writer({ ...extent, warn: job.warn });
   const progress = target.isStandardOutput ? null : showProgress('exporting');
   const ttlOf = leaseTimes(job);
-  const done = { keys: 0, skipped: 0, ofRecipes: 0, bytes: 0 };
+  const done = { keys: 0, skipped: 0, bytes: 0 };
   let text = writer.begin;
   const flush = async (): Promise<void> => {
     const data = Buffer.from(text);
@@ -145,13 +139,17 @@ async function write(
     progress?.update(done.bytes, (done.bytes * extent.count) / (done.keys + done.skipped || 1));
   };
   try {
-    for await (const { key, value, lease } of scanExtent(clerk, extent, calls)) {
-      const ttlMs = lease === undefined ? null : await ttlOf(lease);
+    for await (const entry of scanExtent(clerk, extent, calls)) {
+      const { key, value, lease } = entry;
+      // The copy of a lock would have no holder, and block everybody until it expires.
+      const ttlMs = lease === undefined || isContender(entry) ? null : await ttlOf(lease);
       if (lease !== undefined && ttlMs === null) {
         done.skipped++;
-        const kind = recipeOf({ key, value })?.kind;
-        if (kind === 'answer' || kind === 'id') done.ofRecipes++;
         continue;
+      }
+      if (ttlMs !== null && job.format !== 'jsonl') {
+        const said = `${briefKey(key)} expires, and ${job.format} cannot hold a time to live`;
+        throw usageError(`${said}: use jsonl, or add --without-ttl`);
       }
       done.keys++;
       text += writer.add({ key, value, ttlMs });

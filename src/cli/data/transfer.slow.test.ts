@@ -82,17 +82,19 @@ test('a second import finishes one that stopped', async () => {
   expect(await run()).toEqual({ code: 0, out: has('Created 272 keys'), err: '' });
 });
 
-test('keys with a lease travel only on request, and still expire', async () => {
+test('keys with a lease travel unless they are left out, and still expire', async () => {
   const { clerk, quorate } = await openCluster();
   await quorate('put a/k v --ttl 2d');
-  expect((await quorate('export a/')).err).toContain('skipped 1 key');
+  expect((await quorate('export a/ --without-ttl')).err).toContain('skipped 1 key');
+  expect((await quorate('export a/ --format yaml')).err).toContain('add --without-ttl');
+  expect((await quorate('export a/ --format yaml --without-ttl')).code).toBe(0);
   await quorate('import - b/', (await quorate('export a/ --with-ttl')).out);
   expect(Number(await clerk.ttl('b/k')) / 86_400_000).toBeCloseTo(2, 0);
   await quorate('import - b/ --format env', 'k=v');
   expect(await clerk.ttl('b/k')).toBe(Infinity);
 });
 
-test("the manual's rename keeps expiring keys, and a plain export warns", async () => {
+test("the manual's rename keeps expiring keys, but no locks", async () => {
   const { clerk, quorate } = await openCluster();
   const deposit = (prefix: string) =>
     once(clerk.within(prefix), 'deposit', ({ tx }) => tx.increment('balance'));
@@ -101,15 +103,16 @@ test("the manual's rename keeps expiring keys, and a plain export warns", async 
   await Promise.all([deposit('old/'), clerk.put('old/login', '', { ttlMs: 600_000 })]);
   await jobs.add(1, { id: 'a' });
   await jobs.work(() => stop.abort(), { signal: stop.signal });
-  expect((await quorate('export old/')).err).toContain('lacks 2 records of finished work');
+  await clerk.within('old/').lock('locks/stock');
   const page = await readFile(new URL('../../../docs/manual/DATA.md', import.meta.url), 'utf8');
   const line =
     /^quorate (export old.*) \| quorate (import.*) && quorate (del.*)$/m.exec(page) ?? [];
   const exported = await quorate(String(line[1]));
-  expect(exported.err).not.toMatch(/note|warning/);
+  expect(exported.err).toContain('skipped 1 key of a lock');
   expect((await quorate(String(line[2]), exported.out)).code).toBe(0);
   expect((await quorate(String(line[3]))).code).toBe(0);
   await deposit('new/');
+  expect((await clerk.range({ prefix: 'new/locks/' })).count).toBe(0);
   expect(await clerk.getMany(['new/balance', 'old/balance'])).toEqual(['1', null]);
   expect(await clerk.ttl('new/login')).toBeLessThan(700_000);
   expect(await queue(clerk.within('new/'), 'q').add(1, { id: 'a' })).toMatchObject({

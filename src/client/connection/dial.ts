@@ -1,7 +1,7 @@
 import { connect as connectPlain, isIP, type Socket } from 'node:net';
 import { connect as connectTls, type TLSSocket } from 'node:tls';
 import { KvError } from '../../api/index.ts';
-import { hostLookup, simulator, warnOfRealNetwork } from '../../io/index.ts';
+import { hostLookup, simulator } from '../../io/index.ts';
 import { type ClerkTls, isRenewable, loadTls } from './client-tls.ts';
 import type { Endpoint } from './endpoint.ts';
 
@@ -18,10 +18,9 @@ export interface Dialled {
 /** Opens a plain or TLS socket. Failures arrive as its `error` event. */
 export type Dial = (endpoint: Endpoint) => Dialled;
 
-/** @throws KvError INVALID_ARGUMENT for unusable keys and certificates, or inside `simulate`. */
+/** @throws KvError INVALID_ARGUMENT for unusable keys and certificates, or in a simulation. */
 export function dialer(tls: ClerkTls | undefined): Dial {
-  // A real connection breaks the replay of a seed, so the simulation would fail afterwards anyway.
-  if (simulator().mustReplay?.() === true) {
+  if (simulator().currentProcess() !== null) {
     const said = 'simulate: a function that takes endpoints would reach a real cluster';
     const advice = 'only Clerk.connect reaches the virtual one, so replace this call with a fake';
     throw new KvError('INVALID_ARGUMENT', `${said}; ${advice}`);
@@ -29,7 +28,6 @@ export function dialer(tls: ClerkTls | undefined): Dial {
   const first = tls === undefined ? undefined : loadTls(tls);
   const { lookup } = hostLookup;
   return ({ host, port, tls: secure }) => {
-    warnOfRealNetwork({ host, port });
     if (!secure) return plain(connectPlain({ host, port, lookup, noDelay: true }));
     const loaded = tls !== undefined && isRenewable(tls) ? loadTls(tls) : first;
     const socket = connectTls({

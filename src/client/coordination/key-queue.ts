@@ -282,7 +282,7 @@ async function read(
 }
 
 /** A contender's key ends with its lease. Some of etcd's clients write that as a decimal number. */
-function isContender({ key, lease = 0n }: Entry<'bytes'>): boolean {
+export function isContender({ key, lease = 0n }: Entry<'bytes'>): boolean {
   const last = utf8String(key.subarray(key.lastIndexOf(SLASH) + 1)) ?? '';
   const digits = last.toLowerCase().replace(/^0+/, '');
   const ids = [BigInt.asIntN(64, lease), BigInt.asUintN(64, lease)];

@@ -119,14 +119,13 @@ export interface RescheduleOptions extends CallOptions {
   readonly sleep?: string;
 }
 
-/** See `Queue.reschedule`. `onMissedSleep` learns that the job has a sleep which stays as it is. */
+/** See `Queue.reschedule`. */
 export function rescheduleJob(
   store: QueueStore,
   keys: Keys,
   id: string,
   delayMs: number,
   { sleep, ...calls }: RescheduleOptions,
-  onMissedSleep?: () => void,
 ): Promise<boolean> {
   const dueMs = dueAfter(delayMs);
   const queue = new Access(store, keys, calls);
@@ -154,7 +153,10 @@ export function rescheduleJob(
     const isMissed = hasSleep && !own.some((wait) => wait === moved);
     // A job in its backoff waits for none of its sleeps. A delay of 0 may only be meant to wake it.
     const isWaiting = mark !== null || 'name' in reason || job.waitsFor !== undefined;
-    if (sleep === undefined && delayMs > 0 && isWaiting && isMissed) onMissedSleep?.();
+    if (sleep === undefined && delayMs > 0 && isWaiting && isMissed) {
+      const said = "it would not move the job's sleep, because another wait ends first";
+      throw keys.invalid(`reschedule: ${said}; name the sleep, as in { sleep: 'deadline' }`);
+    }
     if (moved !== undefined) {
       const others = waits.flatMap((wait) => (wait === moved ? [] : (wait.row.dueMs ?? [])));
       const { createRevision: _, ...row } = moved.row;

@@ -367,6 +367,7 @@ function endedJob(keys: Keys, entry: Entry): ListedJob | null {
   return {
     ...listedJob(entry.key.slice(prefixOf(keys, state).length), state, history, counts),
     result: status?.state === 'done' ? status.result : undefined,
+    ...(status?.state === 'done' && status.unusable !== undefined && { error: status.unusable }),
     endedAt: history && new Date(history.endedMs),
   };
 }

@@ -1,9 +1,7 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { type JobRun, race, workflow } from '../../recipes/index.ts';
-import { collectWarnings, HOUR_MS, withJob } from '../testing/job-scene.ts';
-
-const warnings = collectWarnings();
+import { HOUR_MS, withJob } from '../testing/job-scene.ts';
 
 type Rest = (run: JobRun, deadline: Promise<unknown>) => Promise<unknown>;
 
@@ -65,12 +63,11 @@ const besideOlderSleep: Rest = async (run) => {
   await race(run, 'second', { limit, signed: run.waitFor('signed') });
 };
 
-// The warning comes once in a process, so the cases without it are first.
 test.each<[string, number, Rest, RegExp]>([
-  ['no other sleep', 1, (run) => run.waitFor('signed', { timeoutMs: 60_000 }), /^$/],
-  ['an older sleep', 0, besideOlderSleep, /^$/],
-  ['an older sleep', 1, besideOlderSleep, /has not moved/],
-])('reschedule beside a lost deadline and %s, by %i ms', (_, delayMs, rest, warning) =>
+  ['no other sleep', 1, (run) => run.waitFor('signed', { timeoutMs: 60_000 }), /^true$/],
+  ['an older sleep', 0, besideOlderSleep, /^true$/],
+  ['an older sleep', 1, besideOlderSleep, /would not move/],
+])('reschedule beside a lost deadline and %s, by %i ms', (_, delayMs, rest, outcome) =>
   withJob(async ({ work, jobs }) => {
     const handler = workflow(async (_, run) => {
       const deadline = run.sleep('deadline', HOUR_MS);
@@ -78,8 +75,8 @@ test.each<[string, number, Rest, RegExp]>([
       await rest(run, deadline);
     });
     work(handler, { leaseTtlMs: HOUR_MS });
-    await wait(2_000).then(() => jobs.reschedule('a', delayMs));
+    await wait(2_000);
+    expect(await jobs.reschedule('a', delayMs).then(String, String)).toMatch(outcome);
     expect((await wait(2_000).then(() => jobs.inspect('a')))?.waitsFor).toEqual(['signed']);
-    expect(warnings()).toMatch(warning);
   }),
 );

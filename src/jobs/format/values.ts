@@ -207,7 +207,13 @@ export type JobStatus<Result = unknown> = {
       /** The last report. It outlasts sleeps, waits and failed attempts. */
       readonly progress?: unknown;
     }
-  | { readonly state: 'done'; readonly attempts: number; readonly result: Result }
+  | {
+      readonly state: 'done';
+      readonly attempts: number;
+      readonly result: Result;
+      /** Says why the handler's result could not be stored. `result` is then absent. */
+      readonly unusable?: string;
+    }
   | { readonly state: 'failed'; readonly attempts: number; readonly error: string }
 );
 

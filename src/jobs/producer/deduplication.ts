@@ -1,5 +1,5 @@
 import type { Condition } from '../../client/index.ts';
-import { backoffMs, type Clock, sleep, warnOfIgnored } from '../../io/index.ts';
+import { backoffMs, type Clock, sleep, warnOnce } from '../../io/index.ts';
 import {
   type Keys,
   type Located,
@@ -100,6 +100,8 @@ function warnOfKeptOptions(keys: Keys, { entry, job }: Located, fresh: NewJob): 
   const group = givenGroup(fresh.job);
   const { keepMs, keepHistory } = fresh.kept;
   const { limit, dueMs } = fresh.job;
+  const warn = (said: string): void =>
+    warnOnce('QUORATE_QUEUE_MISMATCH', `${keys.what}: add: ${said}`);
   const differs = {
     priority: priority !== null && priority !== priorityOf(orderOf(entry.key)),
     group: group !== null && group !== givenGroup(job),
@@ -109,12 +111,12 @@ function warnOfKeptOptions(keys: Keys, { entry, job }: Located, fresh: NewJob): 
   };
   for (const [option, isIgnored] of Object.entries(differs)) {
     const said = `${option} has no effect on the pending job that deduplication.replace updates`;
-    if (isIgnored) warnOfIgnored(`${keys.what}: add`, said, 'Give it to the first add of that key');
+    if (isIgnored) warn(`${said}. Give it to the first add of that key`);
   }
   if (dueMs !== undefined && orderedGroupOf(job) !== null) {
     const said = 'delayMs has no effect on the pending job that deduplication.replace updates';
     const advice = 'Give the first add of that key no group, or also a groupConcurrency';
-    warnOfIgnored(`${keys.what}: add`, `${said}, because its group keeps the order`, advice);
+    warn(`${said}, because its group keeps the order. ${advice}`);
   }
 }
 

@@ -1,6 +1,6 @@
 import { KvError } from '../../api/index.ts';
 import type { CallOptions, Transaction, ValueAs } from '../../client/index.ts';
-import { warnOfIgnored } from '../../io/index.ts';
+import { noEffect } from '../../client/internal.ts';
 import type { StoredJob } from '../format/index.ts';
 import { QUEUE_LIMITS } from '../records/limits.ts';
 import type { Deduplication } from './deduplication.ts';
@@ -75,10 +75,7 @@ export interface AddOptions extends JobOptions, CallOptions {
 /** The options that a queue object gives to the jobs that it adds. */
 export type Kept = Pick<JobOptions, 'keepMs' | 'keepHistory'>;
 
-/**
- * Warns of options that another one switches off.
- * @throws KvError INVALID_ARGUMENT for options that contradict each other.
- */
+/** @throws KvError INVALID_ARGUMENT for options that contradict each other. */
 export function checkTogether(what: string, options: Omit<AddOptions, 'tx'>): void {
   const { id, group, groupConcurrency, delayMs = 0, priority, deduplication } = options;
   const refuse = (said: string): never => {
@@ -96,14 +93,22 @@ export function checkTogether(what: string, options: Omit<AddOptions, 'tx'>): vo
     refuse('deduplication.delayMsMax needs replace: true, because only that renews a delay');
   if (/\p{Surrogate}/u.test(`${id} ${group} ${deduplication?.id}`))
     refuse('id or group is not valid Unicode, because it has half of a surrogate pair');
-  if (deduplication?.delayMsMax !== undefined && options.delayMs === undefined) {
-    const said = 'deduplication.delayMsMax has no effect without delayMs, which it only shortens';
-    warnOfIgnored('the options of a job', said, 'Give delayMs beside deduplication');
-  }
-  checkBackoff('the options of a job', options);
 }
 
-/** Warns if the upper bound of a backoff lies below its start. */
+/**
+ * Only for a caller's options. A stored schedule must go on adding its jobs.
+ * @throws KvError INVALID_ARGUMENT for an option that another one switches off.
+ */
+export function refuseIgnored(what: string, options: Omit<AddOptions, 'tx'>): void {
+  const { replace, delayMsMax } = options.deduplication ?? {};
+  if (replace === true && delayMsMax !== undefined && options.delayMs === undefined) {
+    const said = 'deduplication.delayMsMax has no effect without delayMs, which it only shortens';
+    throw noEffect(what, said, 'give delayMs beside deduplication');
+  }
+  checkBackoff(what, options);
+}
+
+/** @throws KvError INVALID_ARGUMENT if the upper bound of a backoff lies below its start. */
 export function checkBackoff(
   what: string,
   {
@@ -113,7 +118,7 @@ export function checkBackoff(
 ): void {
   if (!(Number(backoffMs) > Number(backoffMsMax))) return;
   const said = 'backoffMs has no effect, because backoffMsMax is lower and limits every pause';
-  warnOfIgnored(what, said, 'Give a backoffMsMax of at least backoffMs in the same options');
+  throw noEffect(what, said, 'give a backoffMsMax of at least backoffMs');
 }
 
 /** Undefined if the job follows its worker. */

@@ -1,3 +1,4 @@
+import { KvError } from '../../api/index.ts';
 import type { CallOptions, Clerk, Entry } from '../../client/index.ts';
 import { withoutTimeout } from '../../work/index.ts';
 import { type Keys, statusOf } from '../format/index.ts';
@@ -42,7 +43,10 @@ export async function awaitResult(
       );
     }
     const status = statusOf(keys, entry);
-    if (status.state === 'done') return status.result;
+    if (status.state === 'done') {
+      if (status.unusable === undefined) return status.result;
+      throw new KvError('WRONG_FORMAT', `${what} is done, but ${status.unusable}`);
+    }
     if (status.state === 'failed') {
       const said = `${what} failed in attempt ${status.attempts}: ${status.error}`;
       throw Object.assign(new Error(said), { code: 'JOB_FAILED' });

@@ -3,10 +3,8 @@ import { expect, test } from 'vitest';
 import { slow } from '../../io/testing/tiers.ts';
 import type { JobHandler } from '../../recipes/index.ts';
 import { Keys } from '../format/index.ts';
-import { collectWarnings, down, HOUR_MS, withQueue } from '../testing/job-scene.ts';
+import { down, HOUR_MS, withQueue } from '../testing/job-scene.ts';
 import { dueKeyOf } from './schedules.ts';
-
-const warnings = collectWarnings();
 
 slow('each due time adds one job, through upserts and a change, until the removal', () =>
   withQueue(async ({ clerk, jobs, work }) => {
@@ -132,14 +130,6 @@ test('schedule takes an entry of schedules, but no id for its jobs', () =>
     expect(await jobs.schedules()).toEqual([{ ...stored, data: 2 }]);
     const spec = { everyMs: HOUR_MS, id: 'job' };
     await expect(jobs.schedule('s', spec)).rejects.toThrow('id');
-  }));
-
-test('timeoutMs without jobTimeoutMs causes a warning', () =>
-  withQueue(async ({ jobs }) => {
-    await jobs.schedule('s', { everyMs: HOUR_MS, timeoutMs: 5_000, jobTimeoutMs: 1_000 });
-    expect(warnings()).toBe('');
-    await jobs.schedule('s', { everyMs: HOUR_MS, timeoutMs: 5_000 });
-    expect(warnings()).toContain('give jobTimeoutMs');
   }));
 
 test('a due key from before a change of its schedule adds no job', () =>

@@ -1,11 +1,11 @@
 import { KvError } from '../../api/index.ts';
 import type { CallOptions, Clerk, Transaction } from '../../client/index.ts';
-import { warnOfIgnored, warnOnce } from '../../io/index.ts';
+import { noEffect } from '../../client/internal.ts';
 import { type DueTimes, everyFrom, parseCron } from '../../work/index.ts';
 import { encode, type Keys, type StoredSchedule, scheduleOf, withField } from '../format/index.ts';
 import { QUEUE_LIMITS, storedJson } from '../records/limits.ts';
 import { type Access, callsOf } from '../records/lookup.ts';
-import { type AddOptions, checkTogether, type JobOptions } from './options.ts';
+import { type AddOptions, checkTogether, type JobOptions, refuseIgnored } from './options.ts';
 
 /*
  * A schedule is `control/schedule/ID`, and `control/due/TIME/ID` sorts it by its next due time.
@@ -107,18 +107,14 @@ export async function upsertSchedule(
   if ((cron === undefined) === (everyMs === undefined)) refuse('give either cron or everyMs');
   if (cron === undefined && timezone !== undefined) refuse('timezone needs cron');
   checkTogether(what, { ...options, id });
+  refuseIgnored(what, options);
   if (timeoutMs !== undefined && options.jobTimeoutMs === undefined) {
-    const said = 'timeoutMs limits only this call; give jobTimeoutMs to limit each run';
-    warnOnce('QUORATE_SCHEDULE_TIMEOUT', `${what}: ${said}`);
+    const advice = 'give jobTimeoutMs to limit each run, or a signal to limit this call';
+    throw noEffect(what, 'timeoutMs has no effect on the jobs', advice);
   }
   if (catchUp === 'all' && options.deduplication !== undefined) {
-    const said = "catchUp: 'all' cannot run every overdue time beside deduplication";
-    const why = 'which drops or merges them while a job is pending';
-    warnOfIgnored(
-      what,
-      `${said}, ${why}`,
-      'To run all of them one at a time, give a group instead',
-    );
+    const said = "catchUp: 'all' has no effect beside deduplication, which drops overdue jobs";
+    throw noEffect(what, said, 'to run all of them one at a time, give a group instead');
   }
   const json = storedJson(`${what}: data`, data);
   const timing = { cron, timezone, everyMs };

@@ -7,7 +7,16 @@ import { noticeOf } from './writes.ts';
 /** The end of a child. `json` is its result. */
 export type ChildEnd =
   | { readonly json: string | undefined }
-  | { readonly code: 'JOB_FAILED' | 'JOB_CANCELLED' | 'JOB_UNKNOWN'; readonly message: string };
+  | {
+      readonly code: 'JOB_FAILED' | 'JOB_CANCELLED' | 'JOB_UNKNOWN' | 'WRONG_FORMAT';
+      readonly message: string;
+    };
+
+/** The end of a child that is done. `unusable` says why it has no result. */
+export function doneEnd(json: string | undefined, unusable: string | undefined): ChildEnd {
+  if (unusable === undefined) return { json };
+  return { code: 'WRONG_FORMAT', message: `the child job is done, but ${unusable}` };
+}
 
 /** The event of a child, as its parent stores it. */
 export function eventOf(end: ChildEnd): string {

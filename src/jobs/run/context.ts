@@ -128,7 +128,7 @@ export interface JobRun<D extends ValueAs = 'text'> {
    * Adds a job once, suspends this one until it has ended, and returns its result. It counts as a
    * step, and cannot have the name of a `waitFor`. See docs/reference/JOBS.md#child-jobs.
    * @throws StepError with the child's last `message`, `child` as `{ queue, id }`, and the `code`
-   *   JOB_FAILED, JOB_CANCELLED or JOB_UNKNOWN.
+   *   JOB_FAILED, JOB_CANCELLED or JOB_UNKNOWN; WRONG_FORMAT if its result could not be stored.
    * @example
    * jobs.work(workflow((job, { child }) => child<number>('icon', job.data, { queue: 'images' })));
    */

@@ -51,7 +51,7 @@ const WAYS: Way[] = [
     (clerk) => (_, run) => run.step('import', () => crash(clerk)).catch(() => 'caught'),
     'its worker died',
   ],
-  ['a result that is no JSON', () => () => 1n, 'is not JSON'],
+  ['a result that is too large', () => () => 'x'.repeat(2 ** 18), 'bytes as JSON'],
   ['a refused commit', () => (_, run) => run.tx.put('k', 'x'.repeat(2 ** 21)), 'bytes'],
   [
     'a handler that changes its data',

@@ -1,6 +1,6 @@
 import { KvError } from '../../api/index.ts';
 import type { Step, TxnOutcome } from '../../client/index.ts';
-import { sleepOrThrow, warnOfIgnored, warnOnce } from '../../io/index.ts';
+import { sleepOrThrow, warnOnce } from '../../io/index.ts';
 import { hasCode } from '../../work/index.ts';
 import {
   encode,
@@ -138,10 +138,10 @@ async function warnOfOtherWorkers(context: WorkerContext): Promise<void> {
     const other = workers.find(({ failureQueue }) => failureQueue === undefined);
     if (other === undefined) continue;
     const said = `a worker in ${JSON.stringify(other.holder)} has no failureQueue`;
-    return warnOfIgnored(
-      `${keys.what}: work`,
-      `${said}, so the failures that it stores add no job`,
-      'Give the option to all workers of the queue',
+    const advice = 'so the failures that it stores add no job. Give the option to all workers';
+    return warnOnce(
+      'QUORATE_QUEUE_MISMATCH',
+      `${keys.what}: work: ${said}, ${advice} of the queue`,
     );
   }
 }

@@ -5,8 +5,8 @@ import { slow } from '../../io/testing/tiers.ts';
 import { collectFirstWarnings } from '../../io/testing/warnings.ts';
 import type { AddOptions } from '../producer/options.ts';
 import { type Queue, type QueueOptions, queue } from '../queue.ts';
-import { HOUR_MS, withQueue } from '../testing/job-scene.ts';
-import type { StepOptions, WorkOptions } from './context.ts';
+import { down, HOUR_MS, withJob, withQueue } from '../testing/job-scene.ts';
+import type { StepOptions, StepRun, WorkOptions } from './context.ts';
 
 const collected = collectFirstWarnings();
 const warnings = (): string => collected().join('\n');
@@ -71,35 +71,80 @@ test('the worker of children names child as the place of keepMs', () =>
 
 const RATE = { jobs: 10, perMs: 1_000 };
 
-test.each<[WorkOptions, StepOptions, RegExp]>([
-  [{ prefetch: true, takeOwnJobs: true, rate: RATE }, {}, /prefetch.*rate.*\n.*takeOwnJobs.*rate/],
-  [{ prefetch: 5, globalConcurrency: 2 }, {}, /prefetch has no effect beside globalConcurrency/],
-  [{ backoffMs: 9, backoffMsMax: 8 }, {}, /work: backoffMs has no effect/],
-  [{ backoffMsMax: 8 }, { backoffMs: 9 }, /step: backoffMs has no effect/],
-  [{}, { attempts: 1, backoffMs: 9 }, /no effect beside attempts: 1/],
-  [{ timeoutMs: 8_000 }, { timeoutMs: 9_000 }, /step: its timeoutMs has no effect/],
-  [
-    { prefetch: false, takeOwnJobs: false, rate: RATE, backoffMsMax: 8, timeoutMs: 9_000 },
-    { backoffMs: 9, backoffMsMax: 9, timeoutMs: 9_000 },
-    /^$/,
-  ],
-])('a worker with %j and a step with %j warn with %s', (ofWork, ofStep, said) =>
-  withQueue(async ({ clerk, work }) => {
-    const jobs = queue(clerk, 'own');
-    work((_, { step }) => step('one', () => 1, ofStep), ofWork, jobs);
-    await jobs.result((await jobs.add(1)).id);
-    expect(warnings()).toMatch(said);
+test.each<[WorkOptions, string]>([
+  [{ takeOwnJobs: true, rate: RATE }, 'takeOwnJobs has no effect beside rate'],
+  [{ prefetch: 5, globalConcurrency: 2 }, 'prefetch has no effect beside globalConcurrency'],
+  [{ backoffMs: 9, backoffMsMax: 8 }, 'work: backoffMs has no effect'],
+])('a worker with %j is refused', (options, said) =>
+  withQueue(({ jobs }) => expect(jobs.work(() => {}, options)).rejects.toThrow(said)),
+);
+
+test.each<[StepOptions, string]>([
+  [{ backoffMs: 9, backoffMsMax: 8 }, 'backoffMs has no effect'],
+  [{ attempts: 1, backoffMs: 9 }, 'no effect beside attempts: 1'],
+  [{ attempts: 1, timeoutMs: 9_000 }, 'has run'],
+])('a step with %j ends with: %s', (options, said) =>
+  withJob(async ({ work, end }) => {
+    const own = { prefetch: false, rate: RATE, timeoutMs: 8_000, onError() {} };
+    work((_, { step }) => step('one', () => 'has run', options), own);
+    expect(await end()).toContain(said);
   }),
 );
+
+test("a step's backoffMs holds above the bound of its worker", () =>
+  withJob(async ({ work, end }) => {
+    const startMs = Date.now();
+    const flaky = ({ attempt }: StepRun) => (attempt === 1 ? down() : Date.now() - startMs);
+    const own = { backoffMsMax: 8, onError() {} };
+    work((_, { step }) => step('one', flaky, { backoffMs: 20_000 }), own);
+    expect(await end()).toBeGreaterThanOrEqual(10_000);
+  }));
+
+const EVERY = { everyMs: 5_000 };
+
+test.each<[string, (jobs: Queue) => Promise<unknown>]>([
+  ['backoffMs has no effect', (jobs) => jobs.add(1, { backoffMs: 9, backoffMsMax: 8 })],
+  [
+    'delayMsMax has no effect without delayMs',
+    (jobs) => jobs.add(1, { deduplication: { ...EDIT.deduplication, delayMsMax: 5 } }),
+  ],
+  ['no third argument', (jobs) => Reflect.apply(jobs.add, jobs, ['mail', { id: 'a' }, {}])],
+  ['give jobTimeoutMs', (jobs) => jobs.schedule('s', { ...EVERY, timeoutMs: 9_000 })],
+  [
+    "catchUp: 'all' has no effect",
+    (jobs) => jobs.schedule('s', { ...EVERY, catchUp: 'all', deduplication: { id: 's' } }),
+  ],
+])('a call of the queue is refused with: %s', (said, call) =>
+  withQueue(async ({ clerk, jobs }) => {
+    await expect(call(jobs)).rejects.toThrow(said);
+    expect((await clerk.range({ prefix: '' })).count).toBe(0);
+  }),
+);
+
+test('a stored schedule with such options still adds its jobs', () =>
+  withQueue(async ({ clerk, jobs, work }) => {
+    await jobs.schedule('s', { ...EVERY, backoffMs: 9, timeoutMs: 9_000, jobTimeoutMs: 9_000 });
+    await clerk.update('queue/q/control/schedule/s', (text) =>
+      String(text).replace('"backoffMs":9', '"backoffMs":9,"backoffMsMax":8'),
+    );
+    expect(await jobs.schedules()).toMatchObject([{ backoffMsMax: 8 }]);
+    let runs = 0;
+    work(() => runs++);
+    await sleep(7_000);
+    expect(runs).toBe(1);
+  }));
+
+test('the next page keeps the order of its cursor', () =>
+  withQueue(async ({ jobs }) => {
+    for (const data of [1, 2, 3]) await jobs.add(data);
+    const after = String((await jobs.list('ready', { newestFirst: true, limit: 1 })).next);
+    expect((await jobs.list('ready', { after })).jobs.map(({ data }) => data)).toEqual([2, 1]);
+    await expect(jobs.list('ready', { after, newestFirst: false })).rejects.toThrow('newestFirst');
+  }));
 
 const EDIT = { deduplication: { id: 'doc', replace: true } };
 
 test.each<[RegExp, (jobs: Queue) => Promise<unknown>]>([
-  [/backoffMs has no effect/, (jobs) => jobs.add(1, { backoffMs: 9, backoffMsMax: 8 })],
-  [
-    /delayMsMax has no effect without delayMs/,
-    (jobs) => jobs.add(1, { deduplication: { ...EDIT.deduplication, delayMsMax: 5 } }),
-  ],
   [
     /priority has no.*\n.*keepMs has no.*\n.*keepHistory has no/,
     (jobs) => jobs.add(1, EDIT).then(() => jobs.add(2, { ...EDIT, ...KEPT, priority: 1 })),
@@ -109,18 +154,6 @@ test.each<[RegExp, (jobs: Queue) => Promise<unknown>]>([
     /^$/,
     async (jobs) => {
       for (const data of [1, 2]) await jobs.add(data, { ...EDIT, ...KEPT, priority: 1 });
-    },
-  ],
-  [
-    /catchUp: 'all' cannot/,
-    (jobs) => jobs.schedule('s', { everyMs: 5_000, catchUp: 'all', deduplication: { id: 's' } }),
-  ],
-  [
-    /after comes from a page with newestFirst/,
-    async (jobs) => {
-      await Promise.all([jobs.add(1), jobs.add(2)]);
-      const { next } = await jobs.list('ready', { newestFirst: true, limit: 1 });
-      await jobs.list('ready', { after: String(next) });
     },
   ],
 ])('a call of the queue warns with %s', (said, call) =>

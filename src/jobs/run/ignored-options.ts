@@ -1,10 +1,11 @@
 import { KvError } from '../../api/index.ts';
-import { unknownOptions, warnOfIgnored } from '../../io/index.ts';
+import { noEffect } from '../../client/internal.ts';
+import { unknownOptions, warnOnce } from '../../io/index.ts';
 import { grouped } from '../../work/index.ts';
 import type { StoredJob } from '../format/index.ts';
 import { checkBackoff, type Kept } from '../producer/options.ts';
 import { QUEUE_LIMITS } from '../records/limits.ts';
-import type { StepOptions, WorkerContext, WorkOptions } from './context.ts';
+import type { StepOptions, WorkOptions } from './context.ts';
 import { ADD_RULES, QUEUE_RULES, WORK_RULES } from './rules.ts';
 
 /* Tells the user of options that stand in the wrong place, or that another option switches off. */
@@ -34,22 +35,15 @@ export function checkWorkOptions(what: string, options: WorkOptions): void {
   for (const name of ['prefetch', 'takeOwnJobs'] as const) {
     if (limit === undefined || !options[name]) continue;
     const said = `${name} has no effect beside ${limit}, which must count each job at its start`;
-    warnOfIgnored(what, said, `Remove ${name}`);
+    throw noEffect(what, said, `remove ${name}`);
   }
 }
 
-/** `options` of the context are those of the worker and the job. */
-export function checkStepOptions({ keys, options }: WorkerContext, own: StepOptions): void {
-  const what = `${keys.what}: step`;
-  const { backoffMs, backoffMsMax = options.backoffMsMax, timeoutMs = 0 } = own;
-  checkBackoff(what, { backoffMs, backoffMsMax });
-  if (own.attempts === 1 && (backoffMs || own.backoffMsMax || own.retryIf)) {
-    const said = 'backoffMs, backoffMsMax and retryIf have no effect beside attempts: 1';
-    warnOfIgnored(what, said, 'attempts includes the first one, so give 2 for one retry');
-  }
-  if (options.timeoutMs === undefined || timeoutMs <= options.timeoutMs) return;
-  const said = "its timeoutMs has no effect, because the run's shorter time limit ends it first";
-  warnOfIgnored(what, said, 'Raise the timeoutMs of work, or the jobTimeoutMs of add');
+export function checkStepOptions(what: string, own: StepOptions): void {
+  checkBackoff(what, own);
+  if (own.attempts !== 1 || !(own.backoffMs || own.backoffMsMax || own.retryIf)) return;
+  const said = 'backoffMs, backoffMsMax and retryIf have no effect beside attempts: 1';
+  throw noEffect(what, said, 'attempts includes the first one, so give 2 for one retry');
 }
 
 /**
@@ -94,5 +88,5 @@ function warnOfKept(what: string, name: keyof Kept, job: StoredJob): void {
     job.parent === undefined
       ? `Give ${name} to queue() in the process that adds the jobs, or to add or schedule`
       : `Give ${name} to child or fanOut, or to the add of the parent`;
-  warnOfIgnored(what, `${said}. The worker has taken ${found}`, advice);
+  warnOnce('QUORATE_QUEUE_MISMATCH', `${what}: ${said}. The worker has taken ${found}. ${advice}`);
 }

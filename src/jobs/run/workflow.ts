@@ -1,4 +1,5 @@
 import type { ValueAs } from '../../client/index.ts';
+import { refuseOptions } from '../../client/internal.ts';
 import { check, FUNCTION } from '../../work/index.ts';
 import type { Job, JobRun, WorkerContext } from './context.ts';
 
@@ -29,6 +30,8 @@ export function workflow<
   handler: (job: J, run: JobRun<D>) => Result | Promise<Result>,
 ): (job: J, run: JobRun<D>) => Result | Promise<Result> {
   check('workflow: handler', handler, FUNCTION);
+  // biome-ignore lint/complexity/noArguments: a rest parameter would let the types accept options
+  refuseOptions('workflow', [arguments[1]], 'give them to work');
   return function (this: unknown, ...given) {
     // A test's fake `run` lacks the method.
     Object(given[1])[WORKFLOW]?.();

@@ -18,7 +18,7 @@ import type { JobOptions } from '../producer/options.ts';
 import { type AddOutcome, type Origin, Producer } from '../producer/producer.ts';
 import { bytesOfJob, storedDepthBelow } from '../records/depth.ts';
 import { QUEUE_LIMITS, storedJson } from '../records/limits.ts';
-import { type ChildEnd, eventOf } from '../records/parents.ts';
+import { type ChildEnd, doneEnd, eventOf } from '../records/parents.ts';
 import { STEP_ERRORS_MAX } from '../records/step-error.ts';
 import { traceAdd } from '../records/tracing.ts';
 import { fenceOf, useReserve } from '../records/writes.ts';
@@ -297,7 +297,7 @@ export function statusOfChild(
 }
 
 export function endOf(status: JobStatus | null): ChildEnd {
-  if (status?.state === 'done') return { json: JSON.stringify(status.result) };
+  if (status?.state === 'done') return doneEnd(JSON.stringify(status.result), status.unusable);
   if (status?.state === 'failed') return { code: 'JOB_FAILED', message: status.error };
   return { code: 'JOB_UNKNOWN', message: 'the child job was removed, or its keepMs has passed' };
 }

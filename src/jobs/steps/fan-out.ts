@@ -15,7 +15,7 @@ import {
   runsOf,
   type StoredOutcome,
 } from '../format/index.ts';
-import { checkTogether } from '../producer/options.ts';
+import { checkBackoff, checkTogether } from '../producer/options.ts';
 import { randomName } from '../producer/producer.ts';
 import { MOVED_JOBS_MAX, SHARED_CHARACTERS_MAX } from '../records/batches.ts';
 import { bytesOfJob, ROW_BYTES } from '../records/depth.ts';
@@ -74,6 +74,7 @@ export function checkedItems(
   check(`${what}: items`, items, ITEMS);
   checkOptions(what, options, FAN_OUT_RULES);
   checkTogether(what, options);
+  checkBackoff(what, options);
   if (items.length <= fanOutItemsMax) return [...items];
   const said = `has ${grouped(items.length)} items; at most ${grouped(fanOutItemsMax)} fit`;
   throw new KvError('TOO_LARGE', `${what} ${said}: give each child several items`);

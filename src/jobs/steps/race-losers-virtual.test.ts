@@ -100,9 +100,9 @@ slow('without a race, parallel series that overlap still go on after the return'
 );
 
 slow.each([
-  [{}, 'late', /reschedule has not moved a job's sleep.*\{ sleep: 'deadline' \}/],
-  [{ sleep: 'deadline' }, 'shipped', /^$/],
-])('reschedule with %j beside a child lets %s win', (options, winner, warned) =>
+  [{}, 'late', /would not move the job's sleep.*\{ sleep: 'deadline' \}/],
+  [{ sleep: 'deadline' }, 'shipped', /^true$/],
+])('reschedule with %j beside a child lets %s win', (options, winner, outcome) =>
   withJob(async ({ clerk, jobs, work }) => {
     work((_, { sleep }) => sleep('road', 900_000), QUIET, queue(clerk, 'shipments'));
     const handler = workflow(async (_, run) => {
@@ -111,9 +111,8 @@ slow.each([
     });
     work(handler, QUIET);
     await wait(1_000);
-    expect(await jobs.reschedule('a', HOUR_MS, options)).toBe(true);
+    expect(await jobs.reschedule('a', HOUR_MS, options).then(String, String)).toMatch(outcome);
     expect(await jobs.result('a')).toBe(winner);
-    expect(warnings()).toMatch(warned);
   }),
 );
 

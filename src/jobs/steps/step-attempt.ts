@@ -183,6 +183,9 @@ export async function recordAttempt(
 ): Promise<boolean> {
   const { call, store, name, startedMs, isOptional } = step;
   const { timeoutMs: _, ...own } = step.options;
+  // The worker's bound belongs to its own first pause, and may lie below that of the step.
+  if (Number(own.backoffMs) > Number(call.context.options.backoffMsMax))
+    own.backoffMsMax ??= Number(own.backoffMs);
   const context = withOptions(call.context, own);
   const key = store.keyOf('steps', name);
   const retries = store.keyOf('retries', name);

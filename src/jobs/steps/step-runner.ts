@@ -17,6 +17,7 @@ import {
   type StoredOutcome,
   type StoredWait,
 } from '../format/index.ts';
+import { checkBackoff } from '../producer/options.ts';
 import { HandlerTx } from '../records/handler-tx.ts';
 import { QUEUE_LIMITS } from '../records/limits.ts';
 import { failedStepsOf, fieldsOf, StepError } from '../records/step-error.ts';
@@ -192,7 +193,7 @@ export class StepRunner {
   step(name: string, work: OpenStep['work'], options: StepOptions = {}): Promise<unknown> {
     return this.#serve('step', name, (request) => {
       checkOptions(`${this.#keys.what}: ${request.what}`, options, STEP_RULES);
-      checkStepOptions(this.#call.context, options);
+      checkStepOptions(`${this.#keys.what}: ${request.what}`, options);
       this.#checkWork(request, work);
       return () => this.#step(request, this.#open(request, { kind: 'step', work, options }));
     });
@@ -229,6 +230,7 @@ export class StepRunner {
   child(name: string, data: unknown, options: ChildOptions = {}): Promise<unknown> {
     return this.#serve('child', name, (request) => {
       checkOptions(`${this.#keys.what}: ${request.what}`, options, CHILD_RULES);
+      checkBackoff(`${this.#keys.what}: ${request.what}`, options);
       request.store.noteChild(name);
       return () => this.#child(request, new Child(this.#call, { ...request, data, options }));
     });

@@ -298,21 +298,20 @@ slow('a worker names the sleep as the cause if its handlers stand still', () =>
   }),
 );
 
-slow('checkpoint warns of its two traps, and released values warn of lost content', () =>
-  withJob(async ({ clerk, work, end }) => {
+slow('checkpoint warns of its two traps', () =>
+  withJob(async ({ work, end }) => {
     work(
-      async ({ run }, { checkpoint, progress }) => {
-        await progress(new Map());
+      async ({ run }, { checkpoint }) => {
         await checkpoint('trap', () => run > 3 || down()).catch(async (error) => {
-          await checkpoint('after', () => new Set());
+          await checkpoint('after', () => 1);
           throw run < 3 ? new Error('other') : error;
         });
-        return [await once(clerk, 'k', () => new WeakMap()), new WeakSet()];
+        return 'done';
       },
       { backoffMs: 1 },
     );
-    expect(await end()).toEqual([{}, {}]);
-    expect(warnings()).toMatch(/of Map.*of Set.*never succeed.*runs again.*WeakMap.*WeakSet/s);
+    expect(await end()).toBe('done');
+    expect(warnings()).toMatch(/never succeed.*runs again/s);
   }),
 );
 

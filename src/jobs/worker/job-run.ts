@@ -1,3 +1,4 @@
+import { refuseOptions } from '../../client/internal.ts';
 import { check, jsonOf, warn, withoutTimeout } from '../../work/index.ts';
 import { type Located, orderOf, pendingStatus } from '../format/index.ts';
 import type { HandlerTx } from '../records/handler-tx.ts';
@@ -60,12 +61,21 @@ export function toolsOf(sources: Sources): JobRun {
     [FAN_OUT]: (name, items, options) => steps.fanOut(name, items, options),
     [SOURCES]: () => sources,
     fencingToken: call.taken.entry.modRevision,
-    progress: (value) => progress.report(value, mayGoBack() && steps.isRepeating()),
+    progress(value, ...more: unknown[]) {
+      refuseOptions('progress', more);
+      return progress.report(value, mayGoBack() && steps.isRepeating());
+    },
     step: (name, work, options) => steps.step(name, work, options) as Promise<never>,
     waitFor: (name, options) => steps.waitFor(name, options) as Promise<never>,
     child: (name, data, options) => steps.child(name, data, options) as Promise<never>,
-    checkpoint: (name, work) => steps.checkpoint(name, work) as Promise<never>,
-    sleep: (name, ms) => steps.sleep(name, ms) as Promise<void>,
+    checkpoint(name, work, ...more: unknown[]) {
+      refuseOptions('checkpoint', more, 'use step, which does');
+      return steps.checkpoint(name, work) as Promise<never>;
+    },
+    sleep(name, ms, ...more: unknown[]) {
+      refuseOptions('sleep', more);
+      return steps.sleep(name, ms) as Promise<void>;
+    },
     retryAfter(ms) {
       check(`${call.context.keys.what}: retryAfter`, ms, DELAY);
       return new Postponement(dueAfter(ms));

@@ -48,10 +48,10 @@ slow.each<[string, (context: ProcessContext) => unknown]>([
   ['the handler of queue "q" never ran', ({ clerk }) => void queue(clerk, 'q').work(() => {})],
   ['a returned while its setInterval was running', () => void setInterval(() => {}, 1_000)],
   ['no fault met any work', () => {}],
-])('simulate warns that %s', async (finding, a) => {
-  const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
-  await simulate({ ...BRIEF, processes: { a } });
-  expect(String(warn.mock.calls)).toContain(finding);
+])('simulate fails if %s, but not in the replay of one seed', async (finding, a) => {
+  await expect(simulate({ ...BRIEF, processes: { a } })).rejects.toThrow(finding);
+  vi.stubEnv('QUORATE_SEED', '1');
+  expect((await simulate({ ...BRIEF, processes: { a } })).seeds).toBe(1);
 });
 
 slow.each<[string, (context: ProcessContext<unknown>) => unknown]>([
@@ -75,13 +75,11 @@ slow.each<[string, (context: ProcessContext<unknown>) => unknown]>([
   await expect(run).rejects.toThrow('process a.1 threw AssertionError: no');
 });
 
-slow('simulate warns of a check that does not await its reads', async () => {
-  const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+slow('simulate fails if a check does not await its reads', async () => {
   const processes = { a: ({ clerk }: ProcessContext) => clerk.put('key', '') };
   await simulate({ ...BRIEF, processes, check: ({ clerk }) => clerk.get('key') });
-  expect(warn).not.toHaveBeenCalled();
-  await simulate({ ...BRIEF, processes, check: ({ clerk }) => void clerk.get('key') });
-  expect(String(warn.mock.calls)).toContain('check returned while its get was pending');
+  const hasty = simulate({ ...BRIEF, processes, check: ({ clerk }) => void clerk.get('key') });
+  await expect(hasty).rejects.toThrow('check returned while its get was pending');
 });
 
 test("a process that uses setup's clerk is told so", async () => {

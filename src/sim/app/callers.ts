@@ -1,6 +1,6 @@
 import { isAbsolute, normalize, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { isBundled, KEEP_EXTERNAL, warnOnce } from '../../io/index.ts';
+import { isBundled } from '../../io/index.ts';
 
 /* Finds the application's code on the stack. */
 
@@ -25,11 +25,6 @@ function isBelow(folder: string, path: string): boolean {
 
 /** The application's files and lines that led here, the nearest first. */
 export function callerLines(): string[] {
-  if (OWN === '') {
-    const said =
-      'in a bundle, simulate names no lines of your code, and aims no faults at its timers';
-    warnOnce('QUORATE_BUNDLED', `${said}: ${KEEP_EXTERNAL}`);
-  }
   const { stackTraceLimit } = Error;
   Error.stackTraceLimit = FRAMES_MAX;
   const { stack = '' } = new Error();

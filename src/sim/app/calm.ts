@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { expectFunction } from '../../client/internal.ts';
+import { expectFunction, refuseOptions } from '../../client/internal.ts';
 import type { Plan } from '../plan.ts';
 import type { Event } from '../world/event-queue.ts';
 import { SimulationError } from './error.ts';
@@ -34,6 +34,8 @@ export async function withVirtualCluster<T>(
   test: (cluster: VirtualCluster) => T | Promise<T>,
 ): Promise<T> {
   expectFunction(test, 'withVirtualCluster: test');
+  // biome-ignore lint/complexity/noArguments: a rest parameter would let the types accept options
+  refuseOptions('withVirtualCluster', [arguments[1]], 'for faults and seeds, use simulate');
   return await withCalmScene(calmPlan(), (cluster) => test(cluster));
 }
 

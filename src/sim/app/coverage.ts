@@ -1,4 +1,5 @@
 import { crc32 } from 'node:zlib';
+import { KvError } from '../../api/index.ts';
 import type { Application } from './options.ts';
 import type { Point } from './points.ts';
 import type { AppRun } from './run.ts';
@@ -29,32 +30,33 @@ export class Coverage {
     }
   }
 
-  /** Also warns if the simulation has passed without testing anything. */
-  conclude({ seeds, faults, faultsMs }: Application, points: readonly Point[]): SimulateResult {
-    const [idle] = [...this.#handlers].find(([, hasRun]) => !hasRun) ?? [];
-    if (idle !== undefined) warn(`the handler of ${idle} never ran`);
-    else if (this.#cutShort !== null) warn(this.#cutShort);
-    else if (this.#unfinished !== null)
-      warn(
-        `a run ended before ${this.#unfinished} had finished`,
-        'The rest of that job never ran. Leave out calmMs, and let the work come to an end.',
-      );
-    else if (this.#totals.faultsInWork === 0 && faults.length > 0 && faultsMs > 0) {
-      warn('no fault met any work');
-    }
+  /** @throws KvError INVALID_ARGUMENT if the runs have passed without testing the work. */
+  conclude(app: Application, points: readonly Point[]): SimulateResult {
+    // A replay looks at one seed, which need not reach all the work.
+    const gap = app.isReplay ? null : this.#gapOf(app);
+    if (gap !== null)
+      throw new KvError('INVALID_ARGUMENT', `simulate: no check failed, but ${gap}`);
     return {
-      seeds: seeds.length,
+      seeds: app.seeds.length,
       ...this.#totals,
       points: { reached: this.#reached.size, all: points.filter((each) => !each.isRepeat).length },
       traceHash: this.#hash.toString(16).padStart(8, '0'),
     };
   }
+
+  #gapOf({ faults, faultsMs }: Application): string | null {
+    const [idle] = [...this.#handlers].find(([, hasRun]) => !hasRun) ?? [];
+    if (idle !== undefined)
+      return `the handler of ${idle} never ran. Give it work, or leave it out`;
+    if (this.#cutShort !== null) return `${this.#cutShort}. ${GIVE_WORK}`;
+    if (this.#unfinished !== null) {
+      const advice = 'Leave out calmMs, and let the work come to an end';
+      return `a run ended before ${this.#unfinished} had finished. ${advice}`;
+    }
+    const isUntested = this.#totals.faultsInWork === 0 && faults.length > 0 && faultsMs > 0;
+    return isUntested ? `no fault met any work. ${GIVE_WORK}` : null;
+  }
 }
 
 const GIVE_WORK =
-  'A process ends when its function returns: await its work, and give it some to do.';
-
-function warn(finding: string, advice = GIVE_WORK): void {
-  const kind = { type: 'QuorateWarning', code: 'QUORATE_NOTHING_TESTED' };
-  process.emitWarning(`simulate passed, but ${finding}. ${advice}`, kind);
-}
+  'A process ends when its function returns: await its work, and give it some to do';

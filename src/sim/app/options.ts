@@ -1,6 +1,6 @@
 import { KvError } from '../../api/index.ts';
 import { expected, expectFunction, expectObject, refuseUnknown } from '../../client/internal.ts';
-import { integer, type OptionNames } from '../../io/index.ts';
+import { integer, type OptionNames, pathProblemOf } from '../../io/index.ts';
 import { APP_LIMITS } from './limits.ts';
 import { KINDS_OF } from './plan.ts';
 import type { Fault, ProcessContext, SimulateOptions } from './types.ts';
@@ -29,6 +29,8 @@ export interface Application
   readonly skipsLateAfterStrikes: number | null;
   /** The user has not chosen the seeds. */
   readonly takesAllPoints: boolean;
+  /** QUORATE_SEED has chosen one seed. */
+  readonly isReplay: boolean;
 }
 
 const NAMES: OptionNames<Options> = {
@@ -64,6 +66,9 @@ export function applicationOf(options: SimulateOptions<unknown>): Application {
   if (timelineDir !== null && (typeof timelineDir !== 'string' || timelineDir === '')) {
     throw expected('simulate: timelineDir', 'the path of a directory', timelineDir);
   }
+  const problem = pathProblemOf('simulate: timelineDir', timelineDir);
+  if (problem !== null) throw new KvError('INVALID_ARGUMENT', problem);
+  const isReplay = Boolean(process.env['QUORATE_SEED']);
   return {
     processes: processesOf(options.processes),
     seeds: seedsOf(options.seeds ?? APP_LIMITS.seeds),
@@ -79,7 +84,8 @@ export function applicationOf(options: SimulateOptions<unknown>): Application {
     drainMs: options.calmMs === undefined ? APP_LIMITS.drainMsMax : 0,
     extraMs: 0,
     skipsLateAfterStrikes: null,
-    takesAllPoints: options.seeds === undefined && !process.env['QUORATE_SEED'],
+    takesAllPoints: options.seeds === undefined && !isReplay,
+    isReplay,
   };
 }
 

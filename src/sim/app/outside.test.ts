@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { createServer } from 'node:net';
 import { setTimeout as wait } from 'node:timers/promises';
-import { expect, onTestFinished, test, vi } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 import { changeQuota } from '../../client/index.ts';
 import { slow } from '../../io/testing/tiers.ts';
 import { type JobHandler, once, queue, withLock } from '../../recipes/index.ts';
@@ -87,12 +87,9 @@ slow('faults strike after a long sleep, and the story names job, run and step', 
 });
 
 slow('a run that has to end early names the job, and blames no fault', async () => {
-  const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
-  onTestFinished(() => warn.mockRestore());
   const brief = { ...sleeper, seeds: 1, faultsMs: 500, calmMs: 0 };
   const said = 'run ended before job a of queue "jobs" (delayed) had finished';
-  await run(brief);
-  expect(String(warn.mock.calls)).toContain(said);
+  await expect(run(brief)).rejects.toThrow(said);
   await expect(run({ ...brief, check: ({ state }) => state.length > 0 })).rejects.toThrow(said);
 });
 
@@ -104,14 +101,14 @@ slow('time skips to the timeout of a wait, but not past an event that comes soon
   });
   const bank = ({ clerk }: ProcessContext<unknown[]>) =>
     wait(20_000).then(() => queue(clerk, 'jobs').send('a', 'paid', 5));
-  const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
-  onTestFinished(() => warn.mockRestore());
-  await run({
+  const ended = run({
     ...(setup && { setup }),
     ...{ seeds: 1, faultsMs: 0, processes: { ...processes, bank } },
     check: ({ state }) => assert.deepEqual(state, [5, null]),
   });
-  expect(String(warn.mock.calls)).toContain('job a of queue "jobs" (waits for an event)');
+  await expect(ended).rejects.toThrow(
+    /no check failed.*job a of queue "jobs" \(waits for an event/,
+  );
 });
 
 slow('the story names an event', async () => {
@@ -137,16 +134,14 @@ slow('a process that needs more than the usual time gets it', async () => {
   expect(seeds).toBe(1);
 });
 
-test('a call with endpoints is refused in simulate, and warns in a virtual cluster', async () => {
-  const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+test('a call with endpoints is refused in simulate, and in a virtual cluster', async () => {
   let connections = 0;
   const server = createServer((socket) => socket.destroy(void connections++));
-  onTestFinished(() => void server.close(() => warn.mockRestore()));
+  onTestFinished(() => void server.close());
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   const endpoints = `127.0.0.1:${Object(server.address()).port}`;
   const app = () => changeQuota({ endpoints }, { prefix: Buffer.from('a/'), limitBytes: 1_000 });
   await expect(run({ seeds: 1, processes: { app } })).rejects.toThrow('would reach a real cluster');
+  await expect(withVirtualCluster(app)).rejects.toThrow('would reach a real cluster');
   expect(connections).toBe(0);
-  await expect(withVirtualCluster(app)).rejects.toThrow(endpoints);
-  expect(String(warn.mock.calls)).toContain(`connects to ${endpoints} over the real network`);
 });

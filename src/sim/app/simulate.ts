@@ -1,3 +1,5 @@
+import { KvError } from '../../api/index.ts';
+import { isBundled, KEEP_EXTERNAL } from '../../io/index.ts';
 import { Coverage } from './coverage.ts';
 import { withVirtualGlobals } from './globals.ts';
 import { APP_LIMITS } from './limits.ts';
@@ -14,7 +16,8 @@ import type { SimulateOptions, SimulateResult } from './types.ts';
  * everything heals, the jobs finish, `signal` is aborted, and `check` runs. The variable
  * QUORATE_SEED selects a single seed.
  * @throws SimulationError for the first seed that fails, or if the first seed does not repeat
- *   itself; KvError INVALID_ARGUMENT for invalid options, or under fake timers.
+ *   itself; KvError INVALID_ARGUMENT for invalid options, under fake timers, in a bundle, or if
+ *   some of the work was never tested.
  * @example
  * await simulate({
  *   processes: { visitor: ({ clerk }) => clerk.putIfAbsent('winner', 'ann') },
@@ -26,6 +29,10 @@ import type { SimulateOptions, SimulateResult } from './types.ts';
 export async function simulate<S = undefined>(
   options: SimulateOptions<S>,
 ): Promise<SimulateResult> {
+  if (isBundled()) {
+    const said = 'in a bundle, it cannot tell your code from its own, and would miss your timers';
+    throw new KvError('INVALID_ARGUMENT', `simulate: ${said}; ${KEEP_EXTERNAL}`);
+  }
   const given = applicationOf(options as SimulateOptions<unknown>);
   return await withVirtualGlobals('simulate', async () => {
     const tested = new Coverage();
