@@ -39,7 +39,7 @@ export function lives({ present }: Examination): readonly Problem[] {
 
 type Group = readonly Present[];
 
-/** A life with a leader is the usual one to keep. A suspended life began by mistake. */
+/** A life with a leader is the usual one to keep. A suspended life began by mistake, or was repaired. */
 function choicesOf(groups: readonly Group[], leading: readonly Group[]): string {
   const older = groups.filter((group) => !group.some(isSuspended));
   const kept = [leading, older, groups].find((choices) => choices.length > 0) ?? [];
@@ -52,7 +52,7 @@ function choicesOf(groups: readonly Group[], leading: readonly Group[]): string 
   return [caution, ...choices].join(' ');
 }
 
-/** For suspended members whose older cluster is not among those examined. */
+/** For suspended members whose other life is not among those examined. */
 function suspended(present: readonly Present[]): readonly Problem[] {
   const members = present.filter(isSuspended);
   if (members.length === 0) return called(present);
@@ -66,9 +66,11 @@ function suspended(present: readonly Present[]): readonly Problem[] {
       kind: 'two-lives',
       members: members.map(({ name }) => name),
       text:
-        `${namesOf(members)} began a new cluster, but members of an older one run. ` +
-        'The new one serves no client meanwhile.',
-      next: `To keep the older cluster, ${drop}.${reviving(older)} Otherwise stop its members.`,
+        `No client is served by ${namesOf(members)}, because another life of this cluster runs: ` +
+        'an older one, or one that a repair has begun.',
+      next:
+        `To keep that other life, ${drop}.${reviving(older)} ` +
+        `Otherwise stop its members, and restart ${namesOf(members)}.`,
     },
   ];
 }

@@ -156,7 +156,7 @@ async function openLocked(parts: DirectoryParts): Promise<Directory> {
   const { place } = beginning;
   config.names.learn(place.members);
   if (finding !== null) await rejoin(parts, { place, life: stored?.life ?? null }, stateMachine);
-  const wal = await openLog(parts, beginning, stateMachine);
+  const wal = await openLog(parts, { ...beginning, life: stored?.life ?? null }, stateMachine);
   closers.add(() => wal.close());
   let owner: Owner = {
     ...(stored ?? { name, members: members.map((member) => member.name), life: null }),
@@ -207,7 +207,7 @@ async function rejoin(
       place: logPlace,
       state,
       salvage,
-      verdict: verdictOf(seeker.machine, { place, state }, salvage.outline),
+      verdict: verdictOf(seeker.machine, { place, state, life }, salvage.outline),
       confState: firstConfOf(place),
       voterCount: asking.others.length + 1,
       ask: (decide) => askTerms({ ...asking, signal, isNew: false }, decide),
@@ -226,7 +226,7 @@ export function findingPlaceOf({ io: { disk }, log, dataDir }: Config): MarkerLo
 
 async function openLog(
   { config, machine, onFailure }: DirectoryParts,
-  { place, hasJoined, floorTerm }: Beginning,
+  { place, hasJoined, floorTerm, life }: Beginning & Pick<Owner, 'life'>,
   state: StateMachine,
 ): Promise<Wal> {
   const logPlace = logPlaceOf(config, place);
@@ -238,7 +238,7 @@ async function openLog(
     await replaceWal(logPlace, { confState, hardState, base, rejoinFloorTerm: floorTerm });
   }
   const check = (outline: LogOutline): void => {
-    const { mismatch } = verdictOf(machine, { place, state }, outline);
+    const { mismatch } = verdictOf(machine, { place, state, life }, outline);
     if (mismatch !== null) throw mismatchError(mismatch, config.dataDir);
   };
   return await openWal({ ...logPlace, clock: config.io.clock, confState, base, check, onFailure });
@@ -246,7 +246,11 @@ async function openLog(
 
 function verdictOf(
   { members, life }: SessionMachine,
-  { place, state }: { readonly place: MemberIdentity; readonly state: StateMachine },
+  {
+    place,
+    state,
+    life: listed,
+  }: { place: MemberIdentity; state: StateMachine; life: string | null },
   log: LogOutline,
 ): Verdict {
   const voters = place.members.flatMap(({ memberId, role }) => (role === 'voter' ? memberId : []));
@@ -259,7 +263,12 @@ function verdictOf(
       life: life === null ? null : utf8Bytes(life),
     },
     log,
-    list: { memberId: place.memberId, voters, source },
+    list: {
+      memberId: place.memberId,
+      voters,
+      source,
+      life: listed === null ? undefined : utf8Bytes(listed),
+    },
   });
 }
 

@@ -74,6 +74,7 @@ export class EmbeddedMember<M> {
       send: (messages) => transport.send(messages),
       sendBulk: (message) => transport.sendBulk(message),
       isNewcomer: (id) => this.membership.roster.isNewcomer(id, sessions.life),
+      isReachable: this.#hasLife ? () => true : undefined,
       onChange: () => this.#schedule(),
       onConfiguration: () => this.membership.tellPeers(),
     });

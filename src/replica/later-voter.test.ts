@@ -1,7 +1,8 @@
 import { expect, test } from 'vitest';
 import type { Message } from '../raft/index.ts';
 import { ELECTION_TICKS, heartbeat, preVote, Solo } from '../raft/testing/solo.ts';
-import { checkLaterVoter } from './later-voter.ts';
+import { CALLED_WITHIN_MS } from '../transport/index.ts';
+import { checkLaterVoter, FirstListen } from './later-voter.ts';
 
 /** Member 2 sends the message to a leader. */
 function stops(message: Message, { isNewcomer = true, lag = 0, voters = [1n] } = {}): boolean {
@@ -33,4 +34,24 @@ test('it does not for a removed member, a question for its term, or a pending li
 
 test('one of several voters does not, because the cluster may have grown without it', () => {
   expect(stops(preVote({ term: 1 }), { voters: [1n, 3n] })).toBe(false);
+});
+
+test('a sole voter listens for a call while its port is open and its state is current', () => {
+  const solo = new Solo({ voters: [1n] });
+  solo.tick(2 * ELECTION_TICKS);
+  const { raft } = solo;
+  let isReachable = false;
+  const listen = new FirstListen(raft, () => isReachable);
+  listen.tick(CALLED_WITHIN_MS, raft.commitIndex);
+  isReachable = true;
+  listen.tick(CALLED_WITHIN_MS, raft.commitIndex - 1);
+  listen.tick(CALLED_WITHIN_MS - 1, raft.commitIndex);
+  expect(listen.isOn).toBe(true);
+  listen.tick(1, raft.commitIndex);
+  expect(listen.isOn).toBe(false);
+});
+
+test('one of several voters does not listen, nor does a member that nobody can call', () => {
+  expect(new FirstListen(new Solo({ voters: [1n, 2n] }).raft, () => true).isOn).toBe(false);
+  expect(new FirstListen(new Solo({ voters: [1n] }).raft, undefined).isOn).toBe(false);
 });

@@ -6,6 +6,7 @@ import {
   membersOf,
   type Raft,
 } from '../raft/index.ts';
+import { CALLED_WITHIN_MS } from '../transport/index.ts';
 
 /*
  * No cluster grows without its sole voter, so that member knows every member that its cluster has
@@ -36,10 +37,41 @@ export function checkLaterVoter(
  * @throws HistoryError
  */
 export function checkNewcomer(from: MemberId, raft: Raft, applied: number): void {
-  // The owner knows the members only up to the last applied entry.
-  if (!raft.isConfirmed || applied < raft.commitIndex) return;
+  if (!knowsMembers(raft, applied)) return;
   const conf = raft.confState;
   if (!isSoleVoter(conf, raft.id) || membersOf(conf).includes(from)) return;
   const reason = `member ${from.toString(16)} is in this cluster, but this log has never had it`;
   throw new HistoryError('diverged', reason);
+}
+
+/**
+ * A sole voter that has restarted may be such a reverted one. So it holds commands and reads until
+ * the other members have had the time to call it.
+ */
+export class FirstListen {
+  readonly #raft: Raft;
+  readonly #isReachable: () => boolean;
+  #remainingMs: number;
+
+  constructor(raft: Raft, isReachable: (() => boolean) | undefined) {
+    this.#raft = raft;
+    this.#isReachable = isReachable ?? (() => false);
+    const listens = isReachable !== undefined && isSoleVoter(raft.confState, raft.id);
+    this.#remainingMs = listens ? CALLED_WITHIN_MS : 0;
+  }
+
+  get isOn(): boolean {
+    return this.#remainingMs > 0;
+  }
+
+  /** Only the time counts in which `checkNewcomer` would have noticed a caller. */
+  tick(elapsedMs: number, applied: number): void {
+    if (!this.isOn || !this.#isReachable() || !knowsMembers(this.#raft, applied)) return;
+    this.#remainingMs -= elapsedMs;
+  }
+}
+
+/** The owner knows the members only up to the last applied entry. */
+function knowsMembers(raft: Raft, applied: number): boolean {
+  return raft.isConfirmed && applied >= raft.commitIndex;
 }

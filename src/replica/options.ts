@@ -30,6 +30,11 @@ export interface ReplicaOptions {
   readonly raftLimits?: Partial<RaftLimits>;
   /** True for a peer with this cluster's data that is neither a member nor a removed one. */
   readonly isNewcomer?: (memberId: MemberId) => boolean;
+  /**
+   * Whether the peer port is open. Give it to a member whose cluster may have grown since its disk
+   * was copied; see `FirstListen`.
+   */
+  readonly isReachable?: (() => boolean) | undefined;
   /** Sorts the successors of a leader whose disk is slow. Default: the longest log first. */
   readonly rankHeirs?: (successors: readonly MemberId[]) => readonly MemberId[];
   /** Role, term or leader changed. */

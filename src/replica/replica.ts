@@ -21,7 +21,7 @@ import { CommitWatch } from './commit-watch.ts';
 import { DiskPipeline } from './disk-pipeline.ts';
 import { DiskProbe } from './disk-probe.ts';
 import { DiskWatch } from './disk-watch.ts';
-import { checkLaterVoter, checkNewcomer } from './later-voter.ts';
+import { checkLaterVoter, checkNewcomer, FirstListen } from './later-voter.ts';
 import { REPLICA_LIMITS, type ReplicaLimits } from './limits.ts';
 import { LogTime } from './log-time.ts';
 import { CommitNotices } from './notices.ts';
@@ -52,6 +52,7 @@ export class Replica {
   readonly #awake: Clock;
   readonly #diskWatch: DiskWatch;
   readonly #commitWatch: CommitWatch;
+  readonly #firstListen: FirstListen;
   readonly #logTime: LogTime;
   readonly #notices: CommitNotices;
   readonly #parked = new ParkedCommands();
@@ -76,6 +77,7 @@ export class Replica {
     this.#applied = stateMachine.durable.index;
     this.#raft = openRaft(options);
     this.#confState = this.#raft.confState;
+    this.#firstListen = new FirstListen(this.#raft, options.isReachable);
     this.#notices = new CommitNotices({ clock, delayMs: this.#limits.noticeDelayMs, send });
     const catchUpTicksMax = Math.floor(electionTicksOf(timing) / 2);
     const gapMaxMs = (catchUpTicksMax + 1) * timing.tickMs;
@@ -356,11 +358,15 @@ export class Replica {
   #turn(): void {
     this.#ticker.catchUp();
     this.#loggedDispute = logDispute(this.#options.log, this.#raft, this.#loggedDispute);
+    if (!this.#firstListen.isOn) this.#beginRequests();
+    this.#handleReadies();
+    if (!this.#stopped) this.#keeper.run();
+  }
+
+  #beginRequests(): void {
     for (const proposal of this.#proposals.take()) this.#proposeEntry(proposal);
     const requestId = this.#reads.startRound(this.#awake.nowMs());
     if (requestId !== null) this.#raft.readIndex(requestId);
-    this.#handleReadies();
-    if (!this.#stopped) this.#keeper.run();
   }
 
   #handleReadies(): void {
@@ -483,6 +489,7 @@ export class Replica {
     this.#reads.refuseOlderThan(deadlineMs, this.#applied);
     this.#diskWatch.tick(this.#parked.backlog(nowMs), this.#keeper.timeWaits());
     this.#commitWatch.tick(nowMs);
+    this.#firstListen.tick(ticks * tickMs, this.#applied);
     this.#keeper.tick();
     const isBehind = this.#applier.behindMs >= this.#limits.behindMs;
     if (isBehind || (this.#leads && this.#diskWatch.holdsUpCommits)) {
@@ -493,6 +500,7 @@ export class Replica {
 
   /** True if anything outside the core may time out. */
   #isWaiting(): boolean {
+    if (this.#firstListen.isOn) return true;
     const hasCallers = this.#parked.count + this.#reads.count > 0 || this.#applier.isInsideEntry;
     return hasCallers || this.#keeper.isTransferring || this.#options.wal.waitingMs() !== null;
   }

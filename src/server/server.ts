@@ -314,7 +314,9 @@ async function openServer(parts: Parts): Promise<LaunchedServer> {
   const onDefect = defects.report;
   let isSettled = (): boolean => parts.rootHash === null && parts.publicHost === null;
   const mayBeRefused = (): boolean => !isSettled();
-  const opening = { ...memberOptions(parts), clientUrls, onMembers, onDefect, mayBeRefused };
+  const onLife = (life: string): void => note.keepLife(life);
+  const hooks = { clientUrls, onMembers, onLife, onDefect, mayBeRefused };
+  const opening = { ...memberOptions(parts), ...hooks };
   const member = await openMember(opening, fail);
   closers.add(async () => {
     const { failure } = shutdown;
@@ -322,7 +324,7 @@ async function openServer(parts: Parts): Promise<LaunchedServer> {
   });
   closers.add(() => note.close());
   closers.add(() => member.close());
-  await note.begin();
+  await note.begin(member.lineage.life);
   const { times, closeTimes } = await openTimes({ ...parts, member });
   member.administration.recallAges(times());
   const access = startAccess({ ...parts, member });

@@ -201,8 +201,8 @@ export interface Plan {
   readonly slowness: Slowness | null;
   /** The applications' clerks reach the members only through a balancer. Default: false. */
   readonly isBalanced?: boolean;
-  /** The members' `--founding`. Default: a majority. */
-  readonly founding?: 'majority' | 'all';
+  /** The members' `--founding`. */
+  readonly founding: 'majority' | 'all';
 }
 
 /** A caller's overrides of a plan. */
@@ -231,6 +231,8 @@ export interface PlanChanges {
   readonly compactsSlowly?: boolean;
   /** Whether members have `--preferred-leaders`. */
   readonly prefersLeaders?: boolean;
+  /** The members' `--founding`. Default: drawn, or a majority if the faults or the time are given. */
+  readonly founding?: 'majority' | 'all';
   /** Whether access control is on. */
   readonly access?: boolean;
   /** How another cluster is replaced after the run; null: not at all. */
@@ -293,6 +295,7 @@ export function drawPlan(seed: number, changes: PlanChanges = {}): Plan {
     seed,
     members,
     founders: drawFounders(new Stream(seed, 'plan founders'), members, changes),
+    founding: changes.founding ?? drawFounding(new Stream(seed, 'plan founding rule'), changes),
     timing,
     safetyMs,
     peers: drawPeers(new Stream(seed, 'plan peers'), electionTimeoutMs, quiet),
@@ -343,6 +346,11 @@ export function drawKvLimits(seed: number, changes: PlanChanges): KvLimits | und
     compactionRowsPerBatchMax: 2,
     compactionWindowRowsMax: stream.pick([5, 25, 1_000]),
   };
+}
+
+/** Three clusters in four have the product's default. */
+function drawFounding(stream: Stream, { safetyMs, faults }: PlanChanges): Plan['founding'] {
+  return safetyMs === undefined && faults === undefined && stream.chance(0.75) ? 'all' : 'majority';
 }
 
 /** One cluster in three is grown from fewer members. */

@@ -203,7 +203,7 @@ function configOf(plan: Plan, voters: readonly MemberId[]): MemberParts['config'
   return {
     clusterId: 0x51n,
     mayCreateLog: true,
-    ...(plan.founding && { founding: { rule: plan.founding, founders: [] } }),
+    founding: { rule: plan.founding, founders: [] },
     confState: {
       voters,
       outgoingVoters: [],

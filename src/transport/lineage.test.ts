@@ -6,6 +6,7 @@ import {
   FIRST_LINEAGE,
   type Lineage,
   sameLineage,
+  succeeds,
 } from './lineage.ts';
 import { append, chunk, heartbeat, type Member, World } from './testing/index.ts';
 
@@ -162,4 +163,28 @@ test('so is a hold on the feature level', () => {
   expect([...writer.view()]).toEqual([1, 1, 128]);
   expect(decodeLineage(new ByteReader(writer.view()))).toEqual(holding);
   expect(sameLineage(holding, FIRST_LINEAGE)).toBe(false);
+});
+
+test('peers learn which voters a member does not reach', async () => {
+  const { world, one, two } = await pair(lineage('a'), lineage('a'));
+  for (const told of [{ ...lineage('a'), unreached: [3n, 4n] }, lineage('a')]) {
+    one.transport.setLineage(told);
+    world.clock.advance(5);
+    expect(two.transport.lineageOf(1n)).toEqual(told);
+  }
+  await world.close(one, two);
+});
+
+test('a repaired life succeeds a first life, and any life whose members it has removed', () => {
+  const withLife = (previous: string | null, isProvisional = false): Lineage => ({
+    ...lineage(null),
+    life: { id: 'b'.repeat(32), previous, isProvisional },
+  });
+  const [first, repaired, restoredNow] = [withLife(null), withLife('c'), withLife(null, true)];
+  expect(succeeds(repaired, first, false)).toBe(true);
+  expect(succeeds(repaired, repaired, true)).toBe(true);
+  // These listeners may be disks from before the caller's repair.
+  expect(succeeds(repaired, repaired, false)).toBe(false);
+  expect(succeeds(first, repaired, true)).toBe(false);
+  expect(succeeds(repaired, restoredNow, true)).toBe(false);
 });

@@ -45,6 +45,8 @@ export interface Lineage {
   readonly isShortOfRoom?: boolean;
   /** Its operator does not want the feature level to rise. */
   readonly holdsLevel?: boolean;
+  /** The voters to which it has no connection, ascending. Absent if there are none. */
+  readonly unreached?: readonly bigint[];
 }
 
 export interface LineageLife {
@@ -94,6 +96,15 @@ function mayLackLife({ isEmpty, isFounding }: Lineage, life: LineageLife): boole
   return isEmpty || (!isFounding && !life.isProvisional && life.previous === null);
 }
 
+/**
+ * Whether `own` was restored or recovered from the caller's life, which is another one.
+ * @param isRemoved `own` has retired the caller's id, as a recovery does with all other members
+ */
+export function succeeds(own: Lineage, { life }: Lineage, isRemoved: boolean): boolean {
+  if ((own.life?.previous ?? null) === null || life === null || life.isProvisional) return false;
+  return isRemoved || life.previous === null;
+}
+
 export function sameLineage(a: Lineage, b: Lineage): boolean {
   return (
     a.levelMax === b.levelMax &&
@@ -105,7 +116,8 @@ export function sameLineage(a: Lineage, b: Lineage): boolean {
     (a.holdsLevel === true) === (b.holdsLevel === true) &&
     a.life?.id === b.life?.id &&
     a.life?.isProvisional === b.life?.isProvisional &&
-    String(a.voters) === String(b.voters)
+    String(a.voters) === String(b.voters) &&
+    String(a.unreached) === String(b.unreached)
   );
 }
 
@@ -152,6 +164,20 @@ export function decodeLineage(reader: ByteReader): Lineage {
   if ((flags & HAS_VOTERS) === 0) return { levelMax, level, life, isEmpty, ...marks };
   const voters = Array.from({ length: reader.count(8) }, () => reader.u64());
   return { levelMax, level, life, isEmpty, voters, ...marks };
+}
+
+/** This field stands at the end of a frame, where the previous release skips it. */
+export function encodeUnreached(writer: ByteWriter, { unreached }: Lineage): void {
+  if (unreached === undefined) return;
+  writer.varint(unreached.length);
+  for (const id of unreached) writer.u64(id);
+}
+
+/** @throws DecodeError */
+export function withUnreached(reader: ByteReader, lineage: Lineage): Lineage {
+  const count = reader.remaining === 0 ? 0 : reader.count(8);
+  if (count === 0) return lineage;
+  return { ...lineage, unreached: Array.from({ length: count }, () => reader.u64()) };
 }
 
 function readLife(reader: ByteReader, flags: number): LineageLife {

@@ -286,7 +286,7 @@ class NetworkTransport implements PeerTransport {
       onMessage: (message) => this.#receive(memberId, message),
       onLost: () => this.#unreachable(member),
       onRemoved: () => this.#handlers.onRemoved?.(),
-      onOtherLife: () => this.#handlers.onOtherLife?.(memberId),
+      onOtherLife: (isSuccessor) => this.#handlers.onOtherLife?.(memberId, isSuccessor),
       isOfAnother: (connection) =>
         this.#idsOf((other) => other !== member && other.isRecordedFor(connection)).length > 0,
     });

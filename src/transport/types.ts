@@ -220,8 +220,11 @@ export interface TransportHandlers {
   onRemoved?(): void;
   /** Whether a new member takes this one's place, and may answer at its address. Default: no. */
   isReplaced?(memberId: MemberId): boolean;
-  /** A peer has refused a call, and may hold another life. Default: it is only logged. */
-  onOtherLife?(memberId: MemberId): void;
+  /**
+   * A peer has refused a call, and may hold another life. `isSuccessor`: a repair or a restore has
+   * made that life from this member's. Default: it is only logged.
+   */
+  onOtherLife?(memberId: MemberId, isSuccessor: boolean): void;
   /** A member has opened a control connection. `isRefused`: it does not belong to this cluster. */
   onCaller?(caller: Caller, isRefused: boolean): void;
   /**

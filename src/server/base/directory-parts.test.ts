@@ -92,6 +92,16 @@ test('a compacted log need not give the life', () => {
   expect(judge([4, 5], { log }).mismatch).toBeNull();
 });
 
+test('beside a compacted log, the list of a sole voter names the life of its state', () => {
+  const log = { before: { index: 4, term: 5 }, entries: [] };
+  const mismatchWith = (list: Changes['list'] = {}) =>
+    judge([4, 5], { ...SOLE, log, list: { ...SOLE.list, ...list } }).mismatch;
+  const other = Uint8Array.of(1, 2, 3);
+  expect(mismatchWith({ life: other })?.reason).toContain('another life');
+  expect([mismatchWith({ life: LIFE }), mismatchWith()]).toEqual([null, null]);
+  expect(mismatchWith({ life: other, voters: THREE.voters })?.part).not.toBe('state');
+});
+
 test('one history fits itself at every crash, and another history never continues it', () => {
   const steps = fc.array(fc.constantFrom(0, 0, 0, 2), { minLength: 2, maxLength: 20 });
   const cuts = fc.tuple(fc.nat(), fc.nat(), fc.nat());

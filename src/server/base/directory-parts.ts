@@ -35,6 +35,8 @@ export interface VoterList {
   readonly memberId: MemberId;
   readonly voters: readonly MemberId[];
   readonly source: ListSource;
+  /** The life that was stored with the list, in the form of the state's. Absent if there is none. */
+  readonly life?: Uint8Array | undefined;
 }
 
 /** `olderBuild`: a build up to 0.8.0 has stored the list, so it ran here last. */
@@ -95,10 +97,17 @@ function contradiction({ state: { index, term }, log }: DirectoryParts): string 
   );
 }
 
-/** All foundings begin with the same terms. But a log from entry 1 has given the state its life. */
-function otherLife({ state: { index, life }, log }: DirectoryParts): string | null {
-  if (life === null || log.before.index > 0) return null;
+/**
+ * All foundings begin with the same terms. But a log from entry 1 has given the state its life.
+ * Later, only peers can tell the lives apart, so a sole voter relies on its list.
+ */
+function otherLife({ state: { index, life }, log, list }: DirectoryParts): string | null {
+  if (life === null) return null;
   const id = Buffer.from(life);
+  if (log.before.index > 0) {
+    const isOther = list.voters.length === 1 && list.life !== undefined && !id.equals(list.life);
+    return isOther ? 'the state is of another life than the list of members' : null;
+  }
   const givesLife = (entry: Entry): boolean => {
     if (entry.kind !== 'command' || entry.index > index) return false;
     const { buffer, byteOffset, length } = entry.data;

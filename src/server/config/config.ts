@@ -77,6 +77,8 @@ export interface ServerConfig {
   readonly voters: readonly MemberId[];
   /** Where the members and voters come from. */
   readonly listSource: ListSource;
+  /** The life that the file MEMBERS names. */
+  readonly listedLife: string | undefined;
   readonly timing: ReplicaTiming;
   readonly compaction: Pick<CompactionLimits, 'entriesMax' | 'bytesMax'>;
   /** 0: no bound. */
@@ -160,6 +162,7 @@ export function resolveConfig(
     },
     voters: members.filter(isVoter).map((member) => member.memberId),
     listSource: listSourceOf(stored),
+    listedLife: stored?.life,
     timing: timingOf(filled),
     compaction: compactionOf(filled),
     quotaBytes: Math.max(0, filled.quotaBackendBytes),

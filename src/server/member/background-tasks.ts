@@ -28,6 +28,7 @@ export interface TaskParts {
   /** Null until the member is connected. */
   readonly transport: () => Transport | null;
   readonly isConnected: (memberId: MemberId) => boolean;
+  readonly hasHadLeader: () => boolean;
   /** Missing members that an operator is removing or replacing now. */
   readonly givenUp: () => readonly MemberId[];
   readonly execute: (command: Uint8Array, reply: Reply) => void;
@@ -84,9 +85,11 @@ export class BackgroundTasks {
     return [...own, ...manual];
   }
 
-  /** Sorts the successors of this leader. Room on the disk outranks the operator's preference. */
+  /** Sorts the successors of this leader: by room on the disk, then by links, then by preference. */
   ranked(successors: readonly MemberId[]): readonly MemberId[] {
-    return this.room.ranked(this.preference.ranked(successors));
+    const strands = (id: MemberId): number => strandedBy(id, this.#parts).length;
+    const preferred = this.preference.ranked(successors);
+    return this.room.ranked(preferred.toSorted((a, b) => strands(a) - strands(b)));
   }
 
   /** The state holds the entry at `index` now. */
@@ -99,6 +102,7 @@ export class BackgroundTasks {
   /** Called periodically. It may stop the member. */
   look(): void {
     this.founding.look();
+    this.founding.tellPeers();
     this.#lookAtRoom();
     this.preference.look();
     this.olderLife.look();
@@ -122,6 +126,11 @@ export class BackgroundTasks {
     this.room.look();
     this.housekeeping.space.look();
   }
+}
+
+/** The other voters that this member reaches, and that would be cut off if `heir` led. */
+function strandedBy(heir: MemberId, { transport, isConnected }: TaskParts): readonly MemberId[] {
+  return transport()?.lineageOf(heir)?.unreached?.filter(isConnected) ?? [];
 }
 
 /** The dependencies that most tasks share. */
@@ -210,7 +219,10 @@ function openFounding(parts: TaskParts, disk: DiskSpace): Founding {
     handOver: (mayLead) => void parts.handOver(mayLead),
     // The last entry of a new leader is its own empty one.
     isCurrent: () => state.appliedIndex + 1 >= replica.status().lastIndex,
-    tell: (lineage) => transport()?.setLineage(lineage),
+    tell(lineage) {
+      transport()?.setLineage(lineage);
+      if (lineage.life?.isProvisional === false) options.onLife?.(lineage.life.id);
+    },
     propose: (command, done) => replica.propose(command, done),
   });
 }
@@ -241,6 +253,7 @@ function openPreference(parts: TaskParts, tasks: BackgroundTasks): PreferredLead
     connectedPeers: () => transport()?.connectedPeers() ?? [],
     isDiskFull: (id) => transport()?.lineageOf(id)?.lacksRoom === true,
     prefersOthers: (id) => transport()?.peerInfo(id)?.prefersOthers === true,
+    strandedBy: (id) => strandedBy(id, parts).map((each) => roster.nameOf(each)),
     disagreeing: () => tasks.divergence.disagreeing,
     skip: () => tasks.housekeeping.skip(),
     handOver,
@@ -255,6 +268,7 @@ function openOlderLife(parts: TaskParts): OlderLife {
     hasJoined: options.config.isRecorded === true || recovery.rejoinFloorTerm !== null,
     members: () => roster.members,
     hasGreeted: (id) => (transport()?.peerInfo(id) ?? null) !== null,
+    hasHadLeader: parts.hasHadLeader,
     isIdle: () => replica.status().parked === 0,
     askCaller: options.askCaller ?? (async () => null),
     onEmpty: onEmptyLife,

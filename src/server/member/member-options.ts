@@ -37,6 +37,7 @@ export interface MemberOptions extends Pick<MemberStateOptions, 'pauses' | 'kvLi
         | 'members'
         | 'voters'
         | 'listSource'
+        | 'listedLife'
         | 'peerOf'
         | 'listenPeers'
         | 'namedPeerUrls'
@@ -60,6 +61,8 @@ export interface MemberOptions extends Pick<MemberStateOptions, 'pauses' | 'kvLi
   readonly clientUrls: () => readonly string[];
   /** Called when the members or their addresses change. */
   readonly onMembers?: (members: Members) => void;
+  /** Called with the id of a life that is not provisional, once the state has stored it. */
+  readonly onLife?: (life: string) => void;
   /** The members that a caller of another cluster knows; null if it does not tell. */
   readonly askCaller?: (caller: Caller) => Promise<KnownMembers | null>;
   /** Sees the log before the member uses it. An exception ends the start. */

@@ -127,7 +127,7 @@ export class Member {
     this.#onRemoved = onFailure;
     this.#finding = new DivergenceMarker(findingPlaceOf(options), onFailure);
     this.#replica = new Replica({
-      ...replicaOptionsOf(options, () => this.#transport),
+      ...replicaOptionsOf(options, state, () => this.#transport),
       wal,
       stateMachine: state,
       pacer,
@@ -237,6 +237,7 @@ export class Member {
       roster: this.#roster,
       transport: () => this.#transport,
       isConnected: (id) => this.#isConnected(id),
+      hasHadLeader: () => this.#leaderChanges > 0,
       givenUp: () => this.#changes.givenUp,
       execute: (command, reply) => this.service.execute(command, reply),
       forward: (command, reply) => this.#forwarder.execute(command, reply, false),
@@ -386,7 +387,7 @@ export class Member {
     return this.#tasks.olderLife.isCalled;
   }
 
-  /** Whether it serves no client, because an older cluster lists it. */
+  /** Whether it serves no client, because its life is not the one that counts. */
   get isSuspended(): boolean {
     return this.#tasks.olderLife.isSuspended;
   }

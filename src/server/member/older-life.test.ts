@@ -11,11 +11,14 @@ function recordOf(memberId: bigint): MemberRecord {
   return { memberId, name, peerUrls: [], clientUrls: [], role: 'voter', replaces: null };
 }
 
-/** Whether member 1 of the founders 1 and 2 is suspended by a caller that it has greeted before. */
-function isSuspendedBy(
-  from: bigint,
-  { isCatchingUp = false, isRebuilt = false, isRestored = false, log = silentLog } = {},
-): boolean {
+/** Member 1 of the founders 1 and 2. */
+function open({
+  isCatchingUp = false,
+  isRebuilt = false,
+  isRestored = false,
+  hasHadLeader = false,
+  log = silentLog,
+}): OlderLife {
   const machine = {
     level: LEVEL_MAX,
     isFounding: isCatchingUp || undefined,
@@ -23,16 +26,22 @@ function isSuspendedBy(
     members: null,
     ...{ revision: 5, leases: 0, auth: { state: { enabled: false, revision: 1 } } },
   } as OlderLifeParts['state']['machine'];
-  const olderLife = new OlderLife({
+  return new OlderLife({
     ...{ clock: systemClock, log, clusterId: 7n, memberId: 1n, state: { machine } },
     members: () => [recordOf(1n), recordOf(2n)],
     hasJoined: isCatchingUp,
     hasGreeted: () => !isRestored,
+    hasHadLeader: () => hasHadLeader,
     isIdle: () => true,
     askCaller: async () => null,
     onEmpty: (error) => expect.unreachable(error.message),
   });
-  const life = { ...lifeOf('old'), previous: isRestored ? 'provisional' : null };
+}
+
+/** Whether that member is suspended by a caller that it has greeted before. */
+function isSuspendedBy(from: bigint, facts: Parameters<typeof open>[0] = {}): boolean {
+  const olderLife = open(facts);
+  const life = { ...lifeOf('old'), previous: facts.isRestored ? 'provisional' : null };
   const lineage = { levelMax: LEVEL_MAX, level: LEVEL_MAX, life, isEmpty: false };
   olderLife.hear({ clusterId: 7n, from, to: 1n, info: { name: 'old', clientUrls: [] }, lineage });
   olderLife.look();
@@ -60,4 +69,19 @@ test('a disk from before a restore does not advise emptying members that it has 
   expect(isSuspendedBy(3n, { isRestored: true, log: { ...silentLog, error } })).toBe(true);
   const advice = expect.stringContaining('stop m1, run');
   expect(error).toHaveBeenCalledWith(expect.stringContaining('holds a restored'), { advice });
+});
+
+test.each([
+  { isSuccessor: true, hasHadLeader: false, isSuspended: true },
+  { isSuccessor: true, hasHadLeader: true, isSuspended: false },
+  { isSuccessor: false, hasHadLeader: false, isSuspended: false },
+])('only a successor that is found at the start suspends a member: %o', (facts) => {
+  const error = vi.fn();
+  const olderLife = open({ ...facts, log: { ...silentLog, error } });
+  olderLife.refusedBy(2n, facts.isSuccessor);
+  olderLife.look();
+  olderLife.look();
+  expect(olderLife.isSuspended).toBe(facts.isSuspended);
+  const alarm = [expect.stringContaining("'m2' has begun a new life"), expect.anything()];
+  expect(error.mock.calls).toEqual(facts.isSuspended ? [alarm] : []);
 });

@@ -12,6 +12,7 @@ import { lineageOf } from './founding.ts';
 /*
  * A member founded a cluster from an empty directory, and an older cluster calls that lists it. So
  * it has lost its disk, and must not serve an empty store beside the real one (decision 0015).
+ * Nor must a member serve whose own life is the older one, because a repair has continued it.
  */
 
 /** The member stays suspended this long after a call, so also while the callers restart. */
@@ -59,6 +60,8 @@ export interface OlderLifeParts {
   readonly members: () => readonly MemberRecord[];
   /** Whether a handshake with that member has succeeded since the start. */
   readonly hasGreeted: (memberId: MemberId) => boolean;
+  /** Whether this process has ever known a leader. */
+  readonly hasHadLeader: () => boolean;
   /** No command waits for its outcome. */
   readonly isIdle: () => boolean;
   readonly askCaller: (caller: Caller) => Promise<KnownMembers | null>;
@@ -76,6 +79,8 @@ interface Claim {
 export class OlderLife {
   readonly #parts: OlderLifeParts;
   #claim: Claim | null = null;
+  /** The name of a peer that holds a successor of this life. Only a restart clears it. */
+  #successor: string | null = null;
   #askedMs: number | null = null;
   /** When a member of another life of this cluster last called. */
   #calledMs: number | null = null;
@@ -87,7 +92,7 @@ export class OlderLife {
 
   /** The member serves no client, as if it had no leader. */
   get isSuspended(): boolean {
-    return this.#claim !== null;
+    return this.#claim !== null || this.#successor !== null;
   }
 
   /** Whether members of another life run, and take this member for one of theirs. */
@@ -96,13 +101,14 @@ export class OlderLife {
   }
 
   /**
-   * A fellow founder holds another life, and has never been part of this one. A survivor that was
-   * recovered calls nobody, so this is the only sign of it.
+   * A peer holds another life. A survivor that was recovered calls nobody, so this is the only sign
+   * of it. A cluster that serves goes on, because that survivor may be a copy for a drill.
    */
-  refusedBy(from: MemberId): void {
-    const { state, members, hasJoined, clock } = this.#parts;
-    if (!state.machine.isFounding || hasJoined || this.#isFellow(from)) return;
+  refusedBy(from: MemberId, isSuccessor: boolean): void {
+    const { state, members, hasJoined, hasHadLeader, clock } = this.#parts;
     const name = members().find(({ memberId }) => memberId === from)?.name ?? from.toString(16);
+    if (isSuccessor && !hasHadLeader()) this.#successor ??= name;
+    if (!state.machine.isFounding || hasJoined || this.#isFellow(from)) return;
     const caller = this.#claim?.caller ?? { from, info: { name, clientUrls: [] } };
     this.#claim = { caller, membership: null, atMs: clock.nowMs() };
   }
@@ -130,6 +136,7 @@ export class OlderLife {
   /** Called periodically. */
   look(): void {
     const { clock, log, onEmpty } = this.#parts;
+    if (this.#successor !== null) return this.#reportSuccessor(this.#successor);
     if (this.#claim === null) return;
     const { caller, membership, atMs } = this.#claim;
     const nowMs = clock.nowMs();
@@ -139,7 +146,7 @@ export class OlderLife {
       this.#reportedMs = null;
       return log.warn('the older cluster has stopped calling, so this member serves again');
     }
-    if (!this.#isEmpty()) return this.#report(caller, nowMs);
+    if (!this.#isEmpty()) return this.#report(caller);
     // The caller's list may still be on its way.
     if (membership === null && nowMs - (this.#askedMs ?? 0) < ASK_EVERY_MS / 2) return;
     if (this.#parts.isIdle()) onEmpty(new EmptyLifeError(caller.info.name, membership));
@@ -183,9 +190,28 @@ export class OlderLife {
     return isUnwritten && this.#parts.members().length === 1;
   }
 
-  #report({ info, lineage }: Claim['caller'], nowMs: number): void {
-    if (this.#reportedMs !== null && nowMs - this.#reportedMs < REPORT_EVERY_MS) return;
+  #isReportDue(): boolean {
+    const nowMs = this.#parts.clock.nowMs();
+    if (this.#reportedMs !== null && nowMs - this.#reportedMs < REPORT_EVERY_MS) return false;
     this.#reportedMs = nowMs;
+    return true;
+  }
+
+  #reportSuccessor(name: string): void {
+    if (!this.#isReportDue()) return;
+    const { members, log } = this.#parts;
+    const names = members().flatMap((member) => (member.name === name ? [] : member.name));
+    const drop = advise('dropLife', { names: names.join(', '), name });
+    log.error(
+      `alarm: '${name}' has begun a new life of this cluster, so this member serves no client`,
+      {
+        advice: `to keep the new life, ${drop}. Otherwise stop its members, and restart this one`,
+      },
+    );
+  }
+
+  #report({ info, lineage }: Claim['caller']): void {
+    if (!this.#isReportDue()) return;
     const { members, memberId: own, log } = this.#parts;
     // This disk may be from before the restore, and its other members may belong to the caller now.
     const isRestored = (lineage?.life?.previous ?? null) !== null;

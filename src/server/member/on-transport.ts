@@ -1,5 +1,6 @@
 import type { ReplicaOptions } from '../../replica/index.ts';
 import type { Transport } from '../../transport/index.ts';
+import { SERVER_DEFAULTS } from '../settings/derived.ts';
 import type { MemberState } from '../state/state.ts';
 import type { Forwarder } from './forwarder.ts';
 import type { MemberOptions } from './member-options.ts';
@@ -9,8 +10,12 @@ import { createForwarder, type ServiceParts } from './service.ts';
 
 export function replicaOptionsOf(
   { config, io }: MemberOptions,
+  { machine: { life } }: Pick<MemberState, 'machine'>,
   transport: () => Transport | null,
 ): Omit<ReplicaOptions, 'wal' | 'stateMachine' | 'onFailure'> {
+  const own = config.members?.find(({ memberId }) => memberId === config.memberId);
+  // A life that begins now has no other members yet.
+  const mayHaveGrown = life?.isProvisional === false && own?.peerUrls.some(isChosen) === true;
   return {
     ...io,
     id: config.memberId,
@@ -18,7 +23,13 @@ export function replicaOptionsOf(
     sendBulk: (message) => transport()?.sendBulk(message) ?? false,
     timing: config.timing,
     compaction: config.compaction ?? {},
+    isReachable: mayHaveGrown ? () => transport() !== null : undefined,
   };
+}
+
+/** No other machine can call the default address, or a port that the system picks. */
+function isChosen(peerUrl: string): boolean {
+  return peerUrl !== SERVER_DEFAULTS.listenPeerUrl && !/:0\/?$/.test(peerUrl);
 }
 
 export function openForwarder(

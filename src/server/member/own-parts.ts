@@ -6,7 +6,7 @@ import type { MemberState } from '../state/state.ts';
 /* Connects `judgeParts` to the state and the settings of a key/value member. */
 
 export type ListConfig = Pick<ServerConfig, 'memberId' | 'confState'> &
-  Partial<Pick<ServerConfig, 'voters' | 'listSource'>>;
+  Partial<Pick<ServerConfig, 'voters' | 'listSource' | 'listedLife'>>;
 
 /** Stands for a state that is missing or damaged. */
 export const NO_STATE: DirectoryParts['state'] = {
@@ -24,9 +24,10 @@ export function statePartOf({ durable, machine }: MemberState): DirectoryParts['
 }
 
 export function judgeMember(
-  { memberId, confState, voters = confState.voters, listSource = 'stored' }: ListConfig,
+  { memberId, confState, voters = confState.voters, listSource = 'stored', listedLife }: ListConfig,
   state: DirectoryParts['state'],
   log: LogOutline,
 ): Verdict {
-  return judgeParts({ state, log, list: { memberId, voters, source: listSource } });
+  const life = listedLife === undefined ? undefined : Buffer.from(listedLife, 'hex');
+  return judgeParts({ state, log, list: { memberId, voters, source: listSource, life } });
 }

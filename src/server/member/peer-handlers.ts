@@ -27,7 +27,7 @@ export function peerHandlers(parts: HandlerParts): TransportHandlers {
     onBulk: (message) => receiveBulk(message, bulkParts),
     onUnreachable: (memberId) => replica.reportUnreachable(memberId),
     onRemoved,
-    onOtherLife: (memberId) => olderLife.refusedBy(memberId),
+    onOtherLife: (memberId, isSuccessor) => olderLife.refusedBy(memberId, isSuccessor),
     onCaller(caller, isRefused) {
       if (!isRefused) return replica.reportReachable(caller.from);
       olderLife.hear(caller);

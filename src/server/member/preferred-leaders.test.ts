@@ -15,6 +15,7 @@ function open(names = ['a']) {
     full: [] as bigint[],
     disagreeing: [] as bigint[],
     yielding: [] as bigint[],
+    stranded: [] as string[],
     verdict: 'keepsUp',
     accepts: true,
     entries: 0,
@@ -39,6 +40,7 @@ function open(names = ['a']) {
     connectedPeers: () => facts.connected,
     isDiskFull: (id) => facts.full.includes(id),
     prefersOthers: (id) => facts.yielding.includes(id),
+    strandedBy: (id) => (id === 1n ? facts.stranded : []),
     disagreeing: () => facts.disagreeing,
     skip: () => void facts.entries++,
     async handOver(mayLead) {
@@ -85,6 +87,7 @@ test.each([
   ['it does not answer', { connected: [2n] }],
   ['its disk is full', { full: [1n] }],
   ['its own list does not name it', { yielding: [1n] }],
+  ['it does not reach b', { stranded: ['b'] }],
   ['its state differs', { disagreeing: [1n] }],
   ['its disk is slow, or it is catching up', { verdict: 'slow' }],
 ])('a member does not lead, and is the last heir, while %s', async (reason, fault) => {

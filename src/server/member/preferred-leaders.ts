@@ -24,6 +24,8 @@ export interface PreferenceParts {
   readonly isDiskFull: (id: MemberId) => boolean;
   /** Whether that member has said that its own list names only others. */
   readonly prefersOthers: (id: MemberId) => boolean;
+  /** The names of the voters that this member reaches, and that one does not. */
+  readonly strandedBy: (id: MemberId) => readonly string[];
   /** The voters whose state differs from this member's. */
   readonly disagreeing: () => readonly MemberId[];
   /** Appends an entry that changes nothing. */
@@ -155,6 +157,8 @@ export class PreferredLeaders {
     if (this.#parts.prefersOthers(id)) return PREFERS_OTHERS;
     const isHeard = connectedPeers().includes(id) && replica.progressOf(id)?.isActive === true;
     if (!isHeard) return 'it does not answer';
+    const stranded = this.#parts.strandedBy(id);
+    if (stranded.length > 0) return `it does not reach ${stranded.join(', ')}`;
     // An operator may have chosen this leader, so that repaired members fetch its data.
     if (disagreeing().includes(id)) return 'its state differs';
     return isDiskFull(id) ? 'its disk is full' : null;

@@ -2,6 +2,7 @@ import { crc32 } from 'node:zlib';
 import { type Disk, DiskError, type Log, replaceFile } from '../../io/index.ts';
 import type { Members } from '../../kv/index.ts';
 import { utf8Bytes, utf8String } from '../../lib/index.ts';
+import type { Lineage } from '../../transport/index.ts';
 import { readWalOwner } from '../../wal/index.ts';
 import { DISCARD_FILE, MEMBERS_FILE } from '../base/directory-entries.ts';
 import type { ConfiguredMember, Membership, StoredMembership } from './membership.ts';
@@ -16,7 +17,8 @@ import { withNewerUrls } from './roster.ts';
  *   crc32 3f0a6d17          of the two lines above
  *
  * `isChecked` says that the writer checks whether the directory's parts belong together. Builds up
- * to 0.8.0 ignore that field, and drop it when they start.
+ * to 0.8.0 ignore that field, and drop it when they start. A running member adds the field `life`
+ * once its state has stored that life. Every other writer drops it.
  *
  * If the file is missing or damaged, a founder's members come from the flags, which must match the
  * log. A member that has joined finds them in its log and its state.
@@ -25,6 +27,8 @@ import { withNewerUrls } from './roster.ts';
 const NEW_NAME = `${MEMBERS_FILE}.new`;
 const HEAD = 'quorate members 1\n';
 const LENGTH_MAX = 1024 * 1024;
+
+type Noted = Membership & { readonly life?: string | undefined };
 
 /**
  * The member stored in a data directory; null if it has to come from the flags. The log identifies
@@ -58,7 +62,7 @@ export async function readMembership(
 function fromNote(note: Written): StoredMembership {
   const noted = membershipOf(note);
   const { clusterId, memberId } = noted;
-  return { clusterId, memberId, noted, isOfOlderBuild: note.isChecked !== true };
+  return { clusterId, memberId, noted, isOfOlderBuild: note.isChecked !== true, life: note.life };
 }
 
 /** Whether a state was ever created in the directory. */
@@ -86,7 +90,7 @@ export async function namesIn(disk: Disk, directory: string): Promise<string[]> 
 export async function keepMembership(
   disk: Disk,
   directory: string,
-  membership: Membership,
+  membership: Noted,
 ): Promise<void> {
   const text = encode(membership);
   const names = await disk.list(directory);
@@ -99,7 +103,7 @@ export async function writeNote(
   disk: Disk,
   directory: string,
   name: string,
-  membership: Membership | null,
+  membership: Noted | null,
 ): Promise<void> {
   const bytes = utf8Bytes(membership === null ? '' : encode(membership));
   await replaceFile(disk, { directory, name, temporary: NEW_NAME }, bytes);
@@ -111,7 +115,7 @@ export async function writeNote(
  * file is written, a restart needs the flags of the first start.
  */
 async function noteMembers(
-  membership: Membership,
+  membership: Noted,
   { dataDir, disk, log }: Omit<NoteOptions, 'membership'>,
 ): Promise<void> {
   if (dataDir === null) return;
@@ -134,23 +138,31 @@ interface NoteOptions {
 /** Updates the file from the cluster's member records, one write at a time. */
 export class MembersNote {
   readonly #options: NoteOptions;
-  #next: Membership | null = null;
-  #isRecorded = false;
+  #membership: Membership;
+  #life: string | undefined;
+  #isQueued = false;
   #writing: Promise<void> = Promise.resolve();
 
   constructor(options: NoteOptions) {
     this.#options = options;
+    this.#membership = options.membership;
   }
 
-  /** Notes the members of the configuration, unless the records are known. */
-  begin(): Promise<void> {
-    if (!this.#isRecorded) this.#write(this.#options.membership);
+  /** Notes the members of the configuration, unless the records are known, and the stored life. */
+  begin(life: Lineage['life']): Promise<void> {
+    if (life?.isProvisional === false) this.#life = life.id;
+    this.#write(this.#membership);
     return this.#writing;
+  }
+
+  keepLife(life: string): void {
+    if (life === this.#life) return;
+    this.#life = life;
+    this.#write(this.#membership);
   }
 
   follow(known: Members): void {
     const { removed, firstVoters } = known;
-    this.#isRecorded = true;
     const { clusterId, memberId, token, members: noted } = this.#options.membership;
     // The state of a member that has just started may be older than the note.
     const members = withNewerUrls(known, memberId, noted);
@@ -165,13 +177,12 @@ export class MembersNote {
   }
 
   #write(membership: Membership): void {
-    const isQueued = this.#next !== null;
-    this.#next = membership;
-    if (isQueued) return;
+    this.#membership = membership;
+    if (this.#isQueued) return;
+    this.#isQueued = true;
     this.#writing = this.#writing.then(() => {
-      const next = this.#next ?? membership;
-      this.#next = null;
-      return noteMembers(next, this.#options);
+      this.#isQueued = false;
+      return noteMembers({ ...this.#membership, life: this.#life }, this.#options);
     });
   }
 }
@@ -200,7 +211,7 @@ async function readWritten(disk: Disk, directory: string): Promise<Written | nul
   }
 }
 
-function encode({ clusterId, memberId, token, members, firstVoters }: Membership): string {
+function encode({ clusterId, memberId, token, members, firstVoters, life }: Noted): string {
   const content = {
     clusterId: clusterId.toString(16),
     memberId: memberId.toString(16),
@@ -211,6 +222,7 @@ function encode({ clusterId, memberId, token, members, firstVoters }: Membership
     }),
     ...(firstVoters && { firstVoters: firstVoters.map((id) => id.toString(16)) }),
     isChecked: true,
+    life,
   };
   const lines = `${HEAD}${JSON.stringify(content)}\n`;
   return `${lines}crc32 ${crc32(utf8Bytes(lines)).toString(16).padStart(8, '0')}\n`;
@@ -241,6 +253,7 @@ type Written = {
   readonly members: readonly (Omit<ConfiguredMember, 'memberId'> & { readonly memberId: string })[];
   readonly firstVoters?: readonly string[];
   readonly isChecked?: true;
+  readonly life?: string;
 };
 
 function idOf(hex: string): bigint {

@@ -42,6 +42,8 @@ export type StoredMembership = Pick<Membership, 'clusterId' | 'memberId'> & {
   readonly noted: Membership | null;
   /** With `noted`: a build up to 0.8.0 has written it. */
   readonly isOfOlderBuild?: boolean;
+  /** With `noted`: the id of the life in which it was written, if that was known. */
+  readonly life?: string | undefined;
   /** Without `noted`: the file MEMBERS is intact, but names another cluster than the log. */
   readonly isNoteForeign?: boolean;
   /** Without `noted`: the voters at the start of the log. Empty if they are unreadable. */

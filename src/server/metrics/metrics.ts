@@ -60,7 +60,7 @@ export interface MetricSources {
   readonly voters: () => number;
   /** Whether a peer reported data of another life of the cluster. */
   readonly isApart: () => boolean;
-  /** Whether it serves no client, because an older cluster lists it. */
+  /** Whether it serves no client, because of an older or a repaired cluster. */
   readonly isSuspended: () => boolean;
   readonly lacksLogins: () => boolean;
   readonly isCalledByOtherLife: () => boolean;
@@ -192,7 +192,7 @@ function ownGauges(sources: MetricSources): Readings {
     ],
     [
       'quorate_life_suspended',
-      '1 while this member serves no client, because an older cluster lists it.',
+      '1 while this member serves no client, because of an older or a repaired cluster.',
       () => +sources.isSuspended(),
     ],
     [

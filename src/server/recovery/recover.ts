@@ -17,7 +17,7 @@ import { listSourceOf } from '../config/config.ts';
 import type { MemberOptions } from '../member/member-options.ts';
 import { judgeMember, statePartOf } from '../member/own-parts.ts';
 import { keepMembership, readMembership } from '../membership/members-file.ts';
-import type { Membership, StoredMembership } from '../membership/membership.ts';
+import type { StoredMembership } from '../membership/membership.ts';
 import { SERVER_DEFAULTS } from '../settings/derived.ts';
 import { ConfigError } from '../settings/options.ts';
 import { MemberState } from '../state/state.ts';
@@ -108,8 +108,7 @@ export async function openStoredSurvivor(options: StoredSurvivor): Promise<Opene
       check: checkOf(options, state),
       onFailure: (error) => onFailure(error),
     });
-    const { noted } = stored;
-    const parts = { dataDir, disk, random, state, wal, memberId, clusterId, noted };
+    const parts = { ...stored, dataDir, disk, random, state, wal };
     const close = async (): Promise<void> => {
       await wal.close();
       await state.close();
@@ -151,15 +150,12 @@ function checkOf({ stored, dataDir }: StoredSurvivor, state: MemberState) {
   };
 }
 
-interface Parts {
+interface Parts extends StoredMembership {
   readonly dataDir: string;
   readonly disk: Disk;
   readonly random: MemberOptions['io']['random'];
   readonly state: MemberState;
   readonly wal: Wal;
-  readonly memberId: MemberId;
-  readonly clusterId: bigint;
-  readonly noted: Membership | null;
 }
 
 /** Where the log ends. */
@@ -218,6 +214,8 @@ async function begin(
     role: 'voter',
     replaces: null,
   } as const;
+  // The file must stop naming the old life before the state gets the new one.
+  if (noted !== null && parts.life !== undefined) await keepMembership(disk, dataDir, noted);
   const timeMs = state.logTimeMs;
   const raise = encodeClusterCommand({ level, life: null, isProvisional: false });
   const found = encodeMemberCommand({ type: 'found', members });
