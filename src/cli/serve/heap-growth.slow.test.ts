@@ -81,12 +81,12 @@ async function collections(setUp: string, flags: string[] = []): Promise<number>
   return Number(stdout);
 }
 
+// V8's own choice depends on the machine's load, so both processes begin with a fixed growth.
 test('a process collects its heap less often, unless it was given the flag, and ends', async () => {
-  const [usual, grown, asked] = await Promise.all([
-    collections(''),
-    collections('letHeapGrow();'),
-    collections('letHeapGrow();', ['--heap-growing-percent=10']),
+  const tight = '--heap-growing-percent=10';
+  const [grown, asked] = await Promise.all([
+    collections(`(await import('node:v8')).setFlagsFromString('${tight}'); letHeapGrow();`),
+    collections('letHeapGrow();', [tight]),
   ]);
-  expect(grown).toBeLessThan(usual);
-  expect(asked).toBeGreaterThan(usual);
+  expect(grown).toBeLessThan(asked / 2);
 });
