@@ -168,10 +168,12 @@ test('fields that a later version appends are skipped', () => {
     ...HELLO,
     info: { ...HELLO.info, listenPort: 2380, peerUrls: ['http://a:2380'] },
   };
-  expect(decode(Uint8Array.of(...encode(hello), 2, 3))).toEqual(hello);
+  expect(decode(Uint8Array.of(...encode(hello), 2, 0, 3))).toEqual(hello);
   const marked = { ...hello, info: { ...hello.info, prefersOthers: true as const } };
   expect([...encode(marked)]).toEqual([...encode(hello), 1]);
-  expect(decode(Uint8Array.of(...encode(marked), 2, 3))).toEqual(marked);
+  const cutOff = { ...hello, lineage: { ...hello.lineage, unreached: [5n] } };
+  expect([...encode(cutOff)]).toEqual([...encode(hello), 0, 1, 5, 0, 0, 0, 0, 0, 0, 0]);
+  expect(decode(Uint8Array.of(...encode(cutOff), 2, 3))).toEqual(cutOff);
 });
 
 test('a handshake frame cut short anywhere is refused', () => {
