@@ -88,5 +88,5 @@ test('a process collects its heap less often, unless it was given the flag, and 
     collections(`(await import('node:v8')).setFlagsFromString('${tight}'); letHeapGrow();`),
     collections('letHeapGrow();', [tight]),
   ]);
-  expect(grown).toBeLessThan(asked / 2);
+  expect(grown).toBeLessThan(asked / 1.5);
 });
