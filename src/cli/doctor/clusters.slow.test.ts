@@ -42,8 +42,12 @@ async function problems(names: readonly string[], ...flags: string[]): Promise<P
 test('doctor and status name the split if old members return after a recovery', async () => {
   for (const name of ['b', 'c', 'a']) await cluster.stop(name);
   await cluster.start('a', { forceNewCluster: true });
-  await Promise.all(['b', 'c'].map((name) => cluster.start(name)));
-  for (const names of [['a'], ['b', 'c']]) await cluster.use((clerk) => clerk.put('k', ''), names);
+  // Old members serve only if they do not find the recovered one at their start.
+  await cluster.stop('a');
+  for (const names of [['b', 'c'], ['a']]) {
+    await Promise.all(names.map((name) => cluster.start(name)));
+    await cluster.use((clerk) => clerk.put('k', ''), names);
+  }
   const split = { kind: 'two-lives', text: expect.stringContaining('Two clusters take writes') };
   await expect.poll(() => problems(['a', 'b', 'c'])).toMatchObject([split]);
   await expect.poll(() => problems(['b', 'c', 'a'])).toMatchObject([split]);
