@@ -47,8 +47,7 @@ test.each([
 });
 
 test.each(['no-root', 'unread-authority'])('beside %s, not all is well', (kind) => {
-  const level = kind === 'no-root' ? 'problem' : 'notice';
-  const metrics = `quorate_tls_certificate_${level}{port="client",kind="${kind}"} 1`;
+  const metrics = `quorate_tls_certificate_problem{port="client",kind="${kind}"} 1`;
   const seen = examination([present('a', { metrics }), present('b'), present('c')]);
   expect(problemsOf(seen)).toEqual([]);
   expect(summary(seen)).toMatch(/^The cluster serves, but read the notice/);

@@ -1,6 +1,6 @@
 /** The entry for the command, the simulator and `backup`: the public one, and internals. */
 
-export { LEVEL_MAX, LEVEL_MIN, type RevisionBump } from '../kv/index.ts';
+export { LEVEL_MAX, LEVEL_MIN } from '../kv/index.ts';
 export { lineOf as auditLine } from './access/audit.ts';
 export { serviceOf } from './access/caller-service.ts';
 export { requestRootReset } from './access/root-reset.ts';

@@ -309,14 +309,11 @@ async function openServer(parts: Parts): Promise<LaunchedServer> {
   let toldUrls = config.advertiseClientUrls ?? [];
   const clientUrls = (): readonly string[] => toldUrls;
   const note = new MembersNote({ ...config, ...io });
-  const { onMembers, memberUrls } = membersTold(note, parts);
+  const { memberUrls, ...told } = membersTold(note, parts);
   const defects = new Defects(io, fail);
   const onDefect = defects.report;
   let isSettled = (): boolean => parts.rootHash === null && parts.publicHost === null;
-  const mayBeRefused = (): boolean => !isSettled();
-  const onLife = (life: string): void => note.keepLife(life);
-  const hooks = { clientUrls, onMembers, onLife, onDefect, mayBeRefused };
-  const opening = { ...memberOptions(parts), ...hooks };
+  const opening = { ...memberOptions(parts, () => isSettled()), ...told, clientUrls, onDefect };
   const member = await openMember(opening, fail);
   closers.add(async () => {
     const { failure } = shutdown;
@@ -418,7 +415,7 @@ function listHandlers(member: Member, { options, secured, io, formerNames }: Par
   };
 }
 
-function memberOptions(parts: Parts) {
+function memberOptions(parts: Parts, isSettled: () => boolean) {
   const { config, io, choices, diskTimes } = parts;
   const engines: Engines = config.dataDir === null ? memoryEngines() : lmdbEngines();
   return {
@@ -426,6 +423,7 @@ function memberOptions(parts: Parts) {
     io,
     engines,
     ...choices,
+    mayBeRefused: () => !isSettled(),
     openLink: askLinks(parts, choices.onCaller),
     askCaller: askCallerPorts.bind(null, parts),
     timers: stateTimers(diskTimes),
@@ -433,7 +431,7 @@ function memberOptions(parts: Parts) {
   };
 }
 
-/** The handler for changes of the member records. */
+/** The handlers for changes of the member records and of the life. */
 function membersTold(note: MembersNote, { config, io }: Parts) {
   const progress = new JoinProgress(config.membership, io.log);
   let urls: readonly string[] = [];
@@ -444,6 +442,7 @@ function membersTold(note: MembersNote, { config, io }: Parts) {
       const now = known.members.flatMap(({ clientUrls }) => clientUrls);
       if (String(now) !== String(urls)) urls = now;
     },
+    onLife: (life: string): void => note.keepLife(life),
     memberUrls: () => urls,
   };
 }

@@ -203,8 +203,8 @@ export async function readConfig(
   const former = await directoryOfFormerName(disk, dataDir, config);
   if (former === null) return config;
   throw new ConfigError(
-    `--name: '${config.name}' has no data in '${named}', but this member has data in '${former}': ` +
-      `add --data-dir ${former} to use them, or --data-dir ${named} to begin empty`,
+    `--name: '${config.name}' has no data in '${named}', but this member has data in ` +
+      `'${former}': add --data-dir ${former} to use them, or --data-dir ${named} to begin empty`,
   );
 }
 
