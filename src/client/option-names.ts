@@ -1,5 +1,5 @@
 import { KvError } from '../api/index.ts';
-import { optionsProblemOf, unknownOptions } from '../io/index.ts';
+import { namesProblemOf, unknownOptions } from '../io/index.ts';
 import { expectSignal, noEffect } from './arguments.ts';
 import { expectFormat } from './text.ts';
 
@@ -15,12 +15,8 @@ const MEANINGS = new Map([
 ]);
 
 /** @throws KvError INVALID_ARGUMENT for an unknown option, or a wrong signal or format. */
-export function rejectUnknownOptions(
-  what: string,
-  given: object,
-  known: Readonly<Record<string, true>>,
-): void {
-  const problem = optionsProblemOf(given, known, MEANINGS);
+export function rejectUnknownOptions(what: string, given: object, known: object): void {
+  const problem = namesProblemOf(given, known, MEANINGS);
   if (problem !== null) throw new KvError('INVALID_ARGUMENT', `${what}: ${problem}`);
   const { signal, as } = given as { signal?: AbortSignal; as?: unknown };
   expectSignal(signal);

@@ -37,6 +37,7 @@ export {
   integer,
   mismatchOf,
   missingSecretFileProblemOf,
+  namesProblemOf,
   numberIn,
   OBJECT,
   type OptionNames,

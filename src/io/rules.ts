@@ -72,27 +72,30 @@ export function mismatchOf(expected: string, value: unknown): string {
   return `expected ${expected}, got ${got}`;
 }
 
-/**
- * The first unknown option or wrong value; null if there is none. Each option may be absent or
- * undefined. `true` in place of a rule leaves the value to the caller.
- */
+/** The first unknown option or wrong value; null if there is none. Each option may be absent. */
 export function optionsProblemOf(
   options: unknown,
-  rules: Readonly<Record<string, Rule | true>>,
-  meanings?: ReadonlyMap<string, string>,
+  rules: Readonly<Record<string, Rule>>,
 ): string | null {
-  if (!OBJECT.accepts(options)) return problemOf('options', options, OBJECT);
-  const given = options as Readonly<Record<string, unknown>>;
-  if ('throwIfAborted' in given) return 'options: expected { signal }, got a signal';
-  const [unknown] = unknownOptions(given, rules, meanings);
-  if (unknown !== undefined) return unknown;
-  for (const name in rules) {
-    const rule = rules[name];
-    if (typeof rule !== 'object' || given[name] === undefined) continue;
-    const problem = problemOf(name, given[name], rule);
+  const unknown = namesProblemOf(options, rules);
+  if (unknown !== null) return unknown;
+  for (const [name, rule] of Object.entries(rules)) {
+    const value: unknown = Object(options)[name];
+    const problem = value === undefined ? null : problemOf(name, value, rule);
     if (problem !== null) return problem;
   }
   return null;
+}
+
+/** The same without the values. Each call of a clerk takes this path, so it must stay cheap. */
+export function namesProblemOf(
+  options: unknown,
+  known: object,
+  meanings?: ReadonlyMap<string, string>,
+): string | null {
+  if (!OBJECT.accepts(options)) return problemOf('options', options, OBJECT);
+  if (Object(options).throwIfAborted) return 'options: expected { signal }, got a signal';
+  return unknownOptions(options, known, meanings)[0] ?? null;
 }
 
 /**

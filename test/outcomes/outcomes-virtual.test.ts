@@ -24,6 +24,8 @@ import { LosingChannels, type Loss } from './losing-channels.ts';
 /** The caller's wait ends by its time limit, by its signal, or with its clerk. */
 const ENDS = ['time', 'signal', 'close'] as const;
 const COMMANDS_MAX = 12;
+/** A virtual cluster refuses to make one. No trial dials, because its `fetch` is a stand-in. */
+const DIAL = dialer(undefined);
 /** It outlasts the lease of a recipe. */
 const OUTAGE_MS = 25_000;
 
@@ -66,7 +68,7 @@ async function runTrial(
   await using admin = await createClerk({ endpoints: cluster.endpoints }, direct);
   const onFetch = fetchChannels({
     clock,
-    dial: dialer(undefined),
+    dial: DIAL,
     login: null,
     fetch: fetchOver(channels),
   });

@@ -231,7 +231,7 @@ export interface WorkOptions<Data = unknown, Result = unknown, J = Job<Data>> {
   /**
    * While it has no job, the worker takes one that its own clerk adds, together with the
    * `add`. The job begins about a third sooner. But other workers cannot get it if this process
-   * then blocks or exits. With `rate` or `globalConcurrency`, it only warns. Default: false.
+   * then blocks or exits. It excludes `rate` and `globalConcurrency`. Default: false.
    */
   readonly takeOwnJobs?: boolean;
   /**

@@ -16,9 +16,7 @@ import { accessOf, type WorkerContext, type WorkOptions, write } from '../run/co
 const PREFETCH_MS = 100;
 
 /** The most jobs that a worker may hold before it has a handler for them. */
-export function prefetchOf({ prefetch = 0, rate, globalConcurrency }: WorkOptions): number {
-  // These limits count takes, so jobs must start when they are taken.
-  if ((rate ?? globalConcurrency) !== undefined) return 0;
+export function prefetchOf({ prefetch = 0 }: WorkOptions): number {
   return prefetch === true ? QUEUE_LIMITS.prefetch : Number(prefetch);
 }
 

@@ -210,12 +210,9 @@ class Worker {
    * jobs would otherwise gather in the process that adds them. False if it takes nothing.
    */
   takeIfIdle(): boolean {
-    const { takeOwnJobs, rate, globalConcurrency } = this.#context.options;
-    if (takeOwnJobs !== true) return false;
+    if (this.#context.options.takeOwnJobs !== true) return false;
     const jobs = this.#runs.size + this.#buffer.jobs.length + this.#requested;
-    // A take under these limits begins with a read.
-    const mustRead = (rate ?? globalConcurrency) !== undefined;
-    if (jobs > 0 || mustRead || this.#fetcher.mayHaveJobs || !this.#isTaking) return false;
+    if (jobs > 0 || this.#fetcher.mayHaveJobs || !this.#isTaking) return false;
     this.#fetcher.mayHaveJobs = true;
     this.#followsAdd = true;
     this.#wake();

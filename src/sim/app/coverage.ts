@@ -44,7 +44,7 @@ export class Coverage {
     };
   }
 
-  #gapOf({ faults, faultsMs }: Application): string | null {
+  #gapOf({ faults, faultsMs, listsSeeds }: Application): string | null {
     const [idle] = [...this.#handlers].find(([, hasRun]) => !hasRun) ?? [];
     if (idle !== undefined)
       return `the handler of ${idle} never ran. Give it work, or leave it out`;
@@ -54,7 +54,7 @@ export class Coverage {
       return `a run ended before ${this.#unfinished} had finished. ${advice}`;
     }
     const isUntested = this.#totals.faultsInWork === 0 && faults.length > 0 && faultsMs > 0;
-    return isUntested ? `no fault met any work. ${GIVE_WORK}` : null;
+    return isUntested && !listsSeeds ? `no fault met any work. ${GIVE_WORK}` : null;
   }
 }
 

@@ -31,6 +31,8 @@ export interface Application
   readonly takesAllPoints: boolean;
   /** QUORATE_SEED has chosen one seed. */
   readonly isReplay: boolean;
+  /** The user has listed the seeds, as for a test of a known failure. */
+  readonly listsSeeds: boolean;
 }
 
 const NAMES: OptionNames<Options> = {
@@ -86,6 +88,7 @@ export function applicationOf(options: SimulateOptions<unknown>): Application {
     skipsLateAfterStrikes: null,
     takesAllPoints: options.seeds === undefined && !isReplay,
     isReplay,
+    listsSeeds: Array.isArray(options.seeds),
   };
 }
 

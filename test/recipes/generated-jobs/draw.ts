@@ -155,6 +155,7 @@ class Drawing {
     };
     return {
       ...counts,
+      ...((rate ?? counts.globalConcurrency) !== undefined && { prefetch: 0 }),
       freeSlotInBackoff: true,
       separateData: this.#seed % 2 === 1,
       graceMs: this.#ms(graceMs),

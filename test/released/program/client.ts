@@ -47,6 +47,7 @@ import {
   parseEndpoint,
   type RangeOptions,
   type RangeOutcome,
+  type RangePage,
   type ReadOptions,
   type Resolution,
   type RevokeOutcome,
@@ -128,6 +129,8 @@ async function writeAndRead(clerk: Clerk, call: CallOptions): Promise<void> {
   const range: RangeOutcome<As> = await clerk.range(span, read);
   deepEqual([range.count, range.more, range.entries.length], [1, false, 1]);
   ok(range.revision >= append.revision);
+  const page: RangePage<As> = await clerk.range(span, read);
+  deepEqual(page.next, null);
   const entry: Entry | null = await clerk.getEntry('a', { revision: put.revision });
   const { revision } = put;
   deepEqual(entry, {
