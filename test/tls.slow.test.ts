@@ -287,6 +287,8 @@ describe('the command line', () => {
     expect(refused.output).toContain('TLS: unable to verify the first certificate');
     const skip = ['put', 'k', 'v', '--endpoints', url, '--insecure-skip-tls-verify'];
     expect((await says(skip)).output).toBe('OK\n');
+    const withAuthority = [...skip, '--cacert', clients.caFile];
+    expect((await says(withAuthority)).output).toBe('OK\n');
   });
 
   test('hands the flags of serve to the server', () => {

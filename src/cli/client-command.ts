@@ -204,7 +204,8 @@ export async function tlsOf(flags: ClientFlags, host: Host): Promise<ClerkTls | 
   const insecureSkipVerify = flags.insecureSkipTlsVerify ?? (believe !== null && isTrue(believe));
   if (ca === null && cert === null && key === null && !insecureSkipVerify) return undefined;
   refusePlain(flags, host);
-  return { ...ca, ...cert, ...key, insecureSkipVerify };
+  // As in etcdctl, the flag overrides an authority, which often comes from a variable.
+  return { ...(!insecureSkipVerify && ca), ...cert, ...key, insecureSkipVerify };
 }
 
 function refusePlain(flags: ClientFlags, host: Host): void {

@@ -191,7 +191,7 @@ export class HandlerRun {
           await this.#serve(`${prefix}question`, service, signal);
           this.#outside.answer(this.#job.data.name, `${prefix}answer`);
         },
-        service.options,
+        stepOptionsOf(service),
       );
     };
     await Promise.all([this.#waitFor(`${prefix}answer`, null), ask()]);
@@ -254,7 +254,11 @@ export class HandlerRun {
   }
 
   #step(name: string, service: Service): Promise<unknown> {
-    return this.#stepOf(name, (signal) => this.#serve(name, service, signal), service.options);
+    return this.#stepOf(
+      name,
+      (signal) => this.#serve(name, service, signal),
+      stepOptionsOf(service),
+    );
   }
 
   #stepOf(
@@ -374,6 +378,11 @@ interface About {
 const BANK = { permits: 2 };
 const NOTED = Promise.resolve('noted');
 const postponements = new WeakSet<object>();
+
+/** A step with one attempt refuses a backoff. */
+function stepOptionsOf({ options }: Service): Service['options'] {
+  return options.attempts === 1 ? { ...options, backoffMs: 0 } : options;
+}
 
 /** The name and the policy that each job of a scenario gets. */
 export function jobOptionsOf(scenario: Scenario, { handler }: JobData): JobOptions {

@@ -16,7 +16,8 @@ export async function expectLevel5(
   const root = loginOf('root');
   const clerks: Clerk[] = [];
   const connect: Connect = async (options) => {
-    const own = { endpoints, requestTimeoutMs: 60_000, strictSeq: true, auth: root };
+    const strictSeq = options?.session !== undefined;
+    const own = { endpoints, requestTimeoutMs: 60_000, strictSeq, auth: root };
     const clerk = await Clerk.connect({ ...own, ...options });
     clerks.push(clerk);
     return clerk;
