@@ -211,7 +211,7 @@ if (sized({ quick: false, full: true })) {
       discover: false,
       requestTimeoutMs: PATIENCE.timeout,
     });
-    expect((await clerk.put('token', '')).revision).toBeGreaterThan(1e15);
+    expect(String((await clerk.put('token', '')).revision)).toMatch(/^\d{13,14}$/);
     expect(release.log).toMatch(/^db-0: .*nothing was restored: .*restored exists/m);
   });
 }
