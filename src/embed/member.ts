@@ -5,6 +5,7 @@ import { handOver } from '../server/shared.ts';
 import type { BulkMessage, Transport } from '../transport/index.ts';
 import { type Call, Calls } from './calls.ts';
 import { Commands } from './commands.ts';
+import { copyOf } from './copy.ts';
 import type { Directory } from './directory.ts';
 import { ReplicaError, reasonOf } from './error.ts';
 import { Forwards, isRefusal } from './forwards.ts';
@@ -113,7 +114,7 @@ export class EmbeddedMember<M> {
     checkArgument('read: query', query, QUERY);
     return (await this.#call({ method: 'read', options, bytes: 0 }, (call) => {
       this.#watch(call, undefined);
-      this.#queries.set(call, () => query(this.#parts.machine));
+      this.#queries.set(call, () => copyOf(query(this.#parts.machine)));
       call.onEnd = () => this.#queries.delete(call);
       this.#confirm(call);
     })) as T;

@@ -1,5 +1,4 @@
 import { posix } from 'node:path';
-import { inspect } from 'node:util';
 import { isAsyncFunction } from 'node:util/types';
 import {
   type Address,
@@ -10,7 +9,6 @@ import {
   type Io,
   integer,
   type Log,
-  type LogFields,
   memoryDisk,
   numberIn,
   OBJECT,
@@ -26,6 +24,7 @@ import {
   shown,
   silentLog,
   simulator,
+  standardErrorLog,
   systemClock,
   systemDisk,
   systemNetwork,
@@ -324,13 +323,4 @@ function addressOf(what: string, text: unknown, localhost: string): Address {
   } catch (cause) {
     throw refusal(`${what} is ${shown(text)}: write HOST:PORT, with a port up to 65535`, { cause });
   }
-}
-
-/** A member that waits or stops must say why, also in a program that has no logger. */
-function standardErrorLog(name: string): Log {
-  const write = (message: string, fields: LogFields = {}): void => {
-    const details = inspect(fields, { breakLength: Number.POSITIVE_INFINITY });
-    console.error(`quorate ${name}: ${message}${details === '{}' ? '' : ` ${details}`}`);
-  };
-  return { ...silentLog, warn: write, error: write };
 }

@@ -74,6 +74,9 @@ test('a bad answer or a throwing query fails only its own call', async () => {
   const replica = await (await cluster(['a'])).start('a', { machine });
   const invalid = { code: 'INVALID_ANSWER', outcome: 'applied' };
   await expect(replica.execute('map')).rejects.toMatchObject(invalid);
+  const own = [1];
+  (await replica.read(() => own)).pop();
+  expect(own).toEqual([1]);
   await expect(replica.read(() => JSON.parse(''))).rejects.toThrow(SyntaxError);
   expect(await replica.execute(Uint8Array.of(1))).toEqual(Uint8Array.of(1));
 });

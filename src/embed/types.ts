@@ -145,8 +145,8 @@ export interface RunningReplica<M extends Machine = Machine> {
   ): Promise<ReturnType<M['apply']>>;
   /**
    * Returns `query(machine)`, once the machine has every command that any member answered before
-   * this call. It writes nothing to the log. `query` must not change the state. Its result is not
-   * copied, so copy objects that later commands change.
+   * this call. It writes nothing to the log. `query` must not change the state. Its result is a
+   * deep copy without `#private` fields, so return only the part that you need.
    * @throws ReplicaError, or the error of `query`.
    */
   read<T>(query: (machine: M) => T, options?: ReplicaCallOptions): Promise<T>;

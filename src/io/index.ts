@@ -18,7 +18,7 @@ export { type Disk, DiskError, type DiskFile, type DiskLock, type NeededFile } f
 export { absolutePath, realPath } from './disk-path.ts';
 export { encryptedNetwork } from './encrypted-network.ts';
 export { type Inlet, Intake } from './intake.ts';
-export { type Log, type LogFields, silentLog } from './log.ts';
+export { type Log, type LogFields, silentLog, standardErrorLog } from './log.ts';
 export { LogThrottle } from './log-throttle.ts';
 export { memoryDisk } from './memory-disk.ts';
 export { nativeChecksums } from './native-checksums.ts';

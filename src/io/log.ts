@@ -1,3 +1,5 @@
+import { inspect } from 'node:util';
+
 /** Named values that belong to a log line. */
 export type LogFields = Readonly<Record<string, unknown>>;
 
@@ -20,3 +22,12 @@ export const silentLog: Log = {
   warn() {},
   error() {},
 };
+
+/** A member that waits or stops must say why, also in a program that has no logger. */
+export function standardErrorLog(name: string): Log {
+  const write = (message: string, fields: LogFields = {}): void => {
+    const details = inspect(fields, { breakLength: Number.POSITIVE_INFINITY });
+    console.error(`quorate ${name}: ${message}${details === '{}' ? '' : ` ${details}`}`);
+  };
+  return { ...silentLog, warn: write, error: write };
+}

@@ -2,10 +2,12 @@ import { existsSync } from 'node:fs';
 import { encodeMembers, type MemberStatus } from '../api/index.ts';
 import {
   type Address,
+  abortable,
   containedLog,
   type Io,
   memoryDisk,
   silentLog,
+  standardErrorLog,
   systemClock,
   systemDisk,
   systemNetwork,
@@ -42,9 +44,9 @@ import {
   tryReloadsAtPeers,
   type WaitingParts,
 } from './member/peer-links.ts';
-import { lossLog, refusingOlder, watchFiles } from './member/rescue.ts';
+import { refusingOlder, watchFiles } from './member/rescue.ts';
 import { reportWaiting } from './member/waiting.ts';
-import { whenReady } from './member/when-ready.ts';
+import { readyOf } from './member/when-ready.ts';
 import { JoinProgress } from './membership/join-progress.ts';
 import { MembersNote } from './membership/members-file.ts';
 import { findsItself } from './membership/membership.ts';
@@ -94,15 +96,11 @@ export interface Server {
    */
   readonly clerk: ConnectClerk;
   /**
-   * Resolves when a leader is known for the first time. It never rejects, and stays pending if the
-   * member stops first, so prefer `whenReady`.
+   * Resolves when a leader is known for the first time. Rejects if the member stops first, with its
+   * error, or with an `Error` after `close`. You need not await it.
    */
   readonly ready: Promise<void>;
-  /**
-   * Resolves when a leader is known for the first time.
-   * @throws The error that stopped the member before that; an `Error` after `close`; the signal's
-   *   reason.
-   */
+  /** As `ready`, but it also rejects with the reason of an aborted signal. */
   whenReady(options?: { readonly signal?: AbortSignal }): Promise<void>;
   /**
    * Resolves when the member has closed everything, so the process may exit: with null after
@@ -151,16 +149,15 @@ async function prepareStart(wanted: ServerOptions) {
   const io: Io = {
     clock: systemClock,
     disk: typeof options.dataDir === 'object' ? memoryDisk() : systemDisk,
-    log: containedLog(options.log ?? silentLog),
+    log: containedLog(options.log ?? standardErrorLog(options.name ?? 'member')),
     network: systemNetwork,
     random: systemRandom,
     ...options.io,
   };
   await refuseOthersFiles(options);
   let config = await readConfig(options, io.disk);
-  const checking = { ...io, log: lossLog(options, io.log) };
   const isForced = options.forceNewCluster === true;
-  const start = await checkStart(checking, config.dataDir, { isForced });
+  const start = await checkStart(io, config.dataDir, { isForced });
   if (!start.mayBootstrap) {
     options = { ...options, founding: 'never' };
     config = await readConfig(options, io.disk);
@@ -352,14 +349,16 @@ async function openServer(parts: Parts): Promise<LaunchedServer> {
   shutdown.addDiskCloser(closeTimes);
   addFarewell(closers, { member, transport, drain: doors.drain, failed });
   const { dataDir } = config;
-  const watchIo = { ...io, log: lossLog(parts.options, io.log) };
-  const watch = dataDir === null ? null : watchFiles({ io: watchIo, dataDir, member }, shutdown);
+  const watch = dataDir === null ? null : watchFiles({ io, dataDir, member }, shutdown);
   shutdown.addWatch(watch);
   await watch;
 
   // Only now, because a failure closes only the parts that are open.
   void access.refused.then(fail);
-  const ready = access.passed.then(() => member.ready);
+  const ready = readyOf(
+    access.passed.then(() => member.ready),
+    stopped,
+  );
   const server: Server = {
     memberId: config.memberId,
     clusterId: config.clusterId,
@@ -368,7 +367,7 @@ async function openServer(parts: Parts): Promise<LaunchedServer> {
     status: () => member.status(),
     clerk: ownClerks(doors.urls, closers, shutdown),
     ready,
-    whenReady: (options) => whenReady({ ready, stopped }, options?.signal),
+    whenReady: (options) => abortable(ready, options?.signal),
     stopped,
     close,
     [Symbol.asyncDispose]: close,

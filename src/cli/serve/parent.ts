@@ -29,7 +29,10 @@ export function stopByParent(): AbortSignal {
 
 /** Tells the parent when the member serves, and answers its requests. */
 export function reportToParent(server: Server): void {
-  void server.ready.then(() => tell(isControlled() ? { type: 'ready' } : 'ready'));
+  // The command itself reports a member that stops before it is ready.
+  void Promise.allSettled([server.ready]).then(([{ status }]) => {
+    if (status === 'fulfilled') tell(isControlled() ? { type: 'ready' } : 'ready');
+  });
   if (!isControlled()) return;
   process.on('message', (message) => {
     if (!isParentMessage(message)) return;

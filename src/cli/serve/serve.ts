@@ -101,7 +101,9 @@ async function serve(command: ServeArguments, host: Host): Promise<ExitCode> {
   log.info('serving', { member: settings.name ?? SETTINGS.name.default, ...factsOf(server) });
   reportToParent(server);
   returnFreedMemory(log);
-  void server.ready.then(() => {
+  void Promise.allSettled([server.ready]).then(([{ status }]) => {
+    // The reason of a stop is reported below.
+    if (status === 'rejected') return;
     log.info('ready: a leader is known');
     instance?.served();
     manager.ready();

@@ -274,8 +274,7 @@ test('the saved states of a lost majority hold the writes that the survivor lack
 test('a member without a log warns of a loss that `stopped` does not report', async () => {
   const members = await Members.open({ names: [] });
   onTestFinished(() => members.close());
-  const emitWarning = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
-  onTestFinished(() => emitWarning.mockRestore());
+  using printed = vi.spyOn(console, 'error').mockImplementation(() => {});
   let isGone = false;
   const disk: Disk = {
     ...systemDisk,
@@ -290,8 +289,5 @@ test('a member without a log warns of a loss that `stopped` does not report', as
   isGone = true;
   await server.close();
   expect(await server.stopped).toBeNull();
-  expect(emitWarning).toHaveBeenCalledWith(
-    expect.stringContaining('its state is not saved'),
-    expect.objectContaining({ code: 'QUORATE_DATA_DIR' }),
-  );
+  expect(printed).toHaveBeenCalledWith(expect.stringContaining('its state is not saved'));
 });

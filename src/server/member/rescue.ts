@@ -1,5 +1,5 @@
 import { REPAIR_HERE } from '../../advice/index.ts';
-import type { Disk, Io, Log } from '../../io/index.ts';
+import type { Disk, Io } from '../../io/index.ts';
 import type { WalRecovery } from '../../wal/index.ts';
 import { FileWatch } from '../base/file-watch.ts';
 import {
@@ -10,7 +10,7 @@ import {
 } from '../base/rescue-place.ts';
 import type { Shutdown } from '../base/shutdown.ts';
 import { MemberRemovedError } from '../membership/removed.ts';
-import { ConfigError, type ServerOptions } from '../settings/options.ts';
+import { ConfigError } from '../settings/options.ts';
 import type { Member } from './member.ts';
 
 const MAJORITY_LOST = `if a majority has lost its files, ${REPAIR_HERE}`;
@@ -21,16 +21,6 @@ interface RescueParts {
   readonly io: Io;
   readonly dataDir: string;
   readonly member: Member;
-}
-
-/** The log for a loss of files. A member without a log must not keep that quiet. */
-export function lossLog({ log, io }: ServerOptions, own: Log): Log {
-  if (log !== undefined || io?.log !== undefined) return own;
-  const warn: Log['warn'] = (message, fields) => {
-    own.warn(message, fields);
-    process.emitWarning(message, { type: 'QuorateWarning', code: 'QUORATE_DATA_DIR' });
-  };
-  return { ...own, warn };
 }
 
 /** Ends the member if its files are gone. It first saves its state as a snapshot. */

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { slow } from '../../io/testing/tiers.ts';
 import { deferred } from '../../lib/index.ts';
 import { testMember } from '../calls/testing/member.ts';
-import { whenReady } from './when-ready.ts';
+import { readyOf } from './when-ready.ts';
 
 const NEVER = new Promise<never>(() => {});
 
@@ -11,15 +11,15 @@ slow('whenReady resolves with a leader, also after the member has closed', async
   await server.whenReady();
   await server.close();
   await server.whenReady();
+  const signal = AbortSignal.abort(new Error('enough'));
+  await expect(server.whenReady({ signal })).rejects.toThrow('enough');
 });
 
-test('whenReady rejects if the member fails or closes first, or the signal aborts', async () => {
+test('ready rejects if the member fails or closes first, and nobody has to await it', async () => {
   const stopped = deferred<Error | null>();
-  const waiting = whenReady({ ready: NEVER, stopped: stopped.promise });
+  const ready = readyOf(NEVER, stopped.promise);
+  void readyOf(NEVER, stopped.promise);
   stopped.resolve(new Error('disk failed'));
-  await expect(waiting).rejects.toThrow('disk failed');
-  const closed = { ready: NEVER, stopped: Promise.resolve(null) };
-  await expect(whenReady(closed)).rejects.toThrow('closed before it knew a leader');
-  const signal = AbortSignal.abort(new Error('enough'));
-  await expect(whenReady({ ready: NEVER, stopped: NEVER }, signal)).rejects.toThrow('enough');
+  await expect(ready).rejects.toThrow('disk failed');
+  await expect(readyOf(NEVER, Promise.resolve(null))).rejects.toThrow('closed before it knew');
 });

@@ -280,8 +280,7 @@ export interface ServerOptions {
   readonly auditLogLevel?: AuditLevel;
   /**
    * Gets the log lines, such as `console` or pino. It needs `debug`, `info`, `warn` and `error`.
-   * Without one, the member is silent, but still reports a loss of its files, through `stopped` or
-   * the warning QUORATE_DATA_DIR.
+   * Default: warnings and errors go to standard error.
    */
   readonly log?: Log;
   /** Replaces the real I/O, for tests. */

@@ -1,0 +1,36 @@
+import { expect, test } from 'vitest';
+import { copyOf } from './copy.ts';
+
+class Account {
+  readonly entries = [7];
+  get balance(): number {
+    return this.entries.reduce((sum, each) => sum + each);
+  }
+}
+
+test('a copy has the classes of its original, and shares no object with it', async () => {
+  const make = () => ({
+    accounts: new Map([['ann', new Account()]]),
+    tags: new Set([['a']]),
+    bytes: Buffer.from('a'),
+    at: new Date(0),
+    odd: JSON.parse('{"__proto__":[1]}'),
+  });
+  const state = make();
+  const copy = (await copyOf(Promise.resolve(state))) as typeof state;
+  expect(copy).toEqual(state);
+  expect([copy.accounts.get('ann')?.balance, copy.bytes.toString()]).toEqual([7, 'a']);
+  copy.accounts.get('ann')?.entries.pop();
+  for (const tag of copy.tags) tag.pop();
+  copy.bytes.fill(0);
+  copy.at.setTime(1);
+  expect(state).toEqual(make());
+});
+
+test('a cycle is copied, and a live iterator is refused', () => {
+  const list: unknown[] = [];
+  list.push(list);
+  const copy = copyOf(list) as unknown[];
+  expect([copy[0] === copy, copy === list]).toEqual([true, false]);
+  expect(() => copyOf(list.values())).toThrow('could not be cloned');
+});
