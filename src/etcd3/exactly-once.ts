@@ -3,7 +3,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { ClientClosedError, type Etcd3 } from 'etcd3';
 import { backoffMs } from '../io/index.ts';
 import { ExactlyOnceError } from './exactly-once-error.ts';
-import { checkedOptions, type ExactlyOnceOptions } from './options.ts';
+import { type CheckedOptions, checkedOptions, type ExactlyOnceOptions } from './options.ts';
 import { isDenied, renewToken, wantsLogin } from './renew-token.ts';
 import { type AttemptEnd, callWith, isKnownPool, type Pool, type PoolCall } from './scoped-call.ts';
 import { SeqAllocator } from './seq-allocator.ts';
@@ -15,10 +15,13 @@ import { Slots } from './slots.ts';
  * the same client.
  * @throws ExactlyOnceError if no member answers in time, or the server does not support sessions.
  * @example
- * const etcd = await withExactlyOnce(new Etcd3({ hosts: '10.0.0.1:2379' }), { session: 'orders' });
+ * const etcd = await withExactlyOnce(new Etcd3({ hosts: '10.0.0.1:2379' }));
  * await etcd.put('order/17').value('paid'); // once, however often it had to be sent
  */
-export async function withExactlyOnce(etcd: Etcd3, options: ExactlyOnceOptions): Promise<Etcd3> {
+export async function withExactlyOnce(
+  etcd: Etcd3,
+  options: ExactlyOnceOptions = {},
+): Promise<Etcd3> {
   const checked = checkedOptions(options);
   // All calls go through the pool. It is protected, but part of the published types.
   const pool = etcd['pool'];
@@ -91,13 +94,13 @@ interface AssignedSeq {
 class SessionWriter {
   readonly #pool: Pool;
   readonly #exec: Pool['exec'];
-  readonly #options: ExactlyOnceOptions;
+  readonly #options: CheckedOptions;
   readonly #slots = new Slots(NUMBERED_MAX);
   #numbers: SeqAllocator | null = null;
   /** The pending open, shared by all waiters. */
   #opening: Promise<SeqAllocator> | null = null;
 
-  constructor(pool: Pool, options: ExactlyOnceOptions) {
+  constructor(pool: Pool, options: CheckedOptions) {
     this.#pool = pool;
     this.#exec = pool.exec;
     this.#options = options;

@@ -2,7 +2,7 @@
  * Exactly-once writes for the npm client `etcd3`. By itself, that client resends a write after a
  * lost answer, so the write runs twice.
  *
- *   const etcd = await withExactlyOnce(new Etcd3({ hosts }), { session: 'orders' });
+ *   const etcd = await withExactlyOnce(new Etcd3({ hosts }));
  *   await etcd.put('order/17').value('paid');      // once, however often it had to be sent
  *
  * The rest of the client is unchanged: namespaces, locks, leases, watches. The protocol is in

@@ -15,3 +15,7 @@ test.each([
 ])('%o is taken as meant', (given, meant) => {
   expect(checkedOptions({ session: 's', ...given } as never)).toEqual({ session: 's', ...meant });
 });
+
+test('clients without a session name do not share one', () => {
+  expect(checkedOptions({}).session).not.toBe(checkedOptions({}).session);
+});

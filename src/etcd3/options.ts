@@ -1,3 +1,4 @@
+import { randomUUID } from 'node:crypto';
 import { problemOf, type Rule, type Rules, STRING, unknownOptions } from '../io/index.ts';
 
 /**
@@ -5,8 +6,11 @@ import { problemOf, type Rule, type Rules, STRING, unknownOptions } from '../io/
  * `TypeError`.
  */
 export interface ExactlyOnceOptions {
-  /** Name of the session. The last client to open it fences all earlier ones. */
-  readonly session: string;
+  /**
+   * Name of the session. The last client to open it fences all earlier ones. Default: a random
+   * name, which no other client has.
+   */
+  readonly session?: string;
   /** Idle lifetime of the session in ms, rounded up to whole seconds. Default: 24 hours. */
   readonly sessionTtlMs?: number;
   /**
@@ -17,13 +21,18 @@ export interface ExactlyOnceOptions {
   readonly timeoutMs?: number;
 }
 
+export type CheckedOptions = ExactlyOnceOptions & { readonly session: string };
+
 /** Also takes a fraction, Infinity, or text from an environment variable. */
 const MILLISECONDS: Rule = {
   expected: 'a number of milliseconds',
   accepts: (value) => value === undefined || !Number.isNaN(Number(value)),
 };
 const RULES: Rules<ExactlyOnceOptions> = {
-  session: { ...STRING, expected: "a session's name, as in { session: 'NAME' }" },
+  session: {
+    expected: "a session's name",
+    accepts: (value) => value === undefined || STRING.accepts(value),
+  },
   sessionTtlMs: MILLISECONDS,
   timeoutMs: MILLISECONDS,
 };
@@ -32,14 +41,16 @@ const RULES: Rules<ExactlyOnceOptions> = {
  * The options as they were meant.
  * @throws TypeError for an unknown option or a wrong value.
  */
-export function checkedOptions(given: ExactlyOnceOptions): ExactlyOnceOptions {
+export function checkedOptions(given: ExactlyOnceOptions): CheckedOptions {
+  if (typeof given !== 'object' || given === null)
+    throw new TypeError("withExactlyOnce: expected options such as { session: 'NAME' }");
   const [unknown] = unknownOptions(given, RULES);
   if (unknown !== undefined) throw new TypeError(`withExactlyOnce: ${unknown}`);
   for (const [name, rule] of Object.entries(RULES)) {
     const problem = problemOf(`withExactlyOnce: ${name}`, Object(given)[name], rule);
     if (problem !== null) throw new TypeError(problem);
   }
-  const { session, sessionTtlMs, timeoutMs } = given;
+  const { session = `etcd3-${randomUUID()}`, sessionTtlMs, timeoutMs } = given;
   return {
     session,
     ...(sessionTtlMs != null && { sessionTtlMs: Number(sessionTtlMs) }),

@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { mkdir, open, readdir, readFile, rm, stat, statfs } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { KvError } from '../api/index.ts';
-import { pathProblemOf, renameWithRetries, warnOnce } from '../io/index.ts';
+import { pathProblemOf, renameWithRetries } from '../io/index.ts';
 import { isBytes } from '../lib/index.ts';
 import { check, integer, RECIPE_LIMITS, type Rule } from '../work/index.ts';
 
@@ -36,8 +36,9 @@ const CONTENT: Rule = {
 /**
  * Opens a file on a local file system for the holder of a lock. After that, no write with a smaller
  * token succeeds. The result needs no closing. Network file systems break the fence, because they
- * cache directories; Linux's NFS and SMB cause a warning.
- * @throws KvError LEASE_LOST if the file was opened with a larger token; file system errors.
+ * cache directories; Linux's NFS and SMB are refused.
+ * @throws KvError LEASE_LOST if the file was opened with a larger token; INVALID_ARGUMENT on a
+ *   network file system; file system errors.
  * @example
  * await withLock(clerk, 'report', async ({ fencingToken }) => {
  *   const file = await fencedFile('report.txt', fencingToken);
@@ -58,9 +59,10 @@ export async function fencedFile(path: string, fencingToken: number): Promise<Fe
     const said = `token ${fencingToken} was replaced by ${larger}; take the lock again`;
     throw new KvError('LEASE_LOST', `fencedFile ${JSON.stringify(path)}: ${said}`);
   };
+  await mkdir(dirname(target), { recursive: true });
+  await expectLocal(dirname(target));
   // Each holder creates its directory before it lists them, so one of two always sees the other.
   await mkdir(own, { recursive: true });
-  await warnIfRemote(fence);
   const names = await readdir(fence);
   refuseIfReplaced(names);
   const removal = { recursive: true, force: true, maxRetries: RECIPE_LIMITS.removalsMax };
@@ -126,8 +128,9 @@ function nullIfMissing(error: NodeJS.ErrnoException): null {
 /** Linux's numbers for NFS and three versions of SMB. */
 const REMOTE_TYPES = [0x6969, 0x517b, 0xff534d42, 0xfe534d42];
 
-async function warnIfRemote(fence: string): Promise<void> {
-  if (!REMOTE_TYPES.includes((await statfs(fence)).type >>> 0)) return;
-  const risk = 'a former holder on another machine can still write; use a local disk';
-  warnOnce('QUORATE_REMOTE_FENCE', `${JSON.stringify(fence)} is on a network share, so ${risk}`);
+async function expectLocal(directory: string): Promise<void> {
+  if (!REMOTE_TYPES.includes((await statfs(directory)).type >>> 0)) return;
+  const said = `${JSON.stringify(directory)} is on a network share`;
+  const risk = 'where a former holder on another machine could still write';
+  throw new KvError('INVALID_ARGUMENT', `fencedFile: ${said}, ${risk}: use a local disk`);
 }

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { fencedFile } from './fenced-file.ts';
 
-test('a fenced file on NFS causes a warning', async () => {
+test('a fenced file on NFS is refused', async () => {
   const directory = await files.mkdtemp(join(tmpdir(), 'quorate-fence-'));
   onTestFinished(async () => {
     vi.restoreAllMocks();
@@ -13,9 +13,8 @@ test('a fenced file on NFS causes a warning', async () => {
     await files.rm(directory, { recursive: true });
   });
   const remote = { ...(await files.statfs(directory)), type: 0x6969 };
-  const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
   vi.spyOn(files, 'statfs').mockResolvedValue(remote);
   syncBuiltinESMExports();
-  await fencedFile(join(directory, 'file'), 1);
-  expect(String(warn.mock.calls)).toContain('is on a network share');
+  await expect(fencedFile(join(directory, 'file'), 1)).rejects.toThrow('is on a network share');
+  expect(await files.readdir(directory)).toEqual([]);
 });

@@ -1,10 +1,11 @@
 import express from 'express';
 import { fastify } from 'fastify';
-import { expect } from 'vitest';
+import { expect, test } from 'vitest';
 import { serve } from '../../test/recipes/http-servers.ts';
 import { useStore } from '../../test/recipes/store.ts';
 import type { Clerk } from '../client/index.ts';
 import { some } from '../io/testing/tiers.ts';
+import { taskOf } from './http-request.ts';
 import { expressOnce, fastifyOnce, type HttpHandler } from './index.ts';
 
 const newClerk = useStore();
@@ -29,4 +30,14 @@ some.each([
   );
   expect(await clerk.get('orders')).toBe('2');
   expect((await clerk.range({ prefix: 'keys/' })).count).toBe(2);
+});
+
+test.each([
+  ['a multipart form', 'multipart/form-data; boundary=a', { title: 'a' }],
+  ['a Map', 'text/plain', { fields: new Map([['a', 1]]) }],
+])('a body with %s needs a fingerprint', async (_, type, body) => {
+  const headers = { 'idempotency-key': 'a', 'content-type': type };
+  const request = { method: 'POST', originalUrl: '/', headers, body };
+  expect(await taskOf('', request, options)).toMatchObject({ status: 415 });
+  expect(await taskOf('', request, { ...options, fingerprint: () => 'a' })).toHaveProperty('key');
 });

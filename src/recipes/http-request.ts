@@ -38,7 +38,7 @@ export interface HttpOnceOptions<R> {
   /** Refuse a request without the header. If false, each such request runs. Default: true. */
   readonly required?: boolean;
   /**
-   * Returns text that stands for the request's content. Uploads need it. Method and URL always
+   * Returns text that stands for the request's content. Multipart forms need it. Method and URL always
    * count. Default: the parsed body.
    */
   readonly fingerprint?: (request: R) => string | Promise<string>;
@@ -114,7 +114,7 @@ export async function taskOf<R extends HttpRequest>(
   if (content === null) {
     return problem(
       415,
-      'The body was not parsed before the idempotency check. Check its Content-Type.',
+      'The idempotency check cannot compare this body. Check its Content-Type, or give the route a fingerprint.',
     );
   }
   return {
@@ -133,7 +133,7 @@ function keyOf(header: string): string | null {
   return key === undefined || key.length > RECIPE_LIMITS.headerCharactersMax ? null : key;
 }
 
-/** Returns null for an unread body: two different bodies would look equal. */
+/** Returns null if two different bodies would look equal, as unread ones do. */
 async function contentOf<R extends HttpRequest>(
   what: string,
   request: R,
@@ -147,16 +147,24 @@ async function contentOf<R extends HttpRequest>(
   const { body, headers } = request;
   if (isBytes(body)) return body;
   if (Symbol.asyncIterator in Object(body)) return null;
+  // A parser of forms keeps their files outside the body.
+  if (/^multipart\//i.test(headers['content-type'] ?? '') && typeof body !== 'string') return null;
   const hasBytes = Number(headers['content-length']) > 0 || 'transfer-encoding' in headers;
   if (body === undefined) return hasBytes ? null : '';
-  const text = JSON.stringify(body, canonical);
+  let isOpaque = false;
+  const text = JSON.stringify(body, (_name, value) => {
+    // JSON shows no content of a Map, a Blob or URLSearchParams.
+    isOpaque ||=
+      typeof value === 'object' && !isBytes(value) && Symbol.toStringTag in Object(value);
+    return canonical(value);
+  });
   // A parser of Express 4 sets the body to {} when it skips a request of another type.
   const isSkipped = hasBytes && text === '{}' && Reflect.get(request, 'readableDidRead') === false;
-  return isSkipped ? null : text;
+  return isSkipped || isOpaque ? null : text;
 }
 
 /** Sorts properties, because a client may serialize its retry in another order. */
-function canonical(_name: string, value: unknown): unknown {
+function canonical(value: unknown): unknown {
   if (typeof value === 'bigint') return `${value}n`;
   if (typeof value !== 'object' || value === null || Array.isArray(value)) return value;
   return Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1)));

@@ -32,6 +32,8 @@ export class SessionCopies {
   readonly #idleMs: number;
   /** By copy, and by its cookie: `{ ...session }` and express-session's own copy share that. */
   readonly #origins = new WeakMap<object, Origin>();
+  /** By key: the end of its pending changes. A browser follows a redirect before its save ends. */
+  readonly #pending = new Map<string, Promise<void>>();
 
   constructor(clerk: Clerk, idleMs: number) {
     this.#clerk = clerk;
@@ -41,12 +43,22 @@ export class SessionCopies {
   /** Null if the session is missing or has expired. */
   async load(key: string): Promise<Session | null> {
     const startMs = Date.now();
+    await this.#pending.get(key);
     const row = await this.#clerk.getEntry(key);
     const copy = row && liveSessionOf(row.value);
     if (row === null || copy === null) return null;
     const seen = { row, session: storedOf(row.value).session };
     this.#remember(copy, { key, startMs, seen, saving: null });
     return copy;
+  }
+
+  /** A later `load` of this key waits for the change. */
+  beforeLoads(key: string, change: Promise<void>): Promise<void> {
+    const all = Promise.allSettled([this.#pending.get(key), change]).then(() => {
+      if (this.#pending.get(key) === all) this.#pending.delete(key);
+    });
+    this.#pending.set(key, all);
+    return change;
   }
 
   /** Gives `copy` the origin of `loaded`. */

@@ -54,7 +54,8 @@ export function sessionStore<S extends object, D extends AnyFormat = 'text'>(
     }
 
     set(id: string, session: Copy, callback?: Callback<void>): void {
-      answer(callback, copies.save(PREFIX + id, session));
+      const key = PREFIX + id;
+      answer(callback, copies.beforeLoads(key, copies.save(key, session)));
     }
 
     touch(id: string, session: Copy, callback?: Callback<void>): void {
@@ -62,7 +63,8 @@ export function sessionStore<S extends object, D extends AnyFormat = 'text'>(
     }
 
     destroy(id: string, callback?: Callback<void>): void {
-      answer(callback, clerk.delete(PREFIX + id).then(nothing));
+      const key = PREFIX + id;
+      answer(callback, copies.beforeLoads(key, clerk.delete(key).then(nothing)));
     }
 
     all(callback: Callback<Record<string, Session>>): void {
@@ -74,7 +76,7 @@ export function sessionStore<S extends object, D extends AnyFormat = 'text'>(
     }
 
     clear(callback?: Callback<void>): void {
-      answer(callback, clerk.delete({ prefix: PREFIX }).then(nothing));
+      answer(callback, deleteAll(clerk));
     }
   }
   return new QuorateStore() as object as Required<S>;
@@ -101,6 +103,12 @@ async function readAll(clerk: Clerk): Promise<Record<string, Session>> {
   const entries: [string, Session][] = [];
   for await (const entry of liveSessions(clerk)) entries.push(entry);
   return Object.fromEntries(entries);
+}
+
+/** The count fails for a key that holds the application's own data. */
+async function deleteAll(clerk: Clerk): Promise<void> {
+  await count(clerk);
+  await clerk.delete({ prefix: PREFIX });
 }
 
 async function count(clerk: Clerk): Promise<number> {

@@ -21,3 +21,12 @@ test('years of missed seconds need no walk', () => {
   const times = { first: new Date(0), now: new Date(1e12 + 999) };
   expect(latestDue(parseCron('* * * * * *', 'UTC'), times)).toEqual(new Date(1e12));
 });
+
+test.each([
+  ['30 2,14 * * *', '2024-03-30T23:00Z', 2],
+  ['30 2,14 * * *', '2024-10-26T22:00Z', 2],
+  ['*/30 * * * *', '2024-10-26T22:00Z', 48],
+])('%s in 24 hours from %s, when the clocks change, runs %i times', (pattern, from, count) => {
+  const runs = parseCron(pattern, 'Europe/Berlin').nextRuns(60, new Date(from));
+  expect(runs.filter((at) => at.getTime() <= Date.parse(from) + 86_400_000)).toHaveLength(count);
+});

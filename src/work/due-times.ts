@@ -30,7 +30,8 @@ export function parseCron(pattern: string, timezone: string): Cron {
   const what = `schedule: cron ${JSON.stringify(pattern)}`;
   let cron: Cron;
   try {
-    cron = new Cron(pattern, { timezone });
+    // A list of hours names fixed times, which a change of the clocks neither repeats nor drops.
+    cron = new Cron(pattern, { timezone, fixedTimeRule: 'no-wildcard' });
   } catch (cause) {
     throw new KvError('INVALID_ARGUMENT', `${what}: ${messageOf(cause)}`, { cause });
   }

@@ -2,6 +2,7 @@ import { promisify } from 'node:util';
 import session, { type Session, type SessionData, type SessionOptions } from 'express-session';
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import type { Clerk } from '../../src/client/index.ts';
+import { MachineWorld } from '../../src/client/testing/machine-world.ts';
 import { slow, some } from '../../src/io/testing/tiers.ts';
 import { expressOnce, sessionStore } from '../../src/recipes/index.ts';
 import { EXPRESSES, serve } from './http-servers.ts';
@@ -214,4 +215,25 @@ test('a request that began in time renews a session that ended meanwhile', async
   waitHours(0.002);
   await end('touch');
   expect(await call('get', 'id')).toMatchObject(ANN);
+});
+
+test('a get waits for the pending save of its session', async () => {
+  const world = new MachineWorld();
+  const store = sessionStore(await world.clerk(), session);
+  const get = promisify(store.get.bind(store));
+  // The save must first open a session, so the read would overtake it.
+  store.set('ann', { cookie: { originalMaxAge: null }, userId: 'ann' });
+  expect(await world.runThoroughly(get('ann'))).toMatchObject({ userId: 'ann' });
+});
+
+test('clear deletes nothing while a key of the application is among the sessions', async () => {
+  const clerk = newClerk();
+  const store = sessionStore(clerk, session);
+  const clear = promisify(store.clear.bind(store));
+  await promisify(store.set.bind(store))('ann', { cookie: { originalMaxAge: null } });
+  await clerk.put('session/2', 'cart');
+  await expect(clear()).rejects.toThrow('holds other data');
+  expect((await clerk.delete('session/2')).deleted).toBe(1);
+  await clear();
+  expect((await clerk.range({ prefix: '' })).count).toBe(0);
 });
