@@ -454,6 +454,8 @@ export interface ResolveResult {
   readonly isVerified?: true;
   /** See `keysHashOf`. */
   readonly keysHash?: number;
+  /** See `valuesHashOf`. */
+  readonly valuesHash?: number;
   /** Only for `byName`: the latest seq that did not run, although a later one did. */
   readonly passedSeq?: number;
 }

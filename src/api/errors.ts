@@ -177,6 +177,12 @@ export const ERRORS = {
   CLUSTER_REPLACED: { number: 70, outcome: 'unknown', retry: 'never', grpcStatus: ABORTED },
   CONFLICT: { number: 71, outcome: 'notApplied', retry: 'never', grpcStatus: ABORTED },
   WRONG_FORMAT: { number: 72, outcome: 'applied', retry: 'never', grpcStatus: INVALID_ARGUMENT },
+  SEQ_REUSED: {
+    number: 73,
+    outcome: 'notApplied',
+    retry: 'never',
+    grpcStatus: FAILED_PRECONDITION,
+  },
   BAD_PEER: { number: 68, outcome: 'unknown', retry: 'elsewhere', grpcStatus: INTERNAL },
   // the member
   CORRUPT: { number: 80, outcome: 'notApplied', retry: 'elsewhere', grpcStatus: DATA_LOSS },

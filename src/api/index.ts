@@ -153,7 +153,15 @@ export type {
 } from './service.ts';
 export { PREFERS_OTHERS } from './service.ts';
 export { doubtOfLastSeq, locksWith, refusalOfRepeat, wasOfLock } from './sessions/lock-seqs.ts';
-export { isEmptyTxn, keysHashOf, markedRepeat, nameHashOf, unmarked } from './sessions/repeats.ts';
+export {
+  isEmptyTxn,
+  keysHashOf,
+  markedRepeat,
+  nameHashOf,
+  unmarked,
+  valuesHashOf,
+  type WriteHashes,
+} from './sessions/repeats.ts';
 export {
   droppedAnswer,
   END_APPLIED,

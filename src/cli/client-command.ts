@@ -2,7 +2,7 @@ import { readFile, stat } from 'node:fs/promises';
 import { Command, Option } from 'commander';
 import { isForgotten, KvError } from '../api/index.ts';
 import { Clerk, type ClerkTls, type Login } from '../client/index.ts';
-import { isPlainUrl } from '../client/internal.ts';
+import { coreOf, hasCode, isPlainUrl } from '../client/internal.ts';
 import { parseDurationMs, withoutLogin } from '../lib/index.ts';
 import { safeJson } from './data/shown.ts';
 import { CliError, EXIT, type ExitCode, oneLine, orExit, reasonOf, usageError } from './exit.ts';
@@ -91,8 +91,10 @@ export function writeCommand(name: string, description: string): Command {
     .optionsGroup(SHARED_FLAGS.session)
     .option('--session <NAME>', 'run as a command of this session: repeating it runs it once')
     .option('--seq <N>', "the command's number in the session, from 1 (default: the next one)")
-    .option('--strict-seq', 'fail, instead of warning, if --seq was used with other keys')
-    .option('--refuse-expired-session', 'fail, instead of warning, if --session has expired before')
+    .option('--strict-seq', 'fail if --seq was used with other keys or values (default)')
+    .option('--no-strict-seq', 'print the first answer even then')
+    .option('--refuse-expired-session', 'fail if --session has expired before (default with --seq)')
+    .option('--no-refuse-expired-session', 'run the command even then')
     .optionsGroup('');
 }
 
@@ -154,7 +156,8 @@ export async function write(
   const clerk = await connect(flags, host, flags.session ?? null).catch((error: unknown) => {
     throw given === null ? error : unsentFailure(error, given);
   });
-  const { session } = clerk;
+  // One command is no loop, so it passes over no other write.
+  const { session } = coreOf(clerk);
   const seq = flags.session === undefined ? null : (given ?? (session?.lastSeq ?? 0) + 1);
   let answer: Uint8Array;
   try {
@@ -280,8 +283,9 @@ export async function connect(
   const options = {
     endpoints: endpointsOf(flags, host),
     requestTimeoutMs: timeoutMs,
-    strictSeq: session !== null && flags.strictSeq === true,
-    refuseExpiredSession: session !== null && flags.refuseExpiredSession === true,
+    strictSeq: session !== null && flags.strictSeq !== false,
+    refuseExpiredSession:
+      session !== null && (flags.refuseExpiredSession ?? flags.seq !== undefined),
     ...rest,
     ...(tls === undefined ? {} : { tls }),
   };
@@ -294,7 +298,7 @@ export async function connect(
 
 /** The error of a call that certainly changed nothing. `end` follows its message. */
 export function failureOf(error: KvError, end: string): CliError {
-  const code = error.code === 'INVALID_ARGUMENT' ? EXIT.usage : EXIT.failed;
+  const code = hasCode(error, 'INVALID_ARGUMENT', 'SEQ_REUSED') ? EXIT.usage : EXIT.failed;
   return new CliError(code, `${oneLine(error.message)}${end}`, { cause: error });
 }
 
@@ -314,6 +318,13 @@ function writeFailure(error: KvError, session: string | null, seq: number | null
     case 'applied':
       return new CliError(EXIT.applied, `${message} (applied earlier)`, { cause: error });
     case 'unknown': {
+      if (error.code === 'SEQ_REUSED') {
+        return new CliError(
+          EXIT.forgotten,
+          message.replace('turn strictSeq off', 'add --no-strict-seq'),
+          { cause: error },
+        );
+      }
       if (isForgotten(error) || (error.cause instanceof KvError && isForgotten(error.cause))) {
         return new CliError(EXIT.forgotten, `${message} (outcome unknown)`, { cause: error });
       }

@@ -205,13 +205,18 @@ describe('a command of a session', () => {
     expect((await at([...unused, '2'])).code).toBe(EXIT.forgotten);
   });
 
-  test('with other keys than its number had is refused by --strict-seq', async () => {
-    const place = ['--session', 'strict', '--seq', '1', '--strict-seq'];
+  test('with other keys or values than its number had is refused', async () => {
+    const place = ['--session', 'strict', '--seq', '1'];
     await says(['put', 'ann', 'paid', ...place]);
     expect(await at(['put', 'bob', 'paid', ...place])).toMatchObject({
       code: EXIT.usage,
       stderr: expect.stringContaining('other keys'),
     });
+    expect(await at(['put', 'ann', 'late', ...place])).toMatchObject({
+      code: EXIT.forgotten,
+      stderr: expect.stringContaining('--no-strict-seq'),
+    });
+    await says(['put', 'ann', 'late', ...place, '--no-strict-seq']);
   });
 
   test('of an expired session ends with exit code 6', async () => {

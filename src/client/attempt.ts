@@ -20,6 +20,7 @@ import {
 } from '../api/index.ts';
 import { bytesKey, compareBytes, concatBytes, EMPTY_BYTES } from '../lib/index.ts';
 import { keyText } from './clarify.ts';
+import { fenceComparesMax } from './coordination/fences.ts';
 import type { Commit } from './coordination/rivals.ts';
 import type { Core } from './core.ts';
 import { asRefusal } from './error-traits.ts';
@@ -321,7 +322,8 @@ export class TransactionAttempt {
       .flatMap((range) => without(range, puts))
       .map((range): TxnOperation => ({ type: 'delete', range, prevKv: false }));
     const steps = [...this.#steps.values()];
-    const room = API_LIMITS.txnOperationsMax - this.#required.length - comparesIn(steps);
+    const taken = this.#required.length + comparesIn(steps) + fenceComparesMax();
+    const room = API_LIMITS.txnOperationsMax - taken;
     const revision = this.#revision ?? 0;
     const read = fitted(
       this.#seen.map((seen) => conditionOf(seen, revision)),

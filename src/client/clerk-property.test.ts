@@ -78,7 +78,7 @@ it(`commands run once and in order, outcomes are told truly (${SEEDS} seeds)`, a
     const prng = new Prng(seed);
     const world = new World({ seed });
     world.cluster.fate = lossy(world, prng);
-    const name = seed % 2 === 0 ? { session: 'job' } : {};
+    const name = seed % 2 === 0 ? { session: 'job', refuseExpiredSession: false } : {};
     const clerk = await world.clerk({ ...name, requestTimeoutMs: 600_000 });
     const endings = await work(world, clerk, prng);
     // Let pending requests arrive, and let skips replace the given-up commands.

@@ -187,8 +187,7 @@ export class Clerk<D extends ValueAs = 'text'> {
    * expiry, until the next write.
    */
   get session(): OpenedSession | null {
-    this.#core.nameCheck.noteShown();
-    return this.#core.session;
+    return this.#core.nameCheck.show(this.#core.session);
   }
 
   /** The format of calls that name none. */

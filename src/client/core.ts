@@ -22,12 +22,15 @@ import type { Endpoint } from './connection/endpoint.ts';
 import { Link } from './connection/link.ts';
 import { Roster } from './connection/roster.ts';
 import { SideLink } from './connection/side-link.ts';
+import { FencedWrite, IS_UNFENCED } from './coordination/fences.ts';
 import { Reservations } from './coordination/reservations.ts';
 import type { Rivals } from './coordination/rivals.ts';
 import { SuspendDetector } from './coordination/suspensions.ts';
 import { newWaiters } from './coordination/waiters.ts';
+import { asRefusal } from './error-traits.ts';
 import { type ClerkEvents, ObservedChannels } from './events.ts';
 import { answerTo, forCaller } from './for-caller.ts';
+import { inDoubt } from './in-doubt.ts';
 import { withJson } from './json-ids.ts';
 import { CLERK_LIMITS } from './limits.ts';
 import type { Listeners } from './listeners.ts';
@@ -37,7 +40,7 @@ import type { Resolution } from './result.ts';
 import { Call, type Patience } from './session/call.ts';
 import { IS_COORDINATION } from './session/coordination.ts';
 import { SessionKeeper } from './session/keeper.ts';
-import { ExpiredNameCheck, errorOfRepeat } from './session/numbered.ts';
+import { errorOfRepeat, NameCheck } from './session/numbered.ts';
 import type { OpenedSession } from './session/opening.ts';
 import { Reads } from './session/reads.ts';
 import { givenUpError, isSessionLoss } from './session/refusals.ts';
@@ -56,6 +59,12 @@ export interface ClerkIo {
   readonly clock: Clock;
   readonly random: Random;
   readonly channels: ChannelFactory;
+}
+
+interface CommandOptions extends CallOptions {
+  readonly seq?: number;
+  readonly [IS_COORDINATION]?: boolean;
+  readonly [IS_UNFENCED]?: boolean;
 }
 
 /** A `ClerkCore`, or a namespace of one. */
@@ -84,7 +93,7 @@ export class ClerkCore {
   readonly #link: Link;
   readonly #sideLink: SideLink;
   readonly #session: ClientSession;
-  readonly nameCheck: ExpiredNameCheck;
+  readonly nameCheck: NameCheck;
   readonly #reads: Reads;
   /** Kept separate, because a lease is lost if its keep-alive waits behind other calls. */
   readonly #keepAlives: Reads;
@@ -122,7 +131,7 @@ export class ClerkCore {
       wantsFewAnswers: () => this.#link.wantsFewAnswers,
       isProxied: channels.isProxied,
     });
-    this.nameCheck = new ExpiredNameCheck(this, options.refuseExpiredSession);
+    this.nameCheck = new NameCheck(this, options);
     const [readsMax, pollsMax] = [() => CLERK_LIMITS.readsInFlightMax, () => this.#link.pollsMax];
     const withdraw = (id: number) => this.#link.withdraw(id);
     const asking = { trouble, withdraw };
@@ -181,27 +190,36 @@ export class ClerkCore {
 
   /** Waits until the session is open. */
   async open(options: CallOptions): Promise<OpenedSession> {
-    const opened = await answerTo(this.#open(this.#patience('opening a session', options)));
-    this.nameCheck.noteDoubt(opened, this.#session.lastSeqDoubt, this.#options.strictSeq);
+    const patience = this.#patience('opening a session', options);
+    const rest = sharedTimeLimit({ ...options, timeoutMs: patience.timeoutMs }, this.#clock);
+    const opened = await answerTo(this.#open(patience));
+    if (this.#session.lastSeqDoubt === 'collision') this.nameCheck.noteCollision(opened);
+    // A write that waited for this could lose its place in the order. After a failure, it asks.
+    await this.nameCheck.load(opened, rest())?.catch(asRefusal);
     return opened;
   }
 
   /** Executes a command once. Its place in the call order is fixed synchronously. */
-  async write(
-    what: string,
-    asked: Operation,
-    options: CallOptions & { readonly seq?: number; readonly [IS_COORDINATION]?: boolean },
-  ): Promise<Written> {
+  async write(what: string, asked: Operation, options: CommandOptions): Promise<Written> {
     const { seq, [IS_COORDINATION]: isOfLock = false } = options;
     const earlier = seq === undefined ? null : this.#session.usedPlace(seq);
     const clarified = (message: string): string => clarify(message, asked, this.limits);
     let written: Promise<Written>;
+    let fenced: FencedWrite | null = null;
     const onWritten = writeWatcher()?.(this, asked);
     try {
       const patience = this.#patience(what, options);
       refuse(what, validateOperation(asked, this.limitsOf(seq)), clarified);
-      const operation = this.#expiries.withLeases(asked, options);
-      if (seq === undefined) this.nameCheck.noteUnnumbered(this.#session.opened);
+      if (!isOfLock && !options[IS_UNFENCED] && earlier === null)
+        fenced = FencedWrite.of(what, asked, this.waiters);
+      // A repeat under a later lock would look like another write.
+      if (fenced !== null && seq !== undefined) {
+        const said =
+          "seq cannot be used inside the work of this clerk's lock, which takes numbers too";
+        throw new KvError('INVALID_ARGUMENT', `${what}: ${said}: lock with another clerk`);
+      }
+      const leased = this.#expiries.withLeases(asked, options);
+      const operation = fenced?.command(leased) ?? leased;
       written =
         seq === undefined
           ? this.#enqueue({ what, operation, wantedSeq: null, isOfLock }, patience)
@@ -209,20 +227,23 @@ export class ClerkCore {
     } catch (error) {
       throw earlier === null ? error : errorOfRepeat(error, earlier);
     }
+    let done: Written;
     try {
-      const done = await measured(what, written);
-      if (done.answer.type !== 'txn' || done.answer.succeeded) onWritten?.();
-      return done;
-    } catch (error) {
+      done = await measured(what, written);
+    } catch (failure) {
+      const error = fenced?.errorOf(failure) ?? failure;
       // A shared lease may be gone, or hold keys that this user may no longer write.
       const code = error instanceof KvError ? error.code : null;
       if (code === 'LEASE_NOT_FOUND' || code === 'PERMISSION_DENIED') this.#expiries.forget();
       if (code === 'SESSION_FENCED' && earlier === null && this.#channels.isProxied) {
-        const fenced = { error: error as KvError, incarnation: this.#session.incarnation };
-        throw forCaller(await fencedError(this, fenced, options));
+        const refusal = { error: error as KvError, incarnation: this.#session.incarnation };
+        throw forCaller(await fencedError(this, refusal, options));
       }
       throw forCaller(earlier === null ? error : errorOfRepeat(error, earlier), clarified);
     }
+    if (fenced !== null) done = { ...done, answer: fenced.answerOf(done.answer) };
+    if (done.answer.type !== 'txn' || done.answer.succeeded) onWritten?.();
+    return done;
   }
 
   /** Answers a query. */
@@ -375,18 +396,19 @@ export class ClerkCore {
     const lookup = () => ({ timeoutMs: rest().timeoutMs, ...(signal && { signal }) });
     if (this.#session.isGivenUp(seq)) await this.ending(seq, lookup());
     if (this.#session.opened === null) await this.#open(patience);
-    const checked = this.#session.opened && this.nameCheck.of(this.#session.opened, seq, lookup());
-    if (this.nameCheck.isStrict) await checked;
+    const loading = this.#session.opened && this.nameCheck.load(this.#session.opened, lookup());
+    if (loading !== null) {
+      await loading.catch((error: unknown) => {
+        // A used seq cannot run again, and only its repeat knows the true outcome.
+        if (seq > this.#session.answeredSeq) throw inDoubt(asRefusal(error), MAY_HAVE_RUN, null);
+      });
+    }
+    this.nameCheck.expectSafe(what, seq);
     this.#checkUsable(what, signal);
     const { opened } = this.#session;
     if (opened === null || seq > this.#session.answeredSeq) {
       try {
-        const written = await this.#enqueue(
-          { what, operation, wantedSeq: seq, isOfLock: false },
-          rest(),
-        );
-        await checked;
-        return written;
+        return await this.#enqueue({ what, operation, wantedSeq: seq, isOfLock: false }, rest());
       } catch (error) {
         const isGap = error instanceof KvError && error.code === 'OUT_OF_ORDER';
         throw isGap ? await gapError(this, { seq, error }, lookup()) : error;
@@ -476,6 +498,8 @@ export class ClerkCore {
     });
   }
 }
+
+const MAY_HAVE_RUN = 'an expired session of this name may have run the write';
 
 /** An estimate of the tags and numbers in a compare or a step. */
 const PART_BYTES = 32;

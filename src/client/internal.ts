@@ -11,6 +11,7 @@ export { isPlainUrl, preferredUrls, tryParseEndpoint } from './connection/endpoi
 export { acceptLocalTokens } from './connection/login.ts';
 export { reachOf } from './connection/unary.ts';
 export { leaseTtlOf } from './coordination/candidacy.ts';
+export { newFence, unfenced } from './coordination/fences.ts';
 export { Grace, inheritLosses, noteHolder, onLossBehind, type Stop } from './coordination/grace.ts';
 export { type Holder, untilChange, withoutTimeout } from './coordination/holder.ts';
 export { acquire, type Entrant, isContender } from './coordination/key-queue.ts';
@@ -19,14 +20,17 @@ export { LeasedKey } from './coordination/leased-key.ts';
 export { Renewal } from './coordination/renewal.ts';
 export {
   abandonScope,
+  type Fence,
   locksSince,
   markScopes,
+  runBehind,
   runInScope,
+  runOutside,
   type Scope,
   scopesSince,
   trackScopes,
 } from './coordination/scopes.ts';
-export { warnOfSelfWait } from './coordination/self-waits.ts';
+export { watchForDeadlock } from './coordination/self-waits.ts';
 export { ClerkCore } from './core.ts';
 export { eitherOf } from './either-signal.ts';
 export { asRefusal, hasCode, mayEnterAgain, traitsOf } from './error-traits.ts';
@@ -43,6 +47,11 @@ export { COMMITS_UNTIL, IS_UNATTENDED, ON_NO_SPACE } from './retries.ts';
 export { rangeAfter, type ScanPlan, scanPlanOf } from './scan.ts';
 export { Fifo } from './session/fifo.ts';
 export { randomLeaseId } from './session/ttl-leases.ts';
-export { operationWrites, type Recording, type SharedAttempt } from './shared-attempt.ts';
+export {
+  callsWrite,
+  operationWrites,
+  type Recording,
+  type SharedAttempt,
+} from './shared-attempt.ts';
 export { lazyInstruments } from './telemetry.ts';
 export { watchWrites } from './write-watch.ts';

@@ -52,7 +52,7 @@ export const CLERK_LIMITS = {
   sessionTtlMsMin: 1_000,
   /** First and longest pause before a refused removal of a released key is repeated. */
   removalPause: { firstMs: 50, maxMs: 2_000 },
-  /** A waiter warns after this time if it waits for the work that has called it. */
+  /** A waiter fails after this time if it waits for the work that has called it. */
   selfWaitMs: 60_000,
   /** A waiter warns after this time if one result of its clerk's `lock` or `elect` still holds. */
   ownHolderWaitMs: 15 * 60_000,

@@ -53,9 +53,12 @@ export interface ClerkOptions<D extends ValueAs = 'text'> {
    * hours, or keeps the longer time that an earlier clerk has asked for.
    */
   readonly sessionTtlMs?: number;
-  /** Refuse a write whose `seq` was used with other keys. Default: false, which only warns. */
+  /**
+   * Refuse a write whose `seq` was used with other keys or values, or that passes over a write which
+   * never ran. Turn it off if a repeat may differ, such as by a timestamp. Default: true.
+   */
   readonly strictSeq?: boolean;
-  /** Refuse numbered writes if the session's name has expired before. Default: a warning. */
+  /** Refuse numbered writes if the session's name has expired before. Default: true. */
   readonly refuseExpiredSession?: boolean;
   /** Timeout of calls that set none, in milliseconds. Default: 5000. */
   readonly requestTimeoutMs?: number;
@@ -148,8 +151,11 @@ export function checkOptions(options: ClerkOptions<ValueAs>): CheckedOptions {
       options.requestTimeoutMs ?? CLERK_LIMITS.requestTimeoutMs,
       'requestTimeoutMs',
     ),
-    strictSeq: flagOf(options.strictSeq, 'strictSeq'),
-    refuseExpiredSession: flagOf(options.refuseExpiredSession, 'refuseExpiredSession'),
+    strictSeq: flagOf(options.strictSeq ?? name !== null, 'strictSeq'),
+    refuseExpiredSession: flagOf(
+      options.refuseExpiredSession ?? name !== null,
+      'refuseExpiredSession',
+    ),
     discover: transport.fetch === undefined && (options.discover ?? true),
     as: options.as ?? 'text',
   };

@@ -11,6 +11,7 @@ import {
   type Put,
   type Range,
   type RequestLimits,
+  rangeWithin,
   singleKey,
   sizeOf,
   stepRowOf,
@@ -21,6 +22,7 @@ import { concatBytes, equalBytes } from '../lib/index.ts';
 import type { Change, Recorder, Row, TransactionAttempt } from './attempt.ts';
 import type { Core } from './core.ts';
 import { isSameCluster, type Origin } from './origin.ts';
+import { hasOwnLife } from './request.ts';
 
 /*
  * The items of a `batch` share one transaction, but each must behave as if it had its own. Nobody
@@ -88,6 +90,8 @@ export class SharedAttempt implements Recorder {
   readonly #largest: Size = { ...this.#size };
   readonly #namedSizes = new Map<string, Size>();
   readonly #deletedSpans: KeyRange[] = [];
+  /** A put of this key keeps its lease, unless the item has deleted the key. */
+  #leased: KeyRange | null = null;
   #readBytes = 0;
   #isAlone = false;
   #isCounting = true;
@@ -118,7 +122,15 @@ export class SharedAttempt implements Recorder {
     }
   }
 
-  put(put: Put): void {
+  /** As in `update`, the next item's put of this key keeps its time to live. */
+  keepLeaseOf(origin: Origin | null): void {
+    this.#leased = origin && this.#rangeOf(origin);
+  }
+
+  put(given: Put): void {
+    const keepsLease =
+      this.#leased !== null && isInside(given.key, this.#leased) && !hasOwnLife(given);
+    const put: Put = keepsLease ? { ...given, ignoreLease: true } : given;
     this.#record({ type: 'put', put });
     this.#noteWrite(put);
   }
@@ -133,6 +145,7 @@ export class SharedAttempt implements Recorder {
   }
 
   delete(range: KeyRange): void {
+    if (this.#leased !== null && overlaps(range, this.#leased)) this.#leased = null;
     this.#record({ type: 'delete', range });
     this.#size.bytes += range.from.length + (range.to?.length ?? 0);
     if (!isSingleKey(range)) this.#deletedSpans.push(range);
@@ -407,6 +420,18 @@ function usesIn(step: TxnOperation): readonly KeyUse[] {
 
 function mayWrite(call: Call, range: KeyRange): boolean {
   return usesOf(call).some((use) => writes(use, range));
+}
+
+/** True if the calls of a clerk with this prefix may write into a range of whole keys. */
+export function callsWrite(
+  calls: Recording['calls'],
+  prefix: Uint8Array,
+  whole: KeyRange,
+): boolean {
+  return calls.flatMap(usesOf).some((use) => {
+    const range = use.effect === 'sets' ? singleKey(use.key) : use.range;
+    return use.effect !== 'none' && overlaps(rangeWithin({ range }, prefix).range, whole);
+  });
 }
 
 /** True if the operation is a put, an append or a transaction that may write into the range. */

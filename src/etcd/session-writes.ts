@@ -276,7 +276,7 @@ class SessionWrite implements Write {
       const bytes = await new Promise<Uint8Array>((resolve) => {
         member.service.execute(command, resolve);
       });
-      let { answer, keysHash } = unmarked(decodeAnswer(bytes));
+      let { answer, keysHash = null } = unmarked(decodeAnswer(bytes));
       this.#earlierHash = keysHash;
       if (answer.type === 'error' && isUnverifiedStale(answer)) {
         answer = errorResult(forgotten(this.#ref.seq));

@@ -3,12 +3,6 @@
  * from this table, and its test fails if the source uses a code that has no row.
  */
 export const WARNINGS = {
-  QUORATE_ARRAY_NAME: {
-    cause:
-      'You passed an array as the name to `clerk.lock` or `clerk.elect`. It is joined into one ' +
-      'name, so its elements are not locked.',
-    advice: 'Take one lock for each element, or pass a string.',
-  },
   QUORATE_BACKOFF: {
     cause:
       'Ready jobs have waited for seconds. Other jobs have steps that failed, ' +
@@ -17,32 +11,12 @@ export const WARNINGS = {
       'Set `freeSlotInBackoff` to true, so that other jobs run meanwhile. If your handlers hold ' +
       'a connection between steps, set it to false, which ends the warning.',
   },
-  QUORATE_BATCH_INPUT: {
-    cause:
-      'A `batch` changes the keys that it scans, or skips items that it cannot tell apart. Or ' +
-      'its function has used `tx` after it had returned, so an item may lack writes.',
-    advice:
-      'Give it an `itemKey`, which names the part of an item that identifies it. For a late use ' +
-      'of `tx`, add the missing `await`, and check the items that the message names.',
-  },
   QUORATE_CHECKPOINT: {
     cause:
       'A handler has caught or rethrown the error of a `checkpoint`. A `checkpoint` throws at ' +
       'its first failure, so your `catch` may react to an error that a retry would have ' +
       'overcome.',
     advice: 'Use `step`, which throws only after its last attempt.',
-  },
-  QUORATE_DATA_DIR: {
-    cause:
-      'An embedded member has found that its files are lost. This is a warning because you gave ' +
-      'the member no `log`.',
-    advice: 'Do what the message says before you start the member again.',
-  },
-  QUORATE_EMPTY_SESSION: {
-    cause:
-      'You called `resolve(seq)` in a session that has run no write. The answer `notExecuted` ' +
-      'may be wrong, because an expired session of the same name may have run that write.',
-    advice: 'Pass the whole error to `resolve`, or give its `sessionId` too.',
   },
   QUORATE_ENDLESS_JOBS: {
     cause:
@@ -57,12 +31,6 @@ export const WARNINGS = {
       'A key that you `follow` has a value that is not in the wanted format, such as invalid ' +
       'JSON. The map keeps the last valid value.',
     advice: 'Correct the value, or listen to the event `invalid`.',
-  },
-  QUORATE_LOCK_NAME: {
-    cause:
-      'A key with a time to live is stored below the name of a lock or an election, such as ' +
-      '`cart/tea` below `cart`. That key blocks the lock until it expires.',
-    advice: 'Give the lock a name under which nothing else is stored, such as `locks/cart`.',
   },
   QUORATE_MIXED_VERSIONS: {
     cause:
@@ -83,34 +51,6 @@ export const WARNINGS = {
     advice:
       'Read the message. To handle most of these errors yourself, give `onError` or `onLost`.',
   },
-  QUORATE_REMOTE_FENCE: {
-    cause:
-      'A `fencedFile` is on a network file system. There it cannot keep out a process that has ' +
-      'lost its lock.',
-    advice: 'Put the file on a local file system.',
-  },
-  QUORATE_SEQ_PASSED: {
-    cause:
-      "A loop that continues after the session's `lastSeq` would skip writes that never ran. " +
-      'Those writes were refused, or a lock has used their numbers.',
-    advice:
-      'Read the keys, and make the missing writes in a session with a new name. `batch` avoids ' +
-      'this problem.',
-  },
-  QUORATE_SEQ_REUSED: {
-    cause:
-      'A write has the same `seq` as an earlier write to other keys. So it did not run, and got ' +
-      'the answer of the earlier write.',
-    advice: 'Give each write its own number. With `strictSeq`, such a write fails instead.',
-  },
-  QUORATE_SESSION_EXPIRED: {
-    cause:
-      'An earlier session with this name has expired, and the cluster has forgotten its writes. ' +
-      'If you repeat them with their `seq`, they run again.',
-    advice:
-      'Give each series of writes its own session name, and a `sessionTtlMs` that outlasts the ' +
-      'longest pause before a restart.',
-  },
   QUORATE_SKIPPED_STEP: {
     cause: 'A handler has called a stored step late or not at all, or a race has lost a branch.',
     advice: 'Check the job. Use `race` for `Promise.race`, and wrap the handler in `workflow`.',
@@ -118,7 +58,7 @@ export const WARNINGS = {
   QUORATE_STALL: {
     cause:
       'Some work seems to hang: one handler, all handlers of a worker, work that was told to ' +
-      'stop, or code that waits for a lock that it holds itself.',
+      'stop, or a holder from `clerk.lock` for which its own clerk waits.',
     advice:
       'The message names the work. Give it a `timeoutMs`, and make it stop when its `signal` ' +
       'aborts.',

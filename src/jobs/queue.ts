@@ -1,5 +1,5 @@
 import type { CallOptions, Clerk, ValueAs } from '../client/index.ts';
-import { beforeCommit } from '../client/internal.ts';
+import { beforeCommit, runOutside } from '../client/internal.ts';
 import { check, checkOptions, contextOf, NAME, type Rules, SIGNAL } from '../work/index.ts';
 import {
   cancelJob,
@@ -286,11 +286,9 @@ export function queue(owner: Clerk, name: string, options: QueueOptions = {}): Q
     },
     work(handlers, given = {}) {
       const { what, root, notices } = keys;
-      return startWorker(
-        { ...context, keys, withProducer, defaults },
-        { ...untyped, what, root, notices },
-        handlers,
-        given,
+      const own = { ...context, keys, withProducer, defaults };
+      return runOutside(() =>
+        startWorker(own, { ...untyped, what, root, notices }, handlers, given),
       );
     },
     async schedule(id, entry) {

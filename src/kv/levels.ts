@@ -63,6 +63,8 @@ export const FIRST_LEVEL_OF = {
   foundingFlag: 8,
   /** A new life can begin at a short revision, and keep the history below a gap. */
   revisionGaps: 8,
+  /** Sessions store the hashes of their commands' values. */
+  valueHashes: 8,
 };
 
 /** Whether each rule is in force. */

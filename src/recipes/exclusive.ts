@@ -4,14 +4,17 @@ import {
   acquire,
   asPartial,
   type Entrant,
+  type Fence,
   hasCode,
   type LeasedKey,
   leaseTtlOf,
+  newFence,
   traitsOf,
   wasUsed,
 } from '../client/internal.ts';
 import { processName, simulator, sleep } from '../io/index.ts';
 import {
+  behind,
   check,
   checkOptions,
   contextOf,
@@ -43,7 +46,8 @@ export interface WhileLeaderOptions extends HoldOptions {
 
 /**
  * Waits for the same lock as `clerk.lock(name)`, runs `work` one time, releases the lock, and
- * returns the work's result.
+ * returns the work's result. Each write that the work makes with this clerk runs only while the lock
+ * is held, and fails with LEASE_LOST otherwise.
  * @throws The work's error; KvError LEASE_LOST if the work failed after the lock was lost; the
  *   reason of an aborted signal; KvError DEADLINE_NOT_APPLIED after `waitMs`.
  * @example
@@ -85,17 +89,19 @@ async function acquireAndHold<T, D extends ValueAs>(
     signal,
     waitMs,
   }).catch((error: unknown) => Promise.reject(signal?.aborted ? signal.reason : error));
+  const fence = fenceOf(context, what, key);
   let own: Hold | undefined;
-  const run = (hold: Hold): T | Promise<T> => {
+  const run = (hold: Hold): Promise<T> => {
     own = hold;
-    return work(heldOf<D>(context, hold));
+    return behind(fence, () => work(heldOf<D>(context, hold)));
   };
   const result = await inScope(what, key, () =>
     holding(context, key, { what, signal, graceMs }, run),
   ).catch((error: unknown) => {
-    if (own === undefined || !(own.hasCommitted || wasUsed(own.condition))) throw error;
+    if (own === undefined) throw error;
+    if (!own.hasCommitted && !wasUsed(own.condition) && fence.writes === 0) throw error;
     const verb = own.hasCommitted ? 'have' : 'may have';
-    throw asPartial(error, `earlier transactions of the work ${verb} committed`, { isLast: true });
+    throw asPartial(error, `earlier writes of the work ${verb} committed`, { isLast: true });
   });
   // A rejection would hide the result of finished work, and its caller might repeat that.
   if (key.loss !== null && onLost !== undefined) await onLost(key.loss);
@@ -107,7 +113,7 @@ async function acquireAndHold<T, D extends ValueAs>(
  * Runs `work` whenever this process leads the election `name`, which it shares with `clerk.elect`.
  * If the leadership is lost, it aborts the work's signal, awaits the work, discards its error, and
  * campaigns again. It resigns and resolves when `options.signal` is aborted, or when the work
- * returns while it still leads.
+ * returns while it still leads. The work's writes with this clerk are fenced, as in `withLock`.
  * @throws The error of work that failed while it led; KvError if the clerk is closed or refused.
  * @example
  * await whileLeader(clerk, 'sweeper', async ({ signal, atomically }) => {
@@ -128,14 +134,22 @@ export async function whileLeader<D extends AnyFormat = 'text'>(
   check('whileLeader: work', work, FUNCTION);
   checkOptions('whileLeader', options, { ...HOLD_RULES, value: STRING });
   const watched = simulator().watched('whileLeader', work);
-  await lead(context, name, (hold) => watched(heldOf<D>(context, hold)), options);
+  const term = (hold: Hold, key: LeasedKey): Promise<unknown> => {
+    const fence = fenceOf(context, `leadership of ${JSON.stringify(name)}`, key);
+    return behind(fence, () => watched(heldOf<D>(context, hold)));
+  };
+  await lead(context, name, term, options);
+}
+
+function fenceOf({ clerk, core }: RecipeContext, what: string, key: LeasedKey): Fence {
+  return newFence(what, key, { prefix: clerk.prefix, waiters: core.waiters });
 }
 
 /** `whileLeader` for arguments that are already checked. */
 export async function lead(
   context: RecipeContext,
   name: string,
-  work: (hold: Hold) => unknown,
+  work: (hold: Hold, key: LeasedKey) => unknown,
   options: WhileLeaderOptions,
 ): Promise<void> {
   const {
@@ -146,21 +160,23 @@ export async function lead(
   } = options;
   const what = `leader of ${JSON.stringify(name)}`;
   const entrant: Entrant = { what: null, name, value, permits: 1, ttlMs, signal };
-  const term = async (hold: Hold): Promise<void> => {
-    try {
-      await work(hold);
-    } catch (error) {
-      const { name: kind, cause } = Object(error);
-      const isEcho = kind === 'AbortError' || [error, cause].includes(signal?.reason);
-      if (signal?.aborted && !isEcho) warn(`${what} failed while it stopped`, error);
-      throw error;
-    }
-    hold.signal.throwIfAborted();
-  };
+  const termOf =
+    (key: LeasedKey) =>
+    async (hold: Hold): Promise<void> => {
+      try {
+        await work(hold, key);
+      } catch (error) {
+        const { name: kind, cause } = Object(error);
+        const isEcho = kind === 'AbortError' || [error, cause].includes(signal?.reason);
+        if (signal?.aborted && !isEcho) warn(`${what} failed while it stopped`, error);
+        throw error;
+      }
+      hold.signal.throwIfAborted();
+    };
   for (let key: LeasedKey | null = null; ; key = null) {
     try {
       key = await whenThereIsRoom(context, what, signal, () => acquire(context, entrant));
-      await holding(context, key, { what, signal, graceMs }, term);
+      await holding(context, key, { what, signal, graceMs }, termOf(key));
       if (key.loss !== null) warn(`${what} lost the leadership before its work ended`, key.loss);
       return;
     } catch (error) {

@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto';
 import { KvError } from '../api/index.ts';
 import type { Clerk, ValueAs } from '../client/index.ts';
 import {
+  eitherOf,
   failPreparation,
   inDoubt,
   type LeasedKey,
@@ -9,9 +10,9 @@ import {
   placeIn,
   traitsOf,
   untilChange,
-  warnOfSelfWait,
+  watchForDeadlock,
 } from '../client/internal.ts';
-import { simulator, type Timer } from '../io/index.ts';
+import { simulator } from '../io/index.ts';
 import {
   check,
   checkOptions,
@@ -187,8 +188,7 @@ async function claimOrAnswer(
   task: Task,
   signal: AbortSignal | undefined,
 ): Promise<Extract<Claim, { state: 'claimed' | 'done' }>> {
-  const { clerk, core } = context;
-  for (let stall: Timer | null = null; ; ) {
+  for (;;) {
     try {
       const found = await claim(context, task, withoutTimeout(signal));
       if (found.state === 'done' || found.state === 'claimed') return found;
@@ -196,12 +196,29 @@ async function claimOrAnswer(
         const said = 'the key was used with another fingerprint; give new input a new key';
         throw new KvError('INVALID_ARGUMENT', `${task.what}: ${said}`);
       }
-      stall = warnOfSelfWait(core, task.what, (held) => held === core.waiters.scope + task.key);
-      await untilChange(clerk, { span: task.key, after: found.revision, signal }, () => true);
+      await untilClaimChanges(context, task, { after: found.revision, signal });
     } catch (error) {
       if (signal?.aborted === true || !mayEnterAgain(error)) throw error;
-    } finally {
-      stall?.cancel();
     }
+  }
+}
+
+/** @throws KvError INVALID_ARGUMENT if the work of that claim has made this call. */
+async function untilClaimChanges(
+  { clerk, core }: RecipeContext,
+  { what, key }: Task,
+  wait: { readonly after: number; readonly signal: AbortSignal | undefined },
+): Promise<void> {
+  const deadlock = new AbortController();
+  const { signal, release } = eitherOf(wait.signal, deadlock.signal);
+  const isAwaited = (held: string): boolean => held === core.waiters.scope + key;
+  const onDeadlock = (error: KvError): void => deadlock.abort(error);
+  const watch = watchForDeadlock(core, { what, isAwaited, permits: 1, onDeadlock });
+  try {
+    await untilChange(clerk, { ...wait, span: key, signal }, () => true);
+  } finally {
+    watch.cancel();
+    release();
+    deadlock.signal.throwIfAborted();
   }
 }

@@ -1,7 +1,7 @@
 import type { Cron } from 'croner';
 import { KvError } from '../api/index.ts';
 import type { Clerk, Transaction, ValueAs } from '../client/index.ts';
-import { traitsOf } from '../client/internal.ts';
+import { hasCode, runOutside, traitsOf } from '../client/internal.ts';
 import { simulator, sleepUntil } from '../io/index.ts';
 import { isFarAhead, scheduleKeys } from '../jobs/format/index.ts';
 import {
@@ -158,7 +158,7 @@ export async function schedule<D extends AnyFormat = 'text'>(
     }
   };
   try {
-    await lead(context, keys.election, runAll, options);
+    await runOutside(() => lead(context, keys.election, runAll, options));
   } finally {
     hasEnded = true;
   }
@@ -277,7 +277,9 @@ async function runOverdue(
     throw error;
   }
   if (traitsOf(failure).blame !== 'store') return await fail(failure);
-  begun.final ??= attempts.count(what, failure);
+  // Other writers may pause at any time, so a conflict counts only once the next run is due.
+  const isInTime = Date.now() < (times.nextRun(dueAt)?.getTime() ?? Number.POSITIVE_INFINITY);
+  if (!isInTime || !hasCode(failure, 'CONFLICT')) begun.final ??= attempts.count(what, failure);
   // The next turn reports a final error, unless the run turns out to have committed.
   if (begun.final === null) await reportRepeat(failure);
   await attempts.pause(clock, signal);

@@ -3,6 +3,7 @@ import type { Condition, Lease, Transaction, ValueAs } from '../client/index.ts'
 import {
   COMMITS_UNTIL,
   eitherOf,
+  type Fence,
   Grace,
   hasCode,
   internalsOf,
@@ -10,6 +11,7 @@ import {
   noteHolder,
   ON_NO_SPACE,
   placeIn,
+  runBehind,
   runInScope,
   type Scope,
   type Stop,
@@ -215,7 +217,7 @@ export async function holding<T>(
   }
 }
 
-interface Fence {
+interface Guards {
   /** Lets no commit begin. One that is in flight goes on while the store answers. */
   readonly over: AbortSignal | undefined;
   /** Has the transactions whose commit is in flight. */
@@ -229,7 +231,7 @@ interface Fence {
 function fencedBy(
   context: RecipeContext,
   key: LeasedKey,
-  { over, commits, onCommit, signal, cancel }: Fence,
+  { over, commits, onCommit, signal, cancel }: Guards,
 ): Hold['atomically'] {
   // A claim was put just now, so its first transaction need not read it.
   let isFresh = key.uniqueValue !== null;
@@ -275,6 +277,18 @@ function fencedBy(
         traitsOf(error).retry === 'request' ? fenced(...given) : Promise.reject(error),
       )
       .catch((error) => Promise.reject(explained(error, signal)));
+}
+
+/** Runs the application's work, whose writes with the same clerk then carry the fence. */
+export async function behind<T>(fence: Fence, work: () => T | Promise<T>): Promise<T> {
+  const untrack = trackScopes();
+  try {
+    return await runBehind(fence, work);
+  } finally {
+    fence.isOpen = false;
+    // After a loss, branches of the work may go on for any time.
+    if (fence.key.loss === null) untrack();
+  }
 }
 
 /** Runs `hold` so that the steps and sleeps inside it know of it. See `Scope`. */

@@ -1,5 +1,5 @@
 import fc from 'fast-check';
-import { expect, test, vi } from 'vitest';
+import { expect, test } from 'vitest';
 import type { KvError } from '../../src/client/index.ts';
 import { CLERK_LIMITS } from '../../src/client/limits.ts';
 import { MachineWorld } from '../../src/client/testing/machine-world.ts';
@@ -73,25 +73,6 @@ test('the numbered loop does not pass over a write that has failed', async () =>
     expect((await world.refusal(run('b', ['a', 'large', 'c']))).outcome).toBe('notApplied');
   expect(await world.run((await world.clerk()).get('slips'))).toBe('a');
 });
-
-test.each([false, true])(
-  'writes after lastSeq warn once of an expired name, and run (refuseExpiredSession: %s)',
-  async (refuseExpiredSession) => {
-    using warned = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
-    const world = new MachineWorld();
-    const warningsOf = async (lines: string): Promise<number> => {
-      warned.mockClear();
-      const clerk = await world.clerk({ session: 'b', sessionTtlMs: 2_000, refuseExpiredSession });
-      for (const line of lines.slice(clerk.session?.lastSeq))
-        await world.run(clerk.append('k', line));
-      await world.run(clerk.close());
-      return warned.mock.calls.length;
-    };
-    expect([await warningsOf('a'), await warningsOf('ab')]).toEqual([0, 0]);
-    await world.clock.advanceAsync(5_000);
-    expect([await warningsOf('abc'), await warningsOf('abcd')]).toEqual([1, 0]);
-  },
-);
 
 test.each([1, 70])(
   '%i clerks keep only 64 large answers, which count for the quota',

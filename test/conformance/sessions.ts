@@ -166,11 +166,12 @@ export function sessionCases(store: () => Store): void {
     expect(await second.resolve({ ...lost, seq: 2 })).toEqual({ state: 'skipped' });
   });
 
-  test('a repeat is marked, and strictSeq refuses one with other keys', async () => {
-    const clerk = await connect(store(), { session: 'strict', strictSeq: true });
+  test('a repeat is marked, and one with other keys or values is refused', async () => {
+    const clerk = await connect(store(), { session: 'strict' });
     expect((await clerk.increment('ann', { seq: 1 })).repeated).toBeUndefined();
     expect((await clerk.increment('ann', { seq: 1 })).repeated).toBe(true);
     expect((await failureOf(clerk.increment('bob', { seq: 1 }))).message).toContain('other keys');
+    expect(await codeOf(clerk.increment('ann', { by: 2, seq: 1 }))).toBe('SEQ_REUSED');
     expect(await contentOf(clerk)).toEqual({ ann: '1' });
   });
 

@@ -109,13 +109,14 @@ test('on etcd, the numbered loop survives kills, and refuses an expired name', a
     );
   await check([2, 64], sized({ quick: 5, wide: 20 }));
   await check([sized({ quick: 128, full: CLERK_LIMITS.explicitSeqKept + 3 })], 1);
-  const strict = { session: 'locking', strictSeq: true, refuseExpiredSession: true };
+  const strict = { session: 'locking' };
   await using locking = await connect(strict);
   await (await locking.lock('lock')).release();
   const refusal = { code: 'INVALID_ARGUMENT', message: expect.stringContaining('another clerk') };
   for (const seq of [1, 2, 3])
     await expect(locking.put('k', '', { seq })).rejects.toMatchObject(refusal);
-  await expect(connect(strict)).rejects.toMatchObject(refusal);
+  await using restarted = await connect(strict);
+  expect(() => restarted.session?.lastSeq).toThrow('another clerk');
   await using other = await connect({});
   await checkExpiredName(connect, async (sessionId) => {
     const lookUp = () => other.resolve(1, { sessionId }).then(String, String);

@@ -52,7 +52,7 @@ export interface Row {
   /** The call returns the held lock, so a wait for itself is reported later. */
   readonly hasNoFunction?: true;
   /** Keys that make it wait. Default: a holder's, as any released client would put it. */
-  readonly blockers?: (name: string) => string[];
+  readonly blockers?: (name: string, lease: string) => string[];
   readonly prepare?: (clerk: Clerk, name: string) => Promise<unknown>;
   readonly run: (program: Program) => Promise<unknown>;
 }
@@ -78,7 +78,7 @@ export const ROWS = {
   semaphore: {
     kind: 'lock',
     prefix: (name) => `semaphore/${name}/`,
-    blockers: (name) => [`semaphore/${name}/1`, `semaphore/${name}/2`],
+    blockers: (name, lease) => [`semaphore/${name}/${lease}`, `semaphore/${name}/0${lease}`],
     run: (p) =>
       semaphore(p.clerk, p.name, fenced(p), { ...p.options, permits: 2, onLost: p.onError }),
   },

@@ -95,10 +95,12 @@ slow.each([{}, { graceMs: 20_000 }])(
         else reserved.resolve();
         await wait(4_000);
       };
+      const begin = deferred<void>();
+      const rival = begin.promise.then(() => clerk.atomically(slow, { retryForMs: 60_000 }));
       const work = async ({ atomically }: Held): Promise<void> => {
         stop.abort();
         await wait(11_000);
-        const rival = clerk.atomically(slow, { retryForMs: 60_000 });
+        begin.resolve();
         await reserved.promise;
         expect(warnings()).toBe('');
         await atomically((tx) => tx.put('k', 'late')).finally(() => rival);

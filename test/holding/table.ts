@@ -130,7 +130,8 @@ class Trial {
   async run(): Promise<void> {
     const [{ admin, name, moment, fault }, row] = [this.#setup, this.#row];
     this.#otherLease = (await admin.leases.grant({ ttlMs: 3_600_000 })).id;
-    const blockers = row.blockers?.(name) ?? [`${row.prefix(name)}1`];
+    const lease = this.#otherLease.toString(16);
+    const blockers = row.blockers?.(name, lease) ?? [row.prefix(name) + lease];
     const others = moment === 'waiting' ? blockers : blockers.slice(1);
     for (const key of others) await admin.put(key, CLAIM, { lease: this.#otherLease });
     await row.prepare?.(admin, name);
@@ -253,7 +254,7 @@ class Trial {
     const isRemoved = fault === 'a deleted key' || fault === 'a revoked lease';
     rule('the fault has struck', this.#hasStruck).toBe(true);
     if (fault === 'a hang') {
-      if (kind === 'lock') rule('rule 6', warnings()).toContain(`"${name}": has waited`);
+      if (kind === 'lock') rule('rule 6', told + warnings()).toContain(`"${name}": has waited`);
       else rule('rule 6', told).toContain('timeoutMs');
       return;
     }

@@ -6,6 +6,7 @@ import { slow, some } from '../../src/io/testing/tiers.ts';
 import {
   once,
   type Run,
+  type ScheduledRun,
   schedule,
   semaphore,
   whileLeader,
@@ -66,7 +67,8 @@ test.each([
 ])('a waiter behind a key of %s gets a free permit', (_, value, withinMs) =>
   withVirtualCluster(async ({ clerk }) => {
     const { id: lease } = await clerk.leases.grant({ ttlMs: 60_000 });
-    for (const key of ['a1', 'a2', 'b']) await clerk.put(`semaphore/s/${key}`, value, { lease });
+    for (const key of ['a1', 'a2', 'b'])
+      await clerk.put(`semaphore/s/${key}/${lease.toString(16)}`, value, { lease });
     const call = semaphore(clerk, 's', () => 'ran', { permits: 2, waitMs: 500 + withinMs });
     await wait(500);
     await clerk.delete({ prefix: 'semaphore/s/a' });
@@ -134,13 +136,6 @@ slow('a schedule reports each error of a store that works, and gives the run up 
 
 some.each<[string, (clerk: Clerk) => Promise<unknown>]>([
   ['once "k": still runs after 15 minutes', (clerk) => once(clerk, 'k', () => wait(901_000), LONG)],
-  [
-    'once "own": has waited 60 s',
-    (clerk) =>
-      once(clerk, 'own', () =>
-        once(clerk, 'own', () => {}, { signal: AbortSignal.timeout(61_000) }),
-      ),
-  ],
   ['lock "l" was lost', (clerk) => withLock(clerk, 'l', () => clerk.delete({ prefix: 'l/' }))],
   [
     'failed while it stopped: late',
@@ -154,5 +149,20 @@ some.each<[string, (clerk: Clerk) => Promise<unknown>]>([
     using warned = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
     await Promise.allSettled([run(clerk)]);
     expect(warned.mock.calls.map(([text]) => text)).toEqual([expect.stringContaining(said)]);
+  }),
+);
+
+test.each([
+  ['goes on before its next due time', '0 0 0 1 1 * 2001', 13, 0],
+  ['is given up after that time', '0 0 0 1 1 * 2001,2002', 11, 1],
+])('a scheduled run with 12 conflicts %s', (_, cron, runs, failures) =>
+  withVirtualCluster(async ({ clerk }) => {
+    const [onError, error] = [vi.fn(), new KvError('CONFLICT', 'others changed its keys')];
+    const work = vi.fn(({ dueAt, run }: ScheduledRun) => {
+      if (dueAt.getUTCFullYear() === 2001 && run <= 12) throw error;
+    });
+    await clerk.put('schedule/s/last', new Date(0).toISOString());
+    await schedule(clerk, 's', cron, work, { ...LONG, catchUp: 'all', onError, onRepeat() {} });
+    expect([work.mock.calls.length, onError.mock.calls.length]).toEqual([runs, failures]);
   }),
 );

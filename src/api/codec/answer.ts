@@ -107,14 +107,16 @@ const RESOLVED = mapped(
     isVerified: flag(3),
     keysHash: uint(4),
     passedSeq: uint(5),
+    valuesHash: uint(6),
   }),
-  ({ isVerified, keysHash, passedSeq, ...result }): ResolveResult => ({
+  ({ isVerified, keysHash, passedSeq, valuesHash, ...result }): ResolveResult => ({
     ...result,
     ...(isVerified && { isVerified }),
     ...(keysHash > 0 && { keysHash }),
     ...(passedSeq > 0 && { passedSeq }),
+    ...(valuesHash > 0 && { valuesHash }),
   }),
-  (result) => ({ isVerified: false, keysHash: 0, passedSeq: 0, ...result }),
+  (result) => ({ isVerified: false, keysHash: 0, passedSeq: 0, valuesHash: 0, ...result }),
 );
 
 const revision = uint(1);

@@ -1,19 +1,34 @@
+import { utf8Bytes } from '../../lib/index.ts';
 import { decodeAnswer } from '../codec.ts';
 import type { Answer, Operation, ResolveResult, TxnOperation } from '../command.ts';
 import type { KeyRange } from '../key-range.ts';
 import { stepRowOf, stepsOf } from '../operations.ts';
 
-/* A named session keeps a hash with each answer, so that a repeat with other keys is noticed. */
+/* A named session keeps hashes with each answer, so that another write with its seq is noticed. */
 
 const FNV_OFFSET = 0x811c9dc5;
 const FNV_PRIME = 0x01000193;
 
-/**
- * FNV-1a of an operation's kinds of steps and their keys; 1 … 2^32 − 1. Values do not count,
- * because an honest repeat often has a new timestamp. Sessions store it, so it must not change.
- */
+/** The hashes of an applied command. Below feature level 8, the values have none. */
+export type WriteHashes = Pick<ResolveResult, 'keysHash' | 'valuesHash'>;
+
+/** FNV-1a of the kinds of steps and their keys; 1 … 2^32 − 1. Stored, so it must not change. */
 export function keysHashOf(operation: Operation): number {
   return withOperation(FNV_OFFSET, operation) >>> 0 || 1;
+}
+
+/**
+ * The same for the values that it writes or adds. Leases and the operands of conditions do not
+ * count, because a restarted program gets new ones.
+ */
+export function valuesHashOf(operation: Operation): number {
+  return withValues(FNV_OFFSET, operation) >>> 0 || 1;
+}
+
+function withValues(hash: number, operation: Operation | TxnOperation): number {
+  if (operation.type === 'txn') return stepsOf(operation).reduce(withValues, hash);
+  if (operation.type === 'increment') return withKey(hash, utf8Bytes(String(operation.by)));
+  return 'value' in operation ? withKey(hash, operation.value) : hash;
 }
 
 /** FNV-1a of a session's name. The state depends on it, so it must not change. */
@@ -58,14 +73,15 @@ function mix(hash: number, value: number): number {
 }
 
 /** The answer to a command with `marksRepeat` whose seq has run. */
-export function markedRepeat(answer: Uint8Array, keysHash: number): ResolveResult {
-  return { type: 'resolve', state: 'executed', answer, keysHash };
+export function markedRepeat(answer: Uint8Array, hashes: WriteHashes): ResolveResult {
+  const { keysHash = 0, valuesHash = 0 } = hashes;
+  return { type: 'resolve', state: 'executed', answer, keysHash, valuesHash };
 }
 
-/** Reverses `markedRepeat`. Any other answer comes back with the hash null. */
-export function unmarked(given: Answer): { answer: Answer; keysHash: number | null } {
-  if (given.type !== 'resolve' || given.answer === null) return { answer: given, keysHash: null };
-  return { answer: decodeAnswer(given.answer), keysHash: given.keysHash ?? null };
+/** Reverses `markedRepeat`. Any other answer comes back without hashes. */
+export function unmarked(given: Answer): WriteHashes & { answer: Answer } {
+  if (given.type !== 'resolve' || given.answer === null) return { answer: given };
+  return { ...given, answer: decodeAnswer(given.answer) };
 }
 
 /** A client of etcd's API gives a write up with this, because that API has no skip. */

@@ -354,6 +354,7 @@ export const arbAnswer: fc.Arbitrary<Answer> = fc.oneof(
       answer: fc.option(arbBytes),
       isVerified: fc.constant(true as const),
       keysHash: fc.integer({ min: 1 }),
+      valuesHash: fc.integer({ min: 1 }),
     },
     { requiredKeys: ['type', 'state', 'answer'] },
   ),

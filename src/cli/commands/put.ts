@@ -10,7 +10,7 @@ Examples:
   quorate put greeting hello
   quorate put code/ann 4711 --ttl 10m
   quorate put photo - < photo.jpg
-  quorate put k v --session deploy --seq 1 --strict-seq   run it again: it happens once
+  quorate put k v --session deploy --seq 1   run it again: it happens once
   quorate put -- key -5                                    a value that begins with a dash`;
 
 interface PutFlags extends WriteFlags {

@@ -1,5 +1,5 @@
 import { KvError } from '../../api/index.ts';
-import { type Clock, onAbort, warnOnce } from '../../io/index.ts';
+import { type Clock, onAbort } from '../../io/index.ts';
 import { expected, expectFunction, expectSignal, noEffect } from '../arguments.ts';
 import { asPartial, failCommit } from '../in-doubt.ts';
 import { CLERK_LIMITS } from '../limits.ts';
@@ -131,11 +131,9 @@ function graceOf(
 export function checkQueueName(name: string): void {
   // Allow numbers and the like. They convert to distinct text.
   if (name == null || String(name).startsWith('[object ')) throw expected('name', 'a string', name);
-  // Redlock takes a list of resources here. Such a list may also be meant as a compound name.
-  if (Array.isArray(name) && name.length > 1) {
-    const said = 'an array is joined into a single name, so its elements are not locked';
-    warnOnce('QUORATE_ARRAY_NAME', `name: ${said}; take one lock for each, or pass a string`);
-  }
+  // Redlock takes a list of resources here. Joined into one name, they would not be locked.
+  if (Array.isArray(name) && name.length !== 1)
+    throw expected('name', 'a string, so take one lock for each name, or join them', name);
 }
 
 /** @throws KvError INVALID_ARGUMENT */

@@ -5,10 +5,10 @@ import { hasCode } from '../error-traits.ts';
 import { InterruptibleGenerator } from '../interruptible-generator.ts';
 import { CLERK_LIMITS } from '../limits.ts';
 import type { Entry } from '../result.ts';
-import type { As, Bytes, ValueAs } from '../text.ts';
+import { type As, type Bytes, bytesOf, type ValueAs } from '../text.ts';
 import { Candidacy, type CandidacyOptions, checkQueueName, entrantOf } from './candidacy.ts';
 import type { Holder } from './holder.ts';
-import { acquire } from './key-queue.ts';
+import { acquire, isContender, strangerError } from './key-queue.ts';
 
 /**
  * Options of `clerk.elect`.
@@ -102,6 +102,8 @@ async function* follow<A extends ValueAs>(
     const first = { ...calls, limit: 1, sortBy: 'createRevision' } as const;
     const { revision, entries } = await clerk.range(prefix, first);
     const [leader] = entries;
+    const oldest = leader && { ...leader, key: bytesOf(leader.key, 'key') };
+    if (oldest !== undefined && !isContender(oldest)) throw strangerError(name, oldest);
     if (leader !== undefined && leader.modRevision !== toldRevision) {
       toldRevision = leader.modRevision;
       yield leader;

@@ -1,5 +1,4 @@
 import { KvError, wakesSuccessor } from '../../api/index.ts';
-import { warnOnce } from '../../io/index.ts';
 import { sharedTimeLimit, utf8String } from '../../lib/index.ts';
 import { keyText } from '../clarify.ts';
 import { eitherOf } from '../either-signal.ts';
@@ -14,7 +13,7 @@ import type { Bytes } from '../text.ts';
 import { type Holder, untilChange, withoutTimeout } from './holder.ts';
 import type { Lease } from './lease.ts';
 import { LeasedKey } from './leased-key.ts';
-import { warnOfSelfWait } from './self-waits.ts';
+import { watchForDeadlock } from './self-waits.ts';
 import { WaitLimit } from './wait-limit.ts';
 
 /*
@@ -30,7 +29,7 @@ export interface Entrant {
   readonly name: string;
   readonly value: Bytes;
   readonly permits: number;
-  /** Names it in the warning that it may wait for itself. Null if long waits are normal. */
+  /** Names it in the error if it waits for itself. Null if long waits are normal. */
   readonly what: string | null;
   readonly ttlMs?: number | undefined;
   readonly lease?: Lease | undefined;
@@ -42,6 +41,8 @@ export interface Entrant {
 /** A caller during its wait. Its signal also aborts at the end of `waitMs`. */
 type Waiter = Entrant & { readonly limit: WaitLimit | null };
 
+type QueueKey = Pick<Entry<'bytes'>, 'key' | 'lease'>;
+
 const SLASH = 0x2f;
 const OLDEST = { limit: CLERK_LIMITS.searchedKeysMax };
 
@@ -49,7 +50,7 @@ const OLDEST = { limit: CLERK_LIMITS.searchedKeysMax };
  * Waits until the caller holds. If it loses its place before that, it enters again.
  * @throws KvError LEASE_LOST if the caller's lease ends; CANCELLED_* if the signal aborts;
  *   DEADLINE_NOT_APPLIED after `waitMs`; INVALID_ARGUMENT if the queue already has this lease, or
- *   has a key without a lease.
+ *   has another kind of key, or if the caller waits for itself.
  */
 export async function acquire(holder: Holder, entrant: Entrant): Promise<LeasedKey> {
   const { what, name, waitMs, signal } = entrant;
@@ -168,7 +169,16 @@ async function awaitTurn(holder: Holder, entrant: Waiter, key: LeasedKey): Promi
   const [{ clerk, core }, { name, value, permits, what, limit }] = [holder, entrant];
   const { signal, release } = eitherOf(entrant.signal, key.lost);
   const [calls, queue] = [withoutTimeout(signal), `${core.waiters.scope}${name}/`];
-  const stall = what === null ? null : warnOfSelfWait(core, what, (held) => held.startsWith(queue));
+  const isAwaited = (held: string): boolean => held.startsWith(queue);
+  const stall =
+    what === null || limit !== null
+      ? null
+      : watchForDeadlock(core, {
+          what,
+          isAwaited,
+          permits,
+          onDeadlock: (error) => key.lose(error),
+        });
   let hasSuccessor = false;
   const look = async (): Promise<QueuePosition | null> => {
     const place = await placeOf(holder, entrant, key, calls);
@@ -244,7 +254,7 @@ function untilMove(
     // A predecessor that has died wakes nobody, so each report of progress causes a look too.
     return untilChange(clerk, { ...watched, span: before.key, progress: true }, () => true);
   }
-  // Another key may outlast the holder whose lease it shares, and then needs a warning.
+  // Another key may outlast the holder whose lease it shares, and then fails the wait.
   const isNext = permits === 1 && before !== undefined && isContender(before);
   const span = isNext ? before.key : { prefix: `${name}/` };
   return untilChange(clerk, { ...watched, span }, (events) =>
@@ -260,29 +270,33 @@ async function read(
 ): Promise<RangeOutcome<'bytes'>> {
   const sorted = { sortBy: 'createRevision', keysOnly: true, as: 'bytes', ...options } as const;
   const found = await clerk.range({ prefix: `${name}/` }, sorted);
-  const blocker = found.entries.find((entry) => entry.lease === undefined);
-  const stranger = blocker ?? found.entries.find((entry) => !isContender(entry));
+  const stranger =
+    found.entries.find((entry) => entry.lease === undefined) ??
+    found.entries.find((entry) => !isContender(entry));
   if (stranger === undefined) return found;
-  // The key may be the application's data, or the progress of a recipe such as `batch`.
+  if (stranger.lease !== undefined) {
+    // A holder's note on the lease of its lock delays nobody while that holder is there.
+    const [holder] = (await clerk.range(`${name}/${stranger.lease.toString(16)}`, sorted)).entries;
+    if (holder !== undefined && holder.createRevision < stranger.createRevision) return found;
+    // Both may have ended since the first read.
+    if ((await clerk.range(stranger.key, sorted)).entries.length === 0) return found;
+  }
+  throw strangerError(name, stranger);
+}
+
+/** The key may be the application's data, or the progress of a recipe such as `batch`. */
+export function strangerError(name: string, { key, lease }: QueueKey): KvError {
+  const why =
+    lease === undefined
+      ? 'has no lease, so it would block this lock or election for ever'
+      : 'is no lock, but would block this lock or election until it expires';
   const other = JSON.stringify(`locks/${name}`);
   const advice = `take a name under which nothing else is stored, such as ${other}`;
-  const key = `${name}: the key ${keyText(stranger.key)}`;
-  if (blocker !== undefined) {
-    const why = 'has no lease, so it would block this lock or election for ever';
-    throw new KvError('INVALID_ARGUMENT', `${key} ${why}: ${advice}`);
-  }
-  // A holder's note on the lease of its lock delays nobody while that holder is there.
-  const sibling = `${name}/${(stranger.lease ?? 0n).toString(16)}`;
-  const [holder] = (await clerk.range(sibling, sorted)).entries;
-  if (holder !== undefined && holder.createRevision < stranger.createRevision) return found;
-  // An error would stop a program that gets its lock once that key has expired.
-  const why = 'is no lock, but blocks this lock or election until it expires';
-  warnOnce('QUORATE_LOCK_NAME', `${key} ${why}: ${advice}`);
-  return found;
+  return new KvError('INVALID_ARGUMENT', `${name}: the key ${keyText(key)} ${why}: ${advice}`);
 }
 
 /** A contender's key ends with its lease. Some of etcd's clients write that as a decimal number. */
-export function isContender({ key, lease = 0n }: Entry<'bytes'>): boolean {
+export function isContender({ key, lease = 0n }: QueueKey): boolean {
   const last = utf8String(key.subarray(key.lastIndexOf(SLASH) + 1)) ?? '';
   const digits = last.toLowerCase().replace(/^0+/, '');
   const ids = [BigInt.asIntN(64, lease), BigInt.asUintN(64, lease)];

@@ -1,4 +1,4 @@
-import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import { slow } from '../../io/testing/tiers.ts';
 import type { Clerk } from '../clerk.ts';
 import { MachineWorld, putOf } from '../testing/machine-world.ts';
@@ -20,17 +20,12 @@ async function increment(clerk: Clerk): Promise<number> {
 }
 
 describe('a lock', () => {
-  test('warns that an array is a single name', async () => {
-    const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
-    onTestFinished(() => warn.mockRestore());
+  test('refuses an array of several names', async () => {
     const world = new MachineWorld();
     const clerk = await world.clerk();
     const keyOf = async (name: unknown) => (await world.run(clerk.lock(name as string))).key;
     expect(await keyOf(['x'])).toMatch(/^x\//);
-    expect(warn).not.toHaveBeenCalled();
-    expect(await keyOf(['x', 'y'])).toMatch(/^x,y\//);
-    await keyOf(['y', 'z']);
-    expect(warn.mock.calls).toMatchObject([[expect.any(String), { code: 'QUORATE_ARRAY_NAME' }]]);
+    await expect(keyOf(['x', 'y'])).rejects.toThrow('take one lock for each name');
   });
 
   test('is held by one at a time: increments under it are never lost', async () => {

@@ -1,5 +1,5 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
-import { KvError } from '../../api/index.ts';
+import { type Compare, KvError } from '../../api/index.ts';
 import { isWorkerd } from '../on-fetch/workerd.ts';
 import type { Holder } from './holder.ts';
 import type { LeasedKey } from './leased-key.ts';
@@ -7,7 +7,7 @@ import type { LeasedKey } from './leased-key.ts';
 /*
  * Tells a job's handler which locks and steps enclose the running code. A suspended run never
  * reaches its `finally`, so it would keep a lock for ever. The scopes also tell a lock whether its
- * own holder asks for it.
+ * own holder asks for it, and a write which fences it must carry.
  */
 
 /** A lock, a permit or a claim that is held, or a step that runs. */
@@ -28,7 +28,26 @@ interface Entered {
   readonly mayLeak?: true;
 }
 
-const storage = new AsyncLocalStorage<readonly Entered[]>();
+/** A hold whose condition the writes of its work carry. See fences.ts. */
+export interface Fence {
+  readonly what: string;
+  readonly key: LeasedKey;
+  /** All views of one clerk have the same object here. */
+  readonly clerk: object;
+  readonly compare: Compare;
+  /** False once the work has ended. */
+  isOpen: boolean;
+  /** Its writes that have run, or may have run. */
+  writes: number;
+}
+
+interface Context {
+  readonly scopes: readonly Entered[];
+  readonly fences: readonly Fence[];
+}
+
+const OUTSIDE: Context = { scopes: [], fences: [] };
+const storage = new AsyncLocalStorage<Context>();
 const scoped = new WeakSet<object>();
 const locks = new WeakMap<object, Entered>();
 /** It stays 0 in a process without jobs. */
@@ -61,7 +80,27 @@ export function scopesSince(mark: number): Scope[] {
 export function runInScope<T>(scope: Scope, work: () => T): T {
   if (serial === 0 && tracked === 0) return work();
   if (scope.key !== null) scoped.add(scope.key);
-  return storage.run([...openScopes(), { scope, serial }], work);
+  return storage.run(contextWith({ scope, serial }), work);
+}
+
+/** Call `trackScopes` first. */
+export function runBehind<T>(fence: Fence, work: () => T): T {
+  return storage.run({ scopes: openScopes(), fences: [...enclosingFences(), fence] }, work);
+}
+
+/** Starts work that holds keys of its own, and does not belong to the holds around this call. */
+export function runOutside<T>(work: () => T): T {
+  return storage.getStore() === undefined ? work() : storage.run(OUTSIDE, work);
+}
+
+/** Outermost first. The fence of a lost key never ends, because parts of its work may go on. */
+export function enclosingFences(): readonly Fence[] {
+  const { fences } = (tracked > 0 && storage.getStore()) || OUTSIDE;
+  return fences.every(isInForce) ? fences : fences.filter(isInForce);
+}
+
+function isInForce({ isOpen, key }: Fence): boolean {
+  return isOpen || key.loss !== null;
 }
 
 /** True for the key of a recipe, whose work `enclosingKeys` recognises. */
@@ -71,7 +110,8 @@ export function hasOwnScope(key: object): boolean {
 
 /** The keys of the recipes whose work has started the running code. */
 export function enclosingKeys(): LeasedKey[] {
-  return openScopes().flatMap(({ scope, mayLeak }) => (mayLeak ? [] : (scope.key ?? [])));
+  const keys = openScopes().flatMap(({ scope, mayLeak }) => (mayLeak ? [] : (scope.key ?? [])));
+  return [...keys, ...enclosingFences().map(({ key }) => key)];
 }
 
 /** Covers the rest of the function that calls `clerk.lock`. Call this before the first `await`. */
@@ -91,7 +131,7 @@ export function enterLock<Key extends LeasedKey | null>(
     if (key !== null) locks.set(key, entered);
   };
   acquiring.then(settle, () => settle(null));
-  storage.enterWith([...openScopes(), entered]);
+  storage.enterWith(contextWith(entered));
   return acquiring;
 }
 
@@ -111,6 +151,10 @@ export function abandonScope(scope: Scope): void {
   void scope.key?.abandon();
 }
 
+function contextWith(entered: Entered): Context {
+  return { scopes: [...openScopes(), entered], fences: enclosingFences() };
+}
+
 function openScopes(): Entered[] {
-  return storage.getStore()?.filter(({ scope }) => scope.isOpen()) ?? [];
+  return storage.getStore()?.scopes.filter(({ scope }) => scope.isOpen()) ?? [];
 }

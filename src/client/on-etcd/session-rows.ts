@@ -6,6 +6,7 @@ import {
   type Put,
   type SeqHistory,
   singleKey,
+  type WriteHashes,
 } from '../../api/index.ts';
 import { assert, EMPTY_BYTES, utf8Bytes, utf8String } from '../../lib/index.ts';
 import { answerOf, replay } from './answers.ts';
@@ -26,7 +27,7 @@ export interface Owner {
   /** All keys of the session end with this lease. */
   readonly lease: bigint;
   readonly ttlMs: number;
-  /** Only if its first clerk had `refuseExpiredSession`. */
+  /** Absent if its first clerk had `refuseExpiredSession` off. */
   readonly name?: { readonly fingerprint: string; readonly hasExpired: boolean };
 }
 
@@ -42,10 +43,7 @@ export interface Progress {
 }
 
 /** The answer of a command, or the way to find it in the history at the receipt's revision. */
-export type Receipt = ({ readonly answer: Answer } | { readonly outline: Outline }) & {
-  /** See `keysHashOf`. */
-  readonly keysHash?: number;
-};
+export type Receipt = ({ readonly answer: Answer } | { readonly outline: Outline }) & WriteHashes;
 
 /** A session as it was read or written. */
 export interface Session {
@@ -93,7 +91,7 @@ export async function readSession(etcd: Connection, id: number): Promise<Session
 export async function readAnswer(
   etcd: Connection,
   { sessionId, seq }: { readonly sessionId: number; readonly seq: number },
-): Promise<{ readonly answer: Answer; readonly keysHash?: number } | null> {
+): Promise<(WriteHashes & { readonly answer: Answer }) | null> {
   const kv = await readKey(etcd, receiptKey(sessionId, seq));
   if (kv === null) {
     // The whole session may have ended since it was read.

@@ -21,11 +21,11 @@ import {
   resolveByHistory,
   type SeqHistory,
   type SessionRef,
+  valuesHashOf,
   wasOfLock,
   withSeq,
 } from '../../api/index.ts';
 import { backoffMs } from '../../io/index.ts';
-import { CLERK_LIMITS } from '../limits.ts';
 import { answerOf } from './answers.ts';
 import type { Connection } from './connection.ts';
 import { hasCode, isFinal, nullOn, refusalOf } from './errors.ts';
@@ -213,7 +213,8 @@ export class Sessions {
       case 'delete':
       case 'txn': {
         const plan = await planOf(this.#etcd, operation);
-        const receipt = { ...receiptOf(plan), keysHash: keysHashOf(operation) };
+        const hashes = { keysHash: keysHashOf(operation), valuesHash: valuesHashOf(operation) };
+        const receipt = { ...receiptOf(plan), ...hashes };
         const committed = await nullOn('COMPACTED', this.#record(turn, receipt, plan));
         return committed && answerOf(plan, committed);
       }
@@ -294,14 +295,12 @@ async function repeat(etcd: Connection, { progress }: Session, ref: SessionRef):
   if (refusal) return refusal;
   if (kept === null) return droppedAnswer(history, ref.seq);
   if (!ref.marksRepeat || kept.keysHash === undefined) return kept.answer;
-  return markedRepeat(encodeAnswer(kept.answer), kept.keysHash);
+  return markedRepeat(encodeAnswer(kept.answer), kept);
 }
 
 /** Says what became of a command. @throws KvError SESSION_EXPIRED, SESSION_LOST_UNKNOWN */
 export async function resolve(etcd: Connection, query: Resolve): Promise<Answer> {
   const { owner, progress } = await readSession(etcd, query.sessionId);
-  const isOfName = query.seq === CLERK_LIMITS.unreachedSeq;
-  if (isOfName && owner.name?.hasExpired) throw forgottenWithName(query.seq);
   const { history = NO_HISTORY, lastSeq, intent } = progress;
   if (query.seq === lastSeq + 1 && intent !== null) {
     return { type: 'resolve', state: 'notExecuted', answer: null };
@@ -309,6 +308,11 @@ export async function resolve(etcd: Connection, query: Resolve): Promise<Answer>
   const byHistory = (ackedSeq: number) =>
     resolveByHistory(history, { incarnation: owner.incarnation, lastSeq, ackedSeq }, query);
   const known = byHistory(progress.ackedSeq);
+  if (query.byName && known?.state === 'notExecuted' && owner.name !== undefined) {
+    const isNext = lastSeq > 0 && query.seq === lastSeq + 1;
+    if (owner.name.hasExpired && !isNext) throw forgottenWithName(query.seq);
+    return { ...known, isVerified: true };
+  }
   if (known !== null) return known;
   const verified = { type: 'resolve', isVerified: true } as const;
   try {

@@ -1,4 +1,4 @@
-import { expect, test, vi } from 'vitest';
+import { expect, test } from 'vitest';
 import { refusalOfRepeat } from '../../api/index.ts';
 import { put } from '../../kv/testing/harness.ts';
 import { once, semaphore, withLock } from '../../recipes/index.ts';
@@ -25,10 +25,9 @@ const AROUND: Record<string, (clerk: Clerk, work: Work) => Promise<unknown>> = {
   },
 };
 
-const STRICT = { session: 's', strictSeq: true, refuseExpiredSession: true };
+const STRICT = { session: 's' };
 
 test.each(Object.entries(AROUND))('a loop inside %s never ends well', async (_, around) => {
-  using _warned = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
   const world = new MachineWorld();
   const run = async (): Promise<void> => {
     const clerk = await world.connect(STRICT);
@@ -62,8 +61,7 @@ test.each(Object.entries(AROUND))(
   },
 );
 
-test('a program may count the number of its lease, and a strict one is warned', async () => {
-  using warned = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+test('a program may count the number of its lease', async () => {
   const world = new MachineWorld();
   const first = await world.clerk(STRICT);
   const lease = await world.run(first.lease({ ttlMs: 2_000 }));
@@ -73,9 +71,8 @@ test('a program may count the number of its lease, and a strict one is warned', 
   await world.run(lock.release());
   expect((await world.clerk({ session: 's' })).session?.lastSeq).toBe(5);
   const strict = await world.clerk(STRICT);
-  expect(warned).not.toHaveBeenCalled();
   await world.run(strict.put('k', '', { seq: Number(strict.session?.lastSeq) + 1 }));
-  expect(warned.mock.calls).toMatchObject([[expect.stringContaining('does not count'), {}]]);
+  expect((await world.run(strict.resolve(6))).state).toBe('executed');
 });
 
 test('a session that has forgotten its locks does not vouch for a dropped answer', () => {
@@ -112,21 +109,25 @@ test('a clerk remembers the keys of only its latest writes without a seq', () =>
   expect([1, 2].map((seq) => writes.wasOther(seq, put('b', '')))).toEqual([false, true]);
 });
 
-test('a restart that passes over a refused write warns', async () => {
-  using warned = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+test('a restart at lastSeq fails if it passes over a refused write', async () => {
   const world = new MachineWorld(1, { valueBytesMax: 4 });
-  const warningsFrom = async (first: number, last: number): Promise<unknown[]> => {
-    warned.mockClear();
-    const clerk = await world.clerk({ session: 's', refuseExpiredSession: true });
-    const writes = ['a', 'large', 'c', 'd'].map((value, at) =>
-      at + 1 < first || at >= last ? null : clerk.append(`${at}`, value, { seq: at + 1 }),
+  /** The last error of the writes from `firstOf` up to the third. */
+  const run = async (firstOf: (clerk: Clerk) => number, options = {}): Promise<string> => {
+    const clerk = await world.clerk({ session: 's', ...options });
+    const first = firstOf(clerk);
+    const writes = ['a', 'large', 'c'].map((value, at) =>
+      at + 1 < first ? null : clerk.append(`${at}`, value, { seq: at + 1 }),
     );
-    await world.run(Promise.allSettled(writes));
-    return warned.mock.calls.map(([said]) => said);
+    const [, , last] = await world.run(Promise.allSettled(writes));
+    return last?.status === 'rejected' ? last.reason.message : 'ran';
   };
-  expect([await warningsFrom(1, 3), await warningsFrom(1, 3)]).toEqual([[], []]);
-  expect(await warningsFrom(3, 3)).toEqual([expect.stringContaining('seq 2 has not run')]);
-  expect(await warningsFrom(4, 4)).toEqual([]);
+  const atLastSeq = (clerk: Clerk): number => clerk.session?.lastSeq ?? 0;
+  expect(await run(atLastSeq)).toBe('ran');
+  expect(await run(atLastSeq)).toContain('seq 2 has not run');
+  expect(await run((clerk) => Math.min(1, atLastSeq(clerk)))).toBe('ran');
+  expect(await run(atLastSeq, { strictSeq: false })).toBe('ran');
+  // A single repeat is no loop.
+  expect(await run(() => 3)).toBe('ran');
 });
 
 test.each([

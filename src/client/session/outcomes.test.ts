@@ -1,5 +1,5 @@
 import fc from 'fast-check';
-import { expect, onTestFinished, test, vi } from 'vitest';
+import { expect, test } from 'vitest';
 import { encodeAnswer, errorAnswer, KvError } from '../../api/index.ts';
 import { sampled, slow } from '../../io/testing/tiers.ts';
 import type { Clerk } from '../clerk.ts';
@@ -56,16 +56,12 @@ async function restarted(): Promise<{ world: MachineWorld; clerk: Clerk }> {
   return { world, clerk: await world.clerk(NAMED) };
 }
 
-test('a repeat warns of other keys or another namespace, but not of a new value', async () => {
-  const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
-  onTestFinished(() => warn.mockRestore());
+test('a repeat with other keys or another namespace is refused', async () => {
   const { world, clerk } = await restarted();
-  expect((await world.run(clerk.within('a').put('nn', 'new', { seq: 1 }))).repeated).toBe(true);
-  expect(warn).not.toHaveBeenCalled();
-  await world.run(clerk.put('bob', '', { seq: 1 }));
-  await world.run(clerk.within('x/').put('ann', '', { seq: 1 }));
-  const warning = [expect.stringContaining('other keys'), { code: 'QUORATE_SEQ_REUSED' }];
-  expect(warn.mock.calls).toMatchObject([warning, warning]);
+  expect((await world.run(clerk.within('a').put('nn', '', { seq: 1 }))).repeated).toBe(true);
+  const refused = { code: 'SEQ_REUSED', outcome: 'notApplied' };
+  expect(await world.refusal(clerk.put('bob', '', { seq: 1 }))).toMatchObject(refused);
+  expect(await world.refusal(clerk.within('x/').put('ann', '', { seq: 1 }))).toMatchObject(refused);
 });
 
 test.each(['SESSION_EXPIRED', 'SESSION_FENCED', 'PERMISSION_DENIED'] as const)(
@@ -122,7 +118,6 @@ test.each([
   [0, 3],
   [1, 3],
 ])('after an expiry and %i new writes, seq %i of that name is unknown', async (writes, seq) => {
-  using _ = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
   const world = new MachineWorld();
   const first = await world.clerk({ ...NAMED, sessionTtlMs: 1_000 });
   expect(await world.run(first.resolve(seq))).toEqual({ state: 'notExecuted' });
@@ -139,16 +134,14 @@ test.each([
   expect(await world.run(third.resolve(seq, own))).toEqual({ state: 'notExecuted' });
 });
 
-test('a first run gets only a warning if the store keeps no ended names', async () => {
-  const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
-  onTestFinished(() => warn.mockRestore());
+test('a bare seq in an empty session is unknown if the store cannot vouch for its name', async () => {
   const world = new MachineWorld();
   const clerk = await world.clerk(NAMED);
-  await world.run(clerk.resolve(1));
-  expect(warn).not.toHaveBeenCalled();
+  expect(await world.run(clerk.resolve(1))).toEqual({ state: 'notExecuted' });
   world.cluster.fate = () => ({
     answer: encodeAnswer({ type: 'resolve', state: 'notExecuted', answer: null }),
   });
-  expect(await world.run(clerk.resolve(1))).toEqual({ state: 'notExecuted' });
-  expect(warn.mock.calls).toMatchObject([[expect.any(String), { code: 'QUORATE_EMPTY_SESSION' }]]);
+  expect((await world.refusal(clerk.resolve(1))).code).toBe('SESSION_LOST_UNKNOWN');
+  const own = { sessionId: clerk.session?.id ?? 0 };
+  expect(await world.run(clerk.resolve(1, own))).toEqual({ state: 'notExecuted' });
 });

@@ -7,6 +7,7 @@ import {
   keysHashOf,
   type Operation,
   unmarked,
+  valuesHashOf,
 } from '../../api/index.ts';
 import { expectType } from '../result.ts';
 import { deniedError, isSessionLoss, refused } from './refusals.ts';
@@ -17,7 +18,7 @@ export interface Repeat {
   readonly what: string;
   readonly operation: Operation;
   readonly place: CommandPlace;
-  /** Refuse it if the seq was used with other keys. */
+  /** Refuse it if the seq was used with other keys or values. */
   readonly isStrict: boolean;
   /** This clerk saw the first command succeed. */
   readonly wasApplied: boolean;
@@ -33,25 +34,34 @@ export async function answerRepeat(repeat: Repeat, asked: Promise<Answer>): Prom
   const given = await asked.catch(async (error: unknown) => {
     throw error instanceof KvError ? await withTrueOutcome(repeat, error) : error;
   });
-  const { answer, keysHash } = unmarked(given);
-  expectType(answer, operation.type, { what, repeatedSeq: place.seq, place });
-  if (keysHash !== null && keysHash !== keysHashOf(operation)) {
-    const said =
-      `${what}: seq ${place.seq} was used for a write with other keys, so this write did not ` +
-      'run: give each write its own seq';
-    if (repeat.isStrict) throw new KvError('INVALID_ARGUMENT', said, { place });
-    process.emitWarning(said, { type: 'QuorateWarning', code: 'QUORATE_SEQ_REUSED' });
+  const { answer, keysHash, valuesHash } = unmarked(given);
+  if (repeat.isStrict && keysHash !== undefined) {
+    if (keysHash !== keysHashOf(operation)) throw otherKeysError(repeat);
+    if (valuesHash !== undefined && valuesHash !== valuesHashOf(operation))
+      throw otherValuesError(repeat);
   }
+  expectType(answer, operation.type, { what, repeatedSeq: place.seq, place });
   return { ...place, answer, isRepeat: true };
+}
+
+function otherKeysError({ what, place }: Repeat): KvError {
+  const said = `a write with other keys has run as seq ${place.seq}, so this one did not`;
+  return new KvError('SEQ_REUSED', `${what}: ${said}: give each write its own seq`, { place });
+}
+
+/** It may be the same write with a new timestamp, so "not applied" would invite a second one. */
+function otherValuesError({ what, place }: Repeat): KvError {
+  const said = `seq ${place.seq} has run with other values, and these were not stored`;
+  const advice = 'give a new write its own seq, or turn strictSeq off if a repeat may differ';
+  return new KvError('SEQ_REUSED', `${what}: ${said}: ${advice}`, {
+    place,
+    isOutcomeUnknown: true,
+  });
 }
 
 async function withTrueOutcome(repeat: Repeat, error: KvError): Promise<KvError> {
   const { what, place } = repeat;
-  if (error.code === 'SESSION_STALE' && repeat.wasOther) {
-    const said = `${what}: a write without a seq has used seq ${place.seq}`;
-    const advice = 'so this write did not run: give each write its own seq';
-    return new KvError('INVALID_ARGUMENT', `${said}, ${advice}`, { place });
-  }
+  if (error.code === 'SESSION_STALE' && repeat.wasOther) return otherKeysError(repeat);
   if (isUnverifiedStale(error) && !repeat.wasApplied) {
     return refused(what, 'SESSION_LOST_UNKNOWN', forgotten(place.seq), place);
   }

@@ -1,4 +1,11 @@
-import { type CommandPlace, decodeAnswer, ERRORS, forgotten, KvError } from '../../api/index.ts';
+import {
+  type CommandPlace,
+  decodeAnswer,
+  ERRORS,
+  forgotten,
+  forgottenWithName,
+  KvError,
+} from '../../api/index.ts';
 import { sharedTimeLimit } from '../../lib/index.ts';
 import { expected } from '../arguments.ts';
 import type { Core } from '../core.ts';
@@ -114,10 +121,6 @@ function resolutionOfCommit(found: Resolution, seq: number): Resolution {
   return { state: 'refused', error: new KvError('CONFLICT', said) };
 }
 
-const EMPTY_SESSION =
-  'resolve: this session has no commands; if its name has expired before, earlier ones may have ' +
-  'run: resolve the error, or give its sessionId';
-
 async function lookUp(
   core: Core,
   place: CommandPlace & { readonly byName?: true },
@@ -149,12 +152,8 @@ async function lookUp(
       throw new KvError('SESSION_LOST_UNKNOWN', said);
     }
     if (state === 'notExecuted') {
-      // The store may have no trace of an expired name. An error would stop every first run too.
-      if (place.byName && !found.isVerified && core.answeredSeq === 0)
-        process.emitWarning(EMPTY_SESSION, {
-          type: 'QuorateWarning',
-          code: 'QUORATE_EMPTY_SESSION',
-        });
+      // The store may have no trace of an expired name.
+      if (place.byName && !found.isVerified && core.answeredSeq === 0) throw forgottenWithName(seq);
       return { state };
     }
     const needsHistory = state === 'acknowledged' || (incarnation !== undefined && !isOwn);

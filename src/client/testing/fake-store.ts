@@ -60,7 +60,12 @@ export class FakeStore {
     const answer = session.answers.get(query.seq) ?? null;
     const state =
       query.seq > session.lastSeq ? 'notExecuted' : answer === null ? 'acknowledged' : 'executed';
-    return encodeAnswer({ type: 'resolve', state, answer });
+    return encodeAnswer({
+      type: 'resolve',
+      state,
+      answer,
+      ...(query.byName && state === 'notExecuted' && { isVerified: true }),
+    });
   }
 
   /** Drops the session, as after its idle timeout. */

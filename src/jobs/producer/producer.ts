@@ -1,5 +1,6 @@
 import { KvError } from '../../api/index.ts';
 import type { CallOptions, Clerk, Step, Transaction, ValueAs } from '../../client/index.ts';
+import { runOutside, unfenced } from '../../client/internal.ts';
 import { type Clock, nextTick } from '../../io/index.ts';
 import { contextOf, perClerk } from '../../work/index.ts';
 import {
@@ -232,7 +233,7 @@ export class Producer {
       .run(names, calls(), () =>
         fresh.source
           .routeTo(this.#uniqueWindow)
-          .send(fresh.value.length, calls, (own) => this.#clerk.atomically(body, own)),
+          .send(fresh.value.length, calls, (own) => this.#clerk.atomically(body, unfenced(own))),
       );
     if (outcome.added) countAdd(this.#keys, fresh.job);
     return outcome;
@@ -301,7 +302,8 @@ export class Producer {
     const turn = this.#turn;
     if (turn === null) return;
     this.#turn = null;
-    this.#sendTurn(turn).catch((error: unknown) => {
+    // The turn has the adds of many callers, and a worker may take them.
+    runOutside(() => this.#sendTurn(turn)).catch((error: unknown) => {
       for (const { reject } of turn.requests) reject(error);
     });
   }

@@ -7,7 +7,7 @@ import type {
   TxnRequest,
   ValueAs,
 } from '../../client/index.ts';
-import { traitsOf } from '../../client/internal.ts';
+import { traitsOf, unfenced } from '../../client/internal.ts';
 import {
   hasCode,
   type Jsonified,
@@ -414,7 +414,7 @@ export async function write(
   for (;;) {
     try {
       return await whenThereIsRoom({ clock }, what, signal, () =>
-        clerk.txn(request, withoutTimeout(signal)),
+        clerk.txn(request, unfenced(withoutTimeout(signal))),
       );
     } catch (error) {
       if (traitsOf(error).retry !== 'request') throw error;

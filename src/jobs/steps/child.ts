@@ -1,4 +1,5 @@
 import type { Entry, Transaction } from '../../client/index.ts';
+import { unfenced } from '../../client/internal.ts';
 import { hasCode, withoutTimeout } from '../../work/index.ts';
 import { retryJob } from '../actions/actions.ts';
 import {
@@ -112,7 +113,7 @@ export class Siblings {
     const { options, take, end } = room().reserve(stop.signal);
     try {
       await take([{ kind: 'child', keys, bytes }]);
-      return await context.clerk.atomically(body, { ...calls, ...options });
+      return await context.clerk.atomically(body, unfenced({ ...calls, ...options }));
     } finally {
       end();
     }

@@ -1,3 +1,4 @@
+import { unfenced } from '../../client/internal.ts';
 import { withoutTimeout } from '../../work/index.ts';
 import { encode, type StoredIdleMark } from '../format/index.ts';
 import { fenceOf, useReserve } from '../records/writes.ts';
@@ -28,7 +29,9 @@ export class IdleMark {
     const put = keys.idleMarkOf(taken.entry);
     const success = [{ put, value, lease }, useReserve(keys, taken.job.id)];
     this.#writes = this.#writes
-      .then(() => clerk.txn({ compares: [fenceOf(taken)], success }, withoutTimeout(signal)))
+      .then(() =>
+        clerk.txn({ compares: [fenceOf(taken)], success }, unfenced(withoutTimeout(signal))),
+      )
       .then(({ succeeded }) => succeeded || onFailure(), onFailure);
   }
 

@@ -1,5 +1,5 @@
 import type { Transaction } from '../../client/index.ts';
-import { runInScope, type Scope, traitsOf } from '../../client/internal.ts';
+import { runInScope, type Scope, traitsOf, unfenced } from '../../client/internal.ts';
 import { isCausedByStop, runInTime, withoutTimeout } from '../../work/index.ts';
 import { encode, orderOf, withField } from '../format/index.ts';
 import { ROW_BYTES } from '../records/depth.ts';
@@ -124,7 +124,7 @@ export async function attemptStep(step: OpenStep): Promise<{ error: unknown } | 
   try {
     store.rows.set(
       key,
-      await clerk.atomically(commit, { ...withoutTimeout(signal), ...room.options }),
+      await clerk.atomically(commit, unfenced({ ...withoutTimeout(signal), ...room.options })),
     );
     store.hasProgress = true;
     return null;

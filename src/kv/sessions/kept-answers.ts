@@ -5,6 +5,7 @@ import {
   type KeyRange,
   type KeyValue,
   keyRange,
+  keysHashOf,
   mapValues,
   type Operation,
   rangeEndOf,
@@ -12,6 +13,8 @@ import {
   stepRowOf,
   stepsOf,
   type Txn,
+  valuesHashOf,
+  type WriteHashes,
 } from '../../api/index.ts';
 import { ByteReader, ByteWriter, briefConcat } from '../../lib/index.ts';
 import { isAllowed, isKeyAllowed, type Rights } from '../access/permissions.ts';
@@ -25,22 +28,22 @@ import { rulesAt } from '../levels.ts';
  *   answer
  *   00, count, (key, range end) *, answer      a transaction that read these ranges
  *   01, keysHash:u32, one of the above         an applied command of a named session
+ *   02, keysHash:u32, valuesHash:u32, the same  from feature level 8
  */
 
 /** No protobuf message begins with this byte: a field has a number above 0. */
 const HAS_RANGES = 0;
 const HAS_HASH = 1;
+const HAS_HASHES = 2;
 
 /** One writer serves all rows, because a new one is costly. It is replaced above this size. */
 const WRITER_BYTES_MAX = 64 * 1024;
 let writer = new ByteWriter();
 
 /** A row of `answers`. Its bytes are views of the row. */
-export interface KeptAnswer {
+export interface KeptAnswer extends WriteHashes {
   readonly answer: Uint8Array;
   readonly ranges: readonly KeyRange[];
-  /** See `keysHashOf`. */
-  readonly keysHash?: number;
 }
 
 /** The row for the encoded answer to an operation that was not refused. */
@@ -61,18 +64,21 @@ export function answerRow(operation: Operation, answer: Uint8Array, level: numbe
   return row;
 }
 
-export function withKeysHash(row: Uint8Array, keysHash: number): Uint8Array {
+export function withHashes(row: Uint8Array, operation: Operation, level: number): Uint8Array {
+  const { valueHashes } = rulesAt(level);
   writer.clear();
-  writer.u8(HAS_HASH);
-  writer.u32(keysHash);
+  writer.u8(valueHashes ? HAS_HASHES : HAS_HASH);
+  writer.u32(keysHashOf(operation));
+  if (valueHashes) writer.u32(valuesHashOf(operation));
   return briefConcat(writer.view(), row);
 }
 
 export function readAnswerRow(row: Uint8Array): KeptAnswer {
-  if (row[0] === HAS_HASH) {
+  if (row[0] === HAS_HASH || row[0] === HAS_HASHES) {
     const reader = new ByteReader(row.subarray(1));
     const keysHash = reader.u32();
-    return { ...readAnswerRow(reader.raw(reader.remaining)), keysHash };
+    const values = row[0] === HAS_HASHES && { valuesHash: reader.u32() };
+    return { ...readAnswerRow(reader.raw(reader.remaining)), keysHash, ...values };
   }
   if (row[0] !== HAS_RANGES) return { answer: row, ranges: [] };
   const reader = new ByteReader(row);

@@ -12,7 +12,6 @@ import {
   forgottenWithName,
   isEmptyTxn,
   KvError,
-  keysHashOf,
   markedRepeat,
   type OpenSession,
   type OpenSessionResult,
@@ -37,13 +36,7 @@ import type { StateTime } from '../state-time.ts';
 import type { Tables } from '../tables.ts';
 import { hasEnded, noteEnded } from './ended-names.ts';
 import { SeqHistoryRows } from './histories.ts';
-import {
-  answerRow,
-  type KeptAnswer,
-  mayRead,
-  readAnswerRow,
-  withKeysHash,
-} from './kept-answers.ts';
+import { answerRow, type KeptAnswer, mayRead, readAnswerRow, withHashes } from './kept-answers.ts';
 import {
   ANSWER_OVERHEAD_BYTES,
   isAnonymous,
@@ -378,7 +371,7 @@ export class Sessions {
     if (kept === null) throw withheld('SESSION_STALE', ref.seq);
     const { answer, keysHash } = kept;
     if (keysHash !== undefined) {
-      if (ref.marksRepeat) return answered(markedRepeat(answer, keysHash));
+      if (ref.marksRepeat) return answered(markedRepeat(answer, kept));
     } else if (!ref.givesUp && (operation.type === 'txn' || operation.type === 'skip')) {
       // The answer to the empty transaction that replaced a write would look like its success.
       if (wasSkipped(this.#histories.of(session), ref.seq)) return answered({ type: 'skip' });
@@ -394,7 +387,7 @@ export class Sessions {
       const end = ref.givesUp && isEmptyTxn(operation) ? END_SKIPPED : endOf(result);
       this.#histories.note(session, end, ref.isOfLock === true && rulesAt(level).shortClients);
       const hasHash = end === END_APPLIED && !isAnonymous(session.nameKey);
-      if (hasHash) row = withKeysHash(row, keysHashOf(operation));
+      if (hasHash) row = withHashes(row, operation, level);
     }
     session.answerBytes += row.length;
     this.keptBytes += row.length + ANSWER_OVERHEAD_BYTES;

@@ -16,6 +16,7 @@ import { cursorKeyOf } from './cursor.ts';
 import { ListSource } from './list.ts';
 import { MigrationSource } from './migration.ts';
 import { type BatchProgress, BatchRun } from './run.ts';
+import { ScannedList } from './scanned-list.ts';
 import type { Source } from './source.ts';
 
 /** Options of `batch`. */
@@ -26,8 +27,8 @@ export interface BatchOptions<T = unknown> {
   readonly onProgress?: (progress: BatchProgress) => void;
   /**
    * Returns the part of an item that identifies it, such as its id. A restart then compares only
-   * these. If the items are a `clerk.scan`, give `({ key }) => key`: the batch then migrates each
-   * key once, also while it and others change them. Default: the whole item.
+   * these. With a `clerk.scan`, it makes the batch a migration, even if that writes no scanned
+   * key. Default: the whole item.
    */
   itemKey?(item: T): unknown;
 }
@@ -46,6 +47,9 @@ const ITEMS: Rule = {
  * runs again for an item after a conflict or a restart, so it must keep its state in the store.
  * After any failure, call `batch` again with the same name and items, and it goes on where it
  * stopped. Two runs at a time do no harm.
+ *
+ * If the items are a `clerk.scan`, and `write` changes keys of its span, the batch is a migration.
+ * It converts each key once, also while others change them.
  *
  * The progress stays in the key `batch/NAME` until you delete it.
  * @throws The error of `write` or of the input; KvError INVALID_ARGUMENT if the stored items differ
@@ -92,7 +96,10 @@ function sourceOf<T>(
   }
   const originOf = (item: T): Origin | null => (isFixed ? null : originIn(plan, item));
   const isScan = plan !== null && !isFixed;
-  return new ListSource(items, { what, clock: context.clock, signal, itemKey, originOf, isScan });
+  const options = { what, clock: context.clock, signal, itemKey, originOf, isScan };
+  return isScan
+    ? new ScannedList(items, options, { plan, context, key })
+    : new ListSource(items, options);
 }
 
 /** Null unless a clerk has read the item. An entry from a file tells nothing about this store. */

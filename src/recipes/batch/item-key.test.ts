@@ -1,4 +1,4 @@
-import { expect, test, vi } from 'vitest';
+import { expect, test } from 'vitest';
 import type { Clerk, Entry, Transaction } from '../../client/index.ts';
 import { type BatchOptions, batch } from '../index.ts';
 import { append, scene, upTo } from '../testing/batch-world.ts';
@@ -7,12 +7,9 @@ const BY_KEY: BatchOptions<Entry> = { itemKey: ({ key }) => key };
 const BY_ID = { itemKey: ({ id }: { id: number }) => id };
 
 const times100 = ({ key, value }: Entry, tx: Transaction): void => tx.put(key, `${value}00`);
+const copy = ({ key, value }: Entry, tx: Transaction): void => tx.put(`copy/${key}`, value);
 const appendId = ({ id }: { id: number }, tx: Transaction): void => append(id, tx);
 const rowsOf = (count: number, link: string) => upTo(count).map((id) => ({ id, link }));
-
-function spyOnWarnings() {
-  return vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
-}
 
 /** The keys `p/0` to `p/8` hold 7. */
 async function prices() {
@@ -172,12 +169,13 @@ test('a trial with a limit is continued by the whole scan', async () => {
   expect([await migrate(), await stored()]).toEqual([{ done: 9, skipped: 3 }, ALL_CONVERTED]);
 });
 
-test('a list of entries whose keys are rewritten causes a warning', async () => {
-  using warned = spyOnWarnings();
-  const { world, clerk } = await prices();
+test('a list of entries may be copied, but not written back', async () => {
+  const { world, clerk, stored } = await prices();
   const { entries } = await world.run(clerk.range({ prefix: 'p/' }));
-  await world.run(batch(clerk, 'b', entries, times100, BY_KEY));
-  expect(warned.mock.calls.map(([said]) => said).join()).toContain('pass clerk.scan directly');
+  const error = await world.refusal(batch(clerk, 'b', entries, times100, BY_KEY));
+  expect(error.message).toContain('pass clerk.scan directly');
+  expect(await stored()).not.toContain('700');
+  expect((await world.run(batch(clerk, 'b', entries, copy))).done).toBe(9);
 });
 
 test('a name keeps its span, and its kind of input', async () => {
@@ -189,33 +187,76 @@ test('a name keeps its span, and its kind of input', async () => {
   expect((await world.refusal(list)).message).toContain('pass its clerk.scan directly');
 });
 
-test('a scan that is rewritten without itemKey warns, and goes on once it has one', async () => {
-  using warned = spyOnWarnings();
-  const { migrate, stored, half } = await prices();
+test('a scan that is rewritten is a migration without itemKey too', async () => {
+  const { world, migrate, stored, half } = await prices();
   await half(times100, {});
-  expect(warned.mock.calls).toMatchObject([
-    [/add the option itemKey/, { code: 'QUORATE_BATCH_INPUT' }],
-  ]);
+  world.put('p/9', 'new');
+  expect(await migrate(times100, {})).toEqual({ done: 9, skipped: 5 });
+  expect(await stored()).toBe(`${ALL_CONVERTED} 9=new`);
+  expect(await migrate(times100, {})).toEqual({ done: 9, skipped: 9 });
+});
+
+test('a scan that first writes its span at a later item keeps the changes of others', async () => {
+  const { world, clerk, migrate, stored } = await prices();
+  const write = async (entry: Entry, tx: Transaction): Promise<void> => {
+    if (entry.key === 'p/0') await Promise.all([clerk.put('p/7', '8'), clerk.delete('p/8')]);
+    append(entry.key.slice(2), tx);
+    if (entry.key >= 'p/6') times100(entry, tx);
+  };
+  expect(await migrate(write, {})).toEqual({ done: 8, skipped: 0 });
+  expect(await stored()).toBe('0=7 1=7 2=7 3=7 4=7 5=7 6=700 7=800');
+  expect(await world.run(clerk.get('log'))).toBe('0;1;2;3;4;5;6;7;');
+});
+
+test.each([
+  ['converts no later key', 'p/', times100, 0],
+  ['converts the keys of another span', 'typo/', times100, 1],
+  ['copies later keys', 'p/', copy, 1],
+])('after an empty scan without itemKey, a batch %s', async (_, prefix, write, done) => {
+  const { world, clerk } = await scene();
+  await world.run(batch(clerk, 'b', clerk.scan({ prefix }), write));
+  world.put('p/1', '7');
+  expect((await world.run(batch(clerk, 'b', clerk.scan({ prefix: 'p/' }), write))).done).toBe(done);
+});
+
+test('a migrated key keeps its time to live, unless it is deleted or gets another', async () => {
+  const { world, clerk, migrate } = await prices();
+  const keys = ['p/0', 'p/1', 'p/2'];
+  for (const key of keys) await world.run(clerk.put(key, '7', { ttlMs: 60_000 }));
+  await migrate(({ key }, tx) => {
+    if (key === 'p/1') tx.delete(key);
+    tx.put(key, 'new', key === 'p/2' ? { ttlMs: 600_000 } : {});
+  });
+  const ttls = await world.run(Promise.all([...keys, 'p/3'].map((key) => clerk.ttl(key))));
+  expect(ttls.map((ms) => Math.round(Number(ms) / 60_000))).toEqual([1, Infinity, 10, Infinity]);
+});
+
+/** A list has stored five items, and their keys have changed since. */
+async function changedList() {
+  const scene = await prices();
+  await scene.half(copy, {});
+  for (const at of upTo(5)) scene.world.put(`p/${at}`, '700');
+  return scene;
+}
+
+test('a scan whose stored items have changed goes on only as a migration', async () => {
+  const { migrate, stored } = await changedList();
   await expect(migrate(times100, {})).rejects.toThrow('add the option itemKey');
   expect(await migrate()).toEqual({ done: 9, skipped: 5 });
   expect(await stored()).toBe(ALL_CONVERTED);
 });
 
 test('such a batch is refused if the history is gone', async () => {
-  using _ = spyOnWarnings();
-  const { world, clerk, migrate, half } = await prices();
-  await half(times100, {});
+  const { world, clerk, migrate } = await changedList();
   world.change({ type: 'compact', revision: (await world.run(clerk.put('k', ''))).revision });
   await expect(migrate()).rejects.toThrow('scan from there under a new name');
 });
 
-test('a scan that is only copied stays a list, in silence', async () => {
-  using warned = spyOnWarnings();
+test('a scan that is only copied stays a list, and takes new keys', async () => {
   const { world, migrate } = await prices();
-  const copy = ({ key, value }: Entry, tx: Transaction): void => tx.put(`copy/${key}`, value);
   await migrate(copy, {});
   world.put('p/9', '7');
-  expect([await migrate(copy, {}), warned.mock.calls]).toEqual([{ done: 10, skipped: 9 }, []]);
+  expect(await migrate(copy, {})).toEqual({ done: 10, skipped: 9 });
 });
 
 test('with itemKey, other fields may change, also in a batch that began without it', async () => {
@@ -255,15 +296,10 @@ test.each<[string, (id: number) => unknown, BatchOptions, RegExp | null]>([
   ['hidden fields', (value) => Object.defineProperty({}, 'id', { value }), {}, /0 and item 1 look/],
   ['one itemKey', (id) => id, { itemKey: () => 'undefined' }, /item 0 and item 1 look the same/],
   ['an itemKey', (id) => new Payment(id), { itemKey: ({ to }: Payment) => to }, null],
+  ['equal data and itemKeys', () => 7, { itemKey: String }, null],
   ['equal data', () => ({ amount: 1 }), {}, null],
-])('a batch that skips items with %s says if they may be others', async (_, of, options, said) => {
-  using warned = spyOnWarnings();
+])('a batch refuses items with %s if it cannot tell them apart', async (_, of, options, said) => {
   const { world, clerk } = await scene();
-  const run = () => world.run(batch(clerk, 'b', upTo(2).map(of), append, options));
-  await run();
-  expect(warned).not.toHaveBeenCalled();
-  await run();
-  expect(warned.mock.calls.map(([text]) => text)).toEqual(
-    said ? [expect.stringMatching(said)] : [],
-  );
+  const ended = world.run(batch(clerk, 'b', upTo(2).map(of), append, options));
+  expect(await ended.then(() => 'stored', String)).toMatch(said ?? /^stored/);
 });

@@ -7,7 +7,7 @@ import { messageOf } from '../../work/index.ts';
 import type { Cursor } from './cursor.ts';
 import { type ItemText, itemTextOf, ListHash } from './item-text.ts';
 import { PORTION_BYTES_MAX, PORTION_ITEMS_MAX } from './portion-limits.ts';
-import { type Pending, type Source, Turns, warnOfInput } from './source.ts';
+import { type Pending, type Source, Turns } from './source.ts';
 
 /** A slow input holds up the commit of its earlier items at most this long. */
 const READ_AHEAD_MS = 100;
@@ -37,6 +37,8 @@ const usedUp = new WeakSet<object>();
 export class ListSource<T> implements Source<T> {
   position = 0;
   readonly isLive = false;
+  /** That of the last stored item. */
+  protected lastOrigin: Origin | null = null;
   readonly #iterator: Iterator<T> | AsyncIterator<T>;
   readonly #isAsync: boolean;
   readonly #options: ListOptions<T>;
@@ -50,7 +52,8 @@ export class ListSource<T> implements Source<T> {
   #hasEnded = false;
   /** The input has lost an item to this error, so it must not be read again. */
   #failure: { readonly error: unknown } | null = null;
-  #hasWarned = false;
+  /** The latest items whose identity may hide a difference, by the hash of that identity. */
+  readonly #recent = new Map<string, { readonly index: number; readonly text: string | null }>();
 
   /** @throws KvError INVALID_ARGUMENT */
   constructor(items: Iterable<T> | AsyncIterable<T>, options: ListOptions<T>) {
@@ -105,7 +108,7 @@ export class ListSource<T> implements Source<T> {
   }
 
   isAt(cursor: Cursor | null): boolean {
-    if (cursor === null) return this.position === 0;
+    if (cursor === null || (cursor.v === 1 && cursor.done === 0)) return this.position === 0;
     if (cursor.v !== 1 || cursor.done !== this.position) return false;
     return cursor.hash === this.#hash.digest() || cursor.hash === this.#wholeHash.digest();
   }
@@ -117,7 +120,8 @@ export class ListSource<T> implements Source<T> {
   }
 
   pass(count: number): void {
-    for (const { identity, whole } of this.#pending.splice(0, count)) {
+    for (const { identity, whole, origin } of this.#pending.splice(0, count)) {
+      this.lastOrigin = origin;
       this.#hash.add(identity.text);
       if (identity !== whole) this.#wholeHash.add(whole?.text ?? '');
     }
@@ -127,21 +131,15 @@ export class ListSource<T> implements Source<T> {
   async catchUp(cursor: Cursor): Promise<void> {
     if (cursor.v !== 1) {
       const said = 'this name belongs to a migration of keys: to finish it, pass its clerk.scan';
-      throw new KvError('INVALID_ARGUMENT', `${said} directly, with itemKey`);
+      throw new KvError('INVALID_ARGUMENT', `${said} directly`);
     }
-    let doubt: string | null = null;
     while (this.position < cursor.done) {
       const skipped = await this.peek(Math.min(cursor.done - this.position, PORTION_ITEMS_MAX));
       if (skipped.length === 0) throw this.#editedError(cursor, `has only ${this.position}`);
-      doubt ??= this.#doubtOf(skipped);
       this.pass(skipped.length);
       this.#options.signal?.throwIfAborted();
     }
     if (!this.isAt(cursor)) throw this.#editedError(cursor, 'begins with others');
-    if (doubt === null || this.#hasWarned) return;
-    this.#hasWarned = true;
-    const said = `it skips ${cursor.done} items as stored, but they may be others, since ${doubt}`;
-    warnOfInput(this.#options.what, `${said}: give an itemKey that differs for each item`);
   }
 
   /** Lets the input free its file, as `break` does. A generator in a read ends only after it. */
@@ -151,18 +149,23 @@ export class ListSource<T> implements Source<T> {
     if (this.#reading === null) await closed;
   }
 
-  /** Null if a hash of these items stands for them. Equal plain data are the same item. */
-  #doubtOf(items: readonly Listed<T>[]): string | null {
-    const labels = new Map<string, Listed<T>>();
-    for (const each of items) {
-      const { identity, whole } = each;
-      if (identity.hidden === 'private') return `${each.label()} has private fields`;
-      if (identity.hidden === 'nothing' && identity === whole) continue;
-      const twin = labels.get(identity.text);
-      if (twin !== undefined) return `${twin.label()} and ${each.label()} look the same`;
-      labels.set(identity.text, each);
-    }
-    return null;
+  /** A restart would take one of two such items for the other. Equal plain data are one item. */
+  #expectDistinct({ identity, whole }: Pick<Listed<T>, 'identity' | 'whole'>, index: number): void {
+    if (identity.hidden === 'nothing' && identity === whole) return;
+    const refuse = (why: string): never => {
+      const advice = 'give an itemKey that differs for each item';
+      const said = `${why}, so a restart could not tell which is stored: ${advice}`;
+      throw new KvError('INVALID_ARGUMENT', said);
+    };
+    if (identity.hidden === 'private') refuse(`item ${index} has private fields`);
+    const name = new ListHash().digest([identity.text]);
+    const twin = this.#recent.get(name);
+    const text = whole?.hidden === 'nothing' ? new ListHash().digest([whole.text]) : null;
+    if (twin !== undefined && (text === null || text !== twin.text))
+      refuse(`item ${twin.index} and item ${index} look the same`);
+    if (this.#recent.size === PORTION_ITEMS_MAX)
+      this.#recent.delete(this.#recent.keys().next().value ?? '');
+    this.#recent.set(name, { index, text });
   }
 
   #editedError({ done }: Cursor, difference: string): KvError {
@@ -173,7 +176,7 @@ export class ListSource<T> implements Source<T> {
         ? 'a batch whose items have a field that changes needs itemKey from its first call'
         : 'a batch that changes the keys of a scan needs that clerk.scan itself as its input';
     const advice = isScan
-      ? 'if the batch itself changes these keys, add the option itemKey: ({ key }) => key'
+      ? 'if the batch is a migration, add the option itemKey: ({ key }) => key'
       : `restore that input, or give only the items that are not stored a new name; ${hint}`;
     return new KvError('INVALID_ARGUMENT', `${said}: ${advice}`);
   }
@@ -184,6 +187,7 @@ export class ListSource<T> implements Source<T> {
     const [item, index] = [result.value, this.position + this.#pending.length];
     const label = (): string => `item ${index}`;
     const { identity, whole } = this.#textsOf(item, label);
+    this.#expectDistinct({ identity, whole }, index);
     const expectUnchanged = (): void => {
       if (typeof item !== 'object') return;
       const now = this.#textsOf(item, label);

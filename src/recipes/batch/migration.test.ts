@@ -1,13 +1,11 @@
 import { expect, test } from 'vitest';
 import type { Clerk, Condition, Entry, Transaction } from '../../client/index.ts';
 import { sleep } from '../../io/index.ts';
-import { collectFirstWarnings } from '../../io/testing/warnings.ts';
 import { type BatchOptions, batch } from '../index.ts';
 import { BatchWorld, upTo } from '../testing/batch-world.ts';
 
 type Write = (entry: Entry, tx: Transaction) => unknown;
 
-const warnings = collectFirstWarnings();
 const BY_KEY: BatchOptions<Entry> = { itemKey: ({ key }) => key };
 const times100: Write = ({ key, value }, tx) => tx.put(key, `${value}00`);
 const copy: Write = ({ key, value }, tx) => tx.put(key, value);
@@ -126,18 +124,18 @@ async function* wrapped(entries: AsyncIterable<Entry>): AsyncGenerator<Entry> {
   yield* entries;
 }
 
-test('a copy of entries into another namespace, or from a file, causes no warning', async () => {
+test('a copy of entries into another namespace, or from a file, is no rewrite', async () => {
   const { world, values, old, renamed } = await shop(2);
   const { entries } = await world.run(old.range({ prefix: 'p/' }));
   await world.run(batch(renamed, 'range', entries, copy));
   await world.run(batch(renamed, 'scan', wrapped(old.scan({ prefix: 'p/' })), copy));
   await world.run(batch(old, 'file', JSON.parse(JSON.stringify(entries)), copy));
-  expect([await values('store/'), warnings()]).toEqual(['7,7', []]);
+  expect(await values('store/')).toBe('7,7');
 });
 
-test('a wrapped scan of a view whose keys are rewritten causes a warning', async () => {
+test('a wrapped scan of a view whose keys are rewritten is refused', async () => {
   const { world, clerk, old } = await shop(1);
   const write: Write = ({ key }, tx) => tx.put(`shop/${key}`, '700');
-  await world.run(batch(clerk, 'b', wrapped(old.scan({ prefix: 'p/' })), write));
-  expect(warnings()).toEqual([expect.stringContaining('pass clerk.scan directly')]);
+  const error = await world.refusal(batch(clerk, 'b', wrapped(old.scan({ prefix: 'p/' })), write));
+  expect(error.message).toContain('pass clerk.scan directly');
 });

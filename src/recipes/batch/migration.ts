@@ -43,10 +43,11 @@ interface Found extends Pending<Entry<ValueAs>> {
 export class MigrationSource implements Source<Entry<ValueAs>> {
   position = 0;
   readonly isLive = true;
+  /** The hash of the scan's span and direction. */
+  readonly span: string;
   readonly #plan: ScanPlan;
   readonly #context: RecipeContext;
   readonly #cursorKey: string;
-  readonly #span: string;
   readonly #ownWrites = new OwnWrites();
   /** See `readerFor`. Null before the first item. */
   #reader: Namespace | null = null;
@@ -63,7 +64,7 @@ export class MigrationSource implements Source<Entry<ValueAs>> {
   constructor(plan: ScanPlan, context: RecipeContext, cursorKey: string) {
     const { range, order } = plan.whole;
     const span = [plan.core.prefix, range.from, range.to, order?.descending === true];
-    this.#span = new ListHash().digest([itemTextOf(span).text]);
+    this.span = new ListHash().digest([itemTextOf(span).text]);
     this.#plan = plan;
     this.#context = context;
     this.#cursorKey = cursorKey;
@@ -107,7 +108,7 @@ export class MigrationSource implements Source<Entry<ValueAs>> {
     return {
       v: 2,
       done: this.position + count,
-      span: this.#span,
+      span: this.span,
       revision: this.#revision,
       created: this.#created,
       after: last && Buffer.from(last).toString('base64url'),
@@ -126,7 +127,7 @@ export class MigrationSource implements Source<Entry<ValueAs>> {
     [this.#pending, this.#isAtEnd] = [[], false];
     if (cursor.v === 1) return await this.#convert(cursor);
     await this.#expectNoCopy(cursor);
-    if (cursor.span !== this.#span && !(cursor.ended && (await this.#mayBeRenamed(cursor)))) {
+    if (cursor.span !== this.span && !(cursor.ended && (await this.#mayBeRenamed(cursor)))) {
       const said = `a scan with another span or direction has migrated ${cursor.done} keys`;
       const renamed = cursor.ended ? '; if you have renamed those keys, remove this call' : '';
       const advice = `restore that scan, or choose another name if you mean other keys${renamed}`;
@@ -136,6 +137,14 @@ export class MigrationSource implements Source<Entry<ValueAs>> {
     // A cursor without `created` may have been copied from another cluster, with its revision. No
     // key is migrated yet, so this call can take its own revision as the start.
     if (this.#isStarting) this.#revision = null;
+  }
+
+  /** Goes on after a list of the same scan, whose stored items end with the key `after`. */
+  async takeOver(cursor: ListCursor, after: Uint8Array | null): Promise<void> {
+    this.#created = await this.#readCreated();
+    [this.#known, this.position, this.#after] = [cursor, cursor.done, after];
+    // The first call has found this span empty, so each key is newer than the migration.
+    if (cursor.done === 0 && cursor.hash === this.span) this.#revision = 0;
   }
 
   /** The function would meet its own output there, and convert it again. */
@@ -236,6 +245,7 @@ export class MigrationSource implements Source<Entry<ValueAs>> {
       item: () => plan.entryOf({ ...kv, key: kv.key.slice(), value: kv.value.slice() }),
       label: () => `the key ${keyText(kv.key)}`,
       watch: (call) => this.#ownWrites.watch([plan.core, reader], kv, call),
+      isLeased: kv.lease != null,
       origin: { core: reader, key: kv.key, modRevision: kv.modRevision },
       recording: null,
       failure: null,
@@ -247,6 +257,7 @@ export class MigrationSource implements Source<Entry<ValueAs>> {
    * may have changed its keys, but the history has them as they were before its first commit.
    */
   async #convert(cursor: ListCursor): Promise<void> {
+    if (cursor.done === 0) return await this.takeOver(cursor, null);
     this.#created = await this.#readCreated();
     for (const revision of [null, Math.max(1, (this.#created ?? 1) - 1)]) {
       try {

@@ -229,8 +229,7 @@ test('an item with an unawaited add is not stored', async () => {
   expect(await log()).toBe('0;1;2;3;4;5;');
 });
 
-test('a use of tx after its commit throws and warns, and the batch goes on', async () => {
-  using warned = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+test('a use of tx after its commit throws, and ends the batch', async () => {
   const { world, clerk } = await scene();
   const lateUses: Promise<unknown>[] = [];
   const write: Write = (item, tx) => {
@@ -238,11 +237,9 @@ test('a use of tx after its commit throws and warns, and the batch goes on', asy
     const late = sleep(world.clock, 1).then(() => tx.get('k'));
     lateUses.push(late.catch(({ outcome }) => outcome));
   };
-  expect(await world.run(batch(clerk, 'b', [7, 8], write))).toEqual({ done: 2, skipped: 0 });
-  expect(await world.run(Promise.all(lateUses))).toEqual(['unknown', 'unknown']);
-  expect(warned.mock.calls.map(([said]) => said)).toEqual([
-    expect.stringContaining('item 0 may count'),
-  ]);
+  const error = await world.refusal(batch(clerk, 'b', [7, 8], write));
+  expect([error.outcome, error.message]).toEqual(['unknown', expect.stringMatching(/item 0 may/)]);
+  expect(await world.run(Promise.all(lateUses))).toEqual(['unknown']);
 });
 
 test('a half-stored batch never says notApplied', async () => {

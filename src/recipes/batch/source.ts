@@ -15,6 +15,8 @@ export interface Pending<T> {
   expectUnchanged?(): void;
   /** Makes each call of the function, to see its writes outside the transaction. */
   watch?(call: () => unknown): Promise<unknown>;
+  /** True if a put of its `origin` must keep that key's lease. */
+  readonly isLeased?: boolean;
   /** Null unless the item is an entry of a scan. */
   readonly origin: Origin | null;
   /** The calls of its function, which a later transaction replays. With `failure`, its reads. */
@@ -31,6 +33,8 @@ export interface Source<T> {
   readonly position: number;
   /** True if each item must still be the present value of its `origin` at the commit. */
   readonly isLive: boolean;
+  /** Sees the calls of each item. @throws SourceChange if they need another source. */
+  expectFit?(calls: Recording['calls']): Promise<void> | null;
   /** @throws KvError if this item sets a key that is a later item. */
   expectNoLaterItem?(origin: Origin, keys: readonly Uint8Array[]): Promise<void>;
   /** The next items, up to `countMax`. Empty at the end, or if a cursor must be stored first. */
@@ -66,7 +70,12 @@ export class Turns {
   }
 }
 
-/** Reports items that may be stored twice, or without all their writes. */
-export function warnOfInput(what: string, said: string): void {
-  process.emitWarning(`${what}: ${said}`, { type: 'QuorateWarning', code: 'QUORATE_BATCH_INPUT' });
+/** The batch must go on with another source. No caller sees this class. */
+export class SourceChange extends Error {
+  readonly next: Source<unknown>;
+
+  constructor(next: Source<unknown>) {
+    super('the batch is a migration');
+    this.next = next;
+  }
 }

@@ -107,7 +107,8 @@ export class ClerkActor {
     const io = clerkIo(this.#parts, process, channels);
     const options = {
       endpoints,
-      strictSeq: plan.session !== null,
+      // It numbers only repeats, whose outcomes are judged in an expired name's new session too.
+      refuseExpiredSession: false,
       requestTimeoutMs: plan.timeoutMs,
       ...(plan.session === null ? {} : { session: plan.session }),
       ...(plan.sessionTtlMs === null ? {} : { sessionTtlMs: plan.sessionTtlMs }),

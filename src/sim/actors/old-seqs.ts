@@ -1,6 +1,6 @@
 import { isForgotten } from '../../api/index.ts';
 import { type Clerk, KvError, type Resolution } from '../../client/index.ts';
-import { coreOf } from '../../client/internal.ts';
+import { coreOf, hasCode } from '../../client/internal.ts';
 import { Violation } from '../violation.ts';
 import type { Stream } from '../world/streams.ts';
 import type { ApplicationParts } from './application.ts';
@@ -41,7 +41,7 @@ export class OldSeqs {
     return coreOf(clerk).session?.resumed === true && !this.#haveAsked.has(clerk);
   }
 
-  /** Makes several calls at once. The clerk must have `strictSeq`. @throws Violation */
+  /** Makes several calls at once. @throws Violation */
   async ask(clerk: Clerk): Promise<void> {
     this.#haveAsked.add(clerk);
     await Promise.all(Array.from({ length: QUESTIONS }, () => this.#askOnce(clerk)));
@@ -84,6 +84,7 @@ export class OldSeqs {
       if (repeated && (key !== OTHER_KEY || !use?.isRemembered)) return;
       throw new Violation('a repeat is visible', `seq ${asked.seq} of session ${asked.sessionId}`);
     } catch (error) {
+      if (hasCode(error, 'SEQ_REUSED')) return this.#judge(asked, true, error.code);
       if (!(error instanceof KvError) || error.outcome === 'unknown')
         return this.#judgeDoubt(asked, error);
       if (key === OTHER_KEY && error.code === 'INVALID_ARGUMENT') return;

@@ -50,7 +50,9 @@ export class Tenant {
       random: this.#process.random,
       channels: this.#network.channels(this.#process, this.#name),
     };
-    const session = this.#stream.chance(0.5) ? { session: this.#name } : {};
+    const session = this.#stream.chance(0.5)
+      ? { session: this.#name, refuseExpiredSession: false }
+      : {};
     this.#world.movePromises();
     createClerk({ endpoints, requestTimeoutMs: TIMEOUT_MS, ...session }, io)
       .then((clerk) => Promise.all([this.#write(clerk), this.#watch(clerk)]))

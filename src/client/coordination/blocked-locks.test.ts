@@ -2,6 +2,7 @@ import { expect, test } from 'vitest';
 import { sleep } from '../../io/index.ts';
 import { slow, some } from '../../io/testing/tiers.ts';
 import { collectFirstWarnings } from '../../io/testing/warnings.ts';
+import { deferred } from '../../lib/index.ts';
 import { once, semaphore, withLock } from '../../recipes/index.ts';
 import type { Clerk } from '../index.ts';
 import { MachineWorld } from '../testing/machine-world.ts';
@@ -35,7 +36,10 @@ async function scene() {
   /** Stops all callers after that time. */
   const run = (minutes: number, ...calls: Promise<unknown>[]) =>
     world.runThoroughly(Promise.allSettled([...calls, wait(minutes).then(() => stop.abort())]));
-  return { world, clerk, hold, wait, run };
+  /** The ends of the calls, as text. */
+  const ends = async (...given: Parameters<typeof run>): Promise<string[]> =>
+    (await run(...given)).slice(0, -1).map((end) => `${Object(end).reason ?? 'ok'}`);
+  return { world, clerk, hold, wait, run, ends };
 }
 
 some.each<Kind>(['withLock', 'semaphore', 'once', 'lock'])(
@@ -63,24 +67,40 @@ some.each<[Kind, Kind]>([
   ['withLock', 'withLock'],
   ['withLock', 'lock'],
   ['once', 'once'],
-])('work of %s that asks %s for its own name gets a warning', async (outer, inner) => {
-  const { hold, wait, run } = await scene();
-  await run(
-    1.1,
-    hold(outer, 'a', () => hold(inner, 'a', () => wait(0))),
-  );
-  expect(warnings()).toEqual([expect.stringContaining('"a": has waited 60 s inside the work')]);
+])('work of %s that asks %s for its own name fails', async (outer, inner) => {
+  const { hold, wait, ends } = await scene();
+  const nested = hold(outer, 'a', () => hold(inner, 'a', () => wait(0)));
+  expect(await ends(1.1, nested)).toEqual([expect.stringContaining('"a": has waited 60 s inside')]);
+});
+
+test('a nested call goes on if the work ends first, or if it has a waitMs', async () => {
+  const { clerk, hold, wait, ends } = await scene();
+  const loose = deferred<unknown>();
+  const outer = hold('withLock', 'a', () => {
+    hold('withLock', 'a', () => wait(0)).then(loose.resolve, loose.reject);
+    return wait(0.5);
+  });
+  const limited = hold('withLock', 'b', () => clerk.lock('b', { ...LONG, waitMs: 65_000 }));
+  const said = expect.stringContaining('within its waitMs');
+  expect(await ends(1.2, outer, loose.promise, limited)).toEqual(['ok', 'ok', said]);
+});
+
+test('a nested call of a semaphore waits for a holder that can still end', async () => {
+  const { hold, wait, ends } = await scene();
+  const other = hold('semaphore', 'a', () => wait(1.2));
+  const nested = hold('semaphore', 'a', () => hold('semaphore', 'a', () => wait(0)));
+  expect(await ends(1.3, other, nested)).toEqual(['ok', 'ok']);
 });
 
 slow.each([
   ['withLock', 'ab', 'ba'],
   ['semaphore', 'aa', 'aa'],
-] as const)('holders of %s that wait for each other get a warning', async (kind, ...orders) => {
-  const { hold, wait, run } = await scene();
+] as const)('one of two holders of %s that wait for each other fails', async (kind, ...orders) => {
+  const { hold, wait, ends } = await scene();
   const nested = ([outer = '', inner = '']: string) =>
     hold(kind, outer, () => wait(0.1).then(() => hold(kind, inner, () => wait(0))));
-  await run(1.3, ...orders.map(nested));
-  expect(warnings().join()).toContain('inside the work of a holder');
+  const said = expect.stringContaining('inside the work of a holder');
+  expect((await ends(1.3, ...orders.map(nested))).sort()).toEqual([said, 'ok']);
 });
 
 slow('a wait for a result of clerk.lock is reported after 15 minutes', async () => {
@@ -96,12 +116,13 @@ test.each<[string, (clerk: Clerk) => Promise<unknown>]>([
   ['withLock', (clerk) => withLock(clerk, 'cart', () => {})],
   ['elect', (clerk) => clerk.elect('cart', 'ann')],
   ['tryLock', (clerk) => clerk.tryLock('cart')],
-])('%s names an expiring key below its name, and goes on', async (_, call) => {
+  ['observe', (clerk) => clerk.observe('cart').next()],
+])('%s fails for an expiring key below its name', async (_, call) => {
   const { world, clerk } = await scene();
   await world.runThoroughly(clerk.put('cart/1', 'tea', { ttlMs: 2_000 }));
-  const lapse = sleep(world.clock, 3_000).then(() => clerk.delete('cart/1'));
-  await world.runThoroughly(Promise.all([call(clerk), lapse]));
-  expect(warnings()).toEqual([expect.stringMatching(/"cart\/1" is no lock.*"locks\/cart"/)]);
+  await expect(world.runThoroughly(call(clerk))).rejects.toThrow(
+    /"cart\/1" is no lock.*"locks\/cart"/,
+  );
 });
 
 test("the keys of etcd's clients and of an inner name are contenders", async () => {
@@ -115,24 +136,21 @@ test("the keys of etcd's clients and of an inner name are contenders", async () 
 });
 
 test.each([
-  ['revoke', 0],
-  ['release', 1],
-] as const)("a holder's note on its lease warns only if it outlasts a %s", async (end, count) => {
-  const { world, clerk, hold, wait, run } = await scene();
+  ['revoke', 'ok'],
+  ['release', 'is no lock'],
+] as const)("a holder's note on its lease that meets a %s gives %j", async (end, said) => {
+  const { world, clerk, hold, wait, ends } = await scene();
   const lease = await world.runThoroughly(clerk.lease({ ttlMs: MINUTE_MS }));
   const lock = await world.runThoroughly(clerk.lock('a', { lease }));
   await world.runThoroughly(clerk.put('a/owner', 'ann', { lease: lease.id }));
   const ended = wait(0.1).then<unknown>(() => (end === 'revoke' ? lease.revoke() : lock.release()));
   const waiter = hold('lock', 'a', () => wait(0));
-  await run(0.2, waiter, ended);
-  expect(warnings()).toHaveLength(count);
+  expect((await ends(0.2, waiter, ended))[0]).toMatch(new RegExp(`^${said}|" ${said}`));
 });
 
-test('an earlier key on the lease of the waiter warns', async () => {
-  const { world, clerk, wait, run } = await scene();
+test('an earlier key on the lease of the waiter fails the call', async () => {
+  const { world, clerk } = await scene();
   const lease = await world.runThoroughly(clerk.lease({ ttlMs: MINUTE_MS }));
   await world.runThoroughly(clerk.put('a/host', 'ann', { lease: lease.id }));
-  const removed = wait(0.1).then(() => clerk.delete('a/host'));
-  await run(0.2, clerk.lock('a', { lease }), removed);
-  expect(warnings()).toEqual([expect.stringContaining('"a/host" is no lock')]);
+  await expect(world.runThoroughly(clerk.lock('a', { lease }))).rejects.toThrow('"a/host" is no');
 });

@@ -1,0 +1,155 @@
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { deferred } from '../../lib/index.ts';
+import { batch, once, queue, semaphore, whileLeader, withLock } from '../../recipes/index.ts';
+import { BatchWorld, upTo } from '../../recipes/testing/batch-world.ts';
+import type { Clerk, KvError } from '../index.ts';
+
+type Write = (clerk: Clerk) => Promise<unknown>;
+
+/** `breakLock` deletes a lock's keys, and its holder does not hear of that. */
+async function scene(options = {}) {
+  const warned = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+  onTestFinished(() => warned.mockRestore());
+  const world = new BatchWorld();
+  const [clerk, other] = [await world.clerk(options), await world.clerk()];
+  world.put('k', '1');
+  const breakLock = (name = 'lock') => other.delete({ prefix: `${name}/` });
+  return { world, clerk, other, breakLock, stored: () => world.run(other.getEntry('k')) };
+}
+
+const PUT = { put: 'k', value: '2' };
+const WRITES = Object.entries<Write>({
+  put: (clerk) => clerk.put('k', '2', { prevKv: true }),
+  append: (clerk) => clerk.append('k', '2'),
+  delete: (clerk) => clerk.delete('k'),
+  increment: (clerk) => clerk.increment('k'),
+  compareAndSet: (clerk) => clerk.compareAndSet('k', '1', '2'),
+  'failure of a txn': (clerk) =>
+    clerk.txn({ compares: [{ key: 'k', value: '0' }], failure: [PUT] }),
+  update: (clerk) => clerk.update('k', () => '2'),
+  'delete of a view': (clerk) =>
+    clerk.within('k').within('', { as: 'json' }).delete({ prefix: '' }),
+  once: (clerk) => once(clerk, 'once', ({ tx }) => tx.put('k', '2')),
+  batch: (clerk) => batch(clerk, 'b', [1], (_, tx) => tx.put('k', '2')),
+  'transaction of 200 reads': (clerk) =>
+    clerk.atomically(async (tx) => {
+      await Promise.all(upTo(200).map((at) => tx.get(`read/${at}`)));
+      tx.put('k', '2');
+    }),
+});
+
+test.each(WRITES)('a %s under a lock has the result that it has without one', async (_, write) => {
+  const resultOf = async (around: (clerk: Clerk) => Promise<unknown>): Promise<string> => {
+    const { world, clerk, stored } = await scene();
+    const all = [await world.run(around(clerk)), (await stored())?.value];
+    return JSON.stringify(all, (name, value) =>
+      /^(seq|revision)$/.test(name) ? typeof value : value,
+    );
+  };
+  const locked = await resultOf((clerk) => withLock(clerk, 'lock', () => write(clerk)));
+  expect(locked).toBe(await resultOf(write));
+});
+
+test.each(WRITES)('a %s fails if its lock is lost unnoticed', async (_, write) => {
+  const { world, clerk, breakLock, stored } = await scene();
+  const work = () => breakLock().then(() => write(clerk));
+  const error = await world.refusal(withLock(clerk, 'lock', work));
+  expect([error.code, error.outcome]).toEqual(['LEASE_LOST', 'notApplied']);
+  expect((await stored())?.version).toBe(1);
+});
+
+test('a permit and a leadership fence their work too', async () => {
+  const { world, clerk, breakLock, stored } = await scene();
+  const codes: string[] = [];
+  const work = (name: string) => async () => {
+    if (codes.length === 2) return;
+    await breakLock(name);
+    await clerk.put('k', '2').catch(({ code }: KvError) => codes.push(code));
+  };
+  await world.run(semaphore(clerk, 's', work('semaphore'), { permits: 2 }));
+  await world.run(whileLeader(clerk, 'leader', work('leader')));
+  expect([codes, (await stored())?.version]).toEqual([['LEASE_LOST', 'LEASE_LOST'], 1]);
+});
+
+test.each(['ns/outer', 'inner'])('a write in two locks needs the lock %s', async (lost) => {
+  const { world, clerk, breakLock, stored } = await scene();
+  const nested = withLock(clerk.within('ns/'), 'outer', () =>
+    withLock(clerk, 'inner', async ({ atomically }) => {
+      await atomically((tx) => tx.put('k', 'held'));
+      await breakLock(lost);
+      await atomically((tx) => tx.put('k', 'stale'));
+    }),
+  );
+  expect(await world.refusal(nested)).toMatchObject({ code: 'LEASE_LOST', outcome: 'unknown' });
+  expect((await stored())?.value).toBe('held');
+});
+
+test('a transaction with the condition of its lock gets its own answer', async () => {
+  const { world, clerk, breakLock } = await scene();
+  const ended = withLock(clerk, 'lock', async ({ condition }) => {
+    await breakLock();
+    return await clerk.txn({ compares: [condition], success: [PUT] });
+  });
+  expect((await world.run(ended)).succeeded).toBe(false);
+});
+
+test.each([
+  [false, 'stored'],
+  [true, 'LEASE_LOST'],
+])('a branch that outlives its work (lost: %s) ends as %s', async (isLost, end) => {
+  const { world, clerk, breakLock } = await scene();
+  const later = deferred<void>();
+  const work = async () => {
+    const branch = later.promise
+      .then(() => clerk.put('k', '2'))
+      .then(
+        () => 'stored',
+        ({ code }) => code,
+      );
+    if (isLost) await breakLock().then(() => clerk.put('other', '').catch(String));
+    return { branch };
+  };
+  const { branch } = await world.run(withLock(clerk, 'lock', work));
+  later.resolve();
+  expect(await world.run(branch)).toBe(end);
+});
+
+test('other clerks, other callers, inner locks and a worker stay free after a loss', async () => {
+  const { world, clerk, other, breakLock } = await scene();
+  const [jobs, stop, isLost] = [queue(clerk, 'q'), new AbortController(), deferred<void>()];
+  const beside = isLost.promise.then(() => clerk.increment('n'));
+  const work = async (): Promise<void> => {
+    const worker = jobs.work(async () => void (await clerk.increment('n')), {
+      signal: stop.signal,
+    });
+    await breakLock();
+    await expect(clerk.increment('n')).rejects.toThrow('has lost the lock "lock"');
+    isLost.resolve();
+    await Promise.all([beside, other.increment('n'), withLock(clerk, 'inner', () => {})]);
+    await jobs.add('', { id: 'a' });
+    await jobs.result('a');
+    stop.abort();
+    await worker;
+  };
+  await world.run(withLock(clerk, 'lock', work));
+  expect(await world.run(other.get('n'))).toBe('3');
+  expect((await world.run(other.range({ prefix: 'inner/' }))).count).toBe(0);
+});
+
+test('resolve does not take a failed fence for the write', async () => {
+  const { world, clerk, breakLock } = await scene();
+  const work = async (): Promise<string> => {
+    await breakLock();
+    world.cluster.fate = () => 'mute';
+    const error = await clerk.put('k', '2', { timeoutMs: 50 }).catch((thrown) => thrown);
+    world.cluster.fate = () => 'serve';
+    return (await clerk.resolve(error)).state;
+  };
+  expect(await world.run(withLock(clerk, 'lock', work))).toBe('refused');
+});
+
+test('a new seq is refused under the lock of its own clerk', async () => {
+  const { world, clerk } = await scene({ session: 's' });
+  const error = await world.refusal(withLock(clerk, 'lock', () => clerk.put('k', '2', { seq: 3 })));
+  expect(error.message).toContain('lock with another clerk');
+});

@@ -1,0 +1,136 @@
+import {
+  type Answer,
+  type Compare,
+  isReadTxn,
+  isSingleKey,
+  KvError,
+  type Operation,
+  singleKey,
+  type Txn,
+} from '../../api/index.ts';
+import { concatBytes, equalBytes, utf8Bytes } from '../../lib/index.ts';
+import { inPhase } from '../in-doubt.ts';
+import type { LeasedKey } from './leased-key.ts';
+import { enclosingFences, type Fence } from './scopes.ts';
+import type { Waiters } from './waiters.ts';
+
+/*
+ * Work can outlive its lock, and learn of that too late. So each write that the work makes with the
+ * lock's clerk becomes a transaction, which also checks the keys of all enclosing locks:
+ *
+ *   if    the locks are held, and the write's own conditions hold
+ *   then  its steps
+ *   else  if the locks are held, then its own steps for a failure
+ */
+
+/** An option of a write that the library makes for itself, or for several callers at once. */
+export const IS_UNFENCED: unique symbol = Symbol.for('quorate.isUnfenced');
+
+export function unfenced<T extends object>(options: T): T {
+  return { ...options, [IS_UNFENCED]: true };
+}
+
+type KeyWrite = Extract<Operation, { type: 'put' | 'append' | 'delete' | 'txn' }>;
+
+export function newFence(
+  what: string,
+  key: LeasedKey,
+  { prefix, waiters }: { readonly prefix: Uint8Array; readonly waiters: Waiters },
+): Fence {
+  const range = singleKey(concatBytes([prefix, utf8Bytes(key.key)]));
+  const operand = { target: 'createRevision', value: key.token } as const;
+  const compare: Compare = { range, relation: 'equal', operand };
+  return { what, key, clerk: waiters.turns, compare, isOpen: true, writes: 0 };
+}
+
+/** The most conditions that the fences add to a transaction of the running code. */
+export function fenceComparesMax(): number {
+  return 2 * enclosingFences().length;
+}
+
+/** A write behind the fences of the running code. */
+export class FencedWrite {
+  readonly #what: string;
+  readonly #asked: KeyWrite;
+  readonly #fences: readonly Fence[];
+
+  private constructor(what: string, asked: KeyWrite, fences: readonly Fence[]) {
+    this.#what = what;
+    this.#asked = asked;
+    this.#fences = fences;
+  }
+
+  /** Null if it needs no fence. @throws KvError LEASE_LOST after a known loss. */
+  static of(what: string, asked: Operation, { turns }: Waiters): FencedWrite | null {
+    const all = enclosingFences();
+    if (all.length === 0 || !writesKeys(asked)) return null;
+    const fences = all.filter((each) => each.clerk === turns && !isCheckedBy(asked, each.compare));
+    if (fences.length === 0) return null;
+    if (fences.some(({ key }) => key.loss !== null)) throw lostError(what, fences);
+    return new FencedWrite(what, asked, fences);
+  }
+
+  /** The command to send. `operation` is the write with its leases. */
+  command(operation: Operation): Txn {
+    const [write, held] = [operation as KeyWrite, this.#fences.map(({ compare }) => compare)];
+    this.#count(1);
+    if (write.type !== 'txn') return { type: 'txn', compares: held, success: [write], failure: [] };
+    const otherwise: Txn = { type: 'txn', compares: held, success: write.failure, failure: [] };
+    const failure = this.#hasConditions ? [otherwise] : [];
+    return { type: 'txn', compares: [...held, ...write.compares], success: write.success, failure };
+  }
+
+  /** The answer to the write itself. @throws KvError LEASE_LOST */
+  answerOf(answer: Answer): Answer {
+    if (answer.type !== 'txn') return answer;
+    const [asked, first] = [this.#asked, answer.results[0]];
+    if (answer.succeeded) return asked.type === 'txn' ? answer : (first ?? answer);
+    if (first?.type === 'txn' && first.succeeded) {
+      if (first.results.length === 0) this.#count(-1);
+      return { ...answer, results: first.results };
+    }
+    this.#count(-1);
+    // Among several keys, the holders' own checks find the lost one.
+    if (this.#fences.length === 1) this.#fences[0]?.key.lose();
+    throw lostError(this.#what, this.#fences);
+  }
+
+  /** Takes the error of the command. `resolve` must not take a failed fence for the write. */
+  errorOf(error: unknown): unknown {
+    if (error instanceof KvError && error.outcome === 'notApplied') this.#count(-1);
+    return this.#hasConditions ? error : inPhase(error, 'commit');
+  }
+
+  get #hasConditions(): boolean {
+    return this.#asked.type === 'txn' && this.#asked.compares.length > 0;
+  }
+
+  #count(writes: number): void {
+    for (const fence of this.#fences) fence.writes += writes;
+  }
+}
+
+function writesKeys(operation: Operation): operation is KeyWrite {
+  const { type } = operation;
+  if (type === 'txn') return !isReadTxn(operation);
+  return type === 'put' || type === 'append' || type === 'delete';
+}
+
+/** A transaction with the lock's `condition`, or a read of its key, handles the loss itself. */
+function isCheckedBy(write: KeyWrite, fence: Compare): boolean {
+  if (write.type !== 'txn') return false;
+  return write.compares.some(({ range, relation, operand: { target, value } }) => {
+    const token = Number(fence.operand.value);
+    const isOfHold =
+      target === 'createRevision' ? value === token : target === 'modRevision' && value >= token;
+    const isOfKey = isOfHold && isSingleKey(range) && equalBytes(range.from, fence.range.from);
+    return isOfKey && relation === 'equal';
+  });
+}
+
+function lostError(what: string, fences: readonly Fence[]): KvError {
+  const lost = fences.find(({ key }) => key.loss !== null);
+  const names = lost?.what ?? fences.map((fence) => fence.what).join(' or ');
+  const said = `${what}: its work has lost the ${names}, not applied`;
+  return new KvError('LEASE_LOST', said, { cause: lost?.key.loss });
+}
