@@ -39,7 +39,7 @@ export function lives({ present }: Examination): readonly Problem[] {
 
 type Group = readonly Present[];
 
-/** A life with a leader is the usual one to keep. A suspended life began by mistake, or was repaired. */
+/** A life with a leader is the usual one to keep, and a suspended one is not. */
 function choicesOf(groups: readonly Group[], leading: readonly Group[]): string {
   const older = groups.filter((group) => !group.some(isSuspended));
   const kept = [leading, older, groups].find((choices) => choices.length > 0) ?? [];

@@ -231,7 +231,7 @@ export interface PlanChanges {
   readonly compactsSlowly?: boolean;
   /** Whether members have `--preferred-leaders`. */
   readonly prefersLeaders?: boolean;
-  /** The members' `--founding`. Default: drawn, or a majority if the faults or the time are given. */
+  /** The members' `--founding`. Default: drawn, or `majority` if faults or time are given. */
   readonly founding?: 'majority' | 'all';
   /** Whether access control is on. */
   readonly access?: boolean;

@@ -35,7 +35,7 @@ export interface VoterList {
   readonly memberId: MemberId;
   readonly voters: readonly MemberId[];
   readonly source: ListSource;
-  /** The life that was stored with the list, in the form of the state's. Absent if there is none. */
+  /** The life that was stored with the list, if any, in the form of the state's. */
   readonly life?: Uint8Array | undefined;
 }
 

@@ -85,7 +85,7 @@ export class BackgroundTasks {
     return [...own, ...manual];
   }
 
-  /** Sorts the successors of this leader: by room on the disk, then by links, then by preference. */
+  /** Sorts this leader's successors by room on the disk, then by links, then by preference. */
   ranked(successors: readonly MemberId[]): readonly MemberId[] {
     const strands = (id: MemberId): number => strandedBy(id, this.#parts).length;
     const preferred = this.preference.ranked(successors);
