@@ -1,7 +1,6 @@
 // Gives each public call an unknown option, an unstorable value and an oversized one.
 // Prints what was not refused rightly, and the calls that have no row here.
 import { promisify } from 'node:util';
-import session from 'express-session';
 import * as client from 'quorate';
 import * as recipes from 'quorate/recipes';
 import * as sim from 'quorate/sim';
@@ -95,7 +94,7 @@ function recipeCalls(clerk) {
     expressOnce: (o) => recipes.expressOnce(clerk, { scope, ...o }),
     fastifyOnce: (o) => recipes.fastifyOnce(clerk, { scope, ...o }),
     sessionStore(o, v) {
-      const store = recipes.sessionStore(clerk, session, o);
+      const store = recipes.sessionStore(clerk, { Store: class {} }, o);
       return promisify(store.set).call(store, 'id', { cookie: {}, ...v });
     },
     simulate: (o) => sim.simulate({ processes: { work }, ...o }),

@@ -1,11 +1,10 @@
-import { execFile } from 'node:child_process';
-import { fileURLToPath } from 'node:url';
-import { promisify } from 'node:util';
+import { readFile } from 'node:fs/promises';
 import { expect, test } from 'vitest';
+import { install } from '../examples/install.ts';
 
-test('each public call refuses bad input at once, in a small heap, and writes nothing', async () => {
-  const program = fileURLToPath(new URL('calls.mjs', import.meta.url));
-  const run = promisify(execFile);
-  const { stdout } = await run(process.execPath, ['--max-old-space-size=256', program]);
-  expect(JSON.parse(stdout)).toEqual({ faults: [], uncovered: [], gone: [] });
+test('each public call refuses bad input at once in a small heap, and writes nothing', async () => {
+  const start = install(await readFile(new URL('calls.mjs', import.meta.url), 'utf8'));
+  const { lines, code } = await start([], { NODE_OPTIONS: '--max-old-space-size=256' });
+  expect(JSON.parse(lines.join(''))).toEqual({ faults: [], uncovered: [], gone: [] });
+  expect(await code).toBe(0);
 });

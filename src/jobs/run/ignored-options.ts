@@ -1,12 +1,12 @@
 import { KvError } from '../../api/index.ts';
 import { noEffect } from '../../client/internal.ts';
 import { unknownOptions, warnOnce } from '../../io/index.ts';
-import { grouped } from '../../work/index.ts';
+import { checkOptions, grouped } from '../../work/index.ts';
 import type { StoredJob } from '../format/index.ts';
 import { checkBackoff, type Kept } from '../producer/options.ts';
 import { QUEUE_LIMITS } from '../records/limits.ts';
-import type { StepOptions, WorkOptions } from './context.ts';
-import { ADD_RULES, QUEUE_RULES, WORK_RULES } from './rules.ts';
+import type { ChildOptions, StepOptions, WorkOptions } from './context.ts';
+import { ADD_RULES, CHILD_RULES, QUEUE_RULES, STEP_RULES, WORK_RULES } from './rules.ts';
 
 /* Tells the user of options that stand in the wrong place, or that another option switches off. */
 
@@ -39,7 +39,13 @@ export function checkWorkOptions(what: string, options: WorkOptions): void {
   }
 }
 
+export function checkChildOptions(what: string, own: ChildOptions): void {
+  checkOptions(what, own, CHILD_RULES);
+  checkBackoff(what, own);
+}
+
 export function checkStepOptions(what: string, own: StepOptions): void {
+  checkOptions(what, own, STEP_RULES);
   checkBackoff(what, own);
   if (own.attempts !== 1 || !(own.backoffMs || own.backoffMsMax || own.retryIf)) return;
   const said = 'backoffMs, backoffMsMax and retryIf have no effect beside attempts: 1';

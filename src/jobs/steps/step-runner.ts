@@ -17,7 +17,6 @@ import {
   type StoredOutcome,
   type StoredWait,
 } from '../format/index.ts';
-import { checkBackoff } from '../producer/options.ts';
 import { HandlerTx } from '../records/handler-tx.ts';
 import { QUEUE_LIMITS } from '../records/limits.ts';
 import { failedStepsOf, fieldsOf, StepError } from '../records/step-error.ts';
@@ -25,10 +24,10 @@ import { dueAfter } from '../records/writes.ts';
 import type { ChildOptions, StepOptions, WaitOptions } from '../run/context.ts';
 import { Postponement } from '../run/failed-runs.ts';
 import type { FanOutOptions } from '../run/fan-out.ts';
-import { checkStepOptions } from '../run/ignored-options.ts';
+import { checkChildOptions, checkStepOptions } from '../run/ignored-options.ts';
 import type { RaceOptions } from '../run/race.ts';
 import type { Next } from '../run/resumption.ts';
-import { CHILD_RULES, DELAY, RACE_RULES, STEP_RULES, WAIT_RULES } from '../run/rules.ts';
+import { DELAY, RACE_RULES, WAIT_RULES } from '../run/rules.ts';
 import type { StepLocation } from './admission.ts';
 import { claimName, type Kind } from './call-names.ts';
 import type { Call, CheckpointStore } from './checkpoint-store.ts';
@@ -192,7 +191,6 @@ export class StepRunner {
   /** See `JobRun.step`. */
   step(name: string, work: OpenStep['work'], options: StepOptions = {}): Promise<unknown> {
     return this.#serve('step', name, (request) => {
-      checkOptions(`${this.#keys.what}: ${request.what}`, options, STEP_RULES);
       checkStepOptions(`${this.#keys.what}: ${request.what}`, options);
       this.#checkWork(request, work);
       return () => this.#step(request, this.#open(request, { kind: 'step', work, options }));
@@ -229,8 +227,7 @@ export class StepRunner {
   /** See `JobRun.child`. */
   child(name: string, data: unknown, options: ChildOptions = {}): Promise<unknown> {
     return this.#serve('child', name, (request) => {
-      checkOptions(`${this.#keys.what}: ${request.what}`, options, CHILD_RULES);
-      checkBackoff(`${this.#keys.what}: ${request.what}`, options);
+      checkChildOptions(`${this.#keys.what}: ${request.what}`, options);
       request.store.noteChild(name);
       return () => this.#child(request, new Child(this.#call, { ...request, data, options }));
     });
