@@ -40,8 +40,8 @@ export const WARNINGS = {
   },
   QUORATE_QUEUE_MISMATCH: {
     cause:
-      'Another producer or worker of a queue has used other options, so an option of yours has no ' +
-      'effect on its jobs.',
+      'Another producer or worker of a queue has used other options, so an option of yours has ' +
+      'no effect on its jobs.',
     advice: 'Give the option in the place that the message names.',
   },
   QUORATE_RECIPE_FAILED: {

@@ -192,7 +192,7 @@ function claimPrefix(context: RecipeContext, prefix: string, options: RateLimite
   if (known.size < KNOWN_PREFIXES_MAX) known.set(name, first);
   if (first.duration === duration && (first.points === points || keyPrefix !== undefined)) return;
   const other = `a limiter of ${first.points} points in ${first.duration} s`;
-  const said = `${other} has the keyPrefix ${JSON.stringify(prefix)}, so both would share one count`;
+  const said = `${other} has the keyPrefix ${JSON.stringify(prefix)}, so they would share a count`;
   const advice = 'give each its own keyPrefix, or set points and duration on the first one';
   throw new KvError('INVALID_ARGUMENT', `rateLimiter: ${said}; ${advice}`);
 }
