@@ -67,8 +67,7 @@ test('a read with the clerk can miss the earlier items of a batch, and one with 
   expect(reads[0]).toEqual([null, '0']);
 });
 
-test('work under two locks commits nothing after the loss of the outer one', async () => {
-  expect(rowOf('manual/CLIENT.md', '  tx.require(')).toContain('tx.require(outer.condition)');
+test('work that requires the condition of an outer lock commits nothing after its loss', async () => {
   using _warned = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
   const world = new MachineWorld();
   const clerk = await world.clerk();

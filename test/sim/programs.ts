@@ -43,30 +43,17 @@ function lostUpdate(isRight: boolean): Program {
 
 function unfencedLock(isRight: boolean): Program {
   const options = { leaseTtlMs: 2_000 };
-  return tickets((clerk) =>
-    withLock(
-      clerk,
-      'tickets',
-      async ({ atomically }) => {
-        const draw = async (store: { get(key: string): Promise<unknown> }) => {
-          const next = Number(await store.get('next')) + 1;
-          await sleep(50);
-          return next;
-        };
-        if (!isRight) {
-          const next = await draw(clerk);
-          await clerk.put('next', String(next));
-          return next;
-        }
-        return await atomically(async (tx) => {
-          const next = await draw(tx);
-          tx.put('next', String(next));
-          return next;
-        });
-      },
-      options,
-    ),
-  );
+  return tickets(async (clerk) => {
+    const draw = async (): Promise<number> => {
+      const next = Number(await clerk.get('next')) + 1;
+      await sleep(50);
+      await clerk.put('next', String(next));
+      return next;
+    };
+    if (isRight) return await withLock(clerk, 'tickets', draw, options);
+    const lock = await clerk.lock('tickets', options);
+    return await draw().finally(() => lock.release());
+  });
 }
 
 /** Each payment has its own id, and must be booked at most once. */

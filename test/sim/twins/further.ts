@@ -1,6 +1,13 @@
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { once, queue, schedule, whileLeader, withLock } from '../../../src/recipes/index.ts';
+import {
+  type Held,
+  once,
+  queue,
+  schedule,
+  whileLeader,
+  withLock,
+} from '../../../src/recipes/index.ts';
 import { IDS, noneTwice, setup, succeeds, type Twins, two } from './parts.ts';
 
 /* Mistakes that had no influence on the design of the aimed faults. */
@@ -82,19 +89,16 @@ const lockGuardsAnotherSystem: Twins = (isRight) => ({
 
 const leaderChecksItsSignal: Twins = (isRight) => ({
   setup,
-  processes: two(({ clerk, signal }) =>
-    whileLeader(
-      clerk,
-      'router',
-      async (held) => {
-        await sleep(2_000);
-        held.signal.throwIfAborted();
-        const success = [{ append: 'routes', value: ` ${held.fencingToken}` }];
-        await clerk.txn({ compares: isRight ? [held.condition] : [], success });
-      },
-      { signal },
-    ),
-  ),
+  processes: two(async ({ clerk, signal }) => {
+    const route = async (held: Pick<Held, 'signal' | 'fencingToken'>): Promise<void> => {
+      await sleep(2_000);
+      held.signal.throwIfAborted();
+      await clerk.append('routes', ` ${held.fencingToken}`);
+    };
+    if (isRight) return await whileLeader(clerk, 'router', route, { signal });
+    const leadership = await clerk.elect('router', '', { ttlMs: 10_000, signal });
+    await route(leadership).finally(() => leadership.resign());
+  }),
   async check({ clerk }) {
     const tokens = ((await clerk.get('routes')) ?? '').split(' ').map(Number);
     assert.ok(tokens.every((token, at) => token >= (tokens[at - 1] ?? 0)));

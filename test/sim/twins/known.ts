@@ -64,14 +64,16 @@ const markedBeforeItIsSent: Twins = (isRight) => ({
 
 const lockWithoutAFence: Twins = (isRight) => ({
   setup,
-  processes: two(({ clerk, state: sold }) =>
-    withLock(clerk, 'seat', async ({ condition }) => {
+  processes: two(async ({ clerk, state: sold }) => {
+    const sell = async (): Promise<void> => {
       if ((await clerk.get('owner')) !== null) return;
-      const compares = isRight ? [condition] : [];
-      const { succeeded } = await clerk.txn({ compares, success: [{ put: 'owner', value: 'me' }] });
-      if (succeeded) sold.act('seat');
-    }),
-  ),
+      await clerk.put('owner', 'me');
+      sold.act('seat');
+    };
+    if (isRight) return await withLock(clerk, 'seat', sell);
+    const lock = await clerk.lock('seat', { ttlMs: 10_000 });
+    await sell().finally(() => lock.release());
+  }),
   check: noneTwice,
 });
 
