@@ -54,7 +54,7 @@ export interface ClerkOptions<D extends ValueAs = 'text'> {
    */
   readonly sessionTtlMs?: number;
   /**
-   * Refuse a write whose `seq` was used with other keys or values, or that passes over a write which
+   * Refuse a write whose `seq` was used with other keys or values, or that passes over one which
    * never ran. Turn it off if a repeat may differ, such as by a timestamp. Default: true.
    */
   readonly strictSeq?: boolean;

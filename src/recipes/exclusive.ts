@@ -46,8 +46,8 @@ export interface WhileLeaderOptions extends HoldOptions {
 
 /**
  * Waits for the same lock as `clerk.lock(name)`, runs `work` one time, releases the lock, and
- * returns the work's result. Each write that the work makes with this clerk runs only while the lock
- * is held, and fails with LEASE_LOST otherwise.
+ * returns the work's result. Each write that the work makes with this clerk runs only while the
+ * lock is held, and fails with LEASE_LOST otherwise.
  * @throws The work's error; KvError LEASE_LOST if the work failed after the lock was lost; the
  *   reason of an aborted signal; KvError DEADLINE_NOT_APPLIED after `waitMs`.
  * @example

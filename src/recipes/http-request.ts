@@ -38,8 +38,8 @@ export interface HttpOnceOptions<R> {
   /** Refuse a request without the header. If false, each such request runs. Default: true. */
   readonly required?: boolean;
   /**
-   * Returns text that stands for the request's content. Multipart forms need it. Method and URL always
-   * count. Default: the parsed body.
+   * Returns text that stands for the request's content. Multipart forms need it. Method and URL
+   * always count. Default: the parsed body.
    */
   readonly fingerprint?: (request: R) => string | Promise<string>;
   /** The minimum time to keep the response. From 2,000; default 24 hours. */
@@ -114,7 +114,7 @@ export async function taskOf<R extends HttpRequest>(
   if (content === null) {
     return problem(
       415,
-      'The idempotency check cannot compare this body. Check its Content-Type, or give the route a fingerprint.',
+      'This body cannot be compared. Check its Content-Type, or give the route a fingerprint.',
     );
   }
   return {

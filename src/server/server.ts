@@ -355,10 +355,8 @@ async function openServer(parts: Parts): Promise<LaunchedServer> {
 
   // Only now, because a failure closes only the parts that are open.
   void access.refused.then(fail);
-  const ready = readyOf(
-    access.passed.then(() => member.ready),
-    stopped,
-  );
+  const hasLeader = access.passed.then(() => member.ready);
+  const ready = readyOf(hasLeader, stopped);
   const server: Server = {
     memberId: config.memberId,
     clusterId: config.clusterId,

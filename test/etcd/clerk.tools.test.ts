@@ -34,7 +34,9 @@ test('random transactions get the answers of Quorate, also when they are repeate
   const stores = await Promise.all([startQuorate('quorate'), startEtcd()]);
   for (const { stop } of stores) onTestFinished(stop);
   const quorate = await connect(stores[0]);
-  const etcd = await connect(stores[1], { session: 'random' });
+  // A note of the name would take a revision, and each repeat below is an empty transaction.
+  const unchecked = { refuseExpiredSession: false, strictSeq: false };
+  const etcd = await connect(stores[1], { session: 'random', ...unchecked });
   const revisionOf = async (clerk: Clerk) => (await clerk.range('none')).revision;
   const endOf = <T>(call: Promise<T>) =>
     call.catch((error: unknown) => {

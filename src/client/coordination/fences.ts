@@ -10,8 +10,7 @@ import {
 } from '../../api/index.ts';
 import { concatBytes, equalBytes, utf8Bytes } from '../../lib/index.ts';
 import { inPhase } from '../in-doubt.ts';
-import type { LeasedKey } from './leased-key.ts';
-import { enclosingFences, type Fence } from './scopes.ts';
+import { enclosingFences, type Fence, type HeldKey } from './scopes.ts';
 import type { Waiters } from './waiters.ts';
 
 /*
@@ -34,7 +33,7 @@ type KeyWrite = Extract<Operation, { type: 'put' | 'append' | 'delete' | 'txn' }
 
 export function newFence(
   what: string,
-  key: LeasedKey,
+  key: HeldKey,
   { prefix, waiters }: { readonly prefix: Uint8Array; readonly waiters: Waiters },
 ): Fence {
   const range = singleKey(concatBytes([prefix, utf8Bytes(key.key)]));

@@ -1,8 +1,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { type Compare, KvError } from '../../api/index.ts';
 import { isWorkerd } from '../on-fetch/workerd.ts';
-import type { Holder } from './holder.ts';
-import type { LeasedKey } from './leased-key.ts';
+import type { Waiters } from './waiters.ts';
 
 /*
  * Tells a job's handler which locks and steps enclose the running code. A suspended run never
@@ -10,13 +9,25 @@ import type { LeasedKey } from './leased-key.ts';
  * own holder asks for it, and a write which fences it must carry.
  */
 
+/** The parts of a `LeasedKey` that scopes need. The clerk's core imports this file. */
+export interface HeldKey {
+  readonly key: string;
+  readonly fullKey: string;
+  readonly token: number;
+  readonly loss: KvError | null;
+  lose(reason?: KvError): KvError;
+  abandon(): Promise<void>;
+}
+
+type Holder = { readonly core: { readonly waiters: Waiters } };
+
 /** A lock, a permit or a claim that is held, or a step that runs. */
 export interface Scope {
   readonly what: string;
   /** A callback can have the context of a scope that ended long ago. */
   readonly isOpen: () => boolean;
   /** Null for a step, and for a lock that is not granted yet. */
-  key: LeasedKey | null;
+  key: HeldKey | null;
   /** Its job's run has ended, so it must never return to the handler. */
   isAbandoned?: boolean;
 }
@@ -31,7 +42,7 @@ interface Entered {
 /** A hold whose condition the writes of its work carry. See fences.ts. */
 export interface Fence {
   readonly what: string;
-  readonly key: LeasedKey;
+  readonly key: HeldKey;
   /** All views of one clerk have the same object here. */
   readonly clerk: object;
   readonly compare: Compare;
@@ -109,13 +120,13 @@ export function hasOwnScope(key: object): boolean {
 }
 
 /** The keys of the recipes whose work has started the running code. */
-export function enclosingKeys(): LeasedKey[] {
+export function enclosingKeys(): HeldKey[] {
   const keys = openScopes().flatMap(({ scope, mayLeak }) => (mayLeak ? [] : (scope.key ?? [])));
   return [...keys, ...enclosingFences().map(({ key }) => key)];
 }
 
 /** Covers the rest of the function that calls `clerk.lock`. Call this before the first `await`. */
-export function enterLock<Key extends LeasedKey | null>(
+export function enterLock<Key extends HeldKey | null>(
   { core }: Holder,
   name: string,
   acquiring: Promise<Key>,
@@ -126,7 +137,7 @@ export function enterLock<Key extends LeasedKey | null>(
     scope.key === null ? isAcquiring : core.waiters.held.has(scope.key);
   const scope: Scope = { what: `lock "${name}"`, key: null, isOpen };
   const entered: Entered = { scope, serial, mayLeak: true };
-  const settle = (key: LeasedKey | null): void => {
+  const settle = (key: HeldKey | null): void => {
     [isAcquiring, scope.key] = [false, key];
     if (key !== null) locks.set(key, entered);
   };

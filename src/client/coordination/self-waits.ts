@@ -27,7 +27,7 @@ interface Wait {
 /** The waits that the work of each held key has begun. */
 const waitsOf = new WeakMap<HeldKey, Set<Wait>>();
 
-/** Calls `onDeadlock` if a long wait depends on its own caller. Cancel the result after the wait. */
+/** Calls `onDeadlock` if a long wait depends on its own caller. Cancel the result afterwards. */
 export function watchForDeadlock(
   { clock, waiters: { held } }: { readonly clock: Clock; readonly waiters: Waiters },
   wait: Wait,

@@ -59,7 +59,7 @@ export class NameCheck {
     if (this.#options.strictSeq) this.#collision = session;
   }
 
-  /** The session for the application. A loop may skip all its writes, so `lastSeq` itself throws. */
+  /** The session for the application. A loop may skip all its writes, so `lastSeq` throws. */
   show(session: OpenedSession | null): OpenedSession | null {
     this.#isShown = true;
     if (session === null || session !== this.#collision) return session;

@@ -134,7 +134,7 @@ test.each([
   expect(await world.run(third.resolve(seq, own))).toEqual({ state: 'notExecuted' });
 });
 
-test('a bare seq in an empty session is unknown if the store cannot vouch for its name', async () => {
+test('a bare seq in an empty session is unknown if its name may have expired', async () => {
   const world = new MachineWorld();
   const clerk = await world.clerk(NAMED);
   expect(await world.run(clerk.resolve(1))).toEqual({ state: 'notExecuted' });
