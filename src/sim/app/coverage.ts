@@ -44,13 +44,14 @@ export class Coverage {
     };
   }
 
-  #gapOf({ faults, faultsMs, listsSeeds }: Application): string | null {
+  #gapOf({ faults, faultsMs, listsSeeds, awaitsLeases }: Application): string | null {
     const [idle] = [...this.#handlers].find(([, hasRun]) => !hasRun) ?? [];
     if (idle !== undefined)
       return `the handler of ${idle} never ran. Give it work, or leave it out`;
     if (this.#cutShort !== null) return `${this.#cutShort}. ${GIVE_WORK}`;
-    if (this.#unfinished !== null) {
-      const advice = 'Leave out calmMs, and let the work come to an end';
+    // With `calmMs`, the user has chosen when a run ends.
+    if (this.#unfinished !== null && awaitsLeases) {
+      const advice = 'Let the work come to an end, or give calmMs if it is meant to go on';
       return `a run ended before ${this.#unfinished} had finished. ${advice}`;
     }
     const isUntested = this.#totals.faultsInWork === 0 && faults.length > 0 && faultsMs > 0;
