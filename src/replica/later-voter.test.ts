@@ -47,8 +47,9 @@ test('a sole voter listens for a call while its port is open and its state is cu
   listen.tick(CALLED_WITHIN_MS, raft.commitIndex - 1);
   listen.tick(CALLED_WITHIN_MS - 1, raft.commitIndex);
   expect(listen.isOn).toBe(true);
+  expect([2, 1].map((calls) => listen.isLate(calls * CALLED_WITHIN_MS))).toEqual([false, true]);
   listen.tick(1, raft.commitIndex);
-  expect(listen.isOn).toBe(false);
+  expect([listen.isOn, listen.isLate(1)]).toEqual([false, false]);
 });
 
 test('one of several voters does not listen, nor does a member that nobody can call', () => {

@@ -52,6 +52,8 @@ export class FirstListen {
   readonly #raft: Raft;
   readonly #isReachable: () => boolean;
   #remainingMs: number;
+  /** Time that did not count, because of a stalled disk or a long replay. */
+  #delayMs = 0;
 
   constructor(raft: Raft, isReachable: (() => boolean) | undefined) {
     this.#raft = raft;
@@ -66,8 +68,14 @@ export class FirstListen {
 
   /** Only the time counts in which `checkNewcomer` would have noticed a caller. */
   tick(elapsedMs: number, applied: number): void {
-    if (!this.isOn || !this.#isReachable() || !knowsMembers(this.#raft, applied)) return;
-    this.#remainingMs -= elapsedMs;
+    if (!this.isOn) return;
+    if (this.#isReachable() && knowsMembers(this.#raft, applied)) this.#remainingMs -= elapsedMs;
+    else this.#delayMs += elapsedMs;
+  }
+
+  /** True if requests must be refused, because they have waited for too long. */
+  isLate(requestTimeoutMs: number): boolean {
+    return this.isOn && this.#delayMs > requestTimeoutMs;
   }
 }
 

@@ -444,6 +444,10 @@ export class Replica {
     this.#parked.park({ index, term, proposedMs: this.#awake.nowMs(), bytes, waiters, commands });
   }
 
+  #refuseProposals(refusal: Refusal): void {
+    for (const { waiters } of this.#proposals.take()) for (const done of waiters) done(refusal);
+  }
+
   #onApplied(entry: Entry, answers: readonly Uint8Array[], isLate: boolean): void {
     const { index, term } = entry;
     assert(index === this.#applied + 1, 'an entry was skipped or applied twice', {
@@ -475,7 +479,7 @@ export class Replica {
   }
 
   #tick(ticks: number): void {
-    const { tickMs, heartbeatMs } = this.#options.timing;
+    const { tickMs, heartbeatMs, requestTimeoutMs } = this.#options.timing;
     if (this.#leads && ticks * tickMs > heartbeatMs) this.#lateHeartbeats++;
     const { id, log } = this.#options;
     const wasLeader = this.#raft.role === 'leader';
@@ -484,12 +488,16 @@ export class Replica {
       log.warn('no majority has answered in time: stepping down');
     }
     const nowMs = this.#awake.nowMs();
-    const deadlineMs = nowMs - this.#options.timing.requestTimeoutMs;
+    const deadlineMs = nowMs - requestTimeoutMs;
     this.#parked.refuseOlderThan(deadlineMs, nowMs);
     this.#reads.refuseOlderThan(deadlineMs, this.#applied);
     this.#diskWatch.tick(this.#parked.backlog(nowMs), this.#keeper.timeWaits());
     this.#commitWatch.tick(nowMs);
     this.#firstListen.tick(ticks * tickMs, this.#applied);
+    if (this.#firstListen.isLate(requestTimeoutMs)) {
+      this.#refuseProposals(this.#notLeader());
+      this.#reads.refuseAll(this.#notLeader());
+    }
     this.#keeper.tick();
     const isBehind = this.#applier.behindMs >= this.#limits.behindMs;
     if (isBehind || (this.#leads && this.#diskWatch.holdsUpCommits)) {
@@ -533,8 +541,7 @@ export class Replica {
     this.#keeper.stop();
     this.#applier.stop();
     this.#notices.drop();
-    const waiters = this.#proposals.take().flatMap((proposal) => proposal.waiters);
-    for (const done of waiters) done({ type: 'stopped' });
+    this.#refuseProposals({ type: 'stopped' });
     this.#parked.refuseAll({ type: 'leadershipLost', leader: null });
     this.#reads.refuseAll({ type: 'stopped' });
   }

@@ -217,6 +217,15 @@ test('a receiver that has forgotten what it took needs a fresh transfer', () => 
   expect(ended).toEqual(['2 false']);
 });
 
+test('so does one that lacks a chunk which a reply to an earlier process has acknowledged', () => {
+  start();
+  run();
+  reply(2);
+  pass(SNAPSHOT_LIMITS.resendMs);
+  answer(1, 'refused');
+  expect(ended).toEqual(['2 false']);
+});
+
 test('a transport that takes nothing is asked again after a pause, and nothing is skipped', () => {
   takes = false;
   start();

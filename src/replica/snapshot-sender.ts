@@ -211,7 +211,9 @@ export class SnapshotSender {
     const sentBelow = transfer.question?.sentBelow ?? 0;
     const acked = transfer.nextSequence - transfer.unacked.length;
     transfer.question = null;
-    if (status === 'more' && acked > 0) return this.#fail(transfer, FORGOTTEN);
+    // Ids begin again in each process, so a late reply may have acknowledged another transfer.
+    const lacksAcked = nextSequence > 0 && nextSequence < acked;
+    if (lacksAcked || (status === 'more' && acked > 0)) return this.#fail(transfer, FORGOTTEN);
     const missing = Math.max(nextSequence, acked);
     if (missing >= sentBelow) return;
     transfer.sent = Math.min(transfer.sent, missing - acked);
