@@ -141,7 +141,7 @@ export {
 } from './quotas/quota.ts';
 export { RESERVE_ENDS, workerCommandOf } from './quotas/reserve.ts';
 export * from './raised.ts';
-export { gapEndAt, gapEndFrom, type RevisionGap } from './revision-gaps.ts';
+export { gapEndAt, gapEndFrom, type RevisionGap, revisionBefore } from './revision-gaps.ts';
 export * from './revision-times.ts';
 export type {
   ClusterMember,

@@ -21,3 +21,14 @@ export function gapEndFrom(gaps: readonly RevisionGap[], from: number): number |
   const end = gapEndAt(gaps, from - 1);
   return end === from ? null : end;
 }
+
+/** The revision that lies `count` writes before this one; at least 0. A gap holds no write. */
+export function revisionBefore(
+  gaps: readonly RevisionGap[],
+  revision: number,
+  count: number,
+): number {
+  const gap = gaps.findLast(({ end }) => end <= revision);
+  if (gap === undefined || revision - count >= gap.end) return Math.max(0, revision - count);
+  return revisionBefore(gaps, gap.after, count - (revision - gap.end));
+}

@@ -78,7 +78,8 @@ export function readSettings(given: GivenSettings): ReadSettings {
   const ignored: string[] = [];
   for (const setting of SETTING_NAMES) {
     const found = findText(setting, given);
-    problems.push(...lostProtections(setting, found, given));
+    const isOfData = flagOf(setting)?.protects === 'data';
+    (isOfData ? foundingProblems : problems).push(...lostProtections(setting, found, given));
     if (found === null) continue;
     const { text, spelling, origin } = found;
     if (origin !== null) variables.set(setting, origin);
@@ -179,10 +180,14 @@ function findVariables(setting: string, environment: Texts): Found[] {
  * configuration file hides it. Elsewhere, a source may still replace one value by another.
  */
 function lostProtections(setting: string, used: Found | null, given: GivenSettings): string[] {
-  if (flagOf(setting)?.protects !== 'access') return [];
-  const { flags, environment, file } = given;
+  const protects = flagOf(setting)?.protects;
+  if (protects === undefined || setting === 'config-file') return [];
+  const { flags, file } = given;
   const hiding = isFileAlone(setting, file) ? file.path : null;
-  if (hiding === null && asksProtection(setting, used?.text ?? '')) return [];
+  if (hiding === null && (protects === 'data' || asksProtection(setting, used?.text ?? '')))
+    return [];
+  // The unit and the image always set this variable.
+  const environment = setting === 'data-dir' ? {} : given.environment;
   const why =
     hiding === null
       ? `${used?.spelling} switches it off: leave one of them out`

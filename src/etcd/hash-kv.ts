@@ -1,3 +1,4 @@
+import { gapEndAt } from '../api/index.ts';
 import { type GrpcCall, whileOpen } from '../grpc/index.ts';
 import type { Work } from '../io/index.ts';
 import { utf8Bytes } from '../lib/index.ts';
@@ -43,6 +44,7 @@ export async function hashKeys(
     await compactionsEnd(context);
     const now = { revision: feed.revision, compactRevision: feed.compactRevision };
     if (revision > 0 && revision <= now.compactRevision) throw refusal('COMPACTED');
+    if (gapEndAt(feed.gaps ?? [], revision) !== null) throw refusal('COMPACTED');
     if (revision > now.revision) throw refusal('FUTURE_REVISION');
     const at = revision === 0 ? now.revision : revision;
     const span = { ...now, revision: at, compacting: false };

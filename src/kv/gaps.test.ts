@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { KvError, singleKey } from '../api/index.ts';
+import { KvError, revisionBefore, singleKey } from '../api/index.ts';
 import { encodeClusterCommand } from './cluster.ts';
 import { type NewLife, provisionalLifeRows } from './position.ts';
 import { Harness, put, text, txn } from './testing/harness.ts';
@@ -71,4 +71,14 @@ test.each<[string, NewLife]>([
   ['a held feature level', { revisionBump: 'short', keepsHistory: true, holdsLevel: true }],
 ])('the history ends with %s', (_, how) => {
   expect(watched(restored(how), 2)).toBe(1_000);
+});
+
+test('a count of revisions goes back across the gaps', () => {
+  const gaps = [
+    { after: 10, end: 1_000 },
+    { after: 1_002, end: 5_000 },
+  ];
+  const counts = [0, 3, 4, 5, 6, 100];
+  const found = counts.map((count) => revisionBefore(gaps, 5_003, count));
+  expect(found).toEqual([5_003, 5_000, 1_001, 1_000, 9, 0]);
 });

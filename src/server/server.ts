@@ -16,7 +16,7 @@ import {
 import type { Members } from '../kv/index.ts';
 import type { MemberId } from '../raft/index.ts';
 import { type Engines, lmdbEngines, loadLmdb, memoryEngines } from '../store/index.ts';
-import type { Asker, PeerTransport } from '../transport/index.ts';
+import type { Asker, PeerTransport, TransportHandlers } from '../transport/index.ts';
 import { type Audit, openAudit } from './access/audit.ts';
 import { firstRootHash } from './access/root-password.ts';
 import { startAccess } from './access/start.ts';
@@ -300,7 +300,7 @@ async function openEmpty(parts: Parts): Promise<LaunchedServer> {
 }
 
 async function openServer(parts: Parts): Promise<LaunchedServer> {
-  const { config, secured, io, closers } = parts;
+  const { config, io, closers } = parts;
   const shutdown = new Shutdown(closers, io);
   const { fail, failed, close, stopped } = shutdown;
   let toldUrls = config.advertiseClientUrls ?? [];
@@ -336,13 +336,7 @@ async function openServer(parts: Parts): Promise<LaunchedServer> {
   const served = { access, member, memberUrls, links, watched, dashboard, times };
   const doors = await openDoors({ ...parts, ...served, defects });
   toldUrls = await dialableUrls(config.advertiseClientUrls ?? doors.urls);
-  const reach = { config, secured, io, clientUrls: clientUrls(), lineage: member.lineage };
-  const members = () => member.members.members;
-  const handlers = { ...watched.handlers, ...listHandlers(member, parts) };
-  transport = await openPeerTransport({ ...reach, members }, handlers);
-  member.connect(transport);
-  tryReloadsAtPeers(parts, members);
-  awaitPeers(member, transport, parts);
+  transport = await openLinks(member, { ...parts, clientUrls: clientUrls() }, watched.handlers);
   shutdown.addLinks(transport);
   // Closed first, so that pending requests are answered while the doors are still open.
   shutdown.addDiskCloser(() => member.close());
@@ -371,6 +365,20 @@ async function openServer(parts: Parts): Promise<LaunchedServer> {
     [Symbol.asyncDispose]: close,
   };
   return { server, failed };
+}
+
+async function openLinks(
+  member: Member,
+  parts: Parts & { readonly clientUrls: readonly string[] },
+  handlers: TransportHandlers,
+): Promise<PeerTransport> {
+  const members = () => member.members.members;
+  const reach = { ...parts, lineage: member.lineage, members };
+  const transport = await openPeerTransport(reach, { ...handlers, ...listHandlers(member, parts) });
+  member.connect(transport);
+  tryReloadsAtPeers(parts, members);
+  awaitPeers(member, transport, parts);
+  return transport;
 }
 
 /** The first steps of closing, which keep clients and peers working. They run in reverse. */
@@ -408,6 +416,7 @@ function listHandlers(member: Member, { options, secured, io, formerNames }: Par
       answerWith(question, () => runningReport(member, { admits, formerNames })) ??
       (question && requests(question, asker)) ??
       encodeMembers(member.members),
+    isFormer: (name: string) => formerNames.includes(name),
     isReplaced: (id: MemberId) => sharesAddress(member.members.members, id),
   };
 }

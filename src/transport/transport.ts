@@ -15,7 +15,7 @@ import {
 } from './handshake.ts';
 import { InboundConnection } from './inbound.ts';
 import { REMOVED_MEMBERS_MAX, withLimits } from './limits.ts';
-import { type Lineage, sameLineage } from './lineage.ts';
+import { type Lineage, sameLineage, succeeds } from './lineage.ts';
 import { AddressLookup } from './lookup.ts';
 import { RemoteMember } from './member.ts';
 import type { TransportMetrics } from './metrics.ts';
@@ -256,7 +256,14 @@ class NetworkTransport implements PeerTransport {
       const isRefused = answer.kind === 'reject' && OF_OTHER_CLUSTER.includes(answer.code);
       this.#handlers.onCaller?.(hello, isRefused);
     }
-    return answer;
+    const isSuccessor = answer.kind === 'reject' && this.#succeeds(hello, answer.code);
+    return isSuccessor ? { ...answer, isSuccessor } : answer;
+  }
+
+  #succeeds({ from, info, lineage }: Hello, code: RejectCode): boolean {
+    const isFormer = code === 'wrongCluster' && this.#handlers.isFormer?.(info.name) === true;
+    if (!isFormer && code !== 'wrongLife') return false;
+    return succeeds(this.#context.self.lineage, lineage, isFormer || this.#removed.has(from));
   }
 
   /** Evicts the oldest pending connection, because an honest caller needs only one round trip. */

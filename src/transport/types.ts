@@ -225,6 +225,8 @@ export interface TransportHandlers {
    * made that life from this member's. Default: it is only logged.
    */
   onOtherLife?(memberId: MemberId, isSuccessor: boolean): void;
+  /** Whether a member had this name before a repair, which may have changed the cluster's id. */
+  isFormer?(name: string): boolean;
   /** A member has opened a control connection. `isRefused`: it does not belong to this cluster. */
   onCaller?(caller: Caller, isRefused: boolean): void;
   /**

@@ -110,7 +110,9 @@ test.each([
     Promise.all([members.start('a', a), members.start('b', b)]);
   for (const name of ['a', 'b']) {
     const place = { name, dataDir: members.directory(name), initialCluster: members.founders };
-    await restoreMember({ file, member: { ...place, ...held } });
+    const restoring = { file, member: { ...place, ...held } };
+    await expect(restoreMember(restoring)).rejects.toThrow('add --bump-revision auto');
+    await restoreMember({ ...restoring, bumpRevision: 'auto' });
   }
   await startBoth(held, held);
   await members.append('x');

@@ -19,10 +19,10 @@ function copy(from: string, to: string, part = ''): void {
   cpSync(join(members.directory(from), part), target, { recursive: true });
 }
 
-async function repair(name: string, from: string): Promise<void> {
+async function repair(name: string, ...choice: string[]): Promise<void> {
   const host = new TestHost();
   const own = ['--name', name, '--listen-peer-urls', members.peerUrl(name)];
-  const words = ['repair', ...own, '--data-dir', members.directory(name), '--from', from, '--yes'];
+  const words = ['repair', ...own, '--data-dir', members.directory(name), ...choice, '--yes'];
   expect(await run(words, host), host.errors.join('\n')).toBe(0);
 }
 
@@ -41,7 +41,7 @@ test('an old majority serves nobody beside its successor, until the operator cho
   await members.append('old');
   await members.agreed();
   await members.stop('a', 'b', 'c');
-  await repair('a', 'a');
+  await repair('a', '--from', 'a');
   await members.start('a');
   await members.append(', new');
   for (const name of ['b', 'c']) {
@@ -55,6 +55,22 @@ test('an old majority serves nobody beside its successor, until the operator cho
   await members.stop('b', 'c');
   await members.startAll(['b', 'c']);
   expect(await members.read()).toBe('old');
+});
+
+test('so does an old member beside a restored successor with another cluster id', async () => {
+  members = await Members.open({ names: ['a', 'b', 'c'] });
+  await members.startAll();
+  await members.append('old');
+  await members.agreed();
+  const file = join(members.root, 'a.snap');
+  const saving = ['snapshot', 'save', file, '--endpoints', members.clientUrl('a')];
+  expect(await run(saving, new TestHost())).toBe(0);
+  await members.stop('a', 'b', 'c');
+  await repair('a', '--restore', file);
+  await members.start('a');
+  await members.append(', new');
+  await members.start('b');
+  await members.says('b', /'a' has begun a new life.*stop b,/);
 });
 
 test('a founder that is reverted to before the growth acknowledges no write', async () => {
@@ -95,7 +111,7 @@ test('a sole member with a compacted log refuses the state of another cluster', 
 
   // A repair gives the member a new life, which its list must follow.
   copy('own', 'a');
-  await repair('a', 'a');
+  await repair('a', '--from', 'a');
   for (const _ of ['first start', 'restart']) {
     await members.start('a');
     expect(await members.read()).toBe('ours');

@@ -254,7 +254,7 @@ function levelLines(kept: Copy | undefined, { settings }: Telling): string[] {
   return [`The feature level will rise above ${level}, which ends a rollback. ${cure}`];
 }
 
-/** Nothing stops the old members, because a mistaken repair must not stop a healthy majority. */
+/** Only old members that find the repaired one at their start hold back. */
 function oldMajorityLines(facts: RepairFacts): string[] {
   const { own, peers } = facts;
   const { withData, silent } = peerGroups(facts);
@@ -262,8 +262,9 @@ function oldMajorityLines(facts: RepairFacts): string[] {
   const voters = own.type === 'copy' ? own.copy.voters.length : peers.length + 1;
   if (names.length <= voters / 2) return [];
   return [
-    `If ${names.join(', ')} start with their old data, they take writes as a second cluster. ` +
-      'A service starts at boot, so disable it or disconnect the machine until its repair.',
+    `If ${names.join(', ')} start with their old data while they cannot reach this member, ` +
+      'they take writes as a second cluster. A service starts at boot, so disable it or ' +
+      'disconnect the machine until its repair.',
   ];
 }
 

@@ -140,3 +140,15 @@ test("checks of members' certificates need a CA, also with --peer-auto-tls", asy
   expect(await said({ auto: true })).toContain('--peer-client-cert-auth: has no effect without');
   expect(await said({ certFile: 'a', keyFile: 'b', trustedCaFile: 'c' })).toBe('');
 });
+
+test('a first start is refused if a file hides its directory or its cluster', () => {
+  const refusalsOf = (line: Line) => read([line], true).foundingProblems.length;
+  const hidden: Line[] = [
+    ['flag', 'data-dir', '/volume'],
+    ['flag', 'initial-cluster-state', 'existing'],
+    ['ETCD', 'initial-cluster', 'a=http://a:2380,b=http://b:2380'],
+  ];
+  expect(hidden.map(refusalsOf)).toEqual([1, 1, 1]);
+  expect(refusalsOf(['QUORATE', 'data-dir', '/var/lib/quorate'])).toBe(0);
+  expect(refusalsOf(['flag', 'initial-cluster-state', 'new'])).toBe(0);
+});

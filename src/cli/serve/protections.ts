@@ -27,10 +27,10 @@ export function meantProtection(unknown: string): string | null {
   return PROTECTING.find((name) => name === meant) ?? null;
 }
 
-/** Whether this text for a setting asks for a protection of access. */
+/** Whether this text for a setting asks for a protection. */
 export function asksProtection(setting: string, text: string): boolean {
   const flag = flagOf(setting);
-  if (flag?.protects !== 'access' || text === '') return false;
+  if (flag?.protects === undefined || text === '') return false;
   try {
     return !isDefault(flag, flag.parse(text, {}));
   } catch {

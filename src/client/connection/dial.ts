@@ -51,6 +51,10 @@ export function dialer(tls: ClerkTls | undefined): Dial {
   };
 }
 
+const NO_HTTP2 =
+  `does not speak HTTP/2 without TLS: is it an https:// endpoint? Or ${HTTP1_PROXY}? ` +
+  "Or is your address public, and not in the member's --trusted-networks?";
+
 function plain(socket: Socket): Dialled {
   let hasEnded = false;
   socket.once('end', () => {
@@ -59,8 +63,7 @@ function plain(socket: Socket): Dialled {
   return {
     socket,
     problem(error: (Error & Facts) | null) {
-      if (error?.code === 'ERR_HTTP2_ERROR')
-        return `does not speak HTTP/2 without TLS: is it an https:// endpoint? Or ${HTTP1_PROXY}?`;
+      if (error?.code === 'ERR_HTTP2_ERROR') return NO_HTTP2;
       const hasHungUp = error?.code === 'ECONNRESET' || (error === null && hasEnded);
       return hasHungUp ? 'hung up unanswered: is this a peer port, or did the member stop?' : null;
     },

@@ -1,4 +1,4 @@
-import { isInBounds, keyAfter, type Range, type RangeOrder } from '../../api/index.ts';
+import { gapEndAt, isInBounds, keyAfter, type Range, type RangeOrder } from '../../api/index.ts';
 import type { Work } from '../../io/index.ts';
 import { compareBytes, EMPTY_BYTES, sortInSteps } from '../../lib/index.ts';
 import type { EtcdContext } from '../context.ts';
@@ -54,7 +54,7 @@ interface Found {
 }
 
 /**
- * Null when the revision was compacted meanwhile. A small range needs no pause.
+ * Null when the revision is in a gap, or was compacted meanwhile. A small range needs no pause.
  * @throws GrpcError when the member is closed.
  */
 export function* planRange(
@@ -67,7 +67,9 @@ export function* planRange(
   for (;;) {
     const current = member.rows();
     if (current === null) throw errorOf({ code: 'STOPPING', message: '' });
-    if (member.feed.compactRevision > options.revision) return null;
+    const { compactRevision, gaps = [] } = member.feed;
+    if (compactRevision > options.revision || gapEndAt(gaps, options.revision) !== null)
+      return null;
     rows = current;
     const step = steps.next();
     if (step.done === true) return step.value;

@@ -92,6 +92,14 @@ describe('certificates and URLs that do not go together are one line that names 
       /^--client-cert-auth: needs --trusted-ca-file/,
     ],
     [
+      'clients asked at the port of the metrics alone',
+      {
+        listenMetricsUrls: ['https://127.0.0.1:2381'],
+        clientTls: { ...CLIENT, trustedCaFile: 'ca', clientCertAuth: true },
+      },
+      /^--client-cert-auth: no URL of --listen-client-urls is https/,
+    ],
+    [
       'certificates that are needed and may be left out',
       {
         ...CLIENT_URL,

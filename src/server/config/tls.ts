@@ -140,6 +140,9 @@ function resolveClient(
     refuseUnused('--listen-client-urls', [...files.flags.keys(), ...further]);
     return null;
   }
+  if (given.clientCertAuth && !listenClients.some(({ tls }) => tls)) {
+    refuseUnused('--listen-client-urls', ['--client-cert-auth']);
+  }
   checkAdvertised(options, config);
   checkPair(files.flags, '--cert-file', '--key-file');
   if (given.auto && given.certFile !== undefined) {

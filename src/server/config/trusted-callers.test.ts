@@ -1,4 +1,5 @@
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { hostLookup } from '../../io/index.ts';
 import { ManualClock } from '../../io/testing/manual-clock.ts';
 import type { ServerOptions } from '../settings/options.ts';
 import { resolveConfig } from './config.ts';
@@ -74,4 +75,19 @@ test.each<[ServerOptions, boolean]>([
 ])('%j invites the internet: %s', async (options, isPublic) => {
   const host = await unguardedPublicHost(options, resolveConfig(options));
   expect(host).toBe(isPublic ? '198.51.100.7' : null);
+});
+
+test.each([
+  ['0.0.0.0', 'member.test'],
+  ['10.0.0.1', null],
+])('at %s, a public IPv6 address beside a private one refuses: %s', async (host, refused) => {
+  const found = ['10.0.0.1', '2001:db8::1'].map((address, at) => ({ address, family: 4 + 2 * at }));
+  const lookup = vi.spyOn(hostLookup, 'lookup');
+  onTestFinished(() => lookup.mockRestore());
+  lookup.mockImplementation((_host, _options, done) => done(null, found));
+  const options = {
+    listenClientUrls: [`http://${host}:2379`],
+    advertiseClientUrls: ['http://member.test:2379'],
+  };
+  expect(await unguardedPublicHost(options, resolveConfig(options))).toBe(refused);
 });

@@ -98,7 +98,10 @@ export async function unguardedPublicHost(
     const named = isAnyHost(host) ? ownPeerHosts(config, config.members) : [host];
     const addresses = (await Promise.all(named.map(addressesOf))).flat();
     const isPublic = (address: string): boolean => !isIn(config.trustedNetworks, address);
-    if (addresses.length > 0 && addresses.every(isPublic)) return named[0] ?? host;
+    // Clients prefer IPv6, so a public address counts beside a private one, if it is served.
+    const isServed = config.listenClients.some((each) => isAnyHost(each.host));
+    if (addresses.some(isPublic) && (isServed || addresses.every(isPublic)))
+      return named[0] ?? host;
   }
   return null;
 }

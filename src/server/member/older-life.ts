@@ -199,8 +199,10 @@ export class OlderLife {
 
   #reportSuccessor(name: string): void {
     if (!this.#isReportDue()) return;
-    const { members, log } = this.#parts;
-    const names = members().flatMap((member) => (member.name === name ? [] : member.name));
+    const { members, memberId: own, log } = this.#parts;
+    // A member that has not answered may belong to the successor.
+    const isOld = (id: MemberId): boolean => id === own || this.#isFellow(id);
+    const names = members().flatMap((member) => (isOld(member.memberId) ? member.name : []));
     const drop = advise('dropLife', { names: names.join(', '), name });
     log.error(
       `alarm: '${name}' has begun a new life of this cluster, so this member serves no client`,

@@ -49,7 +49,7 @@ export interface OpenedSurvivor {
 export interface Raise {
   /** Default: `short`. */
   readonly revisionBump?: RevisionBump;
-  /** The directory was just restored from a snapshot, so all its entries are committed. */
+  /** All its entries are known to be committed. */
   readonly keepsHistory?: boolean;
 }
 

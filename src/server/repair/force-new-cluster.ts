@@ -38,7 +38,7 @@ export async function forceNewCluster(parts: ForceParts): Promise<void> {
     return log.warn(`${FLAG}: ignored, because it acts only once: ${LEAVE_OUT}. ${again}`);
   }
   if (!isEmpty) await force(parts);
-  // After a crash here, the next start finds a sole member and records the flag then.
+  // After a crash here, the next start finds a provisional life, and records the flag then.
   const release = await lockDirectory({ disk, directory });
   await writeMarker(disk, { directory, name: FORCED_FILE }).finally(release);
 }
@@ -49,7 +49,7 @@ async function force({ options: settings, config, io: { log } }: ForceParts): Pr
   const repair = await Repair.open({ settings, timeoutMs, signal, backup: null });
   try {
     const facts = await repair.examine({});
-    if (isAlone(facts)) return log.warn(`${FLAG}: this is the only member already: ${LEAVE_OUT}`);
+    if (hasBegunAlone(facts)) return log.warn(`${FLAG}: a new life has just begun: ${LEAVE_OUT}`);
     const refusal = refusalOf(facts);
     if (refusal !== null) throw new ConfigError(`${FLAG}: refused, because ${refusal}`);
     const plan = { type: 'recover' } as const;
@@ -63,8 +63,9 @@ async function force({ options: settings, config, io: { log } }: ForceParts): Pr
   }
 }
 
-function isAlone({ own }: RepairFacts): boolean {
-  if (own.type !== 'copy') return false;
+/** Any other sole member may be an old copy, whose revision must rise. */
+function hasBegunAlone({ own }: RepairFacts): boolean {
+  if (own.type !== 'copy' || own.copy.cluster.life?.isProvisional !== true) return false;
   const { voters, members, memberId } = own.copy;
   return [...voters, ...members.map((each) => each.memberId)].every((id) => id === memberId);
 }

@@ -25,6 +25,13 @@ test('a plain restore repeats no revision, keeps the history, and ends lost watc
 
   const next = await write('new');
   expect([next > lost + 1, next < 1e14]).toEqual([true, true]);
+  // The list of etcd's API reads the rows by itself.
+  const list = JSON.stringify({ key: 'AA==', range_end: 'AA==', revision: lost });
+  const listed = await fetch(`${members.clientUrl('m1')}/v3/kv/range`, {
+    method: 'POST',
+    body: list,
+  });
+  expect(await listed.text()).toContain('compacted');
   await members.use(async (clerk) => {
     expect(await clerk.get('k', { revision: first })).toBe('first');
     await expect(clerk.get('k', { revision: lost })).rejects.toMatchObject({ code: 'COMPACTED' });
@@ -38,5 +45,17 @@ test('a plain restore repeats no revision, keeps the history, and ends lost watc
     };
     expect(await valuesFrom(first)).toEqual(['first', 'saved', 'new']);
     await expect(valuesFrom(lost + 1)).rejects.toMatchObject({ compactRevision: next - 1 });
+  });
+});
+
+test("--force-new-cluster raises a sole member's revision, and keeps its history", async () => {
+  const members = await Members.start(1);
+  onTestFinished(() => members.close());
+  const { revision } = await members.use((clerk) => clerk.put('k', 'old'));
+  await members.stop('m1');
+  await members.start('m1', { forceNewCluster: true });
+  await members.use(async (clerk) => {
+    expect((await clerk.put('k', 'new')).revision).toBeGreaterThan(1e12);
+    expect(await clerk.get('k', { revision })).toBe('old');
   });
 });

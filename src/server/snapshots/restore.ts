@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto';
 import { realPath, silentLog, systemClock, systemDisk } from '../../io/index.ts';
 import {
+  clusterOf,
   configurationRow,
   type KvPosition,
   LEVEL_MAX,
@@ -245,6 +246,12 @@ async function beginLife(
   { config, bumpRevision }: { readonly config: ServerConfig; readonly bumpRevision: RevisionBump },
 ): Promise<KvPosition & { readonly life: string }> {
   const get: RowLookup = (table, key) => engine.get(table, key);
+  if (bumpRevision === 'short' && config.holdsLevel && clusterOf(get).level < LEVEL_MAX) {
+    throw new ConfigError(
+      '--hold-feature-level: the held level can only raise the revision to 16 digits: add ' +
+        '--bump-revision auto, or restore without the hold',
+    );
+  }
   const conf = new ByteWriter();
   encodeConfState(conf, config.confState);
   const life = provisionalLife(positionOf(get), config, bumpRevision);

@@ -1,4 +1,4 @@
-import { RESERVE_ENDS } from '../../api/index.ts';
+import { RESERVE_ENDS, type RevisionGap, revisionBefore } from '../../api/index.ts';
 
 /*
  * The one decision about space (decision 0024). It is pure: `Space` measures, and acts on the plan.
@@ -42,6 +42,8 @@ export interface Measured {
   readonly nowMs: number;
   /** 0: no bound. */
   readonly quotaBytes: number;
+  /** The gaps above `compactRevision`. Default: none. */
+  readonly gaps?: readonly RevisionGap[];
   /** With a retention, only expired history is compacted. */
   readonly hasRetention: boolean;
   /** The voters' fullest disk. `short`: one reserve is left. `blocked`: no quorum has room. */
@@ -248,9 +250,14 @@ function canCompact({ measured, limitRevision }: SpacePlan): boolean {
 
 /** The quota takes the older half of the revisions, or all if writes have waited too long. */
 function quotaRevisionOf(plan: SpacePlan): number {
-  const { revision, compactRevision, settledRevision, nowMs } = plan.measured;
+  const { revision, compactRevision, gaps = [], settledRevision, nowMs } = plan.measured;
   if (isOverdue(plan, nowMs)) return settledRevision;
-  const half = Math.ceil((compactRevision + revision) / 2);
+  const skipped = gaps.reduce((sum, { after, end }) => sum + end - after, 0);
+  const half = revisionBefore(
+    gaps,
+    revision,
+    Math.floor((revision - compactRevision - skipped) / 2),
+  );
   return Math.min(Math.max(half, reliefRevisionOf(plan.measured) ?? half), settledRevision);
 }
 

@@ -1,4 +1,5 @@
 import type { MemberStatus, RevisionTimes, Usage } from '../../api/index.ts';
+import { revisionBefore } from '../../api/index.ts';
 import { type Clock, type Log, LogThrottle, type Pace } from '../../io/index.ts';
 import { StateView } from '../../kv/index.ts';
 import { StoreError } from '../../store/index.ts';
@@ -168,7 +169,7 @@ export class Space {
   #planAfter(previous: SpacePlan | null, isAgeDue: boolean): SpacePlan {
     const { clock, log, state, quotaBytes, autoCompaction: policy, logTimeMs } = this.#parts;
     const { machine, unflushedBytes } = state;
-    const { revision, compactRevision, compacting: isCompacting } = machine;
+    const { revision, compactRevision, gaps, compacting: isCompacting } = machine;
     const [nowMs, freedRevision] = [clock.nowMs(), this.#freedRevision];
     const holds = machine.holds.revisions({ from: compactRevision, nowMs: logTimeMs() });
     this.#recent.note({ atMs: nowMs, revision });
@@ -193,10 +194,12 @@ export class Space {
       diskReserveBytes: this.#parts.reserveBytes,
       revision,
       compactRevision,
+      gaps,
       freedRevision,
       isCompacting,
       settledRevision: this.#recent.agedAt(nowMs),
-      agedRevision: policy?.mode === 'revision' ? Math.max(0, revision - policy.retention) : aged,
+      agedRevision:
+        policy?.mode === 'revision' ? revisionBefore(gaps, revision, policy.retention) : aged,
       isAgeDue,
       puts: machine.tally.puts,
       flushedBytes: this.#flushedBytes,

@@ -77,7 +77,7 @@ export const FOUNDER_BUGS: readonly Bug[] = [
   },
   {
     name: 'a second life is not suspended',
-    patches: [{ file: OLDER_LIFE, find: 'return this.#claim !== null;', put: 'return false;' }],
+    patches: [{ file: OLDER_LIFE, find: 'return this.#claim !== null ||', put: 'return' }],
     run: after('othersDown'),
   },
   {
