@@ -1,5 +1,5 @@
 import type { Clerk, Entry, Transaction, ValueAs } from '../../client/index.ts';
-import { type Origin, readerOf, type ScanPlan, scanPlanOf } from '../../client/internal.ts';
+import { type Origin, readerOf, scanPlanOf } from '../../client/internal.ts';
 import { isBytes, utf8Bytes } from '../../lib/index.ts';
 import {
   check,
@@ -16,7 +16,7 @@ import { cursorKeyOf } from './cursor.ts';
 import { ListSource } from './list.ts';
 import { MigrationSource } from './migration.ts';
 import { type BatchProgress, BatchRun } from './run.ts';
-import { ScannedList } from './scanned-list.ts';
+import { spanGuardOf } from './scan-reader.ts';
 import type { Source } from './source.ts';
 
 /** Options of `batch`. */
@@ -27,8 +27,8 @@ export interface BatchOptions<T = unknown> {
   readonly onProgress?: (progress: BatchProgress) => void;
   /**
    * Returns the part of an item that identifies it, such as its id. A restart then compares only
-   * these. With a `clerk.scan`, it makes the batch a migration, even if that writes no scanned
-   * key. Default: the whole item.
+   * these. With a `clerk.scan`, give `({ key }) => key` to make the batch a migration. Default: the
+   * whole item.
    */
   itemKey?(item: T): unknown;
 }
@@ -48,12 +48,13 @@ const ITEMS: Rule = {
  * After any failure, call `batch` again with the same name and items, and it goes on where it
  * stopped. Two runs at a time do no harm.
  *
- * If the items are a `clerk.scan`, and `write` changes keys of its span, the batch is a migration.
- * It converts each key once, also while others change them.
+ * A batch over a `clerk.scan` with `itemKey` is a migration. It converts each key that exists at its
+ * first call once, also while others change them. Without `itemKey`, it must not write into the
+ * scanned span.
  *
  * The progress stays in the key `batch/NAME` until you delete it.
  * @throws The error of `write` or of the input; KvError INVALID_ARGUMENT if the stored items differ
- *   from the first ones of this input; KvError as `clerk.atomically`.
+ *   from the first ones of this input, or for such a write; KvError as `clerk.atomically`.
  * @example
  * await batch(clerk, 'payroll-2027-01', ['ann', 'bob'], (name, tx) => tx.append('paid', name));
  */
@@ -90,21 +91,25 @@ function sourceOf<T>(
 ): Source<T> {
   const plan = scanPlanOf(items);
   // A scan at a given revision means a fixed list of keys.
-  const isFixed = plan !== null && plan.whole.revision !== null;
-  if (plan !== null && !isFixed && itemKey !== undefined) {
+  const isScan = plan !== null && plan.whole.revision === null;
+  if (isScan && itemKey !== undefined) {
     return new MigrationSource(plan, context, key) as Source<unknown> as Source<T>;
   }
-  const originOf = (item: T): Origin | null => (isFixed ? null : originIn(plan, item));
-  const isScan = plan !== null && !isFixed;
-  const options = { what, clock: context.clock, signal, itemKey, originOf, isScan };
-  return isScan
-    ? new ScannedList(items, options, { plan, context, key })
-    : new ListSource(items, options);
+  const originOf = plan === null ? originOfEntry : () => null;
+  const spanGuard = isScan ? spanGuardOf(context.clerk, plan) : null;
+  return new ListSource(items, {
+    what,
+    clock: context.clock,
+    signal,
+    itemKey,
+    originOf,
+    spanGuard,
+  });
 }
 
 /** Null unless a clerk has read the item. An entry from a file tells nothing about this store. */
-function originIn(plan: ScanPlan | null, item: unknown): Origin | null {
-  const core = plan?.core ?? readerOf(item);
+function originOfEntry(item: unknown): Origin | null {
+  const core = readerOf(item);
   if (core === null) return null;
   const { key, modRevision } = item as Entry<ValueAs>;
   const bytes = typeof key === 'string' ? utf8Bytes(key) : key;

@@ -2,6 +2,7 @@ import { expect, test } from 'vitest';
 import type { Clerk, Entry, Transaction } from '../../client/index.ts';
 import { type BatchOptions, batch } from '../index.ts';
 import { append, scene, upTo } from '../testing/batch-world.ts';
+import { itemTextOf, ListHash } from './item-text.ts';
 
 const BY_KEY: BatchOptions<Entry> = { itemKey: ({ key }) => key };
 const BY_ID = { itemKey: ({ id }: { id: number }) => id };
@@ -187,36 +188,128 @@ test('a name keeps its span, and its kind of input', async () => {
   expect((await world.refusal(list)).message).toContain('pass its clerk.scan directly');
 });
 
-test('a scan that is rewritten is a migration without itemKey too', async () => {
-  const { world, migrate, stored, half } = await prices();
-  await half(times100, {});
-  world.put('p/9', 'new');
-  expect(await migrate(times100, {})).toEqual({ done: 9, skipped: 5 });
-  expect(await stored()).toBe(`${ALL_CONVERTED} 9=new`);
-  expect(await migrate(times100, {})).toEqual({ done: 9, skipped: 9 });
-});
+const NEEDS_ITEM_KEY = /writes into the span of its scan.*add the option itemKey/;
 
-test('a scan that first writes its span at a later item keeps the changes of others', async () => {
+test.each<[string, typeof times100]>([
+  ['rewrites its key', times100],
+  ['deletes its key', ({ key }, tx) => tx.delete(key)],
+  ['adds a key', (_, tx) => tx.put('p/alert', '')],
+  ['deletes a wider span', (_, tx) => tx.delete({ prefix: 'p' })],
+])('a scan without itemKey that %s is refused, and stores nothing', async (_, write) => {
   const { world, clerk, migrate, stored } = await prices();
-  const write = async (entry: Entry, tx: Transaction): Promise<void> => {
-    if (entry.key === 'p/0') await Promise.all([clerk.put('p/7', '8'), clerk.delete('p/8')]);
-    append(entry.key.slice(2), tx);
-    if (entry.key >= 'p/6') times100(entry, tx);
-  };
-  expect(await migrate(write, {})).toEqual({ done: 8, skipped: 0 });
-  expect(await stored()).toBe('0=7 1=7 2=7 3=7 4=7 5=7 6=700 7=800');
-  expect(await world.run(clerk.get('log'))).toBe('0;1;2;3;4;5;6;7;');
+  const before = await stored();
+  await expect(migrate(write, {})).rejects.toMatchObject({
+    code: 'INVALID_ARGUMENT',
+    outcome: 'notApplied',
+    message: expect.stringMatching(
+      /span of its scan.*itemKey.*later keys too, use clerk.atomically/,
+    ),
+  });
+  expect([await stored(), await world.run(clerk.get('batch/b'))]).toEqual([before, null]);
 });
 
-test.each([
-  ['converts no later key', 'p/', times100, 0],
-  ['converts the keys of another span', 'typo/', times100, 1],
-  ['copies later keys', 'p/', copy, 1],
-])('after an empty scan without itemKey, a batch %s', async (_, prefix, write, done) => {
+test('the span of a scan is found through a view of another clerk', async () => {
+  const { world, clerk } = await prices();
+  const view = (await world.clerk()).within('p/');
+  const run = (write: typeof times100) =>
+    world.run(batch(clerk, 'b', view.scan({ prefix: '' }), write));
+  await expect(run(({ key }, tx) => tx.put(`p/${key}`, ''))).rejects.toThrow(NEEDS_ITEM_KEY);
+  expect((await run(times100)).done).toBe(9);
+});
+
+test('a key from after the start is not converted, also if itemKey is added later', async () => {
+  const { world, migrate, stored } = await prices();
+  const write = (entry: Entry, tx: Transaction): void => {
+    if (entry.key === 'p/1') world.put('p/77', '500');
+    if (entry.key >= 'p/7') times100(entry, tx);
+  };
+  await expect(migrate(write, {})).rejects.toThrow(NEEDS_ITEM_KEY);
+  await migrate(write);
+  expect(await stored()).toBe('0=7 1=7 2=7 3=7 4=7 5=7 6=7 7=700 77=500 8=700');
+});
+
+test('a call that has left out every key does not let the next convert new ones', async () => {
+  const { world, migrate, stored } = await prices();
+  const write = (entry: Entry, tx: Transaction) => entry.value !== '7' && times100(entry, tx);
+  await migrate(write, {});
+  world.put('p/tea', '700');
+  await expect(migrate(write, {})).rejects.toThrow(NEEDS_ITEM_KEY);
+  expect(await migrate(write)).toEqual({ done: 9, skipped: 9 });
+  expect(await stored()).toContain('8=7 tea=700');
+});
+
+test.each([[['p/a']], [['p/a', 'p/b']]])(
+  'a migration without itemKey that has met only the new form in %j goes on with one',
+  async (keys) => {
+    const { world, clerk } = await scene();
+    const write = ({ key, value }: Entry, tx: Transaction) =>
+      value.startsWith('v2') || tx.put(key, `v2${value}`);
+    const start = (options = {}) =>
+      world.run(batch(clerk, 'b', clerk.scan({ prefix: 'p/' }), write, options));
+    await start();
+    for (const key of keys) {
+      world.put(key, 'v2');
+      await start();
+    }
+    world.put('p/a', 'v2 changed');
+    await expect(start()).rejects.toThrow(/begins with others.*add the option itemKey/);
+    for (const value of ['v2 again', 'v2 once more']) {
+      expect(await start(BY_KEY)).toEqual({ done: keys.length, skipped: keys.length });
+      world.put('p/a', value);
+    }
+  },
+);
+
+test('no item runs twice without a fault, so a function may remember values', async () => {
+  const { world, migrate, stored } = await prices();
+  for (const at of upTo(8)) world.put(`p/${at}`, `${at}`);
+  const before = await stored();
+  const dropRepeats = (options: BatchOptions<Entry>) => {
+    const seen = new Set<string>();
+    return migrate(
+      ({ key, value }, tx) => (seen.has(value) ? tx.delete(key) : seen.add(value)),
+      options,
+    );
+  };
+  await expect(dropRepeats({})).rejects.toThrow(NEEDS_ITEM_KEY);
+  expect(await stored()).toBe(before);
+  await world.run((await world.clerk()).delete('batch/b'));
+  await dropRepeats(BY_KEY);
+  expect(await stored()).toBe(before.replace(' 8=7', ''));
+});
+
+test('an empty scan stores no cursor, and a later write into its span is refused', async () => {
   const { world, clerk } = await scene();
-  await world.run(batch(clerk, 'b', clerk.scan({ prefix }), write));
-  world.put('p/1', '7');
-  expect((await world.run(batch(clerk, 'b', clerk.scan({ prefix: 'p/' }), write))).done).toBe(done);
+  const run = (write: typeof times100) =>
+    world.run(batch(clerk, 'b', clerk.scan({ prefix: 'p/' }), write));
+  expect(await run(times100)).toEqual({ done: 0, skipped: 0 });
+  expect(await world.run(clerk.get('batch/b'))).toBeNull();
+  world.put('p/1', '700');
+  await expect(run(({ key }, tx) => tx.delete(key))).rejects.toThrow(NEEDS_ITEM_KEY);
+  expect(await run(copy)).toEqual({ done: 1, skipped: 0 });
+});
+
+test('a function that modifies its value is told of itemKey, which allows that', async () => {
+  const { world, clerk } = await scene();
+  const json = { as: 'json' } as const;
+  world.put('p/1', '{"v":1}');
+  const write = ({ key, value }: { key: string; value: unknown }, tx: Transaction): void => {
+    (value as { v: number }).v++;
+    tx.put(key, JSON.stringify(value));
+  };
+  const run = (options = {}) =>
+    world.run(batch(clerk, 'b', clerk.scan({ prefix: 'p/' }, json), write, options));
+  await expect(run()).rejects.toThrow(NEEDS_ITEM_KEY);
+  const { entries } = await world.run(clerk.range({ prefix: 'p/' }, json));
+  await expect(world.run(batch(clerk, 'b', entries, write))).rejects.toThrow('with itemKey');
+  await run(BY_KEY);
+  expect(await world.run(clerk.get('p/1'))).toBe('{"v":2}');
+});
+
+test('a migration does not go on without its itemKey', async () => {
+  const { migrate, half } = await prices();
+  await half();
+  await expect(migrate(times100, {})).rejects.toThrow('directly, with itemKey');
 });
 
 test('a migrated key keeps its time to live, unless it is deleted or gets another', async () => {
@@ -231,11 +324,21 @@ test('a migrated key keeps its time to live, unless it is deleted or gets anothe
   expect(ttls.map((ms) => Math.round(Number(ms) / 60_000))).toEqual([1, Infinity, 10, Infinity]);
 });
 
-/** A list has stored five items, and their keys have changed since. */
+/** Release 0.9.0 has rewritten five keys without `itemKey`, each together with its cursor. */
 async function changedList() {
   const scene = await prices();
-  await scene.half(copy, {});
-  for (const at of upTo(5)) scene.world.put(`p/${at}`, '700');
+  const { world, clerk } = scene;
+  const { entries } = await world.run(clerk.range({ prefix: 'p/' }, { limit: 5 }));
+  const hash = new ListHash();
+  for (const [at, entry] of entries.entries()) {
+    hash.add(itemTextOf(entry).text);
+    const cursor = `{"v":1,"done":${at + 1},"hash":"${hash.digest()}"}`;
+    const success = [
+      { put: entry.key, value: '700' },
+      { put: 'batch/b', value: cursor },
+    ];
+    await world.run(clerk.txn({ success }));
+  }
   return scene;
 }
 

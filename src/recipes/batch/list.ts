@@ -7,7 +7,8 @@ import { messageOf } from '../../work/index.ts';
 import type { Cursor } from './cursor.ts';
 import { type ItemText, itemTextOf, ListHash } from './item-text.ts';
 import { PORTION_BYTES_MAX, PORTION_ITEMS_MAX } from './portion-limits.ts';
-import { type Pending, type Source, Turns } from './source.ts';
+import { MIGRATION_ADVICE } from './scan-reader.ts';
+import { type Pending, type Source, type SpanGuard, Turns } from './source.ts';
 
 /** A slow input holds up the commit of its earlier items at most this long. */
 const READ_AHEAD_MS = 100;
@@ -21,13 +22,13 @@ interface Listed<T> extends Pending<T> {
   readonly identity: ItemText;
 }
 
-export interface ListOptions<T> {
+interface ListOptions<T> {
   readonly what: string;
   readonly clock: Clock;
   readonly signal: AbortSignal | undefined;
   readonly itemKey: ((item: T) => unknown) | undefined;
   readonly originOf: (item: T) => Origin | null;
-  readonly isScan: boolean;
+  readonly spanGuard: SpanGuard | null;
 }
 
 /** Streams and generators that a batch has begun to read. A second reader would miss items. */
@@ -37,8 +38,7 @@ const usedUp = new WeakSet<object>();
 export class ListSource<T> implements Source<T> {
   position = 0;
   readonly isLive = false;
-  /** That of the last stored item. */
-  protected lastOrigin: Origin | null = null;
+  readonly spanGuard: SpanGuard | null;
   readonly #iterator: Iterator<T> | AsyncIterator<T>;
   readonly #isAsync: boolean;
   readonly #options: ListOptions<T>;
@@ -63,6 +63,7 @@ export class ListSource<T> implements Source<T> {
     }
     if (['next', 'on', 'getReader'].some((method) => method in items)) usedUp.add(items);
     this.#options = options;
+    this.spanGuard = options.spanGuard;
     this.#turns = new Turns(options.clock);
     this.#isAsync = Symbol.asyncIterator in items;
     this.#iterator =
@@ -108,7 +109,7 @@ export class ListSource<T> implements Source<T> {
   }
 
   isAt(cursor: Cursor | null): boolean {
-    if (cursor === null || (cursor.v === 1 && cursor.done === 0)) return this.position === 0;
+    if (cursor === null) return this.position === 0;
     if (cursor.v !== 1 || cursor.done !== this.position) return false;
     return cursor.hash === this.#hash.digest() || cursor.hash === this.#wholeHash.digest();
   }
@@ -120,8 +121,7 @@ export class ListSource<T> implements Source<T> {
   }
 
   pass(count: number): void {
-    for (const { identity, whole, origin } of this.#pending.splice(0, count)) {
-      this.lastOrigin = origin;
+    for (const { identity, whole } of this.#pending.splice(0, count)) {
       this.#hash.add(identity.text);
       if (identity !== whole) this.#wholeHash.add(whole?.text ?? '');
     }
@@ -131,7 +131,7 @@ export class ListSource<T> implements Source<T> {
   async catchUp(cursor: Cursor): Promise<void> {
     if (cursor.v !== 1) {
       const said = 'this name belongs to a migration of keys: to finish it, pass its clerk.scan';
-      throw new KvError('INVALID_ARGUMENT', `${said} directly`);
+      throw new KvError('INVALID_ARGUMENT', `${said} directly, with itemKey`);
     }
     while (this.position < cursor.done) {
       const skipped = await this.peek(Math.min(cursor.done - this.position, PORTION_ITEMS_MAX));
@@ -169,15 +169,16 @@ export class ListSource<T> implements Source<T> {
   }
 
   #editedError({ done }: Cursor, difference: string): KvError {
-    const { itemKey, isScan } = this.#options;
+    const { itemKey, spanGuard } = this.#options;
     const said = `${done} items are stored under this name, but this input ${difference}`;
     const hint =
       itemKey === undefined
         ? 'a batch whose items have a field that changes needs itemKey from its first call'
         : 'a batch that changes the keys of a scan needs that clerk.scan itself as its input';
-    const advice = isScan
-      ? 'if the batch is a migration, add the option itemKey: ({ key }) => key'
-      : `restore that input, or give only the items that are not stored a new name; ${hint}`;
+    const advice =
+      spanGuard !== null
+        ? `if the batch is meant to change these keys, ${MIGRATION_ADVICE}`
+        : `restore that input, or give only the items that are not stored a new name; ${hint}`;
     return new KvError('INVALID_ARGUMENT', `${said}: ${advice}`);
   }
 

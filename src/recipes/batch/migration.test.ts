@@ -120,6 +120,26 @@ test.each(['the same', 'another'])('a scan of %s cluster that has no life', asyn
   expect(await world.run(old.leases.list())).toEqual([]);
 });
 
+test('a copy from another cluster needs no itemKey, and loses no key if it gets one', async () => {
+  const { world, values, old } = await shop(0);
+  const other = new BatchWorld(2);
+  const source = (await other.clerk()).within('shop/');
+  const copyAll = async (options: BatchOptions<Entry>): Promise<void> => {
+    let isOver = false;
+    const running = batch(old, 'b', source.scan({ prefix: 'p/' }), copy, options).finally(() => {
+      isOver = true;
+    });
+    for (let turn = 0; turn < 1_000 && !isOver; turn++)
+      for (const each of [world, other]) await each.run(sleep(each.clock, 1));
+    await running;
+  };
+  for (const at of upTo(3)) other.put(`shop/p/${at}`, '5');
+  await copyAll({});
+  other.put('shop/p/3', '6');
+  await copyAll(BY_KEY);
+  expect(await values('shop/')).toBe('5,5,5,6');
+});
+
 async function* wrapped(entries: AsyncIterable<Entry>): AsyncGenerator<Entry> {
   yield* entries;
 }

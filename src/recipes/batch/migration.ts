@@ -20,7 +20,7 @@ import type { RecipeContext } from '../../work/index.ts';
 import { type Cursor, encodeCursor, type ListCursor, type MigrationCursor } from './cursor.ts';
 import { itemTextOf, ListHash } from './item-text.ts';
 import { OwnWrites } from './own-writes.ts';
-import { readerFor } from './scan-reader.ts';
+import { readerFor, readsOtherCluster } from './scan-reader.ts';
 import type { Pending, Source } from './source.ts';
 
 /*
@@ -43,11 +43,12 @@ interface Found extends Pending<Entry<ValueAs>> {
 export class MigrationSource implements Source<Entry<ValueAs>> {
   position = 0;
   readonly isLive = true;
-  /** The hash of the scan's span and direction. */
-  readonly span: string;
+  readonly spanGuard = null;
   readonly #plan: ScanPlan;
   readonly #context: RecipeContext;
   readonly #cursorKey: string;
+  /** The hash of the scan's span and direction. */
+  readonly #span: string;
   readonly #ownWrites = new OwnWrites();
   /** See `readerFor`. Null before the first item. */
   #reader: Namespace | null = null;
@@ -64,7 +65,7 @@ export class MigrationSource implements Source<Entry<ValueAs>> {
   constructor(plan: ScanPlan, context: RecipeContext, cursorKey: string) {
     const { range, order } = plan.whole;
     const span = [plan.core.prefix, range.from, range.to, order?.descending === true];
-    this.span = new ListHash().digest([itemTextOf(span).text]);
+    this.#span = new ListHash().digest([itemTextOf(span).text]);
     this.#plan = plan;
     this.#context = context;
     this.#cursorKey = cursorKey;
@@ -108,7 +109,7 @@ export class MigrationSource implements Source<Entry<ValueAs>> {
     return {
       v: 2,
       done: this.position + count,
-      span: this.span,
+      span: this.#span,
       revision: this.#revision,
       created: this.#created,
       after: last && Buffer.from(last).toString('base64url'),
@@ -127,7 +128,7 @@ export class MigrationSource implements Source<Entry<ValueAs>> {
     [this.#pending, this.#isAtEnd] = [[], false];
     if (cursor.v === 1) return await this.#convert(cursor);
     await this.#expectNoCopy(cursor);
-    if (cursor.span !== this.span && !(cursor.ended && (await this.#mayBeRenamed(cursor)))) {
+    if (cursor.span !== this.#span && !(cursor.ended && (await this.#mayBeRenamed(cursor)))) {
       const said = `a scan with another span or direction has migrated ${cursor.done} keys`;
       const renamed = cursor.ended ? '; if you have renamed those keys, remove this call' : '';
       const advice = `restore that scan, or choose another name if you mean other keys${renamed}`;
@@ -137,14 +138,6 @@ export class MigrationSource implements Source<Entry<ValueAs>> {
     // A cursor without `created` may have been copied from another cluster, with its revision. No
     // key is migrated yet, so this call can take its own revision as the start.
     if (this.#isStarting) this.#revision = null;
-  }
-
-  /** Goes on after a list of the same scan, whose stored items end with the key `after`. */
-  async takeOver(cursor: ListCursor, after: Uint8Array | null): Promise<void> {
-    this.#created = await this.#readCreated();
-    [this.#known, this.position, this.#after] = [cursor, cursor.done, after];
-    // The first call has found this span empty, so each key is newer than the migration.
-    if (cursor.done === 0 && cursor.hash === this.span) this.#revision = 0;
   }
 
   /** The function would meet its own output there, and convert it again. */
@@ -254,14 +247,21 @@ export class MigrationSource implements Source<Entry<ValueAs>> {
 
   /**
    * Goes on after a call without `itemKey`, whose cursor has only a count and a hash. Its writes
-   * may have changed its keys, but the history has them as they were before its first commit.
+   * may have changed its keys, but the history has them as they were before its first commit. If
+   * only others have changed them, it has them before the last commit. The first commit counts as
+   * the start, because later keys may have the new form.
    */
   async #convert(cursor: ListCursor): Promise<void> {
-    if (cursor.done === 0) return await this.takeOver(cursor, null);
-    this.#created = await this.#readCreated();
-    for (const revision of [null, Math.max(1, (this.#created ?? 1) - 1)]) {
+    const { clerk } = this.#context;
+    const entry = await clerk.getEntry(this.#cursorKey);
+    this.#created = entry?.createRevision ?? null;
+    // The revisions of the cursor's key say nothing about the keys of another cluster.
+    const isComparable = entry !== null && !(await readsOtherCluster(clerk, this.#plan.core));
+    const history = isComparable ? [entry.createRevision - 1, entry.modRevision - 1] : [];
+    for (const revision of [null, ...history]) {
       try {
-        if (await this.#tryToSkip(cursor, { ...this.#plan.whole, revision })) return;
+        const whole = { ...this.#plan.whole, revision };
+        if (await this.#tryToSkip(cursor, whole, history[0] ?? null)) return;
       } catch (error) {
         if (revision === null || !hasCode(error, 'COMPACTED', 'FUTURE_REVISION')) throw error;
       }
@@ -272,7 +272,7 @@ export class MigrationSource implements Source<Entry<ValueAs>> {
     throw new KvError('INVALID_ARGUMENT', `${said}, ${why}: ${advice}`);
   }
 
-  async #tryToSkip(cursor: ListCursor, whole: Range): Promise<boolean> {
+  async #tryToSkip(cursor: ListCursor, whole: Range, start: number | null): Promise<boolean> {
     const hash = new ListHash();
     let last: { readonly key: Uint8Array | undefined; readonly revision: number } | null = null;
     for await (const { kvs, revision } of this.#plan.pages({ ...whole, limit: cursor.done })) {
@@ -281,7 +281,7 @@ export class MigrationSource implements Source<Entry<ValueAs>> {
     }
     if (last?.key === undefined || hash.digest() !== cursor.hash) return false;
     [this.#known, this.position] = [cursor, cursor.done];
-    [this.#after, this.#revision] = [last.key, last.revision];
+    [this.#after, this.#revision] = [last.key, start ?? last.revision];
     return true;
   }
 }

@@ -5,7 +5,7 @@ import { warn } from '../../work/index.ts';
 import { type Cursor, decodeCursor } from './cursor.ts';
 import { ItemError, PortionWriter, type Task, type Written } from './portion.ts';
 import { PortionLimits } from './portion-limits.ts';
-import { type Pending, type Source, SourceChange } from './source.ts';
+import type { Pending } from './source.ts';
 
 /*
  * Each transaction reads the batch's cursor, writes the next items, and moves the cursor. So the
@@ -56,20 +56,20 @@ export class BatchRun<T, D extends ValueAs> {
   }
 
   async toEnd(onProgress: ((progress: BatchProgress) => void) | undefined): Promise<BatchProgress> {
-    const [task, { signal, what }] = [this.#task, this.#task];
+    const { source, signal, what } = this.#task;
     // A wrong input is refused without any request.
-    if (!task.source.isLive) await task.source.peek(1);
+    if (!source.isLive) await source.peek(1);
     for (;;) {
-      const before = task.source.position;
+      const before = source.position;
       const round = await this.#commit().catch((error) => this.#judge(error));
       if (round.type === 'written') this.#pass(round.written, round.sentMs);
       if (round.type === 'overtaken') await this.#catchUp(round.cursor);
       if (this.#writer.lateUse !== null) throw this.#writer.lateUse;
       if (round.type === 'ended') break;
-      if (task.source.position > before) onProgress?.(this.#progress);
+      if (source.position > before) onProgress?.(this.#progress);
       signal?.throwIfAborted();
     }
-    if (this.#written > 0 && !this.#hasWrites && !task.source.isLive) {
+    if (this.#written > 0 && !this.#hasWrites && !source.isLive) {
       warn(what, 'no item wrote to tx, and other effects are not exactly once');
     }
     return this.#progress;
@@ -145,8 +145,7 @@ export class BatchRun<T, D extends ValueAs> {
     const isRefusal = error instanceof KvError && error.outcome === 'notApplied';
     this.#isInDoubt ||= error instanceof KvError && error.outcome === 'unknown';
     this.#task.signal?.throwIfAborted();
-    if (error instanceof SourceChange) this.#task.source = error.next as Source<T>;
-    else if (SESSION_ENDS.includes(code) && ++this.#sessionEnds < SESSION_ENDS_MAX) {
+    if (SESSION_ENDS.includes(code) && ++this.#sessionEnds < SESSION_ENDS_MAX) {
       if (failed !== null) forgetFailure(failed);
     } else if (failed !== null) {
       // A request of the function itself may succeed next time.

@@ -1,15 +1,48 @@
+import { KvError, rangeWithin } from '../../api/index.ts';
 import type { Clerk } from '../../client/index.ts';
 import {
   asRefusal,
+  callsWrite,
   isSameCluster,
   Leases,
   type Namespace,
   type ScanPlan,
   scanPlanOf,
 } from '../../client/internal.ts';
+import type { SpanGuard } from './source.ts';
 
 /** The lease of the comparison ends by itself if its revocation fails. */
 const PROBE_TTL_MS = 60_000;
+
+/** A migration ignores later keys, so a function that drains a prefix needs other advice. */
+export const MIGRATION_ADVICE =
+  'add the option itemKey: ({ key }) => key, which migrates only the keys that exist at the ' +
+  'first call; to take later keys too, use clerk.atomically for each key in place of batch';
+
+/**
+ * Guards a scan without `itemKey`. Its values may be outdated, and its next call would take the
+ * function's own output for new items.
+ */
+export function spanGuardOf(clerk: Clerk, { core, whole }: ScanPlan): SpanGuard {
+  const span = rangeWithin(whole, core.prefix).range;
+  let isElsewhere = false;
+  return async (calls) => {
+    if (isElsewhere || !callsWrite(calls, clerk.prefix, span)) return;
+    isElsewhere = await readsOtherCluster(clerk, core);
+    if (isElsewhere) return;
+    const said = 'it writes into the span of its scan, which could undo the changes of others';
+    throw new KvError('INVALID_ARGUMENT', `${said}: ${MIGRATION_ADVICE}`);
+  };
+}
+
+/** True if the scan reads another cluster than the batch's clerk writes. */
+export async function readsOtherCluster(
+  clerk: Clerk,
+  scanning: ScanPlan['core'],
+): Promise<boolean> {
+  const own = coreOf(clerk);
+  return own !== undefined && !isSameCluster(own, await readerFor(clerk, scanning));
+}
 
 /**
  * The namespace of a scan, in a form that `isSameCluster` can compare with the batch's clerk. etcd
@@ -17,8 +50,7 @@ const PROBE_TTL_MS = 60_000;
  * clerk grants a lease with a random id, and the scan's clerk looks for that lease.
  */
 export async function readerFor(clerk: Clerk, scanning: ScanPlan['core']): Promise<Namespace> {
-  // This reads nothing. It also finds the core of a clerk from another copy of the package.
-  const own = scanPlanOf(clerk.scan({ prefix: '' }))?.core;
+  const own = coreOf(clerk);
   if (own === undefined || isSameCluster(own, scanning)) return scanning;
   if (own.life !== null && scanning.life !== null) return scanning;
   const { id } = await clerk.leases.grant({ ttlMs: PROBE_TTL_MS });
@@ -28,4 +60,9 @@ export async function readerFor(clerk: Clerk, scanning: ScanPlan['core']): Promi
   } finally {
     await clerk.leases.revoke(id).catch(asRefusal);
   }
+}
+
+/** This reads nothing. It also finds the core of a clerk from another copy of the package. */
+function coreOf(clerk: Clerk): ScanPlan['core'] | undefined {
+  return scanPlanOf(clerk.scan({ prefix: '' }))?.core;
 }

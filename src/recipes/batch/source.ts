@@ -27,14 +27,17 @@ export interface Pending<T> {
   failure: { readonly error: unknown } | null;
 }
 
+/** @throws KvError INVALID_ARGUMENT if these calls of an item write into the span of its scan. */
+export type SpanGuard = (calls: Recording['calls']) => Promise<void>;
+
 /** The items of a batch, and its place among them. */
 export interface Source<T> {
   /** The number of items that are known to be stored. */
   readonly position: number;
   /** True if each item must still be the present value of its `origin` at the commit. */
   readonly isLive: boolean;
-  /** Sees the calls of each item. @throws SourceChange if they need another source. */
-  expectFit?(calls: Recording['calls']): Promise<void> | null;
+  /** Null unless the items are a scan that the batch must not change. */
+  readonly spanGuard: SpanGuard | null;
   /** @throws KvError if this item sets a key that is a later item. */
   expectNoLaterItem?(origin: Origin, keys: readonly Uint8Array[]): Promise<void>;
   /** The next items, up to `countMax`. Empty at the end, or if a cursor must be stored first. */
@@ -67,15 +70,5 @@ export class Turns {
   async give(): Promise<void> {
     await new Promise<void>((resolve) => this.#clock.defer(resolve));
     this.#lastMs = this.#clock.nowMs();
-  }
-}
-
-/** The batch must go on with another source. No caller sees this class. */
-export class SourceChange extends Error {
-  readonly next: Source<unknown>;
-
-  constructor(next: Source<unknown>) {
-    super('the batch is a migration');
-    this.next = next;
   }
 }
