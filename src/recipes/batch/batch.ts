@@ -48,8 +48,8 @@ const ITEMS: Rule = {
  * After any failure, call `batch` again with the same name and items, and it goes on where it
  * stopped. Two runs at a time do no harm.
  *
- * A batch over a `clerk.scan` with `itemKey` is a migration. It converts each key that exists at its
- * first call once, also while others change them. Without `itemKey`, it must not write into the
+ * A batch over a `clerk.scan` with `itemKey` is a migration. It converts each key that exists at
+ * its first call once, also while others change them. Without `itemKey`, it must not write into the
  * scanned span.
  *
  * The progress stays in the key `batch/NAME` until you delete it.
