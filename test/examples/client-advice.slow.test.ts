@@ -202,7 +202,7 @@ test.each([
   ['comes later', (key: string) => key.replace(/\d/, (n) => `${+n + 1}`), ['1', '2'], ['1', '3']],
 ])('the sample that moves keys loses none if the new key %s', async (_, newKeyOf, names, after) => {
   const sample = blocksOf('docs/manual/CLIENT.md', 'js').find((it) => it.includes('logins-to-'));
-  const call = /await batch\([\s\S]*?\n\}\);/.exec(sample ?? '')?.[0] ?? '';
+  const call = /await batch\([\s\S]*?\n\}.*\);/.exec(sample ?? '')?.[0] ?? '';
   const code = call.replace("key.replace('login/', 'session/')", 'newKeyOf(key)');
   const clerk = await (await testMember()).clerk();
   for (const name of names) await clerk.put(`login/${name}`, name);
