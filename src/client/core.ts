@@ -22,7 +22,7 @@ import type { Endpoint } from './connection/endpoint.ts';
 import { Link } from './connection/link.ts';
 import { Roster } from './connection/roster.ts';
 import { SideLink } from './connection/side-link.ts';
-import { FencedWrite, IS_UNFENCED } from './coordination/fences.ts';
+import { FencedWrite, NEEDS_FENCE } from './coordination/fences.ts';
 import { Reservations } from './coordination/reservations.ts';
 import type { Rivals } from './coordination/rivals.ts';
 import { SuspendDetector } from './coordination/suspensions.ts';
@@ -64,7 +64,7 @@ export interface ClerkIo {
 interface CommandOptions extends CallOptions {
   readonly seq?: number;
   readonly [IS_COORDINATION]?: boolean;
-  readonly [IS_UNFENCED]?: boolean;
+  readonly [NEEDS_FENCE]?: () => boolean;
 }
 
 /** A `ClerkCore`, or a namespace of one. */
@@ -203,14 +203,15 @@ export class ClerkCore {
   async write(what: string, asked: Operation, options: CommandOptions): Promise<Written> {
     const { seq, [IS_COORDINATION]: isOfLock = false } = options;
     const earlier = seq === undefined ? null : this.#session.usedPlace(seq);
-    const clarified = (message: string): string => clarify(message, asked, this.limits);
     let written: Promise<Written>;
     let fenced: FencedWrite | null = null;
+    const clarified = (message: string): string =>
+      clarify(fenced?.clarify(message) ?? message, asked, this.limits);
     const onWritten = writeWatcher()?.(this, asked);
     try {
       const patience = this.#patience(what, options);
       refuse(what, validateOperation(asked, this.limitsOf(seq)), clarified);
-      if (!isOfLock && !options[IS_UNFENCED] && earlier === null)
+      if ((options[NEEDS_FENCE]?.() ?? !isOfLock) && earlier === null)
         fenced = FencedWrite.of(what, asked, this.waiters);
       // A repeat under a later lock would look like another write.
       if (fenced !== null && seq !== undefined) {

@@ -11,7 +11,7 @@ export { isPlainUrl, preferredUrls, tryParseEndpoint } from './connection/endpoi
 export { acceptLocalTokens } from './connection/login.ts';
 export { reachOf } from './connection/unary.ts';
 export { leaseTtlOf } from './coordination/candidacy.ts';
-export { newFence, unfenced } from './coordination/fences.ts';
+export { fencedIf, isFenceLoss, newFence, unfenced } from './coordination/fences.ts';
 export { Grace, inheritLosses, noteHolder, onLossBehind, type Stop } from './coordination/grace.ts';
 export { type Holder, untilChange, withoutTimeout } from './coordination/holder.ts';
 export { acquire, type Entrant, isContender } from './coordination/key-queue.ts';

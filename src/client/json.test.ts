@@ -68,3 +68,12 @@ test('it reads no further than the limit', () => {
   expect(() => jsonOf('it', Array(500).fill({ toJSON }), 1_000)).toThrow('at most 1,000 fit');
   expect(toJSON.mock.calls.length).toBeLessThan(10);
 });
+
+test.each<[unknown, string]>([
+  [{ cart: { mean: Number.NaN } }, 'NaN in the field "mean";'],
+  [{ prices: [{ tea: 1 }, [Number.NaN]] }, 'NaN in the field "prices";'],
+  [{ id: 1n }, 'a BigInt in the field "id";'],
+  [[Number.NaN], 'NaN;'],
+])('the refusal of %o says: %s', (value, said) => {
+  expect(() => jsonOf('it', value)).toThrow(said);
+});

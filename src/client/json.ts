@@ -3,6 +3,8 @@ import { grouped } from '../io/index.ts';
 import { asError, contentLossOf, isBytes } from '../lib/index.ts';
 import { expected } from './arguments.ts';
 
+/** A longer name of a field is truncated in messages. */
+const FIELD_CHARACTERS_MAX = 100;
 /** A Buffer becomes an array of numbers, which takes about 20 times its size in the heap. */
 const BUFFER_BYTES_MAX = 4 * 1024 * 1024;
 
@@ -46,6 +48,7 @@ type Holder = Readonly<Record<string, unknown>>;
 class Budget {
   readonly #what: string;
   readonly #bytesMax: number;
+  readonly #fieldsOfArrays = new Map<object, string>();
   #bytes = 0;
   #bufferBytes = 0;
 
@@ -61,10 +64,11 @@ class Budget {
     this.#spend(nameBytes + (typeof part === 'string' ? part.length : 1));
     if (typeof part === 'string') return;
     const lost = part === null ? lossBehindNull(holder[name]) : contentLossOf(part);
-    // The message names no field, because names may be data.
-    if (lost !== null)
-      throw new TypeError(`it holds ${lost}; use plain objects, arrays, strings or finite numbers`);
+    const field = Array.isArray(holder) ? (this.#fieldsOfArrays.get(holder) ?? '') : name;
+    if (lost !== null) throw lossError(lost, field);
+    if (typeof part === 'bigint' && field !== '') throw lossError('a BigInt', field);
     if (Array.isArray(part)) {
+      this.#fieldsOfArrays.set(part, field);
       this.#spend(part.length);
       for (const member of part) this.countBuffer(member);
     } else if (typeof part === 'object') {
@@ -92,6 +96,12 @@ class Budget {
     this.#bytes += bytes;
     if (this.#bytes > this.#bytesMax) throw this.exceeded(`over ${grouped(this.#bytes - 1)}`);
   }
+}
+
+function lossError(lost: string, field: string): TypeError {
+  const shown = JSON.stringify(field.slice(0, FIELD_CHARACTERS_MAX));
+  const said = `it holds ${lost}${field === '' ? '' : ` in the field ${shown}`}`;
+  return new TypeError(`${said}; use plain objects, arrays, strings or finite numbers`);
 }
 
 /** The `toJSON` of an invalid Date returns null. */

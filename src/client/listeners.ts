@@ -1,5 +1,6 @@
 import { EventEmitter } from 'node:events';
 import { expected, expectFunction } from './arguments.ts';
+import { runOutside } from './coordination/scopes.ts';
 
 /** Listeners of a fixed set of events. A misspelt event is refused, since it would never come. */
 export class Listeners<Events> {
@@ -24,11 +25,12 @@ export class Listeners<Events> {
 
   /**
    * Calls the listeners in a microtask, so one that throws or calls back cannot disturb the caller.
+   * They do not belong to a lock whose work has begun the loop or the connection that emits.
    * Returns false if there are none.
    */
   emit<E extends keyof Events & string>(name: E, event: Events[E]): boolean {
     if (this.#emitter.listenerCount(name) === 0) return false;
-    queueMicrotask(() => this.#emitter.emit(name, event));
+    queueMicrotask(() => runOutside(() => this.#emitter.emit(name, event)));
     return true;
   }
 

@@ -50,7 +50,8 @@ export function checkedOptions(given: ExactlyOnceOptions): CheckedOptions {
     const problem = problemOf(`withExactlyOnce: ${name}`, Object(given)[name], rule);
     if (problem !== null) throw new TypeError(problem);
   }
-  const { session = `etcd3-${randomUUID()}`, sessionTtlMs, timeoutMs } = given;
+  // The cluster does not remember a name with this prefix after its expiry.
+  const { session = `quorate-random-${randomUUID()}`, sessionTtlMs, timeoutMs } = given;
   return {
     session,
     ...(sessionTtlMs != null && { sessionTtlMs: Number(sessionTtlMs) }),

@@ -65,6 +65,8 @@ export const FIRST_LEVEL_OF = {
   revisionGaps: 8,
   /** Sessions store the hashes of their commands' values. */
   valueHashes: 8,
+  /** A random name of a session is not among the ended names. */
+  randomNames: 8,
 };
 
 /** Whether each rule is in force. */

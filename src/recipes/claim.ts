@@ -1,6 +1,6 @@
 import { KvError } from '../api/index.ts';
 import type { CallOptions, Entry, Transaction } from '../client/index.ts';
-import { LeasedKey, mayEnterAgain } from '../client/internal.ts';
+import { fencedIf, isFenceLoss, LeasedKey, mayEnterAgain } from '../client/internal.ts';
 import { hasCode, jsonOf, messageOf, type RecipeContext } from '../work/index.ts';
 import { ClaimLease } from './claim-lease.ts';
 
@@ -51,6 +51,7 @@ export async function claim(
   try {
     return await putClaim(context, task, calls);
   } catch (error) {
+    if (isFenceLoss(error)) throw error;
     // The shared lease has ended, or it has a key that this user may no longer write.
     if (!mayEnterAgain(error) && !hasCode(error, 'PERMISSION_DENIED')) throw error;
     return await putClaim(context, task, calls);
@@ -69,7 +70,11 @@ async function putClaim(context: RecipeContext, task: Task, calls: CallOptions):
   try {
     const put = (own: CallOptions) =>
       clerk.putIfAbsent(task.key, uniqueValue, { lease: lease.id, ...own });
-    const { current, revision } = await key.put(put, calls);
+    // Inside a lost lock, the refusal must come before the work has its effects.
+    const { current, revision } = await key.put(
+      put,
+      fencedIf(() => true, calls),
+    );
     if (current !== null) {
       await key.abandon();
       return claimOf(task, current, revision);

@@ -5,8 +5,10 @@ import { serve } from '../../test/recipes/http-servers.ts';
 import { useStore } from '../../test/recipes/store.ts';
 import type { Clerk } from '../client/index.ts';
 import { some } from '../io/testing/tiers.ts';
+import { contextOf } from '../work/index.ts';
+import { respondOnce } from './http-once.ts';
 import { taskOf } from './http-request.ts';
-import { expressOnce, fastifyOnce, type HttpHandler } from './index.ts';
+import { expressOnce, fastifyOnce, type HttpHandler, withLock } from './index.ts';
 
 const newClerk = useStore();
 const options = { scope: () => 'ann' };
@@ -40,4 +42,23 @@ test.each([
   const request = { method: 'POST', originalUrl: '/', headers, body };
   expect(await taskOf('', request, options)).toMatchObject({ status: 415 });
   expect(await taskOf('', request, { ...options, fingerprint: () => 'a' })).toHaveProperty('key');
+});
+
+test('a lost lock keeps the response of a running handler, and lets no other begin', async () => {
+  const clerk = newClerk();
+  let runs = 0;
+  const post = async (key: string): Promise<number> => {
+    const request = { method: 'POST', originalUrl: '/', headers: { 'idempotency-key': key } };
+    const handle = async () => {
+      runs++;
+      await clerk.delete({ prefix: 'lock/' });
+      return { status: 201, headers: {}, body: Buffer.from('paid'), hasThrown: false };
+    };
+    const own = { ...options, onError() {} };
+    const exchange = { what: '', request, options: own, earlier: {}, handle, isRepeatable: true };
+    return (await respondOnce(contextOf('', clerk), exchange)).status;
+  };
+  const work = async () => [await post('a'), await post('b')];
+  expect(await withLock(clerk, 'lock', work, { onLost() {} })).toEqual([201, 503]);
+  expect([await post('a'), runs]).toEqual([201, 1]);
 });

@@ -1,5 +1,5 @@
 import { KvError } from '../api/index.ts';
-import { type LeasedKey, traitsOf } from '../client/internal.ts';
+import { internalsOf, type LeasedKey, traitsOf } from '../client/internal.ts';
 import { setApplicationTimer } from '../io/index.ts';
 import { assert, type Deferred, deferred, unreachable } from '../lib/index.ts';
 import {
@@ -154,6 +154,8 @@ async function handleAndCommit<R extends HttpRequest>(
   { request, earlier, handle, isRepeatable }: Exchange<R>,
 ): Promise<HttpResponse> {
   let handled: Deferred<Handled> | undefined;
+  let hasWrites = false;
+  const options = { needsLocks: () => hasWrites };
   signal.addEventListener('abort', () => handled?.reject(signal.reason));
   try {
     const committed = await atomically(async (tx) => {
@@ -172,9 +174,10 @@ async function handleAndCommit<R extends HttpRequest>(
       handle(run).then(handled.resolve, handled.reject);
       const response = await handled.promise;
       if (response.hasThrown || response.status >= 400) throw ROLLBACK;
+      hasWrites = internalsOf(tx).hasWrites();
       putAnswer(tx, task, storedOf(response, earlier));
       return response;
-    });
+    }, options);
     key.replaced();
     return committed;
   } catch (error) {
@@ -186,7 +189,7 @@ async function handleAndCommit<R extends HttpRequest>(
   const stored = storedOf(response, earlier);
   const { status } = response;
   if (status >= 400 && status < 500 && !TEMPORARY_STATUSES.includes(status)) {
-    await atomically((tx) => putAnswer(tx, task, stored));
+    await atomically((tx) => putAnswer(tx, task, stored), { needsLocks: () => false });
     key.replaced();
   }
   return response;

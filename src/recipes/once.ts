@@ -5,6 +5,8 @@ import {
   eitherOf,
   failPreparation,
   inDoubt,
+  internalsOf,
+  isFenceLoss,
   type LeasedKey,
   mayEnterAgain,
   placeIn,
@@ -122,6 +124,7 @@ async function runUntilDone<D extends ValueAs>(
   let doubt: KvError | null = null;
   let isCommitting = false;
   const commit = async (hold: Hold, key: LeasedKey): Promise<Done> => {
+    let hasWrites = false;
     const answer = await hold
       .atomically(
         async (tx) => {
@@ -133,10 +136,10 @@ async function runUntilDone<D extends ValueAs>(
             run: ++attempts.runs,
           };
           const returned = await runInTime({ clock, what, timeoutMs }, hold.runSignal, run, work);
-          isCommitting = true;
+          [isCommitting, hasWrites] = [true, internalsOf(tx).hasWrites()];
           return putAnswer(tx, task, returned, context.core.limits.requestBytesMax - FRAME_BYTES);
         },
-        { until: hold.runSignal },
+        { until: hold.runSignal, needsLocks: () => hasWrites },
       )
       .catch((error: unknown) => {
         if (isCommitting && error instanceof KvError && error.outcome === 'unknown') doubt = error;
@@ -198,7 +201,7 @@ async function claimOrAnswer(
       }
       await untilClaimChanges(context, task, { after: found.revision, signal });
     } catch (error) {
-      if (signal?.aborted === true || !mayEnterAgain(error)) throw error;
+      if (signal?.aborted === true || isFenceLoss(error) || !mayEnterAgain(error)) throw error;
     }
   }
 }

@@ -4,6 +4,7 @@ import {
   COMMITS_UNTIL,
   eitherOf,
   type Fence,
+  fencedIf,
   Grace,
   hasCode,
   internalsOf,
@@ -140,6 +141,8 @@ interface FencedOptions {
   readonly onNoSpace?: (error: KvError) => Promise<void>;
   /** The body cannot commit after this aborts, so it need not outwait an outage. */
   readonly until?: AbortSignal;
+  /** False if the commit only records finished work, which must survive an outer lock's loss. */
+  readonly needsLocks?: () => boolean;
 }
 
 /** A held key as its recipe sees it. Its transactions are in text. */
@@ -235,10 +238,11 @@ function fencedBy(
 ): Hold['atomically'] {
   // A claim was put just now, so its first transaction need not read it.
   let isFresh = key.uniqueValue !== null;
-  const fenced = async <T>(body: Body<T>, { onNoSpace, until }: FencedOptions = {}): Promise<T> => {
+  const fenced = async <T>(body: Body<T>, given: FencedOptions = {}): Promise<T> => {
+    const { onNoSpace, until, needsLocks = () => true } = given;
     let hasWrites = false;
     const options = {
-      ...withoutTimeout(signal),
+      ...fencedIf(needsLocks, withoutTimeout(signal)),
       [ON_NO_SPACE]: onNoSpace,
       [COMMITS_UNTIL]: over,
     };

@@ -124,6 +124,14 @@ test('all, length and clear cover the live sessions and no other key', async () 
   expect((await clerk.range({ prefix: '' })).entries).toMatchObject([{ key: 'sessions' }]);
 });
 
+test('a field that JSON cannot hold causes a warning, and the others are saved', async () => {
+  using warned = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+  const call = open(newClerk());
+  await call('set', 'id', { userId: 'ann', mean: Number.NaN });
+  expect(await call('get', 'id')).toEqual({ userId: 'ann', mean: null });
+  expect(warned.mock.calls.join()).toContain('NaN in the field "mean"');
+});
+
 test('failures reach the callback', async () => {
   const clerk = newClerk();
   const call = open(clerk);

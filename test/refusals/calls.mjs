@@ -131,7 +131,7 @@ function handlerCalls(clerk) {
   return {
     'run.step': (o, v) => inJob(clerk, (run) => run.step('s', effect(v), o)),
     'run.checkpoint': (o, v) => inJob(clerk, (run) => run.checkpoint('s', effect(v), o)),
-    'run.progress': (o, v) => inJob(clerk, (run) => run.progress(v, o)),
+    'run.progress': (o) => inJob(clerk, (run) => run.progress(1, o)),
     'run.child': (o, v) => inJob(clerk, (run) => run.child('s', v, { queue, ...o })),
     'run.waitFor': (o) => inJob(clerk, (run) => run.waitFor('s', o)),
     'run.sleep': (o) => inJob(clerk, (run) => run.sleep('s', 1, o)),
@@ -191,6 +191,8 @@ const report = await sim.withVirtualCluster(async ({ clerk }) => {
     const tries = { option: () => row({ tenant: 7 }, 'v') };
     for (const [kind, value] of row.length > 1 ? Object.entries(JSON_VALUES) : [])
       tries[kind] = () => row({}, value);
+    // A refusal would lose the session's other fields, after the response has been sent.
+    if (name === 'sessionStore') delete tries.unstorable;
     for (const [kind, call] of Object.entries(tries)) {
       const fault = await faultOf(clerk, call, REFUSALS[kind]);
       if (fault !== null) faults.push(`${name}, ${kind}: ${fault}`);

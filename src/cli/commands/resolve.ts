@@ -1,7 +1,5 @@
 import type { Command } from 'commander';
 import { forgottenWithName, isForgotten, KvError } from '../../api/index.ts';
-import type { CallOptions, Clerk } from '../../client/index.ts';
-import { coreOf } from '../../client/internal.ts';
 import {
   callOptions,
   connect,
@@ -31,13 +29,6 @@ export function makeCommand(host: Host, finish: (code: ExitCode) => void): Comma
     .action(async (flags: WriteFlags) => finish(await resolve(flags, host)));
 }
 
-/** `clerk.resolve` would also fail if the cluster cannot tell, and so stop every first run. */
-async function expectNewName(clerk: Clerk, options: CallOptions): Promise<void> {
-  const sessionId = clerk.session?.id ?? 0;
-  const query = { type: 'resolve', sessionId, seq: 1, byName: true } as const;
-  await coreOf(clerk).ask('resolve', { serializable: false, query }, options);
-}
-
 async function resolve(flags: WriteFlags, host: Host): Promise<ExitCode> {
   if (flags.session === undefined)
     throw usageError('--session is missing: name the session that sent the command');
@@ -47,7 +38,7 @@ async function resolve(flags: WriteFlags, host: Host): Promise<ExitCode> {
     if (seq === null) {
       const lastSeq = clerk.session?.lastSeq ?? 0;
       // A 0 would be false for a name that has expired. The lookup fails for such a name.
-      if (lastSeq === 0) await expectNewName(clerk, callOptions(flags, host));
+      if (lastSeq === 0) await clerk.resolve(1, callOptions(flags, host));
       await print(flags, host, { text: `${lastSeq}\n`, value: { last_seq: lastSeq } });
       return EXIT.ok;
     }

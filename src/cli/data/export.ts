@@ -1,6 +1,5 @@
 import { type Command, Option } from 'commander';
 import type { Clerk } from '../../client/index.ts';
-import { isContender } from '../../client/internal.ts';
 import { clerkStore, whileHeld } from '../../undo/index.ts';
 import { showProgress } from '../admin/snapshot-progress.ts';
 import { openTarget, type Target } from '../admin/snapshot-target.ts';
@@ -17,6 +16,7 @@ import {
 import { FORMAT_LIMITS } from '../formats/limits.ts';
 import type { Host } from '../host.ts';
 import { type Extent, scanExtent } from './export-scan.ts';
+import { isHeld } from './held-keys.ts';
 import { type PastFlags, pastRevision, withPast } from './past.ts';
 import { briefKey, counted, safeJson } from './shown.ts';
 
@@ -142,7 +142,7 @@ async function write(job: Job): Promise<Record<'keys' | 'skipped' | 'bytes', num
     for await (const entry of scanExtent(clerk, extent, calls)) {
       const { key, value, lease } = entry;
       // The copy of a lock would have no holder, and block everybody until it expires.
-      const ttlMs = lease === undefined || isContender(entry) ? null : await ttlOf(lease);
+      const ttlMs = lease === undefined || isHeld(entry) ? null : await ttlOf(lease);
       if (lease !== undefined && ttlMs === null) {
         done.skipped++;
         continue;

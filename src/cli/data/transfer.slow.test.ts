@@ -120,6 +120,20 @@ test("the manual's rename keeps expiring keys, but no locks", async () => {
   });
 });
 
+test('an export leaves out a running once and a worker, but no lookalike', async () => {
+  const { clerk, quorate } = await openCluster();
+  const [old, stop] = [clerk.within('old/'), new AbortController()];
+  await old.put('myqueue/q/worker/ann', '{"state":"running","owner":"ann"}', { ttlMs: 600_000 });
+  const jobs = queue(old, 'q');
+  await jobs.add(1, { id: 'a' });
+  const exportAll = async () => (await quorate('export old/')).out;
+  const worker = jobs.work(() => once(old, 'pay', exportAll), { signal: stop.signal });
+  const exported = String(await jobs.result('a'));
+  stop.abort();
+  await worker;
+  expect(exported.match(/once\/pay|worker\/\w+|taken\//g)).toEqual(['worker/ann', 'taken/']);
+});
+
 test.each([
   ['new', { put: 'c/2000', value: '' }, 0],
   ['changed', { put: 'c/1011', value: '' }, 1],

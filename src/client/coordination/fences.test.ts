@@ -153,3 +153,67 @@ test('a new seq is refused under the lock of its own clerk', async () => {
   const error = await world.refusal(withLock(clerk, 'lock', () => clerk.put('k', '2', { seq: 3 })));
   expect(error.message).toContain('lock with another clerk');
 });
+
+test.each([
+  { loss: 'before', hasWrites: true, runs: [0, 1] },
+  { loss: 'during', hasWrites: false, runs: [1, 1] },
+  { loss: 'during', hasWrites: true, runs: [1, 2] },
+])('once and its retry run $runs times after a loss $loss the work', async (row) => {
+  const { world, clerk, breakLock, stored } = await scene();
+  let runs = 0;
+  const pay = (between?: () => Promise<unknown>) =>
+    once(clerk, 'pay', async ({ tx }) => {
+      runs++;
+      await between?.();
+      if (row.hasWrites) tx.increment('k');
+    });
+  const work = () => (row.loss === 'before' ? breakLock().then(() => pay()) : pay(breakLock));
+  const end = await world.run(withLock(clerk, 'lock', work).catch(({ code }: KvError) => code));
+  const first = runs;
+  await world.run(withLock(clerk, 'lock', () => pay()));
+  expect([first, runs]).toEqual(row.runs);
+  expect([end, (await stored())?.value]).toEqual(
+    row.hasWrites ? ['LEASE_LOST', '2'] : [undefined, '1'],
+  );
+});
+
+test.each([
+  ['has ended', 'stored'],
+  ['still runs', 'LEASE_LOST'],
+])('a new hold that lost work has begun, which %s, ends as %s', async (state, end) => {
+  const { world, clerk, breakLock } = await scene();
+  const later = deferred<void>();
+  const turn = () => withLock(clerk, 'lock', () => clerk.put('k', '2').then(() => 'stored'));
+  const work = async () => {
+    const next = later.promise.then(turn).catch(({ code }: KvError) => code);
+    await breakLock().then(() => clerk.put('other', '').catch(String));
+    if (state === 'still runs') await Promise.all([later.resolve(), next]);
+    return { next };
+  };
+  const { next } = await world.run(withLock(clerk, 'lock', work));
+  later.resolve();
+  expect(await world.run(next)).toBe(end);
+});
+
+test('the listeners of a map that lost work has opened may write', async () => {
+  const { world, clerk, other, breakLock } = await scene();
+  const work = async () => {
+    const opened = await clerk.follow('flag');
+    await breakLock();
+    await expect(clerk.put('k', '2')).rejects.toThrow('has lost');
+    return opened;
+  };
+  const map = await world.run(withLock(clerk, 'lock', work));
+  const written = new Promise((resolve) => map.on('change', () => resolve(clerk.increment('k'))));
+  expect(await world.run(other.put('flag', '').then(() => written))).toMatchObject({ value: 2 });
+  await map.close();
+});
+
+test('a transaction that is too large only with its fence names the lock', async () => {
+  const { world, clerk } = await scene();
+  const compares = upTo(128).map((at) => ({ key: `read/${at}`, version: 0 }));
+  const write = () => clerk.txn({ compares, success: [PUT] });
+  expect((await world.run(write())).succeeded).toBe(true);
+  const { message } = await world.refusal(withLock(clerk, 'lock', write));
+  expect(message).toMatch(/at most 128 conditions.* of the lock "lock"/);
+});

@@ -9,6 +9,7 @@ import {
   type Txn,
 } from '../../api/index.ts';
 import { concatBytes, equalBytes, utf8Bytes } from '../../lib/index.ts';
+import { hasCode } from '../error-traits.ts';
 import { inPhase } from '../in-doubt.ts';
 import { enclosingFences, type Fence, type HeldKey } from './scopes.ts';
 import type { Waiters } from './waiters.ts';
@@ -22,11 +23,24 @@ import type { Waiters } from './waiters.ts';
  *   else  if the locks are held, then its own steps for a failure
  */
 
-/** An option of a write that the library makes for itself, or for several callers at once. */
-export const IS_UNFENCED: unique symbol = Symbol.for('quorate.isUnfenced');
+/** An option of the library's writes. Without it, only those of locks and leases are unfenced. */
+export const NEEDS_FENCE: unique symbol = Symbol.for('quorate.needsFence');
 
+const LOST = 'its work has lost the';
+
+/** `isNeeded` is asked when the write is sent. */
+export function fencedIf<T extends object>(isNeeded: () => boolean, options: T): T {
+  return { ...options, [NEEDS_FENCE]: isNeeded };
+}
+
+/** For a write that the library makes for itself, or for several callers at once. */
 export function unfenced<T extends object>(options: T): T {
-  return { ...options, [IS_UNFENCED]: true };
+  return fencedIf(() => false, options);
+}
+
+/** True if a fence has refused a write. Unlike after other losses, a new lease does not help. */
+export function isFenceLoss(error: unknown): boolean {
+  return hasCode(error, 'LEASE_LOST') && error.message.includes(LOST);
 }
 
 type KeyWrite = Extract<Operation, { type: 'put' | 'append' | 'delete' | 'txn' }>;
@@ -100,6 +114,14 @@ export class FencedWrite {
     return this.#hasConditions ? error : inPhase(error, 'commit');
   }
 
+  /** Takes a refusal of the command. The write alone has passed the same limits. */
+  clarify(message: string): string {
+    if (!/too many operations|request is too large|--max-(txn-ops|request-bytes)/.test(message))
+      return message;
+    const names = this.#fences.map(({ what }) => what).join(' and the ');
+    return `${message}; it also carries the conditions of the ${names}, so make it smaller`;
+  }
+
   get #hasConditions(): boolean {
     return this.#asked.type === 'txn' && this.#asked.compares.length > 0;
   }
@@ -130,6 +152,6 @@ function isCheckedBy(write: KeyWrite, fence: Compare): boolean {
 function lostError(what: string, fences: readonly Fence[]): KvError {
   const lost = fences.find(({ key }) => key.loss !== null);
   const names = lost?.what ?? fences.map((fence) => fence.what).join(' or ');
-  const said = `${what}: its work has lost the ${names}, not applied`;
+  const said = `${what}: ${LOST} ${names}, not applied`;
   return new KvError('LEASE_LOST', said, { cause: lost?.key.loss });
 }

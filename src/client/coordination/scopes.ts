@@ -94,17 +94,21 @@ export function runInScope<T>(scope: Scope, work: () => T): T {
   return storage.run(contextWith({ scope, serial }), work);
 }
 
-/** Call `trackScopes` first. */
+/**
+ * Call `trackScopes` first. The new hold drops the fences of work that has ended. Otherwise one
+ * loss would stop every later turn of a loop whose work plans the next turn.
+ */
 export function runBehind<T>(fence: Fence, work: () => T): T {
-  return storage.run({ scopes: openScopes(), fences: [...enclosingFences(), fence] }, work);
+  const outer = enclosingFences().filter(({ isOpen }) => isOpen);
+  return storage.run({ scopes: openScopes(), fences: [...outer, fence] }, work);
 }
 
-/** Starts work that holds keys of its own, and does not belong to the holds around this call. */
+/** Starts work that does not belong to the holds around this call. */
 export function runOutside<T>(work: () => T): T {
   return storage.getStore() === undefined ? work() : storage.run(OUTSIDE, work);
 }
 
-/** Outermost first. The fence of a lost key never ends, because parts of its work may go on. */
+/** Outermost first. The fence of a lost key outlasts its work, because parts of that may go on. */
 export function enclosingFences(): readonly Fence[] {
   const { fences } = (tracked > 0 && storage.getStore()) || OUTSIDE;
   return fences.every(isInForce) ? fences : fences.filter(isInForce);

@@ -1,4 +1,5 @@
 import { expect, test, vi } from 'vitest';
+import { checkedOptions } from '../../etcd3/options.ts';
 import { withLock } from '../../recipes/index.ts';
 import type { Clerk, KvError } from '../index.ts';
 import { MachineWorld } from '../testing/machine-world.ts';
@@ -76,4 +77,17 @@ test('a job without numbers may reuse its expired name, also with a lock', async
     await world.run(clerk.close());
     await world.clock.advanceAsync(7_000);
   }
+});
+
+test.each([
+  ['a chosen name', { session: 'payroll' }, 'SESSION_LOST_UNKNOWN'],
+  ['a random name', {}, 'notExecuted'],
+])('the cluster remembers an expired name, unless it is random: %s', async (_, options, end) => {
+  const world = new MachineWorld();
+  const named = { session: checkedOptions(options).session, sessionTtlMs: 2_000 };
+  const first = await world.clerk(named);
+  await world.run(first.put('k', '').then(() => first.close()));
+  await world.clock.advanceAsync(7_000);
+  const found = (await world.clerk(named)).resolve(1).then(({ state }) => state);
+  expect(await world.run(found.catch(({ code }: KvError) => code))).toBe(end);
 });

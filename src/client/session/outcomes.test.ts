@@ -134,14 +134,12 @@ test.each([
   expect(await world.run(third.resolve(seq, own))).toEqual({ state: 'notExecuted' });
 });
 
-test('a bare seq in an empty session is unknown if its name may have expired', async () => {
+test('a first run may resolve a bare seq, also if the store forgets names', async () => {
   const world = new MachineWorld();
   const clerk = await world.clerk(NAMED);
   expect(await world.run(clerk.resolve(1))).toEqual({ state: 'notExecuted' });
   world.cluster.fate = () => ({
     answer: encodeAnswer({ type: 'resolve', state: 'notExecuted', answer: null }),
   });
-  expect((await world.refusal(clerk.resolve(1))).code).toBe('SESSION_LOST_UNKNOWN');
-  const own = { sessionId: clerk.session?.id ?? 0 };
-  expect(await world.run(clerk.resolve(1, own))).toEqual({ state: 'notExecuted' });
+  expect(await world.run(clerk.resolve(1))).toEqual({ state: 'notExecuted' });
 });

@@ -1,11 +1,4 @@
-import {
-  type CommandPlace,
-  decodeAnswer,
-  ERRORS,
-  forgotten,
-  forgottenWithName,
-  KvError,
-} from '../../api/index.ts';
+import { type CommandPlace, decodeAnswer, ERRORS, forgotten, KvError } from '../../api/index.ts';
 import { sharedTimeLimit } from '../../lib/index.ts';
 import { expected } from '../arguments.ts';
 import type { Core } from '../core.ts';
@@ -151,11 +144,8 @@ async function lookUp(
       const said = 'resolve: the cluster was restored or recreated: read the keys to find out';
       throw new KvError('SESSION_LOST_UNKNOWN', said);
     }
-    if (state === 'notExecuted') {
-      // The store may have no trace of an expired name.
-      if (place.byName && !found.isVerified && core.answeredSeq === 0) throw forgottenWithName(seq);
-      return { state };
-    }
+    // A cluster that has begun to forget names verifies no new one, so a doubt would stop them all.
+    if (state === 'notExecuted') return { state };
     const needsHistory = state === 'acknowledged' || (incarnation !== undefined && !isOwn);
     if (needsHistory && !found.isVerified) throw forgotten(seq);
     if (state === 'acknowledged') return { state };

@@ -102,7 +102,7 @@ export interface JobRun<D extends ValueAs = 'text'> {
   /**
    * Stores a JSON value of up to 4 KiB for `status` and `inspect`, until the job ends. `inspect`
    * also has it for a failed job. A replay does not store the reports of earlier runs again. It
-   * need not be awaited.
+   * need not be awaited. A value that cannot be stored is dropped with a warning.
    */
   readonly progress: (value: unknown) => Promise<void>;
   /**

@@ -6,7 +6,9 @@ import { collectFirstWarnings } from '../../io/testing/warnings.ts';
 import type { AddOptions } from '../producer/options.ts';
 import { type Queue, type QueueOptions, queue } from '../queue.ts';
 import { down, HOUR_MS, withJob, withQueue } from '../testing/job-scene.ts';
-import type { StepOptions, StepRun, WorkOptions } from './context.ts';
+import type { JobRun, StepOptions, StepRun, WorkOptions } from './context.ts';
+import { fanOut } from './fan-out.ts';
+import { race } from './race.ts';
 
 const collected = collectFirstWarnings();
 const warnings = (): string => collected().join('\n');
@@ -69,6 +71,7 @@ test('the worker of children names child as the place of keepMs', () =>
     expect(warnings()).toContain('Give keepMs to child or fanOut');
   }));
 
+const CHILDREN = { queue: 'children', delayMs: 60_000 };
 const RATE = { jobs: 10, perMs: 1_000 };
 
 test.each<[WorkOptions, string]>([
@@ -81,13 +84,39 @@ test.each<[WorkOptions, string]>([
 
 test.each<[StepOptions, string]>([
   [{ backoffMs: 9, backoffMsMax: 8 }, 'backoffMs has no effect'],
-  [{ attempts: 1, backoffMs: 9 }, 'no effect beside attempts: 1'],
+  [{ attempts: 1, backoffMs: 9 }, 'has run'],
   [{ attempts: 1, timeoutMs: 9_000 }, 'has run'],
 ])('a step with %j ends with: %s', (options, said) =>
   withJob(async ({ work, end }) => {
     const own = { prefetch: false, rate: RATE, timeoutMs: 8_000, onError() {} };
     work((_, { step }) => step('one', () => 'has run', options), own);
     expect(await end()).toContain(said);
+  }),
+);
+
+test.each(
+  Object.entries<(run: JobRun, name: string, options: object) => Promise<unknown>>({
+    step: (run, name, options) => run.step(name, () => 1, options),
+    checkpoint: (run, name, options) =>
+      Reflect.apply(run.checkpoint, run, [name, () => 1, options]),
+    sleep: (run, name, options) => Reflect.apply(run.sleep, run, [name, 60_000, options]),
+    waitFor: (run, name, options) => run.waitFor(name, { timeoutMs: 60_000, ...options }),
+    child: (run, name, options) => run.child(name, 1, { ...CHILDREN, ...options }),
+    fanOut: (run, name, options) => fanOut(run, name, [1], { ...CHILDREN, ...options }),
+    race: (run, name, options) => race(run, name, { one: () => 1 }, options),
+  }),
+)('a wrong option of %s fails a new call, but not the replay of a stored one', (_, call) =>
+  withJob(async ({ clerk, jobs, work }) => {
+    work(() => {}, {}, queue(clerk, CHILDREN.queue));
+    work(
+      async (job, run) => {
+        await call(run, 'stored', job.run === 1 ? {} : { tenant: 7 });
+        await run.sleep('pause', 60_000);
+        await call(run, 'new', { tenant: 7 });
+      },
+      { onError() {} },
+    );
+    await expect(jobs.result('a')).rejects.toThrow(/"new": .*option/);
   }),
 );
 

@@ -47,9 +47,6 @@ export function checkChildOptions(what: string, own: ChildOptions): void {
 export function checkStepOptions(what: string, own: StepOptions): void {
   checkOptions(what, own, STEP_RULES);
   checkBackoff(what, own);
-  if (own.attempts !== 1 || !(own.backoffMs || own.backoffMsMax || own.retryIf)) return;
-  const said = 'backoffMs, backoffMsMax and retryIf have no effect beside attempts: 1';
-  throw noEffect(what, said, 'attempts includes the first one, so give 2 for one retry');
 }
 
 /**

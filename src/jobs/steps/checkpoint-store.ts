@@ -87,6 +87,11 @@ export class CheckpointStore {
     this.loaded = this.#load();
   }
 
+  /** True if this call has its own row, or has added its children. */
+  hasCall(key: string, name: string): boolean {
+    return this.rows.has(key) || this.row('retries', name)?.startedMs !== undefined;
+  }
+
   /** Goes on as with `removedSteps: 'any'`. A wrapper may make calls before its `workflow`. */
   allowAnyRemoval(): void {
     if (this.gaps instanceof SkippedCalls) return;

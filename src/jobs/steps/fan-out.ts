@@ -64,17 +64,17 @@ interface FanOutCall extends ParentsCall {
   readonly wait: (dueMs: number, ends?: AwaitedEnds) => Promise<void>;
 }
 
-/** Returns a copy of the list. @throws KvError for wrong arguments. */
-export function checkedItems(
-  what: string,
-  items: readonly unknown[],
-  options: FanOutOptions,
-): unknown[] {
-  const { fanOutItemsMax } = QUEUE_LIMITS;
-  check(`${what}: items`, items, ITEMS);
+/** @throws KvError INVALID_ARGUMENT */
+export function checkFanOutOptions(what: string, options: FanOutOptions): void {
   checkOptions(what, options, FAN_OUT_RULES);
   checkTogether(what, options);
   checkBackoff(what, options);
+}
+
+/** Returns a copy of the list. @throws KvError for wrong arguments. */
+export function checkedItems(what: string, items: readonly unknown[]): unknown[] {
+  const { fanOutItemsMax } = QUEUE_LIMITS;
+  check(`${what}: items`, items, ITEMS);
   if (items.length <= fanOutItemsMax) return [...items];
   const said = `has ${grouped(items.length)} items; at most ${grouped(fanOutItemsMax)} fit`;
   throw new KvError('TOO_LARGE', `${what} ${said}: give each child several items`);

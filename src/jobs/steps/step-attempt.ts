@@ -1,5 +1,5 @@
 import type { Transaction } from '../../client/index.ts';
-import { runInScope, type Scope, traitsOf, unfenced } from '../../client/internal.ts';
+import { fencedIf, internalsOf, runInScope, type Scope, traitsOf } from '../../client/internal.ts';
 import { isCausedByStop, runInTime, withoutTimeout } from '../../work/index.ts';
 import { encode, orderOf, withField } from '../format/index.ts';
 import { ROW_BYTES } from '../records/depth.ts';
@@ -93,7 +93,7 @@ export async function attemptStep(step: OpenStep): Promise<{ error: unknown } | 
   const key = store.keyOf('steps', name);
   const room = call.room().reserve(signal);
   let runs = 0;
-  let isInWork = false;
+  let [isInWork, hasWrites] = [false, false];
   const commit = async (inner: Transaction): Promise<string> => {
     store.order.release(key);
     room.end();
@@ -110,6 +110,7 @@ export async function attemptStep(step: OpenStep): Promise<{ error: unknown } | 
     isInWork = false;
     const json = storedJson(`${keys.what}: the value of ${what}`, returned);
     tx.isOpen = false;
+    hasWrites = internalsOf(inner).hasWrites();
     const atMs = isOptional ? Date.now() : store.history.endMsOf(key);
     const row = { atMs, startedMs, position: store.order.reserve(key), isOptional };
     const value = withField(encode(store.history.withContext(key, row)), 'value', json);
@@ -122,10 +123,9 @@ export async function attemptStep(step: OpenStep): Promise<{ error: unknown } | 
     return value;
   };
   try {
-    store.rows.set(
-      key,
-      await clerk.atomically(commit, unfenced({ ...withoutTimeout(signal), ...room.options })),
-    );
+    // A value alone is stored also inside a lost lock, so that the work does not run again.
+    const options = fencedIf(() => hasWrites, { ...withoutTimeout(signal), ...room.options });
+    store.rows.set(key, await clerk.atomically(commit, options));
     store.hasProgress = true;
     return null;
   } catch (error) {

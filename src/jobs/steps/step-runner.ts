@@ -8,7 +8,7 @@ import {
   scopesSince,
   traitsOf,
 } from '../../client/internal.ts';
-import { check, checkOptions, FUNCTION, NAME } from '../../work/index.ts';
+import { check, FUNCTION, NAME } from '../../work/index.ts';
 import {
   type Keys,
   NEVER_MS,
@@ -24,12 +24,12 @@ import { dueAfter } from '../records/writes.ts';
 import type { ChildOptions, StepOptions, WaitOptions } from '../run/context.ts';
 import { Postponement } from '../run/failed-runs.ts';
 import type { FanOutOptions } from '../run/fan-out.ts';
-import { checkChildOptions, checkStepOptions } from '../run/ignored-options.ts';
 import type { RaceOptions } from '../run/race.ts';
 import type { Next } from '../run/resumption.ts';
-import { DELAY, RACE_RULES, WAIT_RULES } from '../run/rules.ts';
+import { DELAY } from '../run/rules.ts';
 import type { StepLocation } from './admission.ts';
 import { claimName, type Kind } from './call-names.ts';
+import { checkUnlessStored } from './call-options.ts';
 import type { Call, CheckpointStore } from './checkpoint-store.ts';
 import { Child } from './child.ts';
 import type { CutAttempt } from './cut-attempts.ts';
@@ -190,16 +190,15 @@ export class StepRunner {
 
   /** See `JobRun.step`. */
   step(name: string, work: OpenStep['work'], options: StepOptions = {}): Promise<unknown> {
-    return this.#serve('step', name, (request) => {
-      checkStepOptions(`${this.#keys.what}: ${request.what}`, options);
+    return this.#serve('step', name, options, (request) => {
       this.#checkWork(request, work);
       return () => this.#step(request, this.#open(request, { kind: 'step', work, options }));
     });
   }
 
   /** See `JobRun.checkpoint`. */
-  checkpoint(name: string, work: OpenStep['work']): Promise<unknown> {
-    return this.#serve('checkpoint', name, (request) => {
+  checkpoint(name: string, work: OpenStep['work'], options: unknown): Promise<unknown> {
+    return this.#serve('checkpoint', name, options, (request) => {
       this.#checkWork(request, work);
       return () =>
         this.#checkpoint(request, this.#open(request, { kind: 'checkpoint', work, options: {} }));
@@ -207,8 +206,8 @@ export class StepRunner {
   }
 
   /** See `JobRun.sleep`. */
-  sleep(name: string, ms: number): Promise<unknown> {
-    return this.#serve('sleep', name, (request) => {
+  sleep(name: string, ms: number, options: unknown): Promise<unknown> {
+    return this.#serve('sleep', name, options, (request) => {
       check(`${this.#keys.what}: ${request.what}`, ms, DELAY);
       return () => this.#wait(request, 'sleep', dueAfter(ms));
     });
@@ -216,8 +215,7 @@ export class StepRunner {
 
   /** See `JobRun.waitFor`. */
   waitFor(name: string, options: WaitOptions = {}): Promise<unknown> {
-    return this.#serve('waitFor', name, (request) => {
-      checkOptions(`${this.#keys.what}: ${request.what}`, options, WAIT_RULES);
+    return this.#serve('waitFor', name, options, (request) => {
       const { timeoutMs } = options;
       const dueMs = (): number => (timeoutMs === undefined ? NEVER_MS : dueAfter(timeoutMs));
       return () => this.#wait(request, 'waitFor', dueMs(), options);
@@ -226,8 +224,7 @@ export class StepRunner {
 
   /** See `JobRun.child`. */
   child(name: string, data: unknown, options: ChildOptions = {}): Promise<unknown> {
-    return this.#serve('child', name, (request) => {
-      checkChildOptions(`${this.#keys.what}: ${request.what}`, options);
+    return this.#serve('child', name, options, (request) => {
       request.store.noteChild(name);
       return () => this.#child(request, new Child(this.#call, { ...request, data, options }));
     });
@@ -235,10 +232,10 @@ export class StepRunner {
 
   /** See the function `fanOut`. */
   fanOut(name: string, given: readonly unknown[], options: FanOutOptions = {}): Promise<unknown> {
-    return this.#serve('fanOut', name, (request) => {
+    return this.#serve('fanOut', name, options, (request) => {
       const call = new FanOut(this.#call, {
         ...request,
-        items: checkedItems(`${this.#keys.what}: ${request.what}`, given, options),
+        items: checkedItems(`${this.#keys.what}: ${request.what}`, given),
         options,
         // The run waits for the step around a nested call.
         hasThrown: () => this.#isUnwinding && !request.isNested,
@@ -260,10 +257,9 @@ export class StepRunner {
   race(name: string, given: unknown, options: RaceOptions = {}): Promise<unknown> {
     // A branch must not become an unhandled rejection if the call is refused.
     void Promise.allSettled(Object.values(Object(given)).filter((it) => it instanceof Promise));
-    return this.#serve('race', name, (request) => {
+    return this.#serve('race', name, options, (request) => {
       const { store } = request;
       const what = `${this.#keys.what}: ${request.what}`;
-      checkOptions(what, options, RACE_RULES);
       const { firstSuccess = false } = options;
       // This race may replace a `Promise.race`, which took the first ended branch of its list.
       const keepsList = (key: string): boolean =>
@@ -279,6 +275,7 @@ export class StepRunner {
   #serve(
     kind: Kind,
     name: string,
+    options: unknown,
     prepare: (request: Request) => () => Promise<Outcome>,
   ): Promise<unknown> {
     const enclosing = scopesSince(this.#mark);
@@ -295,7 +292,8 @@ export class StepRunner {
       try {
         const request = this.#claim(kind, name, around);
         claimed = request;
-        const perform = prepare(request);
+        const checked = checkUnlessStored(this.#call, { ...request, kind, options });
+        const perform = checked(prepare(request));
         mustEndRun = true;
         const { store, nested, key, isNested } = request;
         const task = nested.get(key) ?? store.loaded.then(perform);

@@ -1,4 +1,4 @@
-import { refuseOptions } from '../../client/internal.ts';
+import { refuseOptions, unfenced } from '../../client/internal.ts';
 import { check, jsonOf, warn, withoutTimeout } from '../../work/index.ts';
 import { type Located, orderOf, pendingStatus } from '../format/index.ts';
 import type { HandlerTx } from '../records/handler-tx.ts';
@@ -68,14 +68,9 @@ export function toolsOf(sources: Sources): JobRun {
     step: (name, work, options) => steps.step(name, work, options) as Promise<never>,
     waitFor: (name, options) => steps.waitFor(name, options) as Promise<never>,
     child: (name, data, options) => steps.child(name, data, options) as Promise<never>,
-    checkpoint(name, work, ...more: unknown[]) {
-      refuseOptions('checkpoint', more, 'use step, which does');
-      return steps.checkpoint(name, work) as Promise<never>;
-    },
-    sleep(name, ms, ...more: unknown[]) {
-      refuseOptions('sleep', more);
-      return steps.sleep(name, ms) as Promise<void>;
-    },
+    checkpoint: (name, work, options?: unknown) =>
+      steps.checkpoint(name, work, options) as Promise<never>,
+    sleep: (name, ms, options?: unknown) => steps.sleep(name, ms, options) as Promise<void>,
     retryAfter(ms) {
       check(`${call.context.keys.what}: retryAfter`, ms, DELAY);
       return new Postponement(dueAfter(ms));
@@ -92,6 +87,7 @@ export class Progress {
   readonly #context: WorkerContext;
   readonly #taken: Located;
   #isStored = true;
+  #hasWarned = false;
   #sending: Promise<void> | null = null;
 
   constructor(context: WorkerContext, taken: Located) {
@@ -100,13 +96,23 @@ export class Progress {
     this.last = taken.job.progress;
   }
 
-  /** Drops a report that `isRepeated` by a replay. @throws KvError for a wrong value. */
+  /** Drops a report that `isRepeated` by a replay, or that cannot be stored. */
   report(value: unknown, isRepeated: boolean | Promise<boolean>): Promise<void> {
-    const what = `${this.#context.keys.what}: progress`;
-    const json = jsonOf(what, value, QUEUE_LIMITS.progressBytesMax);
+    let json: string | undefined;
+    try {
+      json = jsonOf('the report', value, QUEUE_LIMITS.progressBytesMax);
+    } catch (error) {
+      if (!this.#hasWarned) this.#warn(error);
+      this.#hasWarned = true;
+      return Promise.resolve();
+    }
     const store = (isDropped: boolean) => (isDropped ? Promise.resolve() : this.#store(json));
     if (typeof isRepeated === 'boolean') return store(isRepeated);
     return isRepeated.then(store);
+  }
+
+  #warn(error: unknown): void {
+    warn(`${this.#context.keys.what}: a job's progress could not be stored`, error);
   }
 
   #store(json: string | undefined): Promise<void> {
@@ -119,15 +125,16 @@ export class Progress {
   async #send(): Promise<void> {
     const { clerk, keys, signal } = this.#context;
     const { job, entry } = this.#taken;
+    const calls = unfenced(withoutTimeout(signal));
     try {
       while (!this.#isStored) {
         this.#isStored = true;
         const value = pendingStatus({ ...job, progress: this.last }, orderOf(entry.key));
         const success = [{ put: keys.id(job.id), value }];
-        await clerk.txn({ compares: [fenceOf({ entry })], success }, withoutTimeout(signal));
+        await clerk.txn({ compares: [fenceOf({ entry })], success }, calls);
       }
     } catch (error) {
-      if (!signal.aborted) warn(`${keys.what}: a job's progress could not be stored`, error);
+      if (!signal.aborted) this.#warn(error);
     }
     this.#sending = null;
   }

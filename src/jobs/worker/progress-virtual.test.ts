@@ -5,7 +5,7 @@ import { slow, some } from '../../io/testing/tiers.ts';
 import { type JobHandler, workflow } from '../../recipes/index.ts';
 import { collectWarnings, down, HOUR_MS, withJob } from '../testing/job-scene.ts';
 
-collectWarnings();
+const warnings = collectWarnings();
 const QUIET = { backoffMs: 1_000, onError() {} };
 
 /** Each change of the progress of job `a` while it was not done, from the history of its status. */
@@ -143,13 +143,14 @@ some.each<[string, (inner: JobHandler) => JobHandler]>([
   }),
 );
 
-slow('a replay refuses a report that is too large, as the first run does', () =>
+slow('a replay warns of a report that is too large, as the first run does', () =>
   withJob(async ({ work, end }) => {
     work(async ({ run }, { sleep, progress }) => {
       await progress('x'.repeat(run === 1 ? 1 : 5_000));
       await sleep('night', 100);
     }, QUIET);
-    expect(await end()).toContain('progress');
+    await end();
+    expect(warnings()).toContain('progress');
   }),
 );
 
@@ -164,3 +165,18 @@ test('after a failure, a plain handler reports its work again, and a later repla
     await end();
     expect(await reportsOf(clerk)).toEqual([1, 2, 1, 2]);
   }));
+
+test.each([
+  ['it holds NaN', 0 / 0],
+  ['at most 4,096 fit', 'x'.repeat(5_000)],
+])('a report of which the warning says "%s" is dropped, and its job goes on', (said, value) =>
+  withJob(async ({ clerk, jobs, work, end }) => {
+    work(async (_, { progress }) => {
+      for (const report of [1, value, 2]) await progress(report);
+    }, QUIET);
+    await end();
+    expect(await jobs.status('a')).toEqual({ state: 'done', attempts: 1 });
+    expect(await reportsOf(clerk)).toEqual([1, 2]);
+    expect(warnings()).toContain(said);
+  }),
+);

@@ -1,4 +1,5 @@
 import { nameHashOf } from '../../api/index.ts';
+import { equalBytes, utf8Bytes } from '../../lib/index.ts';
 import { ENDED_NAMES_PREFIX, type Tables } from '../tables.ts';
 
 /*
@@ -9,6 +10,12 @@ import { ENDED_NAMES_PREFIX, type Tables } from '../tables.ts';
 
 const FINGERPRINT_BYTES = 8;
 const ROW_BYTES_MAX = 64 * FINGERPRINT_BYTES;
+const RANDOM_PREFIX = utf8Bytes('quorate-random-');
+
+/** True for a name that no client opens again. Such names would only push the others out. */
+export function isRandom(nameKey: Uint8Array): boolean {
+  return equalBytes(nameKey.subarray(1, 1 + RANDOM_PREFIX.length), RANDOM_PREFIX);
+}
 
 /** Notes that a session of this name has ended after it had executed commands. */
 export function noteEnded(tables: Tables, nameKey: Uint8Array): void {

@@ -34,7 +34,7 @@ import type { KvLimits } from '../limits.ts';
 import { answerKey, sessionKey } from '../rows.ts';
 import type { StateTime } from '../state-time.ts';
 import type { Tables } from '../tables.ts';
-import { hasEnded, noteEnded } from './ended-names.ts';
+import { hasEnded, isRandom, noteEnded } from './ended-names.ts';
 import { SeqHistoryRows } from './histories.ts';
 import { answerRow, type KeptAnswer, mayRead, readAnswerRow, withHashes } from './kept-answers.ts';
 import {
@@ -294,7 +294,8 @@ export class Sessions {
     this.#histories.remove(session);
     if (!isAnonymous(session.nameKey)) this.#namedCount--;
     const isUsedName = session.lastSeq > 0 && !isAnonymous(session.nameKey);
-    if (isUsedName && this.#notesNames) noteEnded(this.#tables, session.nameKey);
+    const isSpared = rulesAt(levelIn(this.#tables)).randomNames && isRandom(session.nameKey);
+    if (isUsedName && this.#notesNames && !isSpared) noteEnded(this.#tables, session.nameKey);
     const name = this.#tables.get('names', session.nameKey);
     assert(name !== null, 'session without name', { id: session.id });
     this.#tables.remove('names', session.nameKey, name);

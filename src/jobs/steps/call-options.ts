@@ -1,0 +1,48 @@
+import { refuseOptions } from '../../client/internal.ts';
+import { checkOptions } from '../../work/index.ts';
+import { runsOf } from '../format/index.ts';
+import { checkChildOptions, checkStepOptions } from '../run/ignored-options.ts';
+import { RACE_RULES, WAIT_RULES } from '../run/rules.ts';
+import type { Kind } from './call-names.ts';
+import type { Call, CheckpointStore } from './checkpoint-store.ts';
+import { checkFanOutOptions } from './fan-out.ts';
+
+interface Given {
+  readonly store: CheckpointStore;
+  readonly kind: Kind;
+  readonly name: string;
+  readonly what: string;
+  readonly key: string;
+  readonly options: unknown;
+}
+
+const CHECKS: Record<Kind, (what: string, options: object) => void> = {
+  step: checkStepOptions,
+  child: checkChildOptions,
+  fanOut: checkFanOutOptions,
+  waitFor: (what, options) => checkOptions(what, options, WAIT_RULES),
+  race: (what, options) => checkOptions(what, options, RACE_RULES),
+  checkpoint: (what, options) => refuseOptions(what, [options], 'use step, which does'),
+  sleep: (what, options) => refuseOptions(what, [options]),
+};
+
+/**
+ * Checks the options of a call, unless an earlier run has stored it. A refusal could not prevent
+ * its effects then, and would only fail its job. If the rows are still unread, the check waits for
+ * the call's work, which the result wraps.
+ * @throws KvError INVALID_ARGUMENT
+ */
+export function checkUnlessStored(
+  { context, taken }: Call,
+  { store, kind, name, what, key, options }: Given,
+): <T>(work: () => T) => () => T {
+  const check = (): void => {
+    if (!store.hasCall(key, name)) CHECKS[kind](`${context.keys.what}: ${what}`, options as object);
+  };
+  const needsRows = !store.isLoaded && runsOf(taken.job) > 0;
+  if (!needsRows) check();
+  return (work) => () => {
+    if (needsRows) check();
+    return work();
+  };
+}
