@@ -324,7 +324,8 @@ test('locks, leases and reads work as they do without a session', async () => {
   expect(await etcd.get('leased-too').string()).toBeNull();
 });
 
-test('a session without a name is refused at once', async () => {
-  const opening = withExactlyOnce({} as Etcd3, {} as ExactlyOnceOptions);
-  await expect(opening).rejects.toThrow("as in { session: 'NAME' }");
+test('clients without a session name do not fence each other', async () => {
+  const [first, second] = [await withExactlyOnce(plain()), await withExactlyOnce(plain())];
+  for (const etcd of [first, second, first]) await etcd.put('unnamed').value('v');
+  expect(await versionOf('unnamed')).toBe(3);
 });

@@ -61,18 +61,22 @@ const LIVES: readonly (readonly Chapter[])[] = [
   ],
   [
     { heading: 'The majority is lost', before: () => loseDisks(B, C) },
-    { heading: 'Two lives', before: () => runAll([SPLIT]) },
+    { heading: 'Two lives', before: split },
     { heading: 'Several members are damaged', before: damageTwo },
   ],
   [{ heading: 'Two data centres and a third member', after: expectMoveUndone }],
 ];
 
-const SPLIT = `# on each machine in turn
-systemctl stop quorate
-# on 10.0.0.1
-quorate repair
-# on all machines at the same time
-systemctl start quorate`;
+/** The old members find the repaired one, so they never become ready. */
+async function split(): Promise<void> {
+  const repair = '# on 10.0.0.1\nquorate repair\nsystemctl start quorate';
+  await runAll(['# on each machine in turn\nsystemctl stop quorate', repair]);
+  for (const host of [B, C]) {
+    machines.launch(host);
+    const log = () => machines.complaints(host).join();
+    await expect.poll(log, { timeout: 60_000 }).toContain('has begun a new life');
+  }
+}
 
 /** A member that has joined later has no `initial-cluster`, and a founder's lacks such members. */
 const AS_JOINERS = `# on ${B} and ${C}

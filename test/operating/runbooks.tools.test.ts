@@ -188,8 +188,8 @@ incident(
 incident('TwoLives', 'the other group is repaired', async (it, fires) => {
   await write(it, 2);
   await it.on(EACH, STOP);
-  await it.on(A, 'quorate repair');
-  await it.on(ALL, START);
+  await it.on(A, 'quorate repair', START);
+  for (const host of [B, C]) it.machines.launch(host);
   await fires();
   await it.run(...blocksOf('Two lives'));
 });
