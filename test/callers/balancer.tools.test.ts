@@ -45,7 +45,8 @@ describe.each(['TCP', 'gRPC', 'HTTP'] as const)('behind HAProxy in %s mode', (mo
     const store = await startBalanced(mode);
     onTestFinished(store.stop);
     const { cluster } = store;
-    const clerks = await Promise.all(upTo(3).map(() => connect(store, { discover: true })));
+    const options = mode === 'HTTP' ? {} : { discover: true };
+    const clerks = await Promise.all(upTo(3).map(() => connect(store, options)));
     const locks = await Promise.all(
       clerks.map((clerk, at) => clerk.lock(`lock${at}`, { ttlMs: 15_000 })),
     );
