@@ -1,7 +1,7 @@
 import { KvError } from '../api/index.ts';
 import type { Clerk } from '../client/index.ts';
 import { failCommit } from '../client/internal.ts';
-import { hasCode, jsonOf, RECIPE_LIMITS, warn } from '../work/index.ts';
+import { jsonOf, RECIPE_LIMITS } from '../work/index.ts';
 import { type Edit, merged, type Session, type Stored } from './session-merge.ts';
 
 export const PREFIX = 'session/';
@@ -145,16 +145,8 @@ function inTurn(origin: Origin, save: () => Promise<void>): Promise<void> {
   return result;
 }
 
-/** The browser has its response already, so a refusal of one field would only lose the others. */
 function snapshotOf(copy: Copy): Session {
-  try {
-    return JSON.parse(jsonOf('sessionStore: the session', copy) ?? 'null');
-  } catch (error) {
-    if (!hasCode(error, 'INVALID_ARGUMENT')) throw error;
-    const session: Session = JSON.parse(JSON.stringify(copy));
-    warn('a field of a session was stored as null or {}', error);
-    return session;
-  }
+  return JSON.parse(jsonOf('sessionStore: the session', copy) ?? 'null');
 }
 
 function encode(stored: Stored): { value: string; ttlMs: number } {

@@ -124,12 +124,12 @@ test('all, length and clear cover the live sessions and no other key', async () 
   expect((await clerk.range({ prefix: '' })).entries).toMatchObject([{ key: 'sessions' }]);
 });
 
-test('a field that JSON cannot hold causes a warning, and the others are saved', async () => {
-  using warned = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+test('a field that JSON cannot hold is named, and the stored session stays', async () => {
   const call = open(newClerk());
-  await call('set', 'id', { userId: 'ann', mean: Number.NaN });
-  expect(await call('get', 'id')).toEqual({ userId: 'ann', mean: null });
-  expect(warned.mock.calls.join()).toContain('NaN in the field "mean"');
+  await call('set', 'id', { userId: 'ann' });
+  const saving = call('set', 'id', { userId: 'ann', mean: Number.NaN });
+  await expect(saving).rejects.toThrow('NaN in the field "mean"');
+  expect(await call('get', 'id')).toEqual({ userId: 'ann' });
 });
 
 test('failures reach the callback', async () => {

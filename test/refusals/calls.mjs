@@ -191,8 +191,6 @@ const report = await sim.withVirtualCluster(async ({ clerk }) => {
     const tries = { option: () => row({ tenant: 7 }, 'v') };
     for (const [kind, value] of row.length > 1 ? Object.entries(JSON_VALUES) : [])
       tries[kind] = () => row({}, value);
-    // A refusal would lose the session's other fields, after the response has been sent.
-    if (name === 'sessionStore') delete tries.unstorable;
     for (const [kind, call] of Object.entries(tries)) {
       const fault = await faultOf(clerk, call, REFUSALS[kind]);
       if (fault !== null) faults.push(`${name}, ${kind}: ${fault}`);
