@@ -179,7 +179,7 @@ export const ERRORS = {
   WRONG_FORMAT: { number: 72, outcome: 'applied', retry: 'never', grpcStatus: INVALID_ARGUMENT },
   SEQ_REUSED: {
     number: 73,
-    outcome: 'notApplied',
+    outcome: 'unknown',
     retry: 'never',
     grpcStatus: FAILED_PRECONDITION,
   },

@@ -298,7 +298,7 @@ export async function connect(
 
 /** The error of a call that certainly changed nothing. `end` follows its message. */
 export function failureOf(error: KvError, end: string): CliError {
-  const code = hasCode(error, 'INVALID_ARGUMENT', 'SEQ_REUSED') ? EXIT.usage : EXIT.failed;
+  const code = hasCode(error, 'INVALID_ARGUMENT') ? EXIT.usage : EXIT.failed;
   return new CliError(code, `${oneLine(error.message)}${end}`, { cause: error });
 }
 

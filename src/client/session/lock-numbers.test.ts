@@ -39,6 +39,8 @@ test.each(Object.entries(AROUND))('a loop inside %s never ends well', async (_, 
   for (const _run of [1, 2])
     expect(await world.refusal(run())).toMatchObject({ outcome: 'notApplied', message });
   await world.run((await world.clerk({ session: 's' })).put('unnumbered', ''));
+  const both = { session: 's', strictSeq: true, refuseExpiredSession: true };
+  expect(await world.refusal(world.connect(both))).toMatchObject({ message });
 });
 
 test.each(Object.entries(AROUND))(

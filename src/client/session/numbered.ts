@@ -42,7 +42,10 @@ interface Past {
  */
 export class NameCheck {
   readonly #core: Pick<Core, 'ask'>;
-  readonly #options: Pick<CheckedOptions, 'strictSeq' | 'refuseExpiredSession'>;
+  readonly #options: Pick<
+    CheckedOptions,
+    'strictSeq' | 'refuseExpiredSession' | 'refusesCollision'
+  >;
   /** True once the application has got `clerk.session`, so that it may rely on `lastSeq`. */
   #isShown = false;
   #collision: OpenedSession | null = null;
@@ -54,8 +57,9 @@ export class NameCheck {
     this.#options = options;
   }
 
-  /** A numbered write has met a lock's seq in this session. */
+  /** A numbered write has met a lock's seq in this session. @throws KvError INVALID_ARGUMENT */
   noteCollision(session: OpenedSession): void {
+    if (this.#options.refusesCollision) throw collisionError(session);
     if (this.#options.strictSeq) this.#collision = session;
   }
 
@@ -63,11 +67,8 @@ export class NameCheck {
   show(session: OpenedSession | null): OpenedSession | null {
     this.#isShown = true;
     if (session === null || session !== this.#collision) return session;
-    const said = `locks or leases have used numbers of session ${JSON.stringify(session.name)}`;
-    const advice = 'take them with another clerk, read the keys, and go on under a new name';
     const get = (): never => {
-      const message = `${said}, so its lastSeq does not count your writes: ${advice}`;
-      throw new KvError('INVALID_ARGUMENT', message);
+      throw collisionError(session);
     };
     return Object.defineProperty({ ...session }, 'lastSeq', { get, enumerable: false });
   }
@@ -115,4 +116,11 @@ export class NameCheck {
       this.#past = { session, expiry: error, passedSeq: null };
     }
   }
+}
+
+function collisionError({ name }: OpenedSession): KvError {
+  const said = `locks or leases have used numbers of session ${JSON.stringify(name)}`;
+  const advice = 'take them with another clerk, read the keys, and go on under a new name';
+  const message = `${said}, so its lastSeq does not count your writes: ${advice}`;
+  return new KvError('INVALID_ARGUMENT', message);
 }

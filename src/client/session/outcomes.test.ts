@@ -59,7 +59,7 @@ async function restarted(): Promise<{ world: MachineWorld; clerk: Clerk }> {
 test('a repeat with other keys or another namespace is refused', async () => {
   const { world, clerk } = await restarted();
   expect((await world.run(clerk.within('a').put('nn', '', { seq: 1 }))).repeated).toBe(true);
-  const refused = { code: 'SEQ_REUSED', outcome: 'notApplied' };
+  const refused = { code: 'INVALID_ARGUMENT', outcome: 'notApplied' };
   expect(await world.refusal(clerk.put('bob', '', { seq: 1 }))).toMatchObject(refused);
   expect(await world.refusal(clerk.within('x/').put('ann', '', { seq: 1 }))).toMatchObject(refused);
 });

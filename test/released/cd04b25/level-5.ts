@@ -62,7 +62,7 @@ async function expectSessions(connect: Connect): Promise<void> {
   ]);
   expect(await importer.append('imported', 'd', { seq: 6 })).toMatchObject({ repeated: true });
   await expect(importer.append('other', 'd', { seq: 6 })).rejects.toMatchObject({
-    code: 'SEQ_REUSED',
+    code: 'INVALID_ARGUMENT',
   });
   expect(await importer.getMany(['imported', 'other'])).toEqual(['abcd', null]);
   expect(await stateOf(await connect({ session: 'ended' }), 1)).toBe('SESSION_LOST_UNKNOWN');
