@@ -242,7 +242,11 @@ export class ClerkCore {
       }
       throw forCaller(earlier === null ? error : errorOfRepeat(error, earlier), clarified);
     }
-    if (fenced !== null) done = { ...done, answer: fenced.answerOf(done.answer) };
+    if (fenced !== null) {
+      // A spread would give the result another shape, which slows every write.
+      const { sessionId, isRepeat } = done;
+      done = { sessionId, seq: done.seq, answer: fenced.answerOf(done.answer), isRepeat };
+    }
     if (done.answer.type !== 'txn' || done.answer.succeeded) onWritten?.();
     return done;
   }

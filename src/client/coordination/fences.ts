@@ -85,7 +85,8 @@ export class FencedWrite {
 
   /** The command to send. `operation` is the write with its leases. */
   command(operation: Operation): Txn {
-    const [write, held] = [operation as KeyWrite, this.#fences.map(({ compare }) => compare)];
+    const write = operation as KeyWrite;
+    const held = this.#fences.map(({ compare }) => compare);
     this.#count(1);
     if (write.type !== 'txn') return { type: 'txn', compares: held, success: [write], failure: [] };
     const otherwise: Txn = { type: 'txn', compares: held, success: write.failure, failure: [] };
@@ -96,8 +97,8 @@ export class FencedWrite {
   /** The answer to the write itself. @throws KvError LEASE_LOST */
   answerOf(answer: Answer): Answer {
     if (answer.type !== 'txn') return answer;
-    const [asked, first] = [this.#asked, answer.results[0]];
-    if (answer.succeeded) return asked.type === 'txn' ? answer : (first ?? answer);
+    const first = answer.results[0];
+    if (answer.succeeded) return this.#asked.type === 'txn' ? answer : (first ?? answer);
     if (first?.type === 'txn' && first.succeeded) {
       if (first.results.length === 0) this.#count(-1);
       return { ...answer, results: first.results };
