@@ -91,3 +91,25 @@ test.each([
   const found = (await world.clerk(named)).resolve(1).then(({ state }) => state);
   expect(await world.run(found.catch(({ code }: KvError) => code))).toBe(end);
 });
+
+test('after a restore, resolve does not answer for another write with the same seq', async () => {
+  const world = new MachineWorld();
+  const setLife = (life: string): void => {
+    for (const member of world.cluster.members) member.life = life;
+  };
+  setLife('restored');
+  const clerk = await world.clerk({ session: 'shop' });
+  const { seq } = await world.run(clerk.put('other', ''));
+  const { id: sessionId = 0, incarnation = 0 } = clerk.session ?? {};
+  const error = { code: 'DEADLINE_UNKNOWN', message: '', sessionId, seq, incarnation } as const;
+  expect(await world.run(clerk.resolve({ ...error, life: 'restored' }))).toMatchObject({
+    state: 'executed',
+  });
+  expect(await world.refusal(clerk.resolve({ ...error, life: 'first' }))).toMatchObject({
+    outcome: 'unknown',
+  });
+  world.cluster.fate = () => 'mute';
+  expect(await world.refusal(clerk.put('k', '', { timeoutMs: 100 }))).toMatchObject({
+    life: 'restored',
+  });
+});
