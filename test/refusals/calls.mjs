@@ -77,7 +77,10 @@ function adminCalls() {
     changeAccess: [{ type: 'enable' }],
     changeMembers: [{ type: 'remove', memberId: 7n }],
   };
-  const row = ([name, rest]) => [name, (o) => Reflect.get(client, name)({ endpoints, ...o }, ...rest)];
+  const row = ([name, rest]) => [
+    name,
+    (o) => Reflect.get(client, name)({ endpoints, ...o }, ...rest),
+  ];
   return Object.fromEntries(Object.entries(further).map(row));
 }
 
