@@ -5,6 +5,7 @@ import { hasCode } from '../../work/index.ts';
 import {
   callOf,
   encode,
+  endOf,
   failureOf,
   ifReadable,
   type Keys,
@@ -119,13 +120,13 @@ export interface RescheduleOptions extends CallOptions {
   readonly sleep?: string;
 }
 
-/** See `Queue.reschedule`. */
+/** See `Queue.reschedule`. With `sleep: null`, the handler runs and none of its waits ends. */
 export function rescheduleJob(
   store: QueueStore,
   keys: Keys,
   id: string,
   delayMs: number,
-  { sleep, ...calls }: RescheduleOptions,
+  { sleep, ...calls }: CallOptions & { readonly sleep?: string | null },
 ): Promise<boolean> {
   const dueMs = dueAfter(delayMs);
   const queue = new Access(store, keys, calls);
@@ -141,14 +142,24 @@ export function rescheduleJob(
         ? reschedule(keys, place, { dueMs: ms }, Date.now())
         : endIdleRun(keys, place, mark.entry, status);
     const name = sleep ?? ('name' in reason ? reason.name : undefined);
-    if (name === undefined && runsOf(job) === 0) return moveTo(dueMs);
+    if (sleep === null || (name === undefined && runsOf(job) === 0)) return moveTo(dueMs);
     const order = orderOf(entry.key);
     const rows = await readRows(queue, { id, order });
     const waits = openWaitsOf(rows);
-    const moved = waits.find((wait) => wait.name === name && wait.section !== 'waits');
+    const named = waits.find((wait) => wait.name === name && wait.section !== 'waits');
     // The sleep that has lost a race neither needs a move, nor makes up for another one.
     const losers = losersOf(rows.races);
     const own = waits.filter((wait) => !losers.has(SECTIONS[wait.section] + wait.name));
+    const awaitsEvent = ((mark?.waits ?? job).waitsFor ?? []).some(
+      (event) => !losers.has(SECTIONS.waits + event) && !losers.has(SECTIONS.steps + event),
+    );
+    const isGuessed = sleep === undefined && named?.section === 'steps';
+    const hasLost = isGuessed && !own.includes(named) && (awaitsEvent || own.length > 0);
+    if (isGuessed && !hasLost && awaitsEvent && delayMs <= 0 && mayHaveLost(named.row, rows)) {
+      const said = `the sleep ${JSON.stringify(name)} may have lost a race, so it does not end`;
+      throw keys.invalid(`reschedule: ${said}; to end it, name it in the option sleep`);
+    }
+    const moved = hasLost ? undefined : named;
     const hasSleep = own.some(({ section }) => section === 'steps');
     const isMissed = hasSleep && !own.some((wait) => wait === moved);
     // A job in its backoff waits for none of its sleeps. A delay of 0 may only be meant to wake it.
@@ -157,16 +168,25 @@ export function rescheduleJob(
       const said = "it would not move the job's sleep, because another wait ends first";
       throw keys.invalid(`reschedule: ${said}; name the sleep, as in { sleep: 'deadline' }`);
     }
+    const others = waits.flatMap((wait) => (wait === moved ? [] : (wait.row.dueMs ?? [])));
     if (moved !== undefined) {
-      const others = waits.flatMap((wait) => (wait === moved ? [] : (wait.row.dueMs ?? [])));
       const { createRevision: _, ...row } = moved.row;
       const put = keys.checkpointsOf(id, order, moved.section) + name;
       return along(moveTo(Math.min(dueMs, ...others)), [{ put, value: encode({ ...row, dueMs }) }]);
     }
     if (sleep !== undefined) return null;
     // The job names no sleep, or it still has the name of an earlier one.
-    return moveTo(dueMs);
+    return moveTo(hasLost ? Math.min(dueMs, ...others) : dueMs);
   });
+}
+
+/** Nothing records the losers of `Promise.race`, but a winner ends after the loser's start. */
+function mayHaveLost(sleep: { atMs: number; createRevision: number }, rows: JobRows): boolean {
+  return [...rows.steps.values(), ...rows.waits.values()].some(
+    (row) =>
+      (row.dueMs === undefined || row.isOver === true) &&
+      (endOf(row) > sleep.atMs || row.createRevision >= sleep.createRevision),
+  );
 }
 
 /** A run becomes idle only after progress, which resets the counters. */

@@ -80,3 +80,39 @@ test.each<[string, number, Rest, RegExp]>([
     expect((await wait(2_000).then(() => jobs.inspect('a')))?.waitsFor).toEqual(['signed']);
   }),
 );
+
+test.each([
+  ['race', 0, /^true$/],
+  ['race', 1_000, /^true$/],
+  ['Promise.race', 0, /"deadline" may have lost a race.* name it/],
+])('reschedule does not end the loser of a %s in %i ms, unless it is named', (kind, ms, outcome) =>
+  withJob(async ({ work, jobs }) => {
+    let hasExpired = false;
+    const handler = workflow(async (_, run) => {
+      const deadline = run.sleep('deadline', HOUR_MS);
+      void deadline.then(() => {
+        hasExpired = true;
+      });
+      const paid = run.waitFor('paid');
+      await (kind === 'race' ? race(run, 'r', { paid, deadline }) : Promise.race([paid, deadline]));
+      await run.waitFor('signed');
+    });
+    work(handler, { leaseTtlMs: HOUR_MS });
+    await wait(2_000).then(() => jobs.send('a', 'paid'));
+    await wait(5_000);
+    expect(await jobs.reschedule('a', ms).then(String, String)).toMatch(outcome);
+    expect(await wait(5_000).then(() => hasExpired)).toBe(false);
+    expect(await jobs.reschedule('a', 0, { sleep: 'deadline' })).toBe(true);
+    expect(await wait(5_000).then(() => hasExpired)).toBe(true);
+  }),
+);
+
+test('reschedule ends a deadline whose race is still open', () =>
+  withJob(async ({ work, jobs, end }) => {
+    work(async (_, { step, sleep, waitFor }) => {
+      await step('ask', () => 1);
+      return await Promise.race([waitFor('paid'), sleep('deadline', HOUR_MS).then(() => 'late')]);
+    });
+    await wait(2_000).then(() => jobs.reschedule('a', 0));
+    expect(await end()).toBe('late');
+  }));
