@@ -89,8 +89,9 @@ export interface QueueOptions {
 /**
  * A queue whose jobs carry `Data` and return `Result`, both as JSON. The types are not checked.
  * `work` and `result` wait without a deadline. The other methods take `signal` and `timeoutMs`, as
- * calls of the clerk do. In `retryAll`, `clear`, `failed`, the calls for schedules, and an `add`
- * with `deduplication`, that limit holds for each request.
+ * calls of the clerk do; `add` and `schedule` take `timeoutMs` only beside `jobTimeoutMs`. In
+ * `retryAll`, `clear`, `failed`, the calls for schedules, and an `add` with `deduplication`,
+ * that limit holds for each request.
  */
 export interface Queue<Data = unknown, Result = unknown, D extends ValueAs = 'text'> {
   /**
@@ -106,9 +107,9 @@ export interface Queue<Data = unknown, Result = unknown, D extends ValueAs = 'te
    */
   add(data: Data, options?: AddOptions): Promise<AddOutcome>;
   /**
-   * Gives a job an event for its `waitFor`. `data` defaults to true. The first event of a name
-   * counts, so it is safe to repeat a call whose outcome is unknown. A later job with the same id
-   * inherits no events.
+   * Gives a job an event for its `waitFor`. Without `data`, it gets true; `undefined` is refused.
+   * The first event of a name counts, so it is safe to repeat a call whose outcome is unknown. A
+   * later job with the same id inherits no events.
    * @throws KvError NO_SPACE at a full quota. It still works then with a handler's `tx`, and
    *   without a `tx` for an event of up to 4 KiB that the job already waits for.
    * @example
@@ -271,10 +272,15 @@ export function queue(owner: Clerk, name: string, options: QueueOptions = {}): Q
         );
       return await beforeCommit(given.tx, `${keys.what}: add`, add);
     },
-    async send(id, event, data, given = {}) {
+    async send(id, event, ...rest) {
+      const [data, given = {}] = rest;
       check(`${keys.what}: send: id`, id, NAME);
       check(`${keys.what}: send: name`, event, NAME);
       checkOptions(`${keys.what}: send`, given, SEND_RULES);
+      if (rest.length > 0 && data === undefined) {
+        const said = 'send: the data are undefined, and the job would get true';
+        throw keys.invalid(`${said}; give a value, such as true, false or null`);
+      }
       const { tx } = given;
       const store = limited(clerk, given);
       if (tx === undefined)

@@ -25,13 +25,12 @@ test('a job that is cancelled and added again has lost its events, as the manual
     );
   }));
 
-test('an event without data gives true, as the manual warns', () =>
+test('an event without data gives true', () =>
   withJob(async ({ jobs, work, end }) => {
-    await jobs.send('a', 'bare', undefined);
+    await jobs.send('a', 'bare');
     await jobs.send('a', 'advised', false);
     work(workflow((_, { waitFor }) => Promise.all([waitFor('bare'), waitFor('advised')])));
     expect(await end()).toEqual([true, false]);
-    expect(pageOf('manual/WORKFLOWS')).toContain('An event without data gives `true`');
   }));
 
 test("a step's key ends with its name, and fits a header once it is encoded", () =>

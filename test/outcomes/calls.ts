@@ -249,13 +249,14 @@ export const ROWS: Readonly<Record<string, Row>> = {
       JSON.stringify(await admin.range({ prefix: 'session' })).includes('ann'),
   },
   'queue.add': onJob(
-    (jobs, calls) => jobs.add(null, { ...calls, id: 'b' }),
+    (jobs, calls) => jobs.add(null, { ...calls, jobTimeoutMs: LONG_MS, id: 'b' }),
     async (jobs) => (await jobs.status('b')) !== null,
   ),
   'queue.add, which replaces data': {
     async prepare(clerk) {
       await queue(clerk, 'q').add('old', { ...DEBOUNCED, deduplication: { id: 'doc' }, id: 'a' });
-      return (calls) => queue(clerk, 'q').add('mine', { ...calls, ...DEBOUNCED });
+      return (calls) =>
+        queue(clerk, 'q').add('mine', { ...calls, jobTimeoutMs: LONG_MS, ...DEBOUNCED });
     },
     rival: (admin) => queue(admin, 'q').reschedule('a', 2 * LONG_MS),
     isStored: async (admin) => (await queue(admin, 'q').inspect('a'))?.data === 'mine',

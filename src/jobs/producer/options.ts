@@ -105,6 +105,10 @@ export function refuseIgnored(what: string, options: Omit<AddOptions, 'tx'>): vo
     const said = 'deduplication.delayMsMax has no effect without delayMs, which it only shortens';
     throw noEffect(what, said, 'give delayMs beside deduplication');
   }
+  if (options.timeoutMs !== undefined && options.jobTimeoutMs === undefined) {
+    const advice = 'give jobTimeoutMs to limit each run, or a signal to limit this call';
+    throw noEffect(what, 'timeoutMs has no effect on the jobs', advice);
+  }
   checkBackoff(what, options);
 }
 

@@ -8,6 +8,8 @@ import { type AddOptions, type Queue, queue } from '../../recipes/index.ts';
 /** Half of an emoji, which no key can hold. */
 const BAD = '\ud83d';
 const LIMIT = { timeoutMs: 1_500 };
+/** `add` takes `timeoutMs` only beside this. */
+const OWN_LIMIT = { jobTimeoutMs: 60_000 };
 
 /** Adds begin at the next tick, which the manual clock does not await. */
 class TickingWorld extends MachineWorld {
@@ -81,8 +83,8 @@ test('an add does not wait for the read of an earlier, more patient one', async 
   const { world, jobs } = await scene();
   let reads = 0;
   world.cluster.fate = ({ type }) => (type === 'query' && reads++ === 0 ? 'drop' : 'serve');
-  const first = jobs.add('first', { timeoutMs: 60_000 });
-  await world.run(Promise.all([first, jobs.add('second', { timeoutMs: 100 })]), 100);
+  const first = jobs.add('first', { ...OWN_LIMIT, timeoutMs: 60_000 });
+  await world.run(Promise.all([first, jobs.add('second', { ...OWN_LIMIT, timeoutMs: 100 })]), 100);
   expect((await world.run(jobs.list('ready'))).jobs).toMatchObject([
     { data: 'first' },
     { data: 'second' },
@@ -97,7 +99,7 @@ const CALLS: Record<
   >,
   (jobs: Queue, limit: CallOptions) => Promise<unknown>
 > = {
-  add: (jobs, limit) => jobs.add(0, limit),
+  add: (jobs, limit) => jobs.add(0, { ...OWN_LIMIT, ...limit }),
   send: (jobs, limit) => jobs.send('taken', 'paid', 1, limit),
   status: (jobs, limit) => jobs.status('taken', limit),
   counts: (jobs, limit) => jobs.counts(limit),

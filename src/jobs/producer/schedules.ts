@@ -100,18 +100,14 @@ export async function upsertSchedule(
   spec: ScheduleSpec,
 ): Promise<Schedule> {
   const what = `${keys.what}: schedule`;
-  const { cron, timezone, everyMs, catchUp, data, signal: _, timeoutMs, ...options } = spec;
+  const { cron, timezone, everyMs, catchUp, data, signal: _, timeoutMs: _ms, ...options } = spec;
   const refuse = (said: string): never => {
     throw new KvError('INVALID_ARGUMENT', `${what}: ${said}`);
   };
   if ((cron === undefined) === (everyMs === undefined)) refuse('give either cron or everyMs');
   if (cron === undefined && timezone !== undefined) refuse('timezone needs cron');
   checkTogether(what, { ...options, id });
-  refuseIgnored(what, options);
-  if (timeoutMs !== undefined && options.jobTimeoutMs === undefined) {
-    const advice = 'give jobTimeoutMs to limit each run, or a signal to limit this call';
-    throw noEffect(what, 'timeoutMs has no effect on the jobs', advice);
-  }
+  refuseIgnored(what, spec);
   if (catchUp === 'all' && options.deduplication !== undefined) {
     const said = "catchUp: 'all' has no effect beside deduplication, which drops overdue jobs";
     throw noEffect(what, said, 'to run all of them one at a time, give a group instead');

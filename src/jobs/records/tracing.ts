@@ -65,7 +65,8 @@ export function traceStep<T>(
   const parent = runs.get(run);
   if (parent === undefined) return work();
   const attributes = { 'quorate.step.name': name, 'quorate.step.attempt': attempt };
-  return within(trace.getTracer(NAME).startSpan(`step ${name}`, { attributes }, parent), work);
+  // The name of a step may contain an id, and backends make a series of each span name.
+  return within(trace.getTracer(NAME).startSpan('step', { attributes }, parent), work);
 }
 
 async function within<T>(
@@ -98,6 +99,7 @@ export function attributesOf(
   return {
     'messaging.system': NAME,
     'messaging.destination.name': name,
+    'messaging.operation.name': type,
     'messaging.operation.type': type,
     ...(job.name !== undefined && { 'quorate.job.name': job.name }),
   };

@@ -138,6 +138,9 @@ test.each<[string, (jobs: Queue) => Promise<unknown>]>([
     (jobs) => jobs.add(1, { deduplication: { ...EDIT.deduplication, delayMsMax: 5 } }),
   ],
   ['no third argument', (jobs) => Reflect.apply(jobs.add, jobs, ['mail', { id: 'a' }, {}])],
+  ['give jobTimeoutMs', (jobs) => jobs.add(1, { timeoutMs: 9_000 })],
+  ['the data are undefined', (jobs) => jobs.send('a', 'review', undefined)],
+  ['the data are undefined', (jobs) => jobs.send('a', 'review', undefined, { timeoutMs: 9_000 })],
   ['give jobTimeoutMs', (jobs) => jobs.schedule('s', { ...EVERY, timeoutMs: 9_000 })],
   [
     "catchUp: 'all' has no effect",

@@ -332,7 +332,7 @@ slow('runs are spans that link to the add, and attempts are their children', asy
   });
   const spans = exporter
     .getFinishedSpans()
-    .filter(({ name }) => /^(send|process|step) /.test(name));
+    .filter(({ name }) => /^(send|process|step)\b/.test(name));
   const indexOf = (id?: string): number =>
     spans.findIndex((span) => span.spanContext().spanId === id);
   const told = spans.map(
@@ -341,8 +341,8 @@ slow('runs are spans that link to the add, and attempts are their children', asy
   );
   expect(told).toEqual([
     'send q: 0 -1',
-    'step call: 2 3',
-    'step call: 0 3',
+    'step: 2 3',
+    'step: 0 3',
     'process q: 0 0',
     'process q: 0 0',
     'send q mail: 0 -1',
@@ -350,4 +350,8 @@ slow('runs are spans that link to the add, and attempts are their children', asy
   ]);
   const named = spans.flatMap(({ attributes }) => attributes['quorate.job.name'] ?? []);
   expect(named).toEqual(['mail', 'mail']);
+  const details = spans.map(
+    ({ attributes }) => attributes['quorate.step.name'] ?? attributes['messaging.operation.name'],
+  );
+  expect(details).toEqual(['send', 'call', 'call', 'process', 'process', 'send', 'process']);
 });

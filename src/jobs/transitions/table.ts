@@ -27,6 +27,7 @@ const PENDING = [...QUEUED, 'running'] as const;
 const READY_OR_DELAYED = ['ready', 'delayed'] as const;
 
 const SUSPENSION = ['sleep', 'retryingStep', 'waitsFor', 'suspendedBy'] as const;
+const FAILURE = ['order', 'failedMs', 'failedSteps'] as const;
 const DEFERRAL = ['deferrals', 'after'] as const;
 const ERROR = ['error', 'stack', 'errorFields', 'errorMs'] as const;
 const FAILED_RUN = ['hasSeparateData', 'isProgressOld', ...ERROR] as const;
@@ -114,7 +115,7 @@ export const TRANSITIONS = {
     from: ['running'],
     to: ['failed'],
     fence: 'revision',
-    sets: ['order', 'failedMs', 'failedSteps', ...FAILED_RUN, ...COUNTERS],
+    sets: [...FAILURE, ...FAILED_RUN, ...COUNTERS],
     clears: ['dueMs'],
   },
   reschedule: {
@@ -129,7 +130,7 @@ export const TRANSITIONS = {
     to: ['ready', 'waiting'],
     fence: 'revision',
     sets: ['dueMs', 'attempts', 'runs'],
-    clears: ['order', 'failedMs', 'failedSteps', 'excuses', 'aloneIn', ...SUSPENSION, ...ERROR],
+    clears: [...FAILURE, 'progress', 'excuses', 'aloneIn', ...SUSPENSION, ...ERROR],
   },
   cancel: { from: PENDING, to: ['cancelled'], fence: 'revision', ...SAME_FIELDS },
   /** The store does this by itself for a done or cancelled job, after `keepMs`. */

@@ -180,3 +180,12 @@ test.each([
     expect(warnings()).toContain(said);
   }),
 );
+
+test('a failed job keeps its progress, until it is retried', () =>
+  withJob(async ({ jobs, work, end }) => {
+    const stop = work((_, { progress }) => progress(90).then(down), { ...QUIET, attempts: 1 });
+    await end().then(stop);
+    expect(await jobs.inspect('a')).toMatchObject({ state: 'failed', progress: 90 });
+    await jobs.retry('a');
+    expect(await jobs.status('a')).toEqual({ state: 'pending', attempts: 0, runs: 1 });
+  }));
