@@ -18,14 +18,6 @@ export const WARNINGS = {
       'overcome.',
     advice: 'Use `step`, which throws only after its last attempt.',
   },
-  QUORATE_ENDLESS_JOBS: {
-    cause:
-      'Jobs keep adding copies of themselves, a chain of child jobs is unusually deep, or queues ' +
-      'keep passing a failure to each other.',
-    advice:
-      'Give `child` and `fanOut` the option `queue`, or check the queue of the `add`, or the ' +
-      '`failureQueue` of each worker.',
-  },
   QUORATE_INVALID_VALUE: {
     cause:
       'A key that you `follow` has a value that is not in the wanted format, such as invalid ' +

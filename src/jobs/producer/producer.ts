@@ -7,7 +7,6 @@ import {
   encode,
   type GroupLimit,
   Keys,
-  type Located,
   pendingStatus,
   rankOf,
   type StoredJob,
@@ -23,9 +22,7 @@ import { dueAfter } from '../records/writes.ts';
 import { add } from '../transitions/moves.ts';
 import { AddSource, type Route } from './add-source.ts';
 import { type Deduplication, planAdd, successorOf } from './deduplication.ts';
-import { type SpawnWatch, spawnWatchOf } from './endless-spawns.ts';
 import { replannable } from './handler-adds.ts';
-import { HandlerProbe } from './handler-probe.ts';
 import { type AddOptions, checkTogether, type Kept, policyOf } from './options.ts';
 import { ClerkWindow, isRefusal, RequestWindow } from './request-window.ts';
 import { RevisionSequencer } from './revisions.ts';
@@ -47,8 +44,6 @@ export interface Origin extends Pick<StoredJob, 'trace' | 'parent'> {
   readonly freeId?: string;
   /** The options of the queue object, or those of a child's parent. */
   readonly defaults?: Kept;
-  /** The job that adds this child. */
-  readonly spawner?: Located;
   /** The queue object. Default: one for all adds of this producer. */
   readonly source?: AddSource;
 }
@@ -84,13 +79,11 @@ interface Turn {
 export class Producer {
   /** The clerk's workers of this queue. */
   readonly workers = new Set<{ present: { takeIfIdle(): boolean } | null }>();
-  readonly probe = new HandlerProbe();
   /** The options of a queue object that an `add` or a schedule has replaced. */
   readonly replacedDefaults = { keepMs: false, keepHistory: false };
   readonly #clerk: Clerk;
   readonly #clock: Clock;
   readonly #keys: Keys;
-  readonly #spawns: SpawnWatch;
   readonly #id = randomName();
   #turn: Turn | null = null;
   #ids = 0;
@@ -108,7 +101,6 @@ export class Producer {
     const { clock, core } = contextOf('queue', clerk);
     this.#clock = clock;
     this.#keys = new Keys(name);
-    this.#spawns = spawnWatchOf({ core });
     const { requestTimeoutMs } = core;
     const sender = { what: `${this.#keys.what}: add`, clock, requestTimeoutMs };
     const { plain, unique } = windowsOf({ core });
@@ -126,7 +118,6 @@ export class Producer {
     }
     const calls = callsOf(options);
     const fresh = this.#jobOf(data, options, origin);
-    this.#watchSpawn(fresh, options, origin);
     if (tx !== undefined) {
       const addIn = (own: CallOptions): Promise<AddOutcome> =>
         deduplication === undefined
@@ -145,22 +136,6 @@ export class Producer {
     const added = await source.during(value.length, () => this.#addInOrder(fresh, calls));
     if (added) countAdd(this.#keys, fresh.job);
     return { id: fresh.job.id, added };
-  }
-
-  #watchSpawn(fresh: NewJob, { tx, deduplication }: AddOptions, origin: Origin): void {
-    // The queue may refuse such a job, and a given id may count the rounds of a loop.
-    if (fresh.mayExist || (deduplication !== undefined && deduplication.replace !== true)) return;
-    const handler = tx === undefined ? null : HandlerTx.of(tx);
-    const spawner =
-      origin.spawner ??
-      handler?.taken ??
-      (this.workers.size > 0 ? this.probe.callerOf(fresh.json) : null);
-    if (spawner === null) return;
-    const keys =
-      tx === undefined || handler === null
-        ? this.#keys
-        : keysIn(this.#clerk, this.#keys, tx, 'add');
-    if (this.#spawns.note({ keys, spawner, fresh }) && handler === null) this.probe.prolong();
   }
 
   /** Notes the options of a queue object that an `add` or a schedule replaces. */

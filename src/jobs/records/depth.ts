@@ -1,14 +1,16 @@
+import { KvError } from '../../api/index.ts';
 import type { Clerk } from '../../client/index.ts';
-import { withoutTimeout } from '../../work/index.ts';
+import { grouped, withoutTimeout } from '../../work/index.ts';
 import { type Keys, type Located, orderOf } from '../format/index.ts';
 import { MOVED_JOBS_MAX } from './batches.ts';
+import { QUEUE_LIMITS } from './limits.ts';
 
 /*
  * A job that a handler adds is one level deeper than that handler's job. Its order ends with this
  * depth, so a read of keys shows it. The depth follows the unique part, and changes no position.
  */
 
-export const DEPTH_MAX = 35;
+const DEPTH_MAX = 35;
 /** From this depth on, a job that adds its own successor is taken for a loop. */
 const LOOP_DEPTH = 3;
 /** The space that a row's key and fields take beside its data. A job has two, with its status. */
@@ -39,9 +41,18 @@ export function generationOf({ entry, job }: Located): number {
   return job.parent?.depth ?? depthOf(entry.key);
 }
 
-/** The field `parent.depth` for a child of this job; undefined while the child's order shows it. */
+/**
+ * The field `parent.depth` for a child of this job; undefined while the child's order shows it.
+ * @throws KvError INVALID_ARGUMENT for a child that would be too deep.
+ */
 export function storedDepthBelow(parent: Located): number | undefined {
   const depth = generationOf(parent) + 1;
+  if (depth > QUEUE_LIMITS.childDepthMax) {
+    const said = `child jobs may be nested at most ${grouped(QUEUE_LIMITS.childDepthMax)} deep`;
+    const why = "Without the option queue, child and fanOut add to their parent's queue";
+    const advice = 'For a long loop, let each job add its successor with add';
+    throw new KvError('INVALID_ARGUMENT', `${said}. ${why}. ${advice}`);
+  }
   return depth > DEPTH_MAX ? depth : undefined;
 }
 

@@ -14,6 +14,8 @@ export const QUEUE_LIMITS = {
   childReadMs: 5 * 60_000,
   /** Calls of `child` in one job. They do not count for `checkpointsMax`. */
   childCallsMax: 5_000,
+  /** Generations of children. It ends a handler that is its own child by mistake. */
+  childDepthMax: 1_024,
   /** A complete search ends with a warning beyond so many blocked groups, to bound its memory. */
   crossedGroupsMax: 100_000,
   fanOutItemsMax: 100_000,

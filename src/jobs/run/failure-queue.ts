@@ -1,7 +1,7 @@
 import { KvError } from '../../api/index.ts';
 import type { Step, TxnOutcome } from '../../client/index.ts';
 import { sleepOrThrow, warnOnce } from '../../io/index.ts';
-import { hasCode } from '../../work/index.ts';
+import { hasCode, warn } from '../../work/index.ts';
 import {
   encode,
   ifReadable,
@@ -58,7 +58,7 @@ export function writeFailure(
   if (nestingOf(data) >= NESTED_FAILURES_MAX) {
     const said = `a failure has passed through a failureQueue ${NESTED_FAILURES_MAX} times`;
     const advice = 'Check that no two queues name each other as failureQueue';
-    warnOnce('QUORATE_ENDLESS_JOBS', `${keys.what}: ${said}, and adds no further job. ${advice}`);
+    warn(`${keys.whatJob(id)}: ${said}, and adds no further job`, advice);
     return write(context, move);
   }
   const target = keys.sibling(failureQueue);

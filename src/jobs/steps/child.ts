@@ -94,7 +94,7 @@ export class Siblings {
   ): Promise<T> {
     const { context, taken, stop, checkFence, room } = this.#call;
     const { keepMs, keepHistory = false } = taken.job;
-    const own = { defaults: { keepMs, keepHistory }, spawner: taken };
+    const own = { defaults: { keepMs, keepHistory } };
     const producer = this.#producers.get(queue) ?? new Producer(context.clerk, queue);
     this.#producers.set(queue, producer);
     const keys = context.keys.sibling(queue);

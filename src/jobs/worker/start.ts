@@ -48,11 +48,11 @@ export function startWorker(
       typeof handlers === 'function' ? handlers : dispatch,
     );
     const names = byName && new Set(byName.keys());
-    await withProducer(async ({ workers, probe, replacedDefaults }) => {
+    await withProducer(async ({ workers, replacedDefaults }) => {
       const checkKept = keptOptionsCheck(what, defaults, replacedDefaults);
       const watchCall: WorkerContext['watchCall'] = (taken, call) => {
         checkKept(taken.job);
-        return probe.run(taken, call);
+        return call();
       };
       workers.add(handle);
       try {
