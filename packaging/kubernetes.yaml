@@ -1,7 +1,7 @@
 # Three members on Kubernetes, rendered from the chart in helm/. Build the image with the Dockerfile
 # beside this file and name it below. Clients call http://quorate:2379, and log in. First store
 # root's password: kubectl create secret generic quorate-root --from-file password=FILE
-# Use the chart for TLS, for an open cluster, and for shrinking. See docs/manual/KUBERNETES.md.
+# Use the chart for TLS, for an open cluster, and for shrinking. See docs/manual/OPERATING.md.
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy

@@ -76,7 +76,7 @@ export async function startOperatedCluster(journal) {
       await sleep(HICCUP_WINDOW_MS);
       machines[at]?.disk.delaySyncs(SYNC_MS);
     },
-    /** Follows docs/manual/UPGRADING.md: in turn, and the leader last. @param {number} members */
+    /** Follows docs/manual/OPERATING.md: in turn, and the leader last. @param {number} members */
     async restart(members) {
       await untilWell();
       for (const machine of (await leaderLast(machines)).slice(-members)) {

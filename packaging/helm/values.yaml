@@ -1,4 +1,4 @@
-# See docs/manual/KUBERNETES.md. The table in docs/reference/CHART.md is made from this file.
+# See docs/manual/OPERATING.md. The table in docs/reference/CHART.md is made from this file.
 
 # The switch for the `condition` of a chart that depends on this one.
 enabled: true

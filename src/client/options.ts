@@ -29,7 +29,7 @@ export interface ClerkOptions<D extends ValueAs = 'text'> {
   /** `etcd` for an etcd cluster: see docs/reference/CLERK-ON-ETCD.md. Default: `quorate`. */
   readonly store?: 'quorate' | 'etcd';
   /**
-   * Sends plain HTTP requests with `fetch`, which pass any proxy: see docs/manual/PROXIES.md. Give
+   * Sends plain HTTP requests with `fetch`, which pass any proxy: see docs/manual/CLIENT.md. Give
    * your own function to add headers or certificates. Endpoints may then omit the port, and have a
    * path. Default: true in a Cloudflare Worker, and otherwise false, which means HTTP/2.
    */

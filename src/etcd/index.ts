@@ -7,7 +7,7 @@
  *   context.ts  errors.ts   helpers shared by all services; etcd's error texts
  *   kv-*.ts                 KV: checks, translation, methods
  *   reads.ts  ranges/       ranges of any size
- *   session-*.ts            exactly-once writes in sessions (docs/reference/SESSIONS.md)
+ *   session-*.ts            exactly-once writes (docs/internals/SESSION-HEADERS.md)
  *   reorder-buffer.ts       session writes that arrived before their predecessor
  *   lease-service.ts        leases; keep-alives are answered in order
  *   shared-renewals.ts      lets frequent keep-alives share a log entry

@@ -5,7 +5,7 @@ import type { EtcdContext, EtcdMember } from './context.ts';
 import { errorOf, etcdError } from './errors.ts';
 import { executeWithRetry } from './repeatable.ts';
 
-/** Session metadata (docs/reference/SESSIONS.md). etcd ignores all of it. */
+/** Session metadata (docs/internals/SESSION-HEADERS.md). etcd ignores all of it. */
 export const SESSION_METADATA = {
   /** Request: open the session with this name. */
   open: 'quorate-session-open',

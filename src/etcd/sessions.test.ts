@@ -8,7 +8,7 @@ import type { Exchange } from './testing/caller.ts';
 import * as exchange from './testing/exchanges.ts';
 import { type Ended, type SessionMember, SessionWorld } from './testing/session-world.ts';
 
-/* Tests session metadata against the state machine. docs/reference/SESSIONS.md is the contract. */
+/* Tests session metadata against the state machine, by docs/internals/SESSION-HEADERS.md. */
 
 const key = utf8Bytes('k');
 const value = utf8Bytes('v');

@@ -6,7 +6,7 @@
  *   await etcd.put('order/17').value('paid');      // once, however often it had to be sent
  *
  * The rest of the client is unchanged: namespaces, locks, leases, watches. The protocol is in
- * docs/reference/SESSIONS.md.
+ * docs/internals/SESSION-HEADERS.md.
  *
  *   exactly-once.ts   gives each write a seq and retries until its outcome is certain
  *   options.ts        the options and their rules

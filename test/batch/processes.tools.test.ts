@@ -10,7 +10,8 @@ import { requireTools } from '../../src/io/testing/tools.ts';
 import { sized } from '../../src/io/testing/variables.ts';
 import { batch } from '../../src/recipes/index.ts';
 import { type TestMember, testMember } from '../../src/server/calls/testing/member.ts';
-import { blocksOf, programsFor } from '../examples/pages.ts';
+import { blocksOf } from '../examples/pages.ts';
+import { batchProgram } from '../examples/programs.ts';
 import { APPEND_ALL } from './batches.ts';
 
 requireTools('sh');
@@ -55,11 +56,10 @@ function withBuild(program: string): string {
     .replace("'quorate/recipes'", `'${urlOf('recipes/index.js')}'`);
 }
 
-test("the README's batch survives kill -9", async () => {
+test('a batch survives kill -9', async () => {
   const member = await testMember();
   const clerk = await member.clerk();
-  const [, program = ''] = programsFor('README.md', member.url);
-  const run = runnerOf(member, [], withBuild(program));
+  const run = runnerOf(member, [], withBuild(batchProgram(member.url)));
   const stored = async () => (await clerk.get('report'))?.length ?? 0;
   for (let kill = 0; kill < sized({ quick: 5, full: 20 }); kill++) {
     const before = await stored();

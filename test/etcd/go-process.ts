@@ -4,10 +4,10 @@ import { readFileSync } from 'node:fs';
 import { createInterface, type Interface } from 'node:readline';
 import { buildGo, type GoProgram } from './go-build.ts';
 
-const DOCUMENT = new URL('../../docs/reference/SESSIONS.md', import.meta.url);
+const INTERCEPTOR = new URL('../../packaging/exactlyonce.go', import.meta.url);
 const CLIENT = new URL('go-client/main.go', import.meta.url);
 
-/** A compiled client that includes the Go code of docs/reference/SESSIONS.md. */
+/** A compiled client that includes packaging/exactlyonce.go. */
 export class GoClient {
   readonly #program: GoProgram;
 
@@ -18,7 +18,7 @@ export class GoClient {
   /** @throws Error with the compiler's output. */
   static async build(): Promise<GoClient> {
     const sources = {
-      'exactlyonce/exactlyonce.go': documentedCode(),
+      'exactlyonce/exactlyonce.go': interceptorCode(),
       'client/main.go': readFileSync(CLIENT, 'utf8'),
     };
     return new GoClient(await buildGo(sources, 'client'));
@@ -81,14 +81,13 @@ export class GoWriters {
   }
 }
 
-/** The documented code, adapted to the name that the etcd 3.4 client uses for its messages. */
-function documentedCode(): string {
-  const [, code] = /^```go\n(.*?)^```$/ms.exec(readFileSync(DOCUMENT, 'utf8')) ?? [];
-  if (code === undefined) throw new Error(`no Go code in ${DOCUMENT.pathname}`);
+/** The interceptor, adapted to the name that the etcd 3.4 client uses for its messages. */
+function interceptorCode(): string {
+  const code = readFileSync(INTERCEPTOR, 'utf8');
   const [later, earlier] = [
     'go.etcd.io/etcd/api/v3/etcdserverpb',
     'go.etcd.io/etcd/etcdserver/etcdserverpb',
   ];
-  if (!code.includes(later)) throw new Error(`${DOCUMENT.pathname} does not import ${later}`);
+  if (!code.includes(later)) throw new Error(`${INTERCEPTOR.pathname} does not import ${later}`);
   return code.replace(later, earlier);
 }

@@ -12,7 +12,7 @@ import { GoClient, type GoWriters } from './go-process.ts';
 
 requireTools('etcd', 'go');
 
-/* Tests the Go interceptor of docs/reference/SESSIONS.md with etcd's own client. */
+/* Tests packaging/exactlyonce.go with etcd's own client. */
 
 let go: GoClient;
 const opened: (() => unknown)[] = [];

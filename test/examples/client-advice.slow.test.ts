@@ -133,7 +133,7 @@ test('the address of a service comes back after each loss, and goes at a shutdow
 });
 
 test('a restored lock is free only after its former holder has released it', async () => {
-  expect(rowOf('manual/TROUBLESHOOTING.md', '| `CLUSTER_REPLACED`')).toContain('Release');
+  expect(rowOf('reference/ERRORS.md', '| CLUSTER_REPLACED')).toContain('release your locks');
   const world = new MachineWorld();
   for (const member of world.cluster.members) member.life = 'a'.repeat(32);
   const clerk = await world.clerk();
@@ -177,7 +177,7 @@ test('resolve judges the documented number of abandoned transactions', async () 
 });
 
 test("a burst above a user's rate times out, and is not OVERLOADED", async () => {
-  expect(rowOf('manual/TROUBLESHOOTING.md', 'above the rate')).toContain('`DEADLINE_`');
+  expect(rowOf('reference/ACCESS.md', 'a burst above the rate')).toContain('`DEADLINE_`');
   const member = await testMember({ bcryptCost: 4 });
   await enableLogins(member.url);
   await limitUser({ endpoints: member.url, auth: ROOT }, 'ann', { requestsPerSecond: 1 });
@@ -201,7 +201,9 @@ test.each([
   ['is the old one', (key: string) => key.toLowerCase(), ['Ann', 'bob'], ['ann', 'bob']],
   ['comes later', (key: string) => key.replace(/\d/, (n) => `${+n + 1}`), ['1', '2'], ['1', '3']],
 ])('the sample that moves keys loses none if the new key %s', async (_, newKeyOf, names, after) => {
-  const sample = blocksOf('docs/manual/CLIENT.md', 'js').find((it) => it.includes('logins-to-'));
+  const sample = blocksOf('docs/reference/RECIPES.md', 'js').find((it) =>
+    it.includes('logins-to-'),
+  );
   const call = /await batch\([\s\S]*?\n\}.*\);/.exec(sample ?? '')?.[0] ?? '';
   const code = call.replace("key.replace('login/', 'session/')", 'newKeyOf(key)');
   const clerk = await (await testMember()).clerk();

@@ -59,9 +59,8 @@ test('a race inside a step keeps its winner in later attempts, as the reference 
     expect(pageOf('reference/JOBS')).toContain('also holds in the later attempts of that step');
   }));
 
-test('the manual names what a throw after a deadline, and a rollback from race, can do', () => {
+test('the manual names what a throw after a deadline can do', () => {
   expect(pageOf('manual/WORKFLOWS')).toContain('If you throw instead, the work goes on');
-  expect(pageOf('manual/UPGRADING')).toContain('had ended before the handler called `race`');
 });
 
 test('a child that has not begun shows its parent, which its cancel fails', () =>

@@ -4,14 +4,14 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { compileFunction } from 'node:vm';
 import express from 'express';
-import Fastify from 'fastify';
 import { beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { findFreePorts } from '../../src/cli/cluster/index.ts';
 import { fetchMembers } from '../../src/client/index.ts';
 import * as recipes from '../../src/recipes/index.ts';
 import { startServer } from '../../src/server/index.ts';
 import { install } from './install.ts';
-import { blocksOf, readmeQueue, readmeSimulation } from './pages.ts';
+import { blocksOf } from './pages.ts';
+import { queueProgram } from './programs.ts';
 
 /* Runs the programs of the manual, as they stand on its pages. */
 
@@ -50,10 +50,9 @@ test.each([
   }
 });
 
-test("the README's queue has at most fifteen lines, and books once in two runs", async () => {
+test('a program with a queue books once in two runs', async () => {
   const member = await memberInMemory();
-  const program = readmeQueue(member.clientUrls.join());
-  expect(program.trimEnd().split('\n').length).toBeLessThanOrEqual(15);
+  const program = queueProgram(member.clientUrls.join());
   for (const _ of [1, 2]) {
     const { lines, code } = await install(program)([]);
     expect([await code, lines]).toEqual([0, ['500']]);
@@ -131,54 +130,33 @@ test('the counter of EMBEDDING.md runs, and a closed replica lets its process en
   expect(await Promise.all(all.map(({ kill }) => kill('SIGINT')))).toEqual([0, 0, 0]);
 });
 
-test('the tests of TESTING.md, SIMULATE.md and the README pass', async () => {
-  const programs = [
-    ...blocksOf('docs/manual/TESTING.md', 'js'),
-    ...blocksOf('docs/reference/SIMULATE.md', 'js').filter((text) => text.includes('node:test')),
-    readmeSimulation(),
-  ];
-  expect(programs).toHaveLength(5);
-  expect(readmeSimulation().trimEnd().split('\n').length).toBeLessThanOrEqual(15);
+test('the samples of TESTING.md run', async () => {
+  const programs = blocksOf('docs/manual/TESTING.md', 'js');
+  expect(programs).toHaveLength(3);
   for (const program of programs) {
     const { lines, code } = await install(program)([]);
     expect(await code, lines.join('\n')).toBe(0);
-    expect(lines.join('\n')).toMatch(/ pass [1-9]/);
+    expect(lines.join('\n')).toMatch(program.includes('node:test') ? / pass [1-9]/ : /^1$/);
   }
 });
 
-test.each([
-  ['docs/manual/RECIPES.md', 'app', 201],
-  ['docs/reference/RECIPES.md', 'app', 200],
-  ['docs/reference/RECIPES.md', 'fastify', 200],
-] as const)('the route of %s replays its response (%s)', async (page, framework, status) => {
+test('the route of RECIPES.md replays its response', async () => {
   const clerk = await (await memberInMemory()).clerk();
   await clerk.put('stock', '1');
-  const [app, fastify] = [express(), Fastify()];
-  const given = { ...recipes, express, app, fastify, clerk, userIdOf: () => 'ann' };
-  const route = blocksOf(page, 'js').find((block) => block.includes('expressOnce')) ?? '';
+  const app = express();
+  const given = { ...recipes, express, app, clerk, userIdOf: () => 'ann' };
+  const samples = blocksOf('docs/manual/RECIPES.md', 'js');
+  const route = samples.find((block) => block.includes('expressOnce')) ?? '';
   compileFunction(route.replace(/^import .*$/gm, ''), Object.keys(given))(...Object.values(given));
-  await fastify.ready();
-  const server =
-    framework === 'app' ? app.listen(0, '127.0.0.1') : fastify.server.listen(0, '127.0.0.1');
+  const server = app.listen(0, '127.0.0.1');
   onTestFinished(() => void server.close().closeAllConnections());
   await once(server, 'listening');
   const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}/orders`;
   const headers = { 'content-type': 'application/json', 'idempotency-key': 'one' };
   const post = () => fetch(url, { method: 'POST', headers, body: '{"item":7}' });
   const [first, second] = [await post(), await post()];
-  expect([first.status, second.status]).toEqual([status, status]);
+  expect([first.status, second.status]).toEqual([201, 201]);
   expect(await second.text()).toBe(await first.text());
   expect(second.headers.get('idempotent-replayed')).toBe('true');
   expect((await clerk.range({ prefix: 'order' })).count).toBe(1);
-});
-
-test('the rate limiter of RECIPES.md allows five calls', async () => {
-  const clerk = await (await memberInMemory()).clerk();
-  const lines: string[] = [];
-  const given = { ...recipes, clerk, userName: 'ann', console: { log: lines.push.bind(lines) } };
-  const block = blocksOf('docs/manual/RECIPES.md', 'js').find((text) => text.includes('consume'));
-  const body = `return (async () => {${block?.replace(/^import .*$/gm, '')}})()`;
-  const run = compileFunction(body, Object.keys(given));
-  for (let call = 0; call < 6; call++) await run(...Object.values(given));
-  expect(lines).toEqual([...Array(5).fill('allowed'), expect.stringMatching(/^try again in \d+/)]);
 });

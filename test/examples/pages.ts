@@ -33,16 +33,6 @@ export function programsFor(page: string, endpoints: string): string[] {
   );
 }
 
-/** The queue of the README, for a cluster at these endpoints. */
-export function readmeQueue(endpoints: string): string {
-  return programsFor('README.md', endpoints).find((block) => block.includes('payments.work')) ?? '';
-}
-
-/** The simulated test of the README. */
-export function readmeSimulation(): string {
-  return blocksOf('README.md', 'js').find((block) => block.includes('quorate/sim')) ?? '';
-}
-
 export const JOB_PAGES: readonly string[] = [
   'docs/manual/JOBS.md',
   'docs/manual/WORKFLOWS.md',

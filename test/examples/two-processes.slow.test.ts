@@ -3,7 +3,8 @@ import { expect, test } from 'vitest';
 import { queue } from '../../src/recipes/index.ts';
 import { testMember } from '../../src/server/calls/testing/member.ts';
 import { install } from './install.ts';
-import { jobSamples, readmeQueue } from './pages.ts';
+import { jobSamples } from './pages.ts';
+import { queueProgram } from './programs.ts';
 
 /*
  * A sample may show a producer and a worker in one program. Users deploy them as two, so this test
@@ -38,7 +39,7 @@ function programsOf(code: string): { worker: string; producer: string } {
 
 /** An `add` inside a handler is indented, or has the handler's `tx`. */
 const SAMPLES = [
-  { heading: 'the README', code: readmeQueue(LOCAL) },
+  { heading: 'a whole program', code: queueProgram(LOCAL) },
   ...jobSamples().filter(
     ({ code }) => /\.work\(/.test(code) && /^\S.*\.add\((?!.*\btx\b)/m.test(code),
   ),

@@ -11,6 +11,7 @@ import { beforeAll, expect, test } from 'vitest';
 import { requireTools } from '../../src/io/testing/tools.ts';
 import { testMember } from '../../src/server/calls/testing/member.ts';
 import { blocksOf, programsFor } from '../examples/pages.ts';
+import { batchProgram, queueProgram } from '../examples/programs.ts';
 import { type Place, pack, placeFor, ROOT, run, typeErrors, useDirectory } from './places.ts';
 
 requireTools('npm');
@@ -86,7 +87,7 @@ test.each([
   ['npm', '20.19', 'npm', ['install']],
   ['pnpm 11', '24', 'npx', [...PNPM, 'add']],
 ])(
-  "the packed client, installed by %s, is small and runs the README's programs",
+  "the packed client, installed by %s, is small and runs whole programs",
   async (name, version, installer, words) => {
     const place = await newApplication(name, version);
     await run(installer, [...words, tarballs.client], place);
@@ -100,7 +101,9 @@ test.each([
 
     const { url } = await testMember();
     const programs = [
-      ...programsFor('README.md', url).slice(0, 3),
+      ...programsFor('README.md', url),
+      batchProgram(url),
+      queueProgram(url),
       ...programsFor('packaging/client/README.md', url),
       following(url),
     ];

@@ -4,7 +4,8 @@ import { fileURLToPath } from 'node:url';
 import { beforeAll, describe, expect, test } from 'vitest';
 import { requireTools } from '../../src/io/testing/tools.ts';
 import { sized } from '../../src/io/testing/variables.ts';
-import { blocksOf, readmeSimulation } from '../examples/pages.ts';
+import { blocksOf } from '../examples/pages.ts';
+import { SIMULATION_PROGRAM } from '../examples/programs.ts';
 import { PROGRAM_FILES } from '../released/exports.ts';
 import {
   COMMAND_MS_MAX,
@@ -176,13 +177,13 @@ function entryPoint(_: string, folder: string): string {
   return folder === 'client' ? "'quorate'" : `'quorate/${folder}'`;
 }
 
-/** Runs the README's simulated test under both runners, and returns their trace hashes. */
+/** Runs a simulated test under both runners, and returns their trace hashes. */
 async function simulatedHashes(place: Place): Promise<string[]> {
   const printing = `
     async function traced(options) {
       console.log('trace', (await simulate(options)).traceHash);
     }`;
-  const program = readmeSimulation().replace('await simulate(', 'await traced(') + printing;
+  const program = SIMULATION_PROGRAM.replace('await simulate(', 'await traced(') + printing;
   writeFileSync(join(place.cwd, 'node.mjs'), program);
   writeFileSync(join(place.cwd, 'sim.test.mjs'), program.replace("'node:test'", "'vitest'"));
   const vitest = join(ROOT, 'node_modules', 'vitest', 'vitest.mjs');

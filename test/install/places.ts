@@ -4,7 +4,7 @@ import { delimiter, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { expect } from 'vitest';
-import { readmeQueue } from '../examples/pages.ts';
+import { queueProgram } from '../examples/programs.ts';
 import { ROOT } from './directory.ts';
 
 export { ROOT, useDirectory } from './directory.ts';
@@ -75,7 +75,7 @@ async function runLocalCluster(place: Place): Promise<string> {
     const at = ['--endpoints', endpoint];
     await run('npx', ['quorate', 'put', 'greeting', 'hello', ...at], place);
     expect(await run('npx', ['quorate', 'get', 'greeting', ...at], place)).toBe('hello\n');
-    writeFileSync(join(place.cwd, 'queue.mjs'), readmeQueue(endpoint));
+    writeFileSync(join(place.cwd, 'queue.mjs'), queueProgram(endpoint));
     expect(await run('node', ['queue.mjs'], place)).toBe('500\n');
   } finally {
     stop('SIGINT');

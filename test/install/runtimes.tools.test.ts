@@ -3,7 +3,6 @@ import { join } from 'node:path';
 import { beforeAll, expect, test } from 'vitest';
 import { requireTools } from '../../src/io/testing/tools.ts';
 import { testMember } from '../../src/server/calls/testing/member.ts';
-import { blocksOf } from '../examples/pages.ts';
 import { pack, run, typeErrors, useDirectory, withoutNpm } from './places.ts';
 
 requireTools('npm');
@@ -42,7 +41,15 @@ beforeAll(async () => {
 });
 
 test('Jest with ts-jest needs no flag, and gets a member as the reference says', async () => {
-  const [setup = ''] = blocksOf('docs/reference/SIMULATE.md', 'mjs');
+  const setup = `import { startServer } from 'quorate/server';
+
+export default async function () {
+  const any = ['http://127.0.0.1:0'];
+  const urls = { listenClientUrls: any, listenPeerUrls: any };
+  globalThis.member = await startServer({ dataDir: { memory: true }, ...urls });
+  process.env.QUORATE_ENDPOINTS = globalThis.member.clientUrls.join();
+}
+`;
   write('member.mjs', setup);
   write('stop.mjs', 'export default () => globalThis.member.close();');
   write(

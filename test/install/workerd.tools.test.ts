@@ -21,8 +21,22 @@ requireTools('npm');
 const cwd = useDirectory();
 const place = { cwd, env: withoutNpm() };
 const write = (name: string, text: string): void => writeFileSync(join(cwd, name), text);
-const PAGE = 'docs/manual/PROXIES.md';
-const [WITH_CERTIFICATE = '', WORKER = ''] = blocksOf(PAGE, 'mjs');
+const PAGE = 'docs/manual/CLIENT.md';
+const [WORKER = ''] = blocksOf(PAGE, 'mjs');
+const WITH_CERTIFICATE = `import { readFileSync } from 'node:fs';
+import { Clerk } from 'quorate-client';
+import { Agent, fetch } from 'undici';
+
+const dispatcher = new Agent({ connect: { ca: readFileSync('ca.crt') } });
+const authorization = \`Bearer \${process.env.PROXY_TOKEN}\`;
+const clerk = await Clerk.connect({
+  endpoints: 'https://example.com/store',
+  fetch: (url, init) =>
+    fetch(url, { ...init, dispatcher, headers: { ...init.headers, authorization } }),
+});
+await clerk.ready();
+await clerk.close();
+`;
 const OLDEST_DATE = /`compatibility_date` of ([\d-]+)/.exec(readFileSync(PAGE, 'utf8'))?.[1];
 
 beforeAll(async () => {

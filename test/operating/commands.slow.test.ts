@@ -8,13 +8,15 @@ import { FOUNDERS, Machines, type Result } from './machines.ts';
 import { AS_ROOT, blocksOf, SECTIONS, WITH_BUCKET } from './page.ts';
 
 /*
- * Every command of OPERATING.md, RUNBOOKS.md, BACKUP.md and UPGRADING.md runs, from the pages' own
- * code blocks. machines.ts says how.
+ * The commands of OPERATING.md, RUNBOOKS.md and BACKUP.md run, from the pages' own code blocks.
+ * machines.ts says how.
  */
 
 const START = 'Start a cluster';
 const GROW = 'Grow from three members to five';
 const STANDBY = 'A standby in a second region';
+/** These sections need other programs than Quorate. */
+const WITH_TOOLS = ['Docker and Kubernetes', 'Move from etcd'];
 const [B, C] = ['10.0.0.2', '10.0.0.3'];
 
 interface Chapter {
@@ -189,7 +191,9 @@ async function keptAtFirst(): Promise<string | undefined> {
 test('each section with commands has its place in a life', () => {
   const headings = SECTIONS.filter(({ blocks }) => blocks.length > 0).map(({ heading }) => heading);
   const run = [...new Set([START, ...LIVES.flat().map(({ heading }) => heading)])];
-  expect([...run, ...Object.values(WITH_BUCKET)].sort()).toEqual(headings.toSorted());
+  expect([...run, ...WITH_TOOLS, ...Object.values(WITH_BUCKET)].sort()).toEqual(
+    headings.toSorted(),
+  );
 });
 
 // Only Linux answers at all addresses of 127.0.0.0/8.

@@ -2,9 +2,8 @@ import { expect, onTestFinished, test } from 'vitest';
 import { Clerk, type KvError } from '../../src/client/index.ts';
 import { Members } from '../../src/server/testing/members.ts';
 import { quorate } from '../certificates/site.ts';
-import { readPage } from './page.ts';
 
-/* Fills a quota with other things than keys, and leaves it as the runbook says. */
+/* Fills a quota with other things than keys, and leaves it as doctor says. */
 
 const QUOTA_BYTES = 128 * 1024;
 const MONTH_MS = 30 * 86_400_000;
@@ -30,17 +29,20 @@ async function fill(run: (url: string, number: number) => Promise<unknown>) {
 const takesWrites = (members: Members) =>
   expect.poll(() => members.append('x').then(() => 'taken', String)).toBe('taken');
 
-test('leases of an overwritten key are named, and the runbook frees them', async () => {
+test('leases of an overwritten key are named, and revoking the unused ones frees the quota', async () => {
   const { members, refusal, report } = await fill(async (endpoints) => {
     await using clerk = await Clerk.connect({ endpoints, requestTimeoutMs: 60_000 });
     await clerk.put('last-seen', 'x', { ttlMs: MONTH_MS });
   });
   expect(refusal).toMatch(/exceeded: Leases \(\d+\) take about ([5-9]\d|100) %/);
   expect(report).toMatch(/leases \(\d+\): about [\d.]+ KiB.*Much of it is leases.*lease revoke/);
-  const [, sample = ''] = /^```js\n(.*?)^```/ms.exec(readPage('manual/RUNBOOKS.md')) ?? [];
-  await members.use(
-    new Function('clerk', `return (async () => {${sample}})()`) as () => Promise<void>,
-  );
+  await members.use(async ({ leases }) => {
+    const revokeUnused = async (id: bigint) => {
+      const lease = await leases.timeToLive(id, { keys: true });
+      if (lease?.keys.length === 0) await leases.revoke(id);
+    };
+    await Promise.all((await leases.list()).map(revokeUnused));
+  });
   await takesWrites(members);
   expect(await members.use((clerk) => clerk.get('last-seen'))).toBe('x');
 });

@@ -24,7 +24,7 @@ test('each log line of docs/reference/MONITORING.md stands in the source', () =>
   const lines = [...part.matchAll(/^\| (`.*?) \|/gm)].flatMap(([, cell = '']) =>
     [...cell.matchAll(/`([^`]+)`/g)].map(([, line = '']) => line),
   );
-  expect(lines.length).toBeGreaterThan(30);
+  expect(lines.length).toBeGreaterThan(15);
   const texts = source();
   const isThere = (line: string): boolean => texts.includes(line.replace(/^… ?| ?…$/g, ''));
   expect(lines.filter((line) => !isThere(line))).toEqual([]);

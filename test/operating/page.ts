@@ -13,9 +13,7 @@ export function readPage(path: string): string {
 
 const PAGES = ['OPERATING', 'RUNBOOKS'].map((name) => readPage(`manual/${name}.md`));
 const TEXTS = [
-  ...[...PAGES, readPage('manual/BACKUP.md'), readPage('manual/UPGRADING.md')].flatMap((page) =>
-    page.split(/^## /m),
-  ),
+  ...[...PAGES, readPage('manual/BACKUP.md')].flatMap((page) => page.split(/^## /m)),
   ...readPage('reference/CLI.md')
     .split(/^## /m)
     .filter((text) => text.startsWith('Move all members\n')),

@@ -9,20 +9,20 @@ import { onTestFinished, vi } from 'vitest';
 import { findFreePorts } from '../../src/cli/cluster/index.ts';
 import type { Fetch } from '../../src/client/index.ts';
 import { Authority } from '../../src/io/testing/authority.ts';
-import { blocksOf } from '../examples/pages.ts';
 
 /**
- * nginx with the manual's configuration, until the end of the test. For members with TLS, `fileOf`
- * gives the files that the manual names.
+ * nginx with packaging/nginx.conf, until the end of the test. For members with TLS, `fileOf`
+ * gives the files that it names.
  */
 export async function startNginx(members: readonly string[], fileOf?: (name: string) => string) {
   const authority = new Authority();
   const { directory } = authority;
   const { certFile, keyFile } = authority.issue();
   const [port] = await findFreePorts(1);
-  const [plain = '', forTls = ''] = blocksOf('docs/manual/PROXIES.md', 'nginx');
+  const plain = readFileSync(new URL('../../packaging/nginx.conf', import.meta.url), 'utf8');
+  const forTls = plain.match(/(?<=^# )proxy_.*/gm)?.join('\n') ?? '';
   const withFiles = forTls.replace(/\/etc\/nginx\/([\w.]+)/g, (_, name) => fileOf?.(name) ?? '');
-  const manual = (fileOf === undefined ? plain : plain.replace(/proxy_pass .*/, withFiles))
+  const settings = (fileOf === undefined ? plain : plain.replace(/proxy_pass .*/, withFiles))
     .replace(/10\.0\.0\.(\d):2379/g, (_, number) => new URL(members[number - 1] ?? '').host)
     .replace('listen 443', `listen 127.0.0.1:${port}`)
     .replace('/etc/nginx/store.crt', certFile)
@@ -34,7 +34,7 @@ export async function startNginx(members: readonly string[], fileOf?: (name: str
   const file = join(directory, 'nginx.conf');
   writeFileSync(
     file,
-    `daemon off; pid pid; events { worker_connections 2048; } http { ${paths.join(' ')} ${log}\n${manual} }`,
+    `daemon off; pid pid; events { worker_connections 2048; } http { ${paths.join(' ')} ${log}\n${settings} }`,
   );
   // Under root, its workers run as another user.
   chmodSync(directory, 0o711);

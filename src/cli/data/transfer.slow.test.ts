@@ -104,7 +104,7 @@ test("the manual's rename keeps expiring keys, but no locks", async () => {
   await jobs.add(1, { id: 'a' });
   await jobs.work(() => stop.abort(), { signal: stop.signal });
   await clerk.within('old/').lock('locks/stock');
-  const page = await readFile(new URL('../../../docs/manual/DATA.md', import.meta.url), 'utf8');
+  const page = await readFile(new URL('../../../docs/reference/CLI.md', import.meta.url), 'utf8');
   const line =
     /^quorate (export old.*) \| quorate (import.*) && quorate (del.*)$/m.exec(page) ?? [];
   const exported = await quorate(String(line[1]));

@@ -37,7 +37,7 @@ export function exposureOf({ places, needsCertificate, needsLogin }: Protection)
           ];
   return (
     `other machines can reach ${formatUrl(worst)}, which has no ${lacks}: ` +
-    `quorate init prepares a safe cluster; in a running one ${flags} (docs/manual/SECURITY.md)`
+    `quorate init prepares a safe cluster; in a running one ${flags} (docs/manual/OPERATING.md)`
   );
 }
 

@@ -111,7 +111,7 @@ export function publicHostRefusal(host: string): string {
   return (
     `--advertise-client-urls: ${host} is a public address, and without logins only callers from ` +
     "private networks are served: name the clients' networks with --trusted-networks, or require " +
-    'logins or certificates (docs/manual/SECURITY.md)'
+    'logins or certificates (docs/manual/OPERATING.md)'
   );
 }
 
