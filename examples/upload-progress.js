@@ -18,16 +18,23 @@ const SHOWN_CHARACTERS_MAX = 200;
 const PAGE = `<!doctype html>
 <html lang="en">
 <meta charset="utf-8">
+<meta name="viewport" content="width=device-width, initial-scale=1">
 <title>Upload</title>
+<style>
+  :root { color-scheme: light dark; font: 1rem / 1.5 system-ui, sans-serif; }
+  main { max-width: 36rem; margin: 2rem auto; padding: 0 0.5rem; overflow-wrap: anywhere; }
+  input, progress { display: block; width: 100%; margin-top: 0.5rem; font: inherit; }
+</style>
 <main>
   <h1>Upload</h1>
-  <p><label>A file with lines such as "ann,500" <input type="file"></label></p>
+  <p><label>A file with lines such as "ann,500", up to ${UPLOAD_BYTES_MAX / 1e6}&nbsp;MB <input type="file"></label></p>
   <progress value="0" aria-label="Checked lines"></progress>
   <p role="status"></p>
 </main>
 <script type="module">
   const [input, bar, note] = document.querySelectorAll('input, progress, [role=status]');
-  let events;
+  const INTERRUPTED = 'The upload was interrupted, and may not have arrived. Choose the file again.';
+  let events, timer;
 
   // A file's name and lines are a user's text, so they never go into innerHTML.
   function show(text, share = bar.value) {
@@ -35,36 +42,57 @@ const PAGE = `<!doctype html>
     bar.value = share;
   }
 
+  function stopFollowing() {
+    events?.close();
+    clearTimeout(timer);
+  }
+
+  // Each new stream begins with the present status.
   function follow(id) {
-    // The browser reconnects by itself, and then gets the present status first.
     events = new EventSource('/uploads/' + encodeURIComponent(id));
+    // The browser would reconnect after a lost connection, but not after a proxy's 502.
+    events.onerror = () => {
+      stopFollowing();
+      show('No contact with the server. Your file is stored. Trying again…');
+      timer = setTimeout(() => follow(id), 1000 + 2000 * Math.random());
+    };
     events.onmessage = ({ data }) => {
       const status = JSON.parse(data);
-      if (status?.state !== 'pending') events.close();
+      if (status?.state !== 'pending') stopFollowing();
       if (status === null) show('This upload is unknown.');
       else if (status.state === 'failed') show('Failed: ' + status.error);
       else if (status.state === 'done') show('Done: ' + status.result, 1);
-      else if (status.progress) show('Checking ' + status.progress.line, status.progress.share);
-      else show('Waiting for a worker', 0);
+      else {
+        // A job keeps its last report while it waits for another run.
+        const { progress, runs = status.attempts } = status;
+        const prefix = runs > 0 ? 'The check was interrupted, and starts again. ' : '';
+        const text = progress ? 'Checking ' + progress.line : 'Waiting for a worker';
+        show(prefix + text, progress?.share ?? 0);
+      }
     };
   }
 
   input.onchange = async () => {
     const [file] = input.files;
     if (!file) return;
-    events?.close();
+    stopFollowing();
+    history.replaceState(null, '', '#'); // A reload must not show an earlier file's result.
+    input.disabled = true; // Two uploads at once would share the bar.
     show('Uploading', 0);
     try {
       const url = '/uploads?name=' + encodeURIComponent(file.name);
       const response = await fetch(url, { method: 'PUT', body: file });
       const text = await response.text();
-      if (!response.ok) throw new Error(text);
-      location.hash = text; // So a reload follows the same job.
-      follow(text);
-    } catch (error) {
-      show('Not uploaded: ' + error.message);
+      if (response.status === 201) {
+        history.replaceState(null, '', '#' + text); // A reload follows the same job.
+        follow(text);
+      } else if (response.status === 413) show('Not uploaded: the file is too large.');
+      else show(INTERRUPTED); // A proxy's answer is a page of HTML.
+    } catch {
+      show(INTERRUPTED);
     }
     input.value = '';
+    input.disabled = false;
   };
   if (location.hash) follow(location.hash.slice(1));
 </script>`;
